@@ -148,7 +148,7 @@ func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findi
 	var wg sync.WaitGroup
 	backupCopy, copyWriter := io.Pipe()
 	wg.Go(func() {
-		secretWarnings, secretsErr = checker.Unreadable(backupCopy)
+		secretWarnings, secretsErr = checker.CheckSecrets(backupCopy)
 		_, _ = io.Copy(io.Discard, backupCopy) // drain the pipe, so that an early error does not block the writer
 	})
 

@@ -9,12 +9,12 @@ import (
 
 // serveRoot handles GET /dgate/. It serves the web console to browsers, and a plain-text banner to other clients.
 func serveRoot(c *call) (*reply, error) {
-	if !console.Wanted(c.r) {
+	if !console.WantsPage(c.r) {
 		c.w.Header().Add("Vary", "Accept")
 		if err := c.openStoreAndCatchUp(); err != nil {
 			return nil, err
 		}
-		return banner(c)
+		return serveBanner(c)
 	}
 
 	if !strings.HasSuffix(c.r.URL.Path, "/") { // redirect to /dgate/, so that the page's relative asset URLs resolve
@@ -38,5 +38,5 @@ func consoleFile(name string) methods {
 // authentication, because it contains no stored data and prompts for a token itself.
 func isConsolePageRequest(r *http.Request) bool {
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
-	return isRead && r.URL.EscapedPath() == "/"+pathPrefix+"/" && console.Wanted(r)
+	return isRead && r.URL.EscapedPath() == "/"+pathPrefix+"/" && console.WantsPage(r)
 }

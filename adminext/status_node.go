@@ -151,7 +151,7 @@ var fixedPathEndpoints = []struct {
 const roleEdge = "edge"
 
 // serveBanner responds with the name of the API. The headers report the node's role and the hash of its changes.
-func banner(c *call) (*reply, error) {
+func serveBanner(c *call) (*reply, error) {
 	status, err := c.app.Status(c.r.Context())
 	if err != nil {
 		return nil, err
@@ -224,12 +224,12 @@ func readyz(c *call) (*reply, error) {
 	rep := jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()})
 	if readyErr != nil {
 		rep = c.notReady(readyErr)
-	} else if len(status.SelfCheck.CheckNames()) > 0 {
+	} else if len(status.SelfCheck.FailedChecks()) > 0 {
 		// The self-check has found faults. Ready succeeds despite faults only if no peer is healthier than this node.
 		// Respond with 200, because repairing a fault may require a write through this node.
 		rep = jsonReply(http.StatusOK, health{
 			Status:  adminapi.Degraded,
-			Error:   adminapi.DescribeFailedChecks(status.SelfCheck.CheckNames()),
+			Error:   adminapi.DescribeFailedChecks(status.SelfCheck.FailedChecks()),
 			Version: c.app.Version(),
 		})
 	}

@@ -281,7 +281,7 @@ func (a *App) settings() node.Settings {
 			AllowedDomains:     a.allowedHosts,
 			NoDefaultNamespace: a.DefaultNamespace() == "",
 			Proxies:            a.proxy,
-			Scripted:           a.proxy.Scripted(), // forwards the requests of scripts, mirrors and health checks
+			ScriptForwarder:    a.proxy.Scripted(), // forwards the requests of scripts, mirrors and health checks
 			Policies:           a.policies,
 		},
 	}

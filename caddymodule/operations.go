@@ -36,7 +36,7 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	raftMembers, err := o.Node.Members(ctx)
 	wg.Wait()
 	selfChecks[o.ID()] = node.PeerCheck{
-		Failed:      o.app.node.SelfCheck().CheckNames(),
+		Failed:      o.app.node.SelfCheck().FailedChecks(),
 		WithoutJoin: o.Status().WithoutJoin,
 	}
 	if err != nil {
@@ -155,9 +155,9 @@ func (o operations) Restore(ctx context.Context, r io.Reader) error {
 	return nil
 }
 
-// Unreadable returns warnings about the secrets of a backup that this node cannot decrypt.
-func (o operations) Unreadable(backup io.Reader) (lint.Findings, error) {
-	return o.app.node.Keys.Unreadable(backup)
+// CheckSecrets returns warnings about the secrets of a backup that this node cannot decrypt.
+func (o operations) CheckSecrets(backup io.Reader) (lint.Findings, error) {
+	return o.app.node.Keys.CheckSecrets(backup)
 }
 
 // Token implements [adminext.Cluster]. The token has the cluster's name and secret, and the addresses of this node and

@@ -69,7 +69,7 @@ func (a *App) Ready(ctx context.Context) error {
 	switch comparison := a.node.Compare(); {
 	case comparison.Own: // some peer has fewer faults
 		return selfCheckError(comparison.Faults)
-	case status.Members == 1 && slices.Contains(comparison.Faults.CheckNames(), adminapi.CheckSecrets):
+	case status.Members == 1 && slices.Contains(comparison.Faults.FailedChecks(), adminapi.CheckSecrets):
 		// There is no peer to compare with, but this node once had the key, so the fault is its own.
 		return resource.Errorf(
 			resource.Overloaded, "%v: restore the file %s in data_dir, or the encryption_key or cluster secret "+
@@ -150,7 +150,7 @@ func (a *App) Started(ctx context.Context) error {
 }
 
 func selfCheckError(faults adminapi.Faults) error {
-	return resource.Errorf(resource.Overloaded, "%s", adminapi.DescribeFailedChecks(faults.CheckNames()))
+	return resource.Errorf(resource.Overloaded, "%s", adminapi.DescribeFailedChecks(faults.FailedChecks()))
 }
 
 var _ dgateapp.StartupReporter = (*App)(nil)

@@ -164,7 +164,7 @@ func (p *proxyProbe) routeMayMatchPath(path string) bool {
 // isProxyTo reports whether a request that is followed through a site reaches, at this stop, a reverse_proxy that dials
 // address.
 func isProxyTo(stop site.Stop, address string) bool {
-	return stop.Reached && stop.Role == site.Proxy && slices.Contains(proxyAddressesOf(stop.Handler), address)
+	return stop.IsReachable && stop.Role == site.Proxy && slices.Contains(proxyAddressesOf(stop.Handler), address)
 }
 
 // sitesByUpstream lists the sites under the addresses that their proxies dial.

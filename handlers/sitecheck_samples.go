@@ -51,7 +51,7 @@ func arrivalsAt(s *site.Site, host, path string) []arrival {
 
 	var all []arrival
 	for i, stop := range stops {
-		if stop.Reached && stop.Role == site.Gateway {
+		if stop.IsReachable && stop.Role == site.Gateway {
 			all = append(all, arrival{
 				sample:  sample,
 				gateway: stop.Handler.(*Gateway),

@@ -37,7 +37,7 @@ type Upstreams struct {
 
 	app          App
 	hasTransport bool  // the reverse proxy configures a transport
-	guard        Guard // set if the transport cannot check addresses when it dials
+	egressFilter Guard // set if the transport cannot check addresses when it dials
 }
 
 // CaddyModule implements [caddy.Module].
@@ -88,7 +88,7 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 	for _, m := range ctx.Modules() {
 		if h, ok := m.(*reverseproxy.Handler); ok {
 			u.hasTransport = h.Transport != nil // Caddy creates the default transport later
-			if err := u.applyEgressGuard(ctx, h); err != nil {
+			if err := u.applyEgressFilter(ctx, h); err != nil {
 				return err
 			}
 		}
@@ -107,7 +107,7 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 }
 
 // applyEgressFilter keeps the reverse proxy from dialing forbidden addresses, such as Caddy's admin endpoint.
-func (u *Upstreams) applyEgressGuard(ctx caddy.Context, h *reverseproxy.Handler) error {
+func (u *Upstreams) applyEgressFilter(ctx caddy.Context, h *reverseproxy.Handler) error {
 	if h.Transport == nil {
 		rt := new(reverseproxy.HTTPTransport)
 		if err := rt.Provision(ctx); err != nil {
@@ -115,7 +115,7 @@ func (u *Upstreams) applyEgressGuard(ctx caddy.Context, h *reverseproxy.Handler)
 		}
 		h.Transport = rt
 	}
-	u.guard = proxy.ApplyEgressFilter(u.app.Proxy(), h.Transport)
+	u.egressFilter = proxy.ApplyEgressFilter(u.app.Proxy(), h.Transport)
 	return nil
 }
 
@@ -183,8 +183,8 @@ func (u *Upstreams) GetUpstreams(r *http.Request) ([]*reverseproxy.Upstream, err
 
 	upstreams := make([]*reverseproxy.Upstream, len(dials))
 	for i, dial := range dials {
-		if u.guard != nil {
-			if dial, err = resolveAllowed(r.Context(), u.guard, dial); err != nil {
+		if u.egressFilter != nil {
+			if dial, err = resolveAllowed(r.Context(), u.egressFilter, dial); err != nil {
 				return nil, err
 			}
 		}

@@ -21,7 +21,7 @@ import (
 
 const (
 	// damagedDirPrefix begins the names of the directories that damaged files are moved to.
-	damagedDir = "damaged-"
+	damagedDirPrefix = "damaged-"
 	// maxDamaged is how many directories of damaged files may exist before an operator must intervene.
 	maxDamaged = 3
 )
@@ -102,12 +102,12 @@ func (d *data) checkSetAside(c *Cluster, err error) error {
 
 // checkSetAsideLimit returns an error if files have been set aside so often that an operator must intervene.
 func (d *data) checkSetAsideLimit() error {
-	existing, err := filepath.Glob(d.cfg.path(damagedDir + "*"))
+	existing, err := filepath.Glob(d.cfg.path(damagedDirPrefix + "*"))
 	if err != nil || len(existing) >= maxDamaged {
 		return fmt.Errorf(
 			"%d directories %s* already exist: this server's files keep getting corrupted; check its disk and delete them",
 			len(existing),
-			d.cfg.path(damagedDir),
+			d.cfg.path(damagedDirPrefix),
 		)
 	}
 	return nil
@@ -145,7 +145,7 @@ func moveFilesAside(cfg Config, now time.Time) (dir string, err error) {
 		return "", fmt.Errorf("data directory: %w", err)
 	}
 
-	dir = cfg.path(damagedDir + now.UTC().Format("20060102-150405.000"))
+	dir = cfg.path(damagedDirPrefix + now.UTC().Format("20060102-150405.000"))
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", fmt.Errorf("set damaged files aside: %w", err)
 	}

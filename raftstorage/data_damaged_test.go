@@ -51,7 +51,7 @@ func TestDamagedMember(t *testing.T) {
 			stop(t, c.nodes[i])
 			harm()
 			c.open(i)
-			if now := c.nodes[i].Status(); now.ID == id || !strings.Contains(now.Rebuilt, damagedDir) {
+			if now := c.nodes[i].Status(); now.ID == id || !strings.Contains(now.Rebuilt, damagedDirPrefix) {
 				t.Errorf("status: %+v", now)
 			}
 
@@ -62,7 +62,7 @@ func TestDamagedMember(t *testing.T) {
 				t.Errorf("members: %+v", servers)
 			}
 
-			asides, err := filepath.Glob(filepath.Join(dir, damagedDir+"*"))
+			asides, err := filepath.Glob(filepath.Join(dir, damagedDirPrefix+"*"))
 			if len(asides) != 1 || err != nil {
 				t.Fatalf("set aside: %v %v", asides, err)
 			}
@@ -134,7 +134,7 @@ func TestDamageWithoutOthers(t *testing.T) {
 		},
 		"again and again": {[]string{nobody}, func(cfg Config) {
 			for _, name := range []string{"1", "2", "3"} {
-				must(t, os.Mkdir(cfg.path(damagedDir+name), 0o700))
+				must(t, os.Mkdir(cfg.path(damagedDirPrefix+name), 0o700))
 			}
 		}, "this server's files keep getting corrupted"},
 	}

@@ -67,7 +67,7 @@ func (c *cluster) repaired(i int, id string) {
 		st := c.nodes[i].Status()
 		return st.ID != id && st.Diverged == "" && strings.Contains(st.Rebuilt, "rejoined")
 	})
-	if kept, _ := filepath.Glob(c.cfgs[i].path(damagedDir + "*/" + disk.LogFile)); kept == nil && !c.cfgs[i].Memory {
+	if kept, _ := filepath.Glob(c.cfgs[i].path(damagedDirPrefix + "*/" + disk.LogFile)); kept == nil && !c.cfgs[i].Memory {
 		c.t.Error("the old log was not kept")
 	}
 }
@@ -229,7 +229,7 @@ func TestEdgesFollowRecovery(t *testing.T) {
 	const onDisk, inMemory, wornOut = 2, 3, 4
 	c.grow(5, 2, func(i int, cfg *Config) { cfg.Cluster.Edge, cfg.Memory = true, i == inMemory })
 	for i := range maxDamaged {
-		must(t, os.Mkdir(c.cfgs[wornOut].path(numbered(damagedDir, i)), 0o700))
+		must(t, os.Mkdir(c.cfgs[wornOut].path(numbered(damagedDirPrefix, i)), 0o700))
 	}
 
 	write(t, c.nodes[0], service("before", "http://a"))

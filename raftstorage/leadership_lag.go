@@ -8,9 +8,9 @@ import (
 
 // catchUpTarget is how much of the current leader's log a follower must have applied to count as current.
 type catchUpTarget struct {
-	known    bool   // the leader has reported its commit index
-	index    uint64 // the commit index, or an earlier value of lastReported if that is higher
-	reported uint64 // the leader's applied index at the last pulse (periodic status report)
+	known        bool   // the leader has reported its commit index
+	index        uint64 // the commit index, or an earlier value of lastReported if that is higher
+	lastReported uint64 // the leader's applied index at the last pulse (periodic status report)
 }
 
 // Behind returns an error unless this node has applied everything that was committed when it found its leader, and
@@ -87,7 +87,7 @@ func (l *leadership) recordLeaderApplied(info nodeInfo) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if string(l.current.id) == info.ID {
-		l.target.index = max(l.target.index, l.target.reported)
-		l.target.reported = info.Applied
+		l.target.index = max(l.target.index, l.target.lastReported)
+		l.target.lastReported = info.Applied
 	}
 }

@@ -15,12 +15,12 @@ import (
 
 // snapshotStats tracks log growth in bytes to trigger snapshots. Raft counts only entries, and they can be large.
 type snapshotStats struct {
-	entries       atomic.Int64 // entries appended since the node was opened
-	bytes         atomic.Int64
-	bytesSince    atomic.Int64
-	snapshotTime  atomic.Int64 // unix time of the last snapshot, nanoseconds
-	snapshotIndex atomic.Uint64
-	wake          chan struct{}
+	entries            atomic.Int64 // entries appended since the node was opened
+	bytes              atomic.Int64
+	bytesSinceSnapshot atomic.Int64
+	snapshotTime       atomic.Int64 // unix time of the last snapshot, nanoseconds
+	snapshotIndex      atomic.Uint64
+	wake               chan struct{}
 }
 
 // wakeEvery is the number of appended entries after which [raftNode.maintainLog] is woken.
@@ -30,7 +30,7 @@ const wakeEvery = 1024
 func (d *data) onLogAppend(entries, bytes int) {
 	stats := &d.snapshotStats
 	stats.bytes.Add(int64(bytes))
-	sinceSnapshot := stats.bytesSince.Add(int64(bytes))
+	sinceSnapshot := stats.bytesSinceSnapshot.Add(int64(bytes))
 	entriesAfter := stats.entries.Add(int64(entries))
 	entriesBefore := entriesAfter - int64(entries)
 	if sinceSnapshot >= d.cfg.SnapshotBytes || entriesBefore/wakeEvery != entriesAfter/wakeEvery {
@@ -50,7 +50,7 @@ func (st *snapshotStats) recordRestored(meta *raft.SnapshotMeta) {
 
 // recordTaken records the index and time of a new snapshot, and resets the count of log growth.
 func (st *snapshotStats) recordTaken(index uint64) {
-	st.bytesSince.Store(0)
+	st.bytesSinceSnapshot.Store(0)
 	st.snapshotTime.Store(time.Now().UnixNano())
 	st.snapshotIndex.Store(index)
 }
@@ -82,7 +82,7 @@ func (rn *raftNode) maintainLog(ctx context.Context) {
 		retry = nil
 		rn.updateRaftSettings()
 		// A snapshot rewrites the whole state, so the log must also have grown by the size of the state.
-		if s.snapshotStats.bytesSince.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
+		if s.snapshotStats.bytesSinceSnapshot.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
 			continue
 		}
 

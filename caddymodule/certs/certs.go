@@ -116,7 +116,7 @@ type Keeper struct {
 	waitingHandshakes sync.Map
 
 	workers        sync.WaitGroup
-	wakeWatch      chan struct{} // wakes the watch goroutine when the configuration changes
+	configChanged  chan struct{} // wakes the watch goroutine when the configuration changes
 	wakePrefetch   chan struct{} // wakes the prefetch goroutine when the configuration changes
 	domainsChanged chan struct{} // wakes the watch goroutine when the domains change
 }
@@ -128,7 +128,7 @@ func New(node Node) *Keeper {
 		node:           node,
 		limiter:        domaintls.NewLimiter(),
 		issuances:      domaintls.NewLog(),
-		wakeWatch:      make(chan struct{}, 1),
+		configChanged:  make(chan struct{}, 1),
 		wakePrefetch:   make(chan struct{}, 1),
 		domainsChanged: make(chan struct{}, 1),
 	}
@@ -156,7 +156,7 @@ func (k *Keeper) Configure(c *Certificates) { k.limiter.Configure(c.limits()) }
 func (k *Keeper) Wake() {
 	k.issuances.EndLocalBackoffs()
 	k.evictSuperseded()
-	wake(k.wakeWatch)
+	wake(k.configChanged)
 	wake(k.wakePrefetch)
 }
 

@@ -33,7 +33,7 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 
 	switch event.Name() {
 	case "cert_obtaining":
-		if err := c.loadRestoredBeforeIssuing(ctx, subject); err != nil {
+		if err := c.loadRestoredCABeforeIssuing(ctx, subject); err != nil {
 			k.cancelHandshakes(subject)
 			return err
 		}
@@ -48,7 +48,7 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 	case "cert_failed":
 		err, _ := event.Data["error"].(error)
 		issuers, _ := event.Data["issuers"].([]string)
-		k.onFailed(storage, subject, joinIssuerKeys(issuers), err)
+		k.recordIssuanceFailure(storage, subject, joinIssuerKeys(issuers), err)
 		k.cancelHandshakes(subject)
 	case "cached_managed_cert":
 		names, _ := event.Data["sans"].([]string)

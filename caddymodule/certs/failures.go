@@ -145,9 +145,9 @@ func (k *Keeper) reportResult(name string, err error) {
 // and the CA are not at fault in that case, so the usual, longer backoff does not apply.
 const storeRetryDelay = 10 * time.Second
 
-// onFailed records that the given issuers failed to issue or renew the certificate for name, and starts a backoff. If
-// the CA has reported a rate limit, the backoff may cover a whole group of names.
-func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err error) {
+// recordIssuanceFailure records that the given issuers failed to issue or renew the certificate for name, and starts a
+// backoff. If the CA has reported a rate limit, the backoff may cover a whole group of names.
+func (k *Keeper) recordIssuanceFailure(storage certmagic.Storage, name, issuers string, err error) {
 	domain, notCoveredErr := k.Allow(name)
 	if notCoveredErr != nil {
 		return // no DGate domain covers the name, so it belongs to Caddy's own configuration

@@ -192,7 +192,7 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 
 	record, ok := k.issuances.Get(name)
 	if !ok || !time.Now().Before(record.RetryAt) { // the event handler has not recorded this failure
-		k.onFailed(config.ctx.Storage(), name, "", err) // "" means that the issuers are unknown
+		k.recordIssuanceFailure(config.ctx.Storage(), name, "", err) // "" means that the issuers are unknown
 		record, _ = k.issuances.Get(name)
 	}
 	k.node.Logger().Warn(

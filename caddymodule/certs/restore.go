@@ -115,9 +115,9 @@ func (c *Config) loadRestored(ctx context.Context) error {
 	return nil
 }
 
-// loadRestoredBeforeIssuing calls loadRestored if one of Caddy's own CAs issues the certificate for name. That keeps a
-// CA that a restore has just replaced from adding a certificate to the restored storage.
-func (c *Config) loadRestoredBeforeIssuing(ctx context.Context, name string) error {
+// loadRestoredCABeforeIssuing calls loadRestored if one of Caddy's own CAs issues the certificate for name. That keeps
+// a CA that a restore has just replaced from adding a certificate to the restored storage.
+func (c *Config) loadRestoredCABeforeIssuing(ctx context.Context, name string) error {
 	if c != c.keeper.node.Config() || c.keeper.node.Store.DB() == nil {
 		return nil
 	}

@@ -43,7 +43,7 @@ func (k *Keeper) watch(ctx context.Context) {
 		timer.Reset(watchInterval)
 		select {
 		case <-timer.C:
-		case <-k.wakeWatch:
+		case <-k.configChanged:
 		case <-k.domainsChanged: // check after a delay, to cover a burst of changes
 			timer.Reset(recheckDelay)
 			select {

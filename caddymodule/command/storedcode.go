@@ -40,7 +40,7 @@ func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resou
 		addModulesOf(r.Key())
 
 		// A hook that selects the upstream may choose any service of the namespace.
-		mayChooseAnyService := routes[i].allCode.matchEveryPattern(upstreamHook)
+		mayChooseAnyService := routes[i].allCode.matchEveryPattern(upstreamHookPattern)
 		for _, service := range services[r.Namespace] {
 			if mayChooseAnyService || r.HasService(func(name string) bool { return name == service.Name }) {
 				addModulesOf(service)

@@ -17,12 +17,12 @@ type storedRoute struct {
 	service *resource.Service // nil if the route has no service
 	steps   []storedStep      // the namespace's steps, then the route's, then the service's
 
-	// guardBypassable is true if this route has a guard (a step that can reject requests) that another route in the
+	// hasBypassableGuard is true if this route has a guard (a step that can reject requests) that another route in the
 	// namespace lacks, and that other route has a path parameter or wildcard. A request could then bypass the guard by
 	// matching the other route.
-	guardBypassable bool
-	strictPaths     bool       // the setting of the route's namespace
-	routeModules    moduleList // the modules that the route lists in its "modules" field
+	hasBypassableGuard bool
+	strictPaths        bool       // the setting of the route's namespace
+	routeModules       moduleList // the modules that the route lists in its "modules" field
 
 	// sharesNamespaceWithOtherApp is true if the namespace has a route that does not use this route's service, and
 	// whose path begins with literal text.
@@ -218,7 +218,7 @@ func markInstances(routes []storedRoute, services map[resource.Key]*resource.Ser
 	}
 }
 
-// markBypassableGuards sets guardBypassable on each route that has a rejecting step that some other route in its
+// markBypassableGuards sets hasBypassableGuard on each route that has a rejecting step that some other route in its
 // namespace lacks. Only other routes with a path parameter or wildcard count, because only they can match an ambiguous
 // path, such as one with %2F or //.
 func markBypassableGuards(routes []storedRoute) {
@@ -248,7 +248,7 @@ func markBypassableGuards(routes []storedRoute) {
 	}
 
 	for i, r := range routes {
-		routes[i].guardBypassable = r.countSteps(func(s storedStep) bool {
+		routes[i].hasBypassableGuard = r.countSteps(func(s storedStep) bool {
 			return s.canReject && patternRoutesWithStep[stepID(r, s)] < patternRoutes[r.Namespace]
 		}) > 0
 	}

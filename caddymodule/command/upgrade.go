@@ -30,20 +30,20 @@ var defaultExport = regexp.MustCompile(`\b(export|as)\s+default\b`)
 
 // These patterns infer from a module's source what it may do. They follow no variables, so they match in case of doubt.
 var (
-	requestHook        = regexp.MustCompile(`\brequestModifier\b`)
-	responseHook       = regexp.MustCompile(`\bresponseModifier\b`)
-	upstreamHook       = regexp.MustCompile(`\bfetchUpstream(Url)?\b`)
-	errorHook          = regexp.MustCompile(`\berrorHandler\b`)
-	setsResponseHeader = regexp.MustCompile(`(?s)\bsetHeader\b|\bresponse\(\).*\bheaders\b`)
-	setsCookie         = regexp.MustCompile(`(?i)cookie\(`)
-	setsHost           = regexp.MustCompile(`(?i)\.host\s*=[^=]|\.set\(\s*\Whost["'\x60]`)
-	fetchesOrResponds  = regexp.MustCompile(`\b(fetch|WebSocket|Response)\b|\.status(\(|Code\s*=[^=])`)
-	getsRequest        = regexp.MustCompile(`\brequest\(\)`)
-	fetchesWithRequest = regexp.MustCompile(`\b(fetch|Request)\([^;]*,\s*[\w$]+(\.request\(\))?[\s,]*\)`)
-	callsService       = regexp.MustCompile(`(?s)\bservice\b.*\.fetch\(`)
-	passesHeaders      = regexp.MustCompile(`\breq(uest)?\b|\.headers\b`)
-	namesRequest       = regexp.MustCompile(`\.request\b|[{,]\s*request\s*[,}]`)
-	fetchesVariable    = regexp.MustCompile(`\.fetch\(\s*[\w$]+(\.request)?(\(\))?\s*([,)!]|as\b)`)
+	requestHook         = regexp.MustCompile(`\brequestModifier\b`)
+	responseHook        = regexp.MustCompile(`\bresponseModifier\b`)
+	upstreamHookPattern = regexp.MustCompile(`\bfetchUpstream(Url)?\b`)
+	errorHook           = regexp.MustCompile(`\berrorHandler\b`)
+	setsResponseHeader  = regexp.MustCompile(`(?s)\bsetHeader\b|\bresponse\(\).*\bheaders\b`)
+	setsCookie          = regexp.MustCompile(`(?i)cookie\(`)
+	setsHost            = regexp.MustCompile(`(?i)\.host\s*=[^=]|\.set\(\s*\Whost["'\x60]`)
+	fetchesOrResponds   = regexp.MustCompile(`\b(fetch|WebSocket|Response)\b|\.status(\(|Code\s*=[^=])`)
+	getsRequest         = regexp.MustCompile(`\brequest\(\)`)
+	fetchesWithRequest  = regexp.MustCompile(`\b(fetch|Request)\([^;]*,\s*[\w$]+(\.request\(\))?[\s,]*\)`)
+	callsService        = regexp.MustCompile(`(?s)\bservice\b.*\.fetch\(`)
+	passesHeaders       = regexp.MustCompile(`\breq(uest)?\b|\.headers\b`)
+	namesRequest        = regexp.MustCompile(`\.request\b|[{,]\s*request\s*[,}]`)
+	fetchesVariable     = regexp.MustCompile(`\.fetch\(\s*[\w$]+(\.request)?(\(\))?\s*([,)!]|as\b)`)
 )
 
 // strictChanges are the behavior changes whose warnings fail a plain --strict, so they must not start to match further
@@ -58,7 +58,7 @@ var strictChanges = []behaviorChange{
 	{
 		state.LevelAccess, "HEAD requests must pass the steps of the route for GET, even if a wider route matches",
 		func(r storedRoute) bool {
-			return r.guardBypassable && slices.Contains(r.Methods, "GET") && !slices.Contains(r.Methods, "HEAD")
+			return r.hasBypassableGuard && slices.Contains(r.Methods, "GET") && !slices.Contains(r.Methods, "HEAD")
 		},
 	},
 	{state.LevelAccess, "the cors step of a route or service replaces that of the namespace", func(r storedRoute) bool {
@@ -82,7 +82,7 @@ var strictChanges = []behaviorChange{
 		"a request for another route must pass these routes' steps, or gets 400, if an upstream could read its path as theirs, " +
 			"as with %2F or //; set literalPaths on the service if it takes paths literally",
 		func(r storedRoute) bool {
-			return r.guardBypassable
+			return r.hasBypassableGuard
 		},
 	},
 	{
@@ -179,7 +179,7 @@ var strictChanges = []behaviorChange{
 		mayServeRefused,
 	},
 	{state.LevelSteps, "the fetchUpstream of a module in use now runs", func(r storedRoute) bool {
-		return r.hasModuleStep(upstreamHook)
+		return r.hasModuleStep(upstreamHookPattern)
 	}},
 }
 
@@ -247,7 +247,7 @@ var behaviorChanges = []behaviorChange{
 		state.LevelDeclared,
 		"a URL from fetchUpstream that names an instance of the service gets the service's credential, " +
 			"and 503 while that instance fails its health checks",
-		func(r storedRoute) bool { return r.hasInstances && r.allCode.matchEveryPattern(upstreamHook) },
+		func(r storedRoute) bool { return r.hasInstances && r.allCode.matchEveryPattern(upstreamHookPattern) },
 	},
 }
 

@@ -69,7 +69,7 @@ func (m backupMetrics) collect(out chan<- prometheus.Metric, status backup.Statu
 		return
 	}
 
-	if !status.Untouched { // without a backup being due, none must look overdue
+	if !status.NothingToBackUp { // without a backup being due, none must look overdue
 		out <- gauge(m.last, float64(max(status.Last.Time.Unix(), 0)))
 	}
 	out <- gauge(m.interval, status.Interval.Seconds())

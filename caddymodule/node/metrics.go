@@ -201,7 +201,7 @@ func (m *metrics) collectRoutes(out chan<- prometheus.Metric) {
 func (m *metrics) collectServices(out chan<- prometheus.Metric) {
 	g := m.node.Gateway
 	for name, s := range g.Services() {
-		if collectDurations(out, m.upstreamDuration, &s.Took, name.Namespace, name.Service) {
+		if collectDurations(out, m.upstreamDuration, &s.AttemptDurations, name.Namespace, name.Service) {
 			out <- counter(m.upstreamFailures, s.Failures.Load(), name.Namespace, name.Service)
 		}
 	}
@@ -237,7 +237,7 @@ func (m *metrics) collectOpenNode(out chan<- prometheus.Metric) {
 	collectDurations(out, m.buildDuration, g.BuildDurations())
 	out <- gauge(m.buildSuccessful, boolToFloat(compileErr == nil))
 
-	failedChecks := m.node.SelfCheck().CheckNames()
+	failedChecks := m.node.SelfCheck().FailedChecks()
 	for _, check := range adminapi.Checks {
 		out <- gauge(m.selfCheck, boolToFloat(!slices.Contains(failedChecks, check)), check)
 	}
@@ -260,7 +260,7 @@ func collectDurations(
 
 	buckets := make(map[float64]uint64, len(cumulativeCounts))
 	for i, n := range cumulativeCounts {
-		buckets[telemetry.Bounds[i].Seconds()] = n
+		buckets[telemetry.DurationBounds[i].Seconds()] = n
 	}
 	out <- prometheus.MustNewConstHistogram(d, count, sum.Seconds(), buckets, labels...)
 	return true

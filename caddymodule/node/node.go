@@ -137,7 +137,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Stats = &traffic.Reporter{
 		Recorder: n.Gateway.Traffic,
 		Cluster:  messenger{n.Store, statsSubject},
-		Node:     &alerts{node: n, scans: map[string]quotaScan{}},
+		Node:     &alertSource{node: n, scans: map[string]quotaScan{}},
 		InFlight: n.inFlight,
 	}
 

@@ -118,7 +118,7 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	serving := caughtUp && !caddy.Exiting()
 
 	faults := n.SelfCheck()
-	check := PeerCheck{Failed: faults.CheckNames(), Applied: applied, Serving: serving, Pool: n.trafficPool()}
+	check := PeerCheck{Failed: faults.FailedChecks(), Applied: applied, Serving: serving, Pool: n.trafficPool()}
 	check.WithoutJoin = n.Store.Status().WithoutJoin
 	affectingClients := slices.DeleteFunc(faults, func(f adminapi.Fault) bool {
 		return f.Check == adminapi.CheckLeader || f.Check == adminapi.CheckJoin

@@ -75,9 +75,9 @@ func (n *Node) serveStats(_ context.Context, request []byte) (any, error) {
 	return n.Stats.Respond(request)
 }
 
-// alerts implements [traffic.Node]. It supplies traffic reports with this node's unhealthy upstreams, expiring
+// alertSource implements [traffic.Node]. It supplies traffic reports with this node's unhealthy upstreams, expiring
 // certificates, API keys and nearly exhausted quotas.
-type alerts struct {
+type alertSource struct {
 	node *Node
 
 	mu    sync.Mutex
@@ -94,17 +94,17 @@ func (n *Node) inFlight(yield func(traffic.InFlight) bool) {
 }
 
 // UnhealthyUpstreams implements [traffic.Node].
-func (a *alerts) UnhealthyUpstreams(selected func(string) bool) iter.Seq[traffic.Upstream] {
+func (a *alertSource) UnhealthyUpstreams(selected func(string) bool) iter.Seq[traffic.Upstream] {
 	return a.node.Gateway.UnhealthyUpstreams(selected)
 }
 
 // ExpiringCertificates implements [traffic.Node].
-func (a *alerts) ExpiringCertificates(selected func(string) bool) iter.Seq[traffic.Certificate] {
+func (a *alertSource) ExpiringCertificates(selected func(string) bool) iter.Seq[traffic.Certificate] {
 	return a.node.Certs.Expiring(selected)
 }
 
 // Keys implements [traffic.Node]. It lists the stored API keys that match the query.
-func (a *alerts) Keys(ctx context.Context, query *traffic.Query) (keys []traffic.KeyUse, err error) {
+func (a *alertSource) Keys(ctx context.Context, query *traffic.Query) (keys []traffic.KeyUse, err error) {
 	namespace := "" // "" lists all namespaces
 	if len(query.Namespaces) == 1 {
 		namespace = query.Namespaces[0]
@@ -160,7 +160,7 @@ type quotaScan struct {
 
 // NearlyExhaustedQuotas implements [traffic.Node]. It returns the nearly exhausted quotas of the selected namespaces,
 // from cached scans where possible.
-func (a *alerts) NearlyExhaustedQuotas(
+func (a *alertSource) NearlyExhaustedQuotas(
 	ctx context.Context,
 	selectsNamespace func(string) bool,
 ) (all traffic.Quotas, err error) {
@@ -190,7 +190,7 @@ func (a *alerts) NearlyExhaustedQuotas(
 
 // scanQuotas checks the consumers of a namespace against its quotas, up to maxQuotaChecks lookups. The result has the
 // fullest of the nearly exhausted quotas, and the time until which it may be cached.
-func (a *alerts) scanQuotas(
+func (a *alertSource) scanQuotas(
 	ctx context.Context, namespace string, quotas ratelimit.Quotas,
 ) (scan quotaScan, err error) {
 	checks := 0

@@ -26,8 +26,8 @@ type storeMetrics struct {
 
 // newStoreMetrics creates the metrics, and adds to descs those that are read at scrape time.
 func newStoreMetrics(descs *descList) storeMetrics {
-	bounds := make([]float64, len(telemetry.Bounds))
-	for i, bound := range telemetry.Bounds {
+	bounds := make([]float64, len(telemetry.DurationBounds))
+	for i, bound := range telemetry.DurationBounds {
 		bounds[i] = bound.Seconds()
 	}
 

@@ -130,7 +130,7 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Option
 
 	settings.Gateway.Logger = g.log
 	settings.Gateway.Proxies = g.proxy
-	settings.Gateway.Scripted = g.proxy.Scripted() // forwards the requests of scripts and mirrors
+	settings.Gateway.ScriptForwarder = g.proxy.Scripted() // forwards the requests of scripts and mirrors
 	settings.Gateway.Policies = g.policies
 	if err := g.node.Use(&settings); err != nil { // applies the settings
 		return err

@@ -30,7 +30,7 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 	state := request.StateOf(r)
 	extra := state.EnsureExtra()
 	outerOnResult := state.OnResult
-	heldWriter := &heldResponse{request: r, earlierFault: state.Fault}
+	heldWriter := &heldResponse{request: r, earlierFault: state.LastFault}
 	heldWriter.ResponseWriter = w
 	heldWriter.HeaderHook = heldWriter // the embedded Interceptor calls BeforeHeader
 	extra.Service = a.Service
@@ -88,7 +88,7 @@ type heldResponse struct {
 // BeforeHeader discards an error response that follows from a failure of the service, also if a hook has written it.
 func (h *heldResponse) BeforeHeader(status int) {
 	if !h.decided && status >= http.StatusOK {
-		failed := request.StateOf(h.request).Fault != h.earlierFault // this attempt has recorded a new fault
+		failed := request.StateOf(h.request).LastFault != h.earlierFault // this attempt has recorded a new fault
 		h.decided = true
 		h.DropResponse = failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
 	}

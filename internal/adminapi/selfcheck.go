@@ -39,7 +39,7 @@ type Fault struct {
 type Faults []Fault
 
 // FailedChecks returns the names of the checks that have failed. [CheckJoin] only warns, and is left out.
-func (faults Faults) CheckNames() (names []string) {
+func (faults Faults) FailedChecks() (names []string) {
 	for _, f := range faults {
 		if f.Check != CheckJoin {
 			names = append(names, f.Check)

@@ -127,10 +127,10 @@ type loader struct {
 	// withheldRemovals are the unlisted members whose deletion is part of a canary that was not promoted.
 	withheldRemovals map[resource.Key]bool
 
-	displaced        map[resource.Key]bool // the stored resources that conflict with applied ones
-	removals         []Change
-	requirements     required.Namespaces // the namespaces to which this load must give the safe defaults
-	unlistedWarnings lint.Findings       // warnings about resources that are no longer listed
+	conflictsWithEdits map[resource.Key]bool // the stored resources that conflict with applied ones
+	removals           []Change
+	requirements       required.Namespaces // the namespaces to which this load must give the safe defaults
+	unlistedWarnings   lint.Findings       // warnings about resources that are no longer listed
 }
 
 // resourceDecision is what a load has found out about one listed resource, and whether it applies it.
@@ -195,7 +195,7 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	if err := l.planRequiredNamespaces(ctx); err != nil {
 		return err
 	}
-	if l.displaced, err = l.displacedByEdits(); err != nil {
+	if l.conflictsWithEdits, err = l.findConflictsWithEdits(); err != nil {
 		return err
 	}
 	// Plan the deletion of project members that are no longer listed, and update the listings of all unlisted

@@ -195,7 +195,7 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 
 	switch {
 	// A resource that conflicts with a listed one cannot be in a missing file: it was renamed.
-	case l.files.MayBeIncomplete && !l.displaced[key]:
+	case l.files.MayBeIncomplete && !l.conflictsWithEdits[key]:
 		return "nothing is deleted while a pattern of the option resources matches no resource file", nil
 	// Revoking a key cannot wait for a canary that has nothing to do with it.
 	case l.withheldRemovals[key], status.hasWithheldResource && !isKeyOrToken(key):
@@ -235,7 +235,7 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 	matchesAnEdition := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == publicDigest })
 	message := fmt.Sprintf("%s is no longer in %s", key, list.File)
 	switch {
-	case l.displaced[key] && (matchesAnEdition || justRemoved):
+	case l.conflictsWithEdits[key] && (matchesAnEdition || justRemoved):
 		l.removals = append(l.removals, Change{Key: key, If: state.IfVersion(rec.Version)})
 		l.unlistedWarnings = append(l.unlistedWarnings, lint.ReplacedLeftover.At(
 			key, "", "%s, and is deleted because it conflicts with a listed %s", message, key.Kind,
@@ -314,7 +314,7 @@ func (l *loader) recordLeftover(key resource.Key, list *listing, name string) er
 }
 
 // findConflictsWithEdits returns the stored resources that conflict with those that this load applies.
-func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
+func (l *loader) findConflictsWithEdits() (map[resource.Key]bool, error) {
 	conflicting := map[resource.Key]bool{}
 	for _, item := range l.decisions {
 		if !item.apply || item.matchesStored {

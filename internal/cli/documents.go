@@ -21,13 +21,13 @@ func (s *commands) addDocumentFlags(cmd *cobra.Command, v verb) {
 		cmd.Flags().IntVar(&s.limit, "limit", 100, "maximum number of documents to list, up to 1000")
 		cmd.Flags().IntVar(&s.offset, "offset", 0, "number of documents to skip")
 	case "delete":
-		cmd.Flags().BoolVar(&s.all, "all", false, "delete all documents of the collection")
+		cmd.Flags().BoolVar(&s.allDocuments, "all", false, "delete all documents of the collection")
 	}
 }
 
 // requiredKeys returns the keys that must be given: the usual ones, but without the ID if --all is set.
 func (s *commands) requiredKeys(kind *resource.Kind, usual []string) []string {
-	if s.all {
+	if s.allDocuments {
 		return without(usual, kind.KeyFields()[len(kind.KeyFields())-1])
 	}
 	return usual

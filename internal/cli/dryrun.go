@@ -85,7 +85,7 @@ func setOperations(
 func deleteOperations(
 	ctx context.Context, s *commands, client *adminclient.Client, in *input,
 ) (ops []adminclient.Operation, err error) {
-	if !s.all {
+	if !s.allDocuments {
 		return []adminclient.Operation{{Delete: in.key()}}, nil
 	}
 

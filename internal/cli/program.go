@@ -118,7 +118,7 @@ type commands struct {
 
 	// Flags of documents.
 	limit, offset int
-	all           bool
+	allDocuments  bool
 }
 
 // Exit returns an error that ends the program with the given exit code. If text is empty, nothing is printed.

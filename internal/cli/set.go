@@ -152,7 +152,7 @@ func describeReplacement(kind *resource.Kind, key resource.Key, before, after js
 	for _, f := range kind.Fields {
 		switch old := oldFields[f.Name]; {
 		case bytes.Equal(old, newFields[f.Name]): // unchanged
-		case f.Quiet || f.Type == "bytes": // large or secret, so the old value is not shown
+		case f.IsLargeOrSecret || f.Type == "bytes": // large or secret, so the old value is not shown
 			changes = append(changes, f.Name)
 		case old == nil:
 			changes = append(changes, f.Name+" (was not set)")

@@ -212,7 +212,7 @@ func (s *commands) addVerbFlags(cmd *cobra.Command, kind *resource.Kind, v verb,
 }
 
 func runDelete(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
-	if s.all {
+	if s.allDocuments {
 		return deleteAllDocuments(ctx, client, in)
 	}
 	return nameLinkedResourcesInError(ctx, client, in.key(), client.Delete(ctx, in.key(), adminclient.Condition{}))

@@ -62,8 +62,8 @@ var compiledFiles = sync.OnceValues(func() (map[string]file, error) {
 	return files, nil
 })
 
-// Wanted reports whether a request comes from a browser that opens the page. Programs do not ask for HTML.
-func Wanted(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
+// WantsPage reports whether a request comes from a browser that opens the page. Programs do not ask for HTML.
+func WantsPage(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
 
 // Serve responds with the named file.
 func Serve(w http.ResponseWriter, r *http.Request, name string) error {

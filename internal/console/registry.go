@@ -47,7 +47,7 @@ func registryJSON() ([]byte, error) {
 				Label:    f.Label,
 				Choices:  f.Choices,
 				Toggle:   f.IsToggle,
-				Quiet:    f.Quiet,
+				Quiet:    f.IsLargeOrSecret,
 				Secret:   f.Secret,
 				Refers:   referencedKinds[f.Name],
 			})

@@ -49,15 +49,15 @@ func TestAttempts(t *testing.T) {
 		s := Subject{Task: "mirror", Name: "http://ada:secret@copy/a?key=secret"}
 		const failing, recovered = "mirror http://copy/a failing: down", "mirror http://copy/a recovered"
 		for range 100 {
-			l.Attempted(s, errDown)
-			l.Attempted(s, nil)
+			l.RecordAttempt(s, errDown)
+			l.RecordAttempt(s, nil)
 		}
 
 		expect(t, l.Events(), failing, recovered, failing)
 		time.Sleep(settleTime)
-		l.Attempted(s, nil)
+		l.RecordAttempt(s, nil)
 		expect(t, l.Failing())
-		l.Attempted(s, errDown)
+		l.RecordAttempt(s, errDown)
 		expect(t, l.Failing(), failing)
 		time.Sleep(failureLapse)
 		expect(t, l.Failing())

@@ -65,8 +65,8 @@ func (l *Log) set(s Subject, err error, stillExists func() bool) (e Event, chang
 	return e, true
 }
 
-// Attempted records the result of work that may happen for every request, and logs a change of its state.
-func (l *Log) Attempted(s Subject, err error) {
+// RecordAttempt records the result of work that may happen for every request, and logs a change of its state.
+func (l *Log) RecordAttempt(s Subject, err error) {
 	if !l.mustRecord(s, err) {
 		return
 	}

@@ -49,7 +49,7 @@ func (g *Gateway) callableService(ctx context.Context, namespace, name string) (
 	if cand, ok := ctx.Value(candidateKey{}).(*Candidate); ok {
 		t = cand.table
 	}
-	if t == nil || g.options.Load().Scripted == nil {
+	if t == nil || g.options.Load().ScriptForwarder == nil {
 		return nil, errors.New("services are not available here")
 	}
 	return t.Namespaces[namespace].lookUpAndRecordService(ctx, namespace, name)
@@ -78,10 +78,10 @@ func (n *Namespace) HasTarget(service, address string) bool {
 func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.Resend) http.RoundTripper {
 	req := upstream.Request{
 		RoutePreserveHost: route.PreserveHost, NamespacePreserveHost: n.variants.objs.namespace.PreserveHost,
-		ForwardPrefix: route.ForwardPrefix, StrippedPrefix: r.Stripped,
-		Service: n.Services[r.Service], PreferredAddresses: r.Preferred,
+		ForwardPrefix: route.ForwardPrefix, StrippedPrefix: r.StrippedPrefix,
+		Service: n.Services[r.Service], PreferredAddresses: r.PreferredAddresses,
 	}
-	if r.OwnHost {
+	if r.HostSetByHook {
 		req.HostOverride = r.Host
 	}
 	return upstream.WithRouteSettings(to, req, r.Host)

@@ -52,7 +52,7 @@ type Options struct {
 	// Proxies, DiscoverUpstreams and Resolvers are as in [upstream.Options]. ScriptForwarder forwards the requests that
 	// scripts make; without it, they cannot call services.
 	Proxies           upstream.Proxies
-	Scripted          upstream.Forwarder
+	ScriptForwarder   upstream.Forwarder
 	DiscoverUpstreams bool
 	Resolvers         []string
 	// CheckSocket checks the Unix sockets of a service before it is stored. It may be nil.
@@ -105,8 +105,8 @@ type Gateway struct {
 	precompiled      progress      // changes after each pass over the modules
 	startupCompiled  atomic.Bool   // the modules have been compiled once since the start
 
-	rehearsing sync.Mutex
-	rehearsers map[string]*Rehearser // by the ID of their candidate
+	rehearsersMu sync.Mutex
+	rehearsers   map[string]*Rehearser // by the ID of their candidate
 
 	building       sync.Mutex // held while a table or a variant of a route is compiled; see [variants]
 	swapping       sync.Mutex // held while the table or the options change
@@ -154,8 +154,8 @@ func (g *Gateway) Configure(options Options) {
 	defer g.swapping.Unlock()
 	g.pools.Configure(upstream.Options{
 		Proxies:           options.Proxies,
-		InternalForwarder: options.Scripted,
-		Discover:          options.DiscoverUpstreams,
+		InternalForwarder: options.ScriptForwarder,
+		AllowsDiscovery:   options.DiscoverUpstreams,
 		Resolvers:         options.Resolvers,
 		Tags:              tagsHeader,
 		MaxBody:           cmp.Or(options.Limits.Body, js.DefaultBody),

@@ -23,7 +23,7 @@ type Trace struct {
 
 // CalledService returns the name of the service if the request has reached it, or else "".
 func (t *Trace) CalledService() string {
-	if t.Upstream() == "" && t.Fault == nil {
+	if t.Upstream() == "" && t.LastFault == nil {
 		return ""
 	}
 	return t.Service
@@ -118,7 +118,7 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 
 	// The path of r is sent as it is if a hook has asked for that, or if a step has rewritten it.
 	stepsMayRewrite := m.Route.Chain != nil
-	req.UseRequestPath = decisions.OwnPath || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
+	req.UseRequestPath = decisions.SendsPathAsIs || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
 
 	req.Attempts = &d.trace.Attempts
 	req.AttemptTimer = &d.trace.Script

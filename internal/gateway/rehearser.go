@@ -27,8 +27,8 @@ type Rehearser struct {
 // Rehearser returns the rehearser of a candidate, which it creates on first use. [Gateway.NewReplayGateway] must be
 // set.
 func (g *Gateway) Rehearser(id string) *Rehearser {
-	g.rehearsing.Lock()
-	defer g.rehearsing.Unlock()
+	g.rehearsersMu.Lock()
+	defer g.rehearsersMu.Unlock()
 	if g.rehearsers == nil {
 		g.rehearsers = map[string]*Rehearser{}
 	}
@@ -46,10 +46,10 @@ func (g *Gateway) Rehearser(id string) *Rehearser {
 
 // ReleaseRehearser releases the rehearser of a candidate.
 func (g *Gateway) ReleaseRehearser(id string) {
-	g.rehearsing.Lock()
+	g.rehearsersMu.Lock()
 	r := g.rehearsers[id]
 	delete(g.rehearsers, id)
-	g.rehearsing.Unlock()
+	g.rehearsersMu.Unlock()
 	if r == nil {
 		return
 	}
@@ -82,7 +82,7 @@ func (r *Rehearser) ReplayableMatch(cand *Candidate, m Match) Match {
 		options.Logger = zap.NewNop()
 		options.Proxies = nil
 		options.Policies = nil
-		options.Scripted = nil
+		options.ScriptForwarder = nil
 		r.replay.Configure(options)
 	}
 

@@ -59,7 +59,7 @@ func BenchmarkMeasure(b *testing.B) {
 		if telemetry.Traced(ctx) {
 			b.Fatal("a trace is recorded")
 		}
-		for _, took := range []*telemetry.Durations{&service.Took, &hook.CallDurations} {
+		for _, took := range []*telemetry.Durations{&service.AttemptDurations, &hook.CallDurations} {
 			began := time.Now()
 			took.Observe(time.Since(began))
 		}

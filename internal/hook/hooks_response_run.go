@@ -53,9 +53,9 @@ func (r *ResponseModifierRun) RestoreHeadersWith(restore func(http.Header)) {
 // Wait runs the hook until it either settles or needs the response body from DeliverBody.
 func (r *ResponseModifierRun) Wait() { r.run.WaitUntil(r.WantsBody) }
 
-// Resume runs the hook as far as possible without blocking, and reports whether the hook has settled. A hook that has
-// timed out counts as settled.
-func (r *ResponseModifierRun) Resume() bool { return r.run.Resume() }
+// ResumeAndCheckDone runs the hook as far as possible without blocking, and reports whether the hook has settled. A
+// hook that has timed out counts as settled.
+func (r *ResponseModifierRun) ResumeAndCheckDone() bool { return r.run.Resume() }
 
 // Done reports whether the hook has settled.
 func (r *ResponseModifierRun) Done() bool { return r.run.Done() }

@@ -26,7 +26,7 @@ func (f *frame) markHostAsRead() {
 			URL:     absoluteURL(s.r),
 			Route:   s.info.Route,
 			Service: s.ownHostTransport,
-			Loops:   f.cdnLoop,
+			CDNLoop: f.cdnLoop,
 		}
 	}
 }

@@ -5,14 +5,14 @@ import "net/http"
 // Resend describes the request of a route that a hook sends with service(name).fetch(ctx.request()).
 type Resend struct {
 	// Host is the request's host. HostSetByHook is true if a hook has set it.
-	Host    string
-	OwnHost bool
+	Host          string
+	HostSetByHook bool
 	// StrippedPrefix is as in [Info], or "" if a step has changed the path.
-	Stripped string
+	StrippedPrefix string
 	// PreferredAddresses is the list that fetchUpstream has returned, or nil. Service names the service with those
 	// addresses.
-	Preferred []string
-	Service   string
+	PreferredAddresses []string
+	Service            string
 }
 
 // AsRouted prepares a fetch that sends the request to a service as its route would. It takes the request's escaped path
@@ -20,15 +20,15 @@ type Resend struct {
 // the route's host and prefix. The route's stripPath and rewrite apply unless a step has changed the path.
 func (f *frame) AsRouted(path string, transport http.RoundTripper) (string, http.RoundTripper) {
 	info := &f.scope.info
-	resend := Resend{Host: f.scope.r.Host, OwnHost: info.State.hostSet()}
+	resend := Resend{Host: f.scope.r.Host, HostSetByHook: info.State.hostSet()}
 	if path == info.Path {
 		path = info.ServicePath
-		resend.Stripped = info.StrippedPrefix
+		resend.StrippedPrefix = info.StrippedPrefix
 	}
 
 	if service := info.service(); service != nil {
 		resend.Service = service.Name
-		resend.Preferred = info.State.Decisions().PreferredAddresses
+		resend.PreferredAddresses = info.State.Decisions().PreferredAddresses
 	}
 
 	if info.Services != nil {

@@ -20,7 +20,7 @@ type vmCache struct {
 
 	ctx, request, response, upstream, query, record members
 
-	leftovers          int  // the value of js.CallsWithLeftoverWork when this cache was created
+	leftoverCalls      int  // the value of js.CallsWithLeftoverWork when this cache was created
 	frames             int  // how many frames (one for each request on the VM) have used this cache
 	warnedUnusedResult bool // checkNonResponseResult has logged its warning
 
@@ -36,7 +36,7 @@ type vmCacheKey struct{}
 // if the cache were reused.
 func cacheOf(vm *js.VM) *vmCache {
 	latest := vm.CachedValue(vmCacheKey{}, func(vm *js.VM) any { return new(newVMCache(vm)) }).(**vmCache)
-	if old := *latest; old.leftovers != js.CallsWithLeftoverWork(vm) {
+	if old := *latest; old.leftoverCalls != js.CallsWithLeftoverWork(vm) {
 		*latest = newVMCache(vm)
 		(*latest).warnedUnusedResult = old.warnedUnusedResult
 	}
@@ -46,16 +46,16 @@ func cacheOf(vm *js.VM) *vmCache {
 func newVMCache(vm *js.VM) *vmCache {
 	rt := vm.Runtime()
 	return &vmCache{
-		vm:        vm,
-		rt:        rt,
-		leftovers: js.CallsWithLeftoverWork(vm),
-		ctx:       members{Table: ctxMethods},
-		request:   members{Table: requestMethods},
-		response:  members{Table: responseMethods},
-		upstream:  members{Table: upstreamMethods},
-		query:     members{Table: queryMethods},
-		record:    members{Table: recordMethods},
-		empty:     rt.ToValue(""),
+		vm:            vm,
+		rt:            rt,
+		leftoverCalls: js.CallsWithLeftoverWork(vm),
+		ctx:           members{Table: ctxMethods},
+		request:       members{Table: requestMethods},
+		response:      members{Table: responseMethods},
+		upstream:      members{Table: upstreamMethods},
+		query:         members{Table: queryMethods},
+		record:        members{Table: recordMethods},
+		empty:         rt.ToValue(""),
 	}
 }
 

@@ -72,7 +72,7 @@ func newIntl(vm *VM) goja.Value {
 					"Intl has no data for the locale "+
 						strconv.Quote(inspect.Truncate(call.Argument(0).String(), maxQuoted))+
 						"; falling back to English",
-					zap.String("module", vm.prog.entry),
+					zap.String("module", vm.prog.entryName),
 				)
 			})
 			return goja.Undefined()

@@ -67,7 +67,7 @@ var builtinLimits = map[string][]builtinLimit{
 			vm.installRegExpLimits()
 			vm.checkSearch(name, call)
 		}, "match", "matchAll", "search"),
-		withCheck((*VM).checkNormalized, "normalize"),
+		withCheck((*VM).checkNormalizable, "normalize"),
 		withCheck((*VM).checkConcat, "concat"),
 	),
 	"Array.prototype": slices.Concat(
@@ -93,8 +93,8 @@ var builtinLimits = map[string][]builtinLimit{
 		}, "every", "filter", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "forEach", "reduce",
 			"reduceRight", "some"),
 		// These work directly on the elements of a lazily parsed JSON array. With true, they first parse all elements.
-		unproxied(true, "copyWithin", "reverse", "shift", "splice", "unshift"),
-		unproxied(false, "includes", "indexOf", "lastIndexOf", "slice"),
+		lazyArrayFastPaths(true, "copyWithin", "reverse", "shift", "splice", "unshift"),
+		lazyArrayFastPaths(false, "includes", "indexOf", "lastIndexOf", "slice"),
 	),
 	"Function.prototype": {
 		{"call", func(vm *VM, o *goja.Object, name string) error { return vm.limitRecursion(o, name, vm.checkCall) }},

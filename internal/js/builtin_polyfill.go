@@ -117,7 +117,7 @@ func (vm *VM) wrapLocaleCompare(proto *goja.Object, name string) error {
 
 		call.This = vm.thisString(name, call)
 		return localized(call)
-	}, vm.checkNormalized)
+	}, vm.checkNormalizable)
 }
 
 // replaceArrayToLocaleString replaces Array.prototype.toLocaleString with a version that passes its arguments on to the

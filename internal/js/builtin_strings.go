@@ -253,7 +253,7 @@ func (vm *VM) checkLength(name string, s goja.String, limit int) {
 }
 
 // checkNormalizable throws if the receiver of a string method is too long for Unicode normalization.
-func (vm *VM) checkNormalized(name string, call *goja.FunctionCall) {
+func (vm *VM) checkNormalizable(name string, call *goja.FunctionCall) {
 	vm.checkLength(name, vm.coerceThis(call), maxNormalizedLength)
 }
 

@@ -30,7 +30,7 @@ const (
 // Program is a bundle that is ready to run. It is immutable and may be shared.
 type Program struct {
 	*compiler.Script
-	entry           string // the name of the entry module
+	entryName       string // the name of the entry module
 	entryFile       string
 	standardObjects bool
 
@@ -69,7 +69,7 @@ func (p *Program) Warnings() lint.Findings { return slices.Concat(p.warnings, p.
 func (p *Program) StandardObjects() bool { return p.standardObjects }
 
 // Entry returns the name of the entry module.
-func (p *Program) Entry() string { return p.entry }
+func (p *Program) Entry() string { return p.entryName }
 
 // Check validates a single module when it is stored. It checks the size, nesting, syntax and host module imports,
 // requires hooks to be functions, and runs the top level once under the limits. Imports of other modules are not
@@ -245,7 +245,7 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 	return &Program{
 		Script:               script,
 		inTrialRun:           true,
-		entry:                sources[0].Name,
+		entryName:            sources[0].Name,
 		entryFile:            sources[0].File(),
 		standardObjects:      sources[0].StandardObjects,
 		regexes:              new(sharedRegexes),

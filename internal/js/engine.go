@@ -83,7 +83,7 @@ type Engine struct {
 	env             func(context.Context) map[string]string
 	countFailure    func(hook string, kind Kind)
 	hasSecret       func(*VM, string) bool // see Module.HasSecret
-	replays         bool
+	isForReplay     bool
 
 	compilerOptions compiler.Options
 
@@ -138,7 +138,7 @@ func NewEngine(options Options) *Engine {
 		globals:         make(map[string]*Export, len(options.Globals)+len(builtinGlobals)),
 		env:             options.Env,
 		countFailure:    options.OnFailure,
-		replays:         options.IsForReplay,
+		isForReplay:     options.IsForReplay,
 		bodyPermits:     semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
 		compilations:    otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}

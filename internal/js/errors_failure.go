@@ -13,7 +13,7 @@ import (
 
 // fail ends the run with e, and returns r.
 func (r *Run) fail(e *Error) *Run {
-	e.Module = cmp.Or(e.Module, r.vm.prog.entry)
+	e.Module = cmp.Or(e.Module, r.vm.prog.entryName)
 	e.Hook = r.hook
 	r.value = nil
 	r.err = e
@@ -113,7 +113,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 		}
 	case Heap:
 		e.Message = fmt.Sprintf("exceeded the heap limit of %d MiB", vm.limits.Heap>>20)
-		if vm.watchdogSlot.heapLimit() > vm.watchdogSlot.heap {
+		if vm.watchdogSlot.heapLimit() > vm.watchdogSlot.baseHeapLimit {
 			e.Message += fmt.Sprintf(", raised to %d MiB for a large body", vm.watchdogSlot.heapLimit()>>20)
 		}
 	case Busy: // the process is short of memory

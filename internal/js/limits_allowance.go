@@ -42,7 +42,7 @@ func (s *watchSlot) cpuLimit() time.Duration {
 func (s *watchSlot) heapLimit() uint64 {
 	size := uint64(s.bufferedBytes.Load())
 	if size <= smallBody {
-		return s.heap
+		return s.baseHeapLimit
 	}
 
 	perByte := uint64(heapPerByte)
@@ -52,7 +52,7 @@ func (s *watchSlot) heapLimit() uint64 {
 
 	const mib = 1 << 20
 	roundedSize := (size + mib - 1) / mib * mib
-	return max(s.heap, s.heap+roundedSize*perByte)
+	return max(s.baseHeapLimit, s.baseHeapLimit+roundedSize*perByte)
 }
 
 // arrayLimit returns the maximum number of elements that one call of a built-in may process. The limit grows with the
@@ -94,5 +94,5 @@ func ResetCPUTimeForChunk(vm *VM, size int) {
 	vm.watchdogSlot.streamed += size
 }
 
-// ChunkTransformed raises the CPU limit for a chunk that passes through a TransformStream.
-func ChunkTransformed(vm *VM) { vm.watchdogSlot.chunks.Add(1) }
+// CountTransformedChunk raises the CPU limit for a chunk that passes through a TransformStream.
+func CountTransformedChunk(vm *VM) { vm.watchdogSlot.chunks.Add(1) }

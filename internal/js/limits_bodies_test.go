@@ -217,7 +217,7 @@ func TestAllowanceForStreams(t *testing.T) {
 	compute := func(vm *VM) {
 		for i, chunks := range []int{300, 1_000_000} {
 			for range chunks {
-				ChunkTransformed(vm)
+				CountTransformedChunk(vm)
 			}
 			got[i] = vm.watchdogSlot.cpuLimit() / time.Hour
 		}
@@ -235,7 +235,7 @@ func TestAllowanceForStreams(t *testing.T) {
 }
 
 func TestAllowanceNeedsSpareMemory(t *testing.T) {
-	s := watchSlot{watchdog: &watchdog{spareHeap: 1000 * mib}, heap: DefaultHeap}
+	s := watchSlot{watchdog: &watchdog{spareHeap: 1000 * mib}, baseHeapLimit: DefaultHeap}
 	s.raiseLimitsForBody(2 * mib)
 	for used, want := range map[uint64]uint64{999: 256 + 2*384, 1000: 256 + 2*64} {
 		s.watchdog.heapObjectBytes.Store(used * mib)

@@ -17,10 +17,10 @@ type crowded struct {
 func newCrowded(calls int) *crowded {
 	c := &crowded{dog: newWatchdog(), heap: 100 * mib}
 	c.dog.running.Store(true)
-	c.dog.baseline.Store(c.heap)
+	c.dog.heapBaseline.Store(c.heap)
 	for range calls {
 		w := newWatched(time.Hour)
-		w.watchdog, w.heap = c.dog, DefaultHeap
+		w.watchdog, w.baseHeapLimit = c.dog, DefaultHeap
 		w.begin(nil) //nolint:staticcheck // a slot may have no context
 		c.dog.slots, c.calls = append(c.dog.slots, &w.watchSlot), append(c.calls, w)
 	}

@@ -26,8 +26,8 @@ type watchdog struct {
 	inRound   atomic.Bool  // whether a call of timeSchedulerRound is in progress
 
 	// These heap readings from the last tick are used by scripts that start or resume before the next tick.
-	heapObjectBytes, baseline atomic.Uint64
-	parallel                  atomic.Int64 // number of running scripts, capped at the number of processors
+	heapObjectBytes, heapBaseline atomic.Uint64
+	parallel                      atomic.Int64 // number of running scripts, capped at the number of processors
 
 	mu        sync.Mutex
 	slots     []*watchSlot
@@ -119,7 +119,7 @@ func (w *watchdog) readHeap() heapSize {
 	w.heap.read()
 	size := w.heap.size()
 	w.heapObjectBytes.Store(size.objects)
-	w.baseline.Store(size.baseline)
+	w.heapBaseline.Store(size.baseline)
 	return size
 }
 

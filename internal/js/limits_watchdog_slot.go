@@ -31,7 +31,7 @@ type watchSlot struct {
 	ctx           context.Context // context of the call; may be nil
 	baseCPULimit  time.Duration   // CPU limit of one stretch
 	timeout       time.Duration   // limit of the call, in wall time
-	heap          uint64          // limit on heap growth, in bytes
+	baseHeapLimit uint64          // limit on heap growth, in bytes
 	exempt        bool            // whether Go work that is exempt from the CPU limit is running
 	timing        callTiming
 
@@ -56,7 +56,7 @@ func (s *watchSlot) begin(ctx context.Context) {
 	s.watchdog.wake()
 	s.ctx = ctx
 	s.timing = callTiming{}
-	s.heapGrowth = newGrowth(s.watchdog.baseline.Load())
+	s.heapGrowth = newGrowth(s.watchdog.heapBaseline.Load())
 	s.bufferedBytes.Store(0)
 	s.lazyFieldsRead.Store(0)
 	s.streamed = 0

@@ -159,7 +159,7 @@ func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
 
 	p.count++
 	vm.borrowerLoans = loans
-	vm.onLost = p.OnUnawaitedWork
+	vm.onUnawaitedWork = p.OnUnawaitedWork
 	vm.warned = &p.warned
 	return vm, nil
 }
@@ -210,7 +210,7 @@ func (p *Pool) await(ctx context.Context, q *waitQueue, limit time.Duration) (*V
 
 // reportFailure adds the module name to an error of Get, and reports the failure to Options.OnFailure.
 func (p *Pool) reportFailure(e *Error) error {
-	e.Module = p.prog.entry
+	e.Module = p.prog.entryName
 	p.engine.countFailure("", e.Kind)
 	return e
 }

@@ -145,8 +145,8 @@ func (r *Run) recoverFromOldTimer() {
 
 // reportUnawaitedWork calls [Pool.OnUnawaitedWork], unless the call has failed, which its caller reports.
 func (vm *VM) reportUnawaitedWork(cause *Error) {
-	if vm.onLost != nil && vm.run.err == nil {
-		vm.onLost(cause)
+	if vm.onUnawaitedWork != nil && vm.run.err == nil {
+		vm.onUnawaitedWork(cause)
 	}
 }
 
@@ -198,7 +198,7 @@ func (vm *VM) keepTimers() {
 	}
 	for _, timer := range slices.Backward(timers.ofCurrentCall) {
 		if !timer.endsWithCall {
-			timer.context = nil
+			timer.asyncContext = nil
 			timer.fromEarlierCall = true
 			timer.heldBytes += bodyBytes
 			bodyBytes = 0

@@ -18,7 +18,7 @@ type timer struct {
 	fn       goja.Callable
 	args     []goja.Value
 
-	context         goja.Value // see [VM.AsyncContext]
+	asyncContext    goja.Value // see [VM.AsyncContext]
 	endsWithCall    bool       // whether the timer is canceled when its call ends
 	fromEarlierCall bool       // whether the timer belongs to an earlier call
 	heldBytes       int64      // size of the bodies read by the call that set the timer; fn may keep them in memory
@@ -50,7 +50,7 @@ func (t *timers) add(vm *VM, entry timer) int64 {
 
 	t.lastID++
 	entry.id = t.lastID
-	entry.context = vm.AsyncContext()
+	entry.asyncContext = vm.AsyncContext()
 	// A timer that is set by work left from an earlier call belongs to that call too.
 	entry.fromEarlierCall = vm.inEarlierCall && t.earlierCallTimerHasRun
 	t.ofCurrentCall.insert(entry)
@@ -87,7 +87,7 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 		q.insert(next)
 	}
 
-	vm.SetAsyncContext(entry.context)
+	vm.SetAsyncContext(entry.asyncContext)
 	vm.inEarlierCall = entry.fromEarlierCall
 	t.earlierCallTimerHasRun = t.earlierCallTimerHasRun || entry.fromEarlierCall
 	_, err := vm.invoke(entry.fn, entry.args)
@@ -194,9 +194,9 @@ func Sleep(vm *VM, d time.Duration) goja.Value {
 	return vm.rt.ToValue(promise)
 }
 
-// SetCallTimeout is like setTimeout, but the timer is always canceled when the running call ends, instead of being kept
-// for later calls on the VM.
-func SetCallTimeout(vm *VM, fn goja.Callable, delay goja.Value) {
+// SetTimeoutWithinCall is like setTimeout, but the timer is always canceled when the running call ends, instead of
+// being kept for later calls on the VM.
+func SetTimeoutWithinCall(vm *VM, fn goja.Callable, delay goja.Value) {
 	vm.loop.timers.add(vm, timer{fn: fn, due: time.Now().Add(delayToDuration(delay)), endsWithCall: true})
 }
 

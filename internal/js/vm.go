@@ -73,12 +73,12 @@ import (
 type VM struct {
 	scriptMemory
 
-	engine *Engine
-	prog   *Program
-	limits Limits
-	log    *zap.Logger
-	onLost func(*Error) // see [Pool.OnUnawaitedWork]
-	warned *sync.Map    // Pool.warned; nil outside a pool
+	engine          *Engine
+	prog            *Program
+	limits          Limits
+	log             *zap.Logger
+	onUnawaitedWork func(*Error) // see [Pool.OnUnawaitedWork]
+	warned          *sync.Map    // Pool.warned; nil outside a pool
 
 	watchdogSlot      watchSlot
 	loop              loop

@@ -22,7 +22,7 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 
 	vm := &VM{scriptMemory: scriptMemory{rt: goja.New()}, engine: e, prog: p, limits: lim, log: log}
 	vm.watchdogSlot.timeout = lim.Timeout
-	vm.watchdogSlot.heap = lim.Heap
+	vm.watchdogSlot.baseHeapLimit = lim.Heap
 	vm.watchdogSlot.interruptVM = func(k Kind) {
 		vm.interrupted.Store(true)
 		vm.rt.Interrupt(k)
@@ -80,7 +80,7 @@ func (vm *VM) load(ctx context.Context) error {
 
 	vm.leftWorkPending = vm.loop.hasAnythingToWaitFor()
 	if vm.leftWorkPending {
-		vm.log.Warn(warnAbandonedWork, zap.String("module", vm.prog.entry))
+		vm.log.Warn(warnAbandonedWork, zap.String("module", vm.prog.entryName))
 	}
 	return nil
 }

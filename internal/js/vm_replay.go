@@ -14,7 +14,7 @@ import (
 // a change. The result is nil for the top-level code of a module. That code runs only when a replay needs a new VM, so
 // letting it consume the run's random numbers would make replays of the same request differ.
 func (vm *VM) replay() *rehearsal.Run {
-	if !vm.engine.replays || !vm.inCall || vm.scope == nil {
+	if !vm.engine.isForReplay || !vm.inCall || vm.scope == nil {
 		return nil
 	}
 	return rehearsal.RunOf(vm.ctx)
@@ -44,7 +44,7 @@ func (vm *VM) RandomReader(purpose string) io.Reader {
 
 // setTimeAndRandSources sets the clock for Date and, in an engine for rehearsals, the source for Math.random.
 func (vm *VM) setTimeAndRandSources() {
-	if !vm.engine.replays {
+	if !vm.engine.isForReplay {
 		vm.rt.SetTimeSource(clock.Now)
 		return
 	}

@@ -23,7 +23,7 @@ import (
 // names, and the resource files that contain a literal secret.
 func Digest(patterns []string, bundles *npm.Cache) string {
 	if bundles != nil {
-		bundles.Digests = true
+		bundles.OnlyDigests = true
 	}
 
 	files, err := Reader{MaxSize: MaxExportSize, Bundles: bundles, AllowSeveralProjects: true}.Read(patterns)

@@ -145,9 +145,9 @@ func (rs Resources) indexOf(key resource.Key) int {
 // projectNamespace is a project's use of a namespace.
 type projectNamespace struct{ project, namespace string }
 
-// markRequirements sets requiresNamespace on the resources that have an edition, and whose project does not list their
-// namespace.
-func (l *loader) markRequirements() {
+// markRequiredNamespaces sets requiresNamespace on the resources that have an edition, and whose project does not list
+// their namespace.
+func (l *loader) markRequiredNamespaces() {
 	listed := map[projectNamespace]bool{}
 	for _, r := range l.resources {
 		if key := r.Key(); key.Kind == "namespace" {

@@ -113,7 +113,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 
 	l.bundleModules()
 	projects := l.assignProjects()
-	l.markRequirements() // those that files with an edition use, but do not list
+	l.markRequiredNamespaces() // those that files with an edition use, but do not list
 	l.dedupeSharedNamespaces()
 	l.checkEditions()
 	if err := errors.Join(groupErrors(l.errs, func(e *Error) string { return e.Err.Error() })...); err != nil {

@@ -72,7 +72,9 @@ const literalKey = "literal"
 func takesPlaceholders(f *resource.Field) bool { return f.Type != "bytes" }
 
 // acceptsSecretPlaceholders reports whether a field accepts any variable, and also files.
-func acceptsSecretPlaceholders(f *resource.Field) bool { return f.Quiet && f.Type == "string" }
+func acceptsSecretPlaceholders(f *resource.Field) bool {
+	return f.IsLargeOrSecret && f.Type == "string"
+}
 
 // replaceMissingValues makes a resource valid although some of its fields have placeholders without a value. It redacts
 // such a secret, and drops such a certificate together with its key.
@@ -129,10 +131,10 @@ var foreignPlaceholder = regexp.MustCompile(`\$\{\w+\}|\{\$\w+(:[^{}]*)?\}|^\{[a
 // placeholder without a value in such a field gets a made-up one, and is noted in l.placeholdersWithoutValue.
 func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 	pattern := variablePattern
-	if f.Quiet {
+	if f.IsLargeOrSecret {
 		pattern = placeholderPattern
 	}
-	if f.Quiet && foreignPlaceholder.MatchString(pattern.ReplaceAllString(text, "")) {
+	if f.IsLargeOrSecret && foreignPlaceholder.MatchString(pattern.ReplaceAllString(text, "")) {
 		return "", errors.New(
 			"unsupported placeholder; use {env.NAME} or {file.PATH}, whose values may contain any text",
 		)
@@ -145,7 +147,7 @@ func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 		value, err := l.resolvePlaceholder(f, source, name)
 
 		neededCertificate := f.Name == "cert" && l.reader.RequireCertificates
-		optional := f.Quiet && l.reader.AllowMissingSecrets && !neededCertificate
+		optional := f.IsLargeOrSecret && l.reader.AllowMissingSecrets && !neededCertificate
 		hasNoValue := errors.Is(err, errUnset) || errors.Is(err, errEmpty) || errors.Is(err, fs.ErrNotExist)
 		if optional && hasNoValue {
 			l.placeholdersWithoutValue = append(l.placeholdersWithoutValue, placeholder)
@@ -203,7 +205,7 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 		return "", fmt.Errorf("{%s.%s}: %w", source, name, errUploaded)
 	case source == "file":
 		return l.readPlaceholderFile(name)
-	case !f.Quiet && !l.allowsVariable(name): // only a field whose value is never shown may use any variable
+	case !f.IsLargeOrSecret && !l.allowsVariable(name): // only a field whose value is never shown may use any variable
 		return "", errNotAllowed(bareName)
 	case isList:
 		return "", fmt.Errorf("{env.%s} is a list, but a single value is needed here; write {env.%s}", name, bareName)

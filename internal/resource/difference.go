@@ -54,7 +54,7 @@ func Differences(before, after Object) ([]Difference, error) {
 		_, isModule := after.(*Module)
 		oldText, isFileContent := oldValue.([]byte)
 		switch {
-		case !f.Quiet, isModule && f.Name == "limits": // a module's limits are only numbers
+		case !f.IsLargeOrSecret, isModule && f.Name == "limits": // a module's limits are only numbers
 			d.Old = oldJSON
 			d.New = newJSON
 		case isFileContent && !f.Secret && len(oldText) > 0 && len(newValue.([]byte)) > 0:

@@ -28,7 +28,7 @@ func DetailedDifferences(before, after Object) ([]Difference, error) {
 		case f.Type == "bytes" && !f.Secret:
 			lines := codeDifference(f.Value(before).([]byte), f.Value(after).([]byte))
 			diffs = append(diffs, Difference{Field: f.Name, Lines: lines})
-		case f.Quiet && f.Type != "json", f.Name == "hash": // large or secret, so only its name is shown
+		case f.IsLargeOrSecret && f.Type != "json", f.Name == "hash": // large or secret, so only its name is shown
 			diffs = append(diffs, Difference{Field: f.Name})
 		default:
 			diffs = append(diffs, fieldDetails(f.Name, oldJSON, newJSON)...)

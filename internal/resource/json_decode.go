@@ -326,7 +326,7 @@ func setField(target reflect.Value, field *Field, m member, isHandWritten bool) 
 
 	if err := json.Unmarshal(value, target.Addr().Interface()); err != nil {
 		shown := string(value)
-		if field.Quiet { // large or secret values are not repeated in errors
+		if field.IsLargeOrSecret { // large or secret values are not repeated in errors
 			shown = ""
 		}
 		invalid := Invalid(m.name, shown, "must be %s", typeDescriptions[field.Type])

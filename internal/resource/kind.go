@@ -187,7 +187,7 @@ type Field struct {
 	// IsToggle marks a bool for which false differs from no value.
 	IsToggle bool
 	// IsLargeOrSecret marks a field whose value is never repeated in an error. Its struct tag is "quiet".
-	Quiet bool
+	IsLargeOrSecret bool
 	// Secret fields are encrypted at rest, and shown as [Redacted] in responses. They also have IsLargeOrSecret set.
 	Secret bool
 	// Level is the feature level that introduced the field, or 0 if it is as old as its kind.
@@ -281,9 +281,9 @@ func fieldsFromStructTags(t reflect.Type) []Field {
 			case "required":
 				f.Required = true
 			case "quiet":
-				f.Quiet = true
+				f.IsLargeOrSecret = true
 			case "secret":
-				f.Quiet = true
+				f.IsLargeOrSecret = true
 				f.Secret = true
 			case "default":
 				f.Default = value

@@ -32,8 +32,8 @@ const MaxPaths = 256
 // MaxModules is how many modules one route may list.
 const MaxModules = 64
 
-// MaxWhen is the maximum length of a route's condition, in bytes.
-const MaxWhen = 4096
+// MaxConditionLength is the maximum length of a route's condition, in bytes.
+const MaxConditionLength = 4096
 
 // Route connects requests to a service, to modules, or to both. Its fields are described by their help tags.
 type Route struct {
@@ -145,8 +145,8 @@ func (r *Route) checkPaths() []error {
 // parse the expression.
 func (r *Route) checkWhen() (errs []error) {
 	switch {
-	case len(r.When) > MaxWhen:
-		return errorListAt("when", "must not be longer than %d bytes", MaxWhen)
+	case len(r.When) > MaxConditionLength:
+		return errorListAt("when", "must not be longer than %d bytes", MaxConditionLength)
 	case r.When != "" && strings.TrimSpace(r.When) == "":
 		return errorListAt("when", "must be an expression, such as header({'X-Beta': '1'})")
 	}

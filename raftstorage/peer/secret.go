@@ -40,8 +40,8 @@ type Secret struct {
 	text string // the secret as configured
 	key  []byte // nil for a passphrase
 
-	mu    sync.Mutex
-	roots map[string][]byte // caches the stretched passphrase
+	mu                 sync.Mutex
+	stretchedByCluster map[string][]byte // caches the stretched passphrase
 }
 
 // NewSecret makes a secret of 32 random bytes.
@@ -149,16 +149,16 @@ func (s *Secret) inputKey(cluster string) []byte {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if stretched := s.roots[cluster]; stretched != nil {
+	if stretched := s.stretchedByCluster[cluster]; stretched != nil {
 		return stretched
 	}
 
 	salt := sha256.Sum256([]byte("dgate/secret/v1\x00" + cluster))
 	stretched := argon2.IDKey([]byte(s.text), salt[:16], argonTime, argonMemory, argonThreads, secretSize)
-	if s.roots == nil {
-		s.roots = map[string][]byte{}
+	if s.stretchedByCluster == nil {
+		s.stretchedByCluster = map[string][]byte{}
 	}
-	s.roots[cluster] = stretched
+	s.stretchedByCluster[cluster] = stretched
 	return stretched
 }
 

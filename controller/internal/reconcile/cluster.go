@@ -145,9 +145,9 @@ func (c *cluster) cachesSynced() bool {
 	return true
 }
 
-// watch calls changed for each existing object and each later change, until the context ends. o is the object that was
-// added, updated or deleted. before is its previous version for an update, and nil otherwise.
-func (c *cluster) watch(ctx context.Context, changed func(kind string, before, o object.Object)) error {
+// addChangeHandler calls changed for each existing object and each later change, until the context ends. o is the
+// object that was added, updated or deleted. before is its previous version for an update, and nil otherwise.
+func (c *cluster) addChangeHandler(ctx context.Context, changed func(kind string, before, o object.Object)) error {
 	for kind, informer := range c.informers {
 		reportAddOrDelete := func(o any) {
 			if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok { // the informer has missed the deletion itself

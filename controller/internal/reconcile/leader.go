@@ -59,7 +59,7 @@ func (c *Controller) newLeader(recorder record.EventRecorder) *leader {
 
 // run watches the objects and works through the queues, until ctx ends.
 func (l *leader) run(ctx context.Context) error {
-	if err := l.cluster.watch(ctx, l.observe); err != nil {
+	if err := l.cluster.addChangeHandler(ctx, l.observe); err != nil {
 		return err
 	}
 
@@ -147,7 +147,7 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	}
 
 	if outcome.Err == nil {
-		l.lastSync.Store(time.Now().Unix())
+		l.lastSyncUnix.Store(time.Now().Unix())
 	}
 
 	// exposures says how clients reach each Gateway. It is usable even after an error.

@@ -56,11 +56,11 @@ type Options struct {
 // Controller is one replica. All replicas keep their caches current, so that any can take over at once.
 type Controller struct {
 	Options
-	cluster  *cluster
-	leases   coordinationclient.LeasesGetter
-	events   coreclient.EventInterface
-	client   *dgate.Client
-	lastSync atomic.Int64
+	cluster      *cluster
+	leases       coordinationclient.LeasesGetter
+	events       coreclient.EventInterface
+	client       *dgate.Client
+	lastSyncUnix atomic.Int64
 }
 
 // New prepares a controller, without contacting the API server.
@@ -93,7 +93,7 @@ func New(config *rest.Config, options Options) (*Controller, error) {
 func (c *Controller) Ready() bool { return c.cluster.cachesSynced() }
 
 // LastSyncUnix returns the Unix time at which this replica has last found all nodes up to date, or 0.
-func (c *Controller) LastSyncUnix() int64 { return c.lastSync.Load() }
+func (c *Controller) LastSyncUnix() int64 { return c.lastSyncUnix.Load() }
 
 // updateTokenFromSecret is called for each changed object. If the object is the admin Secret, it passes the rotated
 // token to the client, because the pod's environment still has the token from the time when the pod started.
@@ -109,7 +109,7 @@ func (c *Controller) updateTokenFromSecret(_ string, _, o object.Object) {
 
 // Run fills the caches, and then competes for leadership and leads whenever it is elected, until the context ends.
 func (c *Controller) Run(ctx context.Context) error {
-	if err := c.cluster.watch(ctx, c.updateTokenFromSecret); err != nil {
+	if err := c.cluster.addChangeHandler(ctx, c.updateTokenFromSecret); err != nil {
 		return err
 	}
 

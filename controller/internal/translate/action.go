@@ -33,8 +33,8 @@ type action struct {
 	isFiller        bool        // it only responds with an error, in place of a real route
 	// An invalid action cannot be used. With an unresolved backend, only that backend's share of requests gets 500.
 	invalid, unresolved *problem
-	// badReference is set if the action is invalid because of another object, such as a Middleware.
-	badReference *problem
+	// referenceProblem is set if the action is invalid because of another object, such as a Middleware.
+	referenceProblem *problem
 }
 
 // share is one backend with its weight, in a route's split.
@@ -87,7 +87,7 @@ func (g *gateway) newAction(route object.Ref, r rule, scopes []scope) *action {
 	// If DGate has rejected a resource that the route needs, the action is invalid.
 	rejected := g.earlierRejection(a.neededResources...)
 	a.invalidate(rejected)
-	a.badReference = cmp.Or(a.badReference, rejected.withReason(invalidMiddleware))
+	a.referenceProblem = cmp.Or(a.referenceProblem, rejected.withReason(invalidMiddleware))
 	return a
 }
 

@@ -160,7 +160,7 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 		whyNotAccepted = a.refused
 	}
 
-	if whyNotProgrammed == nil && g.closedBecause != nil {
+	if whyNotProgrammed == nil && g.whyAllRequestsFail != nil {
 		whyNotProgrammed = problemf("", "%s has invalid parameters: see its status", g.Ref)
 	}
 	if whyNotProgrammed == nil &&

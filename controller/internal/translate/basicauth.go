@@ -46,7 +46,7 @@ func (n *nginxIngress) basicAuthStep(a *action) fields {
 	} else {
 		secretProblem = secretProblem.withPlace(nginxPrefix + "auth-secret")
 		a.invalidate(secretProblem)
-		a.badReference = cmp.Or(a.badReference, secretProblem)
+		a.referenceProblem = cmp.Or(a.referenceProblem, secretProblem)
 	}
 	return fields{"module": g.basicAuthModule.Name, "options": options, "guard": true}
 }

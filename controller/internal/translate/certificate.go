@@ -79,8 +79,8 @@ func (k *keyPair) isValidFor(host string) bool {
 // problems in the listener.
 func (g *gateway) prepareTLS(l *listener) {
 	config := ptr.Deref(l.TLS, gatewayv1.ListenerTLSConfig{})
-	l.refused = cmp.Or(checkTLSOptions(config), g.checkClientValidation(l))
-	if l.refused != nil {
+	l.refusal = cmp.Or(checkTLSOptions(config), g.checkClientValidation(l))
+	if l.refusal != nil {
 		return
 	}
 

@@ -61,7 +61,7 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 			g.addErrorDraft(draft, rejected)
 			// If the rule uses Middleware, also report the rejection as a reference to an invalid one.
 			if ruleAction.middlewareNames != nil {
-				ruleAction.badReference = ruleAction.explainRejection(reason).withReason(invalidMiddleware)
+				ruleAction.referenceProblem = ruleAction.explainRejection(reason).withReason(invalidMiddleware)
 			}
 		}
 
@@ -72,9 +72,9 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 	summary.unresolved = cmp.Or(
 		summary.unresolved,
 		ruleAction.unresolved.withPlace(rule.place),
-		ruleAction.badReference.withPlace(rule.place),
+		ruleAction.referenceProblem.withPlace(rule.place),
 	)
-	summary.anyBadReference = summary.anyBadReference || ruleAction.badReference != nil
+	summary.anyBadReference = summary.anyBadReference || ruleAction.referenceProblem != nil
 }
 
 // allMatches returns the matches of a rule: r.matches if they have been converted already, and otherwise those of the

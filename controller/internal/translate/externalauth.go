@@ -62,7 +62,7 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 
 	// All other hosts share one service, which does not set the Host header.
 	serverResources, unresolved := a.gateway.serviceResources(a.route, filter.BackendRef, forwarding{})
-	a.badReference = cmp.Or(a.badReference, unresolved)
+	a.referenceProblem = cmp.Or(a.referenceProblem, unresolved)
 	return a.authSteps(call, serverResources), unresolved
 }
 

@@ -63,7 +63,7 @@ func (a *action) translateFilter(
 	case filter.ExtensionRef != nil:
 		steps, invalid := a.middlewareSteps(filter.ExtensionRef, isBackendFilter)
 		// The problem also counts against the reference to the Middleware. withReason returns nil for nil.
-		a.badReference = cmp.Or(a.badReference, invalid.withReason(invalidMiddleware))
+		a.referenceProblem = cmp.Or(a.referenceProblem, invalid.withReason(invalidMiddleware))
 		return steps, invalid
 	case filter.ExternalAuth != nil:
 		return a.externalAuthSteps(filter.ExternalAuth)

@@ -19,11 +19,11 @@ type gateway struct {
 	listenerSets []object.Ref
 	steps        []fields // of its Middleware
 	settings     object.GatewaySettings
-	// badParameters is why its Middleware is invalid. closedBecause is then set too, unless the last valid version can
-	// be used.
+	// badParameters is why its Middleware is invalid. whyAllRequestsFail is then set too, unless the last valid version
+	// can be used.
 	badParameters *problem
-	// closedBecause is why the Gateway responds to all requests with 500.
-	closedBecause *problem
+	// whyAllRequestsFail is why the Gateway responds to all requests with 500.
+	whyAllRequestsFail *problem
 	// settingsRevision changes when the Gateway's settings may make DGate accept or reject other routes than before.
 	settingsRevision string
 
@@ -84,7 +84,7 @@ func (g *gateway) outlivesClass() bool {
 func (g *gateway) prepare() {
 	g.status() // creates the status, to which the listeners add their warnings
 	for _, l := range g.listeners {
-		if l.refused == nil && l.Protocol == gatewayv1.HTTPSProtocolType {
+		if l.refusal == nil && l.Protocol == gatewayv1.HTTPSProtocolType {
 			g.prepareTLS(l)
 		}
 	}
@@ -119,15 +119,15 @@ func (g *gateway) writeStatus() {
 	// reference of a listener. whyNoneAccepted and whyNoneServes are set only if all listeners have a problem.
 	var firstRefused, firstUnresolved, whyNoneAccepted, whyNoneServes *problem
 	for _, l := range g.listenersOf(g.Ref) {
-		status.Listeners = append(status.Listeners, l.status(g.closedBecause))
-		firstRefused = cmp.Or(firstRefused, l.refused.withPlace(l.place()).withReason("ListenersNotValid"))
+		status.Listeners = append(status.Listeners, l.status(g.whyAllRequestsFail))
+		firstRefused = cmp.Or(firstRefused, l.refusal.withPlace(l.place()).withReason("ListenersNotValid"))
 		firstUnresolved = cmp.Or(
 			firstUnresolved,
 			cmp.Or(l.badCertificate, l.badRouteKinds).withPlace(l.place()).withReason("ListenersNotResolved"),
 		)
 	}
 
-	if !slices.ContainsFunc(g.listeners, func(l *listener) bool { return l.refused == nil }) {
+	if !slices.ContainsFunc(g.listeners, func(l *listener) bool { return l.refusal == nil }) {
 		whyNoneAccepted = firstRefused
 	}
 	if !slices.ContainsFunc(g.listeners, (*listener).isUsable) {
@@ -137,7 +137,7 @@ func (g *gateway) writeStatus() {
 	badAddressType, unusableAddress := g.chooseAddress()
 	g.HasUnsupportedAddressType = badAddressType != nil
 	// newCondition returns a condition that is true if all its problems are nil, and otherwise reports the first.
-	accepted := newCondition("Accepted", g.closedBecause, badAddressType, whyNoneAccepted)
+	accepted := newCondition("Accepted", g.whyAllRequestsFail, badAddressType, whyNoneAccepted)
 	// With some valid listeners, the Gateway is accepted, but its condition names the problem of the others.
 	if accepted.True && firstRefused != nil {
 		accepted.Reason = firstRefused.reason
@@ -147,7 +147,7 @@ func (g *gateway) writeStatus() {
 	status.Conditions = []Condition{
 		accepted,
 		newCondition(
-			"Programmed", cmp.Or(g.closedBecause, badAddressType, whyNoneServes).withReason("Invalid"), unusableAddress,
+			"Programmed", cmp.Or(g.whyAllRequestsFail, badAddressType, whyNoneServes).withReason("Invalid"), unusableAddress,
 		),
 		newCondition("ResolvedRefs", g.badParameters, g.clientCertificateProblem, firstUnresolved),
 	}

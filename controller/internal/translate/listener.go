@@ -28,7 +28,7 @@ type listener struct {
 	attachedRoutes      int32 // the number of attached routes
 
 	// A listener with one of these problems serves no routes.
-	refused, noCertificate *problem
+	refusal, noCertificate *problem
 	// These problems concern only one of its certificates or route kinds.
 	badCertificate, badRouteKinds *problem
 }
@@ -39,13 +39,13 @@ var routeKinds = []string{"HTTPRoute", "GRPCRoute"}
 func newListener(owner object.Ref, spec *gatewayv1.Listener, siblings []gatewayv1.Listener) *listener {
 	l := &listener{Listener: spec, owner: owner, host: stringOr(spec.Hostname, "")}
 	if !speaksHTTP(spec) {
-		l.refused = problemf("UnsupportedProtocol", "protocol must be HTTP or HTTPS, not %s", l.Protocol)
+		l.refusal = problemf("UnsupportedProtocol", "protocol must be HTTP or HTTPS, not %s", l.Protocol)
 		return l
 	}
 
 	for _, other := range siblings {
 		if other.Port == l.Port && other.Protocol != l.Protocol && speaksHTTP(&other) {
-			l.refused = problemf("ProtocolConflict", "port %d cannot serve both HTTP and HTTPS", l.Port)
+			l.refusal = problemf("ProtocolConflict", "port %d cannot serve both HTTP and HTTPS", l.Port)
 		}
 	}
 
@@ -70,11 +70,11 @@ func speaksHTTP(l *gatewayv1.Listener) bool {
 
 func (l *listener) place() string { return "listener " + string(l.Name) }
 
-func (l *listener) isUsable() bool { return l.refused == nil && l.noCertificate == nil }
+func (l *listener) isUsable() bool { return l.refusal == nil && l.noCertificate == nil }
 
 // status returns the listener's status. gatewayProblem is the problem that closes its whole Gateway, or nil.
 func (l *listener) status(gatewayProblem *problem) ListenerStatus {
-	refused := l.refused.withPlace(l.place())
+	refused := l.refusal.withPlace(l.place())
 	badCertificate := l.badCertificate.withPlace(l.place())
 	hasConflict := refused != nil && strings.HasSuffix(refused.reason, "Conflict")
 	notServed := cmp.Or(refused, l.noCertificate.withPlace(l.place()), gatewayProblem).withReason("Invalid")

@@ -48,7 +48,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	g.listenerSets = append(g.listenerSets, ref)
 	for _, entry := range set.Spec.Listeners {
 		l := newListener(ref, new(gatewayv1.Listener(entry)), nil) // no siblings: findConflict checks for conflicts
-		l.refused = cmp.Or(g.findConflict(l), l.refused)
+		l.refusal = cmp.Or(g.findConflict(l), l.refusal)
 		g.listeners = append(g.listeners, l)
 	}
 }
@@ -58,7 +58,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 func (g *gateway) findConflict(l *listener) *problem {
 	for _, other := range g.listeners {
 		switch {
-		case other.Port != l.Port || other.refused != nil:
+		case other.Port != l.Port || other.refusal != nil:
 		case other.Protocol != l.Protocol:
 			return problemf("ProtocolConflict", "port %d of %s already serves %s", l.Port, g.Ref, other.Protocol)
 		case other.host == l.host:
@@ -79,7 +79,7 @@ func (g *gateway) writeListenerSetStatus(set object.Ref, parentAccepted bool) {
 	status := g.statuses[set]
 	listeners := g.listenersOf(set)
 	for _, l := range listeners {
-		status.Listeners = append(status.Listeners, l.status(g.closedBecause))
+		status.Listeners = append(status.Listeners, l.status(g.whyAllRequestsFail))
 	}
 
 	var refused *problem

@@ -53,11 +53,11 @@ func (g *gateway) addNamespace() {
 	default:
 		// The parameters may have had a guard (a step that admits only some clients) for all routes, so all requests
 		// get 500.
-		g.closedBecause = g.badParameters
+		g.whyAllRequestsFail = g.badParameters
 		g.settings.SafeDefaults = false
 		namespace := g.namespaceResource(
 			[]fields{errorStep(http.StatusInternalServerError)},
-			faultTags(g.closedBecause)...)
+			problemTags(g.whyAllRequestsFail)...)
 		namespace.IsFiller = true // it only responds with an error
 		g.addResources(namespace)
 	}

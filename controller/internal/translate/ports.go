@@ -48,7 +48,7 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 
 	for _, g := range gateways {
 		for _, l := range g.listeners {
-			if l.refused == nil {
+			if l.refusal == nil {
 				currentUsers[g.portUser(l)] = true
 			}
 		}
@@ -56,14 +56,14 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 
 	for _, g := range gateways {
 		for _, l := range g.listeners {
-			if l.refused != nil {
+			if l.refusal != nil {
 				continue
 			}
 
 			user := g.portUser(l)
 			target, ok := ports.choosePort(user, currentUsers, int32(t.SparePorts))
 			if !ok {
-				l.refused = problemf(
+				l.refusal = problemf(
 					"PortUnavailable", "all %d %s ports of the nodes are in use: raise the chart's controller.ports",
 					t.SparePorts, l.Protocol,
 				)
@@ -72,7 +72,7 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 
 			port := Port{Protocol: user.Protocol, Number: l.Port, Target: target}
 			if len(g.Ports) == maxPorts && !slices.Contains(g.Ports, port) {
-				l.refused = problemf("PortUnavailable", "a Gateway can have %d ports: use one that it has", maxPorts)
+				l.refusal = problemf("PortUnavailable", "a Gateway can have %d ports: use one that it has", maxPorts)
 				continue
 			}
 

@@ -112,7 +112,7 @@ func (g *gateway) addDGateRoute(draft *routeDraft, hosts, patterns []string) {
 		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], draft.action.pathRewrite)}))
 	}
 
-	tags := append(revisionTags(draft.action.revision), faultTags(draft.fault)...)
+	tags := append(revisionTags(draft.action.revision), problemTags(draft.fault)...)
 	resource := newResource(g.Namespace, Key{Kind: "route", Name: name}, draft.route.ref, body, tags...)
 	resource.RejectionKey = draft.rejectionKey
 	resource.IsFiller = draft.action.isFiller // a filler only responds with 404 or 500

@@ -153,9 +153,9 @@ func (g *gateway) addResources(resources ...*Resource) {
 // errorStep returns a step that ends a request with one of the gateway's own errors, which gRPC clients understand too.
 func errorStep(status int) fields { return fields{"caddy": fmt.Sprint("error ", status)} }
 
-// faultTags returns tags that say why a resource responds with 500. The console shows tags, and clients do not see
+// problemTags returns tags that say why a resource responds with 500. The console shows tags, and clients do not see
 // them. Tags are short and have no spaces, so the message is encoded as in a query, and divided among several.
-func faultTags(p *problem) (tags []string) {
+func problemTags(p *problem) (tags []string) {
 	if p == nil {
 		return nil
 	}

@@ -26,14 +26,14 @@ func Provision(ctx caddy.Context, h *reverseproxy.Handler) error {
 	provisioningMu.Lock()
 	defer provisioningMu.Unlock()
 
-	err := errors.Join(h.Provision(ctx), redact.ProxyLog(h))
+	err := errors.Join(h.Provision(ctx), redact.WrapProxyLogger(h))
 	healthMetric.findGauge(ctx.GetMetricsRegistry())
 	return err
 }
 
 // ProvisionService provisions the reverse proxy of a service, and preserves the health metric of other proxies.
 func ProvisionService(ctx caddy.Context, h *reverseproxy.Handler) error {
-	return errors.Join(ProvisionAny(ctx, h), redact.ProxyLog(h))
+	return errors.Join(ProvisionAny(ctx, h), redact.WrapProxyLogger(h))
 }
 
 // ProvisionAny provisions a handler that may contain reverse proxies, and preserves the health metric of other
@@ -41,6 +41,6 @@ func ProvisionService(ctx caddy.Context, h *reverseproxy.Handler) error {
 func ProvisionAny(ctx caddy.Context, h caddy.Provisioner) error {
 	provisioningMu.Lock()
 	defer provisioningMu.Unlock()
-	defer healthMetric.restore(healthMetric.read())
+	defer healthMetric.restore(healthMetric.currentValues())
 	return h.Provision(ctx)
 }

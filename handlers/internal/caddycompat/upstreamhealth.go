@@ -39,8 +39,8 @@ func (u *upstreamHealth) findGauge(registry *prometheus.Registry) {
 	}
 }
 
-// read returns the current values by upstream.
-func (u *upstreamHealth) read() map[string]float64 {
+// currentValues returns the current values by upstream.
+func (u *upstreamHealth) currentValues() map[string]float64 {
 	values := map[string]float64{}
 	if u.gauge == nil {
 		return values
@@ -67,7 +67,7 @@ func (u *upstreamHealth) restore(values map[string]float64) {
 func SaveHealth() (restore func()) {
 	provisioningMu.Lock()
 	defer provisioningMu.Unlock()
-	before := healthMetric.read()
+	before := healthMetric.currentValues()
 
 	return func() {
 		provisioningMu.Lock()
@@ -93,7 +93,7 @@ func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
 	}
 
 	provisioningMu.Lock()
-	reportedByCaddy := healthMetric.read()
+	reportedByCaddy := healthMetric.currentValues()
 	hasGauge := healthMetric.gauge != nil
 	provisioningMu.Unlock()
 

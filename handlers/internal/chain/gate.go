@@ -23,7 +23,7 @@ import (
 func (run *run) serveGated(
 	st *step, w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter) error,
 ) (err error) {
-	g := &gate{state: &request.StateOf(r).Script.Admission, step: st.admission, preflight: router.IsPreflight(r)}
+	g := &gate{state: &request.StateOf(r).Script.Admission, step: st.admission, isPreflight: router.IsPreflight(r)}
 	g.ResponseWriter = w
 	g.HeaderHook = g // the embedded Interceptor calls g.BeforeHeader
 	if !st.admission.MayAlwaysRespond {
@@ -67,7 +67,7 @@ type gate struct {
 	state          *admission.State // whether the guards have accepted the request
 	step           admission.Step   // whether this step is exempt from strictGuards
 	earlierHeaders http.Header      // the response headers of earlier steps
-	preflight      bool
+	isPreflight    bool
 	decided        bool // BeforeHeader has seen the final status
 }
 
@@ -80,7 +80,7 @@ func (g *gate) BeforeHeader(status int) {
 	g.decided = true
 	switch {
 	case g.state.MaySend(g.step, status): // the response goes out unchanged
-	case g.preflight && status != http.StatusSwitchingProtocols:
+	case g.isPreflight && status != http.StatusSwitchingProtocols:
 		// Any client can make its request look like a preflight, so it gets only what a browser reads.
 		g.Body = io.Discard
 		maps.DeleteFunc(g.Header(), func(name string, _ []string) bool {

@@ -42,7 +42,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 	}
 	// Nth selects one combination of repeated values, counting from 1. With 0, all values are kept.
 	holds, err = compiledChain.when.MatchAs(r, condition.Reading{
-		Method: reading.Method, URL: u, Nth: reading.Nth, Param: func(name string) string {
+		Method: reading.Method, URL: u, Combination: reading.Nth, Param: func(name string) string {
 			for _, p := range reading.Params {
 				if p.Name == name {
 					return p.Value

@@ -64,17 +64,17 @@ var matchers = map[string]struct {
 	},
 	"path_regexp": {
 		example: "'^/v[12]/'", min: 1, max: 2,
-		build: func(a arguments) matcher { return &caddyhttp.MatchPathRE{MatchRegexp: *a.regexp(2)} },
+		build: func(a arguments) matcher { return &caddyhttp.MatchPathRE{MatchRegexp: *a.patternMatcher(2)} },
 	},
 	"header_regexp": {
 		example: "'Accept', 'json$'", min: 2, max: 3,
-		build: func(a arguments) matcher { return caddyhttp.MatchHeaderRE{a.list[len(a.list)-2]: a.regexp(3)} },
+		build: func(a arguments) matcher { return caddyhttp.MatchHeaderRE{a.list[len(a.list)-2]: a.patternMatcher(3)} },
 	},
 }
 
 // patternMatcher returns a matcher for the last argument, which is a regular expression. If all maxArgs arguments are
 // given, the first names its captures.
-func (a arguments) regexp(maxArgs int) *caddyhttp.MatchRegexp {
+func (a arguments) patternMatcher(maxArgs int) *caddyhttp.MatchRegexp {
 	re := &caddyhttp.MatchRegexp{Pattern: a.list[len(a.list)-1]}
 	if len(a.list) == maxArgs {
 		re.Name = a.list[0]

@@ -18,10 +18,10 @@ import (
 
 // Reading is a request as an upstream may understand it.
 type Reading struct {
-	Method string                   // replaces the request's, unless it is ""
-	URL    *url.URL                 // may be the request's
-	Nth    int                      // selects a combination of repeated values, counting from 1; 0 keeps all values
-	Param  func(name string) string // returns the parameters of the route for URL
+	Method      string                   // replaces the request's, unless it is ""
+	URL         *url.URL                 // may be the request's
+	Combination int                      // selects a combination of repeated values, counting from 1; 0 keeps all values
+	Param       func(name string) string // returns the parameters of the route for URL
 }
 
 // MatchAs evaluates the condition for a reading of r. The request is not changed.
@@ -34,9 +34,9 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 
 	// picks says which value of each repeated parameter, header or cookie this reading uses, counting from 1.
 	var picks map[field]int
-	if reading.Nth > 0 {
-		picks = c.reads.nthCombination(r, reading.Nth)
-		asRead.URL, asRead.Header = c.reads.selectValues(reading.URL, r.Header, picks, reading.Nth)
+	if reading.Combination > 0 {
+		picks = c.reads.nthCombination(r, reading.Combination)
+		asRead.URL, asRead.Header = c.reads.selectValues(reading.URL, r.Header, picks, reading.Combination)
 	}
 
 	// Placeholders for the URL and the headers must describe the reading. The others keep their actual values.
@@ -99,7 +99,7 @@ func (c *Condition) MatchAnyReading(r *http.Request, u *url.URL, param func(name
 
 	for _, method := range slices.Compact(methods) {
 		for nth := range combinations + 1 {
-			reading := Reading{Method: method, URL: u, Nth: nth, Param: param}
+			reading := Reading{Method: method, URL: u, Combination: nth, Param: param}
 			if holds, err := c.MatchAs(r, reading); holds || err != nil {
 				return true
 			}
@@ -121,7 +121,7 @@ func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) str
 	}
 
 	for nth := 1; nth <= combinations; nth++ {
-		reading := Reading{Method: method, URL: r.URL, Nth: nth, Param: param}
+		reading := Reading{Method: method, URL: r.URL, Combination: nth, Param: param}
 		if holds, err := c.MatchAs(r, reading); !holds || err != nil {
 			return false
 		}

@@ -52,10 +52,10 @@ type Proxy struct {
 	events         *caddyevents.App
 	requestCounter *caddycompat.RequestCounter // nil if this version of Caddy has no such counter
 
-	mu       sync.Mutex
-	services map[[sha256.Size]byte]*serviceProxy // for services with a `proxy` object
-	current  []*upstream.Proxied                 // the services of the last call of Keep
-	closed   bool
+	mu           sync.Mutex
+	services     map[[sha256.Size]byte]*serviceProxy // for services with a `proxy` object
+	keptServices []*upstream.Proxied                 // the services of the last call of Keep
+	closed       bool
 }
 
 // New returns a proxy whose background work ends with ctx.
@@ -157,7 +157,7 @@ func (p *Proxy) Keep(services []*upstream.Proxied) {
 
 // syncServiceProxies creates the missing proxies and retires the unused ones. The caller holds mu.
 func (p *Proxy) syncServiceProxies(services []*upstream.Proxied) {
-	p.current = services
+	p.keptServices = services
 	inUse := make(map[[sha256.Size]byte]bool, len(services))
 	for _, service := range services {
 		inUse[service.Key] = true
@@ -225,7 +225,7 @@ func (*Proxy) Health(service *upstream.Proxied) (upstream.Health, error) {
 // of all services that use it. The services of a canary, which is a change under test, are left out.
 func (p *Proxy) healthByAddress() map[string]bool {
 	p.mu.Lock()
-	services := p.current
+	services := p.keptServices
 	p.mu.Unlock()
 
 	isHealthy := map[string]bool{}

@@ -65,7 +65,7 @@ func WrapServerLoggers(ctx caddy.Context) error {
 }
 
 // WrapProxyLogger redacts the log of a provisioned reverse proxy.
-func ProxyLog(h *reverseproxy.Handler) error {
+func WrapProxyLogger(h *reverseproxy.Handler) error {
 	return wrapLoggerField(h, "logger", redactingCore{logsModuleChanges: true})
 }
 

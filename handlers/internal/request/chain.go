@@ -83,7 +83,7 @@ func (s *State) FailedByGateway(w http.ResponseWriter, err error) bool {
 	switch {
 	case err != nil:
 		status = StatusOf(err)
-	case s.Fault != nil && s.Fault.Err != nil && s.Outcome != tail.Success:
+	case s.LastFault != nil && s.LastFault.Err != nil && s.Outcome != tail.Success:
 		status = sentStatus(w) // an errorHandler has responded instead of the upstream
 	}
 	return status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout

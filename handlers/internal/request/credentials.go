@@ -150,12 +150,12 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 
 // SetRemovedCredential records a credential that a step has taken out of the request, for later steps that look in the
 // same places.
-func (s *State) SetRemovedCredential(c *RemovedCredential) { s.ensureOptional().removed = c }
+func (s *State) SetRemovedCredential(c *RemovedCredential) { s.ensureOptional().removedCredential = c }
 
 // RemovedCredential returns the credential of [State.SetRemovedCredential], or nil.
 func (s *State) RemovedCredential() *RemovedCredential {
 	if s.optional == nil {
 		return nil
 	}
-	return s.optional.removed
+	return s.optional.removedCredential
 }

@@ -40,8 +40,8 @@ func (s *State) CompleteEvent(e *tail.Event, r *http.Request, err error) (query 
 	e.Usage = s.PeekExtra().usage()
 	e.Outcome = s.FinalOutcome.String()
 
-	if s.Fault != nil {
-		e.FailedUpstream = s.Fault.URL
+	if s.LastFault != nil {
+		e.FailedUpstream = s.LastFault.URL
 	}
 	if s.InCanary {
 		e.Canary = *s.CanaryID
@@ -63,15 +63,15 @@ func (s *State) failureReason(err error) string {
 		return s.Reason
 	case err != nil:
 		return PlainMessage(err)
-	case s.FinalOutcome == tail.Script && s.Script.FirstHookError != nil:
+	case s.FinalOutcome == tail.ScriptFailure && s.Script.FirstHookError != nil:
 		// errorHandler has responded, or the response broke off.
 		return s.Script.FirstHookError.Error()
-	case s.Fault == nil:
+	case s.LastFault == nil:
 		return ""
-	case s.Fault.Err != nil:
-		return traffic.Redact(PlainMessage(s.Fault.Err), "", nil) // there is no query or header whose values to hide
+	case s.LastFault.Err != nil:
+		return traffic.Redact(PlainMessage(s.LastFault.Err), "", nil) // there is no query or header whose values to hide
 	}
-	return "the upstream responded with " + strconv.Itoa(s.Fault.Status)
+	return "the upstream responded with " + strconv.Itoa(s.LastFault.Status)
 }
 
 // RedactedReason returns the reason of an event without credentials, query values or parts of bodies.

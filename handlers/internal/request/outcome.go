@@ -45,9 +45,9 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 		// A script has waited in vain for the client's body.
 		return tail.Client, http.StatusRequestTimeout
 	case s.Script.FirstHookError != nil && aborted:
-		return tail.Script, http.StatusInternalServerError
+		return tail.ScriptFailure, http.StatusInternalServerError
 	case s.Script.FirstHookError != nil:
-		return tail.Script, status
+		return tail.ScriptFailure, status
 	case s.Outcome == tail.Upstream || s.Outcome == tail.Gateway: // even if a hook or a cache has replaced the failure
 		return s.Outcome, status
 	case aborted && status < http.StatusBadRequest:
@@ -61,7 +61,7 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 	case status < http.StatusInternalServerError:
 		return tail.Client, status
 	case runsModules && (err == nil || causedByScript(err)):
-		return tail.Script, status
+		return tail.ScriptFailure, status
 	}
 	return tail.Gateway, status
 }
@@ -81,7 +81,7 @@ func (s *State) decideAbortedOutcome(w *Writer, clientLeft, runsModules bool) (t
 	case !clientLeft && s.CurrentPolicy != "":
 		return tail.Policy, http.StatusBadGateway
 	case !clientLeft && runsModules:
-		return tail.Script, http.StatusInternalServerError
+		return tail.ScriptFailure, http.StatusInternalServerError
 	}
 	return tail.Client, httpmsg.StatusClientClosed
 }

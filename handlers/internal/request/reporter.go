@@ -49,14 +49,14 @@ func SubjectOf(ctx context.Context, task, name string) event.Subject {
 
 // RecordAttempt is like [event.Log.RecordAttempt], but removes from err what may come from a request or a response. It
 // ignores requests that a rehearsal replays.
-func (r *Reporter) Attempted(ctx context.Context, s event.Subject, err error) {
+func (r *Reporter) RecordAttempt(ctx context.Context, s event.Subject, err error) {
 	if rehearsal.RunOf(ctx) != nil {
 		return
 	}
 	if err != nil {
 		err = errors.New(traffic.Redact(PlainMessage(err), "", nil))
 	}
-	r.log().Attempted(s, err)
+	r.log().RecordAttempt(s, err)
 }
 
 // Warn is like [event.Log.Warn], but ignores requests that a rehearsal replays.

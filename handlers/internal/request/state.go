@@ -91,8 +91,8 @@ type optionalState struct {
 	inlineFields [2]field // backs logFields while it is short
 	extra        *Extra   // not cloned: it belongs to the client's request
 
-	removed   *RemovedCredential
-	timeSaved time.Duration
+	removedCredential *RemovedCredential
+	timeSaved         time.Duration
 }
 
 // SetTimeSaved notes how long a cache once took to fetch the response that it now serves.
@@ -110,7 +110,7 @@ func (f *optionalState) clone() *optionalState {
 	if f == nil {
 		return nil
 	}
-	out := &optionalState{removed: f.removed}
+	out := &optionalState{removedCredential: f.removedCredential}
 	out.logFields = append(out.inlineFields[:0], f.logFields...)
 	return out
 }

@@ -192,7 +192,7 @@ func (c *comparison) replayCandidate(live *outcome) *outcome {
 // it uses the status that the client got.
 func (c *comparison) replayLive() *outcome {
 	result := c.replay(c.recording, c.live, c.newRun(), nil)
-	if result.stopped {
+	if result.lacksRecordedResponse {
 		result.status = c.clientStatus
 	}
 	return result
@@ -218,7 +218,7 @@ func (c *comparison) exercisedChanges(live, cand *outcome) []int {
 // between identical requests.
 func describeDifference(live, cand *outcome, varying []string) (d candidate.Difference) {
 	d = candidate.Difference{Namespace: cmp.Or(live.Namespace, cand.Namespace), Route: live.Route, NewRoute: cand.Route}
-	if !cand.stopped { // otherwise no upstream response was recorded for it, so its status is unknown
+	if !cand.lacksRecordedResponse { // otherwise no upstream response was recorded for it, so its status is unknown
 		d.Status = live.status
 		d.NewStatus = cand.status
 	}
@@ -261,7 +261,7 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 // clientParts names the differences that are visible to clients or in stored data. Responses and writes count only if
 // both replays got equally far: both or neither stopped for lack of a recorded response.
 func clientParts(live, cand *outcome) (names []string) {
-	if live.stopped == cand.stopped {
+	if live.lacksRecordedResponse == cand.lacksRecordedResponse {
 		names = append(
 			live.response.differingNames(cand.response),
 			live.moduleWrites.differingNames(cand.moduleWrites)...)

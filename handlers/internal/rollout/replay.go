@@ -40,15 +40,15 @@ type outcome struct {
 	stepNeeds       script.Needs  // the same, without the route's final module
 	settings        parts         // the options of the policies that do not run in replays
 
-	stopped           bool        // the recording has no response for this upstream request
-	asksForOtherForm  bool        // stopped because the request asks for another [responseForm]
-	lacksResponseBody bool        // the response was passed on without its body, which was not recorded
-	streamWasBuffered atomic.Bool // a stream had ended before the client got any of it
-	deliveryParts     parts       // the settings of the service that apply to responses
-	response          parts       // the response, or as much as there was when the replay stopped
-	body              []byte      // the beginning of the response body
-	storageHits       []any       // the cache keys that had a value
-	moduleWrites      parts       // what modules have written
+	lacksRecordedResponse bool        // the recording has no response for this upstream request
+	asksForOtherForm      bool        // stopped because the request asks for another [responseForm]
+	lacksResponseBody     bool        // the response was passed on without its body, which was not recorded
+	streamWasBuffered     atomic.Bool // a stream had ended before the client got any of it
+	deliveryParts         parts       // the settings of the service that apply to responses
+	response              parts       // the response, or as much as there was when the replay stopped
+	body                  []byte      // the beginning of the response body
+	storageHits           []any       // the cache keys that had a value
+	moduleWrites          parts       // what modules have written
 
 	hooksRun []tail.Step   // the hooks that have run
 	view     *overlay.View // nil for the live table
@@ -133,7 +133,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	upstream.upload, _ = r.Body.(*replayBody)
 	final := &chain.FinalHandler{Chains: rp.state.chains, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		if result.stopped { // a policy mistook the stop for a failure, and is retrying
+		if result.lacksRecordedResponse { // a policy mistook the stop for a failure, and is retrying
 			return errStopped
 		}
 		result.addHookNeeds(ctx, m, request.StateOf(r))
@@ -156,7 +156,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	}
 
 	extra := state.PeekExtra()
-	replayFailedOver := extra != nil && extra.FailedOver && !result.stopped
+	replayFailedOver := extra != nil && extra.FailedOver && !result.lacksRecordedResponse
 	// A failover involves several responses, and the recording has only the last one.
 	if rec.failedOver || replayFailedOver {
 		run.MarkUndecided("the request failed over to another service or model")
@@ -169,7 +169,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	result.hookErr = state.Script.FirstHookError
 	result.body = recorder.body
 	result.storageHits = run.CacheHits()
-	if result.stopped { // there is no response to compare
+	if result.lacksRecordedResponse { // there is no response to compare
 		return result
 	}
 

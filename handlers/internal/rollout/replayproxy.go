@@ -50,7 +50,7 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 		res, err := p.recordedResponse(out)
 		if res == nil && err == nil {
 			// No recorded response fits. Keep the response headers that the steps have set so far, for the comparison.
-			p.outcome.stopped = true
+			p.outcome.lacksRecordedResponse = true
 			p.outcome.response = newResponseRecorder(w.Header()).parts()
 			return nil, errStopped
 		}

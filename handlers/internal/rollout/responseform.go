@@ -12,13 +12,13 @@ import (
 // the same request in different forms, because a route whose hooks read responses asks for an encoding that they can
 // decode. That difference matters only if it would have changed the upstream's response.
 type responseForm struct {
-	head           bool     // without the body
+	isHead         bool     // without the body
 	partialHeaders []string // the values of the range and conditional headers
-	encoding       string
+	acceptEncoding string
 }
 
 func responseFormOf(r *http.Request) responseForm {
-	form := responseForm{head: r.Method == http.MethodHead, encoding: strings.Join(r.Header["Accept-Encoding"], ",")}
+	form := responseForm{isHead: r.Method == http.MethodHead, acceptEncoding: strings.Join(r.Header["Accept-Encoding"], ",")}
 	for _, name := range httpmsg.PartialHeaders {
 		form.partialHeaders = append(form.partialHeaders, r.Header.Get(name))
 	}
@@ -36,6 +36,6 @@ func (f responseForm) satisfies(res *http.Response, wanted responseForm) bool {
 	}
 
 	coding := res.Header.Get("Content-Encoding")
-	decodable := coding == "" || f.encoding == wanted.encoding || strings.Contains(wanted.encoding, coding)
-	return f.head == wanted.head && decodable
+	decodable := coding == "" || f.acceptEncoding == wanted.acceptEncoding || strings.Contains(wanted.acceptEncoding, coding)
+	return f.isHead == wanted.isHead && decodable
 }

@@ -44,9 +44,9 @@ type MatchResult struct {
 // Request tracks a request that a candidate may affect. It is counted in the candidate's tally: as touched if the
 // candidate affects it, and otherwise as untouched.
 type Request struct {
-	candidate  *gateway.Candidate
-	env        Env
-	live, cand MatchResult // the matches in the live table and the candidate's
+	candidate            *gateway.Candidate
+	env                  Env
+	live, candidateMatch MatchResult // the matches in the live table and the candidate's
 
 	// view records which of the candidate's changes the request uses. The request is affected if it uses any, or if
 	// rerouted is set because the live table and the candidate's handle it differently.
@@ -78,7 +78,7 @@ func Begin(
 		return live, nil
 	}
 
-	req := &Request{candidate: candidateTable, env: env, live: live, cand: cand, rerouted: rerouted}
+	req := &Request{candidate: candidateTable, env: env, live: live, candidateMatch: cand, rerouted: rerouted}
 	ctx := r.Context()
 	served := live
 	viewMode := overlay.Baseline // the view hides the candidate's changes
@@ -106,7 +106,7 @@ func Begin(
 	req.view = candidateTable.Overlay.View(viewMode)
 	if candidateTable.Record.Mode == candidate.Canary {
 		storageCaller.OnSharedUse = req.view.RecordStorageUse
-		storageCaller.Changes = candidateTable.Overlay.HasChangeOf
+		storageCaller.IsChanged = candidateTable.Overlay.HasChangeOf
 		ctx = storageCaller.AddToContext(ctx)
 	}
 
@@ -171,7 +171,7 @@ func (req *Request) reachableChanges() []int {
 	mayRun := func(string) bool { return true }
 	const proxied = true
 	view.RecordUse(req.live.Match.UsedResources(mayRun, proxied)...)
-	view.RecordUse(req.cand.Match.UsedResources(mayRun, proxied)...)
+	view.RecordUse(req.candidateMatch.Match.UsedResources(mayRun, proxied)...)
 	return append(view.UsedChangePositions(), req.view.UsedChangePositions()...)
 }
 
@@ -185,7 +185,7 @@ func (req *Request) isExpected(status int, state *request.State) bool {
 	}
 
 	var usedResources []string
-	for _, m := range [...]gateway.Match{req.live.Match, req.cand.Match} {
+	for _, m := range [...]gateway.Match{req.live.Match, req.candidateMatch.Match} {
 		if m.Route != nil {
 			usedResources = append(usedResources, "route/"+m.Names().Namespace+"/"+m.Names().Route)
 		}
@@ -195,17 +195,17 @@ func (req *Request) isExpected(status int, state *request.State) bool {
 	}
 
 	// Once a request is proxied, only a timeout or a hook replaces the status of the upstream.
-	hasHooks := req.cand.Match.Route != nil && req.cand.Match.RunsScripts()
+	hasHooks := req.candidateMatch.Match.Route != nil && req.candidateMatch.Match.RunsScripts()
 	isUpstreamStatus := state.CalledService() != "" && status != http.StatusGatewayTimeout && !hasHooks
 	return record.Expects(usedResources, status, isUpstreamStatus)
 }
 
-// Responding returns the function to call when the response header is written, or nil.
-func (req *Request) Responding() func() {
+// FinalHeaderCallback returns the function to call when the response header is written, or nil.
+func (req *Request) FinalHeaderCallback() func() {
 	if req == nil {
 		return nil
 	}
-	return req.tallyEntry.Respond
+	return req.tallyEntry.NoteResponse
 }
 
 func (req *Request) countUpgrade() {
@@ -224,25 +224,25 @@ func (req *Request) CountFallThrough(fallsThrough func(error) bool) {
 	tally := req.candidate.Tally
 	defer tally.DoneCounting()
 	switch {
-	case fallsThrough(req.cand.Err) && fallsThrough(req.live.Err):
+	case fallsThrough(req.candidateMatch.Err) && fallsThrough(req.live.Err):
 		tally.CountUntouched()
 	case req.candidate.Record.Mode == candidate.Canary:
 		tally.CountTouched()
 	case req.recording == nil: // the queue of replays was full
 		tally.CountTouched()
 		tally.CountSkipped()
-	case req.cand.Err != nil: // the candidate would reject the request
+	case req.candidateMatch.Err != nil: // the candidate would reject the request
 		tally.CountTouched()
 		tally.CountDifference(
-			candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.cand.Err)},
+			candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.candidateMatch.Err)},
 			req.recording.exampleWithDetail(""),
 		)
 	default: // the candidate has a route for it
-		names := req.cand.Match.Names()
+		names := req.candidateMatch.Match.Names()
 		view := req.candidate.Overlay.View(overlay.Baseline)
 		noModuleRan := func(string) bool { return false }
 		const proxied = false
-		view.RecordUse(req.cand.Match.UsedResources(noModuleRan, proxied)...)
+		view.RecordUse(req.candidateMatch.Match.UsedResources(noModuleRan, proxied)...)
 		tally.CountTouched()
 		tally.MarkExercised(view.UsedChangePositions())
 		tally.CountDifference(
@@ -301,7 +301,7 @@ func (req *Request) endInRehearsal(sentStatus int, state *request.State) {
 	// version 2 do not count it.
 	if req.candidate.Record.Rules >= candidate.Rules2 && req.affected() {
 		// The live route comes first, because reports name that route.
-		tally.CountCoverage(countedRoute(req.live, req.cand), req.reachableChanges())
+		tally.CountCoverage(countedRoute(req.live, req.candidateMatch), req.reachableChanges())
 	}
 
 	switch {
@@ -336,7 +336,7 @@ func (req *Request) countServed(status int, failed bool) {
 // isFailure reports whether a request counts against its group in a canary. That includes a client that gives up,
 // because a change may have made it wait.
 func isFailure(outcome tail.Outcome, status int) bool {
-	return outcome == tail.Upstream || outcome == tail.Script || status >= http.StatusInternalServerError ||
+	return outcome == tail.Upstream || outcome == tail.ScriptFailure || status >= http.StatusInternalServerError ||
 		status == httpmsg.StatusClientClosed
 }
 
@@ -363,7 +363,7 @@ func (req *Request) queueReplay(sentStatus int, liveState *request.State) bool {
 		replayer:         replayer{rehearser: rehearser, state: rehearsalState, candidate: req.candidate},
 		recording:        req.recording,
 		live:             req.live,
-		cand:             req.cand,
+		cand:             req.candidateMatch,
 		table:            req.env.Table,
 		clientStatus:     sentStatus,
 		affected:         req.affected(),

@@ -26,7 +26,7 @@ func (c *comparison) whyUndecided(live, cand *outcome) string {
 	switch {
 	case cand.asksForOtherForm:
 		return "the upstream request asks for another encoding, range or condition than the live response has"
-	case live.stopped != cand.stopped:
+	case live.lacksRecordedResponse != cand.lacksRecordedResponse:
 		return "the upstream's response is not known"
 
 	// A replay that pretends that stored values have expired need not reproduce the live status.
@@ -34,7 +34,7 @@ func (c *comparison) whyUndecided(live, cand *outcome) string {
 		return "the replay did not reproduce the live status"
 	case !sameCaching(c.live.Match, c.cand.Match) && (liveHasCache || !rejectedAnyway):
 		return "the change alters the policy cache, which a rehearsal does not run"
-	case cand.stopped && !c.sameResponsePath(cand):
+	case cand.lacksRecordedResponse && !c.sameResponsePath(cand):
 		return "the live request did not reach the upstream, as after a cache hit, so changed response handling did not run"
 	case cand.lacksResponseBody && !c.sameBodySteps(live, cand):
 		return "a changed step may process a response body that was not read completely, or is larger than 256 KiB"

@@ -30,7 +30,7 @@ func (req *Request) countAwaitedChanges(state *request.State, succeeded bool) {
 	// A view of the overlay records which of the canary's changes are used. req.view has the services that hooks and
 	// steps have chosen, but not the route or its service, so those are recorded in a second view.
 	routeView := req.candidate.Overlay.View(overlay.Baseline)
-	if match, calledService := req.cand.Match, state.CalledService(); calledService != "" {
+	if match, calledService := req.candidateMatch.Match, state.CalledService(); calledService != "" {
 		noHookRan := func(string) bool { return false }
 		proxiedToOwnService := calledService == match.Names().Service
 		routeView.RecordUse(match.UsedResources(noHookRan, proxiedToOwnService)...)

@@ -43,7 +43,7 @@ func AccessTo(stops []Stop) Access {
 
 // protectionOf returns how strictly the handler at s restricts the requests that go on to target.
 func (s Stop) protectionOf(target Stop) Level {
-	if !s.Reached {
+	if !s.IsReachable {
 		return Open
 	}
 

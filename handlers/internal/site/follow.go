@@ -28,8 +28,8 @@ type Stop struct {
 	Role    Role
 	// Path is that of the request at this point, after rewrites.
 	Path string
-	// Reached is false if an earlier handler certainly responds, or an earlier handle block takes the request.
-	Reached bool
+	// IsReachable is false if an earlier handler certainly responds, or an earlier handle block takes the request.
+	IsReachable bool
 
 	blocks []block // the routes around the handler, the outermost first
 }
@@ -119,11 +119,11 @@ func (w *walk) followHandlers(t routeWalk, blocks []block, reached bool) (passes
 		}
 
 		stop := Stop{
-			Handler: handler,
-			Role:    t.roleOf(handler),
-			Path:    w.request.URL.Path,
-			Reached: reached,
-			blocks:  blocks,
+			Handler:     handler,
+			Role:        t.roleOf(handler),
+			Path:        w.request.URL.Path,
+			IsReachable: reached,
+			blocks:      blocks,
 		}
 		if stop.Role == Gateway && w.sample.WithoutGateway {
 			w.skippedGateways++

@@ -52,7 +52,7 @@ type hiddenSearch struct {
 // add examines the stops of one sample, and records the handlers that a dgate handler hides.
 func (s *hiddenSearch) add(host string, stops []Stop) {
 	for i, stop := range stops {
-		if !stop.Reached || (stop.Role != Gateway && stop.Role != Proxy) {
+		if !stop.IsReachable || (stop.Role != Gateway && stop.Role != Proxy) {
 			continue
 		}
 		s.arrivals[stop.Handler]++

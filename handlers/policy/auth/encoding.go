@@ -34,7 +34,7 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 		return err
 	}
 
-	splitClaims(&j.Claims, j.ClaimValues)
+	moveStringClaims(&j.Claims, j.ClaimValues)
 	j.minFeatureLevel = requiredFeatureLevel(data, j.ClaimValues)
 
 	// Decode again, to distinguish options that are present but empty from absent ones.
@@ -68,7 +68,7 @@ func (o OIDC) MarshalJSON() ([]byte, error) {
 func (o *OIDC) UnmarshalJSON(data []byte) error {
 	type fields OIDC
 	err := resource.UnmarshalStrict(data, (*fields)(o))
-	splitClaims(&o.Claims, o.ClaimValues)
+	moveStringClaims(&o.Claims, o.ClaimValues)
 	o.minFeatureLevel = requiredFeatureLevel(data, o.ClaimValues)
 	return err
 }
@@ -105,8 +105,8 @@ func mergeClaims(stringClaims map[string]string, otherClaims map[string]json.Raw
 	return all
 }
 
-// splitClaims moves the entries of all whose values are strings to stringClaims, which it creates if necessary.
-func splitClaims(stringClaims *map[string]string, all map[string]json.RawMessage) {
+// moveStringClaims moves the entries of all whose values are strings to stringClaims, which it creates if necessary.
+func moveStringClaims(stringClaims *map[string]string, all map[string]json.RawMessage) {
 	for name, data := range all {
 		var value string
 		if json.Unmarshal(data, &value) != nil {
@@ -156,7 +156,7 @@ func claimOption(
 
 		delete(*stringClaims, name)
 		(*otherClaims)[name], err = json.Marshal(value)
-		splitClaims(stringClaims, *otherClaims)
+		moveStringClaims(stringClaims, *otherClaims)
 		return err
 	}
 }

@@ -92,7 +92,7 @@ func (j *JWT) reportKeyFetch(ctx context.Context) error {
 		return nil
 	}
 	err := remote.Problem()
-	j.events.Attempted(ctx, request.SubjectOf(ctx, "JWKS", remote.Name()), err)
+	j.events.RecordAttempt(ctx, request.SubjectOf(ctx, "JWKS", remote.Name()), err)
 	return err
 }
 

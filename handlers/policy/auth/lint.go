@@ -51,7 +51,7 @@ func (o *OIDC) Findings(where policy.LintContext) lint.Findings {
 func (a *authenticate) Findings(where policy.LintContext) lint.Findings {
 	step := lint.Authenticate{Plans: a.Plans, Tokens: lint.Tokens{Headers: a.Headers, Place: placeOf(a.env, where)}}
 	otherClaims := maps.Clone(a.Claims)
-	splitClaims(&step.Claims, otherClaims)
+	moveStringClaims(&step.Claims, otherClaims)
 	step.ClaimValues = decodeClaims(otherClaims)
 	return step.Findings()
 }

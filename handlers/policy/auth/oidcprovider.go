@@ -54,7 +54,7 @@ type provider struct {
 	mu          sync.Mutex // held during discovery
 	meta        *metadata
 	lastAttempt time.Time // time of the last discovery
-	err         error     // error of the last discovery
+	lastErr     error     // error of the last discovery
 }
 
 // metadata is a discovery document.
@@ -76,7 +76,7 @@ type renewal struct {
 	mu          sync.Mutex // held during the token request
 	session     *session   // the latest
 	lastAttempt time.Time  // time of the last token request
-	err         error      // error of the last token request
+	lastErr     error      // error of the last token request
 }
 
 func newProvider(issuer string, client *http.Client, keys *jwt.Remote) *provider {
@@ -96,15 +96,15 @@ func (p *provider) discover(ctx context.Context) (*metadata, error) {
 	if time.Since(p.lastAttempt) >= interval {
 		meta, err := p.fetchMetadata(context.WithoutCancel(ctx)) // other requests wait for the result
 		p.lastAttempt = time.Now()
-		p.err = err
+		p.lastErr = err
 		if err == nil {
 			p.meta = meta
 		}
 	}
 
-	p.reportAttempt(ctx, "OIDC discovery", p.err)
+	p.reportAttempt(ctx, "OIDC discovery", p.lastErr)
 	if p.meta == nil {
-		return nil, fmt.Errorf("OpenID Connect discovery failed: %w", p.err)
+		return nil, fmt.Errorf("OpenID Connect discovery failed: %w", p.lastErr)
 	}
 	return p.meta, nil
 }
@@ -116,7 +116,7 @@ func (p *provider) reportAttempt(ctx context.Context, task string, err error) {
 		line, _, _ := strings.Cut(err.Error(), "\n")
 		err = errors.New(line)
 	}
-	p.events.Load().Attempted(ctx, request.SubjectOf(ctx, task, p.issuer), err)
+	p.events.Load().RecordAttempt(ctx, request.SubjectOf(ctx, task, p.issuer), err)
 }
 
 // fetchMetadata downloads the discovery document, and checks its issuer.
@@ -245,15 +245,15 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 		}
 
 		shared.lastAttempt = time.Now()
-		shared.err = err
+		shared.lastErr = err
 		if next != nil {
 			shared.session = next
 			p.renewals.Add(next.refreshHash(), shared)
 		}
 	}
 
-	if shared.err != nil && time.Now().After(shared.session.End) {
-		return nil, shared.err
+	if shared.lastErr != nil && time.Now().After(shared.session.End) {
+		return nil, shared.lastErr
 	}
 	return shared.session, nil
 }

@@ -19,7 +19,7 @@ func parseCacheControl(lines []string) cacheControl {
 	for _, line := range lines {
 		for line != "" {
 			var part string
-			part, line = cutUnquoted(line)
+			part, line = cutAtComma(line)
 			name, value, _ := strings.Cut(part, "=")
 			name = strings.ToLower(strings.TrimSpace(name))
 			if _, seen := cc[name]; !seen && name != "" {
@@ -31,7 +31,7 @@ func parseCacheControl(lines []string) cacheControl {
 }
 
 // cutAtComma cuts a string at the first comma that is not in quotes.
-func cutUnquoted(text string) (before, after string) {
+func cutAtComma(text string) (before, after string) {
 	quoted := false
 	for i := 0; i < len(text); i++ {
 		switch {
@@ -46,8 +46,8 @@ func cutUnquoted(text string) (before, after string) {
 	return text, ""
 }
 
-// has reports whether any of the directives is present.
-func (cc cacheControl) has(names ...string) bool {
+// hasAny reports whether any of the directives is present.
+func (cc cacheControl) hasAny(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		_, ok := cc[name]
 		return ok

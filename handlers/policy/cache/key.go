@@ -32,7 +32,7 @@ type slot struct {
 type upstreamChoice struct {
 	service, url  string
 	preferredHash uint64 // a hash of the list of addresses, or 0 without one
-	ownHost       bool   // the upstream gets routedHost
+	hostSetByHook bool   // the upstream gets routedHost
 }
 
 // user is who a request is authenticated as. The zero value is anonymous.
@@ -94,7 +94,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 
 	// Hooks may have chosen another service or upstream than the route's.
 	decided := state.Script.Decisions()
-	key.upstream = upstreamChoice{service: decided.Service, ownHost: decided.HostSetByHook}
+	key.upstream = upstreamChoice{service: decided.Service, hostSetByHook: decided.HostSetByHook}
 	if decided.URL != nil {
 		key.upstream.url = decided.URL.String()
 	}

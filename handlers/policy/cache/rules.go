@@ -89,12 +89,12 @@ func (c *Cache) newEntry(
 		cc = cdnCacheControl
 		expires = nil
 	}
-	if cc.has("must-understand") && http.StatusText(status) != "" {
+	if cc.hasAny("must-understand") && http.StatusText(status) != "" {
 		delete(cc, "no-store") // with must-understand, no-store is only for caches that do not know the status
 	}
 
 	describesResource := status >= 200 && !isRequestSpecificStatus(status) && status != http.StatusUnauthorized
-	if !describesResource || cc.has("no-store", "private") || len(h["Set-Cookie"]) > 0 {
+	if !describesResource || cc.hasAny("no-store", "private") || len(h["Set-Cookie"]) > 0 {
 		return nil
 	}
 	if len(h["Trailer"]) > 0 || request.IsStream(h) { // an entry can replay neither
@@ -113,9 +113,9 @@ func (c *Cache) newEntry(
 		status:              status,
 		vary:                vary,
 		varyValues:          headerValues(requestHeader, vary),
-		allowsAuthorization: cc.has("public", "must-revalidate", "s-maxage"),
+		allowsAuthorization: cc.hasAny("public", "must-revalidate", "s-maxage"),
 	}
-	e.sharedBetweenUsers = cc.has("public", "s-maxage")
+	e.sharedBetweenUsers = cc.hasAny("public", "s-maxage")
 	if len(requestHeader["Authorization"]) > 0 && !e.allowsAuthorization {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (c *Cache) newEntry(
 	}
 	e.generatedAt = now.Add(-initialAge(h, date, requestTime, now))
 	e.lifetime, e.explicitLifetime = freshnessLifetime(cc, expires, date)
-	if cc.has("no-cache") {
+	if cc.hasAny("no-cache") {
 		e.lifetime = 0
 		e.explicitLifetime = true
 	}
@@ -134,7 +134,7 @@ func (c *Cache) newEntry(
 	// Without an explicit lifetime, only the option ttl can provide one.
 	if !e.explicitLifetime {
 		ttlApplies := c.TTL != 0 && ttlAppliesTo(status) && len(requestHeader["Cookie"]) == 0
-		if !ttlApplies || plainCacheControl.has("no-store", "no-cache", "private") {
+		if !ttlApplies || plainCacheControl.hasAny("no-store", "no-cache", "private") {
 			return nil
 		}
 		e.generatedAt = now
@@ -160,11 +160,11 @@ func (c *Cache) newEntry(
 // setStaleWindows sets how long e may be served stale, which needs e.lifetime. The option stale is the default, and the
 // response's directives in cc override it.
 func (c *Cache) setStaleWindows(e *entry, cc cacheControl) {
-	if cc.has("no-cache", "must-revalidate", "proxy-revalidate") {
+	if cc.hasAny("no-cache", "must-revalidate", "proxy-revalidate") {
 		return
 	}
 
-	if e.lifetime > 0 && !cc.has("s-maxage") {
+	if e.lifetime > 0 && !cc.hasAny("s-maxage") {
 		e.staleWhileRevalidate = time.Duration(c.Stale)
 		e.staleIfError = time.Duration(c.Stale)
 	}

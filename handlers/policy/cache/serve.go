@@ -220,7 +220,7 @@ func (c *Cache) revalidateInBackground(
 		// sign of a failure.
 		_ = refresh.run(w, revalidation, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			err := next.ServeHTTP(w, r)
-			c.events.Attempted(ctx, eventSubject, revalidationProblem(refresh.status, err))
+			c.events.RecordAttempt(ctx, eventSubject, revalidationProblem(refresh.status, err))
 			return err
 		}))
 	}()

@@ -114,7 +114,7 @@ func (x *exchange) tryEntry(
 	attempt := policy.Attempt{Service: entry.Service, Last: isLastEntry, Observe: x.provider.meterResponse}
 	if tracksHealth {
 		healthKey := x.healthKey(out, entry)
-		earlierFault := x.state.Fault // the last upstream failure so far; a later one belongs to this attempt
+		earlierFault := x.state.LastFault // the last upstream failure so far; a later one belongs to this attempt
 		began := time.Now()
 		attempt.Observe = func(res *http.Response) {
 			x.health.recordResponse(healthKey)
@@ -124,7 +124,7 @@ func (x *exchange) tryEntry(
 			x.provider.meterResponse(res)
 		}
 		defer func() {
-			fault := x.state.Fault
+			fault := x.state.LastFault
 			noResponse := x.provider.meter == nil && out.Context().Err() == nil
 			newFailure := fault != earlierFault && fault != nil && fault.Err != nil
 			x.health.recordAttempt(healthKey, x.call, began, noResponse && newFailure)
@@ -162,7 +162,7 @@ func (x *exchange) tryEntry(
 	}
 
 	x.call.prepareRequest(out, body)
-	defer x.chargeIfTimedOut(out, x.state.Fault)
+	defer x.chargeIfTimedOut(out, x.state.LastFault)
 	return policy.TryService(x.client, out, next, attempt)
 }
 
@@ -170,7 +170,7 @@ func (x *exchange) tryEntry(
 func (x *exchange) reportEntryHealth(ctx context.Context, key entryKey, err error) {
 	if !key.canary { // a canary has its own report
 		subject := event.Subject{Namespace: key.namespace, Task: "llm", Name: key.model + " of " + key.service}
-		x.eventReporter.Attempted(ctx, subject, err)
+		x.eventReporter.RecordAttempt(ctx, subject, err)
 	}
 }
 
@@ -185,9 +185,9 @@ func failoverCause(fault, earlier *services.Fault) error {
 // chargeIfTimedOut charges the input of an attempt that was sent but got no response in time, because the provider has
 // probably processed it. earlier is the last fault before the attempt.
 func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
-	fault := x.state.Fault
+	fault := x.state.LastFault
 	timedOut := fault != earlier && fault != nil && fault.ResponseOverdue
-	if timedOut && x.call.kind != llmapi.Counts {
+	if timedOut && x.call.kind != llmapi.UsuallyFree {
 		x.reachedProxy = false // so that it is not charged again if the client has left too
 		input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.inputEstimate, Estimated: true}
 		x.charge(r, usage{Usage: input}, x.priceOf(x.model).tierFactor(x.call.tier, tier{}))
@@ -198,7 +198,7 @@ func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 // refers to objects which the provider stores for another user, such as a conversation. It runs after the last step,
 // when the user and all budgets are known.
 func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
-	if body := x.call.originalBody.Load(); body != nil && !x.allowsStored() {
+	if body := x.call.originalBody.Load(); body != nil && !x.allowsForeignStored() {
 		const topLevel = 0 // the depth within the body
 		if err := cmp.Or(
 			x.rejectForeignPath(r, x.call.kind),
@@ -285,7 +285,7 @@ func (x *exchange) chargeCall(r *http.Request) {
 		return
 	case providerMeter != nil && providerMeter.countsReader == nil: // the provider's status was not 2xx
 		return
-	case usages[0].Estimated && x.call.kind == llmapi.Counts: // it uses no tokens unless it reports some
+	case usages[0].Estimated && x.call.kind == llmapi.UsuallyFree: // it uses no tokens unless it reports some
 		return
 	}
 

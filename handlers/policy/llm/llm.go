@@ -169,7 +169,7 @@ func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	return next.ServeHTTP(w, r)
 }
 
-func (l *LLM) allowsStored() bool { return l.AllowStored != nil && *l.AllowStored }
+func (l *LLM) allowsForeignStored() bool { return l.AllowStored != nil && *l.AllowStored }
 
 // kindOf classifies a request by its path, and by the paths that its route and service turn that into. If any of them
 // is for stored data, so is the request. Otherwise the last path of a known kind decides.

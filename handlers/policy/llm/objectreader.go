@@ -9,7 +9,7 @@ import (
 )
 
 // maxMemberSize is the size at which a member is truncated. Collecting also stops once the collected members reach it.
-const maxMember = 64 << 10
+const maxMemberSize = 64 << 10
 
 // objectReader reads a JSON object in constant memory, because a response with embeddings can have hundreds of
 // megabytes. It keeps only the members named in reportMembers, which report usage and stored objects.
@@ -71,7 +71,7 @@ func (o *objectReader) Write(p []byte) (int, error) {
 }
 
 // maxNameSize is more than the size of any name in reportMembers.
-const maxName = 24
+const maxNameSize = 24
 
 // isReportMember reports whether the current member is one of reportMembers.
 func (o *objectReader) isReportMember() bool {
@@ -85,10 +85,10 @@ func (o *objectReader) appendToMember(p []byte) {
 		p = skipSpace(p)
 	}
 
-	n := min(len(p), max(maxName-len(o.member), 0))
+	n := min(len(p), max(maxNameSize-len(o.member), 0))
 	o.member = append(o.member, p[:n]...)
 	if o.isReportMember() {
-		o.member = append(o.member, p[n:min(len(p), n+maxMember-len(o.member))]...)
+		o.member = append(o.member, p[n:min(len(p), n+maxMemberSize-len(o.member))]...)
 	}
 }
 
@@ -98,7 +98,7 @@ func (o *objectReader) endMember(p []byte) {
 	o.appendToMember(p)
 	if bytes.HasPrefix(o.member, []byte(`"output"`)) { // not collected: it may be truncated, and would displace usage
 		o.counts.stored.collectItemIDs(gjson.Get("{"+string(o.member), "output"))
-	} else if o.isReportMember() && len(o.collected) < maxMember {
+	} else if o.isReportMember() && len(o.collected) < maxMemberSize {
 		o.collected = append(append(o.collected, o.member...), ',')
 	}
 	o.member = o.member[:0]

@@ -202,7 +202,7 @@ const (
 // is 0 if the request does not give it.
 func (c *call) tokensToReserve(choices, outputLimit float64) int {
 	switch c.kind {
-	case llmapi.Counts:
+	case llmapi.UsuallyFree:
 		return 0
 	case llmapi.Embeds:
 		return c.inputEstimate

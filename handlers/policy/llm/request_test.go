@@ -283,7 +283,7 @@ func (p *hangingProvider) ServeHTTP(_ http.ResponseWriter, r *http.Request, _ ca
 		p.asked++
 		if p.hangs {
 			time.Sleep(time.Minute)
-			state.Fault = &services.Fault{Err: io.EOF}
+			state.LastFault = &services.Fault{Err: io.EOF}
 			return caddyhttp.Error(http.StatusGatewayTimeout, io.EOF)
 		}
 	}

@@ -20,7 +20,7 @@ const (
 
 	// minItemIDLength is the length from which the ID of an item is taken to be unique. Some clients and servers use
 	// short sequence numbers.
-	minItemID = 16
+	minItemIDLength = 16
 )
 
 // storedRefs has the IDs in a response with which a later request can load what the provider has stored.
@@ -49,7 +49,7 @@ func (s *storedRefs) read(doc gjson.Result) {
 // collectItemIDs collects the IDs in an output item, or in a list of them.
 func (s *storedRefs) collectItemIDs(items gjson.Result) {
 	for _, item := range items.Array() {
-		if id := item.Get("id").Str; len(id) >= minItemID {
+		if id := item.Get("id").Str; len(id) >= minItemIDLength {
 			s.items = appendID(s.items, id)
 		}
 		s.ids = appendID(s.ids, firstOf(item, "container_id", "environment.container_id").Str)
@@ -101,7 +101,7 @@ var storedResponsePath = regexp.MustCompile(`^(.*)/(?:responses|interactions)/([
 // It returns an error for any other access to data that the provider stores. It checks both the request's own path and
 // the paths at which the upstream would get it.
 func (l *LLM) requestedStoredIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ error) {
-	if kind != llmapi.AccessesStored || l.allowsStored() {
+	if kind != llmapi.AccessesStored || l.allowsForeignStored() {
 		return nil, nil
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodDelete {
@@ -162,7 +162,7 @@ func (l *LLM) rejectForeignID(namespace, name, id string, user owner) error {
 
 // rejectForeignPath rejects a request for another user's conversation or container. Only unknown endpoints have those.
 func (l *LLM) rejectForeignPath(r *http.Request, kind llmapi.Kind) error {
-	if kind != llmapi.Other || l.allowsStored() {
+	if kind != llmapi.Other || l.allowsForeignStored() {
 		return nil
 	}
 	namespace := request.StateOf(r).Namespace

@@ -220,7 +220,7 @@ func (m *Mirror) copyForService(transportFor gateway.Copier, r *http.Request) (d
 	transport, err := transportFor(r.Context(), m.Service)
 	if err != nil {
 		m.logger.Debug("mirrored request failed", zap.Error(err))
-		m.events.Attempted(r.Context(), m.eventSubject(r), err)
+		m.events.RecordAttempt(r.Context(), m.eventSubject(r), err)
 		request.StateOf(r).Stats.Count(requestsCounter, "failed")
 		return func() {}
 	}
@@ -318,7 +318,7 @@ func (m *Mirror) send(
 	res, err := transport.RoundTrip(mirrored.WithContext(ctx))
 	if err != nil {
 		m.logger.Debug("mirrored request failed", zap.Error(err))
-		m.events.Attempted(ctx, subject, err)
+		m.events.RecordAttempt(ctx, subject, err)
 		stats.Count(requestsCounter, "failed")
 		return
 	}
@@ -326,7 +326,7 @@ func (m *Mirror) send(
 	if res.StatusCode >= http.StatusInternalServerError {
 		err = fmt.Errorf("it responded with %d", res.StatusCode)
 	}
-	m.events.Attempted(ctx, subject, err)
+	m.events.RecordAttempt(ctx, subject, err)
 
 	if !request.IsStream(res.Header) {
 		_, _ = io.CopyN(io.Discard, res.Body, int64(m.MaxBody)) // so that the connection can be used again

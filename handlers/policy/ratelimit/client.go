@@ -27,7 +27,7 @@ const (
 	byAddress = "this address"
 )
 
-const defaultBy = "{http.auth.user.id}"
+const userIDPlaceholder = "{http.auth.user.id}"
 
 var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.host"}
 
@@ -40,7 +40,7 @@ func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool
 		}
 	} else if text := expandBy(repl, by); text != "" {
 		// If by is written out with its default value, it identifies a user too.
-		if by == defaultBy {
+		if by == userIDPlaceholder {
 			return client{kind: byValue, id: text, user: request.IdentityOf(r).Key()}
 		}
 		return client{kind: byValue, id: text}

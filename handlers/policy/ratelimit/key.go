@@ -39,7 +39,9 @@ func (p place) namespace() string { return cmp.Or(p.owner.Namespace, p.owner.Nam
 
 // countsUsers reports whether the option "by" has its default. So does a named limit that spells the default out, so
 // that it shares its counters with those that omit it.
-func (l *RateLimit) countsUsers() bool { return l.By == "" || (l.Name != "" && l.By == defaultBy) }
+func (l *RateLimit) countsUsers() bool {
+	return l.By == "" || (l.Name != "" && l.By == userIDPlaceholder)
+}
 
 // SharesCounters reports whether equal limits of other resources count together with this one.
 func (l *RateLimit) SharesCounters() bool { return l.Name != "" }

@@ -14,10 +14,10 @@ const nearFraction = 0.8
 
 // Quotas are the limits of a namespace that [Usage] lists, prepared to check many consumers. Only the dgate app uses
 // them.
-type Quotas []*sharedUse
+type Quotas []*sharedLimit
 
 // sharedLimit is a limit with the resources that use it.
-type sharedUse struct {
+type sharedLimit struct {
 	limitInChain
 	owners []string // such as "route orders"
 }
@@ -31,7 +31,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	}
 
 	all := map[string]Quotas{}
-	known := map[identity]*sharedUse{}
+	known := map[identity]*sharedLimit{}
 	for limit := range limitsInChains(limiter, table) {
 		// A made-up consumer is enough to find out whether the limit counts each consumer separately.
 		_, perConsumer := limit.clientOfConsumer(&resource.Consumer{Name: "any"})
@@ -44,7 +44,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 		// With the zero client, the key identifies the limit itself.
 		id := identity{limit.keyByClientID(limit.place, client{}), limit.RateLimit}
 		if known[id] == nil {
-			known[id] = &sharedUse{limitInChain: limit}
+			known[id] = &sharedLimit{limitInChain: limit}
 			all[limit.namespace()] = append(all[limit.namespace()], known[id])
 		}
 		known[id].owners = append(known[id].owners, limit.owner.Kind+" "+limit.owner.Name)

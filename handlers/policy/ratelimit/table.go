@@ -131,13 +131,13 @@ func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 	if l.countsUsers() {
 		return client{kind: byUser, id: c.Name, user: identity.ConsumerKey(c.Name)}, true
 	}
-	if l.By == defaultBy {
+	if l.By == userIDPlaceholder {
 		return client{kind: byValue, id: c.Name, user: identity.ConsumerKey(c.Name)}, true
 	}
 
 	// The option by must name the user, and may otherwise have only the placeholder of the plan.
-	text := strings.NewReplacer(defaultBy, c.Name, "{http.auth.user.plan}", c.Plan).Replace(l.By)
-	return client{kind: byValue, id: text}, strings.Contains(l.By, defaultBy) && !strings.Contains(text, "{")
+	text := strings.NewReplacer(userIDPlaceholder, c.Name, "{http.auth.user.plan}", c.Plan).Replace(l.By)
+	return client{kind: byValue, id: text}, strings.Contains(l.By, userIDPlaceholder) && !strings.Contains(text, "{")
 }
 
 // currentQuota describes the limit and the current state of the claim's counter. The claim's mode must not count.

@@ -58,7 +58,7 @@ type UsageReporter interface {
 // BackupChecker is implemented by the app's cluster operations, and warns about secrets in a backup that this node
 // cannot decrypt. Without it, a restore warns only about revoked credentials.
 type BackupChecker interface {
-	Unreadable(backup io.Reader) (lint.Findings, error)
+	CheckSecrets(backup io.Reader) (lint.Findings, error)
 }
 
 // Validator is the part of the app that the command check requires.

@@ -114,7 +114,7 @@ func (e *exporter) exportWithRetries(ctx context.Context, s *commands, client *a
 		if err == nil {
 			err = out.commit(s)
 		}
-		out.discard()
+		out.removeTempFile()
 		if !errors.Is(err, errInconsistent) || attempt == exportAttempts {
 			return err
 		}

@@ -101,13 +101,13 @@ func (o *outputFile) commit(s *commands) error {
 	return err
 }
 
-// discard releases the temporary file.
-func (o *outputFile) discard() { o.body.close() }
+// removeTempFile releases the temporary file.
+func (o *outputFile) removeTempFile() { o.body.close() }
 
 // writeDir writes resources, in any order, into a directory.
 func (s *commands) writeDir(dir, project string, objs []resource.Object) error {
 	out := newOutputFile(manifest.Writer{Dir: dir, Project: project})
-	defer out.discard()
+	defer out.removeTempFile()
 	for _, obj := range inDependencyOrder(objs) {
 		if err := out.add(obj); err != nil {
 			return err

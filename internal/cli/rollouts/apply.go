@@ -72,7 +72,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 					if err := s.checkRunningCanaries(cmd.Context(), client, p, input.Prune, failIfFound); err != nil {
 						return err
 					}
-					if trialFlags.rehearse != 0 { // a rehearsal must not store anything
+					if trialFlags.rehearsalDuration != 0 { // a rehearsal must not store anything
 						return nil
 					}
 

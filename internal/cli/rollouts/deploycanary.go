@@ -117,7 +117,7 @@ func (d *deployment) reachedAndUnaccepted() []int {
 func (d *deployment) changesNeedingRequests() (changes []candidate.Change) {
 	for _, i := range d.reachedAndUnaccepted() {
 		inUse := slices.Contains(d.rehearsal.Coverage.InUse, i)
-		if !d.isQuietChange(i) || (inUse && !d.changeAtOnlyAdds(i)) {
+		if !d.hasFewRequests(i) || (inUse && !d.changeAtOnlyAdds(i)) {
 			changes = append(changes, d.rehearsal.Changes[i])
 		}
 	}

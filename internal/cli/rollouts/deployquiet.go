@@ -42,14 +42,14 @@ func (d *deployment) isQuietRoute(route resource.Key) bool {
 	return affected && d.isTooFewRequests(requests)
 }
 
-// isQuietChange reports whether the change at a position of the rehearsal's report has had few requests.
-func (d *deployment) isQuietChange(position int) bool {
+// hasFewRequests reports whether the change at a position of the rehearsal's report has had few requests.
+func (d *deployment) hasFewRequests(position int) bool {
 	return d.isTooFewRequests(d.rehearsal.Coverage.Requests[position])
 }
 
-// addPrecautions adds the values of --accept that the next attempt may need, because chance decides whether it tests
-// quiet changes and routes. They are printed only if something else stops this attempt.
-func (d *deployment) addPrecautions() {
+// addPrecautionaryReasons adds the values of --accept that the next attempt may need, because chance decides whether it
+// tests quiet changes and routes. They are printed only if something else stops this attempt.
+func (d *deployment) addPrecautionaryReasons() {
 	addPrecaution := func(value, text string) {
 		d.stopReasons = append(d.stopReasons, stopReason{text: text, acceptValue: value, isPrecaution: true})
 	}
@@ -57,7 +57,7 @@ func (d *deployment) addPrecautions() {
 	// The lists Shadowing, InUse and Reached hold positions in d.rehearsal.Changes.
 	coverage := d.rehearsal.Coverage
 	for i, change := range d.rehearsal.Changes {
-		if !d.isQuietChange(i) {
+		if !d.hasFewRequests(i) {
 			continue
 		}
 

@@ -49,7 +49,7 @@ func (d *deployment) rollOut() error {
 
 	d.notef("rehearsing for %s", display.Duration(d.rehearsalDuration))
 	if err := rehearsal.awaitFinalReport(ctx); err != nil {
-		d.overtaken = rehearsal.overtaken
+		d.overtaken = rehearsal.endedByOthers
 		return err
 	}
 
@@ -64,7 +64,7 @@ func (d *deployment) rollOut() error {
 	fmt.Fprint(d.NotesWriter(d.cmd), d.rehearsalLines(report), missingNodesLine(report))
 	d.addReasonsForChangedResponses(report)
 	d.addReasonsForUntestedChanges(report)
-	d.addPrecautions()
+	d.addPrecautionaryReasons()
 	if err := d.stopUnlessAccepted(); err != nil {
 		return err // the report remains available to candidate status
 	}

@@ -29,7 +29,7 @@ func (d *deployment) changesUpstream(index int) bool {
 		// A module may send any secret upstream, so a secret also counts if few requests have used it in the rehearsal.
 		// A secret that many requests use will be tested anyway by the canary, which serves a share of the live
 		// requests.
-		return d.isUpstreamCredential(key) || d.isQuietChange(index)
+		return d.isUpstreamCredential(key) || d.hasFewRequests(index)
 	case change.Kind == "route":
 		return d.movesRequests(key)
 	default:

@@ -26,19 +26,19 @@ import (
 // trial holds the flags with which apply tests changes instead of applying them: in a rehearsal, which replays live
 // requests against them, or in a canary, which serves them to a share of the traffic. Either is called a candidate.
 type trial struct {
-	rehearse, step, deadline                     time.Duration
-	canary, maxErrors, maxUndecided, minRequests string
-	wait, conclusive                             bool
+	rehearsalDuration, stageDuration, deadline         time.Duration
+	canaryShares, maxErrors, maxUndecided, minRequests string
+	wait, conclusive                                   bool
 
-	accept, canaryBy string
-	untested         []string
+	acceptedImpact, canaryBy string
+	acceptedUntested         []string
 }
 
 // addFlags adds the flags of rehearsals and canaries to cmd, and has them checked before it runs.
 func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.Var(
-		(*duration.Flag)(&t.rehearse),
+		(*duration.Flag)(&t.rehearsalDuration),
 		"rehearse",
 		"apply nothing; report which live requests would get a different response over this `duration`",
 	)
@@ -47,15 +47,15 @@ func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 		"`percentage` of the affected requests that a conclusive rehearsal may leave undecided (default 0%)",
 	)
 	flags.StringVar(
-		&t.accept, "accept", "",
+		&t.acceptedImpact, "accept", "",
 		"ignore differences up to this `impact` in a rehearsal's exit code: upstream or response",
 	)
 	flags.StringVar(
-		&t.canary, "canary", "",
+		&t.canaryShares, "canary", "",
 		"apply the changes to this `share` of traffic, such as 5%, or with --step to 5%,25%,100% in turn",
 	)
 	flags.Var(
-		(*duration.Flag)(&t.step), "step",
+		(*duration.Flag)(&t.stageDuration), "step",
 		"`duration` of each stage of the canary, which is promoted after the last one",
 	)
 	flags.StringVar(
@@ -83,7 +83,7 @@ func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 		[]string{candidate.ByRequest, candidate.ByAddress}, cobra.ShellCompDirectiveNoFileComp,
 	))
 	flags.StringSliceVar(
-		&t.untested, "accept-untested", nil,
+		&t.acceptedUntested, "accept-untested", nil,
 		"changed `resources` that a conclusive rehearsal need not exercise, such as module/refund",
 	)
 	s.addShowBodiesFlag(cmd)
@@ -109,18 +109,18 @@ func (t *trial) checkFlags(s *commands, cmd *cobra.Command) error {
 		return fmt.Errorf("--%s: choose one of them", strings.Join(modes, " and --"))
 	}
 
-	isImpact := t.accept == candidate.ImpactUpstream || t.accept == candidate.ImpactResponse
+	isImpact := t.acceptedImpact == candidate.ImpactUpstream || t.acceptedImpact == candidate.ImpactResponse
 	if flags.Changed("accept") && (!isImpact || !flags.Changed("rehearse")) {
 		return errors.New("--accept takes upstream or response, and needs --rehearse; nothing was applied")
 	}
-	stages := 1 + strings.Count(t.canary, ",")
-	if flags.Changed("deadline") && t.deadline <= t.step*time.Duration(stages) {
+	stages := 1 + strings.Count(t.canaryShares, ",")
+	if flags.Changed("deadline") && t.deadline <= t.stageDuration*time.Duration(stages) {
 		return errors.New("--deadline must be longer than all steps together; nothing was applied")
 	}
 
 	// An empty variable in a pipeline must not turn a test into a plain apply.
-	emptyRehearse := flags.Changed("rehearse") && t.rehearse == 0
-	emptyCanary := flags.Changed("canary") && t.canary == ""
+	emptyRehearse := flags.Changed("rehearse") && t.rehearsalDuration == 0
+	emptyCanary := flags.Changed("canary") && t.canaryShares == ""
 	if emptyRehearse || emptyCanary {
 		return fmt.Errorf("--%s needs a value such as 60s or 5%%; nothing was applied", modes[0])
 	}
@@ -150,7 +150,7 @@ func (t *trial) checkFlags(s *commands, cmd *cobra.Command) error {
 }
 
 // isRequested reports whether the flags ask for a rehearsal or a canary.
-func (t *trial) isRequested() bool { return t.rehearse != 0 || t.canary != "" }
+func (t *trial) isRequested() bool { return t.rehearsalDuration != 0 || t.canaryShares != "" }
 
 // query returns the options for the server.
 func (t *trial) query(cmd *cobra.Command) url.Values {
@@ -172,10 +172,10 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 			query.Set(param, f.Value.String())
 		}
 	}
-	if t.canary == "" {
+	if t.canaryShares == "" {
 		query.Del("maxErrors") // the command has already warned about it
 	}
-	query["acceptUntested"] = t.untested
+	query["acceptUntested"] = t.acceptedUntested
 	return query
 }
 
@@ -199,7 +199,7 @@ func (t *trial) flagIgnoredByServer(cmd *cobra.Command, r *candidate.Report) str
 func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client, p *plan.Plan) error {
 	ctx := cmd.Context()
 	// Signals are caught before the candidate exists, so that a canceled job cannot leave it behind.
-	if t.canary == "" || t.wait {
+	if t.canaryShares == "" || t.wait {
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
@@ -212,8 +212,8 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 	}
 
 	w := &waiter{commands: s, cmd: cmd, client: client, report: report}
-	if t.canary == "" {
-		return w.awaitRehearsal(ctx, t.accept)
+	if t.canaryShares == "" {
+		return w.awaitRehearsal(ctx, t.acceptedImpact)
 	}
 
 	if flag := t.flagIgnoredByServer(cmd, report); flag != "" {
@@ -232,7 +232,7 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 		return err
 	}
 
-	if t.step != 0 && report.Schedule == nil {
+	if t.stageDuration != 0 && report.Schedule == nil {
 		return errors.New(
 			"this server does not support --step: the canary stays at its share until it is promoted or aborted",
 		)

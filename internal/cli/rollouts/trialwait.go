@@ -37,7 +37,7 @@ type waiter struct {
 
 	onReport       func(*candidate.Report) // gets each report of a running canary; may be nil
 	servedRequests uint64                  // how many requests the canary has served; set once it has ended
-	overtaken      bool                    // someone else has ended the candidate, and it is unknown how
+	endedByOthers  bool                    // someone else has ended the candidate, and it is unknown how
 }
 
 // errTooQuiet is the cause with which a caller cancels the wait for a canary that gets too few requests.
@@ -62,7 +62,7 @@ func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) boo
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case isGone:
-			w.overtaken = true
+			w.endedByOthers = true
 			return fmt.Errorf(
 				"the %s was promoted, aborted or replaced by someone else; see %s history",
 				w.report.Mode,

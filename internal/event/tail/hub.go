@@ -166,7 +166,7 @@ func (h *Hub) WatchWithFirstBatch(
 		if err := show(batch); err != nil {
 			return err
 		}
-		waitForBatch(ctx)
+		pauseBetweenBatches(ctx)
 	}
 }
 
@@ -268,12 +268,12 @@ func (h *Hub) forward(ctx context.Context, leaseID, to string, subscription mess
 		if err != nil || !h.send(ctx, to, data) {
 			q.add(batch.Missed + uint64(len(batch.Events))) // adds no events, only their count as missed
 		}
-		waitForBatch(ctx)
+		pauseBetweenBatches(ctx)
 	}
 }
 
 // pauseBetweenBatches waits for batchPause, so that events can accumulate.
-func waitForBatch(ctx context.Context) {
+func pauseBetweenBatches(ctx context.Context) {
 	select {
 	case <-time.After(batchPause):
 	case <-ctx.Done():

@@ -197,7 +197,7 @@ func withServesRefused(caveat string, steps []resource.Step) string {
 	var parts []string
 	for _, step := range steps {
 		if step.ServesRefused {
-			parts = append(parts, routerGuardOf(step).String()+" has servesRefused")
+			parts = append(parts, asRouterGuard(step).String()+" has servesRefused")
 		}
 	}
 	if caveat != "" {
@@ -218,7 +218,7 @@ func (c traitCache) accessInOrder(
 
 	describeEarly := func(i int, verb string) string {
 		return fmt.Sprintf(
-			"%s %s before %s", routerGuardOf(route.Steps[i]), verb, routerGuardOf(route.Steps[order.lastGuard]),
+			"%s %s before %s", asRouterGuard(route.Steps[i]), verb, asRouterGuard(route.Steps[order.lastGuard]),
 		)
 	}
 
@@ -237,7 +237,7 @@ func (c traitCache) accessInOrder(
 	case order.firstPublic >= 0:
 		caveat = describeEarly(order.firstPublic, "is public, and can respond")
 	case slices.ContainsFunc(steps[:order.lastGuard+1], func(step resource.Step) bool { return step.ServesRefused }):
-		caveat = "clients whom " + routerGuardOf(steps[order.lastGuard]).String() + " refuses can still get content"
+		caveat = "clients whom " + asRouterGuard(steps[order.lastGuard]).String() + " refuses can still get content"
 	}
 
 	// A module with guard: true is no guard if nothing runs its authenticate hook.

@@ -28,7 +28,7 @@ var checks = []func(*checker){
 	(*checker).perResourceWarnings,
 	(*checker).checkConditions,
 	(*checker).checkTokenLimits,
-	(*checker).stepWarnings,
+	(*checker).warnAboutSteps,
 	(*checker).planWarnings,
 	(*checker).missingServiceWarnings,
 	(*checker).instanceWarnings,
@@ -89,7 +89,7 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 		if err := c.gatherSharedStepHolders(r); err != nil {
 			return err
 		}
-		return c.checkEditions(r)
+		return c.checkModuleEditions(r)
 	})
 	if err != nil {
 		return nil, err

@@ -23,14 +23,14 @@ const (
 
 // neighbour is a route whose paths begin like the request's path.
 type neighbour struct {
-	route        *router.Route
-	commonPrefix int  // in bytes
-	otherHosts   bool // the route does not have the request's host
+	route           *router.Route
+	commonPrefix    int  // in bytes
+	isForOtherHosts bool // the route does not have the request's host
 }
 
 // similarity is higher for routes that are more like the request.
 func (n neighbour) similarity() int {
-	if n.otherHosts {
+	if n.isForOtherHosts {
 		return n.commonPrefix - math.MaxInt32 // ranks below all routes that have the host
 	}
 	return n.commonPrefix
@@ -49,7 +49,7 @@ func explainNearRoutes(
 		commonPrefix, matchesLiteral := pathSimilarity(route, path)
 		if !isWinner && (commonPrefix > len("/") || matchesLiteral) { // all paths share the first slash
 			neighbours = append(neighbours, neighbour{
-				route: route, commonPrefix: commonPrefix, otherHosts: !route.HasHost(host),
+				route: route, commonPrefix: commonPrefix, isForOtherHosts: !route.HasHost(host),
 			})
 		}
 	}
@@ -64,15 +64,15 @@ func explainNearRoutes(
 	for _, near := range neighbours[:min(len(neighbours), maxExamined)] {
 		why, pathAndMethodMatch := explainMiss(near.route, method, path)
 		conditionProblem := ""
-		if pathAndMethodMatch && !near.otherHosts {
+		if pathAndMethodMatch && !near.isForOtherHosts {
 			conditionProblem = explainUnmetCondition(near.route, r, conditions, method, path, winner)
 		}
 
 		winnerNamesHost := winner != nil && winner.Host != router.AnyHost
 		switch {
-		case pathAndMethodMatch && near.otherHosts && !winnerNamesHost:
+		case pathAndMethodMatch && near.isForOtherHosts && !winnerNamesHost:
 			why = "its hosts are " + joinAbbreviated(near.route.Resource.Hosts)
-		case near.otherHosts:
+		case near.isForOtherHosts:
 			continue // a route for other hosts is not worth listing
 		case conditionProblem != "":
 			why = conditionProblem

@@ -19,7 +19,7 @@ type namespaceDraft struct {
 	namespaceAfter *resource.Namespace // nil if it is deleted
 	stepsChanged   bool                // its own steps, denyByDefault or strictGuards change
 
-	services                    map[string]*resource.Service // those whose steps or identity headers change
+	changedServices             map[string]*resource.Service // those whose steps or identity headers change
 	routes                      map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
 	servicesGainingLiteralPaths []string                     // the services that gain literalPaths
 
@@ -33,11 +33,11 @@ func (e *exposure) draftOf(name string) *namespaceDraft {
 	d := e.draftsByName[name]
 	if d == nil {
 		d = &namespaceDraft{
-			before:   e.before.Namespaces[name],
-			services: map[string]*resource.Service{},
-			routes:   map[string]*resource.Route{},
-			drafted:  map[string]*router.Route{},
-			traits:   e.traitCache,
+			before:          e.before.Namespaces[name],
+			changedServices: map[string]*resource.Service{},
+			routes:          map[string]*resource.Route{},
+			drafted:         map[string]*router.Route{},
+			traits:          e.traitCache,
 		}
 		if d.before != nil {
 			d.namespaceAfter = d.before.Resource
@@ -63,7 +63,7 @@ func (e *exposure) addChanges(changes []change.Change, routes map[resource.Key]*
 				draft.servicesGainingLiteralPaths = append(draft.servicesGainingLiteralPaths, obj.Name)
 			}
 			if old == nil || !bytes.Equal(old.Use, obj.Use) || !bytes.Equal(old.IdentityHeaders, obj.IdentityHeaders) {
-				draft.services[obj.Name] = obj
+				draft.changedServices[obj.Name] = obj
 			}
 		case nil: // a deletion
 			switch ch.Key.Kind {
@@ -87,7 +87,7 @@ func sameGuardSettings(a, b *resource.Namespace) bool {
 // addModuleChange marks the routes that inherit the steps of a namespace or a service, one of whose modules changes.
 func (e *exposure) addModuleChange(holder resource.PolicyHolder) {
 	if s, ok := holder.(*resource.Service); ok {
-		e.draftOf(s.Namespace).services[s.Name] = s
+		e.draftOf(s.Namespace).changedServices[s.Name] = s
 	} else {
 		e.draftOf(holder.Key().Name).stepsChanged = true
 	}
@@ -96,7 +96,7 @@ func (e *exposure) addModuleChange(holder resource.PolicyHolder) {
 // serviceAfter returns a service as the change leaves it, or nil. If nothing that concerns guards changes, it is the
 // stored version.
 func (d *namespaceDraft) serviceAfter(name string) *resource.Service {
-	if s := d.services[name]; s != nil || d.before == nil || d.before.Services[name] == nil {
+	if s := d.changedServices[name]; s != nil || d.before == nil || d.before.Services[name] == nil {
 		return s
 	}
 	return d.before.Services[name].Resource
@@ -105,12 +105,12 @@ func (d *namespaceDraft) serviceAfter(name string) *resource.Service {
 // inheritsChange reports whether the steps that a route gets from its namespace or service change.
 func (d *namespaceDraft) inheritsChange(route *resource.Route) bool {
 	return d.stepsChanged ||
-		(len(d.services) > 0 && route.HasService(func(name string) bool { return d.services[name] != nil }))
+		(len(d.changedServices) > 0 && route.HasService(func(name string) bool { return d.changedServices[name] != nil }))
 }
 
 // affectedRouteNames returns the sorted names of the routes whose patterns or guards may change.
 func (d *namespaceDraft) affectedRouteNames() []string {
-	if !d.stepsChanged && len(d.services) == 0 {
+	if !d.stepsChanged && len(d.changedServices) == 0 {
 		return slices.Sorted(maps.Keys(d.routes))
 	}
 	return d.routeNames(d.inheritsChange)
@@ -286,7 +286,7 @@ func (d *namespaceDraft) asNamespace() *gateway.Namespace {
 	if d.before != nil {
 		maps.Copy(n.Services, d.before.Services)
 	}
-	for name, s := range d.services {
+	for name, s := range d.changedServices {
 		n.Services[name] = &upstream.Service{Resource: s}
 	}
 

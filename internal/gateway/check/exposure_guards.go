@@ -182,7 +182,7 @@ func (e *exposure) editsFixedResponse(from, to *router.Route) bool {
 		}
 
 		last := route.Steps[len(route.Steps)-1]
-		traits := e.traitsOf(routerGuardOf(last))
+		traits := e.traitsOf(asRouterGuard(last))
 		// NeverRewritesRequest implies the default directives, of which only basic_auth checks the client.
 		responds := last.Policy == "caddy" && traits.Guard != policyinfo.NoGuard && traits.NeverRewritesRequest
 		checksRequests := last.Guard || last.When != "" || strings.Contains(last.OptionsText(), "basic_auth")
@@ -250,7 +250,7 @@ func (e *exposure) describeNewCredentials(from, to *router.Route) string {
 // authenticatingSteps returns the steps that authenticate clients.
 func (e *exposure) authenticatingSteps(steps []resource.Step) (found []router.Guard) {
 	for _, step := range steps {
-		if g := routerGuardOf(step); e.traitsOf(g).IdentifiesClients {
+		if g := asRouterGuard(step); e.traitsOf(g).IdentifiesClients {
 			found = append(found, g)
 		}
 	}
@@ -390,7 +390,7 @@ func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route,
 func (e *exposure) stepsBefore(route *router.Route, guardIndex int) []resource.Step {
 	guardsSeen := 0
 	for n, step := range route.Steps {
-		if e.traitsOf(routerGuardOf(step)).Guard != policyinfo.NoGuard && !step.NeverGuards {
+		if e.traitsOf(asRouterGuard(step)).Guard != policyinfo.NoGuard && !step.NeverGuards {
 			guardsSeen++
 			if guardsSeen > guardIndex {
 				return route.Steps[:n]
@@ -410,7 +410,7 @@ func (e *exposure) rewritingSteps(
 		if step.NeverGuards {
 			continue
 		}
-		g := routerGuardOf(step)
+		g := asRouterGuard(step)
 		if !e.traitsOf(g).NeverRewritesRequest && (g.Module == "" || canIntercept(program(route, g.Module), g)) {
 			found = append(found, g)
 		}

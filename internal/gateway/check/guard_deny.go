@@ -35,7 +35,7 @@ func (c traitCache) denialOf(route *router.Route, program programOf) denial {
 	hasConditionalGuard := false
 	possibleGuard := "" // a step that may be a guard, but is not declared as one
 	for i, step := range route.Steps {
-		asRouterGuard := routerGuardOf(step)
+		asRouterGuard := asRouterGuard(step)
 		traits := c.traitsOf(asRouterGuard).WithDeclaredGuard(step.Guard)
 		switch {
 		case traits.AdmitsAsGuard && router.CoversAllRequests(route.Steps, i): // every request passes a guard
@@ -107,7 +107,7 @@ func (c traitCache) addressExemption(route *router.Route) *policyinfo.AddressTes
 // skippedStep names the first step that denyByDefault skips because no guard precedes it, or returns "".
 func (c traitCache) skippedStep(route *router.Route) string {
 	for _, step := range route.Steps {
-		g := routerGuardOf(step)
+		g := asRouterGuard(step)
 		traits := c.traitsOf(g).WithDeclaredGuard(step.Guard)
 		if traits.AdmitsAsGuard {
 			break

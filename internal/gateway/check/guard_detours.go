@@ -21,7 +21,7 @@ func (c *checker) skippedServiceStepWarnings() {
 
 	// A draft is a namespace as it will be after the changes.
 	for _, draft := range c.exposure.changedDrafts() {
-		if len(draft.services) == 0 {
+		if len(draft.changedServices) == 0 {
 			continue
 		}
 
@@ -33,7 +33,7 @@ func (c *checker) skippedServiceStepWarnings() {
 				continue
 			}
 			for _, ref := range resource.ServiceReferences(route.Resource) {
-				if draft.services[ref.Target.Name] != nil {
+				if draft.changedServices[ref.Target.Name] != nil {
 					c.warnOfSkippedServiceSteps(route.Resource.Key(), route.Steps, ref)
 				}
 			}
@@ -50,11 +50,11 @@ func (c *checker) warnOfSkippedServiceSteps(holder resource.Key, steps []resourc
 	}
 
 	for _, step := range service.Steps() {
-		traits := c.exposure.traitsOf(routerGuardOf(step))
+		traits := c.exposure.traitsOf(asRouterGuard(step))
 		mayGuard := traits.Guard != policyinfo.NoGuard && !step.NeverGuards
 		limitsTokens := traits.NeedsUsage
 		protects := mayGuard || (limitsTokens && !ref.IsLLMModelEntry())
-		sameStep := func(own resource.Step) bool { return routerGuardOf(own) == routerGuardOf(step) }
+		sameStep := func(own resource.Step) bool { return asRouterGuard(own) == asRouterGuard(step) }
 		if protects && !slices.ContainsFunc(steps, sameStep) {
 			c.warn(lint.GuardDetour.At(
 				holder,

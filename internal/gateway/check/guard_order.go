@@ -54,11 +54,11 @@ func (c traitCache) avoidedServiceGuards(
 	// common holds the steps of the namespace and the route.
 	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))]
 	for _, lateStep := range route.Steps[len(common):] {
-		guard := routerGuardOf(lateStep)
+		guard := asRouterGuard(lateStep)
 		traits := c.traitsOf(guard).WithDeclaredGuard(lateStep.Guard)
 		alsoRunsEarlier := slices.ContainsFunc(
 			common,
-			func(step resource.Step) bool { return routerGuardOf(step) == guard },
+			func(step resource.Step) bool { return asRouterGuard(step) == guard },
 		)
 		rejectsClients := traits.AdmitsAsGuard || traits.Guard == policyinfo.PartialGuard
 		if alsoRunsEarlier || !rejectsClients {
@@ -97,13 +97,13 @@ func (c traitCache) anonymousQuotaFindings(
 	isQuota func(resource.Step) bool,
 ) (found lint.Findings) {
 	loginIndex := slices.IndexFunc(route.Steps, func(step resource.Step) bool {
-		return c.traitsOf(routerGuardOf(step)).IdentifiesClients
+		return c.traitsOf(asRouterGuard(step)).IdentifiesClients
 	})
 	if loginIndex > 0 && slices.ContainsFunc(route.Steps[:loginIndex], isQuota) {
 		found.Add(lint.QuotaBeforeAuthentication, "",
 			"rate-limit runs before %s, so it counts by address and bills no consumer: "+
 				`move the guard before it, on the route or the namespace, or set by: "{client_ip}"`,
-			routerGuardOf(route.Steps[loginIndex]))
+			asRouterGuard(route.Steps[loginIndex]))
 	}
 	return found
 }
@@ -116,7 +116,7 @@ func (c traitCache) isUserQuota(step resource.Step) bool {
 		return false
 	}
 	calendar := slices.Contains([]string{"day", "week", "month"}, options.Get("window").Str)
-	return calendar || c.traitsOf(routerGuardOf(step)).NeedsUsage
+	return calendar || c.traitsOf(asRouterGuard(step)).NeedsUsage
 }
 
 // isLimitByUser reports whether a step is a limit whose options depend on the user. Only the audit needs it, because a
@@ -137,7 +137,7 @@ func (c traitCache) withheldResponses(route *router.Route, program programOf) (f
 			found.Add(lint.WithheldResponse, "",
 				"%s responds before a later %s, which strictGuards turns into 403: "+
 					"set public: true on the step if anyone may get its response, or move it after the guard",
-				routerGuardOf(step), routerGuardOf(route.Steps[guardIndex]))
+				asRouterGuard(step), asRouterGuard(route.Steps[guardIndex]))
 		}
 	}
 	return found
@@ -150,7 +150,7 @@ func (c traitCache) servesContent(route *router.Route, step resource.Step, progr
 		return false // probably for CORS preflight requests, which pass
 	}
 
-	return c.traitsOf(routerGuardOf(step)).ServesContent ||
+	return c.traitsOf(asRouterGuard(step)).ServesContent ||
 		slices.ContainsFunc(step.Modules(), func(m resource.StepModule) bool {
 			switch prog := program(route, m.Name); {
 			case prog == nil:

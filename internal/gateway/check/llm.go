@@ -16,7 +16,7 @@ func (c *checker) llmWarnings() {
 	}
 
 	for _, d := range c.exposure.changedDrafts() {
-		if d.namespaceAfter == nil || (!d.stepsChanged && len(d.services) == 0) {
+		if d.namespaceAfter == nil || (!d.stepsChanged && len(d.changedServices) == 0) {
 			continue
 		}
 		for _, p := range d.expandSplits(d.routeNames(d.inheritsChange)) {

@@ -86,7 +86,7 @@ func namespaceOf(key resource.Key) string {
 
 // mayAffectRoutes reports whether the change of a namespace or service can affect routes that do not change.
 func (u *usageCheck) mayAffectRoutes(key resource.Key) bool {
-	return u.usageStepsOf(key, nil) != usageSteps{} || usageOf(storedHolder(u.stored, key)).reports
+	return u.usageStepsOf(key, nil) != usageSteps{} || usageStepsIn(storedHolder(u.stored, key)).reports
 }
 
 // lacksUsageReport reports whether a route has a limit of tokens but no step that counts them, and returns the changed
@@ -96,7 +96,7 @@ func (u *usageCheck) lacksUsageReport(route *resource.Route) (culprit resource.K
 		return u.shareLacksUsageReport(route, usageSteps{})
 	}
 	for _, share := range route.Shares() {
-		if culprit, found := u.shareLacksUsageReport(share.Route, usageOf(share)); found {
+		if culprit, found := u.shareLacksUsageReport(share.Route, usageStepsIn(share)); found {
 			return culprit, true
 		}
 	}
@@ -128,11 +128,11 @@ func (u *usageCheck) shareLacksUsageReport(
 // usageStepsOf describes the steps of a resource after the changes. route is used only if key is that of a route.
 func (u *usageCheck) usageStepsOf(key resource.Key, route *resource.Route) usageSteps {
 	if key.Kind == "route" {
-		return usageOf(route)
+		return usageStepsIn(route)
 	}
 	steps, known := u.steps[key]
 	if !known {
-		steps = usageOf(u.holder(key))
+		steps = usageStepsIn(u.holder(key))
 		u.steps[key] = steps
 	}
 	return steps
@@ -162,7 +162,7 @@ func storedHolder(stored *gateway.Table, key resource.Key) resource.PolicyHolder
 	return nil
 }
 
-func usageOf(holder resource.PolicyHolder) (all usageSteps) {
+func usageStepsIn(holder resource.PolicyHolder) (all usageSteps) {
 	if holder == nil {
 		return all
 	}

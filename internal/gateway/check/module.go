@@ -220,7 +220,7 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 	if use.IsAuthenticator && !prog.HasHook(hook.Authenticate) {
 		reject("module", "needs the hook authenticate: export a function of that name from module "+use.Name)
 	}
-	if !use.IsAuthenticator && use.step.Guard && !canIntercept(prog, routerGuardOf(use.step)) {
+	if !use.IsAuthenticator && use.step.Guard && !canIntercept(prog, asRouterGuard(use.step)) {
 		fix := "export requestModifier from module " + use.Name + ", or remove guard"
 		if prog.HasHook(hook.Authenticate) {
 			fix = "remove guard, and " + authenticateAdvice(use.Name)

@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// checkEditions compares the edition of each changed module with its stored one, and with those of its imports. An
-// edition is a year that selects a set of defaults.
-func (c *checker) checkEditions(r *state.Reader) error {
+// checkModuleEditions compares the edition of each changed module with its stored one, and with those of its imports.
+// An edition is a year that selects a set of defaults.
+func (c *checker) checkModuleEditions(r *state.Reader) error {
 	for _, m := range c.changedModules {
 		if resource.CheckEdition(m.Edition) != nil { // reported elsewhere
 			continue

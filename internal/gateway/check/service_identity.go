@@ -165,7 +165,7 @@ func (c traitCache) forwardsHeader(route *router.Route, header string) bool {
 		return matched
 	}
 	return !slices.ContainsFunc(route.Steps, func(step resource.Step) bool {
-		return step.When == "" && slices.ContainsFunc(c.traitsOf(routerGuardOf(step)).RemovedHeaders, matches)
+		return step.When == "" && slices.ContainsFunc(c.traitsOf(asRouterGuard(step)).RemovedHeaders, matches)
 	})
 }
 
@@ -178,7 +178,7 @@ func (c *checker) warnOfReplacedHeaders(d *namespaceDraft, service *resource.Ser
 			continue
 		}
 		for _, step := range route.Steps {
-			traits := d.traits.traitsOf(routerGuardOf(step))
+			traits := d.traits.traitsOf(asRouterGuard(step))
 			for _, header := range traits.IdentityHeaders {
 				isReplaced := serviceHeaders[http.CanonicalHeaderKey(header)].Claim != ""
 				if isReplaced && !traits.IdentifiesClients {

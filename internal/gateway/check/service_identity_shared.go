@@ -197,7 +197,7 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 
 	headersOfChangedServices := map[string]resource.IdentityHeader{}
 	reported := map[string]bool{}
-	for _, s := range d.services {
+	for _, s := range d.changedServices {
 		maps.Copy(headersOfChangedServices, resource.IdentityHeadersOf(s))
 	}
 
@@ -232,7 +232,7 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 func (c traitCache) clientHeadersRead(route *router.Route) (names []string) {
 	for _, step := range route.Steps {
 		names = slices.Concat(
-			names, when.Reads(step.When).Headers, c.traitsOf(routerGuardOf(step)).PlaceholderReads.Headers,
+			names, when.Reads(step.When).Headers, c.traitsOf(asRouterGuard(step)).PlaceholderReads.Headers,
 		)
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !c.forwardsHeader(route, name) })

@@ -174,7 +174,7 @@ func (c *checker) checkConditions() {
 }
 
 // warnAboutSteps reports what is probably unintended about the steps of the changed resources.
-func (c *checker) stepWarnings() {
+func (c *checker) warnAboutSteps() {
 	if c.options.Policies == nil {
 		return
 	}

@@ -41,7 +41,7 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 	// The loop runs backward, so firstGuard ends up as the lowest index.
 	firstGuard := -1
 	for i, step := range slices.Backward(route.Steps) {
-		if c.traitsOf(routerGuardOf(step)).WithDeclaredGuard(step.Guard).AdmitsAsGuard {
+		if c.traitsOf(asRouterGuard(step)).WithDeclaredGuard(step.Guard).AdmitsAsGuard {
 			order.lastGuard = max(order.lastGuard, i)
 			firstGuard = i
 			if router.CoversAllRequests(route.Steps, i) { // every request that gets this far must pass it
@@ -83,7 +83,7 @@ func (c traitCache) mayServeContent(
 	beforeAnyGuard bool,
 	program programOf,
 ) bool {
-	g := routerGuardOf(step)
+	g := asRouterGuard(step)
 	if step.Module != "" {
 		prog := program(route, step.Module)
 		return canIntercept(prog, g) && (!beforeAnyGuard || !hasHook(prog, hook.RequestHandler))
@@ -110,7 +110,7 @@ func (c *checker) checkResponders() {
 		case order.unconditionalResponder >= 0:
 			problem := fmt.Sprintf(
 				"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",
-				routerGuardOf(route.Steps[order.lastGuard]),
+				asRouterGuard(route.Steps[order.lastGuard]),
 				route.Steps[order.unconditionalResponder].Module,
 			)
 			if order.responderBlocked {
@@ -126,8 +126,8 @@ func (c *checker) checkResponders() {
 				"use",
 				"route %s: %s can respond before %s has accepted the request: set strictGuards on namespace %s",
 				key.Name,
-				routerGuardOf(route.Steps[order.firstPossibleResponder]),
-				routerGuardOf(route.Steps[order.lastGuard]),
+				asRouterGuard(route.Steps[order.firstPossibleResponder]),
+				asRouterGuard(route.Steps[order.lastGuard]),
 				key.Namespace,
 			), true
 		}

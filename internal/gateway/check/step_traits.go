@@ -16,7 +16,7 @@ import (
 // traitCache caches the traits of steps, which many routes can share.
 type traitCache map[router.Guard]policyinfo.Traits
 
-func routerGuardOf(step resource.Step) router.Guard {
+func asRouterGuard(step resource.Step) router.Guard {
 	return router.Guard{Policy: step.Policy, Module: step.Module, Options: step.OptionsText(), When: step.When}
 }
 

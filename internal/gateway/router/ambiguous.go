@@ -81,7 +81,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 	// that conditions see: 1 for the first, and 0 for all of them together. With the first method and index 0, the
 	// request is as it was sent. The lookups may raise s.maxRepeatCount.
 	for methodIndex, method := range slices.Compact(methods[:]) {
-		for s.nth = 0; s.nth <= s.maxRepeatCount; s.nth++ {
+		for s.repeatedValueNumber = 0; s.repeatedValueNumber <= s.maxRepeatCount; s.repeatedValueNumber++ {
 			if s.maxRepeatCount > MaxRepeats && s.hasGuardMissingFrom(m.Route) {
 				return httpmsg.Errorf(
 					http.StatusBadRequest,
@@ -89,15 +89,15 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 					MaxRepeats,
 				)
 			}
-			if s.nth > MaxRepeats {
+			if s.repeatedValueNumber > MaxRepeats {
 				break
 			}
 
 			s.pathOverride = "" // conditions see the request's own path
-			if methodIndex > 0 || s.nth > 0 {
+			if methodIndex > 0 || s.repeatedValueNumber > 0 {
 				entry = s.lookup(method, path)
 			}
-			if s.nth > 0 && methodIndex == 0 && m.Route.escapesPublicPart(entry) {
+			if s.repeatedValueNumber > 0 && methodIndex == 0 && m.Route.escapesPublicPart(entry) {
 				return httpmsg.Errorf(
 					http.StatusBadRequest,
 					"ambiguous request: with one of its repeated values, it is not public (denyByDefault)",
@@ -125,7 +125,7 @@ func (s *search) checkPathReadings(
 	for _, reading := range readings {
 		s.pathOverride = urlpath.Normalize(reading)
 		servingEntry := s.lookup(method, s.pathOverride)
-		if s.nth == 0 && isOwnMethod && m.Route.escapesPublicPart(servingEntry) {
+		if s.repeatedValueNumber == 0 && isOwnMethod && m.Route.escapesPublicPart(servingEntry) {
 			return ambiguousPath(
 				"an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.pathOverride,
 			)
@@ -281,7 +281,7 @@ func (s *search) requireSteps(
 func (s *search) missingStepError(m *Match, other *Route, g Guard, method, reading string) *httpmsg.StatusError {
 	const problem = "an upstream may read %q as %s %q, for which route %s requires %s"
 	switch {
-	case s.nth > 0:
+	case s.repeatedValueNumber > 0:
 		return httpmsg.Errorf(
 			http.StatusBadRequest, "ambiguous request: with one of its repeated values, route %s requires %s",
 			other.Resource.Name, g,

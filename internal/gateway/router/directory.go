@@ -25,7 +25,7 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 	// A condition that fails for the other path must not fail this request.
 	defer func(err *httpmsg.StatusError) { s.err = err }(s.err)
 	s.pathOverride = path + "/"
-	s.nth = 0 // conditions see repeated fields as they were sent
+	s.repeatedValueNumber = 0 // conditions see repeated fields as they were sent
 	entry := s.lookup(method, s.pathOverride)
 	if entry == nil || !entry.matcher.EndsWithWildcard() || !s.matchAndCapture(entry.matcher, s.pathOverride) {
 		return nil

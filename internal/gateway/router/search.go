@@ -20,8 +20,8 @@ type search struct {
 	isPreflight  bool
 	pathOverride string // the path that conditions see in place of the request's, or ""
 
-	nth            int // which value of a repeated field conditions see, from 1; 0 for all
-	maxRepeatCount int // the most values of a field that a condition has read, if there were several
+	repeatedValueNumber int // which value of a repeated field conditions see, from 1; 0 for all
+	maxRepeatCount      int // the most values of a field that a condition has read, if there were several
 
 	err                 *httpmsg.StatusError // of the first condition that could not be evaluated
 	pathConditions      []*pathCondition     // those that the last lookup has evaluated, with strictPaths
@@ -61,7 +61,7 @@ func (s *search) release() {
 	s.conditions = nil
 	s.pathOverride = ""
 	s.err = nil
-	s.nth = 0
+	s.repeatedValueNumber = 0
 	s.maxRepeatCount = 0
 	s.conditionTestedPath = false
 	searchPool.Put(s)
@@ -169,7 +169,7 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 // holds evaluates the condition of an entry as if the request had the given method, and updates s.maxRepeatCount. A
 // reading is one way in which an upstream may interpret the request.
 func (s *search) holds(entry *Entry, method, path string) (bool, error) {
-	reading := Reading{Path: s.pathOverride, Nth: s.nth}
+	reading := Reading{Path: s.pathOverride, Nth: s.repeatedValueNumber}
 	if s.request != nil && method != httpmsg.Method(s.request) {
 		reading.Method = method
 	}

@@ -50,10 +50,10 @@ type Bundle struct {
 	moduleLimits resource.ModuleLimits // those that the entry module asks for
 	stats        *moduleStats
 
-	current atomic.Pointer[program]
-	failed  atomic.Pointer[loadFailure]
-	mu      sync.Mutex // held while current changes
-	closed  bool
+	current     atomic.Pointer[program]
+	lastFailure atomic.Pointer[loadFailure]
+	mu          sync.Mutex // held while current changes
+	closed      bool
 }
 
 // newBundle returns the bundle of modules, whose first is the entry module. siteLimits is nil unless the bundle belongs
@@ -122,7 +122,7 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 	}
 	prog, err := b.runtime.Engine.Compile(context.WithoutCancel(ctx), Sources(b.Modules), limits)
 	if err != nil {
-		b.failed.Store(&loadFailure{options: opts, err: err})
+		b.lastFailure.Store(&loadFailure{options: opts, err: err})
 		return nil, err
 	}
 
@@ -149,7 +149,7 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 	}
 
 	b.current.Store(compiled)
-	b.failed.Store(nil)
+	b.lastFailure.Store(nil)
 	if previous != nil {
 		previous.pools.close() // requests that already use the old program finish on it
 	}
@@ -172,7 +172,7 @@ func (b *Bundle) LoadStatus() (tried bool, err error) {
 	if b.current.Load().hasSettings(b.limits(opts), opts.Env) {
 		return true, nil
 	}
-	if f := b.failed.Load(); f != nil {
+	if f := b.lastFailure.Load(); f != nil {
 		return f.options == opts, f.err
 	}
 	return false, nil

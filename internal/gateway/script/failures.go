@@ -46,12 +46,12 @@ func (rn *Runner) recordFailure(err error) {
 	broken := errors.Is(err, hook.ErrRequestBody) || errors.Is(err, hook.ErrUpstreamBody)
 	if rn.req.Context().Err() == nil && !tooLarge && !broken {
 		rn.failures = append(rn.failures, failure{rn.currentHook, err})
-		rn.noteFailure(err)
+		rn.keepFirstHookError(err)
 	}
 }
 
-// noteFailure makes err the hook error of the request, unless the request already has one.
-func (rn *Runner) noteFailure(err error) {
+// keepFirstHookError makes err the hook error of the request, unless the request already has one.
+func (rn *Runner) keepFirstHookError(err error) {
 	if rn.state.FirstHookError == nil {
 		rn.state.FirstHookError = err
 	}
@@ -85,7 +85,7 @@ func (rn *Runner) recordBackgroundEvent(err error) {
 	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
 		err = errors.New(SafeReason(scriptErr, rn.modules))
 	}
-	rn.runtime.Events.Attempted(
+	rn.runtime.Events.RecordAttempt(
 		event.Subject{Namespace: rn.names.Namespace, Task: "waitUntil", Name: rn.names.Module},
 		err,
 	)

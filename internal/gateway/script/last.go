@@ -137,9 +137,9 @@ func CheckRunsInFront(prog *js.Program) error {
 		"requestModifier or responseModifier: move those to a module in an earlier step")
 }
 
-// handleInFront runs a Worker whose requests to its own host go to the service. If it throws after
+// runWorkerBeforeService runs a Worker whose requests to its own host go to the service. If it throws after
 // ctx.passThroughOnException, the service gets the client's request.
-func (rn *Runner) handleInFront() error {
+func (rn *Runner) runWorkerBeforeService() error {
 	// Like requestModifier, the Worker may reject the next client, so a cache must not respond in its place.
 	rn.record.MarkUncacheable()
 	rn.scope.SetOwnHostTransport(rn.destination.Origin(rn.w, rn.req))

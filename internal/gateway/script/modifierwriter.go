@@ -27,7 +27,7 @@ type modifierWriter struct {
 	state             writerState
 	status            int         // the status that next has written
 	headersBeforeNext savedHeader // the headers before next, which a Response of the hook keeps
-	refusal           http.Header // a copy of the header if a guard has refused the request, or nil
+	refusalHeader     http.Header // a copy of the header if a guard has refused the request, or nil
 
 	nextRequest *http.Request
 	run         *hook.ResponseModifierRun // the unfinished run of responseModifier, or nil
@@ -195,7 +195,7 @@ func (sw *modifierWriter) startHook(status int) {
 	// not replace it with content.
 	const isError = false
 	if runner.state.Admission.NoteIfRefusal(status, isError) {
-		sw.refusal = header.Clone()
+		sw.refusalHeader = header.Clone()
 		runner.scope.RestrictAfterRefusal(runner.vm, status)
 	}
 
@@ -236,7 +236,7 @@ func (sw *modifierWriter) finishHookAndSend() {
 
 	err = sw.runner.handleHookResult(err)
 	// A hook that has tried to turn a refusal into content is overruled, and does not fail.
-	overruled := sw.refusal != nil && errors.Is(err, hook.ErrRefused)
+	overruled := sw.refusalHeader != nil && errors.Is(err, hook.ErrRefused)
 	if err != nil && !overruled {
 		sw.fail(err)
 		return
@@ -259,7 +259,7 @@ func (sw *modifierWriter) sendModifiedResponse(run *hook.ResponseModifierRun, ov
 	bodyReplaced := run.BodyReplaced() || res.Body == http.NoBody
 	if overruled {
 		clear(header)
-		maps.Copy(header, sw.refusal)
+		maps.Copy(header, sw.refusalHeader)
 		res = &http.Response{StatusCode: sw.status}
 		bodyReplaced = false
 	}
@@ -374,7 +374,7 @@ func (sw *modifierWriter) hold(p []byte) {
 	case int64(len(sw.held)) > limit:
 		sw.run.DeliverBody(sw.held) // it exceeds the limit, so the hook's read fails
 		sw.finishHookAndSend()
-	case sw.run.Resume(): // the hook has finished without the rest of the body
+	case sw.run.ResumeAndCheckDone(): // the hook has finished without the rest of the body
 		sw.finishHookAndSend()
 	}
 }

@@ -209,7 +209,7 @@ func (rn *Runner) finish() {
 	if err := rn.scope.SendPendingResponse(); err != nil {
 		if rn.req.Context().Err() == nil {
 			rn.logAbortedResponse(err)
-			rn.noteFailure(err)
+			rn.keepFirstHookError(err)
 		}
 		panic(http.ErrAbortHandler)
 	}

@@ -105,7 +105,7 @@ func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 // runRequestHandler runs requestHandler.
 func (rn *Runner) runRequestHandler() error {
 	if rn.destination != nil && rn.hasService {
-		return rn.handleInFront()
+		return rn.runWorkerBeforeService()
 	}
 	return rn.runHook(hook.RequestHandler, rn.scope.RequestHandler)
 }
@@ -120,7 +120,7 @@ func (rn *Runner) recordDecisions(hostBeforeHooks string) {
 	// Only the last module needs to record a changed path. After a step, the gateway itself compares the path with the
 	// client's.
 	if rn.destination != nil && rn.scope.PathChanged() {
-		rn.state.EditDecisions().OwnPath = true
+		rn.state.EditDecisions().SendsPathAsIs = true
 	}
 	rn.recordHookHeaders()
 }

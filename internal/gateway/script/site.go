@@ -24,9 +24,9 @@ type Site struct {
 	namespace         string
 	namespaceResource *resource.Namespace
 
-	code     atomic.Pointer[Bundle]
-	changing sync.Mutex // guards closed, and is held while code is replaced
-	closed   bool
+	code   atomic.Pointer[Bundle]
+	mu     sync.Mutex // guards closed, and is held while code is replaced
+	closed bool
 }
 
 // SiteOptions are what a site runs.
@@ -67,8 +67,8 @@ func (s *Site) Replace(ctx context.Context, modules []*resource.Module) error {
 		return err
 	}
 
-	s.changing.Lock()
-	defer s.changing.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if before := s.code.Swap(next); before != nil {
 		before.close()
 	}
@@ -131,8 +131,8 @@ func unfitError(prog *js.Program, why string) error {
 
 // Close releases the idle VMs. Requests in flight finish on theirs.
 func (s *Site) Close() {
-	s.changing.Lock()
-	defer s.changing.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.closed = true
 	if bundle := s.code.Load(); bundle != nil {
 		bundle.close()

@@ -7,34 +7,34 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 )
 
-// Bounds are the upper bounds of the buckets that durations are counted in. They cover a wide range, because hooks take
-// microseconds and event streams hours.
-var Bounds = traffic.Bounds //nolint:gochecknoglobals // it never changes
+// DurationBounds are the upper bounds of the buckets that durations are counted in. They cover a wide range, because
+// hooks take microseconds and event streams hours.
+var DurationBounds = traffic.Bounds //nolint:gochecknoglobals // it never changes
 
 // Durations is a histogram of durations. It is a fifth of the size of a Prometheus histogram, which matters because
 // every route, service and hook has its own. It is safe for concurrent use.
 type Durations struct {
-	buckets [len(Bounds) + 1]atomic.Uint64
+	buckets [len(DurationBounds) + 1]atomic.Uint64
 	sum     atomic.Int64 // nanoseconds
 }
 
 // Observe adds one duration.
 func (d *Durations) Observe(took time.Duration) {
 	i := 0
-	for i < len(Bounds) && took > Bounds[i] {
+	for i < len(DurationBounds) && took > DurationBounds[i] {
 		i++
 	}
 	d.buckets[i].Add(1)
 	d.sum.Add(int64(took))
 }
 
-// Read returns the cumulative count for each of [Bounds], the total count, and the sum of all durations.
-func (d *Durations) Read() (atMost [len(Bounds)]uint64, count uint64, sum time.Duration) {
+// Read returns the cumulative count for each of [DurationBounds], the total count, and the sum of all durations.
+func (d *Durations) Read() (atMost [len(DurationBounds)]uint64, count uint64, sum time.Duration) {
 	for i := range atMost {
 		count += d.buckets[i].Load()
 		atMost[i] = count
 	}
-	return atMost, count + d.buckets[len(Bounds)].Load(), time.Duration(d.sum.Load())
+	return atMost, count + d.buckets[len(DurationBounds)].Load(), time.Duration(d.sum.Load())
 }
 
 // Counters is a lock-free list of counters. It suits keys of which only a few are ever used.

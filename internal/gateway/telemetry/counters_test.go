@@ -9,15 +9,15 @@ import (
 
 func TestDurations(t *testing.T) {
 	var d Durations
-	for _, took := range []time.Duration{0, Bounds[0], Bounds[0] + 1, 3 * time.Millisecond, time.Hour} {
+	for _, took := range []time.Duration{0, DurationBounds[0], DurationBounds[0] + 1, 3 * time.Millisecond, time.Hour} {
 		d.Observe(took)
 	}
 
 	atMost, count, sum := d.Read()
-	var want [len(Bounds)]uint64
-	for i, bound := range Bounds {
+	var want [len(DurationBounds)]uint64
+	for i, bound := range DurationBounds {
 		switch {
-		case bound == Bounds[0]:
+		case bound == DurationBounds[0]:
 			want[i] = 2
 		case bound < 3*time.Millisecond:
 			want[i] = 3
@@ -29,7 +29,7 @@ func TestDurations(t *testing.T) {
 	if diff := cmp.Diff(want, atMost); diff != "" {
 		t.Errorf("buckets (-want +got):\n%s", diff)
 	}
-	if wantSum := time.Hour + 3*time.Millisecond + 2*Bounds[0] + 1; count != 5 || sum != wantSum {
+	if wantSum := time.Hour + 3*time.Millisecond + 2*DurationBounds[0] + 1; count != 5 || sum != wantSum {
 		t.Errorf("%d of %s, want 5 of %s", count, sum, wantSum)
 	}
 }

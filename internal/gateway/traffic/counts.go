@@ -41,7 +41,7 @@ const (
 	status3xx
 	status1xx
 	firstBucket
-	columnCount = firstBucket + buckets
+	columnCount = firstBucket + bucketCount
 )
 
 // StatusCanceled is the status of a request whose client has left.

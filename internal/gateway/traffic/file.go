@@ -172,16 +172,16 @@ type fileSaver struct {
 	path     string // empty: there is no file
 	logger   func() *zap.Logger
 
-	saved   uint64 // the recorder's version that the file has
-	due     time.Time
-	failing bool // whether the last save has failed
+	savedVersion uint64 // the recorder's version that the file has
+	nextSaveAt   time.Time
+	failing      bool // whether the last save has failed
 }
 
 // version returns a number that grows whenever the recorder has something new to save.
 func (s *fileSaver) version() uint64 {
 	s.recorder.mu.Lock()
 	defer s.recorder.mu.Unlock()
-	return s.recorder.version + s.recorder.failures.version() + s.recorder.keys.changes.Load() +
+	return s.recorder.historyVersion + s.recorder.failures.version() + s.recorder.keys.changes.Load() +
 		s.recorder.Events.Version()
 }
 
@@ -218,7 +218,7 @@ func savePause(size int64) time.Duration {
 }
 
 func (s *fileSaver) saveIfDue() {
-	if !time.Now().Before(s.due) {
+	if !time.Now().Before(s.nextSaveAt) {
 		s.save()
 	}
 }
@@ -227,7 +227,7 @@ func (s *fileSaver) saveIfDue() {
 // the first.
 func (s *fileSaver) save() {
 	version := s.version()
-	if s.path == "" || version == s.saved {
+	if s.path == "" || version == s.savedVersion {
 		return
 	}
 
@@ -235,7 +235,7 @@ func (s *fileSaver) save() {
 	pause := savePause(size)
 	switch {
 	case err == nil:
-		s.saved = version
+		s.savedVersion = version
 		if s.failing {
 			s.logger().Info("request statistics are saved again", event.TaskStateField("statistics"))
 		}
@@ -249,7 +249,7 @@ func (s *fileSaver) save() {
 		pause = max(pause, time.Minute)
 	}
 
-	s.due = time.Now().Add(pause)
+	s.nextSaveAt = time.Now().Add(pause)
 	s.failing = err != nil
 }
 

@@ -71,7 +71,7 @@ func (r *Recorder) TakeOver(message []byte) error {
 	defer r.mu.Unlock()
 	r.namespaceHistory.absorb(handed.namespaceHistory)
 	r.detailHistory.absorb(handed.detailHistory)
-	r.version++ // the histories have changed
+	r.historyVersion++ // the histories have changed
 	return nil
 }
 

@@ -60,7 +60,7 @@ func TestPointsAreExact(t *testing.T) {
 			for range random.IntN(4) {
 				c, status, bucket, n := routes[random.IntN(
 					len(routes),
-				)], 100+random.IntN(500), random.IntN(buckets), uint64(1)<<random.IntN(24)
+				)], 100+random.IntN(500), random.IntN(bucketCount), uint64(1)<<random.IntN(24)
 				c.count(r, status, bucket, n)
 				var one Counts
 				one[statusColumn(status)], one[firstBucket+bucket] = n, n

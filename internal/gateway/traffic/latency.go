@@ -7,9 +7,9 @@ import (
 
 // The latency buckets cover 1 µs to 10,000 s. The first and the last also count what is outside that range.
 const (
-	decades   = 10
-	perDecade = 16
-	buckets   = decades * perDecade
+	decades     = 10
+	perDecade   = 16
+	bucketCount = decades * perDecade
 )
 
 // firstDecade has the upper bounds of the first buckets. The later ones are these times a power of ten. They include
@@ -29,7 +29,7 @@ func upperBound(bucket int) time.Duration {
 }
 
 func bucketOf(took time.Duration) int {
-	return sort.Search(buckets-1, func(i int) bool { return took <= upperBound(i) })
+	return sort.Search(bucketCount-1, func(i int) bool { return took <= upperBound(i) })
 }
 
 // quantile estimates the latency at the quantile q, such as 0.95. It returns the harmonic mean of the bounds of that

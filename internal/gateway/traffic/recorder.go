@@ -37,7 +37,7 @@ type Recorder struct {
 	detailHistory    *history // of routes and services
 	sampledAt        int64    // in Unix seconds
 	noExpiryTicks    int      // for how many more ticks nothing expires, because the clock has jumped
-	version          uint64   // increases with each change of the histories
+	historyVersion   uint64   // increases with each change of the histories
 }
 
 // changedMeter is a meter, the live counters of one route or service, that has counted something since its last sample.
@@ -79,7 +79,7 @@ func (r *Recorder) flushMeters(now int64) {
 	r.queueMu.Unlock()
 
 	if len(queue) > 0 {
-		r.version++
+		r.historyVersion++
 		namespaceSums := r.recordDetails(queue, countedAt)
 		r.recordTotals(namespaceSums, countedAt)
 	}

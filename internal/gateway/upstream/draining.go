@@ -6,7 +6,7 @@ import "slices"
 // [Pools.Draining]. Even an idle one stays until the next call, because a request that has the old pool may still
 // choose it. The caller holds mu.
 func (ps *Pools) retireTrackers(before map[trackerKey]*tracker) {
-	ps.retired = slices.DeleteFunc(ps.retired, func(tr *tracker) bool { return tr.requests() == 0 })
+	ps.retired = slices.DeleteFunc(ps.retired, func(tr *tracker) bool { return tr.requestsInFlight() == 0 })
 	for key, tr := range before {
 		if ps.health[key] == nil {
 			tr.stopChecks()
@@ -23,7 +23,7 @@ func (ps *Pools) Draining(s *Service) map[string]int {
 	requests := map[string]int{}
 	for _, tr := range ps.retired {
 		isOfService := tr.key.namespace == s.Resource.Namespace && tr.key.service == s.Resource.Name
-		if n := tr.requests(); isOfService && n > 0 {
+		if n := tr.requestsInFlight(); isOfService && n > 0 {
 			requests[tr.key.address] += n
 		}
 	}

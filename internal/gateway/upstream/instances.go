@@ -60,7 +60,7 @@ func (ps *Pools) ApplyStagedInstances() {
 	}
 
 	ps.retireTrackers(oldHealth)
-	if slices.ContainsFunc(affected, func(s *Service) bool { return s.proxied != nil }) {
+	if slices.ContainsFunc(affected, func(s *Service) bool { return s.ownProxy != nil }) {
 		options.retainOnlyProxiesOf(ps.services)
 	}
 	ps.startChecks()
@@ -72,13 +72,13 @@ func (s *Service) instanceListKey() [2]string {
 }
 
 // instancesOf returns the addresses of the service's list of instances, or nil if it has none. Without
-// options.Discover, the gateway is offline and can reach only the address of the service's URL, so that address is
-// returned. The caller holds ps.mu.
+// options.AllowsDiscovery, the gateway is offline and can reach only the address of the service's URL, so that address
+// is returned. The caller holds ps.mu.
 func (ps *Pools) instancesOf(s *Service, options *Options) []string {
 	switch {
 	case s.Resource.Instances == "":
 		return nil
-	case !options.Discover:
+	case !options.AllowsDiscovery:
 		return []string{s.targets[0].Dial}
 	}
 	return ps.instances[s.instanceListKey()]

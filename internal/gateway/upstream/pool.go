@@ -61,7 +61,7 @@ func (s *Service) discoveryError(p *pool) error {
 
 // lookupKey returns the name that discovery looks up for a configured target, if any.
 func (s *Service) lookupKey(t *Target, options *Options) (lookupKey, bool) {
-	if s.Resource.Discovery == "" || !t.Transport.Named || !options.Discover {
+	if s.Resource.Discovery == "" || !t.Transport.Named || !options.AllowsDiscovery {
 		return lookupKey{}, false
 	}
 
@@ -103,8 +103,8 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 
 	// Keep the service's own reverse proxy even if its list of instances is empty, because the streams of the last
 	// instance may still be draining.
-	if s.proxied != nil && (len(p.targets) > 0 || s.Resource.Instances != "") {
-		p.proxied = &Proxied{Key: s.proxied.Key, Service: s.Resource, Targets: p.targets, Canary: s.canaryID != ""}
+	if s.ownProxy != nil && (len(p.targets) > 0 || s.Resource.Instances != "") {
+		p.proxied = &Proxied{Key: s.ownProxy.Key, Service: s.Resource, Targets: p.targets, Canary: s.canaryID != ""}
 	}
 	return p
 }

@@ -16,7 +16,7 @@ import (
 type Options struct {
 	Proxies           Proxies   // nil: services with a `proxy` object are served like the others
 	InternalForwarder Forwarder // for the requests of scripts, mirrors and health checks
-	Discover          bool      // enables the fields `discovery` and `instances` of services
+	AllowsDiscovery   bool      // enables the fields `discovery` and `instances` of services
 	// Resolvers are the DNS servers for discovery, as IP addresses with optional ports. Empty means the system's.
 	Resolvers []string
 	Tags      []string    // the value of X-DGate-Tags, or nil
@@ -202,7 +202,7 @@ func (ps *Pools) bindTracker(s *Service, t *Target, oldHealth map[trackerKey]*tr
 	if t.health == nil {
 		t.health = &tracker{key: key, logger: ps.log, report: ps.reportHealth}
 		if awaitsCheck {
-			t.health.proxyKey = s.proxied.Key // otherwise bindChecks would reset the state
+			t.health.proxyKey = s.ownProxy.Key // otherwise bindChecks would reset the state
 			t.health.state.Store(uint32(unready))
 		}
 	}
@@ -220,8 +220,8 @@ func (ps *Pools) bindTracker(s *Service, t *Target, oldHealth map[trackerKey]*tr
 func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
 	tr := t.health
 	proxyKey := [32]byte{} // a hash of the service's proxy; zero without one
-	if s.proxied != nil {
-		proxyKey = s.proxied.Key
+	if s.ownProxy != nil {
+		proxyKey = s.ownProxy.Key
 	}
 
 	if tr.proxyKey != proxyKey {

@@ -118,5 +118,5 @@ func ValidateProxy(proxies Proxies, res *resource.Service) error {
 	if err != nil {
 		return err
 	}
-	return proxies.Try(s.proxied)
+	return proxies.Try(s.ownProxy)
 }

@@ -27,7 +27,7 @@ func (s *Service) ForReplay() *Service {
 	clone.isForReplay = true
 	clone.pool = new(atomic.Pointer[pool])
 
-	configuredPool := &pool{proxied: s.proxied}
+	configuredPool := &pool{proxied: s.ownProxy}
 	for _, t := range s.targets {
 		target := *t
 		target.auth = nil

@@ -30,7 +30,7 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 		if isDecided || res.StatusCode == http.StatusSwitchingProtocols {
 			x.recordResult(result)
 		} else if result.fault != nil {
-			x.Attempts.Fault = result.fault
+			x.Attempts.LastFault = result.fault
 		}
 		x.endProbe(false /* failed */) // if this attempt was testing a skipped upstream
 	}

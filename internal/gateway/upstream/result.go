@@ -21,8 +21,8 @@ const longWait = 500 * time.Millisecond
 
 // Attempts records the attempts of one request, which can go to several services.
 type Attempts struct {
-	// Fault is the last failure, or nil. Another upstream may have served the request after it.
-	Fault *Fault
+	// LastFault is the last failure, or nil. Another upstream may have served the request after it.
+	LastFault *Fault
 	// OnResult, unless it is nil, gets each error and the final response. It may replace the body.
 	OnResult func(*http.Response, error)
 	target   *Target // of the last attempt, or nil
@@ -317,7 +317,7 @@ func (x *Exchange) setOutcome(result attemptResult) {
 		x.Attempts.Status = uint16(result.status) //nolint:gosec // a status has three digits
 	}
 	if result.fault != nil {
-		x.Attempts.Fault = result.fault
+		x.Attempts.LastFault = result.fault
 	}
 }
 

@@ -99,7 +99,7 @@ type TransportKey struct {
 type Service struct {
 	Resource       *resource.Service
 	targets        []*Target      // one for each URL
-	proxied        *Proxied       // with those targets; nil if the service needs no proxy of its own
+	ownProxy       *Proxied       // with those targets; nil if the service needs no proxy of its own
 	roundRobinTurn *atomic.Uint32 // the counter for round robin; kept when the service is compiled again
 	pool           *atomic.Pointer[pool]
 	auth           *serviceAuth
@@ -174,8 +174,8 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	}
 
 	var err error
-	s.proxied, err = newProxied(s)
-	s.pool.Store(&pool{targets: s.targets, proxied: s.proxied})
+	s.ownProxy, err = newProxied(s)
+	s.pool.Store(&pool{targets: s.targets, proxied: s.ownProxy})
 	return s, err
 }
 
@@ -276,8 +276,8 @@ func (s *Service) nextTurn(p *pool) int {
 
 // Stats counts the attempts to reach the upstreams of one service.
 type Stats struct {
-	// Took is the time until the response headers or the failure.
-	Took telemetry.Durations
+	// AttemptDurations is the time until the response headers or the failure.
+	AttemptDurations telemetry.Durations
 	// Failures counts attempts without a response, unless the client has left.
 	Failures atomic.Uint64
 

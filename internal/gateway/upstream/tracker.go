@@ -113,7 +113,7 @@ type tracker struct {
 
 	mu          sync.Mutex
 	streak      int    // failures since the last success
-	reason      string // the error of the last failure
+	lastError   string // the error of the last failure
 	unreachable bool   // whether the last failure was a failure to connect
 
 	skipChangedAt time.Time     // when skipping last began or ended; earlier attempts do not affect it
@@ -271,7 +271,7 @@ func (tr *tracker) recordFailure(began time.Time, cause error, unreachable bool)
 	}
 
 	tr.streak++
-	tr.reason = cause.Error()
+	tr.lastError = cause.Error()
 	tr.unreachable = unreachable
 	tr.setCondition(failing, true)
 	if tr.condition()&skipped == 0 && (unreachable || tr.streak >= maxFailureStreak) {
@@ -348,8 +348,8 @@ func (tr *tracker) log() *zap.Logger {
 	return log
 }
 
-// requests returns the number of requests in flight, including those of a canary.
-func (tr *tracker) requests() int {
+// requestsInFlight returns the number of requests in flight, including those of a canary.
+func (tr *tracker) requestsInFlight() int {
 	n := tr.inFlight.Load()
 	if canary := tr.canary.Load(); canary != nil {
 		n += canary.inFlight.Load()
@@ -360,7 +360,7 @@ func (tr *tracker) requests() int {
 // describe fills in the state of the upstream.
 func (tr *tracker) describe(to *TargetHealth) {
 	to.Label = tr.key.url
-	to.Requests = tr.requests()
+	to.Requests = tr.requestsInFlight()
 	to.Failures = tr.failures.Load()
 
 	tr.mu.Lock()
@@ -379,7 +379,7 @@ func (tr *tracker) describe(to *TargetHealth) {
 func (tr *tracker) problem() (text string, since time.Time) {
 	switch c := tr.condition(); {
 	case c&skipped != 0:
-		return tr.reason, tr.skipChangedAt
+		return tr.lastError, tr.skipChangedAt
 	case c&failsChecks == 0:
 		return "", since
 	}

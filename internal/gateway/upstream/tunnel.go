@@ -44,7 +44,7 @@ type tunnelForwarder struct {
 func (f tunnelForwarder) Forward(w http.ResponseWriter, r *http.Request) error {
 	t := &tunnel{ResponseWriter: w, x: f.x, websocket: strings.EqualFold(r.Header.Get("Upgrade"), "websocket")}
 	f.x.tunnel = t
-	err := onOwnStack(func() error { return f.Forwarder.Forward(t, r) })
+	err := runOnOtherStack(func() error { return f.Forwarder.Forward(t, r) })
 
 	if t.begun.Load() {
 		t.relay(r.Context())
@@ -54,7 +54,7 @@ func (f tunnelForwarder) Forward(w http.ResponseWriter, r *http.Request) error {
 
 // runOnOtherStack runs f on another goroutine and waits for it, so that the caller's stack, which lives as long as the
 // tunnel, does not grow with it. A panic of f is passed on.
-func onOwnStack(f func() error) (err error) {
+func runOnOtherStack(f func() error) (err error) {
 	var panicked any
 	done := make(chan struct{})
 	go func() {

@@ -19,7 +19,7 @@ func TestApartPanics(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	}()
-	err := onOwnStack(func() error { panic(http.ErrAbortHandler) })
+	err := runOnOtherStack(func() error { panic(http.ErrAbortHandler) })
 	t.Errorf("returned %v", err)
 }
 

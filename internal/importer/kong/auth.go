@@ -11,7 +11,7 @@ const identityHeader = "X-Consumer-Username"
 const (
 	userPlaceholder           = "{http.auth.user.id}"
 	identityHeaderPlaceholder = "{header." + identityHeader + "}"
-	basicCredentials          = "{header.Authorization}.matches('(?i)^basic ')" // a condition
+	hasBasicCredentials       = "{header.Authorization}.matches('(?i)^basic ')" // a condition
 )
 
 // identity says how the steps after authentication can find out who the consumer is.
@@ -316,12 +316,12 @@ func (ch *chain) addAlternativeSteps(bearer, basic authMethod, admitsGuests bool
 	case bearer.verifySteps == nil && basic.verifySteps != nil && !admitsGuests:
 		ch.addSteps(basicSteps, always, staysOnRoute)
 	case bearer.verifySteps == nil && admitsGuests:
-		ch.addSteps(basicSteps, basicCredentials, staysOnRoute)
+		ch.addSteps(basicSteps, hasBasicCredentials, staysOnRoute)
 	case basic.verifySteps == nil:
 		ch.addSteps(bearerSteps, always, staysOnRoute)
 	default:
-		ch.addSteps(bearerSteps, not(basicCredentials), staysOnRoute)
-		ch.addSteps(basicSteps, basicCredentials, staysOnRoute)
+		ch.addSteps(bearerSteps, not(hasBasicCredentials), staysOnRoute)
+		ch.addSteps(basicSteps, hasBasicCredentials, staysOnRoute)
 	}
 }
 

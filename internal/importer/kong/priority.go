@@ -62,7 +62,7 @@ func (c *converter) prioritize(matches []*match) {
 			}
 		}
 
-		if len(m.when()) > resource.MaxWhen {
+		if len(m.when()) > resource.MaxConditionLength {
 			c.addError(
 				m.route.startLine,
 				"%s overlaps too many routes that take precedence in Kong; give it more specific paths or hosts",

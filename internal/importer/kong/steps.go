@@ -141,7 +141,7 @@ func withoutRegexpBraces(expr string) (string, bool) {
 	if strings.ContainsAny(expr, "{}") {
 		expr = braceEscaper.Replace(re.Simplify().String())
 	}
-	return expr, !strings.ContainsAny(expr, "{}") && len(expr) < resource.MaxWhen/2
+	return expr, !strings.ContainsAny(expr, "{}") && len(expr) < resource.MaxConditionLength/2
 }
 
 // compare returns a condition on a placeholder with the operator ==, startsWith, endsWith or contains.

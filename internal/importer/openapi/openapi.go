@@ -61,8 +61,8 @@ type Options struct {
 type Result struct {
 	// Service leads to the first server. It has no URLs if the description names no host.
 	Service *resource.Service
-	// Others lead to the other hosts that paths and operations have.
-	Others []*resource.Service
+	// OtherServices lead to the other hosts that paths and operations have.
+	OtherServices []*resource.Service
 	// Routes have one method each, and are in the order of their paths.
 	Routes []*resource.Route
 	// UnchangedRoutes are the existing routes that Merge has left as they are, although they serve operations.
@@ -108,7 +108,7 @@ type reader struct {
 	sources           []source
 	schemas           schemas
 
-	origin, base         string // of the description's own server
+	origin, basePath     string // of the description's own server
 	serviceNamesByOrigin map[string]string
 	serviceNames         nameSet
 

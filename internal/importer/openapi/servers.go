@@ -75,7 +75,7 @@ func (r *reader) addMainService(root node) {
 
 	name := cmp.Or(r.options.Service, resourceNameOr(root.member("info").member("title").text(), "api"))
 	r.result.Service = &resource.Service{Name: name, Namespace: r.options.Namespace, Retries: 3}
-	r.origin, r.base = r.firstServer(list)
+	r.origin, r.basePath = r.firstServer(list)
 	if r.origin != "" && r.options.Service == "" {
 		r.result.Service.URLs = []string{r.origin}
 	}
@@ -87,7 +87,7 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 	mainName := r.result.Service.Name
 	i := slices.IndexFunc(lists, func(list node) bool { return len(list.items()) > 0 })
 	if i < 0 { // no list has a server
-		return mainName, r.base
+		return mainName, r.basePath
 	}
 
 	origin, base := r.firstServer(lists[i])
@@ -102,7 +102,7 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 		const maxPrefix = 64 // bytes of mainName in the new name
 		name := resourceNameOr(mainName[:min(len(mainName), maxPrefix)]+"-"+host, mainName)
 		r.serviceNamesByOrigin[origin] = r.serviceNames.reserveUnique(name)
-		r.result.Others = append(r.result.Others, &resource.Service{
+		r.result.OtherServices = append(r.result.OtherServices, &resource.Service{
 			Name: r.serviceNamesByOrigin[origin], Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3,
 		})
 	}
@@ -112,8 +112,8 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 // Services returns the services that routes lead to.
 func (f *Result) Services() []*resource.Service {
 	usesMain := func(r *resource.Route) bool { return r.Service == f.Service.Name }
-	if f.Others != nil && !slices.ContainsFunc(f.Routes, usesMain) {
-		return f.Others
+	if f.OtherServices != nil && !slices.ContainsFunc(f.Routes, usesMain) {
+		return f.OtherServices
 	}
-	return append([]*resource.Service{f.Service}, f.Others...)
+	return append([]*resource.Service{f.Service}, f.OtherServices...)
 }

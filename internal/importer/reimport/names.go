@@ -32,7 +32,7 @@ func (p *planner) checkNames(imported []resource.Object) error {
 	// too.
 	for _, k := range OfType[*resource.APIKey](p.stored) {
 		consumer := resource.Key{Kind: "consumer", Namespace: k.Namespace, Name: k.Consumer}
-		if p.imported[k.Key()] == nil && !p.owned[k.Key()] && p.changesUsername(consumer) {
+		if p.imported[k.Key()] == nil && !p.ownedByThisImport[k.Key()] && p.changesUsername(consumer) {
 			return fmt.Errorf(
 				"%s would pass to another username, which gets the name %s; keep the earlier consumers in their order, "+
 					"or move the key into the file",

@@ -34,12 +34,12 @@ var notInNames = regexp.MustCompile(`[^\w./-]+`)
 
 // Import is one import into a namespace.
 type Import struct {
-	format, name string // name is what the import marks its resources with
-	stored       []resource.Object
-	storedByKey  map[resource.Key]resource.Object
-	owned        map[resource.Key]bool
-	alsoInFiles  map[resource.Key]bool // the stored resources that the files also have
-	doubtful     map[resource.Key]bool // those that may or may not be from an earlier version of the files
+	format, name      string // name is what the import marks its resources with
+	stored            []resource.Object
+	storedByKey       map[resource.Key]resource.Object
+	ownedByThisImport map[resource.Key]bool
+	alsoInFiles       map[resource.Key]bool // the stored resources that the files also have
+	doubtful          map[resource.Key]bool // those that may or may not be from an earlier version of the files
 }
 
 // New starts an import, and finds the stored resources that belong to it. stored must be valid and in the order of
@@ -52,8 +52,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	namePrefix, sourceName := nameAfterSource(format, source, imported)
 	im := &Import{
 		format: format, name: sourceName, stored: stored,
-		storedByKey: indexByKey(stored),
-		owned:       map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
+		storedByKey:       indexByKey(stored),
+		ownedByThisImport: map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
 	}
 
 	im.findShared(imported)
@@ -94,7 +94,7 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	for _, obj := range stored {
 		if markedName := importNameOf(obj); isOurs[markedName] {
 			im.name = markedName
-			im.owned[obj.Key()] = true
+			im.ownedByThisImport[obj.Key()] = true
 		} else {
 			im.doubtful[obj.Key()] = strings.HasPrefix(markedName, sourceName) || (markedName == "" && sharesUnmarked)
 		}
@@ -201,15 +201,15 @@ func (im *Import) countShared(previous []resource.Object) (shared, total int) {
 }
 
 // Owns reports whether the import has made a stored resource.
-func (im *Import) Owns(key resource.Key) bool { return im.owned[key] }
+func (im *Import) Owns(key resource.Key) bool { return im.ownedByThisImport[key] }
 
 // IsFromOtherImport reports whether another import has made a stored resource.
 func (im *Import) IsFromOtherImport(key resource.Key) bool {
-	return !im.owned[key] && importNameOf(im.storedByKey[key]) != ""
+	return !im.ownedByThisImport[key] && importNameOf(im.storedByKey[key]) != ""
 }
 
 // Disown makes the import treat a resource like one that it has not made.
-func (im *Import) Disown(key resource.Key) { delete(im.owned, key) }
+func (im *Import) Disown(key resource.Key) { delete(im.ownedByThisImport, key) }
 
 // StoredResource returns a stored resource, or nil.
 func (im *Import) StoredResource(key resource.Key) resource.Object { return im.storedByKey[key] }
@@ -217,7 +217,7 @@ func (im *Import) StoredResource(key resource.Key) resource.Object { return im.s
 // Others names the other imports of the same format in the namespace.
 func (im *Import) Others() (sources []string) {
 	for _, obj := range im.stored {
-		if source, ok := strings.CutPrefix(importNameOf(obj), im.format+":"); ok && !im.owned[obj.Key()] {
+		if source, ok := strings.CutPrefix(importNameOf(obj), im.format+":"); ok && !im.ownedByThisImport[obj.Key()] {
 			sources = append(sources, source)
 		}
 	}

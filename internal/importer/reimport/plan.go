@@ -80,7 +80,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 				importNameOf(old),
 			)
 		}
-		if old == nil || p.owned[obj.Key()] || p.format == Kong { // OpenAPI also edits routes that it has not made
+		if old == nil || p.ownedByThisImport[obj.Key()] || p.format == Kong { // OpenAPI also edits routes that it has not made
 			p.MarkOwned(obj)
 		}
 		p.markUsed(obj)
@@ -89,7 +89,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 
 	// Leftover routes that stay give up the paths that imported routes now have.
 	for _, route := range OfType[*resource.Route](p.stored) {
-		if p.imported[route.Key()] == nil && p.owned[route.Key()] && !p.Prune {
+		if p.imported[route.Key()] == nil && p.ownedByThisImport[route.Key()] && !p.Prune {
 			p.dropReplacedPaths(route)
 		}
 	}
@@ -107,7 +107,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 // earlier import of the same name has made it, which p.owned tells. p.doubtful has those for which that is uncertain.
 func (p *planner) decideUnimported(obj resource.Object) {
 	switch key := obj.Key(); {
-	case !p.owned[key]:
+	case !p.ownedByThisImport[key]:
 		if route, ok := obj.(*resource.Route); ok && p.usesImportedService(route) {
 			p.protectForeignRoute(route)
 		}

@@ -93,7 +93,7 @@ func dataWithoutImportMark(consumer *resource.Consumer) json.RawMessage {
 func (im *Import) UnadoptedWarnings(imported []resource.Object) (warnings lint.Findings) {
 	listed := indexByKey(imported)
 	for _, obj := range im.stored {
-		if key := obj.Key(); im.owned[key] && listed[key] == nil {
+		if key := obj.Key(); im.ownedByThisImport[key] && listed[key] == nil {
 			warnings = append(warnings, lint.StillInEffect.At(
 				key, "", "%s is from an import without a project, and stays until you delete it", key,
 			))

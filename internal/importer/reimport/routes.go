@@ -139,7 +139,7 @@ func (p *planner) recordRevokedLogins(imported []resource.Object) {
 	p.revokedLogins = map[login]bool{}
 	for _, obj := range p.stored {
 		for _, l := range loginsOf(obj) {
-			p.revokedLogins[l] = p.revokedLogins[l] || (p.owned[obj.Key()] && p.format == Kong)
+			p.revokedLogins[l] = p.revokedLogins[l] || (p.ownedByThisImport[obj.Key()] && p.format == Kong)
 		}
 	}
 	for _, obj := range imported {
@@ -195,7 +195,7 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 		consumerDirective := consumerList.Find(step.Options)
 		adjustable := step.Policy == "rate-limit" || step.Policy == "cors" || consumerDirective != nil
 		mapsConsumerIDs := bytes.Contains(consumerDirective, []byte("-ID"))
-		optionsMayChange := (!p.owned[route.Key()] && adjustable) || mapsConsumerIDs
+		optionsMayChange := (!p.ownedByThisImport[route.Key()] && adjustable) || mapsConsumerIDs
 		oldOptions := modernizeIdentityDirective.Replace(string(step.Options))
 
 		isCounterpart := func(s resource.Step) bool {

@@ -41,7 +41,7 @@ func (s *Script) Lint(src Source, o Options) Findings {
 		o.StubMissingImports = true
 		b := newBundler([]Source{src}, o)
 		b.keepAllExports = true
-		b.parseAsTSX = s.tsx
+		b.parseAsTSX = s.parsedAsTSX
 		if bundled, err := b.bundle(); err == nil {
 			if parsed, err := bundled.parse(); err == nil {
 				s.fullFindings = parsed.lint(src, o)

@@ -79,11 +79,11 @@ func newWorkerChecker(t *tree) workerChecker {
 	return w
 }
 
-// These patterns are matched against esbuild's output, so they can rely on its formatting. lateRead finds a call that
-// reads the request's body, such as request.text().
+// These patterns are matched against esbuild's output, so they can rely on its formatting. requestBodyRead finds a call
+// that reads the request's body, such as request.text().
 var (
-	lateRead   = regexp.MustCompile(`(\(|=> )req\w*(\.clone\(\))?\.(text|json|arrayBuffer|bytes|blob|formData)\(`)
-	gzipHeader = regexp.MustCompile(`(?i)"content-encoding"[:,] "gzip"`)
+	requestBodyRead = regexp.MustCompile(`(\(|=> )req\w*(\.clone\(\))?\.(text|json|arrayBuffer|bytes|blob|formData)\(`)
+	gzipHeader      = regexp.MustCompile(`(?i)"content-encoding"[:,] "gzip"`)
 )
 
 // textOf returns the code of a node in the bundle, up to 4 KiB.
@@ -131,7 +131,7 @@ func (w workerChecker) constructorWarning(n *ast.NewExpression) string {
 
 // callWarning is differenceWarning for a call of waitUntil or fetch.
 func (w workerChecker) callWarning(n *ast.CallExpression) string {
-	if hasNamePrefix(n.Callee, "waitUntil") && lateRead.MatchString(w.textOf(n)) {
+	if hasNamePrefix(n.Callee, "waitUntil") && requestBodyRead.MatchString(w.textOf(n)) {
 		return "reading the request in waitUntil delays the response until the upload ends, where Workers rejects the read; await the body first"
 	}
 	if isIdentifierNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {

@@ -84,6 +84,6 @@ func (t *digitTable) removeCollected() {
 
 // HasOriginalDigits reports whether v is a number from Parse that JavaScript would format differently from its original
 // literal.
-func (c *Codec) HasDigits(v goja.Value) bool {
+func (c *Codec) HasOriginalDigits(v goja.Value) bool {
 	return goja.IsNumber(v) && c.digits.originalText(v) != ""
 }

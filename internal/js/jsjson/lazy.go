@@ -55,7 +55,7 @@ func newLazyValue(c *Codec, src source, span *jsonSpan) goja.Value {
 func (lv *lazyValue) start() int { return lv.span.start - lv.src.offsetInOriginal }
 
 func (lv *lazyValue) parserAt(pos int) parser {
-	return parser{source: lv.src, codec: lv.codec, pos: pos, keepDigits: true}
+	return parser{source: lv.src, codec: lv.codec, pos: pos, keepsNumberText: true}
 }
 
 // locateEntries finds the position of each entry in the input. Later calls do nothing.

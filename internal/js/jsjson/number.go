@@ -20,7 +20,7 @@ func (p *parser) number() goja.Value {
 	if isPlain {
 		return plainNumber(p.codec.rt, literal)
 	}
-	if !p.keepDigits {
+	if !p.keepsNumberText {
 		return p.codec.rt.ToValue(parseFloat(literal))
 	}
 

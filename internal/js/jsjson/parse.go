@@ -27,7 +27,7 @@ func (e *SyntaxError) Error() string { return e.Message }
 // the original text of numbers. If borrowed is true, the caller may modify data later, so the result does not refer to
 // it. The error is a *SyntaxError.
 func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
-	p := parser{codec: c, keepDigits: true}
+	p := parser{codec: c, keepsNumberText: true}
 	// Avoid copying the whole input. Parsed strings and lazy values make their own copies where necessary.
 	p.text = unsafe.String(unsafe.SliceData(data), len(data))
 	p.borrowed = borrowed
@@ -70,13 +70,13 @@ func catchSyntax(err *error) {
 // parser is a recursive-descent parser. Errors are panics with a *SyntaxError.
 type parser struct {
 	source
-	codec         *Codec
-	pos           int
-	depth         int
-	keepDigits    bool
-	recordOptions recordOptions
-	sawSurrogate  bool  // a string contained a lone surrogate
-	items         []any // elements of the arrays that are being parsed, innermost last
+	codec           *Codec
+	pos             int
+	depth           int
+	keepsNumberText bool
+	recordOptions   recordOptions
+	sawSurrogate    bool  // a string contained a lone surrogate
+	items           []any // elements of the arrays that are being parsed, innermost last
 }
 
 // document parses the entire input, which must be exactly one value.

@@ -138,7 +138,7 @@ func (r *record) value(i int) goja.Value {
 		return source.parsed[slot]
 	}
 
-	p := parser{codec: r.codec, keepDigits: true}
+	p := parser{codec: r.codec, keepsNumberText: true}
 	p.text = source.literal(slot)
 	p.exemptFromCPULimit = source.exemptFromCPULimit
 	isLarge := len(p.text) >= r.codec.MinRecordSize

@@ -264,7 +264,7 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 	}
 
 	w.indent = outerIndent
-	w.leave(obj)
+	w.leaveObject(obj)
 	return true
 }
 
@@ -286,7 +286,7 @@ func (w *writer) enterObject(obj *goja.Object) {
 }
 
 // leaveObject undoes [writer.enterObject].
-func (w *writer) leave(obj *goja.Object) {
+func (w *writer) leaveObject(obj *goja.Object) {
 	if len(w.deep) > 0 {
 		delete(w.deep, obj)
 	} else {

@@ -129,7 +129,7 @@ func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 	}
 
 	w.buf = append(w.buf, '}')
-	w.leave(obj)
+	w.leaveObject(obj)
 	return true
 }
 

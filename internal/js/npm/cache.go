@@ -28,7 +28,7 @@ type Cache struct {
 	Dir string
 	// OnlyDigests makes [File.Bundle] return the digest of the code instead of the code, which avoids reading cached
 	// code from disk. Do not call Save if it is set.
-	Digests bool
+	OnlyDigests bool
 
 	// earlier has the bundles inherited through NextGeneration, and used has those that this Cache has returned. Their
 	// keys are file names in Dir.
@@ -82,7 +82,7 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 		// Do not cache a bundle whose inputs are not all known. __glob marks a dynamic import with a computed path,
 		// which esbuild expands without reporting the inputs.
 		if err != nil || entry.Inputs.incomplete || bytes.Contains(code, []byte("__glob")) {
-			if c.Digests {
+			if c.OnlyDigests {
 				code = entry.Digest
 			}
 			return code, bundled, err
@@ -96,7 +96,7 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	}
 	c.used[name] = entry
 
-	if c.Digests {
+	if c.OnlyDigests {
 		return entry.Digest, len(entry.Digest) > 0, nil
 	}
 	return entry.code, len(entry.code) > 0, nil
@@ -122,7 +122,7 @@ func (c *Cache) find(name string) *cached {
 		return nil
 	}
 
-	if !c.Digests {
+	if !c.OnlyDigests {
 		entry.code = make([]byte, max(stat.Size()-int64(len(header)), 0))
 		if _, err := io.ReadFull(r, entry.code); err != nil || entry.Checksum != crc32.ChecksumIEEE(entry.code) {
 			return nil

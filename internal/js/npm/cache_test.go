@@ -93,7 +93,7 @@ func TestDigestOfUncacheableBundle(t *testing.T) {
 	file := npm.File{Path: filepath.Join(dir, "main.ts"), Code: []byte(`import "./lib/a"`)}
 	code, _, _ := file.Bundle()
 	want := sha256.Sum256(code)
-	file.Cache = &npm.Cache{Digests: true}
+	file.Cache = &npm.Cache{OnlyDigests: true}
 	if got, _, err := file.Bundle(); !bytes.Equal(got, want[:]) {
 		t.Errorf("got %.40q, %v; want the digest", got, err)
 	}

@@ -18,7 +18,7 @@ const (
 	Renders                    // like Generates, but the output is audio or images
 	Transcribes                // like Generates, but the input is audio
 	Embeds                     // uses only input tokens
-	Counts                     // uses no tokens unless it reports some; counting tokens is an example
+	UsuallyFree                // uses no tokens unless it reports some; counting tokens is an example
 	ListsModels                // lists the models, or describes one
 	AccessesStored             // lists, reads, changes or deletes stored completions or responses
 )
@@ -29,8 +29,8 @@ var kindsOfPOSTRequests = map[string]Kind{
 	"generate": Generates, "interactions": Generates, "generations": Renders, "speech": Renders,
 	"edits": Renders, "variations": Renders, "transcriptions": Transcribes, "translations": Transcribes,
 	"embeddings": Embeds, "embed": Embeds, "rerank": Embeds,
-	"count_tokens": Counts, "input_tokens": Counts, "tokenize": Counts, "detokenize": Counts, "moderations": Counts,
-	"show": Counts,
+	"count_tokens": UsuallyFree, "input_tokens": UsuallyFree, "tokenize": UsuallyFree, "detokenize": UsuallyFree, "moderations": UsuallyFree,
+	"show": UsuallyFree,
 }
 
 // Segments splits a decoded path as the most lenient server would: in lower case, and without path parameters.

@@ -124,7 +124,7 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 		schema = nullable(Array(s.ref("Step")))
 	case f.Choices != nil:
 		schema = s.orVariable(Schema{"type": "string", "enum": f.Choices})
-	case f.Type == "bytes", f.Type == "string" && f.Quiet: // code or a large text takes no variable
+	case f.Type == "bytes", f.Type == "string" && f.IsLargeOrSecret: // code or a large text takes no variable
 		schema = s.valueSchema(f.Type)
 	case schema == nil:
 		schema = s.withVariables(s.valueSchema(f.Type))

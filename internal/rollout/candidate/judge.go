@@ -81,9 +81,9 @@ type Judge struct {
 	earlierRequests uint64    // the canary's requests in earlier steps
 	emptySteps      []float64 // the shares of the steps that have served no request
 
-	due       time.Time // identifies the step that heldSince and holdingReason belong to
-	heldSince time.Time
-	waiting   string // why the step is held
+	due           time.Time // identifies the step that heldSince and holdingReason belong to
+	heldSince     time.Time
+	holdingReason string // why the step is held
 }
 
 // judgedRoute is what the judge knows about a route, or about the total.
@@ -104,7 +104,7 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
-	j.setMargins(rec)
+	j.applyRecord(rec)
 	j.noteStepChange(rec.Schedule, rec.Share)
 	// After this node has restarted, the first counts that it gets from another node cover more than one second.
 	isBacklog := sum.Restarted && nodes > max(j.nodes, 1)
@@ -133,8 +133,8 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 		j.due = rec.Schedule.Due
 		j.heldSince = now
 	}
-	j.waiting = j.holdReason(rec, rec.stillAwaited(sum.Calls), now)
-	if j.waiting != "" {
+	j.holdingReason = j.holdReason(rec, rec.stillAwaited(sum.Calls), now)
+	if j.holdingReason != "" {
 		return Decision{}
 	}
 
@@ -144,7 +144,7 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 
 // applyRecord copies the limits of a canary, and its options about doubt, from its record. The margin of a signal is
 // how far the canary's rate may exceed the baseline's, so a margin of 1 turns the signal off.
-func (j *Judge) setMargins(rec *Record) {
+func (j *Judge) applyRecord(rec *Record) {
 	j.limits[sigFailures].margin = rec.MaxErrors
 	j.limits[sigRejections].margin = 1
 	if rec.Max4xx != nil {
@@ -478,6 +478,6 @@ func (j *Judge) CompleteReport(r *Report) {
 		return c.isElevated(l) || c.mayBeInBurst(l)
 	})
 	if r.Schedule != nil && r.Schedule.Due.Equal(j.due) {
-		r.Waiting = j.waiting
+		r.Waiting = j.holdingReason
 	}
 }

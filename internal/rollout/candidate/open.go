@@ -32,7 +32,7 @@ type OpenRequest struct {
 }
 
 // NoteResponse notes that the response header is being written. Only the first call has an effect.
-func (o *OpenRequest) Respond() { o.latency.CompareAndSwap(0, max(1, int64(time.Since(o.began)))) }
+func (o *OpenRequest) NoteResponse() { o.latency.CompareAndSwap(0, max(1, int64(time.Since(o.began)))) }
 
 // RegisterRequest registers a request, unless the tally is finished.
 func (t *Tally) RegisterRequest(request *OpenRequest) {
@@ -47,7 +47,7 @@ func (t *Tally) RegisterRequest(request *OpenRequest) {
 // UnregisterRequest removes a request that has ended. If it returns true, the caller counts the request and calls
 // [Tally.DoneCounting].
 func (t *Tally) UnregisterRequest(request *OpenRequest) bool {
-	request.Respond() // Caddy writes the header of an error later
+	request.NoteResponse() // Caddy writes the header of an error later
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
 	if !t.open[request] {

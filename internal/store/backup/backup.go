@@ -54,8 +54,8 @@ type Status struct {
 	Last File
 	// Problem is why the last attempt has failed or was not made, or nil.
 	Problem error
-	// Untouched is true while the source returns [ErrNothingToBackUp], which does not count as a Problem.
-	Untouched bool
+	// NothingToBackUp is true while the source returns [ErrNothingToBackUp], which does not count as a Problem.
+	NothingToBackUp bool
 	// Failures counts the failed attempts of this process.
 	Failures uint64
 }
@@ -150,12 +150,12 @@ func (s *Scheduler) loadLastBackup(files series) {
 func (s *Scheduler) sourceReady(ctx context.Context) bool {
 	err := s.source.Ready(ctx)
 	untouched := errors.Is(err, ErrNothingToBackUp)
-	if untouched && !s.Status().Untouched {
+	if untouched && !s.Status().NothingToBackUp {
 		s.logger().Info("scheduled backups begin when the store has resources")
 	}
 
 	s.update(func(status *Status) {
-		status.Untouched = untouched
+		status.NothingToBackUp = untouched
 		if untouched {
 			status.Problem = nil
 		} else if err != nil {

@@ -16,9 +16,9 @@ import (
 // maxNamed is how many resources a warning names.
 const maxNamed = 100
 
-// Unreadable returns a warning for each data key of a backup that this node cannot decrypt, with the resources that
+// CheckSecrets returns a warning for each data key of a backup that this node cannot decrypt, with the resources that
 // need it. Data keys encrypt the secret values, and are themselves encrypted with a key-encryption key (KEK).
-func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err error) {
+func (k *Keyring) CheckSecrets(backup io.Reader) (warnings lint.Findings, err error) {
 	// Collect the backup's data keys, and the records that use each of them.
 	dataKeys := map[string][]byte{}
 	recordsByDataKey := map[string][]string{}

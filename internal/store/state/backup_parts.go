@@ -93,20 +93,20 @@ func isRestoreEntry(entry []byte) bool {
 
 // partReader reads an uploaded backup as one stream, by concatenating the [Part] resources that hold it.
 type partReader struct {
-	cursor *bolt.Cursor
-	prefix []byte
-	next   []byte // key of the next part
-	value  []byte // stored value of the next part
-	rest   []byte // unread bytes of the current part
-	sum    hash.Hash
-	err    error // set once a part fails to decode
+	cursor    *bolt.Cursor
+	prefix    []byte
+	nextKey   []byte // key of the next part
+	nextValue []byte // stored value of the next part
+	rest      []byte // unread bytes of the current part
+	sum       hash.Hash
+	err       error // set once a part fails to decode
 }
 
 func newPartReader(tx *bolt.Tx, id string) *partReader {
 	p := &partReader{prefix: joinKey(id, ""), sum: sha256.New()}
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(Part)); kind != nil {
 		p.cursor = kind.Cursor()
-		p.next, p.value = p.cursor.Seek(p.prefix)
+		p.nextKey, p.nextValue = p.cursor.Seek(p.prefix)
 	}
 	return p
 }
@@ -117,18 +117,18 @@ func (p *partReader) Read(b []byte) (int, error) {
 		if p.err != nil {
 			return 0, p.err
 		}
-		if p.next == nil || !bytes.HasPrefix(p.next, p.prefix) {
+		if p.nextKey == nil || !bytes.HasPrefix(p.nextKey, p.prefix) {
 			return 0, io.EOF
 		}
 
-		stored, err := decodeStored(p.value, withoutLinks)
+		stored, err := decodeStored(p.nextValue, withoutLinks)
 		if err != nil {
-			p.err = damagedError(resource.Key{Kind: Part, Name: string(p.next)}, err)
+			p.err = damagedError(resource.Key{Kind: Part, Name: string(p.nextKey)}, err)
 			return 0, p.err
 		}
 		p.sum.Write(stored.data)
 		p.rest = stored.data
-		p.next, p.value = p.cursor.Next()
+		p.nextKey, p.nextValue = p.cursor.Next()
 	}
 
 	n := copy(b, p.rest)

@@ -236,10 +236,10 @@ func decodeContent(value []byte) (refCount uint64, data []byte, err error) {
 
 // Protobuf field numbers of a stored [Transaction]. Index has no field, because it is the key in bucketHistory.
 const (
-	txTime     protowire.Number = 1
-	txOrigin   protowire.Number = 2
-	txRevision protowire.Number = 3
-	txLarge    protowire.Number = 4
+	txTime         protowire.Number = 1
+	txOrigin       protowire.Number = 2
+	txRevision     protowire.Number = 3
+	txOmitsOldData protowire.Number = 4
 )
 
 // Protobuf field numbers of a stored [Revision].
@@ -280,7 +280,7 @@ func (t *Transaction) encode() []byte {
 	}
 
 	if t.OmitsOldData {
-		b = appendVarint(b, txLarge, 1)
+		b = appendVarint(b, txOmitsOldData, 1)
 	}
 	return appendChecksum(b)
 }
@@ -307,7 +307,7 @@ func decodeTransaction(key, value []byte) (*Transaction, error) {
 			r, err := decodeRevision(f.data)
 			t.Changes = append(t.Changes, r)
 			return err
-		case txLarge:
+		case txOmitsOldData:
 			t.OmitsOldData = f.value != 0
 			return nil
 		}

@@ -18,7 +18,7 @@ var code string
 
 var script = native.NewScript("AbortSignal", code, native.PassAsObject(
 	native.Function("setTimeout", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-		js.SetCallTimeout(vm, native.RequireFunction(vm, "setTimeout", call.Argument(0)), call.Argument(1))
+		js.SetTimeoutWithinCall(vm, native.RequireFunction(vm, "setTimeout", call.Argument(0)), call.Argument(1))
 		return goja.Undefined()
 	}),
 	native.Function("retire", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {

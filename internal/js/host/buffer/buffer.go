@@ -22,7 +22,7 @@ func Module(extra ...js.Export) js.Module {
 	constants := func(vm *js.VM) goja.Value {
 		obj := vm.Runtime().NewObject()
 		native.DefineMember(vm, obj, "MAX_LENGTH", maxLength(vm))
-		native.DefineMember(vm, obj, "MAX_STRING_LENGTH", vm.Runtime().ToValue(maxText))
+		native.DefineMember(vm, obj, "MAX_STRING_LENGTH", vm.Runtime().ToValue(maxDecodedLength))
 		return obj
 	}
 	return js.Module{Name: "buffer", Exports: append([]js.Export{
@@ -36,8 +36,8 @@ func Module(extra ...js.Export) js.Module {
 func maxLength(vm *js.VM) goja.Value { return vm.Runtime().ToValue(vm.Limits().Heap) }
 
 const (
-	// maxText is the maximum length of a string that is decoded from bytes.
-	maxText = 32 << 20
+	// maxDecodedLength is the maximum length of a string that is decoded from bytes.
+	maxDecodedLength = 32 << 20
 	// maxItems is the maximum array length that Buffer.from reads or toJSON creates.
 	maxItems = 5_000_000
 )

@@ -45,8 +45,8 @@ func subrange(b []byte, start, end goja.Value) []byte {
 func (c *class) toString(call goja.FunctionCall) goja.Value {
 	e := c.encodingOf(call.Argument(0))
 	b := subrange(c.thisBytes(call), call.Argument(1), call.Argument(2))
-	if float64(len(b))*e.unitsPerByte > maxText {
-		c.throwRange("toString: the string would be longer than %d", maxText)
+	if float64(len(b))*e.unitsPerByte > maxDecodedLength {
+		c.throwRange("toString: the string would be longer than %d", maxDecodedLength)
 	}
 	return e.toString(c.vm, b)
 }

@@ -93,7 +93,7 @@ func (c *Client) dialer() *net.Dialer {
 }
 
 // errConnectionsDisabled is the error for every request under the policy Off.
-var errOff = refused("fetch: connections are disabled on this server")
+var errConnectionsDisabled = refused("fetch: connections are disabled on this server")
 
 // refused returns the error for a connection that the policy forbids.
 func refused(format string, args ...any) error {
@@ -109,7 +109,7 @@ func (c *Client) Allowed(target netip.AddrPort) error {
 
 	switch r.Policy {
 	case Off:
-		return errOff
+		return errConnectionsDisabled
 	case Public:
 		if !isPublic(target.Addr().Unmap().WithZone("")) {
 			return refused("fetch: connections to %s are not allowed: only public addresses are", target)

@@ -206,7 +206,7 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 		routing.warnIfLoopsToGateway(vm, req.url)
 	}
 	if err == nil && !toService && c.rules.Load().Policy == Off {
-		err = errOff // fail early to avoid a DNS lookup
+		err = errConnectionsDisabled // fail early to avoid a DNS lookup
 	}
 	if err != nil {
 		return rejectedPromise(vm, vm.Error(err))
@@ -291,7 +291,7 @@ func typeError(text string) error { return &js.TypeError{Message: text} }
 func (c *Client) Upgrade(r *http.Request, origin *Origin) (*http.Response, error) {
 	routing := origin.routeRequest(r.Context(), r.URL, nil, nil) // not made from the incoming request
 	if !routing.toService && c.rules.Load().Policy == Off {
-		return nil, errOff // fail early to avoid a DNS lookup
+		return nil, errConnectionsDisabled // fail early to avoid a DNS lookup
 	}
 
 	if _, set := r.Header["User-Agent"]; !set {

@@ -32,8 +32,8 @@ type Origin struct {
 	Route *resource.Route
 	// Service is the transport of the service that the script runs in front of, or nil.
 	Service http.RoundTripper
-	// Loops is the CDN-Loop header of the incoming request.
-	Loops []string
+	// CDNLoop is the CDN-Loop header of the incoming request.
+	CDNLoop []string
 
 	trace weburl.Trace
 }
@@ -127,7 +127,7 @@ func (c *Client) roundTripFrom(out outgoing, r *http.Request) (*http.Response, e
 	transport, mayLoop, err := c.chooseTransport(out, r)
 	if err == nil && mayLoop {
 		r = r.Clone(r.Context())
-		if !addLoopHop(r.Header, out.Loops) {
+		if !addLoopHop(r.Header, out.CDNLoop) {
 			err = refused("request loop detected after %d hops: %s", maxLoops, originAdvice)
 		}
 	}

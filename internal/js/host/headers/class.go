@@ -39,7 +39,7 @@ func (c *cache) headersClass() *native.VMClass {
 				if original, ok := native.GoData[*View](init); ok {
 					original.addHostToCopy(h)
 				}
-				return &View{cache: c, isStandard: true, header: h, IsFromClient: AreIncoming(init)}
+				return &View{cache: c, isStandard: true, header: h, IsFromClient: AreFromClient(init)}
 			},
 		}
 		c.class = class.Make(c.vm, c)

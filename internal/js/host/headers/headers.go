@@ -76,8 +76,8 @@ func (v *View) Open(vm *js.VM, checker AccessChecker, h http.Header) *goja.Objec
 	return v.obj
 }
 
-// AreIncoming reports whether v is a [View] that is marked as IsFromClient.
-func AreIncoming(v goja.Value) bool {
+// AreFromClient reports whether v is a [View] that is marked as IsFromClient.
+func AreFromClient(v goja.Value) bool {
 	view, ok := native.GoData[*View](v)
 	return ok && view.IsFromClient
 }

@@ -18,10 +18,10 @@ type Caller struct {
 	Canary string
 	// Scheduled is set for a scheduled job.
 	Scheduled bool
-	// Changes reports which resources a canary changes. It is set on the routes that the canary can affect, both for
+	// IsChanged reports which resources a canary changes. It is set on the routes that the canary can affect, both for
 	// clients that get the canary and for those that do not.
-	Changes Change
-	// OnSharedUse is set along with Changes. It is called whenever the script may pass a value to other requests, or
+	IsChanged Change
+	// OnSharedUse is set along with IsChanged. It is called whenever the script may pass a value to other requests, or
 	// get one from them.
 	OnSharedUse func(namespace string)
 
@@ -99,8 +99,8 @@ func (a *access) keyInOwnGeneration(k key) (key, Change) {
 		}
 	}
 
-	if a.caller.Canary != "" && a.affectsModule(a.caller.Changes, k.namespace, a.module) {
-		return k.inGeneration(generation{canary: a.caller.Canary}), a.caller.Changes
+	if a.caller.Canary != "" && a.affectsModule(a.caller.IsChanged, k.namespace, a.module) {
+		return k.inGeneration(generation{canary: a.caller.Canary}), a.caller.IsChanged
 	}
 	return k.live(), nil
 }
@@ -121,7 +121,7 @@ func (a *access) invalidatesCanaryCopy(k key) bool {
 	if a.derivesFromCanary(k) {
 		return false
 	}
-	return a.shared || (k == k.live() && !a.affectsModule(a.caller.Changes, k.namespace, a.module))
+	return a.shared || (k == k.live() && !a.affectsModule(a.caller.IsChanged, k.namespace, a.module))
 }
 
 // get returns the value of k in the caller's generation, or nil. A caller outside the live generation falls back to the

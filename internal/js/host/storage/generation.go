@@ -34,7 +34,7 @@ func moduleKey(namespace, name string) resource.Key {
 
 // maxMissingSecrets bounds the number of missing secrets that are recorded for a module, which may take names from
 // requests.
-const maxSecrets = 256
+const maxMissingSecrets = 256
 
 // NoteSecretRead records that the running module has read a secret. Later versions of the module inherit that record,
 // as they inherit its cached values. c may be nil.
@@ -51,7 +51,7 @@ func (c *Cache) NoteSecretRead(vm *js.VM, namespace, name string, exists bool) {
 	}
 
 	read := c.secrets[reader]
-	fits := exists || (len(read) < maxSecrets && len(name) <= resource.MaxNameLength)
+	fits := exists || (len(read) < maxMissingSecrets && len(name) <= resource.MaxNameLength)
 	if fits && !read[name] {
 		read[strings.Clone(name)] = true
 	}

@@ -55,7 +55,7 @@ var (
 	transform = native.NewScript("TransformStream", transformSource, func(vm *js.VM) []goja.Value {
 		return []goja.Value{
 			readable.Object(vm), writable.Object(vm), vm.NewFunction("count", 0, func(goja.FunctionCall) goja.Value {
-				js.ChunkTransformed(vm)
+				js.CountTransformedChunk(vm)
 				return goja.Undefined()
 			}),
 		}

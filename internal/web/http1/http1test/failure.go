@@ -132,7 +132,7 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 // failingUpstream serves the warm-up requests of [Failure.Run], and then fails each request.
 type failingUpstream struct {
 	Failure
-	waiting       atomic.Int32
+	warmRequests  atomic.Int32
 	allWarm       chan struct{} // closed when each idle connection has its first request
 	closeAllWarm  sync.Once
 	failing       atomic.Bool
@@ -172,7 +172,7 @@ func (u *failingUpstream) serve(c *net.TCPConn) {
 		if _, err := http.ReadRequest(bufio.NewReader(c)); err != nil {
 			return
 		}
-		if int(u.waiting.Add(1)) == u.Idle {
+		if int(u.warmRequests.Add(1)) == u.Idle {
 			u.closeAllWarm.Do(func() { close(u.allWarm) })
 		}
 		<-u.allWarm
