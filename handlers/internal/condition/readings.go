@@ -18,9 +18,10 @@ import (
 
 // Reading is a request as an upstream may understand it.
 type Reading struct {
-	Method      string                   // replaces the request's, unless it is ""
-	URL         *url.URL                 // may be the request's
-	Combination int                      // selects a combination of repeated values, counting from 1; 0 keeps all values
+	Method string   // replaces the request's, unless it is ""
+	URL    *url.URL // may be the request's
+	// Combination selects a combination of repeated values, counting from 1; 0 keeps all values.
+	Combination int
 	Param       func(name string) string // returns the parameters of the route for URL
 }
 

@@ -68,7 +68,7 @@ func (d *decoder) warnIfSuspicious(field string, data json.RawMessage, t reflect
 	case string(data) == "null" && !d.forSite:
 		d.warn(lint.EmptyOption, field, "empty: give it a value, or remove it")
 	case d.forSite && t == durationType && (duration == time.Millisecond || duration%(50*time.Millisecond) == 0):
-	// No warning: for a site's handler, the Caddyfile adapter writes a duration such as 500ms as nanoseconds.
+		// No warning: for a site's handler, the Caddyfile adapter writes a duration such as 500ms as nanoseconds.
 	case t == durationType && duration%time.Second != 0:
 		d.warn(
 			lint.OptionUnit, field, `%s, because a number without a unit is nanoseconds: add the unit, as in "%ds"`,

@@ -69,7 +69,8 @@ func (s *State) failureReason(err error) string {
 	case s.LastFault == nil:
 		return ""
 	case s.LastFault.Err != nil:
-		return traffic.Redact(PlainMessage(s.LastFault.Err), "", nil) // there is no query or header whose values to hide
+		// There is no query or header whose values to hide.
+		return traffic.Redact(PlainMessage(s.LastFault.Err), "", nil)
 	}
 	return "the upstream responded with " + strconv.Itoa(s.LastFault.Status)
 }

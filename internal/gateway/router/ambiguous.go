@@ -77,9 +77,9 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 		methods[2] = anyMethod
 	}
 
-	// Try each method, with each of the repeated values, with each reading of the path. s.nth selects the value
-	// that conditions see: 1 for the first, and 0 for all of them together. With the first method and index 0, the
-	// request is as it was sent. The lookups may raise s.maxRepeatCount.
+	// Try each method, with each of the repeated values, with each reading of the path. s.repeatedValueNumber selects
+	// the value that conditions see: 1 for the first, and 0 for all of them together. With the first method and index
+	// 0, the request is as it was sent. The lookups may raise s.maxRepeatCount.
 	for methodIndex, method := range slices.Compact(methods[:]) {
 		for s.repeatedValueNumber = 0; s.repeatedValueNumber <= s.maxRepeatCount; s.repeatedValueNumber++ {
 			if s.maxRepeatCount > MaxRepeats && s.hasGuardMissingFrom(m.Route) {
@@ -117,8 +117,9 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 	return nil
 }
 
-// checkPathReadings checks the other readings of a request's path, for one method and the repeated value that s.nth
-// selects. matched is the entry that serves path. isOwnMethod is true if method is spelled as the client sent it.
+// checkPathReadings checks the other readings of a request's path, for one method and the repeated value that
+// s.repeatedValueNumber selects. matched is the entry that serves path. isOwnMethod is true if method is spelled as the
+// client sent it.
 func (s *search) checkPathReadings(
 	m *Match, matched *Entry, readings []string, method, path string, isOwnMethod bool,
 ) *httpmsg.StatusError {

@@ -80,7 +80,8 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 				importNameOf(old),
 			)
 		}
-		if old == nil || p.ownedByThisImport[obj.Key()] || p.format == Kong { // OpenAPI also edits routes that it has not made
+		// OpenAPI also edits routes that it has not made.
+		if old == nil || p.ownedByThisImport[obj.Key()] || p.format == Kong {
 			p.MarkOwned(obj)
 		}
 		p.markUsed(obj)
@@ -104,7 +105,8 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 }
 
 // decideUnimported decides what happens to a stored resource that the import does not have. It is a leftover if an
-// earlier import of the same name has made it, which p.owned tells. p.doubtful has those for which that is uncertain.
+// earlier import of the same name has made it, which p.ownedByThisImport tells. p.doubtful has those for which that is
+// uncertain.
 func (p *planner) decideUnimported(obj resource.Object) {
 	switch key := obj.Key(); {
 	case !p.ownedByThisImport[key]:

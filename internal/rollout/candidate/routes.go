@@ -264,7 +264,8 @@ func (rt *routeTallies) countSlow(request *OpenRequest, took time.Duration, rout
 	uncached := &tally.latencyAsMisses
 	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
 		limit := baselineLatency.percentileLowerBound(signal, rt.earlier[request.Route.withoutIndirect()])
-		if p := percentiles[signal]; baselineLatency.n < p.minRequests { // a warm cache may leave the baseline without any miss
+		// A warm cache may leave the baseline without any miss.
+		if p := percentiles[signal]; baselineLatency.n < p.minRequests {
 			limit = max(limit, uncached.nthFastest(uncached.n*(1-p.fractionAbove)))
 		}
 		outcome := oneRequest(took > limit+request.maxLatency)
