@@ -141,7 +141,11 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 		effects[i].Version = ch.If.Version
 	}
 	body := adminapi.Applied{Index: c.db.VersionOfEntry(c.db.AppliedIndex()), Results: effects}
-	return c.replyWithWarnings(http.StatusOK, body, slices.Concat(dependencyWarnings, deniedWarnings).LimitPerRule()), nil
+	return c.replyWithWarnings(
+		http.StatusOK,
+		body,
+		slices.Concat(dependencyWarnings, deniedWarnings).LimitPerRule(),
+	), nil
 }
 
 // unlistedFromFiles returns the resources that are not in listed and belong to no project, but that were stored from a

@@ -132,7 +132,13 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			responses{200: jsonContent(d.OutputSchemaOf(changelogBody{}))},
 		},
 
-		"POST /api/v1/apply":   {"apply", "Commit several changes atomically", "dryRun strict ignore", batchBody, applied},
+		"POST /api/v1/apply": {
+			"apply",
+			"Commit several changes atomically",
+			"dryRun strict ignore",
+			batchBody,
+			applied,
+		},
 		"POST /api/v1/compare": {"compare", "Find the changes that would have an effect", "dryRun", batchBody, applied},
 		"POST /api/v1/unlisted": {
 			"listUnlisted", "Find what resource files no longer list", "",

@@ -194,7 +194,8 @@ func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) 
 	// An edge (a node that does not vote) that was cut off for long may have been removed as dead, so its membership
 	// counts as unconfirmed, and it rejoins as after a restart. Round(0) selects the wall clock, which also counts the
 	// time that a machine was suspended.
-	if config != nil && config.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.removeEphemeralAfter/2 {
+	if config != nil && config.Edge && !ms.removed &&
+		now.Round(0).Sub(ms.decidedAt) > ms.timing.removeEphemeralAfter/2 {
 		ms.confirmed = false
 	}
 
@@ -311,7 +312,12 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 // decideAsLeader completes res, the response to the pulse of caller, with the leader's decision: whether the caller is
 // still a member, may use its server ID, and has the right data. record is the caller's member record, which it updates
 // if necessary. If that fails, res stays undecided.
-func (ms *membership) decideAsLeader(ctx context.Context, res pulseResponse, caller nodeInfo, record memberRecord) pulseResponse {
+func (ms *membership) decideAsLeader(
+	ctx context.Context,
+	res pulseResponse,
+	caller nodeInfo,
+	record memberRecord,
+) pulseResponse {
 	res.JobTime = ms.jobTime()
 	if _, member := findServer(ms.servers(), caller.ID); !member {
 		res.Decided = true

@@ -144,7 +144,8 @@ var strictChanges = []behaviorChange{
 		func(r storedRoute) bool {
 			examinesClient := func(s storedStep) bool {
 				traits := s.Traits()
-				forwardsHeaders := !traits.NeverRewritesRequest && traits.PlaceholderReads.IsKnownToRead(policyinfo.Headers)
+				forwardsHeaders := !traits.NeverRewritesRequest &&
+					traits.PlaceholderReads.IsKnownToRead(policyinfo.Headers)
 				custom := s.Module != "" || s.Guard || traits.MayReachUpstream
 				return custom || forwardsHeaders
 			}

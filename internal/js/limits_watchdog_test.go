@@ -25,7 +25,9 @@ type watched struct {
 }
 
 func newWatched(cpu time.Duration) *watched {
-	w := &watched{watchSlot: watchSlot{watchdog: newWatchdog(), baseCPULimit: cpu, timeout: time.Hour, baseHeapLimit: 1 << 40}}
+	w := &watched{
+		watchSlot: watchSlot{watchdog: newWatchdog(), baseCPULimit: cpu, timeout: time.Hour, baseHeapLimit: 1 << 40},
+	}
 	w.interruptVM = func(k Kind) { w.kind = k }
 	w.watchdog.running.Store(true)
 	w.watchdog.slots = []*watchSlot{&w.watchSlot}

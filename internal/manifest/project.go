@@ -52,7 +52,15 @@ func (l *loader) declareProject(line int, value *yaml.Node) {
 		if earlier.file == l.file {
 			advice = "give each project its own file"
 		}
-		l.recordErrorAt(line, "project %s differs from project %s at %s:%d; %s", id, earlier.id, earlier.file, earlier.line, advice)
+		l.recordErrorAt(
+			line,
+			"project %s differs from project %s at %s:%d; %s",
+			id,
+			earlier.id,
+			earlier.file,
+			earlier.line,
+			advice,
+		)
 		return
 	}
 

@@ -131,10 +131,13 @@ func checkIssuers(chain []*x509.Certificate) error {
 		issuedNumber, issuerNumber := i+1, i+2 // the messages count from 1
 		if !bytes.Equal(issued.RawIssuer, issuer.RawSubject) {
 			return Invalid(
-				"cert", "",
+				"cert",
+				"",
 				"must start with the leaf certificate, followed by its issuers in order: number %d is %s, but number %d was signed by %s",
-				issuerNumber, truncateMessage(issuer.Subject.String()),
-				issuedNumber, truncateMessage(issued.Issuer.String()),
+				issuerNumber,
+				truncateMessage(issuer.Subject.String()),
+				issuedNumber,
+				truncateMessage(issued.Issuer.String()),
 			)
 		}
 		if err := issued.CheckSignatureFrom(issuer); err != nil && !isObsoleteAlgorithm(err) {

@@ -147,7 +147,9 @@ func (g *gateway) writeStatus() {
 	status.Conditions = []Condition{
 		accepted,
 		newCondition(
-			"Programmed", cmp.Or(g.whyAllRequestsFail, badAddressType, whyNoneServes).withReason("Invalid"), unusableAddress,
+			"Programmed",
+			cmp.Or(g.whyAllRequestsFail, badAddressType, whyNoneServes).withReason("Invalid"),
+			unusableAddress,
 		),
 		newCondition("ResolvedRefs", g.badParameters, g.clientCertificateProblem, firstUnresolved),
 	}

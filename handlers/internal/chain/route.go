@@ -24,7 +24,11 @@ func (s *Set) TryCondition(when string) error {
 // example, with ?a=1&a=2 an upstream may use either value. combinations counts the ways to choose among such repeated
 // values, which tells the caller whether there are further readings. Holds sets no placeholder, because the route may
 // belong to a change that is only being tested.
-func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading) (holds bool, combinations int, err error) {
+func (s *Set) Holds(
+	when *gateway.Chain,
+	r *http.Request,
+	reading router.Reading,
+) (holds bool, combinations int, err error) {
 	compiledChain := s.acquire(when)
 	defer s.release(compiledChain)
 	if compiledChain.compileErr != nil {

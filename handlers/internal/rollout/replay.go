@@ -131,7 +131,12 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		clientGotBody: &recorder.bodyStarted,
 	}
 	upstream.upload, _ = r.Body.(*replayBody)
-	final := &chain.FinalHandler{Chains: rp.state.chains, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
+	final := &chain.FinalHandler{
+		Chains:    rp.state.chains,
+		Gateway:   rp.rehearser.Gateway(),
+		Match:     m,
+		Forwarder: upstream,
+	}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		if result.lacksRecordedResponse { // a policy mistook the stop for a failure, and is retrying
 			return errStopped

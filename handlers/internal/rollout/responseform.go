@@ -18,7 +18,10 @@ type responseForm struct {
 }
 
 func responseFormOf(r *http.Request) responseForm {
-	form := responseForm{isHead: r.Method == http.MethodHead, acceptEncoding: strings.Join(r.Header["Accept-Encoding"], ",")}
+	form := responseForm{
+		isHead:         r.Method == http.MethodHead,
+		acceptEncoding: strings.Join(r.Header["Accept-Encoding"], ","),
+	}
 	for _, name := range httpmsg.PartialHeaders {
 		form.partialHeaders = append(form.partialHeaders, r.Header.Get(name))
 	}
@@ -36,6 +39,7 @@ func (f responseForm) satisfies(res *http.Response, wanted responseForm) bool {
 	}
 
 	coding := res.Header.Get("Content-Encoding")
-	decodable := coding == "" || f.acceptEncoding == wanted.acceptEncoding || strings.Contains(wanted.acceptEncoding, coding)
+	decodable := coding == "" || f.acceptEncoding == wanted.acceptEncoding ||
+		strings.Contains(wanted.acceptEncoding, coding)
 	return f.isHead == wanted.isHead && decodable
 }

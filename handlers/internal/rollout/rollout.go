@@ -234,7 +234,10 @@ func (req *Request) CountFallThrough(fallsThrough func(error) bool) {
 	case req.candidateMatch.Err != nil: // the candidate would reject the request
 		tally.CountTouched()
 		tally.CountDifference(
-			candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.candidateMatch.Err)},
+			candidate.Difference{
+				Status:    request.StatusOf(req.live.Err),
+				NewStatus: request.StatusOf(req.candidateMatch.Err),
+			},
 			req.recording.exampleWithDetail(""),
 		)
 	default: // the candidate has a route for it

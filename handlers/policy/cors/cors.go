@@ -214,7 +214,10 @@ func isCrossOrigin(r *http.Request, origin string) bool {
 // setPreflightHeaders sets the headers of the response to a preflight request. An origin that is not allowed gets only
 // Vary.
 func (c *CORS) setPreflightHeaders(responseHeader, requestHeader http.Header, origin string) {
-	responseHeader["Vary"] = append(responseHeader["Vary"], "Origin, Access-Control-Request-Method, Access-Control-Request-Headers")
+	responseHeader["Vary"] = append(
+		responseHeader["Vary"],
+		"Origin, Access-Control-Request-Method, Access-Control-Request-Headers",
+	)
 	if !c.allows(origin) {
 		return
 	}

@@ -69,7 +69,8 @@ func (m *meter) chooseReader(h http.Header) {
 	default: // one JSON object, or media such as audio
 		m.counts.awaitsUsage = !m.call.wantsStream
 		producesMedia := m.call.kind == llmapi.Renders
-		m.counts.binary = producesMedia || strings.HasPrefix(mediaType, "audio/") || strings.HasPrefix(mediaType, "image/")
+		m.counts.binary = producesMedia || strings.HasPrefix(mediaType, "audio/") ||
+			strings.HasPrefix(mediaType, "image/")
 		m.countsReader = &objectReader{counts: &m.counts} // it estimates what it cannot parse
 	}
 

@@ -175,10 +175,19 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 // findOtherModelSelector describes anything besides the JSON member "model" that may select a model, or returns "". A
 // step with the option "models" rejects such a call, and tells the client to remove what is described. collectedAll
 // says whether all model names in the body were found. models and fallbacks are the body's members of those names.
-func findOtherModelSelector(r *http.Request, kind llmapi.Kind, collectedAll bool, models, fallbacks gjson.Result) string {
+func findOtherModelSelector(
+	r *http.Request,
+	kind llmapi.Kind,
+	collectedAll bool,
+	models, fallbacks gjson.Result,
+) string {
 	switch {
 	case !collectedAll:
-		return fmt.Sprintf("options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth)
+		return fmt.Sprintf(
+			"options that name more than %d models or are nested more than %d deep",
+			maxMentions,
+			maxDepth,
+		)
 	case models.Type != gjson.Null: // OpenRouter
 		return "models"
 	case fallbacks.Type != gjson.Null: // Anthropic

@@ -136,7 +136,10 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 
 // requirePrice rejects a request that could use a model without being charged to its cost budgets.
 func requirePrice(state *request.State, r *http.Request) error {
-	hasCostBudget := slices.ContainsFunc(state.Budgets(), func(b request.Budget) bool { return b.Count == ratelimit.Cost })
+	hasCostBudget := slices.ContainsFunc(
+		state.Budgets(),
+		func(b request.Budget) bool { return b.Count == ratelimit.Cost },
+	)
 	// BeforeProxy is set if llm has run. llm rejects WebSockets, so an Upgrade header is then only an offer of h2c.
 	onlyReads := r.ContentLength == 0 && (r.Header["Upgrade"] == nil || state.EnsureExtra().BeforeProxy != nil)
 

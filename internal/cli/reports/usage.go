@@ -99,7 +99,10 @@ func (s *commands) downloadUsage(
 
 // streamReport formats a report with printReport while download is still writing it. If printReport is nil, the report
 // goes to standard output unchanged.
-func (s *commands) streamReport(printReport func(w io.Writer, body io.Reader) error, download func(io.Writer) error) error {
+func (s *commands) streamReport(
+	printReport func(w io.Writer, body io.Reader) error,
+	download func(io.Writer) error,
+) error {
 	if printReport == nil {
 		return download(s.Stdout)
 	}

@@ -81,7 +81,8 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 	}
 	destinationChanges := func(route *router.Route) bool {
 		stored := d.storedCounterpart(route)
-		return stored == nil || stored.RewriteKey != route.RewriteKey || stored.Resource.Service != route.Resource.Service
+		return stored == nil || stored.RewriteKey != route.RewriteKey ||
+			stored.Resource.Service != route.Resource.Service
 	}
 
 	mayOpenBypass := func(route *router.Route) bool {

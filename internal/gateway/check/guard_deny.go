@@ -177,9 +177,12 @@ func (c *checker) checkRouteDenial(draft *namespaceDraft, after *router.Route, w
 	case denied.reason == "": // no request is denied, but a step may be skipped
 		if skipped := e.skippedStep(after); skipped != "" && (edited || e.skippedStep(before) != skipped) {
 			warn(lint.DeniedByDefault.At(
-				key, "use",
+				key,
+				"use",
 				"route %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: move it after a guard",
-				name, key.Namespace, skipped,
+				name,
+				key.Namespace,
+				skipped,
 			))
 		}
 	case c.changed[key] && denied.rejectsAll:

@@ -21,7 +21,11 @@ func (d *Data) Document(
 ) (doc *resource.Document, ok bool, err error) {
 	var rec state.Record
 	err = d.readState(ctx, func(r reader) (err error) {
-		if _, err := d.readAllowedCollection(r, callerNamespace, collectionKey(key.Namespace, key.Collection)); err != nil {
+		if _, err := d.readAllowedCollection(
+			r,
+			callerNamespace,
+			collectionKey(key.Namespace, key.Collection),
+		); err != nil {
 			return err
 		}
 		rec, ok, err = r.get(documentKey(key))

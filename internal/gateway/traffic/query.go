@@ -175,7 +175,11 @@ func compareRanks(a, b *score, keyA, keyB *Key) int {
 	if order := slices.Compare(b[:], a[:]); order != 0 {
 		return order
 	}
-	return cmp.Or(cmp.Compare(keyA.Namespace, keyB.Namespace), cmp.Compare(keyA.Name, keyB.Name), cmp.Compare(keyA.Address, keyB.Address))
+	return cmp.Or(
+		cmp.Compare(keyA.Namespace, keyB.Namespace),
+		cmp.Compare(keyA.Name, keyB.Name),
+		cmp.Compare(keyA.Address, keyB.Address),
+	)
 }
 
 // rowKey returns the key of the row that a series adds to.

@@ -121,7 +121,9 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	}
 	if !slices.Equal(endpoints, previous.endpoints) {
 		log.Info(
-			"discovered addresses have changed", zap.Int("from", len(previous.endpoints)), zap.Int("to", len(endpoints)),
+			"discovered addresses have changed",
+			zap.Int("from", len(previous.endpoints)),
+			zap.Int("to", len(endpoints)),
 		)
 		ps.applyDiscoveredAddresses()
 	}

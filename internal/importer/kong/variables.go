@@ -100,7 +100,11 @@ func (c *converter) markVariable(found []byte) []byte {
 	}
 	groups := variableReference.FindStringSubmatch(string(found))
 	// The groups are the name in ${NAME}, an operator such as :-, its argument, and the name in $NAME.
-	v := variable{name: cmp.Or(groups[1], groups[4]), fallback: groups[3], hasDefault: strings.HasSuffix(groups[2], "-")}
+	v := variable{
+		name:       cmp.Or(groups[1], groups[4]),
+		fallback:   groups[3],
+		hasDefault: strings.HasSuffix(groups[2], "-"),
+	}
 	if deck := deckEnv.FindStringSubmatch(string(found)); deck != nil {
 		v.name = deck[1]
 		v.pipeline = strings.Split(deck[2], "|")

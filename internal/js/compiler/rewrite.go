@@ -58,7 +58,6 @@ func errorAt(program *ast.Program, at file.Idx, message string) error {
 // guardBigInts adds size checks to shifts and exponentiation, which can produce a huge BigInt in one step. It routes
 // them through functions of the runtime, and records in s which of these the script needs.
 func (s *Script) guardBigInts(program *ast.Program) {
-
 	walk(program, func(node any) {
 		switch node := node.(type) {
 		case *ast.NumberLiteral:

@@ -71,7 +71,11 @@ func Translate(original OriginalPattern) (source, flags string, err error) {
 	}
 
 	repaired, _ := repairLegacySyntax(original)
-	t := translator{src: repaired, unicodeMode: original.HasFlag('u') || original.HasFlag('v'), unicodeSets: original.HasFlag('v')}
+	t := translator{
+		src:         repaired,
+		unicodeMode: original.HasFlag('u') || original.HasFlag('v'),
+		unicodeSets: original.HasFlag('v'),
+	}
 	if !t.unicodeMode && tellsSurrogatesApart(original.Source) {
 		t.surrogateTags = map[string]int{} // turns on the rewriting of surrogates
 	}
@@ -84,7 +88,9 @@ func Translate(original OriginalPattern) (source, flags string, err error) {
 	if t.out.String() == original.Source && flags == original.Flags && linearSource(original) == "" {
 		return original.Source, original.Flags, nil
 	}
-	return t.out.String() + markerBegin + hex.EncodeToString([]byte(original.Flags+"/"+original.Source)) + markerEnd, flags, nil
+	return t.out.String() + markerBegin + hex.EncodeToString(
+		[]byte(original.Flags+"/"+original.Source),
+	) + markerEnd, flags, nil
 }
 
 // RecoverOriginal recovers the input of Translate from its output. ok is false if source was not translated.

@@ -25,12 +25,28 @@ const (
 
 // kindsOfPOSTRequests has the kinds of POST requests, by the last segment of the path.
 var kindsOfPOSTRequests = map[string]Kind{
-	"completions": Generates, "responses": Generates, "compact": Generates, "messages": Generates, "chat": Generates,
-	"generate": Generates, "interactions": Generates, "generations": Renders, "speech": Renders,
-	"edits": Renders, "variations": Renders, "transcriptions": Transcribes, "translations": Transcribes,
-	"embeddings": Embeds, "embed": Embeds, "rerank": Embeds,
-	"count_tokens": UsuallyFree, "input_tokens": UsuallyFree, "tokenize": UsuallyFree, "detokenize": UsuallyFree, "moderations": UsuallyFree,
-	"show": UsuallyFree,
+	"completions":    Generates,
+	"responses":      Generates,
+	"compact":        Generates,
+	"messages":       Generates,
+	"chat":           Generates,
+	"generate":       Generates,
+	"interactions":   Generates,
+	"generations":    Renders,
+	"speech":         Renders,
+	"edits":          Renders,
+	"variations":     Renders,
+	"transcriptions": Transcribes,
+	"translations":   Transcribes,
+	"embeddings":     Embeds,
+	"embed":          Embeds,
+	"rerank":         Embeds,
+	"count_tokens":   UsuallyFree,
+	"input_tokens":   UsuallyFree,
+	"tokenize":       UsuallyFree,
+	"detokenize":     UsuallyFree,
+	"moderations":    UsuallyFree,
+	"show":           UsuallyFree,
 }
 
 // Segments splits a decoded path as the most lenient server would: in lower case, and without path parameters.

@@ -361,12 +361,15 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 	}
 
 	// Only the last step waits for MinRequests. An earlier, smaller share may have no clients at all.
-	if !hasFurtherStep && j.hangingRoute(rec, true /* overdue */) == nil && canaryTotal.Requests < rec.Schedule.MinRequests {
+	if !hasFurtherStep && j.hangingRoute(rec, true /* overdue */) == nil &&
+		canaryTotal.Requests < rec.Schedule.MinRequests {
 		if canaryTotal.Unanswered == 0 {
 			j.heldSince = now // the time limits for holding have not begun
 		}
 		return fmt.Sprintf(
-			"waiting for requests that exercise the changes: %d of %d so far", canaryTotal.Requests, rec.Schedule.MinRequests,
+			"waiting for requests that exercise the changes: %d of %d so far",
+			canaryTotal.Requests,
+			rec.Schedule.MinRequests,
 		)
 	}
 

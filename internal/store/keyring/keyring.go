@@ -247,7 +247,15 @@ func (k *Keyring) createDataKey(ctx context.Context, db *state.DB, name string) 
 		return err
 	}
 	var noStoredForm []byte
-	return k.storeDataKey(ctx, db, name, randomBytes(keySize), noStoredForm, keks[0], state.Condition{Mode: state.Absent})
+	return k.storeDataKey(
+		ctx,
+		db,
+		name,
+		randomBytes(keySize),
+		noStoredForm,
+		keks[0],
+		state.Condition{Mode: state.Absent},
+	)
 }
 
 // storeDataKey encrypts a data key with kek and stores it. before is its current stored form, or nil for a new key.

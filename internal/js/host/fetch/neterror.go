@@ -68,7 +68,9 @@ func errorCode(err error) string {
 		return "EHOSTUNREACH"
 	case isDialCause(syscall.ENETUNREACH):
 		return "ENETUNREACH"
-	case isDialCause(context.DeadlineExceeded), isDialCause(os.ErrDeadlineExceeded), errors.As(err, &netErr) && netErr.Timeout():
+	case isDialCause(context.DeadlineExceeded),
+		isDialCause(os.ErrDeadlineExceeded),
+		errors.As(err, &netErr) && netErr.Timeout():
 		return "ETIMEDOUT"
 	case errors.As(err, &authorityErr):
 		return "UNABLE_TO_VERIFY_LEAF_SIGNATURE"

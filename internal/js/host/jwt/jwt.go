@@ -109,7 +109,10 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 		claims, err := rules.Verify(ctx, token)
 		// Record whether the issuer's keys could be fetched, for the operator's list of events.
 		if remote, ok := rules.Keys.(*jwt.Remote); ok && c.events != nil {
-			c.events.RecordAttempt(event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()}, remote.Problem())
+			c.events.RecordAttempt(
+				event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()},
+				remote.Problem(),
+			)
 		}
 
 		if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {

@@ -239,7 +239,12 @@ func verifyECDSA(s signing, signature, data []byte) (bool, error) {
 	if len(signature) != 2*intSize {
 		return false, nil
 	}
-	return ecdsa.Verify(k, s.sum(data), new(big.Int).SetBytes(signature[:intSize]), new(big.Int).SetBytes(signature[intSize:])), nil
+	return ecdsa.Verify(
+		k,
+		s.sum(data),
+		new(big.Int).SetBytes(signature[:intSize]),
+		new(big.Int).SetBytes(signature[intSize:]),
+	), nil
 }
 
 func signEd25519(s signing, data []byte) ([]byte, error) {

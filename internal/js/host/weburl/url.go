@@ -56,7 +56,11 @@ func (c *classes) newClass(
 		fn := c.vm.NewFunction(methodName, method.Arity, func(call goja.FunctionCall) goja.Value {
 			if len(call.Arguments) < method.Arity {
 				c.vm.ThrowType(
-					"%s.%s: not enough arguments, expected %d, got %d", name, methodName, method.Arity, len(call.Arguments),
+					"%s.%s: not enough arguments, expected %d, got %d",
+					name,
+					methodName,
+					method.Arity,
+					len(call.Arguments),
 				)
 			}
 			return method.Call(c, call)
