@@ -142,9 +142,7 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	}
 	body := adminapi.Applied{Index: c.db.VersionOfEntry(c.db.AppliedIndex()), Results: effects}
 	return c.replyWithWarnings(
-		http.StatusOK,
-		body,
-		slices.Concat(dependencyWarnings, deniedWarnings).LimitPerRule(),
+		http.StatusOK, body, slices.Concat(dependencyWarnings, deniedWarnings).LimitPerRule(),
 	), nil
 }
 

@@ -313,10 +313,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 // still a member, may use its server ID, and has the right data. record is the caller's member record, which it updates
 // if necessary. If that fails, res stays undecided.
 func (ms *membership) decideAsLeader(
-	ctx context.Context,
-	res pulseResponse,
-	caller nodeInfo,
-	record memberRecord,
+	ctx context.Context, res pulseResponse, caller nodeInfo, record memberRecord,
 ) pulseResponse {
 	res.JobTime = ms.jobTime()
 	if _, member := findServer(ms.servers(), caller.ID); !member {

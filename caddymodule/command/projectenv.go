@@ -48,9 +48,8 @@ func readProjectEnv(file string, warn func(lint.Findings)) map[string]string {
 
 	values := map[string]string{}
 	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
-		if fromEnvironment, set := os.LookupEnv(
-			name,
-		); set { //nolint:forbidigo // the environment takes precedence over files
+		//nolint:forbidigo // the environment takes precedence over files
+		if fromEnvironment, set := os.LookupEnv(name); set {
 			value = fromEnvironment
 		}
 		values[name] = value

@@ -53,13 +53,7 @@ func (l *loader) declareProject(line int, value *yaml.Node) {
 			advice = "give each project its own file"
 		}
 		l.recordErrorAt(
-			line,
-			"project %s differs from project %s at %s:%d; %s",
-			id,
-			earlier.id,
-			earlier.file,
-			earlier.line,
-			advice,
+			line, "project %s differs from project %s at %s:%d; %s", id, earlier.id, earlier.file, earlier.line, advice,
 		)
 		return
 	}

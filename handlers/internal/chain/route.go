@@ -25,9 +25,7 @@ func (s *Set) TryCondition(when string) error {
 // values, which tells the caller whether there are further readings. Holds sets no placeholder, because the route may
 // belong to a change that is only being tested.
 func (s *Set) Holds(
-	when *gateway.Chain,
-	r *http.Request,
-	reading router.Reading,
+	when *gateway.Chain, r *http.Request, reading router.Reading,
 ) (holds bool, combinations int, err error) {
 	compiledChain := s.acquire(when)
 	defer s.release(compiledChain)

@@ -215,8 +215,7 @@ func isCrossOrigin(r *http.Request, origin string) bool {
 // Vary.
 func (c *CORS) setPreflightHeaders(responseHeader, requestHeader http.Header, origin string) {
 	responseHeader["Vary"] = append(
-		responseHeader["Vary"],
-		"Origin, Access-Control-Request-Method, Access-Control-Request-Headers",
+		responseHeader["Vary"], "Origin, Access-Control-Request-Method, Access-Control-Request-Headers",
 	)
 	if !c.allows(origin) {
 		return

@@ -176,17 +176,12 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 // step with the option "models" rejects such a call, and tells the client to remove what is described. collectedAll
 // says whether all model names in the body were found. models and fallbacks are the body's members of those names.
 func findOtherModelSelector(
-	r *http.Request,
-	kind llmapi.Kind,
-	collectedAll bool,
-	models, fallbacks gjson.Result,
+	r *http.Request, kind llmapi.Kind, collectedAll bool, models, fallbacks gjson.Result,
 ) string {
 	switch {
 	case !collectedAll:
 		return fmt.Sprintf(
-			"options that name more than %d models or are nested more than %d deep",
-			maxMentions,
-			maxDepth,
+			"options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth,
 		)
 	case models.Type != gjson.Null: // OpenRouter
 		return "models"

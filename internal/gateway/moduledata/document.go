@@ -22,9 +22,7 @@ func (d *Data) Document(
 	var rec state.Record
 	err = d.readState(ctx, func(r reader) (err error) {
 		if _, err := d.readAllowedCollection(
-			r,
-			callerNamespace,
-			collectionKey(key.Namespace, key.Collection),
+			r, callerNamespace, collectionKey(key.Namespace, key.Collection),
 		); err != nil {
 			return err
 		}

@@ -81,11 +81,9 @@ func (p samplePair) showsCanaryWorse(margin, alpha float64) bool {
 	}
 
 	effectiveRequests := 1 / (1/p[canary].requests + 1/p[baseline].requests)
-	return z*z*effectiveRequests/(effectiveRequests+priorRequests)-math.Log1p(
-		effectiveRequests/priorRequests,
-	) > -2*math.Log(
-		alpha,
-	)
+	twiceLogRatio := z*z*effectiveRequests/(effectiveRequests+priorRequests) -
+		math.Log1p(effectiveRequests/priorRequests)
+	return twiceLogRatio > -2*math.Log(alpha)
 }
 
 // showsCanaryWorseOnce is the one-sided G-test, which may be evaluated only once.
@@ -119,11 +117,8 @@ func (t *concurrentTest) add(p samplePair, margin float64) {
 	prior := 1 / (t.intervals * (t.intervals + 1)) // of the harm beginning now; these add up to 1
 
 	for i, risk := range riskRatios {
-		evidence := excessFailures*math.Log(
-			risk,
-		) - (excessFailures+p[baseline].failed)*math.Log1p(
-			canaryFraction*(risk-1),
-		)
+		evidence := excessFailures*math.Log(risk) -
+			(excessFailures+p[baseline].failed)*math.Log1p(canaryFraction*(risk-1))
 		t.ratios[i] = math.Exp(min(maxLog, math.Log(t.ratios[i]+prior)+evidence))
 	}
 }

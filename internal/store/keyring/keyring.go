@@ -248,13 +248,7 @@ func (k *Keyring) createDataKey(ctx context.Context, db *state.DB, name string) 
 	}
 	var noStoredForm []byte
 	return k.storeDataKey(
-		ctx,
-		db,
-		name,
-		randomBytes(keySize),
-		noStoredForm,
-		keks[0],
-		state.Condition{Mode: state.Absent},
+		ctx, db, name, randomBytes(keySize), noStoredForm, keks[0], state.Condition{Mode: state.Absent},
 	)
 }
 

@@ -110,8 +110,7 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 		// Record whether the issuer's keys could be fetched, for the operator's list of events.
 		if remote, ok := rules.Keys.(*jwt.Remote); ok && c.events != nil {
 			c.events.RecordAttempt(
-				event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()},
-				remote.Problem(),
+				event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()}, remote.Problem(),
 			)
 		}
 

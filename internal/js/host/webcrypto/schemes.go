@@ -240,10 +240,7 @@ func verifyECDSA(s signing, signature, data []byte) (bool, error) {
 		return false, nil
 	}
 	return ecdsa.Verify(
-		k,
-		s.sum(data),
-		new(big.Int).SetBytes(signature[:intSize]),
-		new(big.Int).SetBytes(signature[intSize:]),
+		k, s.sum(data), new(big.Int).SetBytes(signature[:intSize]), new(big.Int).SetBytes(signature[intSize:]),
 	), nil
 }
 
