@@ -18,7 +18,7 @@ type Member struct {
 	Value json.RawMessage
 }
 
-// ParseObject reads an object, and keeps the order of its members.
+// ParseObject reads an object, and keeps the order of its members. It makes their names safe for a terminal.
 func ParseObject(data json.RawMessage) ([]Member, error) {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	if start, err := dec.Token(); err != nil || start != json.Delim('{') {

@@ -122,7 +122,7 @@ func (e *exposure) grantSearchBudgetFor(route *router.Route) {
 }
 
 // pairWithUnmoved pairs the removed and the added endpoints with the overlapping endpoints that the change leaves in
-// place. d is the namespace as the change leaves it, and moved has the routes that the removed and added endpoints
+// place. draft is the namespace as the change leaves it, and moved has the routes that the removed and added endpoints
 // belong to.
 func (t *takeovers) pairWithUnmoved(draft *namespaceDraft, moved []*router.Route) {
 	t.searchBudget.Grant(len(t.stored.Routes) * patternBudget)

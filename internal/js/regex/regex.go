@@ -88,9 +88,8 @@ func Translate(original OriginalPattern) (source, flags string, err error) {
 	if t.out.String() == original.Source && flags == original.Flags && linearSource(original) == "" {
 		return original.Source, original.Flags, nil
 	}
-	return t.out.String() + markerBegin + hex.EncodeToString(
-		[]byte(original.Flags+"/"+original.Source),
-	) + markerEnd, flags, nil
+	encodedOriginal := hex.EncodeToString([]byte(original.Flags + "/" + original.Source))
+	return t.out.String() + markerBegin + encodedOriginal + markerEnd, flags, nil
 }
 
 // RecoverOriginal recovers the input of Translate from its output. ok is false if source was not translated.

@@ -103,7 +103,8 @@ func (s *Set) schemaOfType(t reflect.Type) Schema {
 func (s *Set) schemaOfStruct(t reflect.Type) Schema {
 	properties := Schema{}
 	required := []string{}
-	promotedStructs := [][]int{{}} // by index: t and the structs that JSON flattens into it
+	// These are the index paths of the structs whose fields JSON writes at the top level. The empty path is t itself.
+	promotedStructs := [][]int{{}}
 
 	for _, f := range reflect.VisibleFields(t) {
 		name, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -117,8 +118,8 @@ func (s *Set) schemaOfStruct(t reflect.Type) Schema {
 		case f.IsExported():
 			name = cmp.Or(name, f.Name)
 			schema := s.schemaOfType(f.Type)
-			omittable := strings.Contains(flags, "omit") // omitempty or omitzero
-			if !omittable && t.FieldByIndex(parentIndex).Type.Kind() != reflect.Pointer {
+			omittable := strings.Contains(flags, "omit")                                  // omitempty or omitzero
+			if !omittable && t.FieldByIndex(parentIndex).Type.Kind() != reflect.Pointer { // not in an embedded pointer
 				required = append(required, name)
 			}
 

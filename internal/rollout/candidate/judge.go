@@ -438,32 +438,10 @@ func (j *Judge) finalReason(rec *Record) string {
 	return reason
 }
 
-// CompleteReport adds what the judge knows to a report whose state is already set. It also reduces the report's routes
-// to those where the canary has added the most failures.
+// CompleteReport adds what the judge knows to a report whose state is already set, and reduces its routes to the worst
+// ones. If the report is the first to show a new step, the judge takes note of that.
 func (j *Judge) CompleteReport(r *Report) {
-	// A route without a name is the total. Only a canary's report lists routes.
-	r.Routes = slices.DeleteFunc(r.Routes, func(c RouteCounts) bool { return c.Name == "" || r.Mode != Canary })
-	// Nodes count the requests that a change reaches only indirectly apart from the others. Merge the two for each
-	// route.
-	for i := range r.Routes {
-		r.Routes[i].Indirect = false
-	}
-	r.Routes = mergeRoutes(r.Routes)
-
-	addedFailures := func(c RouteCounts) float64 {
-		return float64(c.Canary.Failures) * max(0, c.Canary.FailureRate()-c.Live.FailureRate())
-	}
-	slices.SortStableFunc(r.Routes, func(a, b RouteCounts) int {
-		return cmp.Or(
-			cmp.Compare(addedFailures(b), addedFailures(a)),
-			cmp.Compare(b.Canary.Rejected+b.Canary.Redirected, a.Canary.Rejected+a.Canary.Redirected),
-			cmp.Compare(b.Canary.Requests, a.Canary.Requests),
-		)
-	})
-	r.Routes = r.Routes[:min(len(r.Routes), shownRoutes)]
-	for i := range r.Routes {
-		r.Routes[i].Groups = r.Routes[i].withoutInternalCounts()
-	}
+	r.keepWorstRoutes()
 
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -482,5 +460,33 @@ func (j *Judge) CompleteReport(r *Report) {
 	})
 	if r.Schedule != nil && r.Schedule.Due.Equal(j.due) {
 		r.Waiting = j.holdingReason
+	}
+}
+
+// keepWorstRoutes reduces the report's routes to those where the canary has added the most failures.
+func (r *Report) keepWorstRoutes() {
+	// A route without a name is the total. Only a canary's report lists routes.
+	r.Routes = slices.DeleteFunc(r.Routes, func(c RouteCounts) bool { return c.Name == "" || r.Mode != Canary })
+	// Nodes count the requests that a change reaches only indirectly apart from the others. Merge the two for each
+	// route.
+	for i := range r.Routes {
+		r.Routes[i].Indirect = false
+	}
+	r.Routes = mergeRoutes(r.Routes)
+
+	// harm ranks the routes: the failures of the canary, weighted by how much its failure rate exceeds the live one.
+	harm := func(c RouteCounts) float64 {
+		return float64(c.Canary.Failures) * max(0, c.Canary.FailureRate()-c.Live.FailureRate())
+	}
+	slices.SortStableFunc(r.Routes, func(a, b RouteCounts) int {
+		return cmp.Or(
+			cmp.Compare(harm(b), harm(a)),
+			cmp.Compare(b.Canary.Rejected+b.Canary.Redirected, a.Canary.Rejected+a.Canary.Redirected),
+			cmp.Compare(b.Canary.Requests, a.Canary.Requests),
+		)
+	})
+	r.Routes = r.Routes[:min(len(r.Routes), shownRoutes)]
+	for i := range r.Routes {
+		r.Routes[i].Groups = r.Routes[i].withoutInternalCounts()
 	}
 }
