@@ -205,7 +205,8 @@ func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMe
 
 	if options == nil {
 		var depth int
-		if options, depth = c.encodeDeepestFitting(); options == nil {
+		options, depth = c.encodeDeepestFitting()
+		if options == nil {
 			r.warn(lint.OpenAPIUnchecked, place, "has schemas that are too large, so requests are not checked")
 			return nil
 		}
