@@ -212,7 +212,7 @@ func TestJSONPassesUnharmed(t *testing.T) {
 			t.Fatalf("%q: %v", text, err)
 		}
 
-		data, err := vm.WriteJSON(v)
+		data, err := vm.StringifyExactly(v)
 		if err != nil {
 			t.Fatal(err)
 		}
