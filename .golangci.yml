@@ -118,7 +118,7 @@ linters:
       # The rest of them: the registry of kinds, two that init fills, the one clock of a library that
       # has only one, and another name for a value of the standard library.
       - linters: [gochecknoglobals]
-        text: ^(All|builtinGlobals|methods|regexClock|byteOrder) is
+        text: ^(AllKinds|builtinGlobals|methods|regexClock|byteOrder) is
       - linters: [forbidigo]
         text: every node would panic
         path-except: ^(internal/store/state|raftstorage)/
