@@ -43,15 +43,14 @@ func TestProxyStoresGoDurations(t *testing.T) {
 	}
 
 	source, err := os.ReadFile("service_proxy.go") // shapes are closures, which cannot be listed
-	members := regexp.MustCompile(`("\w+":)\s+span\(`).FindAllSubmatch(source, -1)
+	members := regexp.MustCompile(`("\w+":)\s+durationShape\(`).FindAllSubmatch(source, -1)
 	if len(members) == 0 {
 		t.Fatalf("no member is a duration: %v", err)
 	}
 
 	for _, m := range members {
-		if got, want := respellDurations(
-			fmt.Appendf(nil, `{%s"1d"}`, m[1]),
-		), fmt.Sprintf(`{%s"24h0m0s"}`, m[1]); string(got) != want {
+		got := respellDurations(fmt.Appendf(nil, `{%s"1d"}`, m[1]))
+		if want := fmt.Sprintf(`{%s"24h0m0s"}`, m[1]); string(got) != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

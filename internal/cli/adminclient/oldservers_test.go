@@ -54,6 +54,7 @@ func TestCausesOfReport(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Content-Type", "application/json")
+				w.Header().Set("X-DGate-Index", "1")
 				fmt.Fprintf(w, `{"status_code":200,"data":%s}`, tt.report)
 			}))
 			defer server.Close()
