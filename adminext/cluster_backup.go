@@ -102,22 +102,8 @@ func restoreKeepingInstances(c *call) (*reply, error) { return c.restore(true) }
 func (c *call) restore(keepInstances bool) (*reply, error) {
 	c.logOperation("restoring a backup")
 	var warnings lint.Findings
-	err := c.readBackup(func(body io.Reader) error {
-		// A goroutine checks the backup for warnings, and forwards what it reads to Restore through a pipe. Restore
-		// reads the whole backup before it changes anything, so the checks compare the backup with the old state.
-		forwardedBody, forwardWriter := io.Pipe()
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			tee := &stickyErrorReader{r: io.TeeReader(body, forwardWriter)}
-			warnings, _ = c.restoreWarnings(tee, keepInstances) // Restore also detects a damaged backup
-			_, err := io.Copy(io.Discard, tee)                  // forward what the checks have not read
-			forwardWriter.CloseWithError(err)
-		}()
-
-		err := c.app.Operations().Restore(state.WithKeepInstances(c.r.Context(), keepInstances), forwardedBody)
-		_ = forwardedBody.Close()
-		<-done
+	err := c.readBackup(func(body io.Reader) (err error) {
+		warnings, err = c.checkAndRestore(body, keepInstances)
 		return err
 	})
 	if err != nil {
@@ -132,6 +118,25 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 
 	c.logWarnings(warnings)
 	return c.operationReply(nil, warnings...)
+}
+
+// checkAndRestore replaces the state with backup, and returns the warnings of [call.restoreWarnings].
+func (c *call) checkAndRestore(backup io.Reader, keepInstances bool) (lint.Findings, error) {
+	// A goroutine checks the backup for warnings, and forwards what it reads to Restore through a pipe. Restore
+	// reads the whole backup before it changes anything, so the checks compare the backup with the old state.
+	forwarded, forwardWriter := io.Pipe()
+	checked := make(chan lint.Findings, 1)
+	go func() {
+		tee := &stickyErrorReader{r: io.TeeReader(backup, forwardWriter)}
+		warnings, _ := c.restoreWarnings(tee, keepInstances) // Restore also detects a damaged backup
+		_, err := io.Copy(io.Discard, tee)                   // forward what the checks have not read
+		forwardWriter.CloseWithError(err)
+		checked <- warnings
+	}()
+
+	err := c.app.Operations().Restore(state.WithKeepInstances(c.r.Context(), keepInstances), forwarded)
+	_ = forwarded.Close() // unblocks the goroutine if Restore stopped reading early
+	return <-checked, err
 }
 
 // restoreWarnings warns about secrets in a backup that this node cannot decrypt, and about revoked credentials that a

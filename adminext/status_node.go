@@ -217,26 +217,30 @@ func readyz(c *call) (*reply, error) {
 	if statusErr != nil {
 		return c.notReady(statusErr), nil
 	}
-	if readyErr == nil && status.Leader == "" {
-		readyErr = resource.Errorf(resource.NoLeader, "")
-	}
 
-	rep := jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()})
-	if readyErr != nil {
-		rep = c.notReady(readyErr)
-	} else if len(status.SelfCheck.FailedChecks()) > 0 {
-		// The self-check has found faults. Ready succeeds despite faults only if no peer is healthier than this node.
-		// Respond with 200, because repairing a fault may require a write through this node.
-		rep = jsonReply(http.StatusOK, health{
-			Status:  adminapi.Degraded,
-			Error:   adminapi.DescribeFailedChecks(status.SelfCheck.FailedChecks()),
-			Version: c.app.Version(),
-		})
-	}
-
+	rep := c.readinessReply(status, readyErr)
 	rep.header.Set("X-Raft-State", capitalizeRole(status.Role))
 	rep.header.Set("X-Raft-Leader", status.leaderAddress())
 	return rep, nil
+}
+
+// readinessReply returns the response of [readyz] for the node's status and the result of [App.Ready].
+func (c *call) readinessReply(status Status, readyErr error) *reply {
+	if readyErr != nil {
+		return c.notReady(readyErr)
+	}
+	if status.Leader == "" {
+		return c.notReady(resource.Errorf(resource.NoLeader, ""))
+	}
+
+	// Ready succeeds despite failed self-checks only if no peer is healthier than this node. Respond with 200 even
+	// then, because repairing a fault may require a write through this node.
+	body := health{Status: "ok", Version: c.app.Version()}
+	if failed := status.SelfCheck.FailedChecks(); len(failed) > 0 {
+		body.Status = adminapi.Degraded
+		body.Error = adminapi.DescribeFailedChecks(failed)
+	}
+	return jsonReply(http.StatusOK, body)
 }
 
 // StorageError is returned by [App.Ready] while the node cannot read or write its storage. The node keeps routing but

@@ -104,12 +104,8 @@ func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 			return nil, d.ArgErr()
 		}
 
-		count, err := strconv.Atoi(text)
-		if text == "off" {
-			count = 0
-			err = nil
-		}
-		if err != nil || count < 0 {
+		count, ok := parseLimit(text)
+		if !ok {
 			return nil, d.Errf("certificates: %s must be a number of certificates, or off, not %q", option, text)
 		}
 
@@ -123,4 +119,13 @@ func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 		*field = &count
 	}
 	return c, nil
+}
+
+// parseLimit parses a number of certificates. "off" is the same as 0, which means no limit.
+func parseLimit(text string) (count int, ok bool) {
+	if text == "off" {
+		return 0, true
+	}
+	count, err := strconv.Atoi(text)
+	return count, err == nil && count >= 0
 }
