@@ -85,7 +85,7 @@ func (c *Certificates) limits() domaintls.Limits {
 	return limits
 }
 
-// Unmarshal parses the certificates block. The value "off" is the same as 0, which means no limit.
+// Unmarshal parses the certificates block.
 func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 	if d.NextArg() {
 		return nil, d.ArgErr()
