@@ -20,22 +20,24 @@ func (c *call) authorizeEndpoint(e endpoint) error {
 	}
 
 	dryRun, flagErr := c.boolParam("dryRun")
-	wantsDryRun := dryRun || flagErr != nil                    // an invalid value must not cause a real change
-	wouldChange := e.dryRunPermission == 0 && !c.isReadOnly(e) // 0 means that the endpoint has no dry run
-	if err == nil && wantsDryRun && wouldChange {
+	hasDryRun := e.dryRunPermission != 0
+	if err != nil {
+		if !dryRun || !hasDryRun {
+			return err
+		}
+		// The caller may not make the change, but asks only for a dry run.
+		c.isDryRunByReader = true
+		return c.rights.require(e.dryRunPermission)
+	}
+
+	wantsDryRun := dryRun || flagErr != nil // an invalid value must not cause a real change
+	if wantsDryRun && !hasDryRun && !c.isReadOnly(e) {
 		return resource.Errorf(
 			resource.BadRequest,
 			"this endpoint does not support dryRun, so nothing was changed; preview changes with POST /dgate/api/v1/apply?dryRun=true",
 		)
 	}
-
-	if err == nil || e.dryRunPermission == 0 || !dryRun {
-		return err
-	}
-
-	// The caller may not make the change, but asks only for a dry run.
-	c.isDryRunByReader = true
-	return c.rights.require(e.dryRunPermission)
+	return nil
 }
 
 // isReadOnly reports whether the call changes nothing, even without dryRun.
@@ -103,14 +105,7 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 	}
 
 	obj.Metadata().Project = stored.Metadata().Project // moving it to another project would be a change
-	// Compare with the stored bytes, after restoring the secrets that the caller has sent as redacted.
-	withSecrets := resource.Clone(obj)
-	for i, secret := range resource.SecretFields(withSecrets) {
-		if *secret.Value == resource.Redacted {
-			*secret.Value = *resource.SecretFields(stored)[i].Value
-		}
-	}
-	if data, err := resource.Encode(withSecrets); err != nil || !bytes.Equal(data, record.Data) {
+	if !encodesAs(withSecretsOf(stored, obj), record.Data) {
 		return false
 	}
 
@@ -125,6 +120,23 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 		requested.If = state.Condition{Mode: state.AtVersion, Version: record.Version}
 	}
 	return true
+}
+
+// withSecretsOf returns a copy of obj in which each redacted secret has its value from stored.
+func withSecretsOf(stored, obj resource.Object) resource.Object {
+	restored := resource.Clone(obj)
+	for i, secret := range resource.SecretFields(restored) {
+		if *secret.Value == resource.Redacted {
+			*secret.Value = *resource.SecretFields(stored)[i].Value
+		}
+	}
+	return restored
+}
+
+// encodesAs reports whether data is the stored form of obj.
+func encodesAs(obj resource.Object, data []byte) bool {
+	encoded, err := resource.Encode(obj)
+	return err == nil && bytes.Equal(encoded, data)
 }
 
 // checkTokenExpiry rejects a new or changed token that would expire after the caller's token. Otherwise a caller could

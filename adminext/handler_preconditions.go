@@ -21,8 +21,8 @@ type etagList struct {
 	wildcard bool
 	// versions holds the tags that parse as resource versions.
 	versions []uint64
-	// allStrong is false if one of the tags is weak.
-	allStrong bool
+	// hasWeak is true if one of the tags is weak.
+	hasWeak bool
 }
 
 // matches reports whether a resource version matches one of the tags. Version 0 stands for a missing resource and never
@@ -33,23 +33,25 @@ func (t etagList) matches(version uint64) bool {
 
 // parseETagList parses the header with the given name. It skips well-formed tags that are not resource versions.
 func parseETagList(h http.Header, name string) (etagList, error) {
-	text := strings.TrimSpace(strings.Join(h.Values(name), ","))
-	list := etagList{present: len(h.Values(name)) > 0, allStrong: true}
+	values := h.Values(name)
+	if len(values) == 0 {
+		return etagList{}, nil
+	}
+	text := strings.TrimSpace(strings.Join(values, ","))
 	if text == "*" {
-		list.wildcard = true
-		return list, nil
+		return etagList{present: true, wildcard: true}, nil
 	}
 
-	// Each iteration cuts one tag from the start of text.
-	for list.present {
+	list := etagList{present: true}
+	for {
 		text = strings.TrimLeft(text, " \t,")
 		if text == "" {
-			break
+			return list, nil
 		}
 
 		if rest, weak := strings.CutPrefix(text, "W/"); weak {
 			text = rest
-			list.allStrong = false
+			list.hasWeak = true
 		}
 		tag, rest, ok := cutQuoted(text)
 		if !ok {
@@ -63,7 +65,6 @@ func parseETagList(h http.Header, name string) (etagList, error) {
 			list.versions = append(list.versions, version)
 		}
 	}
-	return list, nil
 }
 
 // cutQuoted splits a quoted entity tag from the start of a list. ok is false unless a comma or the end follows it.
@@ -107,7 +108,7 @@ func parsePreconditions(h http.Header) (preconditions, error) {
 		return preconditions{}, resource.Errorf(
 			resource.BadRequest, "If-Match and If-None-Match cannot be used together",
 		)
-	case match.present && !match.allStrong:
+	case match.hasWeak:
 		// A weak tag does not guarantee identical bytes, so it cannot guard a write.
 		return preconditions{}, resource.Errorf(resource.PreconditionFailed, `If-Match needs strong ETags, without W/`)
 	}

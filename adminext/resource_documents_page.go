@@ -24,18 +24,12 @@ type page struct {
 }
 
 // readPage reads the documents selected by the query parameters limit, offset and after.
-func (c *call) readPage(collectionKey resource.Key) (p page, err error) {
-	if p.limit, err = c.intParam("limit", defaultPageLimit); err != nil {
-		return p, err
-	}
-	if p.offset, err = c.intParam("offset", 0); err != nil {
-		return p, err
-	}
-	if p.limit > maxPageLimit {
-		return p, resource.Errorf(resource.BadRequest, "limit must not be more than %d", maxPageLimit)
+func (c *call) readPage(collectionKey resource.Key) (page, error) {
+	p, err := c.requestedPage()
+	if err != nil {
+		return page{}, err
 	}
 
-	p.after = c.r.URL.Query().Get("after")
 	p.data = []json.RawMessage{}
 	size := 0
 	err = c.eachDocument(collectionKey, p, func(record state.Record) error {
@@ -54,6 +48,22 @@ func (c *call) readPage(collectionKey resource.Key) (p page, err error) {
 		return nil
 	})
 	return p, err
+}
+
+// requestedPage returns the page that the query selects, without its documents.
+func (c *call) requestedPage() (page, error) {
+	limit, err := c.intParam("limit", defaultPageLimit)
+	if err != nil {
+		return page{}, err
+	}
+	offset, err := c.intParam("offset", 0)
+	if err != nil {
+		return page{}, err
+	}
+	if limit > maxPageLimit {
+		return page{}, resource.Errorf(resource.BadRequest, "limit must not be more than %d", maxPageLimit)
+	}
+	return page{limit: limit, offset: offset, after: c.r.URL.Query().Get("after")}, nil
 }
 
 // eachDocument calls visit for each document in page p of the collection that key identifies.
