@@ -85,8 +85,8 @@ func (c *call) authorizeChange(requested *change.Change) error {
 	return effectiveRights.checkTokenExpiry(requested.Object)
 }
 
-// pinIfUnchanged reports whether a change would leave the stored resource unmodified. If so, it adds a version
-// precondition to the change, so that the change cannot overwrite a concurrent update.
+// pinIfUnchanged reports whether a change would leave the stored resource unmodified. If so, it puts the change in the
+// stored resource's project and adds a version precondition, so that the change cannot overwrite a concurrent update.
 func (c *call) pinIfUnchanged(requested *change.Change) bool {
 	obj := resource.Clone(requested.Object)
 	// Redact a domain's private key, so that the comparison below ignores it. Validate checks that the key matches the

@@ -66,7 +66,8 @@ func (c *call) requestedPage() (page, error) {
 	return page{limit: limit, offset: offset, after: c.r.URL.Query().Get("after")}, nil
 }
 
-// eachDocument calls visit for each document in page p of the collection that key identifies.
+// eachDocument calls visit for each document in page p of the collection that key identifies, provided that the caller
+// may read it. It sets c.responseIndex to the index at which it reads.
 func (c *call) eachDocument(key resource.Key, p page, visit func(state.Record) error) error {
 	if err := c.rights.checkRead(key); err != nil {
 		return err
