@@ -36,14 +36,10 @@ func precedingOIDCLogin(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin 
 // firstOIDCLogin returns the first dgate_oidc handler of a route, or nil. In a route that has not been provisioned yet,
 // only the handlers before dgate_admin count.
 func firstOIDCLogin(route caddyhttp.Route) *oidcLogin {
-	// The route has Handlers if it has been provisioned, and HandlersRaw otherwise. The JSON round trip reads the
-	// handler's options without importing its package.
+	// The route has Handlers if it has been provisioned, and HandlersRaw otherwise.
 	for _, handler := range route.Handlers {
-		if m, ok := handler.(caddy.Module); ok && m.CaddyModule().ID.Name() == "dgate_oidc" {
-			var login oidcLogin
-			if data, err := json.Marshal(handler); err == nil && json.Unmarshal(data, &login) == nil {
-				return &login
-			}
+		if login := asOIDCLogin(handler); login != nil {
+			return login
 		}
 	}
 
@@ -58,4 +54,23 @@ func firstOIDCLogin(route caddyhttp.Route) *oidcLogin {
 		}
 	}
 	return nil
+}
+
+// asOIDCLogin returns the options of a provisioned handler if it is dgate_oidc and they can be read, or nil.
+func asOIDCLogin(handler caddyhttp.MiddlewareHandler) *oidcLogin {
+	module, ok := handler.(caddy.Module)
+	if !ok || module.CaddyModule().ID.Name() != "dgate_oidc" {
+		return nil
+	}
+
+	// The JSON round trip reads the handler's options without importing its package.
+	data, err := json.Marshal(handler)
+	if err != nil {
+		return nil
+	}
+	var login oidcLogin
+	if err := json.Unmarshal(data, &login); err != nil {
+		return nil
+	}
+	return &login
 }

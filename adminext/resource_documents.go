@@ -61,8 +61,14 @@ func listDocumentsV1(c *call) (*reply, error) {
 
 	keyValues := c.kind.KeyValues(key) // namespace, collection and ID
 	return jsonReply(http.StatusOK, documentsBody{
-		Namespace: keyValues[0], Collection: keyValues[1], Limit: p.limit, Offset: p.offset,
-		Count: len(p.data), Data: p.data, Documents: p.data, Status: http.StatusOK,
+		Namespace:  keyValues[0],
+		Collection: keyValues[1],
+		Limit:      p.limit,
+		Offset:     p.offset,
+		Count:      len(p.data),
+		Data:       p.data,
+		Documents:  p.data,
+		Status:     http.StatusOK,
 	}), nil
 }
 
@@ -230,19 +236,15 @@ const deleteBatchSize = 1000
 // deleteAllDocuments deletes, in batches, all documents of the collection that key belongs to.
 func (c *call) deleteAllDocuments(key resource.Key) error {
 	preconditions, err := parsePreconditions(c.r.Header)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case preconditions.ifMatch.present, preconditions.ifNoneMatch.present:
+	}
+	if preconditions.ifMatch.present || preconditions.ifNoneMatch.present {
 		return resource.Errorf(resource.BadRequest, "If-Match and If-None-Match apply only to a single document")
 	}
 
 	for {
-		var changes []change.Change
-		err := c.eachDocument(key, page{limit: deleteBatchSize}, func(record state.Record) error {
-			changes = append(changes, change.Change{Key: record.Key}) // a change without an object is a deletion
-			return nil
-		})
+		changes, err := c.nextDeletions(key)
 		if err != nil || len(changes) == 0 {
 			return err
 		}
@@ -255,4 +257,14 @@ func (c *call) deleteAllDocuments(key resource.Key) error {
 			return err
 		}
 	}
+}
+
+// nextDeletions returns the changes that delete the first deleteBatchSize documents of key's collection.
+func (c *call) nextDeletions(key resource.Key) ([]change.Change, error) {
+	var changes []change.Change
+	err := c.eachDocument(key, page{limit: deleteBatchSize}, func(record state.Record) error {
+		changes = append(changes, change.Change{Key: record.Key}) // a change without an object is a deletion
+		return nil
+	})
+	return changes, err
 }

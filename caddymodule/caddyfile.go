@@ -109,76 +109,79 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 
 	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		var err error
-		option := d.Val()
-		if !slices.Contains(repeatableOptions, option) {
+		if !slices.Contains(repeatableOptions, d.Val()) {
 			if err := seenOptions.Check(d); err != nil { // rejects a repeated option
 				return err
 			}
 		}
-
-		switch option {
-		case "data_dir":
-			if !d.AllArgs(&a.DataDir) {
-				return d.ArgErr()
-			}
-			a.DataDir = handlers.Beside(d, a.DataDir) // relative to the Caddyfile
-		case "storage":
-			if !d.AllArgs(&a.Storage) {
-				return d.ArgErr()
-			}
-			if a.Storage != storagePersistent && a.Storage != storageMemory {
-				return d.Errf("storage must be %s or %s, not %q", storagePersistent, storageMemory, a.Storage)
-			}
-		case "default_namespace":
-			err = a.unmarshalDefaultNamespace(d)
-		case "allowed_domains":
-			// Provision validates the patterns after expanding placeholders.
-			err = parseWordList(d, &a.AllowedDomains, func([]string) error { return nil })
-		case "resources":
-			err = forEachListItem(d, func(file string) { a.Resources = append(a.Resources, handlers.Beside(d, file)) })
-		case "global_headers":
-			err = a.unmarshalGlobalHeaders(d)
-		case "tags":
-			err = parseWordList(d, &a.Tags, checkTags)
-		case "env":
-			err = parseWordList(d, &a.Env, checkEnv)
-		case "resolvers":
-			err = parseWordList(d, &a.Resolvers, checkResolvers)
-		case "sockets":
-			err = parseWordList(d, &a.Sockets, checkSockets)
-		case "directives":
-			err = parseWordList(d, &a.Directives, func(names []string) error {
-				return handlers.Directives(names).Check()
-			})
-		case "encryption_key":
-			keys := d.RemainingArgs() // commas are not stripped here; see keyring.ParseKEK
-			if len(keys) == 0 {
-				return d.ArgErr()
-			}
-			a.EncryptionKey = append(a.EncryptionKey, keys...)
-		case "cluster":
-			a.Cluster, err = cluster.Unmarshal(d)
-		case "backup":
-			a.Backup, err = unmarshalBackup(d)
-		case "limits":
-			if d.NextArg() {
-				return d.ArgErr()
-			}
-			a.Limits, err = unmarshalLimits(d)
-		case "certificates":
-			a.Certificates, err = certs.Unmarshal(d)
-		default:
-			return d.Errf(
-				"unrecognized dgate option %q; available: data_dir, storage, default_namespace, allowed_domains, resources, global_headers, tags, env, resolvers, sockets, directives, encryption_key, cluster, backup, limits and certificates",
-				option,
-			)
-		}
-		if err != nil {
+		if err := a.unmarshalOption(d); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// unmarshalOption parses the option of the dgate block whose name is the current token.
+func (a *App) unmarshalOption(d *caddyfile.Dispenser) error {
+	var err error
+	switch option := d.Val(); option {
+	case "data_dir":
+		if !d.AllArgs(&a.DataDir) {
+			return d.ArgErr()
+		}
+		a.DataDir = handlers.Beside(d, a.DataDir) // relative to the Caddyfile
+	case "storage":
+		if !d.AllArgs(&a.Storage) {
+			return d.ArgErr()
+		}
+		if a.Storage != storagePersistent && a.Storage != storageMemory {
+			return d.Errf("storage must be %s or %s, not %q", storagePersistent, storageMemory, a.Storage)
+		}
+	case "default_namespace":
+		err = a.unmarshalDefaultNamespace(d)
+	case "allowed_domains":
+		// Provision validates the patterns after expanding placeholders.
+		err = parseWordList(d, &a.AllowedDomains, func([]string) error { return nil })
+	case "resources":
+		err = forEachListItem(d, func(file string) { a.Resources = append(a.Resources, handlers.Beside(d, file)) })
+	case "global_headers":
+		err = a.unmarshalGlobalHeaders(d)
+	case "tags":
+		err = parseWordList(d, &a.Tags, checkTags)
+	case "env":
+		err = parseWordList(d, &a.Env, checkEnv)
+	case "resolvers":
+		err = parseWordList(d, &a.Resolvers, checkResolvers)
+	case "sockets":
+		err = parseWordList(d, &a.Sockets, checkSockets)
+	case "directives":
+		err = parseWordList(d, &a.Directives, func(names []string) error {
+			return handlers.Directives(names).Check()
+		})
+	case "encryption_key":
+		keys := d.RemainingArgs() // commas are not stripped here; see keyring.ParseKEK
+		if len(keys) == 0 {
+			return d.ArgErr()
+		}
+		a.EncryptionKey = append(a.EncryptionKey, keys...)
+	case "cluster":
+		a.Cluster, err = cluster.Unmarshal(d)
+	case "backup":
+		a.Backup, err = unmarshalBackup(d)
+	case "limits":
+		if d.NextArg() {
+			return d.ArgErr()
+		}
+		a.Limits, err = unmarshalLimits(d)
+	case "certificates":
+		a.Certificates, err = certs.Unmarshal(d)
+	default:
+		return d.Errf(
+			"unrecognized dgate option %q; available: data_dir, storage, default_namespace, allowed_domains, resources, global_headers, tags, env, resolvers, sockets, directives, encryption_key, cluster, backup, limits and certificates",
+			option,
+		)
+	}
+	return err
 }
 
 // forEachListItem parses one or more arguments, which may be separated by commas, and calls visit for each.

@@ -27,12 +27,11 @@ const expiringEvent = "dgate.certificate_expiring"
 // is done.
 func (k *Keeper) watch(ctx context.Context) {
 	lastWarned := map[resource.Key]time.Time{} // time of the last warning about each domain
-	timer := time.NewTimer(watchInterval)
-	defer timer.Stop()
 	var lastPruned time.Time
 
 	for {
-		if config, now := k.node.Config(), time.Now(); config != nil {
+		if config := k.node.Config(); config != nil {
+			now := time.Now()
 			k.warnOfExpiry(ctx, config, now, lastWarned)
 			if now.Sub(lastPruned) >= watchInterval {
 				lastPruned = now
@@ -40,20 +39,35 @@ func (k *Keeper) watch(ctx context.Context) {
 			}
 		}
 
-		timer.Reset(watchInterval)
-		select {
-		case <-timer.C:
-		case <-k.configChanged:
-		case <-k.domainsChanged: // check after a delay, to cover a burst of changes
-			timer.Reset(recheckDelay)
-			select {
-			case <-timer.C:
-			case <-ctx.Done():
-				return
-			}
-		case <-ctx.Done():
+		if !k.awaitNextCheck(ctx) {
 			return
 		}
+	}
+}
+
+// awaitNextCheck waits until watchInterval has passed, or the configuration or the domains have changed. It returns
+// false if ctx is done first.
+func (k *Keeper) awaitNextCheck(ctx context.Context) bool {
+	timer := time.NewTimer(watchInterval)
+	defer timer.Stop()
+
+	select {
+	case <-timer.C:
+		return true
+	case <-k.configChanged:
+		return true
+	case <-ctx.Done():
+		return false
+	case <-k.domainsChanged:
+	}
+
+	// Check after a delay, to cover a burst of changes.
+	timer.Reset(recheckDelay)
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -89,19 +103,24 @@ func (k *Keeper) emitExpiringEvent(ctx context.Context, config *Config, d domain
 
 	ctx, cancel := context.WithTimeout(ctx, storeWaitTimeout)
 	defer cancel()
-	// Once reports true to only one node of the cluster for each job and slot, which are the domain and the date here.
-	isFirstToday, err := k.node.Store.Once(
-		ctx, expiringEvent+"/"+d.Key.Namespace+"/"+d.Key.Name, now.UTC().Format(time.DateOnly),
-	)
+
+	// Once reports true to only one node of the cluster for each job and slot.
+	job := expiringEvent + "/" + d.Key.Namespace + "/" + d.Key.Name
+	today := now.UTC().Format(time.DateOnly)
+	isFirstToday, err := k.node.Store.Once(ctx, job, today)
 	if err != nil {
 		k.node.Logger().Warn("failed to emit the daily event "+expiringEvent, zap.Error(err))
+		return
 	}
-	if err != nil || !isFirstToday {
+	if !isFirstToday {
 		return
 	}
 
 	config.events.Emit(config.ctx, expiringEvent, map[string]any{
-		"namespace": d.Key.Namespace, "domain": d.Key.Name, "names": d.CustomCert.DNSNames,
-		"not_after": d.CustomCert.NotAfter, "days_left": daysLeft(d.CustomCert.NotAfter, now),
+		"namespace": d.Key.Namespace,
+		"domain":    d.Key.Name,
+		"names":     d.CustomCert.DNSNames,
+		"not_after": d.CustomCert.NotAfter,
+		"days_left": daysLeft(d.CustomCert.NotAfter, now),
 	})
 }

@@ -77,6 +77,18 @@ type entry struct {
 	} `json:"dgate"`
 }
 
+// message returns the entry's message together with its error, if it has one.
+func (e entry) message() string {
+	switch {
+	case e.Error == "":
+		return e.Msg
+	case e.Logger == "http.handlers.dgate" && e.Status != 0:
+		return e.Error // the gateway has logged why a request failed
+	default:
+		return e.Msg + ": " + e.Error
+	}
+}
+
 // Write handles one log line.
 func (w logWriter) Write(line []byte) (int, error) {
 	var e entry
@@ -94,32 +106,34 @@ func (w logWriter) Write(line []byte) (int, error) {
 // printEntry prints a log entry if it is relevant to a module author: a request, a module's console output, or an
 // error. It leaves out text that the previous entry has already shown. The caller holds mu.
 func (s *screen) printEntry(e entry) {
-	module, isFromModule := strings.CutPrefix(e.Logger, "dgate.module.")
-	text := e.Msg
-	if e.Error != "" && e.Logger == "http.handlers.dgate" && e.Status != 0 {
-		text = e.Error // the gateway has logged why a request failed
-	} else if e.Error != "" {
-		text += ": " + e.Error
-	}
-
 	previousError := s.lastError
 	s.lastError = ""
-	switch {
-	case strings.HasPrefix(e.Logger, "http.log.access"):
+
+	if strings.HasPrefix(e.Logger, "http.log.access") {
 		if strings.Contains(previousError, e.DGate.Reason) { // the preceding error has already shown the reason
 			e.DGate.Reason = ""
 		}
 		s.printRequest(e)
-	case isFromModule && e.Error == "":
+		return
+	}
+
+	message := e.message()
+	module, isFromModule := strings.CutPrefix(e.Logger, "dgate.module.")
+	if isFromModule && e.Error == "" {
 		_, name, _ := strings.Cut(module, ".") // the logger's name is namespace.module
-		s.printConsole(e.Level, name, text)
-	case e.Stack == "" && previousError != "" && strings.Contains(previousError, text):
-		// Print nothing: this entry only repeats the error that was just printed.
-	case e.Level == "error":
-		s.printProblem("error", text, e.Stack)
-		s.lastError = text
-	case isFromModule: // a module failed, but not fatally: for example, its errorHandler hook has responded
-		s.printProblem("warning", text, e.Stack)
+		s.printConsole(e.Level, name, message)
+		return
+	}
+
+	repeatsError := e.Stack == "" && previousError != "" && strings.Contains(previousError, message)
+	if repeatsError {
+		return
+	}
+	if e.Level == "error" {
+		s.printProblem("error", message, e.Stack)
+		s.lastError = message
+	} else if isFromModule { // a module failed, but not fatally: for example, its errorHandler hook has responded
+		s.printProblem("warning", message, e.Stack)
 	}
 }
 
@@ -163,6 +177,14 @@ func (s *screen) printRequest(e entry) {
 		color = codeframe.Yellow
 	}
 
+	status := s.style.Paint(color, fmt.Sprint(e.Status))
+	milliseconds := e.Duration * 1000 // Caddy logs seconds
+	details := s.style.Paint(codeframe.Gray, fmt.Sprintf("%.1f ms, %s", milliseconds, e.routing()))
+	fmt.Fprintf(s.out, "%s %s %s %s\n", status, e.Request.Method, text.PrintableLine(e.Request.URI), details)
+}
+
+// routing describes how the request of an access log entry was routed.
+func (e entry) routing() string {
 	routing := "no route"
 	if e.Status == http.StatusMethodNotAllowed {
 		routing += " for this method"
@@ -179,11 +201,7 @@ func (s *screen) printRequest(e entry) {
 	if e.DGate.Reason != "" {
 		routing += ": " + text.Printable(e.DGate.Reason)
 	}
-
-	status := s.style.Paint(color, fmt.Sprint(e.Status))
-	milliseconds := e.Duration * 1000 // Caddy logs seconds
-	details := s.style.Paint(codeframe.Gray, fmt.Sprintf("%.1f ms, %s", milliseconds, routing))
-	fmt.Fprintf(s.out, "%s %s %s %s\n", status, e.Request.Method, text.PrintableLine(e.Request.URI), details)
+	return routing
 }
 
 var (
