@@ -45,6 +45,7 @@ type documentsBody struct {
 	Status     int               `json:"status_code"`
 }
 
+// listDocumentsV1 responds with a page of the public collection that the query names.
 func listDocumentsV1(c *call) (*reply, error) {
 	key, err := c.documentKeyFromQuery("") // no ID: the key names only the collection
 	if err != nil {
