@@ -99,7 +99,7 @@ type panicError struct {
 func (e *panicError) Error() string { return fmt.Sprintf("panic: %v\n%s", e.value, e.stack) }
 
 // dispatch authorizes a request and runs its endpoint. The caller writes the reply, unless the endpoint has streamed
-// it.
+// it. A panic other than [http.ErrAbortHandler] is returned as a [panicError].
 func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -111,45 +111,12 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		}
 	}()
 
-	if err := h.crossOrigin.Check(c.r); err != nil {
-		return nil, errorWithStatus(http.StatusForbidden, resource.Unauthorized, "cross-origin writes are not allowed")
-	}
-
-	// A request with an unverified bearer token learns of a routing error only after the token has been checked. Any
-	// other request learns of it at once.
-	e, err := c.findEndpoint()
-	if creds, _ := siteCredentialsOf(c.r); err != nil && creds.unverifiedBearer == "" {
-		h.setIndexFromApp(c)
-		return nil, err
-	}
-	routeErr := err
-
-	if c.app, err = h.lookupApp(); err != nil {
-		return nil, err
-	}
-	c.log = c.app.Logger()
-
-	if err := c.identifyCaller(); err != nil {
-		return nil, err // responseIndex stays 0, so X-DGate-Index reveals nothing to an unauthenticated caller
-	}
-	c.responseIndex = c.app.Index()
-	if err := cmp.Or(routeErr, c.authorizeEndpoint(e)); err != nil {
+	e, err := h.admit(c)
+	if err != nil {
 		return nil, err
 	}
 
-	// The context carries the author for the history, and the function that authorizes each change.
-	c.r = c.r.WithContext(change.WithAuthorizer(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
-	// A plan is the list of changes that apply shows. The client asks for the changed values in it with a header,
-	// because older servers warn about an unknown query parameter, and so fail in strict mode.
-	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
-		c.r = c.r.WithContext(change.WithPlanDetails(c.r.Context()))
-	}
-	// An unattended change is one that a program makes with nobody to read its warnings.
-	if c.r.Header.Get("X-DGate-Unattended") == "true" {
-		c.r = c.r.WithContext(change.WithUnattended(c.r.Context()))
-		c.w.Header().Set("X-DGate-Unattended", "true") // so that clients can detect an older server
-	}
-
+	c.prepareContext()
 	if err := c.applyLintOptions(); err != nil {
 		return nil, err
 	}
@@ -168,6 +135,58 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		}
 	}
 	return e.run(c)
+}
+
+// admit returns the endpoint of the request, if the caller may use it. It fills in the app, logger, rights and response
+// index of c as they become known.
+func (h *Handler) admit(c *call) (endpoint, error) {
+	if err := h.crossOrigin.Check(c.r); err != nil {
+		return endpoint{}, errorWithStatus(http.StatusForbidden, resource.Unauthorized, "cross-origin writes are not allowed")
+	}
+
+	// A request with an unverified bearer token learns of a routing error only after the token has been checked. Any
+	// other request learns of it at once.
+	e, routeErr := c.findEndpoint()
+	creds, _ := siteCredentialsOf(c.r)
+	if routeErr != nil && creds.unverifiedBearer == "" {
+		h.setIndexFromApp(c)
+		return endpoint{}, routeErr
+	}
+
+	var err error
+	if c.app, err = h.lookupApp(); err != nil {
+		return endpoint{}, err
+	}
+	c.log = c.app.Logger()
+
+	if err := c.identifyCaller(); err != nil {
+		// responseIndex stays 0, so X-DGate-Index reveals nothing to an unauthenticated caller.
+		return endpoint{}, err
+	}
+	c.responseIndex = c.app.Index()
+	if routeErr != nil {
+		return endpoint{}, routeErr
+	}
+	return e, c.authorizeEndpoint(e)
+}
+
+// prepareContext adds to the request's context what changes need: their author, the function that authorizes each of
+// them, and the options in the request's headers.
+func (c *call) prepareContext() {
+	ctx := state.WithOrigin(c.r.Context(), c.origin())
+	ctx = change.WithAuthorizer(ctx, c.authorizeChange)
+
+	// A plan is the list of changes that apply shows. The client asks for the changed values in it with a header,
+	// because older servers warn about an unknown query parameter, and so fail in strict mode.
+	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
+		ctx = change.WithPlanDetails(ctx)
+	}
+	// An unattended change is made by a program, so no person reads its warnings.
+	if c.r.Header.Get("X-DGate-Unattended") == "true" {
+		ctx = change.WithUnattended(ctx)
+		c.w.Header().Set("X-DGate-Unattended", "true") // so that clients can detect an older server
+	}
+	c.r = c.r.WithContext(ctx)
 }
 
 // setIndexFromApp sets c.responseIndex for an error response that is sent before the app has been looked up.
@@ -190,47 +209,58 @@ func (c *call) openStoreAndCatchUp() error {
 	c.responseIndex = c.db.AppliedIndex()
 
 	query := c.r.URL.Query()
-	mode := query.Get("consistency")
-	// Strict mode, in which warnings are errors, defaults to strong consistency, because a follower with stale data
-	// could miss a warning.
-	if mode == "" && c.lintOptions.Strictness != lint.Lenient {
-		mode = "strong"
+	if err := c.awaitConsistency(ctx, query.Get("consistency")); err != nil {
+		return err
 	}
-	switch mode {
-	case "", "local":
-	case "strong":
-		if err := c.app.Barrier(ctx); err != nil {
-			if errors.Is(err, context.DeadlineExceeded) {
-				return &resource.Error{Code: resource.NoLeader, Message: "no leader responded in time", Err: err}
-			}
-			return err
-		}
-	default:
-		return resource.Errorf(resource.BadRequest, "consistency must be local or strong")
-	}
-
-	if text := query.Get("index"); text != "" {
-		index, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			return resource.Errorf(resource.BadRequest, "index must be a number, as in X-DGate-Index")
-		}
-
-		err = c.db.WaitVersion(ctx, index)
-		if errors.Is(err, context.DeadlineExceeded) {
-			return resource.Errorf(
-				resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.indexForHeader(), index,
-			)
-		}
-		if err != nil {
-			return err
-		}
-		if err := c.awaitRoutingTable(ctx, index); err != nil {
+	if index := query.Get("index"); index != "" {
+		if err := c.awaitIndex(ctx, index); err != nil {
 			return err
 		}
 	}
 
 	c.responseIndex = c.db.AppliedIndex()
 	return nil
+}
+
+// awaitConsistency waits for this node to catch up with the leader, if the consistency mode requires it.
+func (c *call) awaitConsistency(ctx context.Context, mode string) error {
+	// Strict mode, in which warnings are errors, defaults to strong consistency, because a follower with stale data
+	// could miss a warning.
+	if mode == "" && c.lintOptions.Strictness != lint.Lenient {
+		mode = "strong"
+	}
+
+	switch mode {
+	case "", "local":
+		return nil
+	case "strong":
+		err := c.app.Barrier(ctx)
+		if errors.Is(err, context.DeadlineExceeded) {
+			return &resource.Error{Code: resource.NoLeader, Message: "no leader responded in time", Err: err}
+		}
+		return err
+	default:
+		return resource.Errorf(resource.BadRequest, "consistency must be local or strong")
+	}
+}
+
+// awaitIndex waits until this node has applied and serves the index in text, a value of X-DGate-Index.
+func (c *call) awaitIndex(ctx context.Context, text string) error {
+	index, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return resource.Errorf(resource.BadRequest, "index must be a number, as in X-DGate-Index")
+	}
+
+	err = c.db.WaitVersion(ctx, index)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return resource.Errorf(
+			resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.indexForHeader(), index,
+		)
+	}
+	if err != nil {
+		return err
+	}
+	return c.awaitRoutingTable(ctx, index)
 }
 
 // awaitRoutingTable waits until the routing table and the certificates reflect index, which this node has already
@@ -246,8 +276,11 @@ func (c *call) awaitRoutingTable(ctx context.Context, index uint64) error {
 	// Read the changelog's last entry, to see whether the table has anything to compile for it. Subscribe starts after
 	// the given index.
 	changes, needsResync, err := c.db.Subscribe(latest - 1).Poll()
-	if err != nil || (!needsResync && len(changes) == 0) {
-		return err // the entry only named a new or recovered cluster, so the table skips it too
+	if err != nil {
+		return err
+	}
+	if !needsResync && len(changes) == 0 {
+		return nil // the entry only named a new or recovered cluster, so the table skips it too
 	}
 
 	// Of the errors of this wait, only a timeout counts.
@@ -335,8 +368,13 @@ func (c *call) resolvePath(segments []string) (methods, error) {
 	case isRaftAdminPath(segments):
 		c.pathParams = segments[1:]
 		return raftAdminMethods(segments[1]), nil
+	default:
+		return c.resolveResourcePath(segments)
 	}
+}
 
+// resolveResourcePath is [call.resolvePath] for the paths that begin with api/v1/<kind>.
+func (c *call) resolveResourcePath(segments []string) (methods, error) {
 	if len(segments) < 3 || !pathEquals(segments[:2], "api", "v1") {
 		return nil, pageNotFound()
 	}

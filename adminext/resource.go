@@ -51,24 +51,26 @@ func (c *call) replyWithResource(key resource.Key) (*reply, error) {
 
 // readRecord returns the stored record of a resource, and notes in c.responseIndex the log index at which it was read.
 // It fails if the resource is missing, or the caller may not read it.
-func (c *call) readRecord(key resource.Key) (record state.Record, err error) {
+func (c *call) readRecord(key resource.Key) (state.Record, error) {
 	if err := c.rights.checkRead(key); err != nil {
-		return record, err
+		return state.Record{}, err
 	}
 
 	kind := resource.MustKind(key.Kind)
 	if kind.CheckKey(key) != nil {
-		return record, notFound(kind) // an invalid key needs no lookup
+		return state.Record{}, notFound(kind) // an invalid key needs no lookup
 	}
 
-	err = c.db.View(func(r *state.Reader) error {
+	var record state.Record
+	var found bool
+	err := c.db.View(func(r *state.Reader) (err error) {
 		c.responseIndex = r.Index()
-		var found bool
-		if record, found, err = r.Get(key); err == nil && !found {
-			err = notFound(kind)
-		}
+		record, found, err = r.Get(key)
 		return err
 	})
+	if err == nil && !found {
+		return record, notFound(kind)
+	}
 	return record, err
 }
 

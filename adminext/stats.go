@@ -35,32 +35,44 @@ type statsQuery func(context.Context, *traffic.Reporter, traffic.Query) (any, er
 // namespace, consistency and index.
 func statsEndpoint(run statsQuery, allowedParams ...string) methods {
 	allowedParams = append(allowedParams, "namespace", "consistency", "index")
-	return methods{http.MethodGet: {requiredPermission: permRead, run: func(c *call) (*reply, error) {
-		values := c.r.URL.Query()
-		for _, name := range slices.Sorted(maps.Keys(values)) {
-			if !slices.Contains(allowedParams, name) {
-				return nil, badParam("unknown parameter %q: use %s", name, strings.Join(allowedParams, ", "))
-			}
-			if len(values[name]) > 1 {
-				return nil, badParam("%s must be given only once", name)
-			}
-		}
+	serve := func(c *call) (*reply, error) { return c.serveStats(run, allowedParams) }
+	return methods{http.MethodGet: {requiredPermission: permRead, run: serve}}
+}
 
-		q, err := parseStatsQuery(values, time.Now())
-		if err != nil {
-			return nil, err
-		}
-		if q.Namespaces, err = c.visibleNamespaces(values.Get("namespace")); err != nil {
-			return nil, err
-		}
-		q.NodeEvents = c.rights.coversAllNamespaces() // problems of nodes belong to no namespace
+// serveStats runs the request's statistics query on the namespaces that the caller may see.
+func (c *call) serveStats(run statsQuery, allowedParams []string) (*reply, error) {
+	values := c.r.URL.Query()
+	if err := checkStatsParams(values, allowedParams); err != nil {
+		return nil, err
+	}
 
-		reporter, err := c.statsReporter()
-		if err != nil {
-			return nil, err
+	q, err := parseStatsQuery(values, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	if q.Namespaces, err = c.visibleNamespaces(values.Get("namespace")); err != nil {
+		return nil, err
+	}
+	q.NodeEvents = c.rights.coversAllNamespaces() // problems of nodes belong to no namespace
+
+	reporter, err := c.statsReporter()
+	if err != nil {
+		return nil, err
+	}
+	return okReply(run(c.r.Context(), reporter, q))
+}
+
+// checkStatsParams rejects unknown and repeated query parameters.
+func checkStatsParams(values url.Values, allowed []string) error {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if !slices.Contains(allowed, name) {
+			return badParam("unknown parameter %q: use %s", name, strings.Join(allowed, ", "))
 		}
-		return okReply(run(c.r.Context(), reporter, q))
-	}}}
+		if len(values[name]) > 1 {
+			return badParam("%s must be given only once", name)
+		}
+	}
+	return nil
 }
 
 func (c *call) statsReporter() (*traffic.Reporter, error) {
@@ -120,27 +132,35 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 		}
 	}
 
-	// A single status is a range of one, and a class such as 5xx is the range from 500 to 599.
 	if text := values.Get("status"); text != "" {
-		low := text
-		high := text
-		if class, ok := strings.CutSuffix(text, "xx"); ok {
-			low = class + "00"
-			high = class + "99"
-		}
-		q.MinStatus, _ = strconv.Atoi(low) // invalid text yields 0, which is rejected below
-		q.MaxStatus, _ = strconv.Atoi(high)
-		if q.MinStatus < 100 || q.MaxStatus > 999 {
-			return q, badParam("status must be a status such as 429, or a class such as 5xx")
+		if q.MinStatus, q.MaxStatus, err = parseStatusRange(text); err != nil {
+			return q, err
 		}
 	}
 
-	order := values.Get("sort")
-	q.ByRequests = order == "requests"
-	if !q.ByRequests && order != "" && order != "failures" {
+	switch values.Get("sort") {
+	case "", "failures":
+	case "requests":
+		q.ByRequests = true
+	default:
 		return q, badParam("sort must be failures or requests")
 	}
 	return q, nil
+}
+
+// parseStatusRange returns the lowest and highest status that text selects: a single status, or a class such as 5xx.
+func parseStatusRange(text string) (low, high int, err error) {
+	lowText, highText := text, text
+	if class, ok := strings.CutSuffix(text, "xx"); ok {
+		lowText, highText = class+"00", class+"99"
+	}
+
+	low, lowErr := strconv.Atoi(lowText)
+	high, highErr := strconv.Atoi(highText)
+	if lowErr != nil || highErr != nil || low < 100 || high > 999 {
+		return 0, 0, badParam("status must be a status such as 429, or a class such as 5xx")
+	}
+	return low, high, nil
 }
 
 // parseTimeOrAge parses an RFC 3339 time, or a duration such as "15m" that is subtracted from now.
