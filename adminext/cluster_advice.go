@@ -19,30 +19,52 @@ const maxListedProblems = 10
 // operatorAdvice returns suggested actions for the operator, most important first.
 func operatorAdvice(s Status) []string {
 	advice := []string{}
-	add := func(format string, args ...any) { advice = append(advice, fmt.Sprintf(format, args...)) }
+	advice = append(advice, membershipAdvice(s)...)
+	advice = append(advice, nodeAdvice(s)...)
+	advice = append(advice, selfCheckAdvice(s)...)
+	if warning := s.Backup.failureWarning(); warning != "" {
+		advice = append(advice, warning)
+	}
 
-	// Only the most serious problem with this node's membership is reported. Here and below, a text field of the status
-	// describes a problem, and is empty if there is none.
+	outsideCluster := s.Superseded || s.Removed || s.Joining != ""
+	if len(advice) > 0 && outsideCluster {
+		return advice // this node's view of the other members is stale
+	}
+
+	advice = append(advice, memberAdvice(s)...)
+	return append(advice, serviceAdvice(s.Services)...)
+}
+
+// membershipAdvice describes the most serious problem with this node's membership, if there is one.
+func membershipAdvice(s Status) []string {
 	switch {
 	case s.Superseded && s.Diverged != "":
-		add("this node has diverged from the leader: %s; then restart Caddy here", s.Diverged)
+		return []string{fmt.Sprintf("this node has diverged from the leader: %s; then restart Caddy here", s.Diverged)}
 	case s.Diverged != "":
-		add("this node has diverged from the leader and is rejoining: %s; if this lasts, see its log", s.Diverged)
+		return []string{fmt.Sprintf(
+			"this node has diverged from the leader and is rejoining: %s; if this lasts, see its log", s.Diverged,
+		)}
 	case s.Superseded:
-		add(
+		return []string{
 			"this node stopped participating because another process has its ID, from a copied data directory: " +
 				"restart Caddy here with an empty data_dir; to move that node here, stop it and restart this one",
-		)
+		}
 	case s.Removed:
-		add(
+		return []string{
 			"this node was removed from the cluster and serves its last known state: stop it; to rejoin, start it with an empty data_dir and with join",
-		)
+		}
 	case s.Joining != "":
-		add("%s", s.Joining)
-		// Some members now belong to another cluster, as happens when one of them runs "cluster recover".
+		return []string{s.Joining}
 	case otherClusterIDs(s) != "":
-		advice = append(advice, splitBrainAdvice(s)...)
+		return splitBrainAdvice(s)
 	}
+	return nil
+}
+
+// nodeAdvice describes the problems with this node's store, secrets and routing table.
+func nodeAdvice(s Status) []string {
+	var advice []string
+	add := func(format string, args ...any) { advice = append(advice, fmt.Sprintf(format, args...)) }
 
 	if s.Halted != "" {
 		add("this node has stopped applying changes: %s", s.Halted)
@@ -63,104 +85,127 @@ func operatorAdvice(s Status) []string {
 	if s.Table.Policies != "" {
 		add("this node responds with 503 on routes whose policy failed to load: %s", s.Table.Policies)
 	}
+	return advice
+}
 
+// selfCheckAdvice describes the failed self-checks of the leader and of modules. Other kinds of fault are reported from
+// their own status fields.
+func selfCheckAdvice(s Status) []string {
+	var advice []string
 	failedModules := 0
-	for _, fault := range s.SelfCheck { // other kinds of fault were reported above, from their own status fields
+	for _, fault := range s.SelfCheck {
 		switch {
 		case fault.Check == adminapi.CheckLeader && s.Leader != "":
-			add("%s", fault.Error)
+			advice = append(advice, fault.Error)
 		case fault.Check == adminapi.CheckModules:
 			failedModules++
 			if failedModules <= maxListedProblems {
-				add("this node cannot load %s", fault.Error)
+				advice = append(advice, fmt.Sprintf("this node cannot load %s", fault.Error))
 			}
 		}
 	}
 	if more := failedModules - maxListedProblems; more > 0 {
-		add("%d more modules fail to load: see the field selfCheck", more)
-	}
-
-	if warning := s.Backup.failureWarning(); warning != "" {
-		add("%s", warning)
-	}
-
-	outsideCluster := s.Superseded || s.Removed || s.Joining != ""
-	if len(advice) > 0 && outsideCluster {
-		return advice // this node's view of the other members is stale
-	}
-
-	advice = append(advice, memberAdvice(s)...)
-	serviceProblems := s.Services
-	advice = append(advice, serviceProblems[:min(len(serviceProblems), maxListedProblems)]...)
-	if more := len(serviceProblems) - maxListedProblems; more > 0 {
-		add("services have %d more problems: see the field services", more)
+		advice = append(advice, fmt.Sprintf("%d more modules fail to load: see the field selfCheck", more))
 	}
 	return advice
 }
 
-// memberAdvice returns the suggested actions that concern members: incompatible members, a missing leader, each
-// member's own problem, duplicate names, mixed versions, and too few voters to survive a failure.
-func memberAdvice(s Status) []string {
-	advice := []string{}
-	add := func(format string, args ...any) { advice = append(advice, fmt.Sprintf(format, args...)) }
+// serviceAdvice lists the first problems of services, and says how many more there are.
+func serviceAdvice(problems []string) []string {
+	more := len(problems) - maxListedProblems
+	if more <= 0 {
+		return problems
+	}
+	listed := slices.Clone(problems[:maxListedProblems])
+	return append(listed, fmt.Sprintf("services have %d more problems: see the field services", more))
+}
 
-	voters := 0
-	reachableVoters := 0
-	nonvoters := 0
-	versions := map[string]bool{}
-	for _, m := range s.Members {
-		if m.Role == "voter" {
-			voters++
+// memberAdvice returns the suggested actions that concern the members of the cluster.
+func memberAdvice(s Status) []string {
+	tally := tallyMembers(s.Members)
+	advice := slices.Concat(
+		incompatibleMemberAdvice(s),
+		missingLeaderAdvice(s, tally),
+		memberProblemAdvice(s),
+		duplicateNameAdvice(s),
+	)
+	if len(tally.versions) > 1 {
+		advice = append(advice, "the nodes run different versions: upgrade the rest, one at a time")
+	}
+	return append(advice, failureToleranceAdvice(s, tally)...)
+}
+
+// memberTally summarizes the members of a cluster.
+type memberTally struct {
+	voters          int
+	reachableVoters int
+	nonvoters       int             // includes spare nodes, which are promoted when the cluster needs another voter
+	versions        map[string]bool // the versions that members run
+}
+
+func tallyMembers(members []Member) memberTally {
+	tally := memberTally{versions: map[string]bool{}}
+	for _, m := range members {
+		switch m.Role {
+		case "voter":
+			tally.voters++
 			if m.Reachable {
-				reachableVoters++
+				tally.reachableVoters++
 			}
-		}
-		if m.Role == "nonvoter" { // includes spare nodes, which are promoted when the cluster needs another voter
-			nonvoters++
+		case "nonvoter":
+			tally.nonvoters++
 		}
 		if m.Version != "" {
-			versions[m.Version] = true
+			tally.versions[m.Version] = true
 		}
 	}
+	return tally
+}
 
-	advice = append(advice, incompatibleMemberAdvice(s)...)
-
+// missingLeaderAdvice says what to do if no member knows of a leader.
+func missingLeaderAdvice(s Status, tally memberTally) []string {
 	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool {
 		return adminapi.IsOtherLeaderProblem(m.Problem)
 	})
-	leaderless := s.Leader == "" && voters > 0 && !peerHasLeader
-	// A split cluster and nodes that are cut off have their own advice, which replaces the advice on a missing leader.
-	if leaderless && otherClusterIDs(s) == "" && !isAnyNodeCutOff(s) {
-		if quorum := voters/2 + 1; reachableVoters < quorum {
-			add(
-				"no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes",
-				reachableVoters,
-				voters,
-				quorum,
-			)
-		} else {
-			add(
-				"there is no leader, though %d of %d voters are reachable: one should be elected within seconds; if not, check that the voters can reach each other",
-				reachableVoters,
-				voters,
-			)
-		}
+	if s.Leader != "" || peerHasLeader || tally.voters == 0 {
+		return nil
+	}
+	if otherClusterIDs(s) != "" || isAnyNodeCutOff(s) {
+		return nil // a split cluster and nodes that are cut off have their own advice
 	}
 
-	advice = append(advice, memberProblemAdvice(s)...)
-	advice = append(advice, duplicateNameAdvice(s)...)
-	if len(versions) > 1 {
-		add("the nodes run different versions: upgrade the rest, one at a time")
+	if quorum := tally.voters/2 + 1; tally.reachableVoters < quorum {
+		return []string{fmt.Sprintf(
+			"no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes",
+			tally.reachableVoters,
+			tally.voters,
+			quorum,
+		)}
+	}
+	return []string{fmt.Sprintf(
+		"there is no leader, though %d of %d voters are reachable: one should be elected within seconds; if not, check that the voters can reach each other",
+		tally.reachableVoters,
+		tally.voters,
+	)}
+}
+
+// failureToleranceAdvice suggests adding voters to a cluster that has too few to survive the loss of one.
+func failureToleranceAdvice(s Status, tally memberTally) []string {
+	if !s.Clustered || s.Leader == "" || tally.nonvoters > 0 {
+		return nil // adding voters is impossible, or can be left to promotion
 	}
 
-	switch {
-	case !s.Clustered || s.Leader == "" || nonvoters > 0: // adding voters is impossible, or can be left to promotion
-	case voters == 1:
-		add("no failure tolerance: add two more voters (use the same cluster block with join %s)", joinAddress(s))
-	case voters == 2:
-		add("no failure tolerance: add one more voter (use the same cluster block with join %s)", joinAddress(s))
+	switch tally.voters {
+	case 1:
+		return []string{fmt.Sprintf(
+			"no failure tolerance: add two more voters (use the same cluster block with join %s)", joinAddress(s),
+		)}
+	case 2:
+		return []string{fmt.Sprintf(
+			"no failure tolerance: add one more voter (use the same cluster block with join %s)", joinAddress(s),
+		)}
 	}
-	return advice
+	return nil
 }
 
 // memberProblemAdvice describes the members that are unreachable, report a problem, lag behind, or have failing
@@ -170,18 +215,21 @@ func memberProblemAdvice(s Status) []string {
 	add := func(format string, args ...any) { advice = append(advice, fmt.Sprintf(format, args...)) }
 
 	for _, m := range s.Members {
-		name := displayName(m)
-		switch {
-		// The member now belongs to another cluster (ClusterID), or is running but cannot communicate with this node
-		// (Apart).
-		case m.ClusterID != "", m.Apart != "":
+		if m.ClusterID != "" || m.Apart != "" {
 			continue // splitBrainAdvice or incompatibleMemberAdvice reports this member
-		case !m.Self && !m.Reachable && s.Leader == "": // do not suggest removing the member: that needs a leader
-			add("%s does not respond", name)
+		}
+
+		name := displayName(m)
+		if !m.Self && !m.Reachable {
+			if s.Leader == "" { // do not suggest removing the member: that needs a leader
+				add("%s does not respond", name)
+			} else {
+				add("%s is unreachable: start it, or if it is lost: dgate-cli cluster remove %s", name, m.ID)
+			}
 			continue
-		case !m.Self && !m.Reachable:
-			add("%s is unreachable: start it, or if it is lost: dgate-cli cluster remove %s", name, m.ID)
-			continue
+		}
+
+		switch {
 		case adminapi.IsSpareProblem(m.Problem): // a spare node needs no action from the operator
 		case m.Self && m.Problem == adminapi.DescribeFailedChecks(m.FailedChecks): // operatorAdvice has the details
 		case m.Problem != "":

@@ -39,9 +39,7 @@ func streamTail(c *call) (*reply, error) {
 
 	controller := http.NewResponseController(c.w)
 	encoder := json.NewEncoder(c.w)
-	// Ignore the error: the stream ends only when the client is gone or its token becomes invalid, and in both cases
-	// there is nothing more to send.
-	_ = c.app.Tail().WatchWithFirstBatch(c.r.Context(), filter, buildFirstBatch, func(b tail.Batch) error {
+	send := func(b tail.Batch) error {
 		if err := c.recheckToken(); err != nil {
 			return err
 		}
@@ -51,7 +49,11 @@ func streamTail(c *call) (*reply, error) {
 			return err
 		}
 		return controller.Flush()
-	})
+	}
+
+	// Ignore the error: the stream ends only when the client is gone or its token becomes invalid, and in both cases
+	// there is nothing more to send.
+	_ = c.app.Tail().WatchWithFirstBatch(c.r.Context(), filter, buildFirstBatch, send)
 	return &reply{alreadySent: true}, nil
 }
 

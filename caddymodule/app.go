@@ -162,34 +162,13 @@ func (a *App) UnmarshalJSON(data []byte) error {
 
 // Provision implements [caddy.Provisioner]. It does not open the store, because `caddy validate` also calls Provision,
 // possibly while a running server has the store open.
-func (a *App) Provision(ctx caddy.Context) (err error) {
+func (a *App) Provision(ctx caddy.Context) error {
 	a.ctx = ctx
 	a.logger = ctx.Logger()
-	// private.Check verifies that Caddy has the unexported fields that DGate reads.
-	if err := errors.Join(
-		private.Check(), a.Limits.check(), certs.Check(a.Certificates), checkEnv(a.Env), checkResolvers(a.Resolvers),
-		handlers.Directives(a.Directives).Check(), checkSockets(a.Sockets),
-	); err != nil {
+	if err := a.checkOptions(); err != nil {
 		return err
 	}
-
-	if a.tags, err = expandPlaceholders("tags", a.Tags); err != nil {
-		return err
-	}
-	if err := checkTags(a.tags); err != nil {
-		return err
-	}
-	if a.headers, err = handlers.ParseGlobalHeaders(a.GlobalHeaders); err != nil {
-		return err
-	}
-
-	if a.encryptionKeys, err = a.parseEncryptionKeys(a.EncryptionKey); err != nil {
-		return err
-	}
-	if err = a.provisionCluster(); err != nil {
-		return err
-	}
-	if a.allowedHosts, err = parseAllowedDomains(a.AllowedDomains, a.logger); err != nil {
+	if err := a.parseOptions(); err != nil {
 		return err
 	}
 
@@ -209,10 +188,58 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	}
 	a.bundles = a.bundleCache()
 	a.mustRevalidate = a.reloadChangesValidationOptions()
-	if err = a.provisionResources(); err != nil {
+	if err := a.provisionResources(); err != nil {
 		return err
 	}
 
+	if err := a.provisionNode(ctx, key); err != nil {
+		return err
+	}
+	if node.IsValidating() { // "caddy validate" never calls Start, so it checks the resource files here
+		return a.validateResourceFiles()
+	}
+	return nil
+}
+
+// checkOptions validates the options that are used as they are written.
+func (a *App) checkOptions() error {
+	return errors.Join(
+		private.Check(), // verifies that Caddy has the unexported fields that DGate reads
+		a.Limits.check(),
+		certs.Check(a.Certificates),
+		checkEnv(a.Env),
+		checkResolvers(a.Resolvers),
+		handlers.Directives(a.Directives).Check(),
+		checkSockets(a.Sockets),
+	)
+}
+
+// parseOptions parses the tags, global headers, encryption keys, cluster and allowed domains into the app's unexported
+// fields.
+func (a *App) parseOptions() (err error) {
+	if a.tags, err = expandPlaceholders("tags", a.Tags); err != nil {
+		return err
+	}
+	if err = checkTags(a.tags); err != nil {
+		return err
+	}
+	if a.headers, err = handlers.ParseGlobalHeaders(a.GlobalHeaders); err != nil {
+		return err
+	}
+
+	if a.encryptionKeys, err = a.parseEncryptionKeys(a.EncryptionKey); err != nil {
+		return err
+	}
+	if err = a.provisionCluster(); err != nil {
+		return err
+	}
+	a.allowedHosts, err = parseAllowedDomains(a.AllowedDomains, a.logger)
+	return err
+}
+
+// provisionNode acquires the node with the given key, and prepares the configuration that Start applies to it. Cleanup
+// releases the node, even if provisionNode fails later.
+func (a *App) provisionNode(ctx caddy.Context, key node.Key) (err error) {
 	if a.node, err = node.Acquire(key); err != nil {
 		return err
 	}
@@ -225,7 +252,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	// The node outlives this configuration, but the policies and the proxy belong to it.
 	secrets, consumers := a.node.Data, a.node.Data // the stored data serves as both
 	a.policies = handlers.NewPolicies(ctx, a.node.Fetch, secrets, consumers)
-	a.policies.Announce = a.node.Purge // tells the other nodes of a cache purge
+	a.policies.Announce = a.node.Purge // notifies the other nodes of a cache purge
 	a.policies.Directives = a.Directives
 	a.policies.Values = &a.node.PolicyValues // state that policies keep across reloads
 	guard := egressGuard{Client: a.node.Fetch, sockets: a.Sockets}
@@ -239,13 +266,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	}
 
 	// Prepare lets other Caddy modules use the store while they are provisioned.
-	if err = a.node.Prepare(a.config); err != nil {
-		return err
-	}
-	if node.IsValidating() { // "caddy validate" never calls Start, so it checks the resource files here
-		return a.validateResourceFiles()
-	}
-	return nil
+	return a.node.Prepare(a.config)
 }
 
 // storeKey returns the location of the configured store.
