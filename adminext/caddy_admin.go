@@ -67,16 +67,18 @@ var ErrNoStore = errorWithStatus(http.StatusServiceUnavailable, resource.Interna
 // provisioning context belongs to a config that never ran.
 func appLookup(provisioned caddy.Context) func() (App, error) {
 	return func() (App, error) {
-		switch active := caddy.ActiveContext(); {
-		case active.Context != nil:
+		active := caddy.ActiveContext()
+		if active.Context != nil {
 			return appOf(active)
-		case !caddy.Exiting(): // the admin endpoint starts before the first config does
+		}
+		if !caddy.Exiting() { // the admin endpoint starts before the first config does
 			return nil, errorWithStatus(
 				http.StatusServiceUnavailable,
 				resource.NoLeader,
 				"Caddy is still starting (joining a cluster takes a few seconds); try again",
 			)
-		case provisioned.Err() == nil: // during shutdown_delay and grace_period, Caddy has no active config
+		}
+		if provisioned.Err() == nil { // during shutdown_delay and grace_period, Caddy has no active config
 			return appOf(provisioned)
 		}
 		return nil, errorWithStatus(http.StatusServiceUnavailable, resource.NoLeader, "Caddy is shutting down")

@@ -66,23 +66,8 @@ func (s *Site) Provision(ctx caddy.Context) error {
 	if err := s.checkRoles(); err != nil {
 		return err
 	}
-
-	repl := caddy.NewReplacer()
-	for _, token := range s.Tokens {
-		const errOnEmpty, errOnUnknown = true, true
-		token, err := repl.ReplaceOrErr(token, errOnEmpty, errOnUnknown)
-		if err != nil {
-			return fmt.Errorf("token: %w", err)
-		}
-		// Remove any spaces, quotes and byte-order mark around the token, as bearerToken does for requests.
-		token = text.CleanCredential(token)
-		if token == "" || strings.ContainsAny(token, " \t\r\n") {
-			return errors.New("a token must not be empty or contain spaces")
-		}
-		if resource.IsUnexpandedReference(token) {
-			ctx.Logger().Warn("token " + resource.UnexpandedProblem)
-		}
-		s.tokenHashes = append(s.tokenHashes, sha256.Sum256([]byte(token)))
+	if err := s.hashTokens(ctx); err != nil {
+		return err
 	}
 
 	s.handler = New(appLookup(ctx), ctx.Logger())
@@ -98,6 +83,30 @@ func (s *Site) Provision(ctx caddy.Context) error {
 	}
 	if hasServer && s.unauthenticated {
 		warnIfOpen(ctx, server)
+	}
+	return nil
+}
+
+// hashTokens expands the placeholders in s.Tokens and fills s.tokenHashes. If a placeholder expands to nothing, the
+// error names the placeholder. Errors never include a token's value.
+func (s *Site) hashTokens(ctx caddy.Context) error {
+	repl := caddy.NewReplacer()
+	for _, token := range s.Tokens {
+		const errOnEmpty, errOnUnknown = true, true
+		token, err := repl.ReplaceOrErr(token, errOnEmpty, errOnUnknown)
+		if err != nil {
+			return fmt.Errorf("token: %w", err)
+		}
+
+		// Remove any spaces, quotes and byte-order mark around the token, as bearerToken does for requests.
+		token = text.CleanCredential(token)
+		if token == "" || strings.ContainsAny(token, " \t\r\n") {
+			return errors.New("a token must not be empty or contain spaces")
+		}
+		if resource.IsUnexpandedReference(token) {
+			ctx.Logger().Warn("token " + resource.UnexpandedProblem)
+		}
+		s.tokenHashes = append(s.tokenHashes, sha256.Sum256([]byte(token)))
 	}
 	return nil
 }

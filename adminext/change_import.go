@@ -79,21 +79,13 @@ func importFile(c *call) (*reply, error) {
 		}
 	}
 
-	changes := make([]change.Change, len(conv.objects))
-	for i, obj := range conv.objects {
-		changes[i].Object = obj
-		if obj.Key().Kind != "namespace" {
-			changes[i].If = state.Condition{Mode: state.Absent}
-		}
-	}
-
 	// Check access before WithRequiredNamespaces, whose error would name the routes of these namespaces.
 	for _, n := range conv.requiredNamespaces {
 		if err := c.rights.checkNamespace(n.Name); err != nil {
 			return nil, err
 		}
 	}
-	changes, namespaceWarnings, err := change.WithRequiredNamespaces(c.db, conv.requiredNamespaces, changes)
+	changes, namespaceWarnings, err := change.WithRequiredNamespaces(c.db, conv.requiredNamespaces, conv.changes())
 	if err != nil {
 		return nil, err
 	}
@@ -116,6 +108,18 @@ func importFile(c *call) (*reply, error) {
 	warnings = append(warnings, conv.warnings...)
 	warnings = append(warnings, applyWarnings...)
 	return c.replyWithWarnings(http.StatusOK, importResult{Applied: body, Format: conv.format}, warnings), nil
+}
+
+// changes returns a change for each resource. Except for a namespace, it fails if the resource exists already.
+func (conv conversion) changes() []change.Change {
+	changes := make([]change.Change, len(conv.objects))
+	for i, obj := range conv.objects {
+		changes[i].Object = obj
+		if obj.Key().Kind != "namespace" {
+			changes[i].If = state.Condition{Mode: state.Absent}
+		}
+	}
+	return changes
 }
 
 // checkSameKongWorkspace fails if the namespace has routes or keys from another workspace of Kong.
@@ -176,24 +180,15 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 	return file, warnings, err
 }
 
-// convert detects the format of the file and returns its resources.
-func (u upload) convert() (conv conversion, err error) {
-	if u.Content, err = text.DecodeToUTF8(u.Content); err != nil {
-		return conv, resource.Errorf(resource.BadRequest, "%s: %v", u.Name, err)
+// convert returns the resources in the file. Those that come from another format are marked as imported.
+func (u upload) convert() (conversion, error) {
+	content, err := text.DecodeToUTF8(u.Content)
+	if err != nil {
+		return conversion{}, resource.Errorf(resource.BadRequest, "%s: %v", u.Name, err)
 	}
+	u.Content = content
 
-	document := openAPIDocument(u.Content)
-	switch {
-	case document != nil:
-		conv, err = u.fromOpenAPI(document)
-	case u.Upstream != "" || u.Security:
-		err = errors.New("upstream and security are only for OpenAPI documents")
-	case kong.Detect(u.Content):
-		conv, err = u.fromKong()
-	default:
-		conv, err = u.fromResourceFile()
-	}
-
+	conv, err := u.fromDetectedFormat()
 	switch {
 	case err != nil && conv.format == "openapi": // the error names the missing "upstream" field
 		return conv, resource.ValidationError(err)
@@ -205,15 +200,31 @@ func (u upload) convert() (conv conversion, err error) {
 		return conv, resource.Errorf(
 			resource.TooLarge, "%s has more than %d resources%s", u.Name, state.MaxOps, uploadHint,
 		)
-	case conv.format != "resources":
-		// Mark the resources as imported. Their source is recorded as "upload" rather than the file name, because two
-		// uploads with the same name may be unrelated.
+	}
+
+	if conv.format != "resources" {
+		// The source is recorded as "upload" rather than the file name, because two uploads with the same name may be
+		// unrelated.
 		newImport := reimport.New(conv.format, "upload", nil, conv.objects) // nil: no resources of an earlier import
 		for _, obj := range conv.objects {
 			newImport.MarkOwned(obj)
 		}
 	}
 	return conv, nil
+}
+
+// fromDetectedFormat reads the file as an OpenAPI document, a configuration of Kong, or else a resource file.
+func (u upload) fromDetectedFormat() (conversion, error) {
+	if document := openAPIDocument(u.Content); document != nil {
+		return u.fromOpenAPI(document)
+	}
+	if u.Upstream != "" || u.Security {
+		return conversion{}, errors.New("upstream and security are only for OpenAPI documents")
+	}
+	if kong.Detect(u.Content) {
+		return u.fromKong()
+	}
+	return u.fromResourceFile()
 }
 
 // openAPIDocument returns content as JSON if it has a top-level "openapi" or "swagger" field, and nil otherwise.
@@ -232,7 +243,9 @@ func openAPIDocument(content []byte) json.RawMessage {
 // fromOpenAPI converts an OpenAPI document to services and routes.
 func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	api, err := openapi.Read(document, openapi.Options{
-		Namespace: u.Namespace, Name: u.Name, ImportSecurity: u.Security,
+		Namespace:      u.Namespace,
+		Name:           u.Name,
+		ImportSecurity: u.Security,
 		Load: func(string) (json.RawMessage, error) {
 			return nil, errors.New("an uploaded document cannot refer to other files; use dgate-cli import")
 		},
@@ -275,7 +288,9 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 func (u upload) fromKong() (conversion, error) {
 	usesEnv := false
 	result, err := kong.Convert([]kong.File{{Name: u.Name, Content: u.Content}}, kong.Options{
-		DenyByDefault: u.storedNamespace.DenyByDefault, Namespace: u.Namespace, MaxPasswords: maxUploadPasswords,
+		DenyByDefault: u.storedNamespace.DenyByDefault,
+		Namespace:     u.Namespace,
+		MaxPasswords:  maxUploadPasswords,
 		Getenv: func(string) string {
 			usesEnv = true
 			return ""

@@ -71,32 +71,40 @@ func runRaftAdmin(c *call) (*reply, error) {
 		)
 	}
 
-	var request raftRequest
-	if c.r.Method == http.MethodPost {
-		const noHint = ""
-		data, err := readBodyUpTo(maxSmallBody, noHint, c.w, c.r)
-		if err != nil {
-			return nil, err
-		}
-		if len(data) > 0 {
-			if err := json.Unmarshal(data, &request); err != nil {
-				return nil, resource.Errorf(
-					resource.BadRequest, `the body must be JSON such as {"id": "…", "address": "…"}`,
-				)
-			}
-
-			warnings := unknownFields(data, reflect.TypeOf(request))
-			if request.PrevIndex != 0 {
-				warnings = append(warnings, lint.UnknownParameter.New(
-					"prev_index is ignored: the command runs even if the membership has changed",
-				))
-			}
-			if err := c.reportUnknownFields(warnings); err != nil {
-				return nil, err
-			}
-		}
+	request, err := c.readRaftRequest()
+	if err != nil {
+		return nil, err
 	}
 	return run(c, request)
+}
+
+// readRaftRequest decodes the body of a POST and reports the fields that are ignored. It returns a zero request for
+// other methods and for an empty body.
+func (c *call) readRaftRequest() (raftRequest, error) {
+	if c.r.Method != http.MethodPost {
+		return raftRequest{}, nil
+	}
+
+	const noHint = ""
+	data, err := readBodyUpTo(maxSmallBody, noHint, c.w, c.r)
+	if err != nil || len(data) == 0 {
+		return raftRequest{}, err
+	}
+
+	var request raftRequest
+	if err := json.Unmarshal(data, &request); err != nil {
+		return raftRequest{}, resource.Errorf(
+			resource.BadRequest, `the body must be JSON such as {"id": "…", "address": "…"}`,
+		)
+	}
+
+	warnings := unknownFields(data, reflect.TypeOf(request))
+	if request.PrevIndex != 0 {
+		warnings = append(warnings, lint.UnknownParameter.New(
+			"prev_index is ignored: the command runs even if the membership has changed",
+		))
+	}
+	return request, c.reportUnknownFields(warnings)
 }
 
 // raftChangeReply returns the response to a command that has no result other than err. On success, that is 202 with the

@@ -94,36 +94,9 @@ func openAPI(c *call) (*reply, error) {
 		return nil, err
 	}
 
-	operations := describer.nodeOperations()
-	paths := map[string]object{}
-	for _, kind := range resource.AllKinds {
-		describer.addKindOperations(operations, kind)
-	}
-
-	for methodAndPath, ep := range allEndpoints() {
-		method, path, _ := strings.Cut(methodAndPath, " /"+pathPrefix)
-		// allEndpoints always calls the first path parameter {namespace}. A path with only one parameter really takes
-		// the last field of the kind's key (see keyV1), so /api/v1/route/{namespace} is documented as
-		// /api/v1/route/{name}.
-		if listPath, ok := strings.CutSuffix(path, "/{namespace}"); ok {
-			fields := resource.MustKind(strings.TrimPrefix(listPath, "/api/v1/")).KeyFields()
-			path = listPath + "/{" + fields[len(fields)-1] + "}"
-		}
-
-		op, ok := operations[method+" "+cmp.Or(path, "/")]
-		if !ok {
-			return nil, errorWithStatus(
-				http.StatusInternalServerError,
-				resource.Internal,
-				"%s has no OpenAPI operation",
-				methodAndPath,
-			)
-		}
-		fullPath := "/" + pathPrefix + path
-		if paths[fullPath] == nil {
-			paths[fullPath] = object{}
-		}
-		paths[fullPath][strings.ToLower(method)] = op.describe(method, path, ep)
+	paths, err := describer.describePaths()
+	if err != nil {
+		return nil, err
 	}
 
 	return jsonReply(http.StatusOK, object{
@@ -144,28 +117,65 @@ func openAPI(c *call) (*reply, error) {
 				},
 			},
 			"securitySchemes": object{
-				"token": object{"type": "http", "scheme": "bearer"}, "basic": object{"type": "http", "scheme": "basic"},
+				"token": object{"type": "http", "scheme": "bearer"},
+				"basic": object{"type": "http", "scheme": "basic"},
 			},
 		},
 	}), nil
 }
 
-// describe returns the OpenAPI Operation Object for endpoint ep. path is relative to pathPrefix, as in /api/v1/route.
-func (op operation) describe(method, path string, ep endpoint) object {
-	params := []object{}
-	for segment := range strings.SplitSeq(path, "/") {
-		if name := strings.Trim(segment, "{}"); name != segment {
-			params = append(params, object{
-				"name": name, "in": "path", "required": true, "schema": object{"type": "string"},
-			})
-		}
+// describePaths returns the OpenAPI Paths Object for all endpoints, and adds the schemas that it refers to to d.
+func (d schemaDescriber) describePaths() (map[string]object, error) {
+	operations := d.nodeOperations()
+	for _, kind := range resource.AllKinds {
+		d.addKindOperations(operations, kind)
 	}
 
-	if method == http.MethodGet && !ep.worksWithoutStore {
-		op.parameters += " consistency index"
+	paths := map[string]object{}
+	for methodAndPath, ep := range allEndpoints() {
+		method, path, _ := strings.Cut(methodAndPath, " /"+pathPrefix)
+		path = documentedPath(path)
+		op, ok := operations[method+" "+cmp.Or(path, "/")]
+		if !ok {
+			return nil, errorWithStatus(
+				http.StatusInternalServerError,
+				resource.Internal,
+				"%s has no OpenAPI operation",
+				methodAndPath,
+			)
+		}
+
+		fullPath := "/" + pathPrefix + path
+		if paths[fullPath] == nil {
+			paths[fullPath] = object{}
+		}
+		paths[fullPath][strings.ToLower(method)] = op.describe(method, path, ep)
 	}
+	return paths, nil
+}
+
+// documentedPath corrects a path of [allEndpoints], which always calls the first parameter {namespace}. A path with
+// only one parameter really takes the last field of the kind's key (see keyV1), so /api/v1/route/{namespace} is
+// documented as /api/v1/route/{name}.
+func documentedPath(path string) string {
+	listPath, ok := strings.CutSuffix(path, "/{namespace}")
+	if !ok {
+		return path
+	}
+	fields := resource.MustKind(strings.TrimPrefix(listPath, "/api/v1/")).KeyFields()
+	return listPath + "/{" + fields[len(fields)-1] + "}"
+}
+
+// describe returns the OpenAPI Operation Object for endpoint ep. path is relative to pathPrefix, as in /api/v1/route.
+func (op operation) describe(method, path string, ep endpoint) object {
+	params := pathParameters(path)
 	responseHeaders := object{"X-DGate-Index": object{"$ref": "#/components/headers/Index"}}
-	for name := range strings.FieldsSeq(op.parameters) {
+
+	names := op.parameters
+	if method == http.MethodGet && !ep.worksWithoutStore {
+		names += " consistency index"
+	}
+	for name := range strings.FieldsSeq(names) {
 		in := "query"
 		// The only header parameters are If-Match and If-None-Match, whose endpoints respond with an ETag.
 		if isCapitalized := name[0] <= 'Z'; isCapitalized {
@@ -180,20 +190,12 @@ func (op operation) describe(method, path string, ep endpoint) object {
 		})
 	}
 
-	byStatus := object{"default": object{"$ref": "#/components/responses/Error"}}
-	for status, content := range op.responses {
-		response := object{"description": http.StatusText(status), "headers": responseHeaders}
-		if content != nil {
-			response["content"] = content
-		}
-		byStatus[strconv.Itoa(status)] = response
-	}
-
-	// Operations are grouped by the first segment of their path after /api/v1. The root path belongs to the console.
-	tagPath := cmp.Or(strings.TrimPrefix(path, "/api/v1"), "/console")
-	tag, _, _ := strings.Cut(tagPath[1:], "/")
 	result := object{
-		"operationId": op.id, "summary": op.summary, "tags": []string{tag}, "parameters": params, "responses": byStatus,
+		"operationId": op.id,
+		"summary":     op.summary,
+		"tags":        []string{operationTag(path)},
+		"parameters":  params,
+		"responses":   op.responses.describe(responseHeaders),
 	}
 	if op.request != nil {
 		result["requestBody"] = op.request
@@ -210,4 +212,39 @@ func (op operation) describe(method, path string, ep endpoint) object {
 		result["description"] = fmt.Sprintf("A token needs the role %s.", required.Role)
 	}
 	return result
+}
+
+// pathParameters returns a Parameter Object for each {name} in path. The result is never nil.
+func pathParameters(path string) []object {
+	params := []object{}
+	for segment := range strings.SplitSeq(path, "/") {
+		if name := strings.Trim(segment, "{}"); name != segment {
+			params = append(params, object{
+				"name": name, "in": "path", "required": true, "schema": object{"type": "string"},
+			})
+		}
+	}
+	return params
+}
+
+// operationTag returns the tag that groups the operations of a path: its first segment after /api/v1. The root path
+// belongs to the console.
+func operationTag(path string) string {
+	path = cmp.Or(strings.TrimPrefix(path, "/api/v1"), "/console")
+	tag, _, _ := strings.Cut(path[1:], "/")
+	return tag
+}
+
+// describe returns the OpenAPI Responses Object, in which each of rs has the given headers, and any other status is an
+// error.
+func (rs responses) describe(headers object) object {
+	byStatus := object{"default": object{"$ref": "#/components/responses/Error"}}
+	for status, content := range rs {
+		response := object{"description": http.StatusText(status), "headers": headers}
+		if content != nil {
+			response["content"] = content
+		}
+		byStatus[strconv.Itoa(status)] = response
+	}
+	return byStatus
 }
