@@ -60,8 +60,7 @@ func (*Site) CaddyModule() caddy.ModuleInfo {
 }
 
 // Provision implements [caddy.Provisioner]. It validates the roles, hashes the static tokens, and warns if the API is
-// open to other machines. If a placeholder in a token expands to nothing, the error names the placeholder. Errors never
-// include a token's value.
+// open to other machines.
 func (s *Site) Provision(ctx caddy.Context) error {
 	if err := s.checkRoles(); err != nil {
 		return err

@@ -240,7 +240,8 @@ func openAPIDocument(content []byte) json.RawMessage {
 	return document
 }
 
-// fromOpenAPI converts an OpenAPI document to services and routes.
+// fromOpenAPI converts an OpenAPI document to services and routes. After an error, the result has its format set only
+// if the document is valid but lacks an upstream.
 func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	api, err := openapi.Read(document, openapi.Options{
 		Namespace:      u.Namespace,
