@@ -72,38 +72,46 @@ func (c *call) identifyCaller() error {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(c.r.Context(), maxWait)
-	defer cancel()
-	db, err := c.app.State(ctx)
+	token, err := c.lookUpToken(creds.unverifiedBearer)
 	if err != nil {
 		return err
 	}
-
-	token, err := findStoredToken(db, creds.unverifiedBearer)
-	if app, ok := c.app.(dgateapp.Clustered); ok && token != nil {
-		// A node that is still catching up may hold a token that the cluster has since deleted.
-		if err := app.AwaitResources(ctx); err != nil {
-			return resource.Errorf(resource.Overloaded, "stored tokens cannot be verified: %v", err)
+	if token == nil {
+		// The token was meant for the handler before the Site if that handler has authenticated a user, or if the
+		// token lacks the prefix of those that DGate generates.
+		if creds.hasOuterAuth && (authenticatedUser(c.r) != "" || !resource.LooksLikeKeyText(creds.unverifiedBearer)) {
+			return nil
 		}
-		token, err = findStoredToken(db, creds.unverifiedBearer) // the node may have caught up meanwhile
-	}
-
-	switch {
-	case err != nil:
-		return err
-	case token == nil && creds.hasOuterAuth &&
-		(authenticatedUser(c.r) != "" || !resource.LooksLikeKeyText(creds.unverifiedBearer)):
-		// The token was meant for the handler before the Site: that handler has authenticated a user, or the token
-		// lacks the prefix of those that DGate generates.
-		return nil
-	case token == nil:
 		return resource.Errorf(resource.Unauthorized, "unknown or deleted bearer token")
-	case token.ExpiresAt.HasPassed(clock.Now()):
+	}
+	if token.ExpiresAt.HasPassed(clock.Now()) {
 		return resource.Errorf(resource.Unauthorized, "the token %s has expired", token.Name)
 	}
 
 	c.rights = rights{Author: "token/" + token.Name, Role: token.Role, Namespaces: token.Namespaces, token: token}
 	return nil
+}
+
+// lookUpToken returns the stored token that matches a bearer token, or nil. In a cluster, it confirms a match after
+// this node has caught up, because until then the node may hold a token that the cluster has deleted.
+func (c *call) lookUpToken(bearer string) (*resource.Token, error) {
+	ctx, cancel := context.WithTimeout(c.r.Context(), maxWait)
+	defer cancel()
+	db, err := c.app.State(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	token, err := findStoredToken(db, bearer)
+	app, clustered := c.app.(dgateapp.Clustered)
+	if token == nil || !clustered {
+		return token, err
+	}
+
+	if err := app.AwaitResources(ctx); err != nil {
+		return nil, resource.Errorf(resource.Overloaded, "stored tokens cannot be verified: %v", err)
+	}
+	return findStoredToken(db, bearer)
 }
 
 // recheckToken checks the caller's token again during a long-running request. It returns an error if the token has been

@@ -20,6 +20,20 @@ const (
 	defaultMaxErrors = 0.01
 )
 
+// dependentParams lists the query parameters that have no effect without another one.
+var dependentParams = [...]struct{ name, requires string }{
+	{"step", "canary"},
+	{"max4xx", "canary"},
+	{"expect", "canary"},
+	{"minRequests", "step"},
+	{"conclusive", "step"},
+	{"await", "step"},
+	{"maxUndecided", "rehearse"},
+	{"canaryBy", "canary"},
+	{"maxLatency", "canary"},
+	{"acceptUntested", "rehearse"},
+}
+
 // parseCandidateQuery parses a query such as "rehearse=60s" or "canary=5,25&step=5m", and returns a record with its
 // settings. A candidate is a change under test: a rehearsal replays live requests against it without affecting clients,
 // and a canary serves it to a share of the traffic.
@@ -37,18 +51,7 @@ func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 		)
 	}
 
-	for _, param := range [...]struct{ name, requires string }{
-		{"step", "canary"},
-		{"max4xx", "canary"},
-		{"expect", "canary"},
-		{"minRequests", "step"},
-		{"conclusive", "step"},
-		{"await", "step"},
-		{"maxUndecided", "rehearse"},
-		{"canaryBy", "canary"},
-		{"maxLatency", "canary"},
-		{"acceptUntested", "rehearse"},
-	} {
+	for _, param := range dependentParams {
 		if query.Get(param.name) != "" && query.Get(param.requires) == "" {
 			return nil, resource.Errorf(resource.BadRequest, "%s has no effect without %s", param.name, param.requires)
 		}
@@ -122,45 +125,10 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		DefaultMaxErrors: query.Get("maxErrors") == "", // records that the request set no limit of its own
 	}
 
-	if err := parsePercentageParam(query, "maxErrors", &record.MaxErrors); err != nil {
+	if err := parseCanaryLimits(query, record); err != nil {
 		return nil, err
 	}
-	if query.Has("max4xx") { // reject an empty value, so that an unset CI variable cannot disable the check
-		limit, err := parsePercentage(query.Get("max4xx"))
-		if err != nil {
-			return nil, resource.Errorf(
-				resource.BadRequest, "max4xx must be a percentage such as 5%%, not %q", query.Get("max4xx"),
-			)
-		}
-		record.Max4xx = &limit
-	}
 
-	if query.Has("canaryBy") && record.By != candidate.ByRequest && record.By != candidate.ByAddress {
-		return nil, resource.Errorf(resource.BadRequest, "canaryBy must be request or address, not %q", record.By)
-	}
-
-	if text := query.Get("maxLatency"); query.Has("maxLatency") {
-		limit, err := duration.Parse(text)
-		if err != nil || limit < time.Millisecond || limit > maxDuration {
-			return nil, resource.Errorf(resource.BadRequest, "maxLatency must be from 1ms to 24h, not %q", text)
-		}
-		record.MaxLatency = limit
-	}
-
-	// Each expect parameter names responses that do not count against the canary.
-	for _, text := range query["expect"] {
-		expected, ok := candidate.ParseExpectation(text)
-		if !ok {
-			return nil, resource.Errorf(
-				resource.BadRequest,
-				"expect must be a resource and a status, such as route/shop/cart:401, not %q",
-				text,
-			)
-		}
-		record.Expected = append(record.Expected, expected)
-	}
-
-	// The remaining parameters describe a schedule, which only a canary with step has.
 	if query.Get("step") == "" {
 		if len(shares) > 1 {
 			return nil, resource.Errorf(
@@ -169,26 +137,77 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		}
 		return record, nil
 	}
+	if err := parseCanarySchedule(query, shares, record); err != nil {
+		return nil, err
+	}
+	return record, nil
+}
 
+// parseCanaryLimits parses the parameters that decide when a canary fails into record. It also validates record.By.
+func parseCanaryLimits(query url.Values, record *candidate.Record) error {
+	if err := parsePercentageParam(query, "maxErrors", &record.MaxErrors); err != nil {
+		return err
+	}
+	if query.Has("max4xx") { // reject an empty value, so that an unset CI variable cannot disable the check
+		text := query.Get("max4xx")
+		limit, err := parsePercentage(text)
+		if err != nil {
+			return resource.Errorf(resource.BadRequest, "max4xx must be a percentage such as 5%%, not %q", text)
+		}
+		record.Max4xx = &limit
+	}
+
+	if query.Has("canaryBy") && record.By != candidate.ByRequest && record.By != candidate.ByAddress {
+		return resource.Errorf(resource.BadRequest, "canaryBy must be request or address, not %q", record.By)
+	}
+
+	if query.Has("maxLatency") {
+		text := query.Get("maxLatency")
+		limit, err := duration.Parse(text)
+		if err != nil || limit < time.Millisecond || limit > maxDuration {
+			return resource.Errorf(resource.BadRequest, "maxLatency must be from 1ms to 24h, not %q", text)
+		}
+		record.MaxLatency = limit
+	}
+
+	// Each expect parameter names responses that do not count against the canary.
+	for _, text := range query["expect"] {
+		expected, ok := candidate.ParseExpectation(text)
+		if !ok {
+			return resource.Errorf(
+				resource.BadRequest,
+				"expect must be a resource and a status, such as route/shop/cart:401, not %q",
+				text,
+			)
+		}
+		record.Expected = append(record.Expected, expected)
+	}
+	return nil
+}
+
+// parseCanarySchedule parses step, and the parameters that decide when a canary with these shares advances, into
+// record.
+func parseCanarySchedule(query url.Values, shares []float64, record *candidate.Record) error {
 	step, err := parseDurationParam(query, "step")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	record.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.EnoughRequests}
 	record.Awaited = query["await"] // changes that the canary must have tried on an upstream before it is promoted
 
-	// A conclusive canary does not promote itself while a rate is above its limit or cannot be judged.
-	if text := query.Get("conclusive"); query.Has("conclusive") {
+	// A conclusive canary does not promote itself while a rate is above its limit or cannot be assessed.
+	if query.Has("conclusive") {
+		text := query.Get("conclusive")
 		if record.Conclusive, err = strconv.ParseBool(text); err != nil {
-			return nil, resource.Errorf(resource.BadRequest, "conclusive must be true or false, not %q", text)
+			return resource.Errorf(resource.BadRequest, "conclusive must be true or false, not %q", text)
 		}
 	}
 	if text := query.Get("minRequests"); text != "" {
 		if record.Schedule.MinRequests, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return nil, resource.Errorf(resource.BadRequest, "minRequests must be a number such as 20, not %q", text)
+			return resource.Errorf(resource.BadRequest, "minRequests must be a number such as 20, not %q", text)
 		}
 	}
-	return record, nil
+	return nil
 }
 
 // parseShares parses a comma-separated list of ascending percentages as fractions.

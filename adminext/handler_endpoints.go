@@ -28,9 +28,23 @@ func Needs() map[string]Need {
 	return all
 }
 
-// allEndpoints returns all endpoints by method and path. It lists every path that may exist, with placeholders for its
-// parameters, and asks the router which methods each one has.
+// allEndpoints returns all endpoints by method and path. It asks the router which methods each possible path has.
 func allEndpoints() map[string]endpoint {
+	all := map[string]endpoint{}
+	for _, path := range possiblePaths() {
+		byMethod, err := new(call).resolvePath(path)
+		if err != nil {
+			continue // the path does not exist for this kind
+		}
+		for method, e := range byMethod {
+			all[method+" /"+pathPrefix+"/"+strings.Join(path, "/")] = e
+		}
+	}
+	return all
+}
+
+// possiblePaths returns the segments of every path that may exist, with placeholders for its parameters.
+func possiblePaths() [][]string {
 	paths := [][]string{
 		{"cluster", "members", "{id}"},
 		{"api", "v1", "instances"},
@@ -44,7 +58,7 @@ func allEndpoints() map[string]endpoint {
 	for _, p := range fixedPathEndpoints {
 		paths = append(paths, p.path)
 	}
-	for name := range maps.Keys(raftAdminCommands) {
+	for name := range raftAdminCommands {
 		paths = append(paths, []string{"raftadmin", name})
 	}
 
@@ -55,21 +69,9 @@ func allEndpoints() map[string]endpoint {
 			path = append(path, "{"+field+"}")
 			paths = append(paths, slices.Clone(path))
 		}
-		paths = append(
-			paths, append(slices.Clone(path), healthSegment), append(slices.Clone(path), usageSegment),
-			append(path, "status"),
-		)
-	}
-
-	all := map[string]endpoint{}
-	for _, path := range paths {
-		byMethod, err := new(call).resolvePath(path)
-		if err != nil {
-			continue // the path does not exist for this kind
-		}
-		for method, e := range byMethod {
-			all[method+" /"+strings.Join(append([]string{pathPrefix}, path...), "/")] = e
+		for _, last := range []string{healthSegment, usageSegment, "status"} {
+			paths = append(paths, append(slices.Clone(path), last))
 		}
 	}
-	return all
+	return paths
 }

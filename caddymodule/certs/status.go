@@ -29,41 +29,17 @@ const maxStatusNames = 1000
 // Status returns the certificate status of a domain: its custom (uploaded) certificate, warnings, and the state of each
 // of its names.
 func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainStatus, error) {
-	k := c.keeper
 	now := time.Now()
-	domain, ok := k.Domain(key)
+	domain, ok := c.keeper.Domain(key)
 	if !ok {
 		return adminext.DomainStatus{}, resource.Errorf(resource.NotFound, "domain not found: %s", key.Name)
 	}
 
 	status := adminext.DomainStatus{TLS: domain.TLS, Names: []adminext.NameStatus{}, Warnings: []string{}}
-	var findings lint.Findings
 	if domain.CustomCert != nil {
 		status.Certificate = describeCertificate(domain.CustomCert)
-		// UnderField only adds a prefix to each message.
-		findings = lint.CertificateFindings(domain.CustomCert, now).UnderField("", "the certificate ")
 	}
-	if domain.CustomCertErr != nil {
-		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", domain.CustomCertErr)
-	}
-
-	// Warn about each name whose requests go to a domain of another namespace.
-	for name, namespace := range k.ElsewhereOn(domain.Port, key, domain.ExactNames) {
-		if domain.HasCustomCert {
-			findings.Add(
-				lint.HostInOtherNamespace, "patterns",
-				"the certificate is not served for %s: requests for it are routed in the namespace %s", name, namespace,
-			)
-		} else {
-			findings.Add(
-				lint.HostInOtherNamespace, "patterns", "requests for %s are routed in the namespace %s", name,
-				namespace,
-			)
-		}
-	}
-
-	slices.SortFunc(findings, func(a, b lint.Finding) int { return cmp.Compare(a.Message, b.Message) })
-	for _, f := range findings {
+	for _, f := range c.keeper.domainFindings(key, domain, now) {
 		f.Resource = lint.Resource(key)
 		status.Findings = append(status.Findings, f)
 		status.Warnings = append(status.Warnings, f.Message)
@@ -82,14 +58,41 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	return status, ctx.Err()
 }
 
+// domainFindings returns the warnings about a domain, sorted by message: problems with its custom certificate, and
+// names whose requests go to a domain of another namespace.
+func (k *Keeper) domainFindings(key resource.Key, domain domaintls.Domain, now time.Time) lint.Findings {
+	var findings lint.Findings
+	if domain.CustomCert != nil {
+		// UnderField only adds a prefix to each message.
+		findings = lint.CertificateFindings(domain.CustomCert, now).UnderField("", "the certificate ")
+	}
+	if domain.CustomCertErr != nil {
+		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", domain.CustomCertErr)
+	}
+
+	format := "requests for %s are routed in the namespace %s"
+	if domain.HasCustomCert {
+		format = "the certificate is not served for %s: requests for it are routed in the namespace %s"
+	}
+	for name, namespace := range k.ElsewhereOn(domain.Port, key, domain.ExactNames) {
+		findings.Add(lint.HostInOtherNamespace, "patterns", format, name, namespace)
+	}
+
+	slices.SortFunc(findings, func(a, b lint.Finding) int { return cmp.Compare(a.Message, b.Message) })
+	return findings
+}
+
 func describeCertificate(cert *x509.Certificate) *adminext.CertificateStatus {
 	names := append([]string{}, cert.DNSNames...)
 	for _, ip := range cert.IPAddresses {
 		names = append(names, ip.String())
 	}
 	return &adminext.CertificateStatus{
-		Names: names, Issuer: cert.Issuer.String(), Serial: cert.SerialNumber.Text(16),
-		NotBefore: cert.NotBefore.UTC(), NotAfter: cert.NotAfter.UTC(),
+		Names:     names,
+		Issuer:    cert.Issuer.String(),
+		Serial:    cert.SerialNumber.Text(16),
+		NotBefore: cert.NotBefore.UTC(),
+		NotAfter:  cert.NotAfter.UTC(),
 	}
 }
 
@@ -99,26 +102,30 @@ func (c *Config) statusNamesOf(
 	ctx context.Context, d domaintls.Domain, storage certmagic.Storage, issuers []string,
 ) []string {
 	exact := slices.Clone(d.ExactNames)
-	var wildcardNames []string
-	addIfUnderWildcard := func(name string) {
+	if d.TLS != resource.TLSEach { // only in that mode do names under a wildcard get certificates
+		return exact
+	}
+
+	isUnderWildcard := func(name string) bool {
 		// AllowOn returns the domain that allows issuance of a certificate for the name on that port.
 		allowingDomain, err := c.keeper.AllowOn(d.Port, name)
-		if err == nil && allowingDomain == d.Key && !slices.Contains(exact, name) {
+		return err == nil && allowingDomain == d.Key && !slices.Contains(exact, name)
+	}
+
+	var wildcardNames []string
+	for name := range c.keeper.issuances.All() {
+		if isUnderWildcard(name) {
 			wildcardNames = append(wildcardNames, name)
 		}
 	}
-
-	if d.TLS == resource.TLSEach { // only then do names under a wildcard get certificates
-		for name := range c.keeper.issuances.All() {
-			addIfUnderWildcard(name)
+	for _, issuer := range issuers {
+		certDirs, err := storage.List(ctx, certmagic.StorageKeys.CertsPrefix(issuer), false) // false: not recursive
+		if err != nil {
+			continue
 		}
-		for _, issuer := range issuers {
-			certDirs, err := storage.List(ctx, certmagic.StorageKeys.CertsPrefix(issuer), false) // false: not recursive
-			if err != nil {
-				continue
-			}
-			for _, dir := range certDirs {
-				addIfUnderWildcard(path.Base(dir)) // each directory is named after its host
+		for _, dir := range certDirs {
+			if name := path.Base(dir); isUnderWildcard(name) { // each directory is named after its host
+				wildcardNames = append(wildcardNames, name)
 			}
 		}
 	}
@@ -133,33 +140,20 @@ func (c *Config) nameStatus(
 ) adminext.NameStatus {
 	k := c.keeper
 	status := adminext.NameStatus{Name: name, Source: "none"}
-	setCertificate := func(leaf *x509.Certificate) {
-		notBefore := leaf.NotBefore.UTC()
-		notAfter := leaf.NotAfter.UTC()
-		status.Issuer = leaf.Issuer.String()
-		status.Serial = leaf.SerialNumber.Text(16)
-		status.NotBefore = &notBefore
-		status.NotAfter = &notAfter
-	}
-
 	if customCert, customDomain := k.CertificateOn(d.Port, name); customCert != nil {
 		status.Source = "own"
 		status.Domain = customDomain.Namespace + "/" + customDomain.Name
-		setCertificate(customCert.Leaf)
+		setCertificate(&status, customCert.Leaf)
 		return status
 	}
 
-	// Without a custom certificate, one must be issued. Find the domain that allows this, and what may prevent it.
+	// Without a custom certificate, one must be issued, which a domain has to allow.
 	allowingDomain, denialErr := k.AllowOn(d.Port, name)
-	switch {
-	case denialErr != nil:
+	allowed := denialErr == nil
+	if allowed {
+		status.Reason = c.issuanceObstacle(name, d.Key, allowingDomain)
+	} else {
 		status.Reason = denialErr.Error()
-	case c.caddyProvidesCertificate(name):
-		status.Reason = "Caddy's own configuration has a certificate for it"
-	case !c.isOnDemand(name):
-		status.Reason = "on-demand TLS is not enabled: a site for it needs tls { on_demand }"
-	case allowingDomain != d.Key:
-		status.Reason = "domain " + allowingDomain.Namespace + "/" + allowingDomain.Name + " takes precedence for this name"
 	}
 
 	leaf, issuer := loadCertificate(ctx, storage, issuers, name)
@@ -167,28 +161,19 @@ func (c *Config) nameStatus(
 		status.Storage = path.Dir(certmagic.StorageKeys.SiteCert(issuer, name))
 	}
 
-	// Bring this node's issuance record for the name up to date with what other nodes have stored.
-	record, _ := k.issuances.Get(name)
-	if leaf != nil && !record.FailedAt.IsZero() {
-		k.issuances.RecordCertificate(name, leaf) // maybe another node has succeeded
-	} else if leaf == nil && denialErr == nil {
-		k.loadFailures(ctx, storage, name)
-	}
-
-	record, _ = k.issuances.Get(name)
+	record := k.syncIssuance(ctx, storage, name, leaf, allowed)
 	if leaf == nil {
 		leaf = record.Leaf // the issuer may use its own storage
 	}
-	if leaf == nil && denialErr == nil {
+	switch {
+	case allowed && leaf != nil:
+		status.Source = "issued"
+		setCertificate(&status, leaf)
+	case allowed:
 		// The backoff after a failed issuance may apply to more names than this one.
 		if backoff, inBackoff := k.backoffOf(name, allowingDomain, time.Now()); inBackoff {
 			record = backoff
 		}
-	}
-
-	if leaf != nil && denialErr == nil {
-		status.Source = "issued"
-		setCertificate(leaf)
 	}
 
 	status.Error = record.Problem
@@ -198,6 +183,46 @@ func (c *Config) nameStatus(
 	status.NextTry = optionalTime(record.RetryAt)
 	status.Lock = c.lockHolder("issue_cert_" + name) // CertMagic's name for the issuance lock
 	return status
+}
+
+// setCertificate copies the issuer, serial number and validity period of leaf to status.
+func setCertificate(status *adminext.NameStatus, leaf *x509.Certificate) {
+	notBefore := leaf.NotBefore.UTC()
+	notAfter := leaf.NotAfter.UTC()
+	status.Issuer = leaf.Issuer.String()
+	status.Serial = leaf.SerialNumber.Text(16)
+	status.NotBefore = &notBefore
+	status.NotAfter = &notAfter
+}
+
+// issuanceObstacle explains why domain gets no certificate for a name that allowingDomain allows. It returns "" if
+// nothing prevents that.
+func (c *Config) issuanceObstacle(name string, domain, allowingDomain resource.Key) string {
+	switch {
+	case c.caddyProvidesCertificate(name):
+		return "Caddy's own configuration has a certificate for it"
+	case !c.isOnDemand(name):
+		return "on-demand TLS is not enabled: a site for it needs tls { on_demand }"
+	case allowingDomain != domain:
+		return "domain " + allowingDomain.Namespace + "/" + allowingDomain.Name + " takes precedence for this name"
+	}
+	return ""
+}
+
+// syncIssuance updates this node's issuance record for name with what other nodes have stored, and returns it. stored
+// is the name's certificate in storage, or nil. Failures are loaded only if a domain has allowed the name.
+func (k *Keeper) syncIssuance(
+	ctx context.Context, storage certmagic.Storage, name string, stored *x509.Certificate, allowed bool,
+) domaintls.Record {
+	record, _ := k.issuances.Get(name)
+	if stored != nil && !record.FailedAt.IsZero() {
+		k.issuances.RecordCertificate(name, stored) // maybe another node has succeeded
+	} else if stored == nil && allowed {
+		k.loadFailures(ctx, storage, name)
+	}
+
+	record, _ = k.issuances.Get(name)
+	return record
 }
 
 // optionalTime returns t in UTC, or nil if t is zero.
@@ -261,17 +286,11 @@ const maxListedNames = 10
 func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic.Certificate] {
 	return func(yield func(traffic.Certificate) bool) {
 		now := time.Now()
-		yieldIfSelected := func(domain resource.Key, source string, cert *x509.Certificate) bool {
-			names := describeCertificate(cert).Names
-			return !selected(domain.Namespace) || yield(traffic.Certificate{
-				Namespace: domain.Namespace, Domain: domain.Name, Names: names[:min(len(names), maxListedNames)],
-				Source: source, NotAfter: cert.NotAfter.UTC(),
-			})
-		}
-
 		for d := range k.Domains() {
-			if d.CustomCert != nil && resource.ExpiresSoon(d.CustomCert, now) &&
-				!yieldIfSelected(d.Key, "own", d.CustomCert) {
+			if d.CustomCert == nil || !resource.ExpiresSoon(d.CustomCert, now) || !selected(d.Key.Namespace) {
+				continue
+			}
+			if !yield(expiringCertificate(d.Key, "own", d.CustomCert)) {
 				return
 			}
 		}
@@ -281,11 +300,26 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 			if record.Leaf == nil || !isRenewalOverdue(record.Leaf, now) {
 				continue
 			}
-			// Allow returns the domain that allows issuance for the name.
-			if domain, err := k.Allow(name); err == nil && !yieldIfSelected(domain, "issued", record.Leaf) {
+			allowingDomain, err := k.Allow(name)
+			if err != nil || !selected(allowingDomain.Namespace) {
+				continue
+			}
+			if !yield(expiringCertificate(allowingDomain, "issued", record.Leaf)) {
 				return
 			}
 		}
+	}
+}
+
+// expiringCertificate describes a certificate of domain for [Keeper.Expiring]. source is "own" or "issued".
+func expiringCertificate(domain resource.Key, source string, cert *x509.Certificate) traffic.Certificate {
+	names := describeCertificate(cert).Names
+	return traffic.Certificate{
+		Namespace: domain.Namespace,
+		Domain:    domain.Name,
+		Names:     names[:min(len(names), maxListedNames)],
+		Source:    source,
+		NotAfter:  cert.NotAfter.UTC(),
 	}
 }
 
