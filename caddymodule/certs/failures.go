@@ -81,10 +81,8 @@ func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r 
 	if err := json.Unmarshal(data, &f); err != nil || time.Until(f.Failed) > time.Hour {
 		return r, false // corrupt, or dated in the future
 	}
-	return domaintls.Record{
-		FailedAt: f.Failed, RetryAt: f.Next, Failures: f.Failures,
-		Failure: domaintls.Failure{Problem: f.Problem, ProblemType: f.Type, Issuers: f.Issuers, Version: f.Version},
-	}, true
+	cause := domaintls.Failure{Problem: f.Problem, ProblemType: f.Type, Issuers: f.Issuers, Version: f.Version}
+	return domaintls.Record{FailedAt: f.Failed, RetryAt: f.Next, Failures: f.Failures, Failure: cause}, true
 }
 
 // pruneFailures deletes old records of failed issuance from k.issuances and from storage; see
@@ -172,31 +170,40 @@ func (k *Keeper) recordIssuanceFailure(storage certmagic.Storage, name, issuers 
 
 	failure := domaintls.Failure{Issuers: issuers, Version: domainVersion}
 	failure.Problem, failure.ProblemType = problemOf(err)
-	// The scope is the name itself, or the group of names to which the CA's rate limit applies.
-	scope := domaintls.ScopeOf(name, failure.ProblemType, failure.Problem)
-	if scope != name {
-		// The CA's rate limit covers other domains too. Domains changed after failure.Version are exempt from the
-		// backoff, so set it to the latest store revision: then no existing domain is exempt.
-		failure.Version = k.node.Store.Status().Applied
-		k.issuances.EndAttempt(name)
-	}
-
-	record := k.issuances.RecordFailure(scope, now, failure)
-	// A name that a domain lists exactly, and not only by wildcard, also gets its own copy of the group's failure.
-	if scope != name && k.Exact(name) {
-		k.issuances.MergeFailure(name, record)
-	}
+	scope, record := k.startBackoff(name, now, failure)
 
 	// Share the failure with other nodes only if it is an ACME problem and the name has no certificate yet.
-	if failure.ProblemType != "" && record.Leaf == nil {
-		if err := storeFailure(ctx, storage, scope, record); err != nil {
-			k.node.Logger().Warn(
-				"failed to share a certificate issuance error with other nodes",
-				zap.String("name", name),
-				zap.Error(err),
-			)
-		}
+	if failure.ProblemType == "" || record.Leaf != nil {
+		return
 	}
+	if err := storeFailure(ctx, storage, scope, record); err != nil {
+		k.node.Logger().Warn(
+			"failed to share a certificate issuance error with other nodes",
+			zap.String("name", name),
+			zap.Error(err),
+		)
+	}
+}
+
+// startBackoff records a failure in k.issuances, and returns its scope and the record of that scope. The scope is name
+// itself, or the group of names to which the CA's rate limit applies.
+func (k *Keeper) startBackoff(name string, now time.Time, failure domaintls.Failure) (string, domaintls.Record) {
+	scope := domaintls.ScopeOf(name, failure.ProblemType, failure.Problem)
+	if scope == name {
+		return scope, k.issuances.RecordFailure(scope, now, failure)
+	}
+
+	// The CA's rate limit covers other domains too. Domains changed after failure.Version are exempt from the
+	// backoff, so set it to the latest store revision: then no existing domain is exempt.
+	failure.Version = k.node.Store.Status().Applied
+	k.issuances.EndAttempt(name)
+	record := k.issuances.RecordFailure(scope, now, failure)
+
+	// A name that a domain lists exactly, and not only by wildcard, also gets its own copy of the group's failure.
+	if k.Exact(name) {
+		k.issuances.MergeFailure(name, record)
+	}
+	return scope, record
 }
 
 // refreshFromStorage loads the certificate for name from storage and records it in k.issuances. If it is newer than the

@@ -95,23 +95,33 @@ func (c *Config) loadRestored(ctx context.Context) error {
 		c.evictFromOtherRoots(ca)
 	}
 
-	// Obtain or load a certificate for each name that the TLS app manages. On-demand names get theirs at the next
-	// handshake.
+	if err := c.reloadManagedCertificates(); err != nil {
+		return err
+	}
+
+	k.restores.loadedID = lastRestore.ID
+	return nil
+}
+
+// reloadManagedCertificates starts to obtain or load a certificate for each name that the TLS app manages. On-demand
+// names get theirs at the next handshake.
+func (c *Config) reloadManagedCertificates() error {
 	for _, name := range private.Managing(c.tls()) {
 		if c.automationPolicy(name) == nil || c.isOnDemand(name) {
 			continue
 		}
+
 		certMagicConfig := private.Config(c.automationPolicy(name))
 		if cachedManagedCertificate(name) != nil {
 			// The cached certificate stays in service. Make sure that the restored storage has one too, because
 			// CertMagic would otherwise have nothing to renew.
 			go certMagicConfig.ObtainCertAsync(c.ctx, name) //nolint:errcheck // it logs its failures, and retries
-		} else if err := certMagicConfig.ManageAsync(c.ctx, []string{name}); err != nil {
+			continue
+		}
+		if err := certMagicConfig.ManageAsync(c.ctx, []string{name}); err != nil {
 			return fmt.Errorf("load the restored certificate of %s: %w", name, err)
 		}
 	}
-
-	k.restores.loadedID = lastRestore.ID
 	return nil
 }
 

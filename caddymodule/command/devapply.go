@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -38,26 +37,34 @@ func (d *dev) apply(ctx context.Context) {
 		f.writeWithExcerpt(d.screen.out, d.screen.style)
 	}
 
-	printGray := func(text string) { fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Gray, text)) }
 	if err != nil {
 		if d.hasApplied {
-			printGray("still serving the last working version")
+			d.printInColor(codeframe.Gray, "still serving the last working version")
 		}
 		return
 	}
 
-	isFirstApply := !d.hasApplied
+	d.printChanges(changes, results, began)
 	d.hasApplied = true
+}
+
+// printChanges lists the changes that had an effect, followed by a summary. The first apply lists all of them.
+// results.Each has one result for each of changes. The caller must hold d.screen.mu.
+func (d *dev) printChanges(changes []change.Change, results change.Results, began time.Time) {
+	isFirstApply := !d.hasApplied
 	summary := "no changes to apply"
-	// results.Each has one result for each of changes, in the same order.
 	for i, result := range results.Each {
-		if result.Changed || isFirstApply { // the first time, list everything
-			line := formatChange(changes[i], result.Created || isFirstApply)
-			fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Green, line))
+		if result.Changed || isFirstApply {
+			d.printInColor(codeframe.Green, formatChange(changes[i], result.Created || isFirstApply))
 			summary = fmt.Sprintf("applied in %d ms", time.Since(began).Milliseconds())
 		}
 	}
-	printGray(summary)
+	d.printInColor(codeframe.Gray, summary)
+}
+
+// printInColor prints a line. The caller must hold d.screen.mu.
+func (d *dev) printInColor(color, line string) {
+	fmt.Fprintln(d.screen.out, d.screen.style.Paint(color, line))
 }
 
 // syncStore atomically applies the differences between the files and the store. It returns the files as far as they
@@ -165,26 +172,10 @@ func unlistedRoutingRemovals(db *state.DB, listed map[resource.Key]bool) (change
 			if !kind.AffectsRouting {
 				continue
 			}
-			for record, err := range r.List(kind.Name, "") {
-				if err != nil {
-					return err
-				}
-				if listed[record.Key] || resource.ProjectOf(record.Data) != "" {
-					continue
-				}
-				if kind.Scope != resource.Global {
-					changes = append(changes, change.Change{Key: record.Key}) // a deletion
-					continue
-				}
-
-				// Of the global resources, only namespaces are changed: they keep just their name and tags.
-				obj, err := record.Object()
-				if err != nil {
-					return err
-				}
-				if ns, ok := obj.(*resource.Namespace); ok && affectsRequests(ns) {
-					changes = append(changes, change.Change{Object: &resource.Namespace{Name: ns.Name, Tags: ns.Tags}})
-				}
+			removals, err := unlistedRemovalsOfKind(r, kind, listed)
+			changes = append(changes, removals...)
+			if err != nil {
+				return err
 			}
 		}
 		return nil
@@ -192,9 +183,40 @@ func unlistedRoutingRemovals(db *state.DB, listed map[resource.Key]bool) (change
 	return changes, err
 }
 
+// unlistedRemovalsOfKind is [unlistedRoutingRemovals] for the resources of one kind.
+func unlistedRemovalsOfKind(
+	r *state.Reader,
+	kind *resource.Kind,
+	listed map[resource.Key]bool,
+) ([]change.Change, error) {
+	var changes []change.Change
+	for record, err := range r.List(kind.Name, "") {
+		if err != nil {
+			return changes, err
+		}
+		if listed[record.Key] || resource.ProjectOf(record.Data) != "" {
+			continue
+		}
+		if kind.Scope != resource.Global {
+			changes = append(changes, change.Change{Key: record.Key}) // a deletion
+			continue
+		}
+
+		// Of the global resources, only namespaces are changed: they keep just their name and tags.
+		obj, err := record.Object()
+		if err != nil {
+			return changes, err
+		}
+		if ns, ok := obj.(*resource.Namespace); ok && affectsRequests(ns) {
+			changes = append(changes, change.Change{Object: &resource.Namespace{Name: ns.Name, Tags: ns.Tags}})
+		}
+	}
+	return changes, nil
+}
+
 // affectsRequests reports whether a namespace has options that affect how its requests are handled.
 func affectsRequests(ns *resource.Namespace) bool {
-	guards := len(ns.Use) > 0 || cmp.Or(ns.DenyByDefault, ns.StrictPaths, ns.StrictGuards)
+	guards := len(ns.Use) > 0 || ns.DenyByDefault || ns.StrictPaths || ns.StrictGuards
 	return guards || ns.Errors != "" || ns.PreserveHost != resource.ToggleUnset
 }
 

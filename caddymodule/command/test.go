@@ -29,7 +29,9 @@ func testCommand() *cobra.Command {
 	var opts testOptions
 	var envfiles []string
 	cmd := &cobra.Command{
-		Use: "test [file or directory...]", Short: "Run module tests without a server", GroupID: cli.GroupAuthors,
+		Use:     "test [file or directory...]",
+		Short:   "Run module tests without a server",
+		GroupID: cli.GroupAuthors,
 		Long: "Run the tests in files such as hello.test.ts against an in-memory gateway with mock\nupstreams " +
 			"and no network access. Without arguments, runs all tests under this directory.\n\nExits with 0 if " +
 			"all tests pass, 1 if any fails, and 2 if none are found.",
@@ -39,16 +41,8 @@ func testCommand() *cobra.Command {
 				args = []string{"."}
 			}
 
-			var err error
-			if opts.Env, err = loadEnvFiles(envfiles, warningPrinter(cmd)); err != nil {
+			if err := opts.loadEnv(cmd, envfiles, args); err != nil {
 				return cli.Exit(exitMisuse, err.Error())
-			}
-			// Without --envfile, each test file gets the variables of the environment file that is found for its
-			// folder.
-			if !cmd.Flags().Changed("envfile") {
-				opts.envOf = func(file string) map[string]string {
-					return readProjectEnv(findEnvFile(filepath.Dir(file), foldersOf(args)), warningPrinter(cmd))
-				}
 			}
 			return opts.run(cmd, args)
 		},
@@ -72,6 +66,24 @@ type testOptions struct {
 	envOf     func(file string) map[string]string // returns the environment variables for a test file; may be nil
 }
 
+// loadEnv sets t.Env from envfiles. Without --envfile, it also sets t.envOf, so that each test file gets the variables
+// of the environment file that is found for its folder.
+func (t *testOptions) loadEnv(cmd *cobra.Command, envfiles, paths []string) error {
+	var err error
+	if t.Env, err = loadEnvFiles(envfiles, warningPrinter(cmd)); err != nil {
+		return err
+	}
+
+	if !cmd.Flags().Changed("envfile") {
+		t.envOf = func(file string) map[string]string {
+			envFile := findEnvFile(filepath.Dir(file), foldersOf(paths))
+			return readProjectEnv(envFile, warningPrinter(cmd))
+		}
+	}
+	return nil
+}
+
+// run runs the tests under paths, once or, with --watch, until it is interrupted.
 func (t testOptions) run(cmd *cobra.Command, paths []string) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

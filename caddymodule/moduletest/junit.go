@@ -51,28 +51,7 @@ func (s seconds) MarshalText() ([]byte, error) {
 func WriteJUnit(name string, files []File) error {
 	var all suites
 	for _, f := range files {
-		tests := f.Tests
-		if f.Err != nil {
-			tests = append(slices.Clip(tests), Result{Name: "the file as a whole", Err: f.Err, Lines: f.Lines})
-		}
-
-		fileSuite := suite{Name: f.Path, Tests: len(tests), Time: seconds(f.Took)}
-		for _, t := range tests {
-			tc := testCase{Name: t.Name, Class: f.Path, File: f.Path, Time: seconds(t.Took)}
-			switch {
-			case t.Skipped:
-				fileSuite.Skipped++
-				tc.Skipped = new(struct{})
-			case t.Err != nil:
-				fileSuite.Failures++
-				tc.Failure = newTestFailure(t.Err)
-			}
-			for _, logLine := range t.Lines {
-				tc.Output += logLine.Text + "\n"
-			}
-			fileSuite.Cases = append(fileSuite.Cases, tc)
-		}
-		all.Suites = append(all.Suites, fileSuite)
+		all.Suites = append(all.Suites, newSuite(f))
 	}
 
 	data, err := xml.MarshalIndent(all, "", "  ")
@@ -81,6 +60,32 @@ func WriteJUnit(name string, files []File) error {
 	}
 	//nolint:gosec // the umask is the user's
 	return os.WriteFile(name, fmt.Appendf(nil, "%s%s\n", xml.Header, data), 0o666)
+}
+
+// newSuite converts the results of one test file.
+func newSuite(f File) suite {
+	tests := f.Tests
+	if f.Err != nil {
+		tests = append(slices.Clip(tests), Result{Name: "the file as a whole", Err: f.Err, Lines: f.Lines})
+	}
+
+	s := suite{Name: f.Path, Tests: len(tests), Time: seconds(f.Took)}
+	for _, t := range tests {
+		tc := testCase{Name: t.Name, Class: f.Path, File: f.Path, Time: seconds(t.Took)}
+		switch {
+		case t.Skipped:
+			s.Skipped++
+			tc.Skipped = new(struct{})
+		case t.Err != nil:
+			s.Failures++
+			tc.Failure = newTestFailure(t.Err)
+		}
+		for _, logLine := range t.Lines {
+			tc.Output += logLine.Text + "\n"
+		}
+		s.Cases = append(s.Cases, tc)
+	}
+	return s
 }
 
 func newTestFailure(err error) *testFailure {

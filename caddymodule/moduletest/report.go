@@ -37,25 +37,7 @@ func (r *Report) File(f File) {
 	}
 
 	for _, test := range f.Tests {
-		switch {
-		case test.Skipped:
-			r.skipped++
-			fmt.Fprintf(
-				r.Out, "  %s %s\n", r.Style.Paint(codeframe.Gray, "-"), r.Style.Paint(codeframe.Gray, test.Name),
-			)
-		case test.Err != nil:
-			r.failed++
-			fmt.Fprintf(r.Out, "  %s %s\n", r.Style.Paint(codeframe.Red, "✗"), test.Name)
-			r.printFailure(f.Path, test.Err)
-		default:
-			r.passed++
-			fmt.Fprintf(
-				r.Out, "  %s %s %s\n", r.Style.Paint(codeframe.Green, "✓"), test.Name,
-				r.Style.Paint(codeframe.Gray, formatDuration(test.Took)),
-			)
-		}
-		testFailed := test.Err != nil
-		r.printLogLines(test.Lines, testFailed)
+		r.printTest(f.Path, test)
 	}
 
 	fileFailed := f.Err != nil
@@ -65,6 +47,26 @@ func (r *Report) File(f File) {
 		r.printFailure(f.Path, f.Err)
 	}
 	r.printLogLines(f.Lines, fileFailed)
+}
+
+// printTest prints the result of one test of the file at path, and counts it.
+func (r *Report) printTest(path string, test Result) {
+	testFailed := test.Err != nil
+	switch {
+	case test.Skipped:
+		r.skipped++
+		name := r.Style.Paint(codeframe.Gray, test.Name)
+		fmt.Fprintf(r.Out, "  %s %s\n", r.Style.Paint(codeframe.Gray, "-"), name)
+	case testFailed:
+		r.failed++
+		fmt.Fprintf(r.Out, "  %s %s\n", r.Style.Paint(codeframe.Red, "✗"), test.Name)
+		r.printFailure(path, test.Err)
+	default:
+		r.passed++
+		took := r.Style.Paint(codeframe.Gray, formatDuration(test.Took))
+		fmt.Fprintf(r.Out, "  %s %s %s\n", r.Style.Paint(codeframe.Green, "✓"), test.Name, took)
+	}
+	r.printLogLines(test.Lines, testFailed)
 }
 
 // End prints the summary.
@@ -115,9 +117,8 @@ func (r *Report) printFailure(path string, err error) {
 		}
 
 		file := filepath.Join(filepath.Dir(path), filepath.FromSlash(e.File))
-		fmt.Fprintf(
-			r.Out, "%s%s\n", indent, r.Style.Paint(codeframe.Gray, fmt.Sprintf("at %s:%d:%d", file, e.Line, e.Column)),
-		)
+		position := fmt.Sprintf("at %s:%d:%d", file, e.Line, e.Column)
+		fmt.Fprintf(r.Out, "%s%s\n", indent, r.Style.Paint(codeframe.Gray, position))
 		r.printExcerpt(file, e.Line, e.Column)
 	}
 }

@@ -44,13 +44,12 @@ func (n *Node) Health(ctx context.Context, namespace, service string) []ServiceH
 	var wg sync.WaitGroup
 	for i, id := range ids {
 		wg.Go(func() {
-			reports[i].Node = n.Store.NameOf(id)
+			report := &reports[i]
+			report.Node = n.Store.NameOf(id)
 			if i == 0 { // this node
-				reports[i].Health, reports[i].Err = n.Gateway.Health(ctx, namespace, service)
+				report.Health, report.Err = n.Gateway.Health(ctx, namespace, service)
 			} else {
-				reports[i].Err = n.Store.Ask(
-					ctx, id, healthSubject, healthQuery{namespace, service}, &reports[i].Health,
-				)
+				report.Err = n.Store.Ask(ctx, id, healthSubject, healthQuery{namespace, service}, &report.Health)
 			}
 		})
 	}
