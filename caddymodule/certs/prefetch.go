@@ -77,14 +77,14 @@ func (k *Keeper) claimDueNames(
 		}
 
 		version := k.domainVersion(domain)
-		last, tried := attempts[name]
-		unchanged := tried && last.config == config && last.version == version
-		retryDue := !last.retryAt.IsZero() && !now.Before(last.retryAt)
-		if unchanged && !retryDue {
-			if !last.retryAt.IsZero() {
-				untilNext = min(untilNext, last.retryAt.Sub(now))
+		if last, tried := attempts[name]; tried && last.config == config && last.version == version {
+			if last.retryAt.IsZero() {
+				continue // nothing is left to do
 			}
-			continue
+			if now.Before(last.retryAt) {
+				untilNext = min(untilNext, last.retryAt.Sub(now))
+				continue
+			}
 		}
 
 		needsNoPrefetch := config.caddyProvidesCertificate(name) ||
@@ -145,10 +145,22 @@ func (k *Keeper) obtainAll(
 	defer stopWatchingLock()
 	defer k.releasePrefetchLock(ctx, lock)
 
+	for i, succeeded := range k.obtainConcurrently(ctx, config, due) {
+		if succeeded {
+			name := due[i]
+			attempts[name] = prefetchAttempt{config: config, version: attempts[name].version} // no retryAt: done
+		}
+	}
+	return 0 // look again at once
+}
+
+// obtainConcurrently calls [Keeper.obtainOne] for up to prefetchConcurrency names at a time, and returns the results
+// in the order of names. It starts no more calls once ctx is done.
+func (k *Keeper) obtainConcurrently(ctx context.Context, config *Config, names []string) []bool {
 	slots := make(chan struct{}, prefetchConcurrency)
-	succeeded := make([]bool, len(due))
+	succeeded := make([]bool, len(names))
 	var wg sync.WaitGroup
-	for i, name := range due {
+	for i, name := range names {
 		select {
 		case slots <- struct{}{}:
 		case <-ctx.Done():
@@ -162,13 +174,7 @@ func (k *Keeper) obtainAll(
 		})
 	}
 	wg.Wait()
-
-	for i, name := range due {
-		if succeeded[i] {
-			attempts[name] = prefetchAttempt{config: config, version: attempts[name].version} // no retryAt: done
-		}
-	}
-	return 0 // look again at once
+	return succeeded
 }
 
 func (k *Keeper) releasePrefetchLock(ctx context.Context, lock interface{ Unlock(context.Context) error }) {

@@ -3,7 +3,6 @@ package command
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,16 +109,23 @@ func readBackup(in io.Reader) (objs []resource.Object, featureLevel int, err err
 		byKind[kind.Name] = append(byKind[kind.Name], obj)
 		return nil
 	})
-	if err == nil && header.WriterLevel > state.FeatureLevel {
-		err = errors.New("it was written by a newer release; check it with that release or a later one")
+	if err != nil {
+		return nil, 0, err
+	}
+	if header.WriterLevel > state.FeatureLevel {
+		return nil, 0, errors.New("it was written by a newer release; check it with that release or a later one")
 	}
 
 	for _, kind := range resource.AllKinds {
 		objs = append(objs, byKind[kind.Name]...)
 	}
-	// Only releases up to LevelLLMTokens write no level in the header. For them, estimate the level from the fields
-	// that the resources use.
-	return objs, cmp.Or(header.WriterLevel, min(levelInUse, state.LevelLLMTokens)), err
+
+	featureLevel = header.WriterLevel
+	if featureLevel == 0 {
+		// Only releases up to LevelLLMTokens write no level. Estimate it from the fields that the resources use.
+		featureLevel = min(levelInUse, state.LevelLLMTokens)
+	}
+	return objs, featureLevel, nil
 }
 
 // validateBackupResources validates the resources of a backup in batches. Later batches may refer to earlier ones, so a
@@ -144,33 +150,14 @@ func validateBackupResources(
 	defer func() { err = errors.Join(err, gw.Close()) }()
 
 	for batchIndex, batch := range batches {
-		changes := make([]change.Change, len(batch))
 		ops := make([]state.Op, len(batch))
-		listed := make(manifest.Resources, len(batch))
 		for i, obj := range batch {
 			if ops[i], err = state.Put(obj, state.Condition{}); err != nil {
 				return findings, err
 			}
-			changes[i] = change.Change{Object: obj, Kept: true} // Kept accepts redacted secrets
-			// Set a distinct Place for each resource. Otherwise identical errors in different resources would be
-			// merged.
-			listed[i] = manifest.Resource{Object: obj, Place: obj.Key().String()}
 		}
 
-		plan, planErr := gw.Writer().Plan(ctx, changes...)
-		if planErr != nil {
-			planErr = listed.AddPlacesTo(planErr)
-		}
-		// findingsOf takes an error's Place for a file name. Here it is the resource's key, so move it into the
-		// message.
-		for _, f := range findingsOf(nil, plan.Warnings, planErr) {
-			if f.File != "" && !strings.HasPrefix(f.Message, f.File) {
-				f.Message = f.File + ": " + f.Message
-			}
-			f.File = ""
-			f.Line = 0
-			findings = append(findings, f)
-		}
+		findings = append(findings, validateBatch(ctx, gw.Writer(), batch)...)
 
 		// Store the batch, so that the later ones can refer to its resources.
 		if batchIndex < len(batches)-1 {
@@ -180,4 +167,32 @@ func validateBackupResources(
 		}
 	}
 	return findings, nil
+}
+
+// validateBatch returns the errors and warnings that storing batch would produce. They have no position in a file.
+func validateBatch(ctx context.Context, w *change.Writer, batch []resource.Object) []finding {
+	changes := make([]change.Change, len(batch))
+	listed := make(manifest.Resources, len(batch))
+	for i, obj := range batch {
+		changes[i] = change.Change{Object: obj, Kept: true} // Kept accepts redacted secrets
+		// Without a distinct Place for each resource, identical errors in different resources would be merged.
+		listed[i] = manifest.Resource{Object: obj, Place: obj.Key().String()}
+	}
+
+	plan, err := w.Plan(ctx, changes...)
+	if err != nil {
+		err = listed.AddPlacesTo(err)
+	}
+
+	// findingsOf takes an error's Place for a file name. Here it is the resource's key, so move it into the message.
+	findings := findingsOf(nil, plan.Warnings, err)
+	for i := range findings {
+		f := &findings[i]
+		if f.File != "" && !strings.HasPrefix(f.Message, f.File) {
+			f.Message = f.File + ": " + f.Message
+		}
+		f.File = ""
+		f.Line = 0
+	}
+	return findings
 }

@@ -45,11 +45,15 @@ func findingsOf(resources manifest.Resources, warnings lint.Findings, err error)
 		findings = append(findings, f)
 	}
 	sortByPosition(findings)
-	warningCount := len(findings)
 	if err == nil {
 		return findings
 	}
+	return append(findings, errorFindings(err, places)...)
+}
 
+// errorFindings returns the individual errors in err, sorted by position.
+func errorFindings(err error, places manifest.Places) []finding {
+	var findings []finding
 	for _, cause := range manifest.SplitErrors(err) {
 		f := errorAtCodePosition(cause.Error(), places)
 		// A position in module code, which has a column, is more precise than that in the resource file.
@@ -60,7 +64,7 @@ func findingsOf(resources manifest.Resources, warnings lint.Findings, err error)
 		}
 		findings = append(findings, f)
 	}
-	sortByPosition(findings[warningCount:])
+	sortByPosition(findings)
 	return findings
 }
 

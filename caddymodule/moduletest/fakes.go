@@ -81,11 +81,13 @@ func (f *fakes) registerServices(all manifest.Resources) {
 			continue
 		}
 		for _, text := range service.URLs {
-			if u, err := url.Parse(text); err == nil {
-				address := cmp.Or(resource.SocketPathOf(text), addressOf(u))
-				if !slices.Contains(f.services[address], service.Name) {
-					f.services[address] = append(f.services[address], service.Name)
-				}
+			u, err := url.Parse(text)
+			if err != nil {
+				continue
+			}
+			address := cmp.Or(resource.SocketPathOf(text), addressOf(u))
+			if !slices.Contains(f.services[address], service.Name) {
+				f.services[address] = append(f.services[address], service.Name)
 			}
 		}
 	}
@@ -174,59 +176,64 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 		u.Scheme = "https"
 	}
 
-	fail := func(v goja.Value, thrownByTest bool) {
-		f.failures = append(f.failures, fakeFailure{error: v, thrownByTest: thrownByTest, text: v.String()})
+	fail := func(failure fakeFailure) {
+		failure.text = failure.error.String()
+		f.failures = append(f.failures, failure)
 		done(fakeResponse{err: errors.New("the fake upstream failed")})
 	}
 
 	fake := f.findFake(conn.Address, r.Header.Get("X-Dgate-Service"))
 	if fake == nil {
-		const thrownByTest = false
-		fail(vm.Error(f.missingFakeError(conn.Address, u)), thrownByTest)
+		fail(fakeFailure{error: vm.Error(f.missingFakeError(conn.Address, u))})
 		return
 	}
 
+	request := fetch.NewRequest(vm, fakeRequestInit(r, u, requestBody))
+	answered := vm.NewFunction("answered", 1, func(call goja.FunctionCall) goja.Value {
+		return f.deliverResult(r.Context(), u, call.Argument(0), done)
+	})
+	failed := vm.NewFunction("failed", 1, func(call goja.FunctionCall) goja.Value {
+		fail(fakeFailure{error: call.Argument(0), thrownByTest: true})
+		return goja.Undefined()
+	})
+	// "call" in gateway.js runs the fake, and passes its result to answered or its exception to failed.
+	gatewayScript.Call(vm, "call", fake, request, answered, failed)
+}
+
+// fakeRequestInit describes the JavaScript Request that a fake receives for r.
+func fakeRequestInit(r *http.Request, u *url.URL, body []byte) fetch.RequestInit {
 	init := fetch.RequestInit{Method: r.Method, URL: u, Header: r.Header, Host: r.Host}
 	init.ClientIP = r.Header.Get("Cf-Connecting-Ip") // the fake sees the client address that the gateway has sent
-	if len(requestBody) > 0 {
-		init.Body = bytes.NewReader(requestBody)
-		init.Size = int64(len(requestBody))
+	if len(body) > 0 {
+		init.Body = bytes.NewReader(body)
+		init.Size = int64(len(body))
 	}
+	return init
+}
 
-	// The JavaScript function "call" in gateway.js runs the fake. It passes the fake's result to "answered", or its
-	// exception to "failed". Each of these callbacks takes one argument.
-	gatewayScript.Call(vm, "call", fake, fetch.NewRequest(vm, init),
-		vm.NewFunction("answered", 1, func(call goja.FunctionCall) goja.Value {
-			// answer is nil unless the value is a JavaScript Response.
-			answer, err := fetch.AnswerOf(r.Context(), call.Argument(0))
-			switch {
-			case errors.Is(err, fetch.ErrNetwork): // the fake simulates a network error
-				done(fakeResponse{err: err})
-			case err != nil:
-				vm.Throw(err)
-			case answer == nil:
-				got := native.TypeName(call.Argument(0))
-				vm.ThrowType("the fake for %s must return a Response, got %s", u, got)
-			case answer.IsStreamedByScript(): // the fake streams its body
-				body := newPipe()
-				// Copy the status and headers, because reading the body (see [fetch.Answer.Pump]) may modify those of
-				// answer.
-				head := &fetch.Answer{Status: answer.Status, Header: answer.Header.Clone()}
-				done(fakeResponse{Answer: head, body: body})
-				return body.fill(vm, answer) // a promise that settles when the whole body is in the pipe
-			case answer.Body == nil:
-				done(fakeResponse{Answer: answer})
-			default:
-				done(fakeResponse{Answer: answer, body: answer.Body})
-			}
-			return goja.Undefined()
-		}),
-		vm.NewFunction("failed", 1, func(call goja.FunctionCall) goja.Value {
-			const thrownByTest = true
-			fail(call.Argument(0), thrownByTest)
-			return goja.Undefined()
-		}),
-	)
+// deliverResult passes what the fake for u has returned to done, or throws if that is not a usable Response. For a
+// streamed body, it returns a promise that settles when the whole body has been passed on, and otherwise undefined.
+func (f *fakes) deliverResult(ctx context.Context, u *url.URL, result goja.Value, done func(fakeResponse)) goja.Value {
+	answer, err := fetch.AnswerOf(ctx, result)
+	switch {
+	case errors.Is(err, fetch.ErrNetwork): // the fake simulates a network error
+		done(fakeResponse{err: err})
+	case err != nil:
+		f.vm.Throw(err)
+	case answer == nil:
+		f.vm.ThrowType("the fake for %s must return a Response, got %s", u, native.TypeName(result))
+	case answer.IsStreamedByScript():
+		body := newPipe()
+		// Copy the status and headers, because [fetch.Answer.Pump] may modify those of answer.
+		head := &fetch.Answer{Status: answer.Status, Header: answer.Header.Clone()}
+		done(fakeResponse{Answer: head, body: body})
+		return body.fill(f.vm, answer)
+	case answer.Body == nil:
+		done(fakeResponse{Answer: answer})
+	default:
+		done(fakeResponse{Answer: answer, body: answer.Body})
+	}
+	return goja.Undefined()
 }
 
 // findFake returns the fake for an address, or nil.

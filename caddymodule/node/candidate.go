@@ -107,17 +107,12 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 		report.Reason = cand.TableError.Error()
 	}
 
-	// This node's counts are final once none of the candidate's requests is in flight. An unattended rehearsal, which
-	// the deploy command starts, also needs its coverage: the summary of what it has tested.
-	idle := cand.Tally.Idle()
-	ownCounts := cand.Tally.Counts()
-	countsOfNodes := []candidate.Counts{ownCounts}
-	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && ownCounts.Coverage == nil
 	report.Nodes = append(report.Nodes, n.Store.ID())
-	if hasEnded && (!idle || awaitsCoverage) {
+	ownCounts, settled := localCounts(cand)
+	countsOfNodes := []candidate.Counts{ownCounts}
+	if hasEnded && !settled {
 		report.Missing = append(report.Missing, n.Store.ID())
 	}
-
 	n.peerCounts.mu.Lock()
 	defer n.peerCounts.mu.Unlock()
 	for _, other := range n.Store.Others() {
@@ -137,6 +132,16 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 	// A canary is pending if a node has stopped it, but the abort is not stored yet.
 	report.Pending = rec.Mode == candidate.Canary && rec.Aborted == "" && report.State != candidate.Running
 	return report
+}
+
+// localCounts returns this node's request counts for cand. They are settled if none of its requests is in flight. An
+// unattended rehearsal, which the deploy command starts, also needs its coverage: the summary of what it has tested.
+func localCounts(cand *gateway.Candidate) (counts candidate.Counts, settled bool) {
+	idle := cand.Tally.Idle()
+	counts = cand.Tally.Counts()
+	rec := cand.Record
+	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && counts.Coverage == nil
+	return counts, idle && !awaitsCoverage
 }
 
 // followCandidates calls followCandidate for each rehearsal or canary that appears in the routing table, until ctx
@@ -184,19 +189,12 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		cand.Tally.SetEarlierTraffic(earlier)
 	}
 
-	// A rehearsal reports which of its changes affect resources in use. An unattended one, which the deploy command has
-	// started, also reports how much it has tested.
 	if cand.Record.Mode == candidate.Rehearsal {
-		usedChanges := n.changesInUse(ctx, cand)
-		cand.Tally.SetChangesInUse(usedChanges)
-		if cand.Record.Unattended {
-			cand.Tally.SetCoverage(n.rehearsalCoverage(ctx, cand, usedChanges))
-		}
+		n.prepareRehearsalReport(ctx, cand)
 	}
 
-	// Look the candidate up again in each round, because the table may have been replaced. cand is nil once the
-	// candidate has been removed.
-	for lastRecord := cand.Record; ctx.Err() == nil; cand = n.Gateway.Table().Candidate(id) {
+	lastRecord := cand.Record
+	for ctx.Err() == nil {
 		if controller != nil && (cand == nil || cand.Record.Aborted != "") {
 			controller.recordEnd(lastRecord, cand)
 			controller = nil
@@ -222,6 +220,19 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		case <-time.After(countsInterval):
 		case <-ctx.Done():
 		}
+
+		// The table may have been replaced. cand is nil once the candidate has been removed.
+		cand = n.Gateway.Table().Candidate(id)
+	}
+}
+
+// prepareRehearsalReport records which of cand's changes affect resources in use. For an unattended rehearsal, which
+// the deploy command has started, it also records how much is tested.
+func (n *Node) prepareRehearsalReport(ctx context.Context, cand *gateway.Candidate) {
+	usedChanges := n.changesInUse(ctx, cand)
+	cand.Tally.SetChangesInUse(usedChanges)
+	if cand.Record.Unattended {
+		cand.Tally.SetCoverage(n.rehearsalCoverage(ctx, cand, usedChanges))
 	}
 }
 
@@ -242,13 +253,15 @@ const inFlightGrace = 2 * time.Second
 // finishIfOver stops cand.Tally from counting once the candidate has ended. It reports whether the request counts are
 // final.
 func finishIfOver(cand *gateway.Candidate) bool {
-	switch now := time.Now(); {
-	case !cand.Record.HasEndedBy(now):
+	now := time.Now()
+	if !cand.Record.HasEndedBy(now) {
 		return false
-	case cand.Record.Mode == candidate.Canary:
+	}
+
+	if cand.Record.Mode == candidate.Canary {
 		const dropOpenRequests = true
 		cand.Tally.Finish(dropOpenRequests, "")
-	default:
+	} else {
 		dropOpenRequests := now.Sub(cand.Record.Ends) > inFlightGrace
 		cand.Tally.Finish(dropOpenRequests, "the request was still open when the rehearsal ended, as a stream may be")
 	}

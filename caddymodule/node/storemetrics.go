@@ -39,8 +39,10 @@ func newStoreMetrics(descs *descList) storeMetrics {
 
 	return storeMetrics{
 		proposals: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "dgate", Subsystem: "store", Name: "proposals_total",
-			Help: "Changes proposed by this node, by result: ok or the error code.",
+			Namespace: "dgate",
+			Subsystem: "store",
+			Name:      "proposals_total",
+			Help:      "Changes proposed by this node, by result: ok or the error code.",
 		}, []string{"result"}),
 		proposalDuration: newHistogram(
 			"proposal_duration_seconds", "Time until a proposed change was applied on this node or rejected.",
@@ -48,8 +50,10 @@ func newStoreMetrics(descs *descList) storeMetrics {
 		applyDuration: newHistogram("apply_duration_seconds", "Time taken to apply a batch of changes."),
 
 		forwarded: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: "dgate", Subsystem: "store", Name: "forwarded_proposals_total",
-			Help: "Changes that this node forwarded to the leader.",
+			Namespace: "dgate",
+			Subsystem: "store",
+			Name:      "forwarded_proposals_total",
+			Help:      "Changes that this node forwarded to the leader.",
 		}),
 		cluster: newClusterMetrics(descs),
 
