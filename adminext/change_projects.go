@@ -21,10 +21,8 @@ type projectSummary struct {
 	Members    int      `json:"members"`
 }
 
-// listProjects derives the projects from their members, because nothing else is stored about them.
+// listProjects responds with the projects that the caller may see, optionally only those with members in one namespace.
 func listProjects(c *call) (*reply, error) {
-	memberCounts := map[string]int{}
-	namespaces := map[string]map[string]bool{}
 	onlyNamespace := c.r.URL.Query().Get("namespace")
 	if onlyNamespace == allNamespaces {
 		onlyNamespace = ""
@@ -34,7 +32,13 @@ func listProjects(c *call) (*reply, error) {
 			return nil, err
 		}
 	}
+	return okReply(c.summarizeProjects(onlyNamespace))
+}
 
+// summarizeProjects derives the projects, sorted by name, from their members, because nothing else is stored about
+// them. It counts the members that the caller may read in onlyNamespace, or in all namespaces if that is empty.
+func (c *call) summarizeProjects(onlyNamespace string) ([]projectSummary, error) {
+	byName := map[string]*projectSummary{}
 	err := change.EachProjectMember(c.db, func(project string, rec state.Record) {
 		namespace := rec.Key.Namespace
 		if rec.Key.Kind == "namespace" {
@@ -44,25 +48,24 @@ func listProjects(c *call) (*reply, error) {
 			return
 		}
 
-		memberCounts[project]++
-		if memberCounts[project] == 1 {
-			namespaces[project] = map[string]bool{}
+		summary := byName[project]
+		if summary == nil {
+			summary = &projectSummary{Name: project, Namespaces: []string{}} // JSON would encode nil as null
+			byName[project] = summary
 		}
-		if namespace != "" {
-			namespaces[project][namespace] = true
+		summary.Members++
+		if namespace != "" && !slices.Contains(summary.Namespaces, namespace) {
+			summary.Namespaces = append(summary.Namespaces, namespace)
 		}
 	})
 
 	list := []projectSummary{}
-	for _, name := range slices.Sorted(maps.Keys(memberCounts)) {
-		names := slices.Sorted(maps.Keys(namespaces[name]))
-		list = append(list, projectSummary{
-			Name:       name,
-			Namespaces: append([]string{}, names...), // not nil, which JSON would encode as null
-			Members:    memberCounts[name],
-		})
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		summary := byName[name]
+		slices.Sort(summary.Namespaces)
+		list = append(list, *summary)
 	}
-	return okReply(list, err)
+	return list, err
 }
 
 // compareBatch says which operations of a batch would have an effect. It changes nothing, with or without dryRun.
@@ -87,6 +90,23 @@ func listUnlisted(c *call) (*reply, error) {
 		return nil, resource.Errorf(resource.BadRequest, "invalid body: %v", err)
 	}
 
+	listed, err := listedKeys(listing)
+	if err != nil {
+		return nil, err
+	}
+
+	if listing.Project == "" {
+		return okReply(c.unlistedFromFiles(listed))
+	}
+	project, err := resource.ProjectID(listing.Project, "")
+	if err != nil {
+		return nil, resource.ValidationError(err)
+	}
+	return c.unlistedMembers(project, listed)
+}
+
+// listedKeys returns the set of resources in a listing. It rejects a kind that is not given by its exact name.
+func listedKeys(listing adminapi.Listing) (map[resource.Key]bool, error) {
 	listed := map[resource.Key]bool{}
 	for kind, namespaces := range listing.Listed {
 		if k, ok := resource.KindByName(kind); !ok || k.Name != kind {
@@ -98,15 +118,7 @@ func listUnlisted(c *call) (*reply, error) {
 			}
 		}
 	}
-
-	if listing.Project == "" {
-		return okReply(c.unlistedFromFiles(listed))
-	}
-	project, err := resource.ProjectID(listing.Project, "")
-	if err != nil {
-		return nil, resource.ValidationError(err)
-	}
-	return c.unlistedMembers(project, listed)
+	return listed, nil
 }
 
 // unlistedMembers responds with the deletions that would remove the members of a project that are not listed. A member
@@ -141,9 +153,8 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 		effects[i].Version = ch.If.Version
 	}
 	body := adminapi.Applied{Index: c.db.VersionOfEntry(c.db.AppliedIndex()), Results: effects}
-	return c.replyWithWarnings(
-		http.StatusOK, body, slices.Concat(dependencyWarnings, deniedWarnings).LimitPerRule(),
-	), nil
+	warnings := slices.Concat(dependencyWarnings, deniedWarnings).LimitPerRule()
+	return c.replyWithWarnings(http.StatusOK, body, warnings), nil
 }
 
 // unlistedFromFiles returns the resources that are not in listed and belong to no project, but that were stored from a
@@ -157,33 +168,49 @@ func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied
 				return err
 			}
 
-			fromFile := tx.Source == "file"
-			for _, revision := range tx.Changes {
-				if settled[revision.Key] {
-					continue
-				}
-				// Older transactions do not matter once the resource is known to come from a file. Nor do those before
-				// its creation, when the name belonged to another resource.
-				settled[revision.Key] = fromFile || !revision.Before.Exists()
-				if !fromFile || c.rights.checkRead(revision.Key) != nil {
-					continue
-				}
-
-				rec, found, err := r.Get(revision.Key)
-				if err != nil {
-					return err
-				}
-				if found && resource.ProjectOf(rec.Data) == "" {
-					body.Results = append(body.Results, adminapi.Effect{
-						Kind:    revision.Key.Kind,
-						Key:     revision.Key.Fields(),
-						Action:  adminapi.Unchanged,
-						Version: rec.Version,
-					})
-				}
+			effects, err := c.unlistedInTransaction(r, tx, settled)
+			body.Results = append(body.Results, effects...)
+			if err != nil {
+				return err
 			}
 		}
 		return nil
 	})
 	return body, err
+}
+
+// unlistedInTransaction returns the resources that tx stored from a file, that still exist outside any project, and
+// that the caller may read. It skips the resources in settled, and adds those whose older transactions do not matter.
+func (c *call) unlistedInTransaction(
+	r *state.Reader, tx *state.Transaction, settled map[resource.Key]bool,
+) ([]adminapi.Effect, error) {
+	fromFile := tx.Source == "file"
+
+	var effects []adminapi.Effect
+	for _, revision := range tx.Changes {
+		key := revision.Key
+		if settled[key] {
+			continue
+		}
+		// Older transactions do not matter once the resource is known to come from a file. Nor do those before its
+		// creation, when the name belonged to another resource.
+		settled[key] = fromFile || !revision.Before.Exists()
+		if !fromFile || c.rights.checkRead(key) != nil {
+			continue
+		}
+
+		rec, found, err := r.Get(key)
+		if err != nil {
+			return effects, err
+		}
+		if found && resource.ProjectOf(rec.Data) == "" {
+			effects = append(effects, adminapi.Effect{
+				Kind:    key.Kind,
+				Key:     key.Fields(),
+				Action:  adminapi.Unchanged,
+				Version: rec.Version,
+			})
+		}
+	}
+	return effects, nil
 }

@@ -405,131 +405,160 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 // legacySuffix ends the summaries of the endpoints that exist for compatibility.
 const legacySuffix = ", as in the original DGate"
 
+// The parameters of operations that read or change one resource. Lists of parameter names are separated by spaces.
+// These begin with one, so that they can be appended to others.
+const (
+	readParams  = " If-Match If-None-Match"
+	writeParams = " If-Match If-None-Match strict ignore"
+)
+
+// kindAddressing holds the paths and parameters that select the resources of a kind.
+type kindAddressing struct {
+	base        string // the path without key fields
+	fullPath    string // the path with all key fields
+	shortPath   string // the path with only the last key field
+	scopeParams string // the other key fields, as query parameters
+	keyContent  object // the content of a request body that holds the key fields
+}
+
+// addressingOf derives the paths and parameters of a kind from its key fields.
+func addressingOf(kind *resource.Kind) kindAddressing {
+	fields := kind.KeyFields()
+	last := len(fields) - 1
+	base := "/api/v1/" + kind.Name
+	return kindAddressing{
+		base:        base,
+		fullPath:    base + "/{" + strings.Join(fields, "}/{") + "}",
+		shortPath:   base + "/{" + fields[last] + "}",
+		scopeParams: strings.Join(fields[:last], " "),
+		keyContent: jsonContent(object{
+			"type":                 "object",
+			"additionalProperties": true,
+			"description":          "The resource's " + strings.Join(fields, ", ") + ".",
+		}),
+	}
+}
+
 // addKindOperations adds the OpenAPI operations for a resource kind to all, keyed by method and path.
 func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resource.Kind) {
-	// Lists of parameter names are separated by spaces. These begin with one, so that they can be appended to others.
-	const readParams = " If-Match If-None-Match"
-	const writeParams = " If-Match If-None-Match strict ignore"
-
-	fields := kind.KeyFields()
+	addr := addressingOf(kind)
 	name := schemas.PascalCase(kind.Name)
 	aKind := " a " + kind.Name
-	base := "/api/v1/" + kind.Name
-	fullPath := base + "/{" + strings.Join(fields, "}/{") + "}"
-	shortPath := base + "/{" + fields[len(fields)-1] + "}" // the other key fields are query parameters
-	scopeParams := strings.Join(fields[:len(fields)-1], " ")
 
 	body := requiredBody(d.InputResource(kind))
 	oneResource := d.envelopeContent(d.StoredResource(kind))
 	list := d.listContent(d.StoredResource(kind))
 	deleted := responses{legacyQuirksOf(kind.Name).deletedStatus: nil}
-	keyContent := jsonContent(object{
-		"type":                 "object",
-		"additionalProperties": true,
-		"description":          "The resource's " + strings.Join(fields, ", ") + ".",
-	})
 
-	filters := scopeParams
+	filters := addr.scopeParams
 	if kind.Name == "key" {
 		filters += " consumer"
 	}
 
-	all["GET "+base] = operation{
+	all["GET "+addr.base] = operation{
 		id:         "list" + schemas.PascalCase(kind.Plural),
 		summary:    "List " + kind.Plural,
 		parameters: filters,
 		responses:  responses{200: list},
 	}
-	all["PUT "+base] = operation{
+	all["PUT "+addr.base] = operation{
 		id:         "put" + name + "ByBody",
 		summary:    "Store" + aKind + legacySuffix,
 		parameters: writeParams,
 		request:    body,
 		responses:  responses{201: list},
 	}
-	all["DELETE "+base] = operation{
+	all["DELETE "+addr.base] = operation{
 		id:         "delete" + name + "ByBody",
 		summary:    "Delete" + aKind + legacySuffix,
 		parameters: writeParams,
-		request:    object{"required": true, "content": keyContent},
+		request:    object{"required": true, "content": addr.keyContent},
 		responses:  deleted,
 	}
-	all["GET "+shortPath] = operation{
+	all["GET "+addr.shortPath] = operation{
 		id:         "get" + name + "ByQuery",
 		summary:    "Get" + aKind + legacySuffix,
-		parameters: scopeParams + readParams,
+		parameters: addr.scopeParams + readParams,
 		responses:  responses{200: oneResource, 304: nil},
 	}
-	all["DELETE "+shortPath] = operation{
+	all["DELETE "+addr.shortPath] = operation{
 		id:         "delete" + name + "ByQuery",
 		summary:    "Delete" + aKind + legacySuffix,
-		parameters: scopeParams + writeParams,
+		parameters: addr.scopeParams + writeParams,
 		responses:  deleted,
 	}
 
 	// If the key has only one field, the full and short paths are the same, so these entries replace the two above.
-	all["GET "+fullPath] = operation{
+	all["GET "+addr.fullPath] = operation{
 		id:         "get" + name,
 		summary:    "Get" + aKind,
 		parameters: readParams,
 		responses:  responses{200: oneResource, 304: nil},
 	}
-	all["PUT "+fullPath] = operation{
+	all["PUT "+addr.fullPath] = operation{
 		id:         "put" + name,
 		summary:    "Create or replace" + aKind,
 		parameters: writeParams,
 		request:    body,
 		responses:  responses{200: oneResource, 201: oneResource},
 	}
-	all["DELETE "+fullPath] = operation{
+	all["DELETE "+addr.fullPath] = operation{
 		id:         "delete" + name,
 		summary:    "Delete" + aKind,
 		parameters: writeParams,
 		responses:  responses{204: nil},
 	}
 
-	if kind.Scope != resource.InCollection {
-		return
+	if kind.Scope == resource.InCollection {
+		d.addDocumentOperations(all, kind)
 	}
+}
 
-	// The resources in a collection are documents. They have more endpoints, and some replace the entries above.
+// addDocumentOperations adds the operations that only documents, the resources in a collection, have. Some of them
+// replace entries of [schemaDescriber.addKindOperations].
+func (d schemaDescriber) addDocumentOperations(all map[string]operation, kind *resource.Kind) {
+	addr := addressingOf(kind)
+	aKind := " a " + kind.Name
+
 	dataBody := requiredBody(object{"description": "The document's data."})
+	oneResource := d.envelopeContent(d.StoredResource(kind))
 	items := schemas.Array(d.StoredResource(kind))
 	page := jsonContent(d.OutputSchemaWith(documentsBody{}, object{"data": items, "documents": items}))
-	all["GET "+base+"/{namespace}/{collection}"] = operation{
+
+	all["GET "+addr.base+"/{namespace}/{collection}"] = operation{
 		id:         "listDocuments",
 		summary:    "List documents in id order",
 		parameters: "limit offset after",
-		responses:  responses{200: list},
+		responses:  responses{200: d.listContent(d.StoredResource(kind))},
 	}
-	all["GET "+base] = operation{
+	all["GET "+addr.base] = operation{
 		id:         "listDocumentsByQuery",
 		summary:    "List public documents" + legacySuffix,
-		parameters: scopeParams + " limit offset after",
+		parameters: addr.scopeParams + " limit offset after",
 		responses:  responses{200: page},
 	}
-	all["PUT "+base] = operation{
+	all["PUT "+addr.base] = operation{
 		id:         "putDocumentByBody",
 		summary:    "Store" + aKind + legacySuffix,
 		parameters: writeParams,
-		request:    body,
+		request:    requiredBody(d.InputResource(kind)),
 		responses:  responses{201: oneResource},
 	}
-	all["DELETE "+base] = operation{
+	all["DELETE "+addr.base] = operation{
 		id:         "deleteDocuments",
 		summary:    "Delete the document in the body, or else all of the collection",
-		parameters: scopeParams + writeParams,
-		request:    object{"content": keyContent},
-		responses:  deleted,
+		parameters: addr.scopeParams + writeParams,
+		request:    object{"content": addr.keyContent},
+		responses:  responses{legacyQuirksOf(kind.Name).deletedStatus: nil},
 	}
-	all["PUT "+shortPath] = operation{
+	all["PUT "+addr.shortPath] = operation{
 		id:         "putDocumentByQuery",
 		summary:    "Store" + aKind + legacySuffix,
-		parameters: scopeParams + " expiresAt" + writeParams,
+		parameters: addr.scopeParams + " expiresAt" + writeParams,
 		request:    dataBody,
 		responses:  responses{201: oneResource},
 	}
-	all["PUT "+fullPath] = operation{
+	all["PUT "+addr.fullPath] = operation{
 		id:         "putDocument",
 		summary:    "Create or replace" + aKind,
 		parameters: "expiresAt" + writeParams,
