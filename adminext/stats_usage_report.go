@@ -28,7 +28,8 @@ var usageParams = map[string][]string{
 
 func checkUsageParams(query url.Values) error {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		switch choices, known := usageParams[name]; {
+		choices, known := usageParams[name]
+		switch {
 		case !known:
 			return badParam("unknown parameter %q: use namespace, period, by or format", name)
 		case len(query[name]) > 1:
@@ -102,18 +103,7 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 		newEncoder = newUsageCSVEncoder
 		mediaType = "text/csv; charset=utf-8"
 	}
-
-	header := c.w.Header()
-	header.Set("Content-Type", mediaType)
-	header.Set("Cache-Control", "no-store")
-	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("X-DGate-Index", strconv.FormatUint(c.indexForHeader(), 10))
-	for _, node := range report.MissingNodes { // their latest counts may be absent
-		header.Add(adminapi.MissingHeader, node)
-	}
-	for _, gap := range report.Gaps { // other reasons why the report is incomplete
-		header.Add(adminapi.IncompleteHeader, gap)
-	}
+	c.setUsageReportHeaders(report, mediaType)
 
 	out := bufio.NewWriterSize(c.w, 64<<10) // writes need no error checks: Flush returns the first error
 	write, end := newEncoder(out)
@@ -143,6 +133,21 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 	}
 	end()
 	_ = out.Flush() // an error means that the client has disconnected
+}
+
+// setUsageReportHeaders sets the response headers of a report, including those that say why it may be incomplete.
+func (c *call) setUsageReportHeaders(report adminapi.UsageReport, mediaType string) {
+	header := c.w.Header()
+	header.Set("Content-Type", mediaType)
+	header.Set("Cache-Control", "no-store")
+	header.Set("X-Content-Type-Options", "nosniff")
+	header.Set("X-DGate-Index", strconv.FormatUint(c.indexForHeader(), 10))
+	for _, node := range report.MissingNodes {
+		header.Add(adminapi.MissingHeader, node)
+	}
+	for _, gap := range report.Gaps {
+		header.Add(adminapi.IncompleteHeader, gap)
+	}
 }
 
 // splitByPlan wraps write, so that it writes one row for each plan in a consumer's usage.

@@ -46,18 +46,8 @@ func (k *Keeper) cancelHandshakeIfIssuanceFails(ctx context.Context, storage cer
 	k.waitingHandshakes.Store(ctx, name)
 	go func() {
 		defer k.waitingHandshakes.Delete(ctx)
-		tick := time.NewTicker(leaderTimeout)
-		defer tick.Stop()
-		for leaderlessPolls := 0; leaderlessPolls < maxLeaderlessPolls; {
-			select {
-			case <-ctx.Done(): // the handshake has ended
-				return
-			case <-tick.C:
-				leaderlessPolls++
-				if k.hasLeader(storage) {
-					leaderlessPolls = 0
-				}
-			}
+		if !k.waitUntilLeaderless(ctx, storage) {
+			return
 		}
 
 		// Record why the certificate is missing. The refusal lasts only until now, so the next attempt need not wait.
@@ -65,6 +55,29 @@ func (k *Keeper) cancelHandshakeIfIssuanceFails(ctx context.Context, storage cer
 		k.issuances.RecordLocalRefusal(name, time.Now(), errNoLeader.Error(), time.Now(), noDomainVersion)
 		cancel()
 	}()
+}
+
+// waitUntilLeaderless returns true once maxLeaderlessPolls consecutive polls have found no Raft leader, or false if ctx
+// ends first.
+func (k *Keeper) waitUntilLeaderless(ctx context.Context, storage certmagic.Storage) bool {
+	tick := time.NewTicker(leaderTimeout)
+	defer tick.Stop()
+
+	leaderlessPolls := 0
+	for leaderlessPolls < maxLeaderlessPolls {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-tick.C:
+		}
+
+		if k.hasLeader(storage) {
+			leaderlessPolls = 0
+		} else {
+			leaderlessPolls++
+		}
+	}
+	return true
 }
 
 // cancelHandshakes cancels the handshakes that are waiting for the certificate for name.

@@ -37,64 +37,81 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 	}
 
 	c := new(Cluster)
-	stringOptions := map[string]*string{
-		"name": &c.Name, "node_name": &c.NodeName, "secret": &c.Secret, "token": &c.Token,
-		"listen": &c.Listen, "advertise": &c.Advertise, "role": &c.Role,
-	}
-
 	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		option := d.Val()
-		if option != "join" {
+		if d.Val() != "join" {
 			if err := seenOptions.Check(d); err != nil { // rejects a repeated option
 				return nil, err
 			}
 		}
-
-		if field, ok := stringOptions[option]; ok {
-			if !d.AllArgs(field) {
-				return nil, d.ArgErr()
-			}
-			continue
-		}
-
-		var err error
-		switch option {
-		case "secret_previous":
-			c.SecretPrevious, err = handlers.List(d) // List reads one or more arguments
-		case "join":
-			var addresses []string
-			addresses, err = handlers.List(d)
-			c.Join = append(c.Join, addresses...)
-		case "expect":
-			var text string
-			if !d.AllArgs(&text) {
-				return nil, d.ArgErr()
-			}
-			if c.Expect, err = strconv.Atoi(text); err != nil || c.Expect < 1 {
-				err = d.Errf("expect must be 1, 3 or 5, the number of nodes that bootstrap the cluster, not %q", text)
-			}
-		case "leave_on_exit":
-			c.LeaveOnExit, err = parseOnOff(d)
-		case "tls":
-			c.TLS, err = unmarshalTLS(d)
-		default:
-			err = d.Errf(
-				"unrecognized cluster option %q; available: name, node_name, secret, secret_previous, token, listen, advertise, join, expect, role, leave_on_exit and tls",
-				option,
-			)
-		}
-		if err != nil {
+		if err := c.unmarshalOption(d); err != nil {
 			return nil, err
 		}
 	}
 	return c, nil
 }
 
+// unmarshalOption parses the option of the cluster block that d is at.
+func (c *Cluster) unmarshalOption(d *caddyfile.Dispenser) error {
+	stringOptions := map[string]*string{
+		"name":      &c.Name,
+		"node_name": &c.NodeName,
+		"secret":    &c.Secret,
+		"token":     &c.Token,
+		"listen":    &c.Listen,
+		"advertise": &c.Advertise,
+		"role":      &c.Role,
+	}
+	option := d.Val()
+	if field, ok := stringOptions[option]; ok {
+		if !d.AllArgs(field) {
+			return d.ArgErr()
+		}
+		return nil
+	}
+
+	var err error
+	switch option {
+	case "secret_previous":
+		c.SecretPrevious, err = handlers.List(d) // List reads one or more arguments
+	case "join":
+		var addresses []string
+		addresses, err = handlers.List(d)
+		c.Join = append(c.Join, addresses...)
+	case "expect":
+		c.Expect, err = parseExpect(d)
+	case "leave_on_exit":
+		c.LeaveOnExit, err = parseOnOff(d)
+	case "tls":
+		c.TLS, err = unmarshalTLS(d)
+	default:
+		err = d.Errf(
+			"unrecognized cluster option %q; available: name, node_name, secret, secret_previous, token, listen, advertise, join, expect, role, leave_on_exit and tls",
+			option,
+		)
+	}
+	return err
+}
+
+// parseExpect parses the argument of the expect option. It checks only that the number is positive.
+func parseExpect(d *caddyfile.Dispenser) (int, error) {
+	var text string
+	if !d.AllArgs(&text) {
+		return 0, d.ArgErr()
+	}
+
+	nodes, err := strconv.Atoi(text)
+	if err != nil || nodes < 1 {
+		return 0, d.Errf("expect must be 1, 3 or 5, the number of nodes that bootstrap the cluster, not %q", text)
+	}
+	return nodes, nil
+}
+
 // parseOnOff parses on or off. No argument means on.
 func parseOnOff(d *caddyfile.Dispenser) (bool, error) {
 	option := d.Val()
-	switch args := d.RemainingArgs(); {
+	args := d.RemainingArgs()
+	switch {
 	case len(args) == 0, len(args) == 1 && args[0] == "on":
 		return true, nil
 	case len(args) == 1 && args[0] == "off":

@@ -36,25 +36,26 @@ import (
 
 func init() {
 	caddycmd.RegisterCommand(caddycmd.Command{
-		Name:  "dgate",
-		Usage: "[--admin <address>] <command> [<args...>]",
-		Short: "Manages the resources of a running DGate gateway",
-		Long:  "The commands are those of dgate-cli; run caddy dgate without arguments to see them.",
-		CobraFunc: func(cmd *cobra.Command) {
-			program := cli.Program{Name: "caddy dgate", Commands: commands}
-			cmd.DisableFlagParsing = true // dgate-cli parses its own flags
-			cmd.ValidArgsFunction = func(
-				cmd *cobra.Command, args []string, word string,
-			) ([]cobra.Completion, cobra.ShellCompDirective) {
-				return program.Complete(cmd.Context(), args, word)
-			}
-			cmd.Run = func(cmd *cobra.Command, args []string) {
-				if code := program.Run(cmd.Context(), args, os.Stdin, os.Stdout, os.Stderr); code != 0 {
-					os.Exit(code) //nolint:forbidigo // this is the main of the command, and has exit codes of its own
-				}
-			}
-		},
+		Name:      "dgate",
+		Usage:     "[--admin <address>] <command> [<args...>]",
+		Short:     "Manages the resources of a running DGate gateway",
+		Long:      "The commands are those of dgate-cli; run caddy dgate without arguments to see them.",
+		CobraFunc: delegateToCLI,
 	})
+}
+
+// delegateToCLI makes cmd pass its arguments, and requests for shell completion, to dgate-cli.
+func delegateToCLI(cmd *cobra.Command) {
+	program := cli.Program{Name: "caddy dgate", Commands: commands}
+	cmd.DisableFlagParsing = true // dgate-cli parses its own flags
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		return program.Complete(cmd.Context(), args, word)
+	}
+	cmd.Run = func(cmd *cobra.Command, args []string) {
+		if code := program.Run(cmd.Context(), args, os.Stdin, os.Stdout, os.Stderr); code != 0 {
+			os.Exit(code) //nolint:forbidigo // this is the main of the command, and has exit codes of its own
+		}
+	}
 }
 
 // commands returns the subcommands that `caddy dgate` offers in addition to those of dgate-cli.

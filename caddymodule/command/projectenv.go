@@ -18,25 +18,40 @@ const envfileUsage = envfile.Usage + ` (default: the project's .env; "" for none
 // findEnvFile returns the nearest .env file in dir or its ancestors, or "". A directory is searched only if it is
 // within one of roots, is within the working directory, or contains a resources.yaml.
 func findEnvFile(dir string, roots []string) string {
-	dir, _ = filepath.Abs(dir) // on error, dir is empty and matches no root
-	isWithin := func(root string) bool {
-		root, _ = filepath.Abs(root)
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return ""
+	}
+
+	for {
+		if isProjectDir(dir, roots) {
+			name := filepath.Join(dir, ".env")
+			if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
+				return name
+			}
+		}
+
+		parent := filepath.Dir(dir)
+		if parent == dir {
+			return ""
+		}
+		dir = parent
+	}
+}
+
+// isProjectDir reports whether the absolute path dir contains a resources.yaml, or is within the working directory or
+// one of roots.
+func isProjectDir(dir string, roots []string) bool {
+	if _, err := os.Stat(filepath.Join(dir, "resources.yaml")); err == nil {
+		return true
+	}
+
+	containsDir := func(root string) bool {
+		root, _ = filepath.Abs(root) // on error, root is empty and Rel fails
 		rel, err := filepath.Rel(root, dir)
 		return err == nil && filepath.IsLocal(rel)
 	}
-
-	// The loop ends at the root directory, which is its own parent.
-	for last := ""; dir != last; last, dir = dir, filepath.Dir(dir) {
-		_, statErr := os.Stat(filepath.Join(dir, "resources.yaml"))
-		if statErr != nil && !isWithin(".") && !slices.ContainsFunc(roots, isWithin) {
-			continue
-		}
-		name := filepath.Join(dir, ".env")
-		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-			return name
-		}
-	}
-	return ""
+	return containsDir(".") || slices.ContainsFunc(roots, containsDir)
 }
 
 // readProjectEnv reads the variables of a .env file found by [findEnvFile]. A variable that the process environment

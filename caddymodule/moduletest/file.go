@@ -70,7 +70,8 @@ func (f *file) newEngine() *js.Engine {
 		Limiter:   ratelimit.New(),
 	}
 	return js.NewEngine(js.Options{
-		Hooks: []string{test.Run}, Globals: host.Globals(deps),
+		Hooks:   []string{test.Run},
+		Globals: host.Globals(deps),
 		Modules: append(host.Modules(deps), test.Module(f.newGateway), test.Runner()),
 	})
 }
@@ -96,13 +97,15 @@ func (f *file) load(ctx context.Context, timeout time.Duration) error {
 }
 
 // replaceVM replaces a VM that can no longer run. The file's variables and gateways are discarded with it.
-func (f *file) replaceVM(ctx context.Context) (err error) {
-	err = f.closeGateways(func(*gateway) bool { return true })
+func (f *file) replaceVM(ctx context.Context) error {
+	err := f.closeGateways(func(*gateway) bool { return true })
 	f.pool.Put(f.vm)
 	f.vm = nil
-	if err == nil {
-		f.vm, err = f.pool.Get(ctx)
+	if err != nil {
+		return err
 	}
+
+	f.vm, err = f.pool.Get(ctx)
 	return err
 }
 
@@ -183,20 +186,27 @@ func (f *file) runTest(ctx context.Context, testIndex int) error {
 
 	testCall := f.vm.CallNumber() // the VM's number for this test's run
 	run.End()
-	for _, g := range f.gateways {
-		// A failure after the response, as in ctx.waitUntil, also fails the test.
-		err = cmp.Or(err, g.fakes.takeLateFailure())
-	}
-
-	// Gateways that the test has created end with it.
-	err = cmp.Or(err, f.closeGateways(func(g *gateway) bool { return g.creatorCall == testCall }))
+	err = cmp.Or(err, f.cleanUpAfterTest(testCall))
 
 	// A VM that has been interrupted, by a limit, a panic or cancellation, cannot run the next test.
 	switch js.KindOf(err) {
 	case js.CPU, js.Timeout, js.Heap, js.Stack, js.Panic, js.Cancelled:
-		return cmp.Or(f.replaceVM(ctx), err)
+		if replaceErr := f.replaceVM(ctx); replaceErr != nil {
+			return replaceErr
+		}
 	}
 	return err
+}
+
+// cleanUpAfterTest collects the failures that happened after a response, as in ctx.waitUntil, and closes the gateways
+// that the VM's call testCall has created. It returns the first error.
+func (f *file) cleanUpAfterTest(testCall uint64) error {
+	var errs []error
+	for _, g := range f.gateways {
+		errs = append(errs, g.fakes.takeLateFailure())
+	}
+	closeErr := f.closeGateways(func(g *gateway) bool { return g.creatorCall == testCall })
+	return cmp.Or(append(errs, closeErr)...)
 }
 
 // unhandledRejections returns the unhandled promise rejections of a test.

@@ -74,18 +74,24 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		result.Took = time.Since(began)
 	}()
 
-	result.Err = f.load(ctx, r.Timeout)
-	if result.Err != nil {
-		return result
+	result.Tests, result.Err = r.runTests(ctx, f, logs)
+	return result
+}
+
+// runTests loads f, and runs the tests that match the filter. An error means that the file could not be loaded; the
+// failures of tests are in their results.
+func (r Runner) runTests(ctx context.Context, f *file, logs *observer.ObservedLogs) ([]Result, error) {
+	if err := f.load(ctx, r.Timeout); err != nil {
+		return nil, err
 	}
 	tests, err := f.listTests(ctx)
 	if err != nil {
-		result.Err = err
-		return result
+		return nil, err
 	}
 
 	// If any test is marked with only, all others are skipped.
 	hasOnly := slices.ContainsFunc(tests, func(t test.Test) bool { return t.Mode == "only" })
+	var results []Result
 	for testIndex, t := range tests {
 		if !strings.Contains(t.Name, r.Filter) {
 			continue
@@ -98,9 +104,9 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 			res.Lines = append(takeLoggedLines(logs), f.missingSecretsHint(res.Err)...)
 			res.Took = time.Since(began)
 		}
-		result.Tests = append(result.Tests, res)
+		results = append(results, res)
 	}
-	return result
+	return results, nil
 }
 
 // testFilePattern matches the names of files with tests.
@@ -110,23 +116,11 @@ var testFilePattern = regexp.MustCompile(`(?i)\.test\.([cm]?[jt]s|[jt]sx)$`)
 // named like a test.
 func Find(paths []string) (files []string, err error) {
 	for _, path := range paths {
-		err := filepath.WalkDir(path, func(name string, d fs.DirEntry, err error) error {
-			switch {
-			case err != nil:
-				return err
-			case d.IsDir() && name != path && belongsToTool(d.Name()):
-				return filepath.SkipDir
-			case !d.IsDir() && (name == path || testFilePattern.MatchString(name)):
-				files = append(files, filepath.Clean(name))
-			}
-			return nil
-		})
-		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-			err = fmt.Errorf("%s: %w", pathErr.Path, pathErr.Err) // without the name of the system call
-		}
+		found, err := findUnder(path)
 		if err != nil {
 			return nil, err
 		}
+		files = append(files, found...)
 	}
 
 	if len(files) == 0 {
@@ -134,6 +128,27 @@ func Find(paths []string) (files []string, err error) {
 	}
 	slices.Sort(files)
 	return slices.Compact(files), nil
+}
+
+// findUnder is [Find] for one path. Finding no file is not an error.
+func findUnder(path string) ([]string, error) {
+	var files []string
+	err := filepath.WalkDir(path, func(name string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.IsDir() && name != path && belongsToTool(d.Name()) {
+			return filepath.SkipDir
+		}
+		if !d.IsDir() && (name == path || testFilePattern.MatchString(name)) {
+			files = append(files, filepath.Clean(name))
+		}
+		return nil
+	})
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		return nil, fmt.Errorf("%s: %w", pathErr.Path, pathErr.Err) // without the name of the system call
+	}
+	return files, err
 }
 
 // None returns an error that explains why the files had no tests to run.

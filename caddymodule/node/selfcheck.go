@@ -139,13 +139,9 @@ func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	var wg sync.WaitGroup
 	for _, id := range n.Store.Others() {
 		wg.Go(func() {
-			var check PeerCheck
-			if err := n.Store.Ask(ctx, id, selfCheckSubject, nil, &check); err != nil {
-				// NotFound means that the peer's release has no self-check. Any other error leaves the peer out.
-				if resource.CodeOf(err) != resource.NotFound {
-					return
-				}
-				check = PeerCheck{Applied: math.MaxUint64, Serving: true} // so it counts as up to date and healthy
+			check, err := n.askSelfCheck(ctx, id)
+			if err != nil {
+				return // the peer is left out
 			}
 
 			mu.Lock()
@@ -155,6 +151,16 @@ func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	}
 	wg.Wait()
 	return checks
+}
+
+// askSelfCheck asks a peer for its self-check. A peer whose release has none counts as up to date and healthy.
+func (n *Node) askSelfCheck(ctx context.Context, id string) (PeerCheck, error) {
+	var check PeerCheck
+	err := n.Store.Ask(ctx, id, selfCheckSubject, nil, &check)
+	if err != nil && resource.CodeOf(err) == resource.NotFound {
+		return PeerCheck{Applied: math.MaxUint64, Serving: true}, nil
+	}
+	return check, err
 }
 
 // Comparison is the result of comparing this node's faults with those of its peers.
