@@ -56,17 +56,23 @@ func (c *call) instancesKey() resource.Key {
 // listInstances responds with the lists of instances in a namespace, or in all that the caller may see.
 func listInstances(c *call) (*reply, error) {
 	namespace := c.r.URL.Query().Get("namespace")
-	if namespace == "" || namespace == resource.AllNamespaces {
-		namespace = "" // lists all namespaces
-	} else if err := c.rights.checkNamespace(namespace); err != nil {
-		return nil, err
+	if namespace == resource.AllNamespaces {
+		namespace = ""
+	}
+	if namespace != "" {
+		if err := c.rights.checkNamespace(namespace); err != nil {
+			return nil, err
+		}
 	}
 
 	lists := []adminapi.InstanceList{}
 	err := c.db.View(func(r *state.Reader) error {
-		for rec, readErr := range r.List(state.Instances, namespace) {
+		for rec, err := range r.List(state.Instances, namespace) {
+			if err != nil {
+				return err
+			}
 			addresses, err := rec.Addresses()
-			if err = cmp.Or(readErr, err); err != nil {
+			if err != nil {
 				return err
 			}
 			if key := rec.Key; c.rights.coversNamespace(key.Namespace) {

@@ -70,20 +70,26 @@ func (a *App) provisionCluster() (err error) {
 		)
 	}
 
-	// text.CleanCredential changes a secret that has surrounding quotes or a byte-order mark.
-	if a.cluster.Secret != nil && text.CleanCredential(a.cluster.Secret.Text()) != a.cluster.Secret.Text() {
-		a.logger.Warn(
-			"the cluster secret includes surrounding quotes or a byte-order mark, so nodes whose secret lacks them cannot connect; docker run --env-file does not strip quotes",
-		)
-	}
-	if a.cluster.Secret != nil && resource.IsUnexpandedReference(a.cluster.Secret.Text()) {
-		a.logger.Warn(
-			"the cluster secret "+resource.UnexpandedProblem+"; rotate it with secret_previous",
-			ruleField(lint.GuessableCredential),
-		)
+	if a.cluster.Secret != nil {
+		a.warnOfClusterSecret(a.cluster.Secret.Text())
 	}
 
 	keks, err := cluster.KEKs(a.cluster)
 	a.encryptionKeys = append(a.encryptionKeys, keks...)
 	return err
+}
+
+// warnOfClusterSecret warns if secret has surrounding quotes or a byte-order mark, or is an unexpanded reference.
+func (a *App) warnOfClusterSecret(secret string) {
+	if text.CleanCredential(secret) != secret {
+		a.logger.Warn(
+			"the cluster secret includes surrounding quotes or a byte-order mark, so nodes whose secret lacks them cannot connect; docker run --env-file does not strip quotes",
+		)
+	}
+	if resource.IsUnexpandedReference(secret) {
+		a.logger.Warn(
+			"the cluster secret "+resource.UnexpandedProblem+"; rotate it with secret_previous",
+			ruleField(lint.GuessableCredential),
+		)
+	}
 }

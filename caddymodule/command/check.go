@@ -25,10 +25,15 @@ const (
 	exitWarnings = 2
 )
 
+// checkFlags holds the values of the flags of check.
+type checkFlags struct {
+	paths, envNames, envfiles []string
+	options                   lint.Options
+}
+
 // checkCommand validates resource files as a server would.
 func checkCommand() *cobra.Command {
-	var paths, envNames, envfiles []string
-	options := lint.Options{Strictness: lint.Strict}
+	flags := &checkFlags{options: lint.Options{Strictness: lint.Strict}}
 	cmd := &cobra.Command{
 		Use: "check [-f <file>…]", Short: "Validate resource files and modules, or a backup", GroupID: cli.GroupAuthors,
 		Long: `Validate resource files and modules without a server, reporting the same errors
@@ -47,47 +52,55 @@ Exits with 0 if everything is valid, 1 if there are errors, and 2 if there are
 only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 -o json lists all with their names and locations.`,
 		Example: "  caddy dgate check\n  caddy dgate check -f gateway.yaml\n  caddy dgate check -f dgate.backup",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			paths = append(paths, args...)
-			if len(paths) == 0 {
-				paths = []string{"."}
-			}
-			namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
-
-			var envWarnings lint.Findings
-			err := loadEnv(cmd, envfiles, paths[0], func(found lint.Findings) {
-				envWarnings = options.WithoutAccepted(found)
-				warningPrinter(cmd)(envWarnings)
-			})
-			if err == nil {
-				err = runCheck(cmd, paths, envNames, namespace, options)
-			}
-			// For compatibility with 0.4.0, warnings about an environment file fail the check only with --strict=all.
-			if err == nil && len(envWarnings) > 0 && options.Strictness == lint.StrictAll {
-				return cli.Exit(exitWarnings, "")
-			}
-			return err
-		},
+		RunE:    flags.run,
 	}
 
 	cmd.Flags().StringArrayVarP(
-		&paths, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated",
+		&flags.paths, "file", "f", nil,
+		"resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(
-		&envNames, "env", nil,
+		&flags.envNames, "env", nil,
 		"environment `variable` that {env.…} may expand in any value, and that modules can read; may be repeated",
 	)
-	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
+	cmd.Flags().StringSliceVar(&flags.envfiles, "envfile", nil, envfileUsage)
 	cmd.Flags().String(
 		settingsFlag, "",
 		"`fields` of the namespace of -n, if no file lists it: 'denyByDefault: true', or the output of namespace get",
 	)
 	session.AddWarningFlags(
-		cmd, &options, "use --strict=all to exit with 2 on any warning; the default misses the newer ones",
+		cmd, &flags.options, "use --strict=all to exit with 2 on any warning; the default misses the newer ones",
 	)
 	cmd.Flags().Bool("follow", false, "")
 	_ = cmd.Flags().MarkHidden("follow") // shadows the global --follow, so that -f can mean --file
 	return cmd
+}
+
+// run loads the environment files, and checks the paths of -f and args, or else the current directory.
+func (f *checkFlags) run(cmd *cobra.Command, args []string) error {
+	paths := slices.Concat(f.paths, args)
+	if len(paths) == 0 {
+		paths = []string{"."}
+	}
+	namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
+
+	var envWarnings lint.Findings
+	err := loadEnv(cmd, f.envfiles, paths[0], func(found lint.Findings) {
+		envWarnings = f.options.WithoutAccepted(found)
+		warningPrinter(cmd)(envWarnings)
+	})
+	if err != nil {
+		return err
+	}
+	if err := runCheck(cmd, paths, f.envNames, namespace, f.options); err != nil {
+		return err
+	}
+
+	// For compatibility with 0.4.0, warnings about an environment file fail the check only with --strict=all.
+	if len(envWarnings) > 0 && f.options.Strictness == lint.StrictAll {
+		return cli.Exit(exitWarnings, "")
+	}
+	return nil
 }
 
 // runCheck validates the resource files at paths, or a single backup, and prints the findings. envNames lists the
@@ -99,18 +112,27 @@ func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, op
 	cmd.SetIn(stdin)
 
 	for _, name := range paths {
-		switch fileIsBackup, err := isBackup(name, stdin); {
-		case err != nil:
+		fileIsBackup, err := isBackup(name, stdin)
+		if err != nil {
 			return err
-		case fileIsBackup && (len(paths) > 1 || cmd.Flags().Changed("namespace")):
-			return fmt.Errorf("%s is a backup, which is checked as a whole: omit other files and -n", name)
-		case fileIsBackup && cmd.Flags().Changed(settingsFlag):
-			return fmt.Errorf("%s is a backup, which contains its namespaces: omit --%s", name, settingsFlag)
-		case fileIsBackup:
-			return checkBackup(cmd, name, envNames, options)
 		}
-	}
+		if !fileIsBackup {
+			continue
+		}
 
+		if len(paths) > 1 || cmd.Flags().Changed("namespace") {
+			return fmt.Errorf("%s is a backup, which is checked as a whole: omit other files and -n", name)
+		}
+		if cmd.Flags().Changed(settingsFlag) {
+			return fmt.Errorf("%s is a backup, which contains its namespaces: omit --%s", name, settingsFlag)
+		}
+		return checkBackup(cmd, name, envNames, options)
+	}
+	return checkResourceFiles(cmd, paths, envNames, namespace, options)
+}
+
+// checkResourceFiles is [runCheck] for paths that include no backup.
+func checkResourceFiles(cmd *cobra.Command, paths, envNames []string, namespace string, options lint.Options) error {
 	files, warnings, validationErr := validateFiles(cmd, paths, envNames, namespace)
 	warnings = append(warnings, manifest.UnreadFileWarnings(paths)...)
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
@@ -153,22 +175,23 @@ func printReport(cmd *cobra.Command, findings []finding, resourceCount int, opti
 	findings = slices.DeleteFunc(findings, func(f finding) bool { return options.Accepts(f.asWarning()) })
 	exitErr := exitErrorFor(findings, options)
 
-	// GetString cannot fail, because --output is a global flag and is always defined.
-	if format, _ := cmd.Flags().GetString("output"); cmd.Flags().Changed("output") {
-		if format != "json" {
-			return fmt.Errorf("check prints text, or json with -o json, and not %s", format)
-		}
-		enc := json.NewEncoder(cmd.OutOrStdout())
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(findings); err != nil {
-			return err
-		}
-	} else {
+	if !cmd.Flags().Changed("output") {
 		out := cmd.ErrOrStderr()
 		writeFindings(out, styleOf(out), findings)
 		if exitErr == nil {
 			fmt.Fprintf(cmd.OutOrStdout(), "%d resources are valid\n", resourceCount)
 		}
+		return exitErr
+	}
+
+	format, _ := cmd.Flags().GetString("output") // a global flag, so this cannot fail
+	if format != "json" {
+		return fmt.Errorf("check prints text, or json with -o json, and not %s", format)
+	}
+	enc := json.NewEncoder(cmd.OutOrStdout())
+	enc.SetIndent("", "  ")
+	if err := enc.Encode(findings); err != nil {
+		return err
 	}
 	return exitErr
 }

@@ -105,18 +105,7 @@ func newTable(byPriority []*entry) *table {
 	}
 
 	for _, e := range t.byPriority {
-		for _, p := range e.patterns {
-			switch {
-			case p.Form == resource.HostExact && !p.HasPort():
-				allowsIssuance := e.res.TLS != resource.TLSOff
-				recordDecision(t.exact, p.Text, e, allowsIssuance)
-			case p.Form == resource.HostSuffix:
-				// TLSEach obtains a certificate for each matching name that a client asks for. p.Text is the part after
-				// the *, and must start with a dot, because *shop.com also matches evilshop.com.
-				allowsIssuance := e.res.TLS == resource.TLSEach && p.Text[0] == '.'
-				recordDecision(t.suffixes, p.Text, e, allowsIssuance)
-			}
-		}
+		t.indexPatterns(e)
 		t.indexCertificate(e)
 	}
 
@@ -128,6 +117,22 @@ func newTable(byPriority []*entry) *table {
 	}
 	slices.SortFunc(t.suffixLengths, func(a, b int) int { return cmp.Compare(b, a) })
 	return t
+}
+
+// indexPatterns records in t.exact and t.suffixes whether domain e allows issuance for its patterns.
+func (t *table) indexPatterns(e *entry) {
+	for _, p := range e.patterns {
+		switch {
+		case p.Form == resource.HostExact && !p.HasPort():
+			allowsIssuance := e.res.TLS != resource.TLSOff
+			recordDecision(t.exact, p.Text, e, allowsIssuance)
+		case p.Form == resource.HostSuffix:
+			// TLSEach obtains a certificate for each matching name that a client asks for. p.Text is the part after
+			// the *, and must start with a dot, because *shop.com also matches evilshop.com.
+			allowsIssuance := e.res.TLS == resource.TLSEach && p.Text[0] == '.'
+			recordDecision(t.suffixes, p.Text, e, allowsIssuance)
+		}
+	}
 }
 
 // buildHostIndex builds an index of the host patterns of all domains. A lookup in it yields the matching domain's rank,
@@ -223,8 +228,11 @@ func (t *table) providingPattern(name string, now time.Time) (pattern string, ok
 		provider = decision{entry: e}
 		ok = true
 	}
-	if !ok || provider.listsExactly(name) {
-		return name, ok
+	if !ok {
+		return name, false
+	}
+	if provider.listsExactly(name) {
+		return name, true
 	}
 
 	for _, p := range provider.patterns {
