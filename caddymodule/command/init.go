@@ -39,7 +39,9 @@ To deploy with dgate-cli apply instead, as the guides do, remove its option reso
 // initCommand returns `caddy dgate init`, which creates a runnable example project.
 func initCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "init <directory>", Short: "Create a project with modules, routes and tests", GroupID: cli.GroupAuthors,
+		Use:     "init <directory>",
+		Short:   "Create a project with modules, routes and tests",
+		GroupID: cli.GroupAuthors,
 		Long: "Create a project in a directory: modules, routes, tests, type declarations, a\n" +
 			"schema for editors, a Caddyfile and a .gitignore. Keeps an existing .gitignore, and\nwrites nothing if one of the other files already exists.",
 		Example: "  caddy dgate init shop",
@@ -49,31 +51,34 @@ func initCommand() *cobra.Command {
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			fileNames, err := writeProject(args[0])
-			if err != nil {
-				return err
-			}
-
-			note := ""
-			switch err := writeNewFile(filepath.Join(args[0], ".gitignore"), []byte(gitignore)); {
-			case errors.Is(err, fs.ErrExist):
-				entries := strings.Join(strings.Fields(gitignore), ", ")
-				note = "kept the existing .gitignore; it should list " + entries + "\n"
-			case err != nil:
-				return err
-			default:
-				fileNames = append(fileNames, ".gitignore")
-			}
-
-			_, err = fmt.Fprintf(
-				cmd.OutOrStdout(),
-				"%s has %s\n%s\nnext:\n%s", args[0], strings.Join(fileNames, ", "), note, nextCommands(args[0]),
-			)
-			fmt.Fprint(cmd.ErrOrStderr(), howToDeploy)
-			return err
-		},
+		RunE: runInit,
 	}
+}
+
+// runInit creates a project in the directory args[0], and prints its files and the next steps.
+func runInit(cmd *cobra.Command, args []string) error {
+	dir := args[0]
+	fileNames, err := writeProject(dir)
+	if err != nil {
+		return err
+	}
+
+	note := ""
+	err = writeNewFile(filepath.Join(dir, ".gitignore"), []byte(gitignore))
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		entries := strings.Join(strings.Fields(gitignore), ", ")
+		note = "kept the existing .gitignore; it should list " + entries + "\n"
+	case err != nil:
+		return err
+	default:
+		fileNames = append(fileNames, ".gitignore")
+	}
+
+	files := strings.Join(fileNames, ", ")
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s has %s\n%s\nnext:\n%s", dir, files, note, nextCommands(dir))
+	fmt.Fprint(cmd.ErrOrStderr(), howToDeploy)
+	return err
 }
 
 // nextCommands returns the commands to suggest after init.
@@ -87,27 +92,11 @@ func nextCommands(dir string) string {
 
 // writeProject writes the files of a new project to dir and returns their names. If any of them already exists, it
 // fails without writing anything.
-func writeProject(dir string) (names []string, err error) {
-	// The template selects the defaults of edition 2027, which need additional type declarations.
-	contents := map[string][]byte{declarationsFile: []byte(types.Declarations + types.Edition2027)}
-	if contents[schemas.FileName], err = schemas.File(); err != nil {
-		return nil, err
-	}
-	entries, err := template.ReadDir("template")
+func writeProject(dir string) ([]string, error) {
+	names, contents, err := projectFiles(dir)
 	if err != nil {
 		return nil, err
 	}
-	for _, entry := range entries {
-		if contents[entry.Name()], err = template.ReadFile("template/" + entry.Name()); err != nil {
-			return nil, err
-		}
-		names = append(names, entry.Name())
-	}
-	// The template has the word PROJECT in place of the project's name.
-	contents["resources.yaml"] = bytes.Replace(
-		contents["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1,
-	)
-	names = append(names, declarationsFile, schemas.FileName)
 
 	var existing []string
 	for _, name := range names {
@@ -132,6 +121,37 @@ func writeProject(dir string) (names []string, err error) {
 		}
 	}
 	return names, nil
+}
+
+// projectFiles returns the names of the files of a new project in dir, and their contents by name.
+func projectFiles(dir string) (names []string, contents map[string][]byte, err error) {
+	schema, err := schemas.File()
+	if err != nil {
+		return nil, nil, err
+	}
+	contents = map[string][]byte{
+		// The template selects the defaults of edition 2027, which need additional type declarations.
+		declarationsFile: []byte(types.Declarations + types.Edition2027),
+		schemas.FileName: schema,
+	}
+
+	entries, err := template.ReadDir("template")
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, entry := range entries {
+		data, err := template.ReadFile("template/" + entry.Name())
+		if err != nil {
+			return nil, nil, err
+		}
+		names = append(names, entry.Name())
+		contents[entry.Name()] = data
+	}
+
+	// The template has the word PROJECT in place of the project's name.
+	project := []byte(projectName(dir))
+	contents["resources.yaml"] = bytes.Replace(contents["resources.yaml"], []byte("PROJECT"), project, 1)
+	return append(names, declarationsFile, schemas.FileName), contents, nil
 }
 
 // projectName returns a name like shop-x7kq for a project in dir. Without the random part, two teams whose directories

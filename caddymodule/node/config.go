@@ -88,10 +88,7 @@ func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 	}
 
 	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App), provisionedAt: time.Now()}
-	appJSON, err := json.Marshal(app)
-	if err == nil {
-		err = json.Unmarshal(appJSON, &c.options)
-	}
+	c.options, err = optionsByName(app)
 	if err != nil {
 		return nil, fmt.Errorf("options: %w", err)
 	}
@@ -105,6 +102,17 @@ func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 	// Follow subscribes to Caddy's certificate events.
 	c.Certs, err = n.Certs.Follow(ctx, c.events)
 	return c, err
+}
+
+// optionsByName returns the members of the JSON encoding of app.
+func optionsByName(app any) (map[string]json.RawMessage, error) {
+	data, err := json.Marshal(app)
+	if err != nil {
+		return nil, err
+	}
+	var options map[string]json.RawMessage
+	err = json.Unmarshal(data, &options)
+	return options, err
 }
 
 // Handle implements [caddyevents.Handler]. It is called when the whole configuration has started, and when it is about
@@ -207,28 +215,32 @@ func (n *Node) Unconfigure(c *Config) {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
 
-	remainingConfigs := slices.DeleteFunc(
-		slices.Clone(*n.configs.Load()),
-		func(other *Config) bool { return other == c },
-	)
-	n.configs.Store(&remainingConfigs)
-	if len(remainingConfigs) == 0 || n.settings.Load() != &c.Settings {
-		return
-	}
+	isUnloaded := func(other *Config) bool { return other == c }
+	remaining := slices.DeleteFunc(slices.Clone(*n.configs.Load()), isUnloaded)
+	n.configs.Store(&remaining)
 
-	previous := remainingConfigs[len(remainingConfigs)-1]
+	if len(remaining) > 0 && n.settings.Load() == &c.Settings {
+		n.restore(remaining[len(remaining)-1], c.Logger)
+	}
+}
+
+// restore applies the settings of the previous configuration again after a failed reload. The caller holds
+// n.configuring.
+func (n *Node) restore(previous *Config, logger *zap.Logger) {
 	if err := n.Use(&previous.Settings); err != nil {
-		c.Logger.Error("failed to restore the cluster settings after a failed config load", zap.Error(err))
+		logger.Error("failed to restore the cluster settings after a failed config load", zap.Error(err))
 	}
 	n.Backups.Configure(previous.Backup)
 	n.Certs.Wake() // rechecks all certificates
-	if n.Open() {
-		// Re-encrypt the data keys with the restored configuration's encryption key. The failed configuration may have
-		// encrypted them with its own key, which would leave secrets unreadable after a restart.
-		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
-		defer cancel()
-		n.Unlock(ctx) // unlocks the secrets, not a mutex
+	if !n.Open() {
+		return
 	}
+
+	// Re-encrypt the data keys with the restored configuration's encryption key. The failed configuration may have
+	// encrypted them with its own key, which would leave secrets unreadable after a restart.
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	n.Unlock(ctx) // unlocks the secrets, not a mutex
 }
 
 // Use applies settings to the node. Only the cluster settings can cause an error.

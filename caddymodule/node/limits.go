@@ -56,18 +56,32 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)) {
 	// Owner records say which IDs belong to a user. Nodes below state.LevelDeny would evict counters to store them, so
 	// none are made until all nodes are upgraded.
-	n.Limiter.SkipOwnersWhile(
-		func() bool { return ctx.Err() == nil && n.Store.DB().EnabledFeatureLevel() < state.LevelDeny },
-	)
+	n.Limiter.SkipOwnersWhile(n.isBelowLevel(ctx, state.LevelDeny))
 
 	// Usage totals are saved and shared for longer than ctx lasts, until they are final.
 	billingCtx := n.contextUntilTotalsFinal(ctx)
 
 	// Nodes below levelUserKeys count users under other names, which all nodes must use until then.
-	n.Limiter.UseFormerNamesWhile(func() bool {
-		return billingCtx.Err() == nil && n.Store.DB().EnabledFeatureLevel() < levelUserKeys
-	})
+	n.Limiter.UseFormerNamesWhile(n.isBelowLevel(billingCtx, levelUserKeys))
+	n.supportLegacyLimits(ctx)
 
+	n.background.Go(func() { keepSaving(billingCtx) })
+	n.background.Go(func() {
+		peers := limitPeers{limitCluster: n.limitCluster(), node: n, failingNodeNames: new(sync.Map)}
+		n.Limiter.Share(billingCtx, peers) // sends this node's counts to the other nodes until billingCtx is done
+		n.handOverTotals()
+	})
+}
+
+// isBelowLevel returns a function that reports whether the cluster's feature level is below level. It reports false
+// once ctx is done.
+func (n *Node) isBelowLevel(ctx context.Context, level int) func() bool {
+	return func() bool { return ctx.Err() == nil && n.Store.DB().EnabledFeatureLevel() < level }
+}
+
+// supportLegacyLimits makes the limiter work with members and files of releases before [state.LevelQuotas], and
+// imports legacy counts. Its goroutines stop when ctx is done, at the latest.
+func (n *Node) supportLegacyLimits(ctx context.Context) {
 	hasLegacyMembers := n.hasLegacyMembers()
 	n.Limiter.SetMixed(hasLegacyMembers) // if so, messages and the file use the older format
 	// Older releases, and the files that they have saved, identify a rate limit by its position in a list of steps.
@@ -80,14 +94,6 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 
 	n.importLegacyCounts()
 	n.background.Go(func() { n.followLegacyCounts(ctx) })
-	n.background.Go(func() { keepSaving(billingCtx) })
-	n.background.Go(func() {
-		// Share blocks, and sends this node's counts to the other nodes, until billingCtx is done.
-		n.Limiter.Share(
-			billingCtx, limitPeers{limitCluster: n.limitCluster(), node: n, failingNodeNames: new(sync.Map)},
-		)
-		n.handOverTotals()
-	})
 }
 
 // limitCluster connects the limiter to those of the other nodes.
@@ -116,30 +122,35 @@ func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	err := p.messenger.Tell(ctx, to, message)
 	peerHasLeft := err != nil && !slices.Contains(p.Others(), to)
 	// It is no failure if the peer has left the cluster, or if this node is stopping.
-	if peerHasLeft || errors.Is(ctx.Err(), context.Canceled) {
-		return err
+	if !peerHasLeft && !errors.Is(ctx.Err(), context.Canceled) {
+		p.recordResult(to, err)
 	}
+	return err
+}
 
+// recordResult records the result of sending counts to a node, and logs when sending starts or stops failing.
+func (p limitPeers) recordResult(to string, err error) {
 	name, wasFailing := p.failingNodeNames.Load(to)
-	switch {
-	case err == nil && !wasFailing:
-		return nil
-	case err == nil:
+	if err == nil && !wasFailing {
+		return
+	}
+	if err == nil {
 		p.failingNodeNames.Delete(to)
-	case !wasFailing:
+	} else if !wasFailing {
 		name, _ = p.failingNodeNames.LoadOrStore(to, p.NameOf(to))
 	}
 
 	subject := event.Subject{Task: "rate limit sharing", Name: "with " + name.(string)}
 	peerIsMember := func() bool { return slices.Contains(p.Others(), to) } // a failure ends when the peer leaves
-	if stateChanged := p.node.Events().RecordResult(subject, err, peerIsMember); stateChanged {
-		logMessage := "another node receives rate limit counts again"
-		if err != nil {
-			logMessage = "another node does not receive rate limit counts"
-		}
-		p.node.logger().Info(logMessage, zap.String("node", p.NameOf(to)), zap.Error(err))
+	if stateChanged := p.node.Events().RecordResult(subject, err, peerIsMember); !stateChanged {
+		return
 	}
-	return err
+
+	message := "another node receives rate limit counts again"
+	if err != nil {
+		message = "another node does not receive rate limit counts"
+	}
+	p.node.logger().Info(message, zap.String("node", p.NameOf(to)), zap.Error(err))
 }
 
 // hasLegacyMembers reports whether the cluster may have members whose release predates [state.LevelQuotas]. Those

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -105,37 +104,47 @@ func (a *alertSource) ExpiringCertificates(selected func(string) bool) iter.Seq[
 
 // Keys implements [traffic.Node]. It lists the stored API keys that match the query.
 func (a *alertSource) Keys(ctx context.Context, query *traffic.Query) (keys []traffic.KeyUse, err error) {
+	err = a.node.Store.DB().View(func(r *state.Reader) (err error) {
+		keys, err = matchingKeys(ctx, r, query)
+		return err
+	})
+	return keys, err
+}
+
+// matchingKeys lists the API keys in r that match the query. On an error, it also returns the keys found so far.
+func matchingKeys(ctx context.Context, r *state.Reader, query *traffic.Query) ([]traffic.KeyUse, error) {
 	namespace := "" // "" lists all namespaces
 	if len(query.Namespaces) == 1 {
 		namespace = query.Namespaces[0]
 	}
 
-	err = a.node.Store.DB().View(func(r *state.Reader) error {
-		for record, err := range r.List("key", namespace) {
-			if err := cmp.Or(err, ctx.Err()); err != nil {
-				return err
-			}
-			key := record.Key
-			if !query.SelectsNamespace(key.Namespace) || (query.APIKey != "" && query.APIKey != key.Name) {
-				continue
-			}
-
-			var stored struct{ Consumer, Hash string }
-			if err := json.Unmarshal(record.Data, &stored); err != nil {
-				return err
-			}
-			if query.Consumer == "" || query.Consumer == stored.Consumer {
-				keys = append(keys, traffic.KeyUse{
-					Namespace: key.Namespace,
-					Name:      key.Name,
-					Consumer:  stored.Consumer,
-					ID:        traffic.KeyID(key.Namespace, stored.Hash),
-				})
-			}
+	var keys []traffic.KeyUse
+	for record, err := range r.List("key", namespace) {
+		if err != nil {
+			return keys, err
 		}
-		return nil
-	})
-	return keys, err
+		if err := ctx.Err(); err != nil {
+			return keys, err
+		}
+		key := record.Key
+		if !query.SelectsNamespace(key.Namespace) || (query.APIKey != "" && query.APIKey != key.Name) {
+			continue
+		}
+
+		var stored struct{ Consumer, Hash string }
+		if err := json.Unmarshal(record.Data, &stored); err != nil {
+			return keys, err
+		}
+		if query.Consumer == "" || query.Consumer == stored.Consumer {
+			keys = append(keys, traffic.KeyUse{
+				Namespace: key.Namespace,
+				Name:      key.Name,
+				Consumer:  stored.Consumer,
+				ID:        traffic.KeyID(key.Namespace, stored.Hash),
+			})
+		}
+	}
+	return keys, nil
 }
 
 // Limits on the scan for nearly exhausted quotas. Rate limit counters are keyed by a hash that does not reveal their
@@ -188,41 +197,49 @@ func (a *alertSource) NearlyExhaustedQuotas(
 	return all, nil
 }
 
-// scanQuotas checks the consumers of a namespace against its quotas, up to maxQuotaChecks lookups. The result has the
-// fullest of the nearly exhausted quotas, and the time until which it may be cached.
-func (a *alertSource) scanQuotas(
-	ctx context.Context, namespace string, quotas ratelimit.Quotas,
-) (scan quotaScan, err error) {
-	checks := 0
-	err = a.node.Store.DB().View(func(r *state.Reader) error {
-		const noPrefix, noOffset = "", 0
-		for record, err := range r.ListFromOffset(ctx, "consumer", namespace, noPrefix, noOffset) {
-			checks += len(quotas)
-			if err != nil || checks > maxQuotaChecks {
-				scan.nearlyExhausted.Incomplete = true
-				return err
-			}
-
-			var stored struct{ Plan string }
-			if err := json.Unmarshal(record.Data, &stored); err != nil {
-				return err
-			}
-			consumer := &resource.Consumer{Namespace: namespace, Name: record.Key.Name, Plan: stored.Plan}
-			for _, q := range quotas.Near(consumer) { // the quotas that it has nearly used up
-				scan.nearlyExhausted.Quotas = append(scan.nearlyExhausted.Quotas, traffic.Quota{
-					Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q,
-				})
-			}
-			if len(scan.nearlyExhausted.Quotas) > 10*traffic.MaxRows { // bounds the memory of a scan
-				scan.nearlyExhausted.Truncate(traffic.MaxRows)
-			}
-		}
-		return nil
+// scanQuotas returns the fullest of the nearly exhausted quotas of a namespace, and the time until which they may be
+// cached.
+func (a *alertSource) scanQuotas(ctx context.Context, namespace string, quotas ratelimit.Quotas) (quotaScan, error) {
+	var scan quotaScan
+	var checks int
+	err := a.node.Store.DB().View(func(r *state.Reader) (err error) {
+		scan.nearlyExhausted, checks, err = checkConsumers(ctx, r, namespace, quotas)
+		return err
 	})
 
 	scan.nearlyExhausted.Truncate(traffic.MaxRows)
 	if checks > minCachedChecks {
-		scan.expires = time.Now().Add(min(time.Duration(checks)*cacheTimePerCheck, maxCacheTime))
+		cacheTime := min(time.Duration(checks)*cacheTimePerCheck, maxCacheTime)
+		scan.expires = time.Now().Add(cacheTime)
 	}
 	return scan, err
+}
+
+// checkConsumers checks the consumers of a namespace against its quotas. It returns the nearly exhausted quotas and
+// the number of lookups. The list is marked as incomplete if it would need more than maxQuotaChecks lookups.
+func checkConsumers(
+	ctx context.Context, r *state.Reader, namespace string, quotas ratelimit.Quotas,
+) (found traffic.Quotas, checks int, err error) {
+	const noPrefix, noOffset = "", 0
+	for record, err := range r.ListFromOffset(ctx, "consumer", namespace, noPrefix, noOffset) {
+		checks += len(quotas)
+		if err != nil || checks > maxQuotaChecks {
+			found.Incomplete = true
+			return found, checks, err
+		}
+
+		var stored struct{ Plan string }
+		if err := json.Unmarshal(record.Data, &stored); err != nil {
+			return found, checks, err
+		}
+		consumer := &resource.Consumer{Namespace: namespace, Name: record.Key.Name, Plan: stored.Plan}
+		for _, q := range quotas.Near(consumer) { // the quotas that it has nearly used up
+			row := traffic.Quota{Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q}
+			found.Quotas = append(found.Quotas, row)
+		}
+		if len(found.Quotas) > 10*traffic.MaxRows { // bounds the memory of a scan
+			found.Truncate(traffic.MaxRows)
+		}
+	}
+	return found, checks, nil
 }

@@ -29,15 +29,7 @@ func copyChangesFor(
 	if err != nil {
 		return nil, nil, err
 	}
-
-	for _, kind := range resource.AllKinds { // in dependency order
-		for key, object := range c.found {
-			if key.Kind == kind.Name {
-				changes = append(changes, change.Change{Object: object})
-			}
-		}
-	}
-	return changes, c.testRoute, nil
+	return c.changes(), c.testRoute, nil
 }
 
 // copier collects the stored resources that a test of a module needs.
@@ -47,9 +39,45 @@ type copier struct {
 	testRoute *resource.Route // the generated route; nil if stored routes use the module
 }
 
-// gather collects the module's namespace, the resources that the module refers to, and the routes that run it. If no
-// route does, it generates one.
+// changes returns the changes that store the collected resources, in dependency order.
+func (c *copier) changes() []change.Change {
+	var changes []change.Change
+	for _, kind := range resource.AllKinds {
+		for key, object := range c.found {
+			if key.Kind == kind.Name {
+				changes = append(changes, change.Change{Object: object})
+			}
+		}
+	}
+	return changes
+}
+
+// gather collects the module's dependencies and the routes that run it. If no route does, it generates one.
 func (c *copier) gather(module *resource.Module) error {
+	if err := c.addDependencies(module); err != nil {
+		return err
+	}
+
+	usedByRoute, stepOwner, err := c.addRoutesUsing(module)
+	if err != nil {
+		return err
+	}
+	if usedByRoute {
+		return nil
+	}
+
+	if err := c.addTestRoute(module); err != nil {
+		return err
+	}
+	if stepOwner.Kind == "" {
+		return nil
+	}
+	return c.useStepsOf(stepOwner)
+}
+
+// addDependencies copies the module's namespace, its resources of the kinds that every test run gets, and the
+// resources that the module refers to.
+func (c *copier) addDependencies(module *resource.Module) error {
 	if err := c.add(resource.Key{Kind: "namespace", Name: module.Namespace}); err != nil {
 		return err
 	}
@@ -66,20 +94,16 @@ func (c *copier) gather(module *resource.Module) error {
 			return err
 		}
 	}
+	return nil
+}
 
-	usedByRoute, stepOwner, err := c.addRoutesUsing(module)
-	if err != nil || usedByRoute {
-		return err
-	}
-
-	if err := c.addTestRoute(module); err != nil || stepOwner.Kind == "" {
-		return err
-	}
-
-	c.testRoute.Modules = nil // stepOwner already lists the module as a step, with options
+// useStepsOf copies owner, a namespace or service that lists the module as a step, and makes the test route run the
+// module through that step, with its options.
+func (c *copier) useStepsOf(owner resource.Key) error {
+	c.testRoute.Modules = nil
+	err := c.add(owner)
 	// The steps of a namespace apply to the test route anyway. Those of a service are copied to it.
-	err = c.add(stepOwner)
-	if service, ok := c.found[stepOwner].(*resource.Service); ok {
+	if service, ok := c.found[owner].(*resource.Service); ok {
 		c.testRoute.Use = service.Use
 	}
 	return err
@@ -89,26 +113,27 @@ func (c *copier) gather(module *resource.Module) error {
 // whether there are any. stepOwner is the first namespace or service found that lists one of these modules as a step in
 // its use list, or the zero key.
 func (c *copier) addRoutesUsing(module *resource.Module) (usedByRoute bool, stepOwner resource.Key, _ error) {
-	importers := []resource.Key{} // the modules that have been queued
-	for queue := []resource.Key{module.Key()}; len(queue) > 0; queue = queue[1:] {
-		for key, err := range c.reader.Referrers(queue[0]) {
+	modules := []resource.Key{module.Key()} // grows by the modules that import these
+	for i := 0; i < len(modules); i++ {
+		for key, err := range c.reader.Referrers(modules[i]) {
 			if err != nil {
 				return false, resource.Key{}, err
 			}
 
-			switch {
-			case key.Kind == "route":
+			switch key.Kind {
+			case "route":
 				usedByRoute = true
 				if err := c.add(key); err != nil {
 					return false, resource.Key{}, err
 				}
-			case key.Kind == "module": // it imports the module, so its routes run the module too
-				if !slices.Contains(importers, key) {
-					queue = append(queue, key)
-					importers = append(importers, key)
+			case "module": // it imports the module, so its routes run the module too
+				if importers := modules[1:]; !slices.Contains(importers, key) {
+					modules = append(modules, key)
 				}
-			case stepOwner.Kind == "":
-				stepOwner = key
+			default:
+				if stepOwner.Kind == "" {
+					stepOwner = key
+				}
 			}
 		}
 	}
@@ -162,22 +187,12 @@ func (c *copier) addAll(kind, namespace string) error {
 	return nil
 }
 
-// addTestRoute creates a catch-all route for module, and a service of the same name. Any other module whose name
-// appears in the source is added to the route too, in case module imports it.
+// addTestRoute creates a catch-all route for module, and a service of the same name. The route also lists the modules
+// that module may import.
 func (c *copier) addTestRoute(module *resource.Module) error {
-	names := []string{module.Name}
-	for record, err := range c.reader.List("module", module.Namespace) {
-		if err != nil {
-			return err
-		}
-		name := record.Key.Name
-		mayBeImported := bytes.Contains(module.Payload, []byte(name))
-		if mayBeImported && !slices.Contains(names, name) && len(names) < resource.MaxModules {
-			names = append(names, name)
-			if err := c.add(record.Key); err != nil {
-				return err
-			}
-		}
+	names, err := c.addPossibleImports(module)
+	if err != nil {
+		return err
 	}
 
 	name, err := c.unusedName(module.Namespace)
@@ -196,6 +211,28 @@ func (c *copier) addTestRoute(module *resource.Module) error {
 	c.found[service.Key()] = service
 	c.found[c.testRoute.Key()] = c.testRoute
 	return nil
+}
+
+// addPossibleImports copies the other modules whose names appear in module's source. It returns the name of module
+// followed by theirs, up to [resource.MaxModules] in all.
+func (c *copier) addPossibleImports(module *resource.Module) ([]string, error) {
+	names := []string{module.Name}
+	for record, err := range c.reader.List("module", module.Namespace) {
+		if err != nil {
+			return nil, err
+		}
+		name := record.Key.Name
+		mayBeImported := bytes.Contains(module.Payload, []byte(name))
+		if !mayBeImported || slices.Contains(names, name) || len(names) >= resource.MaxModules {
+			continue
+		}
+
+		names = append(names, name)
+		if err := c.add(record.Key); err != nil {
+			return nil, err
+		}
+	}
+	return names, nil
 }
 
 // unusedName returns a name for the generated route and its service that no stored service has.
