@@ -19,7 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/types"
 )
 
-// template holds the files of a new project. writeProject adds the type declarations and the schema.
+// template holds the files of a new project. projectFiles adds the type declarations and the schema.
 //
 //go:embed template
 var template embed.FS
