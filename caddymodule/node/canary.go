@@ -59,8 +59,8 @@ func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, r
 	// After the last stage, also warn about the report's doubts: the error or latency limits for which there is too
 	// little evidence.
 	if _, hasNextStage := rec.Schedule.ShareAfter(rec.Share); err == nil && !hasNextStage {
-		doubts := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
-		warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.WithoutAccepted(doubts)...)
+		inconclusive := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
+		warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.WithoutAccepted(inconclusive)...)
 	}
 
 	for _, f := range warnings {
