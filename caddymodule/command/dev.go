@@ -39,7 +39,9 @@ func devCommand() *cobra.Command {
 	var listen string
 	var env, envfiles []string
 	cmd := &cobra.Command{
-		Use: "dev [directory]", Short: "Run a local development server with live reload", GroupID: cli.GroupAuthors,
+		Use:     "dev [directory]",
+		Short:   "Run a local development server with live reload",
+		GroupID: cli.GroupAuthors,
 		Long: `Serve the resource files in a directory locally, and apply changes on save. If a change
 has errors, they are shown and the last working version keeps running. Requests and
 the console output of modules are logged.
@@ -62,21 +64,16 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 				return err
 			}
 
-			d := &dev{dir: dir, env: env, screen: newScreen(cmd.OutOrStdout())}
-			var err error
-			if d.site, err = findFreeAddress(listen, cmd.Flags().Changed("listen")); err != nil {
+			site, err := findFreeAddress(listen, cmd.Flags().Changed("listen"))
+			if err != nil {
+				return err
+			}
+			admin, err := findDevAdminAddress(cmd)
+			if err != nil {
 				return err
 			}
 
-			admin := devAdmin
-			isExplicit := cmd.Flags().Changed("admin")
-			if isExplicit {
-				admin, _ = cmd.Flags().GetString("admin") // a global flag, so this cannot fail
-				admin = strings.TrimPrefix(admin, "http://")
-			}
-			if d.admin, err = findFreeAddress(admin, isExplicit); err != nil {
-				return err
-			}
+			d := &dev{dir: dir, env: env, site: site, admin: admin, screen: newScreen(cmd.OutOrStdout())}
 			return d.run(cmd.Context())
 		},
 	}
@@ -91,6 +88,17 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 	)
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
 	return cmd
+}
+
+// findDevAdminAddress returns a free address for the admin API: that of the --admin flag, or else one from devAdmin on.
+func findDevAdminAddress(cmd *cobra.Command) (string, error) {
+	addr := devAdmin
+	isExplicit := cmd.Flags().Changed("admin")
+	if isExplicit {
+		addr, _ = cmd.Flags().GetString("admin") // a global flag, so this cannot fail
+		addr = strings.TrimPrefix(addr, "http://")
+	}
+	return findFreeAddress(addr, isExplicit)
 }
 
 // findFreeAddress returns addr if it is free to listen on. Otherwise it tries the following 100 ports, unless the user
@@ -182,6 +190,12 @@ func (d *dev) prepareConfig() ([]byte, error) {
 	}
 
 	type object map[string]any
+	server := object{
+		"listen":          []string{d.site},
+		"automatic_https": object{"disable": true},
+		"logs":            object{},
+		"routes":          []object{{"handle": []object{{"handler": "dgate"}}}},
+	}
 	return json.Marshal(object{
 		"admin":   object{"listen": d.admin, "config": object{"persist": false}},
 		"storage": object{"module": "file_system", "root": filepath.Join(dataDir, "caddy")},
@@ -192,10 +206,7 @@ func (d *dev) prepareConfig() ([]byte, error) {
 		},
 		"apps": object{
 			"dgate": object{"data_dir": filepath.Join(dataDir, "data"), "env": d.env},
-			"http": object{"grace_period": "1s", "servers": object{"dev": object{
-				"listen": []string{d.site}, "automatic_https": object{"disable": true}, "logs": object{},
-				"routes": []object{{"handle": []object{{"handler": "dgate"}}}},
-			}}},
+			"http":  object{"grace_period": "1s", "servers": object{"dev": server}},
 		},
 	})
 }

@@ -29,40 +29,46 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 	readStamps := func() []watch.Stamp { return watch.StampsBelow(notLog, folders...) }
 	lastStamps := readStamps()
 
-	run := func(ctx context.Context, changed []string) {
-		testFiles, err := moduletest.Find(paths)
-		changedTests := slices.DeleteFunc(slices.Clone(changed), func(name string) bool {
-			return !slices.Contains(testFiles, name)
-		})
-		// If only test files have changed, run only those.
-		if len(changedTests) == len(changed) && len(changedTests) > 0 {
-			testFiles = changedTests
-		}
-		if err == nil {
-			err = t.runOnce(ctx, out, testFiles)
-		}
-		if ctx.Err() == nil {
-			// An error without a message has nothing to add to the output of the run.
-			if err != nil && err.Error() != "" {
-				fmt.Fprintln(out, err)
-			}
-			fmt.Fprintln(out, styleOf(out).Paint(codeframe.Gray, "waiting for changes; press Ctrl+C to stop"))
-		}
-	}
-
-	run(ctx, nil)
+	t.runAffected(ctx, out, paths, nil)
 	watcher := watch.Start(testPollInterval, lastStamps, readStamps, func(context.Context) {
 		currentStamps := readStamps()
 		changed := watch.Changed(lastStamps, currentStamps)
 		lastStamps = currentStamps
 		const maxNamedFiles = 3
 		fmt.Fprintf(out, "\n%s changed\n", strings.Join(changed[:min(len(changed), maxNamedFiles)], ", "))
-		run(ctx, changed)
+		t.runAffected(ctx, out, paths, changed)
 	})
 
 	<-ctx.Done()
 	watcher.Stop()
 	return nil
+}
+
+// runAffected runs the tests in paths that the changed files may affect, or all of them if changed is empty. Unless
+// ctx is canceled, it then prints any error, and says that it waits for changes.
+func (t testOptions) runAffected(ctx context.Context, out io.Writer, paths, changed []string) {
+	testFiles, err := moduletest.Find(paths)
+	if err == nil {
+		err = t.runOnce(ctx, out, affectedTests(testFiles, changed))
+	}
+	if ctx.Err() != nil {
+		return
+	}
+
+	// An error without a message has nothing to add to the output of the run.
+	if err != nil && err.Error() != "" {
+		fmt.Fprintln(out, err)
+	}
+	fmt.Fprintln(out, styleOf(out).Paint(codeframe.Gray, "waiting for changes; press Ctrl+C to stop"))
+}
+
+// affectedTests returns the changed files if there are some and all are test files. Otherwise it returns testFiles.
+func affectedTests(testFiles, changed []string) []string {
+	isOtherFile := func(name string) bool { return !slices.Contains(testFiles, name) }
+	if len(changed) == 0 || slices.ContainsFunc(changed, isOtherFile) {
+		return testFiles
+	}
+	return slices.Clone(changed)
 }
 
 // foldersOf returns the distinct directories in paths, with each file replaced by its parent directory.

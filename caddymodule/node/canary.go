@@ -37,7 +37,8 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 	n.lastReportByNamespace.Store(rec.Namespace, report)
 
 	// report.Stopped is the reason of a node that has already stopped the canary on its own.
-	switch reason := cmp.Or(report.Stopped, decision.AbortReason); {
+	reason := cmp.Or(report.Stopped, decision.AbortReason)
+	switch {
 	case reason != "":
 		cand.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader
 		cand.Overlay.End()      // stop serving its secrets, keys and documents
@@ -46,8 +47,7 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 	case cand.IsBroken: // its routing table cannot be built from the stored resources
 		const outdated = true
 		c.abort(ctx, rec, cand.TableError.Error(), outdated)
-	case !n.Store.Leads(): // only the leader advances a canary
-	case report.State == candidate.Running && decision.Advance:
+	case n.Store.Leads() && report.State == candidate.Running && decision.Advance:
 		c.advance(ctx, rec, report)
 	}
 }
@@ -65,9 +65,11 @@ func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, r
 
 	for _, f := range warnings {
 		n.logger().Warn(
-			"the canary was promoted with a warning", zap.String("warning", f.Message),
+			"the canary was promoted with a warning",
+			zap.String("warning", f.Message),
 			zap.String("rule", string(f.Rule)),
-			zap.String("author", rec.Author), zap.String("namespace", rec.Namespace),
+			zap.String("author", rec.Author),
+			zap.String("namespace", rec.Namespace),
 		)
 	}
 	if resource.CodeOf(err) != resource.NotFound { // NotFound means that the canary has ended meanwhile
@@ -143,25 +145,30 @@ func (c *canaryController) abort(ctx context.Context, rec *candidate.Record, rea
 		return
 	}
 
-	var message string
-	switch {
-	case outdated:
-		message = "the canary was aborted: it is out of date"
-	case candidate.IsInconclusive(reason):
-		message = "the canary was aborted: it is inconclusive"
-	case rec.MaxLatency > 0:
-		message = "the canary was aborted: its error rate or latency is too high"
-	default:
-		message = "the canary was aborted: its error rate is too high"
-	}
-
 	n.logger().Warn(
-		message, zap.String("reason", reason), zap.String("author", rec.Author), zap.String("namespace", rec.Namespace),
+		abortMessage(rec, reason, outdated),
+		zap.String("reason", reason),
+		zap.String("author", rec.Author),
+		zap.String("namespace", rec.Namespace),
 	)
 	if config := n.activeConfig(); config != nil {
 		config.events.Emit(config.ctx, abortedEvent, map[string]any{
 			"id": rec.ID, "namespace": rec.Namespace, "author": rec.Author, "reason": reason,
 		})
+	}
+}
+
+// abortMessage returns the log message for an aborted canary.
+func abortMessage(rec *candidate.Record, reason string, outdated bool) string {
+	switch {
+	case outdated:
+		return "the canary was aborted: it is out of date"
+	case candidate.IsInconclusive(reason):
+		return "the canary was aborted: it is inconclusive"
+	case rec.MaxLatency > 0:
+		return "the canary was aborted: its error rate or latency is too high"
+	default:
+		return "the canary was aborted: its error rate is too high"
 	}
 }
 

@@ -52,7 +52,8 @@ func (d *descList) add(name, help string, labels ...string) *prometheus.Desc {
 // newMetrics declares all metrics of a node, and registers them in a registry of their own.
 func newMetrics(n *Node) *metrics {
 	m := &metrics{
-		node: n, registry: prometheus.NewPedanticRegistry(),
+		node:     n,
+		registry: prometheus.NewPedanticRegistry(),
 		scriptFailures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "dgate",
 			Subsystem: "script",
@@ -61,6 +62,18 @@ func newMetrics(n *Node) *metrics {
 		}, []string{"kind", "hook"}),
 	}
 
+	m.declareTrafficMetrics()
+	m.declareNodeMetrics()
+	m.store = newStoreMetrics(&m.descs)
+	m.canaries = newCanaryMetrics(&m.descs)
+	m.backups = newBackupMetrics(&m.descs)
+
+	m.registry.MustRegister(m)
+	return m
+}
+
+// declareTrafficMetrics sets the descriptors for requests, policies, upstreams and scripts.
+func (m *metrics) declareTrafficMetrics() {
 	descs := &m.descs
 	m.requests = descs.add(
 		"requests_total", "Requests handled, by route. The route is empty for unmatched requests.", "namespace",
@@ -111,7 +124,11 @@ func newMetrics(n *Node) *metrics {
 	m.hookFailures = descs.add("hook_failures_total", "Hooks that failed.", "namespace", "module", "hook")
 	m.vms = descs.add("script_vms", "Number of JavaScript VMs.")
 	m.idleVMs = descs.add("script_vms_idle", "Number of idle JavaScript VMs.")
+}
 
+// declareNodeMetrics sets the descriptors for the routing table, the self-check and the rate limiter.
+func (m *metrics) declareNodeMetrics() {
+	descs := &m.descs
 	m.tableIndex = descs.add("table_index", "Index of the last change applied to the routing table.")
 	m.buildDuration = descs.add("table_build_duration_seconds", "Time taken to compile resource changes.")
 	m.buildSuccessful = descs.add(
@@ -132,12 +149,6 @@ func newMetrics(n *Node) *metrics {
 		"usage_save_ok",
 		"1 unless the last attempt to save the counts of quotas and usage has failed.",
 	)
-	m.store = newStoreMetrics(descs)
-	m.canaries = newCanaryMetrics(descs)
-	m.backups = newBackupMetrics(descs)
-
-	m.registry.MustRegister(m)
-	return m
 }
 
 // Metrics returns a gatherer with only this node's metrics.
