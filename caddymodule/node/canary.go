@@ -26,7 +26,7 @@ type canaryController struct {
 	lastErr string // the last logged error, to suppress repeats
 }
 
-// evaluate judges a canary by the request counts of all nodes. It aborts the canary if its error rate is too high or
+// evaluate assesses a canary by the request counts of all nodes. It aborts the canary if its error rate is too high or
 // it is out of date. Otherwise, on the leader, it advances the canary to its next stage when that is due.
 func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate) {
 	n := c.node
@@ -56,8 +56,7 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, report *candidate.Report) {
 	n := c.node
 	warnings, err := n.Writer().Advance(ctx, rec)
-	// After the last stage, also warn about the report's doubts: the error or latency limits for which there is too
-	// little evidence.
+	// After the last stage, also warn about the error or latency limits for which there is too little evidence.
 	if _, hasNextStage := rec.Schedule.ShareAfter(rec.Share); err == nil && !hasNextStage {
 		inconclusive := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
 		warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.WithoutAccepted(inconclusive)...)
