@@ -78,28 +78,32 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 		return nil, err
 	}
 
+	warnings, err = checkBatches(ctx, gw, batches)
+	return warnings, resources.AddPlacesTo(errors.Join(err, gw.Close()))
+}
+
+// checkBatches checks batches of resources on gw, up to the first one with errors. It stores each batch but the last,
+// so that later batches are checked against it. The warnings are valid even with an error.
+func checkBatches(ctx context.Context, gw *offline.Gateway, batches [][]resource.Object) (lint.Findings, error) {
+	var warnings lint.Findings
 	for i, batch := range batches {
 		changes := make([]change.Change, len(batch))
 		for n, obj := range batch {
 			changes[n] = change.Change{Object: obj, Kept: true} // Kept: accept redacted secrets
 		}
 
-		var batchWarnings lint.Findings
-		if i < len(batches)-1 { // store this batch, so that later batches are checked against it
-			var results change.Results
-			results, err = gw.Writer().Apply(ctx, changes...)
-			batchWarnings = results.Warnings
-		} else {
-			var plan change.Plan
-			plan, err = gw.Writer().Plan(ctx, changes...)
-			batchWarnings = plan.Warnings
+		if i == len(batches)-1 {
+			plan, err := gw.Writer().Plan(ctx, changes...)
+			return append(warnings, plan.Warnings...), err
 		}
-		warnings = append(warnings, batchWarnings...)
+
+		results, err := gw.Writer().Apply(ctx, changes...)
+		warnings = append(warnings, results.Warnings...)
 		if err != nil {
-			break
+			return warnings, err
 		}
 	}
-	return warnings, resources.AddPlacesTo(errors.Join(err, gw.Close()))
+	return warnings, nil
 }
 
 // openOfflineGateway opens an empty gateway in memory, with the directives of this configuration.
@@ -134,40 +138,56 @@ func (a *App) checkableChanges(resources manifest.Resources) []change.Change {
 		return changesTo(resources)
 	}
 
+	changes := changesTo(a.selfContained(resources))
+	for i := range changes {
+		changes[i].Kept = true // accept redacted secrets, whose values the node's store may have
+	}
+	return changes
+}
+
+// selfContained returns the resources whose direct and indirect references all stay within resources and the default
+// namespace. It logs a warning for each of the others.
+func (a *App) selfContained(resources manifest.Resources) manifest.Resources {
 	known := map[resource.Key]bool{{Kind: "namespace", Name: resource.DefaultNamespace}: true}
 	for _, res := range resources {
 		known[res.Key()] = true
 	}
 
-	skipAndWarn := func(res manifest.Resource) bool {
-		for _, ref := range res.References() {
-			if !known[ref.Target] {
-				delete(known, res.Key())
-				a.logger.Warn(
-					"not checked: it refers to a resource that is not in the files and must already be stored, or to one that was not checked",
-					zap.String("place", res.Place),
-					zap.Stringer("resource", res.Key()),
-					zap.Stringer("missing", ref.Target),
-					ruleField(lint.FileNotChecked),
-				)
-				return true
-			}
-		}
-		return false
-	}
-
-	checked := slices.Clone(resources)
 	// Repeat until nothing more is skipped, because skipping a resource also skips those that refer to it.
-	for previousLen := 0; previousLen != len(checked); {
-		previousLen = len(checked)
-		checked = slices.DeleteFunc(checked, skipAndWarn)
-	}
+	for {
+		kept := make(manifest.Resources, 0, len(resources))
+		for _, res := range resources {
+			missing, found := firstUnknownTarget(res, known)
+			if !found {
+				kept = append(kept, res)
+				continue
+			}
 
-	changes := changesTo(checked)
-	for i := range changes {
-		changes[i].Kept = true // accept redacted secrets, whose values the node's store may have
+			delete(known, res.Key())
+			a.logger.Warn(
+				"not checked: it refers to a resource that is not in the files and must already be stored, or to one that was not checked",
+				zap.String("place", res.Place),
+				zap.Stringer("resource", res.Key()),
+				zap.Stringer("missing", missing),
+				ruleField(lint.FileNotChecked),
+			)
+		}
+
+		if len(kept) == len(resources) {
+			return kept
+		}
+		resources = kept
 	}
-	return changes
+}
+
+// firstUnknownTarget returns the first resource that res refers to and that is not in known.
+func firstUnknownTarget(res manifest.Resource, known map[resource.Key]bool) (target resource.Key, found bool) {
+	for _, ref := range res.References() {
+		if !known[ref.Target] {
+			return ref.Target, true
+		}
+	}
+	return resource.Key{}, false
 }
 
 var _ dgateapp.Validator = (*App)(nil)

@@ -37,35 +37,22 @@ func jobOf(m *resource.Module) schedule.Job {
 // jobName returns the name of a scheduled module's job, which is also the name of the job's lock.
 func jobName(module resource.Key) string { return jobPrefix + module.Namespace + "/" + module.Name }
 
+// moduleOfJob is the inverse of [jobName].
+func moduleOfJob(job string) resource.Key {
+	namespace, name, _ := strings.Cut(strings.TrimPrefix(job, jobPrefix), "/")
+	return resource.Key{Kind: "module", Namespace: namespace, Name: name}
+}
+
 // scheduler returns the scheduler for modules. Each scheduled run happens on only one node of the cluster: the one that
 // takes the job's lock and claims the run's slot (its due time).
 func (n *Node) scheduler() *schedule.Keeper {
 	return &schedule.Keeper{
-		Jobs: func() ([]schedule.Job, <-chan struct{}) {
-			modules, changed := n.Gateway.ScheduledModules()
-			// Forget the recorded runs of modules that are no longer scheduled.
-			n.Events().RetainRunsIf(func(namespace, name string) bool {
-				return n.Gateway.CheckHasSchedule(resource.Key{Kind: "module", Namespace: namespace, Name: name}) == nil
-			})
-			jobs := make([]schedule.Job, len(modules))
-			for i, m := range modules {
-				jobs[i] = jobOf(m)
-			}
-			return jobs, changed
-		},
+		Jobs:          n.scheduledJobs,
 		IsSlotClaimed: n.mustSkipRun,
-		RunIfUnlocked: func(ctx context.Context, job string, run func(context.Context)) (busy bool, err error) {
-			lock, err := n.Store.TryLock(ctx, job)
-			if lock == nil {
-				return err == nil, err // without an error, the lock is held elsewhere
-			}
-			n.runWithLock(ctx, lock, run)
-			return false, nil
-		},
-		ClaimSlot: n.claimSlot,
+		RunIfUnlocked: n.runIfUnlocked,
+		ClaimSlot:     n.claimSlot,
 		Run: func(ctx context.Context, job schedule.Job, due time.Time) error {
-			namespace, name, _ := strings.Cut(strings.TrimPrefix(job.Name, jobPrefix), "/")
-			return n.runJob(ctx, resource.Key{Kind: "module", Namespace: namespace, Name: name}, due)
+			return n.runJob(ctx, moduleOfJob(job.Name), due)
 		},
 		OnRunEnded: func(ctx context.Context, job schedule.Job, due time.Time, err error) {
 			prefix := doneRunPrefix
@@ -78,6 +65,31 @@ func (n *Node) scheduler() *schedule.Keeper {
 			n.logger().Warn("failed to start a scheduled run", zap.String("job", job.Name), zap.Error(err))
 		},
 	}
+}
+
+// scheduledJobs returns the jobs of the scheduled modules, and a channel that signals a change of them. It also forgets
+// the recorded runs of modules that are no longer scheduled.
+func (n *Node) scheduledJobs() ([]schedule.Job, <-chan struct{}) {
+	modules, changed := n.Gateway.ScheduledModules()
+	n.Events().RetainRunsIf(func(namespace, name string) bool {
+		return n.Gateway.CheckHasSchedule(resource.Key{Kind: "module", Namespace: namespace, Name: name}) == nil
+	})
+
+	jobs := make([]schedule.Job, len(modules))
+	for i, m := range modules {
+		jobs[i] = jobOf(m)
+	}
+	return jobs, changed
+}
+
+// runIfUnlocked calls run while holding the lock of a job. If the lock is held elsewhere, it reports busy instead.
+func (n *Node) runIfUnlocked(ctx context.Context, job string, run func(context.Context)) (busy bool, err error) {
+	lock, err := n.Store.TryLock(ctx, job)
+	if lock == nil {
+		return err == nil, err
+	}
+	n.runWithLock(ctx, lock, run)
+	return false, nil
 }
 
 // latestClaimableSlot returns the last slot that a node with a correct clock could claim now. A slot is the due time of

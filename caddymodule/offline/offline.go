@@ -99,24 +99,7 @@ func New(ctx context.Context, o Options) (_ *Gateway, err error) {
 
 // start provisions the policies and the proxy in caddyCtx, and starts the node.
 func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Options) (err error) {
-	settings := node.Settings{
-		Logger:  zap.NewNop(),
-		Network: cmp.Or[fetch.Network](opts.Network, noNetwork{}),
-		Fetch:   opts.Settings.Fetch, // the addresses that scripts may reach
-		KEKs:    opts.Settings.KEKs,  // the key-encryption keys for secrets
-		Gateway: opts.Settings.Gateway,
-	}
-	settings.ManualSchedules = true // scheduled modules run only through RunScheduled
-	settings.Gateway.Precompile = false
-	settings.Gateway.DiscoverUpstreams = false // names resolve on the in-memory network
-
-	if opts.Env != nil {
-		settings.Gateway.Env = slices.Collect(maps.Keys(opts.Env))
-		settings.LookupEnv = func(name string) (string, bool) {
-			value, ok := opts.Env[name]
-			return value, ok
-		}
-	}
+	settings := nodeSettings(opts)
 
 	g.node.Fetch.Configure(fetch.Options{FakeNetwork: settings.Network}) // must happen before any transport is created
 	secrets, consumers := g.node.Data, g.node.Data
@@ -139,6 +122,30 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Option
 	g.handler = handlers.NewGateway(app{g}, g.log)
 	g.handler.Namespace = opts.Namespace
 	return g.node.Start(ctx)
+}
+
+// nodeSettings returns the settings of an offline gateway's node, except for the gateway's logger, proxies and
+// policies.
+func nodeSettings(opts Options) node.Settings {
+	settings := node.Settings{
+		Logger:  zap.NewNop(),
+		Network: cmp.Or[fetch.Network](opts.Network, noNetwork{}),
+		Fetch:   opts.Settings.Fetch, // the addresses that scripts may reach
+		KEKs:    opts.Settings.KEKs,  // the key-encryption keys for secrets
+		Gateway: opts.Settings.Gateway,
+	}
+	settings.ManualSchedules = true // scheduled modules run only through RunScheduled
+	settings.Gateway.Precompile = false
+	settings.Gateway.DiscoverUpstreams = false // names resolve on the in-memory network
+
+	if opts.Env != nil {
+		settings.Gateway.Env = slices.Collect(maps.Keys(opts.Env))
+		settings.LookupEnv = func(name string) (string, bool) {
+			value, ok := opts.Env[name]
+			return value, ok
+		}
+	}
+	return settings
 }
 
 // ResetLimits clears the counters of all rate limits.

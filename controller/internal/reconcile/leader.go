@@ -125,23 +125,17 @@ func (l *leader) takeChanges() bool {
 // schedules itself again after a second, to notice audits and restores.
 func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	defer l.configuration.AddAfter(key, time.Second)
-	// An audit is a full comparison with what DGate has stored. It is also due if a backup has been restored.
-	isAudit := time.Since(l.lastAudit) >= auditInterval
-	if !l.takeChanges() && !isAudit {
-		isAudit = l.syncer.BackupWasRestored(ctx)
-		if !isAudit {
-			return nil
-		}
+	needsSync, isAudit := l.dueWork(ctx)
+	if !needsSync {
+		return nil
 	}
-
 	if isAudit {
 		l.lastAudit = time.Now()
 	}
 
 	objects := newSnapshot(l.cluster)
-	outcome := l.syncer.Sync(ctx, translate.Input{
-		Objects: objects, Controller: l.ControllerName, SparePorts: l.SparePorts, Ports: l.ports,
-	}, isAudit)
+	input := translate.Input{Objects: objects, Controller: l.ControllerName, SparePorts: l.SparePorts, Ports: l.ports}
+	outcome := l.syncer.Sync(ctx, input, isAudit)
 	if ctx.Err() != nil {
 		return ctx.Err() // an interrupted attempt says nothing about the objects
 	}
@@ -161,6 +155,19 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 		l.lastRead = nil // makes takeChanges ask for another translation
 	}
 	return err
+}
+
+// dueWork clears the set of changed objects, and reports whether DGate must be synced, and whether that sync is an
+// audit: a full comparison with what DGate has stored. An audit is due every auditInterval, and after a restore.
+func (l *leader) dueWork(ctx context.Context) (needsSync, isAudit bool) {
+	isAudit = time.Since(l.lastAudit) >= auditInterval
+	hasChanges := l.takeChanges()
+	if hasChanges || isAudit {
+		return true, isAudit
+	}
+
+	wasRestored := l.syncer.BackupWasRestored(ctx)
+	return wasRestored, wasRestored
 }
 
 type queue = workqueue.TypedRateLimitingInterface[object.Ref]

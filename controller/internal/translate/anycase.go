@@ -44,26 +44,32 @@ func (g *gateway) copyDraftsForOtherCases() {
 		if draft.caseInsensitivePrefix == "" {
 			continue
 		}
+
 		lowerPrefix := strings.ToLower(literalPattern(draft.caseInsensitivePrefix))
-		shorterPatterns := []string{"/*"}
-		for _, host := range draft.hosts {
-			for _, pattern := range patternsByHost[host] {
-				prefix, isPrefixPattern := strings.CutSuffix(pattern, "*")
-				if isPrefixPattern && strings.HasPrefix(lowerPrefix, strings.ToLower(prefix)) {
-					shorterPatterns = appendUnique(shorterPatterns, pattern)
-				}
-			}
+		patterns := patternsCovering(lowerPrefix, draft.hosts, patternsByHost)
+		// The original draft already covers its own pattern.
+		patterns = slices.DeleteFunc(patterns, func(pattern string) bool { return pattern == draft.patterns[0] })
+		if len(patterns) == 0 {
+			continue
 		}
 
 		copied := *draft
 		copied.rank = rankByLength(lowerPrefix) + draft.rank
-		// The original draft already covers its own pattern.
-		copied.patterns = slices.DeleteFunc(
-			shorterPatterns,
-			func(pattern string) bool { return pattern == draft.patterns[0] },
-		)
-		if len(copied.patterns) > 0 {
-			g.drafts = append(g.drafts, &copied)
+		copied.patterns = patterns
+		g.drafts = append(g.drafts, &copied)
+	}
+}
+
+// patternsCovering returns "/*" and those prefix patterns of hosts that match lowerPrefix in some letter case.
+func patternsCovering(lowerPrefix string, hosts []string, patternsByHost map[string][]string) []string {
+	covering := []string{"/*"}
+	for _, host := range hosts {
+		for _, pattern := range patternsByHost[host] {
+			prefix, isPrefixPattern := strings.CutSuffix(pattern, "*")
+			if isPrefixPattern && strings.HasPrefix(lowerPrefix, strings.ToLower(prefix)) {
+				covering = appendUnique(covering, pattern)
+			}
 		}
 	}
+	return covering
 }

@@ -49,15 +49,10 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 			}
 
 			portName := stringOr(target.SectionName, "")
-			isTargetPort := func(p corev1.ServicePort) bool { return portName == "" || p.Name == portName }
-			var whyIgnored *problem
-			winners[portName] = cmp.Or(winners[portName], policy) // the policies are sorted oldest first
-			if winners[portName] != policy {
-				whyIgnored = problemf("Conflicted", "the older policy %s has the same target", winners[portName].Name)
-			} else if !slices.ContainsFunc(service.Spec.Ports, isTargetPort) {
-				whyIgnored = problemf("TargetNotFound", "Service %s has no port named %s", service.Name, portName)
+			if winners[portName] == nil { // the policies are sorted oldest first
+				winners[portName] = policy
 			}
-			g.writePolicyStatus(policy, whyIgnored)
+			g.writePolicyStatus(policy, whyPolicyIgnored(policy, winners[portName], service, portName))
 		}
 	}
 
@@ -67,6 +62,20 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 	}
 	settings, invalid, _ := g.readPolicy(policy)
 	return settings, invalid.withPlace("BackendTLSPolicy " + policy.Name).withReason("UnsupportedValue")
+}
+
+// whyPolicyIgnored says why policy does not apply to the named port of a Service, or returns nil if it does. The name
+// "" stands for all ports. oldest is the oldest policy with that target.
+func whyPolicyIgnored(policy, oldest *gatewayv1.BackendTLSPolicy, service *corev1.Service, portName string) *problem {
+	if policy != oldest {
+		return problemf("Conflicted", "the older policy %s has the same target", oldest.Name)
+	}
+
+	isTargetPort := func(p corev1.ServicePort) bool { return portName == "" || p.Name == portName }
+	if !slices.ContainsFunc(service.Spec.Ports, isTargetPort) {
+		return problemf("TargetNotFound", "Service %s has no port named %s", service.Name, portName)
+	}
+	return nil
 }
 
 // writePolicyStatus records the status of a policy for this Gateway. whyIgnored says why the policy does not apply to a
