@@ -34,25 +34,14 @@ func (u *mockUpstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		scheme = "https://"
 	}
 	url := scheme + r.Host + r.URL.RequestURI()
-
-	u.mu.Lock()
-	if len(u.seen) < maxRecordedRequests {
-		u.seen = append(u.seen, r.Method+" "+url)
-	}
-	u.mu.Unlock()
+	u.record(r.Method + " " + url)
 
 	response := []byte(u.fixedBody)
 	if u.fixedBody == "" {
-		body, err := io.ReadAll(io.LimitReader(r.Body, maxBody))
-		if err != nil {
+		var err error
+		if response, err = echoRequest(r, url); err != nil {
 			panic(http.ErrAbortHandler)
 		}
-		response, _ = json.MarshalIndent(struct { // strings always marshal
-			Method  string            `json:"method"`
-			URL     string            `json:"url"`
-			Headers map[string]string `json:"headers"`
-			Body    string            `json:"body"`
-		}{r.Method, url, joinHeaderValues(r.Header), string(body)}, "", "  ")
 	}
 
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -60,6 +49,31 @@ func (u *mockUpstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 	}
 	_, _ = w.Write(response) // the client may have disconnected
+}
+
+// record adds a request to u.seen, unless that is full.
+func (u *mockUpstream) record(request string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.seen) < maxRecordedRequests {
+		u.seen = append(u.seen, request)
+	}
+}
+
+// echoRequest returns a JSON description of r, with the first maxBody bytes of its body.
+func echoRequest(r *http.Request, url string) ([]byte, error) {
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody))
+	if err != nil {
+		return nil, err
+	}
+
+	echo := struct {
+		Method  string            `json:"method"`
+		URL     string            `json:"url"`
+		Headers map[string]string `json:"headers"`
+		Body    string            `json:"body"`
+	}{r.Method, url, joinHeaderValues(r.Header), string(body)}
+	return json.MarshalIndent(echo, "", "  ")
 }
 
 func (u *mockUpstream) requests() []string {

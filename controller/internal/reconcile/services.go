@@ -122,16 +122,24 @@ func (s *services) sync(ctx context.Context, outcome dgate.Outcome) (map[object.
 		}
 	}
 
-	// Forget and delete the Services that no Gateway needs any more.
+	errs = append(errs, s.deleteUnwanted(ctx, wanted)...)
+	return exposures, errors.Join(errs...)
+}
+
+// deleteUnwanted forgets and deletes the controller's Services that are not in wanted. It continues after an error.
+func (s *services) deleteUnwanted(ctx context.Context, wanted map[object.Ref]bool) (errs []error) {
 	maps.DeleteFunc(s.applied, func(ref object.Ref, _ appliedService) bool { return !wanted[ref] })
 	for _, service := range s.owned() {
-		if ref := object.RefOf("Service", service); !wanted[ref] && service.DeletionTimestamp == nil {
-			if err := s.cluster.request(http.MethodDelete, ref).Do(ctx).Error(); !apierrors.IsNotFound(err) {
-				errs = append(errs, err)
-			}
+		ref := object.RefOf("Service", service)
+		if wanted[ref] || service.DeletionTimestamp != nil {
+			continue
+		}
+		err := s.cluster.request(http.MethodDelete, ref).Do(ctx).Error()
+		if err != nil && !apierrors.IsNotFound(err) {
+			errs = append(errs, err)
 		}
 	}
-	return exposures, errors.Join(errs...)
+	return errs
 }
 
 // refFor names the Service of a Gateway. The hash distinguishes a-b/c from a/b-c, and both from other Services. The
@@ -170,8 +178,13 @@ func (s *services) apply(
 	}
 
 	result := &corev1.Service{}
-	err = s.cluster.request(http.MethodPatch, ref).SetHeader("Content-Type", string(types.ApplyYAMLPatchType)).
-		Param("fieldManager", programName).Param("force", "true").Body(request).Do(ctx).Into(result)
+	err = s.cluster.request(http.MethodPatch, ref).
+		SetHeader("Content-Type", string(types.ApplyYAMLPatchType)).
+		Param("fieldManager", programName).
+		Param("force", "true").
+		Body(request).
+		Do(ctx).
+		Into(result)
 	if err != nil {
 		return current, err
 	}
@@ -183,36 +196,14 @@ func (s *services) apply(
 // serviceFor builds the Service of a Gateway. It selects the same pods as the admin Service.
 func (s *services) serviceFor(g *translate.Gateway, name string, adminService *corev1.Service) *corev1.Service {
 	service := &corev1.Service{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name:        name,
-			Labels:      map[string]string{},
-			Annotations: map[string]string{},
-			// Uninstalling the chart then also removes the load balancers.
-			OwnerReferences: []metav1.OwnerReference{
-				{APIVersion: "v1", Kind: "Service", Name: adminService.Name, UID: adminService.UID},
-			},
-		},
-		Spec: s.ServiceSettings.ServiceSpec,
+		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
+		ObjectMeta: s.metadataFor(g, name, adminService),
+		Spec:       s.ServiceSettings.ServiceSpec,
 	}
 
 	service.Spec.Type = s.ServiceType
 	service.Spec.Selector = adminService.Spec.Selector
 	service.Spec.Ports = nil
-
-	maps.Copy(service.Annotations, s.ServiceSettings.Annotations)
-	if infrastructure := g.Object.Spec.Infrastructure; infrastructure != nil {
-		for key, value := range infrastructure.Labels {
-			service.Labels[string(key)] = string(value)
-		}
-		for key, value := range infrastructure.Annotations {
-			service.Annotations[string(key)] = string(value)
-		}
-	}
-
-	service.Labels[gatewayv1.GatewayNameLabelKey] = translate.ShortenName(g.Ref.Name, validation.LabelValueMaxLength)
-	service.Labels[object.Group+"/gateway-namespace"] = g.Ref.Namespace
-	service.Annotations[namespaceAnnotation] = g.Namespace // the Gateway's namespace in DGate, not in Kubernetes
 
 	if s.ServiceType != corev1.ServiceTypeClusterIP && service.Spec.ExternalTrafficPolicy == "" {
 		// Keep the client's address, which rate limits and the "ip" policy need.
@@ -236,6 +227,35 @@ func (s *services) serviceFor(g *translate.Gateway, name string, adminService *c
 	return service
 }
 
+// metadataFor builds the metadata of a Gateway's Service. The Gateway's annotations override the operator's, and the
+// controller's own labels and annotations override both.
+func (s *services) metadataFor(g *translate.Gateway, name string, adminService *corev1.Service) metav1.ObjectMeta {
+	meta := metav1.ObjectMeta{
+		Name:        name,
+		Labels:      map[string]string{},
+		Annotations: map[string]string{},
+		// Uninstalling the chart then also removes the load balancers.
+		OwnerReferences: []metav1.OwnerReference{
+			{APIVersion: "v1", Kind: "Service", Name: adminService.Name, UID: adminService.UID},
+		},
+	}
+
+	maps.Copy(meta.Annotations, s.ServiceSettings.Annotations)
+	if infrastructure := g.Object.Spec.Infrastructure; infrastructure != nil {
+		for key, value := range infrastructure.Labels {
+			meta.Labels[string(key)] = string(value)
+		}
+		for key, value := range infrastructure.Annotations {
+			meta.Annotations[string(key)] = string(value)
+		}
+	}
+
+	meta.Labels[gatewayv1.GatewayNameLabelKey] = translate.ShortenName(g.Ref.Name, validation.LabelValueMaxLength)
+	meta.Labels[object.Group+"/gateway-namespace"] = g.Ref.Namespace
+	meta.Annotations[namespaceAnnotation] = g.Namespace // the Gateway's namespace in DGate, not in Kubernetes
+	return meta
+}
+
 // nodePort returns the node port that the operator has chosen for a port, or 0. Only one Service can have a node port,
 // so it goes to the Gateway that the Helm chart creates.
 func (s *services) nodePort(g *translate.Gateway, number int32) int32 {
@@ -251,13 +271,9 @@ func (s *services) nodePort(g *translate.Gateway, number int32) int32 {
 // exposureOf works out how clients reach a Gateway from its Service, which may be nil. requested is the address that
 // the Gateway asks for, or "", and err is the error of applying the Service.
 func exposureOf(ref object.Ref, service *corev1.Service, requested string, err error) (e exposure) {
-	if service != nil && service.Spec.Type != corev1.ServiceTypeLoadBalancer {
-		e.addresses = service.Spec.ClusterIPs
+	if service != nil {
+		e.addresses = addressesOf(service)
 		e.hasOnlyInternalAddresses = service.Spec.Type == corev1.ServiceTypeNodePort
-	} else if service != nil {
-		for _, ingress := range service.Status.LoadBalancer.Ingress {
-			e.addresses = append(e.addresses, cmp.Or(ingress.IP, ingress.Hostname))
-		}
 	}
 
 	switch {
@@ -275,4 +291,17 @@ func exposureOf(ref object.Ref, service *corev1.Service, requested string, err e
 		)
 	}
 	return e
+}
+
+// addressesOf returns the addresses of a Service's load balancer, or its cluster IPs if it is of another type.
+func addressesOf(service *corev1.Service) []string {
+	if service.Spec.Type != corev1.ServiceTypeLoadBalancer {
+		return service.Spec.ClusterIPs
+	}
+
+	var addresses []string
+	for _, ingress := range service.Status.LoadBalancer.Ingress {
+		addresses = append(addresses, cmp.Or(ingress.IP, ingress.Hostname))
+	}
+	return addresses
 }

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"k8s.io/utils/ptr"
@@ -112,15 +113,13 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 
 // resolveScopes returns the hosts and ports on which the listeners serve a group of rules. It also requests the
 // automatic certificates that they need.
-func (g *gateway) resolveScopes(r *route, group ruleGroup, listeners []*listener) (scopes []scope) {
-	var hosts []string
+func (g *gateway) resolveScopes(r *route, group ruleGroup, listeners []*listener) []scope {
 	portsByHost := map[string]portSet{}
 	for _, l := range listeners {
 		for _, host := range commonHosts(l.host, group.hostnames) {
 			if !l.isUsable() || !g.isMostSpecificFor(l, host) {
 				continue
 			}
-			hosts = appendUnique(hosts, host)
 			portsByHost[host] |= g.portSetOf(l.port)
 
 			// An Ingress is skipped, because it lists the hosts that get certificates itself.
@@ -133,10 +132,14 @@ func (g *gateway) resolveScopes(r *route, group ruleGroup, listeners []*listener
 			}
 		}
 	}
+	return groupIntoScopes(portsByHost)
+}
 
-	// Hosts with the same ports share a scope, except for "", which stands for all hosts.
-	slices.Sort(hosts)
-	for _, host := range hosts {
+// groupIntoScopes puts hosts with the same ports into one scope, in alphabetical order. The host "", which stands for
+// all hosts, gets a scope of its own.
+func groupIntoScopes(portsByHost map[string]portSet) []scope {
+	var scopes []scope
+	for _, host := range slices.Sorted(maps.Keys(portsByHost)) {
 		i := slices.IndexFunc(scopes, func(s scope) bool { return s.ports == portsByHost[host] && s.hosts[0] != "" })
 		if i < 0 {
 			scopes = append(scopes, scope{hosts: []string{host}, ports: portsByHost[host]})
@@ -154,24 +157,19 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 		whyNotAccepted = cmp.Or(whyNotAccepted, summary.invalid.withReason("UnsupportedValue"))
 	}
 	whyNotProgrammed := whyNotAccepted
+	if whyNotProgrammed == nil {
+		whyNotProgrammed = g.whyNotServed(r, a.listeners)
+	}
+
 	// With keepServing, a route stays accepted while it waits for another object, because ExternalDNS deletes the
 	// records of a route that is not accepted.
 	if summary.anyBadReference && g.settings.KeepServing {
 		whyNotAccepted = a.refused
 	}
 
-	if whyNotProgrammed == nil && g.whyAllRequestsFail != nil {
-		whyNotProgrammed = problemf("", "%s has invalid parameters: see its status", g.Ref)
-	}
-	if whyNotProgrammed == nil &&
-		!slices.ContainsFunc(a.listeners, func(l *listener) bool { return g.servesAny(l, r) }) {
-		whyNotProgrammed = problemf(
-			"", "its listeners of %s are invalid, or more specific ones have all its hosts", g.Ref,
-		)
-	}
-
 	conditions := []Condition{
-		newCondition("Accepted", whyNotAccepted), newCondition("ResolvedRefs", summary.unresolved),
+		newCondition("Accepted", whyNotAccepted),
+		newCondition("ResolvedRefs", summary.unresolved),
 		newCondition("Programmed", whyNotProgrammed.withReason("Invalid")),
 	}
 	if whyNotAccepted == nil && summary.anyValid && summary.invalid != nil {
@@ -182,6 +180,17 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 		})
 	}
 	return conditions
+}
+
+// whyNotServed returns why none of the listeners serves a route that is attached to them, or nil if one does.
+func (g *gateway) whyNotServed(r *route, listeners []*listener) *problem {
+	if g.whyAllRequestsFail != nil {
+		return problemf("", "%s has invalid parameters: see its status", g.Ref)
+	}
+	if !slices.ContainsFunc(listeners, func(l *listener) bool { return g.servesAny(l, r) }) {
+		return problemf("", "its listeners of %s are invalid, or more specific ones have all its hosts", g.Ref)
+	}
+	return nil
 }
 
 // servesAny reports whether a listener serves any host of a route.

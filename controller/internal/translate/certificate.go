@@ -92,36 +92,41 @@ func (g *gateway) prepareTLS(l *listener) {
 	// A certificate that is missing, or not issued yet, must not take down the hosts of the others.
 	hasCertificate := l.obtainsCertificates
 	for i, ref := range config.CertificateRefs {
-		pair, certProblem := g.readKeyPair(l.owner, ref, "InvalidCertificateRef")
-		if pair != nil && !pair.isValidFor(l.host) {
-			g.statuses[l.owner].addWarning(
-				"%s: the certificate in %s is not valid for %s",
-				l.place(),
-				pair.secret,
-				l.host,
-			)
-			// A ListenerSet must not use such a certificate, which could serve only the hosts of other listeners.
-			if isOfListenerSet := l.owner != g.Ref; isOfListenerSet {
-				pair = nil
-			}
+		certProblem := g.addListenerCertificate(l, i, ref)
+		if certProblem == nil {
+			hasCertificate = true
+		} else if l.badCertificate == nil {
+			l.badCertificate = certProblem.withPlace(fmt.Sprintf("tls.certificateRefs[%d]", i))
 		}
-
-		if pair != nil {
-			domain := g.listenerDomain(l, i, pair)
-			// If DGate has already rejected this domain, it is not submitted again.
-			certProblem = g.earlierRejection(domain).withReason("InvalidCertificateRef")
-			if certProblem == nil {
-				g.domains = append(g.domains, domain)
-			}
-		}
-
-		hasCertificate = hasCertificate || certProblem == nil
-		l.badCertificate = cmp.Or(l.badCertificate, certProblem.withPlace(fmt.Sprintf("tls.certificateRefs[%d]", i)))
 	}
 
 	if !hasCertificate {
 		l.noCertificate = l.badCertificate
 	}
+}
+
+// addListenerCertificate adds a domain for ref, the certificate at index in a listener's references, or returns why it
+// cannot. A certificate that is not valid for the listener's host causes only a warning.
+func (g *gateway) addListenerCertificate(l *listener, index int, ref gatewayv1.SecretObjectReference) *problem {
+	pair, invalid := g.readKeyPair(l.owner, ref, "InvalidCertificateRef")
+	if pair == nil {
+		return invalid // nil if the translation reads no Secrets
+	}
+
+	if !pair.isValidFor(l.host) {
+		g.statuses[l.owner].addWarning("%s: the certificate in %s is not valid for %s", l.place(), pair.secret, l.host)
+		// A ListenerSet must not use such a certificate, which could serve only the hosts of other listeners.
+		if l.owner != g.Ref {
+			return nil
+		}
+	}
+
+	domain := g.listenerDomain(l, index, pair)
+	if rejected := g.earlierRejection(domain); rejected != nil {
+		return rejected.withReason("InvalidCertificateRef") // DGate would reject it again
+	}
+	g.domains = append(g.domains, domain)
+	return nil
 }
 
 func checkTLSOptions(config gatewayv1.ListenerTLSConfig) *problem {

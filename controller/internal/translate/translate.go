@@ -67,33 +67,14 @@ func Translate(in Input) Result {
 	t.indexGrants()
 	t.indexPolicies()
 
-	// Translate the Gateways of our classes, and those that we served before their class was deleted.
-	ownershipByClass := t.acceptClasses()
-	var gateways []*gateway
-	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
-		g := t.newGateway(o)
-		isOurs, classExists := ownershipByClass[string(o.Spec.GatewayClassName)]
-		if isOurs || (!classExists && g.outlivesClass()) {
-			gateways = append(gateways, g)
-			t.gatewaysByParent[g.Ref] = g
-		}
-	}
-
+	gateways := t.acceptGateways(t.acceptClasses())
 	t.attachListenerSets()
 	result := Result{Statuses: t.statuses, Ports: t.assignPorts(gateways)}
 	for _, g := range gateways {
 		g.prepare()
 	}
 
-	routes := slices.Concat(t.httpRoutes(), t.grpcRoutes(), t.ingresses())
-	// The oldest route comes first, because it wins conflicts.
-	slices.SortFunc(routes, func(a, b *route) int {
-		if order := compareAge(a.object, b.object); order != 0 {
-			return order
-		}
-		return cmp.Compare(a.ref.Kind, b.ref.Kind)
-	})
-	for _, r := range routes {
+	for _, r := range t.routesOldestFirst() {
 		for _, g := range t.gatewaysOf(r) {
 			g.addRoute(r)
 		}
@@ -103,6 +84,33 @@ func Translate(in Input) Result {
 		result.Gateways = append(result.Gateways, g.finish())
 	}
 	return result
+}
+
+// acceptGateways returns the Gateways to translate, oldest first, and adds them to t.gatewaysByParent. They are those
+// of the controller's classes, and those that it served before their class was deleted.
+func (t *translation) acceptGateways(ownershipByClass map[string]bool) []*gateway {
+	var gateways []*gateway
+	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
+		g := t.newGateway(o)
+		isOurs, classExists := ownershipByClass[string(o.Spec.GatewayClassName)]
+		if isOurs || (!classExists && g.outlivesClass()) {
+			gateways = append(gateways, g)
+			t.gatewaysByParent[g.Ref] = g
+		}
+	}
+	return gateways
+}
+
+// routesOldestFirst returns the routes of all kinds. The oldest comes first, because it wins conflicts.
+func (t *translation) routesOldestFirst() []*route {
+	routes := slices.Concat(t.httpRoutes(), t.grpcRoutes(), t.ingresses())
+	slices.SortFunc(routes, func(a, b *route) int {
+		if order := compareAge(a.object, b.object); order != 0 {
+			return order
+		}
+		return cmp.Compare(a.ref.Kind, b.ref.Kind)
+	})
+	return routes
 }
 
 // acceptClasses writes the statuses of the controller's GatewayClasses. It returns for each class whether it is the
