@@ -169,7 +169,7 @@ func (s *services) apply(
 		return current, err
 	}
 
-	// The request is skipped if it equals the last one, and nobody has changed the Service since.
+	// The request is skipped if it equals the last one, and the Service has not changed since.
 	last := s.applied[ref]
 	unchangedSinceApply := current != nil && last.result != nil &&
 		current.ResourceVersion == last.result.ResourceVersion

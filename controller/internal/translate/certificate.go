@@ -199,8 +199,8 @@ func domainBody(target hostOnPort, pair *keyPair) fields {
 }
 
 // assignCertificate gives a host a certificate: that of the pair, or an automatic one if pair is nil. owner is the
-// object that asks for it. The oldest object decides, so that nobody replaces the certificate of another team's host.
-// The result is why the certificate cannot be assigned, or nil.
+// object that asks for it. The oldest object decides, so that one team cannot replace the certificate of another's
+// host. The result is why the certificate cannot be assigned, or nil.
 func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *keyPair) *problem {
 	source := certificateSource{owner: owner}
 	if pair != nil {
