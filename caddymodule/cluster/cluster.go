@@ -101,7 +101,35 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 		return nil, nil //nolint:nilnil // nil means standalone
 	}
 
-	cluster := &raftstorage.Cluster{Expect: c.Expect, LeaveOnExit: c.LeaveOnExit, Version: version}
+	cluster, given, err := expandOptions(c)
+	if err != nil {
+		return nil, err
+	}
+	cluster.Version = version
+
+	secret, err := applyJoinToken(cluster, given)
+	if err != nil {
+		return nil, err
+	}
+	if err := applySecrets(cluster, secret, given.previousSecrets); err != nil {
+		return nil, err
+	}
+	if err := checkTLSFiles(cluster.Files); err != nil {
+		return nil, err
+	}
+	return cluster, cluster.Check()
+}
+
+// credentials holds the options that contain secrets, expanded but not yet parsed.
+type credentials struct {
+	secret          string
+	previousSecrets []string
+	token           string
+}
+
+// expandOptions expands the placeholders in c, and returns the cluster settings apart from the credentials. The error
+// lists every placeholder that cannot be expanded, and an unknown role.
+func expandOptions(c *Cluster) (*raftstorage.Cluster, credentials, error) {
 	var errs []error
 	expand := func(option, text string) string {
 		const errOnEmpty, errOnUnknown = true, true
@@ -112,15 +140,17 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 		return value
 	}
 
-	cluster.Name = expand("name", c.Name)
-	cluster.NodeName = expand("node_name", c.NodeName)
-	cluster.Listen = expand("listen", c.Listen)
-	cluster.Advertise = expand("advertise", c.Advertise)
-	secret := expand("secret", c.Secret)
-	token := expand("token", c.Token)
-	var previousSecrets []string
+	cluster := &raftstorage.Cluster{
+		Name:        expand("name", c.Name),
+		NodeName:    expand("node_name", c.NodeName),
+		Listen:      expand("listen", c.Listen),
+		Advertise:   expand("advertise", c.Advertise),
+		Expect:      c.Expect,
+		LeaveOnExit: c.LeaveOnExit,
+	}
+	given := credentials{secret: expand("secret", c.Secret), token: expand("token", c.Token)}
 	for _, text := range c.SecretPrevious {
-		previousSecrets = append(previousSecrets, expand("secret_previous", text))
+		given.previousSecrets = append(given.previousSecrets, expand("secret_previous", text))
 	}
 
 	isSeparator := func(r rune) bool { return r == ',' || r == ' ' || r == '\n' || r == '\t' }
@@ -146,41 +176,27 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 			VerifyName: expand("tls verify_name", c.TLS.VerifyName),
 		}
 	}
-
-	if err := errors.Join(errs...); err != nil {
-		return nil, err
-	}
-	if err := applyJoinToken(cluster, token, &secret); err != nil {
-		return nil, err
-	}
-	if err := applySecrets(cluster, secret, previousSecrets); err != nil {
-		return nil, err
-	}
-	if err := checkTLSFiles(cluster.Files); err != nil {
-		return nil, err
-	}
-	return cluster, cluster.Check()
+	return cluster, given, errors.Join(errs...)
 }
 
-// applyJoinToken parses the given join token, if any, and takes the cluster name, *secret and additional join addresses
-// from it. It fails if the name or secret option is also set.
-func applyJoinToken(cluster *raftstorage.Cluster, given string, secret *string) error {
-	if given == "" {
-		return nil
+// applyJoinToken takes the cluster's name and additional join addresses from the join token, and returns the token's
+// secret. It fails if the name or secret option is also set. Without a token, it returns the secret option.
+func applyJoinToken(cluster *raftstorage.Cluster, given credentials) (secret string, err error) {
+	if given.token == "" {
+		return given.secret, nil
 	}
 
-	token, err := peer.ParseToken(text.CleanCredential(given)) // CleanCredential strips spaces and quotes
+	token, err := peer.ParseToken(text.CleanCredential(given.token)) // CleanCredential strips spaces and quotes
 	if err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return "", fmt.Errorf("cluster: %w", err)
 	}
-	if *secret != "" || cluster.Name != "" {
-		return errors.New("cluster: token already contains a name and a secret; set either token, or name and secret")
+	if given.secret != "" || cluster.Name != "" {
+		return "", errors.New("cluster: token already contains a name and a secret; set either token, or name and secret")
 	}
 
 	cluster.Name = token.Cluster
-	*secret = token.Secret
 	cluster.Join = append(cluster.Join, token.Addresses...)
-	return nil
+	return token.Secret, nil
 }
 
 // applySecrets parses the current and the previous secrets into cluster.

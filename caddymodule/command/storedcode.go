@@ -9,44 +9,63 @@ import (
 // markAllCode sets allCode of each route to all modules that may run for it: those of the route, its namespace and its
 // services, and all that they import.
 func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resource.Key]storedModule) {
-	modulesOf := map[resource.Key][]resource.Key{} // the modules that a resource runs or imports
-	services := map[string][]resource.Key{}        // the services that have modules, by namespace
+	graph := newModuleGraph(objs, modules)
+	for i := range routes {
+		routes[i].allCode = graph.codeOf(&routes[i])
+	}
+}
+
+// moduleGraph records which modules each resource runs or imports.
+type moduleGraph struct {
+	modules  map[resource.Key]storedModule
+	uses     map[resource.Key][]resource.Key // the modules that a resource runs or imports directly
+	services map[string][]resource.Key       // the services that have modules, by namespace
+}
+
+func newModuleGraph(objs []resource.Object, modules map[resource.Key]storedModule) moduleGraph {
+	g := moduleGraph{modules: modules, uses: map[resource.Key][]resource.Key{}, services: map[string][]resource.Key{}}
 	for _, obj := range objs {
 		key := obj.Key()
+		// A namespace has no namespace of its own, so its modules are found by its name.
+		namespace := cmp.Or(key.Namespace, key.Name)
 		for _, name := range moduleNames(obj) {
-			// A namespace has no namespace of its own, so its modules are found by its name.
-			namespace := cmp.Or(key.Namespace, key.Name)
-			modulesOf[key] = append(modulesOf[key], resource.MustKind("module").KeyOf(namespace, name))
+			g.uses[key] = append(g.uses[key], resource.MustKind("module").KeyOf(namespace, name))
 		}
-		if key.Kind == "service" && modulesOf[key] != nil {
-			services[key.Namespace] = append(services[key.Namespace], key)
+		if key.Kind == "service" && g.uses[key] != nil {
+			g.services[key.Namespace] = append(g.services[key.Namespace], key)
 		}
 	}
+	return g
+}
 
-	for i, r := range routes {
-		seen := map[resource.Key]bool{}
-		var addModulesOf func(owner resource.Key)
-		addModulesOf = func(user resource.Key) {
-			for _, module := range modulesOf[user] {
-				if !seen[module] {
-					seen[module] = true
-					routes[i].allCode = append(routes[i].allCode, modules[module])
-					addModulesOf(module)
-				}
-			}
-		}
+// codeOf returns the modules that may run for r, each once.
+func (g moduleGraph) codeOf(r *storedRoute) moduleList {
+	seen := map[resource.Key]bool{}
+	code := g.reachable(resource.MustKind("namespace").KeyOf(r.Namespace), seen)
+	code = append(code, g.reachable(r.Key(), seen)...)
 
-		addModulesOf(resource.MustKind("namespace").KeyOf(r.Namespace))
-		addModulesOf(r.Key())
-
-		// A hook that selects the upstream may choose any service of the namespace.
-		mayChooseAnyService := routes[i].allCode.matchEveryPattern(upstreamHookPattern)
-		for _, service := range services[r.Namespace] {
-			if mayChooseAnyService || r.HasService(func(name string) bool { return name == service.Name }) {
-				addModulesOf(service)
-			}
+	// A hook that selects the upstream may choose any service of the namespace.
+	mayChooseAnyService := code.matchEveryPattern(upstreamHookPattern)
+	for _, service := range g.services[r.Namespace] {
+		if mayChooseAnyService || r.HasService(func(name string) bool { return name == service.Name }) {
+			code = append(code, g.reachable(service, seen)...)
 		}
 	}
+	return code
+}
+
+// reachable returns the modules that a resource uses directly or through imports, in depth-first order. It skips those
+// in seen, and adds the others to it.
+func (g moduleGraph) reachable(from resource.Key, seen map[resource.Key]bool) moduleList {
+	var code moduleList
+	for _, module := range g.uses[from] {
+		if !seen[module] {
+			seen[module] = true
+			code = append(code, g.modules[module])
+			code = append(code, g.reachable(module, seen)...)
+		}
+	}
+	return code
 }
 
 // moduleNames returns the modules that a resource runs or imports directly.

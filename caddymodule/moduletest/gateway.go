@@ -77,47 +77,60 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 // gatewayExports returns the values and functions through which gateway.js uses g. The number after a function's name
 // is its JavaScript length, that is, its number of parameters.
 func (f *file) gatewayExports(g *gateway, upstreams *goja.Object) []js.Export {
+	// send is a fetch function whose requests all go to this gateway.
+	send := fetch.New(fetch.Options{FakeNetwork: g.clientNet}).Global()
+	// failure returns the first failure of a fake upstream since the last call, or undefined.
+	failure := func(*js.VM, goja.FunctionCall) goja.Value { return g.fakes.takeFailure() }
+	apply := func(vm *js.VM, call goja.FunctionCall) goja.Value {
+		additional := f.parseResourceArgs(vm, call.Argument(0), g.env)
+		return g.openAndRunAsync(vm, func(ctx context.Context, inner *offline.Gateway) error {
+			return g.apply(ctx, inner, additional)
+		})
+	}
+
 	return []js.Export{
 		{Name: "upstreams", New: func(*js.VM) goja.Value { return upstreams }},
-		// fake replaces the fake upstreams.
-		native.Function("fake", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			functions, ok := call.Argument(0).(*goja.Object)
-			if !ok {
-				vm.ThrowType("upstreams: expected an object with functions, got %s", native.TypeName(call.Argument(0)))
-			}
-			g.fakes.functionsByName = functions
-			return goja.Undefined()
-		}),
+		native.Function("fake", 1, g.jsFake),
 		test.PendingOperations(), // lets gateway.js report operations that the test has not awaited
-		{
-			Name: "state",
-			New: func(vm *js.VM) goja.Value {
-				var noSecrets moduledata.Opener
-				return vm.NewLazyObject(state.Module(moduledata.New(g.writer, noSecrets)).Exports)
-			},
-		},
-		// send is a fetch function whose requests all go to this gateway.
-		{Name: "send", New: fetch.New(fetch.Options{FakeNetwork: g.clientNet}).Global().New},
-		// failure returns the first failure of a fake upstream since the last call, or undefined.
-		native.Function("failure", 0, func(*js.VM, goja.FunctionCall) goja.Value { return g.fakes.takeFailure() }),
-		native.Function("open", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-			inboxOf(vm).attachToCurrentTest() // the VM's inbox now passes calls of the fakes to this test
-			return g.openAndRunAsync(vm, func(context.Context, *offline.Gateway) error { return nil })
-		}),
-		native.Function("runScheduled", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			inboxOf(vm).attachToCurrentTest()
-			module := call.Argument(0).String()
-			return g.openAndRunAsync(vm, func(ctx context.Context, inner *offline.Gateway) error {
-				return inner.RunScheduled(ctx, resource.DefaultNamespace, module)
-			})
-		}),
-		native.Function("apply", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			additional := f.parseResourceArgs(vm, call.Argument(0), g.env)
-			return g.openAndRunAsync(vm, func(ctx context.Context, inner *offline.Gateway) error {
-				return g.apply(ctx, inner, additional)
-			})
-		}),
+		{Name: "state", New: g.jsState},
+		{Name: "send", New: send.New},
+		native.Function("failure", 0, failure),
+		native.Function("open", 0, g.jsOpen),
+		native.Function("runScheduled", 1, g.jsRunScheduled),
+		native.Function("apply", 1, apply),
 	}
+}
+
+// jsFake implements fake(functions), which replaces the fake upstreams.
+func (g *gateway) jsFake(vm *js.VM, call goja.FunctionCall) goja.Value {
+	functions, ok := call.Argument(0).(*goja.Object)
+	if !ok {
+		vm.ThrowType("upstreams: expected an object with functions, got %s", native.TypeName(call.Argument(0)))
+	}
+	g.fakes.functionsByName = functions
+	return goja.Undefined()
+}
+
+// jsState returns the "dgate/state" API for this gateway's store.
+func (g *gateway) jsState(vm *js.VM) goja.Value {
+	var noSecrets moduledata.Opener
+	data := moduledata.New(g.writer, noSecrets)
+	return vm.NewLazyObject(state.Module(data).Exports)
+}
+
+// jsOpen implements open(), which opens the gateway and passes calls of the fake upstreams to the current test.
+func (g *gateway) jsOpen(vm *js.VM, _ goja.FunctionCall) goja.Value {
+	inboxOf(vm).attachToCurrentTest()
+	return g.openAndRunAsync(vm, func(context.Context, *offline.Gateway) error { return nil })
+}
+
+// jsRunScheduled implements runScheduled(module), which is like open and then runs a scheduled module.
+func (g *gateway) jsRunScheduled(vm *js.VM, call goja.FunctionCall) goja.Value {
+	inboxOf(vm).attachToCurrentTest()
+	module := call.Argument(0).String()
+	return g.openAndRunAsync(vm, func(ctx context.Context, inner *offline.Gateway) error {
+		return inner.RunScheduled(ctx, resource.DefaultNamespace, module)
+	})
 }
 
 // openAndRunAsync opens the gateway and calls work in the background. It returns a promise that resolves to undefined.

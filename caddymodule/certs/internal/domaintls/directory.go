@@ -177,25 +177,27 @@ func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 		return resource.Key{}, fmt.Errorf("%w: %s", ErrHasCustomCert, custom.res.Key())
 	}
 
-	switch decision, ok := table.decisionFor(name); {
-	case !ok:
+	decision, ok := table.decisionFor(name)
+	if !ok {
 		return resource.Key{}, ErrNoDomain
-	case decision.allowsIssuance && strings.IndexByte(name, '_') >= 0:
-		return resource.Key{}, ErrUnderscore
-	case decision.allowsIssuance:
+	}
+	if decision.allowsIssuance {
+		if strings.IndexByte(name, '_') >= 0 {
+			return resource.Key{}, ErrUnderscore
+		}
 		return decision.res.Key(), nil
-	case decision.res.TLS == resource.TLSOff:
-		return resource.Key{}, fmt.Errorf("%w: %s", ErrTLSOff, decision.res.Key())
-	case decision.res.TLS == resource.TLSEach:
+	}
+
+	switch domain := decision.res; domain.TLS {
+	case resource.TLSOff:
+		return resource.Key{}, fmt.Errorf("%w: %s", ErrTLSOff, domain.Key())
+	case resource.TLSEach:
 		// "tls each" asks for a certificate for each name under a wildcard, but does not cover a pattern such as
 		// *example.com.
-		return resource.Key{}, fmt.Errorf("%w of %s that has no dot after its *", ErrUnderWildcard, decision.res.Key())
+		return resource.Key{}, fmt.Errorf("%w of %s that has no dot after its *", ErrUnderWildcard, domain.Key())
 	default:
 		return resource.Key{}, fmt.Errorf(
-			"%w of %s, whose tls is %s, not each",
-			ErrUnderWildcard,
-			decision.res.Key(),
-			decision.res.TLS,
+			"%w of %s, whose tls is %s, not each", ErrUnderWildcard, domain.Key(), domain.TLS,
 		)
 	}
 }
