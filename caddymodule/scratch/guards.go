@@ -27,19 +27,7 @@ const signingKey = "signing-key-of-the-dgate-module-test-run"
 func adaptGuardsForTest(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
 	adapter := guardAdapter{skipGuards: test.SkipGuards, module: test.Module.Name}
 	for _, c := range changes {
-		var err error
-		switch holder := c.Object.(type) {
-		case *resource.Namespace:
-			holder.DenyByDefault = holder.DenyByDefault && !adapter.skipGuards
-			holder.Use, err = adapter.adaptSteps(holder.Use)
-		case *resource.Route:
-			if holder.Use, err = adapter.adaptSteps(holder.Use); err == nil && holder.Split != nil {
-				holder.Split, err = adapter.adaptSplit(holder.Split)
-			}
-		case *resource.Service:
-			holder.Use, err = adapter.adaptSteps(holder.Use)
-		}
-		if err != nil {
+		if err := adapter.adaptResource(c.Object); err != nil {
 			return nil, err
 		}
 	}
@@ -53,9 +41,8 @@ func adaptGuardsForTest(changes []change.Change, r *http.Request, test adminext.
 			values[i] = compactJWS.ReplaceAllStringFunc(value, resignToken)
 		}
 	}
-	return append(changes, change.Change{
-		Object: &resource.Secret{Name: signingKey, Namespace: test.Module.Namespace, Data: signingKey},
-	}), nil
+	secret := &resource.Secret{Name: signingKey, Namespace: test.Module.Namespace, Data: signingKey}
+	return append(changes, change.Change{Object: secret}), nil
 }
 
 // guardAdapter rewrites the steps of the copied resources for [adaptGuardsForTest].
@@ -67,6 +54,26 @@ type guardAdapter struct {
 
 // rawObject is a JSON object whose values are left undecoded.
 type rawObject = map[string]json.RawMessage
+
+// adaptResource rewrites the steps of a namespace, route or service in place. It ignores other kinds.
+func (g *guardAdapter) adaptResource(obj resource.Object) error {
+	var err error
+	switch obj := obj.(type) {
+	case *resource.Namespace:
+		if g.skipGuards {
+			obj.DenyByDefault = false
+		}
+		obj.Use, err = g.adaptSteps(obj.Use)
+	case *resource.Route:
+		obj.Use, err = g.adaptSteps(obj.Use)
+		if err == nil && obj.Split != nil {
+			obj.Split, err = g.adaptSplit(obj.Split)
+		}
+	case *resource.Service:
+		obj.Use, err = g.adaptSteps(obj.Use)
+	}
+	return err
+}
 
 // adaptSteps rewrites a JSON list of steps, such as a route's "use" field, so that its jwt policies verify with
 // signingKey. If g.skipGuards is set, it removes the guards instead, except those that run the module under test.

@@ -44,12 +44,9 @@ var logger = zap.New(zapcore.NewCore(
 
 // Run serves test.Request as the gateway would if test.Module were stored, and returns the response with the module's
 // log lines. It only reads from db: the module's writes are discarded.
-func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *adminext.ModuleTestResult, err error) {
-	ctx, cancel := context.WithTimeoutCause(
-		change.ForTemporaryStore(ctx),
-		Timeout,
-		resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout),
-	)
+func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (*adminext.ModuleTestResult, error) {
+	timedOut := resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout)
+	ctx, cancel := context.WithTimeoutCause(change.ForTemporaryStore(ctx), Timeout, timedOut)
 	defer cancel()
 
 	select {
@@ -63,7 +60,6 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 	if err != nil {
 		return nil, err
 	}
-	// testRoute is a generated route for a module that no stored route uses. Otherwise it is nil.
 	changes, testRoute, err := copyChangesFor(db, test.Module)
 	if err != nil {
 		return nil, err
@@ -71,13 +67,23 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 	if changes, err = adaptGuardsForTest(changes, request, test); err != nil {
 		return nil, err
 	}
+	return runInGateway(ctx, test, request, changes, testRoute)
+}
 
+// runInGateway serves request in a new gateway that holds the resources in changes. testRoute is the route that was
+// generated for the module, or nil if a stored route uses the module.
+func runInGateway(
+	ctx context.Context,
+	test adminext.ModuleTest,
+	request *http.Request,
+	changes []change.Change,
+	testRoute *resource.Route,
+) (result *adminext.ModuleTestResult, err error) {
 	mock := &mockUpstream{fixedBody: test.Upstream}
 	network := offline.NewNetwork(mock)
 	defer network.End()
-	gateway, err := offline.New(ctx, offline.Options{
-		Network: network, Namespace: test.Module.Namespace, Logger: logger,
-	})
+
+	gateway, err := offline.New(ctx, offline.Options{Network: network, Namespace: test.Module.Namespace, Logger: logger})
 	if err != nil {
 		return nil, err
 	}
@@ -188,18 +194,7 @@ func serveAndWatch(
 			})
 		}
 
-		for _, event := range batch.Events {
-			if event.Method == "" { // a log line, and not a request
-				result.Lines = append(result.Lines, adminext.ModuleLine{
-					Level: event.Level, Module: event.Module, Text: event.Message,
-				})
-				continue
-			}
-
-			result.Took = event.Took
-			result.Steps = append(result.Steps, event.Steps...)
-			result.Reason = event.Reason
-			result.Route = event.Route
+		if recordEvents(result, batch) {
 			return errRequestDone
 		}
 		return nil
@@ -210,6 +205,25 @@ func serveAndWatch(
 		return nil
 	}
 	return cmp.Or(err, context.Cause(ctx))
+}
+
+// recordEvents adds the events of batch to result. It stops at the event of the completed request, and reports whether
+// it has found that event.
+func recordEvents(result *adminext.ModuleTestResult, batch tail.Batch) (done bool) {
+	for _, event := range batch.Events {
+		if event.Method == "" { // a log line, and not a request
+			line := adminext.ModuleLine{Level: event.Level, Module: event.Module, Text: event.Message}
+			result.Lines = append(result.Lines, line)
+			continue
+		}
+
+		result.Took = event.Took
+		result.Steps = append(result.Steps, event.Steps...)
+		result.Reason = event.Reason
+		result.Route = event.Route
+		return true
+	}
+	return false
 }
 
 // serve passes request to the gateway and copies the response into result. Like net/http, it recovers from panics,

@@ -53,7 +53,10 @@ type statusBuilder struct {
 // leave the status alone.
 func (r *report) statusOf(controller string, ref object.Ref, obj object.Object) (current, next any) {
 	b := statusBuilder{
-		report: r, Status: r.statuses[ref], controller: gatewayv1.GatewayController(controller), ref: ref,
+		report:     r,
+		Status:     r.statuses[ref],
+		controller: gatewayv1.GatewayController(controller),
+		ref:        ref,
 	}
 	isOurs := b.Status != nil
 	if !isOurs {
@@ -63,7 +66,7 @@ func (r *report) statusOf(controller string, ref object.Ref, obj object.Object) 
 	}
 
 	// The status of a route or policy has entries of several controllers, and ours must be updated or removed even if
-	// the object is no longer ours. Objects of the other kinds are left alone unless they are ours.
+	// the object is no longer ours.
 	switch o := obj.(type) {
 	case *gatewayv1.HTTPRoute:
 		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parentStatuses(o.Status.Parents, maxParents)}
@@ -71,20 +74,28 @@ func (r *report) statusOf(controller string, ref object.Ref, obj object.Object) 
 		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parentStatuses(o.Status.Parents, maxParents)}
 	case *gatewayv1.BackendTLSPolicy:
 		return o.Status, b.policyStatus(o.Status)
-	case *gatewayv1.GatewayClass:
-		current, next = o.Status, b.classStatus(o.Status)
-	case *gatewayv1.Gateway:
-		current, next = o.Status, b.gatewayStatus(o.Status)
-	case *gatewayv1.ListenerSet:
-		current, next = o.Status, b.listenerSetStatus(o.Status)
-	case *networkingv1.Ingress:
-		current, next = o.Status, b.ingressStatus(o.Status)
 	}
 
 	if !isOurs {
 		return nil, nil
 	}
-	return current, next
+	return b.exclusiveStatusOf(obj)
+}
+
+// exclusiveStatusOf is [report.statusOf] for the kinds whose status belongs to a single controller.
+func (b statusBuilder) exclusiveStatusOf(obj object.Object) (current, next any) {
+	switch o := obj.(type) {
+	case *gatewayv1.GatewayClass:
+		return o.Status, b.classStatus(o.Status)
+	case *gatewayv1.Gateway:
+		return o.Status, b.gatewayStatus(o.Status)
+	case *gatewayv1.ListenerSet:
+		return o.Status, b.listenerSetStatus(o.Status)
+	case *networkingv1.Ingress:
+		return o.Status, b.ingressStatus(o.Status)
+	default:
+		return nil, nil
+	}
 }
 
 // mergeConditions merges the wanted conditions into the current ones, and keeps the times of those that stay the same.
@@ -146,30 +157,10 @@ func (b statusBuilder) classStatus(current gatewayv1.GatewayClassStatus) (next g
 	return next
 }
 
-// gatewayStatus returns the status of a Gateway. It is programmed only once clients can reach it.
+// gatewayStatus returns the status of a Gateway.
 func (b statusBuilder) gatewayStatus(current gatewayv1.GatewayStatus) (next gatewayv1.GatewayStatus) {
-	reachability := b.exposures[b.ref]
-	wanted := slices.Clone(b.Conditions)
-	_, isPending := b.pending[b.ref]
-	for i, c := range wanted {
-		isProgrammed := c.Type == "Programmed" && c.True && !isPending
-		if isProgrammed && reachability.unreachableReason != "" {
-			wanted[i] = translate.Condition{
-				Type:    c.Type,
-				Reason:  reachability.unreachableReason,
-				Message: reachability.unreachableMessage,
-			}
-		}
-	}
-
-	next.Conditions = b.mergeConditions(current.Conditions, wanted, b.ref)
-	for _, address := range reachability.addresses[:min(len(reachability.addresses), maxAddresses)] {
-		kind := gatewayv1.IPAddressType
-		if net.ParseIP(address) == nil {
-			kind = gatewayv1.HostnameAddressType
-		}
-		next.Addresses = append(next.Addresses, gatewayv1.GatewayStatusAddress{Type: &kind, Value: address})
-	}
+	next.Conditions = b.mergeConditions(current.Conditions, b.gatewayConditions(), b.ref)
+	next.Addresses = statusAddresses(b.exposures[b.ref].addresses)
 
 	conditionsByListener := map[string][]metav1.Condition{}
 	for _, l := range current.Listeners {
@@ -181,6 +172,41 @@ func (b statusBuilder) gatewayStatus(current gatewayv1.GatewayStatus) (next gate
 		next.AttachedListenerSets = &b.AttachedSets
 	}
 	return next
+}
+
+// gatewayConditions returns the wanted conditions of a Gateway, which is programmed only once clients can reach it. If
+// the Gateway is also pending, mergeConditions reports that instead.
+func (b statusBuilder) gatewayConditions() []translate.Condition {
+	exposed := b.exposures[b.ref]
+	_, isPending := b.pending[b.ref]
+	if isPending || exposed.unreachableReason == "" {
+		return b.Conditions
+	}
+
+	wanted := slices.Clone(b.Conditions)
+	for i, c := range wanted {
+		if c.Type == "Programmed" && c.True {
+			wanted[i] = translate.Condition{
+				Type:    c.Type,
+				Reason:  exposed.unreachableReason,
+				Message: exposed.unreachableMessage,
+			}
+		}
+	}
+	return wanted
+}
+
+// statusAddresses converts up to maxAddresses IP addresses and host names for the status of a Gateway.
+func statusAddresses(addresses []string) []gatewayv1.GatewayStatusAddress {
+	var converted []gatewayv1.GatewayStatusAddress
+	for _, address := range addresses[:min(len(addresses), maxAddresses)] {
+		kind := gatewayv1.IPAddressType
+		if net.ParseIP(address) == nil {
+			kind = gatewayv1.HostnameAddressType
+		}
+		converted = append(converted, gatewayv1.GatewayStatusAddress{Type: &kind, Value: address})
+	}
+	return converted
 }
 
 func (b statusBuilder) listenerSetStatus(current gatewayv1.ListenerSetStatus) (next gatewayv1.ListenerSetStatus) {
@@ -205,8 +231,10 @@ func (b statusBuilder) listenerStatuses(
 			kinds = append(kinds, gatewayv1.RouteGroupKind{Group: &group, Kind: gatewayv1.Kind(kind)})
 		}
 		next = append(next, gatewayv1.ListenerStatus{
-			Name: gatewayv1.SectionName(l.Name), SupportedKinds: kinds, AttachedRoutes: l.AttachedRoutes,
-			Conditions: b.mergeConditions(conditionsByListener[l.Name], l.Conditions, gateway),
+			Name:           gatewayv1.SectionName(l.Name),
+			SupportedKinds: kinds,
+			AttachedRoutes: l.AttachedRoutes,
+			Conditions:     b.mergeConditions(conditionsByListener[l.Name], l.Conditions, gateway),
 		})
 	}
 	return next

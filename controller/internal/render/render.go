@@ -60,22 +60,30 @@ func (c Command) Run(paths ...string) (err error) {
 // problems instead. It reads no Secrets, and assumes that the nodes have as many spare ports for listeners as possible.
 func render(objects object.Map, class string, out, warnings io.Writer) error {
 	result := translate.Translate(translate.Input{
-		Objects: objects, Controller: addImplicitObjects(objects, class),
-		SparePorts: translate.MaxSparePorts, WithoutSecrets: true,
+		Objects:        objects,
+		Controller:     addImplicitObjects(objects, class),
+		SparePorts:     translate.MaxSparePorts,
+		WithoutSecrets: true,
 	})
 	if len(result.Gateways) == 0 {
 		return fmt.Errorf("the manifests have no Gateway of the class %s: add it, or pass --class", class)
 	}
 
-	var errs []error
 	byName := func(a, b object.Ref) int { return strings.Compare(a.String(), b.String()) }
 	refs := slices.SortedFunc(maps.Keys(objects), byName)
 	warnOfGlobalGuards(objects, refs, warnings)
+	if err := reportStatuses(refs, result.Statuses, warnings); err != nil {
+		return err
+	}
+	return writeResourceFile(out, result.Gateways)
+}
 
+// reportStatuses prints the warnings about the objects in refs, and returns their problems as one error.
+func reportStatuses(refs []object.Ref, statuses map[object.Ref]*translate.Status, warnings io.Writer) error {
+	var errs []error
 	for _, ref := range refs {
-		status := result.Statuses[ref]
-		// Only the objects that were translated have a status.
-		if status == nil {
+		status := statuses[ref]
+		if status == nil { // the object was not translated
 			if ref.Kind == "Ingress" || strings.HasSuffix(ref.Kind, "Route") {
 				fmt.Fprintf(warnings, "warning: %s is left out: it names no Gateway or class that is rendered\n", ref)
 			}
@@ -89,31 +97,15 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 			errs = append(errs, fmt.Errorf("%s: %s", ref, problem))
 		}
 	}
-
-	if errs != nil {
-		return errors.Join(errs...)
-	}
-	return writeResourceFile(out, result.Gateways)
+	return errors.Join(errs...)
 }
 
 // simulateNginxMove changes the objects as a move from ingress-nginx would. It replaces the IngressClass with ours, in
 // the mode for ingress-nginx. It also adds the Gateway that DGate's Helm chart installs, unless a Gateway is already
 // named like the class.
 func simulateNginxMove(objects object.Map, class, namespace string) {
-	if !slices.ContainsFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() == class }) {
-		fromAllNamespaces := &gatewayv1.AllowedRoutes{
-			Namespaces: &gatewayv1.RouteNamespaces{From: new(gatewayv1.NamespacesFromAll)},
-		}
-		automaticTLS := &gatewayv1.ListenerTLSConfig{
-			Options: map[gatewayv1.AnnotationKey]gatewayv1.AnnotationValue{object.Group + "/certificates": "automatic"},
-		}
-		gateway := &gatewayv1.Gateway{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: class},
-			Spec: gatewayv1.GatewaySpec{GatewayClassName: gatewayv1.ObjectName(class), Listeners: []gatewayv1.Listener{
-				{Name: "http", Protocol: "HTTP", Port: 80, AllowedRoutes: fromAllNamespaces},
-				{Name: "https", Protocol: "HTTPS", Port: 443, AllowedRoutes: fromAllNamespaces, TLS: automaticTLS},
-			}},
-		}
+	if len(gatewaysNamed(objects, class)) == 0 {
+		gateway := chartGateway(class, namespace)
 		objects[object.RefOf("Gateway", gateway)] = gateway
 	}
 
@@ -130,48 +122,71 @@ func simulateNginxMove(objects object.Map, class, namespace string) {
 	objects[ref].SetAnnotations(annotations)
 }
 
+// gatewaysNamed returns the Gateways of all namespaces that have the given name.
+func gatewaysNamed(objects object.Map, name string) []object.Object {
+	return slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != name })
+}
+
+// chartGateway returns the Gateway that DGate's Helm chart installs.
+func chartGateway(class, namespace string) *gatewayv1.Gateway {
+	fromAllNamespaces := &gatewayv1.AllowedRoutes{
+		Namespaces: &gatewayv1.RouteNamespaces{From: new(gatewayv1.NamespacesFromAll)},
+	}
+	automaticTLS := &gatewayv1.ListenerTLSConfig{
+		Options: map[gatewayv1.AnnotationKey]gatewayv1.AnnotationValue{object.Group + "/certificates": "automatic"},
+	}
+	listeners := []gatewayv1.Listener{
+		{Name: "http", Protocol: "HTTP", Port: 80, AllowedRoutes: fromAllNamespaces},
+		{Name: "https", Protocol: "HTTPS", Port: 443, AllowedRoutes: fromAllNamespaces, TLS: automaticTLS},
+	}
+	return &gatewayv1.Gateway{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: class},
+		Spec:       gatewayv1.GatewaySpec{GatewayClassName: gatewayv1.ObjectName(class), Listeners: listeners},
+	}
+}
+
 // addImplicitObjects adds the objects that a cluster has but manifests usually lack: the GatewayClass and IngressClass
 // named class, and the Namespaces. It keeps those that exist, and returns the controller name of the GatewayClass.
 func addImplicitObjects(objects object.Map, class string) (controller string) {
-	ensure := func(kind string, o object.Object) object.Object {
-		ref := object.RefOf(kind, o)
-		if objects[ref] == nil {
-			objects[ref] = o
-		}
-		return objects[ref]
-	}
-
-	classMeta := metav1.ObjectMeta{Name: class}
-	gatewayClass := ensure("GatewayClass", &gatewayv1.GatewayClass{
-		ObjectMeta: classMeta, Spec: gatewayv1.GatewayClassSpec{ControllerName: object.Group + "/render"},
+	gatewayClass := getOrAdd(objects, "GatewayClass", &gatewayv1.GatewayClass{
+		ObjectMeta: metav1.ObjectMeta{Name: class},
+		Spec:       gatewayv1.GatewayClassSpec{ControllerName: object.Group + "/render"},
 	})
-	controller = string(gatewayClass.(*gatewayv1.GatewayClass).Spec.ControllerName)
-
-	// DGate's Helm chart gives its IngressClass and its Gateway the same name. If exactly one Gateway has that name,
-	// the IngressClass refers to it.
-	spec := networkingv1.IngressClassSpec{Controller: controller}
-	namesakeGateways := slices.DeleteFunc(
-		objects.List("Gateway"),
-		func(o object.Object) bool { return o.GetName() != class },
-	)
-	if len(namesakeGateways) == 1 {
-		spec.Parameters = &networkingv1.IngressClassParametersReference{
-			APIGroup:  new(gatewayv1.GroupName),
-			Kind:      "Gateway",
-			Name:      class,
-			Namespace: new(namesakeGateways[0].GetNamespace()),
-		}
-	}
-	ensure("IngressClass", &networkingv1.IngressClass{ObjectMeta: classMeta, Spec: spec})
+	controller = string(gatewayClass.Spec.ControllerName)
+	getOrAdd(objects, "IngressClass", implicitIngressClass(objects, class, controller))
 
 	// Each namespace in use gets an object, with the label that Kubernetes gives every namespace.
 	for _, ref := range slices.Collect(maps.Keys(objects)) {
 		if ref.Namespace != "" {
-			o := ensure("Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ref.Namespace}})
-			metav1.SetMetaDataLabel(&o.(*corev1.Namespace).ObjectMeta, corev1.LabelMetadataName, ref.Namespace)
+			ns := getOrAdd(objects, "Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ref.Namespace}})
+			metav1.SetMetaDataLabel(&ns.ObjectMeta, corev1.LabelMetadataName, ref.Namespace)
 		}
 	}
 	return controller
+}
+
+// getOrAdd returns the object with the kind and name of o, after adding o if there is none.
+func getOrAdd[T object.Object](objects object.Map, kind string, o T) T {
+	ref := object.RefOf(kind, o)
+	if objects[ref] == nil {
+		objects[ref] = o
+	}
+	return objects[ref].(T)
+}
+
+// implicitIngressClass returns an IngressClass for controller. DGate's Helm chart gives its IngressClass and its
+// Gateway the same name, so if exactly one Gateway has that name, the IngressClass refers to it.
+func implicitIngressClass(objects object.Map, name, controller string) *networkingv1.IngressClass {
+	spec := networkingv1.IngressClassSpec{Controller: controller}
+	if gateways := gatewaysNamed(objects, name); len(gateways) == 1 {
+		spec.Parameters = &networkingv1.IngressClassParametersReference{
+			APIGroup:  new(gatewayv1.GroupName),
+			Kind:      "Gateway",
+			Name:      name,
+			Namespace: new(gateways[0].GetNamespace()),
+		}
+	}
+	return &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}
 }
 
 // writeResourceFile prints the resources of the Gateways as one YAML resource file.
