@@ -34,14 +34,18 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 	}
 
 	usesUnsetEnv := false
-	files, err := manifest.Reader{
-		MaxSize: manifest.MaxExportSize, Bundles: bundles, UnrestrictedEnvNames: a.Env, AllowSeveralProjects: true,
+	reader := manifest.Reader{
+		MaxSize:              manifest.MaxExportSize,
+		Bundles:              bundles,
+		UnrestrictedEnvNames: a.Env,
+		AllowSeveralProjects: true,
 		LookupEnv: func(name string) (string, bool) {
 			value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to environment variables
 			usesUnsetEnv = usesUnsetEnv || !set
 			return value, set
 		},
-	}.Read(patterns)
+	}
+	files, err := reader.Read(patterns)
 	if err != nil && usesUnsetEnv {
 		err = fmt.Errorf("%w\n(a reload does not update the environment variables of a running Caddy)", err)
 	}
@@ -127,13 +131,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 			"resource files conflict with stored resources; serving the stored ones until you resolve that and run "+
 				"caddy reload --force", zap.Error(err),
 		)
-		// Of the files' edits, apply only those that replace or delete keys and tokens.
-		if _, err := a.storeResourceFiles(ctx, change.LoadRevocationsOnly); err != nil {
-			// This error is not about filesTask, so it does not go to log.
-			a.node.Events().RecordingLogger(a.logger).Error(
-				"keys and tokens that the resource files have replaced are still valid", zap.Error(err),
-			)
-		}
+		a.storeRevocations(ctx)
 		a.finishFileLoad(ctx)
 		return nil
 	}
@@ -150,23 +148,40 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 		}
 	}
 
-	// In the background, retry a load that has failed, and then keep the load record (which versions of the files were
-	// applied) up to date.
 	background, stop := context.WithCancel(a.ctx)
 	a.stopBackground = stop
 	a.background.Go(func() {
+		var followErr error
 		if err != nil {
-			hasLoadRecord, err = a.storeFilesWithRetries(background, mode)
-			a.finishFileLoad(background)
+			followErr = a.retryFileLoad(background, mode, restoreID)
+		} else {
+			followErr = a.maintainLoadRecord(background, hasLoadRecord, restoreID)
 		}
-		if err == nil {
-			err = a.maintainLoadRecord(background, hasLoadRecord, restoreID)
-		}
-		if err != nil && background.Err() == nil && !errors.Is(err, state.ErrClosed) {
-			log.Error("resource files were rejected", zap.Error(err))
+		if followErr != nil && background.Err() == nil && !errors.Is(followErr, state.ErrClosed) {
+			log.Error("resource files were rejected", zap.Error(followErr))
 		}
 	})
 	return nil
+}
+
+// storeRevocations applies only those edits of the resource files that replace or delete keys and tokens. It logs a
+// failure, without marking filesTask as failing.
+func (a *App) storeRevocations(ctx context.Context) {
+	if _, err := a.storeResourceFiles(ctx, change.LoadRevocationsOnly); err != nil {
+		a.node.Events().RecordingLogger(a.logger).Error(
+			"keys and tokens that the resource files have replaced are still valid", zap.Error(err),
+		)
+	}
+}
+
+// retryFileLoad completes a load that has failed with a temporary error, and then runs [App.maintainLoadRecord].
+func (a *App) retryFileLoad(ctx context.Context, mode change.LoadMode, seenRestoreID string) error {
+	hasLoadRecord, err := a.storeFilesWithRetries(ctx, mode)
+	a.finishFileLoad(ctx)
+	if err != nil {
+		return err
+	}
+	return a.maintainLoadRecord(ctx, hasLoadRecord, seenRestoreID)
 }
 
 // conflictsOnlyWithStore reports whether err rejects resource files that an empty store would accept.
@@ -222,17 +237,20 @@ func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, seenRe
 		// need.
 		justUpgraded := !hasLoadRecord && db.EnabledFeatureLevel() >= a.files.Level()
 		latestRestoreID := a.lastRestoreID()
-		if justUpgraded || (hasLoadRecord && latestRestoreID != seenRestoreID) {
+		justRestored := hasLoadRecord && latestRestoreID != seenRestoreID
+		if justUpgraded || justRestored {
 			seenRestoreID = latestRestoreID
-			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.LoadRecordOnly)
+			if hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.LoadRecordOnly); err != nil {
+				return err
+			}
 		}
-		if err == nil && justUpgraded && len(a.files.Projects) > 0 { // the projects can own their resources now
-			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.LoadEdits)
+		if justUpgraded && len(a.files.Projects) > 0 { // the projects can own their resources now
+			if hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.LoadEdits); err != nil {
+				return err
+			}
 		}
-		if err == nil {
-			err = awaitSettingChange(ctx, changes)
-		}
-		if err != nil {
+
+		if err := awaitSettingChange(ctx, changes); err != nil {
 			return err
 		}
 	}
@@ -287,16 +305,18 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (has
 		a.logger.Info("resource files are stored now")
 	}
 
-	// The writer checks only what has changed, but a credential that could be guessed deserves a warning every time. So
-	// the writer's warnings of that rule are replaced by those for all resources.
-	warnings := slices.DeleteFunc(loaded.Warnings, func(f lint.Finding) bool {
-		return f.Rule == lint.GuessableCredential
-	})
+	a.logLoadWarnings(loaded.Warnings)
+	return loaded.Recorded, nil
+}
+
+// logLoadWarnings logs the warnings of a load, and may overwrite that slice. A load checks only what has changed, but a
+// credential that could be guessed deserves a warning every time, so all resources are checked for that rule.
+func (a *App) logLoadWarnings(warnings lint.Findings) {
+	warnings = slices.DeleteFunc(warnings, func(f lint.Finding) bool { return f.Rule == lint.GuessableCredential })
 	for _, r := range a.fileResources {
 		warnings = append(warnings, lint.GuessableCredentialFindings(r.Object)...)
 	}
 	a.logFileWarnings(warnings)
-	return loaded.Recorded, nil
 }
 
 // withFileNames pairs each resource with the name of its file.
@@ -327,24 +347,30 @@ func (a *App) logSkipped(skipped []change.Listed) {
 	}
 
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
-		command := "dgate-cli apply -f " + file
-		if len(a.projectFiles) == 1 { // all files are needed, since another one may declare the project
-			command = "dgate-cli apply -f " + strings.Join(a.Resources, " -f ")
-		} else if files := a.projectFiles[projectOf[file]]; files != nil { // apply takes one project at a time
-			command = "dgate-cli apply -f " + strings.Join(files, " -f ")
-		}
-		if len(a.Env) > 0 {
-			command += " --env " + strings.Join(a.Env, ",")
-		}
-
 		a.logger.Warn(
 			"skipping resources that were changed or deleted after this version of them was applied; to apply them, edit them in the file or run the command",
 			zap.String("file", file),
 			zap.Strings("resources", byFile[file]),
-			zap.String("command", command),
+			zap.String("command", a.applyCommand(file, projectOf[file])),
 			ruleField(lint.FileEditSkipped),
 		)
 	}
+}
+
+// applyCommand returns a command line that applies a resource file, together with the other files of its project.
+func (a *App) applyCommand(file, project string) string {
+	files := []string{file}
+	if len(a.projectFiles) == 1 { // all files are needed, since another one may declare the project
+		files = a.Resources
+	} else if ofProject := a.projectFiles[project]; ofProject != nil { // apply takes one project at a time
+		files = ofProject
+	}
+
+	command := "dgate-cli apply -f " + strings.Join(files, " -f ")
+	if len(a.Env) > 0 {
+		command += " --env " + strings.Join(a.Env, ",")
+	}
+	return command
 }
 
 // logFileWarnings logs warnings about the resource files, with their positions.

@@ -108,17 +108,46 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.metrics = newMetrics(n)
 
 	n.Store = n.newStore()
+	n.initDataAccess()
+	n.initGateway()
+	n.Stats = &traffic.Reporter{
+		Recorder: n.Gateway.Traffic,
+		Cluster:  messenger{n.Store, statsSubject},
+		Node:     &alertSource{node: n, scans: map[string]quotaScan{}},
+		InFlight: n.inFlight,
+	}
+	n.Storage = newStorage(n)
+	n.Backups = backup.New(backupSource{n.Store}, n.logger)
+	n.Certs = certs.New(certs.Node{
+		Store:   n.Store,
+		Keys:    n.Keys,
+		Storage: n.Storage,
+		Logger:  n.logger,
+		Events:  n.Events(),
+		Config:  n.activeCertsConfig,
+	})
+	n.Gateway.NotifyOfDomains(n.Certs)
+	return n
+}
 
-	// Secrets, and the data and HTTP client of scripts.
+// initDataAccess sets n.Keys, n.Fetch and n.Data, through which scripts reach secrets, other servers and stored data.
+// It needs n.Store.
+func (n *Node) initDataAccess() {
 	n.Keys = keyring.New(n.measuredStore(), n.kekSource())
 	n.Keys.ApproveRewrap = n.approveRewrap
+
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbiddenAddresses.list()})
-	n.Data = moduledata.New(n.openedAndCaughtUp, n.Keys)
 	n.Fetch.Services = n.lookUpService
 	n.Fetch.IsDeclaredHost = n.declaresHost
 	n.Fetch.ListensOnPort = ownsPort
 	n.Fetch.TrustsProxy = trustsProxy
 
+	n.Data = moduledata.New(n.openedAndCaughtUp, n.Keys)
+}
+
+// initGateway sets n.Gateway, and shares its traffic recorder and event log with scripts and policies. It must run
+// after [Node.initDataAccess].
+func (n *Node) initGateway() {
 	cache := storage.New()
 	recorder := traffic.NewRecorder()
 	n.Gateway = n.newGateway(
@@ -128,43 +157,30 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	// n.Data provides the secrets of upstreams. The tail hub streams live events to watchers on any node.
 	n.Gateway.Attach(n.Data, tail.New(messenger{n.Store, tailSubject}), recorder)
 	n.Gateway.Cache = cache
-	n.Events().Logger = func() *zap.Logger { return n.settings.Load().Logger }
-	n.Gateway.Scripts.Events = n.Events()
-	// Policies find the event log among their shared values.
-	n.PolicyValues.Store(event.ValueKey{}, n.Events())
-	n.Data.Traffic = n.Gateway.Traffic
-
-	n.Stats = &traffic.Reporter{
-		Recorder: n.Gateway.Traffic,
-		Cluster:  messenger{n.Store, statsSubject},
-		Node:     &alertSource{node: n, scans: map[string]quotaScan{}},
-		InFlight: n.inFlight,
-	}
-
 	// A rehearsal tests a change by replaying live requests on a separate gateway, whose scripts have no side effects.
 	n.Gateway.NewReplayGateway = func() *gateway.Gateway {
 		return n.newGateway(n.replayDeps(cache), js.Options{IsForReplay: true})
 	}
 
-	n.Storage = newStorage(n)
-	n.Backups = backup.New(backupSource{n.Store}, n.logger)
-	n.Certs = certs.New(certs.Node{
-		Store: n.Store, Keys: n.Keys, Storage: n.Storage, Logger: n.logger, Events: n.Events(),
-		Config: func() *certs.Config {
-			if c := n.activeConfig(); c != nil {
-				return c.Certs
-			}
-			return nil
-		},
-	})
-	n.Gateway.NotifyOfDomains(n.Certs)
-	return n
+	n.Events().Logger = func() *zap.Logger { return n.settings.Load().Logger }
+	n.Gateway.Scripts.Events = n.Events()
+	n.PolicyValues.Store(event.ValueKey{}, n.Events())
+	n.Data.Traffic = n.Gateway.Traffic
+}
+
+// activeCertsConfig returns the certificate settings of the active configuration, or nil if there is none.
+func (n *Node) activeCertsConfig() *certs.Config {
+	if c := n.activeConfig(); c != nil {
+		return c.Certs
+	}
+	return nil
 }
 
 // newStore returns the node's store, not yet opened, with the handlers for messages from other nodes.
 func (n *Node) newStore() *raftstorage.Node {
 	return raftstorage.New(raftstorage.Config{
-		Dir: n.dataLocation.Dir, Memory: n.dataLocation.Memory,
+		Dir:     n.dataLocation.Dir,
+		Memory:  n.dataLocation.Memory,
 		Logger:  func() *zap.Logger { return n.logger().Named("raft") },
 		Applied: func(took time.Duration) { n.metrics.store.applyDuration.Observe(took.Seconds()) },
 		Exiting: caddy.Exiting,
@@ -178,11 +194,15 @@ func (n *Node) newStore() *raftstorage.Node {
 			tailSubject: func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
 		},
 		Asked: map[string]func(context.Context, []byte) (any, error){
-			healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck,
-			rewrapSubject: n.serveRewrap, totalsSubject: n.serveTotals,
+			healthSubject:    n.serveHealth,
+			statsSubject:     n.serveStats,
+			selfCheckSubject: n.serveSelfCheck,
+			rewrapSubject:    n.serveRewrap,
+			totalsSubject:    n.serveTotals,
 		},
 		// Backups of the store include the usage that the limiter has counted.
-		BackupUsage: n.Limiter.Backup, RestoreUsage: n.Limiter.Restore,
+		BackupUsage:  n.Limiter.Backup,
+		RestoreUsage: n.Limiter.Restore,
 	})
 }
 

@@ -154,8 +154,12 @@ func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]str
 			plans[record.Key] = gjson.GetBytes(record.Data, "plan").Str
 		}
 	}
+	return readDeletedPlans(r, plans)
+}
 
-	// The history is read newest first, so a deleted consumer gets the plan that it had last.
+// readDeletedPlans adds to plans the consumers that it lacks and whose deletion is in the history. The history is read
+// newest first, so each gets the plan that it had last.
+func readDeletedPlans(r *state.Reader, plans map[resource.Key]string) error {
 	for tx, err := range r.History(0) {
 		if err != nil {
 			return err
