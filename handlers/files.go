@@ -44,42 +44,47 @@ func hasModuleExt(file string) bool {
 func readScriptFiles(files []string) ([]ScriptModule, error) {
 	modules := make([]ScriptModule, len(files))
 	for i, file := range files {
-		if !hasModuleExt(file) {
-			return nil, fmt.Errorf(
-				"%s is not a script: its name must end in .ts, .mts, .cts, .tsx, .js, .mjs, .cjs, .jsx or, for data, .json",
-				file,
-			)
-		}
-		source, err := readSource(file)
-		if err != nil {
+		var err error
+		if modules[i], err = readScriptFile(file, files); err != nil {
 			return nil, err
-		}
-
-		name, err := filepath.Rel(filepath.Dir(files[0]), file)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
-		}
-		modules[i] = ScriptModule{
-			Name: filepath.ToSlash(name), Type: moduleTypeByExt[strings.ToLower(filepath.Ext(file))], Source: source,
-		}
-
-		// A file that imports npm packages is replaced by a JavaScript bundle. Imports of the script's own files remain
-		// imports.
-		code, bundled, err := npm.File{
-			Path:          file,
-			Code:          []byte(source),
-			IsDGateModule: importsSibling(file, files),
-			MaxBundleSize: resource.MaxModuleSize,
-		}.Bundle()
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
-		}
-		if bundled {
-			modules[i].Type = resource.JavaScript
-			modules[i].Source = string(code)
 		}
 	}
 	return modules, nil
+}
+
+// readScriptFile reads file, which is one of the files of a script. If it imports npm packages, the result is a
+// JavaScript bundle, in which imports of the script's own files remain imports.
+func readScriptFile(file string, files []string) (ScriptModule, error) {
+	if !hasModuleExt(file) {
+		return ScriptModule{}, fmt.Errorf(
+			"%s is not a script: its name must end in .ts, .mts, .cts, .tsx, .js, .mjs, .cjs, .jsx or, for data, .json",
+			file,
+		)
+	}
+	source, err := readSource(file)
+	if err != nil {
+		return ScriptModule{}, err
+	}
+
+	relativePath, err := filepath.Rel(filepath.Dir(files[0]), file)
+	if err != nil {
+		return ScriptModule{}, fmt.Errorf("%s: %w", file, err)
+	}
+	name := filepath.ToSlash(relativePath)
+
+	code, bundled, err := npm.File{
+		Path:          file,
+		Code:          []byte(source),
+		IsDGateModule: importsSibling(file, files),
+		MaxBundleSize: resource.MaxModuleSize,
+	}.Bundle()
+	if err != nil {
+		return ScriptModule{}, fmt.Errorf("%s: %w", file, err)
+	}
+	if bundled {
+		return ScriptModule{Name: name, Type: resource.JavaScript, Source: string(code)}, nil
+	}
+	return ScriptModule{Name: name, Type: moduleTypeByExt[strings.ToLower(filepath.Ext(file))], Source: source}, nil
 }
 
 // importsSibling returns a function that reports whether an import path in file refers to one of files.
@@ -132,9 +137,7 @@ func toModuleResources(modules []ScriptModule, edition int) ([]*resource.Module,
 
 		seen[m.Name] = true
 		m.Type = cmp.Or(m.Type, resource.TypeScript)
-		switch m.Type {
-		case resource.TypeScript, resource.JavaScript:
-		default:
+		if m.Type != resource.TypeScript && m.Type != resource.JavaScript {
 			return nil, fmt.Errorf("module %s: type must be typescript or javascript, not %q", m.Name, m.Type)
 		}
 

@@ -95,41 +95,60 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 		m.rank = rankExact
 		m.patterns = []string{literalPattern(value)}
 	case "RegularExpression":
-		value = strings.TrimPrefix(value, "^")
-		expression, ignoresCase := strings.CutPrefix(value, "(?i)")
-		if ignoresCase {
-			expression = strings.TrimPrefix(expression, "^")
-		}
-
-		// Find the literal text with which all matching paths begin. literalPrefixPattern estimates it for an invalid
-		// expression.
-		literalPrefix := literalPrefixPattern.FindString(expression)
-		if compiled, err := regexp.Compile(expression); err == nil {
-			literalPrefix, _ = compiled.LiteralPrefix()
-		}
-		if ignoresCase && len(literalPrefix) > len("/") {
-			m.caseInsensitivePrefix = literalPrefix
-		}
-
-		// The expression competes with path prefixes as if it were its literal start.
-		m.rank = rankExpression
-		m.patterns = []string{"/" + literalPattern(strings.TrimPrefix(literalPrefix, "/")) + "*"}
-
-		// expressionTerm returns "" for an invalid expression. Only the literal start is then tested: by m.patterns,
-		// and by prefixCondition if case is ignored.
-		return cmp.Or(m.expressionTerm("path_regexp(", kind, value), m.prefixCondition())
+		return m.setPathExpression(value)
 	default:
 		if kind != "PathPrefix" {
 			m.invalid = unsupportedf("path.type must be PathPrefix, Exact or RegularExpression")
 		}
-		prefix := literalPattern(strings.TrimRight(value, "/"))
 		m.rank = rankPrefix
-		m.patterns = []string{prefix, prefix + "/*"}
-		if prefix == "" {
-			m.patterns = m.patterns[1:] // the prefix / needs only /*
-		}
+		m.patterns = prefixPatterns(value)
 	}
 	return ""
+}
+
+// prefixPatterns returns the patterns that match a path and everything below it.
+func prefixPatterns(path string) []string {
+	prefix := literalPattern(strings.TrimRight(path, "/"))
+	if prefix == "" {
+		return []string{"/*"}
+	}
+	return []string{prefix, prefix + "/*"}
+}
+
+// setPathExpression is [match.setPath] for a regular expression. It also sets m.caseInsensitivePrefix.
+func (m *match) setPathExpression(value string) (term string) {
+	value = strings.TrimPrefix(value, "^")
+	expression, ignoresCase := strings.CutPrefix(value, "(?i)")
+	if ignoresCase {
+		expression = strings.TrimPrefix(expression, "^")
+	}
+
+	literalPrefix := literalPrefixOf(expression)
+	if ignoresCase && len(literalPrefix) > len("/") {
+		m.caseInsensitivePrefix = literalPrefix
+	}
+
+	// The expression competes with path prefixes as if it were its literal start.
+	m.rank = rankExpression
+	m.patterns = []string{"/" + literalPattern(strings.TrimPrefix(literalPrefix, "/")) + "*"}
+
+	if term := m.expressionTerm("path_regexp(", "RegularExpression", value); term != "" {
+		return term
+	}
+	// The expression is invalid, so only its literal start is tested: by m.patterns, and by this condition if case is
+	// ignored.
+	return m.prefixCondition()
+}
+
+// literalPrefixOf returns the text with which all matches of a regular expression begin. For an invalid expression, it
+// is an estimate.
+func literalPrefixOf(expression string) string {
+	compiled, err := regexp.Compile(expression)
+	if err != nil {
+		return literalPrefixPattern.FindString(expression)
+	}
+	prefix, _ := compiled.LiteralPrefix()
+	return prefix
 }
 
 // literalPattern returns the pattern that matches a path literally. Spellings that DGate treats as the same path get

@@ -99,11 +99,15 @@ func (g *gateway) addDGateRoute(draft *routeDraft, hosts, patterns []string) {
 		hosts = nil
 	}
 
-	matchJSON := encode(struct {
+	var selector struct {
 		Hosts []string `json:"hosts,omitempty"`
 		Paths []string `json:"paths"`
 		When  string   `json:"when,omitempty"`
-	}{Hosts: hosts, Paths: patterns, When: allOf(g.portCondition(draft.ports), draft.condition)})
+	}
+	selector.Hosts = hosts
+	selector.Paths = patterns
+	selector.When = allOf(g.portCondition(draft.ports), draft.condition)
+	matchJSON := encode(selector)
 
 	// The name depends on what the route matches, so editing its action keeps its statistics.
 	name := draft.namePrefix() + "-" + digestOf(string(matchJSON)).shortHex()

@@ -109,15 +109,17 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 
 // reportProblem records in the node's event log whether all policies are loaded.
 func (s *Set) reportProblem() {
-	if values := s.env().Values; values != nil {
-		if log, ok := values.Load(event.ValueKey{}); ok {
-			log.(*event.Log).RecordResult(
-				event.Subject{Task: "policies"},
-				s.Problem(),
-				func() bool { return s.Problem() != nil },
-			)
-		}
+	values := s.env().Values
+	if values == nil {
+		return
 	}
+	log, ok := values.Load(event.ValueKey{})
+	if !ok {
+		return
+	}
+
+	stillFailing := func() bool { return s.Problem() != nil }
+	log.(*event.Log).RecordResult(event.Subject{Task: "policies"}, s.Problem(), stillFailing)
 }
 
 // Add compiles one more chain, and returns the reason if it cannot run.

@@ -107,12 +107,15 @@ func decodeUnreserved(text string) string {
 // Go ignores malformed cookies, and names in another letter case.
 func cookieReadings(r *http.Request, name string) (values []string) {
 	for pair := range strings.SplitSeq(strings.Join(r.Header["Cookie"], ";"), ";") {
-		if _, value, _ := strings.Cut(pair, "="); strings.EqualFold(cookieName(pair), name) {
-			value = strings.Trim(strings.TrimSpace(value), `"`)
-			values = append(values, value)
-			if decoded, err := url.PathUnescape(value); err == nil && decoded != value {
-				values = append(values, decoded)
-			}
+		if !strings.EqualFold(cookieName(pair), name) {
+			continue
+		}
+
+		_, value, _ := strings.Cut(pair, "=")
+		value = strings.Trim(strings.TrimSpace(value), `"`)
+		values = append(values, value)
+		if decoded, err := url.PathUnescape(value); err == nil && decoded != value {
+			values = append(values, decoded)
 		}
 	}
 
@@ -192,7 +195,6 @@ func cookieName(pair string) string {
 // if it has fewer.
 func (f *requestFields) selectValues(u *url.URL, h http.Header, picks map[field]int, nth int) (*url.URL, http.Header) {
 	selected := *u
-	header := make(http.Header, len(h))
 
 	// If the condition computes the names of fields from the request, it may read any parameter.
 	if f.ComputedNames {
@@ -205,17 +207,25 @@ func (f *requestFields) selectValues(u *url.URL, h http.Header, picks map[field]
 		selected.RawPath = decodeUnreserved(selected.RawPath)
 		selected.RawQuery = decodeUnreserved(selected.RawQuery)
 	}
+	return &selected, selectHeaderValues(h, picks, nth)
+}
 
+// selectHeaderValues is the part of [requestFields.selectValues] for headers and cookies.
+func selectHeaderValues(h http.Header, picks map[field]int, nth int) http.Header {
+	header := make(http.Header, len(h))
 	for name, values := range h {
-		if position := min(cmp.Or(picks[field{policyinfo.HeaderPrefix, name}], nth), len(values)); position > 0 {
-			header[name] = values[position-1 : position]
+		wanted := cmp.Or(picks[field{policyinfo.HeaderPrefix, name}], nth)
+		position := min(wanted, len(values))
+		if position > 0 {
+			header[name] = values[position-1 : position] // shares memory with h
 		}
 	}
+
 	if cookies := h["Cookie"]; cookies != nil { // Caddy compares their names without regard to case
 		lowerName := func(pair string) string { return strings.ToLower(cookieName(pair)) }
 		header["Cookie"] = []string{selectPairs(strings.Join(cookies, "; "), ";", lowerName, nth)}
 	}
-	return &selected, header
+	return header
 }
 
 // selectPairs keeps one pair for each name in a list: the nth, or the last if there are fewer.
