@@ -17,7 +17,7 @@ import (
 // holds for any reading, that is, any way in which an upstream may interpret the request.
 //
 // If the condition holds only for another reading of the path, the step runs, and ambiguity is the 400 error for that
-// reading. A step that is not built in may judge by the path as it was sent, so it does not run, and the 400 error is
+// reading. A step that is not built in may decide by the path as it was sent, so it does not run, and the 400 error is
 // returned as err.
 func (st *step) runsForAnyReading(chain *request.Chain, r *http.Request) (runs bool, ambiguity, err error) {
 	if runs, err = st.conditionHolds(r); runs || err != nil || st.traits.NeverRejects {
