@@ -60,7 +60,12 @@ type operation struct {
 
 func (p *project) putOperation(r *translate.Resource) operation {
 	return operation{
-		Kind: r.Kind, Put: r.Body, Project: translate.Project(p.namespace), Adopt: true, key: r.Key, resource: r,
+		Kind:     r.Kind,
+		Put:      r.Body,
+		Project:  translate.Project(p.namespace),
+		Adopt:    true,
+		key:      r.Key,
+		resource: r,
 	}
 }
 
@@ -90,34 +95,44 @@ func (p *project) readMembers(ctx context.Context, namespace storedResource) err
 	for _, kind := range kinds {
 		list := []storedResource{namespace}
 		if kind != "namespace" {
-			list = nil
-			path := "api/v1/" + kind + "?consistency=strong&namespace=" + p.namespace
-			if _, err := p.client.call(ctx, http.MethodGet, path, nil, &list); err != nil {
+			var err error
+			if list, err = p.listStored(ctx, kind); err != nil {
 				return err
 			}
 		}
 
 		for _, stored := range list {
-			if stored.Project != translate.Project(p.namespace) {
-				continue
+			if stored.Project == translate.Project(p.namespace) {
+				key := translate.Key{Kind: kind, Name: stored.Name}
+				members[key] = p.refreshedMember(key, stored)
 			}
-
-			key := translate.Key{Kind: kind, Name: stored.Name}
-			m := &member{version: stored.Version}
-			// If nobody has changed the resource since, what is known about it still holds.
-			if known := p.storedResources[key]; known != nil && known.version == stored.Version {
-				m.digest = known.digest
-				m.source = known.source
-				m.isFiller = known.isFiller
-			}
-			if key == lastValidModuleKey() {
-				m.payload = stored.Payload
-			}
-			members[key] = m
 		}
 	}
 	p.storedResources = members
 	return nil
+}
+
+// listStored returns the resources of one kind in the project's namespace, including those that are not members.
+func (p *project) listStored(ctx context.Context, kind string) ([]storedResource, error) {
+	var list []storedResource
+	path := "api/v1/" + kind + "?consistency=strong&namespace=" + p.namespace
+	_, err := p.client.call(ctx, http.MethodGet, path, nil, &list)
+	return list, err
+}
+
+// refreshedMember returns the member for a listed resource. If its version has not changed, the member keeps what the
+// controller already knows about it.
+func (p *project) refreshedMember(key translate.Key, stored storedResource) *member {
+	m := &member{version: stored.Version}
+	if known := p.storedResources[key]; known != nil && known.version == stored.Version {
+		m.digest = known.digest
+		m.source = known.source
+		m.isFiller = known.isFiller
+	}
+	if key == lastValidModuleKey() {
+		m.payload = stored.Payload
+	}
+	return m
 }
 
 // markAndDiff returns the operations that make the nodes serve the resources. It also marks the wanted members, and the
@@ -194,13 +209,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	}
 
 	p.unconfirmedIndex = response.index
-	// A filler, which stands in for a real route, has a step that responds with 404 or 500. DGate mistakes that step
-	// for an access guard, and warns when the filler is replaced. Drop those warnings.
-	wasFiller := func(key translate.Key) bool { return p.storedResources[key] != nil && p.storedResources[key].isFiller }
-	namespaceWasFiller := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
-	response.Findings = slices.DeleteFunc(response.Findings, func(f finding) bool {
-		return f.Rule == "guard-removed" && (namespaceWasFiller || wasFiller(f.Resource))
-	})
+	findings := p.dropPlaceholderFindings(response.Findings) // needs the members from before the transaction
 
 	// There is one result for each operation, in the same order.
 	for i, result := range applied.Results {
@@ -209,31 +218,47 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			delete(p.storedResources, ops[i].key)
 			continue
 		}
-		p.storedResources[written.Key] = &member{
-			version:  result.Version,
-			digest:   written.Digest,
-			source:   written.Source,
-			isFiller: written.IsFiller,
-			wanted:   true,
-		}
-
-		var record storedResource
-		if written.Key == lastValidModuleKey() && json.Unmarshal(written.Body, &record) == nil {
-			p.storedResources[written.Key].payload = record.Payload
-		}
+		p.storedResources[written.Key] = writtenMember(written, result.Version)
 		if result.Action != "unchanged" {
 			p.unconfirmedObjects[written.Source] = true
 		}
 	}
 
-	// A warning is passed on to the Kubernetes object that the resource was translated from, if there is one.
-	for _, finding := range response.Findings {
-		if m := p.storedResources[finding.Resource]; m != nil && m.source.Kind != "" && !m.isFiller {
-			message := finding.messageForManifests() + " [" + finding.Rule + "]"
+	p.addWarnings(findings)
+	return nil
+}
+
+// writtenMember returns the member for a resource that the controller has just stored.
+func writtenMember(r *translate.Resource, version uint64) *member {
+	m := &member{version: version, digest: r.Digest, source: r.Source, isFiller: r.IsFiller, wanted: true}
+	var record storedResource
+	if r.Key == lastValidModuleKey() && json.Unmarshal(r.Body, &record) == nil {
+		m.payload = record.Payload
+	}
+	return m
+}
+
+// dropPlaceholderFindings removes, in place, the warnings that come from replacing a placeholder. A placeholder has a
+// step that responds with 404 or 500, which DGate takes for a guard.
+func (p *project) dropPlaceholderFindings(findings []finding) []finding {
+	isPlaceholder := func(key translate.Key) bool {
+		m := p.storedResources[key]
+		return m != nil && m.isFiller
+	}
+	namespace := translate.Key{Kind: "namespace", Name: p.namespace}
+	return slices.DeleteFunc(findings, func(f finding) bool {
+		return f.Rule == "guard-removed" && (isPlaceholder(namespace) || isPlaceholder(f.Resource))
+	})
+}
+
+// addWarnings passes each finding on to the Kubernetes object that its resource was translated from, if there is one.
+func (p *project) addWarnings(findings []finding) {
+	for _, f := range findings {
+		if m := p.storedResources[f.Resource]; m != nil && m.source.Kind != "" && !m.isFiller {
+			message := f.messageForManifests() + " [" + f.Rule + "]"
 			p.warnings = append(p.warnings, Warning{Object: m.source, Message: message})
 		}
 	}
-	return nil
 }
 
 // messageForManifests returns the message of a finding. It replaces the advice to use identityHeaders, because
@@ -266,15 +291,21 @@ func (p *project) collectGarbage(ctx context.Context) error {
 		return nil
 	}
 
-	defer func() { p.unconfirmedIndex = "" }()              // no status depends on these deletions
-	if err := p.commit(ctx, ops); asRejection(err) == nil { // success, or an error that is not about the content
-		return err
-	}
+	defer func() { p.unconfirmedIndex = "" }() // no status depends on these deletions
 
-	// Something is still in use, so delete the members one at a time to find it.
+	err := p.commit(ctx, ops)
+	if asRejection(err) != nil { // a member is still in use
+		return p.deleteOneByOne(ctx, ops)
+	}
+	return err
+}
+
+// deleteOneByOne commits each deletion separately, and marks the members that DGate refuses to delete as in use.
+func (p *project) deleteOneByOne(ctx context.Context, ops []operation) error {
 	slices.SortFunc(ops, func(a, b operation) int { return slices.Index(kinds, a.Kind) - slices.Index(kinds, b.Kind) })
 	for _, op := range ops {
-		if err := p.commit(ctx, []operation{op}); asRejection(err) != nil {
+		err := p.commit(ctx, []operation{op})
+		if asRejection(err) != nil {
 			p.storedResources[op.key].inUse = true
 		} else if err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"sort"
 	"strconv"
 
 	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
@@ -47,31 +46,41 @@ func (p *project) findRejectedResources(ctx context.Context, ops []operation, er
 // the reason, keyed as in findRejectedResources, or nil if it finds no rejected resource. Resources come after those
 // that they refer to, so any prefix of the operations can be tried, provided that it includes the namespace.
 func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Digest]string {
-	namespaceIndex := max(slices.IndexFunc(ops, func(op operation) bool { return op.Kind == "namespace" }), 0)
-	var lastDryRunErr error
-	culprit := namespaceIndex + sort.Search(len(ops)-namespaceIndex, func(n int) bool {
-		prefix := slices.Clone(ops[:namespaceIndex+n+1])
-		// The dry run still deletes what the remaining operations delete. It also deletes the stored routes that they
-		// would replace, because the old version of a route may not agree with a changed module.
-		for _, op := range ops[len(prefix):] {
-			isDeletion := op.resource == nil
-			if isDeletion || (op.Kind == "route" && p.storedResources[op.key] != nil) {
-				prefix = append(prefix, p.deleteOperation(op.key))
-			}
-		}
-
-		body := map[string]any{"operations": prefix}
-		_, err := p.client.call(ctx, http.MethodPost, "api/v1/apply?dryRun=true", body, nil)
-		if err != nil {
-			lastDryRunErr = err
-		}
-		return err != nil
-	})
-
-	// The search narrows toward the shortest failing prefix, so the last error is the culprit's. If no dry run has
-	// failed, failure is nil, and culprit is out of range.
-	if failure := asRejection(lastDryRunErr); failure != nil && ops[culprit].resource != nil {
-		return map[translate.Digest]string{ops[culprit].resource.RejectionKey: failure.Message}
+	// The operations before low are taken to be valid, and the prefix that ends with ops[high] has failed with highErr.
+	low, high := 0, len(ops)
+	if i := slices.IndexFunc(ops, func(op operation) bool { return op.Kind == "namespace" }); i >= 0 {
+		low = i
 	}
-	return nil
+	var highErr error
+	for low < high {
+		middle := (low + high) / 2
+		if err := p.dryRunPrefix(ctx, ops, middle+1); err != nil {
+			high, highErr = middle, err
+		} else {
+			low = middle + 1
+		}
+	}
+
+	failure := asRejection(highErr)
+	if failure == nil || ops[high].resource == nil { // a deletion has no resource
+		return nil
+	}
+	return map[translate.Digest]string{ops[high].resource.RejectionKey: failure.Message}
+}
+
+// dryRunPrefix tries the first n operations in a dry run. The dry run also deletes what the remaining operations
+// delete, and the stored routes that they would replace, because the old version of a route may not agree with a
+// changed module.
+func (p *project) dryRunPrefix(ctx context.Context, ops []operation, n int) error {
+	prefix := slices.Clone(ops[:n])
+	for _, op := range ops[n:] {
+		isDeletion := op.resource == nil
+		if isDeletion || (op.Kind == "route" && p.storedResources[op.key] != nil) {
+			prefix = append(prefix, p.deleteOperation(op.key))
+		}
+	}
+
+	body := map[string]any{"operations": prefix}
+	_, err := p.client.call(ctx, http.MethodPost, "api/v1/apply?dryRun=true", body, nil)
+	return err
 }

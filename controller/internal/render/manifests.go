@@ -63,7 +63,8 @@ func (m *Manifests) readPath(root string) error {
 
 // Read reads a stream of documents in UTF-8 or UTF-16. The name is for errors.
 func (m *Manifests) Read(name string, r io.Reader) error {
-	documents := yamlutil.NewYAMLReader(bufio.NewReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop))))
+	decoded := transform.NewReader(r, unicode.BOMOverride(transform.Nop))
+	documents := yamlutil.NewYAMLReader(bufio.NewReader(decoded))
 	for n := 1; ; n++ {
 		document, err := documents.Read()
 		if errors.Is(err, io.EOF) {
@@ -106,20 +107,24 @@ func (m *Manifests) add(data []byte) error {
 		return nil
 	}
 
-	obj := kind.Object.DeepCopyObject().(object.Object)
-	unknownFieldErrs, err := strictjson.UnmarshalStrict(data, obj)
-	if err = errors.Join(append(unknownFieldErrs, err)...); err != nil {
-		return fmt.Errorf("%s %s: %w", head.Kind, obj.GetName(), err)
+	return m.addObject(head.Kind, kind.Object.DeepCopyObject().(object.Object), data)
+}
+
+// addObject decodes data strictly into obj, an empty object of the given kind, and adds it to m.Objects.
+func (m *Manifests) addObject(kind string, obj object.Object, data []byte) error {
+	unknownFieldErrs, decodeErr := strictjson.UnmarshalStrict(data, obj)
+	if err := errors.Join(append(unknownFieldErrs, decodeErr)...); err != nil {
+		return fmt.Errorf("%s %s: %w", kind, obj.GetName(), err)
 	}
 
 	obj.SetNamespace(cmp.Or(obj.GetNamespace(), m.Namespace))
-	if slices.Contains(clusterScoped, head.Kind) {
+	if slices.Contains(clusterScoped, kind) {
 		obj.SetNamespace("")
 	}
 
-	ref := object.RefOf(head.Kind, obj)
+	ref := object.RefOf(kind, obj)
 	if ref.Name == "" {
-		return fmt.Errorf("the %s needs metadata.name", head.Kind)
+		return fmt.Errorf("the %s needs metadata.name", kind)
 	}
 	if m.Objects[ref] != nil {
 		return fmt.Errorf("%s appears twice; for overlays, pipe in the output of kustomize", ref)

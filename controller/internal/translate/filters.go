@@ -103,45 +103,50 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, isBackendF
 // invalid is set if one of the edits is not supported.
 func (f *forwarding) takeProxyHeaders(
 	filter *gatewayv1.HTTPHeaderFilter,
-) (_ *gatewayv1.HTTPHeaderFilter, invalid *problem) {
-	moveIfSetByProxy := func(h gatewayv1.HTTPHeader) bool {
-		name := http.CanonicalHeaderKey(string(h.Name))
-		if !slices.Contains(headersSetByProxy, name) {
-			return false
+) (otherEdits *gatewayv1.HTTPHeaderFilter, invalid *problem) {
+	for _, h := range filter.Set {
+		if !isSetByProxy(string(h.Name)) {
+			continue
 		}
+		name := http.CanonicalHeaderKey(string(h.Name))
 		if strings.ContainsAny(h.Value, "{}") { // Caddy would expand a placeholder
 			invalid = unsupportedf("the value of %s must not contain braces", name)
 		}
 		f.headers = append(f.headers, gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name), Value: h.Value})
-		return true
 	}
-
-	otherEdits := filter.DeepCopy()
-	otherEdits.Set = slices.DeleteFunc(otherEdits.Set, moveIfSetByProxy)
-	otherEdits.Remove = slices.DeleteFunc(otherEdits.Remove, func(name string) bool {
-		// An empty value removes the header.
-		return moveIfSetByProxy(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)})
-	})
-
-	for _, h := range otherEdits.Add {
-		if slices.Contains(headersSetByProxy, http.CanonicalHeaderKey(string(h.Name))) {
+	for _, name := range filter.Remove {
+		if isSetByProxy(name) {
+			canonical := gatewayv1.HTTPHeaderName(http.CanonicalHeaderKey(name))
+			f.headers = append(f.headers, gatewayv1.HTTPHeader{Name: canonical}) // an empty value removes the header
+		}
+	}
+	for _, h := range filter.Add {
+		if isSetByProxy(string(h.Name)) {
 			invalid = unsupportedf("the gateway already sends %s: use set instead of add", h.Name)
 		}
 	}
+
+	otherEdits = filter.DeepCopy()
+	otherEdits.Set = slices.DeleteFunc(otherEdits.Set, func(h gatewayv1.HTTPHeader) bool {
+		return isSetByProxy(string(h.Name))
+	})
+	otherEdits.Remove = slices.DeleteFunc(otherEdits.Remove, isSetByProxy)
 	return otherEdits, invalid
+}
+
+func isSetByProxy(header string) bool {
+	return slices.Contains(headersSetByProxy, http.CanonicalHeaderKey(header))
 }
 
 // headerSteps returns the headers step for a filter, or nil if the filter is empty. side is "request" or "response".
 func headerSteps(side string, filter *gatewayv1.HTTPHeaderFilter) []fields {
 	options := fields{}
-	for suffix, headers := range map[string][]gatewayv1.HTTPHeader{"_set": filter.Set, "_add": filter.Add} {
-		values := map[string]string{}
-		for _, h := range slices.Backward(headers) { // among equivalent names, the first counts
-			values[http.CanonicalHeaderKey(string(h.Name))] = h.Value
-			options[side+suffix] = values
-		}
+	if len(filter.Set) > 0 {
+		options[side+"_set"] = headerValues(filter.Set)
 	}
-
+	if len(filter.Add) > 0 {
+		options[side+"_add"] = headerValues(filter.Add)
+	}
 	if len(filter.Remove) > 0 {
 		options[side+"_remove"] = filter.Remove
 	}
@@ -149,6 +154,15 @@ func headerSteps(side string, filter *gatewayv1.HTTPHeaderFilter) []fields {
 		return nil
 	}
 	return []fields{{"headers": options}}
+}
+
+// headerValues returns the values of headers by canonical name. Among equivalent names, the first counts.
+func headerValues(headers []gatewayv1.HTTPHeader) map[string]string {
+	values := map[string]string{}
+	for _, h := range slices.Backward(headers) {
+		values[http.CanonicalHeaderKey(string(h.Name))] = h.Value
+	}
+	return values
 }
 
 // redirectOptions returns the options of DGate's "redirect" policy for a filter.
@@ -164,10 +178,12 @@ func (a *action) redirectOptions(filter *gatewayv1.HTTPRequestRedirectFilter) fi
 		options["port"] = filter.Port
 	}
 
-	if path := filter.Path; path != nil && path.Type == gatewayv1.FullPathHTTPPathModifier {
-		options["path"] = cmp.Or(stringOr(path.ReplaceFullPath, ""), "/")
-	} else if path != nil {
-		options["prefix"] = cmp.Or(stringOr(path.ReplacePrefixMatch, ""), "/")
+	if path := filter.Path; path != nil {
+		if path.Type == gatewayv1.FullPathHTTPPathModifier {
+			options["path"] = cmp.Or(stringOr(path.ReplaceFullPath, ""), "/")
+		} else {
+			options["prefix"] = cmp.Or(stringOr(path.ReplacePrefixMatch, ""), "/")
+		}
 	}
 
 	if ports := a.gateway.Ports; len(options) == 0 && len(ports) > 0 {

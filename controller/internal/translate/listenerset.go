@@ -31,15 +31,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	g.gatewaysByParent[ref] = g
 	status.Gateway = g.Ref
 
-	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces
-	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})
-	isAllowed, err := g.selectsNamespace(
-		stringOr(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace,
-	)
-	if err != nil {
-		g.status().addWarning("allowedListeners.namespaces.selector: %v", err)
-	}
-	if !isAllowed {
+	if !g.allowsSetsFrom(set.Namespace) {
 		refusal := problemf("NotAllowed", "allowedListeners of %s admits no ListenerSet from %s", g.Ref, set.Namespace)
 		status.Conditions = []Condition{newCondition("Accepted", refusal), newCondition("Programmed", refusal)}
 		return
@@ -53,15 +45,29 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	}
 }
 
+// allowsSetsFrom reports whether the Gateway's allowedListeners admit the ListenerSets of a namespace. It adds a
+// warning to the Gateway's status if the selector is invalid.
+func (g *gateway) allowsSetsFrom(namespace string) bool {
+	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces
+	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})
+	isAllowed, err := g.selectsNamespace(stringOr(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, namespace)
+	if err != nil {
+		g.status().addWarning("allowedListeners.namespaces.selector: %v", err)
+	}
+	return isAllowed
+}
+
 // findConflict returns the conflict of a set's listener with one that takes precedence, or nil. The listeners that have
 // already been added take precedence: the Gateway's first, then those of older sets.
 func (g *gateway) findConflict(l *listener) *problem {
 	for _, other := range g.listeners {
-		switch {
-		case other.Port != l.Port || other.refusal != nil:
-		case other.Protocol != l.Protocol:
+		if other.Port != l.Port || other.refusal != nil {
+			continue
+		}
+		if other.Protocol != l.Protocol {
 			return problemf("ProtocolConflict", "port %d of %s already serves %s", l.Port, g.Ref, other.Protocol)
-		case other.host == l.host:
+		}
+		if other.host == l.host {
 			return problemf("HostnameConflict", "port %d of %s already has a listener for this hostname", l.Port, g.Ref)
 		}
 	}

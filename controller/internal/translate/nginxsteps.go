@@ -88,25 +88,29 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 	if prefix := values["x-forwarded-prefix"]; prefix != "" {
 		steps = append(steps, fields{"headers": fields{"request_set": fields{"X-Forwarded-Prefix": prefix}}})
 	}
+	return append(steps, fields{"caddy": rewriteDirectives(pathPattern, values["rewrite-target"])})
+}
 
+// rewriteDirectives returns the Caddyfile directives that replace a path that matches pathPattern with target, which
+// may refer to the pattern's groups.
+func rewriteDirectives(pathPattern, target string) string {
 	// In a replacement, Go would read $1th as the group named "1th", and a step cannot have ${1}th, which looks like a
 	// placeholder. So a separator is put between $1 and th, and is removed after the rewrite. %2d is an escaped hyphen:
 	// no encoder produces that, so it cannot occur otherwise.
 	const separator = "%2d"
-	target := groupBeforeWord.ReplaceAllString(values["rewrite-target"], "${1}"+separator+"${2}")
+	replacement := groupBeforeWord.ReplaceAllString(target, "${1}"+separator+"${2}")
 
 	// The pattern is matched against the encoded path, so first normalize its escapes and slashes, as nginx does.
 	// Otherwise /%61pp and //app would match the rule but avoid the rewrite.
 	directives := "rewrite * {path}\nuri path_regexp //+ /\n"
-	directives += fmt.Sprintf("uri path_regexp `(?i)^(?:%s).*` `%s`", pathPattern, target)
-	if target != values["rewrite-target"] { // the target has separators to remove
+	directives += fmt.Sprintf("uri path_regexp `(?i)^(?:%s).*` `%s`", pathPattern, replacement)
+	if replacement != target { // there are separators to remove
 		directives += "\nuri path_regexp " + separator + " ``"
 	}
 
 	// Remove .. segments. A group can begin within a segment, so with the path /files(.*), a request for /files../x
 	// would otherwise lead out of the target.
-	directives += "\nuri path_regexp (^|/)([.][.](/|$))+ /"
-	return append(steps, fields{"caddy": directives})
+	return directives + "\nuri path_regexp (^|/)([.][.](/|$))+ /"
 }
 
 // expandRepetitions spells out counts such as a{2}, which a step would take for placeholders, unless that adds groups.
@@ -169,7 +173,8 @@ func (v nginxValues) ipOptions() fields {
 func (v nginxValues) corsOptions() fields {
 	const defaultHeaders = "DNT Keep-Alive User-Agent X-Requested-With If-Modified-Since Cache-Control Content-Type Range " +
 		"Authorization"
-	options := fields{"origins": "*", "max_age": strings.TrimSuffix(cmp.Or(v["cors-max-age"], "1728000"), "s") + "s"}
+	maxAge := strings.TrimSuffix(cmp.Or(v["cors-max-age"], "1728000"), "s") + "s"
+	options := fields{"origins": "*", "max_age": maxAge}
 	// ingress-nginx also allows credentials for *, but browsers ignore that.
 	if origins := splitList(cmp.Or(v["cors-allow-origin"], "*")); !slices.Contains(origins, "*") {
 		options["origins"] = origins
@@ -177,10 +182,13 @@ func (v nginxValues) corsOptions() fields {
 	}
 
 	// A list with * is omitted from the options.
-	for name, fallback := range map[string]string{"methods": "GET PUT POST DELETE PATCH OPTIONS", "headers": defaultHeaders} {
-		if list := splitList(cmp.Or(v["cors-allow-"+name], fallback)); !slices.Contains(list, "*") {
-			options[name] = list
-		}
+	methods := splitList(cmp.Or(v["cors-allow-methods"], "GET PUT POST DELETE PATCH OPTIONS"))
+	if !slices.Contains(methods, "*") {
+		options["methods"] = methods
+	}
+	headers := splitList(cmp.Or(v["cors-allow-headers"], defaultHeaders))
+	if !slices.Contains(headers, "*") {
+		options["headers"] = headers
 	}
 	if exposed := v["cors-expose-headers"]; exposed != "" {
 		options["expose_headers"] = splitList(exposed)
