@@ -38,7 +38,7 @@ type member struct {
 	// digest is zero unless the controller has written this version itself.
 	digest   translate.Digest
 	source   object.Ref // the Kubernetes object that it was translated from
-	isFiller bool       // it only responds with 404 or 500, in place of a real route
+	isFiller bool       // it is a placeholder for a real route, and only responds with 404 or 500
 	wanted   bool       // whether the latest translation has it
 	// payload is set only for [translate.LastValidModule], the module that records a Gateway's last valid Middleware.
 	payload []byte

@@ -28,7 +28,7 @@ func (p *project) findRejectedResources(ctx context.Context, ops []operation, er
 		if parts == nil {
 			continue
 		}
-		opIndex, _ := strconv.Atoi(parts[1])
+		opIndex, _ := strconv.Atoi(parts[1]) // the pattern matches only digits
 		resourceField := parts[2]
 		if opIndex < len(ops) && ops[opIndex].resource != nil { // a deletion has no resource
 			reasons[ops[opIndex].resource.RejectionKey] = resourceField + ": " + field.Problem
