@@ -11,12 +11,48 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
 // Ready implements [adminext.App]. It returns an error that says why this node is not a healthy member of its cluster.
 // That includes having no leader, even though such a node keeps routing requests.
 func (a *App) Ready(ctx context.Context) error {
 	status := a.node.Store.Status()
+	if err := membershipError(status); err != nil {
+		return err
+	}
+
+	// A member of a cluster must have received the cluster's resources, and must not lag behind its leader.
+	if status.Members > 1 {
+		if err := a.node.CheckServing(ctx); err != nil {
+			return resource.Errorf(resource.Overloaded, "%v", err)
+		}
+		if err := a.checkCaughtUp(ctx, catchUpWait); err != nil {
+			return resource.Errorf(resource.Overloaded, "%v", err)
+		}
+	}
+
+	if err := a.node.CheckCompiled(ctx); err != nil {
+		return resource.Errorf(resource.Overloaded, "%v", err)
+	}
+
+	// A node that fails its self-check stays ready, unless the faults seem to be specific to it.
+	comparison := a.node.Compare()
+	if comparison.Own { // some peer has fewer faults
+		return selfCheckError(comparison.Faults)
+	}
+	if status.Members == 1 && slices.Contains(comparison.Faults.FailedChecks(), adminapi.CheckSecrets) {
+		// There is no peer to compare with, but this node once had the key, so the fault is its own.
+		return resource.Errorf(
+			resource.Overloaded, "%v: restore the file %s in data_dir, or the encryption_key or cluster secret "+
+				"that was used; see dgate-cli status", selfCheckError(comparison.Faults), keyring.FileName,
+		)
+	}
+	return nil
+}
+
+// membershipError returns an error if status shows that the node is not a working member of a cluster with a leader.
+func membershipError(status raftstorage.Status) error {
 	switch {
 	case status.Joining != "":
 		return resource.Errorf(
@@ -50,31 +86,6 @@ func (a *App) Ready(ctx context.Context) error {
 		return resource.Errorf(resource.NoLeader, "no leader")
 	case status.LeaderUnreachable != "":
 		return resource.Errorf(resource.NoLeader, "%s", status.LeaderUnreachable)
-	}
-
-	// A member of a cluster must have received the cluster's resources, and must not lag behind its leader.
-	if status.Members > 1 {
-		if err := a.node.CheckServing(ctx); err != nil {
-			return resource.Errorf(resource.Overloaded, "%v", err)
-		}
-		if err := a.checkCaughtUp(ctx, catchUpWait); err != nil {
-			return resource.Errorf(resource.Overloaded, "%v", err)
-		}
-	}
-
-	if err := a.node.CheckCompiled(ctx); err != nil {
-		return resource.Errorf(resource.Overloaded, "%v", err)
-	}
-	// A node that fails its self-check stays ready, unless the faults seem to be specific to it.
-	switch comparison := a.node.Compare(); {
-	case comparison.Own: // some peer has fewer faults
-		return selfCheckError(comparison.Faults)
-	case status.Members == 1 && slices.Contains(comparison.Faults.FailedChecks(), adminapi.CheckSecrets):
-		// There is no peer to compare with, but this node once had the key, so the fault is its own.
-		return resource.Errorf(
-			resource.Overloaded, "%v: restore the file %s in data_dir, or the encryption_key or cluster secret "+
-				"that was used; see dgate-cli status", selfCheckError(comparison.Faults), keyring.FileName,
-		)
 	}
 	return nil
 }

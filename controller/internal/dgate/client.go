@@ -105,28 +105,31 @@ func asRejection(err error) *apiError {
 
 // call tries up to three nodes until one gives a definite response: a success or a client error. It decodes the data of
 // the response into result, unless that is nil. All requests are safe to repeat.
-func (c *Client) call(ctx context.Context, method, path string, body, result any) (res response, err error) {
+func (c *Client) call(ctx context.Context, method, path string, body, result any) (response, error) {
 	var payload []byte
 	if body != nil {
+		var err error
 		if payload, err = json.Marshal(body); err != nil {
-			return res, err
+			return response{}, err
 		}
 	}
 
-	// The node that responded most recently comes first, and the others follow in random order.
-	nodes := c.readyNodes()
-	last, _ := c.lastNode.Load().(string)
-	rand.Shuffle(len(nodes), reflect.Swapper(nodes)) //nolint:gosec // it only varies which nodes a retry asks
-	if i := slices.Index(nodes, last); i > 0 {
-		nodes[0], nodes[i] = nodes[i], nodes[0]
+	res, err := c.sendToAnyNode(ctx, method, path, payload)
+	if err != nil || result == nil {
+		return res, err
+	}
+	return res, json.Unmarshal(res.Data, result)
+}
+
+// sendToAnyNode returns the first definite response of a node, or else the outcome of the last attempt.
+func (c *Client) sendToAnyNode(ctx context.Context, method, path string, payload []byte) (res response, err error) {
+	nodes := c.nodesToTry()
+	if len(nodes) == 0 {
+		return response{}, errNoNodes
 	}
 
-	// The attempts are limited because, without a quorum, every further node would only add a wait.
-	const maxAttempts = 3
-	err = errNoNodes
-	for _, node := range nodes[:min(len(nodes), maxAttempts)] {
-		payloadKiB := len(payload) >> 10
-		timeout := requestTimeout + time.Duration(payloadKiB)*timePerKiB
+	timeout := requestTimeout + time.Duration(len(payload)/1024)*timePerKiB
+	for _, node := range nodes {
 		res, err = c.send(ctx, timeout, method, node, path, payload)
 		if isUnauthorized(err) {
 			continue // while the token is being rotated, another node may accept one of our tokens
@@ -139,11 +142,21 @@ func (c *Client) call(ctx context.Context, method, path string, body, result any
 			break
 		}
 	}
-
-	if err == nil && result != nil {
-		err = json.Unmarshal(res.Data, result)
-	}
 	return res, err
+}
+
+// nodesToTry returns up to three ready nodes: the one that responded most recently, then others in random order.
+func (c *Client) nodesToTry() []string {
+	nodes := c.readyNodes()
+	last, _ := c.lastNode.Load().(string)
+	rand.Shuffle(len(nodes), reflect.Swapper(nodes)) //nolint:gosec // it only varies which nodes a retry asks
+	if i := slices.Index(nodes, last); i > 0 {
+		nodes[0], nodes[i] = nodes[i], nodes[0]
+	}
+
+	// The attempts are limited because, without a quorum, every further node would only add a wait.
+	const maxAttempts = 3
+	return nodes[:min(len(nodes), maxAttempts)]
 }
 
 // send sends a request to one node, with each token in turn until one is accepted.
@@ -170,10 +183,10 @@ func (c *Client) send(
 }
 
 // sendWithToken sends one request with one token. A status of 300 or above becomes an [*apiError].
-func (c *Client) sendWithToken(ctx context.Context, token, method, url string, payload []byte) (res response, _ error) {
+func (c *Client) sendWithToken(ctx context.Context, token, method, url string, payload []byte) (response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(payload))
 	if err != nil {
-		return res, err
+		return response{}, err
 	}
 
 	req.Header.Set("Authorization", "Bearer "+token)
@@ -184,22 +197,22 @@ func (c *Client) sendWithToken(ctx context.Context, token, method, url string, p
 
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return res, err
+		return response{}, err
 	}
 	defer resp.Body.Close()
 
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return res, err
+		return response{}, err
 	}
 
 	if resp.StatusCode >= http.StatusMultipleChoices {
 		failure := &apiError{Message: http.StatusText(resp.StatusCode), Status: resp.StatusCode}
 		_ = json.Unmarshal(body, failure) // without JSON, the status text remains
-		return res, failure
+		return response{}, failure
 	}
 
-	res.index = resp.Header.Get("X-DGate-Index")
+	res := response{index: resp.Header.Get("X-DGate-Index")}
 	err = json.Unmarshal(body, &res)
 	return res, err
 }

@@ -123,6 +123,9 @@ func (c *Controller) Run(ctx context.Context) error {
 	recorder := broadcaster.NewRecorder(c.cluster.scheme, corev1.EventSource{Component: programName})
 
 	host, err := os.Hostname()
+	if err != nil {
+		return err
+	}
 	lock := &resourcelock.LeaseLock{
 		LeaseMeta:  metav1.ObjectMeta{Namespace: c.AdminService.Namespace, Name: c.AdminService.Name},
 		Client:     c.leases,
@@ -130,11 +133,13 @@ func (c *Controller) Run(ctx context.Context) error {
 	}
 
 	// After losing the Lease, compete again instead of exiting: the Lease is also lost when the API server is down, and
-	// a restart would only delay the recovery. An error from os.Hostname skips the loop.
-	for err == nil && ctx.Err() == nil {
-		err = c.serveTerm(ctx, lock, recorder)
+	// a restart would only delay the recovery.
+	for ctx.Err() == nil {
+		if err := c.serveTerm(ctx, lock, recorder); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // serveTerm waits for the Lease, and leads until the Lease is lost or ctx ends. It releases the Lease only after all

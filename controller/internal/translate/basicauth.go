@@ -65,26 +65,38 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 	}
 
 	secretType := cmp.Or(n.nginxValues["auth-secret-type"], "auth-file")
-	userLines := offlineSecret // a placeholder that names no user
-	if !g.WithoutSecrets {     // without a cluster, as in the command render, there are no Secrets
-		lines, unreadable := readUsers(getObject[*corev1.Secret](g.translation, ref), ref, secretType)
-		if unreadable != nil {
-			return nil, unreadable
-		}
-
-		usable, warnings := usableUsers(lines)
-		if len(usable) == 0 {
-			return nil, unsupportedf("%s has no usable user: %s", ref, strings.Join(warnings, "; "))
-		}
-		for _, warning := range warnings {
-			g.ensureStatus("Ingress", n.Ingress).addWarning("%s: %s", ref, warning)
-		}
-		userLines = strings.Join(usable, "\n")
+	users, unusable := n.loadUsers(ref, secretType)
+	if unusable != nil {
+		return nil, unusable
 	}
 
 	// The name cannot clash with that of a Middleware's secret, which has no dot before its first underscore.
 	name := fmt.Sprintf("%s.%s_%s", secretType, ref.Namespace, ref.Name)
-	return g.buildResource("secret", name, ref, fields{"data": userLines}), nil
+	return g.buildResource("secret", name, ref, fields{"data": users}), nil
+}
+
+// loadUsers returns the usable lines "user:hash" of the Secret ref, and adds warnings about the others to the status
+// of the Ingress. It is a problem if no line is usable.
+func (n *nginxIngress) loadUsers(ref object.Ref, secretType string) (string, *problem) {
+	g := n.gateway
+	if g.WithoutSecrets { // without a cluster, as in the command render, there are no Secrets
+		return offlineSecret, nil // a placeholder that names no user
+	}
+
+	secret := getObject[*corev1.Secret](g.translation, ref)
+	lines, unreadable := readUsers(secret, ref, secretType)
+	if unreadable != nil {
+		return "", unreadable
+	}
+
+	usable, warnings := usableUsers(lines)
+	if len(usable) == 0 {
+		return "", unsupportedf("%s has no usable user: %s", ref, strings.Join(warnings, "; "))
+	}
+	for _, warning := range warnings {
+		g.ensureStatus("Ingress", n.Ingress).addWarning("%s: %s", ref, warning)
+	}
+	return strings.Join(usable, "\n"), nil
 }
 
 // readUsers returns the lines "user:hash" of a Secret, which may be nil. secretType is auth-map for a key per user, or

@@ -77,6 +77,7 @@ func (l *listener) status(gatewayProblem *problem) ListenerStatus {
 	refused := l.refusal.withPlace(l.place())
 	badCertificate := l.badCertificate.withPlace(l.place())
 	hasConflict := refused != nil && strings.HasSuffix(refused.reason, "Conflict")
+	// The listener is not programmed if it is refused, has no certificate, or its Gateway is closed.
 	notServed := cmp.Or(refused, l.noCertificate.withPlace(l.place()), gatewayProblem).withReason("Invalid")
 	if hasConflict && l.owner.Kind == "ListenerSet" {
 		notServed = refused // the Gateway API wants the conflict's reason here, not "Invalid"
@@ -162,28 +163,14 @@ func (g *gateway) isMostSpecificFor(l *listener, host string) bool {
 // may be too large for a step.
 const maxComparedListeners = 64
 
+// serverName is Caddy's placeholder for the server name of a TLS connection.
+const serverName = "{http.request.tls.server_name}"
+
 // misdirectionSteps returns steps that respond with 421 if the Host header belongs to another listener than the
 // connection's server name. That happens when an HTTP/2 client reuses a connection for another name in the certificate.
 func (g *gateway) misdirectionSteps() (steps []fields) {
-	const serverName = "{http.request.tls.server_name}"
 	for _, port := range g.Ports {
-		// Two names belong to the same listener if each listener matches both or neither. These are CEL expressions,
-		// one for each listener: whether it matches only one of the two names, and whether it matches the Host header.
-		var matchesOnlyOne, matchesHost []string
-		for _, l := range g.listeners {
-			switch {
-			case l.port != port: // on another port
-			case l.host == "":
-				matchesHost = append(matchesHost, "true")
-			default:
-				pattern := "(?i)^" + strings.Replace(regexp.QuoteMeta(l.host), `\*`, ".+", 1) + `\.?$`
-				matchesHost = append(matchesHost, fmt.Sprintf("{host}.matches(%q)", pattern))
-				matchesOnlyOne = append(
-					matchesOnlyOne, fmt.Sprintf("{host}.matches(%q) != %s.matches(%[1]q)", pattern, serverName),
-				)
-			}
-		}
-
+		matchesOnlyOne, matchesHost := g.hostConditions(port)
 		if port.Protocol != "HTTPS" || len(matchesHost) <= 1 {
 			continue // a request can only be misdirected between two TLS listeners of a port
 		}
@@ -193,6 +180,7 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 		if len(g.listeners) > maxComparedListeners {
 			step["when"] = hostIsNotServerName // with this many listeners, each name needs its own connection
 		} else {
+			// Two names belong to the same listener if each listener matches both or neither.
 			step["when"] = allOf(
 				hostIsNotServerName,
 				"("+strings.Join(matchesOnlyOne, " || ")+")",
@@ -202,4 +190,24 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 		steps = append(steps, step)
 	}
 	return steps
+}
+
+// hostConditions returns CEL expressions for the listeners of a port: whether each matches only one of the Host header
+// and the server name, and whether it matches the Host header. A listener for all hosts has only the second.
+func (g *gateway) hostConditions(port Port) (matchesOnlyOne, matchesHost []string) {
+	for _, l := range g.listeners {
+		if l.port != port {
+			continue
+		}
+		if l.host == "" {
+			matchesHost = append(matchesHost, "true")
+			continue
+		}
+
+		pattern := "(?i)^" + strings.Replace(regexp.QuoteMeta(l.host), `\*`, ".+", 1) + `\.?$`
+		onlyOne := fmt.Sprintf("{host}.matches(%q) != %s.matches(%[1]q)", pattern, serverName)
+		matchesOnlyOne = append(matchesOnlyOne, onlyOne)
+		matchesHost = append(matchesHost, fmt.Sprintf("{host}.matches(%q)", pattern))
+	}
+	return matchesOnlyOne, matchesHost
 }
