@@ -46,19 +46,12 @@ func (a *App) backupOptions() (backup.Options, error) {
 	}
 
 	options := backup.Options{
-		Interval: cmp.Or(time.Duration(b.Interval), defaultBackupInterval), Keep: cmp.Or(b.Keep, defaultBackupKeep),
+		Interval: cmp.Or(time.Duration(b.Interval), defaultBackupInterval),
+		Keep:     cmp.Or(b.Keep, defaultBackupKeep),
 	}
 
 	var dirErr error
-	if b.Dir == "" {
-		dirErr = errors.New("backup: dir is required")
-	} else {
-		dirErr = checkBackupDir(caddy.NewReplacer().ReplaceKnown(b.Dir, ""))
-		if dirErr == nil {
-			// Directory expands the placeholders and makes the path absolute. "backup" is the prefix of its errors.
-			options.Dir, dirErr = node.Directory("backup", b.Dir)
-		}
-	}
+	options.Dir, dirErr = resolveBackupDir(b.Dir)
 
 	errs := []error{dirErr}
 	if options.Interval < time.Second {
@@ -71,6 +64,17 @@ func (a *App) backupOptions() (backup.Options, error) {
 		errs = append(errs, errors.New("backup needs persistent storage: remove one of the options backup and storage"))
 	}
 	return options, errors.Join(errs...)
+}
+
+// resolveBackupDir validates the configured directory, and returns it as an absolute path without placeholders.
+func resolveBackupDir(dir string) (string, error) {
+	if dir == "" {
+		return "", errors.New("backup: dir is required")
+	}
+	if err := checkBackupDir(caddy.NewReplacer().ReplaceKnown(dir, "")); err != nil {
+		return "", err
+	}
+	return node.Directory("backup", dir) // "backup" is the prefix of its errors
 }
 
 // checkBackupDir rejects URLs and words such as "off". They are valid directory names, but almost certainly mistakes.

@@ -62,52 +62,59 @@ func (s *certSummary) add(expiry time.Time) {
 // Collect implements [prometheus.Collector]. It reports each domain's certificates and failing names, and the counts of
 // the issuance limits.
 func (k *Keeper) Collect(out chan<- prometheus.Metric) {
-	gauge := func(desc *prometheus.Desc, value float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
+	k.refreshIssuances()
+	issued, failing := k.summarizeIssuances()
+
+	for d := range k.Domains() {
+		if d.CustomCert != nil && d.CustomCertErr == nil {
+			sendSummary(out, d.Key, "own", certSummary{count: 1, expiry: d.CustomCert.NotAfter})
+		}
+	}
+	for domain, summary := range issued {
+		sendSummary(out, domain, "issued", summary)
+	}
+	for domain, n := range failing {
+		out <- newGauge(failingDesc, float64(n), domain.Namespace, domain.Name)
 	}
 
-	k.refreshIssuances()
-	issued := map[resource.Key]*certSummary{}
-	failing := map[resource.Key]int{}
+	ordersInLastHour, refused := k.limiter.Counts(time.Now())
+	for namespace, n := range ordersInLastHour {
+		out <- newGauge(lastHourDesc, float64(n), namespace)
+	}
+	for r, n := range refused {
+		out <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(n), r.Namespace, r.Limit)
+	}
+}
+
+// summarizeIssuances returns, by domain, the issued certificates and the number of names whose last issuance failed.
+func (k *Keeper) summarizeIssuances() (issued map[resource.Key]certSummary, failing map[resource.Key]int) {
+	issued = map[resource.Key]certSummary{}
+	failing = map[resource.Key]int{}
 	for name, record := range k.issuances.All() {
 		domain, err := k.Allow(name)
 		if err != nil {
 			continue // no domain allows the name any more
 		}
 		if record.Leaf != nil {
-			if issued[domain] == nil {
-				issued[domain] = new(certSummary)
-			}
-			issued[domain].add(record.Leaf.NotAfter)
+			summary := issued[domain]
+			summary.add(record.Leaf.NotAfter)
+			issued[domain] = summary
 		}
 		if !record.FailedAt.IsZero() {
 			failing[domain]++
 		}
 	}
+	return issued, failing
+}
 
-	emitSummary := func(key resource.Key, source string, summary certSummary) {
-		gauge(countDesc, float64(summary.count), key.Namespace, key.Name, source)
-		gauge(expiryDesc, float64(summary.expiry.Unix()), key.Namespace, key.Name, source)
-	}
-	for d := range k.Domains() {
-		if d.CustomCert != nil && d.CustomCertErr == nil {
-			emitSummary(d.Key, "own", certSummary{count: 1, expiry: d.CustomCert.NotAfter})
-		}
-	}
-	for key, summary := range issued {
-		emitSummary(key, "issued", *summary)
-	}
-	for key, n := range failing {
-		gauge(failingDesc, float64(n), key.Namespace, key.Name)
-	}
+// sendSummary sends the metrics for a domain's certificates from one source.
+func sendSummary(out chan<- prometheus.Metric, domain resource.Key, source string, summary certSummary) {
+	out <- newGauge(countDesc, float64(summary.count), domain.Namespace, domain.Name, source)
+	out <- newGauge(expiryDesc, float64(summary.expiry.Unix()), domain.Namespace, domain.Name, source)
+}
 
-	ordersInLastHour, refused := k.limiter.Counts(time.Now())
-	for namespace, n := range ordersInLastHour {
-		gauge(lastHourDesc, float64(n), namespace)
-	}
-	for refusal, n := range refused {
-		out <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(n), refusal.Namespace, refusal.Limit)
-	}
+func newGauge(desc *prometheus.Desc, value float64, labels ...string) prometheus.Metric {
+	return prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 }
 
 // refreshIssuances updates k.issuances with certificates that have been renewed. It also clears the issuance failures

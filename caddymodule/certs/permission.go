@@ -83,13 +83,15 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 
 	limitErr, isLimited := errors.AsType[*domaintls.LimitError](err)
 	if isLimited && keeper.limitWarnings.claimWarning(limitErr.Refusal, time.Now()) {
+		const note = "further names are counted by the metric dgate_domain_certificates_refused_total, and logged once a minute"
 		p.logger.Warn("certificate issuance limit reached",
-			zap.String("name", name), zap.String("namespace", limitErr.Namespace), zap.String("limit", limitErr.Limit),
-			zap.Int("allowed", limitErr.MaxOrders), zap.Time("until", limitErr.Until),
-			zap.String(
-				"note",
-				"further names are counted by the metric dgate_domain_certificates_refused_total, and logged once a minute",
-			))
+			zap.String("name", name),
+			zap.String("namespace", limitErr.Namespace),
+			zap.String("limit", limitErr.Limit),
+			zap.Int("allowed", limitErr.MaxOrders),
+			zap.Time("until", limitErr.Until),
+			zap.String("note", note),
+		)
 	}
 	return fmt.Errorf("%s: %w: %w", name, caddytls.ErrPermissionDenied, err)
 }
@@ -169,9 +171,8 @@ func (k *Keeper) reserveNewOrder(
 		return errNoLeader
 	}
 
-	err := k.limiter.CountOrder(
-		domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuerKeysFor(name)}, now,
-	)
+	order := domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuerKeysFor(name)}
+	err := k.limiter.CountOrder(order, now)
 	if limited, ok := errors.AsType[*domaintls.LimitError](err); ok && isExactName {
 		k.issuances.RecordLocalRefusal(name, now, err.Error(), limited.Until, k.domainVersion(domain))
 	}

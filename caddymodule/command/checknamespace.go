@@ -25,24 +25,30 @@ func withFlagNamespace(resources manifest.Resources, name string, settings []byt
 	// The files may require a namespace instead of listing it: they do not define it, but expect it to exist on the
 	// server with safe defaults, such as denyByDefault.
 	isRequired := resources.RequiredNamespaces().Has(key)
-	isUndefined := isReferenced && !isListed && !isRequired && key.Name != resource.DefaultNamespace
 
-	switch {
-	case settings == nil && !isUndefined:
-		return resources, nil
-	case settings == nil:
+	if settings == nil {
+		isUndefined := isReferenced && !isListed && !isRequired && key.Name != resource.DefaultNamespace
+		if !isUndefined {
+			return resources, nil
+		}
 		return append(manifest.Resources{{Object: &resource.Namespace{Name: name}}}, resources...), nil
-	case isListed:
+	}
+
+	if isListed {
 		return nil, fmt.Errorf("the files list %s, so omit the flag", key)
-	case !isReferenced:
+	}
+	if !isReferenced {
 		return nil, fmt.Errorf("no resource is in %s; name theirs with -n", key)
 	}
 
 	namespace, err := decodeSettings(key, settings)
-	if err == nil && isRequired {
-		namespace, _ = required.WithSafeDefaults(*namespace.(*resource.Namespace))
+	if err != nil {
+		return nil, err
 	}
-	return append(manifest.Resources{{Object: namespace}}, resources...), err
+	if isRequired {
+		namespace, _ = required.WithSafeDefaults(*namespace.(*resource.Namespace)) // _ lists what it turned on
+	}
+	return append(manifest.Resources{{Object: namespace}}, resources...), nil
 }
 
 // checkGuardsAgainstNamespace fails if the namespace that [withFlagNamespace] has added lacks guards that the routes

@@ -113,28 +113,17 @@ func (r storedRoute) hasOption(policy, name string) bool {
 
 // storedRoutes returns the routes in objs, each with its service and inherited steps. A step is a policy or module in a
 // "use" list. Namespaces and services must precede their routes in objs.
-func storedRoutes(objs []resource.Object) (routes []storedRoute) {
+func storedRoutes(objs []resource.Object) []storedRoute {
+	modules := indexModules(objs)
 	stepsByOwner := map[resource.Key][]storedStep{}
 	services := map[resource.Key]*resource.Service{}
 	strictPaths := map[string]bool{}
-	modules := map[resource.Key]storedModule{}
 
-	for _, obj := range objs {
-		if m, ok := obj.(*resource.Module); ok {
-			modules[m.Key()] = storedModule{source: m.Payload, matches: map[*regexp.Regexp]bool{}}
-		}
-	}
-
-	// moduleOf looks up a module in the namespace of the resource that refers to it. If that resource is itself a
-	// namespace, its Namespace is empty and its Name is used.
-	moduleOf := func(referrer resource.Key, module string) storedModule {
-		return modules[resource.MustKind("module").KeyOf(cmp.Or(referrer.Namespace, referrer.Name), module)]
-	}
-
+	var routes []storedRoute
 	for _, obj := range objs {
 		if holder, ok := obj.(resource.PolicyHolder); ok {
 			owner := obj.Key()
-			stepsByOwner[owner] = append(stepsByOwner[owner], storedSteps(owner, holder.Steps(), moduleOf)...)
+			stepsByOwner[owner] = append(stepsByOwner[owner], storedSteps(owner, holder.Steps(), modules)...)
 		}
 
 		switch o := obj.(type) {
@@ -145,18 +134,13 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 		case *resource.Route:
 			namespaceKey := resource.MustKind("namespace").KeyOf(o.Namespace)
 			serviceKey := resource.MustKind("service").KeyOf(o.Namespace, o.Service)
-			var routeModules moduleList
-			for _, name := range o.Modules {
-				routeModules = append(routeModules, moduleOf(o.Key(), name))
-			}
+			steps := slices.Concat(stepsByOwner[namespaceKey], stepsByOwner[o.Key()], stepsByOwner[serviceKey])
 			routes = append(routes, storedRoute{
 				Route:        o,
 				service:      services[serviceKey],
+				steps:        steps,
 				strictPaths:  strictPaths[o.Namespace],
-				routeModules: routeModules,
-				steps: slices.Concat(
-					stepsByOwner[namespaceKey], stepsByOwner[o.Key()], stepsByOwner[serviceKey],
-				),
+				routeModules: modules.listedBy(o),
 			})
 		}
 	}
@@ -170,15 +154,42 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	return routes
 }
 
+// moduleIndex holds modules by key.
+type moduleIndex map[resource.Key]storedModule
+
+// indexModules returns the modules among objs.
+func indexModules(objs []resource.Object) moduleIndex {
+	modules := moduleIndex{}
+	for _, obj := range objs {
+		if m, ok := obj.(*resource.Module); ok {
+			modules[m.Key()] = storedModule{source: m.Payload, matches: map[*regexp.Regexp]bool{}}
+		}
+	}
+	return modules
+}
+
+// lookup finds a module in the namespace of the resource that refers to it. A missing module matches no pattern.
+func (x moduleIndex) lookup(referrer resource.Key, name string) storedModule {
+	namespace := cmp.Or(referrer.Namespace, referrer.Name) // the key of a namespace has only a Name
+	return x[resource.MustKind("module").KeyOf(namespace, name)]
+}
+
+// listedBy returns the modules in a route's "modules" field.
+func (x moduleIndex) listedBy(route *resource.Route) moduleList {
+	var list moduleList
+	for _, name := range route.Modules {
+		list = append(list, x.lookup(route.Key(), name))
+	}
+	return list
+}
+
 // storedSteps pairs each of the steps that owner lists with the modules that the step runs.
-func storedSteps(
-	owner resource.Key, steps []resource.Step, moduleOf func(referrer resource.Key, module string) storedModule,
-) []storedStep {
+func storedSteps(owner resource.Key, steps []resource.Step, modules moduleIndex) []storedStep {
 	var stored []storedStep
 	for _, s := range steps {
 		step := storedStep{Step: s, owner: owner, canReject: !s.Traits().NeverRejects}
 		for _, m := range s.Modules() {
-			step.code = append(step.code, moduleOf(owner, m.Name))
+			step.code = append(step.code, modules.lookup(owner, m.Name))
 		}
 		stored = append(stored, step)
 	}
@@ -248,9 +259,9 @@ func markBypassableGuards(routes []storedRoute) {
 	}
 
 	for i, r := range routes {
-		routes[i].hasBypassableGuard = r.countSteps(func(s storedStep) bool {
+		routes[i].hasBypassableGuard = slices.ContainsFunc(r.steps, func(s storedStep) bool {
 			return s.canReject && patternRoutesWithStep[stepID(r, s)] < patternRoutes[r.Namespace]
-		}) > 0
+		})
 	}
 }
 
@@ -276,37 +287,47 @@ func markOtherApplications(routes []storedRoute) {
 // markSharedLimits sets limitSpansLogins on the routes of each rate limit that counts the users of more than one login.
 // A login is a way to authenticate; see [storedStep.loginID].
 func markSharedLimits(routes []storedRoute) {
-	logins := map[resource.Key][]string{}    // the logins whose users each limit counts
-	routeIndexes := map[resource.Key][]int{} // the routes that each limit applies to
+	logins := map[resource.Key]map[string]bool{} // the logins whose users each limit counts
+	routeIndexes := map[resource.Key][]int{}     // the routes that each limit applies to
 	for i, r := range routes {
 		var login string // the most recent way to authenticate among the steps so far
 		for _, s := range r.steps {
 			if s.Traits().IdentifiesClients {
 				login = s.loginID()
 			}
-
-			countBy := s.option("by")
-			countsUsers := s.Policy == "rate-limit" && (countBy == "" || countBy == "{http.auth.user.id}")
-			if !countsUsers || login == "" {
+			if login == "" || !s.isPerUserLimit() {
 				continue
 			}
 
-			// A limit with a name is shared within the namespace. An unnamed limit belongs to the resource that lists
-			// it.
-			limit := s.owner
-			if name := s.option("name"); name != "" {
-				limit = resource.Key{Namespace: r.Namespace, Name: name}
+			limit := s.limitKey(r.Namespace)
+			if logins[limit] == nil {
+				logins[limit] = map[string]bool{}
 			}
-			logins[limit] = append(logins[limit], login)
+			logins[limit][login] = true
 			routeIndexes[limit] = append(routeIndexes[limit], i)
 		}
 	}
 
-	for limit, limitLogins := range logins {
-		if len(slices.Compact(limitLogins)) > 1 { // the logins are not all equal
-			for _, i := range routeIndexes[limit] {
+	for limit, indexes := range routeIndexes {
+		if len(logins[limit]) > 1 {
+			for _, i := range indexes {
 				routes[i].limitSpansLogins = true
 			}
 		}
 	}
+}
+
+// isPerUserLimit reports whether the step is a rate limit that counts by authenticated user.
+func (s storedStep) isPerUserLimit() bool {
+	countBy := s.option("by")
+	return s.Policy == "rate-limit" && (countBy == "" || countBy == "{http.auth.user.id}")
+}
+
+// limitKey identifies the limit of a rate-limit step. A limit with a name is shared within the namespace. An unnamed
+// limit belongs to the resource that lists it.
+func (s storedStep) limitKey(namespace string) resource.Key {
+	if name := s.option("name"); name != "" {
+		return resource.Key{Namespace: namespace, Name: name}
+	}
+	return s.owner
 }

@@ -31,10 +31,11 @@ func newPipe() *pipe {
 // fill pumps a script-generated response body into the pipe, and ends the pipe when that body ends or fails. It runs on
 // the VM's event loop, and returns undefined without waiting.
 func (p *pipe) fill(vm *js.VM, response *fetch.Answer) goja.Value {
-	promise := response.Pump(vm, func(data []byte) error {
+	pumped := response.Pump(vm, func(data []byte) error {
 		p.add(data, nil)
 		return nil
-	}).ToObject(vm.Runtime())
+	})
+	promise := pumped.ToObject(vm.Runtime())
 
 	// If the test ends first, the body is cut off.
 	context.AfterFunc(vm.Context(), func() { p.add(nil, io.ErrUnexpectedEOF) })
@@ -45,13 +46,9 @@ func (p *pipe) fill(vm *js.VM, response *fetch.Answer) goja.Value {
 			return goja.Undefined()
 		})
 	}
-	// This is promise.then(onSuccess, onFailure).
-	native.Invoke(
-		native.RequireFunction(vm, "then", promise.Get("then")),
-		promise,
-		endWith(io.EOF),
-		endWith(io.ErrUnexpectedEOF),
-	)
+	then := native.RequireFunction(vm, "then", promise.Get("then"))
+	onSuccess, onFailure := endWith(io.EOF), endWith(io.ErrUnexpectedEOF)
+	native.Invoke(then, promise, onSuccess, onFailure)
 	return goja.Undefined()
 }
 

@@ -94,49 +94,60 @@ func jsonOf(v any) json.RawMessage {
 
 // load reads the resources, using the test's environment variables. It skips secrets that have no value, and records
 // their placeholders for [file.missingSecretsHint]. It returns what it could read together with all errors.
-func (r resourceArgs) load() (all manifest.Resources, err error) {
+func (r resourceArgs) load() (manifest.Resources, error) {
+	var all manifest.Resources
 	var errs []error
-	read := func(reader manifest.Reader, patterns ...string) (manifest.Resources, error) {
-		reader.LookupEnv = func(name string) (string, bool) {
-			value, ok := r.env[name]
-			return value, ok
-		}
-		reader.UnrestrictedEnvNames = slices.Collect(maps.Keys(r.env))
-		reader.AllowMissingSecrets = true
-		reader.Bundles = &r.testFile.bundles
-
-		r.testFile.bundlesMu.Lock()
-		files, err := reader.Read(patterns)
-		r.testFile.bundlesMu.Unlock()
-
-		r.testFile.mu.Lock()
-		defer r.testFile.mu.Unlock()
-		r.testFile.missingPlaceholders = append(r.testFile.missingPlaceholders, files.UnresolvedPlaceholders...)
-		return withoutMissingSecrets(files.Resources), err
-	}
-
 	if len(r.paths) > 0 {
-		found, err := read(manifest.Reader{}, r.paths...)
+		found, err := r.read(manifest.Reader{}, r.paths...)
 		all = append(all, found...)
 		errs = append(errs, err)
 	}
-
 	for _, data := range r.inline {
-		// The reader takes an inline object as its standard input, and treats it as a part of the test file.
-		found, err := read(manifest.Reader{Stdin: bytes.NewReader(data), StdinFile: r.testFile.path}, manifest.Stdin)
-		for i := range found {
-			found[i].Place = r.testFile.path // inline objects have no line numbers
-		}
-		// For the same reason, errors lose their position.
-		for _, cause := range manifest.SplitErrors(err) {
-			if fileErr, ok := errors.AsType[*manifest.Error](cause); ok {
-				cause = fileErr.Err
-			}
-			errs = append(errs, cause)
-		}
+		found, inlineErrs := r.readInline(data)
 		all = append(all, found...)
+		errs = append(errs, inlineErrs...)
 	}
 	return all, errors.Join(errs...)
+}
+
+// readInline reads an inline object as a part of the test file. Such an object has no line numbers, so positions are
+// removed from the resources and the errors.
+func (r resourceArgs) readInline(data []byte) (manifest.Resources, []error) {
+	reader := manifest.Reader{Stdin: bytes.NewReader(data), StdinFile: r.testFile.path}
+	found, err := r.read(reader, manifest.Stdin)
+	for i := range found {
+		found[i].Place = r.testFile.path
+	}
+
+	var errs []error
+	for _, cause := range manifest.SplitErrors(err) {
+		if fileErr, ok := errors.AsType[*manifest.Error](cause); ok {
+			cause = fileErr.Err
+		}
+		errs = append(errs, cause)
+	}
+	return found, errs
+}
+
+// read runs reader with the test's environment variables, and records the placeholders that had no value. It returns
+// what it could read even if there is an error.
+func (r resourceArgs) read(reader manifest.Reader, patterns ...string) (manifest.Resources, error) {
+	reader.LookupEnv = func(name string) (string, bool) {
+		value, ok := r.env[name]
+		return value, ok
+	}
+	reader.UnrestrictedEnvNames = slices.Collect(maps.Keys(r.env))
+	reader.AllowMissingSecrets = true
+	reader.Bundles = &r.testFile.bundles
+
+	r.testFile.bundlesMu.Lock()
+	files, err := reader.Read(patterns)
+	r.testFile.bundlesMu.Unlock()
+
+	r.testFile.mu.Lock()
+	defer r.testFile.mu.Unlock()
+	r.testFile.missingPlaceholders = append(r.testFile.missingPlaceholders, files.UnresolvedPlaceholders...)
+	return withoutMissingSecrets(files.Resources), err
 }
 
 // withoutMissingSecrets drops the secrets, and clears the domain certificates, whose secret values were unavailable,
