@@ -106,19 +106,24 @@ func (s *Syncer) translateAndStore(
 		}
 
 		for _, g := range out.Gateways {
-			if out.Err == nil {
-				failures[g.Namespace] = s.apply(ctx, g)
+			if out.Err != nil {
+				failures[g.Namespace] = out.Err
+				s.markUnconfirmed(g)
 				continue
 			}
-			failures[g.Namespace] = out.Err
-			if p := s.projects[g.Namespace]; p != nil && len(p.storedResources) > 0 {
-				p.markAndDiff(g.Resources) // only to mark the objects with changes as unconfirmed
-			}
+			failures[g.Namespace] = s.apply(ctx, g)
 		}
 
 		if len(s.rejected) <= knownRejections {
 			return out, failures
 		}
+	}
+}
+
+// markUnconfirmed marks the objects of a Gateway whose resources differ from the stored ones, and stores nothing.
+func (s *Syncer) markUnconfirmed(g *translate.Gateway) {
+	if p := s.projects[g.Namespace]; p != nil && len(p.storedResources) > 0 {
+		p.markAndDiff(g.Resources)
 	}
 }
 
@@ -184,29 +189,35 @@ func (s *Syncer) confirmAndCleanUp(ctx context.Context, out *Outcome, failures m
 	for _, g := range out.Gateways {
 		p := s.project(g.Namespace)
 		err := failures[g.Namespace]
-		if err == nil && p.unconfirmedIndex != "" {
+		committed := err == nil
+		if committed && p.unconfirmedIndex != "" {
 			if confirmErr == nil { // one wait for a lagging node is enough
 				confirmErr = s.client.awaitAllNodes(ctx, p.unconfirmedIndex)
 			}
 			err = confirmErr
 		}
 
-		if err != nil {
-			out.Pending[g.Ref] = Pending{
-				Err: err, Committed: failures[g.Namespace] == nil, ChangedObjects: maps.Clone(p.unconfirmedObjects),
-			}
+		if err == nil {
+			err = s.cleanUp(ctx, p)
 		} else {
-			p.unconfirmedIndex = ""
-			p.unconfirmedObjects = map[object.Ref]bool{}
-			if err = p.collectGarbage(ctx); err != nil {
-				s.readIndex = "" // the stored state is uncertain now
-			}
+			out.Pending[g.Ref] = Pending{Err: err, Committed: committed, ChangedObjects: maps.Clone(p.unconfirmedObjects)}
 		}
 
 		out.Err = cmp.Or(out.Err, err)
 		out.Warnings = append(out.Warnings, p.warnings...)
 		p.warnings = nil
 	}
+}
+
+// cleanUp records that all nodes serve the changes of p, and deletes the resources that p no longer needs.
+func (s *Syncer) cleanUp(ctx context.Context, p *project) error {
+	p.unconfirmedIndex = ""
+	p.unconfirmedObjects = map[object.Ref]bool{}
+	if err := p.collectGarbage(ctx); err != nil {
+		s.readIndex = "" // the stored state is uncertain now
+		return err
+	}
+	return nil
 }
 
 // project returns the project of a namespace, and creates it on first use.
@@ -241,10 +252,11 @@ func (s *Syncer) readStoredState(ctx context.Context) error {
 		}
 	}
 
-	if err = s.instances.markOutdatedLists(ctx); err == nil {
-		s.readIndex = response.index
+	if err := s.instances.markOutdatedLists(ctx); err != nil {
+		return err
 	}
-	return err
+	s.readIndex = response.index
+	return nil
 }
 
 // BackupWasRestored reports whether a backup has been restored since the stored state was last read. A restore brings

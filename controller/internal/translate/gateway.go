@@ -46,7 +46,9 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 	g := &gateway{
 		translation: t,
 		Gateway: Gateway{
-			Ref: object.RefOf("Gateway", o), Object: o, Backends: map[string]Backend{},
+			Ref:       object.RefOf("Gateway", o),
+			Object:    o,
+			Backends:  map[string]Backend{},
 			Namespace: ShortenName(NamespacePrefix+o.Namespace+"."+o.Name, maxNameLength),
 		},
 		added:              map[Key]bool{},
@@ -115,18 +117,12 @@ func (g *gateway) finish() *Gateway {
 // writeStatus sets the conditions of the Gateway, of its listeners and of its ListenerSets.
 func (g *gateway) writeStatus() {
 	status := g.status()
-	// firstRefused is why the first listener that is not accepted was refused, and firstUnresolved the first bad
-	// reference of a listener. whyNoneAccepted and whyNoneServes are set only if all listeners have a problem.
-	var firstRefused, firstUnresolved, whyNoneAccepted, whyNoneServes *problem
 	for _, l := range g.listenersOf(g.Ref) {
 		status.Listeners = append(status.Listeners, l.status(g.whyAllRequestsFail))
-		firstRefused = cmp.Or(firstRefused, l.refusal.withPlace(l.place()).withReason("ListenersNotValid"))
-		firstUnresolved = cmp.Or(
-			firstUnresolved,
-			cmp.Or(l.badCertificate, l.badRouteKinds).withPlace(l.place()).withReason("ListenersNotResolved"),
-		)
 	}
 
+	firstRefused, firstUnresolved := g.firstListenerProblems()
+	var whyNoneAccepted, whyNoneServes *problem
 	if !slices.ContainsFunc(g.listeners, func(l *listener) bool { return l.refusal == nil }) {
 		whyNoneAccepted = firstRefused
 	}
@@ -144,18 +140,30 @@ func (g *gateway) writeStatus() {
 		accepted.Message = firstRefused.message
 	}
 
+	invalid := cmp.Or(g.whyAllRequestsFail, badAddressType, whyNoneServes).withReason("Invalid")
 	status.Conditions = []Condition{
 		accepted,
-		newCondition(
-			"Programmed",
-			cmp.Or(g.whyAllRequestsFail, badAddressType, whyNoneServes).withReason("Invalid"),
-			unusableAddress,
-		),
+		newCondition("Programmed", invalid, unusableAddress),
 		newCondition("ResolvedRefs", g.badParameters, g.clientCertificateProblem, firstUnresolved),
 	}
 	for _, set := range g.listenerSets {
 		g.writeListenerSetStatus(set, accepted.True)
 	}
+}
+
+// firstListenerProblems returns the first reason why one of the Gateway's own listeners is not accepted, and the first
+// bad reference of such a listener. Either may be nil.
+func (g *gateway) firstListenerProblems() (refused, unresolved *problem) {
+	for _, l := range g.listenersOf(g.Ref) {
+		if refused == nil {
+			refused = l.refusal.withPlace(l.place()).withReason("ListenersNotValid")
+		}
+		if unresolved == nil {
+			badReference := cmp.Or(l.badCertificate, l.badRouteKinds)
+			unresolved = badReference.withPlace(l.place()).withReason("ListenersNotResolved")
+		}
+	}
+	return refused, unresolved
 }
 
 // chooseAddress sets g.RequestedAddress, the address to ask the load balancer for. A Service can ask for only one.

@@ -144,24 +144,44 @@ func (m *middleware) bindStep(step fields) *problem {
 	return m.bindOptions(options).withPlace(policy)
 }
 
-// bindOptions binds the options by which DGate's policies refer to other resources.
-func (m *middleware) bindOptions(options fields) (invalid *problem) {
+// bindOptions binds the options by which DGate's policies refer to other resources. It returns a problem, or nil.
+func (m *middleware) bindOptions(options fields) *problem {
+	var invalidAlternative *problem
 	for _, name := range slices.Sorted(maps.Keys(options)) {
-		switch {
-		// Go's JSON decoder folds case, so another spelling could carry a reference that is not bound here.
-		case strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf }), isMiscasedBoundOption(name):
-			return unsupportedf("write the option %s in lower-case ASCII", name)
-		case name == "service", name == "models" && namesService(options[name]):
-			return unsupportedf("%s: a step cannot name a service; use backendRefs or a RequestMirror filter", name)
-		case name == "any": // the alternatives of the policy auth
-			methods, _ := options[name].([]any)
-			for i, method := range methods {
-				step, _ := method.(fields)
-				invalid = cmp.Or(invalid, m.bindStep(step).withPlace(fmt.Sprintf("any[%d]", i)))
-			}
+		if invalid := checkStepOption(name, options[name]); invalid != nil {
+			return invalid
+		}
+		if name == "any" {
+			invalidAlternative = m.bindAlternatives(options[name])
 		}
 	}
-	return cmp.Or(invalid, m.bindSecret(options))
+	invalidSecret := m.bindSecret(options)
+	return cmp.Or(invalidAlternative, invalidSecret)
+}
+
+// checkStepOption rejects an option that could refer to a resource without being bound.
+func checkStepOption(name string, value any) *problem {
+	// Go's JSON decoder folds case, so another spelling could carry a reference that is not bound here.
+	isNonASCII := func(r rune) bool { return r >= utf8.RuneSelf }
+	if strings.ContainsFunc(name, isNonASCII) || isMiscasedBoundOption(name) {
+		return unsupportedf("write the option %s in lower-case ASCII", name)
+	}
+	if name == "service" || (name == "models" && namesService(value)) {
+		return unsupportedf("%s: a step cannot name a service; use backendRefs or a RequestMirror filter", name)
+	}
+	return nil
+}
+
+// bindAlternatives binds all steps in the option "any" of the policy auth. It returns the first problem, or nil.
+func (m *middleware) bindAlternatives(value any) *problem {
+	var first *problem
+	methods, _ := value.([]any)
+	for i, method := range methods {
+		step, _ := method.(fields)
+		invalid := m.bindStep(step).withPlace(fmt.Sprintf("any[%d]", i))
+		first = cmp.Or(first, invalid)
+	}
+	return first
 }
 
 // isMiscasedBoundOption reports whether Go's JSON decoder, which ignores case, would take an option for one that must
