@@ -281,7 +281,7 @@ func (s *Syncer) BackupWasRestored(ctx context.Context) bool {
 	}
 
 	s.polledIndex = response.index
-	readIndex, _ := strconv.ParseUint(s.readIndex, 10, 64)
+	readIndex, _ := strconv.ParseUint(s.readIndex, 10, 64) // 0 if s.readIndex is empty, so that every restore counts
 	for _, transaction := range latest {
 		if transaction.Index > readIndex && len(transaction.Changes) == 0 {
 			return true

@@ -69,7 +69,7 @@ func (g *gateway) status() *Status { return g.ensureStatus("Gateway", g.Object) 
 
 // outlivesClass reports whether a Gateway without a GatewayClass has been ours, and if so, warns about it. Such a
 // Gateway stays, because replacing the class would otherwise delete all load balancers. A finalizer would work too, but
-// nobody would remove it after helm uninstall.
+// nothing would remove it after helm uninstall.
 func (g *gateway) outlivesClass() bool {
 	// The Gateway has been ours if the previous translation gave a port to its DGate namespace.
 	for _, portUser := range g.Input.Ports {

@@ -81,9 +81,9 @@ func (g *gateway) boundMiddleware(o *object.Middleware) *middleware {
 	return g.middlewares[ref]
 }
 
-// bindMiddleware decodes the steps of a Middleware, and replaces the names in them with those of DGate resources. The
-// first problem that it finds is in the result's invalid field. lastValidSources has module sources to use instead of
-// the current ones, and may be nil.
+// bindMiddleware decodes the steps of a Middleware, and replaces the names in them with those of DGate resources. If
+// there are problems, one is in the result's invalid field. lastValidSources has module sources to use instead of the
+// current ones, and may be nil.
 func (g *gateway) bindMiddleware(o *object.Middleware, lastValidSources map[string]string) *middleware {
 	ref := object.RefOf("Middleware", o)
 	m := &middleware{
