@@ -129,31 +129,8 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			return err
 		}
 
-		switch d.Val() {
-		case "namespace":
-			if err := parseNamespaceOption(d, &h.Namespace); err != nil {
-				return err
-			}
-		case "limits":
-			if d.NextArg() {
-				return d.ArgErr()
-			}
-			h.Limits = new(Limits)
-			const validNames = "cpu, timeout, heap, vms and body; the fetch limit applies to all scripts and belongs in the global dgate block"
-			if err := EachLimit(d, h.Limits.Set, validNames); err != nil {
-				return err
-			}
-		case "edition":
-			if err := parseEditionOption(d, &h.Edition); err != nil {
-				return err
-			}
-		case "watch":
-			if d.NextArg() {
-				return d.ArgErr()
-			}
-			h.Watch = true
-		default:
-			return d.Errf("unrecognized dgate_js option %q; available: edition, namespace, limits and watch", d.Val())
+		if err := h.parseOption(d); err != nil {
+			return err
 		}
 	}
 
@@ -168,6 +145,31 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		h.Files = nil
 	}
 	return nil
+}
+
+// parseOption reads the current option of a dgate_js block.
+func (h *Script) parseOption(d *caddyfile.Dispenser) error {
+	switch d.Val() {
+	case "namespace":
+		return parseNamespaceOption(d, &h.Namespace)
+	case "limits":
+		if d.NextArg() {
+			return d.ArgErr()
+		}
+		h.Limits = new(Limits)
+		const validNames = "cpu, timeout, heap, vms and body; the fetch limit applies to all scripts and belongs in the global dgate block"
+		return EachLimit(d, h.Limits.Set, validNames)
+	case "edition":
+		return parseEditionOption(d, &h.Edition)
+	case "watch":
+		if d.NextArg() {
+			return d.ArgErr()
+		}
+		h.Watch = true
+		return nil
+	default:
+		return d.Errf("unrecognized dgate_js option %q; available: edition, namespace, limits and watch", d.Val())
+	}
 }
 
 // parseEditionOption reads the argument of the option edition.

@@ -117,37 +117,44 @@ func (s *Set) resumeChain(
 		s.setCaptures(condition, r)
 	}
 
-	// Find the position after the steps that have run, and collect the identity headers of the common steps: those of
-	// the namespace and the route, which both chains have.
-	var commonHeaders []string
+	// Skip the steps that have run.
 	entry := &run.links[0]
 	for _, step := range compiledChain.steps {
 		if step.index <= lastDone {
 			entry.resumeAt = max(entry.resumeAt, int16(step.nextPosition))
 		}
-		if step.index < m.Chain().NumCommonSteps {
+	}
+
+	run.prepareResumedRequest(state, r)
+	return run.noteOutcome(state, r, entry.ServeHTTP(w, r))
+}
+
+// prepareResumedRequest removes identity headers that the client may have forged, and saves the client's request, as a
+// new run does. It spares the identity headers of the common steps, which are those of the namespace and the route.
+// They were removed at the start of the first run, so any value that they have now comes from a step.
+func (run *run) prepareResumedRequest(state *request.State, r *http.Request) {
+	var commonHeaders []string
+	for _, step := range run.steps {
+		if step.index < run.chain.Source.NumCommonSteps {
 			for _, name := range step.traits.IdentityHeaders {
 				commonHeaders = append(commonHeaders, http.CanonicalHeaderKey(name))
 			}
 		}
 	}
 
-	// Remove identity headers that the client may have forged, as a new run does. Those of the common steps stay: they
-	// were removed at the start of the first run, so any value that they have now comes from a step.
-	m.DropIdentityHeaders(r.Header, slices.Concat(compiledChain.credentials.Headers, commonHeaders))
-	for _, name := range compiledChain.identityHeaders {
+	run.chain.Match.DropIdentityHeaders(r.Header, slices.Concat(run.credentials.Headers, commonHeaders))
+	for _, name := range run.identityHeaders {
 		if !slices.Contains(commonHeaders, name) {
 			delete(r.Header, name)
 		}
 	}
 
+	hadClientHeaders := run.clientHeaders != nil
 	run.saveClientRequest(state, r)
-	// If the previous run had no copy of the client's headers, any copy was made just now. Remove from it the headers
-	// that the common steps have set.
-	if previous.clientHeaders == nil {
+	if !hadClientHeaders {
+		// A copy that was made just now includes what the common steps have set.
 		for _, name := range commonHeaders {
 			delete(run.clientHeaders, name)
 		}
 	}
-	return run.noteOutcome(state, r, entry.ServeHTTP(w, r))
 }

@@ -80,10 +80,7 @@ func (cc *Compiler) compile(source string, anyItem bool) (*Condition, error) {
 		return nil, err
 	}
 
-	ast.PostOrderVisit(
-		parsed.NativeRep().Expr(), ast.NewExprVisitor(func(e ast.Expr) { err = cmp.Or(err, c.checkAndAdaptNode(e)) }),
-	)
-	if err != nil {
+	if err := c.checkAndAdaptTree(parsed.NativeRep().Expr()); err != nil {
 		return nil, err
 	}
 
@@ -116,55 +113,83 @@ func forbiddenPlaceholder(name string) error {
 	)
 }
 
+// checkAndAdaptTree calls [Condition.checkAndAdaptNode] for every node below and including root, and returns the first
+// error.
+func (c *Condition) checkAndAdaptTree(root ast.Expr) error {
+	var firstErr error
+	ast.PostOrderVisit(root, ast.NewExprVisitor(func(e ast.Expr) {
+		if err := c.checkAndAdaptNode(e); firstErr == nil {
+			firstErr = err
+		}
+	}))
+	return firstErr
+}
+
 // checkAndAdaptNode rejects a node of the syntax tree that could read more than the request. It records what the node
 // reads, and makes its placeholders yield the type with which they are compared.
 //
 // The parser has replaced each placeholder with a call of placeholderFunc, whose two arguments are the request and the
 // placeholder's name. CEL represents operators as calls too, with names such as _<_ and @in.
 func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
-	// A string literal must not contain a placeholder, either in braces or as the call that replaces it.
-	if text, ok := expr.AsLiteral().(types.String); ok &&
-		(hasBraceOutsideRepeatCounts(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
+	if text, ok := expr.AsLiteral().(types.String); ok && containsPlaceholder(string(text)) {
 		return when.ErrBrace
 	}
-
 	if expr.Kind() != ast.CallKind {
 		return nil
 	}
 
-	switch function, args := expr.AsCall().FunctionName(), expr.AsCall().Args(); {
+	function := expr.AsCall().FunctionName()
+	args := expr.AsCall().Args()
+	switch {
 	case function == placeholderFunc && len(args) == 2:
-		// A plugin may set any placeholder that begins with "http.", so an unknown one is not rejected here.
 		key, _ := when.PlaceholderOf(expr)
-		if !strings.HasPrefix(key, "http.") {
-			return forbiddenPlaceholder(key)
-		}
-		if name, ok := strings.CutPrefix(key, policyinfo.QueryPrefix); ok {
-			c.queryNames = append(c.queryNames, name)
-		}
-		// Only a real request has a value for any other placeholder.
-		if !requestPlaceholder.MatchString(key) || connectionSpecific.MatchString(key) {
-			c.liveInput = "{" + key + "}"
-		}
+		return c.recordPlaceholder(key)
 	case matchers[function].build != nil:
 		c.liveInput = cmp.Or(c.liveInput, matchers[function].liveInput)
-	case !slices.Contains(operators, function):
+	case slices.Contains(operators, function):
+		adaptOperands(function, args)
+	default:
 		return fmt.Errorf("%s cannot be used here", strings.Trim(function, "_@"))
+	}
+	return nil
+}
 
-		// The remaining cases are operators. The other operands show which type a placeholder should have, and thus
-		// which function must read it.
-	case function == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
+// containsPlaceholder reports whether a string literal has a placeholder, in braces or as the call that replaces it.
+func containsPlaceholder(text string) bool {
+	return hasBraceOutsideRepeatCounts(text) || strings.Contains(text, placeholderFunc+"("+requestVar)
+}
+
+// recordPlaceholder records that the condition reads the placeholder key, or rejects it.
+func (c *Condition) recordPlaceholder(key string) error {
+	// A plugin may set any placeholder that begins with "http.", so an unknown one is not rejected here.
+	if !strings.HasPrefix(key, "http.") {
+		return forbiddenPlaceholder(key)
+	}
+
+	if name, ok := strings.CutPrefix(key, policyinfo.QueryPrefix); ok {
+		c.queryNames = append(c.queryNames, name)
+	}
+	if !requestPlaceholder.MatchString(key) || connectionSpecific.MatchString(key) {
+		c.liveInput = "{" + key + "}"
+	}
+	return nil
+}
+
+// adaptOperands makes the placeholders among args yield the type that the operator and the other operands call for.
+func adaptOperands(operator string, args []ast.Expr) {
+	hasString := hasLiteral(args, types.StringType)
+	switch {
+	case operator == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
 		setPlaceholderReader(listFunc, args[1])
-	case strings.ContainsAny(function, "<>") && !hasLiteral(args, types.StringType):
+	case strings.ContainsAny(operator, "<>") && !hasString:
 		setPlaceholderReader(orderedFunc, args...)
-	case needsTypes(function, args) && !hasLiteral(args, types.StringType):
+	case needsTypes(operator, args) && !hasString:
 		setPlaceholderReader(typedFunc, args...)
 	case hasLiteral(args, types.NullType): // an unset placeholder equals both '' and null
 		setPlaceholderReader(nullableFunc, args...)
-	case hasLiteral(args, types.StringType) && !needsTypes(function, args) && function != "_?_:_":
+	case hasString && !needsTypes(operator, args) && operator != "_?_:_":
 		setPlaceholderReader(stringFunc, args...)
 	}
-	return nil
 }
 
 // needsTypes reports whether an operation is one on booleans or numbers.

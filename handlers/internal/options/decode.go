@@ -1,7 +1,6 @@
 package options
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,13 +33,19 @@ func Decode(field string, data json.RawMessage, handler any) (Notes, error) {
 		err = decodeStrict(field, converted, handler)
 	}
 
-	if invalid, ok := errors.AsType[*resource.FieldError](err); ok && UnexpandedEnvHint(string(data)) != "" {
-		invalid.Problem += " (" + UnexpandedEnvHint(string(data)) + ")"
-	}
 	if err != nil {
+		if invalid, ok := errors.AsType[*resource.FieldError](err); ok {
+			if hint := UnexpandedEnvHint(string(data)); hint != "" {
+				invalid.Problem += " (" + hint + ")"
+			}
+		}
 		return Notes{}, err
 	}
-	return d.Notes, cmp.Or(checkRequired(field, data, handler), checkUnits(field, handler))
+
+	if err := checkRequired(field, data, handler); err != nil {
+		return d.Notes, err
+	}
+	return d.Notes, checkUnits(field, handler)
 }
 
 // checkRequired returns an error if an option whose struct field has a "required" tag is absent from data, null or the
@@ -51,22 +56,25 @@ func checkRequired(field string, data json.RawMessage, handler any) error {
 		return nil
 	}
 
+	var members map[string]any
+	_ = json.Unmarshal(data, &members) // null has no members
 	for _, option := range Describe(handler) {
-		if !option.Required {
-			continue
-		}
-
-		// encoding/json ignores the case of names, so any spelling with a value counts.
-		var members map[string]any
-		_ = json.Unmarshal(data, &members) // null has no members
-		maps.DeleteFunc(members, func(name string, value any) bool {
-			return !strings.EqualFold(name, option.Name) || value == nil || value == ""
-		})
-		if len(members) == 0 {
+		if option.Required && !hasValue(members, option.Name) {
 			return resource.Invalid(field+"."+option.Name, "", "is required")
 		}
 	}
 	return nil
+}
+
+// hasValue reports whether the member for an option is present, and neither null nor the empty string. Like
+// encoding/json, it ignores the case of names.
+func hasValue(members map[string]any, option string) bool {
+	for name, value := range members {
+		if strings.EqualFold(name, option) && value != nil && value != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // SiteWarnings returns the warnings for a handler that Caddy has decoded.
@@ -186,8 +194,9 @@ func decodeStrict(field string, data json.RawMessage, target any) error {
 		return nil
 	}
 
-	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok &&
-		reflect.TypeOf(target).Elem().Kind() == reflect.Struct {
+	t := reflect.TypeOf(target).Elem()
+	name, isUnknown := strings.CutPrefix(err.Error(), "json: unknown field ")
+	if isUnknown && t.Kind() == reflect.Struct {
 		var known []string
 		for _, option := range Describe(target) {
 			known = append(known, option.Name)
@@ -200,13 +209,11 @@ func decodeStrict(field string, data json.RawMessage, target any) error {
 
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		// The message should ask for a size, not for its underlying type.
-		if t := reflect.TypeOf(target).Elem(); t.String() == sizeTypeName {
+		if t.String() == sizeTypeName {
 			typeErr.Type = t
 		}
-		return resource.Invalid(
-			strings.TrimSuffix(field+"."+typeErr.Field, "."), "",
-			"must be %s, not %s", describeType(typeErr.Type), typeErr.Value,
-		)
+		option := strings.TrimSuffix(field+"."+typeErr.Field, ".")
+		return resource.Invalid(option, "", "must be %s, not %s", describeType(typeErr.Type), typeErr.Value)
 	}
 	return resource.Invalid(field, "", "is invalid: %s", err)
 }
@@ -228,21 +235,25 @@ func checkUnits(field string, handler any) error {
 
 // describeType describes the JSON values that a type accepts, for an error message.
 func describeType(t reflect.Type) string {
-	switch name, kind := typeName(t), t.Kind(); {
-	case name == "size":
+	switch typeName(t) {
+	case "size":
 		return "a size such as 64MiB"
-	case name == "integer":
+	case "integer":
 		return "an integer"
-	case name == "list of string":
+	case "list of string":
 		return "a list of strings"
-	case kind == reflect.String:
-		return "a string"
-	case kind == reflect.Bool:
-		return "true or false"
-	case kind == reflect.Float32, kind == reflect.Float64:
-		return "a number"
-	case kind == reflect.Slice, kind == reflect.Array:
-		return "a list"
 	}
-	return "an object"
+
+	switch t.Kind() {
+	case reflect.String:
+		return "a string"
+	case reflect.Bool:
+		return "true or false"
+	case reflect.Float32, reflect.Float64:
+		return "a number"
+	case reflect.Slice, reflect.Array:
+		return "a list"
+	default:
+		return "an object"
+	}
 }

@@ -70,32 +70,37 @@ func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 		handler: &reverseproxy.Handler{StreamBufferSize: 8 << 10},
 	}
 
-	var counterErr error
-	p.requestCounter, counterErr = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
-	if counterErr != nil {
+	var err error
+	p.requestCounter, err = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
+	if err != nil {
 		ctx.Logger().Warn(
-			"this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(counterErr),
+			"this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(err),
 		)
 	}
 
-	var err error
-	// An offline gateway, which runs in memory for checks and tests, must leave the process's metric of healthy
-	// upstreams as it is. Provision resets that metric.
-	if egress.IsOffline(filter) {
-		restoreHealthMetric := caddycompat.SaveHealth()
-		defer restoreHealthMetric()
-	} else {
-		err = ctx.GetMetricsRegistry().Register(caddycompat.HealthCollector(p.healthByAddress))
-	}
-
-	delegateToExchange(p.handler)
-	if err = errors.Join(err, caddycompat.Provision(ctx, p.handler)); err != nil {
+	if err := p.provisionHandler(filter); err != nil {
 		return nil, fmt.Errorf("reverse proxy: %w", err)
 	}
 
 	events, err := ctx.App("events") // the reverse proxy has loaded it
 	p.events, _ = events.(*caddyevents.App)
 	return p, err
+}
+
+// provisionHandler provisions the shared reverse proxy, and registers the metric of healthy upstreams.
+func (p *Proxy) provisionHandler(filter egress.Filter) error {
+	var registerErr error
+	if egress.IsOffline(filter) {
+		// An offline gateway, which runs in memory for checks and tests, must leave the process's metric as it is.
+		// Provision resets it.
+		restoreHealthMetric := caddycompat.SaveHealth()
+		defer restoreHealthMetric()
+	} else {
+		registerErr = p.ctx.GetMetricsRegistry().Register(caddycompat.HealthCollector(p.healthByAddress))
+	}
+
+	delegateToExchange(p.handler)
+	return errors.Join(registerErr, caddycompat.Provision(p.ctx, p.handler))
 }
 
 // Forward implements [upstream.Forwarder].
