@@ -96,7 +96,7 @@ func (s *Set) resumeChain(
 		return last.ServeHTTP(w, r)
 	}
 
-	m.RecordServiceModuleUse(r.Context()) // tells a change under test that the request uses the service's modules
+	m.RecordServiceModuleUse(r.Context()) // a change under test must know that the request uses these modules
 	compiledChain := s.acquireOnDemand(m.Chain())
 	defer s.release(compiledChain)
 	if compiledChain.compileErr != nil {
