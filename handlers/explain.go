@@ -34,7 +34,7 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 
 	// A site with the option by_port selects the namespace by the port of its listener. The request does not come
 	// through a site here, so assume that option if a domain lists the port.
-	port, _ := strconv.Atoi((&url.URL{Host: r.Host}).Port())
+	port, _ := strconv.Atoi((&url.URL{Host: r.Host}).Port()) // 0 if the host has no port
 	if query.Namespace == "" && app.Gateway().Table().Domains.Ports[port] != nil {
 		query.Namespace = gateway.NamespaceByPort
 		*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{Port: port}))
@@ -45,11 +45,9 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 	match, answer := check.Explain(app.Gateway(), query.Namespace, r)
 	answer.Notes = append(answer.Notes, canaryNotes...)
 	if isUnservedHost(app.Policies().ctx, r) {
-		answer.Notes = append(
-			answer.Notes,
-			"no site with the directive dgate matches the host "+resource.CanonicalHost(r.Host)+
-				", so this request would not reach the gateway; a site address such as http://:8080 matches all hosts",
-		)
+		note := "no site with the directive dgate matches the host " + resource.CanonicalHost(r.Host) +
+			", so this request would not reach the gateway; a site address such as http://:8080 matches all hosts"
+		answer.Notes = append(answer.Notes, note)
 	}
 
 	if match == nil {
@@ -57,22 +55,25 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 	}
 	if match.Routing.Ambiguity != nil {
 		// A reading is one way in which an upstream may interpret the path, for example with %2F as a slash.
-		answer.Notes = append(
-			answer.Notes, "the request is served if it passes the steps that its other readings require",
-		)
+		const note = "the request is served if it passes the steps that its other readings require"
+		answer.Notes = append(answer.Notes, note)
 	}
 
-	// The callback explains the steps, which are the policies and modules of the route. It runs once, or once for each
-	// share of a route that splits its traffic.
-	check.ExplainSplit(*match, r, answer, func(m gateway.Match, a *explain.Answer) {
-		request.StateOf(r).Names = m.Names() // the names of the matched resources
-		if err := app.Policies().chains.Explain(m, r, a.Steps); err != nil {
-			a.Status, a.Error = http.StatusServiceUnavailable, err.Error()
-			if rejection, ok := errors.AsType[*httpmsg.StatusError](err); ok {
-				a.Status, a.Error = rejection.Status, rejection.Err.Error()
-			}
-		}
-		check.ExplainFetchUpstream(m, a)
-	})
+	// The callback runs once, or once for each share of a route that splits its traffic.
+	check.ExplainSplit(*match, r, answer, func(m gateway.Match, a *explain.Answer) { explainSteps(app, m, r, a) })
 	return answer, nil
+}
+
+// explainSteps adds to answer what the policies and modules of the matched route would do with r. If they would fail,
+// it sets the answer's status and error.
+func explainSteps(app App, m gateway.Match, r *http.Request, answer *explain.Answer) {
+	request.StateOf(r).Names = m.Names()
+
+	err := app.Policies().chains.Explain(m, r, answer.Steps)
+	if rejection, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		answer.Status, answer.Error = rejection.Status, rejection.Err.Error()
+	} else if err != nil {
+		answer.Status, answer.Error = http.StatusServiceUnavailable, err.Error()
+	}
+	check.ExplainFetchUpstream(m, answer)
 }

@@ -51,20 +51,12 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 	n.nginxValues = annotations.values
 	r.invalid = cmp.Or(annotations.problem(), checkForwardedFor(class))
 	for _, name := range annotations.unknown {
-		g.ensureStatus("Ingress", n.Ingress).
-			addWarning("the annotation %s is ignored, as it was by ingress-nginx", name)
+		g.ensureStatus("Ingress", n.Ingress).addWarning("the annotation %s is ignored, as it was by ingress-nginx", name)
 	}
 
 	listeners := g.attach(r, r.parents[0]).listeners
 	for _, group := range r.ruleGroups {
-		name := commonHosts("", group.hostnames)[0] // "" for a rule without a host
-		host := &nginxHost{name: name}
-		// An Ingress that may not serve a host must not affect the others there, so it gets a private nginxHost.
-		if slices.ContainsFunc(listeners, func(l *listener) bool { return g.servesRuleGroup(l, group) }) {
-			host = cmp.Or(g.nginxHosts[name], host)
-			g.nginxHosts[name] = host
-		}
-
+		host := g.nginxHostFor(group, listeners)
 		n.hosts = append(n.hosts, host)
 		if guardAnnotation := annotations.refusedHostGuard(); guardAnnotation != "" && host.unsupportedGuard == nil {
 			host.unsupportedGuard = unsupportedf(
@@ -82,11 +74,29 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 	return n
 }
 
+// nginxHostFor returns the shared nginxHost for a group of rules, and creates it if necessary. If none of the listeners
+// serves the group, it returns a private one, because an Ingress that may not serve a host must not affect the others
+// there.
+func (g *gateway) nginxHostFor(group ruleGroup, listeners []*listener) *nginxHost {
+	name := commonHosts("", group.hostnames)[0] // "" for a rule without a host
+	if !slices.ContainsFunc(listeners, func(l *listener) bool { return g.servesRuleGroup(l, group) }) {
+		return &nginxHost{name: name}
+	}
+
+	if g.nginxHosts[name] == nil {
+		g.nginxHosts[name] = &nginxHost{name: name}
+	}
+	return g.nginxHosts[name]
+}
+
 // addPaths gives each rule of a group its nginxPath, and adds these paths to the group's host.
 func (n *nginxIngress) addPaths(host *nginxHost, group ruleGroup) {
 	for i := range group.rules {
 		p := &nginxPath{
-			HTTPIngressPath: *group.rules[i].path, ingress: n, host: host, redirect: n.nginxValues.redirectStep(),
+			HTTPIngressPath: *group.rules[i].path,
+			ingress:         n,
+			host:            host,
+			redirect:        n.nginxValues.redirectStep(),
 		}
 		p.Path = cmp.Or(p.Path, "/")
 		group.rules[i].nginx = p
@@ -125,18 +135,21 @@ func (n *nginxIngress) applyAnnotations() {
 				r.invalid = cmp.Or(n.hosts[i].unsupportedGuard, r.invalid)
 			}
 		}
-		if n.route.invalid != nil {
-			continue
+		if n.route.invalid == nil {
+			n.addRedirects(&n.route.ruleGroups[i], n.hosts[i])
 		}
+	}
+}
 
-		host := n.hosts[i]
-		if root := n.nginxValues["app-root"]; root != "" && root != "/" {
-			r := n.redirectRule("app-root", host, gatewayv1.PathMatchExact, redirectTo(root, "302"))
-			n.route.ruleGroups[i].rules = slices.Insert(group.rules, 0, r)
-		}
-		if n.nginxValues.boolOr("from-to-www-redirect", false) && isExactHost(host.name) {
-			n.addWWWRedirect(host.name)
-		}
+// addRedirects implements the annotations app-root and from-to-www-redirect for a group of rules and its host. It may
+// append to the route's groups.
+func (n *nginxIngress) addRedirects(group *ruleGroup, host *nginxHost) {
+	if root := n.nginxValues["app-root"]; root != "" && root != "/" {
+		r := n.redirectRule("app-root", host, gatewayv1.PathMatchExact, redirectTo(root, "302"))
+		group.rules = slices.Insert(group.rules, 0, r)
+	}
+	if n.nginxValues.boolOr("from-to-www-redirect", false) && isExactHost(host.name) {
+		n.addWWWRedirect(host.name)
 	}
 }
 
@@ -193,7 +206,8 @@ func (n *nginxIngress) warnOfPathlessHosts() {
 func (n *nginxIngress) redirectRule(name string, host *nginxHost, kind gatewayv1.PathMatchType, step fields) rule {
 	return rule{
 		HTTPRouteRule: &gatewayv1.HTTPRouteRule{Matches: []gatewayv1.HTTPRouteMatch{{Path: pathMatch(kind, "/")}}},
-		place:         nginxPrefix + name, nginx: &nginxPath{ingress: n, host: host, redirect: step},
+		place:         nginxPrefix + name,
+		nginx:         &nginxPath{ingress: n, host: host, redirect: step},
 	}
 }
 
@@ -220,16 +234,22 @@ func (n *nginxIngress) matchLikeNginx(r *rule) {
 			r.matches = append(r.matches, p.expressionMatch(p.Path+"/")) // it is longer, and so ranks higher
 		}
 	case pathType != "Exact":
-		m := newMatch(gatewayv1.HTTPRouteMatch{Path: pathMatch(gatewayv1.PathMatchPathPrefix, p.Path)})
-		if pathType == "ImplementationSpecific" && !strings.HasSuffix(p.Path, "/") {
-			m.patterns = []string{literalPattern(p.Path) + "*"}
-		}
-		r.matches = []match{m}
+		r.matches = []match{literalPrefixMatch(p.Path, pathType)}
 		if strings.ContainsAny(p.Path, "*([|$") {
 			status := n.gateway.ensureStatus("Ingress", n.Ingress)
 			status.addWarning("the path %s is literal without %suse-regex", p.Path, nginxPrefix)
 		}
 	}
+}
+
+// literalPrefixMatch returns the match for a path that is neither exact nor an expression. With the type
+// ImplementationSpecific, the prefix may end within a segment.
+func literalPrefixMatch(path, pathType string) match {
+	m := newMatch(gatewayv1.HTTPRouteMatch{Path: pathMatch(gatewayv1.PathMatchPathPrefix, path)})
+	if pathType == "ImplementationSpecific" && !strings.HasSuffix(path, "/") {
+		m.patterns = []string{literalPattern(path) + "*"}
+	}
+	return m
 }
 
 // expressionMatch returns the match for a path of a host with expressions. Its rank, which orders matches with the same
@@ -251,15 +271,21 @@ func (p *nginxPath) expressionMatch(path string) match {
 		m.keepsRankIfInvalid = true
 	}
 
-	position := 0 // among the host's paths of the same length, in reverse alphabetical order
-	for _, other := range p.host.paths {
+	m.patterns = []string{"/*"}
+	m.rank = p.host.expressionRank(path)
+	return m
+}
+
+// expressionRank returns the key that orders matches with the same pattern as ingress-nginx does: the longest path
+// first, and those of equal length in reverse alphabetical order.
+func (h *nginxHost) expressionRank(path string) string {
+	position := 0
+	for _, other := range h.paths {
 		if len(other.Path) == len(path) && other.Path >= path {
 			position++
 		}
 	}
-	m.patterns = []string{"/*"}
-	m.rank = fmt.Sprintf("%s%03d", rankByLength(path), position)
-	return m
+	return fmt.Sprintf("%s%03d", rankByLength(path), position)
 }
 
 // prefixExpression returns the match for the paths that begin with an expression, in any letter case.

@@ -82,8 +82,9 @@ func parentOf(namespace string, parent gatewayv1.ParentReference) object.Ref {
 		return object.Ref{}
 	}
 	return object.Ref{
-		Kind: stringOr(parent.Kind, "Gateway"), Namespace: stringOr(parent.Namespace, namespace),
-		Name: string(parent.Name),
+		Kind:      stringOr(parent.Kind, "Gateway"),
+		Namespace: stringOr(parent.Namespace, namespace),
+		Name:      string(parent.Name),
 	}
 }
 
@@ -98,8 +99,10 @@ func (t *translation) gatewaysOf(r *route) (gateways []*gateway) {
 
 func parentReference(gateway object.Ref) gatewayv1.ParentReference {
 	return gatewayv1.ParentReference{
-		Group: new(gatewayv1.Group(gatewayv1.GroupName)), Kind: new(gatewayv1.Kind(gateway.Kind)),
-		Namespace: new(gatewayv1.Namespace(gateway.Namespace)), Name: gatewayv1.ObjectName(gateway.Name),
+		Group:     new(gatewayv1.Group(gatewayv1.GroupName)),
+		Kind:      new(gatewayv1.Kind(gateway.Kind)),
+		Namespace: new(gatewayv1.Namespace(gateway.Namespace)),
+		Name:      gatewayv1.ObjectName(gateway.Name),
 	}
 }
 
@@ -108,63 +111,73 @@ func (t *translation) grpcRoutes() (routes []*route) {
 		spec := &o.(*gatewayv1.GRPCRoute).Spec
 		rules := make([]gatewayv1.HTTPRouteRule, len(spec.Rules))
 		for i, from := range spec.Rules {
-			to := &rules[i]
-			to.Filters = grpcFilters(from.Filters)
-			to.SessionPersistence = from.SessionPersistence
-			for _, match := range from.Matches {
-				to.Matches = append(to.Matches, grpcMatch(match))
-			}
-			for _, ref := range from.BackendRefs {
-				backend := gatewayv1.HTTPBackendRef{BackendRef: ref.BackendRef, Filters: grpcFilters(ref.Filters)}
-				to.BackendRefs = append(to.BackendRefs, backend)
-			}
+			rules[i] = grpcRule(from)
 		}
 		routes = append(routes, newRoute("GRPCRoute", o, spec.ParentRefs, spec.Hostnames, rules))
 	}
 	return routes
 }
 
+func grpcRule(from gatewayv1.GRPCRouteRule) gatewayv1.HTTPRouteRule {
+	to := gatewayv1.HTTPRouteRule{Filters: grpcFilters(from.Filters), SessionPersistence: from.SessionPersistence}
+	for _, match := range from.Matches {
+		to.Matches = append(to.Matches, grpcMatch(match))
+	}
+	for _, ref := range from.BackendRefs {
+		backend := gatewayv1.HTTPBackendRef{BackendRef: ref.BackendRef, Filters: grpcFilters(ref.Filters)}
+		to.BackendRefs = append(to.BackendRefs, backend)
+	}
+	return to
+}
 func grpcFilters(from []gatewayv1.GRPCRouteFilter) (to []gatewayv1.HTTPRouteFilter) {
 	for _, f := range from {
 		to = append(to, gatewayv1.HTTPRouteFilter{
-			Type: gatewayv1.HTTPRouteFilterType(f.Type), RequestMirror: f.RequestMirror, ExtensionRef: f.ExtensionRef,
-			RequestHeaderModifier: f.RequestHeaderModifier, ResponseHeaderModifier: f.ResponseHeaderModifier,
+			Type:                   gatewayv1.HTTPRouteFilterType(f.Type),
+			RequestMirror:          f.RequestMirror,
+			ExtensionRef:           f.ExtensionRef,
+			RequestHeaderModifier:  f.RequestHeaderModifier,
+			ResponseHeaderModifier: f.ResponseHeaderModifier,
 		})
 	}
 	return to
 }
 
-// grpcMatch converts a match of a GRPCRoute. It relies on the path of a gRPC request being /<service>/<method>.
+// grpcMatch converts a match of a GRPCRoute.
 func grpcMatch(from gatewayv1.GRPCRouteMatch) (to gatewayv1.HTTPRouteMatch) {
 	for _, h := range from.Headers {
 		to.Headers = append(to.Headers, gatewayv1.HTTPHeaderMatch{
-			Type: (*gatewayv1.HeaderMatchType)(h.Type), Name: gatewayv1.HTTPHeaderName(h.Name), Value: h.Value,
+			Type:  (*gatewayv1.HeaderMatchType)(h.Type),
+			Name:  gatewayv1.HTTPHeaderName(h.Name),
+			Value: h.Value,
 		})
 	}
-
-	if from.Method == nil {
-		return to
-	}
-
-	service := stringOr(from.Method.Service, "")
-	method := stringOr(from.Method.Method, "")
-	// segment turns the regular expression for a service or method into one for its path segment. An empty expression
-	// matches any segment.
-	segment := func(expression string) string {
-		return "/(?:" + cmp.Or(strings.TrimSuffix(strings.TrimPrefix(expression, "^"), "$"), "[^/]+") + ")"
-	}
-
-	switch {
-	case stringOr(from.Method.Type, "Exact") != "Exact": // the service and method are regular expressions
-		to.Path = pathMatch(gatewayv1.PathMatchRegularExpression, segment(service)+segment(method))
-	case service == "":
-		to.Path = pathMatch(gatewayv1.PathMatchRegularExpression, segment("")+segment(regexp.QuoteMeta(method)))
-	case method == "":
-		to.Path = pathMatch(gatewayv1.PathMatchPathPrefix, "/"+strings.TrimPrefix(service, "."))
-	default:
-		to.Path = pathMatch(gatewayv1.PathMatchExact, "/"+strings.TrimPrefix(service, ".")+"/"+method)
+	if from.Method != nil {
+		to.Path = grpcPathMatch(from.Method)
 	}
 	return to
+}
+
+// grpcPathMatch converts the match of a service and method. The path of a gRPC request is /<service>/<method>.
+func grpcPathMatch(from *gatewayv1.GRPCMethodMatch) *gatewayv1.HTTPPathMatch {
+	service := stringOr(from.Service, "")
+	method := stringOr(from.Method, "")
+	switch {
+	case stringOr(from.Type, "Exact") != "Exact": // the service and method are regular expressions
+		return pathMatch(gatewayv1.PathMatchRegularExpression, grpcSegment(service)+grpcSegment(method))
+	case service == "":
+		return pathMatch(gatewayv1.PathMatchRegularExpression, grpcSegment("")+grpcSegment(regexp.QuoteMeta(method)))
+	case method == "":
+		return pathMatch(gatewayv1.PathMatchPathPrefix, "/"+strings.TrimPrefix(service, "."))
+	default:
+		return pathMatch(gatewayv1.PathMatchExact, "/"+strings.TrimPrefix(service, ".")+"/"+method)
+	}
+}
+
+// grpcSegment turns the regular expression for a service or method into one for its path segment. An empty expression
+// matches any segment.
+func grpcSegment(expression string) string {
+	unanchored := strings.TrimSuffix(strings.TrimPrefix(expression, "^"), "$")
+	return "/(?:" + cmp.Or(unanchored, "[^/]+") + ")"
 }
 
 func pathMatch(kind gatewayv1.PathMatchType, value string) *gatewayv1.HTTPPathMatch {

@@ -42,18 +42,21 @@ func (s *Set) Holds(
 	if reading.Path != "" {
 		u = &url.URL{Path: reading.Path, RawQuery: u.RawQuery}
 	}
-	// Nth selects one combination of repeated values, counting from 1. With 0, all values are kept.
-	holds, err = compiledChain.when.MatchAs(r, condition.Reading{
-		Method: reading.Method, URL: u, Combination: reading.Nth, Param: func(name string) string {
-			for _, p := range reading.Params {
-				if p.Name == name {
-					return p.Value
-				}
+	param := func(name string) string {
+		for _, p := range reading.Params {
+			if p.Name == name {
+				return p.Value
 			}
-			return ""
-		},
-	})
+		}
+		return ""
+	}
 
+	holds, err = compiledChain.when.MatchAs(r, condition.Reading{
+		Method:      reading.Method,
+		URL:         u,
+		Combination: reading.Nth, // counts from 1; with 0, all repeated values are kept
+		Param:       param,
+	})
 	if errors.Is(err, condition.ErrPlaceholderUnset) {
 		err = &httpmsg.StatusError{Status: http.StatusBadRequest, Err: err}
 	}

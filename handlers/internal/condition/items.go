@@ -56,7 +56,8 @@ func (w *itemRewriter) nextID() int64 {
 // exempts a user, as in `role != 'admin'`, stays as it is, so the step never runs for fewer requests. negated is true
 // if e is inside an odd number of negations.
 func (w *itemRewriter) rewrite(e ast.Expr, negated bool) {
-	switch call := e.AsCall(); call.FunctionName() {
+	call := e.AsCall()
+	switch call.FunctionName() {
 	case celops.LogicalNot:
 		w.rewrite(call.Args()[0], !negated)
 	case celops.LogicalAnd, celops.LogicalOr:
@@ -93,13 +94,12 @@ func (w *itemRewriter) extendToItems(comparison ast.Expr) {
 
 	// SetKindCase replaces a node in place: first the claim with the loop variable, then the comparison with the loop.
 	claim.SetKindCase(w.NewIdent(claim.ID(), itemVar))
-	comparison.SetKindCase(w.NewComprehension(
-		comparison.ID(), values, itemVar, foundVar,
-		w.NewLiteral(w.nextID(), types.False), // the initial value of foundVar
-		w.NewLiteral(w.nextID(), types.True),  // whether to continue
-		w.NewCall(w.nextID(), celops.LogicalOr, w.NewIdent(w.nextID(), foundVar), w.copyWithNewIDs(comparison)),
-		w.NewIdent(w.nextID(), foundVar), // the result
-	))
+	initial := w.NewLiteral(w.nextID(), types.False)
+	keepGoing := w.NewLiteral(w.nextID(), types.True)
+	step := w.NewCall(w.nextID(), celops.LogicalOr, w.NewIdent(w.nextID(), foundVar), w.copyWithNewIDs(comparison))
+	result := w.NewIdent(w.nextID(), foundVar)
+	loop := w.NewComprehension(comparison.ID(), values, itemVar, foundVar, initial, keepGoing, step, result)
+	comparison.SetKindCase(loop)
 }
 
 // copyWithNewIDs copies an expression. The copy needs its own IDs, because CEL records the types of nodes by ID.

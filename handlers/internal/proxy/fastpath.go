@@ -110,9 +110,11 @@ func (f *fastPath) forward(c *call) error {
 	attempt := c.exchange.AttemptProgress()
 	if err := WriteResponse(c.w, res); err != nil {
 		f.logger.Warn(
-			"aborting with incomplete response", zap.String("upstream", attempt.Address),
+			"aborting with incomplete response",
+			zap.String("upstream", attempt.Address),
 			zap.Duration("duration", c.placeholders.latency),
-			redact.RequestField(r), zap.Error(err),
+			redact.RequestField(r),
+			zap.Error(err),
 		)
 		http.NewResponseController(c.w).Flush() //nolint:errcheck // the response is aborted anyway
 		panic(http.ErrAbortHandler)
