@@ -252,8 +252,7 @@ func literalPrefixMatch(path, pathType string) match {
 	return m
 }
 
-// expressionMatch returns the match for a path of a host with expressions. Its rank, which orders matches with the same
-// pattern, follows ingress-nginx: the longest first, and those of equal length in reverse alphabetical order.
+// expressionMatch returns the match for a path of a host with expressions.
 func (p *nginxPath) expressionMatch(path string) match {
 	m := prefixExpression(path)
 	invalid := m.invalid.withPlace(nginxPrefix + "use-regex")
