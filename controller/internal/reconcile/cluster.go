@@ -40,7 +40,8 @@ type cluster struct {
 // newCluster creates a client and an informer for each kind. It does not start the informers.
 func newCluster(config *rest.Config, httpClient *http.Client) (*cluster, error) {
 	c := &cluster{
-		scheme: object.NewScheme(), clients: map[string]*rest.RESTClient{},
+		scheme:    object.NewScheme(),
+		clients:   map[string]*rest.RESTClient{},
 		informers: map[string]cache.SharedIndexInformer{},
 	}
 	codecs := serializer.NewCodecFactory(c.scheme).WithoutConversion()
@@ -58,27 +59,34 @@ func newCluster(config *rest.Config, httpClient *http.Client) (*cluster, error) 
 			return nil, fmt.Errorf("client for %s: %w", kind.Resource, err)
 		}
 
-		selector := fields.Everything()
-		indexers := cache.Indexers{}
-		switch name {
-		case "Secret": // Helm's records are often most of a cluster's Secrets by size
-			selector = fields.OneTermNotEqualSelector("type", "helm.sh/release.v1")
-		case "EndpointSlice":
-			indexers[byServiceIndex] = func(o any) ([]string, error) {
-				return []string{serviceOf(o.(object.Object)).Key()}, nil
-			}
-		}
-
-		source := cache.NewListWatchFromClient(client, kind.Resource, corev1.NamespaceAll, selector)
-		source.ListWithContextFunc = retryUntilReachable(source.ListWithContextFunc)
-		source.WatchFuncWithContext = retryUntilReachable(source.WatchFuncWithContext)
 		c.clients[name] = client
-		c.informers[name] = cache.NewSharedIndexInformer(source, kind.Object, 0, indexers) // 0: no periodic resync
+		c.informers[name] = newInformer(name, client)
 		if err := c.informers[name].SetTransform(dropBookkeeping); err != nil {
 			return nil, err
 		}
 	}
 	return c, c.informers["ListenerSet"].SetWatchErrorHandlerWithContext(c.tolerateMissingListenerSets)
+}
+
+// newInformer returns an informer for all namespaces. kindName is a key of [object.Kinds].
+func newInformer(kindName string, client *rest.RESTClient) cache.SharedIndexInformer {
+	selector := fields.Everything()
+	if kindName == "Secret" { // Helm's records are often most of a cluster's Secrets by size
+		selector = fields.OneTermNotEqualSelector("type", "helm.sh/release.v1")
+	}
+
+	indexers := cache.Indexers{}
+	if kindName == "EndpointSlice" {
+		indexers[byServiceIndex] = func(o any) ([]string, error) {
+			return []string{serviceOf(o.(object.Object)).Key()}, nil
+		}
+	}
+
+	kind := object.Kinds[kindName]
+	source := cache.NewListWatchFromClient(client, kind.Resource, corev1.NamespaceAll, selector)
+	source.ListWithContextFunc = retryUntilReachable(source.ListWithContextFunc)
+	source.WatchFuncWithContext = retryUntilReachable(source.WatchFuncWithContext)
+	return cache.NewSharedIndexInformer(source, kind.Object, 0, indexers) // 0: no periodic resync
 }
 
 // tolerateMissingListenerSets lets the controller start with CRDs that lack ListenerSets, or with the RBAC role of an

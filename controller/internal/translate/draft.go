@@ -50,18 +50,8 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 			draft := routeDraft{match: m, scope: sc, route: r, ruleIndex: index, action: ruleAction}
 			if invalid != nil {
 				g.addErrorDraft(draft, invalid)
-				continue
-			}
-			reason := g.addDraftUnlessRejected(draft)
-			if reason == "" {
-				continue
-			}
-
-			rejected = ruleAction.explainRejection(reason).withPlace(rule.place)
-			g.addErrorDraft(draft, rejected)
-			// If the rule uses Middleware, also report the rejection as a reference to an invalid one.
-			if ruleAction.middlewareNames != nil {
-				ruleAction.referenceProblem = ruleAction.explainRejection(reason).withReason(invalidMiddleware)
+			} else if rejection := g.addDraftOrErrorDraft(draft, rule); rejection != nil {
+				rejected = rejection
 			}
 		}
 
@@ -75,6 +65,23 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 		ruleAction.referenceProblem.withPlace(rule.place),
 	)
 	summary.anyBadReference = summary.anyBadReference || ruleAction.referenceProblem != nil
+}
+
+// addDraftOrErrorDraft adds a valid draft of a rule. If DGate has rejected it before, it adds an error draft instead,
+// and returns the rejection. If the rule uses Middleware, that is also recorded in the draft's action, as a reference
+// to an invalid one.
+func (g *gateway) addDraftOrErrorDraft(draft routeDraft, from rule) *problem {
+	reason := g.addDraftUnlessRejected(draft)
+	if reason == "" {
+		return nil
+	}
+
+	rejection := draft.action.explainRejection(reason).withPlace(from.place)
+	g.addErrorDraft(draft, rejection)
+	if draft.action.middlewareNames != nil {
+		draft.action.referenceProblem = draft.action.explainRejection(reason).withReason(invalidMiddleware)
+	}
+	return rejection
 }
 
 // allMatches returns the matches of a rule: r.matches if they have been converted already, and otherwise those of the

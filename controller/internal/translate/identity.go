@@ -26,26 +26,31 @@ func (u *headerUse) add(steps ...fields) {
 	for _, step := range steps {
 		for policy, value := range step {
 			options, _ := value.(fields)
-			switch policy {
-			case "key-auth", "jwt", "oidc", "authenticate":
-				u.identity = append(u.identity, headerNames(options["headers"])...)
-				u.credentials = append(u.credentials, headerNames(options["key_header"])...)
-			case "auth":
-				var methods []fields
-				_ = json.Unmarshal(encode(options["any"]), &methods) // DGate rejects other shapes
-				u.add(methods...)
-			case "headers":
-				if step["when"] == nil { // a conditional step may leave the client's value
-					u.overwritten = append(u.overwritten, headerNames(options["request_set"])...)
-					u.overwritten = append(u.overwritten, headerNames(options["request_remove"])...)
-				}
-			}
+			u.addPolicy(policy, options, step["when"] != nil)
 		}
 
 		// This is the controller's own step for external authentication.
 		if call, ok := step["options"].(authCall); ok {
 			// Copy names the auth server's response headers that go to the backend.
 			u.identity = append(u.identity, headerNames(call.Copy)...)
+		}
+	}
+}
+
+// addPolicy records the headers that the options of one policy name.
+func (u *headerUse) addPolicy(policy string, options fields, isConditional bool) {
+	switch policy {
+	case "key-auth", "jwt", "oidc", "authenticate":
+		u.identity = append(u.identity, headerNames(options["headers"])...)
+		u.credentials = append(u.credentials, headerNames(options["key_header"])...)
+	case "auth":
+		var methods []fields
+		_ = json.Unmarshal(encode(options["any"]), &methods) // DGate rejects other shapes
+		u.add(methods...)
+	case "headers":
+		if !isConditional { // a conditional step may leave the client's value
+			u.overwritten = append(u.overwritten, headerNames(options["request_set"])...)
+			u.overwritten = append(u.overwritten, headerNames(options["request_remove"])...)
 		}
 	}
 }

@@ -40,8 +40,12 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 		}
 		laterStepIsGuard = laterStepIsGuard || st.traits.AdmitsAsGuard
 	}
+	c.gateSteps(chain)
+}
 
-	// A step that may serve content is gated. A step with MayAlwaysRespond is gated only if it follows a gated step.
+// gateSteps marks the steps that may serve content as gated. A step with MayAlwaysRespond is gated only if it follows a
+// gated step.
+func (c *compiled) gateSteps(chain *gateway.Chain) {
 	behindGate := false
 	for i, st := range c.steps {
 		if st.admission.MayAlwaysRespond {

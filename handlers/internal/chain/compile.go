@@ -90,12 +90,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c.planAdmission(chain)
 	c.markStepsBeforeCaches(chain)
 
-	for _, st := range c.steps {
-		if _, ok := st.handler.(policy.ErrorWriter); ok {
-			c.errorWriters = append(c.errorWriters, st)
-		}
-	}
-
+	c.collectErrorWriters()
 	c.reportsUsage = slices.ContainsFunc(steps, func(st step) bool { return st.traits.ReportsUsage })
 	if c.reportsUsage {
 		c.recordHeadersSetBySteps()
@@ -107,6 +102,14 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		c.compileErr = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
 	}
 	return c
+}
+
+func (c *compiled) collectErrorWriters() {
+	for _, st := range c.steps {
+		if _, ok := st.handler.(policy.ErrorWriter); ok {
+			c.errorWriters = append(c.errorWriters, st)
+		}
+	}
 }
 
 // noteCaptureReads sets c.readsCaptures if a step reads captures: the placeholders {re.*}, which regular expressions in
@@ -176,11 +179,12 @@ func (c *compiled) collectHeaders() {
 			isCredential := slices.ContainsFunc(c.credentials.Headers, func(other string) bool {
 				return strings.EqualFold(name, other)
 			})
-			list := &c.identityHeaders
+			name = http.CanonicalHeaderKey(name)
 			if isCredential {
-				list = &c.dualUseHeaders
+				c.dualUseHeaders = append(c.dualUseHeaders, name)
+			} else {
+				c.identityHeaders = append(c.identityHeaders, name)
 			}
-			*list = append(*list, http.CanonicalHeaderKey(name))
 		}
 	}
 }

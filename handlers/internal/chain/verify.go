@@ -80,8 +80,8 @@ func (s *Set) verifyForRoute(
 	}
 	s.prepareRequest(otherChain, chain, request.StateOf(detached), detached)
 
-	// This final handler is reached only if all steps admit the request.
-	var handler caddyhttp.Handler = caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
+	// This handler is reached only if all steps admit the request.
+	onAdmitted := caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
 		for _, name := range otherChain.identityHeaders {
 			if identity[name] == nil {
 				identity[name] = verified.Header[name]
@@ -93,18 +93,29 @@ func (s *Set) verifyForRoute(
 		return nil
 	})
 
-	// Wrap the final handler in the steps, from the last to the first.
+	handler := otherChain.wrapInMissingSteps(onAdmitted, chain, m.Route)
+	if err := handler.ServeHTTP(w, detached); err != nil {
+		return false, preferAmbiguityError(err, m.Routing.Ambiguity.Err)
+	}
+	return passed, nil
+}
+
+// wrapInMissingSteps wraps handler in those steps of c that can run on a copy of a request, and that the matched route
+// lacks. matched may be nil. chain describes the route to which c belongs.
+func (c *compiled) wrapInMissingSteps(
+	handler caddyhttp.Handler, chain *request.Chain, matched *gateway.Route,
+) caddyhttp.Handler {
 	limitFollows := false
-	for _, step := range slices.Backward(otherChain.steps) {
+	for _, step := range slices.Backward(c.steps) {
 		if !step.traits.CanRunOnCopy {
 			continue
 		}
 
-		matchedRouteLacksStep := m.Route == nil || !m.Route.HasStepOf(other.Route, step.index)
+		isMissing := matched == nil || !matched.HasStepOf(chain.Match.Route.Route, step.index)
 		// A limit may count by user, so the authentication steps before it must run, even if the matched route has them
 		// too.
 		identifiesForLimit := limitFollows && step.when == nil && step.traits.IdentifiesClients
-		if !matchedRouteLacksStep && !identifiesForLimit {
+		if !isMissing && !identifiesForLimit {
 			continue
 		}
 
@@ -115,9 +126,5 @@ func (s *Set) verifyForRoute(
 			return step.handler.ServeHTTP(w, r, next)
 		})
 	}
-
-	if err = handler.ServeHTTP(w, detached); err != nil {
-		return false, preferAmbiguityError(err, m.Routing.Ambiguity.Err)
-	}
-	return passed, nil
+	return handler
 }
