@@ -46,21 +46,25 @@ func (g *gateway) addNamespace() {
 	}
 
 	g.badParameters = invalid.withPlace("infrastructure.parametersRef").withReason("InvalidParameters")
-	switch {
-	case invalid == nil:
-	case g.settings.KeepServing && g.useLastValid(parameters):
-		g.badParameters = g.badParameters.withPlace("the last valid steps stay in force")
-	default:
-		// The parameters may have had a guard (a step that admits only some clients) for all routes, so all requests
-		// get 500.
-		g.whyAllRequestsFail = g.badParameters
-		g.settings.SafeDefaults = false
-		namespace := g.namespaceResource(
-			[]fields{errorStep(http.StatusInternalServerError)},
-			problemTags(g.whyAllRequestsFail)...)
-		namespace.IsFiller = true // it only responds with an error
-		g.addResources(namespace)
+	if invalid == nil {
+		return
 	}
+	if g.settings.KeepServing && g.useLastValid(parameters) {
+		g.badParameters = g.badParameters.withPlace("the last valid steps stay in force")
+		return
+	}
+	g.addClosedNamespace()
+}
+
+// addClosedNamespace adds a namespace that responds to all requests with 500, because of g.badParameters. The invalid
+// parameters may have had a guard (a step that admits only some clients) for all routes.
+func (g *gateway) addClosedNamespace() {
+	g.whyAllRequestsFail = g.badParameters
+	g.settings.SafeDefaults = false
+	steps := []fields{errorStep(http.StatusInternalServerError)}
+	namespace := g.namespaceResource(steps, problemTags(g.whyAllRequestsFail)...)
+	namespace.IsFiller = true // it only responds with an error
+	g.addResources(namespace)
 }
 
 // useParameters adds the namespace with the steps of the Middleware parameters, or returns why that is invalid. bound
@@ -72,9 +76,8 @@ func (g *gateway) useParameters(parameters *object.Middleware, bound *middleware
 	}
 
 	namespace := g.namespaceResource(slices.Concat(g.misdirectionSteps(), bound.steps), revisionTags(bound.revision)...)
-	if invalid := cmp.Or(
-		bound.invalid, g.earlierRejection(bound.neededResources...), g.earlierRejection(namespace),
-	); invalid != nil {
+	invalid := cmp.Or(bound.invalid, g.earlierRejection(bound.neededResources...), g.earlierRejection(namespace))
+	if invalid != nil {
 		return invalid
 	}
 

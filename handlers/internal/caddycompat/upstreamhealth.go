@@ -96,15 +96,19 @@ func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
 	reportedByCaddy := healthMetric.currentValues()
 	hasGauge := healthMetric.gauge != nil
 	provisioningMu.Unlock()
+	if !hasGauge {
+		return
+	}
 
 	desc := prometheus.NewDesc(healthName, healthHelp, []string{"upstream"}, nil)
 	for address, healthy := range healthByAddress {
+		if _, taken := reportedByCaddy[address]; taken {
+			continue
+		}
 		value := 0.0
 		if healthy {
 			value = 1
 		}
-		if _, taken := reportedByCaddy[address]; hasGauge && !taken {
-			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, address)
-		}
+		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, address)
 	}
 }

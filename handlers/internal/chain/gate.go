@@ -44,11 +44,7 @@ func (run *run) serveGated(
 
 		clear(w.Header())
 		maps.Copy(w.Header(), g.earlierHeaders)
-
-		source := run.chain.Source.Steps[st.index]
-		err = httpmsg.Errorf(http.StatusForbidden,
-			"strictGuards: %s has responded before the guards have accepted the request: "+
-				"move it after them, or set public: true on its step", cmp.Or(source.Policy, "module "+source.Module))
+		err = run.withheldError(st)
 	}()
 
 	// A step that has written nothing still responds, so the gate must decide about that response too.
@@ -56,6 +52,15 @@ func (run *run) serveGated(
 		g.BeforeHeader(http.StatusOK) // the status that the server would send
 	}
 	return err
+}
+
+// withheldError returns the error for a step whose response the gate has withheld.
+func (run *run) withheldError(st *step) error {
+	source := run.chain.Source.Steps[st.index]
+	name := cmp.Or(source.Policy, "module "+source.Module)
+	return httpmsg.Errorf(http.StatusForbidden,
+		"strictGuards: %s has responded before the guards have accepted the request: "+
+			"move it after them, or set public: true on its step", name)
 }
 
 // errWithheld stops a step from writing a withheld body, which may be an endless stream.

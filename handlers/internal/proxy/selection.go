@@ -63,14 +63,8 @@ func (s *selector) substituteForIneligible(eligible []*upstream.Target) *reverse
 	return chosen
 }
 
-// pick returns the eligible target that the policy selects, or nil. The eligible targets are those that may receive
-// this request. The policy may set a cookie on w.
-func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.ResponseWriter) *upstream.Target {
-	if s.policy.cookieName != "" {
-		// Continue a sticky session whose cookie has the name that all services shared in earlier releases.
-		r = adoptSharedCookie(r, s.policy.cookieName)
-	}
-
+// poolFor returns the pool that the policy selects from, which the caller must not modify.
+func (s *selector) poolFor(eligible []*upstream.Target) reverseproxy.UpstreamPool {
 	pool := s.pool
 	// Fill the positions of ineligible targets with a substitute. The eligible targets keep their positions, because
 	// weights refer to positions. If there is no substitute, the gaps are closed.
@@ -88,7 +82,18 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 		//nolint:gosec // it only spreads load
 		rand.Shuffle(len(pool), func(i, j int) { pool[i], pool[j] = pool[j], pool[i] })
 	}
+	return pool
+}
 
+// pick returns the eligible target that the policy selects, or nil. The eligible targets are those that may receive
+// this request. The policy may set a cookie on w.
+func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.ResponseWriter) *upstream.Target {
+	if s.policy.cookieName != "" {
+		// Continue a sticky session whose cookie has the name that all services shared in earlier releases.
+		r = adoptSharedCookie(r, s.policy.cookieName)
+	}
+
+	pool := s.poolFor(eligible)
 	// Policies such as least_conn read the load of an upstream from Caddy's counter.
 	if s.counter != nil {
 		for _, t := range eligible {

@@ -48,25 +48,35 @@ const timeSlice = 2 * time.Millisecond
 
 // work runs the queued functions until the queue is empty. It pauses after each timeSlice.
 func (q *Queue) work() {
-	for sliceStart := time.Now(); ; {
+	sliceStart := time.Now()
+	for {
 		if worked := time.Since(sliceStart); worked > timeSlice {
 			<-time.After(worked / 2)
 			sliceStart = time.Now()
 		}
 
-		q.mu.Lock()
-		if len(q.waiting) == 0 {
-			q.workers--
-			q.mu.Unlock()
+		next, ok := q.takeOrRetire()
+		if !ok {
 			return
 		}
-		next := q.waiting[0]
-		q.waiting[0] = nil
-		q.waiting = q.waiting[1:]
-		q.mu.Unlock()
-
 		next()
 	}
+}
+
+// takeOrRetire removes and returns the oldest queued function. If there is none, it stops counting the caller as a
+// worker and returns false.
+func (q *Queue) takeOrRetire() (work func(), ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.waiting) == 0 {
+		q.workers--
+		return nil, false
+	}
+
+	work = q.waiting[0]
+	q.waiting[0] = nil // so that it can be garbage collected
+	q.waiting = q.waiting[1:]
+	return work, true
 }
 
 // ensureState returns the state of a candidate's rehearsal, which is kept until the rehearsal ends.
