@@ -53,22 +53,41 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	// targetService is nil for a request that a cache has detached from its client. RouteService may be nil if a script
 	// chooses the URL.
 	service := cmp.Or(StateOf(r).EnsureExtra().targetService, e.RouteService, new(resource.Service))
-	serviceHasCredential := service.Credential != nil || (e.RouteService != nil && e.RouteService.Credential != nil)
-	gatewayCredentials := e.gatewayCredentials(StateOf(r), user)
-	mustWithhold := func(name, value string, knownNames []string) bool {
-		return (serviceHasCredential && isCredentialName(name, knownNames)) ||
-			slices.ContainsFunc(
-				gatewayCredentials,
-				func(credential string) bool { return strings.Contains(value, credential) },
-			)
+	filter := credentialFilter{
+		byName:  service.Credential != nil || (e.RouteService != nil && e.RouteService.Credential != nil),
+		secrets: e.gatewayCredentials(StateOf(r), user),
 	}
 
 	r.Header = r.Header.Clone()
 	e.withholdCookies(r.Header, service)
+	e.withholdHeaders(r, filter)
+	if e.ClientQuery != "" {
+		r.URL = new(*r.URL)
+		r.URL.RawQuery = e.withholdParams(r.URL.RawQuery, filter)
+	}
+}
+
+// credentialFilter recognizes the headers and query parameters that must not reach a provider.
+type credentialFilter struct {
+	byName  bool     // whether anything with the name of a credential matches
+	secrets []string // any value that contains one of these matches
+}
+
+// matches reports whether a header or parameter must be withheld. knownNames are those from which steps read
+// credentials.
+func (f credentialFilter) matches(name, value string, knownNames []string) bool {
+	if f.byName && isCredentialName(name, knownNames) {
+		return true
+	}
+	return slices.ContainsFunc(f.secrets, func(secret string) bool { return strings.Contains(value, secret) })
+}
+
+// withholdHeaders removes from r the client's headers that match filter.
+func (e *Extra) withholdHeaders(r *http.Request, filter credentialFilter) {
 	for name, clientValues := range e.ClientHeader {
 		value := r.Header.Get(name)
 		// A header stays if a step has replaced the client's value.
-		if !slices.Contains(clientValues, value) || !mustWithhold(name, value, e.Credentials.Headers) {
+		if !slices.Contains(clientValues, value) || !filter.matches(name, value, e.Credentials.Headers) {
 			continue
 		}
 
@@ -78,21 +97,20 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 			r.Header.Del(name)
 		}
 	}
+}
 
-	if e.ClientQuery == "" {
-		return
-	}
+// withholdParams returns rawQuery without the client's parameters that match filter.
+func (e *Extra) withholdParams(rawQuery string, filter credentialFilter) string {
 	clientParams, _ := url.ParseQuery(e.ClientQuery) // a malformed pair has no usable key
-	r.URL = new(*r.URL)
-	pairs := slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
+	pairs := slices.DeleteFunc(strings.Split(rawQuery, "&"), func(pair string) bool {
 		name, value, _ := strings.Cut(pair, "=")
 		name, _ = url.QueryUnescape(name)
 		value, _ = url.QueryUnescape(value)
 		// A parameter counts as the client's if it has the client's value, or if the client has repeated it.
 		isFromClient := clientParams.Get(name) == value || len(clientParams[name]) > 1
-		return isFromClient && mustWithhold(name, value, e.Credentials.Params)
+		return isFromClient && filter.matches(name, value, e.Credentials.Params)
 	})
-	r.URL.RawQuery = strings.Join(pairs, "&")
+	return strings.Join(pairs, "&")
 }
 
 // gatewayCredentials returns the secrets with which the client has authenticated to the gateway: an API key that a step
@@ -123,13 +141,9 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 
 	pairs := func(h http.Header) []string { return strings.Split(strings.Join(h["Cookie"], ";"), ";") }
 
-	// Find the names of the sticky cookie, if the selection policy or one of its fallbacks uses one.
-	selection := gjson.GetBytes(service.Proxy, "load_balancing.selection_policy")
-	for selection.Exists() && selection.Get("policy").Str != "cookie" {
-		selection = selection.Get("fallback")
-	}
 	var stickyNames []string
-	if name := selection.Get("name").Str; selection.Exists() {
+	if selection := cookieSelectionPolicy(service); selection.Exists() {
+		name := selection.Get("name").Str
 		// Unless the policy names the cookie, both the service's default name and Caddy's count.
 		stickyNames = []string{cmp.Or(name, service.DefaultStickyCookie()), cmp.Or(name, resource.SharedStickyCookie)}
 	}
@@ -146,6 +160,16 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	if len(remaining) > 0 {
 		h.Set("Cookie", strings.TrimSpace(strings.Join(remaining, ";")))
 	}
+}
+
+// cookieSelectionPolicy returns the load balancer's selection policy, or the first of its fallbacks, that uses a sticky
+// cookie. The result does not exist if there is none.
+func cookieSelectionPolicy(service *resource.Service) gjson.Result {
+	selection := gjson.GetBytes(service.Proxy, "load_balancing.selection_policy")
+	for selection.Exists() && selection.Get("policy").Str != "cookie" {
+		selection = selection.Get("fallback")
+	}
+	return selection
 }
 
 // SetRemovedCredential records a credential that a step has taken out of the request, for later steps that look in the

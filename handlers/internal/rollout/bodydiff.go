@@ -41,24 +41,29 @@ func diffBodies(live, cand []byte, secrets *sync.Map) candidate.BodyDiff {
 // newSecretRedactor returns a replacer that hides the secrets, which are the keys of the map, also where they are
 // escaped as in a JSON string.
 func newSecretRedactor(secrets *sync.Map) *strings.Replacer {
-	var values, pairs []string
+	var values []string
 	for secret := range secrets.Range {
 		if value := strings.TrimSpace(secret.(string)); value != "" {
-			var quoted strings.Builder
-			encoder := json.NewEncoder(&quoted)
-			encoder.SetEscapeHTML(false) // as in JSON.stringify
-			_ = encoder.Encode(value)    // it cannot fail for a string
-			// The JSON form is added without its quotes and the encoder's newline.
-			values = append(values, value, strings.TrimSuffix(quoted.String()[1:], "\"\n"))
+			values = append(values, value, jsonEscaped(value))
 		}
 	}
 
 	// The longest comes first, because one secret may begin with another.
 	slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) })
+	var pairs []string
 	for _, value := range values {
 		pairs = append(pairs, value, "[secret]")
 	}
 	return strings.NewReplacer(pairs...)
+}
+
+// jsonEscaped returns text as JSON.stringify writes it, without the quotes.
+func jsonEscaped(text string) string {
+	var quoted strings.Builder
+	encoder := json.NewEncoder(&quoted)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(text) // it cannot fail for a string
+	return strings.TrimSuffix(quoted.String()[1:], "\"\n")
 }
 
 // decompressed undoes gzip, which one version may pass on while a hook of the other decodes it.

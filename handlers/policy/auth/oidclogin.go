@@ -163,46 +163,12 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 	query := originalURL(r).Query()
 	pending := c.cookies.takeLogin(w, r, c.Callback, query.Get("state"))
 	if pending == nil || time.Now().After(pending.End) {
-		// The Back button repeats a finished callback, and another tab may have logged in meanwhile. If there is a
-		// session, go to the page to which its login led (s.Page).
-		if s, _ := c.currentSession(w, r); s != nil && cmp.Or(s.Page, "/") != c.Callback {
-			redirect(w, r, requestedOrigin(r)+cmp.Or(s.Page, "/"))
-			return nil
-		}
-		return rejectUnknownLogin(w, r)
+		return c.handleUnknownLogin(w, r)
 	}
 
-	if err := c.checkCallbackIssuer(r.Context(), query.Get("iss")); err != nil {
-		return caddyhttp.Error(http.StatusBadGateway, err)
-	}
-	if problem := query.Get("error"); problem != "" {
-		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf(
-			"the provider rejected the login: %q %q", problem, query.Get("error_description"),
-		))
-	}
-
-	s, err := c.provider.exchangeCode(
-		r.Context(),
-		c.oauthConfig(requestedOrigin(r)+c.Callback),
-		query.Get("code"),
-		pending,
-		c.Tenants,
-	)
-	if _, ok := errors.AsType[*jwt.InvalidError](err); ok {
-		return caddyhttp.Error(http.StatusForbidden, err)
-	}
+	s, err := c.sessionFromCallback(r, query, pending)
 	if err != nil {
-		return caddyhttp.Error(http.StatusBadGateway, fmt.Errorf("the code exchange failed: %w", err))
-	}
-
-	claims, err := s.claims()
-	if err != nil {
-		return caddyhttp.Error(http.StatusBadGateway, err)
-	}
-	// Reject a login that is weaker or older than the step demands. Otherwise the page to which the user returns would
-	// start another login, in an endless loop.
-	if err := pending.Demands.check(claims); err != nil {
-		return caddyhttp.Error(http.StatusForbidden, err)
+		return err
 	}
 
 	if len(pending.Return) <= maxSessionReturnURL {
@@ -214,6 +180,54 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 	// The origin keeps a path such as //example.com from naming a host.
 	redirect(w, r, requestedOrigin(r)+pending.Return)
 	return nil
+}
+
+// handleUnknownLogin handles a callback without a pending login. The Back button repeats a finished callback, and
+// another tab may have logged in meanwhile, so a user with a session goes to the page to which its login led.
+func (c *oauthClient) handleUnknownLogin(w http.ResponseWriter, r *http.Request) error {
+	s, _ := c.currentSession(w, r) // only whether there is a session matters
+	if s == nil {
+		return rejectUnknownLogin(w, r)
+	}
+
+	page := cmp.Or(s.Page, "/")
+	if page == c.Callback {
+		return rejectUnknownLogin(w, r)
+	}
+	redirect(w, r, requestedOrigin(r)+page)
+	return nil
+}
+
+// sessionFromCallback checks the query of a callback, and exchanges its code for a session that meets the demands of
+// the pending login. An error carries the status for the client.
+func (c *oauthClient) sessionFromCallback(r *http.Request, query url.Values, pending *login) (*session, error) {
+	if err := c.checkCallbackIssuer(r.Context(), query.Get("iss")); err != nil {
+		return nil, caddyhttp.Error(http.StatusBadGateway, err)
+	}
+	if problem := query.Get("error"); problem != "" {
+		err := fmt.Errorf("the provider rejected the login: %q %q", problem, query.Get("error_description"))
+		return nil, caddyhttp.Error(http.StatusForbidden, err)
+	}
+
+	config := c.oauthConfig(requestedOrigin(r) + c.Callback)
+	s, err := c.provider.exchangeCode(r.Context(), config, query.Get("code"), pending, c.Tenants)
+	if _, ok := errors.AsType[*jwt.InvalidError](err); ok {
+		return nil, caddyhttp.Error(http.StatusForbidden, err)
+	}
+	if err != nil {
+		return nil, caddyhttp.Error(http.StatusBadGateway, fmt.Errorf("the code exchange failed: %w", err))
+	}
+
+	claims, err := s.claims()
+	if err != nil {
+		return nil, caddyhttp.Error(http.StatusBadGateway, err)
+	}
+	// Reject a login that is weaker or older than the step demands. Otherwise the page to which the user returns would
+	// start another login, in an endless loop.
+	if err := pending.Demands.check(claims); err != nil {
+		return nil, caddyhttp.Error(http.StatusForbidden, err)
+	}
+	return s, nil
 }
 
 // checkCallbackIssuer checks the parameter iss of a callback. It is required if the provider advertises it (RFC 9207).
@@ -244,31 +258,38 @@ func (c *oauthClient) logOut(w http.ResponseWriter, r *http.Request) error {
 		c.provider.revoke(r.Context(), c.oauthConfig(""), s) // a revocation needs no redirect URL
 	}
 
-	destination := c.LoggedOut // the configured page after a logout, or ""
-	if strings.HasPrefix(destination, "/") {
-		destination = requestedOrigin(r) + destination
-	}
-	if logoutURL := c.provider.endSessionURL(r.Context()); logoutURL != nil {
-		query := logoutURL.Query()
-		query.Set("client_id", c.ClientID)
-		if s != nil && len(s.IDToken) <= maxIDTokenHint { // without it, the provider may ask for confirmation
-			query.Set("id_token_hint", s.IDToken)
-		}
-		if destination != "" {
-			query.Set("post_logout_redirect_uri", destination)
-			query.Set("logout_uri", destination) // Amazon Cognito's name for it
-		}
-		logoutURL.RawQuery = query.Encode()
-		destination = logoutURL.String()
-	}
-
-	if destination != "" {
+	if destination := c.logoutDestination(r, s); destination != "" {
 		redirect(w, r, destination)
 		return nil
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	_, err := fmt.Fprintln(w, "You are logged out.")
 	return err
+}
+
+// logoutDestination returns the URL of the provider's logout endpoint, or else that of the configured page after a
+// logout, or else "". s is the session that has ended, and may be nil.
+func (c *oauthClient) logoutDestination(r *http.Request, s *session) string {
+	page := c.LoggedOut
+	if strings.HasPrefix(page, "/") {
+		page = requestedOrigin(r) + page
+	}
+	logoutURL := c.provider.endSessionURL(r.Context())
+	if logoutURL == nil {
+		return page
+	}
+
+	query := logoutURL.Query()
+	query.Set("client_id", c.ClientID)
+	if s != nil && len(s.IDToken) <= maxIDTokenHint { // without it, the provider may ask for confirmation
+		query.Set("id_token_hint", s.IDToken)
+	}
+	if page != "" {
+		query.Set("post_logout_redirect_uri", page)
+		query.Set("logout_uri", page) // Amazon Cognito's name for it
+	}
+	logoutURL.RawQuery = query.Encode()
+	return logoutURL.String()
 }
 
 // redirect sends a redirect that must not be cached.
