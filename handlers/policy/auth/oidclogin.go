@@ -250,7 +250,8 @@ func (c *oauthClient) isIssuer(issuer string) bool {
 	})
 }
 
-// logOut ends the session, revokes its refresh token, and redirects to the provider's logout endpoint.
+// logOut ends the session, revokes its refresh token, and redirects to [oauthClient.logoutDestination], if there is
+// one.
 func (c *oauthClient) logOut(w http.ResponseWriter, r *http.Request) error {
 	s := c.cookies.readSession(r)
 	c.cookies.endSession(w, r)
