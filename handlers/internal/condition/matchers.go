@@ -85,20 +85,8 @@ func (a arguments) patternMatcher(maxArgs int) *caddyhttp.MatchRegexp {
 // newMatcher checks the arguments that a condition passes to the named matcher, and builds and provisions it.
 func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 	spec := matchers[name]
-	list := args.(traits.Lister)
-
-	var a arguments
-	valid := false
-	// A matcher takes either one map or several strings.
-	if spec.max == 0 && list.Size() == types.IntOne {
-		var err error
-		a.fields, err = caddyhttp.CELValueToMapStrList(list.Get(types.IntZero))
-		valid = err == nil
-	} else if native, err := list.ConvertToNative(reflect.TypeFor[[]string]()); err == nil {
-		a.list = native.([]string)
-		valid = len(a.list) >= max(spec.min, 1) && len(a.list) <= spec.max
-	}
-	if !valid {
+	a, ok := parseArguments(args.(traits.Lister), spec.min, spec.max)
+	if !ok {
 		return nil, fmt.Errorf("%s takes arguments such as %[1]s(%s)", name, spec.example)
 	}
 
@@ -115,4 +103,23 @@ func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 		return m, provisioner.Provision(ctx)
 	}
 	return m, nil
+}
+
+// parseArguments converts the arguments of a matcher that takes minStrings to maxStrings strings, or one map if
+// maxStrings is 0. It reports whether they are valid.
+func parseArguments(list traits.Lister, minStrings, maxStrings int) (arguments, bool) {
+	if maxStrings == 0 {
+		if list.Size() != types.IntOne {
+			return arguments{}, false
+		}
+		fields, err := caddyhttp.CELValueToMapStrList(list.Get(types.IntZero))
+		return arguments{fields: fields}, err == nil
+	}
+
+	native, err := list.ConvertToNative(reflect.TypeFor[[]string]())
+	if err != nil {
+		return arguments{}, false
+	}
+	values := native.([]string)
+	return arguments{list: values}, len(values) >= minStrings && len(values) <= maxStrings
 }

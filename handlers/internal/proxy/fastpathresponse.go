@@ -15,27 +15,8 @@ import (
 // WriteResponse copies an upstream's response to the client, including its trailers, and closes the body. After an
 // error, the response is incomplete.
 func WriteResponse(w http.ResponseWriter, res *http.Response) error {
-	header := w.Header()
-	delete(header, "Server") // only the upstream's Server header is sent
-	header["Via"] = append(header["Via"], viaHeader(res.ProtoMajor, res.ProtoMinor))
-	copyEndToEndHeaders(header, res.Header)
-
 	announcedTrailers := len(res.Trailer)
-	if announcedTrailers > 0 {
-		names := make([]string, 0, announcedTrailers)
-		for name := range res.Trailer {
-			names = append(names, name)
-		}
-		header.Add("Trailer", strings.Join(names, ", "))
-	}
-
-	if _, hasType := header["Content-Type"]; !hasType && isStreamed(res) {
-		header["Content-Type"] = nil // prevents sniffing if the body arrives before the header is flushed
-		w.WriteHeader(res.StatusCode)
-		delete(header, "Content-Type") // logs show what was sent
-	} else {
-		w.WriteHeader(res.StatusCode)
-	}
+	writeResponseHeader(w, res)
 
 	err := copyBody(w, res)
 	res.Body.Close() //nolint:errcheck // it was read
@@ -43,24 +24,53 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 		return err
 	}
 
-	if len(res.Trailer) == 0 {
-		return nil
+	if len(res.Trailer) > 0 {
+		writeTrailers(w, res.Trailer, announcedTrailers)
 	}
+	return nil
+}
+
+// writeResponseHeader writes the status and the end-to-end headers of an upstream's response, adds Via, and announces
+// its trailers.
+func writeResponseHeader(w http.ResponseWriter, res *http.Response) {
+	header := w.Header()
+	delete(header, "Server") // only the upstream's Server header is sent
+	header["Via"] = append(header["Via"], viaHeader(res.ProtoMajor, res.ProtoMinor))
+	copyEndToEndHeaders(header, res.Header)
+
+	if len(res.Trailer) > 0 {
+		names := make([]string, 0, len(res.Trailer))
+		for name := range res.Trailer {
+			names = append(names, name)
+		}
+		header.Add("Trailer", strings.Join(names, ", "))
+	}
+
+	if _, hasType := header["Content-Type"]; hasType || !isStreamed(res) {
+		w.WriteHeader(res.StatusCode)
+		return
+	}
+	header["Content-Type"] = nil // prevents sniffing if the body arrives before the header is flushed
+	w.WriteHeader(res.StatusCode)
+	delete(header, "Content-Type") // logs show what was sent
+}
+
+// writeTrailers sends the trailers after the body. announced is the number of trailers that the header has named.
+func writeTrailers(w http.ResponseWriter, trailers http.Header, announced int) {
 	//nolint:errcheck // without it, net/http could send a length instead of trailers
 	http.NewResponseController(w).Flush()
 
-	// res.Trailer has grown if the upstream sent trailers that it had not announced. net/http needs a prefix for those.
+	// net/http needs a prefix if the upstream has sent trailers that it had not announced.
 	prefix := ""
-	if len(res.Trailer) != announcedTrailers {
+	if len(trailers) != announced {
 		prefix = http.TrailerPrefix
 	}
-	header = w.Header() // a caching writer returns a different map once the status is written
-	for name, values := range res.Trailer {
+	header := w.Header() // a caching writer returns a different map once the status is written
+	for name, values := range trailers {
 		for _, v := range values {
 			header.Add(prefix+name, v)
 		}
 	}
-	return nil
 }
 
 var copyBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}

@@ -38,7 +38,7 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 		return nil, err
 	}
 
-	s := keyedSelector{keyed: module.(reverseproxy.Selector)}
+	selector := module.(reverseproxy.Selector)
 	fallback := gjson.GetBytes(raw, "fallback")
 	switch policy := module.(type) {
 	case *reverseproxy.WeightedRoundRobinSelection:
@@ -48,23 +48,31 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 		if strings.Contains(fallback.Raw, `"weighted_round_robin"`) {
 			return loadCookieSelector(ctx, policy, json.RawMessage(fallback.Raw))
 		}
+	}
+
+	key := keyFuncOf(selector)
+	if key == nil || !fallback.IsObject() {
+		return selector, nil
+	}
+	fallbackSelector, err := loadSelector(ctx, json.RawMessage(fallback.Raw))
+	return keyedSelector{key: key, keyed: selector, fallback: fallbackSelector}, err
+}
+
+// keyFuncOf returns a function that finds the value that the policy "query" or "header" hashes. It returns nil for
+// other policies.
+func keyFuncOf(selector reverseproxy.Selector) func(*http.Request) string {
+	switch policy := selector.(type) {
 	case *reverseproxy.QueryHashSelection:
-		s.key = func(r *http.Request) string { return strings.Join(r.URL.Query()[policy.Key], ",") }
+		return func(r *http.Request) string { return strings.Join(r.URL.Query()[policy.Key], ",") }
 	case *reverseproxy.HeaderHashSelection:
-		s.key = func(r *http.Request) string {
+		return func(r *http.Request) string {
 			if policy.Field == "Host" {
 				return r.Host
 			}
 			return r.Header.Get(policy.Field)
 		}
 	}
-
-	// Only the policies "query" and "header" need the wrapper, and only if they have a fallback.
-	if s.key == nil || !fallback.IsObject() {
-		return s.keyed, nil
-	}
-	s.fallback, err = loadSelector(ctx, json.RawMessage(fallback.Raw))
-	return s, err
+	return nil
 }
 
 // nameCookiePolicies gives each cookie policy without a name, also among the fallbacks, a name that is unique to the

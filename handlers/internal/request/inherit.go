@@ -48,7 +48,8 @@ func inheritFromClientRequest(r, clientRequest *http.Request) {
 		maps.Copy(groups, matched)
 	}
 	if clientReplacer, ok := clientCtx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
-		ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(inheritedPlaceholders(clientReplacer, clientCtx.Done()))
+		replacer := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+		replacer.Map(inheritedPlaceholders(clientReplacer, clientCtx.Done()))
 	}
 
 	// r starts with a copy of the client request's state, but without what belongs to the client request's attempts at

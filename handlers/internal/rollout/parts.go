@@ -137,10 +137,10 @@ func (w *responseRecorder) parts() parts {
 			p["response trailer "+trailer] = strings.Join(values, "\n")
 		}
 	}
-	if names := w.SentHeader["Trailer"]; names != nil { // sort the names, because the proxy lists them in random order
-		p["response header Trailer"] = strings.Join(
-			slices.Sorted(strings.SplitSeq(strings.Join(names, ", "), ", ")), ", ",
-		)
+	if lines := w.SentHeader["Trailer"]; lines != nil {
+		names := strings.Split(strings.Join(lines, ", "), ", ")
+		slices.Sort(names) // the proxy lists them in random order
+		p["response header Trailer"] = strings.Join(names, ", ")
 	}
 
 	if w.Size > 0 {

@@ -75,24 +75,8 @@ func (w *walk) followRoutes(t routeWalk, routes caddyhttp.RouteList, outer []blo
 		}
 
 		canEnter := reached && !takenGroups[route.Group]
-		urlBefore := *w.request.URL
-		impliedBefore := maps.Clone(w.impliedMatches)
-		skippedGatewaysBefore := w.skippedGateways
-		canLeave := w.followHandlers(t, append(slices.Clip(outer), block{route, matched}), canEnter)
-
-		// With Sample.WithoutGateway, a handle block from which a dgate handler was left out must not take the request,
-		// because a site without dgate would not have that block either.
-		isOnlyForGateway := canLeave && route.Group != "" && w.skippedGateways > skippedGatewaysBefore
-		certainlyEnters := canEnter && matched == always && !isOnlyForGateway
-
-		// What happens in a block counts for later routes only if the request has certainly been through it.
-		if !certainlyEnters || !canLeave {
-			*w.request.URL = urlBefore
-		}
-		if !certainlyEnters {
-			w.impliedMatches = impliedBefore
-		}
-
+		blocks := append(slices.Clip(outer), block{route: route, match: matched}) // a copy, because stops keep it
+		certainlyEnters, canLeave := w.followBlock(t, blocks, canEnter)
 		switch {
 		case certainlyEnters:
 			reached = canLeave
@@ -104,6 +88,30 @@ func (w *walk) followRoutes(t routeWalk, routes caddyhttp.RouteList, outer []blo
 		}
 	}
 	return reached
+}
+
+// followBlock adds the stops of the innermost route, which is the last of blocks. It reports whether the request
+// certainly enters that route, and whether it can get past its handlers. Changes to the URL and to the implied matches
+// are undone unless the request has certainly been through the route.
+func (w *walk) followBlock(t routeWalk, blocks []block, canEnter bool) (certainlyEnters, canLeave bool) {
+	urlBefore := *w.request.URL
+	impliedBefore := maps.Clone(w.impliedMatches)
+	skippedGatewaysBefore := w.skippedGateways
+	canLeave = w.followHandlers(t, blocks, canEnter)
+
+	// With Sample.WithoutGateway, a handle block from which a dgate handler was left out must not take the request,
+	// because a site without dgate would not have that block either.
+	current := blocks[len(blocks)-1]
+	isOnlyForGateway := canLeave && current.route.Group != "" && w.skippedGateways > skippedGatewaysBefore
+	certainlyEnters = canEnter && current.match == always && !isOnlyForGateway
+
+	if !certainlyEnters || !canLeave {
+		*w.request.URL = urlBefore
+	}
+	if !certainlyEnters {
+		w.impliedMatches = impliedBefore
+	}
+	return certainlyEnters, canLeave
 }
 
 // followHandlers is like followRoutes, for the handlers of the innermost route, which is the last of blocks.

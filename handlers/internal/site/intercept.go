@@ -20,10 +20,11 @@ func InterceptedHandler(
 	ctx := context.WithValue(context.Background(), caddy.ReplacerCtxKey, caddy.NewReplacer())
 	r := &http.Request{Method: method, Host: host, URL: &url.URL{Path: path}}
 	p := probe{request: r.WithContext(ctx), selects: selects}
-	if found := p.find(routeWalk{server: server}, server.Routes); p.responded {
-		return found
+	found := p.find(routeWalk{server: server}, server.Routes)
+	if !p.responded {
+		return nil
 	}
-	return nil
+	return found
 }
 
 // probe follows a request through routes, and continues past the directive that responds to it.
@@ -44,20 +45,30 @@ func (p *probe) find(walk routeWalk, routes caddyhttp.RouteList) caddyhttp.Middl
 			continue
 		}
 
-		enteredGroups[route.Group] = route.Group != "" // routes without a group do not exclude each other
-		for _, handler := range route.Handlers {
-			if p.selects(handler) {
-				return handler
-			}
-			// The routes within a reverse_proxy depend on the upstream's response, so they are not followed.
-			if _, isProxy := handler.(*reverseproxy.Handler); !isProxy {
-				nestedWalk, nestedRoutes := walk.enter(handler)
-				if found := p.find(nestedWalk, nestedRoutes); found != nil {
-					return found
-				}
-			}
-			p.responded = p.responded || walk.alwaysResponds(handler)
+		if route.Group != "" {
+			enteredGroups[route.Group] = true
 		}
+		if found := p.findInRoute(walk, route.Handlers); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// findInRoute is like find, for the handlers of one route and the routes nested in them.
+func (p *probe) findInRoute(walk routeWalk, handlers []caddyhttp.MiddlewareHandler) caddyhttp.MiddlewareHandler {
+	for _, handler := range handlers {
+		if p.selects(handler) {
+			return handler
+		}
+		// The routes within a reverse_proxy depend on the upstream's response, so they are not followed.
+		if _, isProxy := handler.(*reverseproxy.Handler); !isProxy {
+			nestedWalk, nestedRoutes := walk.enter(handler)
+			if found := p.find(nestedWalk, nestedRoutes); found != nil {
+				return found
+			}
+		}
+		p.responded = p.responded || walk.alwaysResponds(handler)
 	}
 	return nil
 }
