@@ -34,7 +34,8 @@ type probe struct {
 	responded bool // an earlier directive responds to the request
 }
 
-// find returns the first selected handler among routes whose matchers accept the request, or nil.
+// find returns the first selected handler among routes whose matchers accept the request, or nil. It sets p.responded
+// if it passes a handler that always responds.
 func (p *probe) find(walk routeWalk, routes caddyhttp.RouteList) caddyhttp.MiddlewareHandler {
 	enteredGroups := map[string]bool{} // Caddy runs only one route of a group
 	for _, route := range routes {
