@@ -23,13 +23,13 @@ func (s *State) RecordOutcome(w *Writer, err error, runsModules bool) (status in
 // case that applies decides.
 func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outcome, int) {
 	status := w.FinalStatus(err)
-	proxyStatus := int(s.Attempts.Status) // what the proxy has counted the request as, or 0
 	upload, _ := w.ResponseWriter.(*Upload)
 	aborted := !w.HandlerReturned && err == nil // the handler is panicking, for example to break off a response
 	clientLeft := w.Request.Context().Err() != nil
 
-	// Here and below, s.Outcome is the proxy's verdict on the last exchange with an upstream. That the client has left
-	// is ignored if it got the complete response first.
+	// proxyStatus and s.Outcome are the proxy's verdict on the last exchange with an upstream; the status is 0 if it
+	// has none. That the client has left is ignored if it got the complete response first.
+	proxyStatus := int(s.Attempts.Status)
 	proxyBlamesClient := clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Client
 	delivered := w.HandlerReturned && err == nil
 	if proxyBlamesClient && delivered {

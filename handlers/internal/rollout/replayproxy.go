@@ -33,8 +33,7 @@ type replayProxy struct {
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	// If the route has already sent a request that may get a partial response, a hook is now fetching the whole
 	// response. The recording does not have that one.
-	if earlierRequest := p.outcome.upstreamRequest; earlierRequest != nil &&
-		httpmsg.MayGetPartialResponse(earlierRequest) {
+	if earlier := p.outcome.upstreamRequest; earlier != nil && httpmsg.MayGetPartialResponse(earlier) {
 		p.run.MarkUndecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
 	}
@@ -79,8 +78,8 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 
 	// If a step has read a request body of unknown length before the proxy, it has buffered that body. This is compared
 	// like a setting for sending the request, or for a stream like one for delivering the response.
-	if clientRequest := p.recording.request; clientRequest.ContentLength < 0 && p.upload != nil &&
-		p.upload.wasRead.Load() {
+	clientRequest := p.recording.request
+	if clientRequest.ContentLength < 0 && p.upload != nil && p.upload.wasRead.Load() {
 		affected := o.sendingParts
 		if isStream(clientRequest.Header) { // the client may wait for a response before it sends the rest
 			affected = o.deliveryParts
@@ -105,7 +104,7 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 	}
 
 	headerTime, bodyTime := p.recording.timing()
-	if live, timeout := p.baseline, p.outcome.timeout; live != nil { // this replay is the candidate's
+	if live := p.baseline; live != nil { // this replay is the candidate's
 		if live.upstreamRequest == nil { // the live replay has called no upstream
 			return nil, nil
 		}
@@ -115,6 +114,7 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 			return nil, nil
 		}
 
+		timeout := p.outcome.timeout
 		tightened := timeout > 0 && (live.timeout == 0 || timeout < live.timeout)
 		if tightened && headerTime > timeout {
 			return nil, httpmsg.Errorf(

@@ -133,11 +133,8 @@ func (t routeWalk) locate(routes caddyhttp.RouteList, selects func(caddyhttp.Mid
 // from routes: with the handlers and routes that come before and after that handler.
 func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handlerIndex int) position {
 	ownRoute := routes[routeIndex]
-	outer := position{
-		later: append(
-			p.later, caddyhttp.Route{Handlers: ownRoute.Handlers[handlerIndex+1:], Terminal: ownRoute.Terminal},
-		),
-	}
+	restOfRoute := caddyhttp.Route{Handlers: ownRoute.Handlers[handlerIndex+1:], Terminal: ownRoute.Terminal}
+	outer := position{later: append(p.later, restOfRoute)}
 
 	for k, other := range routes {
 		switch {
@@ -155,13 +152,18 @@ func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handle
 		}
 	}
 
-	// If the handler is a reverse proxy, the position is in its handle_response, so the proxy comes earlier.
-	if _, proxied := ownRoute.Handlers[handlerIndex].(*reverseproxy.Handler); proxied {
-		handlerIndex++
-	}
-	// The last of the earlier routes is a copy of ownRoute, cut off before the handler. A subroute takes the handler's
-	// place, and holds the earlier routes from inside it.
-	ownRoute.Handlers = append(slices.Clone(ownRoute.Handlers[:handlerIndex]), &caddyhttp.Subroute{Routes: p.earlier})
-	outer.earlier = append(outer.earlier, ownRoute)
+	outer.earlier = append(outer.earlier, routeBefore(ownRoute, handlerIndex, p.earlier))
 	return outer
+}
+
+// routeBefore returns a copy of route with only what runs before a position inside route.Handlers[handlerIndex]: the
+// earlier handlers, and a subroute with nested, which are the earlier routes inside that handler.
+func routeBefore(route caddyhttp.Route, handlerIndex int, nested caddyhttp.RouteList) caddyhttp.Route {
+	end := handlerIndex
+	// If the handler is a reverse proxy, the position is in its handle_response, so the proxy comes earlier.
+	if _, proxied := route.Handlers[handlerIndex].(*reverseproxy.Handler); proxied {
+		end++
+	}
+	route.Handlers = append(slices.Clone(route.Handlers[:end]), &caddyhttp.Subroute{Routes: nested})
+	return route
 }

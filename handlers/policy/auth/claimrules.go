@@ -65,10 +65,7 @@ func decodeValues(data json.RawMessage) []any {
 // describeUnmet describes the first rule that claims do not satisfy. It returns "" if they satisfy all rules.
 func (rules claimRules) describeUnmet(claims identity.Claims) string {
 	for _, rule := range rules {
-		claim := claims.Lookup(rule.name)
-		if slices.ContainsFunc(rule.values, func(want string) bool {
-			return hasValue(claim, want) || (isScopeClaim(rule.name) && hasScopes(claim, want))
-		}) {
+		if rule.accepts(claims.Lookup(rule.name)) {
 			continue
 		}
 
@@ -78,6 +75,16 @@ func (rules claimRules) describeUnmet(claims identity.Claims) string {
 		return rule.name + "=" + rule.values[0]
 	}
 	return ""
+}
+
+// accepts reports whether the value of a claim satisfies the rule.
+func (rule claimRule) accepts(claim any) bool {
+	for _, want := range rule.values {
+		if hasValue(claim, want) || (isScopeClaim(rule.name) && hasScopes(claim, want)) {
+			return true
+		}
+	}
+	return false
 }
 
 // isScopeClaim reports whether a claim is a space-separated list (RFC 8693, 4.2).

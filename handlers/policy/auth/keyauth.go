@@ -80,10 +80,14 @@ const requestsCounter = "consumer_requests_total"
 // KeyAuthSpec describes the policy key-auth.
 func KeyAuthSpec() policy.Spec {
 	return policy.Spec{
-		Name: "key-auth", Example: "key-auth: { plans: [silver, gold] }",
-		New: func(env *policy.Env) policy.Handler { return &KeyAuth{env: env} },
+		Name:    "key-auth",
+		Example: "key-auth: { plans: [silver, gold] }",
+		New:     func(env *policy.Env) policy.Handler { return &KeyAuth{env: env} },
 		Traits: policy.Traits{
-			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, Rehearsal: policy.Run, KeepsRequest: true,
+			Phase:        policy.PhaseAuthentication,
+			Guard:        policy.KnownGuard,
+			Rehearsal:    policy.Run,
+			KeepsRequest: true,
 			Access: policy.Access{
 				Allow:   []string{"plans", "tags"},
 				Neutral: []string{"key_header", "key_query", "key_cookie", "headers", "forward"},
@@ -123,7 +127,28 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 	}
 
 	k.keyWatches = &sync.Pool{New: k.newKeyWatch}
+	if err := k.provisionKeyLocations(); err != nil {
+		return err
+	}
 
+	if err := checkIdentityHeaderNames(k.Headers); err != nil {
+		return err
+	}
+	for header, name := range k.Headers {
+		if consumerFields[name] == nil {
+			return fmt.Errorf("headers: %s must be id, plan, tags or key, not %q", header, name)
+		}
+	}
+
+	if k.env.Site {
+		return k.provisionForSite(ctx)
+	}
+	return nil
+}
+
+// provisionKeyLocations validates the options that say where a request can carry its key, canonicalizes the header
+// names, and sets the fields that depend on them.
+func (k *KeyAuth) provisionKeyLocations() error {
 	headersConfigured := len(k.KeyHeader) > 0
 	k.KeyHeader = k.keyHeaders() // the configured names, or else the defaults
 	k.challenge = "ApiKey"
@@ -139,23 +164,9 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 	}
 	k.keyLocations = fmt.Sprintf("%q %q %q", slices.Sorted(slices.Values(k.KeyHeader)), k.KeyQuery, k.KeyCookie)
 
-	if k.KeyCookie != "" {
-		if err := (&http.Cookie{Name: k.KeyCookie}).Valid(); err != nil {
-			return fmt.Errorf("key_cookie: %q is not a valid cookie name", k.KeyCookie)
-		}
-	}
-
-	if err := checkIdentityHeaderNames(k.Headers); err != nil {
-		return err
-	}
-	for header, name := range k.Headers {
-		if consumerFields[name] == nil {
-			return fmt.Errorf("headers: %s must be id, plan, tags or key, not %q", header, name)
-		}
-	}
-
-	if k.env.Site {
-		return k.provisionForSite(ctx)
+	cookie := http.Cookie{Name: k.KeyCookie}
+	if k.KeyCookie != "" && cookie.Valid() != nil {
+		return fmt.Errorf("key_cookie: %q is not a valid cookie name", k.KeyCookie)
 	}
 	return nil
 }

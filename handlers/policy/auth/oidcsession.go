@@ -38,17 +38,20 @@ var (
 // claims returns the claims of the ID token and of UserInfo.
 func (s *session) claims() (map[string]any, error) {
 	claims, err := s.tokenClaims()
-	if err == nil && s.UserInfo != nil {
-		var userInfoClaims map[string]any
-		userInfoClaims, err = parseClaimSet(s.UserInfo)
+	if err != nil {
+		return nil, err
+	}
+
+	if s.UserInfo != nil {
+		userInfoClaims, err := parseClaimSet(s.UserInfo)
+		if err != nil {
+			return nil, err
+		}
 		for name, value := range userInfoClaims {
 			if claims[name] == nil {
 				claims[name] = value
 			}
 		}
-	}
-	if err != nil {
-		return nil, err
 	}
 
 	jwt.NormalizeNumbers(claims)
@@ -100,11 +103,7 @@ func (s *session) storeExtraClaims(info map[string]json.RawMessage, oldClaims ma
 
 	for name, value := range info {
 		extra[name] = value
-		describesLogin := slices.Contains(protocolClaims, name) || slices.Contains(loginClaims, name)
-		if !describesLogin && !slices.Contains(s.Renewable, name) {
-			// Clip forces a copy, because the previous session shares the array.
-			s.Renewable = append(slices.Clip(s.Renewable), name)
-		}
+		s.markRenewable(name)
 	}
 
 	tokenClaims, err := s.tokenClaims()
@@ -123,4 +122,13 @@ func (s *session) storeExtraClaims(info map[string]json.RawMessage, oldClaims ma
 		s.UserInfo, err = json.Marshal(extra)
 	}
 	return err
+}
+
+// markRenewable adds a claim that UserInfo has sent to s.Renewable, unless it describes the login or the ID token.
+func (s *session) markRenewable(name string) {
+	describesLogin := slices.Contains(protocolClaims, name) || slices.Contains(loginClaims, name)
+	if !describesLogin && !slices.Contains(s.Renewable, name) {
+		// Clip forces a copy, because the previous session shares the array.
+		s.Renewable = append(slices.Clip(s.Renewable), name)
+	}
 }
