@@ -111,8 +111,8 @@ type consumerApp interface {
 	RequireStore() error
 }
 
-// Provision implements [caddy.Provisioner]. It validates the options, and derives the challenge from the headers that
-// can carry a key. The handler is either a step of a route or, if k.env.Site is set, a directive in a Caddyfile site.
+// Provision implements [caddy.Provisioner]. The handler is either a step of a route or, if k.env.Site is set, a
+// directive in a Caddyfile site.
 func (k *KeyAuth) Provision(ctx caddy.Context) error {
 	k.env.LogWarnings(ctx, k) // accepts a nil k.env, which a site's handler has
 	k.env = cmp.Or(k.env, policy.SiteEnv())
