@@ -60,12 +60,14 @@ func SetErrorHeaders(h http.Header, err error, debug bool) {
 // otherwise DEBUG. An error that has been logged before also gets DEBUG.
 func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	status := StatusOf(err)
-	level := zap.DebugLevel
-	statusErr, isStatusErr := errors.AsType[*httpmsg.StatusError](err)
-	if isStatusErr {
-		err = statusErr.Err
+	cause := err
+	alreadyLogged := false
+	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		cause = statusErr.Err
+		alreadyLogged = statusErr.AlreadyLogged
 	}
-	alreadyLogged := isStatusErr && statusErr.AlreadyLogged
+
+	level := zap.DebugLevel
 	if status >= http.StatusInternalServerError && !alreadyLogged {
 		level = zap.ErrorLevel
 	}
@@ -73,7 +75,7 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	if entry := log.Check(level, "a request failed"); entry != nil {
 		entry.Write(
 			zap.Int("status", status),
-			zap.String("error", PlainMessage(err)),
+			zap.String("error", PlainMessage(cause)),
 			zap.Object("dgate", state),
 			redact.RequestField(r),
 		)

@@ -62,16 +62,10 @@ func (c *comparison) compare() {
 	}
 
 	exercised := c.exercisedChanges(result.live, result.cand)
-	// A hit in dgate/storage skips the code that computes the value, so also compare what happens without the values.
 	if result.undecided == "" {
-		for _, expiredResult := range c.replayWithExpiredStorage(result.cand.storageHits) {
-			result = moreSevere(result, expiredResult)
-			if expiredResult.undecided == "" {
-				exercised = append(exercised, c.exercisedChanges(expiredResult.live, expiredResult.cand)...)
-			} else {
-				tally.MarkReached(c.exercisedChanges(expiredResult.live, expiredResult.cand))
-			}
-		}
+		var alsoExercised []int
+		result, alsoExercised = c.compareWithoutStorage(result)
+		exercised = append(exercised, alsoExercised...)
 	}
 
 	if result.undecided != "" {
@@ -86,6 +80,23 @@ func (c *comparison) compare() {
 		return
 	}
 	c.countDifference(result)
+}
+
+// compareWithoutStorage compares what happens without the values that the candidate found in dgate/storage, because a
+// hit skips the code that computes the value. It returns the most severe of first and the new results, and the changes
+// that conclusive replays have exercised. Those of inconclusive replays are marked as reached.
+func (c *comparison) compareWithoutStorage(first pairResult) (worst pairResult, exercised []int) {
+	worst = first
+	for _, result := range c.replayWithExpiredStorage(first.cand.storageHits) {
+		worst = moreSevere(worst, result)
+		changes := c.exercisedChanges(result.live, result.cand)
+		if result.undecided == "" {
+			exercised = append(exercised, changes...)
+		} else {
+			c.candidate.Tally.MarkReached(changes)
+		}
+	}
+	return worst, exercised
 }
 
 // countDifference adds a conclusive difference to the candidate's tally, with the request as an example.
@@ -137,8 +148,14 @@ func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecid
 	if !differs(d) {
 		return d, c.whyUndecided(live, cand)
 	}
+	return c.discountVaryingParts(d, live, cand)
+}
 
-	// Differences that also occur between identical requests are not caused by the candidate.
+// discountVaryingParts narrows the difference d between two replays to what the candidate has caused, by leaving out
+// the parts that differ even between identical requests. Its results are those of [comparison.compareOutcomes].
+func (c *comparison) discountVaryingParts(
+	d candidate.Difference, live, cand *outcome,
+) (_ candidate.Difference, undecided string) {
 	toClient, toUpstream, stable := c.varyingParts(live, cand)
 	if !stable {
 		return d, "identical requests get different responses"
@@ -167,14 +184,17 @@ func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecid
 // counter in a module's variable. toClient are the parts that clients see, and toUpstream those of the upstream
 // request. stable is false if the status or the upstream differs too.
 func (c *comparison) varyingParts(live, cand *outcome) (toClient, toUpstream []string, stable bool) {
-	var pairs [][2]*outcome // each has a replay and its repetition
+	type repetition struct{ first, repeated *outcome }
+	var repetitions []repetition
 	bothRouted := c.live.Err == nil && c.cand.Err == nil
 	if bothRouted && c.live.Match.RunsScripts() && c.live.Match.RunsSameModules(c.cand.Match) {
-		pairs = append(pairs, [2]*outcome{cand, c.replayCandidate(live)}) // the candidate's variables may vary too
+		// The candidate's variables may vary too.
+		repetitions = append(repetitions, repetition{first: cand, repeated: c.replayCandidate(live)})
 	}
+	repetitions = append(repetitions, repetition{first: live, repeated: c.replayLive()})
 
-	for _, pair := range append(pairs, [2]*outcome{live, c.replayLive()}) {
-		first, repeated := pair[0], pair[1]
+	for _, r := range repetitions {
+		first, repeated := r.first, r.repeated
 		if first.status != repeated.status || first.upstream != repeated.upstream {
 			return nil, nil, false
 		}
@@ -227,7 +247,6 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 		d.Error = cmp.Or(errorPosition(hookErr), "a module")
 	}
 
-	varies := func(name string) bool { return slices.Contains(varying, name) }
 	d.Impact = candidate.ImpactResponse
 	if cand.upstream != "" && cand.upstream != live.upstream {
 		d.Upstream = live.upstream
@@ -243,28 +262,35 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 		d.Upstream = live.upstream
 		d.Policy = cand.respondingPolicy
 	default: // both or neither do, so compare part by part
-		names := slices.DeleteFunc(clientParts(live, cand), varies)
-		d.ClientParts = strings.Join(names, ", ")
-		if len(names) == 0 && d.Error == "" {
-			d.Impact = candidate.ImpactUpstream
-		}
-		if cand.upstream == live.upstream {
-			names = append(names, slices.DeleteFunc(upstreamParts(live, cand), varies)...)
-		} else {
-			d.Status, d.NewStatus = 0, 0 // the response of a different upstream is unknown
-		}
-		d.Parts = strings.Join(names, ", ")
+		setDifferingParts(&d, live, cand, varying)
 	}
 	return d
+}
+
+// setDifferingParts completes d for two replays that have the same status, and of which both or neither call an
+// upstream. It ignores the parts named in varying.
+func setDifferingParts(d *candidate.Difference, live, cand *outcome, varying []string) {
+	varies := func(name string) bool { return slices.Contains(varying, name) }
+	names := slices.DeleteFunc(clientParts(live, cand), varies)
+	d.ClientParts = strings.Join(names, ", ")
+	if len(names) == 0 && d.Error == "" {
+		d.Impact = candidate.ImpactUpstream
+	}
+
+	if cand.upstream == live.upstream {
+		names = append(names, slices.DeleteFunc(upstreamParts(live, cand), varies)...)
+	} else {
+		d.Status, d.NewStatus = 0, 0 // the response of a different upstream is unknown
+	}
+	d.Parts = strings.Join(names, ", ")
 }
 
 // clientParts names the differences that are visible to clients or in stored data. Responses and writes count only if
 // both replays got equally far: both or neither stopped for lack of a recorded response.
 func clientParts(live, cand *outcome) (names []string) {
 	if live.lacksRecordedResponse == cand.lacksRecordedResponse {
-		names = append(
-			live.response.differingNames(cand.response),
-			live.moduleWrites.differingNames(cand.moduleWrites)...)
+		names = live.response.differingNames(cand.response)
+		names = append(names, live.moduleWrites.differingNames(cand.moduleWrites)...)
 	}
 	if cand.streamWasBuffered.Load() && !live.streamWasBuffered.Load() {
 		names = append(names, "response buffering")

@@ -80,6 +80,20 @@ func (s Stop) rejects() bool {
 // Name returns the directive of a stop as a user writes it in a Caddyfile, followed by the paths of its matcher, if
 // any.
 func (s Stop) Name() string {
+	name := s.directiveName()
+	innermost := s.blocks[len(s.blocks)-1]
+	for _, set := range innermost.route.MatcherSets {
+		for _, matcher := range set {
+			if paths, ok := matcher.(*caddyhttp.MatchPath); ok {
+				return name + " " + strings.Join(*paths, " ")
+			}
+		}
+	}
+	return name
+}
+
+// directiveName returns the directive that the stop's handler comes from, or else a description of the handler.
+func (s Stop) directiveName() string {
 	name := caddy.GetModuleName(s.Handler)
 	switch h := s.Handler.(type) {
 	case *caddyhttp.StaticResponse:
@@ -93,20 +107,11 @@ func (s Stop) Name() string {
 		}
 	}
 
-	switch {
-	case name == "authentication":
-		name = "a login"
-	case s.Role == Plugin:
-		name = "the plugin " + name
+	if name == "authentication" {
+		return "a login"
 	}
-
-	innermost := s.blocks[len(s.blocks)-1]
-	for _, set := range innermost.route.MatcherSets {
-		for _, matcher := range set {
-			if paths, ok := matcher.(*caddyhttp.MatchPath); ok {
-				return name + " " + strings.Join(*paths, " ")
-			}
-		}
+	if s.Role == Plugin {
+		return "the plugin " + name
 	}
 	return name
 }

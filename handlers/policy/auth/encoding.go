@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -42,8 +41,8 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 		Leeway           *caddy.Duration
 		Resource, Scopes json.RawMessage
 	}
-	if json.Unmarshal(data, &present) == nil && present.Leeway != nil {
-		j.Leeway = cmp.Or(j.Leeway, noLeeway)
+	if json.Unmarshal(data, &present) == nil && present.Leeway != nil && j.Leeway == 0 {
+		j.Leeway = noLeeway
 	}
 	if present.Resource != nil {
 		j.minFeatureLevel = max(j.minFeatureLevel, state.LevelLLMTokens)
@@ -126,37 +125,41 @@ func moveStringClaims(stringClaims *map[string]string, all map[string]json.RawMe
 func claimOption(
 	d *caddyfile.Dispenser, stringClaims *map[string]string, otherClaims *map[string]json.RawMessage,
 ) func() error {
-	return func() (err error) {
-		args := d.RemainingArgs()
-		if len(args) < 2 {
-			return d.ArgErr()
-		}
+	return func() error { return parseClaim(d, stringClaims, otherClaims) }
+}
 
-		name := args[0]
-		values := args[1:]
-		if slices.ContainsFunc(values[:len(values)-1], func(v string) bool { return strings.HasSuffix(v, ",") }) {
-			return d.Errf("claim %s: separate values with spaces, not commas", name)
-		}
-		if _, ok := (*stringClaims)[name]; ok || (*otherClaims)[name] != nil {
-			caddy.Log().Warn(
-				d.Errf(
-					"claim %s replaces an earlier line for the same claim: put all values on one line", name,
-				).Error(),
-			)
-		}
+// parseClaim reads the arguments of one claim option into the maps of [claimOption], which it creates if necessary.
+func parseClaim(d *caddyfile.Dispenser, stringClaims *map[string]string, otherClaims *map[string]json.RawMessage) error {
+	args := d.RemainingArgs()
+	if len(args) < 2 {
+		return d.ArgErr()
+	}
 
-		if *otherClaims == nil {
-			*otherClaims = map[string]json.RawMessage{}
-		}
-		var value any = values
-		// Several values are alternatives, except for scopes, which are all required.
-		if len(values) == 1 || isScopeClaim(name) {
-			value = strings.Join(values, " ")
-		}
+	name, values := args[0], args[1:]
+	endsInComma := func(v string) bool { return strings.HasSuffix(v, ",") }
+	if slices.ContainsFunc(values[:len(values)-1], endsInComma) {
+		return d.Errf("claim %s: separate values with spaces, not commas", name)
+	}
+	if _, ok := (*stringClaims)[name]; ok || (*otherClaims)[name] != nil {
+		warning := d.Errf("claim %s replaces an earlier line for the same claim: put all values on one line", name)
+		caddy.Log().Warn(warning.Error())
+	}
 
-		delete(*stringClaims, name)
-		(*otherClaims)[name], err = json.Marshal(value)
-		moveStringClaims(stringClaims, *otherClaims)
+	var value any = values
+	// Several values are alternatives, except for scopes, which are all required.
+	if len(values) == 1 || isScopeClaim(name) {
+		value = strings.Join(values, " ")
+	}
+	encoded, err := json.Marshal(value)
+	if err != nil {
 		return err
 	}
+
+	if *otherClaims == nil {
+		*otherClaims = map[string]json.RawMessage{}
+	}
+	delete(*stringClaims, name)
+	(*otherClaims)[name] = encoded
+	moveStringClaims(stringClaims, *otherClaims)
+	return nil
 }

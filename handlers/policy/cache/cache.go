@@ -82,8 +82,9 @@ const (
 // Spec describes the policy cache.
 func Spec() policy.Spec {
 	return policy.Spec{
-		Name: "cache", Example: "cache: { ttl: 1m, stale: 1h }",
-		New: func(env *policy.Env) policy.Handler { return &Cache{env: env} },
+		Name:    "cache",
+		Example: "cache: { ttl: 1m, stale: 1h }",
+		New:     func(env *policy.Env) policy.Handler { return &Cache{env: env} },
 		Traits: policy.Traits{
 			Phase:        policy.PhaseDelivery,
 			Guard:        policy.NoGuard,
@@ -135,13 +136,31 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 	c.optionsHash = fmt.Sprintf("%x", sha256.Sum256(optionsJSON))
+	if err := c.resolveOptions(); err != nil {
+		return err
+	}
 
-	numericOptions := [...]struct {
-		name     string
-		negative bool
-	}{{"ttl", c.TTL < 0}, {"stale", c.Stale < 0}, {"size", c.Size < 0}, {"max_body", c.MaxBody < 0}}
-	for _, option := range numericOptions {
-		if option.negative {
+	if c.store, err = newCacheStore(int64(c.Size)); err != nil {
+		return err
+	}
+	c.stores = policy.Shared(c.env, storeSetKey{}, func() *storeSet { return new(storeSet) })
+	c.stores.add(c.store)
+	return nil
+}
+
+// resolveOptions validates the options, fills in their defaults, and sets c.purgeRanges.
+func (c *Cache) resolveOptions() error {
+	amounts := []struct {
+		name  string
+		value int64
+	}{
+		{"ttl", int64(c.TTL)},
+		{"stale", int64(c.Stale)},
+		{"size", int64(c.Size)},
+		{"max_body", int64(c.MaxBody)},
+	}
+	for _, option := range amounts {
+		if option.value < 0 {
 			return fmt.Errorf("%s must not be negative", option.name)
 		}
 	}
@@ -152,15 +171,10 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	}
 	c.MaxBody = cmp.Or(c.MaxBody, min(defaultCacheMaxBody, c.Size/4))
 
+	var err error
 	if c.purgeRanges, err = options.ParseIPRanges(c.Purge); err != nil {
 		return fmt.Errorf("purge: %w", err)
 	}
-
-	if c.store, err = newCacheStore(int64(c.Size)); err != nil {
-		return err
-	}
-	c.stores = policy.Shared(c.env, storeSetKey{}, func() *storeSet { return new(storeSet) })
-	c.stores.add(c.store)
 	return nil
 }
 
