@@ -129,8 +129,8 @@ func (c *comparison) newRun() *rehearsal.Run {
 	return run
 }
 
-// judge returns the difference between two replays. undecided is "" if that is conclusive, and otherwise says why it
-// is not.
+// compareOutcomes returns the difference between two replays. undecided is "" if that is conclusive, and otherwise says
+// why it is not.
 func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecided string) {
 	candCallsNoUpstream := cand.undecided == "" && cand.upstream == ""
 	if live.undecided != "" && candCallsNoUpstream && cand.status != c.clientStatus {
