@@ -60,7 +60,9 @@ func newSite(server *caddyhttp.Server, routes caddyhttp.RouteList) *Site {
 		s.Name = hosts[0]
 		return s
 	}
-	s.Name = strings.Join(server.Listen[:min(1, len(server.Listen))], "") // the first address, or ""
+	if len(server.Listen) > 0 {
+		s.Name = server.Listen[0]
+	}
 	s.SampleHosts = append(s.SampleHosts, AnyHost)
 	return s
 }

@@ -72,12 +72,14 @@ func hashAddresses(list []string) uint64 {
 // keyOf returns the cache key of a request: its URL, route and user, and everything else that earlier steps have
 // decided and that may change the response.
 func keyOf(r *http.Request, state *request.State) cacheKey {
-	host := strings.ToLower(r.Host)
-	path := r.URL.EscapedPath()
-	key := cacheKey{revision: state.RouteRevision, slot: slot{
-		target:     target{namespace: state.Namespace, scheme: "http", host: host, path: path, query: r.URL.RawQuery},
-		clientPath: path, routedHost: host, route: state.Route, step: state.StepID, user: userOf(r, state),
-	}}
+	key := cacheKey{revision: state.RouteRevision}
+	key.target = targetOf(r, state.Namespace)
+	key.clientPath = key.path
+	key.routedHost = strings.ToLower(r.Host)
+	key.route = state.Route
+	key.step = state.StepID
+	key.user = userOf(r, state)
+	key.upstream = upstreamChoiceOf(state)
 
 	original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request)
 	wasRewritten := ok && (original.URL.Path != r.URL.Path || original.URL.RawPath != r.URL.RawPath)
@@ -91,23 +93,8 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 			key.splitIndex = route.Share.Index
 		}
 	}
-
-	// Hooks may have chosen another service or upstream than the route's.
-	decided := state.Script.Decisions()
-	key.upstream = upstreamChoice{service: decided.Service, hostSetByHook: decided.HostSetByHook}
-	if decided.URL != nil {
-		key.upstream.url = decided.URL.String()
-	}
-	if decided.PreferredAddresses != nil {
-		key.upstream.preferredHash = hashAddresses(decided.PreferredAddresses)
-	}
-
 	if state.InCanary {
 		key.canary = *state.CanaryID
-	}
-
-	if r.TLS != nil {
-		key.scheme = "https"
 	}
 
 	// Behind a trusted proxy, the URL is the one that the proxy's client has requested.
@@ -116,6 +103,34 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 		key.host = cmp.Or(strings.ToLower(r.Header.Get("X-Forwarded-Host")), key.host)
 	}
 	return key
+}
+
+// targetOf returns the URL that the gateway has received in r, after any rewrite.
+func targetOf(r *http.Request, namespace string) target {
+	scheme := "http"
+	if r.TLS != nil {
+		scheme = "https"
+	}
+	return target{
+		namespace: namespace,
+		scheme:    scheme,
+		host:      strings.ToLower(r.Host),
+		path:      r.URL.EscapedPath(),
+		query:     r.URL.RawQuery,
+	}
+}
+
+// upstreamChoiceOf returns the service or upstream that hooks have chosen in place of the route's.
+func upstreamChoiceOf(state *request.State) upstreamChoice {
+	decided := state.Script.Decisions()
+	choice := upstreamChoice{service: decided.Service, hostSetByHook: decided.HostSetByHook}
+	if decided.URL != nil {
+		choice.url = decided.URL.String()
+	}
+	if decided.PreferredAddresses != nil {
+		choice.preferredHash = hashAddresses(decided.PreferredAddresses)
+	}
+	return choice
 }
 
 // userOf returns the user that earlier steps have identified for a request.

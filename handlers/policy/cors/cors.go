@@ -97,17 +97,26 @@ func (c *CORS) Provision(ctx caddy.Context) error {
 		return errors.New("max_age must not be negative")
 	}
 
-	c.Methods = splitAtCommas(c.Methods)
-	for _, method := range c.Methods {
+	c.Methods = normalizeMethods(c.Methods)
+	return nil
+}
+
+// normalizeMethods splits the option methods at commas, and adds the uppercase form of each method that is not in
+// uppercase. Without any methods, it returns the defaults.
+func normalizeMethods(option []string) []string {
+	listed := splitAtCommas(option)
+	if len(listed) == 0 {
+		return []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"}
+	}
+
+	methods := slices.Clone(listed)
+	for _, method := range listed {
 		// Browsers compare methods exactly, and do not uppercase all of them: a page may really send "patch".
 		if upper := strings.ToUpper(method); upper != method {
-			c.Methods = append(c.Methods, upper)
+			methods = append(methods, upper)
 		}
 	}
-	if len(c.Methods) == 0 {
-		c.Methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"}
-	}
-	return nil
+	return methods
 }
 
 // addOrigin validates an entry of the option origins, and adds it to the allowed origins.
@@ -151,14 +160,15 @@ func serializeOrigin(origin string) (string, error) {
 	defaultPorts := map[string]string{"https": ":443", "http": ":80"}
 	host = strings.TrimSuffix(host, defaultPorts[scheme])
 
+	if strings.HasPrefix(host, "[") { // an IPv6 address
+		return scheme + "://" + host, nil
+	}
+
 	name := host
 	port := ""
 	if i := strings.LastIndexByte(host, ':'); i >= 0 && !strings.HasSuffix(host, "]") {
 		name = host[:i]
 		port = host[i:]
-	}
-	if strings.HasPrefix(name, "[") { // an IPv6 address
-		return scheme + "://" + host, nil
 	}
 
 	name, err := hostProfile.ToASCII(name)

@@ -157,10 +157,10 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 // stored responses that it named before those steps.
 func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, ids []string) error {
 	kind := kindOf(r)
-	rewrittenIDs, err := l.requestedStoredIDs(r, kind)
-	if err := cmp.Or(
-		err, l.rejectForeignPath(r, kind), l.requireOwnership(r, append(ids, rewrittenIDs...)),
-	); err != nil {
+	rewrittenIDs, idsErr := l.requestedStoredIDs(r, kind)
+	pathErr := l.rejectForeignPath(r, kind)
+	ownerErr := l.requireOwnership(r, append(ids, rewrittenIDs...))
+	if err := cmp.Or(idsErr, pathErr, ownerErr); err != nil {
 		return err
 	}
 	if kind == llmapi.ListsModels && l.Models != nil {
