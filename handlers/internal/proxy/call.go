@@ -86,26 +86,33 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	if upstreamFailed || upstreamDeclined {
 		c.dropStickyCookie()
 	}
-
 	if err != nil {
 		return res, err
 	}
 
-	placeholders := &c.placeholders
-	placeholders.status = res.StatusCode
-	placeholders.statusText = res.Status
-	placeholders.header = res.Header
-	placeholders.latency = time.Since(c.exchange.AttemptProgress().Began)
-
-	clientHeader := c.w.Header()
-	if res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil &&
-		clientHeader["Content-Type"] == nil {
-		clientHeader["Content-Type"] = nil // net/http would guess a type despite nosniff
-	}
+	c.recordResponse(res)
+	preventSniffing(c.w.Header(), res.Header)
 	if c.responseBufferSize > 0 && !isOpenEnded(res) {
 		upstream.PrefetchBody(res, c.responseBufferSize)
 	}
 	return res, nil
+}
+
+// recordResponse sets the placeholders that describe the upstream's response.
+func (c *call) recordResponse(res *http.Response) {
+	c.placeholders.status = res.StatusCode
+	c.placeholders.statusText = res.Status
+	c.placeholders.header = res.Header
+	c.placeholders.latency = time.Since(c.exchange.AttemptProgress().Began)
+}
+
+// preventSniffing keeps net/http from guessing a Content-Type for a response that has none, if the upstream has sent
+// X-Content-Type-Options.
+func preventSniffing(toClient, fromUpstream http.Header) {
+	if fromUpstream["Content-Type"] == nil && fromUpstream["X-Content-Type-Options"] != nil &&
+		toClient["Content-Type"] == nil {
+		toClient["Content-Type"] = nil // a key without values suppresses the header
+	}
 }
 
 // isOpenEnded reports whether a response is a tunnel or a stream, whose messages must not wait for a buffer to fill.

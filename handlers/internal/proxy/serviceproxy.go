@@ -64,15 +64,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	}
 
 	s.selector.Store(newSelector(policy, service, p.requestCounter))
-	s.responseBufferSize = h.ResponseBuffers
-	h.ResponseBuffers = 0 // serve applies the size instead, to all but streams
-	s.streamHandler = h
-	if h.RequestBuffers != 0 {
-		// The shallow copy shares the list of open connections with h.
-		s.streamHandler = new(*h)
-		s.streamHandler.RequestBuffers = 0
-	}
-
+	s.exemptStreamsFromBuffers()
 	s.refCount = refCount{
 		stop:                cancel,
 		closeRightAfterStop: h.StreamCloseDelay > 0,
@@ -82,6 +74,21 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		},
 	}
 	return s, nil
+}
+
+// exemptStreamsFromBuffers sets s.streamHandler, and moves the size of the response buffer from s.handler to
+// s.responseBufferSize, which serve applies to all but streams.
+func (s *serviceProxy) exemptStreamsFromBuffers() {
+	h := s.handler
+	s.responseBufferSize = h.ResponseBuffers
+	h.ResponseBuffers = 0
+
+	s.streamHandler = h
+	if h.RequestBuffers != 0 {
+		// The shallow copy shares the list of open connections with h.
+		s.streamHandler = new(*h)
+		s.streamHandler.RequestBuffers = 0
+	}
 }
 
 // loadPolicy loads the selection policy of a service's load_balancing options. If lb is nil or names none, it is round

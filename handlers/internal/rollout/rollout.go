@@ -14,6 +14,7 @@
 package rollout
 
 import (
+	"context"
 	"net/http"
 	"time"
 
@@ -79,37 +80,15 @@ func Begin(
 	}
 
 	req := &Request{candidate: candidateTable, env: env, live: live, candidateMatch: cand, rerouted: rerouted}
-	ctx := r.Context()
-	served := live
-	viewMode := overlay.Baseline // the view hides the candidate's changes
 	req.tallyEntry.Route = countedRoute(cand, live)
 	candidateTable.Record.AssignGroup(&req.tallyEntry, request.ClientIP(r))
 
-	var storageCaller storage.Caller
-	switch {
-	case req.tallyEntry.InCanary:
-		state.InCanary = true
-		storageCaller.Canary = candidateTable.Record.ID
-		state.SetField("canary", candidateTable.Record.ID)
-		ctx = candidateTable.ServingContext(ctx)
-		served = cand
-		viewMode = overlay.InCanary
-	case candidateTable.Record.Mode == candidate.Canary:
-		// The client is in the control group; the cases below are rehearsals.
-	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
-		req.upgrade = true
-	case !env.Queue.isFull():
-		req.recording = newRecording(r, state, candidateTable.StoreIndex())
-		ctx = req.recording.start.With(ctx)
-	}
-
-	req.view = candidateTable.Overlay.View(viewMode)
+	var ctx context.Context
 	if candidateTable.Record.Mode == candidate.Canary {
-		storageCaller.OnSharedUse = req.view.RecordStorageUse
-		storageCaller.IsChanged = candidateTable.Overlay.HasChangeOf
-		ctx = storageCaller.AddToContext(ctx)
+		ctx = req.beginInCanary(r.Context(), state)
+	} else {
+		ctx = req.beginInRehearsal(r, state)
 	}
-
 	// From here on, the view records which of the candidate's changes the request uses.
 	*r = *r.WithContext(req.view.AttachTo(ctx)) // in place, as the replacer has a pointer to r
 
@@ -122,7 +101,42 @@ func Begin(
 	req.tallyEntry.Affected = req.affected
 	req.tallyEntry.ReachableChanges = req.reachableChanges
 	candidateTable.Tally.RegisterRequest(&req.tallyEntry) // if the candidate has just ended, req.End does not count it
-	return served, req
+	if req.tallyEntry.InCanary {
+		return cand, req
+	}
+	return live, req
+}
+
+// beginInCanary sets req.view for a request of either group of a canary, and returns the context to serve it with.
+func (req *Request) beginInCanary(ctx context.Context, state *request.State) context.Context {
+	var storageCaller storage.Caller
+	viewMode := overlay.Baseline // the control group does not see the candidate's changes
+	if req.tallyEntry.InCanary {
+		id := req.candidate.Record.ID
+		state.InCanary = true
+		state.SetField("canary", id)
+		storageCaller.Canary = id
+		ctx = req.candidate.ServingContext(ctx)
+		viewMode = overlay.InCanary
+	}
+
+	req.view = req.candidate.Overlay.View(viewMode)
+	storageCaller.OnSharedUse = req.view.RecordStorageUse
+	storageCaller.IsChanged = req.candidate.Overlay.HasChangeOf
+	return storageCaller.AddToContext(ctx)
+}
+
+// beginInRehearsal sets req.view, starts to record r if it can be replayed, and returns the context to serve it with.
+func (req *Request) beginInRehearsal(r *http.Request, state *request.State) context.Context {
+	ctx := r.Context()
+	req.upgrade = r.Header["Upgrade"] != nil || r.Method == http.MethodConnect
+	if !req.upgrade && !req.env.Queue.isFull() {
+		req.recording = newRecording(r, state, req.candidate.StoreIndex())
+		ctx = req.recording.start.With(ctx)
+	}
+
+	req.view = req.candidate.Overlay.View(overlay.Baseline)
+	return ctx
 }
 
 // revealCanaryStorage lets the modules of an unaffected route read what a canary has put in dgate/storage, if the
@@ -223,39 +237,41 @@ func (req *Request) CountFallThrough(fallsThrough func(error) bool) {
 
 	tally := req.candidate.Tally
 	defer tally.DoneCounting()
-	switch {
-	case fallsThrough(req.candidateMatch.Err) && fallsThrough(req.live.Err):
+	if fallsThrough(req.candidateMatch.Err) && fallsThrough(req.live.Err) {
 		tally.CountUntouched()
-	case req.candidate.Record.Mode == candidate.Canary:
-		tally.CountTouched()
-	case req.recording == nil: // the queue of replays was full
-		tally.CountTouched()
-		tally.CountSkipped()
-	case req.candidateMatch.Err != nil: // the candidate would reject the request
-		tally.CountTouched()
-		tally.CountDifference(
-			candidate.Difference{
-				Status:    request.StatusOf(req.live.Err),
-				NewStatus: request.StatusOf(req.candidateMatch.Err),
-			},
-			req.recording.exampleWithDetail(""),
-		)
-	default: // the candidate has a route for it
-		names := req.candidateMatch.Match.Names()
-		view := req.candidate.Overlay.View(overlay.Baseline)
-		noModuleRan := func(string) bool { return false }
-		const proxied = false
-		view.RecordUse(req.candidateMatch.Match.UsedResources(noModuleRan, proxied)...)
-		tally.CountTouched()
-		tally.MarkExercised(view.UsedChangePositions())
-		tally.CountDifference(
-			candidate.Difference{
-				Namespace: names.Namespace,
-				NewRoute:  names.Route,
-			},
-			req.recording.exampleWithDetail(""),
-		)
+		return
 	}
+
+	tally.CountTouched()
+	if req.candidate.Record.Mode == candidate.Canary {
+		return
+	}
+	if req.recording == nil { // the queue of replays was full
+		tally.CountSkipped()
+		return
+	}
+	req.countFallThroughDifference()
+}
+
+// countFallThroughDifference counts a rehearsed request that goes to Caddy's next handler, but that the candidate would
+// reject or has a route for.
+func (req *Request) countFallThroughDifference() {
+	tally := req.candidate.Tally
+	if err := req.candidateMatch.Err; err != nil {
+		difference := candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(err)}
+		tally.CountDifference(difference, req.recording.exampleWithDetail(""))
+		return
+	}
+
+	view := req.candidate.Overlay.View(overlay.Baseline)
+	noModuleRan := func(string) bool { return false }
+	const proxied = false
+	view.RecordUse(req.candidateMatch.Match.UsedResources(noModuleRan, proxied)...)
+	tally.MarkExercised(view.UsedChangePositions())
+
+	names := req.candidateMatch.Match.Names()
+	difference := candidate.Difference{Namespace: names.Namespace, NewRoute: names.Route}
+	tally.CountDifference(difference, req.recording.exampleWithDetail(""))
 }
 
 // End counts the outcome for a canary, or queues the replay for a rehearsal. sentStatus is the status that the client
