@@ -72,7 +72,7 @@ func (c *call) dropStickyCookie() {
 	c.stickyCookie = ""
 }
 
-// roundTrip sends the request, with retries, and records the response for the placeholders.
+// roundTrip sends the request, with retries, and prepares the response for the client.
 func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	if !c.upstreamRequest.ProtoAtLeast(1, 1) { // the client would take a 1xx response for the final one
 		c.via.On1xxResponse = nil
