@@ -56,33 +56,35 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 
 	for _, g := range gateways {
 		for _, l := range g.listeners {
-			if l.refusal != nil {
-				continue
+			if l.refusal == nil {
+				l.refusal = g.assignPort(l, ports, currentUsers)
 			}
-
-			user := g.portUser(l)
-			target, ok := ports.choosePort(user, currentUsers, int32(t.SparePorts))
-			if !ok {
-				l.refusal = problemf(
-					"PortUnavailable", "all %d %s ports of the nodes are in use: raise the chart's controller.ports",
-					t.SparePorts, l.Protocol,
-				)
-				continue
-			}
-
-			port := Port{Protocol: user.Protocol, Number: l.Port, Target: target}
-			if len(g.Ports) == maxPorts && !slices.Contains(g.Ports, port) {
-				l.refusal = problemf("PortUnavailable", "a Gateway can have %d ports: use one that it has", maxPorts)
-				continue
-			}
-
-			ports[target] = user
-			l.port = port
-			g.Ports = appendUnique(g.Ports, l.port)
 		}
 		slices.SortFunc(g.Ports, func(a, b Port) int { return int(a.Number - b.Number) })
 	}
 	return ports
+}
+
+// assignPort gives l a spare port, and records it in ports and g.Ports. If none is available, it returns the reason.
+func (g *gateway) assignPort(l *listener, ports Ports, currentUsers map[PortUser]bool) *problem {
+	user := g.portUser(l)
+	target, ok := ports.choosePort(user, currentUsers, int32(g.SparePorts))
+	if !ok {
+		return problemf(
+			"PortUnavailable", "all %d %s ports of the nodes are in use: raise the chart's controller.ports",
+			g.SparePorts, l.Protocol,
+		)
+	}
+
+	port := Port{Protocol: user.Protocol, Number: l.Port, Target: target}
+	if len(g.Ports) == maxPorts && !slices.Contains(g.Ports, port) {
+		return problemf("PortUnavailable", "a Gateway can have %d ports: use one that it has", maxPorts)
+	}
+
+	ports[target] = user
+	l.port = port
+	g.Ports = appendUnique(g.Ports, port)
+	return nil
 }
 
 func (g *gateway) portUser(l *listener) PortUser {
@@ -97,11 +99,12 @@ func (p Ports) choosePort(user PortUser, currentUsers map[PortUser]bool, count i
 		first = firstHTTPSPort
 	}
 
-	for _, isSuitable := range []func(last PortUser) bool{
+	preferences := []func(last PortUser) bool{
 		func(last PortUser) bool { return last == user },        // the user's own
 		func(last PortUser) bool { return last == PortUser{} },  // never used
 		func(last PortUser) bool { return !currentUsers[last] }, // its last user is gone
-	} {
+	}
+	for _, isSuitable := range preferences {
 		for port := first; port < first+count; port++ {
 			if isSuitable(p[port]) {
 				return port, true

@@ -81,11 +81,15 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 	}
 
 	run := &run{
-		compiled: c, set: s, last: last, route: m.Route.Admission(),
-		chain: request.Chain{Source: m.Chain(), Match: m, Params: &c.params, Errors: c},
+		compiled: c,
+		set:      s,
+		last:     last,
+		route:    m.Route.Admission(),
+		chain:    request.Chain{Source: m.Chain(), Match: m, Params: &c.params, Errors: c},
 	}
 
-	run.links = append(slices.Grow(run.inlineLinks[:0], len(c.steps)+1), link{run: run, stepIndex: -1})
+	run.links = slices.Grow(run.inlineLinks[:0], len(c.steps)+1) // allocates only if inlineLinks is too short
+	run.links = append(run.links, link{run: run, stepIndex: -1})
 	for i := range c.steps {
 		st := &c.steps[i]
 		next := link{
@@ -125,12 +129,13 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 // noteOutcome records why a request has ended with err, which may be nil, and which step writes the error response. It
 // returns err.
 func (run *run) noteOutcome(state *request.State, r *http.Request, err error) error {
-	// state.CurrentPolicy names the step at which the request has stopped.
-	if err != nil && state.CurrentPolicy != "" && state.Reason == "" {
-		state.Reason = request.PlainMessage(err)
-	}
 	if err == nil {
 		return nil
+	}
+
+	// state.CurrentPolicy names the step at which the request has stopped.
+	if state.CurrentPolicy != "" && state.Reason == "" {
+		state.Reason = request.PlainMessage(err)
 	}
 
 	if st := run.errorWriter(r); st != nil {
@@ -208,15 +213,19 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			state.AddHeadersToIdentity(r.Header, l.identityHeaders)
 		}
 
-		switch decision := admissionState.BeginStep(l.route, st.admission); {
-		case err != nil:
+		decision := admissionState.BeginStep(l.route, st.admission)
+		if err != nil {
 			admissionState.MarkGuardsUnknown() // the step may have been a guard
 			return err
-		case !applies, decision == admission.Skip:
+		}
+		if !applies || decision == admission.Skip {
 			continue
-		case decision == admission.Deny:
+		}
+
+		if decision == admission.Deny {
 			return l.chain.Match.DenyByDefaultError(&state.Trace)
-		case decision == admission.RunGated: // the step may run, but needs permission to respond
+		}
+		if decision == admission.RunGated { // the step may run, but needs permission to respond
 			return l.serveGated(st, w, r, func(w http.ResponseWriter) error {
 				return next.runStep(st, w, r, state, ambiguityErr)
 			})
@@ -233,24 +242,8 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 func (l *link) runStep(
 	st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguityErr error,
 ) error {
-	if st.handler == nil { // the step is a module
-		// If no guard has accepted the request yet, deniedErr is returned in place of running the module's
-		// requestHandler.
-		var deniedErr error
-		if !l.followsGuard && !st.admission.Public {
-			deniedErr = l.chain.Match.DenyByDefaultError(&state.Trace)
-		}
-
-		info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
-		info.IsGuard = st.traits.AdmitsAsGuard
-		info.ServesRefused = l.chain.Source.Steps[st.index].ServesRefused
-		r = request.WithUpstreamIdentity(&l.chain.Match, r)
-		restOfChain := st.recordClientDependence(r, l)
-		return l.chain.Source.Scripts[st.index].Serve(w, r, info, deniedErr, func(
-			w http.ResponseWriter, r *http.Request,
-		) error {
-			return request.AsStatusError(restOfChain.ServeHTTP(w, r))
-		})
+	if st.handler == nil { // only policies have a handler
+		return l.runModule(st, w, r, state)
 	}
 
 	state.EnterStep(&l.chain, st.index)
@@ -268,6 +261,26 @@ func (l *link) runStep(
 		state.EnterStep(&l.chain, st.index)
 	}
 	return preferAmbiguityError(err, ambiguityErr)
+}
+
+// runModule runs the module of st, the step that precedes l, with l as its next handler.
+func (l *link) runModule(st *step, w http.ResponseWriter, r *http.Request, state *request.State) error {
+	// If no guard has accepted the request yet, deniedErr is returned in place of running the module's requestHandler.
+	var deniedErr error
+	if !l.followsGuard && !st.admission.Public {
+		deniedErr = l.chain.Match.DenyByDefaultError(&state.Trace)
+	}
+
+	info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
+	info.IsGuard = st.traits.AdmitsAsGuard
+	info.ServesRefused = l.chain.Source.Steps[st.index].ServesRefused
+	r = request.WithUpstreamIdentity(&l.chain.Match, r)
+
+	restOfChain := st.recordClientDependence(r, l)
+	next := func(w http.ResponseWriter, r *http.Request) error {
+		return request.AsStatusError(restOfChain.ServeHTTP(w, r))
+	}
+	return l.chain.Source.Scripts[st.index].Serve(w, r, info, deniedErr, next)
 }
 
 // serve runs a policy. If the policy may respond without the proxy, serve keeps the response headers that hooks have

@@ -27,9 +27,8 @@ type Reading struct {
 
 // MatchAs evaluates the condition for a reading of r. The request is not changed.
 func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
-	actualReplacer := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-	overlayReplacer := caddy.NewEmptyReplacer() // also takes the captures of regular expressions
-	asRead := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlayReplacer))
+	overlay := caddy.NewEmptyReplacer() // also takes the captures of regular expressions
+	asRead := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlay))
 	asRead.URL = reading.URL
 	asRead.Method = cmp.Or(reading.Method, r.Method)
 
@@ -40,39 +39,44 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 		asRead.URL, asRead.Header = c.reads.selectValues(reading.URL, r.Header, picks, reading.Combination)
 	}
 
-	// Placeholders for the URL and the headers must describe the reading. The others keep their actual values.
 	if len(c.reads.Placeholders) > 0 {
-		readingReplacer := actualReplacer
-		originalPath := ""
-		if asRead.URL != r.URL {
-			readingReplacer = caddy.NewEmptyReplacer()
-			// PrepareRequest is called only to fill the replacer, so it needs no response writer or server.
-			caddyhttp.PrepareRequest(
-				&http.Request{URL: asRead.URL, Host: r.Host, Header: asRead.Header}, readingReplacer, nil, nil,
-			)
-			originalPath, _ = actualReplacer.GetString("http.request.orig_uri.path")
-		}
-
-		overlayReplacer.Map(func(key string) (any, bool) {
-			if name, ok := policyinfo.ParamName(key); ok {
-				return request.ParamValue(reading.Param(name)), true
-			}
-			if name, ok := strings.CutPrefix(key, policyinfo.CookiePrefix); ok {
-				if pick := picks[field{policyinfo.CookiePrefix, name}]; pick > 0 {
-					return cookieReadings(r, name)[pick-1], true
-				}
-			}
-
-			// The placeholders of the original URI must describe the reading too, unless the path has been rewritten.
-			readsURL := strings.HasPrefix(key, uriKey) ||
-				(strings.HasPrefix(key, "http.request.orig_uri") && originalPath == r.URL.Path)
-			if readsURL || strings.HasPrefix(key, policyinfo.HeaderPrefix) {
-				return readingReplacer.Get(key)
-			}
-			return actualReplacer.Get(key)
-		})
+		overlay.Map(placeholdersAsRead(r, asRead, reading.Param, picks))
 	}
 	return c.Match(asRead)
+}
+
+// placeholdersAsRead returns the placeholders of asRead, a reading of r. Those of the URL, the route's parameters, the
+// headers and the cookies in picks describe the reading. The others keep their actual values.
+func placeholdersAsRead(r, asRead *http.Request, param func(string) string, picks map[field]int) caddy.ReplacerFunc {
+	actualReplacer := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+	readingReplacer := actualReplacer
+	originalPath := ""
+	if asRead.URL != r.URL {
+		readingReplacer = caddy.NewEmptyReplacer()
+		source := &http.Request{URL: asRead.URL, Host: r.Host, Header: asRead.Header}
+		// PrepareRequest is called only to fill the replacer, so it needs no response writer or server.
+		caddyhttp.PrepareRequest(source, readingReplacer, nil, nil)
+		originalPath, _ = actualReplacer.GetString("http.request.orig_uri.path")
+	}
+
+	return func(key string) (any, bool) {
+		if name, ok := policyinfo.ParamName(key); ok {
+			return request.ParamValue(param(name)), true
+		}
+		if name, ok := strings.CutPrefix(key, policyinfo.CookiePrefix); ok {
+			if pick := picks[field{policyinfo.CookiePrefix, name}]; pick > 0 {
+				return cookieReadings(r, name)[pick-1], true
+			}
+		}
+
+		// The placeholders of the original URI must describe the reading too, unless the path has been rewritten.
+		readsURL := strings.HasPrefix(key, uriKey) ||
+			(strings.HasPrefix(key, "http.request.orig_uri") && originalPath == r.URL.Path)
+		if readsURL || strings.HasPrefix(key, policyinfo.HeaderPrefix) {
+			return readingReplacer.Get(key)
+		}
+		return actualReplacer.Get(key)
+	}
 }
 
 // HasOtherReadings reports whether an upstream may see another method than that of r, or another value of a repeated
