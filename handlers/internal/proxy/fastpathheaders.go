@@ -128,7 +128,7 @@ func copyEndToEndHeaders(to, from http.Header) {
 		if existing := to[name]; existing != nil {
 			to[name] = append(existing, values...)
 		} else if len(values) > 0 {
-			to[name] = copied[first:len(copied):len(copied)]
+			to[name] = copied[first:len(copied):len(copied)] // capped, so that appends cannot reach the next header
 		}
 	}
 }
