@@ -79,8 +79,12 @@ func Spec() policy.Spec {
 		Example: "auth: { any: [{ key-auth: {} }, { jwt: { issuer: https://id.example.com/, audience: shop } }] }",
 		New:     func(env *policy.Env) policy.Handler { return &Auth{env: env} },
 		Traits: policy.Traits{
-			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, Rehearsal: policy.Run, KeepsRequest: true,
-			Access: policy.Access{Allow: []string{"any"}, Neutral: []string{"optional"}}, Level: state.LevelAccess,
+			Phase:        policy.PhaseAuthentication,
+			Guard:        policy.KnownGuard,
+			Rehearsal:    policy.Run,
+			KeepsRequest: true,
+			Access:       policy.Access{Allow: []string{"any"}, Neutral: []string{"optional"}},
+			Level:        state.LevelAccess,
 		},
 	}
 }
@@ -100,25 +104,33 @@ func (a *Auth) decodeMethods() (methods []configuredMethod, _ error) {
 	}
 
 	for i, step := range steps {
-		names := slices.Sorted(maps.Keys(step))
-		field := fmt.Sprintf("any[%d]", i)
-		if len(names) != 1 || methodSpecs[names[0]] == nil {
-			return nil, resource.Invalid(
-				field, "", "must have one of key-auth, jwt and authenticate, and nothing else; it has %q", names,
-			)
-		}
-
-		name := names[0]
-		handler := methodSpecs[name]().New(a.env)
-		m := configuredMethod{method: handler.(method), field: field + "." + name}
-		notes, err := options.Decode(m.field, step[name], m.method)
+		m, err := a.decodeMethod(fmt.Sprintf("any[%d]", i), step)
 		if err != nil {
 			return nil, err
 		}
-		m.warnings = notes.Warnings
 		methods = append(methods, m)
 	}
 	return methods, nil
+}
+
+// decodeMethod decodes one entry of the option "any". field is its path in messages, such as any[0].
+func (a *Auth) decodeMethod(field string, step map[string]json.RawMessage) (configuredMethod, error) {
+	names := slices.Sorted(maps.Keys(step))
+	if len(names) != 1 || methodSpecs[names[0]] == nil {
+		return configuredMethod{}, resource.Invalid(
+			field, "", "must have one of key-auth, jwt and authenticate, and nothing else; it has %q", names,
+		)
+	}
+
+	name := names[0]
+	handler := methodSpecs[name]().New(a.env)
+	m := configuredMethod{method: handler.(method), field: field + "." + name}
+	notes, err := options.Decode(m.field, step[name], m.method)
+	if err != nil {
+		return configuredMethod{}, err
+	}
+	m.warnings = notes.Warnings
+	return m, nil
 }
 
 // Provision implements [caddy.Provisioner]. It sets up each method, and collects their traits and the OAuth metadata
@@ -145,36 +157,49 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 	}
 
 	if len(a.methods) > 1 {
-		a.isolateMethods(moduleCount > 0)
+		a.separateJWTUsers()
+		a.leaveTokensToOtherMethods(moduleCount > 0)
 	}
 	return nil
 }
 
-// isolateMethods makes sure that users of different methods have different identities, and keeps an API key from
-// overriding a token that another method would verify. hasModule says whether one of the methods is authenticate.
-func (a *Auth) isolateMethods(hasModule bool) {
-	hasJWT := false
+// separateJWTUsers makes sure that the users of different jwt methods have different identities.
+func (a *Auth) separateJWTUsers() {
 	hasInlineKey := false
 	for _, m := range a.methods {
-		switch method := m.method.(type) {
-		case *KeyAuth:
-			// This runs for each request, so it sees the final value of hasJWT.
-			method.isForOtherMethod = func(token string) bool {
-				// A module may accept any token. A JWT has at least two dots.
-				return hasModule || (hasJWT && strings.Count(token, ".") >= 2)
-			}
+		j, ok := m.method.(*JWT)
+		if !ok {
+			continue
+		}
+		j.identityMethod.Label = cmp.Or(j.Issuer, m.field)
+		if j.identityMethod.Signer != inlineSigner {
+			continue
+		}
 
-		case *JWT:
-			hasJWT = true
-			method.identityMethod.Label = cmp.Or(method.Issuer, m.field)
+		// Signer keeps apart the users of different keys. Keys that are written in the options all have inlineSigner,
+		// so each method after the first such one gets its position, such as any[1].jwt, as its signer.
+		if hasInlineKey {
+			j.identityMethod.Signer = m.field
+		}
+		hasInlineKey = true
+	}
+}
 
-			// Signer keeps apart the users of different keys. Keys that are written in the options all have
-			// inlineSigner, so each method after the first such one gets its position, such as any[1].jwt, as its
-			// signer.
-			if method.identityMethod.Signer == inlineSigner && hasInlineKey {
-				method.identityMethod.Signer = m.field
-			}
-			hasInlineKey = hasInlineKey || method.identityMethod.Signer == inlineSigner
+// leaveTokensToOtherMethods keeps an API key from overriding a token that another method would verify. hasModule says
+// whether one of the methods is authenticate.
+func (a *Auth) leaveTokensToOtherMethods(hasModule bool) {
+	hasJWT := slices.ContainsFunc(a.methods, func(m configuredMethod) bool {
+		_, ok := m.method.(*JWT)
+		return ok
+	})
+	isForOtherMethod := func(token string) bool {
+		// A module may accept any token. A JWT has at least two dots.
+		return hasModule || (hasJWT && strings.Count(token, ".") >= 2)
+	}
+
+	for _, m := range a.methods {
+		if keyAuth, ok := m.method.(*KeyAuth); ok {
+			keyAuth.isForOtherMethod = isForOtherMethod
 		}
 	}
 }
@@ -268,23 +293,35 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 		err := m.reject(headerRecorder, failures[i])
 		status := request.StatusOf(err)
 		errByStatus[status] = err
-		challengesByStatus[status] = append(
-			challengesByStatus[status],
-			headerRecorder.Header().Values("WWW-Authenticate")...)
+		challenges := headerRecorder.Header().Values("WWW-Authenticate")
+		challengesByStatus[status] = append(challengesByStatus[status], challenges...)
 		reasons = append(reasons, m.field+": "+failures[i].Error())
 	}
-
 	request.StateOf(r).Reason = strings.Join(reasons, "; ")
-	err := cmp.Or[error](errByStatus[http.StatusForbidden], errByStatus[http.StatusServiceUnavailable],
-		caddyhttp.Error(http.StatusUnauthorized, errors.New("the request has no valid credentials")))
 
-	// The sorted challenges are sent in reverse, so that one with parameters comes before its bare scheme, because some
-	// clients read only the first.
-	challenges := slices.Compact(slices.Sorted(slices.Values(challengesByStatus[request.StatusOf(err)])))
-	for _, challenge := range slices.Backward(challenges) {
-		w.Header().Add("WWW-Authenticate", challenge)
-	}
+	err := mostSpecificRejection(errByStatus)
+	addChallenges(w.Header(), challengesByStatus[request.StatusOf(err)])
 	return err
+}
+
+// mostSpecificRejection returns the error with status 403, or else that with 503, or else a general 401.
+func mostSpecificRejection(errByStatus map[int]error) error {
+	if err := errByStatus[http.StatusForbidden]; err != nil {
+		return err
+	}
+	if err := errByStatus[http.StatusServiceUnavailable]; err != nil {
+		return err
+	}
+	return caddyhttp.Error(http.StatusUnauthorized, errors.New("the request has no valid credentials"))
+}
+
+// addChallenges adds each distinct challenge to WWW-Authenticate. They are in descending order, so that one with
+// parameters comes before its bare scheme, because some clients read only the first. It reorders challenges.
+func addChallenges(header http.Header, challenges []string) {
+	slices.Sort(challenges)
+	for _, challenge := range slices.Backward(slices.Compact(challenges)) {
+		header.Add("WWW-Authenticate", challenge)
+	}
 }
 
 // hasCredentials implements [method].
@@ -330,13 +367,15 @@ func (k *KeyAuth) verify(
 // key_auth and jwt can be repeated. Their blocks are those of dgate_key_auth and dgate_jwt.
 func (a *Auth) UnmarshalCaddyfile(d *caddyfile.Dispenser) (err error) {
 	var steps []map[string]caddyfile.Unmarshaler
-	optionReaders := map[string]func() error{"optional": options.Flag(&a.Optional)}
-	for _, name := range []string{"jwt", "key-auth"} {
-		optionReaders[strings.ReplaceAll(name, "-", "_")] = func() error {
-			m := methodSpecs[name]().New(nil).(caddyfile.Unmarshaler)
-			steps = append(steps, map[string]caddyfile.Unmarshaler{name: m})
-			return m.UnmarshalCaddyfile(d.NewFromNextSegment())
-		}
+	readMethod := func(name string) error {
+		m := methodSpecs[name]().New(nil).(caddyfile.Unmarshaler)
+		steps = append(steps, map[string]caddyfile.Unmarshaler{name: m})
+		return m.UnmarshalCaddyfile(d.NewFromNextSegment())
+	}
+	optionReaders := map[string]func() error{
+		"optional": options.Flag(&a.Optional),
+		"jwt":      func() error { return readMethod("jwt") },
+		"key_auth": func() error { return readMethod("key-auth") },
 	}
 
 	// The trailing names are the options that may be repeated.

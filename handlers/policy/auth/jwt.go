@@ -109,12 +109,17 @@ type JWT struct {
 // JWTSpec describes the policy jwt.
 func JWTSpec() policy.Spec {
 	return policy.Spec{
-		Name: "jwt", Example: "jwt: { issuer: https://id.example.com/, audience: shop }",
-		New: func(env *policy.Env) policy.Handler { return &JWT{env: env} },
+		Name:    "jwt",
+		Example: "jwt: { issuer: https://id.example.com/, audience: shop }",
+		New:     func(env *policy.Env) policy.Handler { return &JWT{env: env} },
 		Traits: policy.Traits{
-			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, Rehearsal: policy.Run, KeepsRequest: true,
+			Phase:        policy.PhaseAuthentication,
+			Guard:        policy.KnownGuard,
+			Rehearsal:    policy.Run,
+			KeepsRequest: true,
 			Access: policy.Access{
-				Allow: []string{"audience", "claims", "tenants"}, Neutral: []string{"headers", "cookie", "scopes"},
+				Allow:   []string{"audience", "claims", "tenants"},
+				Neutral: []string{"headers", "cookie", "scopes"},
 			},
 		},
 	}
@@ -142,7 +147,10 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 	if j.requiredClaims, err = compileClaims(mergeClaims(j.Claims, j.ClaimValues)); err != nil {
 		return err
 	}
-	if err := cmp.Or(checkClaimHeaders(j.Headers), jwt.CheckTenants(j.Issuer, j.Tenants)); err != nil {
+	if err := checkClaimHeaders(j.Headers); err != nil {
+		return err
+	}
+	if err := jwt.CheckTenants(j.Issuer, j.Tenants); err != nil {
 		return err
 	}
 
@@ -253,6 +261,25 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 		return nil, &bearerError{status: http.StatusUnauthorized, description: "the request has no token"}
 	}
 
+	claims, err := j.checkValidity(r, token)
+	if err != nil {
+		return nil, err
+	}
+
+	if !j.TrustUnverifiedEmail {
+		claims = withoutUnverifiedEmail(claims)
+	}
+	if unmetClaim := j.requiredClaims.describeUnmet(claims); unmetClaim != "" {
+		return nil, &bearerError{
+			status: http.StatusForbidden, code: "insufficient_scope", description: "the token lacks " + unmetClaim,
+		}
+	}
+	return claims, nil
+}
+
+// checkValidity checks the signature, issuer, audience and expiry of a token, and returns its claims. Its errors are
+// those of verifyToken.
+func (j *JWT) checkValidity(r *http.Request, token string) (map[string]any, error) {
 	rules := jwt.Rules{
 		Keys:     j.keys,
 		Issuer:   j.Issuer,
@@ -277,19 +304,7 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 		}
 		return nil, rejected
 	}
-	if err != nil {
-		return nil, err
-	}
-
-	if !j.TrustUnverifiedEmail {
-		claims = withoutUnverifiedEmail(claims)
-	}
-	if unmetClaim := j.requiredClaims.describeUnmet(claims); unmetClaim != "" {
-		return nil, &bearerError{
-			status: http.StatusForbidden, code: "insufficient_scope", description: "the token lacks " + unmetClaim,
-		}
-	}
-	return claims, nil
+	return claims, err
 }
 
 // reportStaleKeys records that a rejected token may be signed with a new key that could not be fetched. It returns

@@ -101,17 +101,14 @@ func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cac
 	// next.
 	const numComputed = 3
 	computedValues := e.applyTo(header, numComputed)
-	computedValues[0] = strconv.FormatInt(int64(max(0, now.Sub(e.generatedAt))/time.Second), 10)
-	computedValues[1] = cacheStatus
+	age := max(0, now.Sub(e.generatedAt))
+	computedValues[0] = strconv.FormatInt(int64(age/time.Second), 10)
 	header["Age"] = computedValues[0:1:1]
+	computedValues[1] = cacheStatus
 	appendValues(header, "Cache-Status", computedValues[1:2:2])
 
 	if e.status == http.StatusOK && (r.Header["Range"] != nil || isConditional(r.Header)) {
-		if header["Content-Type"] == nil {
-			header["Content-Type"] = nil // a nil value keeps ServeContent from guessing the type
-		}
-		modified, _ := http.ParseTime(e.header.Get("Last-Modified"))
-		http.ServeContent(w, r, "", modified, bytes.NewReader(e.body))
+		e.serveContent(w, r, header)
 		return nil
 	}
 
@@ -125,6 +122,15 @@ func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cac
 	}
 	_, err := w.Write(e.body) //nolint:gosec // it is what the upstream has returned
 	return err
+}
+
+// serveContent answers a conditional or range request. header is that of w, and already has the entry's headers.
+func (e *entry) serveContent(w http.ResponseWriter, r *http.Request, header http.Header) {
+	if _, ok := header["Content-Type"]; !ok {
+		header["Content-Type"] = nil // a nil value keeps ServeContent from guessing the type
+	}
+	modified, _ := http.ParseTime(e.header.Get("Last-Modified")) // ServeContent ignores a zero time
+	http.ServeContent(w, r, "", modified, bytes.NewReader(e.body))
 }
 
 // validatorHeaders are the request headers that ask whether the client's copy is current.

@@ -134,10 +134,11 @@ func (e *headerEdits) applyTo(header http.Header, spare int) []string {
 	for name, values := range e.header {
 		from := len(allValues)
 		allValues = append(allValues, values...)
+		copied := slices.Clip(allValues[from:]) // an append must not overwrite the next header's values
 		if hasEarlierHeaders {
-			appendValues(header, name, allValues[from:len(allValues):len(allValues)])
+			appendValues(header, name, copied)
 		} else {
-			header[name] = allValues[from:len(allValues):len(allValues)]
+			header[name] = copied // saves the lookup in appendValues
 		}
 	}
 	return allValues[:spare:spare]
