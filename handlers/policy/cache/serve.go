@@ -46,6 +46,7 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 		if c.bypassed || needsUpstream(r) || c.hitWouldSkipSiteRule(r) {
 			return next.ServeHTTP(w, r)
 		}
+		return c.serveSafe(w, r, next, state, key)
 	case http.MethodOptions, http.MethodTrace, http.MethodConnect:
 		return next.ServeHTTP(w, r)
 	case methodPurge:
@@ -56,7 +57,6 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	default:
 		return c.serveUnsafe(w, r, next, key)
 	}
-	return c.serveSafe(w, r, next, state, key)
 }
 
 // needsUpstream reports whether a GET or HEAD request has something that only the upstream can evaluate: an upgrade, a
@@ -100,33 +100,48 @@ func (c *Cache) serveSafe(
 		key:        key,
 		staleEntry: cached,
 		state:      state,
-		fwdReason:  "stale", // the parameter fwd of Cache-Status (RFC 9211)
+		fwdReason:  forwardReason(stored, cached),
 		subject:    request.IdentityOf(r).Subject,
 	}
-	if cached == nil {
-		miss.fwdReason = "uri-miss"
-		if stored != nil && len(stored.entries) > 0 {
-			miss.fwdReason = "vary-miss"
-		}
-	}
-
 	if isUncollapsible(r, cached) || (stored != nil && now.Before(stored.noCollapseUntil)) {
 		return miss.run(w, r, next)
 	}
+	return miss.runCollapsed(w, r, next, stored, earlierHeader, now)
+}
 
-	// Collapse concurrent requests into a flight: the leader is forwarded, and the others wait for its response. That
-	// response may turn out, by its Vary header, not to fit this request. The second round then joins the requests that
-	// have the same values of the varying headers.
+// forwardReason returns the parameter fwd of Cache-Status (RFC 9211) for a request that the cache cannot serve. stored
+// has the responses for its URL, and cached is the one that fits it. Both may be nil.
+func forwardReason(stored *variants, cached *entry) string {
+	switch {
+	case cached != nil:
+		return "stale"
+	case stored != nil && len(stored.entries) > 0:
+		return "vary-miss"
+	}
+	return "uri-miss"
+}
+
+// runCollapsed is like [fetch.run], but collapses concurrent requests into a flight: the leader is forwarded, and the
+// others wait for its response. stored is what the cache had for the key at the time now, and earlierHeader has the
+// response headers of earlier steps.
+func (f *fetch) runCollapsed(
+	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
+	stored *variants, earlierHeader http.Header, now time.Time,
+) error {
+	store := f.cache.store
+
+	// The leader's response may turn out, by its Vary header, not to fit this request. The second round then joins the
+	// requests that have the same values of the varying headers.
 	for range 2 {
-		flight, isLeader := c.store.joinOrStartFlight(key, stored, r.Header)
+		flight, isLeader := store.joinOrStartFlight(f.key, stored, r.Header)
 		if isLeader {
-			// Another flight may have stored the entry since the lookup above.
-			if e := c.store.find(key).match(r.Header, earlierHeader); e != nil && e.isFresh(now) {
+			// Another flight may have stored the entry since the caller's lookup.
+			if e := store.find(f.key).match(r.Header, earlierHeader); e != nil && e.isFresh(now) {
 				flight.complete(e, cacheHit)
-				return serveEntry(state, e, w, r, now, cacheHit)
+				return serveEntry(f.state, e, w, r, now, cacheHit)
 			}
-			miss.flight = flight
-			return miss.run(w, r, next)
+			f.flight = flight
+			return f.run(w, r, next)
 		}
 
 		select {
@@ -139,11 +154,11 @@ func (c *Cache) serveSafe(
 			break
 		}
 		if flight.entry.matches(r.Header, earlierHeader) {
-			return serveEntry(state, flight.entry, w, r, clock.Now(), flight.result)
+			return serveEntry(f.state, flight.entry, w, r, clock.Now(), flight.result)
 		}
-		stored = c.store.find(key)
+		stored = store.find(f.key)
 	}
-	return miss.run(w, r, next)
+	return f.run(w, r, next)
 }
 
 // isUncollapsible reports whether the response to a request is unlikely to serve other clients, so that they should not
@@ -218,11 +233,12 @@ func (c *Cache) revalidateInBackground(
 
 		// Clients get an error only once the entry is too old. Until then, the event that is recorded here is the only
 		// sign of a failure.
-		_ = refresh.run(w, revalidation, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+		nextWithEvent := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			err := next.ServeHTTP(w, r)
 			c.events.RecordAttempt(ctx, eventSubject, revalidationProblem(refresh.status, err))
 			return err
-		}))
+		})
+		_ = refresh.run(w, revalidation, nextWithEvent)
 	}()
 }
 

@@ -108,28 +108,35 @@ func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Boo
 			return nil, otter.CancelOp
 		}
 
-		next := &variants{revision: k.revision, entries: []*entry{e}}
+		var older []*entry
+		if current != nil && current.revision == k.revision {
+			older = current.entries
+		}
+		next := &variants{revision: k.revision, entries: s.prependEntry(e, older, replaced)}
 		if !e.isFresh(now) { // the upstream wants every request revalidated
 			next.noCollapseUntil = now.Add(noCollapseDuration)
 		}
-
-		if current != nil && current.revision == k.revision {
-			// The responses of a slot are evicted together, so the oldest are dropped here to stay within half of the
-			// store.
-			room := s.maxBytes/2 - e.weight()
-			for _, old := range current.entries {
-				if old == replaced || old.sameVariant(e) {
-					continue
-				}
-				room -= old.weight()
-				if room < 0 || len(next.entries) == maxVariants {
-					break
-				}
-				next.entries = append(next.entries, old)
-			}
-		}
 		return next, otter.WriteOp
 	})
+}
+
+// prependEntry returns a new list with e and the older entries, except replaced and those for the same requests as e.
+// The entries of a slot are evicted together, so it also drops the oldest to stay within half of the store, and within
+// maxVariants.
+func (s *cacheStore) prependEntry(e *entry, older []*entry, replaced *entry) []*entry {
+	entries := []*entry{e}
+	room := s.maxBytes/2 - e.weight()
+	for _, old := range older {
+		if old == replaced || old.sameVariant(e) {
+			continue
+		}
+		room -= old.weight()
+		if room < 0 || len(entries) == maxVariants {
+			break
+		}
+		entries = append(entries, old)
+	}
+	return entries
 }
 
 // pauseCollapsing lets the requests for a key go to the upstream without waiting for each other, for

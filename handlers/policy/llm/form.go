@@ -16,13 +16,9 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 	textBytes := 0
 
 	for {
-		var value []byte
-		part, err := parts.NextRawPart()
+		part, value, err := readPart(parts)
 		if err == io.EOF { //nolint:errorlint // a wrapped one means that the form is truncated
 			break
-		}
-		if err == nil {
-			value, err = io.ReadAll(part)
 		}
 		if err != nil {
 			return nil, badRequest("The request body is not valid multipart/form-data.")
@@ -49,4 +45,14 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 	c.tokenReservation = c.tokensToReserve(0, 0) // a form has no options that limit the output
 	c.originalBody.Store(&body)
 	return c, nil
+}
+
+// readPart returns the next part of a form with its content, or [io.EOF] after the last one.
+func readPart(parts *multipart.Reader) (*multipart.Part, []byte, error) {
+	part, err := parts.NextRawPart()
+	if err != nil {
+		return nil, nil, err
+	}
+	value, err := io.ReadAll(part)
+	return part, value, err
 }

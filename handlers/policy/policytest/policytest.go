@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -37,9 +38,8 @@ func Load(t testing.TB, name, options string, secrets Secrets) (policy.Handler, 
 		t.Fatalf("the policy %q is not registered", name)
 	}
 
-	handler, _, err := spec.Decode(
-		&policy.Env{Secrets: secrets, Limiter: ratelimit.New(), Values: new(sync.Map)}, []byte(options),
-	)
+	env := &policy.Env{Secrets: secrets, Limiter: ratelimit.New(), Values: new(sync.Map)}
+	handler, _, err := spec.Decode(env, []byte(options))
 	if err != nil {
 		return nil, err
 	}
@@ -54,17 +54,24 @@ func Load(t testing.TB, name, options string, secrets Secrets) (policy.Handler, 
 		}
 	})
 
-	if provisioner, ok := handler.(caddy.Provisioner); ok {
-		err = provisioner.Provision(ctx)
-	}
-	if validator, ok := handler.(caddy.Validator); ok && err == nil {
-		err = validator.Validate()
-	}
-
+	err = provisionAndValidate(ctx, handler)
 	if option, ok := err.(*resource.FieldError); ok { //nolint:errorlint // a wrapped one is not about an option
 		err = policy.OptionError(name+"."+option.Field, "%s", option.Problem)
 	}
 	return handler, err
+}
+
+// provisionAndValidate calls those of Provision and Validate that a handler has, as Caddy would.
+func provisionAndValidate(ctx caddy.Context, handler policy.Handler) error {
+	if provisioner, ok := handler.(caddy.Provisioner); ok {
+		if err := provisioner.Provision(ctx); err != nil {
+			return err
+		}
+	}
+	if validator, ok := handler.(caddy.Validator); ok {
+		return validator.Validate()
+	}
+	return nil
 }
 
 // Result is the outcome of a request.
@@ -92,21 +99,21 @@ func Serve(r *http.Request, handlers ...policy.Handler) Result {
 	state.Namespace = resource.DefaultNamespace
 	state.Stats = new(gateway.RouteStats)
 
-	// chainFrom returns a handler that runs handlers[i:], and then the upstream.
-	var chainFrom func(i int) caddyhttp.HandlerFunc
-	chainFrom = func(i int) caddyhttp.HandlerFunc {
-		return func(w http.ResponseWriter, r *http.Request) error {
-			if i < len(handlers) {
-				state.StepID = strconv.Itoa(i)
-				return handlers[i].ServeHTTP(w, r, chainFrom(i+1))
-			}
-			result.Upstream = r
-			w.WriteHeader(http.StatusOK)
-			return nil
+	// Build the chain from its end, the upstream.
+	chain := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+		result.Upstream = r
+		w.WriteHeader(http.StatusOK)
+		return nil
+	})
+	for i, handler := range slices.Backward(handlers) {
+		next := chain
+		chain = func(w http.ResponseWriter, r *http.Request) error {
+			state.StepID = strconv.Itoa(i)
+			return handler.ServeHTTP(w, r, next)
 		}
 	}
 
-	if err := chainFrom(0)(result.ResponseRecorder, r); err != nil {
+	if err := chain(result.ResponseRecorder, r); err != nil {
 		result.Reason = request.PlainMessage(err)
 		result.WriteHeader(request.StatusOf(err))
 	}

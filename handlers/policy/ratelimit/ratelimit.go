@@ -105,8 +105,9 @@ const policyName = "rate-limit"
 // Spec describes the policy rate-limit.
 func Spec() policy.Spec {
 	return policy.Spec{
-		Name: policyName, Example: "rate-limit: { limit: 100, window: 1m, plans: { gold: 1000 } }",
-		New: func(env *policy.Env) policy.Handler { return &RateLimit{env: env} },
+		Name:    policyName,
+		Example: "rate-limit: { limit: 100, window: 1m, plans: { gold: 1000 } }",
+		New:     func(env *policy.Env) policy.Handler { return &RateLimit{env: env} },
 		Traits: policy.Traits{
 			Phase: policy.PhaseLimit, Guard: policy.NoGuard, KeepsRequest: true, CacheSafe: true, Rehearsal: policy.Run,
 		},
@@ -162,24 +163,38 @@ func (l *RateLimit) validateAndDerive() (err error) {
 }
 
 // prepareWindow validates the options window, timezone and burst, and sets windowText and calendar.
-func (l *RateLimit) prepareWindow() (err error) {
+func (l *RateLimit) prepareWindow() error {
 	if invalid, ok := errors.AsType[*resource.FieldError](l.windowErr); ok {
 		return policy.OptionError("window", "%s; the calendar periods are day, week and month", invalid.Problem)
 	}
 
 	window := time.Duration(l.Window)
 	l.windowText = cmp.Or(l.Period, window.String())
-	switch {
-	case l.Period != "" && !ratelimit.IsCalendarPeriod(l.Period):
+	if l.Period != "" {
+		return l.prepareCalendar()
+	}
+	return l.checkSlidingWindow(window)
+}
+
+// prepareCalendar validates the options of a calendar period, and sets l.calendar.
+func (l *RateLimit) prepareCalendar() (err error) {
+	if !ratelimit.IsCalendarPeriod(l.Period) {
 		return policy.OptionError(
 			"window", "must be a duration such as 1h, or day, week or month, not %.100q", l.Period,
 		)
-	case l.Period != "" && l.Burst != 0:
+	}
+	if l.Burst != 0 {
 		return policy.OptionError("burst", "needs a sliding window: add a second rate-limit with a window such as 1s")
-	case l.Period != "":
-		if l.calendar, err = ratelimit.LoadCalendar(l.Period, l.Timezone); err != nil {
-			return policy.OptionError("timezone", "%s", err)
-		}
+	}
+	if l.calendar, err = ratelimit.LoadCalendar(l.Period, l.Timezone); err != nil {
+		return policy.OptionError("timezone", "%s", err)
+	}
+	return nil
+}
+
+// checkSlidingWindow validates the options of a sliding window.
+func (l *RateLimit) checkSlidingWindow(window time.Duration) error {
+	switch {
 	case window == 0:
 		return errors.New("window is required, such as 1m")
 	case window > 0 && window < ratelimit.MinWindow:
@@ -216,8 +231,13 @@ func (l *RateLimit) prepareKey() error {
 		l.counterID = fmt.Sprint(l.counterID, l.Limit, l.Burst, l.Plans)
 	}
 
-	// Users and addresses have their own pools of counters. If By has no placeholders, there is only one counter, which
-	// goes with those of users. Any other By keeps the default pool.
+	l.choosePool()
+	return nil
+}
+
+// choosePool sets l.pool. Users and addresses have their own pools of counters. If By has no placeholders, there is
+// only one counter, which goes with those of users. Any other By keeps the default pool.
+func (l *RateLimit) choosePool() {
 	isInBy := func(name string) bool { return strings.Contains(l.By, "{"+name+"}") }
 	switch {
 	case !policyinfo.Placeholder.MatchString(l.By), strings.Contains(l.By, "{http.auth.user."):
@@ -225,7 +245,6 @@ func (l *RateLimit) prepareKey() error {
 	case slices.ContainsFunc(addressPlaceholders, isInBy):
 		l.pool = ratelimit.AddressPool
 	}
-	return nil
 }
 
 // newRule validates a limit, and returns its rule with the values for the RateLimit headers. field is the option's name
