@@ -75,7 +75,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	key := cacheKey{revision: state.RouteRevision}
 	key.target = targetOf(r, state.Namespace)
 	key.clientPath = key.path
-	key.routedHost = strings.ToLower(r.Host)
+	key.routedHost = key.host
 	key.route = state.Route
 	key.step = state.StepID
 	key.user = userOf(r, state)
