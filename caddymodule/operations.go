@@ -43,46 +43,17 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 		return []adminext.Member{o.selfMember(err.Error())}, nil
 	}
 
-	// Without a leader, every member fails the leader check. The cluster status reports that once, so the check is
-	// omitted from each member's FailedChecks below.
 	leaderless := !slices.ContainsFunc(raftMembers, func(m raftstorage.Member) bool { return m.Leader })
-
 	self := o.selfMember("it is not a member") // the problem is shown only if Raft does not list this node
+
 	members := make([]adminext.Member, 0, len(raftMembers)+1)
 	for _, m := range raftMembers {
-		member := adminext.Member{
-			ID:          m.ID,
-			Name:        m.Name,
-			Address:     m.Address,
-			Role:        string(m.Role),
-			Leader:      m.Leader,
-			Self:        m.Self,
-			Reachable:   m.Reachable,
-			Exiting:     m.Exiting,
-			Version:     m.Version,
-			Applied:     m.Applied,
-			Lag:         m.Lag,
-			Hash:        m.Hash,
-			LastContact: m.LastContact,
-			Storage:     m.Storage,
-			Problem:     m.Problem,
-			Apart:       m.Apart, // why it has no leader although its peers are running
-			ClusterID:   m.Cluster,
+		check := selfChecks[m.ID]
+		if leaderless { // every member then fails this check, and the cluster status reports that once
+			check.Failed = slices.DeleteFunc(check.Failed, func(name string) bool { return name == adminapi.CheckLeader })
 		}
 
-		member.FailedChecks = slices.DeleteFunc(selfChecks[m.ID].Failed, func(check string) bool {
-			return leaderless && check == adminapi.CheckLeader
-		})
-		// A failed self-check is more important than the note that a node is a spare, which waits to become a voter.
-		if len(member.FailedChecks) > 0 && (m.Problem == "" || adminapi.IsSpareProblem(m.Problem)) {
-			member.Problem = adminapi.DescribeFailedChecks(member.FailedChecks)
-		}
-		// The least serious problem is that the member's Caddyfile has a cluster block without the option "join". It is
-		// shown only if there is no other, including a storage failure.
-		if member.Problem == "" && m.Storage == "ok" && selfChecks[m.ID].WithoutJoin {
-			member.Problem = adminapi.ProblemWithoutJoin
-		}
-
+		member := describeMember(m, check)
 		if m.Self {
 			member.Name = cmp.Or(m.Name, self.Name)
 			member.Version = cmp.Or(m.Version, self.Version)
@@ -94,6 +65,41 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 		members = append(members, self)
 	}
 	return members, nil
+}
+
+// describeMember combines what Raft knows about a member with the member's self-check. Of several problems, it reports
+// the most serious.
+func describeMember(m raftstorage.Member, check node.PeerCheck) adminext.Member {
+	problem := m.Problem
+	// A failed self-check is more important than the note that a node is a spare, which waits to become a voter.
+	if len(check.Failed) > 0 && (problem == "" || adminapi.IsSpareProblem(problem)) {
+		problem = adminapi.DescribeFailedChecks(check.Failed)
+	}
+	// The least serious problem is that the member's Caddyfile has a cluster block without the option "join".
+	if problem == "" && m.Storage == "ok" && check.WithoutJoin {
+		problem = adminapi.ProblemWithoutJoin
+	}
+
+	return adminext.Member{
+		ID:           m.ID,
+		Name:         m.Name,
+		Address:      m.Address,
+		Role:         string(m.Role),
+		Leader:       m.Leader,
+		Self:         m.Self,
+		Reachable:    m.Reachable,
+		Exiting:      m.Exiting,
+		Version:      m.Version,
+		Applied:      m.Applied,
+		Lag:          m.Lag,
+		Hash:         m.Hash,
+		LastContact:  m.LastContact,
+		Storage:      m.Storage,
+		Problem:      problem,
+		FailedChecks: check.Failed,
+		Apart:        m.Apart, // why it has no leader although its peers are running
+		ClusterID:    m.Cluster,
+	}
 }
 
 const noSecretMessage = "this node has no cluster secret, so no node can join it; generate one with dgate-cli cluster token " +

@@ -91,27 +91,35 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 		return false, fmt.Errorf("read the store: %w", err)
 	}
 
-	runCtx, cancel := context.WithCancel(context.Background()) // lasts until the node is closed
 	n.started = true
-	n.stopBackground = cancel
-
-	n.startLimits(runCtx, keepSavingRateLimits) // must run before any change is applied to the routing table
-	n.startStats(runCtx)
-	go n.followStore(runCtx, follower)
-	n.background.Go(func() { n.Keys.Watch(runCtx, n.onDataKeysUnlocked) })
-	n.background.Go(func() { followCachePurges(runCtx) })
-	n.startSchedules(runCtx)
-	n.background.Go(func() { n.Backups.Run(runCtx) })
-	n.background.Go(func() { n.followCandidates(runCtx) })
-	go n.emitChanges(runCtx, n.Store.DB().Subscribe(n.Gateway.Table().Index))
-	n.Certs.Start(runCtx)
+	n.startBackground(follower, keepSavingRateLimits, followCachePurges)
 
 	close(n.Ready)
 	n.Storage.serveOtherProcesses()
-	n.logger().Info(
-		"serving stored resources", zap.String("data", n.dataLocation.String()), zap.Uint64("index", n.Gateway.Table().Index),
+	n.logger().Info("serving stored resources",
+		zap.String("data", n.dataLocation.String()),
+		zap.Uint64("index", n.Gateway.Table().Index),
 	)
 	return true, nil
+}
+
+// startBackground starts the work that runs until [Node.close] stops it. n.mu must be held.
+func (n *Node) startBackground(
+	follower *gateway.Follower, keepSavingRateLimits, followCachePurges func(context.Context),
+) {
+	ctx, cancel := context.WithCancel(context.Background())
+	n.stopBackground = cancel
+
+	n.startLimits(ctx, keepSavingRateLimits) // must run before any change is applied to the routing table
+	n.startStats(ctx)
+	go n.followStore(ctx, follower)
+	n.background.Go(func() { n.Keys.Watch(ctx, n.onDataKeysUnlocked) })
+	n.background.Go(func() { followCachePurges(ctx) })
+	n.startSchedules(ctx)
+	n.background.Go(func() { n.Backups.Run(ctx) })
+	n.background.Go(func() { n.followCandidates(ctx) })
+	go n.emitChanges(ctx, n.Store.DB().Subscribe(n.Gateway.Table().Index))
+	n.Certs.Start(ctx)
 }
 
 // followStore keeps the gateway's table up to date until the node is closed.

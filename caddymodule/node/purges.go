@@ -40,8 +40,10 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 			return err
 		}
 		recent = append(recent, purge{ID: rand.Text(), By: n.processID, What: what})
-		// Keep only the newest maxPurges.
-		data, err := json.Marshal(recent[max(0, len(recent)-maxPurges):])
+		if len(recent) > maxPurges {
+			recent = recent[len(recent)-maxPurges:]
+		}
+		data, err := json.Marshal(recent)
 		if err != nil {
 			return err
 		}
@@ -72,33 +74,40 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	db := n.Store.DB()
 	subscription := db.Subscribe(db.AppliedIndex())
 	recent, _, err := n.loadPurges()
-	lastHandledID := ""
-	if len(recent) > 0 {
-		lastHandledID = recent[len(recent)-1].ID
+	if err != nil {
+		return nil, err
 	}
 
-	return func(ctx context.Context) {
-		for {
-			changes, missed, err := subscription.Next(ctx)
-			if err != nil {
-				return
-			}
-			touchesPurges := func(c state.Change) bool { return slices.Contains(c.Keys, purgesKey()) }
-			if !missed && !slices.ContainsFunc(changes, touchesPurges) {
-				continue
-			}
+	handledID := ""
+	if len(recent) > 0 {
+		handledID = recent[len(recent)-1].ID
+	}
+	return func(ctx context.Context) { n.followPurges(ctx, subscription, handledID) }, nil
+}
 
-			recent, _, err := n.loadPurges()
-			if err != nil {
-				n.logger().Error(
-					"failed to read the store; cache purges from other nodes are no longer applied", zap.Error(err),
-					event.TaskStateField("cache purges"), // marks this task as failing in the node's events
-				)
-				return
-			}
-			lastHandledID = n.applyPurgesSince(recent, lastHandledID)
+// followPurges applies the purges that other nodes store after the one with handledID. It returns when ctx or the
+// subscription ends, or if the store cannot be read.
+func (n *Node) followPurges(ctx context.Context, subscription *state.Subscription, handledID string) {
+	touchesPurges := func(c state.Change) bool { return slices.Contains(c.Keys, purgesKey()) }
+	for {
+		changes, missed, err := subscription.Next(ctx)
+		if err != nil {
+			return
 		}
-	}, err
+		if !missed && !slices.ContainsFunc(changes, touchesPurges) {
+			continue
+		}
+
+		recent, _, err := n.loadPurges()
+		if err != nil {
+			n.logger().Error("failed to read the store; cache purges from other nodes are no longer applied",
+				zap.Error(err),
+				event.TaskStateField("cache purges"), // marks this task as failing in the node's events
+			)
+			return
+		}
+		handledID = n.applyPurgesSince(recent, handledID)
+	}
 }
 
 // applyPurgesSince applies the cache purges that this node has not seen, and returns the ID of the newest purge. recent
@@ -110,18 +119,27 @@ func (n *Node) applyPurgesSince(recent []purge, handledID string) string {
 	}
 
 	applyPurge := n.settings.Load().Purge
-	// firstUnseen is 0 if handledID is not in the list: either its purge has been dropped from the list, or no purge
-	// has been handled yet. In the second case, purges can have been dropped only if the list is full.
-	firstUnseen := slices.IndexFunc(recent, func(p purge) bool { return p.ID == handledID }) + 1
-	mayHaveMissedSome := firstUnseen == 0 && (handledID != "" || len(recent) == maxPurges)
-	if mayHaveMissedSome {
+	newestID := recent[len(recent)-1].ID
+
+	unseen, complete := purgesAfter(recent, handledID)
+	if !complete {
 		applyPurge(nil) // nil clears the whole cache
-	} else {
-		for _, p := range recent[firstUnseen:] {
-			if p.By != n.processID {
-				applyPurge(p.What)
-			}
+		return newestID
+	}
+	for _, p := range unseen {
+		if p.By != n.processID {
+			applyPurge(p.What)
 		}
 	}
-	return recent[len(recent)-1].ID
+	return newestID
+}
+
+// purgesAfter returns the purges in recent that follow the one with the given ID, which is empty if none has been
+// handled yet. complete is false if others may have been dropped from the list.
+func purgesAfter(recent []purge, id string) (unseen []purge, complete bool) {
+	if i := slices.IndexFunc(recent, func(p purge) bool { return p.ID == id }); i >= 0 {
+		return recent[i+1:], true
+	}
+	isFull := len(recent) == maxPurges
+	return recent, id == "" && !isFull
 }

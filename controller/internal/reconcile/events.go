@@ -31,29 +31,33 @@ type event struct {
 func (w *eventWriter) publish(outcome dgate.Outcome) {
 	lastSent := w.sentAt
 	w.sentAt = map[event]time.Time{}
-	send := func(ref object.Ref, reason string, messages ...string) {
-		for _, message := range messages {
-			obj := w.objects.Get(ref)
-			if obj == nil {
-				return
-			}
-			e := event{object: obj.GetUID(), message: message}
-			// The time is carried over, so that only problems that still exist are remembered.
-			w.sentAt[e] = lastSent[e]
-			if time.Since(lastSent[e]) >= eventInterval {
-				w.sentAt[e] = time.Now()
-				w.recorder.Event(obj, corev1.EventTypeWarning, reason, truncateMessage(message))
-			}
-		}
-	}
 
 	for ref, status := range outcome.Statuses {
-		send(ref, "Warning", status.Warnings...)
+		w.send(lastSent, ref, "Warning", status.Warnings...)
 		if ref.Kind == "Ingress" {
-			send(ref, "Rejected", status.Problems()...)
+			w.send(lastSent, ref, "Rejected", status.Problems()...)
 		}
 	}
 	for _, warning := range outcome.Warnings {
-		send(warning.Object, "Warning", warning.Message)
+		w.send(lastSent, warning.Object, "Warning", warning.Message)
+	}
+}
+
+// send records an event for each message, unless lastSent shows one within eventInterval. Either way, it notes in
+// w.sentAt when the message was last sent. It does nothing if the object no longer exists.
+func (w *eventWriter) send(lastSent map[event]time.Time, ref object.Ref, reason string, messages ...string) {
+	for _, message := range messages {
+		obj := w.objects.Get(ref)
+		if obj == nil {
+			return
+		}
+
+		e := event{object: obj.GetUID(), message: message}
+		if time.Since(lastSent[e]) < eventInterval {
+			w.sentAt[e] = lastSent[e]
+			continue
+		}
+		w.sentAt[e] = time.Now()
+		w.recorder.Event(obj, corev1.EventTypeWarning, reason, truncateMessage(message))
 	}
 }

@@ -38,6 +38,7 @@ func (b Backend) Addresses(endpointSlices []*discoveryv1.EndpointSlice) []string
 	// family, and terminating. Only one group is used, because a pod of a dual-stack Service is in the slices of both
 	// families.
 	var primary, secondary, terminating []string
+	primaryFamily := cmp.Or(string(b.family), "IPv4")
 	for _, slice := range endpointSlices {
 		port := strconv.Itoa(int(b.portIn(slice)))
 		for _, endpoint := range slice.Endpoints {
@@ -48,8 +49,9 @@ func (b Backend) Addresses(endpointSlices []*discoveryv1.EndpointSlice) []string
 				continue
 			}
 
-			switch ready := ptr.Deref(endpoint.Conditions.Ready, true); {
-			case ready && string(slice.AddressType) == cmp.Or(string(b.family), "IPv4"):
+			ready := ptr.Deref(endpoint.Conditions.Ready, true)
+			switch {
+			case ready && string(slice.AddressType) == primaryFamily:
 				primary = append(primary, address)
 			case ready:
 				secondary = append(secondary, address)
@@ -156,22 +158,9 @@ type backendUse struct {
 func (g *gateway) newService(service *corev1.Service, use backendUse, settings forwarding) ([]*Resource, *problem) {
 	port := use.port
 	name := service.Namespace + "." + service.Name + "." + strconv.Itoa(int(port.Port))
-	backend := Backend{
-		Service:      object.RefOf("Service", service),
-		PortName:     port.Name,
-		targetPort:   port.TargetPort.IntVal,
-		isOnlyPort:   len(service.Spec.Ports) == 1,
-		instanceList: ShortenName(NamespacePrefix+name, maxNameLength),
-	}
-	if families := service.Spec.IPFamilies; len(families) > 0 {
-		backend.family = families[0]
-	}
+	backend := newBackend(service, port, name)
+	protocol := settings.protocolFor(port)
 
-	protocol := strings.TrimPrefix(strings.ToLower(stringOr(port.AppProtocol, "")), "kubernetes.io/")
-	if settings.protocol != "" {
-		// The final S of HTTPS and GRPCS only selects TLS, which is handled below.
-		protocol = strings.ToLower(strings.TrimSuffix(settings.protocol, "S"))
-	}
 	body := serviceBody{
 		Instances:        backend.instanceList,
 		Retries:          1,
@@ -187,41 +176,28 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, settings f
 		body.Proxy.LoadBalancing = fields{"selection_policy": fields{"policy": "cookie", "name": settings.cookie}}
 	}
 
+	tlsPolicy, invalid := g.backendTLSFor(service, port.Name)
+	if invalid != nil {
+		return nil, invalid
+	}
+
 	var dependencies []*Resource
 	scheme := "http"
-	switch tlsSettings, invalid := g.backendTLSFor(service, port.Name); {
-	case invalid != nil:
-		return nil, invalid
-	case tlsSettings != nil && g.clientCertificateProblem != nil:
-		return nil, g.clientCertificateProblem.withPlace(g.Ref.String()).withReason("UnsupportedValue")
-	case tlsSettings != nil: // a BackendTLSPolicy applies
+	switch {
+	case tlsPolicy != nil:
 		scheme = "https"
-		body.SubjectAltNames = tlsSettings.altNames
-		body.Proxy.Transport = fields{"protocol": "http", "tls": tlsSettings.transport}
-		if secret := g.clientCertificate; secret != nil {
-			dependencies = append(dependencies, secret)
-			body.ClientCertificate = secret.Name
+		if dependencies, invalid = g.applyBackendTLS(&body, tlsPolicy); invalid != nil {
+			return nil, invalid
 		}
 	case strings.HasSuffix(settings.protocol, "S"): // HTTPS or GRPCS
 		scheme = "https"
 		body.TLSSkipVerify = true // as in ingress-nginx
 	case protocol == "https" || protocol == "wss":
 		return nil, problemf(
-			"UnsupportedProtocol",
-			"%s speaks %s, which needs a BackendTLSPolicy",
-			backend.Service,
-			protocol,
+			"UnsupportedProtocol", "%s speaks %s, which needs a BackendTLSPolicy", backend.Service, protocol,
 		)
 	}
-
-	host := service.Name + "." + service.Namespace + ".svc"
-	// An external name is resolved by DNS, so it has no list of instances.
-	if service.Spec.Type == corev1.ServiceTypeExternalName {
-		host = service.Spec.ExternalName
-		body.Instances = ""
-		backend.instanceList = ""
-	}
-	body.URLs = []string{scheme + "://" + net.JoinHostPort(host, fmt.Sprint(port.Port))}
+	body.URLs = []string{scheme + "://" + net.JoinHostPort(dnsNameOf(service), fmt.Sprint(port.Port))}
 
 	// Rules can use one backend with different settings, so the settings are part of the name.
 	data := encode(body)
@@ -229,6 +205,57 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, settings f
 	resource := newResource(g.Namespace, key, backend.Service, data)
 	resource.backend = backend
 	return append(dependencies, resource), g.earlierRejection(resource)
+}
+
+// newBackend describes a port of a Service. Its list of instances is named after name. A Service of the type
+// ExternalName is resolved by DNS, so it has no such list.
+func newBackend(service *corev1.Service, port *corev1.ServicePort, name string) Backend {
+	backend := Backend{
+		Service:    object.RefOf("Service", service),
+		PortName:   port.Name,
+		targetPort: port.TargetPort.IntVal,
+		isOnlyPort: len(service.Spec.Ports) == 1,
+	}
+	if service.Spec.Type != corev1.ServiceTypeExternalName {
+		backend.instanceList = ShortenName(NamespacePrefix+name, maxNameLength)
+	}
+	if families := service.Spec.IPFamilies; len(families) > 0 {
+		backend.family = families[0]
+	}
+	return backend
+}
+
+// dnsNameOf returns the host name by which a Service is reached.
+func dnsNameOf(service *corev1.Service) string {
+	if service.Spec.Type == corev1.ServiceTypeExternalName {
+		return service.Spec.ExternalName
+	}
+	return service.Name + "." + service.Namespace + ".svc"
+}
+
+// protocolFor returns the protocol for a port in lower case: f.protocol without the final S that selects TLS, or else
+// the port's appProtocol.
+func (f forwarding) protocolFor(port *corev1.ServicePort) string {
+	if f.protocol != "" {
+		return strings.ToLower(strings.TrimSuffix(f.protocol, "S"))
+	}
+	return strings.TrimPrefix(strings.ToLower(stringOr(port.AppProtocol, "")), "kubernetes.io/")
+}
+
+// applyBackendTLS adds the settings of a BackendTLSPolicy and the Gateway's client certificate, if any, to body. It
+// returns the resources that body then refers to, or a problem if the client certificate is unusable.
+func (g *gateway) applyBackendTLS(body *serviceBody, policy *backendTLS) ([]*Resource, *problem) {
+	if g.clientCertificateProblem != nil {
+		return nil, g.clientCertificateProblem.withPlace(g.Ref.String()).withReason("UnsupportedValue")
+	}
+
+	body.SubjectAltNames = policy.altNames
+	body.Proxy.Transport = fields{"protocol": "http", "tls": policy.transport}
+	if g.clientCertificate == nil {
+		return nil, nil
+	}
+	body.ClientCertificate = g.clientCertificate.Name
+	return []*Resource{g.clientCertificate}, nil
 }
 
 // findPort resolves a backend reference of the object from to a Service and one of its TCP ports.
