@@ -163,15 +163,8 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 
-	for name := range o.Params {
-		if slices.Contains(reservedParams, name) {
-			return fmt.Errorf("params: %s is reserved for this policy", name)
-		}
-	}
-	for _, name := range o.Hints {
-		if name != paramMaxAge && name != paramACRValues {
-			return fmt.Errorf("hints: %q must be max_age or acr_values; no other parameter is enforced", name)
-		}
+	if err := o.checkParams(); err != nil {
+		return err
 	}
 	o.assurance = assuranceOf(o.Params, o.Hints)
 
@@ -181,12 +174,8 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	if err := o.provisionPaths(); err != nil {
 		return err
 	}
-
-	if o.Cookie == "" {
-		o.Cookie = defaultCookieName(o.Issuer, o.ClientID)
-	}
-	if err := (&http.Cookie{Name: o.Cookie}).Valid(); err != nil {
-		return fmt.Errorf("cookie: %q is not a valid cookie name", o.Cookie)
+	if err := o.provisionCookie(); err != nil {
+		return err
 	}
 
 	sharedIssuer, err := o.issuerRef.acquire(o.env, issuerKey{issuer: o.Issuer, clientID: o.ClientID, ca: o.CA})
@@ -197,6 +186,32 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	o.provider = sharedIssuer.provider
 	o.provider.logger.Store(ctx.Logger())
 	o.provider.events.Store(request.NewEventReporter(ctx, o.env.Site, o.env.Values))
+	return nil
+}
+
+// checkParams validates Params and Hints.
+func (o *OIDC) checkParams() error {
+	for name := range o.Params {
+		if slices.Contains(reservedParams, name) {
+			return fmt.Errorf("params: %s is reserved for this policy", name)
+		}
+	}
+	for _, name := range o.Hints {
+		if name != paramMaxAge && name != paramACRValues {
+			return fmt.Errorf("hints: %q must be max_age or acr_values; no other parameter is enforced", name)
+		}
+	}
+	return nil
+}
+
+// provisionCookie fills in the default of Cookie, and validates it.
+func (o *OIDC) provisionCookie() error {
+	if o.Cookie == "" {
+		o.Cookie = defaultCookieName(o.Issuer, o.ClientID)
+	}
+	if err := (&http.Cookie{Name: o.Cookie}).Valid(); err != nil {
+		return fmt.Errorf("cookie: %q is not a valid cookie name", o.Cookie)
+	}
 	return nil
 }
 
@@ -220,18 +235,22 @@ func (o *OIDC) provisionPaths() error {
 // provisionSecret checks that the client secret is given in the right way: by value in a Caddyfile site, and by name in
 // a stored resource. On a site, it also replaces the placeholders in ClientSecret.
 func (o *OIDC) provisionSecret(ctx caddy.Context) (err error) {
-	switch {
-	case !o.env.Site && o.ClientSecret != "":
-		return errors.New(
-			"client_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
-		)
-	case !o.env.Site && o.Secret == "":
-		return errors.New("secret is required, the name of a DGate secret that has the client secret")
-	case !o.env.Site:
+	if !o.env.Site {
+		if o.ClientSecret != "" {
+			return errors.New(
+				"client_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
+			)
+		}
+		if o.Secret == "" {
+			return errors.New("secret is required, the name of a DGate secret that has the client secret")
+		}
 		return nil
-	case o.Secret != "":
+	}
+
+	if o.Secret != "" {
 		return errors.New("secret is for resources: on a site, use client_secret, such as {env.CLIENT_SECRET}")
-	case o.ClientSecret == "":
+	}
+	if o.ClientSecret == "" {
 		return errors.New("client_secret is required, such as {env.CLIENT_SECRET}")
 	}
 

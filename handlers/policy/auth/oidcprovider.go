@@ -203,14 +203,15 @@ func (p *provider) newSession(
 	s = &session{Refresh: token.RefreshToken, Renew: renewAt, End: token.Expiry}
 	s.IDToken, _ = token.Extra("id_token").(string)
 
-	if s.IDToken != "" {
-		idToken, err = meta.Verifier(&oidc.Config{
-			ClientID: config.ClientID, SkipIssuerCheck: meta.isMultiTenant(),
-		}).Verify(p.clientContext(ctx), s.IDToken)
-		if err == nil && meta.isMultiTenant() { // the library knows neither the issuers nor the keys of tenants
-			rules := jwt.Rules{Keys: p.keys, Issuer: p.issuer, Tenants: tenants, Leeway: jwt.Leeway}
-			_, err = rules.Verify(ctx, s.IDToken)
-		}
+	if s.IDToken == "" {
+		return s, nil, nil
+	}
+
+	verifier := meta.Verifier(&oidc.Config{ClientID: config.ClientID, SkipIssuerCheck: meta.isMultiTenant()})
+	idToken, err = verifier.Verify(p.clientContext(ctx), s.IDToken)
+	if err == nil && meta.isMultiTenant() { // the library knows neither the issuers nor the keys of tenants
+		rules := jwt.Rules{Keys: p.keys, Issuer: p.issuer, Tenants: tenants, Leeway: jwt.Leeway}
+		_, err = rules.Verify(ctx, s.IDToken)
 	}
 	return s, idToken, err
 }
@@ -238,24 +239,29 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 
 	// Ask the provider if the session's time to renew has passed, but at most once in the retry interval.
 	if time.Now().After(shared.session.Renew) && time.Since(shared.lastAttempt) >= jwt.RetryInterval {
-		next, err := p.redeemRefreshToken(context.WithoutCancel(ctx), config, shared.session)
-		// invalid_grant is the normal end of one user's session, and says nothing about the provider.
-		if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); !ok || rejected.ErrorCode != "invalid_grant" {
-			p.reportAttempt(ctx, "OIDC refresh", err)
-		}
-
-		shared.lastAttempt = time.Now()
-		shared.lastErr = err
-		if next != nil {
-			shared.session = next
-			p.renewals.Add(next.refreshHash(), shared)
-		}
+		p.attemptRenewal(ctx, config, shared)
 	}
 
 	if shared.lastErr != nil && time.Now().After(shared.session.End) {
 		return nil, shared.lastErr
 	}
 	return shared.session, nil
+}
+
+// attemptRenewal makes one token request, and stores its result in shared. The caller holds shared.mu.
+func (p *provider) attemptRenewal(ctx context.Context, config *oauth2.Config, shared *renewal) {
+	next, err := p.redeemRefreshToken(context.WithoutCancel(ctx), config, shared.session)
+	// invalid_grant is the normal end of one user's session, and says nothing about the provider.
+	if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); !ok || rejected.ErrorCode != "invalid_grant" {
+		p.reportAttempt(ctx, "OIDC refresh", err)
+	}
+
+	shared.lastAttempt = time.Now()
+	shared.lastErr = err
+	if next != nil {
+		shared.session = next
+		p.renewals.Add(next.refreshHash(), shared)
+	}
 }
 
 func (s *session) refreshHash() [sha256.Size]byte { return sha256.Sum256([]byte(s.Refresh)) }
@@ -280,16 +286,17 @@ func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config
 	// With a multi-tenant issuer, the new ID token must be for the same tenant as the old one.
 	tenant, _ := oldClaims["tid"].(string)
 	renewed, idToken, err := p.newSession(ctx, meta, config, token, []string{tenant})
-	switch {
-	case err != nil:
+	if err != nil {
 		retry := *old
 		retry.Refresh = token.RefreshToken
 		return &retry, err
-	case idToken == nil: // a refresh response need not have one
+	}
+	if idToken != nil && oldClaims["sub"] != idToken.Subject {
+		return nil, errors.New("the refreshed ID token has another subject")
+	}
+	if idToken == nil { // a refresh response need not have one
 		renewed.IDToken = old.IDToken
 		renewed.Outdated = true // the old ID token may have outdated claims
-	case oldClaims["sub"] != idToken.Subject:
-		return nil, errors.New("the refreshed ID token has another subject")
 	}
 
 	renewed.Page = old.Page           // the page that the login led to
