@@ -42,19 +42,8 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 		if outerOnResult != nil {
 			outerOnResult(res, err)
 		}
-		switch {
-		case err != nil: // BeforeHeader decides, once the status is known
-		case !a.Last && slices.Contains(extra.RetryOn, res.StatusCode):
-			_ = res.Body.Close() // the next attempt must not wait for it
-			res.Body = http.NoBody
-			res.ContentLength = 0
-			heldWriter.decided = true
-			heldWriter.DropResponse = true
-		default:
-			heldWriter.decided = true
-			if a.Observe != nil {
-				a.Observe(res)
-			}
+		if err == nil { // otherwise BeforeHeader decides, once the status is known
+			heldWriter.decideByResponse(res, a, extra.RetryOn)
 		}
 	}
 
@@ -83,6 +72,24 @@ type heldResponse struct {
 	request      *http.Request
 	earlierFault *upstream.Fault // from an attempt at another service
 	decided      bool            // it is settled whether the response is discarded
+}
+
+// decideByResponse discards the upstream's response if its status is in retryOn and another attempt follows. Otherwise
+// it passes the response to a.Observe.
+func (h *heldResponse) decideByResponse(res *http.Response, a Attempt, retryOn []int) {
+	if !a.Last && slices.Contains(retryOn, res.StatusCode) {
+		_ = res.Body.Close() // the next attempt must not wait for it
+		res.Body = http.NoBody
+		res.ContentLength = 0
+		h.decided = true
+		h.DropResponse = true
+		return
+	}
+
+	h.decided = true
+	if a.Observe != nil {
+		a.Observe(res)
+	}
 }
 
 // BeforeHeader discards an error response that follows from a failure of the service, also if a hook has written it.

@@ -140,8 +140,7 @@ func Register(spec Spec) {
 	}
 
 	for _, c := range spec.Counters {
-		reserved := c.Label == "namespace" || c.Label == "route"
-		if !validMetric.MatchString(c.Name) || !validMetric.MatchString(c.Label) || reserved {
+		if !isValidCounter(c) {
 			panic(fmt.Sprintf(
 				"policy %q: counter %q needs a name and its own label, of lowercase letters, digits and underscores",
 				spec.Name,
@@ -152,34 +151,46 @@ func Register(spec Spec) {
 
 	registry[spec.Name] = spec
 	namesByHandlerType[reflect.TypeOf(sample)] = spec.Name
-	info := policyinfo.Policy{
-		Name:    spec.Name,
-		Help:    spec.Help,
-		Example: spec.Example,
-		Options: options.Describe(sample),
-	}
-	_, decodesItself := sample.(json.Unmarshaler)
-	info.TakesString = decodesItself && len(info.Options) == 0 // a step has a string in place of options
-
-	// The gateway asks for the traits of the same options repeatedly, so they are cached.
-	var traitsByOptions memoize.Table[policyinfo.Traits]
 	policyinfo.Register(policyinfo.Entry{
-		Policy:          info,
+		Policy:          spec.describe(sample),
 		Counters:        spec.Counters,
 		ReplacesBuiltin: slices.Contains(lateBuiltinNames, spec.Name) && !spec.yieldsToPlugin(),
-		Traits: func(data json.RawMessage) policyinfo.Traits {
-			traits := traitsByOptions.Get(data, func() policyinfo.Traits {
-				handler, declared, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
-				traits := declared.toPolicyInfo(handler)
-				if _, expandsNoPlaceholders := handler.(policyinfo.LiteralHandler); !expandsNoPlaceholders {
-					traits.PlaceholderReads = policyinfo.ReadsOf(string(data))
-				}
-				return traits
-			})
-			traits.IdentityHeaders = slices.Clone(traits.IdentityHeaders) // the cached slice must not be shared
-			return traits
-		},
+		Traits:          spec.memoizedTraits(),
 	})
+}
+
+// isValidCounter reports whether c has a valid name, and a valid label that the gateway does not add itself.
+func isValidCounter(c Counter) bool {
+	reserved := c.Label == "namespace" || c.Label == "route"
+	return validMetric.MatchString(c.Name) && validMetric.MatchString(c.Label) && !reserved
+}
+
+// describe returns the documentation of the policy. sample is a result of s.New.
+func (s Spec) describe(sample Handler) policyinfo.Policy {
+	info := policyinfo.Policy{Name: s.Name, Help: s.Help, Example: s.Example, Options: options.Describe(sample)}
+	_, decodesItself := sample.(json.Unmarshaler)
+	info.TakesString = decodesItself && len(info.Options) == 0 // a step has a string in place of options
+	return info
+}
+
+// memoizedTraits returns [Spec.traitsFor] with a cache, because the gateway asks about the same options repeatedly.
+func (s Spec) memoizedTraits() func(json.RawMessage) policyinfo.Traits {
+	var byOptions memoize.Table[policyinfo.Traits]
+	return func(data json.RawMessage) policyinfo.Traits {
+		traits := byOptions.Get(data, func() policyinfo.Traits { return s.traitsFor(data) })
+		traits.IdentityHeaders = slices.Clone(traits.IdentityHeaders) // the cached slice must not be shared
+		return traits
+	}
+}
+
+// traitsFor returns the traits that the policy has with the given options.
+func (s Spec) traitsFor(data json.RawMessage) policyinfo.Traits {
+	handler, declared, _ := s.Decode(new(Env), data) // invalid options have the zero traits
+	traits := declared.toPolicyInfo(handler)
+	if _, expandsNoPlaceholders := handler.(policyinfo.LiteralHandler); !expandsNoPlaceholders {
+		traits.PlaceholderReads = policyinfo.ReadsOf(string(data))
+	}
+	return traits
 }
 
 // lateBuiltinNames are the names of the built-in policies that were added after plugins could already register them.

@@ -31,8 +31,8 @@ func freshnessLifetime(cc cacheControl, expires []string, date time.Time) (span 
 // parseHTTPDate parses an HTTP date strictly. An invalid one is the zero time.
 func parseHTTPDate(text string) time.Time {
 	for _, layout := range [...]string{http.TimeFormat, time.RFC850, time.ANSIC} {
-		if date, err := time.Parse(layout, strings.ToUpper(text)); err == nil &&
-			strings.EqualFold(date.Format(layout), text) {
+		date, err := time.Parse(layout, strings.ToUpper(text))
+		if err == nil && strings.EqualFold(date.Format(layout), text) {
 			return date
 		}
 	}
@@ -93,11 +93,7 @@ func (c *Cache) newEntry(
 		delete(cc, "no-store") // with must-understand, no-store is only for caches that do not know the status
 	}
 
-	describesResource := status >= 200 && !isRequestSpecificStatus(status) && status != http.StatusUnauthorized
-	if !describesResource || cc.hasAny("no-store", "private") || len(h["Set-Cookie"]) > 0 {
-		return nil
-	}
-	if len(h["Trailer"]) > 0 || request.IsStream(h) { // an entry can replay neither
+	if !isStorable(status, h, cc) {
 		return nil
 	}
 
@@ -114,8 +110,8 @@ func (c *Cache) newEntry(
 		vary:                vary,
 		varyValues:          headerValues(requestHeader, vary),
 		allowsAuthorization: cc.hasAny("public", "must-revalidate", "s-maxage"),
+		sharedBetweenUsers:  cc.hasAny("public", "s-maxage"),
 	}
-	e.sharedBetweenUsers = cc.hasAny("public", "s-maxage")
 	if len(requestHeader["Authorization"]) > 0 && !e.allowsAuthorization {
 		return nil
 	}
@@ -142,19 +138,33 @@ func (c *Cache) newEntry(
 	}
 
 	c.setStaleWindows(e, cc)
-
-	h = request.EndToEndHeader(h)
-	maps.DeleteFunc(h, func(name string, _ []string) bool { return isRequestSpecificHeader(name) })
-	if h["Date"] == nil {
-		h.Set("Date", now.UTC().Format(http.TimeFormat))
-	}
-	e.headerEdits = response.withHeader(h)
+	e.headerEdits = response.withHeader(headerToStore(h, now))
 
 	servesStale := e.staleWhileRevalidate != 0 || e.staleIfError != 0
 	if !e.isFresh(now) && !e.hasValidator() && !servesStale {
 		return nil // it would never be used
 	}
 	return e
+}
+
+// isStorable reports whether a response's status, header and cache directives allow storing it.
+func isStorable(status int, h http.Header, cc cacheControl) bool {
+	describesResource := status >= 200 && !isRequestSpecificStatus(status) && status != http.StatusUnauthorized
+	if !describesResource || cc.hasAny("no-store", "private") || len(h["Set-Cookie"]) > 0 {
+		return false
+	}
+	return len(h["Trailer"]) == 0 && !request.IsStream(h) // an entry can replay neither
+}
+
+// headerToStore returns a response's header without the fields that describe one connection or request, and with a
+// Date.
+func headerToStore(h http.Header, now time.Time) http.Header {
+	stored := request.EndToEndHeader(h)
+	maps.DeleteFunc(stored, func(name string, _ []string) bool { return isRequestSpecificHeader(name) })
+	if stored["Date"] == nil {
+		stored.Set("Date", now.UTC().Format(http.TimeFormat))
+	}
+	return stored
 }
 
 // setStaleWindows sets how long e may be served stale, which needs e.lifetime. The option stale is the default, and the

@@ -130,13 +130,8 @@ func outputSize(p []byte) (size int) {
 			default: // a member's name
 				name = p[start:i]
 				skipDepth = 0
-				switch string(name) {
-				case "annotations", "executed_tools": // search results
+				if hasNoNewOutput(name, size) {
 					skipDepth = depth
-				case "reasoning_details":
-					if size > 0 { // it repeats the reasoning that has already been counted
-						skipDepth = depth
-					}
 				}
 			}
 		}
@@ -146,6 +141,17 @@ func outputSize(p []byte) (size int) {
 		}
 	}
 	return size
+}
+
+// hasNoNewOutput reports whether a member is left out of the output, of which size bytes have been counted so far.
+func hasNoNewOutput(name []byte, size int) bool {
+	switch string(name) {
+	case "annotations", "executed_tools": // search results
+		return true
+	case "reasoning_details": // it repeats any reasoning that has already been counted
+		return size > 0
+	}
+	return false
 }
 
 // indexOfClosingQuote returns the index of the quote that ends the JSON string whose content begins at p[start]. The
@@ -164,8 +170,11 @@ func indexOfClosingQuote(p []byte, start int) int {
 // as base64 media.
 func stringSize(name, value []byte) int {
 	switch string(name) {
-	case "name": // a tool's name; if it is not empty, half the markup of a call is added
-		return len(value) + min(len(value), 1)*callMarkup/2
+	case "name": // of a tool
+		if len(value) == 0 {
+			return 0
+		}
+		return len(value) + callMarkup/2
 	case "", "content", "text", "response", "refusal", "transcript", "thinking", "reasoning", "reasoning_content",
 		"reasoning_text",
 		"arguments", "partial_json", "input", "tool_plan":

@@ -73,14 +73,14 @@ func readChat(c *responseCounts, doc gjson.Result) {
 	c.output = max(c.output, output, total-c.input) // xAI and Gemini count reasoning only in the total
 	c.hasFinalUsage = true
 
-	c.cached = max(c.cached, highestCount(
+	cached := highestCount(
 		usage, "prompt_tokens_details.cached_tokens",
 		// These are the names that Mistral, DeepSeek, Moonshot and proxies of Anthropic use.
 		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens",
-	))
-	c.cacheWrite = max(
-		c.cacheWrite, highestCount(usage, "prompt_tokens_details.cache_write_tokens", "cache_creation_input_tokens"),
 	)
+	written := highestCount(usage, "prompt_tokens_details.cache_write_tokens", "cache_creation_input_tokens")
+	c.cached = max(c.cached, cached)
+	c.cacheWrite = max(c.cacheWrite, written)
 }
 
 // readResponses reads OpenAI's Responses and images.
@@ -99,35 +99,48 @@ func readResponses(c *responseCounts, doc gjson.Result) {
 // replace those of message_start, and can be lower.
 func readMessages(c *responseCounts, doc gjson.Result) {
 	usage := firstOf(doc, "message.usage", "usage")
-	if reported := messageTokens(usage); reported.input > 0 {
-		if firstOf(usage, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
-			// The event has no cache counts, so the earlier ones still apply.
-			reported.input += c.cached + c.cacheWrite
-			reported.cached = c.cached
-		} else {
-			// message_delta may repeat the total of cache writes without saying how many of them last for an hour.
-			c.cacheWrite = reported.cacheWrite
-			c.oneHourCacheWrite = min(cmp.Or(reported.oneHourCacheWrite, c.oneHourCacheWrite), reported.cacheWrite)
-		}
-		c.input = reported.input
-		c.cached = reported.cached
-	}
+	readMessageInput(c, usage)
 
 	c.output = max(highestCount(usage, "output_tokens"), highestCount(usage, "total_tokens")-c.input)
 	// Only message_start has message.usage. Its counts are final only if the message has already stopped.
 	c.hasFinalUsage = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
 
 	if iterations := usage.Get("iterations"); iterations.IsArray() {
-		c.iterations = nil
-		for _, iter := range iterations.Array() {
-			// The outer counts already include the iterations that are messages.
-			if kind := iter.Get("type").Str; kind != "message" && kind != "fallback_message" {
-				c.iterations = append(c.iterations, iteration{
-					model: iter.Get("model").Str, tokenCounts: messageTokens(iter),
-				})
-			}
+		c.iterations = extraIterations(iterations)
+	}
+}
+
+// readMessageInput replaces the input and cache counts of c with those in Anthropic's usage, if it reports any input.
+func readMessageInput(c *responseCounts, usage gjson.Result) {
+	reported := messageTokens(usage)
+	if reported.input <= 0 {
+		return
+	}
+
+	if firstOf(usage, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
+		// The event has no cache counts, so the earlier ones still apply.
+		c.input = reported.input + c.cached + c.cacheWrite
+		return
+	}
+
+	c.input = reported.input
+	c.cached = reported.cached
+	c.cacheWrite = reported.cacheWrite
+	// message_delta may repeat the total of cache writes without saying how many of them last for an hour.
+	oneHourWrite := cmp.Or(reported.oneHourCacheWrite, c.oneHourCacheWrite)
+	c.oneHourCacheWrite = min(oneHourWrite, reported.cacheWrite)
+}
+
+// extraIterations returns the items of Anthropic's usage.iterations that the outer counts do not include: those that
+// are not messages.
+func extraIterations(list gjson.Result) []iteration {
+	var extra []iteration
+	for _, item := range list.Array() {
+		if kind := item.Get("type").Str; kind != "message" && kind != "fallback_message" {
+			extra = append(extra, iteration{model: item.Get("model").Str, tokenCounts: messageTokens(item)})
 		}
 	}
+	return extra
 }
 
 // messageTokens converts Anthropic's counts, whose input_tokens exclude the cache.

@@ -34,8 +34,12 @@ func (q *billedQuota) highestLimit(plan string) (highest int) {
 // entryOf returns the entry under which a consumer's use of the quota is totaled.
 func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
 	return ratelimit.Entry{
-		Namespace: q.namespace(), Account: ratelimit.Account{Consumer: consumer}, Item: q.item, Plan: plan,
-		Limit: q.highestLimit(plan), Calendar: q.calendar,
+		Namespace: q.namespace(),
+		Account:   ratelimit.Account{Consumer: consumer},
+		Item:      q.item,
+		Plan:      plan,
+		Limit:     q.highestLimit(plan),
+		Calendar:  q.calendar,
 	}
 }
 
@@ -141,15 +145,25 @@ func (r *report) remainingRows(yield func(ratelimit.PeriodUsage) bool) {
 func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
 	slices.SortFunc(totals, func(a, b ratelimit.Total) int {
 		return cmp.Or(
-			cmp.Compare(a.Model, b.Model), cmp.Compare(a.Quota, b.Quota), cmp.Compare(a.Window, b.Window),
-			cmp.Compare(a.Count, b.Count), cmp.Compare(a.By, b.By),
+			cmp.Compare(a.Model, b.Model),
+			cmp.Compare(a.Quota, b.Quota),
+			cmp.Compare(a.Window, b.Window),
+			cmp.Compare(a.Count, b.Count),
+			cmp.Compare(a.By, b.By),
 		)
 	})
 
 	for _, t := range totals {
 		row := ratelimit.PeriodUsage{
-			Account: t.Account, Plan: t.Plan, Quota: t.Quota, Window: t.Window, Period: t.Period, Count: t.Count,
-			Limit: t.Limit, Used: t.Used, Plans: t.Plans,
+			Account: t.Account,
+			Plan:    t.Plan,
+			Quota:   t.Quota,
+			Window:  t.Window,
+			Period:  t.Period,
+			Count:   t.Count,
+			Limit:   t.Limit,
+			Used:    t.Used,
+			Plans:   t.Plans,
 		}
 		if t.Quota == "" { // the total of a model's tokens
 			row.ModelUsage = &ratelimit.ModelUsage{Model: t.Model, Input: t.Input, Cached: t.Cached, Output: t.Output}
@@ -202,17 +216,7 @@ func billedQuotas(
 		if byCounter[id] == nil {
 			byCounter[id] = &billedQuota{limitInChain: limit, item: id.item}
 		}
-
-		q := byCounter[id]
-		if !slices.Contains(q.limits, limit.RateLimit) {
-			q.limits = append(q.limits, limit.RateLimit)
-		}
-		q.afterKeyAuth = q.afterKeyAuth || limit.afterKeyAuth
-		// Keep the highest limit. The time zone breaks ties, so that the choice does not depend on the order of the
-		// chains.
-		if cmp.Or(cmp.Compare(limit.Limit, q.Limit), cmp.Compare(limit.Timezone, q.Timezone)) > 0 {
-			q.RateLimit = limit.RateLimit
-		}
+		byCounter[id].add(limit)
 	}
 
 	byNamespace := map[string][]*billedQuota{}
@@ -221,4 +225,16 @@ func billedQuotas(
 		byNamespace[id.namespace] = append(byNamespace[id.namespace], q)
 	}
 	return byNamespace
+}
+
+// add adds a limit that shares q's counter. q embeds the highest of its limits. The time zone breaks ties, so that the
+// choice does not depend on the order of the chains.
+func (q *billedQuota) add(limit limitInChain) {
+	if !slices.Contains(q.limits, limit.RateLimit) {
+		q.limits = append(q.limits, limit.RateLimit)
+	}
+	q.afterKeyAuth = q.afterKeyAuth || limit.afterKeyAuth
+	if limit.Limit > q.Limit || (limit.Limit == q.Limit && limit.Timezone > q.Timezone) {
+		q.RateLimit = limit.RateLimit
+	}
 }
