@@ -94,16 +94,21 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 		}
 	}
 
-	// If the resources are already loaded, warn now about a service that cannot be used.
-	if table := u.app.Gateway().Table(); table != nil {
-		canceled, cancel := context.WithCancel(ctx)
-		cancel() // so that dialAddresses does not wait for service discovery
-		_, err := u.dialAddresses(canceled)
-		if err != nil {
-			ctx.Logger().Warn("requests will get 503", zap.Error(err))
-		}
-	}
+	u.warnIfUnusable(ctx)
 	return u.app.RequireStore()
+}
+
+// warnIfUnusable logs a warning if the resources are already loaded, and the service is missing or unsupported.
+func (u *Upstreams) warnIfUnusable(ctx caddy.Context) {
+	if u.app.Gateway().Table() == nil {
+		return
+	}
+
+	canceled, cancel := context.WithCancel(ctx)
+	cancel() // so that dialAddresses does not wait for service discovery
+	if _, err := u.dialAddresses(canceled); err != nil {
+		ctx.Logger().Warn("requests will get 503", zap.Error(err))
+	}
 }
 
 // applyEgressFilter keeps the reverse proxy from dialing forbidden addresses, such as Caddy's admin endpoint.

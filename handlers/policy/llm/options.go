@@ -38,13 +38,14 @@ type Entry struct {
 func (e *Entry) UnmarshalJSON(data []byte) error {
 	type fields Entry
 	var members map[string]json.RawMessage
-	err := cmp.Or(json.Unmarshal(data, &members), json.Unmarshal(data, (*fields)(e)))
+	membersErr := json.Unmarshal(data, &members)
+	fieldsErr := json.Unmarshal(data, (*fields)(e))
 	for name := range members {
 		if !slices.Contains([]string{"service", "model", "price", "stream_options"}, name) {
 			e.unknownMember = max(e.unknownMember, name) // max makes the choice independent of the map's order
 		}
 	}
-	return err
+	return cmp.Or(membersErr, fieldsErr)
 }
 
 // prepare validates an entry and fills in its defaults. field is its path in messages, and name is what clients call
@@ -80,25 +81,8 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 
 	names := slices.Sorted(maps.Keys(l.Models))
 	for _, name := range names {
-		entries := l.Models[name]
-		if !isValidModelName(name) {
-			return policy.OptionError("models", "has the name %.50q, which must be %s", name, modelSyntax)
-		}
-		if len(entries) == 0 || len(entries) > maxEntries {
-			return policy.OptionError(
-				"models."+name,
-				"must be a list of 1 to %d entries: write [{}] to allow the model unchanged",
-				maxEntries,
-			)
-		}
-
-		for i := range entries {
-			if err := entries[i].prepare(fmt.Sprintf("models.%s[%d]", name, i), name); err != nil {
-				return err
-			}
-			if entries[i].price != nil {
-				l.pricedEntries = append(l.pricedEntries, entries[i])
-			}
+		if err := l.prepareModel(name); err != nil {
+			return err
 		}
 	}
 
@@ -111,6 +95,31 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 	}
 	l.modelNamesForErrors = strings.Join(names, ", ")
 	l.health.entries = map[entryKey]failures{}
+	return nil
+}
+
+// prepareModel validates a name in l.Models and prepares its entries. It adds those with a price to l.pricedEntries.
+func (l *LLM) prepareModel(name string) error {
+	entries := l.Models[name]
+	if !isValidModelName(name) {
+		return policy.OptionError("models", "has the name %.50q, which must be %s", name, modelSyntax)
+	}
+	if len(entries) == 0 || len(entries) > maxEntries {
+		return policy.OptionError(
+			"models."+name,
+			"must be a list of 1 to %d entries: write [{}] to allow the model unchanged",
+			maxEntries,
+		)
+	}
+
+	for i := range entries {
+		if err := entries[i].prepare(fmt.Sprintf("models.%s[%d]", name, i), name); err != nil {
+			return err
+		}
+		if entries[i].price != nil {
+			l.pricedEntries = append(l.pricedEntries, entries[i])
+		}
+	}
 	return nil
 }
 

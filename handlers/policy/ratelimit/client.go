@@ -46,6 +46,11 @@ func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool
 		return client{kind: byValue, id: text}
 	}
 
+	return addressClient(r)
+}
+
+// addressClient returns the client that a request's IPv4 address or IPv6 network identifies.
+func addressClient(r *http.Request) client {
 	address, _, _ := strings.Cut(policy.ClientIP(r), "%") // without the IPv6 zone
 	address = unmapIPv4(address)
 	if addr, err := netip.ParseAddr(address); err == nil && addr.Is6() {

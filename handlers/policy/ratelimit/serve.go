@@ -25,19 +25,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	ctx := r.Context()
 	state := request.StateOf(r)
 	where, requester, rule := l.placeClientAndRule(r)
-	// A claim asks the limiter to admit and count one request. counterKey identifies the client's counter.
-	claim, counterKey := l.newClaim(where, requester, rule)
-
-	var decision ratelimit.Decision
-	if state.CountedLimits.Has(counterKey) { // an earlier step has the same counter
-		decision = l.decideAlreadyCounted(r, &claim, where, requester)
-	} else {
-		if claim.Key != counterKey { // the cluster has older nodes
-			l.recordPosition(where)
-		}
-		// If the request is a replay for a rehearsal, the live request's decision is reused.
-		decision = rehearsal.DecideOrReplay(ctx, l.env.Limiter, &claim)
-	}
+	decision, counterKey := l.decide(r, where, requester, rule)
 
 	header := w.Header()
 	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
@@ -78,6 +66,24 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		}
 	}
 	return err
+}
+
+// decide counts a request, unless an earlier step has counted it on the same counter. It returns whether the request
+// is within the limit, and the key of the client's counter.
+func (l *RateLimit) decide(
+	r *http.Request, where place, requester client, rule limitRule,
+) (ratelimit.Decision, ratelimit.Key) {
+	// A claim asks the limiter to admit and count one request.
+	claim, counterKey := l.newClaim(where, requester, rule)
+	if request.StateOf(r).CountedLimits.Has(counterKey) {
+		return l.decideAlreadyCounted(r, &claim, where, requester), counterKey
+	}
+
+	if claim.Key != counterKey { // the cluster has older nodes
+		l.recordPosition(where)
+	}
+	// If the request is a replay for a rehearsal, the live request's decision is reused.
+	return rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim), counterKey
 }
 
 // recordPosition records the position of this limit's step in its use list. Older nodes key a counter by that position,
@@ -139,7 +145,8 @@ func (l *RateLimit) decideAlreadyCounted(
 // nothing.
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 	where, requester, rule := l.placeClientAndRule(r)
-	if state := request.StateOf(r); l.isBudget() {
+	state := request.StateOf(r)
+	if l.isBudget() {
 		// The budget of a service does not apply if another service has served the request, or might have.
 		if !state.ServedBy(where.service()) || (where.service() != "" && wasRejectedBeforeLLM(state)) {
 			return 0
@@ -148,7 +155,7 @@ func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 
 	claim, counterKey := l.newClaim(where, requester, rule)
 	claim.Mode = l.decideOnlyMode()
-	if request.StateOf(r).CountedLimits.Has(counterKey) && !l.countsByPosition() {
+	if state.CountedLimits.Has(counterKey) && !l.countsByPosition() {
 		claim.Mode = ratelimit.ModePeekCounted
 	}
 
