@@ -43,7 +43,7 @@ type Traits struct {
 func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 	_, caches := handler.(Cacher)
 	limiter, isLimiter := handler.(policyinfo.Limiter)
-	// The phases from access to limits judge who the client is. A limit on usage also needs the response.
+	// The phases from access to limits check who the client is. A limit on usage also needs the response.
 	checksClientOnly := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage
 	inRejectingPhase := t.Phase >= PhaseAccess && t.Phase <= PhaseValidation
 	_, wrapsRequest := handler.(policyinfo.RequestWrapper)
