@@ -166,41 +166,57 @@ func (u *Upload) protectUnreadBody(sendingHeader, streaming bool) {
 		return
 	}
 
-	keepConn := false
-	if body.mu.TryLock() { // it fails while a read is pending
-		defer body.mu.Unlock()
-		switch {
-		case body.readStarted.Load(), u.request.Header["Expect"] != nil: // only closing the connection is safe
-		case u.status >= http.StatusBadRequest && !u.runsModules: // a rejection needs no body
-			body.closed.Store(true)
-			u.limitWaitForUnusedBody()
-			keepConn = true
-		case body.remaining < 0 || body.remaining > maxDrained: // the body is not short
-		case !sendingHeader: // the decision can wait
-			body.mayBeDiscarded.Store(true)
-			return
-		case streaming: // the client may wait for the response before it sends the rest
-			// A long write of unknown length may also be the whole response. Full duplex keeps the connection in that
-			// case.
-			u.duplex = u.written > bufferedBeforeHeader &&
-				http.NewResponseController(u.ResponseWriter).EnableFullDuplex() == nil
-			keepConn = u.duplex
-		default: // read the short body into memory
-			data, err := io.ReadAll(body.src)
-			if err == nil {
-				body.reader = bytes.NewReader(data)
-				keepConn = true
-			} else {
-				body.reader = io.MultiReader(bytes.NewReader(data), body.src)
-			}
-			body.fullyRead.Store(err == nil)
-		}
+	if !body.mu.TryLock() { // a read is pending
+		u.protected = true
+		u.closeConnection()
+		return
+	}
+	defer body.mu.Unlock()
+
+	var keepConn bool
+	switch {
+	case body.readStarted.Load(), u.request.Header["Expect"] != nil:
+		keepConn = false
+	case u.status >= http.StatusBadRequest && !u.runsModules: // a rejection needs no body
+		body.closed.Store(true)
+		u.limitWaitForUnusedBody()
+		keepConn = true
+	case body.remaining < 0 || body.remaining > maxDrained: // the body is not short
+		keepConn = false
+	case !sendingHeader: // the decision can wait
+		body.mayBeDiscarded.Store(true)
+		return
+	case streaming: // the client may wait for the response before it sends the rest
+		keepConn = u.tryFullDuplex()
+	default:
+		keepConn = body.readIntoMemory()
 	}
 
 	u.protected = true
 	if !keepConn {
 		u.closeConnection()
 	}
+}
+
+// tryFullDuplex enables full duplex after a long write, and reports whether it has. Such a write of unknown length may
+// be the whole response, in which case full duplex keeps the connection.
+func (u *Upload) tryFullDuplex() bool {
+	u.duplex = u.written > bufferedBeforeHeader &&
+		http.NewResponseController(u.ResponseWriter).EnableFullDuplex() == nil
+	return u.duplex
+}
+
+// readIntoMemory reads the body in advance, and reports whether all of it has arrived. The caller must hold b.mu.
+func (b *uploadBody) readIntoMemory() bool {
+	data, err := io.ReadAll(b.src)
+	complete := err == nil
+	if complete {
+		b.reader = bytes.NewReader(data)
+	} else {
+		b.reader = io.MultiReader(bytes.NewReader(data), b.src)
+	}
+	b.fullyRead.Store(complete)
+	return complete
 }
 
 // closeConnection makes the server close the connection after the response. It pretends that the body is too large,
@@ -232,33 +248,42 @@ func (u *Upload) End() {
 		return
 	}
 
-	// A case returns if the connection can be kept. Otherwise the connection is closed below the switch.
-	switch {
-	case u.duplex: // the response has not announced a close
-		if u.drain() {
-			return
+	if u.duplex { // the response has not announced a close
+		if !u.drain() {
+			u.closeConnection()
 		}
-	case body.mu.TryLock(): // no read is pending
-		defer body.mu.Unlock()
-		if body.readStarted.Load() {
-			break
-		}
-		// Nothing has read the body, so the error routes get the original.
-		if u.request.Body == io.ReadCloser(body) {
-			u.request.Body = body.src
-		}
-		// With an Expect header, the connection must be closed. Caddy's wrapper hides from net/http that the client
-		// awaits 100 Continue, so the server would wait for the body while the client waits for the server.
-		if u.request.Header["Expect"] == nil {
-			if !u.protected {
-				u.limitWaitForUnusedBody()
-			}
-			return
-		}
-	case u.interruptRead(): // a read is pending
+		return
+	}
+
+	if !body.mu.TryLock() {
+		u.abortPendingRead()
+		return
+	}
+	defer body.mu.Unlock()
+	if body.readStarted.Load() {
+		u.closeConnection()
+		return
+	}
+
+	// Nothing has read the body, so the error routes get the original.
+	if u.request.Body == io.ReadCloser(body) {
+		u.request.Body = body.src
+	}
+	// With an Expect header, the connection must be closed. Caddy's wrapper hides from net/http that the client awaits
+	// 100 Continue, so the server would wait for the body while the client waits for the server.
+	if u.request.Header["Expect"] != nil {
+		u.closeConnection()
+	} else if !u.protected {
+		u.limitWaitForUnusedBody()
+	}
+}
+
+// abortPendingRead interrupts the read that holds the body's lock, and has the connection closed.
+func (u *Upload) abortPendingRead() {
+	if u.interruptRead() {
 		// Wait for the read to fail. Otherwise the server would lift its deadline, and then wait for the client.
-		body.mu.Lock()
-		defer body.mu.Unlock()
+		u.body.mu.Lock()
+		defer u.body.mu.Unlock()
 	}
 	u.closeConnection()
 }

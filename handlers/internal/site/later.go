@@ -104,14 +104,11 @@ func (c *collector) collectHandler(walk routeWalk, handler caddyhttp.MiddlewareH
 	case *caddyhttp.StaticResponse:
 		return h.StatusCode != "103" // after Early Hints, the request goes on
 	case *reverseproxy.Handler:
-		// forward_auth is a reverse proxy whose handle_response routes let the request go on.
-		continues := slices.ContainsFunc(h.HandleResponse, func(response caddyhttp.ResponseHandler) bool {
-			return len(response.Routes) > 0 && !new(collector).collectRoutes(walk, response.Routes, nil)
-		})
-		if continues {
-			c.rules = append(c.rules, Rule{Name: "forward_auth", Reads: policyinfo.User, scope: within})
+		if !isForwardAuth(walk, h) {
+			return true
 		}
-		return !continues
+		c.rules = append(c.rules, Rule{Name: "forward_auth", Reads: policyinfo.User, scope: within})
+		return false
 	}
 
 	name := caddy.GetModuleName(handler)
@@ -132,4 +129,13 @@ func (c *collector) collectHandler(walk routeWalk, handler caddyhttp.MiddlewareH
 
 	innerWalk, nestedRoutes := walk.enter(handler)
 	return c.collectRoutes(innerWalk, nestedRoutes, within)
+}
+
+// isForwardAuth reports whether a reverse proxy has handle_response routes that let the request go on, as the directive
+// forward_auth does.
+func isForwardAuth(walk routeWalk, h *reverseproxy.Handler) bool {
+	return slices.ContainsFunc(h.HandleResponse, func(response caddyhttp.ResponseHandler) bool {
+		var scratch collector // its rules are discarded
+		return len(response.Routes) > 0 && !scratch.collectRoutes(walk, response.Routes, nil)
+	})
 }

@@ -15,62 +15,82 @@ import (
 
 // provisionKeys checks that the options select exactly one source of keys, and sets it up. Which secret option is
 // allowed depends on j.env.Site, which is set for a directive in a Caddyfile, and unset for a step in a resource.
-func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
-	var sources []string
-	for _, option := range [...]struct{ name, value string }{
-		{"key", j.Key}, {"jwks", j.JWKS}, {"secret", j.Secret}, {"shared_secret", j.SharedSecret},
-	} {
-		if option.value != "" {
-			sources = append(sources, option.name)
-		}
+func (j *JWT) provisionKeys(ctx caddy.Context) error {
+	if err := j.checkKeyOptions(); err != nil {
+		return err
 	}
 
 	switch {
-	case len(sources) > 1:
-		return fmt.Errorf("%s exclude each other", strings.Join(sources, " and "))
-	case j.CA != "" && j.JWKS == "" && len(sources) > 0:
-		return fmt.Errorf("ca has no effect with %s, because no keys are fetched: remove it", sources[0])
-
 	case j.Key != "":
-		publicKey, err := expandIfOnSite(j.env, j.Key)
-		if err != nil {
-			return fmt.Errorf("key: %w", err)
-		}
-		if j.keys, err = jwt.ParsePublicKey(publicKey); err != nil {
-			return fmt.Errorf("key %w", err)
-		}
-
+		return j.usePublicKey()
 	case j.JWKS != "":
 		if err := checkURL("jwks", j.JWKS); err != nil {
 			return err
 		}
 		return j.useRemoteKeys(issuerKey{jwks: j.JWKS, ca: j.CA})
-
-	case j.SharedSecret != "" && !j.env.Site:
-		return errors.New(
-			"shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
-		)
 	case j.SharedSecret != "":
-		secret, err := expandSiteSecret(ctx, "shared_secret", j.SharedSecret)
-		if err != nil {
-			return fmt.Errorf("shared_secret: %w", err)
+		return j.useSharedSecret(ctx)
+	case j.Secret != "":
+		if j.env.Site {
+			return errors.New("secret is for resources: on a site, use shared_secret, such as {env.JWT_SECRET}")
 		}
-		if j.keys, err = jwt.NewSecretKeys([]byte(secret)); err != nil {
-			return fmt.Errorf("shared_secret: %w", err)
-		}
-
-	case j.Secret != "" && j.env.Site:
-		return errors.New("secret is for resources: on a site, use shared_secret, such as {env.JWT_SECRET}")
-	case j.Secret != "": // read for each request: see secretKeys
-
+		return nil // secretKeys reads the secret for each request
 	case j.Issuer != "":
 		if err := checkURL("issuer", j.Issuer); err != nil {
 			return fmt.Errorf("%w, or jwks, key or secret must say where its keys are", err)
 		}
 		return j.useRemoteKeys(issuerKey{issuer: j.Issuer, ca: j.CA})
+	}
+	return errors.New("issuer, jwks, key or secret is required")
+}
 
-	default:
-		return errors.New("issuer, jwks, key or secret is required")
+// checkKeyOptions rejects several sources of keys, and a CA for a source that fetches nothing.
+func (j *JWT) checkKeyOptions() error {
+	candidates := [...]struct{ name, value string }{
+		{"key", j.Key}, {"jwks", j.JWKS}, {"secret", j.Secret}, {"shared_secret", j.SharedSecret},
+	}
+	var sources []string
+	for _, option := range candidates {
+		if option.value != "" {
+			sources = append(sources, option.name)
+		}
+	}
+
+	if len(sources) > 1 {
+		return fmt.Errorf("%s exclude each other", strings.Join(sources, " and "))
+	}
+	if j.CA != "" && j.JWKS == "" && len(sources) > 0 {
+		return fmt.Errorf("ca has no effect with %s, because no keys are fetched: remove it", sources[0])
+	}
+	return nil
+}
+
+// usePublicKey makes the handler verify tokens with the option key.
+func (j *JWT) usePublicKey() error {
+	publicKey, err := expandIfOnSite(j.env, j.Key)
+	if err != nil {
+		return fmt.Errorf("key: %w", err)
+	}
+	if j.keys, err = jwt.ParsePublicKey(publicKey); err != nil {
+		return fmt.Errorf("key %w", err)
+	}
+	return nil
+}
+
+// useSharedSecret makes the handler verify tokens with the option shared_secret, which only a site may use.
+func (j *JWT) useSharedSecret(ctx caddy.Context) error {
+	if !j.env.Site {
+		return errors.New(
+			"shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
+		)
+	}
+
+	secret, err := expandSiteSecret(ctx, "shared_secret", j.SharedSecret)
+	if err != nil {
+		return fmt.Errorf("shared_secret: %w", err)
+	}
+	if j.keys, err = jwt.NewSecretKeys([]byte(secret)); err != nil {
+		return fmt.Errorf("shared_secret: %w", err)
 	}
 	return nil
 }

@@ -82,25 +82,27 @@ func (w *revocationWriter) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// newKeyWatch returns a *keyWatch for the pool. Its timer looks the key up again, and either cancels the request or
-// schedules the next check. The timer does not fire until serveUntilRevoked resets it.
+// newKeyWatch returns a *keyWatch for the pool. Its timer does not fire until serveUntilRevoked resets it.
 func (k *KeyAuth) newKeyWatch() any {
 	watch := new(keyWatch)
-	watch.timer = time.AfterFunc(math.MaxInt64, func() {
-		watch.fired.Store(true)
-		consumer, err := k.lookupConsumer(watch.ctx, watch.namespace, watch.key)
-		if err == nil && consumer.Name != watch.consumer {
-			err = resource.Errorf(resource.Unauthorized, "the key now belongs to another consumer")
-		}
-
-		switch {
-		case watch.ctx.Err() != nil: // the request has ended
-		case err != nil:
-			watch.writer.revocation.Store(&err)
-			watch.cancel()
-		default:
-			watch.timer.Reset(recheckInterval)
-		}
-	})
+	watch.timer = time.AfterFunc(math.MaxInt64, func() { k.recheckKey(watch) })
 	return watch
+}
+
+// recheckKey looks the watched key up again, and either cancels the request or schedules the next check.
+func (k *KeyAuth) recheckKey(watch *keyWatch) {
+	watch.fired.Store(true)
+	consumer, err := k.lookupConsumer(watch.ctx, watch.namespace, watch.key)
+	if err == nil && consumer.Name != watch.consumer {
+		err = resource.Errorf(resource.Unauthorized, "the key now belongs to another consumer")
+	}
+
+	switch {
+	case watch.ctx.Err() != nil: // the request has ended
+	case err != nil:
+		watch.writer.revocation.Store(&err)
+		watch.cancel()
+	default:
+		watch.timer.Reset(recheckInterval)
+	}
 }

@@ -56,24 +56,7 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("%s may not purge the cache", addr))
 	}
 
-	purgeRequest := &purge{Cache: c.optionsHash, Namespace: key.namespace, Tags: tagsOf(r.Header)}
-	if len(purgeRequest.Tags) == 0 {
-		purgeRequest.Host = key.host
-		purgeRequest.Path = key.path
-		purgeRequest.ClientPath = key.clientPath
-	}
-
-	stores := []*cacheStore{c.store}
-	// A canary serves a changed version of the route to a share of the requests. That version may have a cache with
-	// other options, so purge all caches while a canary runs.
-	if request.StateOf(r).CanaryID != nil {
-		purgeRequest.Cache = ""
-		stores = c.stores.all()
-	}
-	purged := 0
-	for _, store := range stores {
-		purged += store.purge(purgeRequest.matches)
-	}
+	purgeRequest, purged := c.purgeLocally(r, key)
 
 	if c.env.Broadcast != nil {
 		data, err := json.Marshal(purgeRequest)
@@ -92,6 +75,29 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 	w.Header().Set("Content-Type", "application/json")
 	_, err = fmt.Fprintf(w, "{\"purged\":%d}\n", purged) //nolint:gosec // it is JSON with a number
 	return err
+}
+
+// purgeLocally removes the responses that a PURGE request selects from this node. It returns the message for the other
+// nodes, and the number of responses removed.
+func (c *Cache) purgeLocally(r *http.Request, key cacheKey) (p *purge, purged int) {
+	p = &purge{Cache: c.optionsHash, Namespace: key.namespace, Tags: tagsOf(r.Header)}
+	if len(p.Tags) == 0 {
+		p.Host = key.host
+		p.Path = key.path
+		p.ClientPath = key.clientPath
+	}
+
+	stores := []*cacheStore{c.store}
+	// A canary serves a changed version of the route to a share of the requests. That version may have a cache with
+	// other options, so purge all caches while a canary runs.
+	if request.StateOf(r).CanaryID != nil {
+		p.Cache = ""
+		stores = c.stores.all()
+	}
+	for _, store := range stores {
+		purged += store.purge(p.matches)
+	}
+	return p, purged
 }
 
 // Receive implements [policy.Receiver]. It applies a purge that another node has broadcast. After a missed or
