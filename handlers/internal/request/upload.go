@@ -239,7 +239,7 @@ func (u *Upload) closeConnection() {
 }
 
 // End finishes the upload when the handler returns. It interrupts a pending read, makes later reads fail, and has the
-// connection closed unless it can take another request. A body that nobody has read is left to Caddy's error routes.
+// connection closed unless it can take another request. A body that is still unread is left to Caddy's error routes.
 func (u *Upload) End() {
 	body := &u.body
 	body.closed.Store(true)

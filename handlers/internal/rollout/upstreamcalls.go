@@ -12,7 +12,7 @@ import (
 // A rehearsal replays requests against a change without calling upstreams. This file records what only a canary, which
 // serves the change to real clients, can show: how upstreams respond to it.
 
-// wasRedirected reports whether an upstream has redirected the request, and the canary's version of the rules judges
+// wasRedirected reports whether an upstream has redirected the request, and the canary's version of the rules treats
 // redirects like rejections.
 func (req *Request) wasRedirected(status int, state *request.State) bool {
 	isRedirect := status/100 == 3 && status != http.StatusNotModified
