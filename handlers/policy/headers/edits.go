@@ -44,7 +44,7 @@ func newEdits(side string, removed []string, replaced, added map[string]string) 
 		list = append(list, edit{operation: opAdd, name: name, value: added[name]})
 	}
 
-	isSet := map[string]bool{}
+	seenInSet := map[string]bool{}
 	for i := range list {
 		e := &list[i]
 		e.name = http.CanonicalHeaderKey(e.name)
@@ -55,10 +55,12 @@ func newEdits(side string, removed []string, replaced, added map[string]string) 
 		if problem := e.describeProblem(side); problem != "" {
 			return nil, policy.OptionError(option, "cannot have the header %q: %s", e.name, problem)
 		}
-		if e.operation == opSet && isSet[e.name] {
-			return nil, policy.OptionError(option, "has %s twice; put the second value in %s_add", e.name, side)
+		if e.operation == opSet {
+			if seenInSet[e.name] {
+				return nil, policy.OptionError(option, "has %s twice; put the second value in %s_add", e.name, side)
+			}
+			seenInSet[e.name] = true
 		}
-		isSet[e.name] = e.operation == opSet
 	}
 	return list, nil
 }

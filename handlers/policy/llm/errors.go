@@ -1,7 +1,6 @@
 package llm
 
 import (
-	"cmp"
 	"encoding/json"
 	"net/http"
 	"strconv"
@@ -28,11 +27,7 @@ var errorKinds = map[int]errorKind{
 // WriteError implements [policy.ErrorWriter]. It writes the error in the format of Anthropic or of OpenAI, whichever
 // the request is for, so that their SDKs understand it.
 func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, message string) {
-	kind := errorKind{anthropicType: invalidRequest, openAIType: invalidRequest}
-	if status >= http.StatusInternalServerError {
-		kind = errorKind{anthropicType: "api_error", openAIType: "server_error"}
-	}
-	kind = cmp.Or(errorKinds[status], kind)
+	kind := errorKindOf(status)
 
 	// Make the SDKs give up instead of waiting longer than maxRetryAfter.
 	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > maxRetryAfter {
@@ -45,16 +40,34 @@ func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, messa
 
 	var body map[string]any
 	if isAnthropic(r) {
-		body = map[string]any{"type": "error", "error": map[string]any{"type": kind.anthropicType, "message": message}}
+		body = kind.anthropicBody(message)
 	} else {
-		detail := map[string]any{"message": message, "type": kind.openAIType, "param": nil, "code": nil}
-		if kind.openAICode != "" {
-			detail["code"] = kind.openAICode
-		}
-		body = map[string]any{"error": detail}
+		body = kind.openAIBody(message)
 	}
 
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(body) //nolint:errchkjson  // fails only if the client has left
+}
+
+func errorKindOf(status int) errorKind {
+	if kind, ok := errorKinds[status]; ok {
+		return kind
+	}
+	if status >= http.StatusInternalServerError {
+		return errorKind{anthropicType: "api_error", openAIType: "server_error"}
+	}
+	return errorKind{anthropicType: invalidRequest, openAIType: invalidRequest}
+}
+
+func (k errorKind) anthropicBody(message string) map[string]any {
+	return map[string]any{"type": "error", "error": map[string]any{"type": k.anthropicType, "message": message}}
+}
+
+func (k errorKind) openAIBody(message string) map[string]any {
+	detail := map[string]any{"message": message, "type": k.openAIType, "param": nil, "code": nil}
+	if k.openAICode != "" {
+		detail["code"] = k.openAICode
+	}
+	return map[string]any{"error": detail}
 }

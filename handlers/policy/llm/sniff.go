@@ -20,13 +20,8 @@ func (s *sniffer) Write(p []byte) (int, error) {
 		s.formatKnown = true
 		// An event stream begins with a comment (a colon), or with the field data, event, id or retry.
 		s.isEvents = strings.ContainsRune(":deir", rune(start[0]))
-		// The preamble goes to the client, but does not count as output, whether or not it came in an earlier write.
 		if s.isEvents {
-			s.events.counts.outputEstimate = 0
-			preamble := p[:len(p)-len(start)]
-			err := s.events.forwardToClient(preamble, nil)
-			_, writeErr := s.events.Write(start)
-			return len(p), cmp.Or(err, writeErr)
+			return len(p), s.startEvents(p[:len(p)-len(start)], start)
 		}
 	}
 
@@ -35,6 +30,15 @@ func (s *sniffer) Write(p []byte) (int, error) {
 	}
 	n, err := s.other.Write(p)
 	return n, s.events.forwardToClient(p, err) // forwards p only if err is nil
+}
+
+// startEvents handles the write in which an event stream begins. The preamble goes to the client, but does not count as
+// output, whether or not it came in an earlier write.
+func (s *sniffer) startEvents(preamble, events []byte) error {
+	s.events.counts.outputEstimate = 0
+	forwardErr := s.events.forwardToClient(preamble, nil)
+	_, writeErr := s.events.Write(events)
+	return cmp.Or(forwardErr, writeErr)
 }
 
 // skipPreamble skips white space and the bytes of a byte order mark, which may be split between writes.

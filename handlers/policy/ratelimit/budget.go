@@ -74,47 +74,23 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 
 	claim, _ := l.newClaim(where, requester, rule)
 	claim.Mode = ratelimit.ModePeekBelow // a budget admits a request while its count is below the limit
-	chain := state.Chain
-	stepIndex := int(state.StepIndex)
 	header := w.Header()
+	rejecter := budgetRejecter{
+		limit:     l,
+		rule:      rule,
+		state:     state,
+		chain:     state.Chain,
+		stepIndex: int(state.StepIndex),
+		header:    header,
+		itemIndex: len(header["Ratelimit"]),
+	}
 	decision := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim)
-	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
-	// Only reject may add Retry-After, so describe the request as one that passes.
+	// Only a rejection may add Retry-After, so describe the request as one that passes.
 	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: decision.Left, More: decision.More})
 
-	// reject is also called later, if a reservation fails. Then d.Pass may be true: the budget is not used up, but what
-	// is left of it is reserved by other requests. d.More is the time until the budget allows more.
-	reject := func(d ratelimit.Decision) error {
-		reason := "is used up; try again at " + clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
-		if d.Pass {
-			d = ratelimit.Decision{More: time.Second}
-			reason = "is reserved for requests in progress; try again when they have ended, or lower their max_tokens"
-		}
-
-		if items := header["Ratelimit"]; itemIndex < len(items) {
-			items[itemIndex] = rule.remainingItem(d)
-		}
-		header["Retry-After"] = []string{formatSeconds(d.More)}
-
-		state.WasRateLimited = true
-		if chain != nil {
-			state.EnterStep(chain, stepIndex) // attribute the rejection to this step
-		}
-		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budgetText, l.describeWindow(), reason)
-	}
-
-	isUnconditionalLLM := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
 	extra := state.EnsureExtra()
-	llmHasRun := extra.BeforeProxy != nil             // the policy llm sets it
-	usesNoTokens := llmHasRun && r.ContentLength == 0 // such as a request for the list of models
-	if !decision.Pass {
-		// A service's budget that is used up need not reject yet, because a later llm step may choose another service.
-		// If the request does go to this service, its reservation fails.
-		mayAvoidBudget := where.service() != "" &&
-			(usesNoTokens || slices.ContainsFunc(chain.Source.Steps[stepIndex:], isUnconditionalLLM))
-		if !mayAvoidBudget {
-			return reject(decision)
-		}
+	if !decision.Pass && !mayAvoidBudget(state, r, where) {
+		return rejecter.reject(decision)
 	}
 
 	state.WasRateLimited = false
@@ -123,7 +99,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 		Claim:   claim,
 		Entry:   l.billingEntry(r, where, rule),
 		Service: where.service(),
-		Reject:  reject,
+		Reject:  rejecter.reject,
 		Count:   l.Count,
 	})
 
@@ -134,23 +110,79 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	return next.ServeHTTP(w, r)
 }
 
+// mayAvoidBudget reports whether a request may go on although the budget at where is used up. That is so for a
+// service's budget, if the request uses no tokens or a later llm step may choose another service. If the request does
+// go to this service, its reservation fails.
+func mayAvoidBudget(state *request.State, r *http.Request, where place) bool {
+	if where.service() == "" {
+		return false
+	}
+
+	llmHasRun := state.EnsureExtra().BeforeProxy != nil
+	if llmHasRun && r.ContentLength == 0 { // such as a request for the list of models
+		return true
+	}
+	isUnconditionalLLM := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
+	return slices.ContainsFunc(state.Chain.Source.Steps[state.StepIndex:], isUnconditionalLLM)
+}
+
+// budgetRejecter rejects a request on behalf of a budget: at the budget's step, or later if a reservation fails.
+type budgetRejecter struct {
+	limit *RateLimit
+	rule  limitRule
+	state *request.State
+
+	chain     *request.Chain // the chain with the budget's step, or nil
+	stepIndex int
+
+	header    http.Header // of the response
+	itemIndex int         // the position of the budget's item in the header RateLimit
+}
+
+// reject updates the response headers for the decision d, and returns the error for the client. d.Pass means that the
+// budget is not used up, but what is left of it is reserved by other requests.
+func (b budgetRejecter) reject(d ratelimit.Decision) error {
+	reason := "is used up; try again at " + clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
+	if d.Pass {
+		d = ratelimit.Decision{More: time.Second}
+		reason = "is reserved for requests in progress; try again when they have ended, or lower their max_tokens"
+	}
+
+	if items := b.header["Ratelimit"]; b.itemIndex < len(items) {
+		items[b.itemIndex] = b.rule.remainingItem(d)
+	}
+	b.header["Retry-After"] = []string{formatSeconds(d.More)}
+
+	b.state.WasRateLimited = true
+	if b.chain != nil {
+		b.state.EnterStep(b.chain, b.stepIndex) // attribute the rejection to the budget's step
+	}
+	window := b.limit.describeWindow()
+	return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", b.rule.budgetText, window, reason)
+}
+
 // requirePrice rejects a request that could use a model without being charged to its cost budgets.
 func requirePrice(state *request.State, r *http.Request) error {
-	hasCostBudget := slices.ContainsFunc(
-		state.Budgets(),
-		func(b request.Budget) bool { return b.Count == ratelimit.Cost },
-	)
-	// BeforeProxy is set if llm has run. llm rejects WebSockets, so an Upgrade header is then only an offer of h2c.
-	onlyReads := r.ContentLength == 0 && (r.Header["Upgrade"] == nil || state.EnsureExtra().BeforeProxy != nil)
+	countsCost := func(b request.Budget) bool { return b.Count == ratelimit.Cost }
+	if !slices.ContainsFunc(state.Budgets(), countsCost) {
+		return nil
+	}
 
-	switch priced := state.EnsureExtra().AllModelsPriced; { // priced is nil unless llm is serving a call
-	case !hasCostBudget:
-	case priced != nil && !priced(r):
+	extra := state.EnsureExtra()
+	if extra.AllModelsPriced != nil { // llm is serving a call
+		if extra.AllModelsPriced(r) {
+			return nil
+		}
 		return policy.Reject(http.StatusForbidden,
 			"a cost budget applies, but a model of this request has no price: the gateway needs one in llm.models")
-	case priced == nil && !onlyReads:
-		return policy.Reject(http.StatusForbidden,
-			"a cost budget applies, but this request has no price: the gateway needs an llm step for it")
 	}
-	return nil
+
+	// llm rejects WebSockets, so after it has run, an Upgrade header is only an offer of h2c.
+	llmHasRun := extra.BeforeProxy != nil
+	onlyReads := r.ContentLength == 0 && (r.Header["Upgrade"] == nil || llmHasRun)
+	if onlyReads {
+		return nil
+	}
+	return policy.Reject(http.StatusForbidden,
+		"a cost budget applies, but this request has no price: the gateway needs an llm step for it")
 }

@@ -27,24 +27,12 @@ type limitInChain struct {
 // limits whose options are invalid.
 func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitInChain] {
 	return func(yield func(limitInChain) bool) {
-		env := &policy.Env{Limiter: limiter}
-		decoded := map[string]*RateLimit{} // by options; nil if they are invalid
+		decoder := limitDecoder{env: &policy.Env{Limiter: limiter}, byOptions: map[string]*RateLimit{}}
 		for _, chain := range table.Chains() {
 			afterKeyAuth := false
 			for i, step := range chain.Steps {
 				afterKeyAuth = afterKeyAuth || step.Policy == "key-auth" || step.Policy == "auth"
-				if step.Policy != policyName {
-					continue
-				}
-
-				limit, known := decoded[string(step.Options)]
-				if !known {
-					handler, _, err := Spec().Decode(env, step.Options)
-					if err == nil && handler.(*RateLimit).validateAndDerive() == nil {
-						limit = handler.(*RateLimit)
-					}
-					decoded[string(step.Options)] = limit
-				}
+				limit := decoder.limitOf(step)
 				if limit == nil {
 					continue
 				}
@@ -54,6 +42,30 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 			}
 		}
 	}
+}
+
+// limitDecoder decodes rate limits, once for all steps with the same options.
+type limitDecoder struct {
+	env       *policy.Env
+	byOptions map[string]*RateLimit
+}
+
+// limitOf returns the rate limit of a step, or nil if the step has another policy or invalid options.
+func (d limitDecoder) limitOf(step resource.Step) *RateLimit {
+	if step.Policy != policyName {
+		return nil
+	}
+	if limit, ok := d.byOptions[string(step.Options)]; ok {
+		return limit
+	}
+
+	var limit *RateLimit
+	handler, _, err := Spec().Decode(d.env, step.Options)
+	if err == nil && handler.(*RateLimit).validateAndDerive() == nil {
+		limit = handler.(*RateLimit)
+	}
+	d.byOptions[string(step.Options)] = limit
+	return limit
 }
 
 // RecordPositions tells a limiter the position of each limit of a table, which is the ID of its step. Older nodes,
@@ -74,13 +86,6 @@ func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 func Usage(
 	limiter *ratelimit.Limiter, table *gateway.Table, consumer *resource.Consumer, reset bool,
 ) []ratelimit.Quota {
-	// Limits of several resources may share a counter, and are then listed as one quota.
-	type quotaKey struct {
-		key      ratelimit.Key
-		limit    int
-		timezone string
-	}
-
 	quotas := map[quotaKey]*ratelimit.Quota{}
 	for limit := range limitsInChains(limiter, table) {
 		consumerClient, countsConsumer := limit.clientOfConsumer(consumer)
@@ -109,17 +114,32 @@ func Usage(
 		// Of lists the resources that have the limit.
 		quotas[id].Of = append(quotas[id].Of, limit.owner.Kind+" "+limit.owner.Name)
 	}
+	return sortedQuotas(quotas)
+}
 
+// quotaKey identifies a quota. Limits of several resources may share a counter, and are then listed as one quota.
+type quotaKey struct {
+	key      ratelimit.Key
+	limit    int
+	timezone string
+}
+
+// sortedQuotas returns the quotas in a fixed order, each with its resources sorted and free of duplicates.
+func sortedQuotas(quotas map[quotaKey]*ratelimit.Quota) []ratelimit.Quota {
 	all := make([]ratelimit.Quota, 0, len(quotas))
 	for _, quota := range quotas {
 		slices.Sort(quota.Of)
 		quota.Of = slices.Compact(quota.Of)
 		all = append(all, *quota)
 	}
+
 	slices.SortFunc(all, func(a, b ratelimit.Quota) int {
 		return cmp.Or(
-			slices.Compare(a.Of, b.Of), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Window, b.Window),
-			cmp.Compare(a.When, b.When), cmp.Compare(a.Limit, b.Limit),
+			slices.Compare(a.Of, b.Of),
+			cmp.Compare(a.Name, b.Name),
+			cmp.Compare(a.Window, b.Window),
+			cmp.Compare(a.When, b.When),
+			cmp.Compare(a.Limit, b.Limit),
 		)
 	})
 	return all
@@ -152,7 +172,7 @@ func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 	decision := u.env.Limiter.Decide(&claim)
 	quota := &ratelimit.Quota{
 		Name:      u.Name,
-		Window:    u.windowText,
+		Window:    u.shortWindowText(),
 		Timezone:  u.Timezone,
 		Limit:     limit,
 		Used:      decision.Used,
@@ -165,18 +185,24 @@ func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 	if u.Name == "" {
 		quota.When = u.when // without a name, the condition of its step identifies the limit
 	}
-
-	// Shorten 48h0m0s to 2d, and 1h0m0s to 1h.
-	switch window := time.Duration(u.Window); {
-	case u.Period != "": // a calendar period, such as a month, is shown as it is
-	case window%(24*time.Hour) == 0:
-		quota.Window = strconv.Itoa(int(window/(24*time.Hour))) + "d"
-	case window%time.Hour == 0:
-		quota.Window = strings.TrimSuffix(quota.Window, "0m0s")
-	}
-
 	if decision.More > 0 { // the time until more of the limit becomes available
 		quota.Reset = clock.Now().Add(decision.More).Round(time.Second).UTC()
 	}
 	return quota
+}
+
+// shortWindowText returns l.windowText, with 48h0m0s shortened to 2d, and 1h0m0s to 1h.
+func (l *RateLimit) shortWindowText() string {
+	const day = 24 * time.Hour
+	window := time.Duration(l.Window)
+	switch {
+	case l.Period != "": // a calendar period, such as a month
+		return l.windowText
+	case window%day == 0:
+		return strconv.Itoa(int(window/day)) + "d"
+	case window%time.Hour == 0:
+		return strings.TrimSuffix(l.windowText, "0m0s")
+	default:
+		return l.windowText
+	}
 }

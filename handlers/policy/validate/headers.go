@@ -14,28 +14,31 @@ import (
 // form. For example, "x-id" may map to "X-ID" and "X-Id".
 func spellingsOf(schema json.RawMessage) map[string][]string {
 	spellings := map[string][]string{}
-	add := func(names ...any) {
-		for _, name := range names {
+	walkSchema("", schema, func(_ string, keywords map[string]any) {
+		for _, name := range propertyNamesIn(keywords) {
 			text, _ := name.(string)
 			if lower := strings.ToLower(text); !slices.Contains(spellings[lower], text) {
 				spellings[lower] = append(spellings[lower], text)
 			}
 		}
-	}
-
-	walkSchema("", schema, func(_ string, keywords map[string]any) {
-		required, _ := keywords["required"].([]any)
-		add(required...)
-		for _, keyword := range []string{"properties", "dependentRequired", "dependentSchemas", "dependencies"} {
-			members, _ := keywords[keyword].(map[string]any)
-			for name, member := range members {
-				dependents, _ := member.([]any) // in dependentRequired and dependencies: a list of further names
-				add(name)
-				add(dependents...)
-			}
-		}
 	})
 	return spellings
+}
+
+// propertyNamesIn returns the property names in the keywords of one schema, without its subschemas. They are JSON
+// values, whose type is not checked.
+func propertyNamesIn(keywords map[string]any) []any {
+	required, _ := keywords["required"].([]any)
+	names := slices.Clone(required)
+	for _, keyword := range []string{"properties", "dependentRequired", "dependentSchemas", "dependencies"} {
+		members, _ := keywords[keyword].(map[string]any)
+		for name, member := range members {
+			dependents, _ := member.([]any) // in dependentRequired and dependencies: a list of further names
+			names = append(names, name)
+			names = append(names, dependents...)
+		}
+	}
+	return names
 }
 
 // headersOf returns the headers of a request, spelled as in the schema or else in lowercase.

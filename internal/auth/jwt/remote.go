@@ -94,19 +94,18 @@ func (s *Remote) find(ctx context.Context, keyID, algorithm string, accept func(
 		return found, nil
 	}
 
-	switch {
-	case found != nil && time.Since(fetchedAt) < keysTTL:
+	hasKey := found != nil
+	if hasKey && time.Since(fetchedAt) < keysTTL {
 		return found, nil
-	case found != nil: // the keys are old: one request refreshes them, and the others do not wait
-		if !s.fetching.TryLock() {
-			return found, nil
-		}
-	default: // no key matches, so wait for a fetch
+	}
+
+	// A request that has a key does not wait for a refresh that another request is making.
+	if !hasKey {
 		s.fetching.Lock()
+	} else if !s.fetching.TryLock() {
+		return found, nil
 	}
 	defer s.fetching.Unlock()
-
-	hasKey := found != nil
 	s.refreshIfDue(ctx, hasKey)
 
 	s.mu.Lock()
@@ -115,10 +114,10 @@ func (s *Remote) find(ctx context.Context, keyID, algorithm string, accept func(
 	lastErr := s.lastErr
 	s.mu.Unlock()
 
-	switch {
-	case hasNoKeys:
+	if hasNoKeys {
 		return nil, fmt.Errorf("the keys of the issuer cannot be read: %w", lastErr)
-	case renewed:
+	}
+	if renewed {
 		found, _ = s.findCached(keyID, algorithm, accept)
 	}
 	return found, nil
@@ -136,7 +135,7 @@ func (s *Remote) Problem() error {
 
 // findCached returns the cached key that matches a token's header and that accept returns true for, or nil. A key need
 // not have an ID. It also returns the time of the last successful fetch.
-func (s *Remote) findCached(keyID, algorithm string, accept func(key any) bool) (found any, fetchedAt time.Time) {
+func (s *Remote) findCached(keyID, algorithm string, accept func(key any) bool) (_ any, fetchedAt time.Time) {
 	s.mu.Lock()
 	keys := s.keys
 	fetchedAt = s.fetchedAt
@@ -150,11 +149,10 @@ func (s *Remote) findCached(keyID, algorithm string, accept func(key any) bool) 
 		}
 		verifiesSignatures := key.Use != "enc" && key.IsPublic()
 		if verifiesSignatures && accept(key.Key) {
-			found = key.Key
-			break
+			return key.Key, fetchedAt
 		}
 	}
-	return found, fetchedAt
+	return nil, fetchedAt
 }
 
 // signsForTenant reports whether the signing key of a token is valid for the Entra ID tenant in the token's tid claim.
@@ -176,11 +174,11 @@ func (s *Remote) signsForTenant(token *verifiedToken) bool {
 // request has renewed the set since. The caller holds s.fetching.
 func (s *Remote) refreshIfDue(ctx context.Context, hasKey bool) {
 	s.mu.Lock()
-	if time.Since(s.attemptedAt) < RetryInterval || (hasKey && time.Since(s.fetchedAt) < keysTTL) {
-		s.mu.Unlock()
+	notDue := time.Since(s.attemptedAt) < RetryInterval || (hasKey && time.Since(s.fetchedAt) < keysTTL)
+	s.mu.Unlock()
+	if notDue {
 		return
 	}
-	s.mu.Unlock()
 
 	keys, err := s.fetch(context.WithoutCancel(ctx)) // other requests wait for the result
 
@@ -196,23 +194,9 @@ func (s *Remote) refreshIfDue(ctx context.Context, hasKey bool) {
 
 // fetch downloads the key set, after finding its URL by discovery if necessary.
 func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
-	address := s.url
-	if address == "" {
-		var discovery struct {
-			Issuer string `json:"issuer"`
-			JWKS   string `json:"jwks_uri"`
-		}
-		discoveryURL := strings.TrimSuffix(s.issuer, "/") + "/.well-known/openid-configuration"
-		if err := s.getJSON(ctx, discoveryURL, &discovery); err != nil {
-			return nil, err
-		}
-		if err := CheckDiscoveredIssuer(discovery.Issuer, s.issuer); err != nil {
-			return nil, err
-		}
-		address = discovery.JWKS
-		if address == "" {
-			return nil, errors.New("the discovery document has no jwks_uri")
-		}
+	address, err := s.keysURL(ctx)
+	if err != nil {
+		return nil, err
 	}
 
 	var raw struct {
@@ -236,6 +220,29 @@ func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 		return nil, errors.New(redactURL(address) + " has no keys")
 	}
 	return keys, nil
+}
+
+// keysURL returns the URL of the key set: the configured one, or else that in the issuer's discovery document.
+func (s *Remote) keysURL(ctx context.Context) (string, error) {
+	if s.url != "" {
+		return s.url, nil
+	}
+
+	var discovery struct {
+		Issuer string `json:"issuer"`
+		JWKS   string `json:"jwks_uri"`
+	}
+	discoveryURL := strings.TrimSuffix(s.issuer, "/") + "/.well-known/openid-configuration"
+	if err := s.getJSON(ctx, discoveryURL, &discovery); err != nil {
+		return "", err
+	}
+	if err := CheckDiscoveredIssuer(discovery.Issuer, s.issuer); err != nil {
+		return "", err
+	}
+	if discovery.JWKS == "" {
+		return "", errors.New("the discovery document has no jwks_uri")
+	}
+	return discovery.JWKS, nil
 }
 
 // getJSON fetches a JSON document and decodes it into dst. Its errors reach logs and modules, so their URLs are
