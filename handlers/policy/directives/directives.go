@@ -85,6 +85,11 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 		return err
 	}
 
+	return h.provisionSubroute(ctx)
+}
+
+// provisionSubroute provisions h.handler in a context that lasts until Cleanup.
+func (h *Handler) provisionSubroute(ctx caddy.Context) error {
 	ctx.Context = context.WithoutCancel(ctx.Context) // requests may outlive their configuration
 	ctx, cancel := caddy.NewContext(ctx)
 	if err := caddycompat.ProvisionAny(ctx, h.handler); err != nil {
@@ -118,21 +123,21 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 	}
 
 	usedDirectives, _ := Allowlist{"*"}.checkText(h.text) // Provision reports the error
-	t.RewritesPath = slices.ContainsFunc(usedDirectives, func(name string) bool {
-		return name == "rewrite" || name == "uri" || name == "handle_path"
-	})
+	usesAny := func(names ...string) bool {
+		return slices.ContainsFunc(usedDirectives, func(used string) bool { return slices.Contains(names, used) })
+	}
+	t.RewritesPath = usesAny("rewrite", "uri", "handle_path")
+
 	// The empty allowlist accepts only the default directives, whose effects are known.
 	if _, err := Allowlist(nil).checkText(h.text); err != nil {
 		return // a directive beyond the default ones can do anything
 	}
 
 	t.Rehearsal = policy.Run // the default directives are safe to run when requests are replayed
-	rewritesRequest := func(name string) bool { return slices.Contains(rewritingDirectives, name) }
-	t.KeepsRequest = !slices.ContainsFunc(usedDirectives, rewritesRequest)
-	t.CacheSafe = !slices.Contains(usedDirectives, "basic_auth") && !variesByRequest(h.text)
-	t.Rejects = slices.Contains(usedDirectives, "request_body")
-	canRespond := func(name string) bool { return slices.Contains(respondingDirectives, name) }
-	if !slices.ContainsFunc(usedDirectives, canRespond) {
+	t.KeepsRequest = !usesAny(rewritingDirectives...)
+	t.CacheSafe = !usesAny("basic_auth") && !variesByRequest(h.text)
+	t.Rejects = usesAny("request_body")
+	if !usesAny(respondingDirectives...) {
 		t.Guard = policy.NoGuard
 	}
 }
@@ -169,9 +174,8 @@ func renameGroups(config []byte) (renamed []byte, names []string) {
 // adaptToJSON converts directives to the JSON of a subroute. It wraps them in a site for Caddy's adapter, and rejects
 // any that configure more than that site's route. Line numbers in errors refer to text, not to the wrapped form.
 func adaptToJSON(text string) ([]byte, error) {
-	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt(
-		[]byte("http:// {\nroute {\n"+text+"\n}\n}"), nil,
-	)
+	site := "http:// {\nroute {\n" + text + "\n}\n}"
+	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte(site), nil)
 	if err != nil {
 		return nil, explainAdapterError(text, err)
 	}
@@ -185,7 +189,12 @@ func adaptToJSON(text string) ([]byte, error) {
 	if err := options.CheckPlaceholders(withoutRepeatCounts(string(config))); err != nil {
 		return nil, err
 	}
+	return extractSubroute(config)
+}
 
+// extractSubroute returns the subroute in the adapted configuration of adaptToJSON's site. It fails if the
+// configuration has an app other than http.
+func extractSubroute(config []byte) ([]byte, error) {
 	var adapted struct {
 		Apps map[string]struct {
 			Servers map[string]struct {

@@ -95,13 +95,15 @@ func acceptsStreamOptions(r *http.Request, root gjson.Result, hasMessages bool) 
 	return pathEndsWith("/completions") && root.Get("prompt").Exists()
 }
 
-// readCall reads and validates a request's body of at most limit bytes, and works out its model, the other models that
-// it names, and how many tokens to reserve. kind is that of the endpoint. It returns nil for a request that cannot use
-// tokens: one that has no body and is not a POST.
+// readCall reads and validates a request's body of at most limit bytes, which is JSON or a form. kind is that of the
+// endpoint. It returns nil for a request that cannot use tokens: one that has no body and is not a POST.
 func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	body, err := readBody(r, limit)
-	if err != nil || (len(body) == 0 && r.Method != http.MethodPost) {
+	if err != nil {
 		return nil, err
+	}
+	if len(body) == 0 && r.Method != http.MethodPost {
+		return nil, nil
 	}
 
 	// Such a request must not be forwarded as a call, because the client would get the provider's own list of models.
@@ -114,62 +116,92 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 			return readForm(body, params["boundary"], kind)
 		}
 	}
+	return parseJSONCall(r, kind, body)
+}
 
+// parseJSONCall validates a JSON body, and works out its model, the other models that it names, and how many tokens to
+// reserve.
+func parseJSONCall(r *http.Request, kind llmapi.Kind, body []byte) (*call, error) {
 	root := gjson.ParseBytes(body)
 	if !json.Valid(body) || !root.IsObject() { // unlike gjson, encoding/json bounds the depth
 		return nil, badRequest("The request body must be a JSON object.")
 	}
-
-	members, err := uniqueMembers(root,
-		"model", "stream", "stream_options", "background", "messages", "models", "fallbacks",
-		"n", "max_tokens", "max_completion_tokens", "max_output_tokens")
+	members, err := readCallMembers(root)
 	if err != nil {
 		return nil, err
 	}
-
-	// The values are in the order of the names above.
-	model := members[0]
-	stream := members[1]
-	streamOptions := members[2]
-	background := members[3]
-	messages := members[4]
-	models := members[5]
-	fallbacks := members[6]
-	choices := members[7]
-	outputLimit := max(members[8].Float(), members[9].Float(), members[10].Float())
-	modelOmitted := model.Type == gjson.Null
-	switch {
-	case modelOmitted && kind == llmapi.Other: // it may start work whose tokens no response reports, such as a batch
-		return nil, badRequest("model is required, because this gateway does not know what this endpoint costs. " +
-			"Endpoints without a model, such as batches, need a route without llm.")
-	case !modelOmitted && !isValidModelName(model.Str):
-		return nil, modelRequiredError()
-	case stream.Type != gjson.Null && !stream.IsBool():
-		return nil, badRequest("stream must be true or false.")
-	case background.Type != gjson.Null && background.Type != gjson.False:
-		return nil, badRequest("This gateway cannot count the tokens of a background response. Remove background.")
+	if err := members.check(kind); err != nil {
+		return nil, err
 	}
 
 	c := &call{
 		kind:          kind,
-		model:         strings.Clone(model.Str),
-		wantsStream:   stream.Bool(),
+		model:         strings.Clone(members.model.Str),
+		wantsStream:   members.stream.Bool(),
 		inputEstimate: estimateInput(body, root),
 	}
-	c.tokenReservation = c.tokensToReserve(choices.Float(), outputLimit)
+	c.tokenReservation = c.tokensToReserve(members.choices, members.outputLimit)
 
 	const isModelMember, depth = false, 0
 	collectedAll := c.collectMentions(root, isModelMember, depth)
-	c.otherModelSelector = findOtherModelSelector(r, kind, collectedAll, models, fallbacks)
+	c.otherModelSelector = findOtherModelSelector(r, kind, collectedAll, members.models, members.fallbacks)
 
-	if c.wantsStream && acceptsStreamOptions(r, root, messages.Exists()) {
-		if c.lacksUsage, err = lacksUsage(streamOptions); err != nil {
+	if c.wantsStream && acceptsStreamOptions(r, root, members.messages.Exists()) {
+		if c.lacksUsage, err = lacksUsage(members.streamOptions); err != nil {
 			return nil, err
 		}
 	}
 
 	c.originalBody.Store(&body)
 	return c, nil
+}
+
+// callMembers are the members of a JSON body that the gateway reads.
+type callMembers struct {
+	model, stream, streamOptions, background, messages, models, fallbacks gjson.Result
+
+	choices     float64 // n, or 0
+	outputLimit float64 // the highest of the limits on output tokens, or 0
+}
+
+func readCallMembers(root gjson.Result) (callMembers, error) {
+	values, err := uniqueMembers(root,
+		"model", "stream", "stream_options", "background", "messages", "models", "fallbacks",
+		"n", "max_tokens", "max_completion_tokens", "max_output_tokens")
+	if err != nil {
+		return callMembers{}, err
+	}
+
+	// The values are in the order of the names above.
+	return callMembers{
+		model:         values[0],
+		stream:        values[1],
+		streamOptions: values[2],
+		background:    values[3],
+		messages:      values[4],
+		models:        values[5],
+		fallbacks:     values[6],
+		choices:       values[7].Float(),
+		outputLimit:   max(values[8].Float(), values[9].Float(), values[10].Float()),
+	}, nil
+}
+
+// check rejects members that are invalid, or with which the tokens of a call to this kind of endpoint could not be
+// counted.
+func (m *callMembers) check(kind llmapi.Kind) error {
+	modelOmitted := m.model.Type == gjson.Null
+	switch {
+	case modelOmitted && kind == llmapi.Other: // it may start work whose tokens no response reports, such as a batch
+		return badRequest("model is required, because this gateway does not know what this endpoint costs. " +
+			"Endpoints without a model, such as batches, need a route without llm.")
+	case !modelOmitted && !isValidModelName(m.model.Str):
+		return modelRequiredError()
+	case m.stream.Type != gjson.Null && !m.stream.IsBool():
+		return badRequest("stream must be true or false.")
+	case m.background.Type != gjson.Null && m.background.Type != gjson.False:
+		return badRequest("This gateway cannot count the tokens of a background response. Remove background.")
+	}
+	return nil
 }
 
 // findOtherModelSelector describes anything besides the JSON member "model" that may select a model, or returns "". A
@@ -226,23 +258,21 @@ func readBody(r *http.Request, limit int64) ([]byte, error) {
 		return nil, policy.Reject(http.StatusUnsupportedMediaType, "The request body must not be compressed.")
 	}
 
-	var body []byte
-	var err error
-	if r.ContentLength <= limit {
-		body, err = io.ReadAll(io.LimitReader(r.Body, limit+1))
+	if r.ContentLength > limit {
+		return nil, tooLargeError(limit)
 	}
 
+	body, err := io.ReadAll(io.LimitReader(r.Body, limit+1)) // the extra byte shows that the body is too large
 	if timeout := httpmsg.AsBodyTimeout(err); timeout != nil {
 		return nil, timeout
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, tooLargeError(tooLarge.Limit)
 	}
-
-	switch {
-	case r.ContentLength > limit || int64(len(body)) > limit:
+	if int64(len(body)) > limit {
 		return nil, tooLargeError(limit)
-	case err != nil:
+	}
+	if err != nil {
 		return nil, badRequest("The request body is incomplete.")
 	}
 	return body, nil
@@ -254,21 +284,22 @@ func tooLargeError(limit int64) error {
 
 // uniqueMembers returns the named members of an object, in the order of names. It rejects what the upstream could read
 // differently: a repeated name, and one in another letter case, which servers written in Go accept.
-func uniqueMembers(object gjson.Result, names ...string) (values []gjson.Result, err error) {
-	values = make([]gjson.Result, len(names))
-	object.ForEach(func(key, value gjson.Result) bool {
-		switch i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, key.Str) }); {
-		case i < 0: // not one of names
-		case values[i].Exists():
-			err = badRequest("The request body has %s twice.", names[i])
-		case key.Str != names[i]:
-			err = badRequest("%s must be written in lower case.", names[i])
-		default:
-			values[i] = value
+func uniqueMembers(object gjson.Result, names ...string) ([]gjson.Result, error) {
+	values := make([]gjson.Result, len(names))
+	for key, value := range object.ForEach {
+		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, key.Str) })
+		if i < 0 {
+			continue
 		}
-		return err == nil
-	})
-	return values, err
+		if values[i].Exists() {
+			return values, badRequest("The request body has %s twice.", names[i])
+		}
+		if key.Str != names[i] {
+			return values, badRequest("%s must be written in lower case.", names[i])
+		}
+		values[i] = value
+	}
+	return values, nil
 }
 
 // lacksUsage reports whether the stream_options of Chat Completions do not ask for a usage chunk.
@@ -303,7 +334,8 @@ func (c *call) renameModels(resolve func(name string) string) (body []byte) {
 	for _, m := range c.modelMentions {
 		name := resolve(m.name)
 		if name != m.name {
-			body = gjson.AppendJSONString(append(body, clientBody[copiedUpTo:m.start]...), name)
+			body = append(body, clientBody[copiedUpTo:m.start]...)
+			body = gjson.AppendJSONString(body, name)
 			copiedUpTo = m.end
 		}
 		if m.name != c.model && isValidModelName(name) {
@@ -311,7 +343,7 @@ func (c *call) renameModels(resolve func(name string) string) (body []byte) {
 		}
 	}
 
-	if body == nil {
+	if body == nil { // no name has changed
 		return clientBody
 	}
 	return append(body, clientBody[copiedUpTo:]...)

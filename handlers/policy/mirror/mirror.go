@@ -136,13 +136,11 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 
 	m.sampleRate = 1
 	if m.Share != "" {
-		number, hasPercentSign := strings.CutSuffix(m.Share, "%")
-		share, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-		inRange := share > 0 && share <= 100 // false for NaN
-		if err != nil || !hasPercentSign || !inRange {
-			return fmt.Errorf("share: %q must be more than 0%% and at most 100%%, such as 10%%", m.Share)
+		rate, err := parseShare(m.Share)
+		if err != nil {
+			return err
 		}
-		m.sampleRate = share / 100
+		m.sampleRate = rate
 	}
 
 	if m.MaxBody < 0 {
@@ -160,6 +158,17 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 	m.logger = ctx.Logger()
 	m.slots = make(chan struct{}, m.Concurrency)
 	return nil
+}
+
+// parseShare converts the option share, a percentage, to a fraction.
+func parseShare(text string) (float64, error) {
+	number, hasPercentSign := strings.CutSuffix(text, "%")
+	percent, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	inRange := percent > 0 && percent <= 100 // false for NaN
+	if err != nil || !hasPercentSign || !inRange {
+		return 0, fmt.Errorf("share: %q must be more than 0%% and at most 100%%, such as 10%%", text)
+	}
+	return percent / 100, nil
 }
 
 // checkTarget validates the options to and service.
@@ -246,19 +255,41 @@ func (m *Mirror) recordBody(r, mirrored *http.Request, transport http.RoundTripp
 			return
 		}
 
-		select {
-		case m.slots <- struct{}{}:
-			mirrored.Body = io.NopCloser(bytes.NewReader(data))
-			mirrored.ContentLength = int64(len(data))
-			if len(data) == 0 {
-				mirrored.Body = http.NoBody
-			}
-			reqState.SetField("mirror", "copied")
-			copiesInFlight.Add(1)
-			go m.send(mirrored, transport, reqState.Stats, m.eventSubject(r))
-		default:
-			m.events.Warn(r.Context(), m.eventSubject(r), "copies are dropped because concurrency is exhausted", "")
+		if !m.takeSlot() {
+			const noDetail = ""
+			m.events.Warn(r.Context(), m.eventSubject(r), "copies are dropped because concurrency is exhausted", noDetail)
 			countDroppedCopy(reqState)
+			return
+		}
+
+		mirrored.Body = io.NopCloser(bytes.NewReader(data))
+		mirrored.ContentLength = int64(len(data))
+		if len(data) == 0 {
+			mirrored.Body = http.NoBody
+		}
+		reqState.SetField("mirror", "copied")
+		go m.send(mirrored, transport, reqState.Stats, m.eventSubject(r))
+	}
+}
+
+// takeSlot counts a copy as in flight, unless the limit is reached. It reports whether the copy may be sent.
+func (m *Mirror) takeSlot() bool {
+	select {
+	case m.slots <- struct{}{}:
+		copiesInFlight.Add(1)
+		return true
+	default:
+		return false
+	}
+}
+
+// releaseSlot undoes takeSlot, and wakes awaitCopies after the last copy.
+func (m *Mirror) releaseSlot() {
+	<-m.slots
+	if copiesInFlight.Add(-1) == 0 {
+		select {
+		case copiesDrained <- struct{}{}:
+		default:
 		}
 	}
 }
@@ -276,9 +307,8 @@ func countDroppedCopy(reqState *request.State) {
 
 // copyForURL returns a copy of the request as it is now, without a body, and addressed to the URL of the option to.
 func (m *Mirror) copyForURL(r *http.Request) *http.Request {
-	mirrored := (&http.Request{
-		Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEndHeader(r.Header),
-	}).WithContext(context.WithoutCancel(r.Context()))
+	bare := &http.Request{Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEndHeader(r.Header)}
+	mirrored := bare.WithContext(context.WithoutCancel(r.Context()))
 
 	escapedPath := strings.TrimSuffix(m.to.EscapedPath(), "/") + r.URL.EscapedPath()
 	mirrored.URL.Path = escapedPath
@@ -303,15 +333,7 @@ func (m *Mirror) copyForURL(r *http.Request) *http.Request {
 func (m *Mirror) send(
 	mirrored *http.Request, transport http.RoundTripper, stats *gateway.RouteStats, subject event.Subject,
 ) {
-	defer func() {
-		<-m.slots
-		if copiesInFlight.Add(-1) == 0 { // wake awaitCopies, without blocking
-			select {
-			case copiesDrained <- struct{}{}:
-			default:
-			}
-		}
-	}()
+	defer m.releaseSlot()
 
 	ctx, cancel := context.WithTimeout(mirrored.Context(), m.timeout)
 	defer cancel()
