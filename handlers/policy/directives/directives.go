@@ -60,7 +60,7 @@ func Spec() policy.Spec {
 func (h *Handler) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &h.text) }
 
 // Provision implements [caddy.Provisioner]. It checks that the directives are allowed, converts them to a subroute, and
-// provisions that in a context which lasts until Cleanup.
+// provisions that. In a test, directives beyond the default ones are not provisioned, and their requests get 501.
 func (h *Handler) Provision(ctx caddy.Context) error {
 	usedDirectives, err := h.allowed.checkText(h.text)
 	if err != nil {

@@ -171,7 +171,7 @@ func parseShare(text string) (float64, error) {
 	return percent / 100, nil
 }
 
-// checkTarget validates the options to and service.
+// checkTarget validates the options to and service, and sets m.to.
 func (m *Mirror) checkTarget() (err error) {
 	switch {
 	case m.Service != "" && m.env.Site:
