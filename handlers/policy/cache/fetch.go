@@ -87,17 +87,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	f.cancel = cancel
 	defer cancel()
 	defer context.AfterFunc(r.Context(), f.onClientGone)()
-
-	// Let the waiting requests go on, and wait until the client has been sent the collected body. This is deferred so
-	// that it also happens after a panic.
-	defer func() {
-		f.flight.releaseWaiters() // has no effect if the flight has completed
-		if f.body != nil {
-			f.body.end()
-			<-f.body.done
-			maps.Copy(w.Header(), f.header.trailers())
-		}
-	}()
+	defer f.endResponse() // also after a panic
 
 	out := r.WithContext(ctx)
 	// If the length of the body is unknown, find out whether it has content, on which the response may depend.
@@ -114,10 +104,22 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	return f.finish(err)
 }
 
+// endResponse lets the waiting requests go on. If a body is being collected, it waits until the client has been sent
+// all of it, and passes on the trailers.
+func (f *fetch) endResponse() {
+	f.flight.releaseWaiters() // has no effect if the flight has completed
+	if f.body != nil {
+		f.body.end()
+		<-f.body.done
+		maps.Copy(f.ResponseWriter.Header(), f.header.trailers())
+	}
+}
+
 // addValidators adds the validators of the stale entry to the request.
 func (f *fetch) addValidators(h http.Header) {
 	for _, name := range validatorHeaders {
 		delete(h, name)
+		// The full slice expressions keep an append from writing into the entry, which other requests share.
 	}
 	if tag := f.staleEntry.header["Etag"]; tag != nil {
 		h["If-None-Match"] = tag[:1:1]
@@ -161,24 +163,23 @@ func (f *fetch) WriteHeader(status int) {
 		return
 	}
 
-	cacheStatus := "dgate; fwd=" + f.fwdReason
 	f.entry = f.newEntryIfStorable(now)
 	f.removeSuperseded(status) // drops stored entries that this response shows to be outdated
+
+	cacheStatus := "dgate; fwd=" + f.fwdReason
 	if f.entry != nil {
 		f.disposition = storing
 		f.outlivesClient.Store(true)
 		cacheStatus += "; stored"
+	} else if f.flight != nil && status < http.StatusInternalServerError {
+		// The response is uncacheable, so for a while, requests for this key should not wait for each other.
+		f.cache.store.pauseCollapsing(f.key, now)
 	}
 
 	// Without a fresh entry to share, the waiting requests need not wait for the body.
 	if f.entry == nil || !f.entry.isFresh(now) {
-		if f.flight != nil && f.entry == nil && status < 500 {
-			// The response is uncacheable, so for a while, requests for this key should not wait for each other.
-			f.cache.store.pauseCollapsing(f.key, now)
-		}
 		f.flight.releaseWaiters()
 	}
-
 	f.copyHeaderToClient()
 	header := f.ResponseWriter.Header()
 	header["Cache-Status"] = append(header["Cache-Status"], cacheStatus)
@@ -288,19 +289,7 @@ func (f *fetch) finish(err error) error {
 		return f.serveStale(now, f.status)
 
 	case f.disposition == useStored: // the upstream has confirmed the stale entry
-		// response is for this client. refreshed is the entry for other clients, or nil if the headers of the 304
-		// forbid storing it.
-		response, refreshed := f.cache.freshenFrom304(
-			f.staleEntry, f.requestHeader, f.header.editsSinceCache().header, f.requestTime, now,
-		)
-		if refreshed == nil {
-			f.discardStale()
-		} else if !f.isClientSpecific() && f.isSafeForKeyUsers(refreshed) { // other clients with this key may get it
-			refreshed.timeToHeader = f.staleEntry.timeToHeader // keep the latency of a full response; a 304 is quicker
-			f.storeAndShare(refreshed, now)
-		}
-		f.flight.releaseWaiters() // the others need not wait for this client
-		return response.serve(f.ResponseWriter, f.r, now, "dgate; fwd=stale; fwd-status=304")
+		return f.serveRevalidated(now)
 
 	case f.disposition == storing && err == nil && f.header.trailers() == nil:
 		// The body is complete unless it is shorter or longer than announced.
@@ -310,6 +299,24 @@ func (f *fetch) finish(err error) error {
 		}
 	}
 	return err
+}
+
+// serveRevalidated serves the stale entry after a 304 from the upstream, and renews or discards it in the store.
+func (f *fetch) serveRevalidated(now time.Time) error {
+	// response is for this client. refreshed is the entry for other clients, or nil if the headers of the 304
+	// forbid storing it.
+	response, refreshed := f.cache.freshenFrom304(
+		f.staleEntry, f.requestHeader, f.header.editsSinceCache().header, f.requestTime, now,
+	)
+	if refreshed == nil {
+		f.discardStale()
+	} else if !f.isClientSpecific() && f.isSafeForKeyUsers(refreshed) { // other clients with this key may get it
+		refreshed.timeToHeader = f.staleEntry.timeToHeader // keep the latency of a full response; a 304 is quicker
+		f.storeAndShare(refreshed, now)
+	}
+
+	f.flight.releaseWaiters() // the others need not wait for this client
+	return response.serve(f.ResponseWriter, f.r, now, "dgate; fwd=stale; fwd-status=304")
 }
 
 // storeAndShare stores an entry and hands it to the waiting requests.

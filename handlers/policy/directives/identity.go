@@ -15,26 +15,39 @@ func identityHeaders(text string) (names []string) {
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {
 		switch d.Val() {
 		case "copy_headers":
-			args := d.RemainingArgs()
-			for nesting := d.Nesting(); d.NextBlock(nesting); {
-				args = append(args, d.Val())
-			}
-			for _, arg := range args {
-				// An argument may be from>to, which renames the header.
-				names = append(names, arg[strings.LastIndexByte(arg, '>')+1:])
-			}
+			names = append(names, copiedHeaders(d)...)
 		case "request_header":
-			args := d.RemainingArgs() // [matcher] name value
-			// A matcher is a path, * or @name.
-			if len(args) == 3 && strings.ContainsAny(args[0], "/*@") {
-				args = args[1:]
-			}
-			if len(args) == 2 && strings.Contains(args[1], "{http.auth.user.") {
-				names = append(names, strings.Trim(args[0], "+:")) // as in +Name, which appends, or Name:
+			if name, ok := headerSetFromUser(d.RemainingArgs()); ok {
+				names = append(names, name)
 			}
 		}
 	}
 	return names
+}
+
+// copiedHeaders consumes the arguments and the block of copy_headers, and returns the request headers that they set.
+func copiedHeaders(d *caddyfile.Dispenser) (names []string) {
+	args := d.RemainingArgs()
+	for nesting := d.Nesting(); d.NextBlock(nesting); {
+		args = append(args, d.Val())
+	}
+	for _, arg := range args {
+		// An argument may be from>to, which renames the header.
+		names = append(names, arg[strings.LastIndexByte(arg, '>')+1:])
+	}
+	return names
+}
+
+// headerSetFromUser returns the header that request_header sets, if its value has an {http.auth.user.*} placeholder.
+// args are those of the directive: [matcher] name value.
+func headerSetFromUser(args []string) (name string, ok bool) {
+	if len(args) == 3 && strings.ContainsAny(args[0], "/*@") { // a matcher is a path, * or @name
+		args = args[1:]
+	}
+	if len(args) != 2 || !strings.Contains(args[1], "{http.auth.user.") {
+		return "", false
+	}
+	return strings.Trim(args[0], "+:"), true // as in +Name, which appends, or Name:
 }
 
 // RemovedHeaders returns the request headers that the directives remove from every request: with request_header,

@@ -100,13 +100,25 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 		return nil
 	}
 
-	own := policy.Usage{
-		Input:      c.input,
-		Cached:     c.cached,
-		CacheWrite: c.cacheWrite,
-		Output:     c.output,
-		Estimated:  !c.hasFinalUsage,
+	// Anthropic reports extra work, such as compaction, beside the message. Charge it to the model that did it if a
+	// tool of the request names that model, and otherwise to the request's own model.
+	all := []usage{c.ownUsage(call)}
+	for _, extra := range c.iterations {
+		if slices.Contains(call.toolModels, extra.model) {
+			ofTool := usage{Usage: policy.Usage{Model: extra.model}}
+			ofTool.addCounts(extra.tokenCounts)
+			all = append(all, ofTool)
+		} else {
+			all[0].addCounts(extra.tokenCounts)
+		}
 	}
+	return all
+}
+
+// ownUsage returns the counts of the message itself, with estimates for those that the response lacks.
+func (c *responseCounts) ownUsage(call *call) usage {
+	own := usage{Usage: policy.Usage{Estimated: !c.hasFinalUsage}}
+	own.addCounts(c.tokenCounts)
 
 	// Estimate the input if the response does not report it, unless it shows that there was none.
 	inputUnreported := c.input == 0 && c.iterations == nil
@@ -119,21 +131,13 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 	if !c.hasFinalUsage && call.kind != llmapi.Embeds && !c.binary {
 		own.Output = max(own.Output, c.outputEstimate)
 	}
+	return own
+}
 
-	// Anthropic reports extra work, such as compaction, beside the message. Charge it to the model that did it if a
-	// tool of the request names that model, and otherwise to the request's own model.
-	all := []usage{{Usage: own, oneHourCacheWrite: c.oneHourCacheWrite}}
-	for _, extra := range c.iterations {
-		charged := &all[0]
-		if slices.Contains(call.toolModels, extra.model) {
-			all = append(all, usage{Usage: policy.Usage{Model: extra.model}})
-			charged = &all[len(all)-1]
-		}
-		charged.Input += extra.input
-		charged.Cached += extra.cached
-		charged.Output += extra.output
-		charged.CacheWrite += extra.cacheWrite
-		charged.oneHourCacheWrite += extra.oneHourCacheWrite
-	}
-	return all
+func (u *usage) addCounts(counts tokenCounts) {
+	u.Input += counts.input
+	u.Cached += counts.cached
+	u.Output += counts.output
+	u.CacheWrite += counts.cacheWrite
+	u.oneHourCacheWrite += counts.oneHourCacheWrite
 }

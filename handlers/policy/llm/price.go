@@ -32,6 +32,15 @@ const (
 	hourWritePrice  = "cache_write_1h"
 )
 
+// tokenKinds lists the kinds of tokens. Each comes after the fallback whose price it has if its own is omitted.
+var tokenKinds = []struct{ name, fallback string }{
+	{inputPrice, ""},
+	{outputPrice, ""},
+	{cachedPrice, inputPrice},
+	{cacheWritePrice, inputPrice},
+	{hourWritePrice, cacheWritePrice},
+}
+
 const maxPrice = 1_000_000
 
 // parsePrice parses and validates a price. field is the option's path, for errors. An omitted kind of token costs the
@@ -44,23 +53,18 @@ func parsePrice(field string, data json.RawMessage) (*price, error) {
 	}
 
 	p := &price{perMillion: map[string]float64{}}
-	for _, kind := range []struct{ name, fallback string }{
-		{inputPrice, ""},
-		{outputPrice, ""},
-		{cachedPrice, inputPrice},
-		{cacheWritePrice, inputPrice},
-		{hourWritePrice, cacheWritePrice},
-	} {
+	for _, kind := range tokenKinds {
 		value := members[kind.name]
-		amount, valid := parseAmount(value, maxPrice)
-		switch {
-		case value == nil:
+		if value == nil {
 			p.perMillion[kind.name] = p.perMillion[kind.fallback]
-		case valid:
-			p.perMillion[kind.name] = amount
-		default:
+			continue
+		}
+
+		amount, valid := parseAmount(value, maxPrice)
+		if !valid {
 			return nil, policy.OptionError(field+"."+kind.name, "must be a number from 0 to %d", maxPrice)
 		}
+		p.perMillion[kind.name] = amount
 		delete(members, kind.name) // so that only unknown members remain
 	}
 
