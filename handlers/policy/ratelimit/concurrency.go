@@ -115,7 +115,7 @@ func (c *Concurrency) AdjustTraits(t *policy.Traits) {
 // SharesCounters reports false, because equal steps of different resources count separately.
 func (*Concurrency) SharesCounters() bool { return false }
 
-// WrapsRequest tells the gateway that the step cannot judge a copy of a request in advance.
+// WrapsRequest marks the step as one that cannot be run in advance on a copy of a request.
 func (*Concurrency) WrapsRequest() {}
 
 // Findings returns the warnings about the options.
