@@ -125,6 +125,10 @@ func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Boo
 // maxVariants.
 func (s *cacheStore) prependEntry(e *entry, older []*entry, replaced *entry) []*entry {
 	entries := []*entry{e}
+	if len(older) == 0 {
+		return entries
+	}
+
 	room := s.maxBytes/2 - e.weight()
 	for _, old := range older {
 		if old == replaced || old.sameVariant(e) {
