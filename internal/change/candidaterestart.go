@@ -12,35 +12,10 @@ import (
 // RestartCandidate is [Writer.StartCandidate] for the changes of a stored candidate (a change under test). The new
 // canary replaces the stored candidate if that is a rehearsal, or gives it new settings if it is a running canary.
 func (w *Writer) RestartCandidate(ctx context.Context, canary, stored *candidate.Record) (Results, error) {
-	ops, err := CandidateOps(stored)
+	changes, err := w.changesOfCandidate(stored)
 	if err != nil {
 		return Results{}, err
 	}
-
-	var changes []Change
-	for _, op := range ops {
-		change := Change{Key: op.Key, If: op.If}
-		rec := state.Record{Key: op.Key, Data: op.Data}
-		// op.Only marks a mere precondition: the resource is listed but unchanged, so its data is the stored one.
-		if op.Only {
-			var found bool
-			if rec, found, err = w.Store.DB().Get(op.Key); err != nil {
-				return Results{}, err
-			}
-			if !found {
-				continue // it neither exists nor is created
-			}
-		}
-
-		if !op.Delete {
-			if change, err = w.ChangeToRestore(rec, op.If); err != nil {
-				return Results{}, err
-			}
-			change.Increment = op.Increment
-		}
-		changes = append(changes, change)
-	}
-
 	canary.Follows = stored.ID // the canary takes over the changes of the stored candidate
 
 	// A deployment is a set of changes that come from resource files.
@@ -53,6 +28,41 @@ func (w *Writer) RestartCandidate(ctx context.Context, canary, stored *candidate
 		err = outdatedCandidateError(err)
 	}
 	return results, err
+}
+
+// changesOfCandidate converts the operations of a stored candidate back to the changes that they came from.
+func (w *Writer) changesOfCandidate(stored *candidate.Record) ([]Change, error) {
+	ops, err := CandidateOps(stored)
+	if err != nil {
+		return nil, err
+	}
+
+	var changes []Change
+	for _, op := range ops {
+		rec := state.Record{Key: op.Key, Data: op.Data}
+		// op.Only marks a mere precondition: the resource is listed but unchanged, so its data is the stored one.
+		if op.Only {
+			var found bool
+			if rec, found, err = w.Store.DB().Get(op.Key); err != nil {
+				return nil, err
+			}
+			if !found {
+				continue // it neither exists nor is created
+			}
+		}
+
+		if op.Delete {
+			changes = append(changes, Change{Key: op.Key, If: op.If})
+			continue
+		}
+		change, err := w.ChangeToRestore(rec, op.If)
+		if err != nil {
+			return nil, err
+		}
+		change.Increment = op.Increment
+		changes = append(changes, change)
+	}
+	return changes, nil
 }
 
 // CandidateDiff compares the resources that a candidate changes with the stored ones. It omits those for which visible
@@ -86,7 +96,10 @@ func CandidateDiff(
 
 		change := describeOp(op, plan.Created)
 		revisions = append(revisions, resource.Revision{
-			Kind: change.Kind, Key: change.Key, Action: change.Action, Fields: plan.Differences,
+			Kind:    change.Kind,
+			Key:     change.Key,
+			Action:  change.Action,
+			Fields:  plan.Differences,
 			Project: cmp.Or(resource.ProjectOf(op.Data), resource.ProjectOf(stored.Data)),
 		})
 	}

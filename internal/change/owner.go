@@ -41,22 +41,31 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 			continue
 		}
 
-		_, same, err := a.compareWithStored(c.Object)
-		if err != nil {
+		if err := a.checkForeignMember(c, owner); err != nil {
 			return err
-		}
-		// Files may list a shareable resource of another project, as long as they do not change it. A change that comes
-		// with encrypted secrets, as in a preview, cannot be compared and counts as unchanged.
-		unchanged := same || len(c.sealedSecrets) > 0
-		if !unchanged || !isShareable(c.Object) {
-			return resource.Errorf(
-				resource.Conflict,
-				"%s belongs to the project %s; apply it with that project's files, or take it over with apply --adopt",
-				c.TargetKey(), owner,
-			)
 		}
 	}
 	return nil
+}
+
+// checkForeignMember returns an error unless c may list a resource that belongs to another project, owner. The resource
+// must be shareable, and c must not change it.
+func (a *attempt) checkForeignMember(c Change, owner string) error {
+	_, same, err := a.compareWithStored(c.Object)
+	if err != nil {
+		return err
+	}
+
+	// A change that comes with encrypted secrets, as in a preview, cannot be compared and counts as unchanged.
+	unchanged := same || len(c.sealedSecrets) > 0
+	if unchanged && isShareable(c.Object) {
+		return nil
+	}
+	return resource.Errorf(
+		resource.Conflict,
+		"%s belongs to the project %s; apply it with that project's files, or take it over with apply --adopt",
+		c.TargetKey(), owner,
+	)
 }
 
 // isShareable reports whether files may list obj, without changing it, although another project owns it. An export

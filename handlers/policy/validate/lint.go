@@ -15,8 +15,10 @@ func (v *Validate) Lint(where policy.LintContext) []string { return v.Findings(w
 // Findings returns the warnings of Lint with their rules.
 func (v *Validate) Findings(policy.LintContext) lint.Findings {
 	step := lint.Validate{
-		SubschemaKeywords: slices.Concat(keywordsWithSchemaMaps, keywordsWithSubschemas), OpenAPI: v.OpenAPI,
-		HasBodySchema: v.Body != nil || len(v.Content) > 0, HasBodyOptions: v.MaxBody != 0 || v.OptionalBody,
+		SubschemaKeywords: slices.Concat(keywordsWithSchemaMaps, keywordsWithSubschemas),
+		OpenAPI:           v.OpenAPI,
+		HasBodySchema:     v.Body != nil || len(v.Content) > 0,
+		HasBodyOptions:    v.MaxBody != 0 || v.OptionalBody,
 	}
 
 	// part is the part of the request that the schema validates, and option is the schema's path in the step's options.
@@ -28,9 +30,10 @@ func (v *Validate) Findings(policy.LintContext) lint.Findings {
 		})
 	}
 
-	for part, schema := range map[string]json.RawMessage{
+	schemasByPart := map[string]json.RawMessage{
 		"body": v.Body, "query": v.Query, "headers": v.Headers, "cookies": v.Cookies, "path": v.Path,
-	} {
+	}
+	for part, schema := range schemasByPart {
 		addSchemas(part, part, schema)
 	}
 	for mediaType, schema := range v.Content {

@@ -26,34 +26,34 @@ type shape struct {
 // and all that they refer to or combine, and then the types that the collected schemas allow.
 func newShape(root any, schemas ...any) *shape {
 	s := &shape{root: root}
-	seen := map[string]bool{}
-
-	var add func(schema any)
-	add = func(schema any) {
-		node, ok := schema.(object)
-		if !ok {
-			return
-		}
-		s.nodes = append(s.nodes, node)
-		if ref, ok := node["$ref"].(string); ok && !seen[ref] {
-			seen[ref] = true
-			add(resolveRef(root, ref))
-		}
-		for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
-			for _, subschema := range listOf(node[keyword]) {
-				add(subschema)
-			}
-		}
-		add(node["then"])
-		add(node["else"])
-	}
-
+	seenRefs := map[string]bool{}
 	for _, schema := range schemas {
-		add(schema)
+		s.addNodes(schema, seenRefs)
 	}
 
 	s.collectTypes(len(schemas) == 1)
 	return s
+}
+
+// addNodes adds to s.nodes a schema, and all that it refers to or combines. It follows each reference only once.
+func (s *shape) addNodes(schema any, seenRefs map[string]bool) {
+	node, ok := schema.(object)
+	if !ok {
+		return
+	}
+	s.nodes = append(s.nodes, node)
+
+	if ref, ok := node["$ref"].(string); ok && !seenRefs[ref] {
+		seenRefs[ref] = true
+		s.addNodes(resolveRef(s.root, ref), seenRefs)
+	}
+	for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
+		for _, subschema := range listOf(node[keyword]) {
+			s.addNodes(subschema, seenRefs)
+		}
+	}
+	s.addNodes(node["then"], seenRefs)
+	s.addNodes(node["else"], seenRefs)
 }
 
 // collectTypes sets s.types, s.hasFixedTypes and s.isBinary from s.nodes. If the shape began with a single schema,
