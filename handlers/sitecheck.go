@@ -128,12 +128,13 @@ func auditOpenSites(ctx caddy.Context, report *audit.Report) {
 		reportedNamespaces[n.Name] = true
 	}
 
-	caveats := map[[2]string][]string{} // by namespace and route
+	type routeID struct{ namespace, name string }
+	caveats := map[routeID][]string{}
 	for _, f := range checkSites(ctx) {
 		text := fmt.Sprintf("%s (see %s)", f.message, f.rule)
 		if f.route != "" {
-			key := [2]string{f.namespaces[0], f.route}
-			caveats[key] = append(caveats[key], text)
+			id := routeID{f.namespaces[0], f.route}
+			caveats[id] = append(caveats[id], text)
 			continue
 		}
 
@@ -144,10 +145,13 @@ func auditOpenSites(ctx caddy.Context, report *audit.Report) {
 		}
 	}
 
-	for i, e := range report.Endpoints {
-		for _, caveat := range caveats[[2]string{e.Namespace, e.Route}] {
-			// Join the caveats with "; ", which must not precede the first one.
-			report.Endpoints[i].Caveat = strings.TrimPrefix(report.Endpoints[i].Caveat+"; "+caveat, "; ")
+	for i := range report.Endpoints {
+		e := &report.Endpoints[i]
+		for _, caveat := range caveats[routeID{e.Namespace, e.Route}] {
+			if e.Caveat != "" {
+				e.Caveat += "; "
+			}
+			e.Caveat += caveat
 		}
 	}
 }

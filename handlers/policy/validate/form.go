@@ -46,9 +46,20 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 		return violations
 	}
 
-	// regrouped and styles are copies of fields and s.styles, made when the first field is read differently.
-	var regrouped map[string][]string
-	var styles map[string]serialization
+	regrouped, styles := s.regroupBracketedFields(fields)
+	if regrouped == nil {
+		return nil
+	}
+	withDeepObjects := *s
+	withDeepObjects.styles = styles
+	return withDeepObjects.checkFields(regrouped)
+}
+
+// regroupBracketedFields returns copies of fields and s.styles in which undeclared fields such as a[] and a[b] are
+// parts of the field a. Both are nil if there is no such field.
+func (s *partSchema) regroupBracketedFields(
+	fields map[string][]string,
+) (regrouped map[string][]string, styles map[string]serialization) {
 	for key, texts := range fields {
 		if s.properties[key] != nil {
 			continue // declared as it was sent
@@ -82,13 +93,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 			delete(regrouped, key)
 		}
 	}
-
-	if regrouped == nil {
-		return nil
-	}
-	withDeepObjects := *s
-	withDeepObjects.styles = styles
-	return withDeepObjects.checkFields(regrouped)
+	return regrouped, styles
 }
 
 // isExplodedMember reports whether a field is a scalar or a list in an exploded object.
@@ -175,27 +180,28 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 
 // isFile reports whether the schema declares a field as binary data, or says nothing about it.
 func (s *partSchema) isFile(name string) bool {
-	prop := s.property(name)
-
-	// A name such as a[b] leads into the declared field a.
-	keys := strings.SplitN(request.NormalizeBrackets(name), "[", maxBrackets)
-	if s.properties[name] == nil && s.properties[keys[0]] != nil {
-		prop = s.properties[keys[0]]
-		for _, key := range keys[1:] {
-			if prop.allowsType("array") {
-				prop = prop.itemShapeFunc()(0) // the shape of the first item
-			} else {
-				prop = prop.property(strings.TrimSuffix(key, "]"))
-			}
-		}
-	}
-
+	prop := s.shapeOfField(name)
 	if prop.allowsType("array") {
 		prop = prop.itemShapeFunc()(0) // the shape of the first item
 	}
-	if prop.isBinary {
-		return true
-	}
 	isDescribed := slices.ContainsFunc(prop.nodes, func(node object) bool { return len(node) > 0 })
-	return !isDescribed
+	return prop.isBinary || !isDescribed
+}
+
+// shapeOfField returns the shape of a form field. An undeclared name such as a[b] leads into the declared field a.
+func (s *partSchema) shapeOfField(name string) *shape {
+	keys := strings.SplitN(request.NormalizeBrackets(name), "[", maxBrackets)
+	prop := s.properties[keys[0]]
+	if prop == nil || s.properties[name] != nil {
+		return s.property(name)
+	}
+
+	for _, key := range keys[1:] {
+		if prop.allowsType("array") {
+			prop = prop.itemShapeFunc()(0) // the shape of the first item
+		} else {
+			prop = prop.property(strings.TrimSuffix(key, "]"))
+		}
+	}
+	return prop
 }

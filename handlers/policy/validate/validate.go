@@ -188,7 +188,11 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 	if violations == nil {
 		return next.ServeHTTP(w, r)
 	}
+	return reject(w, r, status, violations)
+}
 
+// reject responds with the violations as application/problem+json, and records the first as the reason.
+func reject(w http.ResponseWriter, r *http.Request, status int, violations []violation) error {
 	reqState := request.StateOf(r)
 	reqState.Reason = violations[0].Field + " " + violations[0].Problem
 	if reqState.Chain.FormatsErrors(r) { // another step, such as llm, has its own format for errors
@@ -239,17 +243,20 @@ func (v *Validate) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"cookies":       options.JSON(d, &v.Cookies),
 		"openapi":       options.Flag(&v.OpenAPI),
 		"content":       func() error { return v.readContentOption(d) },
-		"styles": func() error {
-			var data json.RawMessage
-			if err := options.JSON(d, &data)(); err != nil {
-				return err
-			}
-			if json.Unmarshal(data, &v.Styles) != nil {
-				return d.Err("styles must be a JSON object")
-			}
-			return nil
-		},
+		"styles":        func() error { return v.readStylesOption(d) },
 	}, "content") // the only option that may be repeated
+}
+
+// readStylesOption reads the argument of the Caddyfile option "styles".
+func (v *Validate) readStylesOption(d *caddyfile.Dispenser) error {
+	var data json.RawMessage
+	if err := options.JSON(d, &data)(); err != nil {
+		return err
+	}
+	if json.Unmarshal(data, &v.Styles) != nil {
+		return d.Err("styles must be a JSON object")
+	}
+	return nil
 }
 
 // readContentOption reads one Caddyfile line of the "content" option: a media type and an optional schema. Without a
@@ -268,12 +275,14 @@ func (v *Validate) readContentOption(d *caddyfile.Dispenser) error {
 		}
 	}
 
-	switch {
-	case !json.Valid(schema):
+	if !json.Valid(schema) {
 		return d.Errf("%q is not JSON; write it between backquotes", schema)
-	case v.Content[media] != nil:
+	}
+	if v.Content[media] != nil {
 		return d.Errf("content %s is given twice", media)
-	case v.Content == nil:
+	}
+
+	if v.Content == nil {
 		v.Content = map[string]json.RawMessage{}
 	}
 	v.Content[media] = schema

@@ -30,23 +30,35 @@ func NormalizeNumbers(value any) any {
 	case josejson.Number:
 		return NormalizeNumbers(json.Number(v))
 	case json.Number:
-		f, _ := v.Float64() // infinite if out of range
-		magnitude := math.Abs(f)
-		writtenAsInteger := !strings.ContainsAny(string(v), ".eE")
-		switch {
-		case writtenAsInteger && magnitude > maxSafeInteger:
-			return string(v)
-		case writtenAsInteger, magnitude >= 1e21, magnitude > 0 && magnitude < 1e-6:
-			// An integer is normal already, and very large or very small numbers keep their exponent.
-		case magnitude <= maxSafeInteger:
-			return json.Number(strconv.FormatFloat(f, 'f', -1, 64))
-		default: // too large for JavaScript, and written with a point or an exponent
-			if exact, ok := new(big.Rat).SetString(string(v)); ok && exact.IsInt() {
-				return exact.Num().String()
-			}
+		if normalized, changed := normalizeNumber(v); changed {
+			return normalized
 		}
 	}
 	return value
+}
+
+// normalizeNumber is [NormalizeNumbers] for one number. It returns false if the number stays as it is.
+func normalizeNumber(n json.Number) (normalized any, ok bool) {
+	f, _ := n.Float64() // infinite if out of range
+	magnitude := math.Abs(f)
+	writtenAsInteger := !strings.ContainsAny(string(n), ".eE")
+	switch {
+	case writtenAsInteger && magnitude > maxSafeInteger:
+		return string(n), true
+	case writtenAsInteger:
+		return nil, false
+	case magnitude >= 1e21, magnitude > 0 && magnitude < 1e-6: // very large and very small numbers keep their exponent
+		return nil, false
+	case magnitude <= maxSafeInteger:
+		return json.Number(strconv.FormatFloat(f, 'f', -1, 64)), true
+	}
+
+	// The number is too large for JavaScript, and is written with a point or an exponent.
+	exact, ok := new(big.Rat).SetString(string(n))
+	if !ok || !exact.IsInt() {
+		return nil, false
+	}
+	return exact.Num().String(), true
 }
 
 // decodeClaims parses the payload of a token. Unlike encoding/json, go-jose's decoder rejects duplicate names, which
@@ -62,7 +74,7 @@ func decodeClaims(payload []byte) (claims map[string]any, _ error) {
 
 // parseRegisteredClaims checks the types of the claims of RFC 7519, 4.1, and returns the audience and the times. Many
 // issuers send sub and jti as numbers; it changes those to strings in claims.
-func parseRegisteredClaims(claims map[string]any) (registered jwt.Claims, _ error) {
+func parseRegisteredClaims(claims map[string]any) (registered jwt.Claims, err error) {
 	for _, name := range [...]string{"iss", "sub", "jti"} {
 		switch v := NormalizeNumbers(claims[name]).(type) {
 		case nil, string:
@@ -73,29 +85,47 @@ func parseRegisteredClaims(claims map[string]any) (registered jwt.Claims, _ erro
 		}
 	}
 
-	dates := [...]**jwt.NumericDate{&registered.Expiry, &registered.NotBefore, &registered.IssuedAt}
-	for i, name := range [...]string{"exp", "nbf", "iat"} {
-		if claims[name] == nil {
-			continue
-		}
-		number, _ := claims[name].(josejson.Number)
-		date := new(jwt.NumericDate)
-		if date.UnmarshalJSON([]byte(number)) != nil {
-			return registered, invalid("the claim %s must be a number of seconds", name)
-		}
-		*dates[i] = date
+	if registered.Expiry, err = parseDateClaim(claims, "exp"); err != nil {
+		return registered, err
+	}
+	if registered.NotBefore, err = parseDateClaim(claims, "nbf"); err != nil {
+		return registered, err
+	}
+	if registered.IssuedAt, err = parseDateClaim(claims, "iat"); err != nil {
+		return registered, err
+	}
+	registered.Audience, err = parseAudience(claims["aud"])
+	return registered, err
+}
+
+// parseDateClaim returns the time in the named claim, or nil if it is absent or null.
+func parseDateClaim(claims map[string]any, name string) (*jwt.NumericDate, error) {
+	if claims[name] == nil {
+		return nil, nil //nolint:nilnil // the claim is optional
 	}
 
-	audiences, isList := claims["aud"].([]any)
-	if !isList && claims["aud"] != nil {
-		audiences = []any{claims["aud"]}
+	number, _ := claims[name].(josejson.Number) // another type gives "", which does not parse
+	date := new(jwt.NumericDate)
+	if date.UnmarshalJSON([]byte(number)) != nil {
+		return nil, invalid("the claim %s must be a number of seconds", name)
 	}
-	for _, each := range audiences {
-		audience, ok := each.(string)
+	return date, nil
+}
+
+// parseAudience parses the claim aud, which may be nil, a string or a list of strings.
+func parseAudience(claim any) (jwt.Audience, error) {
+	items, isList := claim.([]any)
+	if !isList && claim != nil {
+		items = []any{claim}
+	}
+
+	var audience jwt.Audience
+	for _, item := range items {
+		name, ok := item.(string)
 		if !ok {
-			return registered, invalid("the claim aud must be a string or a list of strings")
+			return audience, invalid("the claim aud must be a string or a list of strings")
 		}
-		registered.Audience = append(registered.Audience, audience)
+		audience = append(audience, name)
 	}
-	return registered, nil
+	return audience, nil
 }

@@ -34,6 +34,46 @@ type revival struct {
 	reason string // what has happened to it since the backup, such as "deleted"
 }
 
+// backupSummary collects what [RestoreWarnings] needs from a scan of a backup.
+type backupSummary struct {
+	db *state.DB // the store that the backup is compared with
+
+	revivals      []revival
+	instanceLists map[resource.Key][]byte
+	isSuspended   map[resource.Key]bool // has every consumer
+	hasResources  bool                  // other than namespaces, with one of which every cluster starts
+	countsUsage   bool                  // whether a step can add to the usage report
+}
+
+// visitKind notes that the backup has records of a kind, and reports whether visitRecord needs them.
+func (s *backupSummary) visitKind(kind string) bool {
+	if _, isResource := resource.KindByName(kind); isResource && kind != "namespace" {
+		s.hasResources = true
+	}
+	return isCredential(resource.Key{Kind: kind}) ||
+		slices.Contains([]string{"namespace", "service", "route", "consumer", state.Instances}, kind)
+}
+
+// visitRecord adds a record of the backup to the summary.
+func (s *backupSummary) visitRecord(rec state.Record) error {
+	if isCredential(rec.Key) {
+		reason, err := revocationReason(s.db, rec)
+		if reason != "" {
+			s.revivals = append(s.revivals, revival{key: rec.Key, reason: reason})
+		}
+		return err
+	}
+
+	switch rec.Key.Kind {
+	case state.Instances:
+		s.instanceLists[rec.Key] = bytes.Clone(rec.Data)
+	case "consumer":
+		s.isSuspended[rec.Key] = gjson.GetBytes(rec.Data, "suspended").Bool()
+	}
+	s.countsUsage = s.countsUsage || slices.ContainsFunc(gjson.GetBytes(rec.Data, "use").Array(), addsUsage)
+	return nil
+}
+
 // RestoreWarnings compares a backup with the store, and warns about what a restore would do:
 //
 //   - bring back a key, token or secret that has been deleted, replaced or restricted since
@@ -42,52 +82,20 @@ type revival struct {
 //   - end the suspension of a consumer
 //   - change the lists of instances of services. keepInstances says whether the restore would keep the current lists.
 func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.Findings, err error) {
-	var revivals []revival
-	instanceLists := map[resource.Key][]byte{}
-	suspendedInBackup := map[resource.Key]bool{} // also has the consumers that are not suspended
-	hasOnlyNamespaces := true
-	countsUsage := false // whether a step in the backup can add to the usage report
-
-	// wanted selects the kinds to read. The scan asks it about every kind in the backup, so it also sets
-	// hasOnlyNamespaces.
-	wanted := func(kind string) bool {
-		_, isResource := resource.KindByName(kind)
-		// Every cluster starts with a namespace.
-		hasOnlyNamespaces = hasOnlyNamespaces && (!isResource || kind == "namespace")
-		return isCredential(resource.Key{Kind: kind}) ||
-			slices.Contains([]string{"namespace", "service", "route", "consumer", state.Instances}, kind)
-	}
-
-	header, err := state.ScanBackup(backup, wanted, func(rec state.Record) error {
-		if rec.Key.Kind == state.Instances {
-			instanceLists[rec.Key] = bytes.Clone(rec.Data)
-		}
-		if rec.Key.Kind == "consumer" {
-			suspendedInBackup[rec.Key] = gjson.GetBytes(rec.Data, "suspended").Bool()
-		}
-		if !isCredential(rec.Key) {
-			countsUsage = countsUsage || slices.ContainsFunc(gjson.GetBytes(rec.Data, "use").Array(), addsUsage)
-			return nil
-		}
-
-		reason, err := revocationReason(db, rec)
-		if reason != "" {
-			revivals = append(revivals, revival{key: rec.Key, reason: reason})
-		}
-		return err
-	})
+	summary := &backupSummary{db: db, instanceLists: map[resource.Key][]byte{}, isSuspended: map[resource.Key]bool{}}
+	header, err := state.ScanBackup(backup, summary.visitKind, summary.visitRecord)
 	if err != nil {
 		return nil, &resource.Error{Code: resource.ValidationFailed, Message: err.Error(), Err: err}
 	}
 
-	if hasOnlyNamespaces {
+	if !summary.hasResources {
 		warnings.Add(
 			lint.EmptyBackup,
 			"",
 			"the backup has no resources other than namespaces, so the restore deletes all routes, services and other data",
 		)
 	}
-	if countsUsage && !header.HasUsage {
+	if summary.countsUsage && !header.HasUsage {
 		warnings.Add(lint.BackupWithoutUsage, "",
 			"the backup has no usage, so quotas and the usage report have only what these nodes have counted")
 	}
@@ -95,13 +103,13 @@ func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnin
 	// The seal ID identifies a cluster's encryption, and survives a restore. So it also matches the cluster that this
 	// one was restored or recovered from.
 	isOwnBackup := header.SealID == db.SealID()
-	revived := revivalWarnings(revivals, isOwnBackup)
+	revived := revivalWarnings(summary.revivals, isOwnBackup)
 
-	lifted, err := liftedSuspensions(db, suspendedInBackup)
+	lifted, err := liftedSuspensions(db, summary.isSuspended)
 	if err != nil {
 		return nil, err
 	}
-	instances, err := instanceWarnings(db, instanceLists, keepInstances)
+	instances, err := instanceWarnings(db, summary.instanceLists, keepInstances)
 	return slices.Concat(warnings, revived, lifted, instances), err
 }
 
