@@ -41,17 +41,8 @@ func (c *ModuleCache) hashModules(listed []Listed) map[resource.Key]hashedModule
 		}
 
 		hashed := c.modules[m.Key()]
-		if !reflect.DeepEqual(&hashed.module, m) {
-			// The module is new or has changed, so hash it again.
-			data, _ := resource.Encode(m) // a module's field types always marshal
-			hashed.digest = digest(data)
-			hashed.seed = maphash.MakeSeed()
-			// The digest must leave out the project, so that declaring a project does not count as an edit of the
-			// module.
-			if m.Project != "" {
-				hashed.digest, _, _ = editionDigests(m)
-			}
-			hashed.hash = maphash.Bytes(hashed.seed, data)
+		if !reflect.DeepEqual(&hashed.module, m) { // the module is new or has changed
+			hashed = hashModule(m)
 		}
 
 		hashed.module = *m
@@ -61,4 +52,16 @@ func (c *ModuleCache) hashModules(listed []Listed) map[resource.Key]hashedModule
 
 	c.modules = modules
 	return modules
+}
+
+// hashModule returns the digest and the hash of m. It leaves the field module to the caller.
+func hashModule(m *resource.Module) hashedModule {
+	data, _ := resource.Encode(m) // a module's field types always marshal
+	seed := maphash.MakeSeed()
+	hashed := hashedModule{digest: digest(data), seed: seed, hash: maphash.Bytes(seed, data)}
+	// The digest must leave out the project, so that declaring a project does not count as an edit of the module.
+	if m.Project != "" {
+		hashed.digest, _, _ = editionDigests(m) // only encoding could fail
+	}
+	return hashed
 }

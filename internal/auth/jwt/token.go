@@ -61,21 +61,21 @@ func invalid(format string, args ...any) error { return &InvalidError{fmt.Sprint
 // Verify returns the claims of a token, which must not be modified. The error is an [*InvalidError] unless the keys
 // are unavailable.
 func (r *Rules) Verify(ctx context.Context, text string) (map[string]any, error) {
-	token := r.Cache.get(ctx, r.Keys, text)
-	cached := token != nil
-	if !cached {
-		var err error
-		if token, err = r.verifySignature(ctx, text); err != nil {
+	if token := r.Cache.get(ctx, r.Keys, text); token != nil {
+		if err := r.validateClaims(token); err != nil {
 			return nil, err
 		}
+		return token.claims, nil
 	}
 
+	token, err := r.verifySignature(ctx, text)
+	if err != nil {
+		return nil, err
+	}
 	if err := r.validateClaims(token); err != nil {
 		return nil, err
 	}
-	if !cached {
-		r.Cache.add(text, token)
-	}
+	r.Cache.add(text, token)
 	return token.claims, nil
 }
 
