@@ -26,7 +26,7 @@ type eventReader struct {
 
 // Write implements [io.Writer]. It splits the stream into events, counts the tokens of each, and passes them to the
 // client, if there is one. An incomplete event at the end of p is held back until the rest of it arrives.
-func (e *eventReader) Write(p []byte) (_ int, err error) {
+func (e *eventReader) Write(p []byte) (int, error) {
 	data := p
 	scanned := len(e.partial) // how much of data has been searched for line ends
 	if scanned > 0 {
@@ -34,8 +34,9 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 		data = e.partial
 	}
 
-	start := 0 // where the current event begins in data
-	sent := 0  // how much of data has been sent to the client or dropped
+	var err error // the first failure to write to the client
+	start := 0    // where the current event begins in data
+	sent := 0     // how much of data has been sent to the client or dropped
 	for {
 		i := bytes.IndexByte(data[scanned:], '\n')
 		if i < 0 {
@@ -60,15 +61,20 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 	}
 	err = e.forwardToClient(data[sent:start], err)
 
-	// Keep the incomplete event for the next call.
-	switch {
-	case start == 0 && len(e.partial) > 0: // e.partial is data, and all of it is still incomplete
-	case cap(e.partial) > maxRetainedBuffer: // release a buffer that a large event has grown
-		e.partial = bytes.Clone(data[start:])
-	default:
-		e.partial = append(e.partial[:0], data[start:]...)
+	// If no event has ended and e.partial is data, it already holds the incomplete event.
+	if start > 0 || len(e.partial) == 0 {
+		e.holdBack(data[start:])
 	}
 	return len(p), err
+}
+
+// holdBack saves an incomplete event for the next write. incomplete may be a part of e.partial.
+func (e *eventReader) holdBack(incomplete []byte) {
+	if cap(e.partial) > maxRetainedBuffer { // release a buffer that a large event has grown
+		e.partial = bytes.Clone(incomplete)
+		return
+	}
+	e.partial = append(e.partial[:0], incomplete...)
 }
 
 // Close implements [io.Closer]. It handles an incomplete event like a complete one, because some servers do not
@@ -127,31 +133,39 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 		return false
 	}
 
-	// The JSON of a server-sent event is in its "data:" lines.
-	data := event
-	if !e.isLineDelimited {
-		data = nil
-		for line := range bytes.Lines(event) {
-			if value, ok := bytes.CutPrefix(line, []byte("data:")); ok {
-				data = append(data, value...)
-			}
-		}
-	}
-	if data == nil && event[0] == '{' { // the provider has sent a JSON error instead of events
-		data = event
-	}
-
-	root := gjson.ParseBytes(data)
+	root := gjson.ParseBytes(e.jsonOf(event))
 	counts.addOutput(blockOutputSize(root)) // output that is not a delta, such as the start of a tool call
 	counts.updateFrom(root)
 	counts.awaitsUsage = counts.awaitsUsage && !counts.hasFinalUsage // this event may have brought the usage
+	return hasOnlyUsage(root)
+}
 
-	if !root.Get("usage").IsObject() {
+// jsonOf returns the JSON of a non-empty event. That of a server-sent event is in its "data:" lines.
+func (e *eventReader) jsonOf(event []byte) []byte {
+	if e.isLineDelimited {
+		return event
+	}
+
+	var data []byte
+	for line := range bytes.Lines(event) {
+		if value, ok := bytes.CutPrefix(line, []byte("data:")); ok {
+			data = append(data, value...)
+		}
+	}
+	if data == nil && event[0] == '{' { // the provider has sent a JSON error instead of events
+		return event
+	}
+	return data
+}
+
+// hasOnlyUsage reports whether a chunk has usage, an empty list of choices, and no error.
+func hasOnlyUsage(chunk gjson.Result) bool {
+	if !chunk.Get("usage").IsObject() {
 		return false
 	}
-	choices := root.Get("choices")
+	choices := chunk.Get("choices")
 	hasEmptyChoices := choices.Exists() && len(choices.Array()) == 0
-	return hasEmptyChoices && root.Get("error").Type == gjson.Null
+	return hasEmptyChoices && chunk.Get("error").Type == gjson.Null
 }
 
 // mayHaveCounts reports whether an event mentions a field in which providers report tokens.

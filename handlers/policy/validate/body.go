@@ -28,35 +28,44 @@ func isJSON(media string) bool {
 
 // provisionContent validates the option content, and compiles its schemas. A media type that is accepted unchecked gets
 // a nil schema.
-func (v *Validate) provisionContent() (err error) {
+func (v *Validate) provisionContent() error {
 	v.bodySchemas = make(map[string]*partSchema, len(v.Content))
 	for _, key := range slices.Sorted(maps.Keys(v.Content)) {
 		option := resource.MemberField("content", key)
 		mediaType := strings.ToLower(key)
-		schema := v.Content[key]
-		parsed, _, _ := mime.ParseMediaType(key)
-		_, isDuplicate := v.bodySchemas[mediaType]
-
-		switch {
-		case parsed != mediaType || !strings.Contains(mediaType, "/"):
+		parsed, _, _ := mime.ParseMediaType(key) // the comparison below also rejects a malformed key
+		if parsed != mediaType || !strings.Contains(mediaType, "/") {
 			return fmt.Errorf("%s must be a media type without parameters, such as text/csv or image/*", option)
-		case isDuplicate:
-			return fmt.Errorf("%s is listed twice", option)
-		case string(schema) == "true": // the schema true accepts any body
-			v.bodySchemas[mediaType] = nil
-		case !isJSON(mediaType) && !isForm(mediaType) && !strings.HasSuffix(mediaType, "/*"):
-			return fmt.Errorf("%s must be true: only JSON and forms can have a schema", option)
-		case string(schema) == sameAsBody && v.body == nil:
-			return fmt.Errorf("%s refers to body, which is not set", option)
-		case string(schema) == sameAsBody:
-			v.bodySchemas[mediaType] = v.body
-		default:
-			if v.bodySchemas[mediaType], err = newPartSchema(option, "body", schema, v.OpenAPI); err != nil {
-				return err
-			}
 		}
+		if _, isDuplicate := v.bodySchemas[mediaType]; isDuplicate {
+			return fmt.Errorf("%s is listed twice", option)
+		}
+
+		if string(v.Content[key]) == "true" { // the schema true accepts any body
+			v.bodySchemas[mediaType] = nil
+			continue
+		}
+		schema, err := v.compileContentSchema(option, mediaType, v.Content[key])
+		if err != nil {
+			return err
+		}
+		v.bodySchemas[mediaType] = schema
 	}
 	return nil
+}
+
+// compileContentSchema compiles the schema of a media type in the option content. option is its path, for errors.
+func (v *Validate) compileContentSchema(option, mediaType string, schema json.RawMessage) (*partSchema, error) {
+	if !isJSON(mediaType) && !isForm(mediaType) && !strings.HasSuffix(mediaType, "/*") {
+		return nil, fmt.Errorf("%s must be true: only JSON and forms can have a schema", option)
+	}
+	if string(schema) != sameAsBody {
+		return newPartSchema(option, "body", schema, v.OpenAPI)
+	}
+	if v.body == nil {
+		return nil, fmt.Errorf("%s refers to body, which is not set", option)
+	}
+	return v.body, nil
 }
 
 // releaseUnusedShapes frees the decoded schemas (shapes) that only JSON bodies use. A shape serves to convert the
@@ -118,42 +127,28 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 		return 0, nil, nil
 	}
 
-	body, err := io.ReadAll(io.LimitReader(r.Body, int64(v.MaxBody)+1))
-	if timeout := httpmsg.AsBodyTimeout(err); timeout != nil {
-		return 0, nil, timeout
-	}
+	body, err := v.readBody(r)
 	if err != nil {
-		return 0, nil, caddyhttp.Error(http.StatusBadRequest, fmt.Errorf("read the body: %w", err))
+		return 0, nil, err
 	}
 	if policy.Size(len(body)) > v.MaxBody {
-		return http.StatusRequestEntityTooLarge, []violation{
-			{"body", fmt.Sprintf("must have at most %d bytes", v.MaxBody)},
-		}, nil
+		tooLarge := violation{"body", fmt.Sprintf("must have at most %d bytes", v.MaxBody)}
+		return http.StatusRequestEntityTooLarge, []violation{tooLarge}, nil
 	}
+	putBodyBack(r, body)
 
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	r.ContentLength = int64(len(body))
-	r.TransferEncoding = nil
 	if len(body) == 0 {
-		r.Body = http.NoBody
-		// An empty body is acceptable if it is optional, or if the method usually has none.
-		switch {
-		case v.OptionalBody, r.Method == http.MethodGet, r.Method == http.MethodHead, r.Method == http.MethodOptions,
-			r.Method == http.MethodDelete && !v.OpenAPI:
+		if v.allowsEmptyBody(r.Method) {
 			return 0, nil, nil
-		case schema == nil || media != urlEncoded: // an empty URL-encoded form is checked below
+		}
+		if schema == nil || media != urlEncoded { // an empty URL-encoded form is checked below
 			return 0, []violation{{"body", "is required"}}, nil
 		}
 	}
 
-	charset, hasCharset := params["charset"]
-	isCheckableType := isUnambiguous && schema != nil
-	isCompressed := strings.Join(r.Header["Content-Encoding"], "") != ""
-	isOtherCharset := hasCharset && !strings.EqualFold(charset, "utf-8")
-	if !isCheckableType || isCompressed || isOtherCharset {
-		return http.StatusUnsupportedMediaType, []violation{
-			{"headers.content-type", "must be " + v.mediaTypes() + " in UTF-8, and the body not compressed"},
-		}, nil
+	if !isUnambiguous || schema == nil || !isUncompressedUTF8(r.Header, params) {
+		message := "must be " + v.mediaTypes() + " in UTF-8, and the body not compressed"
+		return http.StatusUnsupportedMediaType, []violation{{"headers.content-type", message}}, nil
 	}
 
 	switch media {
@@ -163,6 +158,47 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 		return 0, schema.checkMultipart(body, params["boundary"]), nil
 	}
 	return 0, schema.checkJSON(body), nil
+}
+
+// readBody reads the body of r, up to one byte more than v.MaxBody, so that the caller can detect a longer one.
+func (v *Validate) readBody(r *http.Request) ([]byte, error) {
+	body, err := io.ReadAll(io.LimitReader(r.Body, int64(v.MaxBody)+1))
+	if timeout := httpmsg.AsBodyTimeout(err); timeout != nil {
+		return nil, timeout
+	}
+	if err != nil {
+		return nil, caddyhttp.Error(http.StatusBadRequest, fmt.Errorf("read the body: %w", err))
+	}
+	return body, nil
+}
+
+// putBodyBack lets later handlers read a body that has been read in full.
+func putBodyBack(r *http.Request, body []byte) {
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	r.ContentLength = int64(len(body))
+	r.TransferEncoding = nil
+	if len(body) == 0 {
+		r.Body = http.NoBody
+	}
+}
+
+// allowsEmptyBody reports whether the body is optional, or the method usually has none.
+func (v *Validate) allowsEmptyBody(method string) bool {
+	switch method {
+	case http.MethodGet, http.MethodHead, http.MethodOptions:
+		return true
+	case http.MethodDelete:
+		return v.OptionalBody || !v.OpenAPI
+	}
+	return v.OptionalBody
+}
+
+// isUncompressedUTF8 reports whether a request declares no compression, and no charset other than UTF-8. params are the
+// parameters of its media type.
+func isUncompressedUTF8(h http.Header, params map[string]string) bool {
+	isCompressed := strings.Join(h["Content-Encoding"], "") != ""
+	charset, hasCharset := params["charset"]
+	return !isCompressed && (!hasCharset || strings.EqualFold(charset, "utf-8"))
 }
 
 // mediaTypeOf returns the media type of a request, which is "" without the header. isUnambiguous is false if the header
@@ -207,17 +243,14 @@ func checkDuplicateMembers(dec *json.Decoder) error {
 		return err
 	}
 
-	var members map[string]bool // nil for an array
-	switch token {
-	case json.Delim('{'):
-		members = map[string]bool{}
-	case json.Delim('['):
-	default:
+	isObject := token == json.Delim('{')
+	if !isObject && token != json.Delim('[') {
 		return nil
 	}
 
+	members := map[string]bool{}
 	for dec.More() {
-		if members != nil {
+		if isObject {
 			key, err := dec.Token()
 			if err != nil {
 				return err

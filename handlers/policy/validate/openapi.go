@@ -79,44 +79,10 @@ func (t *translator) translateSchema(schema any, in scope) any {
 
 	result := object{}
 	for _, keyword := range slices.Sorted(maps.Keys(source)) {
-		value := source[keyword]
-		// A subschema for a nested value, such as a property, starts with an empty scope.
-		inner := scope{}
-		if slices.Contains(inPlaceKeywords, keyword) {
-			inner = in
-			inner.inAlternative = in.inAlternative || keyword != "allOf"
+		if mayListSubtypes && keyword == subtypesKeywordOf(source) {
+			continue // this oneOf or anyOf is left to translateDiscriminator, and is dropped from a base type
 		}
-
-		switch {
-		case keyword == "$defs", keyword == "definitions", keyword == "nullable", keyword == "discriminator":
-			// A definition is translated when a $ref refers to it. nullable and discriminator are translated after the
-			// loop.
-		case mayListSubtypes && keyword == subtypesKeywordOf(source):
-			// This oneOf or anyOf lists the subtypes. It is left to translateDiscriminator, and is dropped from a base
-			// type.
-		case keyword == "$dynamicRef", keyword == "$recursiveRef":
-			t.err = cmp.Or(t.err, fmt.Errorf("cannot have %s with openapi: true; use $ref", keyword))
-		case keyword == "$ref":
-			ref, _ := value.(string)
-			// If the target is the owner, or includes it, the owner would include itself. That adds nothing, so the
-			// reference is dropped, unless it is only one alternative.
-			if ref != in.ownerRef && (in.inAlternative || !t.inclusionsOfRef(ref).refs[in.ownerRef]) {
-				ownerInheritsFromTarget := t.subtypesOf(ref)[in.ownerRef]
-				result[keyword] = t.translateRef(ref, ownerInheritsFromTarget, in.readOnly)
-			}
-		case keyword == "$id", keyword == "$anchor", keyword == "$dynamicAnchor":
-			// These are dropped, because all references are rewritten to point into $defs.
-		case keyword == "required":
-			result[keyword] = slices.DeleteFunc(slices.Clone(listOf(value)), func(name any) bool {
-				return slices.Contains(in.readOnly, fmt.Sprint(name))
-			})
-		case slices.Contains(keywordsWithSchemaMaps, keyword):
-			result[keyword] = t.translateMap(objectOf(value), inner)
-		case slices.Contains(keywordsWithSubschemas, keyword) && listOf(value) != nil:
-			result[keyword] = t.translateList(listOf(value), inner)
-		case slices.Contains(keywordsWithSubschemas, keyword):
-			result[keyword] = t.translateSchema(value, inner)
-		default:
+		if value, keep := t.translateKeyword(keyword, source[keyword], in); keep {
 			result[keyword] = value
 		}
 	}
@@ -128,6 +94,61 @@ func (t *translator) translateSchema(schema any, in scope) any {
 		allowNull(result)
 	}
 	return result
+}
+
+// translateKeyword returns the translated value of a keyword, and whether the translated schema keeps the keyword.
+func (t *translator) translateKeyword(keyword string, value any, in scope) (translated any, keep bool) {
+	switch keyword {
+	case "$defs", "definitions": // a definition is translated when a $ref refers to it
+		return nil, false
+	case "nullable", "discriminator": // translateSchema applies these to the whole result
+		return nil, false
+	case "$id", "$anchor", "$dynamicAnchor": // all references are rewritten to point into $defs
+		return nil, false
+	case "$dynamicRef", "$recursiveRef":
+		t.err = cmp.Or(t.err, fmt.Errorf("cannot have %s with openapi: true; use $ref", keyword))
+		return nil, false
+	case "$ref":
+		ref, _ := value.(string)
+		if t.isRedundantRef(ref, in) {
+			return nil, false
+		}
+		ownerInheritsFromTarget := t.subtypesOf(ref)[in.ownerRef]
+		return t.translateRef(ref, ownerInheritsFromTarget, in.readOnly), true
+	case "required":
+		isReadOnly := func(name any) bool { return slices.Contains(in.readOnly, fmt.Sprint(name)) }
+		return slices.DeleteFunc(slices.Clone(listOf(value)), isReadOnly), true
+	}
+	return t.translateSubschemas(keyword, value, in.below(keyword)), true
+}
+
+// isRedundantRef reports whether a reference would only make the owner include itself. That is so if its target is the
+// owner, or if it includes the owner and is not just one alternative.
+func (t *translator) isRedundantRef(ref string, in scope) bool {
+	return ref == in.ownerRef || (!in.inAlternative && t.inclusionsOfRef(ref).refs[in.ownerRef])
+}
+
+// below returns the scope of the subschemas of a keyword. Those for a nested value, such as a property, start with an
+// empty scope.
+func (s scope) below(keyword string) scope {
+	if !slices.Contains(inPlaceKeywords, keyword) {
+		return scope{}
+	}
+	s.inAlternative = s.inAlternative || keyword != "allOf"
+	return s
+}
+
+// translateSubschemas translates the subschemas in the value of a keyword. A value without any is returned as it is.
+func (t *translator) translateSubschemas(keyword string, value any, in scope) any {
+	switch {
+	case slices.Contains(keywordsWithSchemaMaps, keyword):
+		return t.translateMap(objectOf(value), in)
+	case !slices.Contains(keywordsWithSubschemas, keyword):
+		return value
+	case listOf(value) != nil:
+		return t.translateList(listOf(value), in)
+	}
+	return t.translateSchema(value, in)
 }
 
 // translateMap translates each member of a keyword such as properties.
@@ -213,11 +234,10 @@ func (t *translator) inclusionsOfRef(ref string) inclusions {
 
 // readOnlyOf returns the properties that a schema marks as readOnly. A request need not have them.
 func (t *translator) readOnlyOf(schema object) (names []string) {
+	isReadOnly := func(node object) bool { return node["readOnly"] == true }
 	for _, node := range t.collectInclusions(schema).nodes {
 		for name, property := range objectOf(node["properties"]) {
-			if slices.ContainsFunc(t.collectInclusions(property).nodes, func(node object) bool {
-				return node["readOnly"] == true
-			}) {
+			if slices.ContainsFunc(t.collectInclusions(property).nodes, isReadOnly) {
 				names = append(names, name)
 			}
 		}
@@ -234,8 +254,8 @@ func allowNull(schema object) {
 		}
 		schema["type"] = append(list, "null")
 	}
-	if values := listOf(schema["enum"]); values != nil &&
-		!slices.ContainsFunc(values, func(v any) bool { return v == nil }) {
+	isNull := func(v any) bool { return v == nil }
+	if values := listOf(schema["enum"]); values != nil && !slices.ContainsFunc(values, isNull) {
 		schema["enum"] = append(slices.Clip(values), nil)
 	}
 
