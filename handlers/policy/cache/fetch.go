@@ -119,8 +119,9 @@ func (f *fetch) endResponse() {
 func (f *fetch) addValidators(h http.Header) {
 	for _, name := range validatorHeaders {
 		delete(h, name)
-		// The full slice expressions keep an append from writing into the entry, which other requests share.
 	}
+
+	// The full slice expressions keep an append from writing into the entry, which other requests share.
 	if tag := f.staleEntry.header["Etag"]; tag != nil {
 		h["If-None-Match"] = tag[:1:1]
 	}
