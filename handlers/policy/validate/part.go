@@ -38,24 +38,9 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 	}
 	schema = compact.Bytes()
 
-	// Compile the schema as it was written, even if it is translated below, so that errors name the right place.
-	compiled, err := resource.NewRequestSchema(schema, openAPI)
+	compiled, root, err := compileSchema(option, schema, openAPI)
 	if err != nil {
-		return nil, schemaError(option, schema, openAPI, err)
-	}
-
-	var root any
-	dec := json.NewDecoder(bytes.NewReader(schema))
-	dec.UseNumber()
-	_ = dec.Decode(&root) // cannot fail, because the schema has compiled
-	if openAPI {
-		if root, err = translateOpenAPI(root); err != nil {
-			return nil, errors.New(option + " " + err.Error())
-		}
-		translated, _ := resource.MarshalUnescaped(root) // cannot fail for a value that was decoded from JSON
-		if compiled, err = resource.NewRequestSchema(translated, openAPI); err != nil {
-			return nil, schemaError(option, translated, openAPI, err)
-		}
+		return nil, err
 	}
 
 	s := &partSchema{
@@ -73,6 +58,33 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 		s.spellings = spellingsOf(schema)
 	}
 	return s, nil
+}
+
+// compileSchema returns a schema in compiled and in decoded form. If openAPI is set, both are translated to plain JSON
+// Schema. Errors name the option.
+func compileSchema(
+	option string, schema json.RawMessage, openAPI bool,
+) (compiled *resource.RequestSchema, root any, err error) {
+	// Compile the schema as it was written, even if it is translated below, so that errors name the right place.
+	if compiled, err = resource.NewRequestSchema(schema, openAPI); err != nil {
+		return nil, nil, schemaError(option, schema, openAPI, err)
+	}
+
+	dec := json.NewDecoder(bytes.NewReader(schema))
+	dec.UseNumber()
+	_ = dec.Decode(&root) // cannot fail, because the schema has compiled
+	if !openAPI {
+		return compiled, root, nil
+	}
+
+	if root, err = translateOpenAPI(root); err != nil {
+		return nil, nil, errors.New(option + " " + err.Error())
+	}
+	translated, _ := resource.MarshalUnescaped(root) // cannot fail for a value that was decoded from JSON
+	if compiled, err = resource.NewRequestSchema(translated, openAPI); err != nil {
+		return nil, nil, schemaError(option, translated, openAPI, err)
+	}
+	return compiled, root, nil
 }
 
 // schemaError returns the first error of a schema, with the option's name in its message.
@@ -132,20 +144,24 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 	}
 
 	// Try again with strings for the fields that have violations.
-	asStrings := s.decode(fields, func(name string) bool {
-		field := resource.MemberField(s.part, name)
-		return slices.ContainsFunc(violations, func(v violation) bool {
-			rest, hasPrefix := strings.CutPrefix(v.Field, field)
-			atBoundary := rest == "" || rest[0] == '.' || rest[0] == '[' // a.b and a[0] are within a, but ab is not
-			concernsWholePart := v.Field == s.part
-			return concernsWholePart || (hasPrefix && atBoundary)
-		})
-	})
-	if asStrings.violations == nil && !bytes.Equal(asTyped.data, asStrings.data) &&
-		asStrings.dropAllowedEmptyViolations(s.check(asStrings.data)) == nil {
-		return nil
+	asStrings := s.decode(fields, func(name string) bool { return s.anyConcerns(violations, name) })
+	if asStrings.violations != nil || bytes.Equal(asTyped.data, asStrings.data) {
+		return violations
 	}
-	return violations
+	if asStrings.dropAllowedEmptyViolations(s.check(asStrings.data)) != nil {
+		return violations
+	}
+	return nil
+}
+
+// anyConcerns reports whether one of the violations is about the named field, something within it, or the whole part.
+func (s *partSchema) anyConcerns(violations []violation, name string) bool {
+	field := resource.MemberField(s.part, name)
+	return slices.ContainsFunc(violations, func(v violation) bool {
+		rest, hasPrefix := strings.CutPrefix(v.Field, field)
+		atBoundary := rest == "" || rest[0] == '.' || rest[0] == '[' // a.b and a[0] are within a, but ab is not
+		return v.Field == s.part || (hasPrefix && atBoundary)
+	})
 }
 
 // property returns the shape of a field.

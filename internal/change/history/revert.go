@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -46,34 +45,40 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 	}
 
 	undo := &Undo{Reverts: index}
-	return undo, db.View(func(r *state.Reader) error {
-		tx, err := revertibleTransaction(r, index)
-		if err != nil {
-			return err
-		}
-
+	err := db.View(func(r *state.Reader) error {
 		p := &planner{r: r, undo: undo, afterIndex: index, credentials: credentials}
-		for _, rev := range tx.Changes {
-			if err := p.planRevertOf(rev); err != nil {
-				return err
-			}
-		}
-		if len(p.undecidedCredentials) > 0 {
-			return errUndecided(index, p.undecidedCredentials)
-		}
+		return p.planRevert(index)
+	})
+	return undo, err
+}
 
-		if err := p.addDanglingReferenceProblems(); err != nil {
+// planRevert adds to p.undo the steps that undo a transaction. Its error lists all that prevents them.
+func (p *planner) planRevert(index uint64) error {
+	tx, err := revertibleTransaction(p.r, index)
+	if err != nil {
+		return err
+	}
+
+	for _, rev := range tx.Changes {
+		if err := p.planRevertOf(rev); err != nil {
 			return err
 		}
+	}
+	if len(p.undecidedCredentials) > 0 {
+		return errUndecided(index, p.undecidedCredentials)
+	}
 
-		// All that is left to revert are credentials, and those are to be kept.
-		if len(undo.steps) == 0 && len(p.problems) == 0 && len(undo.Warnings) > 0 {
-			return resource.Errorf(
-				resource.Conflict, "nothing to revert: %s", strings.Join(undo.Warnings.Messages(), "; "),
-			)
-		}
-		return p.combinedError(fmt.Sprintf("transaction %d cannot be reverted", index))
-	})
+	if err := p.addDanglingReferenceProblems(); err != nil {
+		return err
+	}
+
+	// All that is left to revert are credentials, and those are to be kept.
+	if len(p.undo.steps) == 0 && len(p.problems) == 0 && len(p.undo.Warnings) > 0 {
+		return resource.Errorf(
+			resource.Conflict, "nothing to revert: %s", strings.Join(p.undo.Warnings.Messages(), "; "),
+		)
+	}
+	return p.combinedError(fmt.Sprintf("transaction %d cannot be reverted", index))
 }
 
 // revertibleTransaction reads a transaction from the history. It fails unless the transaction has changed resources,
@@ -132,19 +137,22 @@ func shortenList(list []string) []string {
 func (u *Undo) Changes(w *change.Writer) ([]change.Change, error) {
 	var changes []change.Change
 	for _, step := range u.steps {
-		c := change.Change{Key: step.target.Key, If: step.cond}
-		if step.target.Data != nil { // otherwise the step is a deletion
-			var err error
-			if c, err = w.ChangeToRestore(step.target, step.cond); err != nil {
-				return nil, err
-			}
-			// Unlike a revert, a rollback leaves an existing resource in its present project. A change that names no
-			// project and does not adopt the resource has that effect.
-			isRollback := u.Reverts == 0
-			if isRollback && step.cond.Version != 0 { // version 0 means that the resource does not exist now
-				c.Object = resource.InProject(c.Object, "")
-				c.Adopt = false
-			}
+		if step.target.Data == nil { // a deletion
+			changes = append(changes, change.Change{Key: step.target.Key, If: step.cond})
+			continue
+		}
+
+		c, err := w.ChangeToRestore(step.target, step.cond)
+		if err != nil {
+			return nil, err
+		}
+		// Unlike a revert, a rollback leaves an existing resource in its present project. A change that names no
+		// project and does not adopt the resource has that effect.
+		isRollback := u.Reverts == 0
+		existsNow := step.cond.Version != 0
+		if isRollback && existsNow {
+			c.Object = resource.InProject(c.Object, "")
+			c.Adopt = false
 		}
 		changes = append(changes, c)
 	}
@@ -296,16 +304,7 @@ func (p *planner) addProblemsOfRestoring(restored state.Record, existsAfter map[
 // describeLastChange returns the end of a message: the transaction that changed a resource last, followed by hint.
 func (p *planner) describeLastChange(key resource.Key, hint string) string {
 	if p.lastChange == nil {
-		p.lastChange = map[resource.Key]*state.Transaction{}
-		// This yields all transactions, newest first, so the first one of each resource wins.
-		for tx, err := range p.r.History(0) {
-			if err != nil || tx.Index <= p.afterIndex {
-				break
-			}
-			for _, rev := range tx.Changes {
-				p.lastChange[rev.Key] = cmp.Or(p.lastChange[rev.Key], tx)
-			}
-		}
+		p.lastChange = p.readLastChanges()
 	}
 
 	tx := p.lastChange[key]
@@ -318,6 +317,23 @@ func (p *planner) describeLastChange(key resource.Key, hint string) string {
 		by = " by " + tx.Author
 	}
 	return fmt.Sprintf("in transaction %d%s: %s", tx.Index, by, hint)
+}
+
+// readLastChanges returns, for each resource that has changed after p.afterIndex, the transaction that changed it last.
+// If the history cannot be read to that point, the result is incomplete.
+func (p *planner) readLastChanges() map[resource.Key]*state.Transaction {
+	last := map[resource.Key]*state.Transaction{}
+	for tx, err := range p.r.History(0) { // all transactions, newest first
+		if err != nil || tx.Index <= p.afterIndex {
+			break
+		}
+		for _, rev := range tx.Changes {
+			if last[rev.Key] == nil {
+				last[rev.Key] = tx
+			}
+		}
+	}
+	return last
 }
 
 // isCredential reports whether a resource is a secret, an API key or a token.
