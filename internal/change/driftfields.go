@@ -169,26 +169,25 @@ type leaves struct {
 // leavesOf counts the scalars and member names in a JSON value, at any depth. It ignores nulls.
 func leavesOf(value string) leaves {
 	all := leaves{counts: map[leaf]int{}, scalars: map[string]int{}}
-	var walk func(path string, value gjson.Result)
-	walk = func(path string, value gjson.Result) {
-		if value.Type == gjson.Null {
-			return
-		}
-		if value.Type != gjson.JSON { // a scalar, and no object or array
-			all.counts[leaf{path: path, value: value.Raw}]++
-			all.scalars[path]++
-			return
-		}
+	all.add("", gjson.Parse(value))
+	return all
+}
 
-		value.ForEach(func(name, item gjson.Result) bool {
-			if value.IsObject() {
-				all.counts[leaf{path: path + name.Raw}]++
-			}
-			walk(path+name.Raw, item)
-			return true
-		})
+// add counts the leaves of value, which is at path.
+func (l leaves) add(path string, value gjson.Result) {
+	if value.Type == gjson.Null {
+		return
+	}
+	if value.Type != gjson.JSON { // a scalar, and no object or array
+		l.counts[leaf{path: path, value: value.Raw}]++
+		l.scalars[path]++
+		return
 	}
 
-	walk("", gjson.Parse(value))
-	return all
+	for name, item := range value.ForEach {
+		if value.IsObject() {
+			l.counts[leaf{path: path + name.Raw}]++
+		}
+		l.add(path+name.Raw, item)
+	}
 }

@@ -104,12 +104,13 @@ type pruner struct {
 // findNeededMembers fills p.neededBy with the members that have to stay. deletions has a change for each unlisted
 // member.
 func (p *pruner) findNeededMembers(deletions []Change) error {
+	// This dummy key stands for whichever listed resource needs a namespace. Warnings print it as "a listed resource".
+	aListedResource := resource.Key{Kind: "a listed", Name: "resource"}
+
 	var staying []resource.Key // resources whose dependencies have to stay too
 	for key := range p.listed {
 		if namespace := (resource.Key{Kind: "namespace", Name: key.Namespace}); namespace != defaultNamespace {
-			// A dummy key stands for the resource that needs the namespace. The warning prints it as "a listed
-			// resource".
-			staying = p.keepIfUnlisted(staying, namespace, resource.Key{Kind: "a listed", Name: "resource"})
+			staying = p.keepIfUnlisted(staying, namespace, aListedResource)
 		}
 	}
 
@@ -125,31 +126,48 @@ func (p *pruner) findNeededMembers(deletions []Change) error {
 	}
 
 	return p.db.View(func(r *state.Reader) error {
-		for _, c := range deletions {
-			user, found, err := p.outsideReferrer(r, c.Key)
-			if err != nil {
-				return err
-			}
-			if found {
-				staying = p.keepIfUnlisted(staying, c.Key, user)
-			}
+		referenced, err := p.keepReferenced(r, deletions)
+		if err != nil {
+			return err
 		}
-
-		// staying grows during the loop, so that dependencies are followed transitively.
-		for i := 0; i < len(staying); i++ {
-			obj, _, err := state.Load[resource.Object](r, staying[i])
-			if err != nil {
-				return err
-			}
-			if obj == nil { // it was deleted meanwhile
-				continue
-			}
-			for _, needed := range divide.NeededKeys(obj) {
-				staying = p.keepIfUnlisted(staying, needed, staying[i])
-			}
-		}
-		return nil
+		return p.keepDependencies(r, append(staying, referenced...))
 	})
+}
+
+// keepReferenced keeps the targets of deletions to which a resource outside the files refers. It returns those that
+// were not kept already.
+func (p *pruner) keepReferenced(r *state.Reader, deletions []Change) ([]resource.Key, error) {
+	var kept []resource.Key
+	for _, c := range deletions {
+		user, found, err := p.outsideReferrer(r, c.Key)
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			kept = p.keepIfUnlisted(kept, c.Key, user)
+		}
+	}
+	return kept, nil
+}
+
+// keepDependencies keeps the unlisted members that the resources in queue need, directly or indirectly.
+func (p *pruner) keepDependencies(r *state.Reader, queue []resource.Key) error {
+	for len(queue) > 0 {
+		user := queue[0]
+		queue = queue[1:]
+
+		obj, _, err := state.Load[resource.Object](r, user)
+		if err != nil {
+			return err
+		}
+		if obj == nil { // it was deleted meanwhile
+			continue
+		}
+		for _, needed := range divide.NeededKeys(obj) {
+			queue = p.keepIfUnlisted(queue, needed, user)
+		}
+	}
+	return nil
 }
 
 // keepIfUnlisted records that user needs key, and appends key to staying if it would have been deleted otherwise.

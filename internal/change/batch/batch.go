@@ -83,18 +83,20 @@ func Decode(data []byte, namespace string) ([]change.Change, error) {
 	var changes []change.Change
 	firstIndex := map[resource.Key]int{}
 	for i, raw := range body.Operations {
+		path := fmt.Sprintf("operations[%d]", i)
 		c, err := decodeOperation(raw, namespace)
-		if err == nil {
-			if j, duplicate := firstIndex[c.TargetKey()]; duplicate {
-				err = resource.Invalid("", "", "targets %s, as does operations[%d]", c.TargetKey(), j)
-			} else {
-				firstIndex[c.TargetKey()] = i
-			}
-		}
 		if err != nil {
-			errs = append(errs, prefixFields(fmt.Sprintf("operations[%d]", i), err))
+			errs = append(errs, prefixFields(path, err))
 			continue
 		}
+
+		target := c.TargetKey()
+		if j, duplicate := firstIndex[target]; duplicate {
+			err := resource.Invalid("", "", "targets %s, as does operations[%d]", target, j)
+			errs = append(errs, prefixFields(path, err))
+			continue
+		}
+		firstIndex[target] = i
 		changes = append(changes, c)
 	}
 	return changes, resource.ValidationError(errors.Join(errs...))
@@ -108,23 +110,8 @@ func decodeStrict(data []byte, into any) error {
 
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
-	err := dec.Decode(into)
-
-	var typeErr *json.UnmarshalTypeError
-	var resourceErr *resource.Error
-	switch {
-	case errors.As(err, &resourceErr):
-		return resourceErr
-	case errors.As(err, &typeErr) && typeErr.Field == "": // the body itself has the wrong type
-		return resource.Errorf(resource.BadRequest, "error unmarshalling body: a JSON object is expected")
-	case errors.As(err, &typeErr):
-		return resource.Invalid(typeErr.Field, "", "must not be a %s", typeErr.Value)
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return resource.Errorf(resource.BadRequest, "error unmarshalling body: unexpected end of input")
-	case err != nil:
-		return resource.Errorf(
-			resource.BadRequest, "error unmarshalling body: %s", strings.TrimPrefix(err.Error(), "json: "),
-		)
+	if err := dec.Decode(into); err != nil {
+		return decodingError(err)
 	}
 
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
@@ -137,54 +124,85 @@ func decodeStrict(data []byte, into any) error {
 	return nil
 }
 
+// decodingError converts an error of the JSON decoder into one for the client.
+func decodingError(err error) error {
+	if resourceErr, ok := errors.AsType[*resource.Error](err); ok {
+		return resourceErr
+	}
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		if typeErr.Field == "" { // the body itself has the wrong type
+			return resource.Errorf(resource.BadRequest, "error unmarshalling body: a JSON object is expected")
+		}
+		return resource.Invalid(typeErr.Field, "", "must not be a %s", typeErr.Value)
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return resource.Errorf(resource.BadRequest, "error unmarshalling body: unexpected end of input")
+	}
+
+	detail := strings.TrimPrefix(err.Error(), "json: ")
+	return resource.Errorf(resource.BadRequest, "error unmarshalling body: %s", detail)
+}
+
 // decodeOperation converts one element of the list "operations" into a change. namespace is the default for its
 // resource.
-func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, err error) {
+func decodeOperation(raw json.RawMessage, namespace string) (change.Change, error) {
 	var op operation
 	if err := decodeStrict(raw, &op); err != nil {
-		return c, err
+		return change.Change{}, err
+	}
+	kind, err := op.validate()
+	if err != nil {
+		return change.Change{}, err
 	}
 
-	kind, ok := resource.KindByName(op.Kind)
-	switch {
-	case !ok || kind.Name != op.Kind: // KindByName also finds other spellings
-		return c, resource.Invalid(
-			"kind", op.Kind, "is not a kind of resource%s",
-			resource.SuggestionSuffix(op.Kind, "the kinds are", resource.KindNames()),
-		)
-	case (op.Put == nil) == (op.Delete == nil):
-		return c, resource.Invalid("", "", "must have either put or delete")
-	case op.Increment != nil && (op.Put == nil || kind.Scope != resource.InCollection):
-		// Only documents are in collections.
-		return c, resource.Invalid("increment", "", "is only valid when putting a document")
-	case op.Put == nil && (op.Project != "" || op.Adopt):
-		return c, resource.Invalid("", "", "can have project and adopt only with put")
-	case op.IfVersion != nil:
+	c := change.Change{Increment: op.Increment, Adopt: op.Adopt}
+	if op.IfVersion != nil {
 		c.If = state.IfVersion(*op.IfVersion)
 	}
-
-	c.Increment = op.Increment
-	c.Adopt = op.Adopt
 	if op.Delete != nil {
 		c.Key, err = KeyFromFields(kind, op.Delete, namespace)
 		return c, prefixFields("delete", err)
 	}
+	c.Object, err = op.decodePut(kind, namespace)
+	return c, err
+}
 
+// validate checks that the fields of op fit together, and returns the kind that it names.
+func (op *operation) validate() (*resource.Kind, error) {
+	kind, ok := resource.KindByName(op.Kind)
+	switch {
+	case !ok || kind.Name != op.Kind: // KindByName also finds other spellings
+		hint := resource.SuggestionSuffix(op.Kind, "the kinds are", resource.KindNames())
+		return nil, resource.Invalid("kind", op.Kind, "is not a kind of resource%s", hint)
+	case (op.Put == nil) == (op.Delete == nil):
+		return nil, resource.Invalid("", "", "must have either put or delete")
+	case op.Increment != nil && (op.Put == nil || kind.Scope != resource.InCollection):
+		// Only documents are in collections.
+		return nil, resource.Invalid("increment", "", "is only valid when putting a document")
+	case op.Put == nil && (op.Project != "" || op.Adopt):
+		return nil, resource.Invalid("", "", "can have project and adopt only with put")
+	}
+	return kind, nil
+}
+
+// decodePut returns the resource in op.Put, with the operation's project. namespace is the default for the resource.
+func (op *operation) decodePut(kind *resource.Kind, namespace string) (resource.Object, error) {
 	if int64(len(op.Put)) > kind.MaxBody {
-		return c, resource.Invalid("put", "", "must not be larger than %d bytes", kind.MaxBody)
+		return nil, resource.Invalid("put", "", "must not be larger than %d bytes", kind.MaxBody)
 	}
-	if c.Object, err = resource.Decode(kind, op.Put, resource.Strict); err != nil {
-		return c, prefixFields("put", err)
+	obj, err := resource.Decode(kind, op.Put, resource.Strict)
+	if err != nil {
+		return nil, prefixFields("put", err)
 	}
 
-	if key := c.Object.Key(); key.Namespace == "" && kind.Scope != resource.Global {
+	if key := obj.Key(); key.Namespace == "" && kind.Scope != resource.Global {
 		key.Namespace = namespace
-		c.Object.SetKey(key)
+		obj.SetKey(key)
 	}
 	if op.Project != "" {
-		c.Object.Metadata().Project, err = resource.ProjectID(op.Project, "")
+		obj.Metadata().Project, err = resource.ProjectID(op.Project, "")
 	}
-	return c, err
+	return obj, err
 }
 
 // KeyFromFields builds the key of a resource from the fields that identify it. A missing namespace defaults to the

@@ -100,8 +100,14 @@ func (s *Server) URL() string { return s.url }
 
 func service(name string) Resource {
 	return Resource{
-		"name": name, "urls": []string{"http://" + name + ".internal:8080"}, "retries": 3, "retryTimeout": 50000000,
-		"connectTimeout": 0, "requestTimeout": 0, "tlsSkipVerify": false, "http2Only": false,
+		"name":           name,
+		"urls":           []string{"http://" + name + ".internal:8080"},
+		"retries":        3,
+		"retryTimeout":   50000000,
+		"connectTimeout": 0,
+		"requestTimeout": 0,
+		"tlsSkipVerify":  false,
+		"http2Only":      false,
 	}
 }
 
@@ -170,9 +176,13 @@ func (s *Server) serveDomain(w http.ResponseWriter, r *http.Request) {
 	for _, d := range s.Resources[namespace]["domain"] {
 		if d["name"] == r.PathValue("name") {
 			writeJSON(w, http.StatusOK, Resource{"status_code": 200, "data": Resource{
-				"name": d["name"], "namespace": Resource{"name": namespace, "tags": nil}, "pattern": d["patterns"],
-				"priority": d["priority"],
-				"cert":     d["cert"], "key": d["key"], "created_at": "0001-01-01T00:00:00Z",
+				"name":       d["name"],
+				"namespace":  Resource{"name": namespace, "tags": nil},
+				"pattern":    d["patterns"],
+				"priority":   d["priority"],
+				"cert":       d["cert"],
+				"key":        d["key"],
+				"created_at": "0001-01-01T00:00:00Z",
 				"updated_at": "0001-01-01T00:00:00Z",
 			}})
 			return
@@ -186,35 +196,28 @@ func (s *Server) serveDomain(w http.ResponseWriter, r *http.Request) {
 func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 	namespace := s.namespace(r)
 	collection := r.URL.Query().Get("collection")
-	i := slices.IndexFunc(s.Resources[namespace]["collection"], func(c Resource) bool {
-		return c["name"] == collection
-	})
-	switch {
-	case i < 0:
+	collections := s.Resources[namespace]["collection"]
+	i := slices.IndexFunc(collections, func(c Resource) bool { return c["name"] == collection })
+	if i < 0 {
 		writeError(w, http.StatusNotFound, "collection not found")
 		return
-	case s.Resources[namespace]["collection"][i]["visibility"] == "private":
+	}
+	if collections[i]["visibility"] == "private" {
 		writeError(w, http.StatusForbidden, "collection is private")
 		return
 	}
 
 	limit := queryInt(r, "limit", 100)
 	offset := queryInt(r, "offset", 0)
-	skip, maxCount := limit, offset-1 // the original swaps the two, and is off by one
-	if s.HasCorrectPaging {
-		skip = offset
-		maxCount = limit
-	}
-
-	stored := s.Documents[namespace][collection]
 	var all []Resource
-	for _, d := range stored[min(skip, len(stored)):] {
-		if len(all) >= maxCount {
-			break
-		}
+	for _, d := range s.page(s.Documents[namespace][collection], limit, offset) {
 		all = append(all, Resource{
-			"id": d["id"], "createdAt": "0001-01-01T00:00:00Z", "updatedAt": "0001-01-01T00:00:00Z",
-			"namespace": namespace, "collection": collection, "data": d["data"],
+			"id":         d["id"],
+			"createdAt":  "0001-01-01T00:00:00Z",
+			"updatedAt":  "0001-01-01T00:00:00Z",
+			"namespace":  namespace,
+			"collection": collection,
+			"data":       d["data"],
 		})
 	}
 
@@ -228,6 +231,19 @@ func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
+// page returns the documents that limit and offset select.
+func (s *Server) page(documents []Resource, limit, offset int) []Resource {
+	skip, count := limit, offset-1 // the original swaps the two, and is off by one
+	if s.HasCorrectPaging {
+		skip, count = offset, limit
+	}
+
+	rest := documents[min(skip, len(documents)):]
+	if count <= 0 {
+		return nil
+	}
+	return rest[:min(count, len(rest))]
+}
 func queryInt(r *http.Request, name string, fallback int) int {
 	if n, err := strconv.Atoi(r.URL.Query().Get(name)); err == nil {
 		return n
