@@ -86,15 +86,21 @@ func (l *loader) planRequiredNamespaces(ctx context.Context) error {
 			return err
 		}
 
-		isAppliedInNamespace := func(item resourceDecision) bool { return item.apply && item.Object.Key().Namespace == namespace.Name }
 		// A missing namespace is also created if this load stores a resource in it.
-		if mustApply || (stored == nil && slices.ContainsFunc(l.decisions, isAppliedInNamespace)) {
+		if mustApply || (stored == nil && l.storesResourceIn(namespace.Name)) {
 			l.requirements = append(l.requirements, namespace)
 		} else if stored != nil {
 			l.warnIfUnmet(namespace, stored)
 		}
 	}
 	return nil
+}
+
+// storesResourceIn reports whether this load has decided to store a resource in the namespace.
+func (l *loader) storesResourceIn(namespace string) bool {
+	return slices.ContainsFunc(l.decisions, func(d resourceDecision) bool {
+		return d.apply && d.Object.Key().Namespace == namespace
+	})
 }
 
 // decideRequirement reports whether this load has to give a required namespace its safe defaults, and updates the

@@ -94,6 +94,16 @@ func New(options Options) (*Client, error) {
 		options.Password, _ = addr.user.Password()
 	}
 
+	httpClient := &http.Client{
+		Transport: newTransport(addr.socket),
+		// Do follows redirects itself, to decide for each whether credentials are sent.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return &Client{options: options, address: addr, http: httpClient}, nil
+}
+
+// newTransport returns the transport of a client. Unless socket is "", all connections go to that Unix socket.
+func newTransport(socket string) *http.Transport {
 	dialer := &net.Dialer{Timeout: dialTimeout}
 	transport := &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
@@ -103,18 +113,13 @@ func New(options Options) (*Client, error) {
 		ResponseHeaderTimeout: headerTimeout,
 		IdleConnTimeout:       idleTimeout,
 	}
-	if addr.socket != "" {
+	if socket != "" {
 		transport.Proxy = nil
 		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return dialer.DialContext(ctx, "unix", addr.socket)
+			return dialer.DialContext(ctx, "unix", socket)
 		}
 	}
-
-	return &Client{options: options, address: addr, http: &http.Client{
-		Transport: transport,
-		// Do follows redirects itself, to decide for each whether credentials are sent.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}, nil
+	return transport
 }
 
 // WithoutTracing returns a copy of the client that does not trace, for auxiliary requests that the user did not ask

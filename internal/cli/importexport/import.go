@@ -78,7 +78,8 @@ type importer struct {
 func (s *commands) importCommand() *cobra.Command {
 	im := &importer{session: s}
 	cmd := &cobra.Command{
-		Use: "import [<file>…]", Short: "Import an OpenAPI document, a Kong file or an original DGate",
+		Use:     "import [<file>…]",
+		Short:   "Import an OpenAPI document, a Kong file or an original DGate",
 		GroupID: session.GroupFiles,
 		Long:    importHelp + kongHelp,
 		Example: "  " + s.ProgramName + " import openapi.yaml\n" +
@@ -91,6 +92,12 @@ func (s *commands) importCommand() *cobra.Command {
 
 	s.AddStrictFlags(cmd)
 	s.AddShowValuesFlag(cmd)
+	im.addFlags(cmd)
+	return cmd
+}
+
+// addFlags defines the flags that only the import command has, and binds them to im.
+func (im *importer) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(
 		&im.fromAddress, "from", "", "admin `address` of the original: a URL, which may have credentials and a query",
@@ -117,7 +124,6 @@ func (s *commands) importCommand() *cobra.Command {
 	flags.BoolVar(&im.adopt, "adopt", false, "take over resources that belong to another project")
 	flags.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")
 	flags.BoolVar(&im.dryRun, "dry-run", false, "show the plan without storing anything")
-	return cmd
 }
 
 // run checks the flags, and imports the files in args, or else the resources of the original DGate (v0.11) at --from.
@@ -133,20 +139,29 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 
+	if err := im.checkFlags(len(args) > 0); err != nil {
+		return err
+	}
+	if len(args) == 0 {
+		return im.importOriginal(cmd)
+	}
+	im.source = args[0]
+	return im.importFiles(cmd, args)
+}
+
+// checkFlags rejects flags that contradict each other, and a command that has not exactly one of files and --from.
+func (im *importer) checkFlags(hasFiles bool) error {
 	switch {
 	case im.adopt && (im.project == "" || im.dir != ""):
 		return errors.New("input error: --adopt needs --project, and cannot be combined with --dir")
-	case len(args) > 0 && im.fromAddress != "":
+	case hasFiles && im.fromAddress != "":
 		return errors.New("input error: import takes a file or --from, not both")
-	case im.prune && (len(args) == 0 || im.dir != ""):
+	case im.prune && (!hasFiles || im.dir != ""):
 		return errors.New("input error: --prune needs a file, and cannot be combined with --dir")
-	case len(args) > 0:
-		im.source = args[0]
-		return im.importFiles(cmd, args)
-	case im.fromAddress == "":
+	case !hasFiles && im.fromAddress == "":
 		return errors.New("input error: no server to import from; specify it with --from <url>")
 	}
-	return im.importOriginal(cmd)
+	return nil
 }
 
 // importOriginal reads the original DGate at --from, stores its resources or writes them to --dir, and lists what it
@@ -160,16 +175,7 @@ func (im *importer) importOriginal(cmd *cobra.Command) error {
 		return fmt.Errorf("read the original: %w", err)
 	}
 	im.skipped = source.Unread
-
-	// New namespaces get strict paths and JSON errors. The default namespace always exists already.
-	for _, obj := range source.Objects {
-		if ns, ok := obj.(*resource.Namespace); ok {
-			ns.StrictPaths = ns.Name != resource.DefaultNamespace
-			if ns.StrictPaths {
-				ns.Errors = resource.ErrorsJSON
-			}
-		}
-	}
+	applyNamespaceDefaults(source.Objects)
 
 	switch {
 	case im.dir != "":
@@ -184,6 +190,21 @@ func (im *importer) importOriginal(cmd *cobra.Command) error {
 		return err
 	}
 	return im.reportSkipped()
+}
+
+// applyNamespaceDefaults gives the namespaces among objs strict paths and JSON errors, as for any new namespace. The
+// default namespace is the exception, because it always exists already.
+func applyNamespaceDefaults(objs []resource.Object) {
+	for _, obj := range objs {
+		ns, ok := obj.(*resource.Namespace)
+		if !ok {
+			continue
+		}
+		ns.StrictPaths = ns.Name != resource.DefaultNamespace
+		if ns.StrictPaths {
+			ns.Errors = resource.ErrorsJSON
+		}
+	}
 }
 
 // readOriginal reads the resources of the original DGate at --from.

@@ -55,20 +55,24 @@ func readTargetNamespace(
 	}
 
 	for _, kind := range kinds {
-		err := plan.EachResource(ctx, client, resource.MustKind(kind), name, func(data json.RawMessage) error {
-			obj, err := decodeValid(resource.MustKind(kind), data)
-			if err != nil {
-				return err
-			}
-			target.stored = append(target.stored, obj)
-			// The metadata, such as the project that owns the resource, is decoded separately.
-			return json.Unmarshal(data, obj.Metadata())
-		})
-		if err != nil {
+		if err := target.readStored(ctx, resource.MustKind(kind), name); err != nil {
 			return nil, err
 		}
 	}
 	return target, nil
+}
+
+// readStored appends the server's resources of one kind in a namespace to t.stored.
+func (t *importTarget) readStored(ctx context.Context, kind *resource.Kind, namespace string) error {
+	return plan.EachResource(ctx, t.client, kind, namespace, func(data json.RawMessage) error {
+		obj, err := decodeValid(kind, data)
+		if err != nil {
+			return err
+		}
+		t.stored = append(t.stored, obj)
+		// The metadata, such as the project that owns the resource, is decoded separately.
+		return json.Unmarshal(data, obj.Metadata())
+	})
 }
 
 // identifyEarlierImport works out which stored resources come from earlier imports of the same source. file is the
