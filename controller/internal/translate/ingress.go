@@ -19,14 +19,7 @@ const defaultBackendPlace = "defaultBackend"
 // ingresses converts the Ingresses of this controller's IngressClasses to routes. Each route attaches to the Gateway
 // that is named in the parameters of its class.
 func (t *translation) ingresses() (routes []*route) {
-	classes := map[string]*networkingv1.IngressClass{}
-	for _, class := range oldestFirst[*networkingv1.IngressClass](t, "IngressClass") {
-		classes[class.Name] = class
-		if class.Annotations[networkingv1.AnnotationIsDefaultIngressClass] == "true" {
-			// An Ingress without a class gets the default one. Among several, the newest wins, as in the API server.
-			classes[""] = class
-		}
-	}
+	classes := t.ingressClasses()
 
 	var nginxIngresses []*nginxIngress
 	for _, ingress := range oldestFirst[*networkingv1.Ingress](t, "Ingress") {
@@ -35,17 +28,13 @@ func (t *translation) ingresses() (routes []*route) {
 			continue
 		}
 
-		var parent object.Ref
-		if p := class.Spec.Parameters; p != nil && stringOr(p.APIGroup, "") == gatewayv1.GroupName {
-			parent = object.Ref{Kind: p.Kind, Namespace: stringOr(p.Namespace, ""), Name: p.Name}
-		}
+		parent := parentOfClass(class)
 		g := t.gatewaysByParent[parent]
 		if g == nil {
-			t.ensureStatus("Ingress", ingress).Conditions = []Condition{newCondition("Accepted", problemf(
-				"NoMatchingParent",
-				"the parameters of IngressClass %s must name a Gateway of this controller",
-				class.Name,
-			))}
+			noParent := problemf(
+				"NoMatchingParent", "the parameters of IngressClass %s must name a Gateway of this controller", class.Name,
+			)
+			t.ensureStatus("Ingress", ingress).Conditions = []Condition{newCondition("Accepted", noParent)}
 			continue
 		}
 
@@ -58,18 +47,15 @@ func (t *translation) ingresses() (routes []*route) {
 			parents:    []gatewayv1.ParentReference{parentReference(parent)},
 		}
 
-		switch mode := class.Annotations[ModeAnnotation]; {
-		case mode == "":
+		switch class.Annotations[ModeAnnotation] {
+		case "":
 			ingressRoute.invalid = checkAnnotations(ingress, class)
-		case mode != NginxMode:
-			ingressRoute.invalid = unsupportedf(
-				"the annotation %s of IngressClass %s must be %s",
-				ModeAnnotation,
-				class.Name,
-				NginxMode,
-			)
-		default:
+		case NginxMode:
 			nginxIngresses = append(nginxIngresses, g.newNginxIngress(ingressRoute, class))
+		default:
+			ingressRoute.invalid = unsupportedf(
+				"the annotation %s of IngressClass %s must be %s", ModeAnnotation, class.Name, NginxMode,
+			)
 		}
 		routes = append(routes, ingressRoute)
 	}
@@ -80,6 +66,28 @@ func (t *translation) ingresses() (routes []*route) {
 	return routes
 }
 
+// ingressClasses returns the IngressClasses by name. The default class, for Ingresses that name none, is also under "".
+// Among several defaults, the newest wins, as in the API server.
+func (t *translation) ingressClasses() map[string]*networkingv1.IngressClass {
+	classes := map[string]*networkingv1.IngressClass{}
+	for _, class := range oldestFirst[*networkingv1.IngressClass](t, "IngressClass") {
+		classes[class.Name] = class
+		if class.Annotations[networkingv1.AnnotationIsDefaultIngressClass] == "true" {
+			classes[""] = class
+		}
+	}
+	return classes
+}
+
+// parentOfClass returns the Gateway API object that the parameters of an IngressClass name, or the zero Ref.
+func parentOfClass(class *networkingv1.IngressClass) object.Ref {
+	p := class.Spec.Parameters
+	if p == nil || stringOr(p.APIGroup, "") != gatewayv1.GroupName {
+		return object.Ref{}
+	}
+	return object.Ref{Kind: p.Kind, Namespace: stringOr(p.Namespace, ""), Name: p.Name}
+}
+
 // ingressRuleGroups returns a group for each rule of an Ingress, or one for all hosts if it has no rules.
 func (t *translation) ingressRuleGroups(ingress *networkingv1.Ingress) (groups []ruleGroup) {
 	rules := ingress.Spec.Rules
@@ -87,23 +95,11 @@ func (t *translation) ingressRuleGroups(ingress *networkingv1.Ingress) (groups [
 		rules = []networkingv1.IngressRule{{}}
 	}
 	for i, ingressRule := range rules {
-		var group ruleGroup
-		if ingressRule.Host != "" {
-			group.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(ingressRule.Host)}
-		}
-		if strings.HasPrefix(ingressRule.Host, "*") { // in an Ingress, * stands for exactly one label
-			group.hostCondition = fmt.Sprintf(
-				"{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')",
-				strings.Count(ingressRule.Host, "."),
-			)
-		}
-
+		group := groupForIngressHost(ingressRule.Host)
 		if ingressRule.HTTP != nil {
 			for j, path := range ingressRule.HTTP.Paths {
-				group.rules = append(
-					group.rules,
-					t.ingressRule(ingress, fmt.Sprintf("rules[%d].http.paths[%d]", i, j), path),
-				)
+				place := fmt.Sprintf("rules[%d].http.paths[%d]", i, j)
+				group.rules = append(group.rules, t.ingressRule(ingress, place, path))
 			}
 		}
 		// The default backend covers only the hosts of its own Ingress, which leaves those of other teams alone.
@@ -115,6 +111,19 @@ func (t *translation) ingressRuleGroups(ingress *networkingv1.Ingress) (groups [
 		groups = append(groups, group)
 	}
 	return groups
+}
+
+// groupForIngressHost returns a group without rules that matches the host of an Ingress rule, or all hosts if host is
+// empty.
+func groupForIngressHost(host string) ruleGroup {
+	var group ruleGroup
+	if host != "" {
+		group.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(host)}
+	}
+	if strings.HasPrefix(host, "*") { // in an Ingress, * stands for exactly one label
+		group.hostCondition = fmt.Sprintf("{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')", strings.Count(host, "."))
+	}
+	return group
 }
 
 // ingressRule converts a path of an Ingress to the equivalent rule of an HTTPRoute.
@@ -148,9 +157,9 @@ func (t *translation) ingressBackend(
 	backend := gatewayv1.BackendObjectReference{Namespace: new(gatewayv1.Namespace(namespace))}
 	backend.Name = gatewayv1.ObjectName(service.Name)
 	backend.Port = &service.Port.Number
-	serviceObject := getObject[*corev1.Service](
-		t, object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name},
-	)
+
+	ref := object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name}
+	serviceObject := getObject[*corev1.Service](t, ref)
 	if serviceObject != nil && service.Port.Name != "" {
 		for _, port := range serviceObject.Spec.Ports {
 			if port.Name == service.Port.Name {
@@ -192,36 +201,44 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 		return
 	}
 	for i, entry := range r.tls {
-		warn := func(p *problem) {
-			if p != nil {
-				g.ensureStatus(r.ref.Kind, r.object).addWarning("tls[%d]: %s", i, p.message)
-			}
-		}
-
-		var pair *keyPair // nil if the certificate is to be obtained automatically
-		if entry.SecretName != "" {
-			var invalid *problem
-			secret := gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)}
-			const noReason = "" // only conditions have reasons, and the problem becomes a warning
-			pair, invalid = g.readKeyPair(r.ref, secret, noReason)
-			warn(invalid)
-			if pair == nil {
-				continue
-			}
-		}
-
-		// A certificate serves only the hosts of its own Ingress, even if it is a wildcard.
-		used := false
-		for _, group := range r.ruleGroups {
-			for _, host := range tlsHosts(entry, group) {
-				warn(g.assignCertificateOnListeners(listeners, r.ref, host, pair))
-				used = true
-			}
-		}
-		if !used {
-			warn(unsupportedf("it has no effect: hosts must list the host of a rule"))
+		for _, p := range g.addIngressCertificate(r, entry, listeners) {
+			g.ensureStatus(r.ref.Kind, r.object).addWarning("tls[%d]: %s", i, p.message)
 		}
 	}
+}
+
+// addIngressCertificate assigns the certificate of one TLS entry to its hosts, and returns the problems. A certificate
+// serves only the hosts of its own Ingress, even if it is a wildcard.
+func (g *gateway) addIngressCertificate(r *route, entry networkingv1.IngressTLS, listeners []*listener) []*problem {
+	var problems []*problem
+	var pair *keyPair // nil if the certificate is to be obtained automatically
+	if entry.SecretName != "" {
+		const noReason = "" // only conditions have reasons, and the problem becomes a warning
+		secret := gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)}
+		var invalid *problem
+		pair, invalid = g.readKeyPair(r.ref, secret, noReason)
+		if invalid != nil {
+			problems = append(problems, invalid)
+		}
+		if pair == nil {
+			return problems
+		}
+	}
+
+	var hosts []string
+	for _, group := range r.ruleGroups {
+		hosts = append(hosts, tlsHosts(entry, group)...)
+	}
+	if len(hosts) == 0 {
+		return append(problems, unsupportedf("it has no effect: hosts must list the host of a rule"))
+	}
+
+	for _, host := range hosts {
+		if p := g.assignCertificateOnListeners(listeners, r.ref, host, pair); p != nil {
+			problems = append(problems, p)
+		}
+	}
+	return problems
 }
 
 // tlsHosts returns the hosts that both a TLS entry and a group of rules match. It omits "", which stands for all hosts.

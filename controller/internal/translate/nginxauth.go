@@ -24,13 +24,8 @@ var serviceHostPattern = regexp.MustCompile(`^([\w-]+)\.([\w-]+)\.svc(\.cluster\
 func (p *nginxPath) authSteps(a *action) []fields {
 	const place = nginxPrefix + "auth-url"
 	values := p.ingress.nginxValues
-	target, err := url.Parse(values["auth-url"])
-	if err == nil && isExactHost(p.host.name) {
-		// The rule's host, not the request's: a client must not choose the server or its port.
-		target.Host = strings.NewReplacer("$host", p.host.name, "$http_host", p.host.name).Replace(target.Host)
-	}
-
-	if err != nil || target.User != nil || target.Host == "" || strings.Contains(target.Host, "$") {
+	target, ok := p.parseAuthURL(values["auth-url"])
+	if !ok {
 		a.invalidate(
 			unsupportedf("%s must be a URL without a user, and can have $host only in a rule for one host", place),
 		)
@@ -47,6 +42,20 @@ func (p *nginxPath) authSteps(a *action) []fields {
 		ReturnTo: values["auth-request-redirect"],
 		Copy:     splitList(values["auth-response-headers"]), // from the server's response to the backend's request
 	}, serverResources)
+}
+
+// parseAuthURL parses the value of auth-url, and expands $host in its host. It reports false unless the result is a URL
+// with a fixed host and no user.
+func (p *nginxPath) parseAuthURL(value string) (*url.URL, bool) {
+	target, err := url.Parse(value)
+	if err != nil {
+		return nil, false
+	}
+	if isExactHost(p.host.name) {
+		// The rule's host, not the request's: a client must not choose the server or its port.
+		target.Host = strings.NewReplacer("$host", p.host.name, "$http_host", p.host.name).Replace(target.Host)
+	}
+	return target, target.User == nil && target.Host != "" && !strings.Contains(target.Host, "$")
 }
 
 // hasLogin reports whether an Ingress may require a login. Any Middleware counts, because it may have a guard.
@@ -86,17 +95,10 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	}
 
 	// The URL names a Service, another path of the same host, or an external server.
-	var to gatewayv1.BackendObjectReference
-	serviceParts := serviceHostPattern.FindStringSubmatch(target.Hostname())
+	to, namesService := serviceNamedBy(target)
 	passThroughPath := p.host.passThroughPathFor(target)
 	switch {
-	case serviceParts != nil:
-		defaultPort := map[string]string{"http": "80", "https": "443"}[target.Scheme]
-		// A port that is invalid matches no Service.
-		port, _ := strconv.ParseInt(cmp.Or(target.Port(), defaultPort), 10, 32)
-		to.Name = gatewayv1.ObjectName(serviceParts[1])
-		to.Namespace = new(gatewayv1.Namespace(serviceParts[2]))
-		to.Port = new(int32(port))
+	case namesService: // to is complete
 	case passThroughPath != nil:
 		to = g.ingressBackend(passThroughPath.ingress.Namespace, passThroughPath.Backend.Service)
 		settings.protocol = passThroughPath.ingress.forwarding().protocol
@@ -121,28 +123,52 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	return g.serviceResources(from, to, settings)
 }
 
+// serviceNamedBy returns the port of a Service that target names as <name>.<namespace>.svc, or false if it has another
+// kind of host.
+func serviceNamedBy(target *url.URL) (gatewayv1.BackendObjectReference, bool) {
+	parts := serviceHostPattern.FindStringSubmatch(target.Hostname())
+	if parts == nil {
+		return gatewayv1.BackendObjectReference{}, false
+	}
+	name, namespace := parts[1], parts[2]
+
+	defaultPorts := map[string]string{"http": "80", "https": "443"}
+	// A port that is invalid matches no Service.
+	port, _ := strconv.ParseInt(cmp.Or(target.Port(), defaultPorts[target.Scheme]), 10, 32)
+	return gatewayv1.BackendObjectReference{
+		Name:      gatewayv1.ObjectName(name),
+		Namespace: new(gatewayv1.Namespace(namespace)),
+		Port:      new(int32(port)),
+	}, true
+}
+
 // passThroughPathFor returns the path of this host that passes target to a Service unchanged and without a login, as
 // /oauth2 does in the usual setup of oauth2-proxy, or nil if there is none. It never returns the path "/". Otherwise,
 // while the Ingress of the authentication server is missing, a site that responds to every path with 200 would admit
 // everyone.
-func (h *nginxHost) passThroughPathFor(target *url.URL) (longest *nginxPath) {
+func (h *nginxHost) passThroughPathFor(target *url.URL) *nginxPath {
+	p := h.longestMatch(target.Path)
+	if target.Host != h.name || p == nil || p.Backend.Service == nil {
+		return nil
+	}
+	if p.ingress.hasLogin() || p.ingress.route.invalid != nil || p.rewrites() || p.redirect != nil {
+		return nil
+	}
+	return p
+}
+
+// longestMatch returns the longest path of this host, other than "/", that matches urlPath, or nil.
+func (h *nginxHost) longestMatch(urlPath string) *nginxPath {
+	var longest *nginxPath
 	for _, p := range h.paths {
 		prefix := strings.TrimSuffix(p.Path, "/")
-		isBelow := stringOr(p.PathType, "") != "Exact" && strings.HasPrefix(target.Path, prefix+"/")
-		if prefix == "" || (!isBelow && target.Path != p.Path) {
+		isBelow := stringOr(p.PathType, "") != "Exact" && strings.HasPrefix(urlPath, prefix+"/")
+		if prefix == "" || (!isBelow && urlPath != p.Path) {
 			continue
 		}
 		if longest == nil || len(p.Path) > len(longest.Path) {
 			longest = p
 		}
-	}
-
-	if target.Host != h.name || longest == nil || longest.Backend.Service == nil {
-		return nil
-	}
-	ingress := longest.ingress
-	if ingress.hasLogin() || ingress.route.invalid != nil || longest.rewrites() || longest.redirect != nil {
-		return nil
 	}
 	return longest
 }

@@ -97,13 +97,19 @@ func (s *Set) newStep(owner *compiled, field string, source resource.Step) (st s
 		st.when = st.when.MatchingAnyItem()
 	}
 
-	// The error is shared with other steps, so this step's field is added to a copy.
-	if invalid, ok := errors.AsType[*resource.FieldError](shared.err); ok {
-		located := *invalid
-		located.Field = field + "." + located.Field
-		return st, &located
+	return st, withStepField(field, shared.err)
+}
+
+// withStepField prepends a step's path to the field of a [resource.FieldError]. It returns a copy, because steps share
+// the error. Other errors, and nil, are returned unchanged.
+func withStepField(field string, err error) error {
+	invalid, ok := errors.AsType[*resource.FieldError](err)
+	if !ok {
+		return err
 	}
-	return st, shared.err
+	located := *invalid
+	located.Field = field + "." + located.Field
+	return &located
 }
 
 // loadPart finds or creates a part. c keeps a reference to it until it is released.
@@ -151,20 +157,31 @@ func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 		handler = standIn{name: spec.Name, mode: declaredTraits.Rehearsal, options: string(options), caches: caches}
 	}
 
-	if provisioner, ok := handler.(caddy.Provisioner); ok {
-		err = provisioner.Provision(s.ctx)
-	}
-	if validator, ok := handler.(caddy.Validator); ok && err == nil {
-		err = validator.Validate()
-	}
-
-	// Make the error name the option, or else the policy, relative to the step.
-	if optionErr, ok := err.(*resource.FieldError); ok { //nolint:errorlint // a wrapped one is not about an option
-		err = resource.Invalid(spec.Name+"."+optionErr.Field, optionErr.Value, "%s", optionErr.Problem)
-	} else if err != nil {
-		err = resource.Invalid(spec.Name, "", "is invalid: %s", err)
+	if err = s.provision(handler); err != nil {
+		err = policyError(spec.Name, err)
 	}
 	return &part{handler: handler, traits: policyinfo.TraitsOf(spec.Name, options), err: err}
+}
+
+// provision provisions and then validates a handler, as far as it implements these steps.
+func (s *Set) provision(handler policy.Handler) error {
+	if provisioner, ok := handler.(caddy.Provisioner); ok {
+		if err := provisioner.Provision(s.ctx); err != nil {
+			return err
+		}
+	}
+	if validator, ok := handler.(caddy.Validator); ok {
+		return validator.Validate()
+	}
+	return nil
+}
+
+// policyError makes err name the option that it is about, or else the policy, relative to the step.
+func policyError(name string, err error) error {
+	if optionErr, ok := err.(*resource.FieldError); ok { //nolint:errorlint // a wrapped one is not about an option
+		return resource.Invalid(name+"."+optionErr.Field, optionErr.Value, "%s", optionErr.Problem)
+	}
+	return resource.Invalid(name, "", "is invalid: %s", err)
 }
 
 // standIn replaces a policy that must not run in a rehearsal.

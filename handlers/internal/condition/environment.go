@@ -48,80 +48,97 @@ func NewCompiler(ctx caddy.Context) *Compiler {
 
 // newEnvironment declares the request variable, the functions that read placeholders, and the matchers.
 func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
-	// declare declares a CEL function that takes the request and one more argument, and is implemented by call.
-	declare := func(name string, arg, result *cel.Type, call func(input, ref.Val) ref.Val) cel.EnvOption {
-		return cel.Function(
-			name, cel.Overload(name, []*cel.Type{requestType(), arg}, result),
-			cel.SingletonBinaryBinding(func(r, arg ref.Val) ref.Val {
-				if in, ok := r.(input); ok {
-					return call(in, arg)
-				}
-				return types.NoSuchOverloadErr()
-			}),
-		)
-	}
-
 	opts := []cel.EnvOption{cel.Variable(requestVar, requestType())}
 
-	// The functions that read a single value differ in what they return for an unset placeholder, and in how they
-	// convert a value.
-	unsetValueByFunc := map[string]ref.Val{
-		placeholderFunc: types.String(""),
-		stringFunc:      types.String(""),
-		orderedFunc:     types.String(""),
-		nullableFunc:    types.NullValue,
-		typedFunc:       types.NullValue,
+	readers := map[string]valueReader{
+		placeholderFunc: {unset: types.String("")},
+		stringFunc:      {unset: types.String(""), formatsAsString: true},
+		orderedFunc:     {unset: types.String(""), parsesStrings: true},
+		nullableFunc:    {unset: types.NullValue},
+		typedFunc:       {unset: types.NullValue, parsesStrings: true},
 	}
-	for name, unset := range unsetValueByFunc {
-		opts = append(opts, declare(name, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
-			switch value := in.placeholder(string(key.(types.String))).(type) {
-			case nil:
-				return unset
-			case string:
-				if value == "" { // also a missing header or claim
-					return unset
-				}
-				if name == typedFunc || name == orderedFunc {
-					return parseTyped(value)
-				}
-				return types.String(value)
-			case pkix.Name:
-				return types.String(value.String())
-			default:
-				if name == stringFunc {
-					return types.String(caddy.ToString(value))
-				}
-				return types.DefaultTypeAdapter.NativeToValue(value)
-			}
-		}))
+	for name, reader := range readers {
+		opts = append(opts, declareFunc(name, cel.StringType, cel.DynType, reader.read))
 	}
 
-	opts = append(opts, declare(listFunc, cel.StringType, cel.ListType(cel.StringType), func(
-		in input, key ref.Val,
-	) ref.Val {
-		return types.NewStringList(types.DefaultTypeAdapter, in.list(string(key.(types.String))))
-	}))
-	opts = append(opts, declare(itemsFunc, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
-		return types.NewStringList(types.DefaultTypeAdapter, in.items(string(key.(types.String))))
-	}))
-	opts = append(opts, declare(typedItemsFunc, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
-		var items []ref.Val
-		for _, item := range in.items(string(key.(types.String))) {
-			items = append(items, parseTyped(item))
-		}
-		return types.NewRefValList(types.DefaultTypeAdapter, items)
-	}))
+	opts = append(opts,
+		declareFunc(listFunc, cel.StringType, cel.ListType(cel.StringType), readList),
+		declareFunc(itemsFunc, cel.StringType, cel.DynType, readItems),
+		declareFunc(typedItemsFunc, cel.StringType, cel.DynType, readTypedItems),
+	)
 
 	for name := range matchers {
-		opts = append(opts, declare(name, cel.DynType, cel.BoolType, func(in input, args ref.Val) ref.Val {
+		match := func(in input, args ref.Val) ref.Val {
 			m, err := newMatcher(ctx, name, args)
 			if err != nil {
 				return types.WrapErr(err)
 			}
 			return in.match(m)
-		}))
+		}
+		opts = append(opts, declareFunc(name, cel.DynType, cel.BoolType, match))
 	}
 	return cel.NewEnv(opts...)
+}
+
+// declareFunc declares a CEL function that takes the request and one more argument, and is implemented by call.
+func declareFunc(name string, argType, resultType *cel.Type, call func(input, ref.Val) ref.Val) cel.EnvOption {
+	overload := cel.Overload(name, []*cel.Type{requestType(), argType}, resultType)
+	binding := cel.SingletonBinaryBinding(func(r, arg ref.Val) ref.Val {
+		if in, ok := r.(input); ok {
+			return call(in, arg)
+		}
+		return types.NoSuchOverloadErr()
+	})
+	return cel.Function(name, overload, binding)
+}
+
+// valueReader implements a CEL function that reads a placeholder as a single value.
+type valueReader struct {
+	unset           ref.Val // the result for a placeholder that is unknown or empty
+	parsesStrings   bool    // whether a string that represents a boolean or a number becomes one
+	formatsAsString bool    // whether values of other types become strings
+}
+
+// read returns the value of the placeholder that key names.
+func (v valueReader) read(in input, key ref.Val) ref.Val {
+	switch value := in.placeholder(string(key.(types.String))).(type) {
+	case nil:
+		return v.unset
+	case string:
+		if value == "" { // also a missing header or claim
+			return v.unset
+		}
+		if v.parsesStrings {
+			return parseTyped(value)
+		}
+		return types.String(value)
+	case pkix.Name:
+		return types.String(value.String())
+	default:
+		if v.formatsAsString {
+			return types.String(caddy.ToString(value))
+		}
+		return types.DefaultTypeAdapter.NativeToValue(value)
+	}
+}
+
+// readList implements listFunc.
+func readList(in input, key ref.Val) ref.Val {
+	return types.NewStringList(types.DefaultTypeAdapter, in.list(string(key.(types.String))))
+}
+
+// readItems implements itemsFunc.
+func readItems(in input, key ref.Val) ref.Val {
+	return types.NewStringList(types.DefaultTypeAdapter, in.items(string(key.(types.String))))
+}
+
+// readTypedItems implements typedItemsFunc, which is like itemsFunc but applies [parseTyped] to each item.
+func readTypedItems(in input, key ref.Val) ref.Val {
+	var items []ref.Val
+	for _, item := range in.items(string(key.(types.String))) {
+		items = append(items, parseTyped(item))
+	}
+	return types.NewRefValList(types.DefaultTypeAdapter, items)
 }
 
 // parseTyped returns the boolean or number that text represents, or else text as a string.
@@ -151,10 +168,9 @@ func (cc *Compiler) precompileMatcher(node interpreter.Interpretable) (interpret
 	}
 
 	m, err := newMatcher(cc.ctx, call.Function(), args.Value())
-	return interpreter.NewCall(
-		node.ID(), call.Function(), call.OverloadID(), call.Args()[:1],
-		func(r ...ref.Val) ref.Val { return r[0].(input).match(m) },
-	), err
+	requestArg := call.Args()[:1]
+	match := func(r ...ref.Val) ref.Val { return r[0].(input).match(m) }
+	return interpreter.NewCall(node.ID(), call.Function(), call.OverloadID(), requestArg, match), err
 }
 
 // input is a request as CEL sees it: both the set of variables and the value of the only one.

@@ -55,26 +55,27 @@ func UnsetPlaceholders(reads policyinfo.Reads) (unset []string) {
 		if isParam || conditionalPlaceholders.MatchString(name) || strings.HasPrefix(name, "time.") {
 			continue
 		}
-
-		// Ask Caddy whether it knows the placeholder for a sample request.
-		repl := caddy.NewEmptyReplacer()
-		sample := &http.Request{
-			Method:     http.MethodGet,
-			URL:        &url.URL{Path: "/"},
-			Host:       "example.com:80",
-			RemoteAddr: "192.0.2.1:1",
-			Body:       http.NoBody,
-		}
-		// PrepareRequest registers the request's placeholders with repl.
-		caddyhttp.PrepareRequest(
-			sample.WithContext(context.WithValue(context.Background(), http.LocalAddrContextKey, new(net.TCPAddr))),
-			repl, request.DiscardWriter(), new(caddyhttp.Server),
-		)
-		if _, known := repl.Get(name); !known {
+		if _, known := sampleReplacer().Get(name); !known {
 			unset = append(unset, name)
 		}
 	}
 	return unset
+}
+
+// sampleReplacer returns a replacer with the placeholders that Caddy provides for a sample request.
+func sampleReplacer() *caddy.Replacer {
+	sample := &http.Request{
+		Method:     http.MethodGet,
+		URL:        &url.URL{Path: "/"},
+		Host:       "example.com:80",
+		RemoteAddr: "192.0.2.1:1",
+		Body:       http.NoBody,
+	}
+	ctx := context.WithValue(context.Background(), http.LocalAddrContextKey, new(net.TCPAddr))
+
+	repl := caddy.NewEmptyReplacer()
+	caddyhttp.PrepareRequest(sample.WithContext(ctx), repl, request.DiscardWriter(), new(caddyhttp.Server))
+	return repl
 }
 
 // envVarPattern matches {env.NAME}, also after YAML has parsed it as an object, as well as {$NAME} and ${NAME}.

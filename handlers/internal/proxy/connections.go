@@ -202,26 +202,27 @@ func chooseVersions(transport *reverseproxy.HTTPTransport, key upstream.Transpor
 // customizeTLS gives a provisioned transport the client certificate of key, and the subject alternative names to verify
 // in place of the server name. With forceHTTP2, TLS connections offer only HTTP/2.
 func customizeTLS(transport *reverseproxy.HTTPTransport, key upstream.TransportKey, forceHTTP2 bool) {
+	base := transport.Transport
 	needsTLSConfig := key.TLS && (forceHTTP2 || key.Certificate != nil || key.AltNames != "")
-	if needsTLSConfig && transport.Transport.TLSClientConfig == nil {
-		transport.Transport.TLSClientConfig = new(tls.Config)
+	if needsTLSConfig && base.TLSClientConfig == nil {
+		base.TLSClientConfig = new(tls.Config)
 	}
-	// Send the client certificate even if the upstream asks for one from another CA, because the upstream's error is
-	// then more useful.
+	config := base.TLSClientConfig
+
 	if key.Certificate != nil {
-		transport.Transport.TLSClientConfig.GetClientCertificate = func(
-			*tls.CertificateRequestInfo,
-		) (*tls.Certificate, error) {
+		// Send the client certificate even if the upstream asks for one from another CA, because the upstream's error
+		// is then more useful.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return key.Certificate, nil
 		}
 	}
 	if key.TLS && key.AltNames != "" {
-		requireAltName(transport.Transport.TLSClientConfig, strings.Split(key.AltNames, " "))
+		requireAltName(config, strings.Split(key.AltNames, " "))
 	}
-	if forceHTTP2 && key.TLS {
-		transport.Transport.Protocols = new(http.Protocols)
-		transport.Transport.Protocols.SetHTTP2(true)
-		transport.Transport.TLSClientConfig.NextProtos = []string{"h2"}
+	if key.TLS && forceHTTP2 {
+		base.Protocols = new(http.Protocols)
+		base.Protocols.SetHTTP2(true)
+		config.NextProtos = []string{"h2"}
 	}
 }
 
