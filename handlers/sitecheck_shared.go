@@ -1,7 +1,6 @@
 package handlers
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -70,7 +69,7 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 	seen := map[entranceKind]bool{}
 	byNamespace := map[string]*entrances{}
 
-	add := func(e entrance, level site.Level) {
+	c.eachEntrance(func(e entrance, level site.Level) {
 		for _, namespace := range c.namespacesOf(e.gateway, e.host) {
 			kind := entranceKind{gateway: e.gateway, namespace: namespace, level: level}
 			if seen[kind] {
@@ -78,35 +77,48 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 			}
 			seen[kind] = true
 
-			nsEntrances := cmp.Or(byNamespace[namespace], new(entrances))
-			byNamespace[namespace] = nsEntrances
-			// The levels ascend from Open to AllowList. An entrance with a level in between goes into both lists,
-			// because it may be stricter than one site and weaker than another.
-			if level > site.Open {
-				nsEntrances.protected = append(nsEntrances.protected, e)
+			if byNamespace[namespace] == nil {
+				byNamespace[namespace] = new(entrances)
 			}
-			if level < site.AllowList {
-				nsEntrances.open = append(nsEntrances.open, e)
-			}
+			byNamespace[namespace].add(e, level)
 		}
-	}
+	})
+	return byNamespace
+}
 
-	// Trace sample requests through each site, to see which dgate handlers they reach and with what protection.
+// eachEntrance traces sample requests through all sites, and calls visit for each dgate handler that one reaches, with
+// the level of protection on its way.
+func (c *siteCheck) eachEntrance(visit func(entrance, site.Level)) {
 	for _, s := range c.sites {
 		if !c.hasDGateHandler[s] {
 			continue
 		}
 		for _, host := range s.SampleHosts {
-			for _, path := range s.SamplePaths {
-				for _, arrived := range arrivalsAt(s, host, path) {
-					if !arrived.gateway.ByPort { // with by_port, the port selects the namespace, so sites share none
-						add(entrance{site: s, host: host, gateway: arrived.gateway}, arrived.access.Level)
-					}
-				}
+			eachEntranceOfHost(s, host, visit)
+		}
+	}
+}
+
+// eachEntranceOfHost is [siteCheck.eachEntrance] for one host of a site.
+func eachEntranceOfHost(s *site.Site, host string, visit func(entrance, site.Level)) {
+	for _, path := range s.SamplePaths {
+		for _, arrived := range arrivalsAt(s, host, path) {
+			if !arrived.gateway.ByPort { // with by_port, the port selects the namespace, so sites share none
+				visit(entrance{site: s, host: host, gateway: arrived.gateway}, arrived.access.Level)
 			}
 		}
 	}
-	return byNamespace
+}
+
+// add lists an entrance. The levels ascend from Open to AllowList. An entrance with a level in between goes into both
+// lists, because it may be stricter than one site and weaker than another.
+func (es *entrances) add(e entrance, level site.Level) {
+	if level > site.Open {
+		es.protected = append(es.protected, e)
+	}
+	if level < site.AllowList {
+		es.open = append(es.open, e)
+	}
 }
 
 // describeMissingRule returns a message if the route has a rule at one entrance that it lacks at that of another site

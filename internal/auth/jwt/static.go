@@ -14,11 +14,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 )
 
-// publicKeyAlgorithms are the algorithms that need no shared secret. The first six are those for RSA.
+// publicKeyAlgorithms are the algorithms that need no shared secret, beginning with those for RSA.
 var publicKeyAlgorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512,
 	jose.EdDSA,
 }
+
+// rsaAlgorithms are the algorithms RS* and PS*.
+var rsaAlgorithms = publicKeyAlgorithms[:6]
 
 // MinSecret is how long a secret must be for HS256, in bytes: RFC 7518, 3.2.
 const MinSecret = 32
@@ -77,7 +80,7 @@ func ParsePublicKey(text string) (Keys, error) {
 func (p publicKey) Algorithms() []jose.SignatureAlgorithm {
 	switch key := p.key.(type) {
 	case *rsa.PublicKey:
-		return publicKeyAlgorithms[:6] // RS* and PS*
+		return rsaAlgorithms
 	case *ecdsa.PublicKey:
 		return []jose.SignatureAlgorithm{curveAlgorithm(key)}
 	}
@@ -107,20 +110,9 @@ func ParsePrivateKey(text string) (key any, _ []jose.SignatureAlgorithm, _ error
 	}
 
 	for _, block := range blocks {
-		key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-		if err != nil {
-			key, err = x509.ParseECPrivateKey(block.Bytes)
-		}
-		if err != nil {
-			key, err = x509.ParsePKCS1PrivateKey(block.Bytes)
-		}
-		if err != nil {
-			continue
-		}
-
-		switch key := key.(type) {
+		switch key := parsePrivateDER(block.Bytes).(type) {
 		case *rsa.PrivateKey:
-			return key, publicKeyAlgorithms[:6], nil // RS* and PS*
+			return key, rsaAlgorithms, nil
 		case *ecdsa.PrivateKey:
 			return key, []jose.SignatureAlgorithm{curveAlgorithm(&key.PublicKey)}, nil
 		case ed25519.PrivateKey:
@@ -128,4 +120,18 @@ func ParsePrivateKey(text string) (key any, _ []jose.SignatureAlgorithm, _ error
 		}
 	}
 	return nil, nil, errors.New("must have an unencrypted RSA, EC or Ed25519 private key in PEM")
+}
+
+// parsePrivateDER parses a private key in the form PKCS #8, SEC 1 or PKCS #1. It returns nil for any other data.
+func parsePrivateDER(der []byte) any {
+	if key, err := x509.ParsePKCS8PrivateKey(der); err == nil {
+		return key
+	}
+	if key, err := x509.ParseECPrivateKey(der); err == nil {
+		return key
+	}
+	if key, err := x509.ParsePKCS1PrivateKey(der); err == nil {
+		return key
+	}
+	return nil
 }

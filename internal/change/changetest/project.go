@@ -99,7 +99,7 @@ func Outsiders() []resource.Object {
 func Contents(tb testing.TB, db *state.DB) map[resource.Key]string {
 	tb.Helper()
 	all := map[resource.Key]string{}
-	if err := db.View(func(r *state.Reader) error {
+	err := db.View(func(r *state.Reader) error {
 		for _, kind := range resource.AllKinds {
 			for rec, err := range r.List(kind.Name, "") {
 				if err != nil {
@@ -112,7 +112,8 @@ func Contents(tb testing.TB, db *state.DB) map[resource.Key]string {
 			}
 		}
 		return nil
-	}); err != nil {
+	})
+	if err != nil {
 		tb.Fatal(err)
 	}
 	return all

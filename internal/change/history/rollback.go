@@ -13,54 +13,67 @@ import (
 // the latest version that differs from the current content, and is not a deletion.
 func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 	undo := &Undo{}
-	return undo, db.View(func(r *state.Reader) error {
-		current, _, err := r.Get(key)
-		if err != nil {
-			return err
-		}
-		versions, err := versionsOf(r, key)
-		if err != nil {
-			return err
-		}
-
-		currentHash := state.ContentOf(current.Data)
-		targetIndex := slices.IndexFunc(versions, func(v resourceVersion) bool {
-			differsFromCurrent := v.content.Exists() && v.content != currentHash
-			return v.version == version || (version == 0 && differsFromCurrent)
-		})
-		switch {
-		case len(versions) == 0:
-			return resource.Errorf(resource.NotFound, "the history does not have %s", key)
-		case targetIndex < 0 && version == 0:
-			return resource.Errorf(resource.NotFound, "the history has no other version of %s", key)
-		case targetIndex < 0:
-			return resource.Errorf(
-				resource.NotFound, "the history does not have version %d of %s; it has %s", version, key,
-				listVersions(versions),
-			)
-		case !versions[targetIndex].content.Exists():
-			return resource.Errorf(
-				resource.Conflict, "%s was deleted in transaction %d, so there is no such version; the history has %s",
-				key, version, listVersions(versions),
-			)
-		}
-
+	err := db.View(func(r *state.Reader) error {
 		p := &planner{r: r, undo: undo}
-		if err := p.addStep(key, versions[targetIndex].content, current); err != nil {
-			return err
-		}
-		if err := p.addDanglingReferenceProblems(); err != nil {
-			return err
-		}
-
-		if key.Kind == "service" && current.Data != nil && len(undo.steps) > 0 {
-			// The versions are ordered newest first, so those before targetIndex are the ones that the rollback undoes.
-			if err := p.checkServiceSecret(undo.steps[0].target, current, versions[:targetIndex]); err != nil {
-				return err
-			}
-		}
-		return p.combinedError(fmt.Sprintf("%s cannot be rolled back", key))
+		return p.planRollback(key, version)
 	})
+	return undo, err
+}
+
+// planRollback adds the step of a [Rollback] to p.undo. It fails if the version is unknown or cannot be restored.
+func (p *planner) planRollback(key resource.Key, version uint64) error {
+	current, _, err := p.r.Get(key) // the record of a deleted resource has no data
+	if err != nil {
+		return err
+	}
+	versions, err := versionsOf(p.r, key)
+	if err != nil {
+		return err
+	}
+	targetIndex, err := selectVersion(key, versions, version, state.ContentOf(current.Data))
+	if err != nil {
+		return err
+	}
+
+	if err := p.addStep(key, versions[targetIndex].content, current); err != nil {
+		return err
+	}
+	if err := p.addDanglingReferenceProblems(); err != nil {
+		return err
+	}
+
+	if key.Kind == "service" && current.Data != nil && len(p.undo.steps) > 0 {
+		undone := versions[:targetIndex] // the versions are ordered newest first
+		if err := p.checkServiceSecret(p.undo.steps[0].target, current, undone); err != nil {
+			return err
+		}
+	}
+	return p.combinedError(fmt.Sprintf("%s cannot be rolled back", key))
+}
+
+// selectVersion returns the position in versions of the one that [Rollback] is asked to restore.
+func selectVersion(key resource.Key, versions []resourceVersion, version uint64, current state.Content) (int, error) {
+	i := slices.IndexFunc(versions, func(v resourceVersion) bool {
+		differsFromCurrent := v.content.Exists() && v.content != current
+		return v.version == version || (version == 0 && differsFromCurrent)
+	})
+	switch {
+	case len(versions) == 0:
+		return 0, resource.Errorf(resource.NotFound, "the history does not have %s", key)
+	case i < 0 && version == 0:
+		return 0, resource.Errorf(resource.NotFound, "the history has no other version of %s", key)
+	case i < 0:
+		return 0, resource.Errorf(
+			resource.NotFound, "the history does not have version %d of %s; it has %s", version, key,
+			listVersions(versions),
+		)
+	case !versions[i].content.Exists():
+		return 0, resource.Errorf(
+			resource.Conflict, "%s was deleted in transaction %d, so there is no such version; the history has %s",
+			key, version, listVersions(versions),
+		)
+	}
+	return i, nil
 }
 
 // checkServiceSecret adds a problem if a rollback would give a service its old URLs, although the secret that the old
