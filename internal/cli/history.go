@@ -104,27 +104,7 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 		return err
 	}
 
-	withAuthor := slices.ContainsFunc(transactions, func(t resource.Transaction) bool { return t.Author != "" })
-	table := display.AlignColumns(func(w *tabwriter.Writer) {
-		fmt.Fprintln(w, strings.Join(historyRow(withAuthor, "INDEX", "TIME", "AUTHOR", "SOURCE", "CHANGES"), "\t"))
-		for _, t := range transactions {
-			// Person is the readable name of an author who used single sign-on. Programs that read the table rely on
-			// Author, so Person replaces it only on a terminal.
-			if s.StdoutIsTerminal {
-				t.Author = cmp.Or(t.Person, t.Author)
-			}
-			row := historyRow(
-				withAuthor,
-				strconv.FormatUint(t.Index, 10),
-				t.Time.Local().Format("2006-01-02 15:04:05"),
-				display.ShortenCell(display.SafeLine(cmp.Or(t.Author, "-"))),
-				display.SafeLine(cmp.Or(t.Source, "api")),
-				summarizeChanges(t),
-			)
-			fmt.Fprintln(w, strings.Join(row, "\t"))
-		}
-	})
-
+	table := s.historyTable(transactions)
 	if _, err := s.Stdout.Write(display.TrimTrailingSpaces(table)); err != nil {
 		return err
 	}
@@ -135,12 +115,38 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 	return err
 }
 
-// historyRow returns the cells of a row, with or without the author's column.
-func historyRow(withAuthor bool, index, time, author, source, changes string) []string {
+// historyTable formats transactions as aligned columns. It has a column for the author only if some transaction has
+// one.
+func (s *commands) historyTable(transactions []resource.Transaction) string {
+	withAuthor := slices.ContainsFunc(transactions, func(t resource.Transaction) bool { return t.Author != "" })
+	return display.AlignColumns(func(w *tabwriter.Writer) {
+		fmt.Fprintln(w, historyRow(withAuthor, "INDEX", "TIME", "AUTHOR", "SOURCE", "CHANGES"))
+		for _, t := range transactions {
+			// Person is the readable name of an author who used single sign-on. Programs that read the table rely on
+			// Author, so Person replaces it only on a terminal.
+			author := t.Author
+			if s.StdoutIsTerminal && t.Person != "" {
+				author = t.Person
+			}
+			row := historyRow(
+				withAuthor,
+				strconv.FormatUint(t.Index, 10),
+				t.Time.Local().Format("2006-01-02 15:04:05"),
+				display.ShortenCell(display.SafeLine(cmp.Or(author, "-"))),
+				display.SafeLine(cmp.Or(t.Source, "api")),
+				summarizeChanges(t),
+			)
+			fmt.Fprintln(w, row)
+		}
+	})
+}
+
+// historyRow joins the cells of a row with tabs, with or without the author's column.
+func historyRow(withAuthor bool, index, time, author, source, changes string) string {
 	if !withAuthor {
-		return []string{index, time, source, changes}
+		return strings.Join([]string{index, time, source, changes}, "\t")
 	}
-	return []string{index, time, author, source, changes}
+	return strings.Join([]string{index, time, author, source, changes}, "\t")
 }
 
 // summarizeChanges describes a transaction in one short line, such as "+ route users, ~ service shop and 3 more".
@@ -150,18 +156,17 @@ func summarizeChanges(tx resource.Transaction) string {
 		return "restored a backup"
 	}
 
-	var summary string
-	switch {
 	// A canary is a change that is served to a share of the requests. If the first change is to the canary's own
-	// record, the transaction is an event of the canary, which describes itself. If other changes come first, the
-	// transaction promotes the canary to all requests.
-	case tx.Changes[0].Kind == resource.CanaryKind && tx.Canary != nil:
+	// record, the transaction is an event of the canary, which describes itself.
+	if tx.Canary != nil && tx.Changes[0].Kind == resource.CanaryKind {
 		return display.SafeLine(tx.Canary.String())
-	case tx.Canary != nil:
-		summary = "canary promoted: "
 	}
+
+	var summary string
 	if tx.Reverts != 0 {
 		summary = fmt.Sprintf("reverted %d: ", tx.Reverts)
+	} else if tx.Canary != nil {
+		summary = "canary promoted: "
 	}
 
 	for i, c := range tx.Changes {
@@ -182,9 +187,11 @@ func summarizeChanges(tx resource.Transaction) string {
 
 func (s *commands) showHistoryCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "show <index>", Short: "Show a transaction with the fields that it changed",
-		Example: "  " + s.ProgramName + " history show 1240",
-		Args:    requireIndexArg("history show"), ValidArgsFunction: s.completeIndexes,
+		Use:               "show <index>",
+		Short:             "Show a transaction with the fields that it changed",
+		Example:           "  " + s.ProgramName + " history show 1240",
+		Args:              requireIndexArg("history show"),
+		ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			show := session.DecodeJSONThen(s.printTransaction)
 			if s.WantsMachineOutput(cmd) {

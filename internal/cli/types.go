@@ -15,11 +15,14 @@ import (
 func (s *commands) typesCommand() *cobra.Command {
 	var edition int
 	cmd := &cobra.Command{
-		Use: "types", Short: "Print TypeScript declarations for the module API", GroupID: session.GroupNode,
+		Use:     "types",
+		Short:   "Print TypeScript declarations for the module API",
+		GroupID: session.GroupNode,
 		Long: "Print TypeScript declarations for the module API, for editors and " +
 			"compilers.\nThe header comment contains a matching tsconfig.json.",
-		Example: "  " + s.ProgramName + " types --edition 2027 > dgate.d.ts",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  " + s.ProgramName + " types --edition 2027 > dgate.d.ts",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
 			if err := resource.CheckEdition(edition); err != nil {
 				return err

@@ -57,15 +57,26 @@ func (w watcher) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapc
 // Write implements [zapcore.Core]. An entry with a field from [TaskStateField] records whether that task works or
 // fails. Any other warning or error becomes a warning of the node.
 func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
-	var subject Subject
-	var stillExists func() bool
-	var details []string
+	task, detail := parseFields(slices.Concat(w.fields, fields))
+	failed := entry.Level >= zap.WarnLevel
+	switch {
+	case task.subject.Task != "" && failed:
+		w.log.RecordResult(task.subject, errors.New(withDetail(entry.Message, detail)), task.stillExists)
+	case task.subject.Task != "":
+		w.log.RecordResult(task.subject, nil, nil) // the task works
+	case failed:
+		w.log.recordWarning(Subject{Task: "node"}, entry.Message, detail)
+	}
+	return nil
+}
 
-	for _, f := range slices.Concat(w.fields, fields) {
+// parseFields returns the task that the fields of a log entry name, if any, and their errors and strings as one text.
+func parseFields(fields []zap.Field) (task watchedTask, detail string) {
+	var details []string
+	for _, f := range fields {
 		switch value := f.Interface.(type) {
 		case *watchedTask:
-			subject = value.subject
-			stillExists = value.stillExists
+			task = *value
 		case error:
 			details = append(details, value.Error())
 		default:
@@ -74,18 +85,7 @@ func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 			}
 		}
 	}
-
-	detail := strings.Join(details, ", ")
-	failed := entry.Level >= zap.WarnLevel
-	switch {
-	case subject.Task != "" && failed:
-		w.log.RecordResult(subject, errors.New(withDetail(entry.Message, detail)), stillExists)
-	case subject.Task != "":
-		w.log.RecordResult(subject, nil, nil) // the task works
-	case failed:
-		w.log.recordWarning(Subject{Task: "node"}, entry.Message, detail)
-	}
-	return nil
+	return task, strings.Join(details, ", ")
 }
 
 // Sync implements [zapcore.Core].

@@ -46,30 +46,42 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 		}
 	}
 
-	// What the files do not list stays in the former project.
 	for _, project := range slices.Sorted(maps.Keys(formerProjects)) {
-		unlisted, err := client.FetchUnlistedMembers(ctx, project, maps.Keys(listed))
+		left, err := leftInProjectWarnings(ctx, client, project, listed)
 		if err != nil {
 			return nil, err
 		}
-
-		var remaining []resource.Key
-		for _, e := range unlisted.PerOperation {
-			key, _ := e.ResourceKey()
-			remaining = append(remaining, key)
-		}
-		for _, warning := range unlisted.Warnings { // these name members that pruning would not delete
-			remaining = append(remaining, resource.Key(warning.Resource))
-		}
-
-		for _, key := range remaining {
-			if key.Kind != "" { // a warning may name no resource
-				warnings = append(warnings, lint.LeftInProject.At(
-					key, "", "%s is not listed, and stays in project %s; if you are renaming that, list or delete it",
-					key, project,
-				))
-			}
-		}
+		warnings = append(warnings, left...)
 	}
 	return warnings.LimitPerRule(), nil // the first few of each rule, and a count of the others
+}
+
+// leftInProjectWarnings warns about each member of project that is not listed, and so stays in it.
+func leftInProjectWarnings(
+	ctx context.Context, client *adminclient.Client, project string, listed map[resource.Key]bool,
+) (lint.Findings, error) {
+	unlisted, err := client.FetchUnlistedMembers(ctx, project, maps.Keys(listed))
+	if err != nil {
+		return nil, err
+	}
+
+	var remaining []resource.Key
+	for _, e := range unlisted.PerOperation {
+		key, _ := e.ResourceKey()
+		remaining = append(remaining, key)
+	}
+	for _, warning := range unlisted.Warnings { // these name members that pruning would not delete
+		remaining = append(remaining, resource.Key(warning.Resource))
+	}
+
+	var warnings lint.Findings
+	for _, key := range remaining {
+		if key.Kind != "" { // a warning may name no resource
+			warnings = append(warnings, lint.LeftInProject.At(
+				key, "", "%s is not listed, and stays in project %s; if you are renaming that, list or delete it",
+				key, project,
+			))
+		}
+	}
+	return warnings, nil
 }

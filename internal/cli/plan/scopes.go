@@ -30,6 +30,10 @@ func (sc scopes) add(namespace, collection string) {
 func (sc scopes) listUnowned(
 	ctx context.Context, client *adminclient.Client, kind *resource.Kind,
 ) ([]resource.Key, error) {
+	if kind.Scope == resource.Global {
+		return nil, nil
+	}
+
 	var keys []resource.Key
 	collect := func(object json.RawMessage) error {
 		if ProjectOf(object) != "" {
@@ -41,22 +45,30 @@ func (sc scopes) listUnowned(
 	}
 
 	for _, namespace := range slices.Sorted(maps.Keys(sc)) {
-		var err error
-		switch kind.Scope {
-		case resource.Global:
-			return nil, nil
-		case resource.InCollection:
-			for _, collection := range slices.Sorted(maps.Keys(sc[namespace])) {
-				if err = EachDocument(ctx, client, namespace, collection, collect); err != nil {
-					break
-				}
-			}
-		default:
-			err = EachResource(ctx, client, kind, namespace, collect)
-		}
+		err := sc.eachInNamespace(ctx, client, kind, namespace, collect)
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return nil, err
 		}
 	}
 	return keys, nil
+}
+
+// eachInNamespace calls visit for each resource of a kind in a namespace, until the first error. For documents, it
+// covers only the collections in sc.
+func (sc scopes) eachInNamespace(
+	ctx context.Context,
+	client *adminclient.Client,
+	kind *resource.Kind,
+	namespace string,
+	visit func(json.RawMessage) error,
+) error {
+	if kind.Scope != resource.InCollection {
+		return EachResource(ctx, client, kind, namespace, visit)
+	}
+	for _, collection := range slices.Sorted(maps.Keys(sc[namespace])) {
+		if err := EachDocument(ctx, client, namespace, collection, visit); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -15,57 +15,62 @@ import (
 // no created or changed route takes over. They need a separate test: requests that still match the route show nothing
 // about their removal.
 func droppedMatches(p *plan.Plan, key resource.Key) (dropped []string) {
-	var changedRoute *resource.Route
-	var successors []*resource.Route // the created and changed routes of the namespace
+	changed, successors := changedRoutes(p, key)
+	if changed == nil {
+		return nil
+	}
+
+	for _, diff := range effectOn(p, key).Fields {
+		var oldItems []string
+		if json.Unmarshal(diff.Old, &oldItems) != nil {
+			continue // not a list of strings
+		}
+
+		for _, item := range oldItems {
+			takesItem := func(successor *resource.Route) bool { return takesOver(successor, changed, diff.Field, item) }
+			if slices.ContainsFunc(successors, takesItem) {
+				continue
+			}
+			if item == "*" {
+				dropped = append(dropped, "all "+diff.Field)
+			} else {
+				dropped = append(dropped, item)
+			}
+		}
+	}
+	return dropped
+}
+
+// changedRoutes returns all routes that the plan creates or changes in the namespace of key, and among them the one
+// with that key, or nil.
+func changedRoutes(p *plan.Plan, key resource.Key) (withKey *resource.Route, all []*resource.Route) {
 	for i, op := range p.Ops {
 		// Unchanged routes do not count. An old catch-all route would get the requests too, but hardly on purpose.
 		route, ok := op.Put.(*resource.Route)
 		if !ok || route.Namespace != key.Namespace || p.Effects.PerOperation[i].Action == adminapi.Unchanged {
 			continue
 		}
-		successors = append(successors, route)
+		all = append(all, route)
 		if route.Key() == key {
-			changedRoute = route
+			withKey = route
 		}
 	}
-	if changedRoute == nil {
-		return nil
+	return withKey, all
+}
+
+// takesOver reports whether successor serves the requests that item selected, a former entry in a field of the route
+// changed. For a method or a host, successor must also cover one of the paths of changed.
+func takesOver(successor, changed *resource.Route, field, item string) bool {
+	coveredBySuccessor := func(path string) bool { return coversPath(successor, path) }
+	switch field {
+	case "paths":
+		return coversPath(successor, item)
+	case "methods":
+		return slices.ContainsFunc(changed.Paths, coveredBySuccessor) && coversMethod(successor, item)
+	case "hosts":
+		return slices.ContainsFunc(changed.Paths, coveredBySuccessor) && coversHost(successor, item)
 	}
-
-	sharesPath := func(successor *resource.Route) bool {
-		return slices.ContainsFunc(changedRoute.Paths, func(path string) bool { return coversPath(successor, path) })
-	}
-
-	for _, fieldChange := range effectOn(p, key).Fields {
-		var oldItems []string
-		if json.Unmarshal(fieldChange.Old, &oldItems) != nil {
-			continue // not a list of strings
-		}
-
-		// Each item that the list had before is dropped unless one of the successors still serves it.
-		for _, item := range oldItems {
-			stillServes := func(successor *resource.Route) bool {
-				switch fieldChange.Field {
-				case "paths":
-					return coversPath(successor, item)
-				case "methods":
-					return sharesPath(successor) && coversMethod(successor, item)
-				case "hosts":
-					return sharesPath(successor) && coversHost(successor, item)
-				}
-				return true // other fields do not select requests
-			}
-
-			switch {
-			case slices.ContainsFunc(successors, stillServes): // not dropped
-			case item == "*":
-				dropped = append(dropped, "all "+fieldChange.Field)
-			default:
-				dropped = append(dropped, item)
-			}
-		}
-	}
-	return dropped
+	return true // other fields do not select requests
 }
 
 func coversMethod(route *resource.Route, method string) bool {

@@ -100,6 +100,21 @@ func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 	cmd.PreRunE = func(*cobra.Command, []string) error { return t.checkFlags(s, cmd) }
 }
 
+// dependentFlags lists the flags that are an error without another one.
+var dependentFlags = [...]struct{ flag, needs string }{
+	{"step", "canary"},
+	{"wait", "canary"},
+	{"deadline", "wait"},
+	{"conclusive", "step"},
+	{"max-4xx", "canary"},
+	{"max-latency", "canary"},
+	{"canary-by", "canary"},
+	{"accept-untested", "rehearse"},
+	{"show-bodies", "rehearse"},
+	{"min-requests", "step"},
+	{"max-undecided", "rehearse"},
+}
+
 // checkFlags rejects flags that conflict, lack a value, or lack a flag that they depend on.
 func (t *trial) checkFlags(s *commands, cmd *cobra.Command) error {
 	flags := cmd.Flags()
@@ -125,19 +140,7 @@ func (t *trial) checkFlags(s *commands, cmd *cobra.Command) error {
 		return fmt.Errorf("--%s needs a value such as 60s or 5%%; nothing was applied", modes[0])
 	}
 
-	for _, dependency := range [...]struct{ flag, needs string }{
-		{"step", "canary"},
-		{"wait", "canary"},
-		{"deadline", "wait"},
-		{"conclusive", "step"},
-		{"max-4xx", "canary"},
-		{"max-latency", "canary"},
-		{"canary-by", "canary"},
-		{"accept-untested", "rehearse"},
-		{"show-bodies", "rehearse"},
-		{"min-requests", "step"},
-		{"max-undecided", "rehearse"},
-	} {
+	for _, dependency := range dependentFlags {
 		if flags.Changed(dependency.flag) && !flags.Changed(dependency.needs) {
 			return fmt.Errorf("--%s needs --%s; nothing was applied", dependency.flag, dependency.needs)
 		}
@@ -225,10 +228,10 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 		)
 	}
 
-	if _, err := fmt.Fprintf(
-		s.NotesWriter(cmd), "%s are served by these changes; see %s candidate status\n",
-		candidate.DescribeShare(report.Share, report.By), s.ProgramName,
-	); err != nil {
+	share := candidate.DescribeShare(report.Share, report.By)
+	notes := s.NotesWriter(cmd)
+	_, err = fmt.Fprintf(notes, "%s are served by these changes; see %s candidate status\n", share, s.ProgramName)
+	if err != nil {
 		return err
 	}
 

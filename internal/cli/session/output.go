@@ -44,32 +44,36 @@ func (s *Session) PrintClosingBlankLine() error {
 
 // Print writes data in the format of -o. kind is the kind of the resources in data, or nil for other JSON.
 func (s *Session) Print(kind *resource.Kind, data json.RawMessage) error {
-	var out []byte
-	var err error
-	switch s.Flags.Output {
-	case FormatYAML:
-		if s.StdoutIsTerminal && kind != nil {
-			data = display.WithDurationUnits(kind, data)
-		}
-		out, err = display.YAML(data)
-	case FormatTable:
-		if s.StdoutIsTerminal && kind != nil {
-			data, err = display.SimplifyForTable(kind, data)
-		}
-		if err == nil {
-			out, err = display.Table(kind, data)
-		}
-	case FormatSource:
-		out, err = display.Source(kind, data)
-	default:
-		out, err = display.JSON(data)
-	}
-
+	out, err := s.render(kind, data)
 	if err != nil {
 		return fmt.Errorf("print response: %w", err)
 	}
 	_, err = s.Stdout.Write(out)
 	return err
+}
+
+// render returns what [Session.Print] writes. On a terminal, YAML and tables show resources in a more readable form.
+func (s *Session) render(kind *resource.Kind, data json.RawMessage) ([]byte, error) {
+	forPeople := s.StdoutIsTerminal && kind != nil
+	switch s.Flags.Output {
+	case FormatYAML:
+		if forPeople {
+			data = display.WithDurationUnits(kind, data)
+		}
+		return display.YAML(data)
+	case FormatTable:
+		if forPeople {
+			var err error
+			if data, err = display.SimplifyForTable(kind, data); err != nil {
+				return nil, err
+			}
+		}
+		return display.Table(kind, data)
+	case FormatSource:
+		return display.Source(kind, data)
+	default:
+		return display.JSON(data)
+	}
 }
 
 // PrintData prints data that is not a resource.
