@@ -60,6 +60,30 @@ func projectListingKey(project string) resource.Key {
 
 // planProject sets the age of a project's files, and records their content as an edition in the project's listing.
 func (l *loader) planProject(ctx context.Context, project string) error {
+	whole := l.projectAsResource(project)
+	key := projectListingKey(project)
+	return l.updateListing(key, func(list *listing, listingName string) error {
+		editionIndex, _ := l.findEdition(key, list, whole.digest, whole.secretDigest)
+		filesAge := ageOfEdition(list, editionIndex, l.oldSerials[listingName])
+
+		// Files that cannot be applied as a whole are not recorded as an edition.
+		partial := l.files.MayBeIncomplete || whole.hasWithheldResource
+		if partial && filesAge != outdatedFiles {
+			l.newSerials[listingName] = l.oldSerials[listingName] // keep the serial that this node loaded last time
+			return nil
+		}
+
+		_, err := l.decideAndRecord(ctx, whole, list, listingName)
+		if l.mode != LoadRecordOnly {
+			l.projects[project].filesAge = filesAge
+		}
+		return err
+	})
+}
+
+// projectAsResource returns a decision whose digests cover all resources of a project, so that the project can be
+// treated like one resource.
+func (l *loader) projectAsResource(project string) resourceDecision {
 	var publicDigests, secretDigests []string
 	for _, item := range l.decisions {
 		if item.project() != project {
@@ -71,39 +95,23 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 		}
 	}
 
-	// The project as a whole is treated like one resource. whole points to the project's status, so setting
-	// whole.filesAge updates l.projects.
 	whole := resourceDecision{digest: digestOfAll(publicDigests), projectStatus: l.projects[project]}
 	if secretDigests != nil {
 		whole.secretDigest = digestOfAll(secretDigests)
 	}
+	return whole
+}
 
-	key := projectListingKey(project)
-	return l.updateListing(key, func(list *listing, listingName string) error {
-		filesAge := editedFiles
-		editionIndex, _ := l.findEdition(key, list, whole.digest, whole.secretDigest)
-		// Content that is unknown, or older than what this node loaded last time, counts as edited. The latter is a
-		// rollback.
-		if editionIndex >= 0 && list.Editions[editionIndex].Serial >= l.oldSerials[listingName] {
-			filesAge = outdatedFiles
-			if editionIndex == len(list.Editions)-1 {
-				filesAge = latestFiles
-			}
-		}
-
-		// Files that cannot be applied as a whole are not recorded as an edition.
-		partial := l.files.MayBeIncomplete || whole.hasWithheldResource
-		if partial && filesAge != outdatedFiles {
-			l.newSerials[listingName] = l.oldSerials[listingName] // keep the serial that this node loaded last time
-			return nil
-		}
-
-		_, err := l.decideAndRecord(ctx, whole, list, listingName)
-		if l.mode != LoadRecordOnly {
-			whole.filesAge = filesAge
-		}
-		return err
-	})
+// ageOfEdition returns the age of files whose content is list.Editions[index]. index is negative if the content is
+// unknown. lastLoaded is the serial that this node loaded last time; going back before it is a rollback.
+func ageOfEdition(list *listing, index int, lastLoaded uint64) projectAge {
+	switch {
+	case index < 0 || list.Editions[index].Serial < lastLoaded:
+		return editedFiles
+	case index == len(list.Editions)-1:
+		return latestFiles
+	}
+	return outdatedFiles
 }
 
 // digestOfAll combines digests into one. It sorts them first, so that moving a resource to another file is no edit.
@@ -251,7 +259,6 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 // recordUnlisted updates the listings of the resources that are pruned, or that this node no longer lists.
 func (l *loader) recordUnlisted() error {
 	pruned := map[string]bool{}
-	usesProjects := len(l.files.Projects) > 0 // now, or in the node's last load
 	var listingNames []string
 	for _, c := range l.removals {
 		name := listingKey(c.TargetKey()).Name
@@ -259,45 +266,59 @@ func (l *loader) recordUnlisted() error {
 		listingNames = append(listingNames, name)
 	}
 	for name := range l.oldSerials {
-		usesProjects = usesProjects || parseListingName(name).Kind == projectKind
 		if _, listed := l.newSerials[name]; !listed && !pruned[name] {
 			listingNames = append(listingNames, name)
 		}
 	}
 	slices.Sort(listingNames)
 
+	usesProjects := len(l.files.Projects) > 0 || l.lastLoadHadProjects()
 	for _, name := range listingNames {
-		key := parseListingName(name)
-		owner, err := storedProjectOf(l.db, key)
-		if err != nil {
-			return err
-		}
-
-		// Outdated or partial files cannot show that a resource was removed, so a later load decides. That load needs
-		// to know what this node used to list, so keep the previous serial.
-		status := l.statusOf(owner)
-		partial := l.files.MayBeIncomplete || status.hasWithheldResource
-		postponed := status.filesAge == outdatedFiles || (usesProjects && partial)
-		if postponed && !pruned[name] {
-			l.newSerials[name] = l.oldSerials[name]
-			continue
-		}
-
-		if key.Kind == projectKind {
-			continue
-		}
-		err = l.updateListing(listingKey(key), func(list *listing, name string) error {
-			if pruned[name] {
-				l.recordRemoval(list, name, list.latest().Serial)
-				return nil
-			}
-			return l.recordLeftover(key, list, name)
-		})
-		if err != nil {
+		if err := l.recordOneUnlisted(name, pruned[name], usesProjects); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (l *loader) lastLoadHadProjects() bool {
+	for name := range l.oldSerials {
+		if parseListingName(name).Kind == projectKind {
+			return true
+		}
+	}
+	return false
+}
+
+// recordOneUnlisted updates the listing with the given name, or leaves that to a later load. isPruned says whether this
+// load deletes the resource, and usesProjects whether this load or the node's last one has projects.
+func (l *loader) recordOneUnlisted(name string, isPruned, usesProjects bool) error {
+	key := parseListingName(name)
+	owner, err := storedProjectOf(l.db, key)
+	if err != nil {
+		return err
+	}
+
+	// Outdated or partial files cannot show that a resource was removed, so a later load decides. That load needs
+	// to know what this node used to list, so keep the previous serial.
+	status := l.statusOf(owner)
+	partial := l.files.MayBeIncomplete || status.hasWithheldResource
+	postponed := status.filesAge == outdatedFiles || (usesProjects && partial)
+	if postponed && !isPruned {
+		l.newSerials[name] = l.oldSerials[name]
+		return nil
+	}
+
+	if key.Kind == projectKind {
+		return nil
+	}
+	return l.updateListing(listingKey(key), func(list *listing, name string) error {
+		if isPruned {
+			l.recordRemoval(list, name, list.latest().Serial)
+			return nil
+		}
+		return l.recordLeftover(key, list, name)
+	})
 }
 
 // recordLeftover records in list, the listing with the given name, that this node's files no longer have the resource

@@ -39,9 +39,10 @@ func (p Program) Complete(
 		return nil, cobra.ShellCompDirectiveError
 	}
 
-	// A field's value, as in service=sh, is not completed.
+	// A field's value, as in service=sh, is not completed: Caddy's bash script would repeat the field name, as in
+	// service=service=shop.
 	if strings.Contains(word, "=") && !strings.HasPrefix(word, "-") {
-		completionCount = 0 // Caddy's bash script would repeat the field name, as in service=service=shop
+		return []cobra.Completion{}, cobra.ShellCompDirective(directive)
 	}
 	return lines[:completionCount], cobra.ShellCompDirective(directive)
 }
@@ -142,34 +143,44 @@ func (s *commands) completeNames(kind string) cobra.CompletionFunc {
 // completeArgs completes the arguments of a verb, such as get or create: the name of its resource, the allowed field
 // names, and the resources that fields refer to. If no stored name fits, it offers field names.
 func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
-	// The last of the fields that identify a resource is its name, or the ID of a document.
-	nameField := kind.KeyFields()[len(kind.KeyFields())-1]
-	givesName := func(arg string) bool { return !strings.Contains(arg, "=") || strings.HasPrefix(arg, nameField+"=") }
-
 	return func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		// A word without "=" is the name of the resource.
-		field, _, isPair := strings.Cut(word, "=")
-		if !isPair {
-			field = nameField
-		}
-
-		// A field that is named after a kind, such as service, refers to a resource of that kind.
-		referencedKind, namesStoredResource := resource.KindByName(field)
-		if field == nameField {
-			referencedKind = kind
-			// Stored names are of no use to the verb create, or if the name has been given already.
-			namesStoredResource = cmd.Name() != "create" && !slices.ContainsFunc(args, givesName)
-		}
-
-		offersStoredNames := namesStoredResource && slices.Contains(allowed, field)
-		if f, ok := kind.FieldByName(field); ok && offersStoredNames && !f.Secret {
-			if found := s.completeLastItem(cmd, referencedKind.Name, args, word); len(found) > 0 {
+		if named := kindNamedBy(word, kind, allowed, cmd.Name(), args); named != nil {
+			if found := s.completeLastItem(cmd, named.Name, args, word); len(found) > 0 {
 				return found, cobra.ShellCompDirectiveNoFileComp
 			}
 		}
-
 		return completeFieldNames(kind, allowed)(cmd, args, word)
 	}
+}
+
+// kindNamedBy returns the kind whose stored names can complete word, or nil. word follows args in a verb of kind, which
+// takes the allowed fields.
+func kindNamedBy(word string, kind *resource.Kind, allowed []string, verb string, args []string) *resource.Kind {
+	// The last of the fields that identify a resource is its name, or the ID of a document. A word without "=" gives
+	// it.
+	nameField := kind.KeyFields()[len(kind.KeyFields())-1]
+	field, _, isPair := strings.Cut(word, "=")
+	if !isPair {
+		field = nameField
+	}
+	if f, ok := kind.FieldByName(field); !ok || f.Secret || !slices.Contains(allowed, field) {
+		return nil
+	}
+
+	if field != nameField {
+		// A field that is named after a kind, such as service, refers to a resource of that kind.
+		if referenced, ok := resource.KindByName(field); ok {
+			return referenced
+		}
+		return nil
+	}
+
+	// Stored names are of no use to the verb create, or if the name has been given already.
+	givesName := func(arg string) bool { return !strings.Contains(arg, "=") || strings.HasPrefix(arg, nameField+"=") }
+	if verb == "create" || slices.ContainsFunc(args, givesName) {
+		return nil
+	}
+	return kind
 }
 
 // completeLastItem completes the last item of a word such as field=a,b with the stored names of a kind. Each result is

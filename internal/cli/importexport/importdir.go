@@ -57,28 +57,37 @@ func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
 		return nil, err
 	}
 
-	refuse := func(file, reason string) error {
-		return fmt.Errorf("%s already exists, and %s; delete it, or choose another directory", file, reason)
+	match := generatedHeader.FindSubmatch(text)
+	if match == nil {
+		return nil, errWouldOverwrite(target, "is not marked as generated")
 	}
-	header := generatedHeader.FindSubmatch(text)
-	if header == nil {
-		return nil, refuse(target, "is not marked as generated")
-	}
+	header, recorded := match[0], match[1]
 
-	// header[0] is the whole header, and header[1] the arguments that it records.
-	for argument := range strings.FieldsSeq(string(header[1])) {
+	for argument := range strings.FieldsSeq(string(recorded)) {
 		if !slices.Contains(generated.arguments, argument) {
-			return nil, refuse(target, "was generated with "+display.SafeLine(argument)+", which this command lacks")
+			reason := "was generated with " + display.SafeLine(argument) + ", which this command lacks"
+			return nil, errWouldOverwrite(target, reason)
 		}
 	}
 
-	for _, line := range checksumLine.FindAllStringSubmatch(string(header[0]), -1) {
-		sum := line[1]
-		name := line[2]
+	if generated.previousFiles, err = im.readUneditedFiles(string(header), text[len(header):]); err != nil {
+		return nil, err
+	}
+	return generated, nil
+}
+
+// readUneditedFiles returns, by name, the files that the header of the resource file lists and that still exist. It
+// fails if one does not match its checksum. body is what follows the header, which is all that the checksum of the
+// resource file covers.
+func (im *importer) readUneditedFiles(header string, body []byte) (map[string][]byte, error) {
+	files := map[string][]byte{}
+	for _, line := range checksumLine.FindAllStringSubmatch(header, -1) {
+		sum, name := line[1], line[2]
 		file := filepath.Join(im.dir, name)
-		// The checksum of the resource file itself covers only what follows the header.
-		content := text[len(header[0]):]
+
+		content := body
 		if name != kong.ResourceFile {
+			var err error
 			content, err = im.session.ReadFile(file, manifest.MaxFile)
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
@@ -89,11 +98,15 @@ func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
 		}
 
 		if checksum(content) != sum {
-			return nil, refuse(file, "was edited")
+			return nil, errWouldOverwrite(file, "was edited")
 		}
-		generated.previousFiles[name] = content
+		files[name] = content
 	}
-	return generated, nil
+	return files, nil
+}
+
+func errWouldOverwrite(file, reason string) error {
+	return fmt.Errorf("%s already exists, and %s; delete it, or choose another directory", file, reason)
 }
 
 // recordedArguments returns the arguments without which an import would write another API, or drop its authentication.
