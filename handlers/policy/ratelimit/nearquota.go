@@ -33,21 +33,19 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	all := map[string]Quotas{}
 	known := map[identity]*sharedLimit{}
 	for limit := range limitsInChains(limiter, table) {
-		// A made-up consumer is enough to find out whether the limit counts each consumer separately.
-		_, perConsumer := limit.clientOfConsumer(&resource.Consumer{Name: "any"})
-		// A calendar period is never short.
-		isShortWindow := limit.Period == "" && time.Duration(limit.Window) < ratelimit.MinQuotaWindow
-		if !perConsumer || isShortWindow {
+		if !limit.isConsumerQuota() {
 			continue
 		}
 
 		// With the zero client, the key identifies the limit itself.
-		id := identity{limit.keyByClientID(limit.place, client{}), limit.RateLimit}
-		if known[id] == nil {
-			known[id] = &sharedLimit{limitInChain: limit}
-			all[limit.namespace()] = append(all[limit.namespace()], known[id])
+		id := identity{key: limit.keyByClientID(limit.place, client{}), options: limit.RateLimit}
+		shared := known[id]
+		if shared == nil {
+			shared = &sharedLimit{limitInChain: limit}
+			known[id] = shared
+			all[limit.namespace()] = append(all[limit.namespace()], shared)
 		}
-		known[id].owners = append(known[id].owners, limit.owner.Kind+" "+limit.owner.Name)
+		shared.owners = append(shared.owners, limit.owner.Kind+" "+limit.owner.Name)
 	}
 
 	for _, shared := range known {
@@ -56,6 +54,13 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 		shared.owners = shared.owners[:min(len(shared.owners), maxOwners)]
 	}
 	return all
+}
+
+// isConsumerQuota reports whether the limit counts each consumer separately, over a long window or a calendar period.
+func (l limitInChain) isConsumerQuota() bool {
+	_, perConsumer := l.clientOfConsumer(&resource.Consumer{Name: "any"}) // any consumer gives the same answer
+	isShortWindow := l.Period == "" && time.Duration(l.Window) < ratelimit.MinQuotaWindow
+	return perConsumer && !isShortWindow
 }
 
 // maxOwners bounds the resources that are named for one quota.

@@ -21,30 +21,31 @@ type decoder struct {
 	data        []byte      // the result
 	violations  []violation // errors in how fields are written, found without validating against the schema
 	emptyFields []string    // the fields that are empty, and have allow_empty
+}
 
-	name     string // the name of the current field
-	asString bool   // whether to prefer a string, if the current field has alternative types
+// fieldDecoder converts one field, and records its violations in the decoder.
+type fieldDecoder struct {
+	*decoder
+
+	name     string
+	asString bool // whether to prefer a string, if the field has alternative types
 }
 
 // decode converts fields to JSON, and returns the decoder that holds the result. asString selects the fields that are
 // to be read as strings where the schema allows it, and may be nil.
 func (s *partSchema) decode(fields map[string][]string, asString func(name string) bool) *decoder {
 	d := &decoder{partSchema: s}
-	members := make(object, len(fields))
-	// beginField makes a field the current one, and returns its shape: what the schema says about the types of its
-	// value.
-	beginField := func(name string) *shape {
-		d.name = name
-		d.asString = asString != nil && asString(name)
-		return s.property(name)
+	forField := func(name string) fieldDecoder {
+		return fieldDecoder{decoder: d, name: name, asString: asString != nil && asString(name)}
 	}
 
+	members := make(object, len(fields))
 	trees, rest := s.groupFields(fields)
 	for name, t := range trees {
-		members[name] = d.decodeTree(t, beginField(name))
+		members[name] = forField(name).decodeTree(t, s.property(name))
 	}
 	for name, texts := range rest {
-		members[name] = d.decodeField(texts, beginField(name))
+		members[name] = forField(name).decodeField(texts, s.property(name))
 	}
 
 	slices.SortFunc(d.violations, func(a, b violation) int {
@@ -55,8 +56,8 @@ func (s *partSchema) decode(fields map[string][]string, asString func(name strin
 	return d
 }
 
-// addViolation records a violation of the current field.
-func (d *decoder) addViolation(problem string) {
+// addViolation records a violation of the field.
+func (d fieldDecoder) addViolation(problem string) {
 	d.violations = append(d.violations, violation{resource.MemberField(d.part, d.name), problem})
 }
 
@@ -112,7 +113,8 @@ func (s *partSchema) groupDeepObjects(top *fieldTree, fields, rest map[string][]
 		}
 		// The field is not a member of "a" if the schema declares the literal name "a[b]", or if the name is malformed,
 		// as in "a[b".
-		if literalName := nested && (s.properties[key] != nil || !strings.HasSuffix(key, "]")); literalName {
+		isLiteralName := nested && (s.properties[key] != nil || !strings.HasSuffix(key, "]"))
+		if isLiteralName {
 			continue
 		}
 
@@ -130,62 +132,71 @@ func (s *partSchema) groupDeepObjects(top *fieldTree, fields, rest map[string][]
 // groupExplodedObjects adds the fields that are members of exploded objects to top, and removes them from rest. Such a
 // member is a field with its own name: the object a = {b: 1} is written b=1.
 func (s *partSchema) groupExplodedObjects(top *fieldTree, fields, rest map[string][]string) {
-	undeclared := maps.Clone(rest) // fields that no property has declared
-	maps.DeleteFunc(undeclared, func(key string, _ []string) bool { return s.properties[key] != nil })
-	var openObjects []string // the objects that also take undeclared fields
+	var openObjects []string // the objects whose schemas allow members that they do not name
 	for name, style := range s.styles {
 		prop := s.properties[name]
 		if !style.spreadsMembers(s.part) || !prop.isObject() {
 			continue
 		}
 
-		members := prop.propertyNames()
-		// A field that the part declares as another property belongs to that property, not to this object.
-		isMemberField := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
-		hasMemberFields := slices.ContainsFunc(members, isMemberField)
-		hasFieldWithObjectName := fields[name] != nil && !slices.Contains(members, name)
-		// A field with the object's own name holds the object as JSON, or a value of another type that the schema
-		// allows.
-		if hasFieldWithObjectName && !hasMemberFields {
-			continue
-		}
-
-		// A required object exists even if the request has none of its members.
-		if hasMemberFields || s.shape.requires(name) {
-			t := top.child(name)
-			t.children = map[string]*fieldTree{}
-			if hasFieldWithObjectName { // decodeTree rejects a value beside members
-				t.texts = fields[name]
-			}
-			for _, key := range members {
-				if fields[key] != nil {
-					t.child(key).texts = fields[key]
-				}
-				if isMemberField(key) {
-					delete(undeclared, key)
-					delete(rest, key)
-				}
-			}
-		}
-
-		// An object is open if its schema allows members that it does not name.
-		if prop.hasKeyword("additionalProperties") || prop.hasKeyword("patternProperties") ||
-			!prop.hasKeyword("properties") {
+		isExploded := s.groupNamedMembers(top, name, fields, rest)
+		isOpen := prop.hasKeyword("additionalProperties") || prop.hasKeyword("patternProperties") ||
+			!prop.hasKeyword("properties")
+		if isExploded && isOpen {
 			openObjects = append(openObjects, name)
 		}
 	}
+	if len(openObjects) == 0 {
+		return
+	}
 
-	for _, name := range openObjects {
-		for key, texts := range undeclared {
+	// Each open object also takes the remaining fields that no property has declared.
+	for key, texts := range rest {
+		if s.properties[key] != nil {
+			continue
+		}
+		for _, name := range openObjects {
 			top.child(name).child(key).texts = texts
+		}
+		delete(rest, key)
+	}
+}
+
+// groupNamedMembers adds the members that the schema of the object name declares to top, and removes their fields from
+// rest. It returns false, and does nothing, if the request has the object as a single field instead.
+func (s *partSchema) groupNamedMembers(top *fieldTree, name string, fields, rest map[string][]string) bool {
+	members := s.properties[name].propertyNames()
+	// A field that the part declares as another property belongs to that property, not to this object.
+	isMemberField := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
+	hasMemberFields := slices.ContainsFunc(members, isMemberField)
+	// A field with the object's own name holds the object as JSON, or a value of another type that the schema allows.
+	hasOwnField := fields[name] != nil && !slices.Contains(members, name)
+	if hasOwnField && !hasMemberFields {
+		return false
+	}
+	if !hasMemberFields && !s.shape.requires(name) { // a required object exists even without any of its members
+		return true
+	}
+
+	t := top.child(name)
+	t.children = map[string]*fieldTree{}
+	if hasOwnField { // decodeTree rejects a value beside members
+		t.texts = fields[name]
+	}
+	for _, key := range members {
+		if fields[key] != nil {
+			t.child(key).texts = fields[key]
+		}
+		if isMemberField(key) {
 			delete(rest, key)
 		}
 	}
+	return true
 }
 
 // decodeTree converts nested fields to a JSON value of the shape s. Keys that are all indexes or empty, as in a[0] and
 // a[], make an array if the schema allows one. Other keys make an object.
-func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
+func (d fieldDecoder) decodeTree(t *fieldTree, s *shape) any {
 	switch {
 	case t.children == nil:
 		return d.decodeValues(t.texts, s)
@@ -199,14 +210,19 @@ func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 		return cmp.Or(len(a)-len(b), strings.Compare(a, b))
 	})
 	isMemberName := func(key string) bool { return strings.Trim(key, "0123456789") != "" }
-	if !s.allowsType("array") || slices.ContainsFunc(keys, isMemberName) {
-		members := make(object, len(keys))
-		for _, key := range keys {
-			members[key] = d.decodeTree(t.children[key], s.property(key))
-		}
-		return members
+	if s.allowsType("array") && !slices.ContainsFunc(keys, isMemberName) {
+		return d.decodeItems(t, keys, s)
 	}
 
+	members := make(object, len(keys))
+	for _, key := range keys {
+		members[key] = d.decodeTree(t.children[key], s.property(key))
+	}
+	return members
+}
+
+// decodeItems converts the children of t, in the order of keys, to an array of the shape s.
+func (d fieldDecoder) decodeItems(t *fieldTree, keys []string, s *shape) []any {
 	list := []any{}
 	itemShape := s.itemShapeFunc()
 	for _, key := range keys {
@@ -225,7 +241,7 @@ func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 
 // decodeField converts the values of one field by its OpenAPI style, which says how a list or an object is written as
 // text.
-func (d *decoder) decodeField(texts []string, s *shape) any {
+func (d fieldDecoder) decodeField(texts []string, s *shape) any {
 	style, ok := d.styles[d.name]
 	switch {
 	case !ok:
@@ -240,67 +256,86 @@ func (d *decoder) decodeField(texts []string, s *shape) any {
 		return nil
 	}
 
-	// Split each value into items at the style's delimiter, unless it is to be read as one scalar.
-	isObject := s.isObject() && !s.allowsType("array")
-	var items []string
-	for _, text := range texts {
-		text, delimiter, problem := style.stripStylePrefix(d.part, d.name, text, isObject)
-		switch {
-		case problem != "":
-			d.addViolation(problem)
-			return nil
-		case delimiter == "" || (!isObject && !s.allowsType("array")) || d.prefersString(s):
-			items = append(items, text)
-			isObject = false // an unsplit value has no members
-		case text != "":
-			for item := range strings.SplitSeq(text, delimiter) {
-				if d.part == "headers" {
-					item = strings.TrimSpace(item)
-				}
-				items = append(items, item)
-			}
-		}
-	}
-
-	if isObject {
+	items, isObject, problem := d.splitItems(texts, style, s)
+	switch {
+	case problem != "":
+		d.addViolation(problem)
+		return nil
+	case isObject:
 		return d.decodePairs(items, *style.Explode, s)
 	}
 	return d.decodeValues(items, s)
 }
 
+// splitItems splits each value at the style's delimiter, unless it is to be read as one scalar. isObject reports
+// whether the items are the members of an object. problem is not empty if a value lacks the style's prefix.
+func (d fieldDecoder) splitItems(
+	texts []string, style serialization, s *shape,
+) (items []string, isObject bool, problem string) {
+	isArray := s.allowsType("array")
+	isObject = s.isObject() && !isArray
+	for _, text := range texts {
+		value, delimiter, problem := style.stripStylePrefix(d.part, d.name, text, isObject)
+		if problem != "" {
+			return nil, false, problem
+		}
+
+		if delimiter == "" || (!isObject && !isArray) || d.prefersString(s) {
+			items = append(items, value)
+			isObject = false // an unsplit value has no members
+			continue
+		}
+		if value == "" {
+			continue
+		}
+		for item := range strings.SplitSeq(value, delimiter) {
+			if d.part == "headers" {
+				item = strings.TrimSpace(item)
+			}
+			items = append(items, item)
+		}
+	}
+	return items, isObject, ""
+}
+
 // decodePairs converts the items of an object: a=1 and b=2 if it is exploded, else a, 1, b and 2.
-func (d *decoder) decodePairs(items []string, exploded bool, s *shape) any {
+func (d fieldDecoder) decodePairs(items []string, exploded bool, s *shape) any {
 	t := &fieldTree{children: map[string]*fieldTree{}}
 	for len(items) > 0 {
-		var key, value string
-		var hasValue bool
-		switch {
-		case exploded:
-			key, value, hasValue = strings.Cut(items[0], "=")
-			items = items[1:]
-		case len(items) > 1:
-			key, value, hasValue = items[0], items[1], true
-			items = items[2:]
-		}
-		if !hasValue {
+		key, value, rest, ok := cutPair(items, exploded)
+		if !ok {
 			d.addViolation("must have a value for each name")
 			return nil
 		}
 
 		child := t.child(key)
 		child.texts = append(child.texts, value)
+		items = rest
 	}
 	return d.decodeTree(t, s)
 }
 
-// prefersString reports whether the current field is read as a string, which is one of the alternative types of s.
-func (d *decoder) prefersString(s *shape) bool {
+// cutPair returns the first name and value in the items of an object, and the items after them. ok is false if the name
+// has no value.
+func cutPair(items []string, exploded bool) (key, value string, rest []string, ok bool) {
+	if exploded {
+		key, value, ok = strings.Cut(items[0], "=")
+		return key, value, items[1:], ok
+	}
+	if len(items) < 2 {
+		return "", "", nil, false
+	}
+	return items[0], items[1], items[2:], true
+}
+
+// prefersString reports whether the field is read as a string, which is one of the alternative types of s.
+func (d fieldDecoder) prefersString(s *shape) bool {
 	return d.asString && !s.hasFixedTypes && s.allowsType("string")
 }
 
 // decodeValues converts the values of a field that may be repeated. A single value becomes a scalar if the schema
 // allows no array, or if a string is preferred among alternative types. Otherwise the values become a list.
-func (d *decoder) decodeValues(texts []string, s *shape) any {
+func (d fieldDecoder) decodeValues(texts []string, s *shape) any {
 	hasScalar := slices.ContainsFunc(s.types, func(typ string) bool { return typ != "array" && typ != "null" })
 	prefersScalar := d.asString && !s.hasFixedTypes && hasScalar
 	if len(texts) == 1 && (!s.allowsType("array") || prefersScalar) {
@@ -323,7 +358,7 @@ func (d *decoder) decodeValues(texts []string, s *shape) any {
 func (d *decoder) takesJSON(s *shape) bool { return d.part == "body" && s.isObject() }
 
 // decodeScalar converts a string to the schema's type, if possible. In a form, an object is JSON.
-func (d *decoder) decodeScalar(text string, s *shape) any {
+func (d fieldDecoder) decodeScalar(text string, s *shape) any {
 	if d.prefersString(s) {
 		return text
 	}
@@ -342,7 +377,7 @@ func (d *decoder) decodeScalar(text string, s *shape) any {
 }
 
 // decodeJSON converts a field whose value is JSON.
-func (d *decoder) decodeJSON(text string) any {
+func (d fieldDecoder) decodeJSON(text string) any {
 	if !json.Valid([]byte(text)) {
 		d.addViolation("must be JSON")
 		return nil
