@@ -58,14 +58,26 @@ func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMes
 		}
 	}
 
-	// Replace the effects in the plan's JSON as well.
-	jsonMembers, err := display.ParseObject(p.Effects.JSON)
-	for i, m := range jsonMembers {
-		if m.Name == "results" {
-			jsonMembers[i].Value, err = resource.MarshalUnescaped(effects)
+	data, err := withResults(p.Effects.JSON, effects)
+	return effects, data, err
+}
+
+// withResults returns the JSON of a plan with effects as its member "results".
+func withResults(data json.RawMessage, effects []adminapi.Effect) (json.RawMessage, error) {
+	members, err := display.ParseObject(data)
+	if err != nil {
+		return nil, err
+	}
+
+	for i, m := range members {
+		if m.Name != "results" {
+			continue
+		}
+		if members[i].Value, err = resource.MarshalUnescaped(effects); err != nil {
+			return nil, err
 		}
 	}
-	return effects, display.ObjectOf(jsonMembers), err
+	return display.ObjectOf(members), nil
 }
 
 // Show prints a plan as a list of changes with a summary, or as data if -o selects a format for programs.
@@ -210,8 +222,12 @@ func describeDifference(kindName string, d resource.Difference, showWhole bool) 
 		return display.ShortenCell(text)
 	}
 
-	if len(d.Old) == 0 || len(d.New) == 0 { // the resource is created or deleted, so there is only one value
-		return name + ": " + format(append(d.Old, d.New...))
+	// A resource that is created or deleted has only one value.
+	if len(d.Old) == 0 {
+		return name + ": " + format(d.New)
+	}
+	if len(d.New) == 0 {
+		return name + ": " + format(d.Old)
 	}
 
 	before := format(d.Old)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -35,11 +36,13 @@ func summaryCells(c traffic.Summary) []any {
 // number of rows that the server has left out, and missingNodes names the nodes that did not respond.
 func (s *commands) printRows(header, emptyText string, rows [][]any, omittedRows int, missingNodes []string) error {
 	s.WarnOfMissingNodes(missingNodes)
+	firstLine := header
+	if len(rows) == 0 {
+		firstLine = emptyText
+	}
+
 	table := display.AlignColumns(func(w *tabwriter.Writer) {
-		if len(rows) == 0 {
-			header = emptyText
-		}
-		fmt.Fprintln(w, header)
+		fmt.Fprintln(w, firstLine)
 		for _, row := range rows {
 			for i, value := range row {
 				fmt.Fprint(w, display.TabBeforeColumn(i), display.SafeLine(fmt.Sprint(value)))
@@ -92,17 +95,16 @@ func (s *commands) printFailures(failures traffic.Failures) error {
 
 	var rows [][]any
 	for _, e := range slices.Backward(failures.Events) {
-		// The reason begins with the policy that rejected the request, or else with the upstream that failed.
-		reason := strings.Trim(cmp.Or(e.Policy, e.FailedUpstream)+": "+e.Reason, ": ")
-		rejectedByUpstream := e.Upstream != "" && e.Status/100 == 4 && e.Status != 499 // 499: the client left
-		if reason == "" && rejectedByUpstream {
-			reason = "response from " + e.Upstream
-		}
-
 		row := []any{
-			display.LocalTime(e.Time), e.Status, shortDuration(e.Took),
+			display.LocalTime(e.Time),
+			e.Status,
+			shortDuration(e.Took),
 			display.ShortenCell(e.Method + " " + e.Host + e.Path),
-			e.Namespace, e.Route, cmp.Or(e.Consumer, e.User), e.Client, reason,
+			e.Namespace,
+			e.Route,
+			cmp.Or(e.Consumer, e.User),
+			e.Client,
+			failureReason(e),
 		}
 		if withNode {
 			row = slices.Insert(row, nodeColumn, any(e.NodeName))
@@ -110,6 +112,17 @@ func (s *commands) printFailures(failures traffic.Failures) error {
 		rows = append(rows, row)
 	}
 	return s.printRows(strings.Join(header, "\t"), "no failed requests", rows, failures.More, failures.Missing)
+}
+
+// failureReason says why a request has failed. The text begins with the policy that rejected the request, or else with
+// the upstream that failed.
+func failureReason(e tail.Event) string {
+	reason := strings.Trim(cmp.Or(e.Policy, e.FailedUpstream)+": "+e.Reason, ": ")
+	rejectedByUpstream := e.Upstream != "" && e.Status/100 == 4 && e.Status != 499 // 499: the client left
+	if reason == "" && rejectedByUpstream {
+		return "response from " + e.Upstream
+	}
+	return reason
 }
 
 func (s *commands) printUpstreams(list traffic.Upstreams) error {

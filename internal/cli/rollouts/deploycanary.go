@@ -59,9 +59,14 @@ func (d *deployment) runCanary(ctx context.Context) error {
 		return err
 	}
 
-	// Tell whether someone else has ended the canary. The server keeps the report of a canary that it has aborted by
-	// itself. A report without a start time comes from the history instead, so someone has removed the canary. A broken
-	// canary no longer applies to the stored resources, so someone has changed those.
+	return d.stopAfterAbortedCanary(report)
+}
+
+// stopAfterAbortedCanary records why the canary was not promoted, and returns the error that lists the reasons to stop.
+func (d *deployment) stopAfterAbortedCanary(report *candidate.Report) error {
+	// Find out whether someone else has ended the canary. The server keeps the report of a canary that it has aborted
+	// by itself. A report without a start time comes from the history instead, so someone has removed the canary. A
+	// broken canary no longer applies to the stored resources, so someone has changed those.
 	d.overtaken = report.Began.IsZero() || report.State == candidate.Broken
 
 	// A precaution suggests accepting a change untested, which would be wrong for one that has just failed.

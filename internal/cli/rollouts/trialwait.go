@@ -47,7 +47,8 @@ var errTooQuiet = errors.New("the changes get too few requests to pass before th
 // tolerates other errors for maxOutage, but not a rejected token or a candidate that is gone.
 func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) bool) error {
 	defer w.showProgress("") // "" clears the line
-	for lastResponse := time.Now(); !done(w.report); {
+	lastResponse := time.Now()
+	for !done(w.report) {
 		w.showProgress(progressText(w.report))
 		select {
 		case <-time.After(pollInterval):
@@ -133,8 +134,12 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 	if err := w.printReport(w.cmd, w.report); err != nil {
 		return err
 	}
+	return rehearsalExit(w.report, accept)
+}
 
-	switch r := w.report; {
+// rehearsalExit returns the result of [waiter.awaitRehearsal] for the final report of a rehearsal.
+func rehearsalExit(r *candidate.Report, accept string) error {
+	switch {
 	case r.State != candidate.Over:
 		return errors.New("the rehearsal was ended: " + r.Reason)
 	case r.Impact == candidate.ImpactResponse && accept == r.Impact:
@@ -169,40 +174,7 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 		defer cancel()
 	}
 
-	lastRunning := w.report // the last report of the running canary
-	wasWaiting := false     // whether that report said what the canary is waiting for
-	var endedAt time.Time
-	err := w.pollUntil(ctx, func(r *candidate.Report) bool {
-		if r.State != candidate.Running {
-			if endedAt.IsZero() {
-				endedAt = time.Now()
-			}
-			// Keep polling while an abort is not stored yet, and for finalGrace while the counts of some nodes are
-			// missing.
-			isAbortPending := r.Pending
-			awaitsCounts := len(r.Missing) > 0 && time.Since(endedAt) <= finalGrace
-			return !isAbortPending && !awaitsCounts
-		}
-
-		if r.Share != lastRunning.Share {
-			w.showProgress("")
-			fmt.Fprint(w.Stderr, emptyStageWarnings(r, lastRunning.Share))
-			fmt.Fprintf(
-				w.NotesWriter(w.cmd), "%s are served by these changes\n", candidate.DescribeShare(r.Share, r.By),
-			)
-		} else if r.Waiting != "" && !wasWaiting {
-			w.showProgress("")
-			fmt.Fprintln(w.NotesWriter(w.cmd), display.SafeLine(r.Waiting))
-		}
-		lastRunning = r
-		wasWaiting = r.Waiting != ""
-
-		if w.onReport != nil {
-			w.onReport(r)
-		}
-		return false
-	})
-
+	lastRunning, err := w.pollCanary(ctx)
 	switch {
 	case w.report.State != candidate.Running && !w.report.Pending: // it has ended, so err does not matter
 	case ctx.Err() != nil && deadline > 0:
@@ -218,6 +190,53 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 		return err
 	}
 	return w.printCanaryResult(lastRunning)
+}
+
+// pollCanary follows a canary until its report is final, and returns the last report from while it ran, also with an
+// error.
+func (w *waiter) pollCanary(ctx context.Context) (lastRunning *candidate.Report, err error) {
+	progress := &canaryProgress{waiter: w, lastRunning: w.report}
+	err = w.pollUntil(ctx, progress.observe)
+	return progress.lastRunning, err
+}
+
+// canaryProgress is what a waiter remembers from one report of a canary to the next.
+type canaryProgress struct {
+	waiter      *waiter
+	lastRunning *candidate.Report // the last report of the running canary
+	wasWaiting  bool              // whether that report was observed to say what the canary is waiting for
+	endedAt     time.Time         // when the end was first observed
+}
+
+// observe prints what is new in a report, passes that of a running canary to onReport, and reports whether it is final.
+func (p *canaryProgress) observe(r *candidate.Report) (final bool) {
+	if r.State != candidate.Running {
+		if p.endedAt.IsZero() {
+			p.endedAt = time.Now()
+		}
+		// Keep polling while an abort is not stored yet, and for finalGrace while the counts of some nodes are
+		// missing.
+		isAbortPending := r.Pending
+		awaitsCounts := len(r.Missing) > 0 && time.Since(p.endedAt) <= finalGrace
+		return !isAbortPending && !awaitsCounts
+	}
+
+	w := p.waiter
+	if r.Share != p.lastRunning.Share {
+		w.showProgress("")
+		fmt.Fprint(w.Stderr, emptyStageWarnings(r, p.lastRunning.Share))
+		fmt.Fprintf(w.NotesWriter(w.cmd), "%s are served by these changes\n", candidate.DescribeShare(r.Share, r.By))
+	} else if r.Waiting != "" && !p.wasWaiting {
+		w.showProgress("")
+		fmt.Fprintln(w.NotesWriter(w.cmd), display.SafeLine(r.Waiting))
+	}
+	p.lastRunning = r
+	p.wasWaiting = r.Waiting != ""
+
+	if w.onReport != nil {
+		w.onReport(r)
+	}
+	return false
 }
 
 // abortCanary aborts the canary because ctx has ended, prints the report, and returns an error with the exit code. If
