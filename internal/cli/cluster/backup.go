@@ -34,7 +34,9 @@ func (s *commands) backupCommand() *cobra.Command {
 	var ageArgs []string
 	var force bool
 	cmd := &cobra.Command{
-		Use: "backup", Short: "Back up the store to a file", GroupID: session.GroupNode,
+		Use:     "backup",
+		Short:   "Back up the store to a file",
+		GroupID: session.GroupNode,
 		Long: `Write a consistent backup of resources, documents, secrets, certificates and usage.
 Works on any node, even without a leader. Secrets stay encrypted, and the keys
 are not in the backup: keep a separate copy of encryption_key, the cluster secret
@@ -45,28 +47,10 @@ never sees the matching identity.`,
 		Example: "  " + s.ProgramName + " backup -o dgate.backup\n" +
 			"  " + s.ProgramName +
 			" backup --age age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p -o dgate.backup.age",
-		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			recipients, err := parseRecipients(ageArgs)
-			if err != nil {
-				return err
-			}
-
-			// NewClient is given the function that tells which flags were set.
-			client, err := s.NewClient(cmd.Flags().Changed)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-
-			writeBackup := func(w io.Writer) error { return s.downloadBackup(cmd, client, recipients, w) }
-			if file == "" || file == stdio {
-				if session.IsTerminal(s.Stdout) {
-					return errors.New("a backup is binary: write it to a file with -o <file>")
-				}
-				return writeBackup(s.Stdout)
-			}
-			return writeAtomically(file, force, writeBackup)
+			return s.runBackup(cmd, file, ageArgs, force)
 		},
 	}
 
@@ -79,6 +63,29 @@ never sees the matching identity.`,
 	_ = cmd.RegisterFlagCompletionFunc("output", fileCompletion)
 	_ = cmd.RegisterFlagCompletionFunc("age", fileCompletion)
 	return cmd
+}
+
+// runBackup writes a backup to file, or to standard output for "" and "-". ageArgs are the values of --age.
+func (s *commands) runBackup(cmd *cobra.Command, file string, ageArgs []string, force bool) error {
+	recipients, err := parseRecipients(ageArgs)
+	if err != nil {
+		return err
+	}
+
+	client, err := s.NewClient(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	writeBackup := func(w io.Writer) error { return s.downloadBackup(cmd, client, recipients, w) }
+	if file != "" && file != stdio {
+		return writeAtomically(file, force, writeBackup)
+	}
+	if session.IsTerminal(s.Stdout) {
+		return errors.New("a backup is binary: write it to a file with -o <file>")
+	}
+	return writeBackup(s.Stdout)
 }
 
 func fileCompletion(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -185,7 +192,9 @@ func (s *commands) restoreCommand() *cobra.Command {
 	var identityFile string
 	var yes bool
 	cmd := &cobra.Command{
-		Use: "restore <file>", Short: "Restore the store from a backup", GroupID: session.GroupNode,
+		Use:     "restore <file>",
+		Short:   "Restore the store from a backup",
+		GroupID: session.GroupNode,
 		Long: `Replace all stored data with a backup, on all nodes. Cluster membership does not
 change. A corrupt or incomplete backup changes nothing.
 
@@ -199,7 +208,8 @@ backup was made: list the old encryption_key after the new one, or put the old
 cluster secret in secret_previous.`,
 		Example: "  " + s.ProgramName + " restore dgate.backup --keep-instances --yes\n  " + s.ProgramName +
 			" restore dgate.backup.age --identity key.txt --yes",
-		Args: cobra.ExactArgs(1), ValidArgsFunction: fileCompletion,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: fileCompletion,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
 				return err
@@ -250,21 +260,6 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identityFile string)
 // uploadBackup sends the backup in the file name to be restored or previewed, and prints the warnings of the response.
 // identityFile names the age identity file that decrypts the backup, or is "".
 func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, preview bool) error {
-	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
-	title := "restore"
-	keepInstances, _ := cmd.Flags().GetBool("keep-instances")
-	// For a real restore, --keep-instances selects a path of its own instead of a query parameter, so that an older
-	// server responds with 404 and restores nothing.
-	if preview {
-		call.Path = append(call.Path, "preview")
-		title = "restore preview"
-		if keepInstances {
-			call.Query = url.Values{"keepInstances": {"true"}}
-		}
-	} else if keepInstances {
-		call.Path = append(call.Path, "keep-instances")
-	}
-
 	input := s.Stdin
 	if name != stdio {
 		f, err := os.Open(filepath.Clean(name))
@@ -285,9 +280,15 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, p
 	}
 	defer client.Close()
 
+	title := "restore"
+	if preview {
+		title = "restore preview"
+	}
 	progress := s.newByteCounter(title)
 	defer progress.Clear()
-	response, err := client.Upload(cmd.Context(), call, io.TeeReader(plain, progress))
+
+	keepInstances, _ := cmd.Flags().GetBool("keep-instances") // restoreCommand defines it
+	response, err := client.Upload(cmd.Context(), restoreCall(preview, keepInstances), io.TeeReader(plain, progress))
 	rejected, ok := errors.AsType[*adminclient.Error](err)
 	if ok && keepInstances && rejected.Status == http.StatusNotFound {
 		return errors.New("the server is too old for --keep-instances; omit it, and update the lists afterwards")
@@ -306,6 +307,22 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, p
 		s.Warn(f)
 	}
 	return nil
+}
+
+// restoreCall returns the call that restores a backup, or previews that. For a real restore, keepInstances selects a
+// path of its own instead of a query parameter, so that an older server responds with 404 and restores nothing.
+func restoreCall(preview, keepInstances bool) adminclient.Call {
+	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
+	switch {
+	case preview:
+		call.Path = append(call.Path, "preview")
+		if keepInstances {
+			call.Query = url.Values{"keepInstances": {"true"}}
+		}
+	case keepInstances:
+		call.Path = append(call.Path, "keep-instances")
+	}
+	return call
 }
 
 // These begin a file that age has encrypted, in its binary and its text form.

@@ -71,18 +71,22 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 	if err != nil {
 		return err
 	}
-	if err := target.identifyEarlierImport(
-		reimport.OpenAPI,
-		file,
-		servicesAndRoutes(converted.Services(), converted),
-	); err != nil {
+	described := servicesAndRoutes(converted.Services(), converted)
+	if err := target.identifyEarlierImport(reimport.OpenAPI, file, described); err != nil {
 		return err
 	}
 
 	if im.project != "" {
 		return im.storeOpenAPIProject(cmd, target, converted)
 	}
+	return im.storeOpenAPIMerged(cmd, target, file, converted)
+}
 
+// storeOpenAPIMerged merges the converted routes and services with those that exist already, so that the user's edits
+// are kept, and creates the others. It sets converted.IsIncomplete if that blocks a route.
+func (im *importer) storeOpenAPIMerged(
+	cmd *cobra.Command, target *importTarget, file string, converted *openapi.Result,
+) error {
 	storedRoutes := reimport.OfType[*resource.Route](target.stored)
 	isReimport, err := im.mergeRoutes(target, converted, storedRoutes)
 	if err != nil {
@@ -174,35 +178,24 @@ func (im *importer) suggestPreflight() {
 	}
 }
 
-// mergeServices returns the services to store. A stored service that no import of this API has created stays as it is.
+// mergeServices returns the services to store, and adds warnings about them to converted. A stored service that no
+// import of this API has created stays as it is.
 func (im *importer) mergeServices(
 	target *importTarget, converted *openapi.Result, isReimport bool,
 ) (services []*resource.Service, _ error) {
-	// A new server or title must not let requests bypass the steps that the user has put on the API's service.
-	servicesWithSteps := slices.DeleteFunc(
-		reimport.OfType[*resource.Service](target.stored),
-		func(s *resource.Service) bool {
-			return len(s.Steps()) == 0 || (s.Name != converted.Service.Name && !target.Owns(s.Key()))
-		},
-	)
-
+	withSteps := target.serviceWithSteps(converted.Service.Name)
 	for _, service := range converted.Services() {
 		effective, exists := target.StoredResource(service.Key()).(*resource.Service)
-		if !exists && len(servicesWithSteps) > 0 {
-			service.Use = servicesWithSteps[0].Use
-			converted.Warnings = append(converted.Warnings, openapi.Warning{
-				Rule: lint.ImportChangesAccess, Resource: service.Key(), Place: "servers",
-				Problem: fmt.Sprintf(
-					"needs the new service %s, which gets the steps of %s", service.Name, servicesWithSteps[0].Name),
-			})
+		// A new server or title must not let requests bypass the steps that the user has put on the API's service.
+		if !exists && withSteps != nil {
+			service.Use = withSteps.Use
+			converted.Warnings = append(converted.Warnings, inheritedStepsWarning(service, withSteps))
 		}
 
-		// A new service needs URLs. Store a service that is new or comes from an earlier import of this API, and leave
-		// any other as it is.
-		switch {
-		case !exists && service.URLs == nil:
+		if !exists && service.URLs == nil {
 			return nil, im.missingServiceError(service)
-		case !exists || target.Owns(service.Key()):
+		}
+		if !exists || target.Owns(service.Key()) {
 			effective = converted.MergeService(effective, service, im.prune)
 			services = append(services, effective)
 		}
@@ -210,17 +203,45 @@ func (im *importer) mergeServices(
 		// The service is named after the API's title, and generators give many APIs the same one. So on a first import,
 		// warn if the existing service has other URLs. On a later import, such URLs are the user's edit.
 		if !isReimport && service.URLs != nil && !slices.Contains(effective.URLs, service.URLs[0]) {
-			converted.Warnings = append(converted.Warnings, openapi.Warning{
-				Rule: lint.OpenAPIServer, Resource: service.Key(), Place: "info.title",
-				Problem: fmt.Sprintf(
-					"selects the existing service %s, which does not lead to %s; if this is another API, create a service and pass --service",
-					service.Name,
-					service.URLs[0],
-				),
-			})
+			converted.Warnings = append(converted.Warnings, otherURLsWarning(service))
 		}
 	}
 	return services, nil
+}
+
+// serviceWithSteps returns the first stored service that has steps, and either has the given name or comes from an
+// earlier import of this API. It returns nil if there is none.
+func (t *importTarget) serviceWithSteps(name string) *resource.Service {
+	for _, s := range reimport.OfType[*resource.Service](t.stored) {
+		if len(s.Steps()) > 0 && (s.Name == name || t.Owns(s.Key())) {
+			return s
+		}
+	}
+	return nil
+}
+
+// inheritedStepsWarning says that a new service gets the steps of a stored one.
+func inheritedStepsWarning(service, stored *resource.Service) openapi.Warning {
+	return openapi.Warning{
+		Rule:     lint.ImportChangesAccess,
+		Resource: service.Key(),
+		Place:    "servers",
+		Problem:  fmt.Sprintf("needs the new service %s, which gets the steps of %s", service.Name, stored.Name),
+	}
+}
+
+// otherURLsWarning says that the stored service with the name of service lacks its first URL.
+func otherURLsWarning(service *resource.Service) openapi.Warning {
+	return openapi.Warning{
+		Rule:     lint.OpenAPIServer,
+		Resource: service.Key(),
+		Place:    "info.title",
+		Problem: fmt.Sprintf(
+			"selects the existing service %s, which does not lead to %s; if this is another API, create a service and pass --service",
+			service.Name,
+			service.URLs[0],
+		),
+	}
 }
 
 // readDescription returns a YAML or JSON file as JSON.
@@ -274,9 +295,13 @@ func (im *importer) readOpenAPI(file string) (*openapi.Result, error) {
 	}
 
 	converted, err := openapi.Read(data, openapi.Options{
-		Namespace: cmp.Or(im.session.Flags.Namespace, resource.DefaultNamespace),
-		Name:      filepath.Base(file), Load: im.referenceLoader(filepath.Dir(file)),
-		Service: im.service, ImportSecurity: im.security, Issuer: im.issuer, Audience: im.audience,
+		Namespace:      cmp.Or(im.session.Flags.Namespace, resource.DefaultNamespace),
+		Name:           filepath.Base(file),
+		Load:           im.referenceLoader(filepath.Dir(file)),
+		Service:        im.service,
+		ImportSecurity: im.security,
+		Issuer:         im.issuer,
+		Audience:       im.audience,
 	})
 	if err != nil {
 		lines := strings.Split(err.Error(), "\n")

@@ -29,25 +29,34 @@ func readRequiredNamespaces(
 ) ([]requiredNamespace, error) {
 	var requirements []requiredNamespace
 	for _, n := range files.Resources.RequiredNamespaces() {
-		data, err := client.Get(ctx, n.Key())
-		if err != nil && resource.CodeOf(err) == resource.NotFound {
-			requirements = append(requirements, requiredNamespace{Namespace: n})
-			continue
-		}
-
-		stored := new(resource.Namespace)
-		if err == nil {
-			err = json.Unmarshal(data, stored)
-		}
+		stored, err := fetchStoredNamespace(ctx, client, n.Key())
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", n.Key(), err)
 		}
-
-		stored.Project = ProjectOf(data)
-		stored.Version = gjson.GetBytes(data, "version").Uint()
 		requirements = append(requirements, requiredNamespace{Namespace: n, stored: stored})
 	}
 	return requirements, nil
+}
+
+// fetchStoredNamespace returns a namespace with its project and version, or nil if the server does not have it.
+func fetchStoredNamespace(
+	ctx context.Context, client *adminclient.Client, key resource.Key,
+) (*resource.Namespace, error) {
+	data, err := client.Get(ctx, key)
+	if err != nil {
+		if resource.CodeOf(err) == resource.NotFound {
+			return nil, nil
+		}
+		return nil, err
+	}
+
+	stored := new(resource.Namespace)
+	if err := json.Unmarshal(data, stored); err != nil {
+		return nil, err
+	}
+	stored.Project = ProjectOf(data)
+	stored.Version = gjson.GetBytes(data, "version").Uint()
+	return stored, nil
 }
 
 // planRequiredNamespaces returns the operations that give the required namespaces the safe defaults. removals are the

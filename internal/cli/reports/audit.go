@@ -58,25 +58,7 @@ func (s *commands) printAudit(report audit.Report) error {
 	w := tabwriter.NewWriter(s.Stdout, minWidth, tabWidth, padding, ' ', noFlags)
 	fmt.Fprintln(w, "ACCESS\tHOSTS\tMETHODS\tPATH\tROUTE\tGUARDS")
 	for _, e := range report.Endpoints {
-		if e.When != "" {
-			e.Path += " when " + display.ShortenCell(e.When)
-		}
-		if e.Percent != nil { // the route splits its requests, and this is the part for one service
-			e.Route += fmt.Sprintf(" (%.4g%% %s)", *e.Percent, cmp.Or(e.Service, "no service"))
-		}
-
-		cells := []string{
-			e.Access,
-			cmp.Or(formatHosts(e.Hosts), hostsByNamespace[e.Namespace]),
-			strings.Join(e.Methods, ","),
-			e.Path,
-			e.Namespace + "/" + e.Route,
-			formatGuards(e),
-		}
-		for i, text := range cells {
-			cells[i] = cmp.Or(display.SafeLine(text), "-")
-		}
-		fmt.Fprintln(w, strings.Join(cells, "\t"))
+		fmt.Fprintln(w, strings.Join(auditRow(e, hostsByNamespace[e.Namespace]), "\t"))
 	}
 
 	for _, note := range slices.Concat(report.Notes, routeNotes(report.Endpoints), denialNotes(report)) {
@@ -86,6 +68,25 @@ func (s *commands) printAudit(report audit.Report) error {
 		fmt.Fprintln(w, "note: the changes of the candidate are not listed, and a canary serves them to some clients")
 	}
 	return w.Flush()
+}
+
+// auditRow returns the table cells for an endpoint. namespaceHosts is shown if the endpoint has no hosts of its own.
+func auditRow(e audit.Endpoint, namespaceHosts string) []string {
+	path := e.Path
+	if e.When != "" {
+		path += " when " + display.ShortenCell(e.When)
+	}
+	route := e.Namespace + "/" + e.Route
+	if e.Percent != nil { // the route splits its requests, and this is the part for one service
+		route += fmt.Sprintf(" (%.4g%% %s)", *e.Percent, cmp.Or(e.Service, "no service"))
+	}
+	hosts := cmp.Or(formatHosts(e.Hosts), namespaceHosts)
+
+	cells := []string{e.Access, hosts, strings.Join(e.Methods, ","), path, route, formatGuards(e)}
+	for i, text := range cells {
+		cells[i] = cmp.Or(display.SafeLine(text), "-")
+	}
+	return cells
 }
 
 // formatHosts joins the first three hosts, and counts the rest.
@@ -151,45 +152,52 @@ func routeNotes(endpoints []audit.Endpoint) (notes []string) {
 
 // denialNotes returns notes that say, for each namespace, what denyByDefault rejects or would reject.
 func denialNotes(report audit.Report) (notes []string) {
-	denied := map[string][]audit.Endpoint{} // by namespace, one endpoint for each route
-	type routeKey struct{ namespace, route string }
-	seenRoutes := map[routeKey]bool{}
-	hasRoutes := map[string]bool{} // by namespace
-	for _, e := range report.Endpoints {
-		key := routeKey{namespace: e.Namespace, route: e.Route}
-		if e.Denial != nil && !seenRoutes[key] {
-			denied[e.Namespace] = append(denied[e.Namespace], e)
-		}
-		seenRoutes[key] = true
-		hasRoutes[e.Namespace] = true
-	}
-
 	for _, n := range report.Namespaces {
-		var routes []string
-		for _, e := range denied[n.Name] {
-			// The denial may depend on the conditions of steps, or apply to one branch of a route that splits its
-			// traffic.
-			if !e.Denial.All || e.Percent != nil {
-				e.Route += " (some requests)"
-			}
-			routes = append(routes, e.Route)
-		}
-
+		denied, hasRoutes := deniedRoutes(report.Endpoints, n.Name)
 		switch {
 		case n.DenyByDefault:
 			notes = append(notes, "namespace "+n.Name+" has denyByDefault")
-			for i, e := range denied[n.Name] {
+			for _, e := range denied {
 				notes = append(notes, fmt.Sprintf(
-					"route %s/%s gets 403, because %s", n.Name, routes[i], e.Denial.Reason,
+					"route %s/%s gets 403, because %s", n.Name, deniedRouteName(e), e.Denial.Reason,
 				))
 			}
-		case routes != nil:
+		case len(denied) > 0:
+			var routes []string
+			for _, e := range denied {
+				routes = append(routes, deniedRouteName(e))
+			}
 			notes = append(notes, fmt.Sprintf(
 				"denyByDefault on namespace %s would reject: %s", n.Name, strings.Join(routes, ", "),
 			))
-		case hasRoutes[n.Name]:
+		case hasRoutes:
 			notes = append(notes, "denyByDefault on namespace "+n.Name+" would reject nothing")
 		}
 	}
 	return notes
+}
+
+// deniedRoutes returns the first endpoint of each route of a namespace, if it has a denial. It also reports whether the
+// namespace has any routes.
+func deniedRoutes(endpoints []audit.Endpoint, namespace string) (denied []audit.Endpoint, hasRoutes bool) {
+	seen := map[string]bool{}
+	for _, e := range endpoints {
+		if e.Namespace != namespace || seen[e.Route] {
+			continue
+		}
+		seen[e.Route] = true
+		if e.Denial != nil {
+			denied = append(denied, e)
+		}
+	}
+	return denied, len(seen) > 0
+}
+
+// deniedRouteName names the route of an endpoint that has a denial. The denial may concern only some requests: it can
+// depend on the conditions of steps, or apply to one branch of a route that splits its traffic.
+func deniedRouteName(e audit.Endpoint) string {
+	if !e.Denial.All || e.Percent != nil {
+		return e.Route + " (some requests)"
+	}
+	return e.Route
 }
