@@ -57,8 +57,8 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 	return nil
 }
 
-// storeOpenAPI stores the routes and services of an OpenAPI description on the server. It merges them with those that
-// exist already, so that the user's edits are kept, and creates the others.
+// storeOpenAPI stores the routes and services of an OpenAPI description on the server: as the members of the project,
+// if there is one, or else merged with what is stored.
 func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *openapi.Result) error {
 	s := im.session
 	client, err := s.NewClient(cmd.Flags().Changed)
