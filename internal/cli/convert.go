@@ -95,18 +95,13 @@ func fromText(field *resource.Field, p keyValuePair, text string) (json.RawMessa
 		if errors.Is(err, strconv.ErrSyntax) {
 			return nil, fmt.Errorf("input error: %s must be an integer, not %q", p.key, text)
 		}
-		return jsonOrInputError(n, p, err)
+		if err != nil {
+			return nil, decodingError(p, err)
+		}
+		return resource.MarshalUnescaped(n)
 
 	case "ints":
-		numbers := []int{}
-		for _, item := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' }) {
-			n, err := strconv.Atoi(item)
-			if err != nil {
-				return nil, fmt.Errorf("input error: %s takes comma-separated integers, not %q", p.key, text)
-			}
-			numbers = append(numbers, n)
-		}
-		return resource.MarshalUnescaped(numbers)
+		return fromIntList(p, text)
 
 	case "bool":
 		b, err := strconv.ParseBool(text)
@@ -116,22 +111,7 @@ func fromText(field *resource.Field, p keyValuePair, text string) (json.RawMessa
 		return resource.MarshalUnescaped(b)
 
 	case "duration":
-		// A key such as timeout_ms gives a duration as a plain number of milliseconds.
-		if strings.HasSuffix(p.key, "_ms") {
-			ms, err := strconv.ParseInt(text, 10, 64)
-			if errors.Is(err, strconv.ErrSyntax) {
-				return nil, fmt.Errorf("input error: %s must be an integer number of milliseconds, not %q", p.key, text)
-			}
-			return fromMilliseconds(float64(ms), p, err)
-		}
-
-		d, err := duration.Parse(text)
-		if err == nil && d > 0 && d < time.Millisecond {
-			// Send it as a string with a unit. The server would take such a small number of nanoseconds for a value
-			// whose unit was forgotten.
-			return display.JSONString(d.String()), nil
-		}
-		return jsonOrInputError(int64(d), p, err)
+		return fromDuration(p, text)
 
 	case "json":
 		// With "=", this would silently become a JSON string, and not the object or list that it looks like.
@@ -145,6 +125,45 @@ func fromText(field *resource.Field, p keyValuePair, text string) (json.RawMessa
 	default: // text, base64, and field types that this code does not know
 		return display.JSONString(text), nil
 	}
+}
+
+// fromIntList converts integers that are separated by commas or spaces to a JSON list.
+func fromIntList(p keyValuePair, text string) (json.RawMessage, error) {
+	numbers := []int{}
+	for _, item := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' }) {
+		n, err := strconv.Atoi(item)
+		if err != nil {
+			return nil, fmt.Errorf("input error: %s takes comma-separated integers, not %q", p.key, text)
+		}
+		numbers = append(numbers, n)
+	}
+	return resource.MarshalUnescaped(numbers)
+}
+
+// fromDuration converts a duration such as 5s to JSON. With a key such as timeout_ms, text is a plain number of
+// milliseconds instead.
+func fromDuration(p keyValuePair, text string) (json.RawMessage, error) {
+	if strings.HasSuffix(p.key, "_ms") {
+		ms, err := strconv.ParseInt(text, 10, 64)
+		if errors.Is(err, strconv.ErrSyntax) {
+			return nil, fmt.Errorf("input error: %s must be an integer number of milliseconds, not %q", p.key, text)
+		}
+		if err != nil {
+			return nil, decodingError(p, err)
+		}
+		return fromMilliseconds(float64(ms), p)
+	}
+
+	d, err := duration.Parse(text)
+	if err != nil {
+		return nil, decodingError(p, err)
+	}
+	if d > 0 && d < time.Millisecond {
+		// Send it as a string with a unit. The server would take such a small number of nanoseconds for a value whose
+		// unit was forgotten.
+		return display.JSONString(d.String()), nil
+	}
+	return resource.MarshalUnescaped(int64(d))
 }
 
 // fromCommaList converts comma-separated values to a JSON list. Spaces around them are ignored.
@@ -177,7 +196,7 @@ func fromJSON(field *resource.Field, p keyValuePair) (json.RawMessage, error) {
 	case float64:
 		switch {
 		case field.Type == "duration" && strings.HasSuffix(p.key, "_ms"):
-			return fromMilliseconds(v, p, nil) // nil: the number was parsed without error
+			return fromMilliseconds(v, p)
 		case field.Type == "int" || field.Type == "duration":
 			return truncateNumber(p)
 		}
@@ -200,29 +219,28 @@ func truncateNumber(p keyValuePair) (json.RawMessage, error) {
 	}
 
 	f, err := strconv.ParseFloat(text, 64)
-	if err == nil && math.Abs(f) >= 1<<63 {
-		err = strconv.ErrRange
-	}
-	return jsonOrInputError(int64(f), p, err)
-}
-
-// fromMilliseconds converts milliseconds to the JSON of a duration, in nanoseconds. parseErr is the error of parsing
-// ms, if any.
-func fromMilliseconds(ms float64, p keyValuePair, parseErr error) (json.RawMessage, error) {
-	if parseErr == nil && math.Abs(ms) >= float64(math.MaxInt64/int64(time.Millisecond)) {
-		parseErr = strconv.ErrRange
-	}
-	return jsonOrInputError(int64(ms*float64(time.Millisecond)), p, parseErr)
-}
-
-// jsonOrInputError returns the JSON of v. If err, the error of parsing v, is not nil, it returns an input error
-// instead.
-func jsonOrInputError(v any, p keyValuePair, err error) (json.RawMessage, error) {
 	if err != nil {
-		if numErr := new(strconv.NumError); errors.As(err, &numErr) {
-			err = fmt.Errorf("%q: %w", numErr.Num, numErr.Err)
-		}
-		return nil, fmt.Errorf("input error: error decoding '%s': %w", p.key, err)
+		return nil, decodingError(p, err)
 	}
-	return resource.MarshalUnescaped(v)
+	if math.Abs(f) >= 1<<63 { // too large for an int64
+		return nil, decodingError(p, strconv.ErrRange)
+	}
+	return resource.MarshalUnescaped(int64(f))
+}
+
+// fromMilliseconds converts milliseconds to the JSON of a duration, in nanoseconds.
+func fromMilliseconds(ms float64, p keyValuePair) (json.RawMessage, error) {
+	if math.Abs(ms) >= float64(math.MaxInt64/int64(time.Millisecond)) {
+		return nil, decodingError(p, strconv.ErrRange)
+	}
+	return resource.MarshalUnescaped(int64(ms * float64(time.Millisecond)))
+}
+
+// decodingError returns the error for a value of p that cannot be parsed. It omits the function name that package
+// strconv puts in its errors.
+func decodingError(p keyValuePair, err error) error {
+	if numErr, ok := errors.AsType[*strconv.NumError](err); ok {
+		err = fmt.Errorf("%q: %w", numErr.Num, numErr.Err)
+	}
+	return fmt.Errorf("input error: error decoding '%s': %w", p.key, err)
 }

@@ -25,8 +25,12 @@ func (s *commands) instanceCommand() *cobra.Command {
 	remove.Aliases = []string{"rm"}
 
 	instances := &cobra.Command{
-		Use: "instance", Aliases: []string{"instances"}, Short: "Add and remove the instances of services",
-		GroupID: session.GroupResources, RunE: session.ShowHelpOrRejectSubcommand, Example: add.Example,
+		Use:     "instance",
+		Aliases: []string{"instances"},
+		Short:   "Add and remove the instances of services",
+		GroupID: session.GroupResources,
+		RunE:    session.ShowHelpOrRejectSubcommand,
+		Example: add.Example,
 		Long: "Update the list of addresses that a service names in its field instances.\n" +
 			"Updates do not enter the history, and do not end a canary.",
 	}
@@ -40,7 +44,9 @@ func (s *commands) instanceNamespace() string {
 
 func (s *commands) listInstancesCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "list [<list>]", Aliases: []string{"ls"}, Short: "Show one list of instances, or all",
+		Use:               "list [<list>]",
+		Aliases:           []string{"ls"},
+		Short:             "Show one list of instances, or all",
 		Example:           "  " + s.ProgramName + " instance list orders",
 		Args:              session.ArgCount(0, 1, "instance list takes the name of at most one list"),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -65,21 +71,26 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
-				listName, addresses := args[0], args[1:]
-				body := map[string][]string{verb: addresses}
-				call := adminclient.Post(body, "api", "v1", "instances", s.instanceNamespace(), listName)
-				data, err := client.FetchData(cmd.Context(), call)
-				if err != nil {
-					return err
-				}
-
-				var counts adminapi.InstanceCounts
-				emptied := json.Unmarshal(data, &counts) == nil && counts.Removed > 0 && counts.Total == 0
-				s.warnIfListUnusedOrEmptied(cmd.Context(), client.WithoutTracing(), listName, emptied)
-				return s.PrintData(data)
+				return s.editInstances(cmd.Context(), client, verb, args[0], args[1:])
 			})
 		},
 	}
+}
+
+// editInstances adds addresses to a list or removes them, as verb says, and prints the server's response.
+func (s *commands) editInstances(
+	ctx context.Context, client *adminclient.Client, verb, listName string, addresses []string,
+) error {
+	body := map[string][]string{verb: addresses}
+	data, err := client.FetchData(ctx, adminclient.Post(body, "api", "v1", "instances", s.instanceNamespace(), listName))
+	if err != nil {
+		return err
+	}
+
+	var counts adminapi.InstanceCounts
+	emptied := json.Unmarshal(data, &counts) == nil && counts.Removed > 0 && counts.Total == 0
+	s.warnIfListUnusedOrEmptied(ctx, client.WithoutTracing(), listName, emptied)
+	return s.PrintData(data)
 }
 
 // warnIfListUnusedOrEmptied prints a note if no service uses the list, because its name may be mistyped. That is not an
@@ -91,24 +102,24 @@ func (s *commands) warnIfListUnusedOrEmptied(
 	name string,
 	emptied bool,
 ) {
-	used := false
-	err := plan.EachResource(
-		ctx,
-		client,
-		resource.MustKind("service"),
-		s.instanceNamespace(),
-		func(data json.RawMessage) error {
-			var service struct{ Instances string }
-			err := json.Unmarshal(data, &service)
-			used = used || service.Instances == name
-			return err
-		},
-	)
-
+	used, err := isInstanceListUsed(ctx, client, s.instanceNamespace(), name)
 	if used && emptied {
 		s.Warn(lint.NoInstances.New("the list of instances %s is now empty, so its services respond with 503", name))
 	}
 	if err == nil && !used {
 		fmt.Fprintf(s.Stderr, "note: no service has instances=%s\n", name)
 	}
+}
+
+// isInstanceListUsed reports whether a service takes its addresses from the named list. With an error, the result
+// covers the services that were read until then.
+func isInstanceListUsed(ctx context.Context, client *adminclient.Client, namespace, name string) (bool, error) {
+	used := false
+	err := plan.EachResource(ctx, client, resource.MustKind("service"), namespace, func(data json.RawMessage) error {
+		var service struct{ Instances string }
+		err := json.Unmarshal(data, &service)
+		used = used || service.Instances == name
+		return err
+	})
+	return used, err
 }

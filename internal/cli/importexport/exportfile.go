@@ -80,6 +80,16 @@ func (o *outputFile) commit(s *commands) error {
 		return err
 	}
 
+	if err := o.writeFiles(content); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(s.Stderr, "wrote %d resources to %s\n", o.resourceCount, path.Join(o.dir, o.name))
+	return err
+}
+
+// writeFiles writes the module files and the resource file, which has the given content, to o.dir. The resource file
+// comes last, so that the files that it refers to already exist.
+func (o *outputFile) writeFiles(content io.Reader) error {
 	if err := os.MkdirAll(o.dir, 0o750); err != nil {
 		return err
 	}
@@ -94,11 +104,7 @@ func (o *outputFile) commit(s *commands) error {
 			return err
 		}
 	}
-	if err := replaceFile(root, o.name, content); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(s.Stderr, "wrote %d resources to %s\n", o.resourceCount, path.Join(o.dir, o.name))
-	return err
+	return replaceFile(root, o.name, content)
 }
 
 // removeTempFile releases the temporary file.
@@ -143,8 +149,10 @@ func replaceFile(root *os.Root, name string, content io.Reader) error {
 		return err
 	}
 
-	_, err = io.Copy(f, content)
-	if err = cmp.Or(err, f.Close()); err == nil {
+	_, copyErr := io.Copy(f, content)
+	closeErr := f.Close()
+	err = cmp.Or(copyErr, closeErr)
+	if err == nil {
 		err = root.Rename(temporary, name)
 	}
 	if err != nil {

@@ -51,11 +51,18 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 		return nil
 	}
 
+	stats.AddCommand(s.statsListCommands()...)
+	stats.AddCommand(session.HelpCommand(stats))
+	return stats
+}
+
+// statsListCommands returns the subcommands of stats, each of which prints one kind of list.
+func (s *commands) statsListCommands() []*cobra.Command {
 	rankingPrinter := func(firstColumns string) func(json.RawMessage) error {
 		return session.DecodeJSONThen(func(r traffic.Ranking) error { return s.printRanking(firstColumns, r) })
 	}
 	rankingParams := []string{"since", "until", "sort", "limit"}
-	stats.AddCommand(
+	return []*cobra.Command{
 		s.statsSubcommand("routes", "List the routes that fail most", rankingPrinter("ROUTE"), rankingParams...),
 		s.statsSubcommand("services", "List the services that fail most", rankingPrinter("SERVICE"), rankingParams...),
 		s.statsSubcommand(
@@ -70,12 +77,8 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 			"since", "until", "route", "service", "consumer", "status", "limit",
 		),
 		s.statsSubcommand(
-			"events",
-			"List reloads, and background tasks that failed or recovered",
-			session.DecodeJSONThen(s.printEvents),
-			"since",
-			"until",
-			"limit",
+			"events", "List reloads, and background tasks that failed or recovered",
+			session.DecodeJSONThen(s.printEvents), "since", "until", "limit",
 		),
 		s.statsSubcommand(
 			"runs", "List the last runs of scheduled modules", session.DecodeJSONThen(s.printRuns), "module", "limit",
@@ -87,14 +90,10 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 			"certificates", "List the certificates that expire soon", session.DecodeJSONThen(s.printCertificates),
 		),
 		s.statsSubcommand(
-			"quotas",
-			"List the consumers that have used 80% of a quota",
-			session.DecodeJSONThen(s.printQuotas),
-			"limit",
+			"quotas", "List the consumers that have used 80% of a quota",
+			session.DecodeJSONThen(s.printQuotas), "limit",
 		),
-		session.HelpCommand(stats),
-	)
-	return stats
+	}
 }
 
 // statsSubcommand returns the command for a path below /stats, or with an empty name for the time series. params are
@@ -104,17 +103,13 @@ func (s *commands) statsSubcommand(
 ) *cobra.Command {
 	path := strings.Fields("stats " + name)
 	cmd := &cobra.Command{
-		Use: name, Short: short, Example: "  " + s.ProgramName + " " + strings.Join(path, " "),
-		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Use:               name,
+		Short:             short,
+		Example:           "  " + s.ProgramName + " " + strings.Join(path, " "),
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			query := url.Values{"namespace": {s.Flags.Namespace}}
-			// Each flag that the user has set becomes the query parameter of the same name.
-			cmd.Flags().Visit(func(f *pflag.Flag) {
-				if statsFlags[f.Name] != "" {
-					query.Set(f.Name, f.Value.String())
-				}
-			})
-
+			query := s.statsQuery(cmd.Flags())
 			if s.WantsMachineOutput(cmd) {
 				return s.CallAndShow(cmd, adminclient.Get(query, path...), s.ThenEndOutput(s.PrintData))
 			}
@@ -129,6 +124,17 @@ func (s *commands) statsSubcommand(
 		cmd.Flags().String(param, "", statsFlags[param])
 	}
 	return cmd
+}
+
+// statsQuery returns the query for the namespace and for the flags of stats that the user has set.
+func (s *commands) statsQuery(flags *pflag.FlagSet) url.Values {
+	query := url.Values{"namespace": {s.Flags.Namespace}}
+	flags.Visit(func(f *pflag.Flag) {
+		if statsFlags[f.Name] != "" {
+			query.Set(f.Name, f.Value.String())
+		}
+	})
+	return query
 }
 
 // stepToFitScreen returns the time that one row should cover, so that the range of a query fits on a screen.

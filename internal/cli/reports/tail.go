@@ -25,40 +25,18 @@ func (s *commands) tailCommand() *cobra.Command {
 	var filter tail.Filter
 	var since string
 	cmd := &cobra.Command{
-		Use: "tail", Short: "Stream requests and module logs from all nodes", GroupID: session.GroupNode,
+		Use:     "tail",
+		Short:   "Stream requests and module logs from all nodes",
+		GroupID: session.GroupNode,
 		Long: `Stream requests with their timings, and the console output of modules, from all nodes.
 With -o json, each event is one line of JSON. Under heavy traffic, some events are dropped
 and counted. With --since, the failed requests that the nodes have kept come first.`,
-		Example: "  " + s.ProgramName + " tail --route shop --errors\n  " + s.ProgramName + " tail --since 1h",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  " + s.ProgramName + " tail --route shop --errors\n  " + s.ProgramName + " tail --since 1h",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
-				query := url.Values{
-					"errors":    {strconv.FormatBool(filter.Errors)},
-					"route":     {filter.Route},
-					"namespace": {s.Flags.Namespace},
-				}
-
-				printer := &tailPrinter{
-					out:                s.Stdout,
-					asJSON:             s.WantsMachineOutput(cmd),
-					useNodeNames:       s.StdoutIsTerminal,
-					detailed:           since != "" || s.StdoutIsTerminal,
-					awaitsPastFailures: since != "",
-					warnMissing:        s.WarnOfMissingNodes,
-				}
-				if printer.awaitsPastFailures {
-					query.Set("since", since)
-				}
-				if !printer.asJSON {
-					printer.hints = s.Stderr
-				}
-
-				err := followTail(cmd.Context(), client, query, printer)
-				if cmd.Context().Err() != nil {
-					return nil // Ctrl+C is the normal way to stop
-				}
-				return err
+				return s.runTail(cmd, client, filter, since)
 			})
 		},
 	}
@@ -71,6 +49,37 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 	return cmd
 }
 
+// runTail prints the events that match filter until the stream ends or the user interrupts it. Unless since is empty,
+// it begins with the requests that have failed since then.
+func (s *commands) runTail(cmd *cobra.Command, client *adminclient.Client, filter tail.Filter, since string) error {
+	query := url.Values{
+		"errors":    {strconv.FormatBool(filter.Errors)},
+		"route":     {filter.Route},
+		"namespace": {s.Flags.Namespace},
+	}
+	if since != "" {
+		query.Set("since", since)
+	}
+
+	printer := &tailPrinter{
+		out:                s.Stdout,
+		asJSON:             s.WantsMachineOutput(cmd),
+		useNodeNames:       s.StdoutIsTerminal,
+		detailed:           since != "" || s.StdoutIsTerminal,
+		awaitsPastFailures: since != "",
+		warnMissing:        s.WarnOfMissingNodes,
+	}
+	if !printer.asJSON {
+		printer.hints = s.Stderr
+	}
+
+	err := followTail(cmd.Context(), client, query, printer)
+	if cmd.Context().Err() != nil {
+		return nil // Ctrl+C is the normal way to stop
+	}
+	return err
+}
+
 // How often, and how far apart, tail tries to connect again after a reload.
 const (
 	tailReconnects     = 10
@@ -81,25 +90,26 @@ const (
 // Caddy's old listener can still accept a connection and then close it, so a reconnection that gets no response is
 // repeated.
 func followTail(ctx context.Context, client *adminclient.Client, query url.Values, printer *tailPrinter) error {
-	// triesLeft is 0 until a reload, so a failure of the first connection is returned at once.
-	for triesLeft := 0; ; {
+	retriesLeft := 0 // the first connection is not retried
+	for {
 		printer.reconnect = false
 		_, err := client.Download(ctx, adminclient.Get(query, "tail"), printer)
 		query.Del("since") // a reconnection must not repeat the earlier failures
+		if printer.reconnect {
+			retriesLeft = tailReconnects - 1 // after the attempt that follows at once
+			continue
+		}
 
 		_, noResponse := errors.AsType[*url.Error](err)
-		switch {
-		case printer.reconnect:
-			triesLeft = tailReconnects
-		case noResponse && triesLeft > 1:
-			triesLeft--
-			select {
-			case <-time.After(tailReconnectPause):
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		default:
+		if !noResponse || retriesLeft == 0 {
 			return err
+		}
+
+		retriesLeft--
+		select {
+		case <-time.After(tailReconnectPause):
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
 }
@@ -157,37 +167,50 @@ func (p *tailPrinter) printBatch(batch tail.Batch) error {
 	p.warnMissing(batch.Missing) // the nodes whose events are absent
 
 	var out bytes.Buffer
-	encoder := json.NewEncoder(&out)
-	encoder.SetEscapeHTML(false)
-	for _, e := range batch.Events {
-		if p.asJSON {
-			if err := encoder.Encode(e); err != nil {
-				return err
-			}
-			continue
-		}
-
-		if p.useNodeNames && e.NodeName != "" {
-			e.Node = e.NodeName
-		}
-		fmt.Fprint(&out, printableEvent(e))
-		if p.detailed {
-			fmt.Fprint(&out, display.SafeLine(eventDetails(e)))
-		}
-		fmt.Fprintln(&out)
-	}
-
-	switch dropped := batch.Missed; {
-	case dropped > 0 && p.asJSON:
-		if err := encoder.Encode(tail.Batch{Missed: dropped}); err != nil {
+	if p.asJSON {
+		if err := writeJSONEvents(&out, batch); err != nil {
 			return err
 		}
-	case dropped > 0:
-		fmt.Fprintf(&out, "… %d more\n", dropped)
+	} else {
+		p.writeTextEvents(&out, batch)
 	}
 
 	_, err := p.out.Write(out.Bytes())
 	return err
+}
+
+// writeJSONEvents writes a line of JSON for each event, and one for the number of dropped events, if any.
+func writeJSONEvents(out *bytes.Buffer, batch tail.Batch) error {
+	encoder := json.NewEncoder(out)
+	encoder.SetEscapeHTML(false)
+	for _, e := range batch.Events {
+		if err := encoder.Encode(e); err != nil {
+			return err
+		}
+	}
+
+	if batch.Missed > 0 {
+		return encoder.Encode(tail.Batch{Missed: batch.Missed})
+	}
+	return nil
+}
+
+// writeTextEvents is like [writeJSONEvents], but writes text for people.
+func (p *tailPrinter) writeTextEvents(out *bytes.Buffer, batch tail.Batch) {
+	for _, e := range batch.Events {
+		if p.useNodeNames && e.NodeName != "" {
+			e.Node = e.NodeName
+		}
+		fmt.Fprint(out, printableEvent(e))
+		if p.detailed {
+			fmt.Fprint(out, display.SafeLine(eventDetails(e)))
+		}
+		fmt.Fprintln(out)
+	}
+
+	if batch.Missed > 0 {
+		fmt.Fprintf(out, "… %d more\n", batch.Missed)
+	}
 }
 
 // printableEvent formats an event for a terminal. Only a log message, which has no method, can span several lines, and
