@@ -56,8 +56,7 @@ func (o *outputFile) add(obj resource.Object) error {
 	return o.encoder.Encode(obj)
 }
 
-// commit writes the output. In a directory, the resource file is written last, so that the module files that it refers
-// to already exist.
+// commit writes the output, and warns if it is too large for apply.
 func (o *outputFile) commit(s *commands) error {
 	if err := o.encoder.Close(); err != nil {
 		return err
