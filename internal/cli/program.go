@@ -141,14 +141,7 @@ func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Com
 		// A completion script is for a whole program, so there is none if this is a subcommand of another.
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: s.ProgramName != name},
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			s.SetDefaultOutput(cmd)
-			// --version replaces whatever command was given.
-			if s.Flags.Version {
-				cmd.RunE = func(*cobra.Command, []string) error { return s.printVersion() }
-			}
-			return nil
-		},
+		PersistentPreRunE: s.applyGlobalFlags,
 	}
 
 	s.Flags.Register(root.PersistentFlags(), s.Getenv)
@@ -173,13 +166,21 @@ func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Com
 	root.AddCommand(s.versionCommand())
 
 	root.SetHelpCommand(session.HelpCommand(root))
-	_ = root.RegisterFlagCompletionFunc(
-		"output",
-		cobra.FixedCompletions(session.Formats, cobra.ShellCompDirectiveNoFileComp),
-	)
+	outputFormats := cobra.FixedCompletions(session.Formats, cobra.ShellCompDirectiveNoFileComp)
+	// Registering fails only for a flag that does not exist, or already has a completion.
+	_ = root.RegisterFlagCompletionFunc("output", outputFormats)
 	_ = root.RegisterFlagCompletionFunc("namespace", s.completeNames("namespace"))
 	s.registerFlagCompletions(root)
 	return root
+}
+
+// applyGlobalFlags runs before each command. It sets the default output format, and lets --version replace the command.
+func (s *commands) applyGlobalFlags(cmd *cobra.Command, _ []string) error {
+	s.SetDefaultOutput(cmd)
+	if s.Flags.Version {
+		cmd.RunE = func(*cobra.Command, []string) error { return s.printVersion() }
+	}
+	return nil
 }
 
 const rootHelp = `Manage the resources of a DGate gateway.

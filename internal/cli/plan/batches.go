@@ -59,11 +59,7 @@ func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) err
 	defer p.statusLine.Clear()
 
 	p.Effects = &adminclient.Effects{PerOperation: make([]adminapi.Effect, len(p.Ops))}
-	all := make([]int, len(p.Ops))
-	for i := range all {
-		all[i] = i
-	}
-
+	all := p.allOpIndexes()
 	batches, err := p.splitIntoBatches(p.limits, all, usualOrder)
 	if err != nil {
 		return err
@@ -84,7 +80,20 @@ func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) err
 	if err != nil {
 		return err
 	}
+	return p.planInParts(ctx, client, batches, changed)
+}
 
+func (p *Plan) allOpIndexes() []int {
+	all := make([]int, len(p.Ops))
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}
+
+// planInParts makes each batch a part of p.Transactions, has the server plan it, and completes p.Effects. changed has
+// the indexes of the operations that are known to have an effect.
+func (p *Plan) planInParts(ctx context.Context, client *adminclient.Client, batches []divide.Batch, changed []int) error {
 	for i, batch := range batches {
 		p.statusLine.Set("planning batch %d of %d", i+1, len(batches))
 		p.Transactions = append(p.Transactions, batch.OpIndexes)
@@ -195,11 +204,7 @@ func (p *Plan) CheckOmittedUnchanged(ctx context.Context, client *adminclient.Cl
 
 // IsOutdated reports whether the server says that a resource of the plan has been modified since.
 func (p *Plan) IsOutdated(ctx context.Context, client *adminclient.Client) bool {
-	all := make([]int, len(p.Ops))
-	for i := range all {
-		all[i] = i
-	}
-	return resource.CodeOf(p.checkVersions(ctx, client, all)) == resource.PreconditionFailed
+	return resource.CodeOf(p.checkVersions(ctx, client, p.allOpIndexes())) == resource.PreconditionFailed
 }
 
 // checkVersions fails if the resource of one of the given operations now has another version than in the plan.
@@ -263,31 +268,9 @@ func (p *Plan) Apply(
 // warningsAcrossParts plans the routing changes of all transactions together, and returns the warnings. Transactions
 // that are harmless alone can open a path in combination: one deletes a guarded route, and another adds a wider one.
 func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Client) (lint.Findings, error) {
-	var routingOps []int
-	partsWithRouting := map[int]bool{}
-	onlyAdds := true // a new route opens the same requests whichever other routes are added
-	for i, part := range p.Transactions {
-		for _, opIndex := range part {
-			effect := p.Effects.PerOperation[opIndex]
-			kind, ok := resource.KindByName(effect.Kind)
-			// Skip the deletion of a namespace: it can be planned only together with its consumers and collections, and
-			// the namespace has no routes by then.
-			if !ok || effect.Action == adminapi.Unchanged || p.Ops[opIndex].Delete.Kind == "namespace" {
-				continue
-			}
-
-			if kind.AffectsRouting || kind.Name == "secret" { // policies need their secrets
-				routingOps = append(routingOps, opIndex)
-			}
-			if kind.AffectsRouting {
-				partsWithRouting[i] = true
-				onlyAdds = onlyAdds && effect.Action == adminapi.Created && kind.Name != "domain"
-			}
-		}
-	}
-	// If the routing changes are all in one part, or only add resources, the plans of the parts have said everything.
-	if len(partsWithRouting) < 2 || onlyAdds {
-		return nil, nil
+	routingOps, interact := p.routingChanges()
+	if !interact {
+		return nil, nil // the plans of the parts have said everything
 	}
 
 	batches, err := p.splitIntoBatches(p.limits, routingOps, usualOrder)
@@ -307,4 +290,31 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 		return nil, err
 	}
 	return together.Warnings, nil
+}
+
+// routingChanges returns the indexes of the operations that change routing, or a secret that policies may need.
+// interact is false if the changes of routing are all in one part, or only add resources.
+func (p *Plan) routingChanges() (opIndexes []int, interact bool) {
+	partsWithRouting := map[int]bool{}
+	onlyAdds := true // a new route opens the same requests whichever other routes are added
+	for i, part := range p.Transactions {
+		for _, opIndex := range part {
+			effect := p.Effects.PerOperation[opIndex]
+			kind, ok := resource.KindByName(effect.Kind)
+			// Skip the deletion of a namespace: it can be planned only together with its consumers and collections, and
+			// the namespace has no routes by then.
+			if !ok || effect.Action == adminapi.Unchanged || p.Ops[opIndex].Delete.Kind == "namespace" {
+				continue
+			}
+
+			if kind.AffectsRouting || kind.Name == "secret" {
+				opIndexes = append(opIndexes, opIndex)
+			}
+			if kind.AffectsRouting {
+				partsWithRouting[i] = true
+				onlyAdds = onlyAdds && effect.Action == adminapi.Created && kind.Name != "domain"
+			}
+		}
+	}
+	return opIndexes, len(partsWithRouting) > 1 && !onlyAdds
 }

@@ -43,50 +43,52 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 	)
 	status.Example = "  " + s.ProgramName + " candidate status"
 	s.addShowBodiesFlag(status)
-	status.RunE = func(cmd *cobra.Command, _ []string) error {
-		return s.CallAndShow(
-			cmd,
-			s.candidateCall(http.MethodGet),
-			session.DecodeJSONThen(func(r candidate.Report) error { return s.printReport(cmd, &r) }),
-		)
-	}
+	status.RunE = s.runCandidateStatus
 
 	list := s.NewRequestCommand("list", "List the candidates of all namespaces", http.MethodGet, "candidates")
 	list.Example = "  " + s.ProgramName + " candidate list"
-	list.RunE = func(cmd *cobra.Command, _ []string) error {
-		return s.CallAndShow(
-			cmd,
-			adminclient.Get(nil, "candidates"),
-			session.DecodeJSONThen(func(reports []*candidate.Report) error { return s.printCandidates(cmd, reports) }),
-		)
-	}
+	list.RunE = s.runCandidateList
 
 	promote := s.NewRequestCommand(
 		"promote", "Apply the candidate to all clients", http.MethodPost, "candidate", "promote",
 	)
 	s.AddStrictFlags(promote)
-	promote.RunE = func(cmd *cobra.Command, _ []string) error {
-		show := session.DecodeJSONThen(func(result struct{ Index uint64 }) error {
-			_, err := fmt.Fprintf(s.Stdout, "done, at index %d\n", result.Index)
-			return err
-		})
-		if s.WantsMachineOutput(cmd) {
-			show = s.ThenEndOutput(s.PrintData)
-		}
-		return s.CallAndShow(cmd, s.candidateCall(http.MethodPost, "promote"), show)
-	}
+	promote.RunE = s.runCandidatePromote
 
 	abort := s.NewRequestCommand("abort", "Discard the candidate", http.MethodDelete, "candidate")
 	abort.Example = "  " + s.ProgramName + " candidate abort"
-	abort.RunE = func(cmd *cobra.Command, _ []string) error {
-		return s.CallAndShow(cmd, s.candidateCall(http.MethodDelete), func(json.RawMessage) error {
-			_, err := fmt.Fprintln(s.NotesWriter(cmd), "aborted: all clients are served as before")
-			return err
-		})
-	}
+	abort.RunE = s.runCandidateAbort
 
 	candidates.AddCommand(status, list, promote, abort, session.HelpCommand(candidates))
 	return candidates
+}
+
+func (s *commands) runCandidateStatus(cmd *cobra.Command, _ []string) error {
+	show := session.DecodeJSONThen(func(r candidate.Report) error { return s.printReport(cmd, &r) })
+	return s.CallAndShow(cmd, s.candidateCall(http.MethodGet), show)
+}
+
+func (s *commands) runCandidateList(cmd *cobra.Command, _ []string) error {
+	show := session.DecodeJSONThen(func(reports []*candidate.Report) error { return s.printCandidates(cmd, reports) })
+	return s.CallAndShow(cmd, adminclient.Get(nil, "candidates"), show)
+}
+
+func (s *commands) runCandidatePromote(cmd *cobra.Command, _ []string) error {
+	show := session.DecodeJSONThen(func(result struct{ Index uint64 }) error {
+		_, err := fmt.Fprintf(s.Stdout, "done, at index %d\n", result.Index)
+		return err
+	})
+	if s.WantsMachineOutput(cmd) {
+		show = s.ThenEndOutput(s.PrintData)
+	}
+	return s.CallAndShow(cmd, s.candidateCall(http.MethodPost, "promote"), show)
+}
+
+func (s *commands) runCandidateAbort(cmd *cobra.Command, _ []string) error {
+	return s.CallAndShow(cmd, s.candidateCall(http.MethodDelete), func(json.RawMessage) error {
+		_, err := fmt.Fprintln(s.NotesWriter(cmd), "aborted: all clients are served as before")
+		return err
+	})
 }
 
 // candidateCall returns a request about the candidate that -n selects.
@@ -115,15 +117,16 @@ func (s *commands) checkRunningCanaries(
 		namespaces[e.Key["namespace"]] = true
 	}
 
+	// A change of the canary matters if the files list its resource, or if it creates one that --prune would delete.
+	matters := func(c candidate.Change) bool {
+		namespace := c.Key["namespace"]
+		prunesKind := prune && (p.Files.ListedKinds[c.Kind] || p.Files.Project != "")
+		createsInScope := c.Action == adminapi.Created && namespace != "" && namespaces[namespace]
+		return listed[plan.FormatName(c.Kind, c.Key)] || (prunesKind && createsInScope)
+	}
+
 	for _, r := range reports {
-		// A change of the canary matters if the files list its resource, or if it creates one that --prune would
-		// delete.
-		changeIndex := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
-			namespace := c.Key["namespace"]
-			prunesKind := prune && (p.Files.ListedKinds[c.Kind] || p.Files.Project != "")
-			createsInScope := c.Action == adminapi.Created && namespace != "" && namespaces[namespace]
-			return listed[plan.FormatName(c.Kind, c.Key)] || (prunesKind && createsInScope)
-		})
+		changeIndex := slices.IndexFunc(r.Changes, matters)
 		if changeIndex < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
 			continue
 		}
@@ -217,14 +220,12 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 	}
 
 	// A pipe gets the wording of earlier releases, which scripts may match.
-	text := fmt.Sprintf(
-		s.ForTerminalOrPipe(
-			"%s; %[3]d of %[2]d requests are affected\n",
-			"%s; of %d requests, the changes touch %d\n",
-		),
-		candidate.DescribeShare(r.Share, r.By), r.Requests, r.Touched,
-	) + comparisonLines(r)
-	text += s.rejectedLine(r.Rejected, r.Max4xx)
+	format := s.ForTerminalOrPipe(
+		"%s; %[3]d of %[2]d requests are affected\n",
+		"%s; of %d requests, the changes touch %d\n",
+	)
+	text := fmt.Sprintf(format, candidate.DescribeShare(r.Share, r.By), r.Requests, r.Touched)
+	text += comparisonLines(r) + s.rejectedLine(r.Rejected, r.Max4xx)
 
 	if r.Unanswered.Canary > 0 {
 		text += fmt.Sprintf(
@@ -234,10 +235,14 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 		)
 	}
 	const anyShare = 0
-	text += latencyLine(r) + emptyStageWarnings(r, anyShare)
+	return text + latencyLine(r) + emptyStageWarnings(r, anyShare) + nextStageLine(r)
+}
 
+// nextStageLine says what follows the current stage of a canary, and when. It is "" unless the canary is running on a
+// schedule.
+func nextStageLine(r *candidate.Report) string {
 	if r.Schedule == nil || r.State != candidate.Running {
-		return text
+		return ""
 	}
 
 	next := "promotion"
@@ -246,9 +251,9 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 	}
 
 	if r.Waiting != "" { // why the canary does not advance, although that is due
-		return text + "next: " + next + "; " + display.SafeLine(r.Waiting) + "\n"
+		return "next: " + next + "; " + display.SafeLine(r.Waiting) + "\n"
 	}
-	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
+	return fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
 }
 
 // comparisonLines formats the requests and failures of the traffic with and without the changes.
@@ -327,18 +332,11 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 	case r.Decided == 0 && r.Touched > 0:
 		text.WriteString("no request was decided\n")
 	case r.Changed == 0:
-		fmt.Fprintf(
-			&text,
-			s.ForTerminalOrPipe("0 of %d requests would change\n", "of %d requests none would change\n"),
-			r.Decided,
-		)
+		format := s.ForTerminalOrPipe("0 of %d requests would change\n", "of %d requests none would change\n")
+		fmt.Fprintf(&text, format, r.Decided)
 	default:
-		fmt.Fprintf(
-			&text,
-			s.ForTerminalOrPipe("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n"),
-			r.Decided,
-			r.Changed,
-		)
+		format := s.ForTerminalOrPipe("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n")
+		fmt.Fprintf(&text, format, r.Decided, r.Changed)
 	}
 
 	text.WriteString(findingLines(r))
@@ -373,29 +371,24 @@ func findingLines(r *candidate.Report) string {
 	}
 
 	for _, finding := range r.Findings {
-		section := &responseLines
 		if finding.Impact == candidate.ImpactUpstream {
-			section = &upstreamLines
-		}
-
-		fmt.Fprintf(section, "%7d  %s\n", finding.Count, display.SafeLine(finding.Text))
-		for _, example := range finding.Examples {
-			fmt.Fprintf(
-				section,
-				"         %s\n",
-				display.SafeLine(strings.TrimSuffix(example.Method+" "+example.URL+": "+example.Detail, ": ")),
-			)
-			if example.Body != (candidate.BodyDiff{}) {
-				fmt.Fprintf(
-					section,
-					"           - %s\n           + %s\n",
-					bodyLine(example.Body.Old),
-					bodyLine(example.Body.New),
-				)
-			}
+			writeFinding(&upstreamLines, finding)
+		} else {
+			writeFinding(&responseLines, finding)
 		}
 	}
 	return responseLines.String() + upstreamLines.String()
+}
+
+func writeFinding(w *strings.Builder, finding candidate.Finding) {
+	fmt.Fprintf(w, "%7d  %s\n", finding.Count, display.SafeLine(finding.Text))
+	for _, example := range finding.Examples {
+		line := strings.TrimSuffix(example.Method+" "+example.URL+": "+example.Detail, ": ")
+		fmt.Fprintf(w, "         %s\n", display.SafeLine(line))
+		if body := example.Body; body != (candidate.BodyDiff{}) {
+			fmt.Fprintf(w, "           - %s\n           + %s\n", bodyLine(body.Old), bodyLine(body.New))
+		}
+	}
 }
 
 func bodyLine(excerpt string) string {
