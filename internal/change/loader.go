@@ -159,19 +159,12 @@ func nodeRecordKey(node string) resource.Key {
 // plan decides what to apply (l.decisions) and delete (l.removals), and prepares the updated records (l.recordOps).
 // node is the ID of the node whose files are being loaded.
 func (l *loader) plan(ctx context.Context, node string) error {
-	listed := l.files.Listed
 	nodeRecord, err := readJSON(l.db, nodeRecordKey(node), &l.oldSerials)
 	if err != nil {
 		return err
 	}
-
-	l.newSerials = make(map[string]uint64, len(listed))
-	// Share totalEditions among the listings that one command can change. A command has at most state.MaxOps
-	// operations.
-	listingCount := max(len(listed), len(l.oldSerials), 1)
-	l.editionsToKeep = min(maxEditions, totalEditions/min(listingCount, state.MaxOps))
-	// Leave room for the serials of at least state.MaxOps resources that are no longer listed.
-	l.maxSerials = max(len(listed), state.MaxOps) + state.MaxOps
+	l.newSerials = make(map[string]uint64, len(l.files.Listed))
+	l.editionsToKeep, l.maxSerials = recordLimits(len(l.files.Listed), len(l.oldSerials))
 
 	if err := l.readItems(); err != nil {
 		return err
@@ -211,6 +204,18 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		return err
 	}
 	return l.deleteFormerNodeRecords(node)
+}
+
+// recordLimits returns how many editions each listing keeps, and how many serials the node's record keeps. listed is
+// the number of resources in the files, and recorded the number of serials from the last load.
+func recordLimits(listed, recorded int) (editions, serials int) {
+	// Share totalEditions among the listings that one command can change. A command has at most state.MaxOps
+	// operations.
+	listings := min(max(listed, recorded, 1), state.MaxOps)
+	editions = min(maxEditions, totalEditions/listings)
+	// Leave room for the serials of at least state.MaxOps resources that are no longer listed.
+	serials = max(listed, state.MaxOps) + state.MaxOps
+	return editions, serials
 }
 
 // planItem decides whether to apply one listed resource, and updates its listing and the node's serial for it.
@@ -253,35 +258,41 @@ func (l *loader) readItems() error {
 
 	moduleHashes := l.writer.ModuleCache.hashModules(l.files.Listed)
 	for _, listed := range l.files.Listed {
-		rec, _, err := l.db.Get(listed.Object.Key())
+		item, err := l.readItem(listed, moduleHashes)
 		if err != nil {
 			return err
-		}
-
-		item := resourceDecision{
-			Listed:    listed,
-			version:   rec.Version,
-			owner:     resource.ProjectOf(rec.Data),
-			suspended: isSuspendedConsumer(rec),
-		}
-		item.projectStatus = cmp.Or(l.projects[listed.project()], l.projects[""])
-
-		// A module's cached hashes avoid encoding it. They are the edition's digest, and a hash of the form that is
-		// stored.
-		if cached, ok := moduleHashes[listed.Object.Key()]; ok {
-			item.digest = cached.digest
-			item.matchesStored = maphash.Bytes(cached.seed, rec.Data) == cached.hash
-		} else if item.digest, item.secretDigest, err = editionDigests(listed.Object); err != nil {
-			return err
-		}
-		if !item.matchesStored { // not known to match, so compare in full
-			if item.version, item.matchesStored, err = l.compareWithStored(listed.Object); err != nil {
-				return err
-			}
 		}
 		l.decisions = append(l.decisions, item)
 	}
 	return nil
+}
+
+// readItem computes the digests of a listed resource, and compares it with the stored one.
+func (l *loader) readItem(listed Listed, moduleHashes map[resource.Key]hashedModule) (resourceDecision, error) {
+	rec, _, err := l.db.Get(listed.Object.Key())
+	if err != nil {
+		return resourceDecision{}, err
+	}
+
+	item := resourceDecision{
+		Listed:        listed,
+		projectStatus: cmp.Or(l.projects[listed.project()], l.projects[""]),
+		version:       rec.Version,
+		owner:         resource.ProjectOf(rec.Data),
+		suspended:     isSuspendedConsumer(rec),
+	}
+
+	// A module's cached hashes avoid encoding it. They are the edition's digest, and a hash of the form that is stored.
+	if cached, ok := moduleHashes[listed.Object.Key()]; ok {
+		item.digest = cached.digest
+		item.matchesStored = maphash.Bytes(cached.seed, rec.Data) == cached.hash
+	} else if item.digest, item.secretDigest, err = editionDigests(listed.Object); err != nil {
+		return resourceDecision{}, err
+	}
+	if !item.matchesStored { // not known to match, so compare in full
+		item.version, item.matchesStored, err = l.compareWithStored(listed.Object)
+	}
+	return item, err
 }
 
 // updateListing lets edit change the listing at key, drops its oldest editions, and adds the operation that stores it.
@@ -325,79 +336,102 @@ func (l *loader) decideAndRecord(
 	list *listing,
 	name string,
 ) (apply bool, err error) {
-	listKey := listingKey(parseListingName(name))
-	publicDigest := item.digest
-	secretDigest := item.secretDigest
-	if publicDigest == "" {
-		if publicDigest, secretDigest, err = editionDigests(item.Object); err != nil {
+	if item.digest == "" {
+		if item.digest, item.secretDigest, err = editionDigests(item.Object); err != nil {
 			return false, err
 		}
 	}
+	match := editionMatch{list: list, name: name, key: listingKey(parseListingName(name))}
+	match.index, match.isCertain = l.findEdition(match.key, list, item.digest, item.secretDigest)
 
-	oldSerial := l.oldSerials[name]
-	// editionIndex is negative if the listing does not have this content. The match is uncertain if the edition's
-	// secret digest cannot be decrypted.
-	editionIndex, isCertainMatch := l.findEdition(listKey, list, publicDigest, secretDigest)
-	rollbackBelow := oldSerial // going back to an edition with a lower serial is a rollback
-	if item.filesAge == editedFiles {
-		rollbackBelow = list.latest().Serial // this node may have missed versions of the project
-	}
-
-	// The whole project lags behind another node's files.
-	if item.filesAge == outdatedFiles {
-		l.newSerials[name] = oldSerial
-		if editionIndex >= 0 {
-			l.newSerials[name] = max(oldSerial, list.Editions[editionIndex].Serial)
+	if item.filesAge == outdatedFiles { // the whole project lags behind another node's files
+		serial := l.oldSerials[name]
+		if match.index >= 0 {
+			serial = max(serial, list.Editions[match.index].Serial)
 		}
+		l.newSerials[name] = serial
+		return false, nil
+	}
+	if match.index < 0 || l.isRollback(item, match) {
+		return l.recordNewEdition(ctx, item, match)
+	}
+	return l.recordKnownEdition(ctx, item, match), nil
+}
+
+// editionMatch is the result of looking up the content of a listed resource in its listing.
+type editionMatch struct {
+	list      *listing
+	name      string       // of the listing
+	key       resource.Key // of the listing
+	index     int          // in list.Editions, or -1 if the listing does not have the content
+	isCertain bool         // false if the edition's secret digest cannot be decrypted
+}
+
+// isRollback reports whether the node has gone back to the matched edition from a later one.
+func (l *loader) isRollback(item resourceDecision, match editionMatch) bool {
+	if l.mode == LoadRecordOnly { // this mode only records files that were applied earlier
+		return false
+	}
+	current := l.oldSerials[match.name]
+	if item.filesAge == editedFiles {
+		current = match.list.latest().Serial // this node may have missed versions of the project
+	}
+	return match.list.Editions[match.index].Serial < current
+}
+
+// recordNewEdition is [loader.decideAndRecord] for an edit or a rollback.
+func (l *loader) recordNewEdition(ctx context.Context, item resourceDecision, match editionMatch) (bool, error) {
+	secrets, err := l.sealDigest(ctx, match.key, item.secretDigest)
+	if err != nil {
+		return false, err
+	}
+	newEdition := edition{Digest: item.digest, Secrets: secrets}
+	list := match.list
+
+	// Another node's edition is in use, so record this one as the oldest, without a serial.
+	if l.mode == LoadRecordOnly && !item.matchesStored && len(list.Editions) > 0 {
+		list.Editions = slices.Insert(list.Editions, 0, newEdition)
+		l.newSerials[match.name] = l.oldSerials[match.name]
 		return false, nil
 	}
 
-	// An edit or a rollback. Mode LoadRecordOnly, which only records files that were applied earlier, has no rollbacks.
-	if editionIndex < 0 || (l.mode != LoadRecordOnly && list.Editions[editionIndex].Serial < rollbackBelow) {
-		if !isCertainMatch {
-			editionIndex = -1 // append without replacing the match, which may be another node's edition
-		}
+	replaced := match.index
+	if !match.isCertain {
+		replaced = -1 // append without replacing the match, which may be another node's edition
+	}
+	list.File = item.File
+	l.newSerials[match.name] = list.appendEdition(newEdition, replaced)
+	return true, nil
+}
 
-		newEdition := edition{Digest: publicDigest}
-		if newEdition.Secrets, err = l.sealDigest(ctx, listKey, secretDigest); err != nil {
-			return false, err
-		}
+// recordKnownEdition is [loader.decideAndRecord] for the latest edition, or for one of a node that lags.
+func (l *loader) recordKnownEdition(ctx context.Context, item resourceDecision, match editionMatch) (apply bool) {
+	matched := &match.list.Editions[match.index]
+	oldSerial := l.oldSerials[match.name]
 
-		// Another node's edition is in use, so record this one as the oldest, without a serial.
-		if l.mode == LoadRecordOnly && !item.matchesStored && len(list.Editions) > 0 {
-			list.Editions = slices.Insert(list.Editions, 0, newEdition)
-			l.newSerials[name] = oldSerial
-			return false, nil
+	if !match.isCertain {
+		l.newSerials[match.name] = oldSerial
+		if matched.Serial == oldSerial {
+			// This is the edition that the node loaded last, but its secret digest was encrypted with a key that is
+			// gone, so encrypt it again. That fails while the keys of a restored backup are missing. The reload that
+			// adds them tries again.
+			if sealed, err := l.sealDigest(ctx, match.key, item.secretDigest); err == nil {
+				matched.Secrets = sealed
+			}
 		}
-
-		list.File = item.File
-		l.newSerials[name] = list.appendEdition(newEdition, editionIndex)
-		return true, nil
+		return false
 	}
 
-	// The edition is the latest, or the node lags.
-	matched := &list.Editions[editionIndex]
-	l.newSerials[name] = oldSerial
-	switch {
-	case isCertainMatch:
-		l.newSerials[name] = max(matched.Serial, oldSerial)
-		if matched.Serial == list.latest().Serial {
-			list.File = item.File
-			kind, isResource := resource.KindByName(parseListingName(name).Kind)
-			restorable := isResource && !kind.IsCredential && !item.suspended
-			return l.mode == LoadAndRestore && restorable, nil
-		}
-		item.hasOutdatedResource = true // marks the resource's project
-
-	case matched.Serial == oldSerial:
-		// This is the edition that the node loaded last, but its secret digest was encrypted with a key that is gone,
-		// so encrypt it again. That fails while the keys of a restored backup are missing. The reload that adds them
-		// tries again.
-		if sealed, err := l.sealDigest(ctx, listKey, secretDigest); err == nil {
-			matched.Secrets = sealed
-		}
+	l.newSerials[match.name] = max(matched.Serial, oldSerial)
+	if matched.Serial != match.list.latest().Serial {
+		item.projectStatus.hasOutdatedResource = true
+		return false
 	}
-	return false, nil
+
+	match.list.File = item.File
+	kind, isResource := resource.KindByName(parseListingName(match.name).Kind)
+	restorable := isResource && !kind.IsCredential && !item.suspended
+	return l.mode == LoadAndRestore && restorable
 }
 
 // findEdition returns the index of the edition with the given digests, or -1. After a restore, the key that
@@ -421,10 +455,11 @@ func (l *loader) findEdition(
 		if l.writer.Sealer == nil {
 			break
 		}
-		switch plain, err := l.writer.Sealer.Open(key, secretsField, e.Secrets); { // Open decrypts
-		case err == nil && plain == secretDigest:
+		plain, err := l.writer.Sealer.Open(key, secretsField, e.Secrets) // decrypts
+		if err == nil && plain == secretDigest {
 			return i, true
-		case err != nil && (index < 0 || e.Serial == l.oldSerials[key.Name]):
+		}
+		if err != nil && (index < 0 || e.Serial == l.oldSerials[key.Name]) {
 			index = i
 		}
 	}
@@ -475,9 +510,9 @@ func (l *loader) deleteFormerNodeRecords(self string) error {
 	})
 }
 
-// changesToApply turns the plan into the changes to store, and the resources that differ from the store but are
-// skipped. It first adds the missing resources that applied ones refer to, directly or indirectly.
-func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error) {
+// applyMissingReferences marks the listed resources that are missing from the store to be applied, if an applied one
+// refers to them, directly or indirectly. Credentials are exempt.
+func (l *loader) applyMissingReferences() {
 	missing := map[resource.Key]*resourceDecision{}
 	var applied []*resourceDecision
 	for i := range l.decisions {
@@ -498,7 +533,12 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 			}
 		}
 	}
+}
 
+// changesToApply turns the plan into the changes to store, and the resources that differ from the store but are
+// skipped. It first adds the missing resources that applied ones refer to.
+func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error) {
+	l.applyMissingReferences()
 	for _, item := range l.decisions {
 		// To adopt a stored resource is to move it into the project that lists it.
 		mayAdopt := item.filesAge != outdatedFiles && !item.withheld && l.mayAdoptFrom(item.owner)

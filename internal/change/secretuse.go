@@ -160,32 +160,45 @@ func storedSecretUsers(
 
 	err = db.View(func(r *state.Reader) error {
 		for _, namespace := range slices.Sorted(maps.Keys(secretNamesByNamespace)) {
-			for rec, err := range possibleSecretUsers(r, namespace, secretNamesByNamespace[namespace]) {
-				if err != nil {
-					return err
-				}
-				if _, isChanged := changed[rec.Key]; isChanged {
-					continue
-				}
-
-				obj, err := rec.Object()
-				if err != nil {
-					return err
-				}
-
-				user, ok := obj.(resource.PolicyHolder)
-				usesChangedSecret := func(use resource.SecretUse) bool {
-					_, isChanged := changed[use.Secret]
-					return isChanged
-				}
-				if ok && slices.ContainsFunc(resource.SecretUses(user), usesChangedSecret) {
-					users = append(users, user)
-				}
+			found, err := secretUsersAmong(possibleSecretUsers(r, namespace, secretNamesByNamespace[namespace]), changed)
+			users = append(users, found...)
+			if err != nil {
+				return err
 			}
 		}
 		return nil
 	})
 	return users, err
+}
+
+// secretUsersAmong is [storedSecretUsers] for the given records. With an error, it returns those found so far.
+func secretUsersAmong(
+	records iter.Seq2[state.Record, error], changed map[resource.Key]resource.Object,
+) ([]resource.PolicyHolder, error) {
+	usesChangedSecret := func(use resource.SecretUse) bool {
+		_, isChanged := changed[use.Secret]
+		return isChanged
+	}
+
+	var users []resource.PolicyHolder
+	for rec, err := range records {
+		if err != nil {
+			return users, err
+		}
+		if _, isChanged := changed[rec.Key]; isChanged {
+			continue
+		}
+
+		obj, err := rec.Object()
+		if err != nil {
+			return users, err
+		}
+		user, ok := obj.(resource.PolicyHolder)
+		if ok && slices.ContainsFunc(resource.SecretUses(user), usesChangedSecret) {
+			users = append(users, user)
+		}
+	}
+	return users, nil
 }
 
 // possibleSecretUsers yields the records in a namespace that may need one of the named secrets: the namespace itself,
@@ -204,14 +217,14 @@ func possibleSecretUsers(r *state.Reader, namespace string, secrets map[string]b
 				bytes.Contains(stored, []byte(`"clientCertificate":`))
 		}
 
-		for _, kind := range [...]struct {
-			name   string
-			filter func([]byte) bool
-		}{{"service", serviceFilter}, {"route", routeFilter}} {
-			for rec, err := range r.Filter(kind.name, namespace, kind.filter) {
-				if !yield(rec, err) {
-					return
-				}
+		for rec, err := range r.Filter("service", namespace, serviceFilter) {
+			if !yield(rec, err) {
+				return
+			}
+		}
+		for rec, err := range r.Filter("route", namespace, routeFilter) {
+			if !yield(rec, err) {
+				return
 			}
 		}
 	}

@@ -16,30 +16,33 @@ func (c *Client) ProxyHandler(errorLog *log.Logger) http.Handler {
 		Transport:     c.http.Transport,
 		FlushInterval: -1, // flush after each write
 		ErrorLog:      errorLog,
-		Rewrite: func(r *httputil.ProxyRequest) {
-			// The server's own base path takes the place of /dgate.
-			escapedPath := c.address.base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultAdminPath)
-			r.Out.URL = &url.URL{Scheme: c.address.base.Scheme, Host: c.address.base.Host, RawQuery: r.In.URL.RawQuery}
-
-			if plain, err := url.PathUnescape(escapedPath); err == nil {
-				r.Out.URL.Path = plain
-				r.Out.URL.RawPath = escapedPath
-			}
-			r.Out.Host = r.Out.URL.Host
-
-			// These are the headers by which the server would see a cross-site request from a browser.
-			for name := range r.Out.Header {
-				if name == "Origin" || name == "Referer" || name == "Cookie" || strings.HasPrefix(name, "Sec-") {
-					r.Out.Header.Del(name)
-				}
-			}
-
-			if r.Out.Header.Get("Authorization") == "" {
-				c.addCredentials(r.Out)
-			}
-		},
+		Rewrite:       c.rewriteForServer,
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			http.Error(w, c.withConnectionHint(err).Error(), http.StatusBadGateway)
 		},
+	}
+}
+
+// rewriteForServer sets the URL and the headers of a request that [Client.ProxyHandler] forwards.
+func (c *Client) rewriteForServer(r *httputil.ProxyRequest) {
+	// The server's own base path takes the place of /dgate.
+	base := c.address.base
+	escapedPath := base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultAdminPath)
+	r.Out.URL = &url.URL{Scheme: base.Scheme, Host: base.Host, RawQuery: r.In.URL.RawQuery}
+	if plain, err := url.PathUnescape(escapedPath); err == nil {
+		r.Out.URL.Path = plain
+		r.Out.URL.RawPath = escapedPath
+	}
+	r.Out.Host = r.Out.URL.Host
+
+	// These are the headers by which the server would see a cross-site request from a browser.
+	for name := range r.Out.Header {
+		if name == "Origin" || name == "Referer" || name == "Cookie" || strings.HasPrefix(name, "Sec-") {
+			r.Out.Header.Del(name)
+		}
+	}
+
+	if r.Out.Header.Get("Authorization") == "" {
+		c.addCredentials(r.Out)
 	}
 }

@@ -74,8 +74,11 @@ func resourceColumns(kind *resource.Kind, rows []map[string]json.RawMessage) []*
 	}
 
 	// A key or token has its plain value only in the response that has just generated it.
-	if f, _ := kind.FieldByName("value"); IsKeyOrToken(kind) && len(rows) == 1 && deservesColumn(f, rows[0][f.Name]) {
-		columns = append(columns, f)
+	if IsKeyOrToken(kind) && len(rows) == 1 {
+		f, _ := kind.FieldByName("value") // every key and token has the field
+		if deservesColumn(f, rows[0][f.Name]) {
+			columns = append(columns, f)
+		}
 	}
 	return columns
 }
