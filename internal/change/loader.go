@@ -56,8 +56,8 @@ const joinGracePeriod = time.Hour
 //     is applied, at a start as well as a reload, and becomes the latest under a new serial. So the same old file is a
 //     rollback on a node that has loaded a newer one, but only lags on a node that has not.
 //   - It is the latest edition. A start (mode [LoadEdits]) leaves the store alone. A reload (mode [LoadAndRestore])
-//     applies it again, which undoes commands. Credentials and suspended consumers are exempt, so that a reload gives
-//     nobody their access back.
+//     applies it again, which undoes commands. Credentials and suspended consumers are exempt, so that a reload does
+//     not restore revoked access.
 //   - Otherwise, the node lags behind another node's files. Neither a start nor a reload applies it.
 //
 // A listed resource that is missing from the store is also applied if an applied one refers to it, unless it is a
@@ -241,7 +241,7 @@ func (l *loader) planItem(ctx context.Context, item *resourceDecision) error {
 	})
 }
 
-// readItems sets l.decisions, by comparing the listed resources with the stored ones.
+// readItems validates the listed resources, and sets l.projects, l.listed and l.decisions.
 func (l *loader) readItems() error {
 	l.projects = map[string]*projectStatus{"": {}}
 	for _, project := range l.files.Projects {
