@@ -424,7 +424,7 @@ func (l *loader) recordKnownEdition(ctx context.Context, item resourceDecision, 
 
 	l.newSerials[match.name] = max(matched.Serial, oldSerial)
 	if matched.Serial != match.list.latest().Serial {
-		item.projectStatus.hasOutdatedResource = true
+		item.hasOutdatedResource = true // marks the resource's project
 		return false
 	}
 
