@@ -187,11 +187,13 @@ func routesWithGuardsMissingFrom(others, routes []*router.Route) (exposed []*rou
 // routeAfter returns the named route as the change leaves it, with the steps of its namespace and service, or nil if it
 // is deleted. The name must be that of a stored or changed route. Results are cached in d.drafted.
 func (d *namespaceDraft) routeAfter(name string) *router.Route {
+	if drafted := d.drafted[name]; drafted != nil {
+		return drafted
+	}
+
 	stored := d.routeBefore(name)
 	route, changed := d.routes[name]
 	switch {
-	case d.drafted[name] != nil:
-		return d.drafted[name]
 	case !changed && !d.inheritsChange(stored.Resource):
 		return stored
 	case !changed:
@@ -204,25 +206,30 @@ func (d *namespaceDraft) routeAfter(name string) *router.Route {
 		return stored
 	}
 
-	build := func(route *resource.Route, shareSteps []resource.Step) *router.Route {
-		steps := slices.Concat(d.namespaceAfter.Steps(), route.Steps(), shareSteps)
-		if s := d.serviceAfter(route.Service); s != nil {
-			steps = append(steps, s.Steps()...)
-		}
-		return draftRoute(route, steps, d.namespaceAfter.DenyByDefault)
-	}
+	d.drafted[name] = d.buildRoute(route)
+	return d.drafted[name]
+}
 
-	// A route with a split divides its requests into shares, each with its own steps and service.
+// buildRoute prepares a route for routing. A route with a split divides its requests into shares, each with its own
+// steps and service.
+func (d *namespaceDraft) buildRoute(route *resource.Route) *router.Route {
 	var shares []*router.Route
 	for _, share := range route.Shares() {
-		shares = append(shares, build(share.Route, share.Steps()))
+		shares = append(shares, d.withInheritedSteps(share.Route, share.Steps()))
 	}
 	if shares == nil {
-		d.drafted[name] = build(route, nil)
-	} else {
-		d.drafted[name] = router.NewSplit(route, shares)
+		return d.withInheritedSteps(route, nil)
 	}
-	return d.drafted[name]
+	return router.NewSplit(route, shares)
+}
+
+// withInheritedSteps prepares a route with the steps of its namespace, its own, shareSteps and those of its service.
+func (d *namespaceDraft) withInheritedSteps(route *resource.Route, shareSteps []resource.Step) *router.Route {
+	steps := slices.Concat(d.namespaceAfter.Steps(), route.Steps(), shareSteps)
+	if s := d.serviceAfter(route.Service); s != nil {
+		steps = append(steps, s.Steps()...)
+	}
+	return draftRoute(route, steps, d.namespaceAfter.DenyByDefault)
 }
 
 // expandSplits returns the named routes that are not deleted. A route with a split is replaced by its shares.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -56,10 +57,8 @@ func (c traitCache) avoidedServiceGuards(
 	for _, lateStep := range route.Steps[len(common):] {
 		guard := asRouterGuard(lateStep)
 		traits := c.traitsOf(guard).WithDeclaredGuard(lateStep.Guard)
-		alsoRunsEarlier := slices.ContainsFunc(
-			common,
-			func(step resource.Step) bool { return asRouterGuard(step) == guard },
-		)
+		isSameGuard := func(step resource.Step) bool { return asRouterGuard(step) == guard }
+		alsoRunsEarlier := slices.ContainsFunc(common, isSameGuard)
 		rejectsClients := traits.AdmitsAsGuard || traits.Guard == policyinfo.PartialGuard
 		if alsoRunsEarlier || !rejectsClients {
 			continue
@@ -75,7 +74,8 @@ func (c traitCache) avoidedServiceGuards(
 			// early-response covers the module.
 			isRouteStep := i >= len(n.Steps())
 			actsBeforeLogin := n.StrictGuards && traits.IdentifiesClients && isRouteStep && !step.Public
-			switch prog := program(route, step.Module); {
+			prog := program(route, step.Module)
+			switch {
 			case hasHook(prog, hook.FetchUpstream):
 				found.Add(lint.AvoidableGuard, "",
 					"%s of service %s does not run if fetchUpstream of module %s chooses another service: "+
@@ -150,17 +150,20 @@ func (c traitCache) servesContent(route *router.Route, step resource.Step, progr
 		return false // probably for CORS preflight requests, which pass
 	}
 
-	return c.traitsOf(asRouterGuard(step)).ServesContent ||
-		slices.ContainsFunc(step.Modules(), func(m resource.StepModule) bool {
-			switch prog := program(route, m.Name); {
-			case prog == nil:
-				return false
-			case m.IsAuthenticator:
-				return slices.Contains(prog.Findings.HooksServingContent, "authenticate")
-			case prog.HasHook(hook.RequestHandler):
-				return step.When != ""
-			default:
-				return slices.Contains(prog.Findings.HooksServingContent, "requestModifier")
-			}
-		})
+	moduleServes := func(m resource.StepModule) bool { return moduleServesContent(step, m, program(route, m.Name)) }
+	return c.traitsOf(asRouterGuard(step)).ServesContent || slices.ContainsFunc(step.Modules(), moduleServes)
+}
+
+// moduleServesContent is servesContent for the module m of a step. prog is its program, or nil.
+func moduleServesContent(step resource.Step, m resource.StepModule, prog *js.Program) bool {
+	switch {
+	case prog == nil:
+		return false
+	case m.IsAuthenticator:
+		return slices.Contains(prog.Findings.HooksServingContent, "authenticate")
+	case prog.HasHook(hook.RequestHandler):
+		return step.When != ""
+	default:
+		return slices.Contains(prog.Findings.HooksServingContent, "requestModifier")
+	}
 }

@@ -30,15 +30,16 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 	hooks.RouteHasCache = changed && mayReject && c.hasCache(route) // hasCache is slow, so it comes last
 
 	// The other listed modules run only if the entry imports them or a step names them.
-	for i, m := range modules[1:len(route.Modules)] {
+	for i := 1; i < len(route.Modules); i++ {
+		m := modules[i]
 		used := prog.Imports(m.Name) || slices.Contains(route.EntryModules(), m.Name)
 		affected := changed || slices.Contains(c.changedModules, m)
 		if used || !affected {
 			continue
 		}
 
-		// Compile the module as the entry, to see whether it has hooks of its own. Its index in modules is i+1.
-		withThisEntry := append([]*resource.Module{m}, slices.Delete(slices.Clone(modules), i+1, i+2)...)
+		// Compile the module as the entry, to see whether it has hooks of its own.
+		withThisEntry := slices.Concat([]*resource.Module{m}, modules[:i], modules[i+1:])
 		if ownProg, err := c.compile(withThisEntry); err == nil && script.HasHooks(ownProg) {
 			hooks.UnusedModules = append(hooks.UnusedModules, m.Name)
 		}
@@ -72,17 +73,14 @@ func (c *checker) perResourceWarnings() {
 // missingServiceWarnings warns about policies of namespaces and services that name a service that does not exist. In a
 // route, that is an error instead.
 func (c *checker) missingServiceWarnings() {
-	var existsAfter map[resource.Key]bool // for the changed resources; built on first use
+	var existsAfter map[resource.Key]bool // built on first use
 	for _, holder := range c.changedHolders {
 		if holder.Key().Kind == "route" {
 			continue
 		}
 		for _, ref := range resource.ServiceReferences(holder) {
 			if existsAfter == nil {
-				existsAfter = make(map[resource.Key]bool, len(c.changes))
-				for _, ch := range c.changes {
-					existsAfter[ch.TargetKey()] = ch.Object != nil
-				}
+				existsAfter = c.existenceAfterChanges()
 			}
 
 			exists, changed := existsAfter[ref.Target]
@@ -98,4 +96,13 @@ func (c *checker) missingServiceWarnings() {
 			}
 		}
 	}
+}
+
+// existenceAfterChanges maps the key of each changed resource to whether that resource exists after the changes.
+func (c *checker) existenceAfterChanges() map[resource.Key]bool {
+	exists := make(map[resource.Key]bool, len(c.changes))
+	for _, ch := range c.changes {
+		exists[ch.TargetKey()] = ch.Object != nil
+	}
+	return exists
 }

@@ -37,18 +37,8 @@ type stepOrder struct {
 // namespace, which turns a success into 403 unless a guard has accepted the request. program looks up a module's
 // program.
 func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program programOf) stepOrder {
-	order := stepOrder{lastGuard: -1, lastRequiredGuard: -1, firstPossibleResponder: -1}
-	// The loop runs backward, so firstGuard ends up as the lowest index.
-	firstGuard := -1
-	for i, step := range slices.Backward(route.Steps) {
-		if c.traitsOf(asRouterGuard(step)).WithDeclaredGuard(step.Guard).AdmitsAsGuard {
-			order.lastGuard = max(order.lastGuard, i)
-			firstGuard = i
-			if router.CoversAllRequests(route.Steps, i) { // every request that gets this far must pass it
-				order.lastRequiredGuard = max(order.lastRequiredGuard, i)
-			}
-		}
-	}
+	firstGuard, lastGuard, lastRequiredGuard := c.guardIndexes(route.Steps)
+	order := stepOrder{lastGuard: lastGuard, lastRequiredGuard: lastRequiredGuard, firstPossibleResponder: -1}
 
 	beforeLastGuard := route.Steps[:max(order.lastGuard, 0)]
 	order.unconditionalResponder = firstResponderIndex(route, beforeLastGuard, program)
@@ -75,6 +65,25 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 	return order
 }
 
+// guardIndexes returns the indexes of the first guard, the last guard, and the last guard that every request must pass
+// if it gets that far. Each is -1 if there is none.
+func (c traitCache) guardIndexes(steps []resource.Step) (first, last, lastRequired int) {
+	first, last, lastRequired = -1, -1, -1
+	for i, step := range steps {
+		if !c.traitsOf(asRouterGuard(step)).WithDeclaredGuard(step.Guard).AdmitsAsGuard {
+			continue
+		}
+		if first < 0 {
+			first = i
+		}
+		last = i
+		if router.CoversAllRequests(steps, i) {
+			lastRequired = i
+		}
+	}
+	return first, last, lastRequired
+}
+
 // mayServeContent reports whether a step can respond with content. beforeAnyGuard is true if the route is under
 // denyByDefault and no guard precedes the step. A requestHandler or a step that may reach an upstream is then not run.
 func (c traitCache) mayServeContent(
@@ -97,42 +106,55 @@ func (c traitCache) mayServeContent(
 
 // checkResponders warns about guards that never run because a module responds first, and about routes whose guards need
 // strictGuards. It rejects a changed route if strictGuards would turn that module's responses into 403.
-func (c *checker) checkResponders() {
+func (c *checker) checkResponders() { c.warnOfAffectedRoutes(c.examineResponders) }
+
+// examineResponders is checkResponders for one route. It returns the warning, if there is one.
+func (c *checker) examineResponders(draft *namespaceDraft, route *router.Route) (_ lint.Finding, found bool) {
 	exposure := c.exposure
-	c.warnOfAffectedRoutes(func(draft *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
-		order := exposure.stepOrderOf(route, draft.namespaceAfter.StrictGuards, exposure.programs.after)
-		key := route.Resource.Key()
-		switch {
-		case order.unconditionalResponder < 0 && (order.firstPossibleResponder < 0 || draft.namespaceAfter.StrictGuards):
-			// No step responds early, or strictGuards already covers it.
-		case route.NeedsGuard() && exposure.denialOf(route, exposure.programs.after).rejectsAll:
-			// denyByDefault rejects every request of the route, which checkDenials reports.
-		case order.unconditionalResponder >= 0:
-			problem := fmt.Sprintf(
-				"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",
-				asRouterGuard(route.Steps[order.lastGuard]),
-				route.Steps[order.unconditionalResponder].Module,
-			)
-			if order.responderBlocked {
-				problem += "; until then, strictGuards turns its responses into 403"
-			}
-			if !order.responderBlocked || !c.changed[key] {
-				return lint.UnreachableGuard.At(key, "use", "route %s: %s", key.Name, problem), true
-			}
+	strictGuards := draft.namespaceAfter.StrictGuards
+	order := exposure.stepOrderOf(route, strictGuards, exposure.programs.after)
+	if order.unconditionalResponder < 0 && (order.firstPossibleResponder < 0 || strictGuards) {
+		return lint.Finding{}, false // no step responds early, or strictGuards already covers it
+	}
+	if route.NeedsGuard() && exposure.denialOf(route, exposure.programs.after).rejectsAll {
+		return lint.Finding{}, false // denyByDefault rejects every request of the route, which checkDenials reports
+	}
+	if order.unconditionalResponder >= 0 {
+		return c.examineUnreachableGuard(route, order)
+	}
+	if order.lastRequiredGuard < 0 && !route.NeedsGuard() {
+		return lint.Finding{}, false
+	}
+
+	key := route.Resource.Key()
+	return lint.EarlyResponse.At(
+		key,
+		"use",
+		"route %s: %s can respond before %s has accepted the request: set strictGuards on namespace %s",
+		key.Name,
+		asRouterGuard(route.Steps[order.firstPossibleResponder]),
+		asRouterGuard(route.Steps[order.lastGuard]),
+		key.Namespace,
+	), true
+}
+
+// examineUnreachableGuard returns the warning for a route whose last guard follows an unconditional responder. If the
+// route is changed and strictGuards blocks that responder, it rejects the route instead.
+func (c *checker) examineUnreachableGuard(route *router.Route, order stepOrder) (_ lint.Finding, found bool) {
+	key := route.Resource.Key()
+	problem := fmt.Sprintf(
+		"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",
+		asRouterGuard(route.Steps[order.lastGuard]),
+		route.Steps[order.unconditionalResponder].Module,
+	)
+	if order.responderBlocked {
+		problem += "; until then, strictGuards turns its responses into 403"
+		if c.changed[key] {
 			c.rejectSteps(key, problem)
-		case order.lastRequiredGuard >= 0 || route.NeedsGuard():
-			return lint.EarlyResponse.At(
-				key,
-				"use",
-				"route %s: %s can respond before %s has accepted the request: set strictGuards on namespace %s",
-				key.Name,
-				asRouterGuard(route.Steps[order.firstPossibleResponder]),
-				asRouterGuard(route.Steps[order.lastGuard]),
-				key.Namespace,
-			), true
+			return lint.Finding{}, false
 		}
-		return f, false
-	})
+	}
+	return lint.UnreachableGuard.At(key, "use", "route %s: %s", key.Name, problem), true
 }
 
 // rejectSteps records an error in the "use" list of a resource.
