@@ -28,7 +28,9 @@ func (s *commands) usageReportCommand() *cobra.Command {
 	var period string
 	var byPlan, strict bool
 	cmd := &cobra.Command{
-		Use: "usage", Short: "List the quotas and LLM tokens of all consumers, for billing", GroupID: session.GroupNode,
+		Use:     "usage",
+		Short:   "List the quotas and LLM tokens of all consumers, for billing",
+		GroupID: session.GroupNode,
 		Long: `List what each consumer and user of a namespace has used of each calendar quota
 and of each model, in the current or the previous day, week or month. Resetting,
 renaming or deleting a quota or a consumer does not change these totals.
@@ -39,41 +41,14 @@ Consumers' months are kept for 13 months.
 The output formats are table, json and csv.`,
 		Example: "  " + s.ProgramName + " usage\n  " + s.ProgramName +
 			" usage -n shop --period 2026-12 --by-plan --strict -o csv",
-		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			query := url.Values{"namespace": {s.Flags.Namespace}, "period": {period}}
-			printReport := printUsageJSON
 			if byPlan {
 				query.Set("by", "plan")
 			}
-
-			switch s.Flags.Output {
-			case session.FormatJSON: // the default
-			case session.FormatTable:
-				printReport = printUsageTable
-				if s.StdoutIsTerminal {
-					printReport = printNarrowUsageTable
-				}
-			case "csv":
-				query.Set("format", "csv")
-				s.Flags.Output = session.FormatJSON // WithClient accepts only the common formats
-				printReport = nil                   // so that the server's CSV is copied unchanged
-			default:
-				return errors.New("output must be one of table, json, csv")
-			}
-
-			var isIncomplete bool
-			err := s.WithClient(cmd, func(client *adminclient.Client) error {
-				return s.streamReport(printReport, func(w io.Writer) (err error) {
-					isIncomplete, err = s.downloadUsage(cmd, client, query, w)
-					return err
-				})
-			})
-
-			if err == nil && strict && isIncomplete {
-				return errors.New("the report is incomplete: resolve the warnings above, or omit --strict to accept it")
-			}
-			return err
+			return s.showUsageReport(cmd, query, strict)
 		},
 	}
 
@@ -81,6 +56,38 @@ The output formats are table, json and csv.`,
 	cmd.Flags().BoolVar(&byPlan, "by-plan", false, "list a row for each plan under which a quota or model was used")
 	cmd.Flags().BoolVar(&strict, "strict", false, "fail if the report is incomplete or mixes two months")
 	return cmd
+}
+
+// showUsageReport downloads the usage report that query selects, and prints it in the format of --output. With strict,
+// an incomplete report is an error.
+func (s *commands) showUsageReport(cmd *cobra.Command, query url.Values, strict bool) error {
+	var printReport func(w io.Writer, body io.Reader) error
+	switch s.Flags.Output {
+	case session.FormatJSON:
+		printReport = printUsageJSON
+	case session.FormatTable:
+		printReport = printUsageTable
+		if s.StdoutIsTerminal {
+			printReport = printNarrowUsageTable
+		}
+	case "csv": // printReport stays nil, so that the server's CSV is copied unchanged
+		query.Set("format", "csv")
+		s.Flags.Output = session.FormatJSON // WithClient accepts only the common formats
+	default:
+		return errors.New("output must be one of table, json, csv")
+	}
+
+	var isIncomplete bool
+	err := s.WithClient(cmd, func(client *adminclient.Client) error {
+		return s.streamReport(printReport, func(w io.Writer) (err error) {
+			isIncomplete, err = s.downloadUsage(cmd, client, query, w)
+			return err
+		})
+	})
+	if err == nil && strict && isIncomplete {
+		return errors.New("the report is incomplete: resolve the warnings above, or omit --strict to accept it")
+	}
+	return err
 }
 
 // downloadUsage copies the usage report to w, and prints a warning for each reason why it is incomplete.
@@ -185,25 +192,30 @@ func printNarrowUsageTable(w io.Writer, body io.Reader) error {
 		return nil
 	})
 
-	// lines[0] is the header, and the rows follow.
-	lines := make([][]string, 1+len(rows))
-	for column, name := range adminapi.UsageColumns {
+	table := newTableWriter(w)
+	for _, cells := range withoutEmptyColumns(adminapi.UsageColumns, rows) {
+		fmt.Fprintln(table, strings.Join(cells, "\t"))
+	}
+	return cmp.Or(err, table.Flush())
+}
+
+// withoutEmptyColumns returns the lines of a table: the column names in upper case, and then the rows. It leaves out
+// the columns that are empty in all rows, unless there are no rows.
+func withoutEmptyColumns(names []string, rows [][]string) [][]string {
+	var header []string
+	narrowed := make([][]string, len(rows))
+	for column, name := range names {
 		isUsed := slices.ContainsFunc(rows, func(cells []string) bool { return cells[column] != emptyCell })
 		if !isUsed && len(rows) > 0 {
 			continue
 		}
 
-		lines[0] = append(lines[0], strings.ToUpper(name))
+		header = append(header, strings.ToUpper(name))
 		for i, cells := range rows {
-			lines[1+i] = append(lines[1+i], cells[column])
+			narrowed[i] = append(narrowed[i], cells[column])
 		}
 	}
-
-	table := newTableWriter(w)
-	for _, cells := range lines {
-		fmt.Fprintln(table, strings.Join(cells, "\t"))
-	}
-	return cmp.Or(err, table.Flush())
+	return append([][]string{header}, narrowed...)
 }
 
 const emptyCell = "-"

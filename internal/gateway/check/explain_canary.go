@@ -49,11 +49,8 @@ func canaryEffect(
 	inCanary, canaryErr := g.MatchCandidate(canary, siteNamespace, r.Clone(r.Context()))
 	same := gateway.SameMatch(current, currentErr, inCanary, canaryErr)
 	if same && current.Route != nil { // with a split, the change may concern another share of the requests
-		same = slices.EqualFunc(
-			current.Shares(),
-			inCanary.Shares(),
-			func(a, b gateway.Match) bool { return a.Route == b.Route },
-		)
+		sameRoute := func(a, b gateway.Match) bool { return a.Route == b.Route }
+		same = slices.EqualFunc(current.Shares(), inCanary.Shares(), sameRoute)
 	}
 
 	switch {
@@ -68,8 +65,12 @@ func canaryEffect(
 	case inCanary.Route.Share != nil:
 		return "the change affects this request, which goes to the split of route " + inCanary.Names().Route
 	}
+	return "the change affects this request, which passes " + describeRouteParts(inCanary)
+}
 
-	route := inCanary.Route
+// describeRouteParts lists what a request passes: the route of m, and its steps, final module and service.
+func describeRouteParts(m gateway.Match) string {
+	route := m.Route
 	parts := []string{"route " + route.Resource.Name}
 	if route.Chain != nil {
 		for _, step := range route.Chain.Steps {
@@ -82,5 +83,5 @@ func canaryEffect(
 	if route.Service != nil {
 		parts = append(parts, "service "+route.Service.Resource.Name)
 	}
-	return "the change affects this request, which passes " + strings.Join(parts, ", ")
+	return strings.Join(parts, ", ")
 }

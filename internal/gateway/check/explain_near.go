@@ -41,12 +41,39 @@ func (n neighbour) similarity() int {
 func explainNearRoutes(
 	ns *gateway.Namespace, r *http.Request, conditions offlineEvaluator, method, path string, winner *router.Entry,
 ) (explanations []explain.Other) {
+	request := routedRequest{r: r, conditions: conditions, method: method, path: path, winner: winner}
+	for _, near := range request.neighboursIn(ns) {
+		why := request.whyNotRoutedTo(near)
+		if why == "" {
+			continue
+		}
+
+		explanations = append(explanations, explain.Other{
+			Kind: "route", Namespace: ns.Resource.Name, Name: near.route.Resource.Name, Why: why,
+		})
+		if len(explanations) == maxNear {
+			break
+		}
+	}
+	return explanations
+}
+
+// routedRequest is a request whose routing is being explained.
+type routedRequest struct {
+	r            *http.Request
+	conditions   offlineEvaluator
+	method, path string
+	winner       *router.Entry // the entry that has matched, or nil
+}
+
+// neighboursIn returns up to maxExamined routes that are similar to the request but do not get it, most similar first.
+func (q routedRequest) neighboursIn(ns *gateway.Namespace) []neighbour {
 	var neighbours []neighbour
-	host := router.HostKey(resource.CanonicalHost(r.Host))
+	host := router.HostKey(resource.CanonicalHost(q.r.Host))
 	for _, compiled := range ns.Routes {
 		route := compiled.Route
-		isWinner := winner != nil && route == winner.Route
-		commonPrefix, matchesLiteral := pathSimilarity(route, path)
+		isWinner := q.winner != nil && route == q.winner.Route
+		commonPrefix, matchesLiteral := pathSimilarity(route, q.path)
 		if !isWinner && (commonPrefix > len("/") || matchesLiteral) { // all paths share the first slash
 			neighbours = append(neighbours, neighbour{
 				route: route, commonPrefix: commonPrefix, isForOtherHosts: !route.HasHost(host),
@@ -60,47 +87,45 @@ func explainNearRoutes(
 			cmp.Compare(a.route.Resource.Name, b.route.Resource.Name),
 		)
 	})
+	return neighbours[:min(len(neighbours), maxExamined)]
+}
 
-	for _, near := range neighbours[:min(len(neighbours), maxExamined)] {
-		why, pathAndMethodMatch := explainMiss(near.route, method, path)
-		conditionProblem := ""
-		if pathAndMethodMatch && !near.isForOtherHosts {
-			conditionProblem = explainUnmetCondition(near.route, r, conditions, method, path, winner)
+// whyNotRoutedTo says why a similar route does not get the request. It returns "" if the route is not worth listing.
+func (q routedRequest) whyNotRoutedTo(near neighbour) string {
+	difference, pathAndMethodMatch := explainMiss(near.route, q.method, q.path)
+	if near.isForOtherHosts {
+		winnerNamesHost := q.winner != nil && q.winner.Host != router.AnyHost
+		if !pathAndMethodMatch || winnerNamesHost {
+			return ""
 		}
-
-		winnerNamesHost := winner != nil && winner.Host != router.AnyHost
-		switch {
-		case pathAndMethodMatch && near.isForOtherHosts && !winnerNamesHost:
-			why = "its hosts are " + joinAbbreviated(near.route.Resource.Hosts)
-		case near.isForOtherHosts:
-			continue // a route for other hosts is not worth listing
-		case conditionProblem != "":
-			why = conditionProblem
-		case pathAndMethodMatch && winner == nil:
-			continue // the route matches, but the request's path was rejected
-		case pathAndMethodMatch:
-			why = fmt.Sprintf(
-				"%s takes precedence, with %s",
-				winner.Route.Resource.Name,
-				winner.Host.String()+winner.Route.Resource.Paths[winner.Index],
-			)
-			if winner.Route.Resource.When != "" {
-				why += " and its condition"
-			}
-		case why == "" && winner != nil:
-			continue // its paths simply differ, which needs no explanation
-		case why == "":
-			why = "its paths are " + strings.Join(near.route.Resource.Paths, ", ")
-		}
-
-		explanations = append(explanations, explain.Other{
-			Kind: "route", Namespace: ns.Resource.Name, Name: near.route.Resource.Name, Why: why,
-		})
-		if len(explanations) == maxNear {
-			break
-		}
+		return "its hosts are " + joinAbbreviated(near.route.Resource.Hosts)
 	}
-	return explanations
+
+	if !pathAndMethodMatch {
+		// That the paths simply differ is worth saying only if no route has matched.
+		if difference == "" && q.winner == nil {
+			return "its paths are " + strings.Join(near.route.Resource.Paths, ", ")
+		}
+		return difference
+	}
+
+	if problem := explainUnmetCondition(near.route, q.r, q.conditions, q.method, q.path, q.winner); problem != "" {
+		return problem
+	}
+	if q.winner == nil {
+		return "" // the route matches, but the request's path was rejected
+	}
+	return describePrecedence(q.winner)
+}
+
+// describePrecedence says by which host, path and condition an entry wins.
+func describePrecedence(winner *router.Entry) string {
+	route := winner.Route.Resource
+	text := fmt.Sprintf("%s takes precedence, with %s", route.Name, winner.Host.String()+route.Paths[winner.Index])
+	if route.When != "" {
+		text += " and its condition"
+	}
+	return text
 }
 
 // pathSimilarity returns the length of the longest common prefix of path and any of the route's patterns, ignoring
@@ -133,14 +158,11 @@ func explainUnmetCondition(
 
 	// Find the entry of this route that would match if its condition held, using a router that has only this route.
 	alone := routerOf(map[string]*router.Route{route.Resource.Name: route})
-	entry := alone.Find(
-		router.Probe{
-			Host:           router.HostKey(resource.CanonicalHost(r.Host)),
-			TrueConditions: [2]string{route.Resource.When},
-		},
-		method,
-		path,
-	)
+	probe := router.Probe{
+		Host:           router.HostKey(resource.CanonicalHost(r.Host)),
+		TrueConditions: [2]string{route.Resource.When},
+	}
+	entry := alone.Find(probe, method, path)
 	if winner != nil && router.Compare(winner, entry) < 0 { // winner ranks higher anyway
 		return ""
 	}
@@ -148,7 +170,8 @@ func explainUnmetCondition(
 	if input := conditions.inputNeedingRealRequest(route); input != "" {
 		return "it takes precedence if its condition holds, which depends on " + input + ": " + route.Resource.When
 	}
-	switch holds, err := alone.Holds(entry, r, conditions, method, path); {
+	holds, err := alone.Holds(entry, r, conditions, method, path)
+	switch {
 	case err != nil:
 		return "its condition cannot be evaluated: " + route.Resource.When
 	case !holds:
@@ -239,18 +262,11 @@ func explainNearDomains(d *router.Domains, host string) (explanations []explain.
 	for _, domain := range d.Ranked {
 		var why string
 		matchesHost := slices.ContainsFunc(domain.Patterns, func(p resource.HostPattern) bool { return p.Match(host) })
+		isSimilar := func(p resource.HostPattern) bool { return isSimilarHost(p, host) }
 		switch {
-		case domain == winner, matchesHost && winner == nil:
-			continue
-		case matchesHost && domain.Resource.Priority < winner.Resource.Priority:
-			why = fmt.Sprintf(
-				"%s takes precedence: its priority is %d, not %d", winner.Resource.Name, winner.Resource.Priority,
-				domain.Resource.Priority,
-			)
-		case matchesHost:
-			why = winner.Resource.Name + " takes precedence: the priority is the same, and its name sorts later"
-		case winner == nil &&
-			slices.ContainsFunc(domain.Patterns, func(p resource.HostPattern) bool { return isSimilarHost(p, host) }):
+		case winner != nil && domain != winner && matchesHost:
+			why = describeDomainPrecedence(winner.Resource, domain.Resource)
+		case winner == nil && !matchesHost && slices.ContainsFunc(domain.Patterns, isSimilar):
 			why = "its hosts are " + strings.Join(domain.Resource.Patterns, ", ")
 		default:
 			continue
@@ -264,6 +280,16 @@ func explainNearDomains(d *router.Domains, host string) (explanations []explain.
 		}
 	}
 	return explanations
+}
+
+// describeDomainPrecedence says why winner gets a host that loser matches too.
+func describeDomainPrecedence(winner, loser *resource.Domain) string {
+	if loser.Priority < winner.Priority {
+		return fmt.Sprintf(
+			"%s takes precedence: its priority is %d, not %d", winner.Name, winner.Priority, loser.Priority,
+		)
+	}
+	return winner.Name + " takes precedence: the priority is the same, and its name sorts later"
 }
 
 // isSimilarHost reports whether a pattern is similar to a host: one is a subdomain of the other, or they differ by a

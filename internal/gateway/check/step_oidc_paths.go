@@ -82,41 +82,40 @@ func (l loginRouting) pathsOf(step resource.Step) loginStep {
 		return loginStep{}
 	}
 
-	if s, known := l.steps[string(step.Options)]; known {
-		return s
+	s, known := l.steps[string(step.Options)]
+	if !known {
+		s = parseLoginStep(step.Options)
+		l.steps[string(step.Options)] = s
 	}
+	return s
+}
 
+// parseLoginStep returns the login paths that the options of an oidc step define.
+func parseLoginStep(data []byte) loginStep {
 	var options struct {
 		Issuer, Cookie, Callback, Logout string
 
 		ClientID  string `json:"client_id"`
 		LoggedOut string `json:"logged_out"`
 	}
-	_ = json.Unmarshal(step.Options, &options) // validatePolicies reports errors
+	_ = json.Unmarshal(data, &options) // validatePolicies reports errors
 
-	paths := []loginPath{
-		{
-			option:   "callback",
-			path:     cmp.Or(options.Callback, "/oauth2/callback"),
-			issuer:   options.Issuer,
-			clientID: options.ClientID,
-			cookie:   options.Cookie,
-		},
-		{
-			option:   "logout",
-			path:     cmp.Or(options.Logout, "/oauth2/logout"),
-			issuer:   options.Issuer,
-			clientID: options.ClientID,
-			cookie:   options.Cookie,
-		},
+	callback := loginPath{
+		option:   "callback",
+		path:     cmp.Or(options.Callback, "/oauth2/callback"),
+		issuer:   options.Issuer,
+		clientID: options.ClientID,
+		cookie:   options.Cookie,
 	}
-	s := loginStep{served: paths, needed: paths}
+	logout := callback
+	logout.option = "logout"
+	logout.path = cmp.Or(options.Logout, "/oauth2/logout")
+
+	both := []loginPath{callback, logout}
 	if options.Logout == "" && options.LoggedOut == "" {
-		s.needed = paths[:1] // only the callback
+		return loginStep{served: both, needed: []loginPath{callback}}
 	}
-
-	l.steps[string(step.Options)] = s
-	return s
+	return loginStep{served: both, needed: both}
 }
 
 // misroutedTo returns the route that gets a login path of route but does not serve it, or nil. It ignores a mistake
