@@ -118,7 +118,7 @@ func parseLoginStep(data []byte) loginStep {
 	return loginStep{served: both, needed: both}
 }
 
-// misroutedTo returns the route that gets a login path of route but does not serve it, or nil. It ignores a mistake
+// misroutedTo returns the route that gets a login path of route but does not serve it, or nil. It ignores a problem
 // that the change does not touch.
 func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.Route {
 	for _, host := range route.HostKeys() {
@@ -131,7 +131,7 @@ func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.R
 		if l.affects(route) || l.affects(found.Route) {
 			return found.Route
 		}
-		// Neither route changes, but the mistake is new if the path used to go to a changed route, or to none.
+		// Neither route changes, but the problem is new if the path used to go to a changed route, or to none.
 		if before := l.before.Router.Find(probe, http.MethodGet, want.path); before == nil || l.affects(before.Route) {
 			return found.Route
 		}
