@@ -79,14 +79,7 @@ func (r *declarationReader) readLine(text string, depth int) {
 	}
 
 	if m := interfaceLine.FindStringSubmatch(text); m != nil {
-		name, extends := m[1], m[2]
-		r.iface = r.all.Types[name] // an interface may be declared in several parts
-		r.memberDepth = depth + 1
-		if r.iface == nil {
-			r.iface = &declaredType{Members: []declared{}}
-			r.all.Types[name] = r.iface
-		}
-		r.iface.Extends = append(r.iface.Extends, typeNames.FindAllString(extends, -1)...)
+		r.beginInterface(m[1], m[2], depth)
 		return
 	}
 
@@ -98,29 +91,43 @@ func (r *declarationReader) readLine(text string, depth int) {
 
 	// Each of these patterns captures a name, and then the rest of its declaration.
 	if m := memberLine.FindStringSubmatch(text); m != nil && r.iface != nil && depth == r.memberDepth {
-		r.addDeclaration(&r.iface.Members, m[1], m[2])
+		r.iface.Members = r.appendDeclared(r.iface.Members, m[1], m[2])
 	} else if m := exportLine.FindStringSubmatch(text); m != nil && r.module != "" && depth == 1 {
-		exports := r.all.Modules[r.module]
-		r.addDeclaration(&exports, m[1], m[2])
-		r.all.Modules[r.module] = exports
+		r.all.Modules[r.module] = r.appendDeclared(r.all.Modules[r.module], m[1], m[2])
 	} else if m := globalLine.FindStringSubmatch(text); m != nil && depth == 0 {
-		r.addDeclaration(&r.all.Globals, m[1], m[2])
+		r.all.Globals = r.appendDeclared(r.all.Globals, m[1], m[2])
 	} else if m := hookLine.FindStringSubmatch(text); m != nil {
-		name := []rune(m[1])
-		name[0] = unicode.ToLower(name[0]) // a hook is named like its type, in lower camel case
-		r.addDeclaration(&r.all.Hooks, string(name), m[2])
+		r.all.Hooks = r.appendDeclared(r.all.Hooks, hookName(m[1]), m[2])
 	}
 }
 
-// addDeclaration appends a declaration, with the preceding doc comment as its help. Of an overloaded function, only the
+// beginInterface makes the named interface the current one. extends is the text after that keyword, or "".
+func (r *declarationReader) beginInterface(name, extends string, depth int) {
+	r.iface = r.all.Types[name] // an interface may be declared in several parts
+	r.memberDepth = depth + 1
+	if r.iface == nil {
+		r.iface = &declaredType{Members: []declared{}}
+		r.all.Types[name] = r.iface
+	}
+	r.iface.Extends = append(r.iface.Extends, typeNames.FindAllString(extends, -1)...)
+}
+
+// hookName returns the name of a hook, which is that of its type in lower camel case.
+func hookName(typeName string) string {
+	name := []rune(typeName)
+	name[0] = unicode.ToLower(name[0])
+	return string(name)
+}
+
+// appendDeclared appends a declaration, with the preceding doc comment as its help. Of an overloaded function, only the
 // first form is kept.
-func (r *declarationReader) addDeclaration(to *[]declared, name, text string) {
-	for _, d := range *to {
+func (r *declarationReader) appendDeclared(list []declared, name, text string) []declared {
+	for _, d := range list {
 		if d.Name == name {
-			return
+			return list
 		}
 	}
 
 	help, _, _ := strings.Cut(strings.Join(r.comment, " "), "@") // without tags such as @param
-	*to = append(*to, declared{Name: name, Text: text, Help: strings.TrimSpace(help)})
+	return append(list, declared{Name: name, Text: text, Help: strings.TrimSpace(help)})
 }

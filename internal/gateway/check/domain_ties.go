@@ -18,27 +18,16 @@ type rankedPattern struct {
 
 // tieWarnings reports changed domains that share hosts with another namespace at equal priority, whichever one wins.
 func (c *checker) tieWarnings() {
-	// mayReport has an entry for each changed domain. It is false if the author of the change is confined to some
-	// namespaces, and so must learn nothing about the others.
-	mayReport := map[resource.Key]bool{}
-	var domains []*router.Domain
-	for _, ch := range c.changes {
-		if ch.TargetKey().Kind == "domain" {
-			mayReport[ch.TargetKey()] = !ch.Confined
-		}
-		if d, ok := ch.Object.(*resource.Domain); ok {
-			domains = append(domains, router.ParseDomain(d))
-		}
-	}
-
-	if len(domains) == 0 {
+	domains := c.domainsAfterChanges()
+	if domains == nil {
 		return
 	}
 
-	// Add the stored domains that the changes leave alone.
-	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.WithPorts) {
-		if _, replaced := mayReport[d.Resource.Key()]; !replaced {
-			domains = append(domains, d)
+	// The author of a change that is confined to some namespaces must learn nothing about the others.
+	mayReport := map[resource.Key]bool{}
+	for _, ch := range c.changes {
+		if ch.TargetKey().Kind == "domain" {
+			mayReport[ch.TargetKey()] = !ch.Confined
 		}
 	}
 
@@ -60,6 +49,31 @@ func (c *checker) tieWarnings() {
 		))
 	})
 	c.warn(found.LimitPerRule()...) // only the first few
+}
+
+// domainsAfterChanges returns the domains that the changes store, followed by the stored ones that they leave alone. It
+// returns nil if the changes store no domain.
+func (c *checker) domainsAfterChanges() []*router.Domain {
+	var domains []*router.Domain
+	isChanged := map[resource.Key]bool{}
+	for _, ch := range c.changes {
+		if ch.TargetKey().Kind == "domain" {
+			isChanged[ch.TargetKey()] = true
+		}
+		if d, ok := ch.Object.(*resource.Domain); ok {
+			domains = append(domains, router.ParseDomain(d))
+		}
+	}
+	if domains == nil {
+		return nil
+	}
+
+	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.WithPorts) {
+		if !isChanged[d.Resource.Key()] {
+			domains = append(domains, d)
+		}
+	}
+	return domains
 }
 
 // domainPattern is one of the patterns of a domain.

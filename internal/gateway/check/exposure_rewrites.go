@@ -75,18 +75,8 @@ type guardedPaths struct {
 // what another route to its service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x. d is the
 // namespace as the change would leave it.
 func (e *exposure) checkRewrites(d *namespaceDraft) {
-	// RewriteKey is "" if nothing rewrites a route's path, and equals its field rewrite if only that does.
-	rewrites := func(route *router.Route) bool {
-		return route.RewriteKey != "" && route.Resource.Service != "" && !e.deniesAllRequests(route)
-	}
-	destinationChanges := func(route *router.Route) bool {
-		stored := d.storedCounterpart(route)
-		return stored == nil || stored.RewriteKey != route.RewriteKey ||
-			stored.Resource.Service != route.Resource.Service
-	}
-
 	mayOpenBypass := func(route *router.Route) bool {
-		opensNewWay := rewrites(route) && (destinationChanges(route) || d.makesPublic(route))
+		opensNewWay := e.rewritesToService(route) && (d.changesDestination(route) || d.makesPublic(route))
 		return opensNewWay || d.gainsGuard(route)
 	}
 	if !slices.ContainsFunc(d.expandSplits(d.affectedRouteNames()), mayOpenBypass) {
@@ -97,7 +87,7 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 	for p := range d.eachRoute {
 		routes = append(routes, p.ServingRoutes()...) // the shares of a split, or else the route
 	}
-	rewriters := slices.DeleteFunc(slices.Clone(routes), func(p *router.Route) bool { return !rewrites(p) })
+	rewriters := slices.DeleteFunc(slices.Clone(routes), func(p *router.Route) bool { return !e.rewritesToService(p) })
 	if len(rewriters) == 0 {
 		return
 	}
@@ -106,28 +96,41 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 	guardedByService := d.guardedPathsByService(routesWithGuardsMissingFrom(rewriters, routes))
 
 	for _, route := range rewriters {
+		// RewriteKey equals the field rewrite if nothing else rewrites the path.
 		hasFixedRewrite := route.RewriteKey == route.Resource.Rewrite && !strings.Contains(route.RewriteKey, "{")
 		if d.makesPublic(route) && hasFixedRewrite {
 			continue // it declares one path of the upstream public
 		}
 
 		e.grantSearchBudgetFor(route)
-		stored := d.storedCounterpart(route)
-		isNewBypass := func(g router.Guard) bool {
-			if destinationChanges(route) {
-				return true
-			}
-			wasProtected := stored.Enforces(g) || deniesUnguarded(stored)
-			return d.makesPublic(route) && wasProtected
-		}
-		e.checkRewrite(route, guardedByService[route.Resource.Service], isNewBypass)
+		e.checkRewrite(d, route, guardedByService[route.Resource.Service])
 	}
 }
 
-// checkRewrite is checkRewrites for one route. isNewBypass reports whether the route's way around a guard is new. If it
-// is not, only paths that have just gained the guard are reported. The search stops at the first bypass, or when the
-// budget of work runs out.
-func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, isNewBypass func(router.Guard) bool) {
+// rewritesToService reports whether a route can send requests to a service with a rewritten path.
+func (e *exposure) rewritesToService(route *router.Route) bool {
+	return route.RewriteKey != "" && route.Resource.Service != "" && !e.deniesAllRequests(route)
+}
+
+// changesDestination reports whether a route of the draft is new, or has another service or rewrite than before.
+func (d *namespaceDraft) changesDestination(route *router.Route) bool {
+	stored := d.storedCounterpart(route)
+	return stored == nil || stored.RewriteKey != route.RewriteKey || stored.Resource.Service != route.Resource.Service
+}
+
+// isNewBypass reports whether the change creates the way around a guard that a route of the draft may offer.
+func (d *namespaceDraft) isNewBypass(route *router.Route, g router.Guard) bool {
+	if d.changesDestination(route) {
+		return true
+	}
+	stored := d.storedCounterpart(route)
+	wasProtected := stored.Enforces(g) || deniesUnguarded(stored)
+	return d.makesPublic(route) && wasProtected
+}
+
+// checkRewrite is checkRewrites for one route. Unless the route's way around a guard is new, only paths that have just
+// gained the guard are reported. The search stops at the first bypass, or when the budget of work runs out.
+func (e *exposure) checkRewrite(d *namespaceDraft, route *router.Route, guarded []*guardedPaths) {
 	paths := upstreamPathsOf(route)
 	for _, group := range guarded {
 		if !e.searchBudget.Spend(1) {
@@ -138,7 +141,7 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 		}
 
 		targets := group.newlyGuarded
-		if isNewBypass(group.guard) {
+		if d.isNewBypass(route, group.guard) {
 			targets = group.all
 		}
 		for _, target := range targets {
@@ -201,10 +204,8 @@ func (d *namespaceDraft) isNewGuard(route *router.Route, g router.Guard) bool {
 		return true
 	}
 
-	destinationChanges := stored.Resource.Service != route.Resource.Service || stored.RewriteKey != route.RewriteKey
-	return destinationChanges || !slices.ContainsFunc(stored.Guards, func(old router.Guard) bool {
-		return old.Policy == g.Policy && old.Module == g.Module
-	})
+	isSameGuard := func(old router.Guard) bool { return old.Policy == g.Policy && old.Module == g.Module }
+	return d.changesDestination(route) || !slices.ContainsFunc(stored.Guards, isSameGuard)
 }
 
 // gainsGuard reports whether a route of the draft, or one of its shares, has a new guard that is certain.

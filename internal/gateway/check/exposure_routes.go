@@ -133,37 +133,21 @@ func (t *takeovers) pairWithUnmoved(draft *namespaceDraft, moved []*router.Route
 	// precedence, their guards decide where a HEAD request goes.
 	var getRoutes []string
 
-	visit := func(entry *router.Entry) {
-		route := entry.Route
+	t.stored.Router.VisitPrefix(moved, commonPathPrefix(moved), func(entry *router.Entry) {
 		staying := endpoint{route: entry.Route, index: entry.Index, host: entry.Host}
 		key = staying.key(key)
 		found = t.removed.Overlapping(found[:0], key, &t.searchBudget)
-		removedCount := len(found) // found has the removed endpoints first, then the added ones
+		removedCount := len(found)
 		found = t.added.Overlapping(found, key, &t.searchBudget)
-
-		if len(found) > 0 && servesHEADThroughGET(route) && !t.routesLosingPatterns[route] {
-			getRoutes = append(getRoutes, route.Resource.Name)
+		if len(found) == 0 || t.routesLosingPatterns[staying.route] {
+			return
 		}
 
-		for i, other := range found {
-			hostOrder := staying.host.Compare(other.host) // negative if the staying host takes precedence
-			alwaysWins := hostOrder < 0 || (hostOrder == 0 && outranks(staying.pattern(), other.pattern()))
-			if alwaysWins || t.routesLosingPatterns[route] {
-				continue
-			}
-
-			routeAfter := draft.routeAfter(route.Resource.Name)
-			t.contenders[route.Resource.Name] = routeAfter
-			if i < removedCount {
-				// The staying route may get the removed one's requests.
-				t.addPair(other, endpoint{route: routeAfter, index: entry.Index, host: entry.Host})
-			} else {
-				t.addPair(staying, other) // the added route may take the staying one's requests
-			}
+		if servesHEADThroughGET(staying.route) {
+			getRoutes = append(getRoutes, staying.route.Resource.Name)
 		}
-	}
-
-	t.stored.Router.VisitPrefix(moved, commonPathPrefix(moved), visit)
+		t.pairStaying(draft, staying, found[:removedCount], found[removedCount:])
+	})
 
 	// The GET routes matter only if some pair may move HEAD requests.
 	servesHEAD := func(pair takeover) bool { return pair.from.route.Resource.MatchesMethod(http.MethodHead) }
@@ -172,6 +156,32 @@ func (t *takeovers) pairWithUnmoved(draft *namespaceDraft, moved []*router.Route
 			t.contenders[name] = draft.routeAfter(name)
 		}
 	}
+}
+
+// pairStaying pairs an endpoint that stays in place with the removed endpoints whose requests it may get, and with the
+// added ones that may take its requests. It also records its route as a contender.
+func (t *takeovers) pairStaying(draft *namespaceDraft, staying endpoint, removed, added []endpoint) {
+	name := staying.route.Resource.Name
+	for _, from := range removed {
+		if !staying.alwaysWinsOver(from) {
+			to := staying
+			to.route = draft.routeAfter(name)
+			t.contenders[name] = to.route
+			t.addPair(from, to)
+		}
+	}
+	for _, to := range added {
+		if !staying.alwaysWinsOver(to) {
+			t.contenders[name] = draft.routeAfter(name)
+			t.addPair(staying, to)
+		}
+	}
+}
+
+// alwaysWinsOver reports whether ep certainly takes precedence over other, by its host or else by its pattern.
+func (ep endpoint) alwaysWinsOver(other endpoint) bool {
+	hostOrder := ep.host.Compare(other.host)
+	return hostOrder < 0 || (hostOrder == 0 && outranks(ep.pattern(), other.pattern()))
 }
 
 // commonPathPrefix returns plain ASCII text with which all paths of the routes begin.
@@ -228,24 +238,22 @@ func (t *takeovers) addPair(from, to endpoint) {
 func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	old := from.route.Resource
 	next := to.route.Resource
-	switch draft := t.draftsByName[next.Namespace]; {
+	draft := t.draftsByName[next.Namespace]
+	switch {
 	case !next.Public:
 		return false
 	case old.Namespace != next.Namespace: // a host moves, which only a new route acknowledges
 		return draft.routeBefore(next.Name) == nil
 	case !t.routesLosingPatterns[from.route]: // to takes requests from a route that stays
 		return true
-	case t.unattended: // nobody reviews the change
+	case t.unattended: // the change is not reviewed
 		return false
-	default:
-		if !draft.makesPublic(to.route) {
-			return false
-		}
-		if old.Name == next.Name {
-			return true
-		}
-		return overlap.PathsOf(to.pattern()).Within(overlap.PathsOf(from.pattern()), &t.searchBudget)
+	case !draft.makesPublic(to.route):
+		return false
+	case old.Name == next.Name:
+		return true
 	}
+	return overlap.PathsOf(to.pattern()).Within(overlap.PathsOf(from.pattern()), &t.searchBudget)
 }
 
 // confirmPairs records an opening, which is a set of requests that lose guards, for each pair that some request really
@@ -274,8 +282,6 @@ func (t *takeovers) confirmPairs(hosts func(router.HostKey) []router.HostKey) {
 // opening and returns true. after is the router after the change. The request is assumed to meet the conditions of the
 // two routes and no others, because meeting another condition could only send it to a third route.
 func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.Router) bool {
-	from := overlap.PathsOf(pair.from.pattern())
-	to := overlap.PathsOf(pair.to.pattern())
 	found := opening{loss: pair.loss, host: host.String(), from: pair.from.route, to: pair.to.route}
 	probe := router.Probe{Host: host, TrueConditions: [2]string{found.from.Resource.When, found.to.Resource.When}}
 
@@ -284,31 +290,7 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 			continue // GET implies HEAD
 		}
 
-		headGoesToGETRoute := false
-		isGETRoute := func(entry *router.Entry) bool { return entry != nil && servesHEADThroughGET(entry.Route) }
-		// overlap.FindExample proposes paths that both patterns match. excludedPaths accepts one by returning nil, if
-		// it went to pair.from and now goes to pair.to. Otherwise it returns paths to exclude from the search.
-		excludedPaths := func(path string) *overlap.Set {
-			if method == http.MethodHead && found.from.Resource.MatchesMethod(method) {
-				old := t.stored.Router.Find(probe, method, path)
-				next := after.Find(probe, method, path)
-				headGoesToGETRoute = headGoesToGETRoute || isGETRoute(old) || isGETRoute(next)
-			}
-			return cmp.Or(
-				pair.from.pathsGoingElsewhere(t.stored.Router, probe, method, path),
-				pair.to.pathsGoingElsewhere(after, probe, method, path),
-			)
-		}
-
-		example, ok := overlap.FindExample(from, to, &t.searchBudget, excludedPaths)
-		// The search may have excluded too much: a GET route gets HEAD requests only where no other GET route outranks
-		// it.
-		if !ok && headGoesToGETRoute {
-			example, ok = t.findShadowedHEAD(pair, excludedPaths, func(path string) bool {
-				return t.stored.Router.Find(probe, method, path) != nil && after.Find(probe, method, path) != nil
-			})
-		}
-		if ok {
+		if example, ok := t.findMovedPath(pair, probe, method, after); ok {
 			found.methods = append(found.methods, method)
 			found.describePaths = func() string { return pair.describePaths(example) }
 		}
@@ -318,6 +300,41 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 		t.openings = append(t.openings, found)
 	}
 	return found.methods != nil
+}
+
+// findMovedPath returns a path for which the stored router sends a request to pair.from, and after sends it to pair.to.
+func (t *takeovers) findMovedPath(
+	pair takeover, probe router.Probe, method string, after *router.Router,
+) (example string, ok bool) {
+	before := t.stored.Router
+	movesHEAD := method == http.MethodHead && pair.from.route.Resource.MatchesMethod(method)
+	headGoesToGETRoute := false // for any path that the search has tried
+	isGETRoute := func(entry *router.Entry) bool { return entry != nil && servesHEADThroughGET(entry.Route) }
+
+	// overlap.FindExample proposes paths that both patterns match. excludedPaths accepts one by returning nil.
+	// Otherwise it returns paths to exclude from the search.
+	excludedPaths := func(path string) *overlap.Set {
+		if movesHEAD && (isGETRoute(before.Find(probe, method, path)) || isGETRoute(after.Find(probe, method, path))) {
+			headGoesToGETRoute = true
+		}
+		if elsewhere := pair.from.pathsGoingElsewhere(before, probe, method, path); elsewhere != nil {
+			return elsewhere
+		}
+		return pair.to.pathsGoingElsewhere(after, probe, method, path)
+	}
+
+	from := overlap.PathsOf(pair.from.pattern())
+	to := overlap.PathsOf(pair.to.pattern())
+	example, ok = overlap.FindExample(from, to, &t.searchBudget, excludedPaths)
+	if ok || !headGoesToGETRoute {
+		return example, ok
+	}
+
+	// The search may have excluded too much: a GET route gets HEAD requests only where no other GET route outranks it.
+	isRouted := func(path string) bool {
+		return before.Find(probe, method, path) != nil && after.Find(probe, method, path) != nil
+	}
+	return t.findShadowedHEAD(pair, excludedPaths, isRouted)
 }
 
 // pathsGoingElsewhere returns nil if the router sends a request to the endpoint. Otherwise it returns a set of paths,
