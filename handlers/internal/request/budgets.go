@@ -54,17 +54,9 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 		return func() {}, nil
 	}
 
-	claims := make([]ratelimit.Claim, len(budgets))
-	for i, b := range budgets {
-		claims[i] = b.Claim
-		// The Cost of a claim is in the unit of its budget, so it may be a number of tokens.
-		claims[i].Cost = tokens
-		if b.Count == ratelimit.Cost {
-			claims[i].Cost = int(min(math.Ceil(cost), ratelimit.MaxBudget))
-		}
-	}
-
-	for deadline := time.Now().Add(reservationWait); ; {
+	claims := claimsFor(budgets, tokens, cost)
+	deadline := time.Now().Add(reservationWait)
+	for {
 		release, refusal := budgets[0].Limiter.Reserve(claims)
 		if refusal == nil {
 			return release, nil
@@ -82,6 +74,20 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 			return nil, &httpmsg.StatusError{Status: httpmsg.StatusClientClosed, Err: ctx.Err()}
 		}
 	}
+}
+
+// claimsFor returns a claim on each budget, for either tokens or cost, depending on what the budget counts.
+func claimsFor(budgets []Budget, tokens int, cost float64) []ratelimit.Claim {
+	claims := make([]ratelimit.Claim, len(budgets))
+	for i, b := range budgets {
+		claims[i] = b.Claim
+		if b.Count == ratelimit.Cost {
+			claims[i].Cost = int(min(math.Ceil(cost), ratelimit.MaxBudget))
+		} else {
+			claims[i].Cost = tokens
+		}
+	}
+	return claims
 }
 
 // ChargeCost is [State.Charge] for a cost in millionths, which it also records for the access log.
@@ -108,20 +114,29 @@ func (s *State) Charge(ctx context.Context, unit string, amount float64) {
 			continue
 		}
 
-		var total ratelimit.Amounts
-		b.Claim.Mode = ratelimit.ModeCharge
-		// One claim holds at most MaxLimit, which a response may exceed in a currency with a small unit, so charge in
-		// parts.
-		for rest := min(amount, ratelimit.MaxBudget); rest > 0; rest -= ratelimit.MaxLimit {
-			roundedUp := min(math.Ceil(rest), ratelimit.MaxLimit)
-			b.Claim.Cost = int(roundedUp)
-			// Excess is what rounding has added, in millionths.
-			b.Claim.Excess = uint32(math.Round(max(roundedUp-rest, 0) * ratelimit.Million))
-			// Unless the request is only a replay, DecideOrReplay passes the claim to the limiter, which charges it.
-			total.Used += rehearsal.DecideOrReplay(ctx, b.Limiter, &b.Claim).Receipt.Cost()
-		}
+		total := chargeInParts(ctx, b.Limiter, b.Claim, amount)
 		if b.Entry != nil {
 			b.Limiter.AddTotal(*b.Entry, total)
 		}
 	}
+}
+
+// chargeInParts charges amount, up to [ratelimit.MaxBudget], to the counter of claim, and returns what was charged. One
+// claim holds at most [ratelimit.MaxLimit], which a response may exceed in a currency with a small unit.
+func chargeInParts(
+	ctx context.Context, limiter *ratelimit.Limiter, claim ratelimit.Claim, amount float64,
+) ratelimit.Amounts {
+	claim.Mode = ratelimit.ModeCharge
+
+	var total ratelimit.Amounts
+	for rest := min(amount, ratelimit.MaxBudget); rest > 0; rest -= ratelimit.MaxLimit {
+		part := min(math.Ceil(rest), ratelimit.MaxLimit)
+		addedByRounding := max(part-rest, 0)
+		claim.Cost = int(part)
+		claim.Excess = uint32(math.Round(addedByRounding * ratelimit.Million))
+
+		// Unless the request is only a replay, DecideOrReplay passes the claim to the limiter, which charges it.
+		total.Used += rehearsal.DecideOrReplay(ctx, limiter, &claim).Receipt.Cost()
+	}
+	return total
 }

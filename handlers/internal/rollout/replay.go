@@ -108,19 +108,11 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	}
 	r := rec.replayRequest(result.view.AttachTo(ctx), run, recorder)
 
-	// Without a route, there is only the error response to compare.
 	if matched.Err != nil {
-		err := rp.serveCORS(matched.Match, recorder, r, matched.Err)
-		result.response = responseParts(recorder, matched.Match, err)
-		result.status = recorder.Status // responseParts has set it, if nothing was written
-		if err != nil {
-			result.status = request.StatusOf(err)
-			result.reason = request.PlainMessage(err)
-		}
+		rp.addRoutingError(result, matched, recorder, r)
 		return result
 	}
 
-	// Build the handler that follows the steps. In place of a real upstream, it responds from the recording.
 	state := request.StateOf(r)
 	m := rp.rehearser.ReplayableMatch(rp.candidate, matched.Match)
 	upstream := &replayProxy{
@@ -130,32 +122,15 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		baseline:      baseline,
 		clientGotBody: &recorder.bodyStarted,
 	}
-	upstream.upload, _ = r.Body.(*replayBody)
-	final := &chain.FinalHandler{
-		Chains:    rp.state.chains,
-		Gateway:   rp.rehearser.Gateway(),
-		Match:     m,
-		Forwarder: upstream,
-	}
-	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		if result.lacksRecordedResponse { // a policy mistook the stop for a failure, and is retrying
-			return errStopped
-		}
-		result.addHookNeeds(ctx, m, request.StateOf(r))
-		return final.ServeHTTP(w, r)
-	})
+	upstream.upload, _ = r.Body.(*replayBody) // nil for any other body
+	final := rp.finalHandler(ctx, result, m, upstream)
 
 	result.addHookNeeds(ctx, m, state)
-	state.Names = m.Names()
-	state.Stats = m.Stats()
-	state.Script.IsTailed = true // makes the script state record which hooks run
-	if routeChain := m.Chain(); routeChain != nil {
-		if err := rp.state.chains.Add(routeChain); err != nil {
-			run.MarkUndecided(err.Error())
-		}
+	if err := rp.prepareRoute(m, state); err != nil {
+		run.MarkUndecided(err.Error())
 	}
 
-	err := rp.serveRecovering(m, recorder, r, serve)
+	err := rp.serveRecovering(m, recorder, r, final)
 	if ctx.Err() != nil {
 		run.MarkUndecided("the response did not end within " + maxReplay.String())
 	}
@@ -168,12 +143,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	}
 
 	result.moduleWrites, result.settings = rp.awaitEffects(ctx, run)
-	result.Names = state.Names
-	result.hooksRun = state.Script.Steps()
-	result.undecided = run.UndecidedReason()
-	result.hookErr = state.Script.FirstHookError
-	result.body = recorder.body
-	result.storageHits = run.CacheHits()
+	result.addObservations(state, run, recorder)
 	if result.lacksRecordedResponse { // there is no response to compare
 		return result
 	}
@@ -183,6 +153,59 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		result.response[errorFormatPart] = "that of " + extra.ErrorPolicy
 	}
 	return result
+}
+
+// addRoutingError adds to result the response that the client would get for a request without a route.
+func (rp *replayer) addRoutingError(result *outcome, matched MatchResult, recorder *responseRecorder, r *http.Request) {
+	err := rp.serveCORS(matched.Match, recorder, r, matched.Err)
+	result.response = responseParts(recorder, matched.Match, err)
+	result.status = recorder.Status // responseParts has set it, if nothing was written
+	if err != nil {
+		result.status = request.StatusOf(err)
+		result.reason = request.PlainMessage(err)
+	}
+}
+
+// finalHandler returns the handler that follows the steps of m. It forwards to upstream, which responds from the
+// recording, and adds the needs of the hooks to result.
+func (rp *replayer) finalHandler(
+	ctx context.Context, result *outcome, m gateway.Match, upstream *replayProxy,
+) caddyhttp.HandlerFunc {
+	final := &chain.FinalHandler{
+		Chains:    rp.state.chains,
+		Gateway:   rp.rehearser.Gateway(),
+		Match:     m,
+		Forwarder: upstream,
+	}
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if result.lacksRecordedResponse { // a policy mistook the stop for a failure, and is retrying
+			return errStopped
+		}
+		result.addHookNeeds(ctx, m, request.StateOf(r))
+		return final.ServeHTTP(w, r)
+	}
+}
+
+// prepareRoute sets up the state of a request for the route of m, and loads the route's steps.
+func (rp *replayer) prepareRoute(m gateway.Match, state *request.State) error {
+	state.Names = m.Names()
+	state.Stats = m.Stats()
+	state.Script.IsTailed = true // makes the script state record which hooks run
+
+	if routeChain := m.Chain(); routeChain != nil {
+		return rp.state.chains.Add(routeChain)
+	}
+	return nil
+}
+
+// addObservations copies what was noted during a replay that has ended, including its background tasks.
+func (o *outcome) addObservations(state *request.State, run *rehearsal.Run, recorder *responseRecorder) {
+	o.Names = state.Names
+	o.hooksRun = state.Script.Steps()
+	o.undecided = run.UndecidedReason()
+	o.hookErr = state.Script.FirstHookError
+	o.body = recorder.body
+	o.storageHits = run.CacheHits()
 }
 
 // addResponse adds to result the response that the client would get for r. err is the error from serving r, or nil.
@@ -212,9 +235,8 @@ func (rp *replayer) serveCORS(m gateway.Match, w http.ResponseWriter, r *http.Re
 	if cors == nil || rp.state.chains.Add(cors) != nil {
 		return failure
 	}
-	return rp.state.chains.ServeCORS(
-		cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return failure }),
-	)
+	fail := caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return failure })
+	return rp.state.chains.ServeCORS(cors, w, r, fail)
 }
 
 // errorFormatPart is the name of the part that says how an error response is formatted.

@@ -63,19 +63,24 @@ func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, e
 	ref.pool = policy.Shared(env, poolKey{}, caddy.NewUsagePool)
 	ref.key = key
 	value, _, err := ref.pool.LoadOrNew(key, func() (caddy.Destructor, error) {
-		s := &issuerState{transport: env.Transport()}
-		if roots != nil {
-			s.transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
-		}
-
-		client := jwt.NewIssuerClient(s.transport)
-		s.keys = jwt.NewRemoteKeySet(key.jwks, key.issuer, client)
-		if key.clientID != "" {
-			s.provider = newProvider(key.issuer, client, s.keys)
-		}
-		return s, nil
+		return newIssuerState(key, env.Transport(), roots), nil
 	})
 	return value.(*issuerState), err
+}
+
+// newIssuerState returns the state for an issuer that is reached through transport, which it takes over. Unless roots
+// is nil, the transport trusts only those certificates.
+func newIssuerState(key issuerKey, transport *http.Transport, roots *x509.CertPool) *issuerState {
+	if roots != nil {
+		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+	}
+
+	client := jwt.NewIssuerClient(transport)
+	s := &issuerState{transport: transport, keys: jwt.NewRemoteKeySet(key.jwks, key.issuer, client)}
+	if key.clientID != "" {
+		s.provider = newProvider(key.issuer, client, s.keys)
+	}
+	return s
 }
 
 // release gives up the reference. It does nothing if there is none.

@@ -21,52 +21,67 @@ func (k *KeyAuth) keyHeaders() []string {
 // different bearer token beside a key is no conflict, because it may be the application's own. It is returned as
 // otherToken.
 func (k *KeyAuth) findKey(r *http.Request) (key, otherToken string, conflicting bool) {
-	collect := func(values ...string) {
-		for _, value := range values {
-			if value != "" {
-				conflicting = conflicting || (key != "" && key != value)
-				key = value
-			}
-		}
-	}
-
-	for _, name := range k.KeyHeader {
-		// A single bearer token may be a key or the application's own, which is decided below.
-		if name == authorization && len(r.Header[name]) == 1 {
-			otherToken = bearerToken(r.Header[name][0])
-			continue
-		}
-		for _, value := range r.Header[name] {
-			if name == authorization {
-				value = bearerToken(value)
-			}
-			collect(value)
-		}
-	}
-
+	found, bearer := k.keysInHeaders(r.Header)
 	if k.KeyQuery != "" && r.URL.RawQuery != "" {
-		collect(r.URL.Query()[k.KeyQuery]...)
+		found.add(r.URL.Query()[k.KeyQuery]...)
 	}
 	if k.KeyCookie != "" {
-		collect(cookieValues(r, k.KeyCookie)...)
+		found.add(cookieValues(r, k.KeyCookie)...)
 	}
-
 	// An earlier step that looks in the same locations may have removed the key from the request.
 	if removed := request.StateOf(r).RemovedCredential(); removed != nil && removed.Locations == k.keyLocations {
-		collect(removed.Value)
+		found.add(removed.Value)
 	}
 
-	// The bearer token is the key if no different key was found.
-	if key == "" || key == otherToken {
-		key = otherToken
-		otherToken = ""
+	if found.last != "" && found.last != bearer {
+		return found.last, bearer, found.conflicting
 	}
+
+	found.add(bearer)
 	// A key may also be the whole value of Authorization, without a scheme. If another key was found, such a value is
 	// meant for the upstream.
-	if key == "" && k.acceptsBareKey {
-		collect(r.Header[authorization]...)
+	if found.last == "" && k.acceptsBareKey {
+		found.add(r.Header[authorization]...)
 	}
-	return key, otherToken, conflicting
+	return found.last, "", found.conflicting
+}
+
+// keysInHeaders collects the keys in the configured headers. If Authorization has a single value, its bearer token is
+// returned separately, because it may be either a key or the application's own token.
+func (k *KeyAuth) keysInHeaders(header http.Header) (found foundKeys, bearer string) {
+	for _, name := range k.KeyHeader {
+		values := header[name]
+		switch {
+		case name != authorization:
+			found.add(values...)
+		case len(values) == 1:
+			bearer = bearerToken(values[0])
+		default:
+			for _, value := range values {
+				found.add(bearerToken(value))
+			}
+		}
+	}
+	return found, bearer
+}
+
+// foundKeys summarizes the API keys in a request.
+type foundKeys struct {
+	last        string // "" if there is none
+	conflicting bool   // whether they are not all equal
+}
+
+// add notes the values that are not empty.
+func (f *foundKeys) add(values ...string) {
+	for _, value := range values {
+		if value == "" {
+			continue
+		}
+		if f.last != "" && f.last != value {
+			f.conflicting = true
+		}
+		f.last = value
+	}
 }
 
 // removeKey removes a key from a request, and leaves every other byte as it is. It saves the key in the request's
