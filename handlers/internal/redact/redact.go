@@ -55,6 +55,7 @@ func WrapServerLoggers(ctx caddy.Context) error {
 	// Servers that are provisioned later derive their loggers from the app's logger.
 	err = wrapLoggerField(app, "logger", redactingCore{})
 	for _, server := range app.Servers {
+		// Every logger is wrapped even after an error, and the first error is returned.
 		err = cmp.Or(
 			err,
 			wrapLoggerField(server, "errorLogger", redactingCore{}),
