@@ -57,9 +57,9 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 }
 
 // isConsumerQuota reports whether the limit counts each consumer separately, over a long window or a calendar period.
-func (l limitInChain) isConsumerQuota() bool {
-	_, perConsumer := l.clientOfConsumer(&resource.Consumer{Name: "any"}) // any consumer gives the same answer
-	isShortWindow := l.Period == "" && time.Duration(l.Window) < ratelimit.MinQuotaWindow
+func (u limitInChain) isConsumerQuota() bool {
+	_, perConsumer := u.clientOfConsumer(&resource.Consumer{Name: "any"}) // any consumer gives the same answer
+	isShortWindow := u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuotaWindow
 	return perConsumer && !isShortWindow
 }
 
