@@ -53,10 +53,14 @@ func (l *Log) appendEvent(e Event) {
 	l.events = append(l.events, e)
 	l.counts[e.Subject]++
 	l.version++
-	if len(l.events) <= MaxEvents {
-		return
+	if len(l.events) > MaxEvents {
+		l.dropOneEvent()
 	}
+}
 
+// dropOneEvent drops the oldest event of the subject that has the most, so that one flapping task does not displace the
+// others. The caller holds mu.
+func (l *Log) dropOneEvent() {
 	drop := 0
 	highestCount := 0
 	for i := range l.events {
@@ -68,7 +72,7 @@ func (l *Log) appendEvent(e Event) {
 
 	subject := l.events[drop].Subject
 	l.counts[subject]--
-	if highestCount == 1 {
+	if l.counts[subject] == 0 {
 		delete(l.counts, subject)
 	}
 	l.events = slices.Delete(l.events, drop, drop+1)

@@ -79,28 +79,34 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 		c.table = &gateway.Table{Domains: router.NoDomains()}
 	}
 
-	err = db.View(func(r *state.Reader) error {
-		if err := c.gatherAffected(r); err != nil {
-			return err
-		}
-		if err := c.gatherStepLists(r); err != nil {
-			return err
-		}
-		if err := c.gatherSharedStepHolders(r); err != nil {
-			return err
-		}
-		return c.checkModuleEditions(r)
-	})
-	if err != nil {
+	if err := db.View(c.readStored); err != nil {
 		return nil, err
 	}
 
 	for _, check := range checks {
 		check(c)
 	}
+	c.dropRepeatedSplitFindings()
+	return c.findings, errors.Join(c.errs...)
+}
 
-	// A route with a split is checked once for each service that it splits its requests between. Those checks share
-	// most steps, so repeated findings of such a route are dropped.
+// readStored collects the resources that the checks need, and runs the one check that needs the reader itself.
+func (c *checker) readStored(r *state.Reader) error {
+	if err := c.gatherAffected(r); err != nil {
+		return err
+	}
+	if err := c.gatherStepLists(r); err != nil {
+		return err
+	}
+	if err := c.gatherSharedStepHolders(r); err != nil {
+		return err
+	}
+	return c.checkModuleEditions(r)
+}
+
+// dropRepeatedSplitFindings removes the duplicates among the findings of routes with a split. Such a route is checked
+// once for each service that it splits its requests between, and those checks share most steps.
+func (c *checker) dropRepeatedSplitFindings() {
 	seen := map[lint.Finding]bool{}
 	c.findings = slices.DeleteFunc(c.findings, func(f lint.Finding) bool {
 		route := c.routes[resource.Key{Kind: f.Resource.Kind, Namespace: f.Resource.Namespace, Name: f.Resource.Name}]
@@ -108,7 +114,6 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 		seen[f] = true
 		return repeated
 	})
-	return c.findings, errors.Join(c.errs...)
 }
 
 // isConfined reports whether the caller must learn nothing about other namespaces.

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -221,11 +220,6 @@ func (e *exposure) describeNewCredentials(from, to *router.Route) string {
 			continue
 		}
 		for _, newStep := range e.authenticatingSteps(to.Steps) {
-			isOldHeader := func(name string) bool {
-				return slices.ContainsFunc(e.traitsOf(oldStep).IdentityHeaders, func(own string) bool {
-					return strings.EqualFold(own, name)
-				})
-			}
 			// An old step with the same policy may accept at least the same credentials.
 			coversNewStep := func(old router.Guard) bool {
 				return old.Policy == newStep.Policy && e.loosenedOptions(old, newStep) == nil
@@ -234,17 +228,28 @@ func (e *exposure) describeNewCredentials(from, to *router.Route) string {
 				continue
 			}
 
-			switch {
-			case oldStep.Policy == newStep.Policy:
+			if oldStep.Policy == newStep.Policy {
 				return "may admit more clients: " + oldStep.String() + " differs in " +
 					joinAbbreviated(e.loosenedOptions(oldStep, newStep))
-			case slices.ContainsFunc(e.traitsOf(newStep).IdentityHeaders, isOldHeader):
+			}
+			if e.shareIdentityHeader(oldStep, newStep) {
 				return "may admit more clients: " + newStep.String() + " now sets an identity header of " +
 					oldStep.String()
 			}
 		}
 	}
 	return ""
+}
+
+// shareIdentityHeader reports whether two steps set an identity header with the same name.
+func (e *exposure) shareIdentityHeader(a, b router.Guard) bool {
+	for _, name := range e.traitsOf(b).IdentityHeaders {
+		isSame := func(other string) bool { return strings.EqualFold(other, name) }
+		if slices.ContainsFunc(e.traitsOf(a).IdentityHeaders, isSame) {
+			return true
+		}
+	}
+	return false
 }
 
 // authenticatingSteps returns the steps that authenticate clients.
@@ -308,25 +313,15 @@ func (e *exposure) guardDifference(
 ) string {
 	oldGuard := from.Guards[oldIndex]
 	newGuard := to.Guards[newIndex]
-	reads := when.Reads(newGuard.When)
 
 	// A condition weakens nothing if a request that skips the guard gets 403 from denyByDefault.
 	canBeSkipped := newGuard.When != "" &&
 		(!to.NeedsGuard() || !slices.Equal(e.denyByDefaultGuards(to), []router.Guard{newGuard}))
 	if canBeSkipped {
-		routeDiffers := from.Resource.Key() != to.Resource.Key() || from.Resource.Service != to.Resource.Service
-		pathsDiffer := !slices.Equal(from.Resource.Paths, to.Resource.Paths)
-		readsPathParams := reads.Params != nil
-		switch {
-		case oldGuard.When == "":
-			return oldGuard.String() + " now has a condition"
-		case oldGuard.When != newGuard.When:
-			return oldGuard.String() + " has a different condition"
-		case readsPart(reads, policyinfo.Route) && routeDiffers, readsPathParams && pathsDiffer:
-			return "the condition of " + oldGuard.String() + " depends on the route"
+		if why := conditionDifference(from, oldGuard, to, newGuard, readsPart); why != "" {
+			return why
 		}
 	}
-
 	if names := e.loosenedOptions(oldGuard, newGuard); names != nil {
 		return oldGuard.String() + " differs in " + joinAbbreviated(names)
 	}
@@ -342,8 +337,40 @@ func (e *exposure) guardDifference(
 	if newGuard.When == "" && newGuard.IsDefinite {
 		return ""
 	}
+	return e.inputDifference(from, oldIndex, to, newIndex, readsPart)
+}
 
-	// A guard with a condition, or a step that only may be a guard, can depend on what earlier steps do to the request.
+// conditionDifference says why the condition of newGuard, a guard of to, may skip a request for which oldGuard of from
+// runs, or returns "".
+func conditionDifference(
+	from *router.Route, oldGuard router.Guard, to *router.Route, newGuard router.Guard, readsPart readsParts,
+) string {
+	if oldGuard.When == "" {
+		return oldGuard.String() + " now has a condition"
+	}
+	if oldGuard.When != newGuard.When {
+		return oldGuard.String() + " has a different condition"
+	}
+
+	reads := when.Reads(newGuard.When)
+	routeDiffers := from.Resource.Key() != to.Resource.Key() || from.Resource.Service != to.Resource.Service
+	pathsDiffer := !slices.Equal(from.Resource.Paths, to.Resource.Paths)
+	readsPathParams := reads.Params != nil
+	if (readsPart(reads, policyinfo.Route) && routeDiffers) || (readsPathParams && pathsDiffer) {
+		return "the condition of " + oldGuard.String() + " depends on the route"
+	}
+	return ""
+}
+
+// inputDifference says why earlier steps may hand to.Guards[newIndex] another request or identity than
+// from.Guards[oldIndex] gets, or returns "". That matters for a guard with a condition, and for a step that only may be
+// a guard.
+func (e *exposure) inputDifference(
+	from *router.Route, oldIndex int, to *router.Route, newIndex int, readsPart readsParts,
+) string {
+	oldGuard := from.Guards[oldIndex]
+	newGuard := to.Guards[newIndex]
+
 	before := e.stepsBefore(from, oldIndex)
 	after := e.stepsBefore(to, newIndex)
 	before = slices.DeleteFunc(slices.Clone(before), func(step resource.Step) bool {
@@ -353,6 +380,7 @@ func (e *exposure) guardDifference(
 		return "the request may be rewritten differently before " + oldGuard.String()
 	}
 
+	reads := when.Reads(newGuard.When)
 	mayDependOnIdentity := !newGuard.IsDefinite || !reads.ReadsOnly(apartFromIdentity)
 	if mayDependOnIdentity && !e.sameIdentity(before, after, to, readsPart(reads, policyinfo.User)) {
 		return "authentication differs before " + oldGuard.String() + ", which may depend on it"
@@ -382,7 +410,7 @@ func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route,
 
 	return slices.EqualFunc(old, next, func(a, b router.Guard) bool {
 		// The step may lose its condition, but not gain or change one.
-		return a.Policy == b.Policy && cmp.Or(b.When, a.When) == a.When
+		return a.Policy == b.Policy && (b.When == "" || b.When == a.When)
 	})
 }
 

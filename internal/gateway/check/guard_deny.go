@@ -28,59 +28,32 @@ func (c traitCache) denialOf(route *router.Route, program programOf) denial {
 		return denial{}
 	}
 
-	moduleHasHook := func(module string, index int) bool {
-		return module != "" && hasHook(program(route, module), index)
-	}
-	var byEarlyResponder denial // the denial for a step that can serve requests ahead of all guards, if any
-	hasConditionalGuard := false
-	possibleGuard := "" // a step that may be a guard, but is not declared as one
-	for i, step := range route.Steps {
-		asRouterGuard := asRouterGuard(step)
-		traits := c.traitsOf(asRouterGuard).WithDeclaredGuard(step.Guard)
-		switch {
-		case traits.AdmitsAsGuard && router.CoversAllRequests(route.Steps, i): // every request passes a guard
-			return byEarlyResponder
-		case traits.AdmitsAsGuard:
-			hasConditionalGuard = true
-		case traits.Guard != policyinfo.UnknownGuard, step.Public: // it certainly is no guard, or is meant for everyone
-		case !hasConditionalGuard && !byEarlyResponder.rejectsAll &&
-			(traits.MayReachUpstream || moduleHasHook(step.Module, hook.RequestHandler)):
-			// The step can serve requests itself, and no guard precedes it.
-			fix := "set guard: true on it if it is one"
-			if moduleHasHook(step.Module, hook.Authenticate) {
-				fix = authenticateAdvice(step.Module)
-			} else if step.When != "" {
-				fix += ", or public: true if anyone may get its responses"
-			}
-			reason := asRouterGuard.String() +
-				" can serve requests before a guard has accepted them: move it after a guard, or " + fix
-			byEarlyResponder = denial{rejectsAll: step.When == "", reason: reason}
-			possibleGuard = asRouterGuard.String()
-		case possibleGuard == "":
-			possibleGuard = asRouterGuard.String()
-		}
+	found := c.surveyGuards(route, program)
+	if found.guardsAllRequests {
+		return found.byEarlyResponder
 	}
 
 	// Some requests pass no guard. Choose the most specific advice.
 	unusedAuthModule := moduleWithUnusedAuth(route, program)
-	switch exempt := c.addressExemption(route); {
-	case hasConditionalGuard && byEarlyResponder.reason != "":
-		return byEarlyResponder
+	exempt := c.addressExemption(route)
+	switch {
+	case found.hasConditionalGuard && found.byEarlyResponder.reason != "":
+		return found.byEarlyResponder
 	case exempt != nil && exempt.Matcher == "client_ip":
 		return denial{reason: fmt.Sprintf(
 			"no guard accepts the addresses that its guard skips: add the step "+
 				`{ ip: { allow: ['%s'] }, when: "client_ip('%[1]s')" }`, strings.Join(exempt.Ranges, "', '"),
 		)}
-	case hasConditionalGuard:
+	case found.hasConditionalGuard:
 		return denial{
 			reason: "each of its guards has a condition: add a guard without when, or set public: true to serve the other requests",
 		}
 	case unusedAuthModule != "":
 		return denial{rejectsAll: true, reason: "it has no guard: " + authenticateAdvice(unusedAuthModule)}
-	case possibleGuard != "":
+	case found.possibleGuard != "":
 		return denial{
 			rejectsAll: true,
-			reason: "it has no guard: add one to use, such as key-auth, or set public: true; if " + possibleGuard +
+			reason: "it has no guard: add one to use, such as key-auth, or set public: true; if " + found.possibleGuard +
 				" is a guard, set guard: true on its step",
 		}
 	case len(route.Resource.Modules) > 0:
@@ -90,6 +63,60 @@ func (c traitCache) denialOf(route *router.Route, program programOf) denial {
 		}
 	}
 	return denial{rejectsAll: true, reason: "it has no guard: add one to use, such as key-auth, or set public: true"}
+}
+
+// guardSurvey is what the steps of a route do to guard it, up to the point at which every request has met a guard.
+type guardSurvey struct {
+	guardsAllRequests   bool // there is such a point
+	hasConditionalGuard bool
+	byEarlyResponder    denial // the denial for a step that can serve requests ahead of all guards, if any
+	possibleGuard       string // a step that may be a guard, but is not declared as one
+}
+
+func (c traitCache) surveyGuards(route *router.Route, program programOf) guardSurvey {
+	moduleHasHook := func(module string, index int) bool {
+		return module != "" && hasHook(program(route, module), index)
+	}
+
+	var found guardSurvey
+	for i, step := range route.Steps {
+		g := asRouterGuard(step)
+		traits := c.traitsOf(g).WithDeclaredGuard(step.Guard)
+		if traits.AdmitsAsGuard && router.CoversAllRequests(route.Steps, i) {
+			found.guardsAllRequests = true
+			break
+		}
+		if traits.AdmitsAsGuard {
+			found.hasConditionalGuard = true
+			continue
+		}
+		if traits.Guard != policyinfo.UnknownGuard || step.Public { // it certainly is no guard, or is meant for everyone
+			continue
+		}
+
+		isExposed := !found.hasConditionalGuard && !found.byEarlyResponder.rejectsAll
+		if isExposed && (traits.MayReachUpstream || moduleHasHook(step.Module, hook.RequestHandler)) {
+			found.byEarlyResponder = earlyResponderDenial(g, moduleHasHook(step.Module, hook.Authenticate))
+			found.possibleGuard = g.String()
+		} else if found.possibleGuard == "" {
+			found.possibleGuard = g.String()
+		}
+	}
+	return found
+}
+
+// earlyResponderDenial returns the denial for a step that can serve requests itself, and that no guard precedes.
+// authenticates says whether it is a module with the hook authenticate.
+func earlyResponderDenial(step router.Guard, authenticates bool) denial {
+	fix := "set guard: true on it if it is one"
+	if authenticates {
+		fix = authenticateAdvice(step.Module)
+	} else if step.When != "" {
+		fix += ", or public: true if anyone may get its responses"
+	}
+
+	reason := step.String() + " can serve requests before a guard has accepted them: move it after a guard, or " + fix
+	return denial{rejectsAll: step.When == "", reason: reason}
 }
 
 // addressExemption returns the condition of a guard that only some addresses skip, or nil.
