@@ -43,8 +43,7 @@ func (l *Log) Add(at time.Time, t Type, s Subject, message string) {
 	l.logEvent(e)
 }
 
-// appendEvent appends an event. A full log drops the oldest event of the subject that has the most, so that one
-// flapping task does not displace the others. The caller holds mu.
+// appendEvent appends an event, and drops an older one if the log is full. The caller holds mu.
 func (l *Log) appendEvent(e Event) {
 	if l.counts == nil {
 		l.counts = map[Subject]int{}
