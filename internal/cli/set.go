@@ -150,9 +150,10 @@ func describeReplacement(kind *resource.Kind, key resource.Key, before, after js
 
 	var changes []string
 	for _, f := range kind.Fields {
-		switch old := oldFields[f.Name]; {
+		old := oldFields[f.Name]
+		switch {
 		case bytes.Equal(old, newFields[f.Name]): // unchanged
-		case f.IsLargeOrSecret || f.Type == "bytes": // large or secret, so the old value is not shown
+		case f.IsLargeOrSecret || f.Type == "bytes": // the old value is not shown
 			changes = append(changes, f.Name)
 		case old == nil:
 			changes = append(changes, f.Name+" (was not set)")

@@ -90,52 +90,53 @@ func without(words []string, word string) []string {
 	return slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == word })
 }
 
-// kindCommands returns a command for each kind of resource, such as route, with its verbs as subcommands.
+// kindCommands returns a command for each kind of resource, and the one for instances.
 func (s *commands) kindCommands() []*cobra.Command {
-	var kindCmds []*cobra.Command
+	var cmds []*cobra.Command
 	for _, kind := range resource.AllKinds {
-		kindCmd := &cobra.Command{
-			Use: kind.Name, Aliases: append([]string{kind.Plural}, kind.Aliases...),
-			Short: "Manage " + kind.Plural, Long: kind.Help + "\n\n" + fieldHelp(kind, everyField),
-			GroupID: session.GroupResources,
-			Example: exampleText(s.ProgramName, kind, verbs[0]), // the examples of create
-			RunE:    session.ShowHelpOrRejectSubcommand,
-		}
-
-		for _, v := range verbs {
-			// Keys and tokens have their own create verb, which generates the credential.
-			if display.IsKeyOrToken(kind) && v.name == "create" {
-				v.fields = newKeyFields
-				v.run = runCreateKey
-			}
-			kindCmd.AddCommand(s.verbCommand(kind, v))
-		}
-
-		switch kind.Name {
-		case "service":
-			kindCmd.AddCommand(s.verbCommand(kind, subresourceVerb("health", "Show the upstream health of a %s")))
-		case "domain":
-			kindCmd.AddCommand(s.verbCommand(kind, subresourceVerb("status", "Show the certificates of a %s")))
-		case "consumer":
-			kindCmd.AddCommand(s.usageCommand(kind))
-		}
-
-		kindCmd.AddCommand(session.HelpCommand(kindCmd))
-		kindCmds = append(kindCmds, kindCmd)
+		cmds = append(cmds, s.kindCommand(kind))
 	}
-	return append(kindCmds, s.instanceCommand())
+	return append(cmds, s.instanceCommand())
 }
 
-// verbCommand returns the command for one verb of a kind, such as "route create". It reads the fields from the
-// arguments, checks them and the output format, and then runs the verb, or shows its plan for --dry-run.
+// kindCommand returns the command for a kind of resource, such as route, with its verbs as subcommands.
+func (s *commands) kindCommand(kind *resource.Kind) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     kind.Name,
+		Aliases: append([]string{kind.Plural}, kind.Aliases...),
+		Short:   "Manage " + kind.Plural,
+		Long:    kind.Help + "\n\n" + fieldHelp(kind, everyField),
+		GroupID: session.GroupResources,
+		Example: exampleText(s.ProgramName, kind, verbs[0]), // the examples of create
+		RunE:    session.ShowHelpOrRejectSubcommand,
+	}
+
+	for _, v := range verbs {
+		// Keys and tokens have their own create verb, which generates the credential.
+		if display.IsKeyOrToken(kind) && v.name == "create" {
+			v.fields = newKeyFields
+			v.run = runCreateKey
+		}
+		cmd.AddCommand(s.verbCommand(kind, v))
+	}
+
+	switch kind.Name {
+	case "service":
+		cmd.AddCommand(s.verbCommand(kind, subresourceVerb("health", "Show the upstream health of a %s")))
+	case "domain":
+		cmd.AddCommand(s.verbCommand(kind, subresourceVerb("status", "Show the certificates of a %s")))
+	case "consumer":
+		cmd.AddCommand(s.usageCommand(kind))
+	}
+
+	cmd.AddCommand(session.HelpCommand(cmd))
+	return cmd
+}
+
+// verbCommand returns the command for one verb of a kind, such as "route create".
 func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	allowed, required := v.fields(kind)
 	var dryRun bool
-	var kindWithSource *resource.Kind // nil unless the command can print a resource's source code
-	if v.name == getVerb {
-		kindWithSource = kind
-	}
-
 	cmd := &cobra.Command{
 		Use:     v.name + usageSuffix(kind, allowed, required),
 		Aliases: v.aliases,
@@ -148,47 +149,64 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := in.checkRequired(s.requiredKeys(kind, required)); err != nil {
+			if err := s.checkVerbInput(v, in, required); err != nil {
 				return err
 			}
-
-			if !v.onManyResources {
-				if err := in.checkOneNamespace(); err != nil {
-					return err
-				}
-			}
-			if v.name == "create" {
-				s.warnIfTokenUnscoped(in)
-			}
-			// -o value, which CheckOutputFormat rejects, is allowed only to print a generated key or token.
-			printsCredential := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsGeneratedValue()
-			if err := s.CheckOutputFormat(kindWithSource); err != nil && !printsCredential {
-				return err
-			}
-
-			client, err := s.NewClient(cmd.Flags().Changed)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-
-			if s.safeDefaults {
-				if err := in.addSafeDefaults(); err != nil {
-					return err
-				}
-			}
-			if dryRun {
-				return s.dryRun(cmd.Context(), cmd, client, in)
-			}
-			if err := v.run(cmd.Context(), s, client, in); err != nil {
-				return err
-			}
-			return s.PrintClosingBlankLine()
+			return s.runVerb(cmd, v, in, dryRun)
 		},
 		ValidArgsFunction: s.completeArgs(kind, allowed),
 	}
 	s.addVerbFlags(cmd, kind, v, &dryRun)
 	return cmd
+}
+
+// checkVerbInput checks that the input and the output format suit a verb, which requires the given fields. For create,
+// it also warns of a token without a scope.
+func (s *commands) checkVerbInput(v verb, in *input, required []string) error {
+	if err := in.checkRequired(s.requiredKeys(in.kind, required)); err != nil {
+		return err
+	}
+	if !v.onManyResources {
+		if err := in.checkOneNamespace(); err != nil {
+			return err
+		}
+	}
+	if v.name == "create" {
+		s.warnIfTokenUnscoped(in)
+	}
+
+	var kindWithSource *resource.Kind // nil unless the command can print a resource's source code
+	if v.name == getVerb {
+		kindWithSource = in.kind
+	}
+	// -o value, which CheckOutputFormat rejects, is allowed only to print a generated key or token.
+	printsCredential := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsGeneratedValue()
+	if err := s.CheckOutputFormat(kindWithSource); err != nil && !printsCredential {
+		return err
+	}
+	return nil
+}
+
+// runVerb connects to the admin API and runs a verb. With dryRun, it only shows what the verb would change.
+func (s *commands) runVerb(cmd *cobra.Command, v verb, in *input, dryRun bool) error {
+	client, err := s.NewClient(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	if s.safeDefaults {
+		if err := in.addSafeDefaults(); err != nil {
+			return err
+		}
+	}
+	if dryRun {
+		return s.dryRun(cmd.Context(), cmd, client, in)
+	}
+	if err := v.run(cmd.Context(), s, client, in); err != nil {
+		return err
+	}
+	return s.PrintClosingBlankLine()
 }
 
 // addVerbFlags adds to the command of a verb the flags that the verb has for this kind. --dry-run sets dryRun.
@@ -276,21 +294,8 @@ func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client,
 	if kindIndex < 0 {
 		return err
 	}
-	kind := resource.AllKinds[kindIndex]
 
-	var names []string
-	// Errors are ignored: a resource that cannot be read is left out.
-	collectIfLinked := func(data json.RawMessage) error {
-		pointsToKey := func(r resource.Reference) bool { return r.Target == key }
-		obj, err := resource.Decode(kind, data, resource.Lenient)
-		if err == nil && slices.ContainsFunc(obj.References(), pointsToKey) {
-			names = append(names, display.SafeLine(obj.Key().Name))
-		}
-		return nil
-	}
-	namespace := cmp.Or(key.Namespace, key.Name) // the key of a namespace has only a Name
-	_ = plan.EachResource(ctx, client.WithoutTracing(), kind, namespace, collectIfLinked)
-
+	names := referrerNames(ctx, client, resource.AllKinds[kindIndex], key)
 	if len(names) == 0 {
 		return err
 	}
@@ -298,4 +303,21 @@ func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client,
 		names = append(names[:maxLinkedNames], fmt.Sprintf("and %d more", len(names)-maxLinkedNames))
 	}
 	return fmt.Errorf("%w: %s", err, strings.Join(names, ", "))
+}
+
+// referrerNames returns the printable names of the resources of a kind that refer to key. Resources that cannot be read
+// are left out.
+func referrerNames(ctx context.Context, client *adminclient.Client, kind *resource.Kind, key resource.Key) []string {
+	pointsToKey := func(r resource.Reference) bool { return r.Target == key }
+	namespace := cmp.Or(key.Namespace, key.Name) // the key of a namespace has only a Name
+
+	var names []string
+	_ = plan.EachResource(ctx, client.WithoutTracing(), kind, namespace, func(data json.RawMessage) error {
+		obj, err := resource.Decode(kind, data, resource.Lenient)
+		if err == nil && slices.ContainsFunc(obj.References(), pointsToKey) {
+			names = append(names, display.SafeLine(obj.Key().Name))
+		}
+		return nil
+	})
+	return names
 }

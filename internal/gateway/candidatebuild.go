@@ -54,11 +54,8 @@ func (b *builder) readCandidates(r *state.Reader) error {
 	}
 
 	for _, entry := range stored {
-		var cand *storedCandidate
-		sameID := func(known *storedCandidate) bool { return known.record.ID == entry.ID }
-		if i := slices.IndexFunc(previous, sameID); i >= 0 {
-			cand = previous[i]
-		} else if cand, err = newStoredCandidate(entry.Record); err != nil {
+		cand, err := reuseOrNewCandidate(previous, entry.Record)
+		if err != nil {
 			logger.Error("ignoring the candidate: it cannot be read", zap.Error(err))
 			continue
 		}
@@ -79,6 +76,15 @@ func (b *builder) readCandidates(r *state.Reader) error {
 	return nil
 }
 
+// reuseOrNewCandidate returns the candidate in known that has the record's ID, or else a new one.
+func reuseOrNewCandidate(known []*storedCandidate, record *candidate.Record) (*storedCandidate, error) {
+	for _, cand := range known {
+		if cand.record.ID == record.ID {
+			return cand, nil
+		}
+	}
+	return newStoredCandidate(record)
+}
 func newStoredCandidate(record *candidate.Record) (cand *storedCandidate, err error) {
 	cand = &storedCandidate{tally: candidate.NewTally()}
 	if cand.ops, err = change.CandidateOps(record); err == nil {
@@ -131,26 +137,42 @@ const replayGrace = 2 * time.Minute
 // are still open stop seeing that candidate's resources.
 func (b *builder) compileCandidates(next *Table) *tableCandidates {
 	result := &tableCandidates{running: map[string]*Candidate{}}
-	rewindUntil := time.Time{}
 	for _, stored := range b.candidates.all {
 		cand := b.compileCandidate(stored, next, result.running)
 		result.all = append(result.all, cand)
 		if cand.GetsRequests() {
 			result.running[stored.record.Namespace] = cand
 		}
+	}
+
+	b.updateRewindDeadline()
+	b.endStoppedOverlays()
+	b.announceCanaries(result.running)
+	if len(result.all) == 0 {
+		return nil
+	}
+	return result
+}
+
+// updateRewindDeadline makes the store keep previous values for as long as the replays of a rehearsal can run, because
+// they read the store as it was at the time of their request.
+func (b *builder) updateRewindDeadline() {
+	var latest time.Time
+	for _, stored := range b.candidates.all {
 		until := stored.record.Ends.Add(replayGrace)
-		if stored.record.Mode == candidate.Rehearsal && until.After(rewindUntil) {
-			rewindUntil = until
+		if stored.record.Mode == candidate.Rehearsal && until.After(latest) {
+			latest = until
 		}
 	}
 
-	// Replays read the store as it was at the time of their request, so it must keep previous values while they can
-	// run.
-	if !rewindUntil.Equal(b.candidates.rewindUntil) {
-		b.candidates.rewindUntil = rewindUntil
-		b.db.AllowRewindUntil(rewindUntil)
+	if !latest.Equal(b.candidates.rewindUntil) {
+		b.candidates.rewindUntil = latest
+		b.db.AllowRewindUntil(latest)
 	}
+}
 
+// endStoppedOverlays ends the overlay of each candidate of b.table that is gone, was aborted or has a problem.
+func (b *builder) endStoppedOverlays() {
 	for _, old := range b.table.Candidates() {
 		stillRuns := slices.ContainsFunc(b.candidates.all, func(c *storedCandidate) bool {
 			return c.overlay == old.Overlay && c.record.Aborted == "" && c.problem == nil
@@ -159,12 +181,6 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 			old.Overlay.End()
 		}
 	}
-
-	b.announceCanaries(result.running)
-	if len(result.all) == 0 {
-		return nil
-	}
-	return result
 }
 
 // compileCandidate compiles one candidate on top of the table next. running holds the older candidates that get
@@ -269,37 +285,22 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 }
 
 // applyCandidate applies the operations of a candidate to b, a temporary builder that shares its resources with the
-// live one. If the candidate changes a secret that a service uses as its credential, it also marks that service as
-// changed, so that it is compiled again. Health checks belong to no request, so they could not otherwise get the
-// candidate's secret.
+// live one.
 func (b *builder) applyCandidate(c *storedCandidate) error {
-	copyOnWrite := func(name string) {
-		if !b.dirtyNamespaces[name] && b.namespaces[name] != nil {
-			b.namespaces[name] = b.namespaces[name].clone()
-		}
-	}
-
-	for name, objs := range b.namespaces {
-		if !c.overlay.ChangesAny(name, "secret") {
-			continue
-		}
-		for _, s := range objs.services {
-			if slices.ContainsFunc(upstream.CredentialKeys(s), c.overlay.HasChangeOf) {
-				copyOnWrite(name)
-				b.editObjects(name).services[s.Name] = new(*s) // a new pointer makes the service count as changed
-			}
-		}
-	}
+	b.touchServicesWithChangedCredentials(c.overlay)
 
 	for _, op := range c.ops {
 		// An operation with Only set is just a precondition, and changes nothing.
 		if op.Only || !IsRoutedKind(op.Key.Kind) {
 			continue
 		}
-		if op.Key.Kind == "namespace" {
-			copyOnWrite(op.Key.Name)
-		} else if op.Key.Kind != "domain" { // domains are not kept by namespace
-			copyOnWrite(op.Key.Namespace)
+
+		switch op.Key.Kind {
+		case "namespace":
+			b.unshareNamespace(op.Key.Name)
+		case "domain": // domains are not kept by namespace
+		default:
+			b.unshareNamespace(op.Key.Namespace)
 		}
 
 		if op.Delete {
@@ -309,6 +310,30 @@ func (b *builder) applyCandidate(c *storedCandidate) error {
 		}
 	}
 	return nil
+}
+
+// touchServicesWithChangedCredentials marks a service as changed if o changes a secret that it uses as its credential,
+// so that it is compiled again. Health checks belong to no request, so they could not otherwise get the candidate's
+// secret.
+func (b *builder) touchServicesWithChangedCredentials(o *overlay.Overlay) {
+	for name, objs := range b.namespaces {
+		if !o.ChangesAny(name, "secret") {
+			continue
+		}
+		for _, s := range objs.services {
+			if slices.ContainsFunc(upstream.CredentialKeys(s), o.HasChangeOf) {
+				b.unshareNamespace(name)
+				b.editObjects(name).services[s.Name] = new(*s) // a new pointer makes the service count as changed
+			}
+		}
+	}
+}
+
+// unshareNamespace gives a temporary builder its own copy of a namespace's resources, before its first edit there.
+func (b *builder) unshareNamespace(name string) {
+	if !b.dirtyNamespaces[name] && b.namespaces[name] != nil {
+		b.namespaces[name] = b.namespaces[name].clone()
+	}
 }
 
 // clone returns a copy in which resources can be replaced.

@@ -71,35 +71,37 @@ func (d *deployment) addReasonsForChangedResponses(report *candidate.Report) {
 
 		// Route serves these requests now, and NewRoute would after the change. Either may be empty.
 		route := routeKey(f.Namespace, cmp.Or(f.Route, f.NewRoute))
-		action := effectOn(d.plan, route).Action
+		deleted := effectOn(d.plan, route).Action == adminapi.Deleted
 		renamed := effectOn(d.plan, routeKey(f.Namespace, f.NewRoute)).Action == adminapi.Created
-		if action == adminapi.Deleted && !renamed {
-			d.addUntested(route, action)
-			continue
-		}
-
-		if f.Impact != candidate.ImpactResponse {
-			continue
-		}
-
-		namespace := resource.Key{Kind: "namespace", Name: cmp.Or(f.Namespace, d.namespace())}
-		onlyNamespaceChanged := action != adminapi.Changed && effectOn(d.plan, namespace).Action == adminapi.Changed
-		for _, effect := range clientEffectsOf(f.Difference) {
-			blamed := route
-			// A header that the namespace adds appears on whichever routes happen to get requests. If the reason named
-			// the route, accepting it would not help, because the next rehearsal would stop for other routes.
-			if route.Name == "" || (onlyNamespaceChanged && strings.HasPrefix(effect, headerEffectPrefix)) {
-				blamed = namespace
-			}
-			d.addResponseReason(route, blamed, effect, "responses change: "+f.Text)
+		switch {
+		case deleted && !renamed:
+			d.addUntested(route, adminapi.Deleted)
+		case f.Impact == candidate.ImpactResponse:
+			d.addReasonsForEffects(route, clientEffectsOf(f.Difference), "responses change: "+f.Text)
 		}
 	}
 
 	if unlistedCount > 0 {
-		d.addStopReason(
-			"response:unlisted",
-			fmt.Sprintf("%d responses change in more ways than a report lists", unlistedCount),
-		)
+		text := fmt.Sprintf("%d responses change in more ways than a report lists", unlistedCount)
+		d.addStopReason("response:unlisted", text)
+	}
+}
+
+// addReasonsForEffects adds a reason to stop, with the given text, for each effect on the clients of a route. The
+// route's name is empty for requests that match no route.
+func (d *deployment) addReasonsForEffects(route resource.Key, effects []string, text string) {
+	namespace := resource.Key{Kind: "namespace", Name: cmp.Or(route.Namespace, d.namespace())}
+	routeChanged := effectOn(d.plan, route).Action == adminapi.Changed
+	onlyNamespaceChanged := !routeChanged && effectOn(d.plan, namespace).Action == adminapi.Changed
+
+	for _, effect := range effects {
+		blamed := route
+		// A header that the namespace adds appears on whichever routes happen to get requests. If the reason named the
+		// route, accepting it would not help, because the next rehearsal would stop for other routes.
+		if route.Name == "" || (onlyNamespaceChanged && strings.HasPrefix(effect, headerEffectPrefix)) {
+			blamed = namespace
+		}
+		d.addResponseReason(route, blamed, effect, text)
 	}
 }
 
@@ -133,36 +135,39 @@ func keyOfChange(c candidate.Change) resource.Key {
 func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
 	for i, c := range report.Changes {
 		key := keyOfChange(c)
-		// Coverage lists changes by their index. reached: a request of the rehearsal has exercised the change.
-		reached := slices.Contains(report.Coverage.Reached, i)
-		// inUse: the resource was in use before. Missing lists the nodes that have not reported, which may have used
-		// anything.
-		inUse := slices.Contains(report.Coverage.InUse, i) || (len(report.Missing) > 0 && c.Action == adminapi.Deleted)
-		// A deleted route that gets requests is in use. It counts as tested only if the rehearsal could compare the
-		// responses to one, which may show that the route was renamed.
-		if c.Kind == "route" && c.Action == adminapi.Deleted {
-			inUse = inUse || reached
-			reached = !slices.ContainsFunc(
-				report.Untested,
-				func(u candidate.Change) bool { return keyOfChange(u) == key },
-			)
-		}
+		tested, inUse := coverageOf(report, i)
 
 		// These are the paths, methods and hosts that a route loses, and that no other route takes over.
 		droppedText := strings.Join(droppedMatches(d.plan, key), ", ")
 		switch {
 		case inUse && droppedText != "":
-			d.addStopReason(
-				"untested:"+d.nameForAccept(key),
-				key.String()+" is in use, and would no longer serve "+droppedText,
-			)
-		case reached: // the rehearsal has tested the change
+			text := key.String() + " is in use, and would no longer serve " + droppedText
+			d.addStopReason("untested:"+d.nameForAccept(key), text)
+		case tested: // no reason to stop
 		case slices.Contains(report.Coverage.Shadowing, i): // it can take requests from a rarely used route
 			d.stopReasons = append(d.stopReasons, d.shadowingReason(key))
 		case inUse && !onlyAdds(effectOn(d.plan, key)):
 			d.addUntested(key, c.Action)
 		}
 	}
+}
+
+// coverageOf reports whether the rehearsal has tested report.Changes[i], and whether its resource is in use.
+func coverageOf(report *candidate.Report, i int) (tested, inUse bool) {
+	c := report.Changes[i]
+	isDeletion := c.Action == adminapi.Deleted
+	reached := slices.Contains(report.Coverage.Reached, i)
+	// Missing lists the nodes that have not reported, which may have used anything.
+	inUse = slices.Contains(report.Coverage.InUse, i) || (len(report.Missing) > 0 && isDeletion)
+	if c.Kind != "route" || !isDeletion {
+		return reached, inUse
+	}
+
+	// A deleted route that gets requests is in use. It counts as tested only if the rehearsal could compare the
+	// responses to one, which may show that the route was renamed.
+	key := keyOfChange(c)
+	untested := slices.ContainsFunc(report.Untested, func(u candidate.Change) bool { return keyOfChange(u) == key })
+	return !untested, inUse || reached
 }
 
 // shadowingReason is the reason to stop for a change that takes over the requests of a route whose traffic is too low
@@ -191,14 +196,16 @@ func (d *deployment) untestedReason(key resource.Key, action string) stopReason 
 		text:        key.String() + " is in use, but too few requests have tested the change",
 		acceptValue: "untested:" + d.nameForAccept(key),
 	}
+	if key.Kind != "route" {
+		return reason
+	}
+
 	// For a route, both "untested:" and "quiet:" accept the reason. "quiet:" is the printed value if all nodes run a
-	// release after 0.7.0, which has the revised rules for judging a deployment.
-	switch {
-	case key.Kind != "route":
-	case d.usesRevisedRules():
+	// release after 0.7.0, which has the revised rules for evaluating a deployment.
+	if d.usesRevisedRules() {
 		reason.alternatives = []string{reason.acceptValue}
 		reason.acceptValue = d.quietAcceptValue(key)
-	default:
+	} else {
 		reason.alternatives = []string{d.quietAcceptValue(key)}
 	}
 	return reason
