@@ -184,7 +184,8 @@ func (b *builder) endStoppedOverlays() {
 }
 
 // compileCandidate compiles one candidate on top of the table next. running holds the older candidates that get
-// requests, by namespace. The result has no table if the candidate has ended or has a problem.
+// requests, by namespace. The result has no table if the candidate has ended or has a problem. A new problem is logged,
+// and kept in stored.problem.
 func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running map[string]*Candidate) *Candidate {
 	cand := &Candidate{
 		Record:     stored.record,

@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// judgedByCanary are the differences that a rehearsal (a replay of live requests against a change) does not count as
+// leftToCanary are the differences that a rehearsal (a replay of live requests against a change) does not count as
 // effects on clients, because they matter only if requests are rejected or fail. A rehearsal reports a rejection as a
 // new status, and only a canary, which serves the change to a share of the real requests, can show failures.
 var judgedByCanary = []string{
@@ -247,7 +247,7 @@ func keepsAllItems(f resource.Difference) bool {
 		!slices.ContainsFunc(before, func(item string) bool { return !slices.Contains(after, item) })
 }
 
-// affectsNothing reports whether a complete rehearsal has shown that a canary would have no requests to judge.
+// affectsNothing reports whether a complete rehearsal has shown that a canary would have no requests to evaluate.
 // r.Touched does not show that, because it includes the requests that were replayed only as a precaution.
 func affectsNothing(r *candidate.Report) bool {
 	complete := len(r.Missing) == 0 && !r.Restarted && r.Skipped == 0 && len(r.Undecided) == 0
