@@ -14,9 +14,13 @@ import (
 func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, lint.Findings, error) {
 	isPackaged := func(listed Listed) bool { return listed.project() == resource.PackagedProject }
 	packagedIndex := slices.IndexFunc(files.Listed, isPackaged)
+	if packagedIndex < 0 {
+		return files, nil, nil
+	}
 	// As installed, the project has exactly one resource.
-	if packagedIndex < 0 || slices.ContainsFunc(files.Listed[packagedIndex+1:], isPackaged) ||
-		!resource.IsAsInstalled(files.Listed[packagedIndex].Object) {
+	packaged := files.Listed[packagedIndex]
+	hasMore := slices.ContainsFunc(files.Listed[packagedIndex+1:], isPackaged)
+	if hasMore || !resource.IsAsInstalled(packaged.Object) {
 		return files, nil, nil
 	}
 	if misplaced, err := wasSetUpWithoutDefaults(db, node); err != nil || !misplaced {
@@ -25,7 +29,7 @@ func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, li
 
 	skipped := lint.FileEditSkipped.New(
 		"skipping the package's defaults, because this gateway was set up without them: delete %s",
-		files.Listed[packagedIndex].File,
+		packaged.File,
 	)
 	files.Listed = slices.DeleteFunc(slices.Clone(files.Listed), isPackaged)
 	files.Projects = slices.DeleteFunc(slices.Clone(files.Projects), func(project string) bool {

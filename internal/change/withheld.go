@@ -54,43 +54,50 @@ func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 		if err != nil || c.Mode != candidate.Canary {
 			continue
 		}
-
-		withheldListings, err := readWithheld(a.db)
-		if err != nil {
+		if err := a.withholdUnrecorded(ctx, c, ops); err != nil {
 			return err
-		}
-
-		l := &loader{attempt: a} // only collects the operations
-		for _, op := range ops {
-			list := withheldListings[withheldKey(op.Key)]
-			recorded := list != nil &&
-				slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Canary == c.ID })
-			if recorded || op.Only || op.Delete { // with Only, the operation is just a precondition
-				continue
-			}
-
-			// Skip a resource that has changed since the canary began. A command may have applied this very change.
-			changedSince := a.db.CheckOps([]state.Op{state.Require(op.Key, op.If)}) != nil
-			if changedSince {
-				continue
-			}
-
-			change, err := a.writer.ChangeToRestore(state.Record{Key: op.Key, Data: op.Data}, op.If)
-			if err != nil { // for example, this node cannot decrypt its secrets
-				continue
-			}
-			if err := l.setWithheld(ctx, change, c.Record); err != nil {
-				return err
-			}
-		}
-
-		if len(l.recordOps) > 0 {
-			if _, err := a.writer.applyWithRecords(ctx, nil, l.recordOps); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
+}
+
+// withholdUnrecorded stores as withheld those puts among ops, the operations of the canary c, that are not recorded
+// yet.
+func (a *attempt) withholdUnrecorded(ctx context.Context, c *Candidate, ops []state.Op) error {
+	withheldListings, err := readWithheld(a.db)
+	if err != nil {
+		return err
+	}
+	isOfCanary := func(e edition) bool { return e.Canary == c.ID }
+
+	l := &loader{attempt: a} // only collects the operations
+	for _, op := range ops {
+		list := withheldListings[withheldKey(op.Key)]
+		recorded := list != nil && slices.ContainsFunc(list.Editions, isOfCanary)
+		if recorded || op.Only || op.Delete { // with Only, the operation is just a precondition
+			continue
+		}
+
+		// Skip a resource that has changed since the canary began. A command may have applied this very change.
+		changedSince := a.db.CheckOps([]state.Op{state.Require(op.Key, op.If)}) != nil
+		if changedSince {
+			continue
+		}
+
+		change, err := a.writer.ChangeToRestore(state.Record{Key: op.Key, Data: op.Data}, op.If)
+		if err != nil { // for example, this node cannot decrypt its secrets
+			continue
+		}
+		if err := l.setWithheld(ctx, change, c.Record); err != nil {
+			return err
+		}
+	}
+
+	if len(l.recordOps) == 0 {
+		return nil
+	}
+	_, err = a.writer.applyWithRecords(ctx, nil, l.recordOps)
+	return err
 }
 
 // setWithheld adds an operation to l.recordOps that marks a change as withheld from resource files, because it belongs
@@ -103,13 +110,8 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 		return err
 	}
 
-	var publicDigest, secretDigest string
-	if change.Object != nil {
-		publicDigest, secretDigest, err = editionDigests(change.Object)
-	} else {
-		publicDigest, err = l.removalDigest(change.Key)
-	}
-	if err != nil || publicDigest == "" { // it is empty for a deletion that files cannot make
+	publicDigest, secretDigest, err := l.digestsOfChange(change)
+	if err != nil || publicDigest == "" {
 		return err
 	}
 
@@ -121,8 +123,10 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 		if e.Secrets, err = l.sealDigest(ctx, key, secretDigest); err != nil {
 			return err
 		}
-		// Drop the oldest editions to make room.
-		list.Editions = append(list.Editions[max(len(list.Editions)+1-maxWithheld, 0):], e)
+		list.Editions = append(list.Editions, e)
+		if excess := len(list.Editions) - maxWithheld; excess > 0 {
+			list.Editions = list.Editions[excess:] // drops the oldest
+		}
 	}
 
 	if len(list.Editions) > 0 {
@@ -132,6 +136,16 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 		l.recordOps = append(l.recordOps, state.Delete(key, state.IfVersion(stored.Version)))
 	}
 	return nil
+}
+
+// digestsOfChange returns the digests that identify the edition that a change stores, or its deletion. public is empty
+// for a deletion that files cannot make.
+func (l *loader) digestsOfChange(change Change) (public, secret string, err error) {
+	if change.Object != nil {
+		return editionDigests(change.Object)
+	}
+	public, err = l.removalDigest(change.Key)
+	return public, "", err
 }
 
 // removalDigest returns the text that stands in [edition.Digest] for deleting the stored version of a resource. It is
@@ -196,9 +210,39 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		return err
 	}
 
-	// Both maps are keyed by the ID of the canary.
-	asInCanary := map[string][]*resourceDecision{} // items that have the canary's edition
-	edited := map[string][]*resourceDecision{}     // items of the canary that have a new edition
+	asInCanary, edited, err := l.groupByCanary(ctx, withheldListings)
+	if err != nil {
+		return err
+	}
+
+	var withheld []*resourceDecision
+	for _, id := range slices.Sorted(maps.Keys(asInCanary)) {
+		withheld = append(withheld, asInCanary[id]...)
+		withheld = append(withheld, edited[id]...)
+	}
+	withheld = l.withholdWithReferrers(withheld)
+	for _, it := range withheld {
+		it.hasWithheldResource = true // a field of the status that the item shares with its project
+	}
+	if len(withheld) > 0 {
+		l.applyWarnings = append(l.applyWarnings, lint.FileEditSkipped.New(
+			"skipping %s: the change is that of a canary that is running or was aborted; "+
+				"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(withheld), withheld[0].File,
+		))
+	}
+
+	// A canary counts as corrected if the files have new edits of its resources, and none as the canary had it.
+	isFixed := func(id string) bool { return asInCanary[id] == nil && edited[id] != nil }
+	return l.markWithheldRemovals(withheldListings, isFixed)
+}
+
+// groupByCanary returns, by the ID of a canary, the items that have that canary's edition, and the items that it
+// changed and that have a new edition. It also releases the editions that a command has applied since.
+func (l *loader) groupByCanary(
+	ctx context.Context, withheldListings map[resource.Key]*listing,
+) (asInCanary, edited map[string][]*resourceDecision, _ error) {
+	asInCanary = map[string][]*resourceDecision{}
+	edited = map[string][]*resourceDecision{}
 	for i := range l.decisions {
 		item := &l.decisions[i]
 		key := withheldKey(item.Object.Key())
@@ -210,8 +254,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		editionIndex, found := l.findEdition(key, list, item.digest, item.secretDigest)
 		switch {
 		case found && item.matchesStored:
-			// A command has applied the canary's edition since, so it is no longer withheld.
-			err = l.setWithheld(ctx, Change{Object: item.Object}, nil) // nil removes the mark
+			const noCanary = 0
 		case found:
 			canaryID := list.Editions[editionIndex].Canary
 			asInCanary[canaryID] = append(asInCanary[canaryID], item)
@@ -220,31 +263,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 				edited[e.Canary] = append(edited[e.Canary], item)
 			}
 		}
-		if err != nil {
-			return err
-		}
 	}
-
-	var withheld []*resourceDecision
-	for _, id := range slices.Sorted(maps.Keys(asInCanary)) {
-		withheld = append(withheld, asInCanary[id]...)
-		withheld = append(withheld, edited[id]...)
-	}
-	withheld = l.withholdWithReferrers(withheld)
-
-	if len(withheld) > 0 {
-		for _, it := range withheld {
-			it.hasWithheldResource = true // a field of the status that the item shares with its project
-		}
-		l.applyWarnings = append(l.applyWarnings, lint.FileEditSkipped.New(
-			"skipping %s: the change is that of a canary that is running or was aborted; "+
-				"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(withheld), withheld[0].File,
-		))
-	}
-
-	// A canary counts as corrected if the files have new edits of its resources, and none as the canary had it.
-	isFixed := func(id string) bool { return asInCanary[id] == nil && edited[id] != nil }
-	return l.markWithheldRemovals(withheldListings, isFixed)
+	return asInCanary, edited, nil
 }
 
 // isNewEdition reports whether no file has had the edition with these digests before.

@@ -62,20 +62,26 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 		return err
 	}
 
-	// A value or hash that the user has supplied is stored like any other resource.
-	if !in.needsGeneratedValue() {
-		if err := in.replaceValueWithHash(in.stringValue("value")); err != nil {
-			return err
-		}
-		return runCreate(ctx, s, client, in)
+	if in.needsGeneratedValue() {
+		return s.createWithGeneratedValue(ctx, client, in)
 	}
 
+	// A value or hash that the user has supplied is stored like any other resource.
+	if err := in.replaceValueWithHash(in.stringValue("value")); err != nil {
+		return err
+	}
+	return runCreate(ctx, s, client, in)
+}
+
+// createWithGeneratedValue generates the value of a new key or token, stores its hash, and prints it. If the value
+// cannot be printed, the resource is deleted again.
+func (s *commands) createWithGeneratedValue(ctx context.Context, client *adminclient.Client, in *input) error {
 	credential := resource.GenerateKeyText(in.stringValue("name"))
 	if err := in.replaceValueWithHash(credential); err != nil {
 		return err
 	}
-	written, err := client.Put(ctx, in.key(), in.body(), adminclient.Condition{MustBeAbsent: true})
 
+	written, err := client.Put(ctx, in.key(), in.body(), adminclient.Condition{MustBeAbsent: true})
 	if s.reportIfAlreadyExists(in, err) { // only with --if-absent
 		if s.Flags.Output == session.FormatValue { // a script would go on with an empty credential
 			return errors.New("-o value has nothing to print, because the value of an existing one is not stored")
@@ -92,33 +98,39 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 // printing fails, it deletes the key or token.
 func (s *commands) printCredentialOrDelete(
 	ctx context.Context, client *adminclient.Client, in *input, credential string, written *adminclient.Written,
-) (err error) {
+) error {
 	// A closed pipe must be a write error, and not end the process, so that the deletion below can run.
 	sigpipe := make(chan os.Signal, 1)
 	signal.Notify(sigpipe, syscall.SIGPIPE)
 	defer signal.Stop(sigpipe)
 
 	s.Warn(written.Warnings...)
+	err := s.printCredential(in, credential)
+	if err == nil {
+		return nil
+	}
+
+	// The value was never shown, so the credential is useless.
+	if deleteErr := client.Delete(ctx, in.key(), adminclient.Condition{}); deleteErr != nil {
+		return fmt.Errorf("%w; the value is lost, and deleting %s failed: %w", err, in.key(), deleteErr)
+	}
+	return fmt.Errorf("%w; %s was deleted, because its value could not be shown", err, in.key())
+}
+
+// printCredential prints a new key or token in the selected output format. It replaces the hash in the input with
+// credential.
+func (s *commands) printCredential(in *input, credential string) error {
 	fmt.Fprintln(s.Stderr, "keep the value: it is not stored, and cannot be shown again")
 	delete(in.fieldValues, "hash")
 	in.fieldValues["value"] = display.JSONString(credential)
 
 	if s.Flags.Output == session.FormatValue {
-		_, err = fmt.Fprintln(s.Stdout, credential)
-	} else {
-		// If the user gave no namespace, the output names the default one.
-		fallbacks := map[string]string{"namespace": string(display.JSONString(in.key().Namespace))}
-		err = s.Print(in.kind, in.objectWithFallbacks(fallbacks))
+		_, err := fmt.Fprintln(s.Stdout, credential)
+		return err
 	}
-	if err == nil {
-		return nil
-	}
-
-	// Nobody has seen the value, so the credential is useless.
-	if deleteErr := client.Delete(ctx, in.key(), adminclient.Condition{}); deleteErr != nil {
-		return fmt.Errorf("%w; the value is lost, and deleting %s failed: %w", err, in.key(), deleteErr)
-	}
-	return fmt.Errorf("%w; %s was deleted, because its value could not be shown", err, in.key())
+	// If the user gave no namespace, the output names the default one.
+	fallbacks := map[string]string{"namespace": string(display.JSONString(in.key().Namespace))}
+	return s.Print(in.kind, in.objectWithFallbacks(fallbacks))
 }
 
 // replaceValueWithHash removes the field "value", and sets the field "hash" to the hash of text. It does nothing if

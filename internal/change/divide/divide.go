@@ -77,7 +77,7 @@ func (op Op) applyOrder() int {
 		return firstDeletions
 	}
 	if op.Put == nil {
-		// Kinds that nothing uses have the index -1, and so are deleted first.
+		// Kinds that nothing uses come first, with the index -1. The others follow in the order of referencedKinds.
 		return deletions + 1 + slices.Index(referencedKinds, op.Delete.Kind)
 	}
 
@@ -96,32 +96,11 @@ func (op Op) applyOrder() int {
 // Split divides operations into batches, and returns at least one. The puts must be in dependency order. Deletions, and
 // puts of kinds with a [resource.Stage], may be anywhere, because Split sorts them by [Op.applyOrder].
 func (l Limits) Split(ops []Op) ([]Batch, error) {
-	d := &divider{
-		limits:    l.orDefaults(),
-		ops:       ops,
-		sizes:     make([]int, len(ops)),
-		assigned:  make([]bool, len(ops)),
-		puts:      make(map[resource.Key]int, len(ops)),
-		deletions: map[resource.Key]int{},
+	d, err := newDivider(l.orDefaults(), ops)
+	if err != nil {
+		return nil, err
 	}
-	sortedIndexes := make([]int, len(ops))
-	applyOrders := make([]int, len(ops))
-	for i, op := range ops {
-		sortedIndexes[i] = i
-		applyOrders[i] = op.applyOrder()
-		if op.Put == nil {
-			d.deletions[op.Delete] = i
-			continue
-		}
-
-		data, err := resource.EncodeRequest(op.Put)
-		if err != nil {
-			return nil, err
-		}
-		d.sizes[i] = len(data) + len(op.Put.Metadata().Project)
-		d.puts[op.Put.Key()] = i
-	}
-	slices.SortStableFunc(sortedIndexes, func(a, b int) int { return applyOrders[a] - applyOrders[b] })
+	sortedIndexes := indexesInApplyOrder(ops)
 
 	d.startBatch()
 	for _, i := range sortedIndexes {
@@ -143,6 +122,18 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 		d.batches[0].DryRunIndexes = slices.Sorted(slices.Values(sortedIndexes))
 	}
 	return d.batches, nil
+}
+
+// indexesInApplyOrder returns the indexes of ops, stably sorted by [Op.applyOrder].
+func indexesInApplyOrder(ops []Op) []int {
+	indexes := make([]int, len(ops))
+	orders := make([]int, len(ops))
+	for i, op := range ops {
+		indexes[i] = i
+		orders[i] = op.applyOrder()
+	}
+	slices.SortStableFunc(indexes, func(a, b int) int { return orders[a] - orders[b] })
+	return indexes
 }
 
 // SplitObjects splits resources, which are in dependency order, within the limits of a server.
@@ -175,6 +166,32 @@ type divider struct {
 	// inLastBatch is the set of operations in the last batch and in its dry run, and lastBatchBytes is their size.
 	inLastBatch    map[int]bool
 	lastBatchBytes int
+}
+
+// newDivider returns a divider without batches. It fails if a put cannot be encoded to find its size.
+func newDivider(limits Limits, ops []Op) (*divider, error) {
+	d := &divider{
+		limits:    limits,
+		ops:       ops,
+		sizes:     make([]int, len(ops)),
+		assigned:  make([]bool, len(ops)),
+		puts:      make(map[resource.Key]int, len(ops)),
+		deletions: map[resource.Key]int{},
+	}
+	for i, op := range ops {
+		if op.Put == nil {
+			d.deletions[op.Delete] = i
+			continue
+		}
+
+		data, err := resource.EncodeRequest(op.Put)
+		if err != nil {
+			return nil, err
+		}
+		d.sizes[i] = len(data) + len(op.Put.Metadata().Project)
+		d.puts[op.Put.Key()] = i
+	}
+	return d, nil
 }
 
 func (d *divider) startBatch() {

@@ -44,14 +44,15 @@ func (c *Client) negotiateStrictQuery(ctx context.Context, query url.Values) (ur
 	}
 
 	strictParams := url.Values{"strict": {"true"}}
-	response, err := c.WithoutTracing().
-		Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strictParams})
-	switch {
-	case err != nil:
+	probe := Call{Method: http.MethodGet, Path: []string{"access"}, Query: strictParams}
+	response, err := c.WithoutTracing().Do(ctx, probe)
+	if err != nil {
 		return nil, err
-	case response.Header.Get("X-DGate-Strict") == "":
+	}
+	if response.Header.Get("X-DGate-Strict") == "" {
 		return nil, errors.New("the server does not support --strict; upgrade it, or omit the flag")
-	case query.Has("dryRun"):
+	}
+	if query.Has("dryRun") {
 		return query, nil
 	}
 
