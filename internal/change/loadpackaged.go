@@ -49,6 +49,7 @@ func wasSetUpWithoutDefaults(db *state.DB, node string) (isWithoutDefaults bool,
 		_, ok := serials[projectListingKey(project).Name]
 		return ok
 	}
+
 	err = db.View(func(r *state.Reader) error {
 		stored, _, err := r.Get(defaultNamespace)
 		owner := resource.ProjectOf(stored.Data)

@@ -44,8 +44,8 @@ func (s *commands) warnIfTokenUnscoped(in *input) {
 	s.Warn(lint.UnscopedToken.New("this token is for all namespaces, because -n does not limit it: write %s", fix))
 }
 
-// runCreateKey creates a key or a token and prints it. The server gets only a hash, so that nobody but the user ever
-// sees the credential. If a generated credential cannot be printed, it is deleted again.
+// runCreateKey creates a key or a token and prints it. The server gets only a hash, so that only the user ever sees the
+// credential.
 func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	if in.stringValue("name") == "" {
 		in.fieldValues["name"] = display.JSONString(strings.ToLower(rand.Text()[:12]))

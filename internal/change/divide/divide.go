@@ -273,6 +273,7 @@ func (d *divider) missingDependencies(i int) []int {
 		}
 	}
 
+	// found grows during the loop, so that dependencies are followed transitively.
 	for next := 0; next < len(found); next++ {
 		if op := d.ops[found[next]]; op.Put != nil {
 			include(d.puts, NeededKeys(op.Put))
