@@ -96,8 +96,10 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 
 	// This is a breadth-first search, so the first match is a shortest one.
 	seen := map[string]bool{}
-	for queue := []*state{start}; len(queue) > 0 && !budget.Exhausted(); queue = queue[1:] {
+	queue := []*state{start}
+	for len(queue) > 0 && !budget.Exhausted() {
 		current := queue[0]
+		queue = queue[1:]
 		if current != start && current.accepts(sets, budget) { // the empty string is never a result
 			return current.matchedText(), true
 		}
@@ -195,6 +197,7 @@ func (st *state) alphabet(sets []*Set) []rune {
 		return []rune("xabcdefghijklmnopqrstuvwyz0123456789-._")
 	}
 
+	// The runes of an instruction are the bounds of its ranges, so r+1 may be the first rune after one.
 	runes := []rune{'x'}
 	for i, s := range sets {
 		for _, pc := range st.threads[i] {

@@ -243,15 +243,7 @@ func (p *Pattern) Expr() string {
 	for i, param := range p.params {
 		switch {
 		case param.expr != nil:
-			// A parameter's expression may match only a part of the value, so pad it, and then drop its anchors and
-			// groups.
-			tree := padUnanchored(syntaxTreeOf(param.expr), syntax.OpBeginText)
-			tree = padUnanchored(tree, syntax.OpEndText)
-			makeEmbeddable(tree)
-			if p.endsSegment(i) {
-				excludeSlash(tree)
-			}
-			b.WriteString("(?:" + tree.String() + ")")
+			b.WriteString("(?:" + p.embeddedExpr(i) + ")")
 		case param.literalAfter == "", p.endsSegment(i) && strings.HasSuffix(b.String(), "/"):
 			// A plain parameter must not be empty if no literal text follows it, or if it is a whole segment.
 			b.WriteString(`[^/]+`)
@@ -267,27 +259,43 @@ func (p *Pattern) Expr() string {
 	return b.String()
 }
 
+// embeddedExpr returns the regular expression of the i-th parameter in the form that [Pattern.Expr] needs. The original
+// may match only a part of the value, so it is padded, and then loses its anchors and groups.
+func (p *Pattern) embeddedExpr(i int) string {
+	tree := syntaxTreeOf(p.params[i].expr)
+	tree = padUnanchored(tree, syntax.OpBeginText)
+	tree = padUnanchored(tree, syntax.OpEndText)
+	makeEmbeddable(tree)
+	if p.endsSegment(i) {
+		excludeSlash(tree)
+	}
+	return tree.String()
+}
+
 // padUnanchored adds ".*" at one end of each alternative that lacks the anchor for that end, which is OpBeginText or
 // OpEndText. For example, ^a|b$ matches "ax", so with OpEndText it becomes ^a.*|b$. It may modify tree.
 func padUnanchored(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
-	anything := &syntax.Regexp{Op: syntax.OpStar, Sub: []*syntax.Regexp{{Op: syntax.OpAnyChar}}}
-	padded := []*syntax.Regexp{anything, tree}
-	anchorIndex := 0
-	if anchor == syntax.OpEndText {
-		padded = []*syntax.Regexp{tree, anything}
-		anchorIndex = len(tree.Sub) - 1
-	}
-
+	atEnd := anchor == syntax.OpEndText
 	switch tree.Op {
-	case anchor: // it has the anchor already
+	case anchor:
+		return tree
 	case syntax.OpAlternate:
 		for i, sub := range tree.Sub {
 			tree.Sub[i] = padUnanchored(sub, anchor)
 		}
-	case syntax.OpConcat, syntax.OpCapture: // the anchor would be in the first or the last element
-		tree.Sub[anchorIndex] = padUnanchored(tree.Sub[anchorIndex], anchor)
-	default:
-		return &syntax.Regexp{Op: syntax.OpConcat, Sub: padded}
+		return tree
+	case syntax.OpConcat, syntax.OpCapture:
+		i := 0 // the element that would have the anchor
+		if atEnd {
+			i = len(tree.Sub) - 1
+		}
+		tree.Sub[i] = padUnanchored(tree.Sub[i], anchor)
+		return tree
 	}
-	return tree
+
+	anything := &syntax.Regexp{Op: syntax.OpStar, Sub: []*syntax.Regexp{{Op: syntax.OpAnyChar}}}
+	if atEnd {
+		return &syntax.Regexp{Op: syntax.OpConcat, Sub: []*syntax.Regexp{tree, anything}}
+	}
+	return &syntax.Regexp{Op: syntax.OpConcat, Sub: []*syntax.Regexp{anything, tree}}
 }

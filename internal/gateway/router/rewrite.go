@@ -26,30 +26,22 @@ func (m *Match) setStrippedRest(rest string) {
 // them. values are the parameters that pattern has matched in normalPath, the normalized form of the escaped m.Path.
 // The error is a 400 if a value could lead out of its place in the template.
 func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []string) error {
-	// escapedOffset converts a position in normalPath to the same position in m.Path. It finds the suffix of m.Path
-	// that decodes to as many bytes as the rest of normalPath.
-	escapedOffset := func(at int) int {
-		return len(m.Path) - len(urlpath.EscapedSuffix(m.Path, len(urlpath.DecodeNormal(normalPath[at:]))))
-	}
-
 	template := m.Route.rewriteTemplate
 	var b strings.Builder
 	b.Grow(len(m.Route.Resource.Rewrite) + len(m.Path))
-	for templateIndex, name := range template.Params {
-		b.WriteString(template.Literals[templateIndex])
+	for i, name := range template.Params {
+		literal := template.Literals[i]
+		b.WriteString(literal)
 
-		// Find the position of the parameter in the pattern.
-		paramIndex := 0
-		for pattern.Name(paramIndex) != name { // validation has checked that it exists
-			paramIndex++
-		}
+		param := paramIndex(pattern, name)
+		normalStart := pattern.Offset(values, param)
+		start := m.escapedOffset(normalPath, normalStart)
+		end := max(start, m.escapedOffset(normalPath, normalStart+len(values[param])))
+		value := m.Path[start:end]
 
-		normalStart := pattern.Offset(values, paramIndex)
-		start := escapedOffset(normalStart)
-		value := m.Path[start:max(start, escapedOffset(normalStart+len(values[paramIndex])))]
 		// A wildcard after a slash in the template is treated as with stripPath, so that no slash is doubled.
-		if paramIndex == len(values)-1 && pattern.EndsWithWildcard() &&
-			strings.HasSuffix(template.Literals[templateIndex], "/") {
+		isWildcard := param == len(values)-1 && pattern.EndsWithWildcard()
+		if isWildcard && strings.HasSuffix(literal, "/") {
 			m.setStrippedRest(value)
 			if !strings.HasSuffix(m.Path[:start], "/") {
 				value = strings.TrimPrefix(value, "/")
@@ -70,4 +62,20 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []s
 		)
 	}
 	return nil
+}
+
+// paramIndex returns the position of the named parameter in pattern. Validation has checked that it exists.
+func paramIndex(pattern *pathtree.Pattern, name string) int {
+	i := 0
+	for pattern.Name(i) != name {
+		i++
+	}
+	return i
+}
+
+// escapedOffset converts a position in normalPath to the same position in m.Path. It finds the suffix of m.Path that
+// decodes to as many bytes as the rest of normalPath.
+func (m *Match) escapedOffset(normalPath string, at int) int {
+	decodedRest := urlpath.DecodeNormal(normalPath[at:])
+	return len(m.Path) - len(urlpath.EscapedSuffix(m.Path, len(decodedRest)))
 }

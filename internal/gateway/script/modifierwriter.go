@@ -71,14 +71,7 @@ func (sw *modifierWriter) hasBegun() bool { return sw.state == passing || sw.sta
 // serve calls next, and completes responseModifier once the body has ended. The error is that of next, or of the hook.
 // If the client has got only a part of the response, it aborts the connection.
 func (sw *modifierWriter) serve(next Next) error {
-	defer func() {
-		if sw.run != nil { // next has failed or panicked: there is no response to modify
-			sw.stopWatchingTimeout()
-			sw.run.Abandon()
-			sw.runner.releaseVMIfBusy()
-			sw.runner.endHook(nil)
-		}
-	}()
+	defer sw.abandonUnfinishedHook()
 
 	err := sw.callNext(next)
 	if err == nil && sw.state == postponed {
@@ -107,6 +100,18 @@ func (sw *modifierWriter) serve(next Next) error {
 		panic(http.ErrAbortHandler)
 	}
 	return sw.err
+}
+
+// abandonUnfinishedHook ends a run of responseModifier that has no response to modify, because next has failed or
+// panicked.
+func (sw *modifierWriter) abandonUnfinishedHook() {
+	if sw.run == nil {
+		return
+	}
+	sw.stopWatchingTimeout()
+	sw.run.Abandon()
+	sw.runner.releaseVMIfBusy()
+	sw.runner.endHook(nil)
 }
 
 // callNext calls next with a context that ends when the hook times out. The reverse proxy panics if it cannot read or
@@ -175,16 +180,7 @@ func (sw *modifierWriter) startHook(status int) {
 	runner := sw.runner
 	header := sw.w.Header()
 	sw.status = status
-	sw.res = &http.Response{
-		Status:        strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status)),
-		StatusCode:    status,
-		Proto:         runner.req.Proto,
-		ProtoMajor:    runner.req.ProtoMajor,
-		ProtoMinor:    runner.req.ProtoMinor,
-		Header:        header,
-		ContentLength: httpmsg.ContentLength(header),
-		Request:       sw.nextRequest,
-	}
+	sw.res = sw.newResponse(status, header)
 	sw.framing = framingOf(header)
 
 	if err := runner.borrowVM(); err != nil {
@@ -214,6 +210,21 @@ func (sw *modifierWriter) startHook(status int) {
 		sw.state = holding
 		sw.lateHeader = http.Header{}
 		sw.stopTimeout = context.AfterFunc(runner.vm.Context(), func() { sw.cancel(errTimeUp) })
+	}
+}
+
+// newResponse returns the response of next as the hook sees it, without a body.
+func (sw *modifierWriter) newResponse(status int, header http.Header) *http.Response {
+	req := sw.runner.req
+	return &http.Response{
+		Status:        strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status)),
+		StatusCode:    status,
+		Proto:         req.Proto,
+		ProtoMajor:    req.ProtoMajor,
+		ProtoMinor:    req.ProtoMinor,
+		Header:        header,
+		ContentLength: httpmsg.ContentLength(header),
+		Request:       sw.nextRequest,
 	}
 }
 
@@ -365,7 +376,9 @@ func (sw *modifierWriter) startPostponedHook() (err error) {
 func (sw *modifierWriter) hold(p []byte) {
 	limit := sw.runner.maxBody()
 	if sw.held == nil {
-		sw.held = make([]byte, 0, min(max(sw.res.ContentLength, int64(len(p))), limit, 1<<20))
+		const maxInitialSize = 1 << 20
+		expectedSize := max(sw.res.ContentLength, int64(len(p)))
+		sw.held = make([]byte, 0, min(expectedSize, limit, maxInitialSize))
 	}
 
 	sw.held = append(sw.held, p...)
