@@ -14,14 +14,22 @@ import (
 func (s *commands) projectCommand() *cobra.Command {
 	example := "  " + s.ProgramName + " project list"
 	projects := &cobra.Command{
-		Use: "project", Aliases: []string{"projects"}, Short: "List the projects that own resources",
-		GroupID: session.GroupFiles, RunE: session.ShowHelpOrRejectSubcommand, Example: example,
-		Long: "A project is declared by resource files, and exists as long as it has members.",
+		Use:     "project",
+		Aliases: []string{"projects"},
+		Short:   "List the projects that own resources",
+		Long:    "A project is declared by resource files, and exists as long as it has members.",
+		Example: example,
+		GroupID: session.GroupFiles,
+		RunE:    session.ShowHelpOrRejectSubcommand,
 	}
 
 	list := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the projects of all namespaces, or of the one in -n",
-		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, Example: example,
+		Use:               "list",
+		Aliases:           []string{"ls"},
+		Short:             "List the projects of all namespaces, or of the one in -n",
+		Example:           example,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			call := adminclient.Call{Method: http.MethodGet, Path: []string{"api", "v1", "project"}}
 			if s.Flags.Namespace != "" {

@@ -13,10 +13,13 @@ import (
 // scheduleCommand returns the commands for modules that run on a schedule.
 func (s *commands) scheduleCommand() *cobra.Command {
 	schedules := &cobra.Command{
-		Use: "schedule", Aliases: []string{"schedules"}, Short: "List and run scheduled jobs (cron)",
-		GroupID: session.GroupNode, RunE: session.ShowHelpOrRejectSubcommand,
-		Example: "  " + s.ProgramName + " schedule list",
+		Use:     "schedule",
+		Aliases: []string{"schedules"},
+		Short:   "List and run scheduled jobs (cron)",
 		Long:    "List scheduled modules, or run one now.",
+		Example: "  " + s.ProgramName + " schedule list",
+		GroupID: session.GroupNode,
+		RunE:    session.ShowHelpOrRejectSubcommand,
 	}
 
 	list := s.NewRequestCommand(

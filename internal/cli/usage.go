@@ -42,14 +42,14 @@ func (s *commands) usageCommand(consumer *resource.Kind) *cobra.Command {
 func (s *commands) printUsage(data json.RawMessage) error {
 	var rows []json.RawMessage
 	_ = json.Unmarshal(data, &rows) // PrintData reports invalid JSON
-	// A model's row is recognized by its first member.
-	firstModelRow := slices.IndexFunc(rows, func(row json.RawMessage) bool {
-		return bytes.HasPrefix(row, []byte(`{"model":`))
-	})
 	if s.Flags.Output != session.FormatTable || len(rows) == 0 {
 		return s.PrintData(data)
 	}
 
+	// A model's row is recognized by its first member.
+	firstModelRow := slices.IndexFunc(rows, func(row json.RawMessage) bool {
+		return bytes.HasPrefix(row, []byte(`{"model":`))
+	})
 	for i, row := range rows {
 		rows[i] = formatAmounts(row)
 	}

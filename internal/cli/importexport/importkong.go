@@ -77,23 +77,33 @@ func expandDirectories(args []string) (names []string, _ error) {
 			continue
 		}
 
-		countBefore := len(names)
-		// The trailing separator makes WalkDir follow arg if it is a symbolic link.
-		err := filepath.WalkDir(arg+string(filepath.Separator), func(name string, entry fs.DirEntry, err error) error {
-			if err != nil {
-				return err
-			}
-			extension := strings.ToLower(filepath.Ext(name))
-			if !entry.IsDir() && slices.Contains([]string{".yaml", ".yml", ".json"}, extension) {
-				names = append(names, name)
-			}
-			return nil
-		})
-		if err != nil || len(names) == countBefore {
-			return nil, cmp.Or(err, fmt.Errorf("%s has no .yaml, .yml or .json files", arg))
+		found, err := configFilesBelow(arg)
+		if err != nil {
+			return nil, err
 		}
+		if len(found) == 0 {
+			return nil, fmt.Errorf("%s has no .yaml, .yml or .json files", arg)
+		}
+		names = append(names, found...)
 	}
 	return names, nil
+}
+
+// configFilesBelow returns the YAML and JSON files in a directory and its subdirectories.
+func configFilesBelow(dir string) ([]string, error) {
+	var names []string
+	// The trailing separator makes WalkDir follow dir if it is a symbolic link.
+	err := filepath.WalkDir(dir+string(filepath.Separator), func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		extension := strings.ToLower(filepath.Ext(name))
+		if !entry.IsDir() && slices.Contains([]string{".yaml", ".yml", ".json"}, extension) {
+			names = append(names, name)
+		}
+		return nil
+	})
+	return names, err
 }
 
 // importKong converts the files of a Kong configuration, and stores the result or writes it to --dir. source is the
@@ -145,7 +155,6 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 		return nil, errors.New(strings.Join(lines, "\n"))
 	}
 
-	const maxShown = 10
 	linesByGroup := map[string][]string{}
 	groupKey := func(f *kong.Finding) string { return f.File + ": " + f.String() }
 	for _, f := range result.Findings {
@@ -153,18 +162,27 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 	}
 
 	forFirstOfEachGroup(result.Findings, groupKey, func(f *kong.Finding, _ string) {
+		otherLines := linesByGroup[groupKey(f)][1:]
 		warning := f.Warning()
-		if otherLines := linesByGroup[groupKey(f)][1:]; len(otherLines) > 0 {
-			warning.Message += " (also at " + strings.Join(otherLines[:min(len(otherLines), maxShown)], ", ")
-			if len(otherLines) > maxShown {
-				warning.Message += fmt.Sprintf(" and %d more", len(otherLines)-maxShown)
-			}
-			warning.Message += ")"
-		}
-		warning.Message = display.SafeLine(warning.Message)
+		warning.Message = display.SafeLine(warning.Message + alsoAtSuffix(otherLines))
 		im.session.Warn(warning)
 	})
 	return result, nil
+}
+
+// alsoAtSuffix returns the end of a warning that also applies to the given lines, or "" if there are none.
+func alsoAtSuffix(lines []string) string {
+	const maxShown = 10
+	if len(lines) == 0 {
+		return ""
+	}
+
+	more := ""
+	if len(lines) > maxShown {
+		more = fmt.Sprintf(" and %d more", len(lines)-maxShown)
+		lines = lines[:maxShown]
+	}
+	return " (also at " + strings.Join(lines, ", ") + more + ")"
 }
 
 // storeKong converts Kong files, reconciles the result with what earlier imports have stored, and stores it. It stores

@@ -147,14 +147,7 @@ func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []strin
 	// Warn about files that a directory or pattern seems to include, but does not.
 	s.Warn(manifest.UnreadFileWarnings(names)...)
 	if err != nil {
-		// Local secrets must not reach a server by accident, so .env is only suggested.
-		_, statErr := os.Stat(".env")
-		hasUnusedEnvFile := statErr == nil && len(in.envfiles) == 0
-		_, lacksVariable := errors.AsType[*manifest.VariableError](err)
-		if hasUnusedEnvFile && lacksVariable {
-			return files, fmt.Errorf("%w\nto use the values in .env, add --envfile .env", err)
-		}
-		return files, err
+		return files, in.withEnvFileHint(err)
 	}
 
 	if len(files.UnmatchedPatterns) > 0 { // --prune would take this for files that list nothing
@@ -164,6 +157,18 @@ func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []strin
 		fmt.Fprintf(s.Stderr, "skipped: %s lists no resources\n", name)
 	}
 	return files, nil
+}
+
+// withEnvFileHint suggests --envfile if err is about a variable, and there is a .env file that has not been read. Local
+// secrets must not reach a server by accident, so the file is only suggested.
+func (in *Input) withEnvFileHint(err error) error {
+	_, statErr := os.Stat(".env")
+	hasUnusedEnvFile := statErr == nil && len(in.envfiles) == 0
+	_, lacksVariable := errors.AsType[*manifest.VariableError](err)
+	if hasUnusedEnvFile && lacksVariable {
+		return fmt.Errorf("%w\nto use the values in .env, add --envfile .env", err)
+	}
+	return err
 }
 
 // Plan has the server plan the changes that make its resources match the files, and prints the warnings. The operations
@@ -201,20 +206,29 @@ func (in *Input) Plan(
 		}
 	}
 
-	addPlaceInFile := files.Resources.Places().WithPlace
-	// This check runs on the client, because the server gets only the hashes of keys and tokens.
-	for _, r := range files.Resources {
-		s.WarnAt(lint.GuessableCredentialFindings(r.Object), addPlaceInFile)
-	}
-	s.WarnAt(files.Warnings, addPlaceInFile)
-	s.WarnAt(p.Effects.Warnings, addPlaceInFile)
-
-	if in.Adopt {
-		found, err := p.takeoverWarnings(ctx, client)
-		if err != nil {
-			return nil, err
-		}
-		s.WarnAt(found, addPlaceInFile)
+	if err := in.printPlanWarnings(ctx, s, client, p); err != nil {
+		return nil, err
 	}
 	return p, nil
+}
+
+// printPlanWarnings prints the warnings about the files and the effects of p, each with its place in the files.
+func (in *Input) printPlanWarnings(ctx context.Context, s *session.Session, client *adminclient.Client, p *Plan) error {
+	addPlaceInFile := p.Files.Resources.Places().WithPlace
+	// This check runs on the client, because the server gets only the hashes of keys and tokens.
+	for _, r := range p.Files.Resources {
+		s.WarnAt(lint.GuessableCredentialFindings(r.Object), addPlaceInFile)
+	}
+	s.WarnAt(p.Files.Warnings, addPlaceInFile)
+	s.WarnAt(p.Effects.Warnings, addPlaceInFile)
+	if !in.Adopt {
+		return nil
+	}
+
+	found, err := p.takeoverWarnings(ctx, client)
+	if err != nil {
+		return err
+	}
+	s.WarnAt(found, addPlaceInFile)
+	return nil
 }

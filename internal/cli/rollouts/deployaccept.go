@@ -123,31 +123,45 @@ func (d *deployment) nameForAccept(key resource.Key) string {
 // not from the rehearsal, which may have seen no such request this time.
 func (d *deployment) expectedResponses() (expected []string) {
 	for _, value := range d.acceptedValues {
-		// A value such as response:route/users:401 becomes the expectation route/<namespace>/users:401.
-		routeAndStatus, isResponse := strings.CutPrefix(value, "response:route/")
-		if !strings.Contains(routeAndStatus, "/") {
-			routeAndStatus = d.namespace() + "/" + routeAndStatus
-		}
-		text, _ := url.QueryUnescape("route/" + routeAndStatus) // empty, and so invalid, after an error
-		expectation, isValid := candidate.ParseExpectation(text)
-
-		// A server of release 0.7.0, which lacks the revised rules, does not judge redirects, and refuses to expect
-		// one.
-		isRedirect := strings.HasPrefix(expectation.Status, "3")
-		if isResponse && isValid && (!isRedirect || d.usesRevisedRules()) {
+		if text, ok := d.expectationOf(value); ok {
 			expected = append(expected, text)
 		}
 	}
+	return append(expected, d.expectedFromDeletions()...)
+}
 
-	// An accepted deletion makes a route reject its requests, and a key get 401.
+// expectationOf converts a value such as response:route/users:401 to the expectation route/<namespace>/users:401. It
+// reports false for other values, and for a response that the server cannot expect.
+func (d *deployment) expectationOf(value string) (string, bool) {
+	routeAndStatus, isResponse := strings.CutPrefix(value, "response:route/")
+	if !isResponse {
+		return "", false
+	}
+	if !strings.Contains(routeAndStatus, "/") {
+		routeAndStatus = d.namespace() + "/" + routeAndStatus
+	}
+	text, _ := url.QueryUnescape("route/" + routeAndStatus) // empty, and so invalid, after an error
+	expectation, isValid := candidate.ParseExpectation(text)
+
+	// A server of release 0.7.0, which lacks the revised rules, does not check redirects, and refuses to expect one.
+	isRedirect := strings.HasPrefix(expectation.Status, "3")
+	return text, isValid && (!isRedirect || d.usesRevisedRules())
+}
+
+// expectedFromDeletions returns the expectations for accepted deletions: a deleted route rejects its requests, and a
+// deleted key gets 401.
+func (d *deployment) expectedFromDeletions() (expected []string) {
 	for _, e := range d.plan.Effects.PerOperation {
 		key, _ := e.ResourceKey()
+		if e.Action != adminapi.Deleted || !d.accepts("deleted:"+d.nameForAccept(key)) {
+			continue
+		}
+
 		name := lint.Resource(key).String() // such as route/shop/users
-		switch {
-		case e.Action != adminapi.Deleted || !d.accepts("deleted:"+d.nameForAccept(key)): // not an accepted deletion
-		case key.Kind == "route":
+		switch key.Kind {
+		case "route":
 			expected = append(expected, name+":"+candidate.AnyRejection)
-		case key.Kind == "key":
+		case "key":
 			expected = append(expected, name+":401")
 		}
 	}

@@ -30,33 +30,9 @@ func (d *deployment) rollOut() error {
 	ctx, stop := signal.NotifyContext(d.cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	// The query asks for the second version of the rules by which a deployment is judged, which releases after 0.7.0
-	// have.
-	const noOwnRehearsal = ""
-	rehearsal, err := d.startAfterOtherCandidates(ctx, noOwnRehearsal, url.Values{
-		"rehearse": {d.rehearsalDuration.String()}, "rules": {strconv.Itoa(candidate.Rules2)},
-	})
+	report, err := d.rehearse(ctx)
 	if err != nil {
 		return err
-	}
-
-	if rehearsal.report.Rules < candidate.Rules2 {
-		d.notef("a node has release 0.7.0, so its rules apply: new addresses and redirects may pass untested")
-	}
-	if d.describeUnacceptedStopReasons() != "" {
-		d.notef("the new warnings will stop this deployment; the rehearsal may find more reasons")
-	}
-
-	d.notef("rehearsing for %s", display.Duration(d.rehearsalDuration))
-	if err := rehearsal.awaitFinalReport(ctx); err != nil {
-		d.overtaken = rehearsal.endedByOthers
-		return err
-	}
-
-	report := rehearsal.report
-	if report.State != candidate.Over || report.Coverage == nil {
-		d.overtaken = report.State == candidate.Broken // the stored resources have changed meanwhile
-		return errors.New(strings.TrimSuffix("the rehearsal has no result: "+report.Reason, ": "))
 	}
 
 	d.rehearsal = report
@@ -76,6 +52,40 @@ func (d *deployment) rollOut() error {
 		return fmt.Errorf("end the rehearsal: %w", err)
 	}
 	return d.applyNow("without a canary, because the changes affect no traffic")
+}
+
+// rehearse runs a rehearsal of the plan to its end, and returns its report. If it fails because of changes by others,
+// it sets d.overtaken.
+func (d *deployment) rehearse(ctx context.Context) (*candidate.Report, error) {
+	query := url.Values{
+		"rehearse": {d.rehearsalDuration.String()},
+		"rules":    {strconv.Itoa(candidate.Rules2)}, // the checks of a deployment in releases after 0.7.0
+	}
+	const noOwnRehearsal = ""
+	rehearsal, err := d.startAfterOtherCandidates(ctx, noOwnRehearsal, query)
+	if err != nil {
+		return nil, err
+	}
+
+	if rehearsal.report.Rules < candidate.Rules2 {
+		d.notef("a node has release 0.7.0, so its rules apply: new addresses and redirects may pass untested")
+	}
+	if d.describeUnacceptedStopReasons() != "" {
+		d.notef("the new warnings will stop this deployment; the rehearsal may find more reasons")
+	}
+
+	d.notef("rehearsing for %s", display.Duration(d.rehearsalDuration))
+	if err := rehearsal.awaitFinalReport(ctx); err != nil {
+		d.overtaken = rehearsal.endedByOthers
+		return nil, err
+	}
+
+	report := rehearsal.report
+	if report.State != candidate.Over || report.Coverage == nil {
+		d.overtaken = report.State == candidate.Broken // the stored resources have changed meanwhile
+		return nil, errors.New(strings.TrimSuffix("the rehearsal has no result: "+report.Reason, ": "))
+	}
+	return report, nil
 }
 
 // startAfterOtherCandidates starts a candidate (a rehearsal or canary) as soon as no other is in the way, and gives up
