@@ -329,7 +329,7 @@ func checkKongOperations(
 
 	var errs []error
 	for _, i := range slices.Sorted(maps.Keys(reasonsByIndex)) {
-		op := ops[min(i, len(ops)-1)]
+		op := ops[min(i, len(ops)-1)] // the index comes from the server, so keep it in range
 		key := op.Delete
 		if op.Put != nil {
 			key = op.Put.Key()
