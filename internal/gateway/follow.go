@@ -77,25 +77,35 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 			return fmt.Errorf("follow changes: %w", err)
 		}
 
-		// The view may be newer than changes, so it comes with the changes that have been applied since.
-		var index uint64
-		err = f.db.ViewWithChanges(f.sub, func(r *state.Reader, laterChanges []state.Change, missed bool) error {
-			index = r.Index()
-			f.builder.notifyStorageCache(r)
-			if resync || missed { // changes were lost, so read everything again
-				return f.builder.readAll(r)
-			}
-			return f.builder.readChanges(r, append(changes, laterChanges...))
-		})
+		err = f.catchUp(changes, resync)
 		if errors.Is(err, state.ErrClosed) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-
-		f.builder.publish(index)
 	}
+}
+
+// catchUp reads the resources that have changed, and publishes a new table. resync says that changes were lost, so that
+// everything must be read again.
+func (f *Follower) catchUp(changes []state.Change, resync bool) error {
+	var index uint64
+	// The view may be newer than changes, so it comes with the changes that have been applied since.
+	err := f.db.ViewWithChanges(f.sub, func(r *state.Reader, laterChanges []state.Change, missed bool) error {
+		index = r.Index()
+		f.builder.notifyStorageCache(r)
+		if resync || missed {
+			return f.builder.readAll(r)
+		}
+		return f.builder.readChanges(r, append(changes, laterChanges...))
+	})
+	if err != nil {
+		return err
+	}
+
+	f.builder.publish(index)
+	return nil
 }
 
 // IsRoutedKind reports whether a kind is part of the table. Other changes only advance its index.
@@ -159,22 +169,7 @@ func (b *builder) readChanges(r *state.Reader, changes []state.Change) error {
 			if key.Kind == state.Candidate || b.candidates.changedKeys[key] {
 				candidatesAffected = true
 			}
-			if key.Kind == state.Instances { // the addresses that have registered for a service
-				if err := b.readInstances(r, key); err != nil {
-					return err
-				}
-			}
-
-			if !IsRoutedKind(key.Kind) {
-				continue
-			}
-			rec, ok, err := r.Get(key)
-			if err != nil {
-				return err
-			}
-			if !ok {
-				b.remove(key)
-			} else if err := b.put(rec); err != nil {
+			if err := b.readKey(r, key); err != nil {
 				return err
 			}
 		}
@@ -184,6 +179,28 @@ func (b *builder) readChanges(r *state.Reader, changes []state.Change) error {
 		return b.readCandidates(r)
 	}
 	return nil
+}
+
+// readKey updates the builder with what is now stored under key. It ignores kinds that are not part of the table.
+func (b *builder) readKey(r *state.Reader, key resource.Key) error {
+	if key.Kind == state.Instances { // the addresses that have registered for a service
+		if err := b.readInstances(r, key); err != nil {
+			return err
+		}
+	}
+	if !IsRoutedKind(key.Kind) {
+		return nil
+	}
+
+	rec, ok, err := r.Get(key)
+	if err != nil {
+		return err
+	}
+	if !ok {
+		b.remove(key)
+		return nil
+	}
+	return b.put(rec)
 }
 
 // put adds or replaces a resource of a routed kind.
@@ -265,37 +282,10 @@ func (b *builder) publish(index uint64) {
 	}
 
 	routingChanged := len(b.dirtyNamespaces) > 0 || b.domainsChanged || b.candidates.changed
-	var compileErr error
-
-	if b.domainsChanged {
-		next.Domains, compileErr = router.NewDomains(b.domains)
-		if observer := b.gateway.domainObserver; observer != nil {
-			observer.Update(next.Domains.All())
-		}
-		b.domainsChanged = compileErr != nil // if it has failed, the next publish tries again
+	compileErr := b.compileChangedDomains(next)
+	if err := b.compileDirtyNamespaces(next); err != nil {
+		compileErr = err
 	}
-
-	if len(b.dirtyNamespaces) > 0 { // copy the map, which requests still read through prev
-		next.Namespaces = make(map[string]*Namespace, len(prev.Namespaces))
-		maps.Copy(next.Namespaces, prev.Namespaces)
-	}
-	for name := range b.dirtyNamespaces {
-		objs := b.namespaces[name]
-		if objs == nil || objs.namespace == nil {
-			delete(next.Namespaces, name)
-			delete(b.dirtyNamespaces, name)
-			continue
-		}
-		n, err := b.compileWithVariants(objs, next.Namespaces[name])
-		if err != nil {
-			compileErr = err // the namespace stays dirty, so the next publish tries again
-			continue
-		}
-		b.warnOfClashes(next.Namespaces[name], n)
-		next.Namespaces[name] = n
-		delete(b.dirtyNamespaces, name)
-	}
-
 	if routingChanged {
 		next.candidates = b.compileCandidates(next)
 		b.candidates.changed = false
@@ -312,6 +302,52 @@ func (b *builder) publish(index uint64) {
 
 	b.gateway.pools.ApplyStagedInstances()
 	b.gateway.liveProgress.advanceTo(index, compileErr)
+}
+
+// compileChangedDomains replaces next.Domains if the domains have changed. After an error, they still count as changed,
+// so that the next publish tries again.
+func (b *builder) compileChangedDomains(next *Table) (err error) {
+	if !b.domainsChanged {
+		return nil
+	}
+
+	next.Domains, err = router.NewDomains(b.domains)
+	if observer := b.gateway.domainObserver; observer != nil {
+		observer.Update(next.Domains.All())
+	}
+	b.domainsChanged = err != nil
+	return err
+}
+
+// compileDirtyNamespaces replaces or removes the dirty namespaces in next. One that fails to compile stays dirty, so
+// that the next publish tries again. It returns the last error.
+func (b *builder) compileDirtyNamespaces(next *Table) (lastErr error) {
+	if len(b.dirtyNamespaces) == 0 {
+		return nil
+	}
+
+	shared := next.Namespaces // requests still read this map through the previous table
+	next.Namespaces = make(map[string]*Namespace, len(shared))
+	maps.Copy(next.Namespaces, shared)
+
+	for name := range b.dirtyNamespaces {
+		objs := b.namespaces[name]
+		if objs == nil || objs.namespace == nil {
+			delete(next.Namespaces, name)
+			delete(b.dirtyNamespaces, name)
+			continue
+		}
+
+		n, err := b.compileWithVariants(objs, next.Namespaces[name])
+		if err != nil {
+			lastErr = err
+			continue
+		}
+		b.warnOfClashes(next.Namespaces[name], n)
+		next.Namespaces[name] = n
+		delete(b.dirtyNamespaces, name)
+	}
+	return lastErr
 }
 
 // warnOfClashes logs the clashes between the routes of n that its previous version, before, did not have. before may

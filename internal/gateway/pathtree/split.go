@@ -135,9 +135,16 @@ func excludeSlash(tree *syntax.Regexp) (changed bool) {
 		return changed
 	}
 
-	// tree.Rune has pairs of inclusive bounds. Cut the slash out of each range.
+	ranges := rangesWithoutSlash(tree.Rune)
+	changed = !slices.Equal(ranges, tree.Rune)
+	tree.Rune = ranges
+	return changed
+}
+
+// rangesWithoutSlash cuts the slash out of a character class, which consists of pairs of inclusive bounds.
+func rangesWithoutSlash(class []rune) []rune {
 	var ranges []rune
-	for pair := range slices.Chunk(tree.Rune, 2) {
+	for pair := range slices.Chunk(class, 2) {
 		low, high := pair[0], pair[1]
 		if low < '/' {
 			ranges = append(ranges, low, min(high, '/'-1))
@@ -146,7 +153,5 @@ func excludeSlash(tree *syntax.Regexp) (changed bool) {
 			ranges = append(ranges, max(low, '/'+1), high)
 		}
 	}
-	changed = !slices.Equal(ranges, tree.Rune)
-	tree.Rune = ranges
-	return changed
+	return ranges
 }

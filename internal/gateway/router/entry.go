@@ -105,15 +105,7 @@ func namedMethods[R routable](routes map[string]R) []string {
 // of those routes. The store rejects such routes, but an older release accepted them if one of the patterns was not in
 // normal form, such as /%61 for /a.
 func findClashes[R routable](routes map[string]R) []string {
-	anyRespelled := false
-	for _, route := range routes {
-		anyRespelled = anyRespelled ||
-			slices.ContainsFunc(
-				route.routerRoute().Patterns,
-				func(pattern resource.Pattern) bool { return pattern.Respelled },
-			)
-	}
-	if !anyRespelled {
+	if !anyPatternRespelled(routes) {
 		return nil
 	}
 
@@ -136,4 +128,15 @@ func findClashes[R routable](routes map[string]R) []string {
 	}
 	slices.Sort(found)
 	return found
+}
+
+// anyPatternRespelled reports whether some route has a pattern that was not written in normal form.
+func anyPatternRespelled[R routable](routes map[string]R) bool {
+	isRespelled := func(pattern resource.Pattern) bool { return pattern.Respelled }
+	for _, route := range routes {
+		if slices.ContainsFunc(route.routerRoute().Patterns, isRespelled) {
+			return true
+		}
+	}
+	return false
 }

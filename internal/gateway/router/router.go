@@ -32,19 +32,38 @@ func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths b
 	rt.hosts = maps.Clone(rt.hosts)
 	rt.strictPaths = strictPaths
 
-	requestsChange := false // whether the requests that some route matches change
-	methodsChange := false  // whether an added or removed route has a nonstandard method
-	guardDelta := map[Guard]int{}
-	countRoute := func(route *Route, delta int) {
-		for _, g := range route.guardsToCheck {
-			guardDelta[g] += delta
-		}
-		methodsChange = methodsChange || nonstandardMethods(route.Resource) != nil
+	changes := reindex(rt, routes, oldRoutes)
+	rt.countGuards(changes.guardDelta)
+	// Routes can clash only if a pattern is written with escapes, so that two spellings stand for the same path.
+	if changes.requests && rt.hasRespelledPattern {
+		rt.Clashes = findClashes(routes)
 	}
+	if changes.methods {
+		rt.Methods = namedMethods(routes)
+	}
+	return rt
+}
 
-	// Index the new and changed routes. unmatchedOld counts the old routes that have not been found again, so that the
-	// second loop, which removes them, can stop early.
-	unmatchedOld := len(oldRoutes)
+// routeChanges summarizes how two sets of routes differ.
+type routeChanges struct {
+	requests   bool          // whether the requests that some route matches change
+	methods    bool          // whether an added or removed route has a nonstandard method
+	guardDelta map[Guard]int // the change in the number of routes with each guard
+}
+
+// count records that a route was added (delta 1) or removed (delta -1).
+func (c *routeChanges) count(route *Route, delta int) {
+	for _, g := range route.guardsToCheck {
+		c.guardDelta[g] += delta
+	}
+	c.methods = c.methods || nonstandardMethods(route.Resource) != nil
+}
+
+// reindex updates the trees of rt, which have oldRoutes, so that they have routes.
+func reindex[R routable](rt *Router, routes, oldRoutes map[string]R) routeChanges {
+	changes := routeChanges{guardDelta: map[Guard]int{}}
+
+	unmatchedOld := len(oldRoutes) // lets the search for deleted routes stop early
 	for name, route := range routes {
 		old, known := oldRoutes[name]
 		if known {
@@ -53,13 +72,14 @@ func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths b
 				continue
 			}
 			rt.remove(old.routerRoute())
-			countRoute(old.routerRoute(), -1)
+			changes.count(old.routerRoute(), -1)
 		}
 
 		rt.add(route.routerRoute())
-		countRoute(route.routerRoute(), 1)
-		requestsChange = requestsChange || !known ||
-			!SameRequests(route.routerRoute().Resource, old.routerRoute().Resource)
+		changes.count(route.routerRoute(), 1)
+		if !known || !SameRequests(route.routerRoute().Resource, old.routerRoute().Resource) {
+			changes.requests = true
+		}
 	}
 
 	for name, old := range oldRoutes {
@@ -68,21 +88,12 @@ func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths b
 		}
 		if _, kept := routes[name]; !kept {
 			rt.remove(old.routerRoute())
-			countRoute(old.routerRoute(), -1)
-			requestsChange = true
+			changes.count(old.routerRoute(), -1)
+			changes.requests = true
 			unmatchedOld--
 		}
 	}
-
-	rt.countGuards(guardDelta)
-	// Routes can clash only if a pattern is written with escapes, so that two spellings stand for the same path.
-	if requestsChange && rt.hasRespelledPattern {
-		rt.Clashes = findClashes(routes)
-	}
-	if methodsChange {
-		rt.Methods = namedMethods(routes)
-	}
-	return rt
+	return changes
 }
 
 // SetsIdentityHeaders reports whether a step of some route sets a header from verified credentials.

@@ -84,7 +84,9 @@ func safePartOfMessage(message string, scriptErr *js.Error, modules []*resource.
 			safeStart = start
 		}
 	}
-	safeStart = max(safeStart, fixedStart.FindString(message)) // both are prefixes of message, so this is the longer
+	if fixed := fixedStart.FindString(message); len(fixed) > len(safeStart) {
+		safeStart = fixed
+	}
 	return safeStart + "…" + safeCause(scriptErr)
 }
 

@@ -26,21 +26,28 @@ func (c *coarseCounts) toFine() (out Counts) {
 	copy(out[:], c[:firstBucket])
 	var lower time.Duration
 	for i, upper := range Bounds {
-		if remaining := c[firstBucket+i]; remaining > 0 {
-			density := float64(remaining) / float64(upper-lower)
-			last := bucketOf(upper)
-			for bucket := bucketOf(lower + 1); bucket <= last; bucket++ {
-				// above is the number of requests that belong to later buckets, rounded to the nearest.
-				above := min(uint64(density*float64(upper-upperBound(bucket))+.5), remaining)
-				out[firstBucket+bucket] = remaining - above
-				remaining = above
-			}
+		if n := c[firstBucket+i]; n > 0 {
+			out.spreadEvenly(n, lower, upper)
 		}
 		lower = upper
 	}
 
 	out[firstBucket+bucketOf(lower+1)] = c[len(c)-1] // the bucket without an upper bound
 	return out
+}
+
+// spreadEvenly sets the latency buckets for the durations above lower and up to upper, so that they hold n requests in
+// proportion to their widths.
+func (c *Counts) spreadEvenly(n uint64, lower, upper time.Duration) {
+	density := float64(n) / float64(upper-lower)
+	remaining := n
+	last := bucketOf(upper)
+	for bucket := bucketOf(lower + 1); bucket <= last; bucket++ {
+		// above is the number of requests that belong to later buckets, rounded to the nearest.
+		above := min(uint64(density*float64(upper-upperBound(bucket))+.5), remaining)
+		c[firstBucket+bucket] = remaining - above
+		remaining = above
+	}
 }
 
 // upgradeFrame converts the data of a frame from format 1, and reports whether it is valid. In that format, a record
