@@ -254,7 +254,10 @@ func (l *loader) groupByCanary(
 		editionIndex, found := l.findEdition(key, list, item.digest, item.secretDigest)
 		switch {
 		case found && item.matchesStored:
-			const noCanary = 0
+			// A command has applied the canary's edition since. Passing no canary removes the mark.
+			if err := l.setWithheld(ctx, Change{Object: item.Object}, nil); err != nil {
+				return nil, nil, err
+			}
 		case found:
 			canaryID := list.Editions[editionIndex].Canary
 			asInCanary[canaryID] = append(asInCanary[canaryID], item)
