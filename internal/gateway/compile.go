@@ -46,41 +46,59 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 		chains:         make([]*Chain, 0, len(prev.chains)+1),
 	}
 
-	for name, res := range objs.services {
-		n.passesIdentity = n.passesIdentity || res.IdentityHeaders != nil
-		if previous := prev.Services[name]; previous == nil || previous.Resource != res {
-			if n.Services[name], err = upstream.Compile(res, previous); err != nil {
-				return nil, err
-			}
-		}
+	if err := n.compileServices(objs, prev); err != nil {
+		return nil, err
 	}
-	dropDeleted(n.Services, objs.services)
-
-	// Resources are compared by pointer. If only routes have changed, the full check of each route can be skipped.
-	// prev.variants has the resources that prev was compiled from.
-	sameModules := prev.variants != nil && maps.Equal(prev.variants.objs.modules, objs.modules)
-	onlyRoutesChange := sameModules && prev.Resource == n.Resource && maps.Equal(prev.Services, n.Services)
-	for name, route := range objs.routes {
-		compiled := prev.Routes[name]
-		unchanged := onlyRoutesChange && compiled != nil && compiled.Resource == route
-		if !unchanged && !compiled.isUpToDate(route, n, objs) {
-			if compiled, err = n.recompile(route, compiled, objs, bundles); err != nil {
-				return nil, err
-			}
-			n.Routes[name] = compiled
-		}
-		if compiled.When != nil {
-			n.routeConditions = append(n.routeConditions, compiled.When)
-		}
-		n.chains = compiled.appendChains(n.chains)
+	if err := n.compileRoutes(objs, prev, bundles); err != nil {
+		return nil, err
 	}
 
-	dropDeleted(n.Routes, objs.routes)
 	n.scheduled = scheduledOf(objs, prev, bundles)
 	n.cors = corsChain(n.Resource)
 	n.reservedHeaders = reservedHeaders(n)
 	n.Router = router.New(n.Routes, prev.Routes, prev.Router, n.Resource.StrictPaths)
 	return n, nil
+}
+
+// compileServices brings n.Services, a clone of prev.Services, up to date, and sets n.passesIdentity.
+func (n *Namespace) compileServices(objs *namespaceObjects, prev *Namespace) (err error) {
+	for name, res := range objs.services {
+		n.passesIdentity = n.passesIdentity || res.IdentityHeaders != nil
+		if previous := prev.Services[name]; previous == nil || previous.Resource != res {
+			if n.Services[name], err = upstream.Compile(res, previous); err != nil {
+				return err
+			}
+		}
+	}
+	dropDeleted(n.Services, objs.services)
+	return nil
+}
+
+// compileRoutes brings n.Routes, a clone of prev.Routes, up to date, and collects the routes' conditions and chains in
+// n. n.Services must be up to date.
+func (n *Namespace) compileRoutes(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (err error) {
+	// Resources are compared by pointer. If only routes have changed, the full check of each route can be skipped.
+	// prev.variants has the resources that prev was compiled from.
+	sameModules := prev.variants != nil && maps.Equal(prev.variants.objs.modules, objs.modules)
+	onlyRoutesChange := sameModules && prev.Resource == n.Resource && maps.Equal(prev.Services, n.Services)
+
+	for name, route := range objs.routes {
+		compiled := prev.Routes[name]
+		unchanged := onlyRoutesChange && compiled != nil && compiled.Resource == route
+		if !unchanged && !compiled.isUpToDate(route, n, objs) {
+			if compiled, err = n.recompile(route, compiled, objs, bundles); err != nil {
+				return err
+			}
+			n.Routes[name] = compiled
+		}
+
+		if compiled.When != nil {
+			n.routeConditions = append(n.routeConditions, compiled.When)
+		}
+		n.chains = compiled.appendChains(n.chains)
+	}
+	dropDeleted(n.Routes, objs.routes)
+	return nil
 }
 
 // dropDeleted removes the entries of compiled that are no longer stored. compiled must have every name in stored.

@@ -63,50 +63,56 @@ func (r reader) replayDifferences(selected func(resource.Key) bool) map[resource
 // request sees differently from the store, because of a candidate or a replay.
 func (r reader) page(ctx context.Context, collection resource.Key, offset int) iter.Seq2[state.Record, error] {
 	prefix := resource.DocumentNamePrefix(collection.Name)
-	patches, patchesErr := r.patches(collection, prefix)
-	if len(patches) == 0 && patchesErr == nil {
+	patches, err := r.patches(collection, prefix)
+	if err != nil {
+		return func(yield func(state.Record, error) bool) { yield(state.Record{}, err) }
+	}
+	if len(patches) == 0 {
 		return r.stored.ListFromOffset(ctx, "document", collection.Namespace, prefix, offset)
 	}
 
-	// The patches are merged into the stored documents by name. A nil patch is a deletion.
-	pendingKeys := slices.SortedFunc(maps.Keys(patches), func(a, b resource.Key) int {
-		return strings.Compare(a.Name, b.Name)
-	})
 	return func(yield func(state.Record, error) bool) {
-		// emit yields a record, unless it is a deletion or comes before the offset. It reports whether to go on.
-		emit := func(rec *state.Record) bool {
-			if rec == nil {
+		toSkip := offset
+		r.yieldPatched(ctx, collection.Namespace, prefix, patches, func(rec state.Record, err error) bool {
+			if err == nil && toSkip > 0 {
+				toSkip--
 				return true
 			}
-			offset--
-			return offset >= 0 || yield(*rec, nil)
-		}
+			return yield(rec, err)
+		})
+	}
+}
 
-		if patchesErr != nil {
-			yield(state.Record{}, patchesErr)
+// yieldPatched yields the stored documents whose names begin with prefix, merged by name with patches. A patch replaces
+// the stored document with its key, and a nil patch deletes it.
+func (r reader) yieldPatched(
+	ctx context.Context, namespace, prefix string, patches map[resource.Key]*state.Record,
+	yield func(state.Record, error) bool,
+) {
+	pending := slices.SortedFunc(maps.Keys(patches), func(a, b resource.Key) int {
+		return strings.Compare(a.Name, b.Name)
+	})
+	pending = slices.DeleteFunc(pending, func(key resource.Key) bool { return patches[key] == nil })
+
+	for rec, err := range r.stored.ListFromOffset(ctx, "document", namespace, prefix, 0) {
+		if err != nil {
+			yield(rec, err)
 			return
 		}
-
-		for rec, err := range r.stored.ListFromOffset(ctx, "document", collection.Namespace, prefix, 0) {
-			if err != nil {
-				yield(rec, err)
+		for len(pending) > 0 && pending[0].Name <= rec.Key.Name {
+			if !yield(*patches[pending[0]], nil) {
 				return
 			}
-			// Emit the patches up to this name first. A patch for the same document replaces it.
-			for ; len(pendingKeys) > 0 && pendingKeys[0].Name <= rec.Key.Name; pendingKeys = pendingKeys[1:] {
-				if !emit(patches[pendingKeys[0]]) {
-					return
-				}
-			}
-			if _, patched := patches[rec.Key]; !patched && !emit(&rec) {
-				return
-			}
+			pending = pending[1:]
 		}
+		if _, patched := patches[rec.Key]; !patched && !yield(rec, nil) {
+			return
+		}
+	}
 
-		for _, key := range pendingKeys {
-			if !emit(patches[key]) {
-				return
-			}
+	for _, key := range pending {
+		if !yield(*patches[key], nil) {
+			return
 		}
 	}
 }

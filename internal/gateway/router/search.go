@@ -149,7 +149,8 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 			s.pathConditions = append(s.pathConditions, condition.pathCondition)
 		}
 
-		switch holds, err := s.holds(entry, method, path); {
+		holds, err := s.holds(entry, method, path)
+		switch {
 		case holds:
 			return entry
 		case s.isPreflight && condition.readsHeaders:

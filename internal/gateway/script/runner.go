@@ -154,16 +154,18 @@ func (rn *Runner) releaseVMIfBusy() {
 
 // releaseVM returns the VM to its pool, at once or, if ctx.waitUntil tasks remain, when they have ended.
 func (rn *Runner) releaseVM() {
-	if vm := rn.vm; vm != nil {
-		rn.vm = nil
-		finish := rn.scope.TakeBackgroundWork()
-		if finish == nil {
-			rn.leaveView()
-			rn.pool.Put(vm)
-			return
-		}
-		rn.finishInBackground(vm, finish)
+	vm := rn.vm
+	if vm == nil {
+		return
 	}
+	rn.vm = nil
+
+	if finish := rn.scope.TakeBackgroundWork(); finish != nil {
+		rn.finishInBackground(vm, finish)
+		return
+	}
+	rn.leaveView()
+	rn.pool.Put(vm)
 }
 
 // finishInBackground calls finish in the background, which completes the ctx.waitUntil work of the last hook. It
