@@ -77,9 +77,12 @@ func (n *Namespace) HasTarget(service, address string) bool {
 // AsRoute implements [hook.Services].
 func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.Resend) http.RoundTripper {
 	req := upstream.Request{
-		RoutePreserveHost: route.PreserveHost, NamespacePreserveHost: n.variants.objs.namespace.PreserveHost,
-		ForwardPrefix: route.ForwardPrefix, StrippedPrefix: r.StrippedPrefix,
-		Service: n.Services[r.Service], PreferredAddresses: r.PreferredAddresses,
+		RoutePreserveHost:     route.PreserveHost,
+		NamespacePreserveHost: n.variants.objs.namespace.PreserveHost,
+		ForwardPrefix:         route.ForwardPrefix,
+		StrippedPrefix:        r.StrippedPrefix,
+		Service:               n.Services[r.Service],
+		PreferredAddresses:    r.PreferredAddresses,
 	}
 	if r.HostSetByHook {
 		req.HostOverride = r.Host

@@ -127,8 +127,12 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 		err = use.checkHooks(prog)
 	}
 
-	switch culprit := c.changedModuleOrHolder(holder, modules); {
-	case !c.changed[holder] && culprit == holder: // neither the holder nor its modules change
+	culprit := c.changedModuleOrHolder(holder, modules)
+	if !c.changed[holder] && culprit == holder {
+		return // neither the holder nor its modules change
+	}
+
+	switch {
 	case err == nil:
 		c.checkModuleStep(holder, culprit, use, prog)
 	case c.changed[holder]:
@@ -143,12 +147,7 @@ func (c *checker) compileRoutes() {
 	for _, route := range c.affectedModuleRoutes {
 		for stepField, step := range resource.ListedSteps(route) {
 			for _, m := range step.Modules() {
-				use := moduleUse{StepModule: m, step: step, stepField: stepField}
-				if modules, prog := c.compileBundle(route, use.field("module"), m.Name); prog != nil {
-					c.rejectCodeErrors(route.Key(), use.field("module"), "", use.checkHooks(prog))
-					c.checkModuleStep(route.Key(), c.changedModuleOrHolder(route.Key(), modules), use, prog)
-					c.workerWarnings(route, use, prog)
-				}
+				c.compileRouteStep(route, moduleUse{StepModule: m, step: step, stepField: stepField})
 			}
 		}
 
@@ -159,6 +158,17 @@ func (c *checker) compileRoutes() {
 			}
 		}
 	}
+}
+
+// compileRouteStep checks one module that a step of a route runs.
+func (c *checker) compileRouteStep(route *resource.Route, use moduleUse) {
+	modules, prog := c.compileBundle(route, use.field("module"), use.Name)
+	if prog == nil {
+		return
+	}
+	c.rejectCodeErrors(route.Key(), use.field("module"), "", use.checkHooks(prog))
+	c.checkModuleStep(route.Key(), c.changedModuleOrHolder(route.Key(), modules), use, prog)
+	c.workerWarnings(route, use, prog)
 }
 
 // compileBundle compiles an entry module of a route with the modules that it can import, and returns all of them and
@@ -200,50 +210,64 @@ func (c *checker) changedModuleOrHolder(holder resource.Key, modules []*resource
 // checkModuleStep checks a step against the hooks and the options schema of its module. The errors are reported for
 // the resource that holds the step if it changes, and otherwise for culprit, the changed module.
 func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, prog *js.Program) {
-	reject := func(field, problem string) {
-		key := holder
-		field = use.field(field)
-		if !c.changed[key] {
-			problem = fmt.Sprintf("breaks %s %s: %s %s", holder.Kind, holder.Name, field, problem)
-			field = "payload"
-			key = culprit
-		}
-		c.reject(key, resource.Invalid(field, "", "%s", problem))
-	}
-
 	// Older versions of DGate would not run this hook in a step, so the changes require a feature level that they lack.
 	// It is enough to mark one change.
 	if !use.IsAuthenticator && prog.HasHook(hook.FetchUpstream) {
 		c.changes[0].Level = state.LevelSteps
 	}
 
-	if use.IsAuthenticator && !prog.HasHook(hook.Authenticate) {
-		reject("module", "needs the hook authenticate: export a function of that name from module "+use.Name)
-	}
-	if !use.IsAuthenticator && use.step.Guard && !canIntercept(prog, asRouterGuard(use.step)) {
-		fix := "export requestModifier from module " + use.Name + ", or remove guard"
-		if prog.HasHook(hook.Authenticate) {
-			fix = "remove guard, and " + authenticateAdvice(use.Name)
+	for _, p := range append(use.missingHooks(prog), use.invalidOptions(prog)...) {
+		field := use.field(p.field)
+		if c.changed[holder] {
+			c.reject(holder, resource.Invalid(field, "", "%s", p.text))
+			continue
 		}
-		reject("guard", "needs a hook that can stop a request: "+fix)
+		text := fmt.Sprintf("breaks %s %s: %s %s", holder.Kind, holder.Name, field, p.text)
+		c.reject(culprit, resource.Invalid("payload", "", "%s", text))
 	}
-	if use.step.ServesRefused && !prog.HasHook(hook.ErrorHandler) && !prog.HasHook(hook.ResponseModifier) {
-		reject("servesRefused", "needs a hook that sees refusals: export errorHandler or responseModifier from module "+
-			use.Name+", or remove servesRefused")
-	}
+}
 
-	_, err := script.FillOptions(prog, use.Options)
+// stepProblem is an error in one field of a module's step.
+type stepProblem struct{ field, text string }
+
+// missingHooks returns a problem for each field of the step that needs a hook that prog lacks.
+func (u moduleUse) missingHooks(prog *js.Program) []stepProblem {
+	var problems []stepProblem
+	if u.IsAuthenticator && !prog.HasHook(hook.Authenticate) {
+		text := "needs the hook authenticate: export a function of that name from module " + u.Name
+		problems = append(problems, stepProblem{"module", text})
+	}
+	if !u.IsAuthenticator && u.step.Guard && !canIntercept(prog, asRouterGuard(u.step)) {
+		fix := "export requestModifier from module " + u.Name + ", or remove guard"
+		if prog.HasHook(hook.Authenticate) {
+			fix = "remove guard, and " + authenticateAdvice(u.Name)
+		}
+		problems = append(problems, stepProblem{"guard", "needs a hook that can stop a request: " + fix})
+	}
+	if u.step.ServesRefused && !prog.HasHook(hook.ErrorHandler) && !prog.HasHook(hook.ResponseModifier) {
+		text := "needs a hook that sees refusals: export errorHandler or responseModifier from module " +
+			u.Name + ", or remove servesRefused"
+		problems = append(problems, stepProblem{"servesRefused", text})
+	}
+	return problems
+}
+
+// invalidOptions checks the step's options against the schema that prog exports.
+func (u moduleUse) invalidOptions(prog *js.Program) []stepProblem {
+	_, err := script.FillOptions(prog, u.Options)
 	if _, invalidSchema := errors.AsType[script.SchemaError](err); invalidSchema {
-		reject("module", "exports options, which must be a JSON Schema: "+err.Error())
-		return
+		return []stepProblem{{"module", "exports options, which must be a JSON Schema: " + err.Error()}}
 	}
 
 	fieldErrs := resource.FieldErrors(err)
 	if err != nil && len(fieldErrs) == 0 {
-		reject("options", "cannot be checked: "+err.Error())
+		return []stepProblem{{"options", "cannot be checked: " + err.Error()}}
 	}
+
+	var problems []stepProblem
 	for _, fe := range fieldErrs {
 		// FillOptions calls the options "data", as in data.limit.
-		reject("options"+strings.TrimPrefix(fe.Field, "data"), fe.Problem)
+		problems = append(problems, stepProblem{"options" + strings.TrimPrefix(fe.Field, "data"), fe.Problem})
 	}
+	return problems
 }

@@ -31,10 +31,11 @@ func (rn *Runner) recordHookHeaders() {
 			rn.warnIfRestrictionReplaced(name)
 		}
 
-		switch framing := slices.Contains(hook.FramingHeaders[:], name); {
-		case framing && before == nil:
+		isFraming := slices.Contains(hook.FramingHeaders[:], name)
+		switch {
+		case isFraming && before == nil:
 			delete(header, name)
-		case framing:
+		case isFraming:
 			header[name] = before
 		case replacesUpstream && !slices.Contains(replacingNames, name):
 			replacingNames = append(slices.Clip(replacingNames), name)

@@ -31,26 +31,25 @@ func (rn *Runner) serve(next Next) error {
 		})
 	}
 
-	if err == nil && !rn.scope.HasStartedResponse() {
-		rn.state.Admission.MarkChecksPassed()
-		switch {
-		case rn.usesRequestHandler():
-			if target.Chosen() {
-				rn.warnOnce(&rn.warnedOfTarget, "the result of fetchUpstream is not used, because requestHandler "+
-					"responds in place of any upstream: move one of them to another module", nil)
-			}
-			rn.state.Admission.BeginHandler()
-			err = rn.runRequestHandler()
-		case rn.destination != nil:
-			rn.recordDecisions(hostBeforeHooks)
-			return rn.callDestination(target)
-		default:
-			rn.recordDecisions(hostBeforeHooks)
-			return rn.callNext(next)
+	if err != nil || rn.scope.HasStartedResponse() {
+		return rn.handleError(err)
+	}
+	rn.state.Admission.MarkChecksPassed()
+
+	if rn.usesRequestHandler() {
+		if target.Chosen() {
+			rn.warnOnce(&rn.warnedOfTarget, "the result of fetchUpstream is not used, because requestHandler "+
+				"responds in place of any upstream: move one of them to another module", nil)
 		}
+		rn.state.Admission.BeginHandler()
+		return rn.handleError(rn.runRequestHandler())
 	}
 
-	return rn.handleError(err)
+	rn.recordDecisions(hostBeforeHooks)
+	if rn.destination != nil {
+		return rn.callDestination(target)
+	}
+	return rn.callNext(next)
 }
 
 // usesRequestHandler reports whether requestHandler responds to the request. In a route's last module it yields to the
@@ -75,17 +74,24 @@ func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 	// hook.
 	inModules := rn.destination != nil
 	applies := rn.hasService || (!inModules && !rn.usesRequestHandler())
-	if applies && rn.prog.HasHook(hook.FetchUpstream) {
-		err = rn.runHook(hook.FetchUpstream, func(vm *js.VM) (err error) {
-			target, err = rn.scope.FetchUpstream(vm)
-			undecided := !target.Chosen() && !rn.scope.HasStartedResponse()
-			if inModules && undecided {
-				return cmp.Or(err, errNoURL)
-			}
-			return err
-		})
+	if !applies || !rn.prog.HasHook(hook.FetchUpstream) {
+		return hook.Target{}, nil
 	}
 
+	err = rn.runHook(hook.FetchUpstream, func(vm *js.VM) (err error) {
+		target, err = rn.scope.FetchUpstream(vm)
+		undecided := !target.Chosen() && !rn.scope.HasStartedResponse()
+		if err == nil && inModules && undecided {
+			return errNoURL
+		}
+		return err
+	})
+	rn.recordTarget(target)
+	return target, err
+}
+
+// recordTarget adds what fetchUpstream has chosen, if anything, to the request's decisions.
+func (rn *Runner) recordTarget(target hook.Target) {
 	if target.Chosen() {
 		decisions := rn.state.EditDecisions()
 		decisions.Service = cmp.Or(target.Service, decisions.Service)
@@ -99,7 +105,6 @@ func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 			rn.warnOnce(&rn.warnedOfAddress, "an address in the list from fetchUpstream is skipped", unknown)
 		}
 	}
-	return target, err
 }
 
 // runRequestHandler runs requestHandler.
@@ -190,28 +195,34 @@ func (rn *Runner) handleError(cause error) error {
 		return statusErr
 	}
 
-	var responded bool
-	err := rn.runHook(hook.ErrorHandler, func(vm *js.VM) (err error) {
-		// The error may be a guard's refusal, which the hook may reword, but not replace with content.
-		const isError = true // as opposed to a response
-		if rn.state.Admission.NoteIfRefusal(statusErr.Status, isError) {
-			rn.scope.RestrictAfterRefusal(vm, statusErr.Status)
-		}
-		responded, err = rn.scope.ErrorHandler(vm, causeError{error: statusErr.Err, status: statusErr.Status})
-		return err
-	})
-	switch {
-	case responded:
+	responded, err := rn.runErrorHandler(statusErr)
+	if responded {
 		if isNotScriptFailure {
 			rn.logRescuedRequest(cause)
 		}
 		rn.logFailures(zapcore.WarnLevel, msgHookRescued)
 		return nil
-	case err != nil && !errors.Is(err, hook.ErrRefused):
+	}
+
+	if err != nil && !errors.Is(err, hook.ErrRefused) {
 		statusErr = statusErrorOf(rn.req.Context(), errors.Join(err, cause))
 	}
 
 	statusErr.AlreadyLogged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
 	rn.discardScriptHeaders()
 	return statusErr
+}
+
+// runErrorHandler runs errorHandler for a failure, and reports whether the hook has responded.
+func (rn *Runner) runErrorHandler(failure *httpmsg.StatusError) (responded bool, err error) {
+	err = rn.runHook(hook.ErrorHandler, func(vm *js.VM) (err error) {
+		// The error may be a guard's refusal, which the hook may reword, but not replace with content.
+		const isError = true // as opposed to a response
+		if rn.state.Admission.NoteIfRefusal(failure.Status, isError) {
+			rn.scope.RestrictAfterRefusal(vm, failure.Status)
+		}
+		responded, err = rn.scope.ErrorHandler(vm, causeError{error: failure.Err, status: failure.Status})
+		return err
+	})
+	return responded, err
 }
