@@ -63,13 +63,17 @@ func (m *Match) PickSplitShare(r *http.Request, live *Match) {
 	}
 
 	// Each share owns an interval of the points from 0 to 100, as wide as its percentage. Subtract the intervals in
-	// order until the point is passed: the last share assigned is the one whose interval contains it.
+	// order until the point is passed.
 	point := percentile(m.splitTurn)
 	for _, share := range m.tableRoute().shares {
-		if share.Share.Weight > 0 && point >= 0 {
-			m.Route = share
-			m.Routing.Route = share.Route
-			point -= share.Share.Percent
+		if share.Share.Weight <= 0 {
+			continue
+		}
+		m.Route = share
+		m.Routing.Route = share.Route
+		point -= share.Share.Percent
+		if point < 0 {
+			return
 		}
 	}
 }

@@ -35,9 +35,8 @@ func typeDeclarations() ([]byte, error) {
 	declareHooks(&b)
 
 	var handwrittenFiles []string
-	for _, pattern := range []string{
-		"internal/hook/types.d.ts", "internal/js/types.d.ts", "internal/js/host/*/types.d.ts",
-	} {
+	patterns := []string{"internal/hook/types.d.ts", "internal/js/types.d.ts", "internal/js/host/*/types.d.ts"}
+	for _, pattern := range patterns {
 		found, err := filepath.Glob(pattern)
 		if err != nil {
 			return nil, err
@@ -50,9 +49,8 @@ func typeDeclarations() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(
-			&b, "\n// ---- %s\n\n%s", filepath.ToSlash(filepath.Dir(name)), strings.TrimLeft(string(text), "\n"),
-		)
+		dir := filepath.ToSlash(filepath.Dir(name))
+		fmt.Fprintf(&b, "\n// ---- %s\n\n%s", dir, strings.TrimLeft(string(text), "\n"))
 	}
 	return b.Bytes(), nil
 }

@@ -153,22 +153,30 @@ func (cl *consumerLog) busiestConsumers(q *Query) Consumers {
 			continue
 		}
 
-		l.mu.Lock()
-		for _, c := range l.counters {
-			if matchesFilter(q.Service, c.service) {
-				counts[Key{Namespace: l.route.Namespace, Name: c.consumer}] += c.requests
-			}
-		}
-		for _, service := range l.services {
-			if matchesFilter(q.Service, service) {
-				out.Undercount += l.decrements
-			}
-		}
-		l.mu.Unlock()
+		out.Undercount += l.addCountsTo(counts, q.Service)
 	}
 
 	out.setRows(counts)
 	return out
+}
+
+// addCountsTo adds the list's counts for the services that match a filter to counts, by consumer. It returns by how
+// much that may undercount a consumer.
+func (l *consumerList) addCountsTo(counts map[Key]uint64, serviceFilter string) (undercount uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for _, c := range l.counters {
+		if matchesFilter(serviceFilter, c.service) {
+			counts[Key{Namespace: l.route.Namespace, Name: c.consumer}] += c.requests
+		}
+	}
+	for _, service := range l.services {
+		if matchesFilter(serviceFilter, service) {
+			undercount += l.decrements
+		}
+	}
+	return undercount
 }
 
 // Consumers returns the consumers that have sent the most requests, in a range that is extended to whole minutes. Nodes

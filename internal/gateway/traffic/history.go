@@ -83,19 +83,24 @@ func (h *history) ensureSeries(key Key, countedAt int64) uint32 {
 	}
 
 	if !ok {
-		if n := len(h.freeIDs); n > 0 {
-			id = h.freeIDs[n-1]
-			h.freeIDs = h.freeIDs[:n-1]
-		} else {
-			id = uint32(len(h.series))
-			h.series = append(h.series, series{})
-		}
+		id = h.allocateID()
 		h.ids[key] = id
 		h.series[id].Key = key
 	}
 
 	h.series[id].Last = max(h.series[id].Last, countedAt, 1) // 0 would mark the entry as free
 	return id
+}
+
+// allocateID returns the ID of a free entry in h.series, which it appends if there is none.
+func (h *history) allocateID() uint32 {
+	if n := len(h.freeIDs); n > 0 {
+		id := h.freeIDs[n-1]
+		h.freeIDs = h.freeIDs[:n-1]
+		return id
+	}
+	h.series = append(h.series, series{})
+	return uint32(len(h.series) - 1)
 }
 
 // framesOverlapping returns the indexes of the frames that overlap an interval.
@@ -142,21 +147,34 @@ func (h *history) compact(now int64) {
 	for step, c := range coarsenings {
 		isMandatory := step == 0
 		for i := 0; i < len(h.frames) && (isMandatory || h.size > h.budget); i++ {
-			merged := frame{Start: roundDown(h.frames[i].Start, c.width), Width: c.width}
-			if h.frames[i].Width < c.width && distance(merged, now) >= c.age {
-				_, end := h.framesOverlapping(merged.Start, merged.end())
-				merged.Data = h.writer.merge(h.frames[i:end])
-				h.replaceFrames(i, end, merged)
-			}
+			h.coarsenAt(i, c, now)
 		}
 	}
 
 	for h.size > h.budget {
-		if last := len(h.frames) - 1; distance(h.frames[last], now) > distance(h.frames[0], now) {
-			h.replaceFrames(last, last+1)
-		} else {
-			h.replaceFrames(0, 1)
-		}
+		h.dropFarthest(now)
+	}
+}
+
+// coarsenAt merges the i-th frame, and those after it in the same interval of c.width, into one frame. It does nothing
+// if the frame is wide enough already, or if that interval is too recent.
+func (h *history) coarsenAt(i int, c coarsening, now int64) {
+	merged := frame{Start: roundDown(h.frames[i].Start, c.width), Width: c.width}
+	if h.frames[i].Width >= c.width || distance(merged, now) < c.age {
+		return
+	}
+	_, end := h.framesOverlapping(merged.Start, merged.end())
+	merged.Data = h.writer.merge(h.frames[i:end])
+	h.replaceFrames(i, end, merged)
+}
+
+// dropFarthest removes the first or the last frame, whichever is farther from now.
+func (h *history) dropFarthest(now int64) {
+	last := len(h.frames) - 1
+	if distance(h.frames[last], now) > distance(h.frames[0], now) {
+		h.replaceFrames(last, last+1)
+	} else {
+		h.replaceFrames(0, 1)
 	}
 }
 

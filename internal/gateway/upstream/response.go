@@ -52,20 +52,7 @@ func (x *Exchange) runResponseHooks(res *http.Response) error {
 	if x.tunnel != nil {
 		x.tunnel.takeUpgradedConn(res)
 	}
-
-	// Headers that hooks have already set on the client's response win over those of the upstream.
-	for _, name := range x.ReplacedHeaders {
-		switch values := x.ResponseHeader[name]; {
-		case len(values) == 0, name == "Set-Cookie": // the upstream's values stay
-		case name == "Server": // the proxy would send only the upstream's value
-			res.Header[name] = values
-		default:
-			if x.OnHeaderReplaced != nil {
-				x.OnHeaderReplaced(name, values, res.Header[name])
-			}
-			delete(res.Header, name)
-		}
-	}
+	x.preferHookHeaders(res.Header)
 
 	if x.Hooks == nil {
 		return nil
@@ -75,6 +62,24 @@ func (x *Exchange) runResponseHooks(res *http.Response) error {
 		res.Body.Close() //nolint:errcheck // the response is discarded
 	}
 	return err
+}
+
+// preferHookHeaders edits an upstream's response header, so that the headers that hooks have already set on the
+// client's response win.
+func (x *Exchange) preferHookHeaders(header http.Header) {
+	for _, name := range x.ReplacedHeaders {
+		values := x.ResponseHeader[name]
+		switch {
+		case len(values) == 0, name == "Set-Cookie": // the upstream's values stay
+		case name == "Server": // the proxy would send only the upstream's value
+			header[name] = values
+		default:
+			if x.OnHeaderReplaced != nil {
+				x.OnHeaderReplaced(name, values, header[name])
+			}
+			delete(header, name)
+		}
+	}
 }
 
 // responseBody notes how the body of a response ends. A hook may read it on another goroutine.
@@ -120,7 +125,9 @@ func (b *responseBody) wrap(res *http.Response) {
 // Read implements [io.Reader]. It notes whether the reader is slow, and how the body ends.
 func (b *responseBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
-	b.progress.readerPaused = b.progress.readerPaused || (!b.idleSince.IsZero() && time.Since(b.idleSince) >= longWait)
+	if !b.progress.readerPaused && !b.idleSince.IsZero() {
+		b.progress.readerPaused = time.Since(b.idleSince) >= longWait
+	}
 	b.mu.Unlock()
 
 	n, err := b.ReadCloser.Read(p)
