@@ -282,6 +282,8 @@ func (t *takeovers) confirmPairs(hosts func(router.HostKey) []router.HostKey) {
 // opening and returns true. after is the router after the change. The request is assumed to meet the conditions of the
 // two routes and no others, because meeting another condition could only send it to a third route.
 func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.Router) bool {
+	from := overlap.PathsOf(pair.from.pattern())
+	to := overlap.PathsOf(pair.to.pattern())
 	found := opening{loss: pair.loss, host: host.String(), from: pair.from.route, to: pair.to.route}
 	probe := router.Probe{Host: host, TrueConditions: [2]string{found.from.Resource.When, found.to.Resource.When}}
 
@@ -290,7 +292,7 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 			continue // GET implies HEAD
 		}
 
-		if example, ok := t.findMovedPath(pair, probe, method, after); ok {
+		if example, ok := t.findMovedPath(pair, from, to, probe, method, after); ok {
 			found.methods = append(found.methods, method)
 			found.describePaths = func() string { return pair.describePaths(example) }
 		}
@@ -303,8 +305,9 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 }
 
 // findMovedPath returns a path for which the stored router sends a request to pair.from, and after sends it to pair.to.
+// from and to are the paths of the two endpoints.
 func (t *takeovers) findMovedPath(
-	pair takeover, probe router.Probe, method string, after *router.Router,
+	pair takeover, from, to *overlap.Set, probe router.Probe, method string, after *router.Router,
 ) (example string, ok bool) {
 	before := t.stored.Router
 	movesHEAD := method == http.MethodHead && pair.from.route.Resource.MatchesMethod(method)
@@ -323,8 +326,6 @@ func (t *takeovers) findMovedPath(
 		return pair.to.pathsGoingElsewhere(after, probe, method, path)
 	}
 
-	from := overlap.PathsOf(pair.from.pattern())
-	to := overlap.PathsOf(pair.to.pattern())
 	example, ok = overlap.FindExample(from, to, &t.searchBudget, excludedPaths)
 	if ok || !headGoesToGETRoute {
 		return example, ok
