@@ -20,17 +20,7 @@ import (
 // that admits only some clients. The gateway must have a routing table.
 func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Report {
 	table := g.Table()
-
-	hostsByNamespace := map[string][]string{}
-	for d := range table.Domains.All() {
-		hostsByNamespace[d.Namespace] = append(hostsByNamespace[d.Namespace], hostsOf(d)...)
-	}
-	// The namespace that gets the hosts without a domain is shown with the host "*". The empty host stands for those.
-	fallback := table.NamespaceOf("", !g.Options().NoDefaultNamespace)
-	if fallback != nil && table.Domains.Find("") == nil {
-		hostsByNamespace[fallback.Resource.Name] = append(hostsByNamespace[fallback.Resource.Name], "*")
-	}
-
+	hosts := hostsByNamespace(table, !g.Options().NoDefaultNamespace)
 	report := &audit.Report{Namespaces: []audit.Namespace{}, Endpoints: []audit.Endpoint{}}
 	// Flag a running canary or rehearsal, because the report does not include its changes.
 	report.Candidate = slices.ContainsFunc(table.Candidates(), func(c *gateway.Candidate) bool {
@@ -48,7 +38,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		}
 
 		n := table.Namespaces[name]
-		namespaceHosts := append([]string{}, hostsByNamespace[name]...) // not nil, so that it is encoded as []
+		namespaceHosts := append([]string{}, hosts[name]...) // not nil, so that it is encoded as []
 		slices.Sort(namespaceHosts)
 		report.Namespaces = append(report.Namespaces, audit.Namespace{
 			Name:          name,
@@ -65,6 +55,22 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		return slices.Index(leastProtectedFirst, a.Access) - slices.Index(leastProtectedFirst, b.Access)
 	})
 	return report
+}
+
+// hostsByNamespace returns the hosts that each namespace serves. The namespace that gets the hosts without a domain has
+// the host "*". defaultServesOtherHosts is false if the default namespace must not get those.
+func hostsByNamespace(table *gateway.Table, defaultServesOtherHosts bool) map[string][]string {
+	hosts := map[string][]string{}
+	for d := range table.Domains.All() {
+		hosts[d.Namespace] = append(hosts[d.Namespace], hostsOf(d)...)
+	}
+
+	const otherHost = "" // stands for any host without a domain
+	fallback := table.NamespaceOf(otherHost, defaultServesOtherHosts)
+	if fallback != nil && table.Domains.Find(otherHost) == nil {
+		hosts[fallback.Resource.Name] = append(hosts[fallback.Resource.Name], "*")
+	}
+	return hosts
 }
 
 // hostsOf returns the patterns of a domain, with its ports if it has any.
@@ -153,17 +159,7 @@ func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, progra
 		endpoint.Percent = &share.Percent
 	}
 
-	endpoint.Access, endpoint.Caveat = c.accessInOrder(route, n.Resource, program)
-	findings := append(
-		c.lateGuardFindings(route, n.Resource, program),
-		c.anonymousQuotaFindings(route, isLimitByUser)...)
-	for _, f := range findings.Unique() {
-		endpoint.Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+f.Message, "; ")
-		weakensGuard := f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard
-		if endpoint.Access == audit.Guarded && weakensGuard {
-			endpoint.Access = audit.Conditional
-		}
-	}
+	endpoint.Access, endpoint.Caveat = c.accessWithFindings(route, n.Resource, program)
 	// If it is unknown whether the steps are guards, "public: true" on the route decides.
 	if endpoint.Access == audit.Unknown && endpoint.Public {
 		endpoint.Access = audit.Public
@@ -177,7 +173,6 @@ func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, progra
 			Partial: g.IsDefinite && !c.countsForDenyByDefault(route, g), // such as a list of denied addresses
 		})
 	}
-
 	// Report what denyByDefault would reject, even if that setting is off. The access is Denied only if it applies.
 	if denial := c.denialOf(route, program); denial.reason != "" {
 		endpoint.Denial = &audit.Denial{All: denial.rejectsAll, Reason: denial.reason}
@@ -189,6 +184,29 @@ func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, progra
 
 	endpoint.Caveat = withServesRefused(endpoint.Caveat, route.Steps)
 	return endpoint
+}
+
+// accessWithFindings is like accessInOrder, but adds the route's warnings about late guards and anonymous quotas to the
+// caveat. A warning that weakens a guard makes the access conditional.
+func (c traitCache) accessWithFindings(
+	route *router.Route, n *resource.Namespace, program programOf,
+) (access, caveat string) {
+	access, caveat = c.accessInOrder(route, n, program)
+
+	findings := c.lateGuardFindings(route, n, program)
+	findings = append(findings, c.anonymousQuotaFindings(route, isLimitByUser)...)
+	for _, f := range findings.Unique() {
+		if caveat != "" {
+			caveat += "; "
+		}
+		caveat += f.Message
+
+		weakensGuard := f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard
+		if access == audit.Guarded && weakensGuard {
+			access = audit.Conditional
+		}
+	}
+	return access, caveat
 }
 
 // withServesRefused returns caveat, which may be empty, preceded by a note for each step with the option servesRefused,
@@ -242,11 +260,8 @@ func (c traitCache) accessInOrder(
 
 	// A module with guard: true is no guard if nothing runs its authenticate hook.
 	if module := guardModuleWithSkippedAuth(route, program); module != "" {
-		steps = slices.Clone(steps)
+		steps = withoutGuardFlag(steps, module)
 		caveat = "no step runs the hook authenticate of module " + module
-		for i, step := range steps {
-			steps[i].Guard = step.Guard && step.Module != module
-		}
 	}
 
 	if caveat == "" {
@@ -259,6 +274,17 @@ func (c traitCache) accessInOrder(
 		access = audit.Conditional
 	}
 	return access, caveat
+}
+
+// withoutGuardFlag returns a copy of steps in which those that run module are not declared as guards.
+func withoutGuardFlag(steps []resource.Step, module string) []resource.Step {
+	steps = slices.Clone(steps)
+	for i := range steps {
+		if steps[i].Module == module {
+			steps[i].Guard = false
+		}
+	}
+	return steps
 }
 
 // accessOf returns the value of [audit.Endpoint.Access] for a route, assuming that all its guards run.

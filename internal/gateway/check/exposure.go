@@ -135,8 +135,7 @@ func (c *checker) exposureWarnings() {
 	}
 
 	e := c.exposure
-	var lostStrictPaths []string    // the namespaces to which strictPaths no longer applies
-	var warningSubject resource.Key // the namespace that the strictPaths warning is about
+	var losingStrictPaths []*resource.Namespace
 	for _, draft := range e.changedDrafts() {
 		e.findOpeningsIn(draft)
 		if near := draft.neighborhoodOfChange(); near != nil { // the routes that may compete with the changed ones
@@ -148,8 +147,7 @@ func (c *checker) exposureWarnings() {
 			continue
 		}
 		if losesStrictPaths(draft.before, draft) {
-			lostStrictPaths = append(lostStrictPaths, "namespace "+draft.namespaceAfter.Name)
-			warningSubject = draft.namespaceAfter.Key()
+			losingStrictPaths = append(losingStrictPaths, draft.namespaceAfter)
 		}
 		c.loosenedSettingWarnings(draft)
 	}
@@ -157,26 +155,37 @@ func (c *checker) exposureWarnings() {
 	c.canaryWarnings()
 	hostsLosingStrictPaths := c.examineHostMoves()
 	c.warn(e.openingWarnings()...)
-
-	// The warning has a subject only if it is about exactly one namespace, and no host.
-	if len(lostStrictPaths) != 1 || len(hostsLosingStrictPaths) > 0 {
-		warningSubject = resource.Key{}
-	}
-	lostStrictPaths = append(lostStrictPaths, hostsLosingStrictPaths...)
-	if len(lostStrictPaths) > 0 {
-		c.warn(lint.GuardBypass.At(
-			warningSubject,
-			"strictPaths",
-			"%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
-			joinAbbreviated(lostStrictPaths),
-		))
-	}
+	c.lostStrictPathsWarning(losingStrictPaths, hostsLosingStrictPaths)
 
 	if e.searchBudget.Exhausted() && hasGuards(c.table) {
 		c.warn(lint.ExposureUnchecked.New(
 			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
 		))
 	}
+}
+
+// lostStrictPathsWarning reports the namespaces and hosts, if any, to which strictPaths no longer applies. hosts is the
+// result of [checker.examineHostMoves].
+func (c *checker) lostStrictPathsWarning(namespaces []*resource.Namespace, hosts []string) {
+	var names []string
+	for _, n := range namespaces {
+		names = append(names, "namespace "+n.Name)
+	}
+	names = append(names, hosts...)
+	if len(names) == 0 {
+		return
+	}
+
+	var subject resource.Key // empty unless the warning is about just one namespace
+	if len(namespaces) == 1 && len(hosts) == 0 {
+		subject = namespaces[0].Key()
+	}
+	c.warn(lint.GuardBypass.At(
+		subject,
+		"strictPaths",
+		"%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
+		joinAbbreviated(names),
+	))
 }
 
 // examineHostMoves records the openings of the hosts that move between namespaces. It returns the hosts to which
@@ -389,18 +398,22 @@ func guardsDependOnPath(n *gateway.Namespace) bool {
 // those that lose only a possible one, such as a module. Warnings beyond maxListedWarnings are counted by their rule,
 // so that ignoring one rule does not hide another.
 func (e *exposure) openingWarnings() (found lint.Findings) {
+	var certain, possible []opening
+	for _, o := range e.openings {
+		if o.hasCertainGuard {
+			certain = append(certain, o)
+		} else {
+			possible = append(possible, o)
+		}
+	}
+
 	omitted := map[lint.Rule]int{}
-	for _, certain := range []bool{true, false} {
-		for _, o := range e.openings {
-			if o.hasCertainGuard != certain {
-				continue
-			}
-			for _, r := range o.reasons {
-				if len(found) < maxListedWarnings {
-					found = append(found, o.finding(r))
-				} else {
-					omitted[r.rule]++
-				}
+	for _, o := range slices.Concat(certain, possible) {
+		for _, r := range o.reasons {
+			if len(found) < maxListedWarnings {
+				found = append(found, o.finding(r))
+			} else {
+				omitted[r.rule]++
 			}
 		}
 	}
@@ -417,19 +430,20 @@ func (e *exposure) openingWarnings() (found lint.Findings) {
 // one that takes them. The latter may be a catch-all, so accepting a warning about it would also accept the losses of
 // all routes whose paths it covers.
 func (o opening) finding(r reason) lint.Finding {
+	sameNamespace := o.from.Resource.Namespace == o.to.Resource.Namespace
 	describeRoute := func(route *router.Route) string {
-		if route.Resource.Namespace == resource.DefaultNamespace &&
-			o.from.Resource.Namespace == o.to.Resource.Namespace {
+		if sameNamespace && route.Resource.Namespace == resource.DefaultNamespace {
 			return "route " + route.Resource.Name
 		}
 		return "route " + route.Resource.Namespace + "/" + route.Resource.Name
 	}
 
 	requests := strings.Join(o.methods, ",") + " " + o.describePaths()
-	cause := describeRoute(o.to)
 	if o.host != "" {
 		requests += " on " + o.host
 	}
+
+	cause := describeRoute(o.to)
 	if o.from.Resource.Key() != o.to.Resource.Key() {
 		cause += " now takes it from " + describeRoute(o.from)
 		if o.to.Resource.When != "" {

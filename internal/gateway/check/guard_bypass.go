@@ -136,8 +136,11 @@ func (n *neighborhood) newBypasses(
 ) iter.Seq2[routePath, *audit.Bypass] {
 	existedBefore := func(route *router.Route, path string) bool {
 		old := n.draft.routeBefore(route.Resource.Name)
-		return old != nil && slices.Contains(old.Resource.Paths, path) &&
-			find(n.draft.before.Router, old, slices.Index(old.Resource.Paths, path)) != nil
+		if old == nil {
+			return false
+		}
+		i := slices.Index(old.Resource.Paths, path)
+		return i >= 0 && find(n.draft.before.Router, old, i) != nil
 	}
 
 	return func(yield func(routePath, *audit.Bypass) bool) {
@@ -149,9 +152,10 @@ func (n *neighborhood) newBypasses(
 			}
 			for i, path := range route.Resource.Paths {
 				found := find(n.router, route, i)
-				isNew := found != nil && prefixesOverlap(n.prefix, strings.ToLower(found.Path)) &&
-					!existedBefore(route, path)
-				if isNew && !yield(routePath{route, path}, found) {
+				if found == nil || !prefixesOverlap(n.prefix, strings.ToLower(found.Path)) || existedBefore(route, path) {
+					continue
+				}
+				if !yield(routePath{route, path}, found) {
 					return
 				}
 			}
@@ -181,11 +185,8 @@ func (d *namespaceDraft) shareAvoidsGuard(route, other *router.Route) bool {
 	sameList := service.Instances != "" && service.Instances == otherService.Instances
 	sameUpstream := service == otherService || sameList ||
 		slices.ContainsFunc(service.URLs, func(u string) bool { return slices.Contains(otherService.URLs, u) })
-	return sameUpstream &&
-		slices.ContainsFunc(
-			d.traits.denyByDefaultGuards(route),
-			func(g router.Guard) bool { return !other.Enforces(g) },
-		)
+	isMissing := func(g router.Guard) bool { return !other.Enforces(g) }
+	return sameUpstream && slices.ContainsFunc(d.traits.denyByDefaultGuards(route), isMissing)
 }
 
 // findBypass looks for another spelling of a route's i-th path that goes to a route which avoids its guards, unless
@@ -225,12 +226,15 @@ func exampleRequestsFor(rt *router.Router, route *router.Route, i int) iter.Seq2
 				path, ok := overlap.FindExample(paths, paths, &budget, func(path string) *overlap.Set {
 					return ep.pathsGoingElsewhere(rt, probe, method, path)
 				})
+				if !ok {
+					continue
+				}
 
 				methods := []string{method}
 				if route.Resource.AnyMethod() {
 					methods = slices.Concat(resource.Methods, rt.Methods)
 				}
-				if ok && !yield(probe, exampleRequests{methods, path}) {
+				if !yield(probe, exampleRequests{methods, path}) {
 					return
 				}
 			}
@@ -242,14 +246,15 @@ func exampleRequestsFor(rt *router.Router, route *router.Route, i int) iter.Seq2
 // ;parameter, and with or without a trailing slash.
 func laxSpellings(path string) (all []string) {
 	segments := strings.Split(path, "/")
-	for i, segment := range segments[1:] {
+	for i := 1; i < len(segments); i++ { // segments[0] is what precedes the first slash
+		segment := segments[i]
 		for _, other := range []string{strings.ToUpper(segment), strings.ToLower(segment), segment + ";x"} {
 			if other != segment {
-				segments[i+1] = other
-				all = append(all, strings.Join(segments, "/"))
+				respelled := slices.Clone(segments)
+				respelled[i] = other
+				all = append(all, strings.Join(respelled, "/"))
 			}
 		}
-		segments[i+1] = segment
 	}
 
 	if trimmed, ok := strings.CutSuffix(path, "/"); !ok {

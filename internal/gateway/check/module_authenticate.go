@@ -90,54 +90,61 @@ func authenticateAdvice(module string) string {
 // whether a client is admitted must run on the route itself. Any other hook, such as the requestHandler of a login
 // page, only needs to run on some route of the namespace.
 func (c *checker) checkSkippedHooks() {
-	// Only the modules that the change has compiled are checked, so that editing a service stays fast.
+	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (lint.Finding, bool) {
+		// A module that is declared as a guard, but never authenticates, is the most serious case.
+		if module := guardModuleWithSkippedAuth(route, c.exposure.programs.after); module != "" {
+			return c.checkGuardWithoutAuth(d, route, module)
+		}
+		return c.skippedHookWarning(d, route)
+	})
+}
+
+// checkGuardWithoutAuth returns the warning for a module with guard: true whose hook authenticate the route skips. If
+// the change introduces this problem under strictGuards, it rejects the change instead, and returns false.
+func (c *checker) checkGuardWithoutAuth(d *namespaceDraft, route *router.Route, module string) (lint.Finding, bool) {
+	key := route.Resource.Key()
+	problem := fmt.Sprintf(
+		"route %s: no step runs the hook authenticate of module %s, not even with guard: true: %s",
+		key.Name, module, authenticateAdvice(module),
+	)
+
+	stored := d.routeBefore(key.Name)
+	isNew := c.changed[key] || stored == nil || guardModuleWithSkippedAuth(stored, c.exposure.programs.before) != module
+	if d.namespaceAfter.StrictGuards && isNew {
+		c.rejectSteps(key, problem)
+		return lint.Finding{}, false
+	}
+	return lint.UnusedAuthenticate.At(key, "use", "%s", problem), true
+}
+
+// skippedHookWarning returns the warning for the first hook that a route should call but skips, or false if there is
+// none. Only the modules that the change has compiled are checked, so that editing a service stays fast.
+func (c *checker) skippedHookWarning(d *namespaceDraft, route *router.Route) (lint.Finding, bool) {
 	compiledByChange := func(route *router.Route, module string) *js.Program {
 		key := resource.Key{Kind: "module", Namespace: route.Resource.Namespace, Name: module}
 		return cmp.Or(c.programs[routeEntry{route.Resource.Key(), module}], c.sharedPrograms[key])
 	}
 
-	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
-		key := route.Resource.Key()
-		// A module that is declared as a guard, but never authenticates, is the most serious case. With strictGuards, a
-		// change that introduces it is rejected.
-		if module := guardModuleWithSkippedAuth(route, c.exposure.programs.after); module != "" {
-			problem := fmt.Sprintf(
-				"route %s: no step runs the hook authenticate of module %s, not even with guard: true: %s",
-				key.Name, module, authenticateAdvice(module),
-			)
-			stored := d.routeBefore(key.Name)
-			isNew := c.changed[key] || stored == nil ||
-				guardModuleWithSkippedAuth(stored, c.exposure.programs.before) != module
-			if d.namespaceAfter.StrictGuards && isNew {
-				c.rejectSteps(key, problem)
-				return f, false // an error, so no warning
-			}
-			return lint.UnusedAuthenticate.At(key, "use", "%s", problem), true
+	for _, skipped := range skippedHooks(route, compiledByChange) {
+		isAuthenticate := skipped.hook == hook.Authenticate
+		decidesAdmission := skipped.hook == hook.RequestModifier || (isAuthenticate && !route.Resource.Public)
+		if decidesAdmission || !d.runsAnywhere(moduleRun{name: skipped.module, authenticates: isAuthenticate}) {
+			return skipped.warning(route.Resource.Key()), true
 		}
+	}
+	return lint.Finding{}, false
+}
 
-		for _, skipped := range skippedHooks(route, compiledByChange) {
-			isAuthenticate := skipped.hook == hook.Authenticate
-			decidesAdmission := skipped.hook == hook.RequestModifier || (isAuthenticate && !route.Resource.Public)
-			switch {
-			case !decidesAdmission && d.runsAnywhere(moduleRun{name: skipped.module, authenticates: isAuthenticate}):
-				continue // another route calls the hook
-			case isAuthenticate:
-				return lint.UnusedAuthenticate.At(key, "use",
-					"route %s: no step runs the hook authenticate of module %s: %s",
-					key.Name, skipped.module, authenticateAdvice(skipped.module)), true
-			default:
-				return lint.SkippedHook.At(
-					key,
-					"use",
-					"route %s: the policy authenticate does not run %s of module %s: add module: %[3]s to use, after it",
-					key.Name,
-					hook.Hooks[skipped.hook].Name,
-					skipped.module,
-				), true
-			}
-		}
-		return f, false
-	})
+// warning says that route skips the hook, and how to make it run.
+func (s skippedHook) warning(route resource.Key) lint.Finding {
+	if s.hook == hook.Authenticate {
+		return lint.UnusedAuthenticate.At(route, "use",
+			"route %s: no step runs the hook authenticate of module %s: %s",
+			route.Name, s.module, authenticateAdvice(s.module))
+	}
+	return lint.SkippedHook.At(route, "use",
+		"route %s: the policy authenticate does not run %s of module %s: add module: %[3]s to use, after it",
+		route.Name, hook.Hooks[s.hook].Name, s.module)
 }
 
 // runsAnywhere reports whether a route of the namespace runs a module in the given way.
