@@ -71,8 +71,8 @@ type exposure struct {
 	budgetGranted map[*router.Route]bool // routes whose patterns have been added to the budget
 	openings      []opening
 
-	// unattended is set if nobody reviews the change. The field public then does not acknowledge that a route loses its
-	// own guards, because a single pasted line could both remove the guards and set public.
+	// unattended is set if no person reviews the change. The field public then does not acknowledge that a route loses
+	// its own guards, because a single pasted line could both remove the guards and set public.
 	unattended bool
 	// recordAllMoves records an opening for all requests that change their route, even if they lose no guard.
 	recordAllMoves bool
