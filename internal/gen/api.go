@@ -96,23 +96,28 @@ func (s *structDocs) addCaddyfileNames(set nameSet, path, grammar string) {
 	var blocks []string
 	for line := range strings.Lines(grammar) {
 		line = strings.TrimSpace(line)
-		firstWord, _, _ := strings.Cut(line, " ")
-		enclosing := strings.Join(blocks[min(1, len(blocks)):], " ") // without the outermost, which is the directive
-		isLowercaseWord := strings.Trim(firstWord, "abcdefghijklmnopqrstuvwxyz_") == ""
-		switch {
-		case line == "}":
-			blocks = blocks[:max(len(blocks)-1, 0)]
+		if line == "}" {
+			if len(blocks) > 0 {
+				blocks = blocks[:len(blocks)-1]
+			}
 			continue
-		case grammarReference.MatchString(line):
-			includedPath := path + " " + enclosing
-			found := grammarReference.FindStringSubmatch(line)
-			pkg, function := found[1], found[2]
-			s.addCaddyfileNames(set, includedPath, s.caddyfileGrammar(pkg, function))
-			continue
-		case len(blocks) > 0 && isLowercaseWord: // an option, as opposed to a placeholder or a comment
-			set.add("caddyfile", path, enclosing, firstWord)
 		}
 
+		enclosing := ""
+		if len(blocks) > 0 {
+			enclosing = strings.Join(blocks[1:], " ") // the outermost block is the directive
+		}
+		if found := grammarReference.FindStringSubmatch(line); found != nil {
+			pkg, function := found[1], found[2]
+			s.addCaddyfileNames(set, path+" "+enclosing, s.caddyfileGrammar(pkg, function))
+			continue
+		}
+
+		firstWord, _, _ := strings.Cut(line, " ")
+		isLowercaseWord := strings.Trim(firstWord, "abcdefghijklmnopqrstuvwxyz_") == ""
+		if len(blocks) > 0 && isLowercaseWord { // an option, as opposed to a placeholder or a comment
+			set.add("caddyfile", path, enclosing, firstWord)
+		}
 		if strings.HasSuffix(line, "{") {
 			blocks = append(blocks, firstWord)
 		}
@@ -187,8 +192,13 @@ func addScriptNames(set nameSet) error {
 			bases[qualifiedName] = strings.Join(append(slices.Clone(blocks[:depth]), base[1]), " ")
 		}
 	}
+	addInheritedMembers(set, bases)
+	return nil
+}
 
-	// An interface also has the members of the one that it extends.
+// addInheritedMembers gives each interface the members that set has for the one that it extends. bases maps the former
+// to the latter, by qualified name.
+func addInheritedMembers(set nameSet, bases map[string]string) {
 	declared := maps.Clone(set)
 	for name, base := range bases {
 		for line := range declared {
@@ -197,7 +207,6 @@ func addScriptNames(set nameSet) error {
 			}
 		}
 	}
-	return nil
 }
 
 // addMetricNames adds the metrics that docs/metrics.md lists. A test compares that page with the real metrics.

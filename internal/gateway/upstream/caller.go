@@ -93,16 +93,20 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	if c.pathFromRequest {
-		exchange.Path = strings.TrimPrefix(
-			r.URL.EscapedPath(), strings.TrimSuffix(exchange.Service.targets[0].path, "/"),
-		)
+		servicePath := strings.TrimSuffix(exchange.Service.targets[0].path, "/")
+		exchange.Path = strings.TrimPrefix(r.URL.EscapedPath(), servicePath)
 	}
 
 	// A service with a `proxy` object needs Caddy's reverse proxy, which a Sender bypasses.
 	if sender, ok := forwarder.(Sender); ok && exchange.ProxiedService() == nil && sender.CanSend(r) {
 		return c.roundTripWithSender(sender, exchange, r)
 	}
+	return c.roundTripWithPipe(forwarder, exchange, r)
+}
 
+// roundTripWithPipe is RoundTrip for any [Forwarder]. A forwarder writes its response instead of returning it, so it
+// runs on another goroutine and writes to a pipe.
+func (c *caller) roundTripWithPipe(forwarder Forwarder, x *Exchange, r *http.Request) (*http.Response, error) {
 	pipe := newResponsePipe(r)
 	// Closing the pipe keeps the forwarder from waiting forever for a script that does not read the body.
 	stopAfterFunc := context.AfterFunc(r.Context(), func() { _ = pipe.body.CloseWithError(context.Cause(r.Context())) })
@@ -112,7 +116,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 			//nolint:errcheck // a round tripper must close it, and all of it that matters has been read
 			defer r.Body.Close()
 		}
-		return exchange.Forward(pipe, r, forwarder)
+		return x.Forward(pipe, r, forwarder)
 	})
 
 	select {
@@ -193,8 +197,8 @@ func newResponsePipe(r *http.Request) *responsePipe {
 func (rp *responsePipe) serve(log *zap.Logger, handler func() error) {
 	err := io.ErrUnexpectedEOF // remains if handler panics, as the reverse proxy does when a body breaks off
 	defer func() {
-		if recovered := recover(); recovered != nil &&
-			recovered != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
+		recovered := recover()
+		if recovered != nil && recovered != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
 			log.Error("a call to a service panicked", zap.Any("panic", recovered), zap.Stack("stack"))
 			err = fmt.Errorf("panic: %v", recovered)
 		}

@@ -78,25 +78,7 @@ func (s *Service) lookupKey(t *Target, options *Options) (lookupKey, bool) {
 // one.
 func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances []string) *pool {
 	p := &pool{lookups: lookups, results: results, instances: instances, hasTrackers: true}
-	for _, configured := range s.targets {
-		if s.Resource.Instances != "" {
-			// The first URL is the template for all instances.
-			p.targets = configured.atInstances(instances)
-			break
-		}
-		// Without discovery, or with an IP address instead of a name in its URL, a target is copied as it is.
-		if len(results) == 0 || !configured.Transport.Named {
-			t := *configured
-			p.targets = append(p.targets, &t)
-			continue
-		}
-		// Replace the target with one for each address that its lookup has found.
-		for _, e := range results[0].endpoints {
-			p.targets = append(p.targets, configured.atEndpoint(e, s.Resource.Discovery == resource.DiscoverySRV))
-		}
-		results = results[1:]
-	}
-
+	p.targets = s.expandTargets(results, instances)
 	for i, t := range p.targets {
 		t.Index = i
 	}
@@ -107,6 +89,29 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 		p.proxied = &Proxied{Key: s.ownProxy.Key, Service: s.Resource, Targets: p.targets, Canary: s.canaryID != ""}
 	}
 	return p
+}
+
+// expandTargets returns new targets for the addresses of the configured ones. The arguments are those of
+// [Service.newPool].
+func (s *Service) expandTargets(results []*lookupResult, instances []string) []*Target {
+	if s.Resource.Instances != "" && len(s.targets) > 0 {
+		return s.targets[0].atInstances(instances) // the first URL is the template for all instances
+	}
+
+	var targets []*Target
+	for _, configured := range s.targets {
+		// Without discovery, or with an IP address instead of a name in its URL, a target is copied as it is.
+		if len(results) == 0 || !configured.Transport.Named {
+			targets = append(targets, new(*configured))
+			continue
+		}
+
+		for _, e := range results[0].endpoints {
+			targets = append(targets, configured.atEndpoint(e, s.Resource.Discovery == resource.DiscoverySRV))
+		}
+		results = results[1:]
+	}
+	return targets
 }
 
 // atEndpoint returns a copy of a configured target that dials a discovered address. The Host header and the TLS name

@@ -17,7 +17,6 @@ import (
 // buildRequest returns the request for the selected target: its URL, its Host unless keepHost is set, and the headers
 // that the gateway adds or removes. It modifies the header of req.
 func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost bool) *http.Request {
-	svc := x.Service.Resource
 	target := x.target
 	out := req.WithContext(ctx)
 	out.URL = x.urlAt(target, req.URL)
@@ -31,7 +30,15 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 		out.Host = target.Host
 	}
 
-	header := out.Header
+	x.editRequestHeader(ctx, out.Header)
+	return out
+}
+
+// editRequestHeader adds and removes the headers that the gateway controls in a request for the selected target.
+func (x *Exchange) editRequestHeader(ctx context.Context, header http.Header) {
+	svc := x.Service.Resource
+	target := x.target
+
 	if x.ForwardPrefix {
 		delete(header, "X-Forwarded-Prefix")
 		if prefix := x.forwardedPrefix(); prefix != "" {
@@ -69,7 +76,6 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 	if x.NeedsReadableBody { // hooks will read the response, so only encodings that they can decode are accepted
 		httpmsg.DropUnreadableEncodings(header)
 	}
-	return out
 }
 
 // preservesHost reports whether the selected target gets the client's Host header. The route's setting wins over the

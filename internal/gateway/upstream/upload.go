@@ -226,6 +226,10 @@ func (s *Service) StallLimit() time.Duration {
 	if headerTimeout := s.settings.Transport.ResponseHeaderTimeout; headerTimeout != nil {
 		limit = *headerTimeout
 	}
+
 	total := s.Resource.TotalTimeout
-	return time.Duration(min(cmp.Or(limit, total), cmp.Or(total, limit))) // the shorter one, where 0 means no limit
+	if limit == 0 || total == 0 {
+		return time.Duration(cmp.Or(limit, total))
+	}
+	return time.Duration(min(limit, total))
 }
