@@ -76,8 +76,7 @@ type caller struct {
 }
 
 // RoundTrip implements [http.RoundTripper]. It sends r to the service in an [Exchange], which selects the upstream and
-// retries. A [Forwarder] writes its response instead of returning it, so it runs on another goroutine and writes to a
-// pipe. A forwarder that is a [Sender] and accepts r is called directly instead.
+// retries.
 func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = telemetry.InjectTrace(r)
 	if c.host != "" {
