@@ -39,30 +39,34 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 		return storedValue{v: goja.Null()}
 	}
 
-	obj, isObject := v.(*goja.Object)
 	if c.vm.HasOriginalDigits(v) { // a parsed number whose exact digits only JSON preserves
 		return c.toStoredJSON(v)
 	}
-	if !isObject {
-		if _, symbol := v.(*goja.Symbol); symbol {
-			c.vm.ThrowType(
-				"ctx.set(%q): a symbol cannot be kept; use a string, number, boolean, plain object, array, Date or ArrayBuffer",
-				key,
-			)
-		}
-		// Store the exported Go value rather than v. A goja string modifies itself on first use, to cache whether it is
-		// ASCII, so sharing one between VMs would be a data race.
-		return storedValue{v: v.Export()}
-	}
 
-	if data, ok := c.vm.BytesOf(v); ok {
+	switch v := v.(type) {
+	case *goja.Object:
+		return c.toStoredObject(key, v)
+	case *goja.Symbol:
+		c.vm.ThrowType(
+			"ctx.set(%q): a symbol cannot be kept; use a string, number, boolean, plain object, array, Date or ArrayBuffer",
+			key,
+		)
+	}
+	// Store the exported Go value rather than v. A goja string modifies itself on first use, to cache whether it is
+	// ASCII, so sharing one between VMs would be a data race.
+	return storedValue{v: v.Export()}
+}
+
+// toStoredObject is toStoredValue for an object.
+func (c *vmCache) toStoredObject(key string, obj *goja.Object) storedValue {
+	if data, ok := c.vm.BytesOf(obj); ok {
 		if obj.ExportType() == reflect.TypeFor[goja.ArrayBuffer]() {
 			return storedValue{kind: storedBuffer, data: slices.Clone(data)}
 		}
 		return storedValue{kind: storedView, data: slices.Clone(data), v: viewClass(obj)}
 	}
 
-	switch class := native.TypeName(v); class {
+	switch class := native.TypeName(obj); class {
 	case "Date":
 		if t, ok := obj.Export().(time.Time); ok { // fails for an invalid date
 			return storedValue{kind: storedDate, v: t}
@@ -79,7 +83,7 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 			hint,
 		)
 	}
-	return c.toStoredJSON(v) // any other object
+	return c.toStoredJSON(obj)
 }
 
 // viewClass returns the name of the global class that recreates view from its bytes.

@@ -47,18 +47,23 @@ func (c *converter) readFiles(files []File) (*object, error) {
 
 		root, lines, err := c.parse(f.Content, offset)
 		if err != nil {
-			located, ok := errors.AsType[*manifest.Error](err)
-			if !ok {
-				located = &manifest.Error{Err: err}
-			}
-			located.File = f.Name
-			return nil, located
+			return nil, errorInFile(f.Name, err)
 		}
 		offset += lines
 
 		c.mergeFile(all, c.newObject("the file", root), known)
 	}
 	return all, nil
+}
+
+// errorInFile returns err as a [*manifest.Error] of the named file. If err has such an error, that one is modified.
+func errorInFile(name string, err error) error {
+	located, ok := errors.AsType[*manifest.Error](err)
+	if !ok {
+		located = &manifest.Error{Err: err}
+	}
+	located.File = name
+	return located
 }
 
 // mergeFile adds the top-level fields of file to all, which has those of the earlier files. known lists the valid
@@ -69,8 +74,12 @@ func (c *converter) readFiles(files []File) (*object, error) {
 func (c *converter) mergeFile(all, file *object, known []string) {
 	for _, key := range file.keys {
 		name := key.Value
-		switch earlier, value := all.values[name], file.values[name]; {
-		case isEmpty(value):
+		earlier, value := all.values[name], file.values[name]
+		if isEmpty(value) {
+			continue
+		}
+
+		switch {
 		case !slices.Contains(known, name):
 			c.addError(key.Line, "the file: unknown field %.64q%s", name, didYouMean(name, known))
 		case isEmpty(earlier) || name == "_comment":

@@ -63,19 +63,19 @@ type Finding struct {
 
 // String describes the finding, without its line.
 func (f *Finding) String() string {
+	if f.Severity == Differs {
+		return f.Problem
+	}
+
 	const maxNamed = 5
 	switch n := len(f.Routes); {
-	case f.Severity == Differs:
-		return f.Problem
 	case n == 0:
 		return "not converted: " + f.Problem
 	case n == 1:
 		return fmt.Sprintf("not converted: %s; route %s responds 501", f.Problem, f.Routes[0])
 	case n > maxNamed:
-		return fmt.Sprintf(
-			"not converted: %s; routes %s and %d more respond 501", f.Problem, strings.Join(f.Routes[:maxNamed], ", "),
-			n-maxNamed,
-		)
+		named := strings.Join(f.Routes[:maxNamed], ", ")
+		return fmt.Sprintf("not converted: %s; routes %s and %d more respond 501", f.Problem, named, n-maxNamed)
 	}
 	return fmt.Sprintf("not converted: %s; routes %s respond 501", f.Problem, strings.Join(f.Routes, ", "))
 }
