@@ -124,14 +124,6 @@ func (l *failureLog) add(event *tail.Event) {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	group := l.groups[key]
-	if group == nil {
-		if l.groups == nil {
-			l.groups = map[groupKey]*failureGroup{}
-		}
-		group = &failureGroup{key: key}
-		l.groups[key] = group
-	}
 
 	entry := l.spare // reusing an entry saves an allocation
 	l.spare = nil
@@ -140,21 +132,40 @@ func (l *failureLog) add(event *tail.Event) {
 	}
 	entry.event = stored
 	entry.endMillis = stored.End().UnixMilli()
-	entry.group = group
+	entry.group = l.groupFor(key)
 	class.push(entry)
 	l.addedCount++
-	if l.classes[otherClass].size+l.classes[clientErrorClass].size <= MaxFailures {
-		return
+	if l.classes[otherClass].size+l.classes[clientErrorClass].size > MaxFailures {
+		l.evictOne()
+	}
+}
+
+// groupFor returns the group with a key, which it creates if necessary. The caller holds l.mu.
+func (l *failureLog) groupFor(key groupKey) *failureGroup {
+	if group := l.groups[key]; group != nil {
+		return group
 	}
 
+	if l.groups == nil {
+		l.groups = map[groupKey]*failureGroup{}
+	}
+	group := &failureGroup{key: key}
+	l.groups[key] = group
+	return group
+}
+
+// evictOne removes an entry from the larger class, and keeps it in l.spare. The caller holds l.mu.
+func (l *failureLog) evictOne() {
 	largerClass := &l.classes[otherClass]
 	if largerClass.size <= MaxFailures/2 {
 		largerClass = &l.classes[clientErrorClass]
 	}
-	l.spare = largerClass.evict()
-	if l.spare.group.size == 0 {
-		delete(l.groups, l.spare.group.key)
+
+	evicted := largerClass.evict()
+	if evicted.group.size == 0 {
+		delete(l.groups, evicted.group.key)
 	}
+	l.spare = evicted
 }
 
 // push appends an entry to the class and to its group.

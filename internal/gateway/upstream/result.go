@@ -106,50 +106,67 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 		return result, upload.err
 	}
 
-	result := attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway}
-	timedOut := isTimeout(err)
-
-	// With max_conns_per_host, the time may have run out while the attempt waited behind other requests.
-	mayHaveQueued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
-	// If a reused connection was lost quickly, the upstream had probably closed it as idle.
-	closedAsIdle := x.ReusedConnLost && x.headerWait < longWait
-
-	// An empty case leaves the evidence inconclusive.
-	switch {
-	case ctx.Err() != nil:
+	if ctx.Err() != nil {
 		return x.judgeClientLeft(upload), x.withAddress(fmt.Errorf(
 			"the client left after %s without a response: %w", x.headerWait.Round(time.Millisecond), err,
 		))
-	case x.Stage == http1.Rejected && !timedOut: // the transport would not send the request
+	}
+	timedOut := isTimeout(err)
+	if x.Stage == http1.Rejected && !timedOut { // the transport would not send the request
 		return attemptResult{outcome: tail.Gateway, status: http.StatusBadGateway}, x.withAddress(err)
-	case x.StreamRefused: // by an HTTP/2 upstream
-		result.healthEvidence = troubled
-	case x.Stage == http1.Connecting && mayHaveQueued:
-		// The upstream may never have been contacted.
-	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
-		result.healthEvidence = unreachable
-	case timedOut && upload.unfinished && failedIn(err, "read"):
-		// read_timeout also runs during an upload, so the client may be the slow one.
-	case x.Stage == http1.Connecting, timedOut:
-		// Other requests that were served meanwhile excuse a timeout, but not one that exceeds unhealthy_latency.
-		mayBeExcused := !x.passiveCheck().isTooSlow(x.headerWait)
-		result.healthEvidence = x.suspectUnlessOthersServed(mayBeExcused)
-	case upload.slow:
-		// Upstreams close connections to slow clients.
-	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began):
-		// recordLostConn reports whether the loss is a repeated one. The first may be a race with the idle timeout.
-	case upload.unfinished: // an upstream may also reject an upload by closing
-		result.healthEvidence = troubled
-	default:
-		result.healthEvidence = x.suspectUnlessOthersServed(x.headerWait >= longWait)
 	}
 
+	result := attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway}
+	result.healthEvidence = x.evidenceOfFailure(err, timedOut, upload)
 	result.fault = &Fault{
 		URL:             x.target.label(),
 		Err:             x.withAddress(err),
 		ResponseOverdue: timedOut && x.Stage == http1.Sent,
 	}
 	return result, result.fault.Err
+}
+
+// evidenceOfFailure returns what an attempt that got no response shows about the health of its upstream.
+func (x *Exchange) evidenceOfFailure(err error, timedOut bool, upload uploadProgress) evidence {
+	// With max_conns_per_host, the time may have run out while the attempt waited behind other requests.
+	mayHaveQueued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
+
+	switch {
+	case x.StreamRefused: // by an HTTP/2 upstream
+		return troubled
+	case x.Stage == http1.Connecting && mayHaveQueued:
+		return inconclusive // the upstream may never have been contacted
+	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
+		return unreachable
+	case timedOut && upload.unfinished && failedIn(err, "read"):
+		return inconclusive // read_timeout also runs during an upload, so the client may be the slow one
+	case x.Stage == http1.Connecting, timedOut:
+		// Other requests that were served meanwhile excuse a timeout, but not one that exceeds unhealthy_latency.
+		mayBeExcused := !x.passiveCheck().isTooSlow(x.headerWait)
+		return x.suspectUnlessOthersServed(mayBeExcused)
+	}
+	return x.evidenceOfLostConn(upload)
+}
+
+// evidenceOfLostConn is [Exchange.evidenceOfFailure] for an established connection that has failed without a timeout.
+// If it was probably closed as idle, the tracker records the loss.
+func (x *Exchange) evidenceOfLostConn(upload uploadProgress) evidence {
+	if upload.slow {
+		return inconclusive // upstreams close connections to slow clients
+	}
+
+	// If a reused connection was lost quickly, the upstream had probably closed it as idle.
+	if x.ReusedConnLost && x.headerWait < longWait && x.tracker != nil {
+		isRepeated := x.tracker.recordLostConn(x.began)
+		if !isRepeated {
+			return inconclusive // the first loss may be a race with the idle timeout
+		}
+	}
+
+	if upload.unfinished {
+		return troubled // an upstream may also reject an upload by closing
+	}
+	return x.suspectUnlessOthersServed(x.headerWait >= longWait)
 }
 
 func isTimeout(err error) bool {
@@ -342,12 +359,12 @@ func (x *Exchange) recordHealth(result attemptResult) {
 
 	// An upstream that keeps failing is skipped until one request, the probe, finds that it works again. If this
 	// attempt was that probe, report how it went.
-	x.endProbe(countsAsFailure || result.markedUnhealthy)
+	isBadSign := countsAsFailure || result.markedUnhealthy
+	x.endProbe(isBadSign)
 	if result.healthEvidence == healthy {
 		tr.recordSuccess()
 	}
 
-	isBadSign := countsAsFailure || result.markedUnhealthy
 	if !isBadSign || slices.Contains(x.blamed, tr) {
 		return
 	}
@@ -360,9 +377,13 @@ func (x *Exchange) recordHealth(result attemptResult) {
 		}
 		tr.recordFailure(x.began, cause, result.healthEvidence == unreachable)
 	}
+	x.recordPassiveFailure(result)
+}
 
-	// Passive checks remember the failure, and whether the upstream is certainly to blame. Suspect failures wait for
-	// chargeFailuresToUpstreams, which runs when all attempts are over.
+// recordPassiveFailure gives passive checks a failure of the current upstream, and says whether that upstream is
+// certainly to blame. Suspect failures wait for chargeFailuresToUpstreams, which runs when all attempts are over.
+func (x *Exchange) recordPassiveFailure(result attemptResult) {
+	tr := x.tracker
 	switch {
 	case result.healthEvidence == unreachable:
 		tr.addPassiveFailure(x.passiveCheck(), true /* certain */)
