@@ -231,7 +231,7 @@ func (x *Exchange) suspectUnlessOthersServed(tookLong bool) evidence {
 	return suspect
 }
 
-// judgeStatus returns the result of an attempt, judging only by the status of its response and the wait for it.
+// classifyStatus returns the result of an attempt, going only by the status of its response and the wait for it.
 func (x *Exchange) judgeStatus(status int) attemptResult {
 	result := attemptResult{outcome: tail.Success, status: status, healthEvidence: healthy}
 	if status >= http.StatusBadRequest {
