@@ -57,7 +57,12 @@ func (g *Gateway) Serve(
 	}
 
 	dest := destination{
-		gateway: g, match: m, trace: trace, forwarder: forwarder, steps: steps, traced: telemetry.Traced(r.Context()),
+		gateway:   g,
+		match:     m,
+		trace:     trace,
+		forwarder: forwarder,
+		steps:     steps,
+		traced:    telemetry.Traced(r.Context()),
 	}
 	if dest.traced && !decisions.FinalModuleHasRun { // otherwise, the first call has started the span
 		ctx, span := telemetry.StartSpan(
@@ -140,12 +145,11 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	req := d.upstreamRequest(r)
 	decisions := d.trace.Script.Decisions()
 	forwarder := d.forwarder
-	switch {
-	case req.Service != nil:
-	case decisions.URL != nil: // a hook has chosen a URL on a route without a service
-		req.Service = d.match.namespace.variants.serviceForURLs()
-	default:
-		return d.match.Route.noResponderError(r.Context())
+	if req.Service == nil {
+		if decisions.URL == nil {
+			return d.match.Route.noResponderError(r.Context())
+		}
+		req.Service = d.match.namespace.variants.serviceForURLs() // for the URL that a hook has chosen
 	}
 
 	// Response headers that hooks have already set take the place of the upstream's.

@@ -127,16 +127,8 @@ func (h *Hub) WatchWithFirstBatch(
 
 	q := newQueue(filter)
 	id := rand.Text()
-	h.mu.Lock()
-	removeQueue := h.addQueue(q)
-	defer removeQueue()
-	h.localWatches[id] = q
-	h.mu.Unlock()
-	defer func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		delete(h.localWatches, id)
-	}()
+	removeWatch := h.addLocalWatch(id, q)
+	defer removeWatch()
 
 	subscription, err := json.Marshal(message{Watch: id, Filter: &filter})
 	if err != nil {
@@ -149,11 +141,33 @@ func (h *Hub) WatchWithFirstBatch(
 		unreached := h.broadcast(ctx, subscription)
 		firstBatch = earlierEvents(unreached)
 	}
-	shown := make(map[eventID]bool, len(firstBatch.Events))
-	for i := range firstBatch.Events {
-		shown[firstBatch.Events[i].identity()] = true
+	return showBatches(ctx, firstBatch, q, show)
+}
+
+// addLocalWatch makes q receive the events of this node, and the batches that other nodes send for the watch id, until
+// remove is called.
+func (h *Hub) addLocalWatch(id string, q *queue) (remove func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	removeQueue := h.addQueue(q)
+	h.localWatches[id] = q
+
+	return func() {
+		h.mu.Lock()
+		delete(h.localWatches, id)
+		h.mu.Unlock()
+		removeQueue()
 	}
-	if err := show(firstBatch); err != nil {
+}
+
+// showBatches calls show with first, and then with the batches of q, until ctx ends or show fails. It leaves the events
+// of first out of the later batches.
+func showBatches(ctx context.Context, first Batch, q *queue, show func(Batch) error) error {
+	shown := make(map[eventID]bool, len(first.Events))
+	for i := range first.Events {
+		shown[first.Events[i].identity()] = true
+	}
+	if err := show(first); err != nil {
 		return err
 	}
 
@@ -217,13 +231,17 @@ func (h *Hub) Hear(from string, data []byte) error {
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if msg.Filter == nil { // a batch of events
-		if q := h.localWatches[msg.Watch]; q != nil {
-			q.add(msg.Missed, msg.Events...)
-		}
-		return nil
+	if msg.Filter != nil {
+		return h.grantLease(from, msg)
 	}
+	if q := h.localWatches[msg.Watch]; q != nil {
+		q.add(msg.Missed, msg.Events...)
+	}
+	return nil
+}
 
+// grantLease starts or renews the subscription of another node. The caller must hold h.mu.
+func (h *Hub) grantLease(from string, msg message) error {
 	leaseID := from + "/" + msg.Watch
 	if timer := h.leases[leaseID]; timer != nil {
 		timer.Reset(leaseDuration)

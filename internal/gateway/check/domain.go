@@ -26,32 +26,39 @@ func (c *checker) hostWarnings() {
 			continue
 		}
 		for i, host := range route.HostPatterns() {
-			serving := c.table.NamespaceOf(host.Text, !c.options.NoDefaultNamespace)
-			isServed := serving != nil && serving.Resource.Name == route.Namespace
-			if host.Form != resource.HostExact || isServed ||
-				isReachableOnPort(c.table.Domains, host.Text, route.Namespace) {
-				continue
-			}
-
-			field := fmt.Sprintf("hosts[%d]", i)
-			domain := c.table.Domains.Find(host.Text)
-			isClaimedByOther := domain != nil && serving != nil
-			hasDomains := c.table.Domains.NamespacesWithDomains[route.Namespace] ||
-				c.table.Domains.NamespacesWithPorts[route.Namespace]
-			switch {
-			case isClaimedByOther && !ch.Confined: // a caller confined to some namespaces must not learn of others
-				c.warn(lint.HostInOtherNamespace.At(
-					route.Key(), field,
-					"route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i],
-					serving.Resource.Name, domain.Resource.Name,
-				))
-			case isClaimedByOther || hasDomains:
-				c.warn(lint.HostInOtherNamespace.At(
-					route.Key(), field,
-					"route %s: no domain of namespace %s matches host %s", route.Name, route.Namespace, route.Hosts[i],
-				))
+			if host.Form == resource.HostExact {
+				c.warnOfUnservedHost(route, i, host.Text, ch.Confined)
 			}
 		}
+	}
+}
+
+// warnOfUnservedHost is [checker.hostWarnings] for one host, which is the canonical form of route.Hosts[i]. A confined
+// caller is limited to some namespaces, and must not learn of others.
+func (c *checker) warnOfUnservedHost(route *resource.Route, i int, host string, confined bool) {
+	domains := c.table.Domains
+	serving := c.table.NamespaceOf(host, !c.options.NoDefaultNamespace)
+	isServed := serving != nil && serving.Resource.Name == route.Namespace
+	if isServed || isReachableOnPort(domains, host, route.Namespace) {
+		return
+	}
+
+	field := fmt.Sprintf("hosts[%d]", i)
+	domain := domains.Find(host)
+	isClaimedByOther := domain != nil && serving != nil
+	hasDomains := domains.NamespacesWithDomains[route.Namespace] || domains.NamespacesWithPorts[route.Namespace]
+	switch {
+	case isClaimedByOther && !confined:
+		c.warn(lint.HostInOtherNamespace.At(
+			route.Key(), field,
+			"route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i],
+			serving.Resource.Name, domain.Resource.Name,
+		))
+	case isClaimedByOther || hasDomains:
+		c.warn(lint.HostInOtherNamespace.At(
+			route.Key(), field,
+			"route %s: no domain of namespace %s matches host %s", route.Name, route.Namespace, route.Hosts[i],
+		))
 	}
 }
 
@@ -88,28 +95,35 @@ func (c *checker) takenHostWarnings() {
 	domainsAfter := sync.OnceValue(c.domainsAfter)
 	confined := c.isConfined()
 
-	checkRoute := func(route *resource.Route, hostsAreNew bool) {
+	for _, route := range c.routesAfterChanges() {
 		for _, host := range route.HostPatterns() {
-			domain := domainsAfter().Find(host.Text)
-			if host.Form != resource.HostExact || domain == nil || domain.Resource.Namespace == route.Namespace {
+			domain := c.domainTakingHost(domainsAfter(), route, host)
+			if domain == nil {
 				continue
 			}
 
-			before := c.table.NamespaceOf(host.Text, !c.options.NoDefaultNamespace)
-			wasServed := before != nil && before.Resource.Name == route.Namespace
-			switch {
-			case !wasServed && !hostsAreNew, isReachableOnPort(domainsAfter(), host.Text, route.Namespace):
-				// The route loses nothing.
-			case confined: // the caller must not learn of other namespaces
+			if confined { // the caller must not learn of other namespaces
 				found.Add(lint.HostTaken, "", "a domain takes a host from a route of another namespace")
-			default:
-				found = append(found, lint.HostTaken.At(domain.Resource.Key(), "patterns",
-					"%s takes host %s from %s", domain.Resource.Key(), host.Text, route.Key()))
+			} else {
+				found = append(found, lint.HostTaken.At(
+					domain.Key(), "patterns", "%s takes host %s from %s", domain.Key(), host.Text, route.Key(),
+				))
 			}
 		}
 	}
 
-	// Changed routes are examined in their new version, and all others as they are stored.
+	slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
+	c.warn(found.Unique().LimitPerRule()...)
+}
+
+// hostedRoute is a route as the changes leave it.
+type hostedRoute struct {
+	*resource.Route
+	hostsAreNew bool // the changes create the route, or edit its hosts
+}
+
+// routesAfterChanges returns the valid changed routes in their new version, and the unchanged ones as they are stored.
+func (c *checker) routesAfterChanges() []hostedRoute {
 	stored := map[resource.Key]*resource.Route{}
 	for _, n := range c.table.Namespaces {
 		for _, route := range n.Routes {
@@ -117,19 +131,35 @@ func (c *checker) takenHostWarnings() {
 		}
 	}
 
+	var routes []hostedRoute
 	for _, ch := range c.changes {
 		if route, ok := ch.Object.(*resource.Route); ok && c.isValid(route) {
 			old := stored[route.Key()]
-			checkRoute(route, old == nil || !slices.Equal(old.Hosts, route.Hosts))
+			hostsAreNew := old == nil || !slices.Equal(old.Hosts, route.Hosts)
+			routes = append(routes, hostedRoute{Route: route, hostsAreNew: hostsAreNew})
 		}
 		delete(stored, ch.TargetKey())
 	}
 	for _, route := range stored {
-		checkRoute(route, false /* hostsAreNew */)
+		routes = append(routes, hostedRoute{Route: route})
+	}
+	return routes
+}
+
+// domainTakingHost returns the domain among after that leads an exact host of a route to another namespace. It returns
+// nil if there is none, or if the route loses nothing by it.
+func (c *checker) domainTakingHost(after *router.Domains, route hostedRoute, host resource.HostPattern) *resource.Domain {
+	domain := after.Find(host.Text)
+	if host.Form != resource.HostExact || domain == nil || domain.Resource.Namespace == route.Namespace {
+		return nil
 	}
 
-	slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
-	c.warn(found.Unique().LimitPerRule()...)
+	before := c.table.NamespaceOf(host.Text, !c.options.NoDefaultNamespace)
+	wasServed := before != nil && before.Resource.Name == route.Namespace
+	if (!wasServed && !route.hostsAreNew) || isReachableOnPort(after, host.Text, route.Namespace) {
+		return nil
+	}
+	return domain.Resource
 }
 
 // isReachableOnPort reports whether the domains of any port lead a host to a namespace.
@@ -151,30 +181,23 @@ func (c *checker) firstDomainWarnings() {
 		return
 	}
 
-	hasRoutes := len(fallback.Routes) > 0
-	for _, ch := range c.changes {
-		switch obj := ch.Object.(type) {
-		case *resource.Domain:
-			if len(obj.Ports) == 0 && slices.Contains(obj.Patterns, "*") {
-				return // a domain for all hosts takes the place of the fallback
-			}
-		case *resource.Route:
-			hasRoutes = hasRoutes || obj.Namespace == fallback.Resource.Name
-		}
+	name := fallback.Resource.Name
+	if c.putsDomainForAllHosts() { // it takes the place of the fallback
+		return
 	}
-	if !hasRoutes {
+	if len(fallback.Routes) == 0 && !c.putsRouteIn(name) {
 		return
 	}
 
+	fallbackIsDefault := name == resource.DefaultNamespace
+	staysFallback := fallbackIsDefault && !c.options.NoDefaultNamespace
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
 		if !ok {
 			continue
 		}
 
-		fallbackIsDefault := fallback.Resource.Name == resource.DefaultNamespace
-		inFallback := d.Namespace == fallback.Resource.Name
-		staysFallback := fallbackIsDefault && !c.options.NoDefaultNamespace
+		inFallback := d.Namespace == name
 		if len(d.Ports) > 0 && (staysFallback || !inFallback) {
 			continue // this domain with ports does not change the result of [router.FallbackNamespace]
 		}
@@ -185,11 +208,27 @@ func (c *checker) firstDomainWarnings() {
 				"patterns",
 				"domain %s is the first in the namespace %s, which no longer serves other hosts: they get 404 unless a lower-priority domain with the pattern * matches them",
 				d.Name,
-				fallback.Resource.Name,
+				name,
 			))
 			return
 		}
 	}
+}
+
+// putsDomainForAllHosts reports whether the changes store a domain with the pattern * and without ports.
+func (c *checker) putsDomainForAllHosts() bool {
+	return slices.ContainsFunc(c.changes, func(ch change.Change) bool {
+		d, ok := ch.Object.(*resource.Domain)
+		return ok && len(d.Ports) == 0 && slices.Contains(d.Patterns, "*")
+	})
+}
+
+// putsRouteIn reports whether the changes store a route in a namespace.
+func (c *checker) putsRouteIn(namespace string) bool {
+	return slices.ContainsFunc(c.changes, func(ch change.Change) bool {
+		route, ok := ch.Object.(*resource.Route)
+		return ok && route.Namespace == namespace
+	})
 }
 
 // domainWarnings reports patterns and certificates that will not work as intended.

@@ -39,19 +39,15 @@ func (t *takeovers) findShadowedHEAD(
 	getEndpoints := t.getEndpoints.Overlapping(nil, narrower.key(nil), &t.searchBudget)
 	slices.SortFunc(getEndpoints, endpoint.compare)
 
+	exclude := func(path string) *overlap.Set {
+		if !isServed(path) {
+			return paths // give up on this GET route, rather than exclude paths one at a time
+		}
+		return excludedPaths(path)
+	}
 	for _, getEndpoint := range getEndpoints {
-		example, ok := overlap.FindExample(
-			paths,
-			overlap.PathsOf(getEndpoint.pattern()),
-			&t.searchBudget,
-			func(path string) *overlap.Set {
-				if !isServed(path) {
-					return paths // give up on this GET route, rather than exclude paths one at a time
-				}
-				return excludedPaths(path)
-			},
-		)
-		if ok {
+		getPaths := overlap.PathsOf(getEndpoint.pattern())
+		if example, ok := overlap.FindExample(paths, getPaths, &t.searchBudget, exclude); ok {
 			return example, true
 		}
 	}

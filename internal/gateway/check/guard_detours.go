@@ -19,23 +19,26 @@ func (c *checker) skippedServiceStepWarnings() {
 		}
 	}
 
-	// A draft is a namespace as it will be after the changes.
 	for _, draft := range c.exposure.changedDrafts() {
-		if len(draft.changedServices) == 0 {
+		if len(draft.changedServices) > 0 {
+			c.warnOfStoredServiceDetours(draft)
+		}
+	}
+}
+
+// warnOfStoredServiceDetours is [checker.skippedServiceStepWarnings] for the unchanged routes of a draft, which is a
+// namespace as it will be after the changes.
+func (c *checker) warnOfStoredServiceDetours(draft *namespaceDraft) {
+	mayNameService := func(r *resource.Route) bool { // a quick test that avoids decoding
+		return r.Split != nil || bytes.Contains(r.Use, []byte(`"service"`))
+	}
+	for _, route := range draft.expandSplits(draft.routeNames(mayNameService)) {
+		if c.changed[route.Resource.Key()] {
 			continue
 		}
-
-		mayNameService := func(r *resource.Route) bool { // a quick test that avoids decoding
-			return r.Split != nil || bytes.Contains(r.Use, []byte(`"service"`))
-		}
-		for _, route := range draft.expandSplits(draft.routeNames(mayNameService)) {
-			if c.changed[route.Resource.Key()] { // covered by the first loop
-				continue
-			}
-			for _, ref := range resource.ServiceReferences(route.Resource) {
-				if draft.changedServices[ref.Target.Name] != nil {
-					c.warnOfSkippedServiceSteps(route.Resource.Key(), route.Steps, ref)
-				}
+		for _, ref := range resource.ServiceReferences(route.Resource) {
+			if draft.changedServices[ref.Target.Name] != nil {
+				c.warnOfSkippedServiceSteps(route.Resource.Key(), route.Steps, ref)
 			}
 		}
 	}

@@ -117,13 +117,7 @@ func (c *checker) warnOfForgeableHeaders(
 	setters := draft.identityHeaderSetters(service, routes)
 	forgeableCount := 0
 	for _, header := range slices.Sorted(maps.Keys(setters)) {
-		var forgeableOn *router.Route
-		for _, route := range routes {
-			if draft.traits.forwardsHeader(route, header) {
-				forgeableOn = draft.preferredRouteForWarning(forgeableOn, route)
-			}
-		}
-
+		forgeableOn := draft.routeForwardingHeader(routes, header)
 		if forgeableOn == nil || reserved[header] {
 			continue
 		}
@@ -151,6 +145,18 @@ func (c *checker) warnOfForgeableHeaders(
 			return
 		}
 	}
+}
+
+// routeForwardingHeader returns the route that a warning should name among those that let clients send a header, or
+// nil.
+func (d *namespaceDraft) routeForwardingHeader(routes []*router.Route, header string) *router.Route {
+	var preferred *router.Route
+	for _, route := range routes {
+		if d.traits.forwardsHeader(route, header) {
+			preferred = d.preferredRouteForWarning(preferred, route)
+		}
+	}
+	return preferred
 }
 
 // forwardsHeader reports whether a client's value of a header may pass the steps of a route.
@@ -194,5 +200,6 @@ func (c *checker) warnOfReplacedHeaders(d *namespaceDraft, service *resource.Ser
 
 // serviceSetsHeader reports whether a header is in the identityHeaders of the service of a draft's route.
 func (e *exposure) serviceSetsHeader(route *router.Route, header string) bool {
-	return resource.IdentityHeadersOf(e.draftOf(route.Resource.Namespace).serviceAfter(route.Resource.Service))[header].Claim != ""
+	service := e.draftOf(route.Resource.Namespace).serviceAfter(route.Resource.Service)
+	return resource.IdentityHeadersOf(service)[header].Claim != ""
 }
