@@ -33,8 +33,8 @@ type Cluster interface {
 	Tell(ctx context.Context, to string, message []byte) error
 }
 
-// Hub receives the events of this node, and passes them to watchers on this or other nodes. While nobody watches, it
-// costs a request one atomic load; see [Hub.Watched].
+// Hub receives the events of this node, and passes them to watchers on this or other nodes. Without watchers, it costs
+// a request one atomic load; see [Hub.Watched].
 type Hub struct {
 	cluster Cluster
 
