@@ -116,7 +116,9 @@ func (t *Table) NamespaceOf(host string, withDefault bool) *Namespace {
 	if d := t.Domains.Find(host); d != nil {
 		return t.Namespaces[d.Resource.Namespace]
 	}
-	return t.Namespaces[router.FallbackNamespace(t.Namespaces, t.Domains.NamespacesWithDomains, t.Domains.NamespacesWithPorts, withDefault)]
+	domains := t.Domains
+	name := router.FallbackNamespace(t.Namespaces, domains.NamespacesWithDomains, domains.NamespacesWithPorts, withDefault)
+	return t.Namespaces[name]
 }
 
 // NamespaceOn is like [Table.NamespaceOf], among the domains that list a port, or for port 0 those that list none. A

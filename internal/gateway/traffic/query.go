@@ -81,7 +81,8 @@ func (h *history) scan(frames []frame, selected func(Key) bool, visit func(*fram
 
 	for i := range frames {
 		// Records are ordered by ID, so a frame has nothing of interest after lastID.
-		for r := (&recordReader{rest: frames[i].Data}); r.next() && int(r.id) <= lastID; {
+		r := &recordReader{rest: frames[i].Data}
+		for r.next() && int(r.id) <= lastID {
 			if wanted[r.id] {
 				visit(&frames[i], r)
 			}
@@ -123,17 +124,8 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 		name = q.Service
 	}
 
-	// The step, in seconds, is the smallest frame width that is at least the query's step, keeps the points near
-	// maxPoints, and is no narrower than the stored frames. If there is none, it is the largest width.
 	from, to := q.unixRange()
-	minStep := max(int64((q.Step+time.Second-1)/time.Second), (to-from-1)/maxPoints)
-	first, end := h.framesOverlapping(from, to)
-	for _, f := range h.frames[first:end] {
-		minStep = max(minStep, f.Width)
-	}
-
-	i, _ := slices.BinarySearch(frameWidths[:len(frameWidths)-1], minStep)
-	step := frameWidths[i]
+	step := h.stepFor(from, to, q.Step)
 	from = roundDown(from, step)
 	to = roundUp(to, step)
 	out := timeline{Start: from, Step: step, Points: make([]Counts, max(to-from, 0)/step)}
@@ -141,11 +133,30 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	selected := func(k Key) bool {
 		return k.Kind == kind && matchesFilter(name, cmp.Or(k.Name, noRoute)) && q.SelectsNamespace(k.Namespace)
 	}
-	first, end = h.framesOverlapping(from, to)
+	first, end := h.framesOverlapping(from, to)
 	h.scan(h.frames[first:end], selected, func(f *frame, record *recordReader) {
 		record.addTo(&out.Points[(f.Start-from)/step])
 	})
 	return out
+}
+
+// stepFor returns the step of a time series between two Unix times, in seconds. It is the smallest frame width that is
+// at least wanted, keeps the points near maxPoints, and is no narrower than the stored frames. If there is none, it is
+// the largest width.
+func (h *history) stepFor(from, to int64, wanted time.Duration) int64 {
+	wantedSeconds := int64((wanted + time.Second - 1) / time.Second) // rounded up
+	minStep := max(wantedSeconds, (to-from-1)/maxPoints)
+	first, end := h.framesOverlapping(from, to)
+	for _, f := range h.frames[first:end] {
+		minStep = max(minStep, f.Width)
+	}
+
+	for _, width := range frameWidths {
+		if width >= minStep {
+			return width
+		}
+	}
+	return frameWidths[len(frameWidths)-1]
 }
 
 // rankingOf has the highest ranking series of one node.
@@ -162,6 +173,12 @@ type rowOf[C any] struct {
 
 // score holds the counts by which series are ranked, the most significant first.
 type score [3]uint64
+
+func (s *score) add(other score) {
+	for i, n := range other {
+		s[i] += n
+	}
+}
 
 func (q *Query) score(c *Counts) score {
 	if q.ByRequests {
@@ -246,9 +263,7 @@ func (h *history) topKeys(frames []frame, q *Query) []Key {
 	h.scan(frames, q.isRanked, func(_ *frame, record *recordReader) {
 		var c Counts
 		record.addTo(&c)
-		for i, n := range q.score(&c) {
-			scores[record.id][i] += n
-		}
+		scores[record.id].add(q.score(&c))
 	})
 
 	// Add up the scores of the series that share a row.
@@ -256,9 +271,7 @@ func (h *history) topKeys(frames []frame, q *Query) []Key {
 	for id := range scores {
 		key := q.rowKey(h.series[id].Key)
 		if total := rows[key]; total != nil {
-			for i, n := range scores[id] {
-				total[i] += n
-			}
+			total.add(scores[id])
 		} else if scores[id] != (score{}) {
 			rows[key] = &scores[id]
 		}
