@@ -40,17 +40,9 @@ func (r *relay) end()           { r.update(func() { r.ended = true }) }
 // send writes the data to the client as it arrives, until the body has ended or a write fails.
 func (r *relay) send() {
 	defer close(r.done)
-	for written := 0; ; {
-		r.mu.Lock()
-		for len(r.data) == written && !r.flushWanted && !r.ended {
-			r.changed.Wait()
-		}
-		part := r.data[written:]
-		flush := r.flushWanted
-		isLastPart := r.ended
-		r.flushWanted = false
-		r.mu.Unlock()
-
+	written := 0
+	for {
+		part, flush, isLastPart := r.awaitPart(written)
 		if len(part) > 0 {
 			if _, err := r.client.Write(part); err != nil {
 				return
@@ -64,4 +56,18 @@ func (r *relay) send() {
 			return
 		}
 	}
+}
+
+// awaitPart waits until there is data after offset, a flush is wanted or the body has ended. It returns that data,
+// which may be empty, and reports each request for a flush once.
+func (r *relay) awaitPart(offset int) (part []byte, flush, isLastPart bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for len(r.data) == offset && !r.flushWanted && !r.ended {
+		r.changed.Wait()
+	}
+
+	flush = r.flushWanted
+	r.flushWanted = false
+	return r.data[offset:], flush, r.ended
 }

@@ -85,7 +85,12 @@ func (a Allowlist) checkText(text string) (used []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	return a.checkTokens(text, tokens)
+}
 
+// checkTokens checks the directives among the tokens of text, and returns their names. It also checks that the braces
+// are balanced.
+func (a Allowlist) checkTokens(text string, tokens []caddyfile.Token) (used []string, _ error) {
 	holdsDirectives := []bool{true} // a stack: whether the lines of each open block are directives
 	var firstWord string            // the first word of the line
 	for i, token := range tokens {

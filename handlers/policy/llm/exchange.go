@@ -71,21 +71,28 @@ func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 
 	extra.BeforeProxy = x.reserveBudgets
 	extra.AllModelsPriced = x.recordModelIfPriced
+	return x.tryEntries(ctx, r, next, entries)
+}
 
+// tryEntries sends copies of r, with the context ctx, to one entry after the other until one does not fail. It modifies
+// entries.
+func (x *exchange) tryEntries(ctx context.Context, r *http.Request, next caddyhttp.Handler, entries []Entry) error {
 	// Health matters only if there is a choice, and a rehearsal must not affect it.
 	tracksHealth := len(entries) > 1 && rehearsal.RunOf(ctx) == nil
+	extra := x.state.EnsureExtra()
 	budgetCount := len(extra.Budgets)
+
 	for { // each round removes one entry, and the last never counts as failed
-		// Take the first entry that is not being skipped, or the first one if all are.
-		i := max(0, slices.IndexFunc(entries, func(e Entry) bool {
-			return !tracksHealth || l.health.claimAttempt(x.healthKey(r, e), c)
-		}))
-		extra.FailedOver = extra.FailedOver || i > 0
-		x.isLastAvailable = tracksHealth &&
-			!slices.ContainsFunc(entries[i+1:], func(e Entry) bool { return l.health.isAvailable(x.healthKey(r, e)) })
+		i := 0
+		if tracksHealth {
+			i = x.claimEntry(r, entries)
+			extra.FailedOver = extra.FailedOver || i > 0
+			x.isLastAvailable = !x.anyAvailable(r, entries[i+1:])
+		}
 
 		isLastEntry := len(entries) == 1
-		if failed, err := x.tryEntry(r.Clone(ctx), next, entries[i], isLastEntry, tracksHealth); !failed {
+		failed, err := x.tryEntry(r.Clone(ctx), next, entries[i], isLastEntry, tracksHealth)
+		if !failed {
 			return err
 		}
 
@@ -94,6 +101,22 @@ func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 		entries = slices.Delete(entries, i, i+1)
 		extra.Budgets = extra.Budgets[:budgetCount] // drop the budgets that the failed attempt has added
 	}
+}
+
+// claimEntry claims an attempt for the first entry that is not being skipped, and returns its index. If all are being
+// skipped, it returns 0.
+func (x *exchange) claimEntry(r *http.Request, entries []Entry) int {
+	for i, e := range entries {
+		if x.health.claimAttempt(x.healthKey(r, e), x.call) {
+			return i
+		}
+	}
+	return 0
+}
+
+// anyAvailable reports whether one of the entries is not being skipped.
+func (x *exchange) anyAvailable(r *http.Request, entries []Entry) bool {
+	return slices.ContainsFunc(entries, func(e Entry) bool { return x.health.isAvailable(x.healthKey(r, e)) })
 }
 
 // healthKey returns the key under which the health of an entry is tracked.
@@ -112,28 +135,37 @@ func (x *exchange) tryEntry(
 	out *http.Request, next caddyhttp.Handler, entry Entry, isLastEntry, tracksHealth bool,
 ) (failed bool, err error) {
 	attempt := policy.Attempt{Service: entry.Service, Last: isLastEntry, Observe: x.provider.meterResponse}
-	if tracksHealth {
-		healthKey := x.healthKey(out, entry)
-		earlierFault := x.state.LastFault // the last upstream failure so far; a later one belongs to this attempt
-		began := time.Now()
-		attempt.Observe = func(res *http.Response) {
-			x.health.recordResponse(healthKey)
-			if res.StatusCode < http.StatusBadRequest {
-				x.reportEntryHealth(out.Context(), healthKey, nil)
-			}
-			x.provider.meterResponse(res)
-		}
-		defer func() {
-			fault := x.state.LastFault
-			noResponse := x.provider.meter == nil && out.Context().Err() == nil
-			newFailure := fault != earlierFault && fault != nil && fault.Err != nil
-			x.health.recordAttempt(healthKey, x.call, began, noResponse && newFailure)
-			if failed {
-				x.reportEntryHealth(out.Context(), healthKey, failoverCause(fault, earlierFault))
-			}
-		}()
+	if !tracksHealth {
+		return x.sendToEntry(out, next, entry, attempt)
 	}
 
+	healthKey := x.healthKey(out, entry)
+	earlierFault := x.state.LastFault // the last upstream failure so far; a later one belongs to this attempt
+	began := time.Now()
+	attempt.Observe = func(res *http.Response) {
+		x.health.recordResponse(healthKey)
+		if res.StatusCode < http.StatusBadRequest {
+			x.reportEntryHealth(out.Context(), healthKey, nil)
+		}
+		x.provider.meterResponse(res)
+	}
+	defer func() { // also if the response is aborted with a panic
+		fault := x.state.LastFault
+		noResponse := x.provider.meter == nil && out.Context().Err() == nil
+		newFailure := fault != earlierFault && fault != nil && fault.Err != nil
+		x.health.recordAttempt(healthKey, x.call, began, noResponse && newFailure)
+		if failed {
+			x.reportEntryHealth(out.Context(), healthKey, failoverCause(fault, earlierFault))
+		}
+	}()
+	return x.sendToEntry(out, next, entry, attempt)
+}
+
+// sendToEntry makes entry the current one, adapts out to it and passes out on. Its results are those of
+// [exchange.tryEntry].
+func (x *exchange) sendToEntry(
+	out *http.Request, next caddyhttp.Handler, entry Entry, attempt policy.Attempt,
+) (failed bool, err error) {
 	x.entry = entry
 	x.model = entry.Model
 	x.reachedProxy = false
@@ -145,17 +177,10 @@ func (x *exchange) tryEntry(
 		return false, err
 	}
 
-	body := x.call.renameModels(func(name string) string {
-		if name == x.call.model {
-			return entry.Model
-		}
-		return x.resolveModel(name, entry, x.service)
-	})
-	streamOptions := *cmp.Or(entry.StreamOptions, x.StreamOptions, new(true))
-	if body, err = x.call.setStreamOptions(body, streamOptions); err != nil {
+	body, err := x.bodyFor(entry)
+	if err != nil {
 		return false, err
 	}
-
 	x.imageModel = ""
 	if x.call.hasPrices && len(x.call.modelMentions) > 1 { // the first is the request's own model
 		x.imageModel = imageToolModel(body)
@@ -164,6 +189,18 @@ func (x *exchange) tryEntry(
 	x.call.prepareRequest(out, body)
 	defer x.chargeIfTimedOut(out, x.state.LastFault)
 	return policy.TryService(x.client, out, next, attempt)
+}
+
+// bodyFor returns the body of the call with the model names and the stream options for an entry.
+func (x *exchange) bodyFor(entry Entry) ([]byte, error) {
+	body := x.call.renameModels(func(name string) string {
+		if name == x.call.model {
+			return entry.Model
+		}
+		return x.resolveModel(name, entry, x.service)
+	})
+	streamOptions := *cmp.Or(entry.StreamOptions, x.StreamOptions, new(true))
+	return x.call.setStreamOptions(body, streamOptions)
 }
 
 // reportEntryHealth records whether an entry works, because a failover hides its failure from clients.
@@ -197,15 +234,10 @@ func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 // reserveBudgets reserves the most that the call may use in each of its budgets. Before that, it rejects a call that
 // refers to objects which the provider stores for another user, such as a conversation. It runs after the last step,
 // when the user and all budgets are known.
-func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
-	if body := x.call.originalBody.Load(); body != nil && !x.allowsForeignStored() {
-		const topLevel = 0 // the depth within the body
-		if err := cmp.Or(
-			x.rejectForeignPath(r, x.call.kind),
-			x.rejectForeignReferences(gjson.ParseBytes(*body), x.objectOwnerOf(r), topLevel),
-		); err != nil {
-			return err
-		}
+func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	err := x.rejectForeignObjects(r)
+	if err != nil {
+		return err
 	}
 
 	x.unreserve()
@@ -221,6 +253,20 @@ func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next c
 	}
 
 	return next.ServeHTTP(w, r)
+}
+
+// rejectForeignObjects rejects a call whose path or body refers to objects that the provider stores for another user,
+// unless the step allows that.
+func (x *exchange) rejectForeignObjects(r *http.Request) error {
+	body := x.call.originalBody.Load()
+	if body == nil || x.allowsForeignStored() {
+		return nil
+	}
+
+	const topLevel = 0 // the depth within the body
+	pathErr := x.rejectForeignPath(r, x.call.kind)
+	bodyErr := x.rejectForeignReferences(gjson.ParseBytes(*body), x.objectOwnerOf(r), topLevel)
+	return cmp.Or(pathErr, bodyErr)
 }
 
 // unreserve ends the reservation of the current attempt, if there is one.
@@ -280,26 +326,39 @@ func (x *exchange) chargeCall(r *http.Request) {
 
 	counts := &cmp.Or(providerMeter, x.client).counts
 	usages := counts.usageByModel(x.call)
+	if usages == nil { // an error response without counts
+		return
+	}
+	if !x.isChargeable(r, providerMeter, usages[0].Estimated) {
+		return
+	}
+
+	// Without a list of models, clients may name any, and no provider has confirmed this name.
+	if providerMeter == nil && usages[0].Estimated && x.Models == nil {
+		x.model = policy.OtherLabel
+	}
+	x.chargeUsages(r, usages, counts)
+}
+
+// isChargeable reports whether the tokens of a call that has ended are charged. providerMeter is nil if no provider has
+// responded, and estimated says that the response has not reported its tokens.
+func (x *exchange) isChargeable(r *http.Request, providerMeter *meter, estimated bool) bool {
 	switch {
-	case usages == nil: // an error response without counts
-		return
 	case providerMeter != nil && providerMeter.countsReader == nil: // the provider's status was not 2xx
-		return
-	case usages[0].Estimated && x.call.kind == llmapi.UsuallyFree: // it uses no tokens unless it reports some
-		return
+		return false
+	case estimated && x.call.kind == llmapi.UsuallyFree: // it uses no tokens unless it reports some
+		return false
+	case estimated && providerMeter == nil:
+		// An estimate is charged only if a provider may have worked on the call. So a module that responds itself is
+		// charged only what it reports.
+		return x.clientLeftAfterSend(r)
 	}
+	return true
+}
 
-	// Without a provider's response, an estimate is charged only if a provider may have worked on the call. So a module
-	// that responds itself is charged only what it reports.
-	if providerMeter == nil && usages[0].Estimated {
-		if !x.clientLeftAfterSend(r) {
-			return
-		}
-		if x.Models == nil { // clients may name any model, and no provider has confirmed this name
-			x.model = policy.OtherLabel
-		}
-	}
-
+// chargeUsages charges the usage of the request's own model, which comes first, that of its tools, and the images in
+// counts.
+func (x *exchange) chargeUsages(r *http.Request, usages []usage, counts *responseCounts) {
 	// The service tier, such as priority, changes only the price of the request's own model. Tools run other models, at
 	// their ordinary prices.
 	primary := usages[0]

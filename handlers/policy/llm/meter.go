@@ -67,11 +67,7 @@ func (m *meter) chooseReader(h http.Header) {
 	case readable && (mediaType == "application/x-ndjson" || mediaType == "application/stream+json"):
 		m.countsReader = &eventReader{counts: &m.counts, isLineDelimited: true}
 	default: // one JSON object, or media such as audio
-		m.counts.awaitsUsage = !m.call.wantsStream
-		producesMedia := m.call.kind == llmapi.Renders
-		m.counts.binary = producesMedia || strings.HasPrefix(mediaType, "audio/") ||
-			strings.HasPrefix(mediaType, "image/")
-		m.countsReader = &objectReader{counts: &m.counts} // it estimates what it cannot parse
+		m.countsReader = m.newObjectReader(mediaType)
 	}
 
 	// If the client asked for a stream, the body may be server-sent events whatever its media type says. The sniffer
@@ -92,6 +88,15 @@ func (m *meter) chooseReader(h http.Header) {
 	if gzipped {
 		m.countsReader = newInflater(m.countsReader)
 	}
+}
+
+// newObjectReader prepares m.counts for a body that is one JSON object or media, and returns its reader, which
+// estimates what it cannot parse.
+func (m *meter) newObjectReader(mediaType string) *objectReader {
+	isMedia := strings.HasPrefix(mediaType, "audio/") || strings.HasPrefix(mediaType, "image/")
+	m.counts.binary = isMedia || m.call.kind == llmapi.Renders
+	m.counts.awaitsUsage = !m.call.wantsStream
+	return &objectReader{counts: &m.counts}
 }
 
 // meteredBody is a meter as the destination of the body.

@@ -48,42 +48,53 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 		return err
 	}
 
+	l.decodeWindow(in.Window)
+	l.raiseFeatureLevel(data)
+	return nil
+}
+
+// decodeWindow sets Period or Window from the JSON of the option window, which is nil if the option is absent. It keeps
+// an error and the warnings for Provision.
+func (l *RateLimit) decodeWindow(window json.RawMessage) {
+	if window == nil {
+		return
+	}
 	var period string
-	if json.Unmarshal(in.Window, &period) == nil && ratelimit.IsCalendarPeriod(period) {
+	if json.Unmarshal(window, &period) == nil && ratelimit.IsCalendarPeriod(period) {
 		l.Period = period
-	} else if in.Window != nil {
-		// Decode the duration like any other option, which also accepts other forms of it.
-		var sliding slidingWindow
-		notes, err := options.Decode("", []byte(`{"window":`+string(in.Window)+`}`), &sliding)
-		l.Window = sliding.Window
-		l.windowErr = err
-		l.warnings = notes.Warnings
-		if notes.HasConvertedValue { // the duration is in a form that older nodes cannot read
-			l.minFeatureLevel = state.LevelAccess
-		}
+		return
 	}
 
-	// Find the feature level that the options need. Feature levels number the versions of DGate by what they
-	// understand. The tests go from the lowest level to the highest. An older node rejects a new option even if it is
-	// empty.
+	// Decode the duration like any other option, which also accepts other forms of it.
+	var sliding slidingWindow
+	notes, err := options.Decode("", []byte(`{"window":`+string(window)+`}`), &sliding)
+	l.Window = sliding.Window
+	l.windowErr = err
+	l.warnings = notes.Warnings
+	if notes.HasConvertedValue { // the duration is in a form that older nodes cannot read
+		l.minFeatureLevel = state.LevelAccess
+	}
+}
+
+// raiseFeatureLevel sets minFeatureLevel to what the newest option in data needs, if any needs one. Feature levels
+// number the versions of DGate by what they understand. An older node rejects a new option even if it is empty.
+func (l *RateLimit) raiseFeatureLevel(data []byte) {
 	var present struct {
 		Name, Timezone, Count json.RawMessage
 		SkipGatewayErrors     json.RawMessage `json:"skip_gateway_errors"`
 	}
+	err := json.Unmarshal(data, &present)
 
-	if json.Unmarshal(data, &present) == nil && (present.Name != nil || present.Timezone != nil || l.Period != "") {
+	switch { // from the highest level to the lowest
+	case present.SkipGatewayErrors != nil:
+		l.minFeatureLevel = state.LevelGatewayErrors
+	case l.Count == ratelimit.Cost:
+		l.minFeatureLevel = state.LevelDeclared
+	case present.Count != nil:
+		l.minFeatureLevel = state.LevelLLMTokens
+	case err == nil && (present.Name != nil || present.Timezone != nil || l.Period != ""):
 		l.minFeatureLevel = state.LevelQuotas
 	}
-	if present.Count != nil {
-		l.minFeatureLevel = state.LevelLLMTokens
-	}
-	if l.Count == ratelimit.Cost {
-		l.minFeatureLevel = state.LevelDeclared
-	}
-	if present.SkipGatewayErrors != nil {
-		l.minFeatureLevel = state.LevelGatewayErrors
-	}
-	return nil
 }
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:
