@@ -70,7 +70,8 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []keyValuePair, allowed 
 			continue
 		}
 
-		value, err := fieldJSON(field, p, func(name string) ([]byte, error) { return s.readFieldFile(in, field, name) })
+		readFile := func(name string) ([]byte, error) { return s.readFieldFile(in, field, name) }
+		value, err := fieldJSON(field, p, readFile)
 		if err != nil {
 			return nil, err
 		}

@@ -21,19 +21,29 @@ func (s *commands) schemaCommand() *cobra.Command {
 	}
 
 	resources := &cobra.Command{
-		Use: "resources", Short: "Print the JSON Schema of resource files",
-		Example: "  " + s.ProgramName + " schema resources > " + schemas.FileName,
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
+		Use:               "resources",
+		Short:             "Print the JSON Schema of resource files",
+		Example:           "  " + s.ProgramName + " schema resources > " + schemas.FileName,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              run,
 	}
-	schema := &cobra.Command{
-		Use: "schema", Short: "Print schemas of resource files and the admin API", Example: resources.Example,
-		GroupID: session.GroupNode, RunE: session.ShowHelpOrRejectSubcommand,
+	openAPI := &cobra.Command{
+		Use:               "openapi",
+		Short:             "Print the OpenAPI description of the admin API",
+		Example:           "  " + s.ProgramName + " schema openapi -o yaml",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              run,
 	}
 
-	schema.AddCommand(resources, &cobra.Command{
-		Use: "openapi", Short: "Print the OpenAPI description of the admin API",
-		Example: "  " + s.ProgramName + " schema openapi -o yaml",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
-	}, session.HelpCommand(schema))
+	schema := &cobra.Command{
+		Use:     "schema",
+		Short:   "Print schemas of resource files and the admin API",
+		Example: resources.Example,
+		GroupID: session.GroupNode,
+		RunE:    session.ShowHelpOrRejectSubcommand,
+	}
+	schema.AddCommand(resources, openAPI, session.HelpCommand(schema))
 	return schema
 }

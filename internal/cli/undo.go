@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -40,22 +41,12 @@ func (u *undoFlags) previewAndApply(
 	}
 	s.Warn(effects.Warnings...)
 
-	if s.WantsMachineOutput(cmd) {
-		err = plan.Print(s.Session, effects.JSON)
-	} else {
-		for _, e := range effects.PerOperation {
-			plan.ShowChange(s.Session, e.Action, e.Kind, e.Key, e.Fields)
-		}
-		// The undo would delete these values, which modules keep in dgate/storage.
-		for _, values := range effects.StorageDrops {
-			fmt.Fprintln(s.Stderr, "drops from dgate/storage:", display.SafeLine(values))
-		}
-	}
-
-	// Stop after the preview if it failed, if --strict rejects a warning, if only a dry run was asked for, or if
-	// nothing would change.
-	if err := cmp.Or(err, s.FailIfStrictWarnings()); err != nil || u.dryRun || !plan.HasChanges(effects) {
+	showErr := s.showUndoPreview(cmd, effects)
+	if err := cmp.Or(showErr, s.FailIfStrictWarnings()); err != nil {
 		return err
+	}
+	if u.dryRun || !plan.HasChanges(effects) {
+		return nil
 	}
 	if err := s.Confirm(u.yes); err != nil {
 		return err
@@ -72,20 +63,39 @@ func (u *undoFlags) previewAndApply(
 	return err
 }
 
+// showUndoPreview prints the effects that an undo would have.
+func (s *commands) showUndoPreview(cmd *cobra.Command, effects *adminclient.Effects) error {
+	if s.WantsMachineOutput(cmd) {
+		return plan.Print(s.Session, effects.JSON)
+	}
+
+	for _, e := range effects.PerOperation {
+		plan.ShowChange(s.Session, e.Action, e.Kind, e.Key, e.Fields)
+	}
+	// The undo would delete these values, which modules keep in dgate/storage.
+	for _, values := range effects.StorageDrops {
+		fmt.Fprintln(s.Stderr, "drops from dgate/storage:", display.SafeLine(values))
+	}
+	return nil
+}
+
 // revertCommand returns the command that undoes all changes of one transaction.
 func (s *commands) revertCommand() *cobra.Command {
 	var flags undoFlags
 	var credentials string
 	cmd := &cobra.Command{
-		Use: "revert <index>", Short: "Undo a transaction", GroupID: session.GroupHistory,
+		Use:     "revert <index>",
+		Short:   "Undo a transaction",
+		GroupID: session.GroupHistory,
 		Long: `Undo all changes of a transaction in the history.
 
 Fails if one of its resources has changed since, or if a newer resource depends
 on one that would be deleted. If it changed or deleted secrets, keys or tokens,
 --credentials must say what to do with them. The plan lists the values that are
 dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
-		Example: "  " + s.ProgramName + " revert 1240 --dry-run",
-		Args:    requireIndexArg("revert"), ValidArgsFunction: s.completeIndexes,
+		Example:           "  " + s.ProgramName + " revert 1240 --dry-run",
+		Args:              requireIndexArg("revert"),
+		ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			index, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {
@@ -93,16 +103,7 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 			}
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				return flags.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
-					effects, err := client.Revert(cmd.Context(), index, credentials, dryRun)
-					// An older server skips credentials with a warning. That is acceptable only if the user wants to
-					// keep them.
-					if err == nil && credentials != "keep" &&
-						slices.ContainsFunc(effects.Warnings, adminclient.IsSkippedCredentialWarning) {
-						return nil, errors.New(
-							"this server cannot restore credentials: use --credentials keep, and rollback for each",
-						)
-					}
-					return effects, err
+					return revertTransaction(cmd.Context(), client, index, credentials, dryRun)
 				})
 			})
 		},
@@ -110,11 +111,25 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 
 	cmd.Flags().
 		StringVar(&credentials, "credentials", "", "`restore|keep` changed and deleted secrets, keys and tokens")
-	_ = cmd.RegisterFlagCompletionFunc(
-		"credentials", cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp),
-	)
+	choices := cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp)
+	_ = cmd.RegisterFlagCompletionFunc("credentials", choices) // the flag exists
 	flags.addTo(s, cmd)
 	return cmd
+}
+
+// revertTransaction is like [adminclient.Client.Revert]. An older server skips credentials with a warning, which
+// becomes an error unless the user wants to keep them.
+func revertTransaction(
+	ctx context.Context, client *adminclient.Client, index uint64, credentials string, dryRun bool,
+) (*adminclient.Effects, error) {
+	effects, err := client.Revert(ctx, index, credentials, dryRun)
+	if err != nil {
+		return effects, err
+	}
+	if credentials != "keep" && slices.ContainsFunc(effects.Warnings, adminclient.IsSkippedCredentialWarning) {
+		return nil, errors.New("this server cannot restore credentials: use --credentials keep, and rollback for each")
+	}
+	return effects, nil
 }
 
 // rollbackCommand returns the command that restores an earlier version of one resource.
@@ -122,7 +137,9 @@ func (s *commands) rollbackCommand() *cobra.Command {
 	var flags undoFlags
 	var version uint64 // 0 means the most recent different version
 	cmd := &cobra.Command{
-		Use: "rollback <kind> <name>", Short: "Restore an earlier version of a resource", GroupID: session.GroupHistory,
+		Use:     "rollback <kind> <name>",
+		Short:   "Restore an earlier version of a resource",
+		GroupID: session.GroupHistory,
 		Long: `Restore an earlier version of one resource, even a deleted one: the most recent
 different version, or the one given by --to. Without --to, a second rollback
 undoes the first. Asks for confirmation if run in a terminal.`,
@@ -133,19 +150,10 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 		),
 		ValidArgsFunction: s.completeKindAndName,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			kind, err := parseKind(args[0])
+			in, err := s.readKindAndKey(args)
 			if err != nil {
 				return err
 			}
-			allowed, required := keyFieldNames(kind)
-			in, err := s.readInput(kind, args[1:], allowed)
-			if err != nil {
-				return err
-			}
-			if err := errors.Join(in.checkRequired(required), in.checkOneNamespace()); err != nil {
-				return err
-			}
-
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				return flags.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					return client.Rollback(cmd.Context(), in.key(), version, dryRun)
@@ -158,4 +166,21 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 	_ = cmd.RegisterFlagCompletionFunc("to", s.completeIndexes)
 	flags.addTo(s, cmd)
 	return cmd
+}
+
+// readKindAndKey parses arguments that name one resource: its kind, followed by its key fields.
+func (s *commands) readKindAndKey(args []string) (*input, error) {
+	kind, err := parseKind(args[0])
+	if err != nil {
+		return nil, err
+	}
+	allowed, required := keyFieldNames(kind)
+	in, err := s.readInput(kind, args[1:], allowed)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(in.checkRequired(required), in.checkOneNamespace()); err != nil {
+		return nil, err
+	}
+	return in, nil
 }

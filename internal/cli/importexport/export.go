@@ -29,7 +29,9 @@ type exporter struct {
 func (s *commands) exportCommand() *cobra.Command {
 	var e exporter
 	cmd := &cobra.Command{
-		Use: "export", Short: "Export resources as resource files", GroupID: session.GroupFiles,
+		Use:     "export",
+		Short:   "Export resources as resource files",
+		GroupID: session.GroupFiles,
 		Long: `Export resources as a resource file, to standard output or, with --dir, to
 <dir>/resources.yaml with module source code in separate files.
 
@@ -41,8 +43,9 @@ secrets with --secrets=false.
 The output is collected in a temporary file, so a failed export writes nothing.`,
 		Example: "  " + s.ProgramName + " export --project shop > gateway.yaml\n  " + s.ProgramName +
 			" export -n prod --dir ./dgate --documents",
-		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error { return e.run(s, cmd) },
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return e.run(s, cmd) },
 	}
 
 	cmd.Flags().StringVar(&e.dir, "dir", "", "output `directory`; created if needed")
@@ -57,13 +60,10 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 func (e *exporter) run(s *commands, cmd *cobra.Command) error {
 	asJSON := false
 	if cmd.Flags().Changed("output") {
-		switch s.Flags.Output {
-		case session.FormatJSON:
-			asJSON = true
-		case session.FormatYAML: // the default
-		default:
+		if s.Flags.Output != session.FormatJSON && s.Flags.Output != session.FormatYAML {
 			return errors.New("output of export must be one of json, yaml")
 		}
+		asJSON = s.Flags.Output == session.FormatJSON
 	}
 
 	client, err := s.NewClient(cmd.Flags().Changed)
@@ -96,13 +96,7 @@ var errInconsistent = errors.New("resources are changing during the export; try 
 // exportWithRetries exports the resources. It starts over if they changed in a way that makes the result inconsistent.
 func (e *exporter) exportWithRetries(ctx context.Context, s *commands, client *adminclient.Client, asJSON bool) error {
 	status := s.StatusLine()
-	w := manifest.Writer{JSON: asJSON, Dir: e.dir, Project: e.project}
-	if e.portable {
-		w.Portable = true
-		w.Namespace = e.namespace
-		w.Project = e.project[strings.Index(e.project, "/")+1:] // without its namespace
-	}
-
+	w := e.newWriter(asJSON)
 	for attempt := 1; ; attempt++ {
 		out := newOutputFile(w)
 		err := e.readResources(ctx, client, func(obj resource.Object) error {
@@ -121,6 +115,19 @@ func (e *exporter) exportWithRetries(ctx context.Context, s *commands, client *a
 	}
 }
 
+// newWriter returns a writer of resource files for the options.
+func (e *exporter) newWriter(asJSON bool) manifest.Writer {
+	w := manifest.Writer{JSON: asJSON, Dir: e.dir, Project: e.project}
+	if e.portable {
+		w.Portable = true
+		w.Namespace = e.namespace
+		if _, name, hasNamespace := strings.Cut(e.project, "/"); hasNamespace {
+			w.Project = name
+		}
+	}
+	return w
+}
+
 // readResources calls write with each resource that is to be exported. The kinds are listed one after the other, so a
 // resource can refer to one that was created after its kind was listed. In that case the error is [errInconsistent].
 func (e *exporter) readResources(
@@ -128,30 +135,14 @@ func (e *exporter) readResources(
 	client *adminclient.Client,
 	write func(resource.Object) error,
 ) error {
-	var collections []resource.Key
-	seen := map[resource.Key]bool{}
-	forwardRefs := map[resource.Key]resource.Key{} // for a target that was not seen yet, a resource that refers to it
+	scan := exportScan{seen: map[resource.Key]bool{}, forwardRefs: map[resource.Key]resource.Key{}}
 	for _, kind := range resource.AllKinds {
 		visit := func(data json.RawMessage) error {
 			obj, err := decodeValid(kind, data)
 			if err != nil {
 				return err
 			}
-
-			for _, ref := range obj.References() {
-				// A target that has not been seen may still come: the steps of a namespace or service may name a kind
-				// that is listed later. So this is checked at the end.
-				if !seen[ref.Target] {
-					forwardRefs[ref.Target] = obj.Key()
-				}
-			}
-			// Nothing refers to the kinds that are stored last, so their many keys need not be kept.
-			if kind.Stage != resource.StageLast {
-				seen[obj.Key()] = true
-			}
-			if kind.Name == "collection" {
-				collections = append(collections, obj.Key())
-			}
+			scan.add(kind, obj)
 
 			// With --project, the resources of other projects are left out.
 			if owner := plan.ProjectOf(data); e.project != "" && owner != "" && owner != e.project {
@@ -160,13 +151,41 @@ func (e *exporter) readResources(
 			return write(obj)
 		}
 
-		if err := e.eachOfKind(ctx, client, kind, collections, visit); err != nil {
+		if err := e.eachOfKind(ctx, client, kind, scan.collections, visit); err != nil {
 			return err
 		}
 	}
+	return scan.checkReferences()
+}
 
-	for target, from := range forwardRefs {
-		if !seen[target] {
+// exportScan remembers what an export has read so far.
+type exportScan struct {
+	collections []resource.Key
+	seen        map[resource.Key]bool
+	// forwardRefs maps a target that had not been seen yet to a resource that refers to it. The target may still come:
+	// the steps of a namespace or service may name a kind that is listed later.
+	forwardRefs map[resource.Key]resource.Key
+}
+
+func (s *exportScan) add(kind *resource.Kind, obj resource.Object) {
+	for _, ref := range obj.References() {
+		if !s.seen[ref.Target] {
+			s.forwardRefs[ref.Target] = obj.Key()
+		}
+	}
+	// Nothing refers to the kinds that are stored last, so their many keys need not be kept.
+	if kind.Stage != resource.StageLast {
+		s.seen[obj.Key()] = true
+	}
+	if kind.Name == "collection" {
+		s.collections = append(s.collections, obj.Key())
+	}
+}
+
+// checkReferences returns an error that wraps [errInconsistent] if a resource refers to one that was never read.
+func (s *exportScan) checkReferences() error {
+	for target, from := range s.forwardRefs {
+		if !s.seen[target] {
 			return fmt.Errorf("%s refers to %s, which is newer: %w", from, target, errInconsistent)
 		}
 	}

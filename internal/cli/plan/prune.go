@@ -35,16 +35,10 @@ func planRemovals(
 	}
 
 	selectedNamespace := s.Flags.Namespace
-	listsOnlyElsewhere := selectedNamespace != "" && len(inScope) > 0 && inScope[selectedNamespace] == nil
-	if listsOnlyElsewhere && prune {
-		return nil, fmt.Errorf(
-			"--prune -n %s: the files list nothing in %[1]s, only in %s, so nothing was changed; "+
-				"-n applies to resources without a namespace: remove theirs from the files, or omit -n",
-			selectedNamespace, display.JoinFirstFew(slices.Sorted(maps.Keys(inScope))),
-		)
-	}
-	if prune && files.Project != "" && files.MayBeIncomplete {
-		return nil, errors.New("--prune: one of the directories has no resource files, so nothing was changed")
+	if prune {
+		if err := checkPrunable(files, inScope, selectedNamespace); err != nil {
+			return nil, err
+		}
 	}
 
 	status := s.StatusLine()
@@ -61,6 +55,22 @@ func planRemovals(
 	status.Clear()
 	s.Warn(warnings...)
 	return ops, err
+}
+
+// checkPrunable returns an error if --prune could delete resources by accident: if the files list only other namespaces
+// than the one that -n selects, or if some of a project's files may be missing.
+func checkPrunable(files manifest.Files, inScope scopes, selectedNamespace string) error {
+	if selectedNamespace != "" && len(inScope) > 0 && inScope[selectedNamespace] == nil {
+		return fmt.Errorf(
+			"--prune -n %s: the files list nothing in %[1]s, only in %s, so nothing was changed; "+
+				"-n applies to resources without a namespace: remove theirs from the files, or omit -n",
+			selectedNamespace, display.JoinFirstFew(slices.Sorted(maps.Keys(inScope))),
+		)
+	}
+	if files.Project != "" && files.MayBeIncomplete {
+		return errors.New("--prune: one of the directories has no resource files, so nothing was changed")
+	}
+	return nil
 }
 
 // listedKeysAndScopes returns the keys of the files' resources, and the namespaces and collections that they are in.

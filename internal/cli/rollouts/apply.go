@@ -2,6 +2,7 @@ package rollouts
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/spf13/cobra"
 
@@ -32,11 +33,11 @@ of listed documents. Namespaces and tokens are then never deleted.`
 // applyCommand returns the command that shows the plan for resource files and applies it, or starts a rehearsal or
 // canary of it instead.
 func (s *commands) applyCommand() *cobra.Command {
-	var input plan.Input
-	var yes, dryRun, replace bool
-	var trialFlags trial // the flags for a rehearsal or canary
+	var flags applyFlags
 	cmd := &cobra.Command{
-		Use: "apply -f <file>…", Short: "Apply resource files to the server", GroupID: session.GroupFiles,
+		Use:     "apply -f <file>…",
+		Short:   "Apply resource files to the server",
+		GroupID: session.GroupFiles,
 		Long: `Apply resource files to the server.
 
 Shows a plan (+ create, ~ change, - delete), asks for confirmation if run in a
@@ -54,52 +55,70 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 		Example: "  " + s.ProgramName + " apply -f gateway.yaml\n  " + s.ProgramName +
 			" apply -f ./dgate --prune --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if replace {
-				input.BeforePlan = s.abortCandidatesOfProject
+			if flags.replace {
+				flags.input.BeforePlan = s.abortCandidatesOfProject
 			}
-
-			return input.RunWithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
-				if p.Effects.TokenIsReadOnly && !dryRun { // the token may only plan
-					return plan.ErrReadOnly
-				}
-				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.FailIfStrictWarnings()); err != nil || dryRun {
-					return err
-				}
-
-				if !p.HasChanges() {
-					// The files match the stored resources, but a running canary may still differ from them.
-					failIfFound := trialFlags.isRequested()
-					if err := s.checkRunningCanaries(cmd.Context(), client, p, input.Prune, failIfFound); err != nil {
-						return err
-					}
-					if trialFlags.rehearsalDuration != 0 { // a rehearsal must not store anything
-						return nil
-					}
-
-					// Tell the server if the files have caught up with a manual change.
-					return p.RecordAgreementWithManualChanges(cmd.Context(), client)
-				}
-
-				if trialFlags.isRequested() {
-					return trialFlags.run(s, cmd, client, p)
-				}
-
-				if err := s.Confirm(yes); err != nil {
-					return err
-				}
-				indexes, err := p.Apply(cmd.Context(), client, s.Warn)
-				return cmp.Or(err, plan.PrintApplied(s.Session, cmd, indexes))
+			return flags.input.RunWithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
+				return s.applyPlan(cmd, client, p, &flags)
 			})
 		},
 	}
 
-	input.AddFlags(s.Session, cmd)
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without applying it")
-	cmd.Flags().BoolVar(&replace, "replace", false, "first abort a running rehearsal or canary of the same project")
+	flags.input.AddFlags(s.Session, cmd)
+	cmd.Flags().BoolVarP(&flags.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "show the plan without applying it")
+	cmd.Flags().BoolVar(&flags.replace, "replace", false, "first abort a running rehearsal or canary of the same project")
 	cmd.MarkFlagsMutuallyExclusive("replace", "dry-run")
-	trialFlags.addFlags(s, cmd)
+	flags.trial.addFlags(s, cmd)
 	return cmd
+}
+
+// applyFlags are the flags of apply.
+type applyFlags struct {
+	input                plan.Input
+	trial                trial // the flags for a rehearsal or canary
+	yes, dryRun, replace bool
+}
+
+// applyPlan shows a plan. Unless this is a dry run, it then applies the plan, or starts a rehearsal or canary of it.
+func (s *commands) applyPlan(cmd *cobra.Command, client *adminclient.Client, p *plan.Plan, flags *applyFlags) error {
+	if p.Effects.TokenIsReadOnly && !flags.dryRun { // the token may only plan
+		return plan.ErrReadOnly
+	}
+	if err := cmp.Or(plan.Show(s.Session, cmd, p), s.FailIfStrictWarnings()); err != nil {
+		return err
+	}
+
+	switch {
+	case flags.dryRun:
+		return nil
+	case !p.HasChanges():
+		return s.finishUnchanged(cmd.Context(), client, p, flags)
+	case flags.trial.isRequested():
+		return flags.trial.run(s, cmd, client, p)
+	}
+
+	if err := s.Confirm(flags.yes); err != nil {
+		return err
+	}
+	indexes, err := p.Apply(cmd.Context(), client, s.Warn)
+	printErr := plan.PrintApplied(s.Session, cmd, indexes) // also after an error
+	return cmp.Or(err, printErr)
+}
+
+// finishUnchanged ends an apply whose files match the stored resources. It checks for a running canary that differs
+// from them, and tells the server if the files have caught up with a manual change.
+func (s *commands) finishUnchanged(
+	ctx context.Context, client *adminclient.Client, p *plan.Plan, flags *applyFlags,
+) error {
+	failIfFound := flags.trial.isRequested()
+	if err := s.checkRunningCanaries(ctx, client, p, flags.input.Prune, failIfFound); err != nil {
+		return err
+	}
+	if flags.trial.rehearsalDuration != 0 { // a rehearsal must not store anything
+		return nil
+	}
+	return p.RecordAgreementWithManualChanges(ctx, client)
 }
 
 // diffCommand returns the command that shows the plan for resource files, and says by its exit code whether they
@@ -107,7 +126,9 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 func (s *commands) diffCommand() *cobra.Command {
 	var input plan.Input
 	cmd := &cobra.Command{
-		Use: "diff -f <file>…", Short: "Show what apply would change", GroupID: session.GroupFiles,
+		Use:     "diff -f <file>…",
+		Short:   "Show what apply would change",
+		GroupID: session.GroupFiles,
 		Long: `Show what apply would change: + create, ~ change, - delete. Modules are shown as
 a line diff. Secret values are never shown. A token with the read role suffices,
 but then secret values are not compared and changed modules are not compiled.

@@ -50,38 +50,13 @@ func (d *deployment) hasFewRequests(position int) bool {
 // addPrecautionaryReasons adds the values of --accept that the next attempt may need, because chance decides whether it
 // tests quiet changes and routes. They are printed only if something else stops this attempt.
 func (d *deployment) addPrecautionaryReasons() {
-	addPrecaution := func(value, text string) {
-		d.stopReasons = append(d.stopReasons, stopReason{text: text, acceptValue: value, isPrecaution: true})
+	for i := range d.rehearsal.Changes {
+		if d.hasFewRequests(i) {
+			d.addPrecautionsForChange(i)
+		}
 	}
 
-	// The lists Shadowing, InUse and Reached hold positions in d.rehearsal.Changes.
 	coverage := d.rehearsal.Coverage
-	for i, change := range d.rehearsal.Changes {
-		if !d.hasFewRequests(i) {
-			continue
-		}
-
-		key := keyOfChange(change)
-		text := key.String() + " has so few requests that the next attempt may not test it"
-		// A shadowing route can take requests from another route that is rarely used.
-		if slices.Contains(coverage.Shadowing, i) {
-			addPrecaution(d.shadowingReason(key).acceptValue, text)
-		}
-
-		// The resource was in use before the rehearsal, or a request of the rehearsal has exercised the change.
-		hasRequests := slices.Contains(coverage.InUse, i) || slices.Contains(coverage.Reached, i)
-		switch {
-		case !hasRequests:
-			// There is nothing to test.
-		case d.changeAtOnlyAdds(i) && !d.changesUpstream(i):
-			// Existing requests cannot test a change that only adds something.
-		case change.Kind == "route" && change.Action != adminapi.Deleted:
-			addPrecaution(d.quietAcceptValue(key), quietRouteExplanation)
-		default:
-			addPrecaution(d.untestedReason(key, change.Action).acceptValue, text)
-		}
-	}
-
 	for _, name := range slices.Sorted(maps.Keys(coverage.Routes)) {
 		namespace, routeName, _ := strings.Cut(name, "/")
 		route := routeKey(namespace, routeName)
@@ -90,9 +65,43 @@ func (d *deployment) addPrecautionaryReasons() {
 		// those are listed under the deleted route's name.
 		getsNoMoreRequests := effectOn(d.plan, route).Action == adminapi.Deleted && !coverage.Diverts
 		if d.isQuietRoute(route) && !getsNoMoreRequests {
-			addPrecaution(d.quietAcceptValue(route), quietRouteExplanation)
+			d.addPrecaution(d.quietAcceptValue(route), quietRouteExplanation)
 		}
 	}
+}
+
+// addPrecautionsForChange adds the precautions for the change at a position of the rehearsal's report, which has had
+// few requests.
+func (d *deployment) addPrecautionsForChange(position int) {
+	coverage := d.rehearsal.Coverage // its lists Shadowing, InUse and Reached hold positions
+	change := d.rehearsal.Changes[position]
+	key := keyOfChange(change)
+	text := key.String() + " has so few requests that the next attempt may not test it"
+
+	// A shadowing route can take requests from another route that is rarely used.
+	if slices.Contains(coverage.Shadowing, position) {
+		d.addPrecaution(d.shadowingReason(key).acceptValue, text)
+	}
+
+	// The resource was in use before the rehearsal, or a request of the rehearsal has exercised the change.
+	hasRequests := slices.Contains(coverage.InUse, position) || slices.Contains(coverage.Reached, position)
+	if !hasRequests {
+		return
+	}
+	// Existing requests cannot test a change that only adds something.
+	if d.changeAtOnlyAdds(position) && !d.changesUpstream(position) {
+		return
+	}
+
+	if change.Kind == "route" && change.Action != adminapi.Deleted {
+		d.addPrecaution(d.quietAcceptValue(key), quietRouteExplanation)
+	} else {
+		d.addPrecaution(d.untestedReason(key, change.Action).acceptValue, text)
+	}
+}
+
+func (d *deployment) addPrecaution(acceptValue, text string) {
+	d.stopReasons = append(d.stopReasons, stopReason{text: text, acceptValue: acceptValue, isPrecaution: true})
 }
 
 // dropPrecautionsOfFailedChanges removes the precautions for changes whose requests have all failed in the canary, so
