@@ -163,7 +163,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 	}
 
 	cmd.Flags().Uint64Var(&version, "to", 0, "`version` to restore: an index shown by history")
-	_ = cmd.RegisterFlagCompletionFunc("to", s.completeIndexes)
+	_ = cmd.RegisterFlagCompletionFunc("to", s.completeIndexes) // the flag exists
 	flags.addTo(s, cmd)
 	return cmd
 }

@@ -213,6 +213,7 @@ func originWarnings(
 	if err != nil {
 		return nil, err
 	}
+
 	fromFile := map[resource.Key]bool{}
 	for _, effect := range stored.PerOperation {
 		key, _ := effect.ResourceKey()
