@@ -87,7 +87,7 @@ func (u *upload) readFromClient(p []byte) int {
 	u.err = err
 	// Record the bytes unless the body is known to be too large. Going beyond maxCopiedBody once lets
 	// [upload.recordedBytes] see that a body of unknown size is too large.
-	if max(u.size, int64(len(u.recorded))) <= maxCopiedBody {
+	if u.size <= maxCopiedBody && len(u.recorded) <= maxCopiedBody {
 		u.recorded = append(u.recorded, p[:min(n, maxCopiedBody+1)]...)
 	}
 
@@ -119,30 +119,32 @@ func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limi
 	defer u.mu.Unlock()
 	u.progress = make(chan struct{}, 1)
 	u.workDone = hookCtx.Done()
+	go u.bufferRest(hookCtx, bodies, limit)
+}
 
-	go func() {
-		buf := make([]byte, 16<<10)
-		charged := 0 // bytes that are charged to the memory budget
+// bufferRest is the goroutine of [upload.startBuffering].
+func (u *upload) bufferRest(hookCtx context.Context, bodies *js.Bodies, limit int64) {
+	buf := make([]byte, 16<<10)
+	charged := 0 // bytes that are charged to the memory budget
 
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		for u.err == nil && hookCtx.Err() == nil {
-			if u.reading || int64(u.readAhead.Len()) > limit {
-				u.changed.Wait()
-				continue
-			}
-
-			n := u.readFromClient(buf)
-			u.readAhead.Write(buf[:n])
-			// Only growth beyond the buffer's largest size so far is charged. That may block, so the lock is released.
-			if more := u.readAhead.Len() - charged; more > 0 {
-				charged += more
-				u.mu.Unlock()
-				bodies.Reserve(more)
-				u.mu.Lock()
-			}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for u.err == nil && hookCtx.Err() == nil {
+		if u.reading || int64(u.readAhead.Len()) > limit {
+			u.changed.Wait()
+			continue
 		}
-	}()
+
+		n := u.readFromClient(buf)
+		u.readAhead.Write(buf[:n])
+		// Only growth beyond the buffer's largest size so far is charged. That may block, so the lock is released.
+		if more := u.readAhead.Len() - charged; more > 0 {
+			charged += more
+			u.mu.Unlock()
+			bodies.Reserve(more)
+			u.mu.Lock()
+		}
+	}
 }
 
 // awaitBuffered waits until the whole body has been buffered or the background work has ended. If untilPause is true,

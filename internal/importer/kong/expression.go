@@ -17,6 +17,20 @@ type predicate struct {
 // alternatives is an expression in disjunctive normal form.
 type alternatives [][]predicate
 
+// noEquivalent stands for an expression that cannot be converted. It has one predicate, without a condition.
+func noEquivalent() alternatives { return alternatives{{predicate{}}} }
+
+// conjoin returns the normal form of a && b.
+func conjoin(a, b alternatives) alternatives {
+	var product alternatives
+	for _, right := range b {
+		for _, left := range a {
+			product = append(product, slices.Concat(left, right))
+		}
+	}
+	return product
+}
+
 const maxAlternatives = 64
 
 // exprParser is a recursive descent parser, with the tokens that it has yet to read.
@@ -112,32 +126,26 @@ func (m *match) addPredicate(p predicate) (ok bool) {
 	return true
 }
 
-// expression parses terms that are joined by && or ||. What cannot be converted becomes alternatives{{{}}}: one
-// predicate without a condition.
+// expression parses terms that are joined by && or ||.
 func (ps *exprParser) expression() alternatives {
 	defer ps.enterNesting()()
 	result := ps.term()
-	operators := map[string]bool{}
+	var hasOr, hasAnd bool
 	for {
 		switch {
 		case ps.accept("||"):
 			result = append(result, ps.term()...)
-			operators["||"] = true
+			hasOr = true
 		case ps.accept("&&"):
-			var product alternatives
-			for _, right := range ps.term() {
-				for _, left := range result {
-					product = append(product, slices.Concat(left, right))
-				}
-			}
-			result = product
-			operators["&&"] = true
+			result = conjoin(result, ps.term())
+			hasAnd = true
 		default:
 			return result
 		}
+
 		// Give up if there are too many alternatives, or if && and || are mixed: Kong defines no precedence.
-		if len(result) > maxAlternatives || len(operators) > 1 {
-			result = alternatives{{{}}}
+		if len(result) > maxAlternatives || (hasOr && hasAnd) {
+			result = noEquivalent()
 		}
 	}
 }
@@ -152,17 +160,20 @@ func (ps *exprParser) term() alternatives {
 
 	inner := ps.expression()
 	ps.expect(")")
-	if !negated {
-		return inner
+	if negated {
+		return inner.negate()
 	}
+	return inner
+}
 
-	// A negated group becomes one predicate, which needs the conditions of all its parts.
+// negate returns the negation of a as one predicate, which needs the conditions of all its parts.
+func (a alternatives) negate() alternatives {
 	var conditions []string
-	for _, predicates := range inner {
+	for _, predicates := range a {
 		var conjuncts []string
 		for _, p := range predicates {
 			if p.condition == "" {
-				return alternatives{{{}}} // a predicate without an equivalent
+				return noEquivalent()
 			}
 			conjuncts = append(conjuncts, p.condition)
 		}
@@ -175,28 +186,38 @@ func (ps *exprParser) term() alternatives {
 func (ps *exprParser) predicate() (p predicate) {
 	// A name that is followed by "(" is a function around the field.
 	var functions []string
-	for p.field = ps.next(); ps.accept("("); p.field = ps.next() {
+	p.field = ps.next()
+	for ps.accept("(") {
 		functions = append(functions, p.field)
+		p.field = ps.next()
 	}
 	for range functions {
 		ps.expect(")")
 	}
 
 	p.operator = ps.next()
-	p.value = ps.next()
-	if raw, ok := strings.CutPrefix(p.value, `r#"`); ok {
-		p.value = strings.TrimSuffix(raw, `"#`)
-	} else if strings.HasPrefix(p.value, `"`) {
-		var err error
-		p.value, err = strconv.Unquote(p.value)
-		ps.failed = ps.failed || err != nil
-	}
+	p.value = ps.value()
 
 	p.condition = p.toCondition(slices.Contains(functions, "lower"))
 	if functions != nil {
 		p.operator = "" // it cannot become a field of the route
 	}
 	return p
+}
+
+// value parses the right side of a comparison, and removes the quotes of a string or a raw string.
+func (ps *exprParser) value() string {
+	token := ps.next()
+	if raw, ok := strings.CutPrefix(token, `r#"`); ok {
+		return strings.TrimSuffix(raw, `"#`)
+	}
+	if !strings.HasPrefix(token, `"`) {
+		return token
+	}
+
+	text, err := strconv.Unquote(token)
+	ps.failed = ps.failed || err != nil
+	return text
 }
 
 var (
@@ -211,40 +232,48 @@ var (
 // toCondition returns the predicate as a condition for `when`, or "" if it has no equivalent. lower says that the field
 // is wrapped in lower().
 func (p predicate) toCondition(lower bool) string {
-	header, isHeader := strings.CutPrefix(p.field, "http.headers.")
-	comparison := comparisons[p.operator]
-	placeholder := placeholders[p.field]
-	ignoreCase := lower || p.field == "http.host"
-	pattern, isConvertible := p.valueRegexp(comparison)
-	if !isConvertible {
-		return ""
-	}
-	if ignoreCase {
-		pattern = "(?i)" + pattern
-	}
-	pattern, isValidPattern := withoutRegexpBraces(pattern)
-	ordinaryHeader := isHeader && headerName.MatchString(header) && !sensitiveName.MatchString(header)
-	var condition string
-	switch {
-	case p.field == "net.src.ip" && validRange(p.value) &&
-		slices.Contains([]string{"==", "!=", "in", "not in"}, p.operator):
-		condition = "remote_ip(" + quote(p.value) + ")"
-	case !isValidPattern || (comparison == "" && p.operator != "~"):
-		return ""
-	case ordinaryHeader && p.operator != "!=":
-		condition = "header_regexp(" + quoteAll([]string{strings.ReplaceAll(header, "_", "-"), pattern}) + ")"
-	case placeholder == "":
-		return ""
-	case ignoreCase || p.operator == "~":
-		condition = placeholder + ".matches(" + quote(pattern) + ")"
-	default:
-		condition = compare(placeholder, comparison, p.value)
-	}
-
-	if p.operator == "!=" || p.operator == "not in" {
+	condition := p.positiveCondition(lower)
+	if condition != "" && (p.operator == "!=" || p.operator == "not in") {
 		return not(condition)
 	}
 	return condition
+}
+
+// positiveCondition is like toCondition, but treats != as == and "not in" as "in".
+func (p predicate) positiveCondition(lower bool) string {
+	testsMembership := slices.Contains([]string{"==", "!=", "in", "not in"}, p.operator)
+	if p.field == "net.src.ip" && testsMembership && validRange(p.value) {
+		return "remote_ip(" + quote(p.value) + ")"
+	}
+
+	comparison := comparisons[p.operator]
+	if comparison == "" && p.operator != "~" {
+		return ""
+	}
+	pattern, ok := p.valueRegexp(comparison)
+	if !ok {
+		return ""
+	}
+	ignoreCase := lower || p.field == "http.host"
+	if ignoreCase {
+		pattern = "(?i)" + pattern
+	}
+	if pattern, ok = withoutRegexpBraces(pattern); !ok {
+		return ""
+	}
+
+	header, isHeader := strings.CutPrefix(p.field, "http.headers.")
+	ordinaryHeader := isHeader && headerName.MatchString(header) && !sensitiveName.MatchString(header)
+	placeholder := placeholders[p.field]
+	switch {
+	case ordinaryHeader && p.operator != "!=":
+		return "header_regexp(" + quoteAll([]string{strings.ReplaceAll(header, "_", "-"), pattern}) + ")"
+	case placeholder == "":
+		return ""
+	case ignoreCase || p.operator == "~":
+		return placeholder + ".matches(" + quote(pattern) + ")"
+	}
+	return compare(placeholder, comparison, p.value)
 }
 
 // valueRegexp returns a regular expression for the values that satisfy the predicate, without its negation. comparison

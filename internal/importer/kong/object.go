@@ -93,12 +93,16 @@ func isEmpty(node *yaml.Node) bool {
 	if node == nil {
 		return true
 	}
-	for i := 1; node.Kind == yaml.MappingNode && i < len(node.Content); i += 2 {
+	if node.Kind != yaml.MappingNode {
+		return node.Kind == yaml.SequenceNode && len(node.Content) == 0
+	}
+
+	for i := 1; i < len(node.Content); i += 2 { // Content has the keys and values in turn
 		if !isEmpty(node.Content[i]) {
 			return false
 		}
 	}
-	return node.Kind == yaml.MappingNode || (node.Kind == yaml.SequenceNode && len(node.Content) == 0)
+	return true
 }
 
 func (o *object) node(name string) *yaml.Node { return o.values[name] }
