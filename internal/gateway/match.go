@@ -49,49 +49,59 @@ func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 }
 
 // MatchWithEvaluator is MatchIn with another evaluator for the conditions of routes.
-func (g *Gateway) MatchWithEvaluator(
-	t *Table, ns string, r *http.Request, conditions router.Evaluator,
-) (m Match, err error) {
+func (g *Gateway) MatchWithEvaluator(t *Table, ns string, r *http.Request, conditions router.Evaluator) (Match, error) {
 	if _, ok := resource.NormalizeHostHeader(r.Host); !ok {
-		return m, httpmsg.Errorf(http.StatusBadRequest, "malformed host %q", r.Host)
+		return Match{}, httpmsg.Errorf(http.StatusBadRequest, "malformed host %q", r.Host)
 	}
 
-	m.port = PortOf(ns, r)
+	m := Match{port: PortOf(ns, r)}
 	// A host is misdirected if it has a certificate only because of a domain that no longer matches it. With by_port
 	// (a port other than 0) that cannot happen, because handshakes on such a port never get a cached certificate that
 	// the port's domains do not allow.
-	if m.port == 0 && r.TLS != nil && g.domainObserver != nil &&
-		g.domainObserver.Misdirected(resource.CanonicalHost(r.Host)) {
+	mayBeMisdirected := m.port == 0 && r.TLS != nil && g.domainObserver != nil
+	if mayBeMisdirected && g.domainObserver.Misdirected(resource.CanonicalHost(r.Host)) {
 		return m, httpmsg.Errorf(http.StatusMisdirectedRequest, "no domain needs certificates for %s any more", r.Host)
 	}
 
-	if ns != "" && ns != NamespaceByPort {
-		m.namespace = t.Namespaces[ns]
-		if m.namespace == nil {
-			return m, httpmsg.Errorf(http.StatusNotFound, "namespace not found: %s", ns)
-		}
-	} else {
-		opts := g.options.Load()
-		host := resource.CanonicalHost(r.Host)
-		m.namespace = t.NamespaceOn(m.port, host, !opts.NoDefaultNamespace)
-		if m.namespace == nil {
-			return m, httpmsg.Errorf(http.StatusNotFound, "no namespace for %s", r.Host)
-		}
-		if opts.allowedDomainIndex != nil {
-			if _, ok := opts.allowedDomainIndex.Find(host); !ok {
-				return m, httpmsg.Errorf(http.StatusForbidden, "domain not allowed: %s", r.Host)
-			}
-		}
+	var err error
+	if m.namespace, err = g.selectNamespace(t, ns, m.port, r); err != nil {
+		return m, err
+	}
+	if m.Routing, err = m.namespace.Router.Match(r, conditions); err != nil {
+		return m, err
 	}
 
-	if m.Routing, err = m.namespace.Router.Match(r, conditions); err == nil {
-		// A route with a traffic split is matched as its first share, until [Match.PickSplitShare] is called.
-		if shares := m.Routing.Route.Shares; shares != nil {
-			m.Routing.Route = shares[0]
-		}
-		m.Route = RouteOf(m.Routing.Route)
+	// A route with a traffic split is matched as its first share, until [Match.PickSplitShare] is called.
+	if shares := m.Routing.Route.Shares; shares != nil {
+		m.Routing.Route = shares[0]
 	}
-	return m, err
+	m.Route = RouteOf(m.Routing.Route)
+	return m, nil
+}
+
+// selectNamespace returns the namespace ns of t or, if ns is empty or [NamespaceByPort], that of the request's host on
+// port. If that host is not allowed, it returns both the namespace and an error.
+func (g *Gateway) selectNamespace(t *Table, ns string, port int, r *http.Request) (*Namespace, error) {
+	if ns != "" && ns != NamespaceByPort {
+		namespace := t.Namespaces[ns]
+		if namespace == nil {
+			return nil, httpmsg.Errorf(http.StatusNotFound, "namespace not found: %s", ns)
+		}
+		return namespace, nil
+	}
+
+	opts := g.options.Load()
+	host := resource.CanonicalHost(r.Host)
+	namespace := t.NamespaceOn(port, host, !opts.NoDefaultNamespace)
+	if namespace == nil {
+		return nil, httpmsg.Errorf(http.StatusNotFound, "no namespace for %s", r.Host)
+	}
+	if opts.allowedDomainIndex != nil {
+		if _, ok := opts.allowedDomainIndex.Find(host); !ok {
+			return namespace, httpmsg.Errorf(http.StatusForbidden, "domain not allowed: %s", r.Host)
+		}
+	}
+	return namespace, nil
 }
 
 // Holds implements [router.Evaluator].

@@ -40,15 +40,9 @@ func (c *checker) trustedHeadersOf(draft *namespaceDraft) trustedHeaders {
 	}
 
 	for _, ch := range c.changes {
-		if key := ch.TargetKey(); key.Kind == "service" && key.Namespace == draft.namespaceAfter.Name {
-			after, _ := ch.Object.(*resource.Service)
-			before := headers.serviceAfter(key.Name) // this change is not recorded yet
-			// The upstream may still trust the headers of the old version, unless the service moves elsewhere.
-			if after == nil || slices.Equal(addressesOf(after), addressesOf(before)) {
-				headers.addHeadersOf(before)
-			}
-			headers.services[key.Name] = after
-			headers.changed[key.Name] = true
+		if key := ch.TargetKey(); key.Kind == "service" && key.Namespace == headers.namespace {
+			after, _ := ch.Object.(*resource.Service) // nil for a deletion
+			headers.recordChange(key.Name, after)
 		}
 	}
 
@@ -67,6 +61,17 @@ func (c *checker) trustedHeadersOf(draft *namespaceDraft) trustedHeaders {
 		}
 	}
 	return headers
+}
+
+// recordChange records the new version of a service, which is nil if it is deleted. The upstream may still trust the
+// headers of the old version, so these are added too, unless the service moves elsewhere.
+func (th trustedHeaders) recordChange(name string, after *resource.Service) {
+	before := th.serviceAfter(name) // this change is not recorded yet
+	if after == nil || slices.Equal(addressesOf(after), addressesOf(before)) {
+		th.addHeadersOf(before)
+	}
+	th.services[name] = after
+	th.changed[name] = true
 }
 
 // serviceAfter returns a service as the change leaves it, or nil.
@@ -109,7 +114,11 @@ func addressesOf(s *resource.Service) (addresses []string) {
 		if socket := resource.SocketPathOf(text); socket != "" {
 			addresses = append(addresses, socket)
 		} else if u, err := url.Parse(text); err == nil { // validation reports the error
-			port := cmp.Or(u.Port(), map[string]string{"https": "443"}[u.Scheme], "80")
+			defaultPort := "80"
+			if u.Scheme == "https" {
+				defaultPort = "443"
+			}
+			port := cmp.Or(u.Port(), defaultPort)
 			addresses = append(addresses, net.JoinHostPort(strings.ToLower(u.Hostname()), port))
 		}
 	}
@@ -160,20 +169,7 @@ func (th trustedHeaders) forgeableHeader(d *namespaceDraft, route *router.Route)
 		return "", ""
 	}
 
-	owners := map[string]string{} // by header
-	for _, address := range addressesOf(service) {
-		maps.Copy(owners, th.trusted[address])
-	}
-
-	// If the route moves to another service, the headers of its previous service count too.
-	if stored := d.storedCounterpart(route); stored != nil && stored.Resource.Service != service.Name {
-		if previous := d.before.Services[stored.Resource.Service]; previous != nil {
-			for header := range previous.IdentityHeaders {
-				owners[header] = previous.Resource.Name
-			}
-		}
-	}
-
+	owners := th.headerOwners(d, route, service)
 	for _, header := range slices.Sorted(maps.Keys(owners)) {
 		owner := owners[header]
 		concerned := d.affects(route) || th.changed[owner] || th.changed[service.Name]
@@ -189,6 +185,28 @@ func (th trustedHeaders) forgeableHeader(d *namespaceDraft, route *router.Route)
 	return "", ""
 }
 
+// headerOwners maps each header that the upstream of a route may trust to a service that lists it. service is the
+// route's service. If the route moves there from another service, the headers of that one count too.
+func (th trustedHeaders) headerOwners(
+	d *namespaceDraft, route *router.Route, service *resource.Service,
+) map[string]string {
+	owners := map[string]string{}
+	for _, address := range addressesOf(service) {
+		maps.Copy(owners, th.trusted[address])
+	}
+
+	stored := d.storedCounterpart(route)
+	if stored == nil || stored.Resource.Service == service.Name {
+		return owners
+	}
+	if previous := d.before.Services[stored.Resource.Service]; previous != nil {
+		for header := range previous.IdentityHeaders {
+			owners[header] = previous.Resource.Name
+		}
+	}
+	return owners
+}
+
 // warnOfRemovedHeaders reports, for each header that strictGuards removes, one route whose steps read it.
 func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 	if !d.namespaceAfter.StrictGuards || len(th.reserved) == 0 {
@@ -196,7 +214,6 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 	}
 
 	headersOfChangedServices := map[string]resource.IdentityHeader{}
-	reported := map[string]bool{}
 	for _, s := range d.changedServices {
 		maps.Copy(headersOfChangedServices, resource.IdentityHeadersOf(s))
 	}
@@ -206,6 +223,7 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 		names = d.routeNames(func(*resource.Route) bool { return true }) // all routes
 	}
 
+	reported := map[string]bool{}
 	for _, name := range names {
 		route := d.routeAfter(name)
 		if route == nil {

@@ -15,25 +15,26 @@ func documentKey(k hoststate.Key) resource.Key {
 	return resource.MustKind("document").KeyOf(k.Namespace, k.Collection, k.ID)
 }
 
-// Document implements the host module's store.
+// Document implements the host module's store. It returns a document and whether it exists, if callerNamespace may read
+// its collection.
 func (d *Data) Document(
 	ctx context.Context, callerNamespace string, key hoststate.Key,
-) (doc *resource.Document, ok bool, err error) {
+) (*resource.Document, bool, error) {
 	var rec state.Record
-	err = d.readState(ctx, func(r reader) (err error) {
-		if _, err := d.readAllowedCollection(
-			r, callerNamespace, collectionKey(key.Namespace, key.Collection),
-		); err != nil {
+	var found bool
+	err := d.readState(ctx, func(r reader) error {
+		_, err := d.readAllowedCollection(r, callerNamespace, collectionKey(key.Namespace, key.Collection))
+		if err != nil {
 			return err
 		}
-		rec, ok, err = r.get(documentKey(key))
+		rec, found, err = r.get(documentKey(key))
 		return err
 	})
-	if !ok || err != nil {
-		return doc, false, err
+	if err != nil || !found {
+		return nil, false, err
 	}
 
-	doc, err = decode[*resource.Document](rec)
+	doc, err := decode[*resource.Document](rec)
 	return doc, err == nil, err
 }
 
@@ -90,26 +91,9 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 		return nil, err
 	}
 
-	storeChanges := make([]change.Change, len(changes))
-	view := overlay.ViewOf(ctx)
-	seen := make(map[resource.Key]bool, len(changes))
-	for i, c := range changes {
-		key := documentKey(c.Key)
-		if seen[key] {
-			return nil, resource.Errorf(resource.BadRequest, "two of the changes target %s", key)
-		}
-		seen[key] = true
-
-		// If a rehearsal or canary is running, record that the request depends on the document and its collection.
-		// Otherwise view is nil, and this does nothing.
-		view.RecordUse(key, collectionKey(c.Namespace, c.Collection))
-		storeChanges[i] = change.Change{Key: key, Increment: c.Increment, If: storeCondition(c.If)}
-		if !c.Delete {
-			storeChanges[i].Object = &resource.Document{
-				ID: c.ID, Collection: c.Collection, Namespace: c.Namespace, Data: c.Data,
-				ExpiresAt: resource.Time{Time: c.ExpiresAt},
-			}
-		}
+	storeChanges, err := toStoreChanges(changes, overlay.ViewOf(ctx))
+	if err != nil {
+		return nil, err
 	}
 
 	if run := rehearsal.RunOf(ctx); run != nil {
@@ -127,6 +111,33 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 		docs[i], _ = r.Object.(*resource.Document) // nil if it was deleted
 	}
 	return docs, nil
+}
+
+// toStoreChanges converts a script's changes, which must have distinct targets. It records in view that the request
+// depends on each document and its collection. view is nil unless a rehearsal or canary is running.
+func toStoreChanges(changes []hoststate.Change, view *overlay.View) ([]change.Change, error) {
+	storeChanges := make([]change.Change, len(changes))
+	seen := make(map[resource.Key]bool, len(changes))
+	for i, c := range changes {
+		key := documentKey(c.Key)
+		if seen[key] {
+			return nil, resource.Errorf(resource.BadRequest, "two of the changes target %s", key)
+		}
+		seen[key] = true
+
+		view.RecordUse(key, collectionKey(c.Namespace, c.Collection))
+		storeChanges[i] = change.Change{Key: key, Increment: c.Increment, If: storeCondition(c.If)}
+		if !c.Delete {
+			storeChanges[i].Object = &resource.Document{
+				ID:         c.ID,
+				Collection: c.Collection,
+				Namespace:  c.Namespace,
+				Data:       c.Data,
+				ExpiresAt:  resource.Time{Time: c.ExpiresAt},
+			}
+		}
+	}
+	return storeChanges, nil
 }
 
 // DeleteDocument implements the host module's store.

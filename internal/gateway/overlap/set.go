@@ -81,7 +81,8 @@ func RewrittenPaths(rw resource.Rewrite) *Set {
 			return nil
 		}
 
-		switch rest, startsWithSlash := strings.CutPrefix(literal, "/"); {
+		rest, startsWithSlash := strings.CutPrefix(literal, "/")
+		switch {
 		case i == 0: // no parameter precedes the first literal
 		case startsWithSlash && strings.HasSuffix(b.String(), "/"): // the slashes around the parameter may be merged
 			literal = rest

@@ -53,12 +53,7 @@ func (route *Route) classifyGuards(owners []resource.Key) {
 	})
 	for i, step := range route.Steps {
 		traits := step.Traits()
-		route.answersPreflights = route.answersPreflights || (traits.AnswersPreflights && step.When == "")
-		route.AlwaysRunsGuard = route.AlwaysRunsGuard || (traits.AdmitsAsGuard && CoversAllRequests(route.Steps, i))
-		if traits.RewritesPath {
-			// RewriteKey only has to be equal for routes that rewrite paths in the same way.
-			route.RewriteKey += string(step.Options) + step.When
-		}
+		route.setStepFlags(i, &traits)
 		for _, name := range traits.IdentityHeaders {
 			header := http.CanonicalHeaderKey(name)
 			headerGuards = append(headerGuards, Guard{header: header, runsOnCopy: traits.CanRunOnCopy})
@@ -105,6 +100,21 @@ func (route *Route) classifyGuards(owners []resource.Key) {
 	route.accessChecks = route.guardsToCheck[:len(route.guardsToCheck)-len(otherChecks)]
 	route.Protections = slices.Clip(route.guardsToCheck[:len(guards)+len(headerGuards)])
 	route.Guards = slices.Clip(route.guardsToCheck[:len(guards)])
+}
+
+// setStepFlags updates the fields of the route that summarize its steps, for the i-th step, which has the given traits.
+func (route *Route) setStepFlags(i int, traits *policyinfo.Traits) {
+	step := route.Steps[i]
+	if traits.AnswersPreflights && step.When == "" {
+		route.answersPreflights = true
+	}
+	if !route.AlwaysRunsGuard && traits.AdmitsAsGuard {
+		route.AlwaysRunsGuard = CoversAllRequests(route.Steps, i)
+	}
+	if traits.RewritesPath {
+		// RewriteKey only has to be equal for routes that rewrite paths in the same way.
+		route.RewriteKey += string(step.Options) + step.When
+	}
 }
 
 // extendRewriteKey adds the route's own fields stripPath and rewrite to RewriteKey, after the rewrites of its steps.

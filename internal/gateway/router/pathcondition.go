@@ -40,13 +40,12 @@ func (m Match) CheckSkippedStep(step int, u *url.URL, holds func(*url.URL) bool)
 	}
 
 	for _, readPath := range slices.Compact(paths) {
-		// A spelling differs in letter case or in a trailing slash. Without strictPaths only the path itself counts:
-		// Compact reduces its copies to one.
-		spellings := [...]string{readPath, readPath, readPath, readPath}
-		if m.strict {
-			spellings = cond.spellings(readPath)
+		spellings := []string{readPath}
+		if m.strict { // with strictPaths, another letter case or a trailing slash counts too
+			all := cond.spellings(readPath)
+			spellings = slices.Compact(all[:])
 		}
-		for _, spelling := range slices.Compact(spellings[:]) {
+		for _, spelling := range spellings {
 			if spelling != u.Path && holds(&url.URL{Path: spelling, RawQuery: u.RawQuery}) {
 				return ambiguousPath(
 					"an upstream may read %q as %q, for which route %s requires %s", m.Path, spelling,
@@ -140,7 +139,8 @@ func (c *pathCondition) toggleSlash(p string) string {
 		return ok
 	}
 
-	switch namedWithSlash := slices.ContainsFunc(c.withSlash, matchesPath); {
+	namedWithSlash := slices.ContainsFunc(c.withSlash, matchesPath)
+	switch {
 	case hasSlash && !namedWithSlash && bare != "":
 		return bare
 	case !hasSlash && namedWithSlash && !slices.ContainsFunc(c.withoutSlash, matchesPath):

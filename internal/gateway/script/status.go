@@ -33,18 +33,22 @@ func statusErrorOf(ctx context.Context, err error) *httpmsg.StatusError {
 	case js.KindOf(err) == js.Busy, code == resource.NoLeader, code == resource.Overloaded: // nothing was done
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: err}
 	case errors.Is(err, hook.ErrRequestBody):
-		status := http.StatusBadRequest
-		if errors.Is(err, hook.ErrCoding) {
-			status = http.StatusUnsupportedMediaType
-		}
-		if _, limited := errors.AsType[*http.MaxBytesError](err); limited {
-			status = http.StatusRequestEntityTooLarge
-		}
-		return &httpmsg.StatusError{Status: status, Err: err}
+		return &httpmsg.StatusError{Status: requestBodyStatus(err), Err: err}
 	case errors.Is(err, hook.ErrBodyTooLarge):
 		return &httpmsg.StatusError{Status: http.StatusRequestEntityTooLarge, Err: err}
 	}
 	return &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: err}
+}
+
+// requestBodyStatus returns the status for an error in reading the request's body.
+func requestBodyStatus(err error) int {
+	if _, limited := errors.AsType[*http.MaxBytesError](err); limited {
+		return http.StatusRequestEntityTooLarge
+	}
+	if errors.Is(err, hook.ErrCoding) {
+		return http.StatusUnsupportedMediaType
+	}
+	return http.StatusBadRequest
 }
 
 // causeError is the error that errorHandler receives.
