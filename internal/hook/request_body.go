@@ -102,7 +102,8 @@ func (b *requestBody) load(f *frame) {
 
 	upload.mu.Lock()
 	defer upload.mu.Unlock()
-	switch data, isComplete := upload.recordedBytes(); {
+	data, isComplete := upload.recordedBytes()
+	switch {
 	case f.hook == RequestHandler && !upload.readStarted.Load():
 		// readFromClient consumes the body and leaves a buffered copy in r.Body. The Workers-style Request object reads
 		// from upload, so point upload at that copy afterwards.
@@ -133,33 +134,10 @@ func (b *requestBody) readFromClient(f *frame) {
 		return
 	}
 
-	// Reading blocks on the client and cannot be canceled. Read in a goroutine, so that a hook that times out or is
-	// canceled does not have to wait for the client.
-	type result struct {
-		data []byte
-		err  error
-	}
 	src := r.Body
 	size := r.ContentLength
-	done := make(chan result, 1)
-	chargedSrc := f.vm.BodiesFor(size).Reader(clientBody{src})
-	go func() {
-		data, err := readAll(chargedSrc, size, limit)
-		done <- result{data, err}
-	}()
-
 	ctx := f.vm.Context()
-	f.vm.RunBlocking(func() { // the wait does not count as CPU time
-		select {
-		case res := <-done:
-			b.data = res.data
-			b.err = res.err
-		case <-ctx.Done():
-			b.err = fmt.Errorf("read the request's body: %w", context.Cause(ctx))
-			// Fail later reads, because the goroutine above is still reading src.
-			r.Body = failedBody{Closer: src, err: b.err}
-		}
-	})
+	b.readCancelably(ctx, f, size, limit)
 
 	// In responseModifier and errorHandler, a body that is cut short or closed has been consumed by the upstream.
 	truncated := (b.err == nil && int64(len(b.data)) < size) || errors.Is(b.err, http.ErrBodyReadAfterClose)
@@ -181,6 +159,38 @@ func (b *requestBody) readFromClient(f *frame) {
 		b.data = nil
 		r.Body = failedBody{Closer: src, err: b.err}
 	}
+}
+
+// readCancelably sets b.data and b.err to the result of [readAll] for the request's Body. If ctx ends first, it sets
+// b.err, and replaces the Body with one that fails.
+func (b *requestBody) readCancelably(ctx context.Context, f *frame, size, limit int64) {
+	r := f.scope.r
+	src := r.Body
+
+	// Reading blocks on the client and cannot be canceled. Read in a goroutine, so that a hook that times out or is
+	// canceled does not have to wait for the client.
+	type result struct {
+		data []byte
+		err  error
+	}
+	done := make(chan result, 1)
+	chargedSrc := f.vm.BodiesFor(size).Reader(clientBody{src})
+	go func() {
+		data, err := readAll(chargedSrc, size, limit)
+		done <- result{data, err}
+	}()
+
+	f.vm.RunBlocking(func() { // the wait does not count as CPU time
+		select {
+		case res := <-done:
+			b.data = res.data
+			b.err = res.err
+		case <-ctx.Done():
+			b.err = fmt.Errorf("read the request's body: %w", context.Cause(ctx))
+			// Fail later reads, because the goroutine above is still reading src.
+			r.Body = failedBody{Closer: src, err: b.err}
+		}
+	})
 }
 
 // decompress removes the content coding from b.data, and then marks the body as loaded or sets b.err.

@@ -205,12 +205,16 @@ func resolveRedirectTarget(requestPath, target string) string {
 		target = dir + target
 	}
 
-	hadTrailingSlash := strings.HasSuffix(target, "/")
-	target = path.Clean(target)
-	if hadTrailingSlash && !strings.HasSuffix(target, "/") {
-		target += "/"
+	return cleanKeepingSlash(target) + queryAndFragment
+}
+
+// cleanKeepingSlash is like [path.Clean], but keeps a trailing slash.
+func cleanKeepingSlash(p string) string {
+	cleaned := path.Clean(p)
+	if strings.HasSuffix(p, "/") && !strings.HasSuffix(cleaned, "/") {
+		return cleaned + "/"
 	}
-	return target + queryAndFragment
+	return cleaned
 }
 
 var responseMethods = map[string]method{

@@ -63,35 +63,50 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 		path := prefix + key.Value
 		value := record.values[key.Value]
 		f, known := schema[path]
-		advice := strings.TrimSuffix("; "+f.advice, "; ") // empty without advice
 
 		switch {
 		case isEmpty(value):
 		case !known || strings.Contains(key.Value, "."):
-			hint := didYouMean(path, slices.Sorted(maps.Keys(schema)))
-			// Outside plugins, all top-level fields of an entity are known, so a near miss is probably a typo.
-			if hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") {
-				o.converter.addError(key.Line, "%s: unknown field %.64q%s", o.label, path, hint)
-			}
-			o.blockingFindings = append(o.blockingFindings, o.converter.report(
-				Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses",
-				o.label, path,
-			))
+			o.reportUnknownField(kind, path, key.Line, prefix == "")
 		case f.isRecord:
 			o.checkRecordFields(kind, record.child(key.Value), path+".")
-		case f.class < omitted || slices.Contains(f.harmlessValues, o.converter.canonicalValue(value)):
-			// There is nothing to report. The classes before omitted are those of fields that are converted or have no
-			// effect.
-		case f.class == omitted:
-			o.converter.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.label, path, advice)
-			o.omittedFields = append(o.omittedFields, path)
-		default:
-			o.blockingFindings = append(o.blockingFindings, o.converter.report(
-				Blocked, key.Line, "%s: %s has no equivalent and may restrict requests or responses%s", o.label, path,
-				advice,
-			))
+		case f.class < omitted:
+			// The classes before omitted are those of fields that are converted or have no effect.
+		case !slices.Contains(f.harmlessValues, o.converter.canonicalValue(value)):
+			o.reportNoEquivalent(f, path, key.Line)
 		}
 	}
+}
+
+// reportUnknownField adds a blocking finding for a field that the table kongFields lacks, and an error if it is
+// probably a typo.
+func (o *object) reportUnknownField(kind, path string, line int, isTopLevel bool) {
+	hint := didYouMean(path, slices.Sorted(maps.Keys(fieldsByKind()[kind])))
+	// Outside plugins, all top-level fields of an entity are known, so a near miss is probably a typo.
+	if hint != "" && isTopLevel && !strings.HasPrefix(kind, "plugin ") {
+		o.converter.addError(line, "%s: unknown field %.64q%s", o.label, path, hint)
+	}
+
+	finding := o.converter.report(
+		Blocked, line, "%s: %.64s is an unknown field and may restrict requests or responses", o.label, path,
+	)
+	o.blockingFindings = append(o.blockingFindings, finding)
+}
+
+// reportNoEquivalent reports a known field whose value cannot be converted. It adds the field to o.omittedFields or
+// o.blockingFindings, depending on its class.
+func (o *object) reportNoEquivalent(f field, path string, line int) {
+	advice := strings.TrimSuffix("; "+f.advice, "; ") // empty without advice
+	if f.class == omitted {
+		o.converter.report(Omitted, line, "%s: %s has no equivalent%s", o.label, path, advice)
+		o.omittedFields = append(o.omittedFields, path)
+		return
+	}
+
+	finding := o.converter.report(
+		Blocked, line, "%s: %s has no equivalent and may restrict requests or responses%s", o.label, path, advice,
+	)
+	o.blockingFindings = append(o.blockingFindings, finding)
 }
 
 // didYouMean returns a suggestion to append to a message, or "" if no known name is close.
