@@ -155,7 +155,7 @@ func (b *requestBody) readFromClient(f *frame) {
 		r.Body = readerWithCloser{Reader: io.MultiReader(bytes.NewReader(b.data), src), Closer: src}
 		b.data = nil
 		b.err = bodyTooLargeError("request", limit)
-	case ctx.Err() == nil: // the read has failed; after a cancellation, r.Body has been replaced above
+	case ctx.Err() == nil: // the read has failed; after a cancellation, readCancelably has replaced r.Body
 		b.data = nil
 		r.Body = failedBody{Closer: src, err: b.err}
 	}
