@@ -57,19 +57,23 @@ func (rn *Runner) callDestination(target hook.Target) error {
 	}
 
 	err := rn.destination.Forward(rn.w, rn.req, rn)
-	ctx := rn.req.Context()
-	switch {
-	case err == nil, rn.modifyErr == nil:
-		// responseModifier has not caused an error. Unlike in callNext, a failure of the upstream drops the headers
-		// that hooks have set, such as Cache-Control.
-	case errors.Is(rn.modifyErr, hook.ErrBodyTooLarge): // the upstream's body, so the status is not 413
-		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: rn.modifyErr}
-	case errors.Is(rn.modifyErr, hook.ErrUpstreamBody) && ctx.Err() == nil:
-		err = httpmsg.UpstreamError(ctx, rn.modifyErr)
-	default:
-		err = statusErrorOf(ctx, rn.modifyErr)
+	// Unlike in callNext, a failure of the upstream drops the headers that hooks have set, such as Cache-Control.
+	if err != nil && rn.modifyErr != nil {
+		err = rn.modifierStatusError()
 	}
 	return rn.handleError(err)
+}
+
+// modifierStatusError returns the error for the client after responseModifier has failed with rn.modifyErr.
+func (rn *Runner) modifierStatusError() error {
+	ctx := rn.req.Context()
+	switch {
+	case errors.Is(rn.modifyErr, hook.ErrBodyTooLarge): // the upstream's body, so the status is not 413
+		return &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: rn.modifyErr}
+	case errors.Is(rn.modifyErr, hook.ErrUpstreamBody) && ctx.Err() == nil:
+		return httpmsg.UpstreamError(ctx, rn.modifyErr)
+	}
+	return statusErrorOf(ctx, rn.modifyErr)
 }
 
 // MayReadResponseBody reports whether responseModifier may read the body.
@@ -82,16 +86,7 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 		return nil
 	}
 
-	// Put the values that earlier hooks have set in front of the upstream's, so that the hook sees them.
-	var hookHeaders savedHeader
-	for _, name := range rn.state.Decisions().ReplacedHeaders {
-		// Server is skipped, because the proxy has already copied it into the response.
-		if values := rn.w.Header()[name]; len(values) > 0 && name != "Server" {
-			hookHeaders = append(hookHeaders, savedField{name: name, values: values})
-			res.Header[name] = slices.Concat(values, res.Header[name])
-		}
-	}
-
+	hookHeaders := rn.prependHookHeaders(res.Header)
 	rn.modifyErr = rn.runHook(hook.ResponseModifier, func(vm *js.VM) error {
 		run := rn.scope.StartResponseModifier(vm, res, rn.bodies, rn.repeater)
 		if hookHeaders != nil {
@@ -104,19 +99,37 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 	}
 
 	rn.releaseVM() // sending the body needs no VM
-	// Take those values out again, because the ResponseWriter still has them. If the hook has changed them, its version
-	// replaces the ResponseWriter's.
+	rn.removeHookHeaders(res.Header, hookHeaders)
+	return nil
+}
+
+// prependHookHeaders puts the header values that earlier hooks have set in front of the upstream's, and returns them.
+func (rn *Runner) prependHookHeaders(upstream http.Header) savedHeader {
+	var hookHeaders savedHeader
+	for _, name := range rn.state.Decisions().ReplacedHeaders {
+		// Server is skipped, because the proxy has already copied it into the response.
+		if values := rn.w.Header()[name]; len(values) > 0 && name != "Server" {
+			hookHeaders = append(hookHeaders, savedField{name: name, values: values})
+			upstream[name] = slices.Concat(values, upstream[name])
+		}
+	}
+	return hookHeaders
+}
+
+// removeHookHeaders undoes [Runner.prependHookHeaders], because the ResponseWriter still has those values. If
+// responseModifier has changed them, its version replaces the ResponseWriter's.
+func (rn *Runner) removeHookHeaders(upstream http.Header, hookHeaders savedHeader) {
 	for _, f := range hookHeaders {
-		switch current := res.Header[f.name]; {
+		current := upstream[f.name]
+		switch {
 		case !hasPrefix(current, f.values): // the hook has changed them
 			delete(rn.w.Header(), f.name)
 		case len(current) == len(f.values): // the upstream has added none
-			delete(res.Header, f.name)
+			delete(upstream, f.name)
 		default:
-			res.Header[f.name] = current[len(f.values):]
+			upstream[f.name] = current[len(f.values):]
 		}
 	}
-	return nil
 }
 
 // CanRunBeforeService reports whether prog is a Worker (a module with export default { fetch }) that can run in front

@@ -150,9 +150,10 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 	}
 
 	info := hook.Info{RemoteAddr: client, State: &record.Script, Namespace: s.namespaceResource}
-	return bundle.newRunner(w, r, compiled, record.Names, info).trackCacheability(record).serve(
-		func(w http.ResponseWriter, r *http.Request) error { return KeepHookHeaders(w, r, &record.Script, next) },
-	)
+	runner := bundle.newRunner(w, r, compiled, record.Names, info).trackCacheability(record)
+	return runner.serve(func(w http.ResponseWriter, r *http.Request) error {
+		return KeepHookHeaders(w, r, &record.Script, next)
+	})
 }
 
 // HasHooks reports whether a program has a hook that runs without the policy authenticate.

@@ -57,22 +57,29 @@ func (r *Recorder) encode(to io.Writer) error {
 		frames = append(frames, h.frames...)
 	}
 	r.mu.Unlock()
+	return writeFile(to, &header, frames)
+}
 
+// writeFile writes a header and its frames in the file format.
+func writeFile(to io.Writer, header *fileHeader, frames []frame) error {
 	sum := crc32.NewIEEE()
 	w := bufio.NewWriter(io.MultiWriter(to, sum))
 	_, _ = w.WriteString(magic) // Flush returns the first error
+
 	enc := gob.NewEncoder(w)
-	err := enc.Encode(&header)
-	for i := 0; i < len(frames) && err == nil; i++ {
-		err = enc.Encode(&frames[i])
+	if err := enc.Encode(header); err != nil {
+		return err
+	}
+	for i := range frames {
+		if err := enc.Encode(&frames[i]); err != nil {
+			return err
+		}
+	}
+	if err := w.Flush(); err != nil {
+		return err
 	}
 
-	if err == nil {
-		err = w.Flush()
-	}
-	if err == nil {
-		_, err = to.Write(sum.Sum(nil))
-	}
+	_, err := to.Write(sum.Sum(nil))
 	return err
 }
 
@@ -84,7 +91,8 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 		return err
 	}
 
-	dec := gob.NewDecoder(io.NewSectionReader(file, int64(len(magic)), size-int64(len(magic))-crc32.Size))
+	streamSize := size - int64(len(magic)) - crc32.Size
+	dec := gob.NewDecoder(io.NewSectionReader(file, int64(len(magic)), streamSize))
 	var header fileHeader
 	if dec.Decode(&header) != nil {
 		return errDamaged
@@ -92,21 +100,9 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 
 	histories := [...]*history{newHistory(totalsBudget), newHistory(detailsBudget)}
 	for i, h := range histories {
-		h.series = header.Series[i]
-		for id, s := range h.series {
-			if s.Last == 0 { // Last is when it last had counts, so this ID is unused
-				h.freeIDs = append(h.freeIDs, uint32(id))
-			} else {
-				h.ids[s.Key] = uint32(id)
-			}
-		}
-
-		for n := range header.Frames[i] {
-			var f frame
-			if dec.Decode(&f) != nil || (isOldFormat && !h.writer.upgradeFrame(&f)) || !h.canAppend(f) {
-				return errDamaged
-			}
-			h.replaceFrames(n, n, f) // appends
+		h.restoreSeries(header.Series[i])
+		if err := h.decodeFrames(dec, header.Frames[i], isOldFormat); err != nil {
+			return err
 		}
 	}
 
@@ -121,6 +117,36 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	r.namespaceHistory = histories[0]
 	r.detailHistory = histories[1]
 	r.sampledAt = header.Sampled
+	return nil
+}
+
+// restoreSeries gives a new history the series of a file. The index of a series is its ID.
+func (h *history) restoreSeries(all []series) {
+	h.series = all
+	for id, s := range all {
+		if s.Last == 0 { // Last is when it last had counts, so this ID is unused
+			h.freeIDs = append(h.freeIDs, uint32(id))
+		} else {
+			h.ids[s.Key] = uint32(id)
+		}
+	}
+}
+
+// decodeFrames reads count frames into a history that has none yet.
+func (h *history) decodeFrames(dec *gob.Decoder, count int, isOldFormat bool) error {
+	for n := range count {
+		var f frame
+		if dec.Decode(&f) != nil {
+			return errDamaged
+		}
+		if isOldFormat && !h.writer.upgradeFrame(&f) {
+			return errDamaged
+		}
+		if !h.canAppend(f) {
+			return errDamaged
+		}
+		h.replaceFrames(n, n, f) // appends
+	}
 	return nil
 }
 
@@ -233,20 +259,19 @@ func (s *fileSaver) save() {
 
 	size, err := s.write()
 	pause := savePause(size)
-	switch {
-	case err == nil:
+	if err == nil {
 		s.savedVersion = version
 		if s.failing {
 			s.logger().Info("request statistics are saved again", event.TaskStateField("statistics"))
 		}
-	case !s.failing:
-		s.logger().Warn(
-			"failed to save request statistics; a restart would lose the newest", zap.Error(err),
-			event.TaskStateField("statistics"),
-		)
-	}
-	if err != nil {
+	} else {
 		pause = max(pause, time.Minute)
+		if !s.failing {
+			s.logger().Warn(
+				"failed to save request statistics; a restart would lose the newest", zap.Error(err),
+				event.TaskStateField("statistics"),
+			)
+		}
 	}
 
 	s.nextSaveAt = time.Now().Add(pause)
