@@ -23,7 +23,7 @@ type Route struct {
 	// AlwaysRunsGuard reports that a step without a condition admits requests, as denyByDefault requires.
 	AlwaysRunsGuard bool
 
-	Guards      []Guard // the steps that judge the client, in the order in which they run
+	Guards      []Guard // the steps that check the client, in the order in which they run
 	Protections []Guard // Guards, then identity headers
 	RewriteKey  string  // equal for routes that rewrite the path in the same way; empty if this one does not
 
