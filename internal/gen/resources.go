@@ -39,19 +39,21 @@ func resourcesPage() ([]byte, error) {
 	}
 
 	for _, kind := range resource.AllKinds {
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", kind.Name, kind.Help)
-		fmt.Fprintf(
-			&b, "CLI alias: `%s`. One %s is limited to %s of JSON.\n\n",
-			strings.Join(append(kind.Aliases, kind.Plural), "`, `"), kind.Name, formatSize(kind.MaxBody),
-		)
-		b.WriteString("| field | type | default | meaning |\n| --- | --- | --- | --- |\n")
-		for _, f := range kind.Fields {
-			fmt.Fprintf(
-				&b, "| `%s` | %s | %s | %s |\n", f.Name, describeType(f.Type), defaultOf(kind, f), tableCell(f.Help),
-			)
-		}
+		writeKindSection(&b, kind)
 	}
 	return b.Bytes(), nil
+}
+
+// writeKindSection writes the description of a kind and the table of its fields.
+func writeKindSection(b *bytes.Buffer, kind *resource.Kind) {
+	aliases := strings.Join(append(kind.Aliases, kind.Plural), "`, `")
+	fmt.Fprintf(b, "\n## %s\n\n%s\n\n", kind.Name, kind.Help)
+	fmt.Fprintf(b, "CLI alias: `%s`. One %s is limited to %s of JSON.\n\n", aliases, kind.Name, formatSize(kind.MaxBody))
+
+	b.WriteString("| field | type | default | meaning |\n| --- | --- | --- | --- |\n")
+	for _, f := range kind.Fields {
+		fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", f.Name, describeType(f.Type), defaultOf(kind, f), tableCell(f.Help))
+	}
 }
 
 var scopeDescriptions = map[resource.Scope]string{

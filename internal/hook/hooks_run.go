@@ -38,13 +38,8 @@ func (s *Scope) RequestHandler(vm *js.VM) error {
 // hook gets the thrown value. Otherwise it gets an equivalent Error.
 func (s *Scope) ErrorHandler(vm *js.VM, cause error) (responded bool, err error) {
 	f := s.frameOn(vm)
-	if err := s.runHookWithArgs(
-		f,
-		ErrorHandler,
-		(*frame).respondIfResponse,
-		f.ctxObject(),
-		f.causeValue(cause),
-	); err != nil {
+	err = s.runHookWithArgs(f, ErrorHandler, (*frame).respondIfResponse, f.ctxObject(), f.causeValue(cause))
+	if err != nil {
 		return s.headerWritten, err
 	}
 	return s.sendPendingStatus(0), nil // 0: no fallback status
@@ -207,12 +202,16 @@ func (f *frame) causeValue(cause error) goja.Value {
 	if scriptErr.Value != nil && scriptErr == f.scope.lastHookErr && f.vm == f.scope.lastHookErrVM {
 		return scriptErr.Value
 	}
+	return f.rebuildError(scriptErr.Message)
+}
 
-	// Otherwise, an Error is rebuilt from a message such as "TypeError: …".
-	name, message, named := strings.Cut(scriptErr.Message, ": ")
+// rebuildError returns an Error for the text of a thrown one, such as "TypeError: …", with the name that it begins
+// with.
+func (f *frame) rebuildError(text string) goja.Value {
+	name, message, named := strings.Cut(text, ": ")
 	if !named || !strings.HasSuffix(name, "Error") || strings.ContainsAny(name, " \t") {
 		name = "Error"
-		message = scriptErr.Message
+		message = text
 	}
 
 	obj := f.vm.Error(errors.New(message))

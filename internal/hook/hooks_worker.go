@@ -45,22 +45,27 @@ func (f *frame) webRequest() *goja.Object {
 	if httpmsg.IsWebSocketConnect(r) { // a WebSocket over HTTP/2 or HTTP/3
 		init.Header = handshakeHeader(r.Header)
 	} else if r.Body != nil && r.Body != http.NoBody {
-		f.scope.upload = newUpload(r)
-		f.scope.upload.allArrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
-
-		body := io.Reader(f.scope.upload)
-		// The script gets a compressed body decoded, so the headers that describe the compressed form are removed.
-		if codings, err := fetch.ParseContentCodings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
-			body = fetch.Decode(body, codings...)
-			init.Size = -1 // unknown
-			init.Header = r.Header.Clone()
-			deleteEncodingHeaders(init.Header)
-			delete(init.Header, "Content-Length")
-		}
-		init.Body = clientBody{body}
-		init.TooLargeError = bodyTooLargeError("request", f.scope.info.MaxBody)
+		f.attachClientBody(&init, r)
 	}
 	return fetch.NewRequest(f.vm, init)
+}
+
+// attachClientBody makes the body of r that of init, and the scope's upload.
+func (f *frame) attachClientBody(init *fetch.RequestInit, r *http.Request) {
+	f.scope.upload = newUpload(r)
+	f.scope.upload.allArrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
+
+	body := io.Reader(f.scope.upload)
+	// The script gets a compressed body decoded, so the headers that describe the compressed form are removed.
+	if codings, err := fetch.ParseContentCodings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
+		body = fetch.Decode(body, codings...)
+		init.Size = -1 // unknown
+		init.Header = r.Header.Clone()
+		deleteEncodingHeaders(init.Header)
+		delete(init.Header, "Content-Length")
+	}
+	init.Body = clientBody{body}
+	init.TooLargeError = bodyTooLargeError("request", f.scope.info.MaxBody)
 }
 
 // handleWorkerResult handles v, the return value of a Workers-style fetch handler. It must be a Response, but may be
@@ -92,18 +97,26 @@ func (c *vmCache) environment() goja.Value {
 		env = c.rt.NewObject()
 	}
 
-	secrets := c.vm.CachedValue(secretsKey{}, func(vm *js.VM) any { return secret.Prototype(vm, c.hookTakesEnv) }).(*goja.Object)
-	// SetPrototype fails if the script has frozen process.env. A copy is used then.
-	if env.Prototype() != secrets && env.SetPrototype(secrets) != nil {
-		frozen := env
-		env = c.rt.CreateObject(secrets)
-		for _, name := range frozen.Keys() {
-			const writable, configurable, enumerable = goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_TRUE
-			// This cannot fail on a new object.
-			_ = env.DefineDataProperty(name, frozen.Get(name), writable, configurable, enumerable)
-		}
+	newSecrets := func(vm *js.VM) any { return secret.Prototype(vm, c.hookTakesEnv) }
+	secrets := c.vm.CachedValue(secretsKey{}, newSecrets).(*goja.Object)
+	if env.Prototype() == secrets {
+		return env
+	}
+	if err := env.SetPrototype(secrets); err != nil { // the script has frozen process.env
+		return c.readOnlyCopy(env, secrets)
 	}
 	return env
+}
+
+// readOnlyCopy returns a new object with the given prototype, and read-only copies of the properties of obj.
+func (c *vmCache) readOnlyCopy(obj, prototype *goja.Object) *goja.Object {
+	const writable, configurable, enumerable = goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_TRUE
+	clone := c.rt.CreateObject(prototype)
+	for _, name := range obj.Keys() {
+		// This cannot fail on a new object.
+		_ = clone.DefineDataProperty(name, obj.Get(name), writable, configurable, enumerable)
+	}
+	return clone
 }
 
 type secretsKey struct{}

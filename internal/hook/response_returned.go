@@ -25,11 +25,11 @@ var errUpgrade = errors.New(
 func (f *frame) respondIfResponse(v goja.Value) error {
 	s := f.scope
 	answer, err := fetch.AnswerOf(s.r.Context(), v)
-	if answer == nil && err == nil { // v is not a Response
-		return f.checkNonResponseResult(v)
-	}
 	if err != nil {
 		return err
+	}
+	if answer == nil { // v is not a Response
+		return f.checkNonResponseResult(v)
 	}
 
 	// If a guard has refused the request, the hook may not give the response a status that undoes the refusal.
@@ -108,30 +108,36 @@ func (f *frame) checkNonResponseResult(v goja.Value) error {
 	responded := f.scope.headerWritten || f.scope.status != 0
 	returnedWriter := obj != nil && obj == f.responseObj // as in "return ctx.response()"
 
-	switch {
-	case responded || returnedWriter || goja.IsUndefined(v):
-	case f.hook == RequestModifier && f.scope.info.IsGuard:
+	if responded || returnedWriter || goja.IsUndefined(v) {
+		return nil
+	}
+	if f.hook == RequestModifier && f.scope.info.IsGuard {
 		return errors.New(
 			"a guard must return a Response to reject the request, or nothing to accept it; got " + native.TypeName(v),
 		)
-	case f.cache.warnedUnusedResult || goja.IsNull(v):
-	case f.hook == RequestHandler:
+	}
+
+	if f.cache.warnedUnusedResult || goja.IsNull(v) {
+		return nil
+	}
+	if warning := f.unusedResultWarning(v); warning != "" {
 		f.cache.warnedUnusedResult = true
-		f.vm.Logger().Warn(
-			"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
-		)
-	case f.hook == RequestModifier && fetch.IsRequest(v):
-		f.cache.warnedUnusedResult = true
-		f.vm.Logger().Warn(
-			"requestModifier returned a Request, which has no effect: set path, query, host or headers of ctx.request()",
-		)
-	case f.hook == RequestModifier && f.looksLikeRejection(v):
-		f.cache.warnedUnusedResult = true
-		f.vm.Logger().Warn(
-			"requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })",
-		)
+		f.vm.Logger().Warn(warning)
 	}
 	return nil
+}
+
+// unusedResultWarning returns advice for a hook whose result v has no effect, or "" if v is probably not meant to.
+func (f *frame) unusedResultWarning(v goja.Value) string {
+	switch {
+	case f.hook == RequestHandler:
+		return "requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)"
+	case f.hook == RequestModifier && fetch.IsRequest(v):
+		return "requestModifier returned a Request, which has no effect: set path, query, host or headers of ctx.request()"
+	case f.hook == RequestModifier && f.looksLikeRejection(v):
+		return "requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })"
+	}
+	return ""
 }
 
 // awaitStream waits until a script-generated body has been sent. It returns an error only if nothing was sent yet;
@@ -229,7 +235,13 @@ func (up *upstreamResponse) replaceWith(f *frame, run *js.Run, v goja.Value) err
 			return err
 		}
 	}
+	up.replaceWithAnswer(answer, generated.Bytes())
+	return nil
+}
 
+// replaceWithAnswer replaces the status, header and body of the upstream response with those of answer. generated is
+// the body if the script has generated it.
+func (up *upstreamResponse) replaceWithAnswer(answer *fetch.Answer, generated []byte) {
 	h := up.resp.Header
 	clear(h)
 	if up.restoreHeader != nil {
@@ -237,7 +249,7 @@ func (up *upstreamResponse) replaceWith(f *frame, run *js.Run, v goja.Value) err
 	}
 	mergeHeader(h, answer.Header)
 	up.setStatus(answer.Status)
-	up.replaceBody(generated.Bytes())
+	up.replaceBody(generated)
 	if coding := answer.Header["Content-Encoding"]; coding != nil { // restore the header, which replaceBody has removed
 		h["Content-Encoding"] = coding
 	}
@@ -247,7 +259,6 @@ func (up *upstreamResponse) replaceWith(f *frame, run *js.Run, v goja.Value) err
 	if answer.Body != nil {
 		up.resp.ContentLength = answer.Size
 	}
-	return nil
 }
 
 // setLength sets Content-Length, or removes it if length is negative (unknown).
