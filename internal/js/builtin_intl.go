@@ -67,14 +67,7 @@ func newIntl(vm *VM) goja.Value {
 			return goja.Undefined()
 		},
 		"unknown": func(call goja.FunctionCall) goja.Value {
-			vm.prog.unknownLocaleWarning.Do(func() {
-				vm.log.Warn(
-					"Intl has no data for the locale "+
-						strconv.Quote(inspect.Truncate(call.Argument(0).String(), maxQuoted))+
-						"; falling back to English",
-					zap.String("module", vm.prog.entryName),
-				)
-			})
+			vm.warnOfUnknownLocale(call.Argument(0))
 			return goja.Undefined()
 		},
 	}
@@ -82,6 +75,17 @@ func newIntl(vm *VM) goja.Value {
 		_ = host.Set(name, fn)
 	}
 	return vm.runPolyfill("intl.js", host)
+}
+
+// warnOfUnknownLocale logs that Intl has no data for a locale. It does so only once for each program.
+func (vm *VM) warnOfUnknownLocale(locale goja.Value) {
+	vm.prog.unknownLocaleWarning.Do(func() {
+		quoted := strconv.Quote(inspect.Truncate(locale.String(), maxQuoted))
+		vm.log.Warn(
+			"Intl has no data for the locale "+quoted+"; falling back to English",
+			zap.String("module", vm.prog.entryName),
+		)
+	})
 }
 
 // localZone returns the name of the default time zone.

@@ -36,31 +36,7 @@ func (c *converter) prioritize(matches []*match) {
 
 	rivals := findRivals(ordered)
 	for i, m := range ordered {
-		var winnersIfConditional []*match
-		for _, j := range slices.Compact(slices.Sorted(slices.Values(rivals[i]))) {
-			switch winner := ordered[j]; {
-			case m.isShadowed || winner.isShadowed || !mayOverlap(winner, m): // they share no request
-			case winner.rank == m.rank && !matchAlike(winner, m): // Kong may pick either
-			case servesAlike(winner, m) && !samePattern(winner, m): // it makes no difference
-			case isTriedFirst(winner, m):
-				m.excludeEncoded(winner, winner.path.needsCondition) // the gateway agrees with Kong already
-			case sameHostClass(winner, m) && samePattern(winner, m) &&
-				(winner.path.needsCondition || winner.conditions != nil):
-				m.excludeEncoded(winner, true /* byCondition */)
-				// Routes with conditions are tried in order of name, and before the one without. So m needs to exclude
-				// the winner only if it has a condition itself.
-				winnersIfConditional = append(winnersIfConditional, winner)
-			default:
-				m.excludeEncoded(winner, true /* byCondition */)
-				c.yieldTo(m, winner)
-			}
-		}
-
-		if m.when() != "" {
-			for _, winner := range winnersIfConditional {
-				c.yieldTo(m, winner)
-			}
-		}
+		c.resolveRivals(m, rivalsInOrder(ordered, rivals[i]))
 
 		if len(m.when()) > resource.MaxConditionLength {
 			c.addError(
@@ -72,6 +48,52 @@ func (c *converter) prioritize(matches []*match) {
 	}
 }
 
+// rivalsInOrder returns the matches at the given indexes of ordered, each once and in their order there.
+func rivalsInOrder(ordered []*match, indexes []int) (rivals []*match) {
+	for _, i := range slices.Compact(slices.Sorted(slices.Values(indexes))) {
+		rivals = append(rivals, ordered[i])
+	}
+	return rivals
+}
+
+// resolveRivals changes m so that the gateway prefers each of winners to it wherever Kong does.
+func (c *converter) resolveRivals(m *match, winners []*match) {
+	const byCondition = true
+	var winnersIfConditional []*match
+	for _, winner := range winners {
+		switch {
+		case !mustLoseTo(m, winner): // nothing to do
+		case isTriedFirst(winner, m):
+			m.excludeEncoded(winner, winner.path.needsCondition) // the gateway agrees with Kong already
+		case sameHostClass(winner, m) && samePattern(winner, m) &&
+			(winner.path.needsCondition || winner.conditions != nil):
+			m.excludeEncoded(winner, byCondition)
+			// Routes with conditions are tried in order of name, and before the one without. So m needs to exclude the
+			// winner only if it has a condition itself.
+			winnersIfConditional = append(winnersIfConditional, winner)
+		default:
+			m.excludeEncoded(winner, byCondition)
+			c.yieldTo(m, winner)
+		}
+	}
+
+	if m.when() != "" {
+		for _, winner := range winnersIfConditional {
+			c.yieldTo(m, winner)
+		}
+	}
+}
+
+// mustLoseTo reports whether it matters that winner, which comes first in Kong's order, takes requests from m.
+func mustLoseTo(m, winner *match) bool {
+	if m.isShadowed || winner.isShadowed || !mayOverlap(winner, m) {
+		return false // they share no request
+	}
+	if winner.rank == m.rank && !matchAlike(winner, m) {
+		return false // Kong may pick either
+	}
+	return !servesAlike(winner, m) || samePattern(winner, m)
+}
 func boolToInt(b bool) int {
 	if b {
 		return 1
@@ -82,43 +104,10 @@ func boolToInt(b bool) int {
 // findRivals returns, for each match, the indexes of the earlier ones whose literal prefix and hosts allow a common
 // request.
 func findRivals(ordered []*match) [][]int {
-	// A match with only exact hosts is indexed under each of them and under someHost. Any other is under anyHost.
-	const anyHost, someHost = "*", ""
-	type bucketKey struct{ host, literalPrefix string }
-	index := map[bucketKey][]int{}
-	hasOnlyExactHosts := func(m *match) bool {
-		low, _ := hostClasses(m)
-		return low == exactHost
-	}
-
-	for i, m := range ordered {
-		buckets := []string{anyHost}
-		if hasOnlyExactHosts(m) {
-			buckets = append([]string{someHost}, m.hosts...)
-		}
-		for _, host := range buckets {
-			key := bucketKey{host: host, literalPrefix: m.path.literalPrefix}
-			index[key] = append(index[key], i)
-		}
-	}
-
-	// Each match looks up all prefixes of its literal, so a pair is found by the one with the longer literal.
-	lookUp := func(m *match) (found []int) {
-		buckets := []string{anyHost, someHost}
-		if hasOnlyExactHosts(m) {
-			buckets = append([]string{anyHost}, m.hosts...)
-		}
-		for end := range len(m.path.literalPrefix) {
-			for _, host := range buckets {
-				found = append(found, index[bucketKey{host: host, literalPrefix: m.path.literalPrefix[:end+1]}]...)
-			}
-		}
-		return found
-	}
-
+	index := newPrefixIndex(ordered)
 	rivals := make([][]int, len(ordered))
 	for i, m := range ordered {
-		for _, j := range lookUp(m) {
+		for _, j := range index.lookUp(m) {
 			other := ordered[j]
 			earlierTwin := j < i && other.rank == m.rank && samePattern(other, m)
 			// Matches of equal rank compete only if they have the same pattern and conditions.
@@ -128,6 +117,50 @@ func findRivals(ordered []*match) [][]int {
 		}
 	}
 	return rivals
+}
+
+// prefixIndex holds the indexes of matches by their host and literal prefix. A match with only exact hosts is listed
+// under each of them and under someHostKey. Any other is under anyHostKey.
+type prefixIndex map[hostAndPrefix][]int
+
+type hostAndPrefix struct{ host, literalPrefix string }
+
+const anyHostKey, someHostKey = "*", ""
+
+func newPrefixIndex(matches []*match) prefixIndex {
+	index := prefixIndex{}
+	for i, m := range matches {
+		hosts := []string{anyHostKey}
+		if hasOnlyExactHosts(m) {
+			hosts = append([]string{someHostKey}, m.hosts...)
+		}
+		for _, host := range hosts {
+			key := hostAndPrefix{host: host, literalPrefix: m.path.literalPrefix}
+			index[key] = append(index[key], i)
+		}
+	}
+	return index
+}
+
+// lookUp returns the indexes of the matches that may share a host with m, and whose literal prefix is a prefix of that
+// of m. Of two overlapping matches, the one with the longer literal therefore finds the other.
+func (index prefixIndex) lookUp(m *match) (found []int) {
+	hosts := []string{anyHostKey, someHostKey}
+	if hasOnlyExactHosts(m) {
+		hosts = append([]string{anyHostKey}, m.hosts...)
+	}
+	literal := m.path.literalPrefix
+	for end := 1; end <= len(literal); end++ {
+		for _, host := range hosts {
+			found = append(found, index[hostAndPrefix{host: host, literalPrefix: literal[:end]}]...)
+		}
+	}
+	return found
+}
+
+func hasOnlyExactHosts(m *match) bool {
+	low, _ := hostClasses(m)
+	return low == exactHost
 }
 
 // matchAlike reports whether two matches test the path in the same way, and have the same conditions.
@@ -190,7 +223,10 @@ func hostClasses(m *match) (low, high int) {
 
 	low = exactHost
 	for _, host := range m.hosts {
-		class := exactHost - boolToInt(strings.HasPrefix(host, "*"))
+		class := exactHost
+		if strings.HasPrefix(host, "*") {
+			class = wildcardHost
+		}
 		low = min(low, class)
 		high = max(high, class)
 	}

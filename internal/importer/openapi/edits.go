@@ -81,21 +81,13 @@ var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 // without --security, would leave a route unguarded. owns reports whether the earlier import has created a route. Call
 // it after Merge.
 func (f *Result) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
-	stored := map[string]bool{}
-	wasSecured := false
-	// The step that blocks a route with an unconverted Kong extension is written even without --security.
-	kongOnlyDigest := digestOf([]step{{"caddy": encode(closedByKongDirective)}})
-	for _, route := range existing {
-		stored[route.Name] = true
-		if digest := recordedDigest(route.Tags); owns(route.Key()) && digest != "" && digest != kongOnlyDigest {
-			wasSecured = wasSecured ||
-				indexOfPolicy(stepsOf(route.Use), slices.Concat(authenticators, []string{"caddy", "module"})...) >= 0
-		}
+	if f.enforcesSecurity || !wasSecuredByImport(existing, owns) {
+		return nil
 	}
 
-	flagForgotten := wasSecured && !f.enforcesSecurity
-	if !flagForgotten {
-		return nil
+	stored := map[string]bool{}
+	for _, route := range existing {
+		stored[route.Name] = true
 	}
 
 	for _, route := range f.Routes {
@@ -110,6 +102,19 @@ func (f *Result) CheckSecurity(existing []*resource.Route, owns func(resource.Ke
 		}
 	}
 	return nil
+}
+
+// wasSecuredByImport reports whether an earlier import has written guards for security requirements into one of the
+// routes that it owns.
+func wasSecuredByImport(routes []*resource.Route, owns func(resource.Key) bool) bool {
+	// The step that blocks a route with an unconverted Kong extension is written even without --security.
+	kongOnlyDigest := digestOf([]step{{"caddy": encode(closedByKongDirective)}})
+	guardPolicies := slices.Concat(authenticators, []string{"caddy", "module"})
+	return slices.ContainsFunc(routes, func(route *resource.Route) bool {
+		digest := recordedDigest(route.Tags)
+		gotGuards := owns(route.Key()) && digest != "" && digest != kongOnlyDigest
+		return gotGuards && indexOfPolicy(stepsOf(route.Use), guardPolicies...) >= 0
+	})
 }
 
 // isImportedGuardKind reports whether a step is of a kind that an import writes for access: authentication, or a
@@ -134,51 +139,8 @@ func guardsOf(use json.RawMessage) (guards []step) {
 // of an earlier import unless the user has edited them. It removes a route's last guards only with prune. place is the
 // location in the OpenAPI description, for warnings.
 func (f *Result) updateGuards(place string, route *resource.Route, imported []step, prune bool) {
-	steps := stepsOf(route.Use)
-	recorded := recordedDigest(route.Tags) // of the guards that the last import wrote
-	descriptionChanged := recorded != digestOf(imported)
-	routeUnedited := recorded == digestOf(guardsOf(route.Use))
-
-	afterCORSAndIP := 0 // where new guards go
-	for afterCORSAndIP < len(steps) && (steps[afterCORSAndIP]["cors"] != nil || steps[afterCORSAndIP]["ip"] != nil) {
-		afterCORSAndIP++
-	}
-	guarded := slices.ContainsFunc(steps, isImportedGuardKind)
-	// A caddy step in imported responds with 501. The user may have replaced it with a caddy or module step.
-	if imported != nil && imported[0]["caddy"] != nil {
-		guarded = guarded || indexOfPolicy(steps, "caddy", "module") >= 0
-	}
-
-	outdatedImport := descriptionChanged && routeUnedited && recorded != ""
-	switch {
-	// Without --security, imported has no authentication, so it must not replace any.
-	case outdatedImport && (f.enforcesSecurity || indexOfPolicy(steps, authenticators...) < 0):
-		if imported == nil && !prune {
-			f.Warnings = append(f.Warnings, Warning{
-				Rule: lint.ImportKeepsEdit, Place: place, Resource: route.Key(),
-				Problem: "keeps guards that the document no longer has; --prune removes them",
-			})
-			return
-		}
-		firstGuard := slices.IndexFunc(steps, isImportedGuardKind)
-		steps = slices.Insert(slices.DeleteFunc(steps, isImportedGuardKind), firstGuard, imported...)
-	case imported == nil:
-		return
-	case !guarded:
-		steps = slices.Insert(steps, afterCORSAndIP, imported...)
-	case descriptionChanged && slices.ContainsFunc(imported, isDirective(closedByKongDirective)) &&
-		!slices.ContainsFunc(steps, isDirective(closedByKongDirective)):
-		// The description has gained a Kong guard that cannot be converted, so make the route respond with 501.
-		steps = slices.Insert(steps, 0, step{"caddy": encode(closedByKongDirective)})
-	case slices.ContainsFunc(imported, func(want step) bool {
-		return !slices.ContainsFunc(steps, func(s step) bool { return stepIncludes(s, want) })
-	}):
-		// The route lacks one of the imported guards, but has others, so it stays as it is.
-		problem := "keeps the authentication of its existing route, which differs from the document"
-		f.Warnings = append(f.Warnings, Warning{
-			Rule: lint.ImportKeepsEdit, Place: place, Problem: problem, Resource: route.Key(),
-		})
-		f.IsIncomplete = f.IsIncomplete || (descriptionChanged && recorded != "")
+	steps, ok := f.mergeGuards(place, route, imported, prune)
+	if !ok {
 		return
 	}
 
@@ -187,6 +149,80 @@ func (f *Result) updateGuards(place string, route *resource.Route, imported []st
 	if len(steps) == 0 {
 		route.Use = nil
 	}
+}
+
+// mergeGuards returns the steps of a route after updateGuards. ok is false if the route must stay as it is.
+func (f *Result) mergeGuards(place string, route *resource.Route, imported []step, prune bool) (_ []step, ok bool) {
+	steps := stepsOf(route.Use)
+	recorded := recordedDigest(route.Tags) // of the guards that the last import wrote
+	descriptionChanged := recorded != digestOf(imported)
+	routeUnedited := recorded == digestOf(guardsOf(route.Use))
+
+	outdatedImport := descriptionChanged && routeUnedited && recorded != ""
+	// Without --security, imported has no authentication, so it must not replace any.
+	if outdatedImport && (f.enforcesSecurity || indexOfPolicy(steps, authenticators...) < 0) {
+		if imported == nil && !prune {
+			f.warnOfKeptEdit(place, route, "keeps guards that the document no longer has; --prune removes them")
+			return nil, false
+		}
+		firstGuard := slices.IndexFunc(steps, isImportedGuardKind)
+		steps = slices.DeleteFunc(steps, isImportedGuardKind)
+		return slices.Insert(steps, firstGuard, imported...), true
+	}
+
+	closesForKong := isDirective(closedByKongDirective)
+	switch {
+	case imported == nil:
+		return nil, false
+	case !hasGuardInPlaceOf(steps, imported):
+		return slices.Insert(steps, afterCORSAndIP(steps), imported...), true
+	case descriptionChanged && slices.ContainsFunc(imported, closesForKong) && !slices.ContainsFunc(steps, closesForKong):
+		// The description has gained a Kong guard that cannot be converted, so make the route respond with 501.
+		return slices.Insert(steps, 0, step{"caddy": encode(closedByKongDirective)}), true
+	case !includesAllSteps(steps, imported):
+		// The route lacks one of the imported guards, but has others.
+		f.warnOfKeptEdit(place, route, "keeps the authentication of its existing route, which differs from the document")
+		if descriptionChanged && recorded != "" {
+			f.IsIncomplete = true
+		}
+		return nil, false
+	}
+	return steps, true
+}
+
+func (f *Result) warnOfKeptEdit(place string, route *resource.Route, problem string) {
+	warning := Warning{Rule: lint.ImportKeepsEdit, Place: place, Resource: route.Key(), Problem: problem}
+	f.Warnings = append(f.Warnings, warning)
+}
+
+// hasGuardInPlaceOf reports whether steps has a guard that may stand for the imported ones, of which there must be
+// some.
+func hasGuardInPlaceOf(steps, imported []step) bool {
+	if slices.ContainsFunc(steps, isImportedGuardKind) {
+		return true
+	}
+	// A caddy step in imported responds with 501. The user may have replaced it with a caddy or module step.
+	return imported[0]["caddy"] != nil && indexOfPolicy(steps, "caddy", "module") >= 0
+}
+
+// afterCORSAndIP returns the index of the first step that is neither cors nor ip, or len(steps). New guards go there.
+func afterCORSAndIP(steps []step) int {
+	for i, s := range steps {
+		if s["cors"] == nil && s["ip"] == nil {
+			return i
+		}
+	}
+	return len(steps)
+}
+
+// includesAllSteps reports whether each step of wanted is included in one of steps; see stepIncludes.
+func includesAllSteps(steps, wanted []step) bool {
+	for _, want := range wanted {
+		if !slices.ContainsFunc(steps, func(s step) bool { return stepIncludes(s, want) }) {
+			return false
+		}
+	}
+	return true
 }
 
 // stepIncludes reports whether the step have always runs, and has at least the options of the step want.

@@ -20,23 +20,7 @@ func (r *reader) authenticationSteps(
 	place string,
 	op *openapi3.Operation,
 ) (steps []object, credentialFields map[string]bool) {
-	requirements := *cmp.Or(op.Security, &r.doc.Security)
-	// Each requirement is an alternative, and may combine several schemes. One with a scheme that has no step is
-	// dropped.
-	var alternatives [][]object
-	optional := len(requirements) == 0
-	for _, requirement := range requirements {
-		var combination []object
-		for _, name := range slices.Sorted(maps.Keys(requirement)) {
-			combination = append(combination, r.stepForScheme(name, requirement[name]))
-		}
-		switch {
-		case combination == nil: // an empty requirement admits everyone
-			optional = true
-		case !slices.ContainsFunc(combination, func(step object) bool { return step == nil }):
-			alternatives = append(alternatives, combination)
-		}
-	}
+	alternatives, optional := r.alternativesOf(*cmp.Or(op.Security, &r.doc.Security))
 
 	var singleSchemes []object // the distinct alternatives that have only one scheme
 	for _, combination := range alternatives {
@@ -75,15 +59,35 @@ func (r *reader) authenticationSteps(
 	return steps, keyFieldsOf(enforced)
 }
 
+// alternativesOf converts each requirement, which is an alternative and may combine several schemes, to steps. It drops
+// those with a scheme that has no step. optional is true if the requirements admit everyone.
+func (r *reader) alternativesOf(requirements openapi3.SecurityRequirements) (alternatives [][]object, optional bool) {
+	optional = len(requirements) == 0
+	for _, requirement := range requirements {
+		if len(requirement) == 0 {
+			optional = true
+			continue
+		}
+
+		var combination []object
+		for _, name := range slices.Sorted(maps.Keys(requirement)) {
+			combination = append(combination, r.stepForScheme(name, requirement[name]))
+		}
+		if !slices.ContainsFunc(combination, func(step object) bool { return step == nil }) {
+			alternatives = append(alternatives, combination)
+		}
+	}
+	return alternatives, optional
+}
+
 // keyFieldsOf returns the fields from which the key-auth steps among steps read a key, such as "headers.X-API-Key".
 // key-auth removes the key from a request, so validate must not require these fields.
 func keyFieldsOf(steps []object) map[string]bool {
+	requestPartByOption := map[string]string{"key_header": "headers", "key_query": "query", "key_cookie": "cookies"}
 	fields := map[string]bool{}
 	for _, step := range steps {
 		options, _ := step["key-auth"].(object)
-		for option, requestPart := range map[string]string{
-			"key_header": "headers", "key_query": "query", "key_cookie": "cookies",
-		} {
+		for option, requestPart := range requestPartByOption {
 			if name, ok := options[option].(string); ok {
 				fields[requestPart+"."+name] = true
 				fields[requestPart+"."+strings.ToLower(name)] = true
@@ -119,7 +123,12 @@ func (r *reader) stepForScheme(name string, scopes []string) object {
 		r.warn(lint.OpenAPISecurity, place, "is not imported: only API keys and bearer tokens have a policy")
 		return nil
 	}
+	return r.jwtStep(place, scheme, scopes)
+}
 
+// jwtStep returns a jwt step for a scheme that requires the given scopes. If the issuer is unknown, it adds an error
+// and returns nil.
+func (r *reader) jwtStep(place string, scheme *openapi3.SecurityScheme, scopes []string) object {
 	options := object{"issuer": r.options.Issuer}
 	if r.options.Issuer == "" {
 		issuer, ok := strings.CutSuffix(scheme.OpenIdConnectUrl, "/.well-known/openid-configuration")
