@@ -22,11 +22,7 @@ func (v *ctxView) Get(key string) goja.Value {
 		f.CheckAccess() // throws if the request is finished
 	}
 
-	// Reading any property but the listed ones may reveal something about the client.
-	switch key {
-	case "request", "params", "options", "upstream", "query", "service", "route", "namespace", "pathParam",
-		"pathParams", "queryParam", "set", "waitUntil":
-	default:
+	if mayRevealClient(key) {
 		f.noteClientDataRead()
 	}
 
@@ -39,20 +35,36 @@ func (v *ctxView) Get(key string) goja.Value {
 		return f.pathParams()
 	case "consumer":
 		return f.consumer()
-	case "options", "claims": // a script's own property of the same name takes precedence
-		if f.ctxBag.has(f, &f.scope.ensureExtras().ctx, key) {
-			break // to the lookup of custom properties below
+	case "options":
+		if !f.hasCustomProperty(key) {
+			return f.options()
 		}
-		if key == "claims" {
+	case "claims":
+		if !f.hasCustomProperty(key) {
 			return f.claims()
 		}
-		return f.options()
 	}
 
 	if fn := f.cache.ctx.Get(f.vm, f.cache, key); fn != nil {
 		return fn
 	}
 	return f.ctxBag.get(f, &f.scope.ensureExtras().ctx, key)
+}
+
+// hasCustomProperty reports whether a script has added a property to ctx. Such a property takes precedence over the
+// built-in options and claims.
+func (f *frame) hasCustomProperty(key string) bool {
+	return f.ctxBag.has(f, &f.scope.ensureExtras().ctx, key)
+}
+
+// mayRevealClient reports whether reading a property of ctx may reveal something about the client.
+func mayRevealClient(key string) bool {
+	switch key {
+	case "request", "params", "options", "upstream", "query", "service", "route", "namespace", "pathParam",
+		"pathParams", "queryParam", "set", "waitUntil":
+		return false
+	}
+	return true
 }
 
 // noteClientDataRead records that the running hook may have read client-specific data, meaning anything other than the
@@ -82,7 +94,7 @@ func (v *ctxView) Set(key string, val goja.Value) bool {
 func (v *ctxView) Has(key string) bool {
 	f := (*frame)(v)
 	f.CheckAccess()
-	return isBuiltinProperty(key) || f.cache.ctx.Has(key) || f.ctxBag.has(f, &f.scope.ensureExtras().ctx, key)
+	return isBuiltinProperty(key) || f.cache.ctx.Has(key) || f.hasCustomProperty(key)
 }
 
 // isBuiltinProperty reports whether key is one of the built-in, read-only properties that are not in ctxMethods.

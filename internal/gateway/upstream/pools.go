@@ -142,10 +142,8 @@ func (ps *Pools) bindService(
 	lookups, results := ps.bindLookups(s, oldLookups, options)
 	instances := ps.instancesOf(s, options)
 
-	sameEndpoints := func(a, b *lookupResult) bool { return slices.Equal(a.endpoints, b.endpoints) }
-	sameLookups := slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, sameEndpoints)
 	isFirstBinding := !p.hasTrackers
-	if isFirstBinding || !sameLookups || !slices.Equal(instances, p.instances) {
+	if isFirstBinding || !p.hasAddressesOf(lookups, results) || !slices.Equal(instances, p.instances) {
 		if isFirstBinding && s.auth != nil {
 			s.auth.pools = ps // gives it access to secrets
 		}
@@ -164,6 +162,12 @@ func (ps *Pools) bindService(
 		ps.health[t.health.key] = t.health
 		ps.bindChecks(s, p, t)
 	}
+}
+
+// hasAddressesOf reports whether p was built from the same lookups, with results that had the same endpoints.
+func (p *pool) hasAddressesOf(lookups []*lookup, results []*lookupResult) bool {
+	sameEndpoints := func(a, b *lookupResult) bool { return slices.Equal(a.endpoints, b.endpoints) }
+	return slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, sameEndpoints)
 }
 
 // bindLookups enters in ps.lookups the lookups that discover the addresses of a service, and returns them with their

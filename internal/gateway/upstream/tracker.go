@@ -319,8 +319,9 @@ func (tr *tracker) expire() {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 
+	now := time.Now()
 	left := tr.passiveFailures
-	for now := time.Now(); len(left) > 0 && !now.Before(left[0].expires); {
+	for len(left) > 0 && !now.Before(left[0].expires) {
 		if left[0].certain {
 			tr.certainFailures--
 		}
@@ -377,11 +378,12 @@ func (tr *tracker) describe(to *TargetHealth) {
 
 // problem says why and since when the upstream is unhealthy. It returns "" for a healthy one. The caller holds mu.
 func (tr *tracker) problem() (text string, since time.Time) {
-	switch c := tr.condition(); {
-	case c&skipped != 0:
+	c := tr.condition()
+	if c&skipped != 0 {
 		return tr.lastError, tr.skipChangedAt
-	case c&failsChecks == 0:
-		return "", since
+	}
+	if c&failsChecks == 0 {
+		return "", time.Time{}
 	}
 
 	text = "fails its health checks"
