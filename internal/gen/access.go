@@ -64,19 +64,7 @@ func describeToken(need adminext.Need) string {
 // the requirement of every endpoint, keyed like "GET /dgate/healthz". The paths of resource kinds, and those of the
 // original DGate's /raftadmin commands, are grouped under their common prefix.
 func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string {
-	methods := map[string][]string{} // by path
-	for _, endpoint := range slices.Sorted(maps.Keys(needs)) {
-		method, path, _ := strings.Cut(endpoint, " ")
-		kindPath := kindOfPath(path)
-		// A path below a kind is covered by the kind's own path if both require the same.
-		if kindPath != "" && needs[method+" "+kindPath] == needs[endpoint] {
-			path = kindPath
-		}
-		if needs[endpoint] == need && !slices.Contains(methods[path], method) {
-			methods[path] = append(methods[path], method)
-		}
-	}
-
+	methods := methodsByPath(need, needs)
 	// Group the paths by methods and parent, so that they print as "GET /api/v1/… (route, service)".
 	var requests []string
 	names := map[string][]string{} // last path segments, by methods and parent path
@@ -97,6 +85,26 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 		}
 	}
 	return strings.Join(formatted, "; ")
+}
+
+// methodsByPath returns the methods of the endpoints that require exactly need. A path below a kind is listed as the
+// kind's own path if both require the same.
+func methodsByPath(need adminext.Need, needs map[string]adminext.Need) map[string][]string {
+	methods := map[string][]string{}
+	for _, endpoint := range slices.Sorted(maps.Keys(needs)) {
+		if needs[endpoint] != need {
+			continue
+		}
+
+		method, path, _ := strings.Cut(endpoint, " ")
+		if kindPath := kindOfPath(path); kindPath != "" && needs[method+" "+kindPath] == need {
+			path = kindPath
+		}
+		if !slices.Contains(methods[path], method) {
+			methods[path] = append(methods[path], method)
+		}
+	}
+	return methods
 }
 
 // splitGroupedPath removes /dgate from a path. If the path is that of a resource kind or a /raftadmin command, it also

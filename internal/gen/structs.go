@@ -49,14 +49,13 @@ func loadStructs(patterns ...string) (*structDocs, error) {
 	return s, nil
 }
 
-// loadPackage parses the package in dir, without its tests.
-func (s *structDocs) loadPackage(dir string) error {
+// parsePackage parses the Go files in dir, without the tests. It fails if there are none.
+func parsePackage(fileSet *token.FileSet, dir string) ([]*ast.File, error) {
 	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
-		return err
+		return nil, err
 	}
 
-	fileSet := token.NewFileSet()
 	var files []*ast.File
 	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") {
@@ -64,12 +63,22 @@ func (s *structDocs) loadPackage(dir string) error {
 		}
 		file, err := parser.ParseFile(fileSet, name, nil, parser.ParseComments)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		files = append(files, file)
 	}
 	if len(files) == 0 {
-		return fmt.Errorf("%s has no Go files", dir)
+		return nil, fmt.Errorf("%s has no Go files", dir)
+	}
+	return files, nil
+}
+
+// loadPackage adds the types, function comments and Caddy modules of the package in dir.
+func (s *structDocs) loadPackage(dir string) error {
+	fileSet := token.NewFileSet()
+	files, err := parsePackage(fileSet, dir)
+	if err != nil {
+		return err
 	}
 
 	pkg := files[0].Name.Name
@@ -172,31 +181,32 @@ func (s *structDocs) fields(name string) []field {
 	pkg, _, _ := strings.Cut(name, ".")
 	var list []field
 	for _, f := range body.Fields.List {
-		structName := typeName(pkg, f.Type)
 		if len(f.Names) == 0 { // embedded
-			list = append(list, s.fields(structName)...)
-			continue
+			list = append(list, s.fields(typeName(pkg, f.Type))...)
+		} else if described, ok := s.describeField(pkg, f); ok {
+			list = append(list, described)
 		}
-		if f.Tag == nil {
-			continue
-		}
-
-		tag, _ := strconv.Unquote(f.Tag.Value)
-		jsonName, _, _ := strings.Cut(reflect.StructTag(tag).Get("json"), ",")
-		if jsonName == "" || jsonName == "-" {
-			continue
-		}
-
-		typ := jsonType(f.Type)
-		if s.types[structName] == nil || !strings.Contains(typ, "object") { // there is no section to link to
-			structName = ""
-		}
-		list = append(list, field{
-			name: jsonName, doc: f.Doc.Text(), typ: typ, structName: structName,
-			siteOnly: reflect.StructTag(tag).Get("use") == "-",
-		})
 	}
 	return list
+}
+
+// describeField describes a field of a struct in pkg. It returns false if the field's tag gives it no JSON name.
+func (s *structDocs) describeField(pkg string, f *ast.Field) (field, bool) {
+	if f.Tag == nil {
+		return field{}, false
+	}
+	tagText, _ := strconv.Unquote(f.Tag.Value) // the parser has accepted the literal
+	tag := reflect.StructTag(tagText)
+	jsonName, _, _ := strings.Cut(tag.Get("json"), ",")
+	if jsonName == "" || jsonName == "-" {
+		return field{}, false
+	}
+
+	described := field{name: jsonName, doc: f.Doc.Text(), typ: jsonType(f.Type), siteOnly: tag.Get("use") == "-"}
+	if name := typeName(pkg, f.Type); s.types[name] != nil && strings.Contains(described.typ, "object") {
+		described.structName = name // it has a section to link to
+	}
+	return described, true
 }
 
 // jsonType describes the JSON form of a Go type, such as "list of string".

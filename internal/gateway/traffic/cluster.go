@@ -117,23 +117,20 @@ func (r *Reporter) respondLocally(t topic, q *Query) *nodeResponse {
 	case topicRanking, topicInstances:
 		res.Ranking = r.Recorder.ranking(q, time.Now())
 	case topicFailures:
-		res.Failures = r.Recorder.failures.list(q.selectsFailure)
-		slices.Reverse(res.Failures)
-		res.Failures, res.More = truncate(res.Failures, q.Limit)
+		failures := r.Recorder.failures.list(q.selectsFailure)
+		slices.Reverse(failures)
+		res.Failures, res.More = truncate(failures, q.Limit)
 	case topicEvents:
 		r.Recorder.fillEvents(q, res)
 	case topicRuns:
-		res.Runs, res.More = newestRuns(
-			slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.excludesRun), q.Limit,
-		)
+		runs := slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.excludesRun)
+		res.Runs, res.More = newestRuns(runs, q.Limit)
 	case topicUpstreams:
-		res.Upstreams, res.More = truncate(
-			slices.SortedFunc(r.Node.UnhealthyUpstreams(q.SelectsNamespace), compareUpstreams), MaxRows,
-		)
+		upstreams := slices.SortedFunc(r.Node.UnhealthyUpstreams(q.SelectsNamespace), compareUpstreams)
+		res.Upstreams, res.More = truncate(upstreams, MaxRows)
 	case topicCertificates:
-		res.Certificates, res.More = truncate(
-			slices.SortedFunc(r.Node.ExpiringCertificates(q.SelectsNamespace), compareCertificates), MaxRows,
-		)
+		certificates := slices.SortedFunc(r.Node.ExpiringCertificates(q.SelectsNamespace), compareCertificates)
+		res.Certificates, res.More = truncate(certificates, MaxRows)
 	default:
 		return nil
 	}
@@ -191,10 +188,11 @@ func (cq *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeR
 
 // askRemote returns the response of another node, or nil.
 func (cq *clusterQuery) askRemote(ctx context.Context, id string, req nodeRequest) *nodeResponse {
-	data, err := json.Marshal(req)
-	if err == nil {
-		data, err = cq.Cluster.Ask(ctx, id, data)
+	request, err := json.Marshal(req)
+	if err != nil {
+		return nil
 	}
+	data, err := cq.Cluster.Ask(ctx, id, request)
 	if err != nil {
 		return nil
 	}
@@ -251,22 +249,7 @@ func unixTime(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 // the requests of the namespaces.
 func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	cq := r.newClusterQuery()
-	responses := cq.askNodes(ctx, topicTimeline, q)
-
-	// Nodes may respond with different steps. They are then asked again for the coarsest step, until they agree or that
-	// step stops growing.
-	byStep := func(a, b *nodeResponse) int { return cmp.Compare(a.Timeline.Step, b.Timeline.Step) }
-	var requestedStep int64 // in seconds
-	for {
-		coarsest := slices.MaxFunc(responses, byStep).Timeline.Step
-		finest := slices.MinFunc(responses, byStep).Timeline.Step
-		if coarsest == finest || coarsest <= requestedStep {
-			break
-		}
-		requestedStep = coarsest
-		q.Step = time.Duration(coarsest) * time.Second
-		responses = cq.askNodes(ctx, topicTimeline, q)
-	}
+	responses := cq.askTimelines(ctx, q)
 
 	timeline := responses[0].Timeline // that of this node
 	out := Series{
@@ -297,6 +280,23 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	// The counts before firstBucket are those of statuses, and the rest are the buckets of the latency histogram.
 	out.Total = Total{Summary: total.summary(), Histogram: coarse[firstBucket:]}
 	return out
+}
+
+// askTimelines returns the timelines of all nodes, as [clusterQuery.askNodes] does. If their steps differ, it asks
+// again for the coarsest step, until they agree or that step stops growing.
+func (cq *clusterQuery) askTimelines(ctx context.Context, q Query) []*nodeResponse {
+	byStep := func(a, b *nodeResponse) int { return cmp.Compare(a.Timeline.Step, b.Timeline.Step) }
+	var requestedStep int64 // in seconds
+	for {
+		responses := cq.askNodes(ctx, topicTimeline, q)
+		coarsest := slices.MaxFunc(responses, byStep).Timeline.Step
+		finest := slices.MinFunc(responses, byStep).Timeline.Step
+		if coarsest == finest || coarsest <= requestedStep {
+			return responses
+		}
+		requestedStep = coarsest
+		q.Step = time.Duration(coarsest) * time.Second
+	}
 }
 
 // Ranking lists routes, services or upstreams.
@@ -361,12 +361,13 @@ func mergeRows(nodes []*nodeResponse, q *Query) (rows []*rankedRow) {
 	byKey := map[Key]*rankedRow{}
 	for _, n := range nodes {
 		for i := range n.Ranking.Rows {
-			if row := &n.Ranking.Rows[i]; byKey[row.Key] == nil {
-				byKey[row.Key] = row
-				rows = append(rows, row)
-			} else {
-				byKey[row.Key].Counts.add(&row.Counts)
+			row := &n.Ranking.Rows[i]
+			if sum := byKey[row.Key]; sum != nil {
+				sum.Counts.add(&row.Counts)
+				continue
 			}
+			byKey[row.Key] = row
+			rows = append(rows, row)
 		}
 	}
 

@@ -2,7 +2,6 @@ package traffic
 
 import (
 	"bytes"
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -23,6 +22,26 @@ const (
 // After a success, it rewrites the statistics file at path with only the events and the runs of scheduled jobs, so that
 // no request counts twice if the node returns. path may be empty.
 func (r *Recorder) HandOver(id, name, path string, send func(message []byte) error) error {
+	message, err := r.handoverMessage(id, name)
+	if err != nil {
+		return err
+	}
+	if err := send(message); err != nil {
+		return err
+	}
+	if path == "" {
+		return nil
+	}
+
+	saver := fileSaver{recorder: NewRecorder(), path: path}
+	saver.recorder.Events.Restore(r.Events.Events(), r.Events.Runs(event.MaxRuns))
+	_, err = saver.write()
+	return err
+}
+
+// handoverMessage encodes the counts, failures and key uses of the node with the given ID and name. It shrinks r's own
+// histories, so that they fit into the message.
+func (r *Recorder) handoverMessage(id, name string) ([]byte, error) {
 	// The new recorder shares the histories with r.
 	handed := &Recorder{namespaceHistory: r.namespaceHistory, detailHistory: r.detailHistory}
 	for _, failure := range r.failures.all() {
@@ -34,25 +53,15 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 	}
 	handed.mergeKeyUses(r.keys.list())
 
-	var message bytes.Buffer
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.namespaceHistory.budget = handoverTotalsBudget
 	r.detailHistory.budget = handoverDetailsBudget
 	r.flushMeters(time.Now().Unix()) // shrinks the histories to the new budgets
+
+	var message bytes.Buffer
 	err := handed.encode(&message)
-	r.mu.Unlock()
-
-	if err == nil {
-		err = send(message.Bytes())
-	}
-	if err != nil || path == "" {
-		return err
-	}
-
-	saver := fileSaver{recorder: NewRecorder(), path: path}
-	saver.recorder.Events.Restore(r.Events.Events(), r.Events.Runs(event.MaxRuns))
-	_, err = saver.write()
-	return err
+	return message.Bytes(), err
 }
 
 // TakeOver adds the counts, failures and key uses of a node that has left.
@@ -82,7 +91,9 @@ func (h *history) absorb(other *history) {
 		for r := (recordReader{rest: f.Data}); r.next(); {
 			// Several of the other history's series may get the same ID, so their counts are added up.
 			id := h.ensureSeries(other.series[r.id].Key, f.end()-1)
-			records[id] = cmp.Or(records[id], new(Counts))
+			if records[id] == nil {
+				records[id] = new(Counts)
+			}
 			r.addTo(records[id])
 		}
 

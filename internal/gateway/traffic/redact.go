@@ -39,10 +39,10 @@ func Redact(reason, query string, header http.Header) string {
 		reason = fieldPattern.ReplaceAllStringFunc(reason, hideField)
 	}
 
+	// Each regular expression runs only if it can match, because it is much slower than the test.
 	if strings.IndexByte(reason, '"') >= 0 || strings.IndexByte(reason, '\'') >= 0 {
 		reason = quoted.ReplaceAllStringFunc(reason, hideQuoted)
 	}
-
 	if strings.IndexByte(reason, '?') >= 0 {
 		reason = urlQuery.ReplaceAllLiteralString(reason, "?"+hidden)
 	}
@@ -53,9 +53,13 @@ func Redact(reason, query string, header http.Header) string {
 	if reason == "" {
 		return reason
 	}
-	// Values from the request may also appear without quotes.
+	return hideRequestValues(reason, query, header)
+}
+
+// hideRequestValues hides the values of a request's query and Authorization header, wherever they occur in reason.
+func hideRequestValues(reason, query string, header http.Header) string {
 	for pair := range strings.SplitSeq(query, "&") {
-		value := pair[strings.IndexByte(pair, '=')+1:]
+		value := afterFirst(pair, '=')
 		reason = hide(reason, value)
 		if strings.ContainsAny(value, "%+") {
 			decoded, _ := url.QueryUnescape(value) // empty if it is invalid
@@ -64,10 +68,13 @@ func Redact(reason, query string, header http.Header) string {
 	}
 
 	for _, value := range header["Authorization"] {
-		reason = hide(reason, value[strings.IndexByte(value, ' ')+1:]) // the part after the scheme, such as Bearer
+		reason = hide(reason, afterFirst(value, ' ')) // without the scheme, such as Bearer
 	}
 	return reason
 }
+
+// afterFirst returns what follows the first separator in s, or all of s if it has none.
+func afterFirst(s string, separator byte) string { return s[strings.IndexByte(s, separator)+1:] }
 
 // hideQuoted hides the content of a quoted string. A URL in double quotes loses only its query.
 func hideQuoted(s string) string {
