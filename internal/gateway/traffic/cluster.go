@@ -157,7 +157,8 @@ func (r *Reporter) newClusterQuery() *clusterQuery {
 	return &clusterQuery{Reporter: r, others: r.Cluster.Others(), missingNodes: []string{}}
 }
 
-// askNodes sends a query to all nodes, and returns their responses, with that of this node first.
+// askNodes sends a query to all nodes, and returns their responses, with that of this node first. A node that fails
+// moves from cq.others to cq.missingNodes.
 func (cq *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeResponse {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -356,7 +357,8 @@ func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 	return out
 }
 
-// mergeRows adds up the rows of all nodes, and returns the first q.Limit in the order of the ranking.
+// mergeRows adds up the rows of all nodes, and returns the first q.Limit in the order of the ranking. It modifies the
+// responses: each sum is kept in the first row with its key.
 func mergeRows(nodes []*nodeResponse, q *Query) (rows []*rankedRow) {
 	byKey := map[Key]*rankedRow{}
 	for _, n := range nodes {
