@@ -148,25 +148,10 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 	}
 
 	text := strings.Trim(s.String(), whiteSpace)
-	digits := text
-	base := 10
-	switch {
-	case text == "":
+	digits, base := splitRadixPrefix(text)
+	if text == "" {
 		digits = "0"
-	case len(text) > 2 && text[0] == '0':
-		switch text[1] | 0x20 { // in lower case
-		case 'x':
-			digits = text[2:]
-			base = 16
-		case 'o':
-			digits = text[2:]
-			base = 8
-		case 'b':
-			digits = text[2:]
-			base = 2
-		}
 	}
-
 	if base == 10 && (digits[0] == '-' || digits[0] == '+') {
 		digits = digits[1:]
 	}
@@ -177,10 +162,25 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 		vm.Throw(&SyntaxError{Message: "Cannot convert " + inspect.Truncate(s.String(), maxQuoted) + " to a BigInt"})
 	}
 
-	if text != "" && text[0] == '-' {
+	if strings.HasPrefix(text, "-") {
 		n.Neg(n)
 	}
 	return vm.rt.ToValue(n)
+}
+
+// splitRadixPrefix removes 0x, 0o or 0b from text if more follows, and returns the base for the rest.
+func splitRadixPrefix(text string) (digits string, base int) {
+	if len(text) > 2 && text[0] == '0' {
+		switch text[1] {
+		case 'x', 'X':
+			return text[2:], 16
+		case 'o', 'O':
+			return text[2:], 8
+		case 'b', 'B':
+			return text[2:], 2
+		}
+	}
+	return text, 10
 }
 
 const (
@@ -200,17 +200,7 @@ func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 		vm.Throw(&RangeError{"Invalid value: not (convertible to) a safe integer"})
 	}
 
-	v := vm.toPrimitive(call.Argument(1))
-	x := bigIntOf(v)
-	if x == nil {
-		// Of the other primitives, only strings and booleans can be converted.
-		if _, ok := v.(goja.String); !ok && (v.ExportType() == nil || v.ExportType().Kind() != reflect.Bool) {
-			vm.ThrowType("Cannot convert %s to a BigInt", v.String())
-		}
-		fn, _ := goja.AssertFunction(vm.rt.GlobalObject().Get("BigInt"))
-		x = bigIntOf(jsval.Must(fn(goja.Undefined(), v)))
-	}
-
+	x := vm.toBigInt(call.Argument(1))
 	usedBits := x.BitLen() // excluding the sign
 	if x.Sign() < 0 {
 		usedBits = new(big.Int).Not(x).BitLen()
@@ -236,4 +226,20 @@ func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 		n.Sub(n, modulus)
 	}
 	return vm.rt.ToValue(n)
+}
+
+// toBigInt implements ToBigInt, which, unlike BigInt(), rejects numbers.
+func (vm *VM) toBigInt(v goja.Value) *big.Int {
+	v = vm.toPrimitive(v)
+	if n := bigIntOf(v); n != nil {
+		return n
+	}
+
+	_, isString := v.(goja.String)
+	isBool := v.ExportType() != nil && v.ExportType().Kind() == reflect.Bool
+	if !isString && !isBool {
+		vm.ThrowType("Cannot convert %s to a BigInt", v.String())
+	}
+	fn, _ := goja.AssertFunction(vm.rt.GlobalObject().Get("BigInt"))
+	return bigIntOf(jsval.Must(fn(goja.Undefined(), v)))
 }

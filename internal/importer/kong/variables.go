@@ -40,39 +40,53 @@ var (
 	vaultEnv          = regexp.MustCompile(`^\{vault://env/([\w-]+)\}$`)
 )
 
-// parse replaces the variables in a text. It returns the root of its only YAML document, and the number of lines in the
-// text. Nodes have the line numbers of the text before substitution, plus offset.
-// All variables first become markers. Those of the templates of decK, Kong's configuration tool, which have the form
-// ${{ env "NAME" }}, are then rendered, that is, replaced by their values, because decK does that before it parses the
-// YAML.
-// replaced by their values, because decK does that before it parses the YAML.
-func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, err error) {
-	var rendered, withMarkers []byte // with and without the values of decK's templates
-	originalLines := []int{0}        // by line of rendered; lines count from 1
+// source is a text whose variables have been replaced.
+type source struct {
+	withMarkers   []byte // all variables are markers
+	rendered      []byte // the same, but with the values of decK's templates
+	lines         int    // in the original text
+	originalLines []int  // by line of rendered; lines count from 1
+}
+
+// originalLine returns the line of the original text from which a line of s.rendered comes.
+func (s *source) originalLine(line int) int {
+	return s.originalLines[min(line, len(s.originalLines)-1)]
+}
+
+// substitute replaces the variables in a text, whose first line is offset+1. All variables first become markers. Those
+// of the templates of decK, Kong's configuration tool, which have the form ${{ env "NAME" }}, are then rendered, that
+// is, replaced by their values, because decK does that before it parses the YAML.
+func (c *converter) substitute(text []byte, offset int) *source {
+	src := &source{originalLines: []int{0}}
 	for line := range bytes.Lines(text) {
-		lines++
+		src.lines++
 		markedLine := variableReference.ReplaceAllFunc(line, c.markVariable)
 		renderedLine := markedLine
 		if nonCommentLine.Match(markedLine) {
-			render := func(found []byte) []byte { return c.renderDeckTemplate(found, offset+lines) }
+			render := func(found []byte) []byte { return c.renderDeckTemplate(found, offset+src.lines) }
 			renderedLine = markerPattern.ReplaceAllFunc(markedLine, render)
 		}
 
-		rendered = append(rendered, renderedLine...)
-		withMarkers = append(withMarkers, markedLine...)
+		src.rendered = append(src.rendered, renderedLine...)
+		src.withMarkers = append(src.withMarkers, markedLine...)
 		for range bytes.Lines(renderedLine) { // a value may have several lines
-			originalLines = append(originalLines, lines)
+			src.originalLines = append(src.originalLines, src.lines)
 		}
 	}
+	return src
+}
 
-	originalLine := func(line int) int { return originalLines[min(line, len(originalLines)-1)] }
-	if root, err = parseYAML(rendered); err == nil {
-		renumber(root, func(line int) int { return offset + originalLine(line) })
-		return root, lines, nil
+// parse replaces the variables in a text. It returns the root of its only YAML document, and the number of lines in the
+// text. Nodes have the line numbers of the text before substitution, plus offset.
+func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, err error) {
+	src := c.substitute(text, offset)
+	if root, err = parseYAML(src.rendered); err == nil {
+		renumber(root, func(line int) int { return offset + src.originalLine(line) })
+		return root, src.lines, nil
 	}
 
 	// If the text is invalid even without the values, report that error.
-	if _, err := parseYAML(withMarkers); err != nil {
+	if _, err := parseYAML(src.withMarkers); err != nil {
 		return nil, 0, err
 	}
 	// Otherwise a value has caused the error. The parser's message may quote that value, so it is replaced.
@@ -80,7 +94,7 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 		Err: errors.New("the value of a variable makes the YAML invalid; check its quotes and indentation"),
 	}
 	if located, ok := errors.AsType[*manifest.Error](err); ok {
-		hidden.Line = originalLine(located.Line)
+		hidden.Line = src.originalLine(located.Line)
 	}
 	return nil, 0, hidden
 }
@@ -128,10 +142,14 @@ func (c *converter) renderDeckTemplate(marker []byte, line int) []byte {
 	value := c.Getenv(v.name)
 	c.variableByRenderedValue[value] = v.name
 	c.linesWithRenderedValues[line] = true
+	return []byte(applyDeckCommands(value, v.pipeline[1:]))
+}
 
-	// The commands toInt and toFloat leave the text as it is.
-	for _, command := range v.pipeline[1:] {
-		switch words := strings.Fields(command); words[0] {
+// applyDeckCommands passes a value through the commands of a decK template. toInt and toFloat leave the text as it is.
+func applyDeckCommands(value string, commands []string) string {
+	for _, command := range commands {
+		words := strings.Fields(command)
+		switch words[0] {
 		case "toBool":
 			if flag, err := strconv.ParseBool(value); err == nil {
 				value = strconv.FormatBool(flag)
@@ -141,7 +159,7 @@ func (c *converter) renderDeckTemplate(marker []byte, line int) []byte {
 			value = strings.ReplaceAll(value, "\n", "\n"+strings.Repeat(" ", n))
 		}
 	}
-	return []byte(value)
+	return value
 }
 
 // expandListItem returns the elements that an item of a list stands for. An unquoted variable in a list such as
@@ -210,36 +228,38 @@ type expanded struct {
 
 // expand returns the value of a scalar, with its variables and its references to Kong's "env" vault replaced. A
 // variable without a value is noted in the result, and is no error.
-func (c *converter) expand(node *yaml.Node) (e expanded) {
+func (c *converter) expand(node *yaml.Node) expanded {
+	isVaultReference := strings.HasPrefix(node.Value, "{vault://")
+
 	// The whole value comes from a decK template, which was replaced before parsing.
-	if name := c.variableByRenderedValue[node.Value]; name != "" && c.linesWithRenderedValues[node.Line] &&
-		!strings.HasPrefix(node.Value, "{vault://") {
+	name := c.variableByRenderedValue[node.Value]
+	if name != "" && c.linesWithRenderedValues[node.Line] && !isVaultReference {
 		return expanded{text: node.Value, variable: name}
 	}
 
 	// The whole value may be a reference of another form: {vault://env/name}, or $name, for which $$name is the escape.
-	name := ""
 	if m := vaultEnv.FindStringSubmatch(node.Value); m != nil {
-		name = strings.ToUpper(strings.ReplaceAll(m[1], "-", "_"))
-	} else if m := lowerCaseVariable.FindStringSubmatch(node.Value); m != nil {
+		return c.expandVariable(strings.ToUpper(strings.ReplaceAll(m[1], "-", "_")))
+	}
+	if m := lowerCaseVariable.FindStringSubmatch(node.Value); m != nil {
 		if isEscaped := m[1] != ""; isEscaped {
 			return expanded{text: node.Value[1:]}
 		}
-		name = m[2]
+		return c.expandVariable(m[2])
 	}
 
-	if name != "" {
-		if value := c.Getenv(name); value != "" {
-			return expanded{text: value, fromEnvironment: true, variable: name}
-		}
-		return expanded{unsetVariable: name}
-	}
-
-	if strings.HasPrefix(node.Value, "{vault://") {
+	if isVaultReference {
 		c.addError(node.Line, "only the vault env can be read; replace the reference with a variable such as ${NAME}")
 	}
-
 	return c.expandMarkers(node)
+}
+
+// expandVariable returns the value of a scalar that consists of one variable.
+func (c *converter) expandVariable(name string) expanded {
+	if value := c.Getenv(name); value != "" {
+		return expanded{text: value, fromEnvironment: true, variable: name}
+	}
+	return expanded{unsetVariable: name}
 }
 
 // expandMarkers returns the value of a scalar with each marker replaced by the value of its variable. A marker holds

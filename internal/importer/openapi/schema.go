@@ -120,20 +120,7 @@ func (r *reader) ensureDefinition(from node, ref string, inherits bool) *definit
 		return d
 	}
 
-	// The name is the last segment of the JSON pointer, or else the file's name.
-	d := &definition{name: strings.TrimSuffix(path.Base(location.file), path.Ext(location.file))}
-	if location.pointer != "" {
-		d.name = pointerEscapes.Replace(location.pointer[strings.LastIndexByte(location.pointer, '/')+1:])
-	}
-
-	// Make the name unique with a number, as in "2/Pet". It goes in front, because a discriminator reads the last
-	// segment.
-	baseName := d.name
-	for r.schemas.nameCounts[d.name] > 0 {
-		d.name = strconv.Itoa(r.schemas.nameCounts[baseName]+1) + "/" + baseName
-		r.schemas.nameCounts[baseName]++
-	}
-	r.schemas.nameCounts[d.name] = 1
+	d := &definition{name: r.schemas.reserveName(location)}
 	r.schemas.defs[key] = d // before the conversion, because a schema may refer to itself
 
 	if key.inheritedOnly {
@@ -143,6 +130,24 @@ func (r *reader) ensureDefinition(from node, ref string, inherits bool) *definit
 	}
 	d.schema = r.convertSchema(schema, &location)
 	return d
+}
+
+// reserveName returns an unused name for the definition at a location: the last segment of its JSON pointer, or else
+// the name of its file. It is made unique with a number, as in "2/Pet". That goes in front, because a discriminator
+// reads the last segment.
+func (s *schemas) reserveName(location target) string {
+	base := strings.TrimSuffix(path.Base(location.file), path.Ext(location.file))
+	if location.pointer != "" {
+		base = pointerEscapes.Replace(location.pointer[strings.LastIndexByte(location.pointer, '/')+1:])
+	}
+
+	name := base
+	for s.nameCounts[name] > 0 {
+		s.nameCounts[base]++
+		name = strconv.Itoa(s.nameCounts[base]) + "/" + base
+	}
+	s.nameCounts[name] = 1
+	return name
 }
 
 // convertSchema converts an OpenAPI schema to the dialect of the validate policy. definedAt is the location of the
@@ -180,35 +185,7 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 	}
 
 	for _, keyword := range slices.Sorted(maps.Keys(source)) {
-		value := n.member(keyword)
-		isHandledAbove := (keyword == "$ref" && value.text() != "") || keyword == "nullable" || keyword == "readOnly"
-		rejectsNothing := strings.HasPrefix(keyword, "x-") || slices.Contains(annotations, keyword) ||
-			(value.value == nil && keyword != "const")
-		switch {
-		case isHandledAbove, rejectsNothing:
-		case slices.Contains(schemaKeywords, keyword):
-			converted[keyword] = r.convertSchema(value, nil)
-		case slices.Contains(schemaListKeywords, keyword) && len(value.items()) > 0:
-			// A definition that combines a reference with more in allOf is a subtype, and inherits from that reference.
-			hasSeveralParts := len(value.items()) > 1 || source["properties"] != nil
-			inherits := keyword == "allOf" && definedAt != nil && hasSeveralParts
-			converted[keyword] = r.convertList(value, inherits)
-		case keyword == "properties" && value.member("$ref").text() != "":
-			r.warn(
-				lint.OpenAPIUnchecked,
-				value.place,
-				"is not checked: a reference must stand for a schema, not for several",
-			)
-			converted[lossyKeyword] = true
-		case slices.Contains(schemaMapKeywords, keyword) && value.object() != nil:
-			converted[keyword] = r.convertMap(value, keyword, converted)
-		case keyword == "discriminator":
-			r.convertDiscriminator(n, definedAt, converted)
-		default:
-			if problem := r.convertAssertion(keyword, source, converted); problem != "" {
-				r.warn(lint.OpenAPIUnchecked, value.place, "is not checked: "+problem)
-			}
-		}
+		r.convertKeyword(n, keyword, definedAt, converted)
 	}
 
 	// A oneOf without a discriminator of its own may get one from its alternatives.
@@ -220,6 +197,40 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 		delete(converted, "additionalProperties") // it would apply to the properties that were left out
 	}
 	return converted
+}
+
+// convertKeyword adds one keyword of the schema n to converted. It skips $ref, nullable and readOnly, which
+// convertSchema handles, and keywords that reject nothing.
+func (r *reader) convertKeyword(n node, keyword string, definedAt *target, converted object) {
+	source := n.object()
+	value := n.member(keyword)
+	isHandled := (keyword == "$ref" && value.text() != "") || keyword == "nullable" || keyword == "readOnly"
+	rejectsNothing := strings.HasPrefix(keyword, "x-") || slices.Contains(annotations, keyword) ||
+		(value.value == nil && keyword != "const")
+	if isHandled || rejectsNothing {
+		return
+	}
+
+	switch {
+	case slices.Contains(schemaKeywords, keyword):
+		converted[keyword] = r.convertSchema(value, nil)
+	case slices.Contains(schemaListKeywords, keyword) && len(value.items()) > 0:
+		// A definition that combines a reference with more in allOf is a subtype, and inherits from that reference.
+		hasSeveralParts := len(value.items()) > 1 || source["properties"] != nil
+		inherits := keyword == "allOf" && definedAt != nil && hasSeveralParts
+		converted[keyword] = r.convertList(value, inherits)
+	case keyword == "properties" && value.member("$ref").text() != "":
+		r.warn(lint.OpenAPIUnchecked, value.place, "is not checked: a reference must stand for a schema, not for several")
+		converted[lossyKeyword] = true
+	case slices.Contains(schemaMapKeywords, keyword) && value.object() != nil:
+		converted[keyword] = r.convertMap(value, keyword, converted)
+	case keyword == "discriminator":
+		r.convertDiscriminator(n, definedAt, converted)
+	default:
+		if problem := r.convertAssertion(keyword, source, converted); problem != "" {
+			r.warn(lint.OpenAPIUnchecked, value.place, "is not checked: "+problem)
+		}
+	}
 }
 
 func (r *reader) convertList(list node, inherits bool) (converted []any) {

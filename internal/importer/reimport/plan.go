@@ -71,21 +71,8 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 	p.recordRevokedLogins(imported)
 	p.markUsed(p.Namespace)
 
-	// Record what the imported resources use, and how they differ from the stored ones.
 	for _, obj := range imported {
-		old := p.storedByKey[obj.Key()]
-		if p.IsFromOtherImport(obj.Key()) && p.format == Kong {
-			p.warn(
-				lint.ImportConflict, obj.Key(), "is taken over from the import %s, whose other resources stay",
-				importNameOf(old),
-			)
-		}
-		// OpenAPI also edits routes that it has not made.
-		if old == nil || p.ownedByThisImport[obj.Key()] || p.format == Kong {
-			p.MarkOwned(obj)
-		}
-		p.markUsed(obj)
-		p.recordEffectsOnLeftovers(old, obj)
+		p.recordImported(obj)
 	}
 
 	// Leftover routes that stay give up the paths that imported routes now have.
@@ -102,6 +89,24 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		}
 	}
 	return &p.plan, nil
+}
+
+// recordImported marks an imported resource as this import's, and records what it uses and how it differs from the
+// stored one.
+func (p *planner) recordImported(obj resource.Object) {
+	old := p.storedByKey[obj.Key()]
+	if p.IsFromOtherImport(obj.Key()) && p.format == Kong {
+		p.warn(
+			lint.ImportConflict, obj.Key(), "is taken over from the import %s, whose other resources stay",
+			importNameOf(old),
+		)
+	}
+	// OpenAPI also edits routes that it has not made.
+	if old == nil || p.ownedByThisImport[obj.Key()] || p.format == Kong {
+		p.MarkOwned(obj)
+	}
+	p.markUsed(obj)
+	p.recordEffectsOnLeftovers(old, obj)
 }
 
 // decideUnimported decides what happens to a stored resource that the import does not have. It is a leftover if an
@@ -166,40 +171,51 @@ const importRevocationTime = 1
 
 const staysExpiredMessage = "stays expired; remove it from the file, or clear its expiresAt"
 
-// copyStoredSettings gives imported keys and consumers the fields of the stored ones that no file can set. A consumer
-// whose name now stands for someone else does not inherit the plan and data.
+// copyStoredSettings gives imported keys and consumers the fields of the stored ones that no file can set.
 func (p *planner) copyStoredSettings(imported []resource.Object) {
 	reassigned := map[string]bool{} // consumers whose name, such as alice-2, has passed to another user
 	for _, k := range OfType[*resource.APIKey](imported) {
-		if old, ok := p.storedByKey[k.Key()].(*resource.APIKey); ok && old.ExpiresAt.Unix() != importRevocationTime {
-			reassigned[k.Consumer] = reassigned[k.Consumer] || old.Consumer != k.Consumer
-			k.ExpiresAt = old.ExpiresAt
-			if k.ExpiresAt.HasPassed(time.Now()) {
-				p.warn(lint.ImportKeepsRevocation, k.Key(), staysExpiredMessage)
-			}
+		old, isStored := p.storedByKey[k.Key()].(*resource.APIKey)
+		if !isStored || old.ExpiresAt.Unix() == importRevocationTime {
+			continue
+		}
+
+		if old.Consumer != k.Consumer {
+			reassigned[k.Consumer] = true
+		}
+		k.ExpiresAt = old.ExpiresAt
+		if k.ExpiresAt.HasPassed(time.Now()) {
+			p.warn(lint.ImportKeepsRevocation, k.Key(), staysExpiredMessage)
 		}
 	}
 
 	for _, c := range OfType[*resource.Consumer](imported) {
-		old, isStored := p.storedByKey[c.Key()].(*resource.Consumer)
-		switch {
-		case isStored && reassigned[c.Name]:
-			p.warn(lint.ImportResetsConsumer, c.Key(), "gets a key of another consumer, so its plan and data are reset")
-		case p.changesUsername(c.Key()):
-			p.warn(
-				lint.ImportResetsConsumer, c.Key(), "now stands for another username, so its plan and data are reset",
-			)
-		case isStored:
-			c.Plan = old.Plan
-			c.Data = old.Data
-		}
+		p.copyConsumerSettings(c, reassigned[c.Name])
+	}
+}
 
-		if isStored {
-			c.Suspended = old.Suspended
-		}
-		if username := p.Usernames[c.Name]; username != c.Name {
-			setData(c, "importUsername", username)
-		}
+// copyConsumerSettings is copyStoredSettings for one consumer, whose username it also records. A consumer whose name
+// now stands for someone else does not inherit the plan and data. reassigned says that it gets a key of another
+// consumer.
+func (p *planner) copyConsumerSettings(c *resource.Consumer, reassigned bool) {
+	old, isStored := p.storedByKey[c.Key()].(*resource.Consumer)
+	switch {
+	case isStored && reassigned:
+		p.warn(lint.ImportResetsConsumer, c.Key(), "gets a key of another consumer, so its plan and data are reset")
+	case p.changesUsername(c.Key()):
+		p.warn(
+			lint.ImportResetsConsumer, c.Key(), "now stands for another username, so its plan and data are reset",
+		)
+	case isStored:
+		c.Plan = old.Plan
+		c.Data = old.Data
+	}
+
+	if isStored {
+		c.Suspended = old.Suspended
+	}
+	if username := p.Usernames[c.Name]; username != c.Name {
+		setData(c, "importUsername", username)
 	}
 }
 
