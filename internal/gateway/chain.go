@@ -75,74 +75,77 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 		holders = append(holders, compiled.Service.Resource)
 	}
 
-	var steps []resource.Step
-	var ids []string
-	var owners []resource.Key
-	var holderEnds [4]int // where the steps of each holder end: namespace, route, and so on
-	for i, holder := range holders {
-		own := holder.Steps()
-		steps = append(steps, own...)
-		ids = append(ids, stepIDs(holder, own)...)
-		owners = append(owners, slices.Repeat([]resource.Key{holder.Key()}, len(own))...)
-		holderEnds[i] = len(steps)
+	c := new(Chain)
+	for _, holder := range holders {
+		c.addSteps(holder)
+		switch holder.(type) {
+		case *resource.Namespace:
+			c.NumNamespaceSteps = len(c.Steps)
+		case *resource.Route:
+			c.NumCommonSteps = len(c.Steps)
+		}
 	}
-	if len(steps) == 0 {
+	if len(c.Steps) == 0 {
 		return nil, nil
 	}
 
-	// The policy llm may send a request to other services. Of their steps, only those that need token usage apply.
-	var modelServices []*resource.Service
-	if slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Policy == "llm" }) {
-		modelServices = objs.modelServices(route, holders)
+	// The policy llm may send a request to other services.
+	if slices.ContainsFunc(c.Steps, func(s resource.Step) bool { return s.Policy == "llm" }) {
+		c.modelServices = objs.modelServices(route, holders)
 	}
-	for _, service := range modelServices {
-		own := service.Steps()
-		for i, id := range stepIDs(service, own) {
-			if policyinfo.TraitsOf(own[i].Policy, own[i].Options).NeedsUsage {
-				steps = append(steps, own[i])
-				ids = append(ids, id)
-				owners = append(owners, service.Key())
-			}
-		}
+	for _, service := range c.modelServices {
+		c.addUsageSteps(service)
 	}
 
-	namespaceSteps, commonSteps := holderEnds[0], holderEnds[1]
-
-	// The key covers the steps, the route's condition if it sets captures, namespaceSteps and mayChangeService.
-	var keyData []byte
-	for _, step := range steps {
-		digest := step.Digest()
-		keyData = append(keyData, digest[:]...)
-	}
-
-	var captures *Chain
+	captureCondition := ""
 	if when.Reads(route.When).SetsCaptures {
-		captures = compiled.When
-		keyData = append(keyData, route.When...)
+		c.CaptureCondition = compiled.When
+		captureCondition = route.When
 	}
-
 	isModuleStep := func(s resource.Step) bool { return s.Module != "" }
-	mayChangeService := len(route.Modules) > 0 || slices.ContainsFunc(steps, isModuleStep)
-	keyData = append(keyData, byte(namespaceSteps))
-	keyData = strconv.AppendBool(keyData, mayChangeService)
+	c.MayChangeService = len(route.Modules) > 0 || slices.ContainsFunc(c.Steps, isModuleStep)
+	c.Key = c.computeKey(captureCondition)
 
-	chain := &Chain{
-		Key:               sha256.Sum256(keyData),
-		NumCommonSteps:    commonSteps,
-		MayChangeService:  mayChangeService,
-		CaptureCondition:  captures,
-		Steps:             steps,
-		NumNamespaceSteps: namespaceSteps,
-		IDs:               ids,
-		StepOwners:        owners,
-		modelServices:     modelServices,
-		Scripts:           make([]*script.Step, len(steps)),
-	}
-
-	if err := chain.addModules(objs, route, bundles); err != nil {
+	c.Scripts = make([]*script.Step, len(c.Steps))
+	if err := c.addModules(objs, route, bundles); err != nil {
 		return nil, err
 	}
-	return chain, nil
+	return c, nil
+}
+
+// addSteps appends the steps of a resource, with their IDs and their owner.
+func (c *Chain) addSteps(holder resource.PolicyHolder) {
+	steps := holder.Steps()
+	c.Steps = append(c.Steps, steps...)
+	c.IDs = append(c.IDs, stepIDs(holder, steps)...)
+	c.StepOwners = append(c.StepOwners, slices.Repeat([]resource.Key{holder.Key()}, len(steps))...)
+}
+
+// addUsageSteps is like addSteps, but appends only the steps that need the token usage of an LLM.
+func (c *Chain) addUsageSteps(service *resource.Service) {
+	steps := service.Steps()
+	ids := stepIDs(service, steps)
+	for i, step := range steps {
+		if policyinfo.TraitsOf(step.Policy, step.Options).NeedsUsage {
+			c.Steps = append(c.Steps, step)
+			c.IDs = append(c.IDs, ids[i])
+			c.StepOwners = append(c.StepOwners, service.Key())
+		}
+	}
+}
+
+// computeKey returns the value for c.Key. captureCondition is the text of the route's condition if that sets captures,
+// or "".
+func (c *Chain) computeKey(captureCondition string) [sha256.Size]byte {
+	var data []byte
+	for _, step := range c.Steps {
+		digest := step.Digest()
+		data = append(data, digest[:]...)
+	}
+	data = append(data, captureCondition...)
+	data = append(data, byte(c.NumNamespaceSteps))
+	data = strconv.AppendBool(data, c.MayChangeService)
+	return sha256.Sum256(data)
 }
 
 // addModules fills in c.Scripts, c.Authenticators and c.runsModules from the modules that the steps name.

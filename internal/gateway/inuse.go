@@ -14,32 +14,40 @@ func (g *Gateway) ResourcesInUse(ctx context.Context) map[resource.Key]bool {
 	table := g.Table()
 	used := map[resource.Key]bool{}
 	for _, series := range g.Traffic.SeriesKeys() {
-		n := table.Namespaces[series.Namespace]
 		if series.Kind == traffic.Service {
 			used[resource.Key{Kind: "service", Namespace: series.Namespace, Name: series.Name}] = true
-		} else if n != nil {
-			// The statistics do not say how far the requests got, so assume that they used everything on the route.
-			allHooksRan := func(string) bool { return true }
-			const proxied = true
-			match := Match{Route: n.Routes[series.Name]}
-			for _, key := range match.UsedResources(allHooksRan, proxied) {
-				used[key] = true
-			}
+		} else if n := table.Namespaces[series.Namespace]; n != nil {
+			markRouteUsed(used, n.Routes[series.Name])
 		}
 	}
-
 	for _, n := range table.Namespaces {
-		for _, job := range n.scheduled {
-			for i, m := range job.modules {
-				if i == 0 || job.code.Imports(ctx, m.Name) { // the first is the scheduled module itself
-					used[m.Key()] = true
-				}
-			}
-		}
+		n.markScheduledUsed(ctx, used)
 	}
 
 	for d := range table.Domains.All() {
 		used[d.Key()] = used[resource.Key{Kind: "namespace", Name: d.Namespace}]
 	}
 	return used
+}
+
+// markRouteUsed adds the resources of a route to used. The statistics do not say how far its requests got, so it
+// assumes that they used everything on the route.
+func markRouteUsed(used map[resource.Key]bool, route *Route) {
+	allHooksRan := func(string) bool { return true }
+	const proxied = true
+	match := Match{Route: route}
+	for _, key := range match.UsedResources(allHooksRan, proxied) {
+		used[key] = true
+	}
+}
+
+// markScheduledUsed adds the namespace's scheduled modules, and those that they import, to used.
+func (n *Namespace) markScheduledUsed(ctx context.Context, used map[resource.Key]bool) {
+	for _, job := range n.scheduled {
+		for i, m := range job.modules {
+			if i == 0 || job.code.Imports(ctx, m.Name) { // the first is the scheduled module itself
+				used[m.Key()] = true
+			}
+		}
+	}
 }

@@ -54,13 +54,16 @@ func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundT
 func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	req := o.request
 	overlay.ViewOf(r.Context()).RecordUse(req.Service.ResourceKeys()...)
-	switch rest, hasPrefix := strings.CutPrefix(r.URL.EscapedPath(), o.prefix); {
-	case r.URL.Path == o.path: // the client's path, so the route's rewriting applies
-	case hasPrefix && o.prefix != "": // a path below the stripped prefix loses that prefix too
-		req.Path = urlpath.Clean("/" + rest)
-		req.ForceTrailingSlash = false
-	default: // any other path is sent as it is
-		req.UseRequestPath = true
+
+	// The route's rewriting applies only to the client's own path. Another path below the stripped prefix loses that
+	// prefix too, and any other is sent as it is.
+	if r.URL.Path != o.path {
+		if rest, hasPrefix := strings.CutPrefix(r.URL.EscapedPath(), o.prefix); hasPrefix && o.prefix != "" {
+			req.Path = urlpath.Clean("/" + rest)
+			req.ForceTrailingSlash = false
+		} else {
+			req.UseRequestPath = true
+		}
 	}
 
 	if r.Host != "" && r.Host != r.URL.Host { // the script has set the header

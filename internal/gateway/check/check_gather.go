@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -19,39 +20,54 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 	c.programs = map[routeEntry]*js.Program{}
 
 	for _, ch := range c.changes {
-		if holder, ok := ch.Object.(resource.PolicyHolder); ok && c.isValid(holder) {
-			c.changedHolders = append(c.changedHolders, holder)
-		}
-		if ch.Object != nil && gateway.IsRoutedKind(ch.TargetKey().Kind) { // a kind that the routing table contains
-			c.changed[ch.TargetKey()] = true
-		}
-
-		switch obj := ch.Object.(type) {
-		case *resource.Module:
-			c.changedModules = append(c.changedModules, obj)
-			c.modules[obj.Key()] = obj
-		case *resource.Service:
-			if checkSocket := c.options.CheckSocket; checkSocket != nil {
-				for _, err := range resource.CheckSockets(obj, checkSocket) {
-					c.reject(obj.Key(), err)
-				}
-			}
-			if obj.Validate() == nil && obj.Proxy != nil {
-				c.changedProxyServices = append(c.changedProxyServices, obj)
-			}
-		case *resource.Route:
-			c.routes[obj.Key()] = obj
-		case nil: // a deletion
-			if ch.Key.Kind == "route" {
-				c.routes[ch.Key] = nil // nil marks it as deleted
-			}
-		}
+		c.gatherChange(ch)
 	}
-
-	// Stored routes are affected if they run a changed module.
 	if err := c.gatherModuleUsers(r); err != nil {
 		return err
 	}
+	if err := c.gatherRoutesOfChangedModules(r); err != nil {
+		return err
+	}
+	if err := c.gatherImportableModules(r); err != nil {
+		return err
+	}
+	return c.gatherModuleRoutes(r)
+}
+
+// gatherChange adds a change to the checker's collections for its kind. It also rejects a service's sockets that are
+// not allowed.
+func (c *checker) gatherChange(ch change.Change) {
+	if holder, ok := ch.Object.(resource.PolicyHolder); ok && c.isValid(holder) {
+		c.changedHolders = append(c.changedHolders, holder)
+	}
+	if ch.Object != nil && gateway.IsRoutedKind(ch.TargetKey().Kind) { // a kind that the routing table contains
+		c.changed[ch.TargetKey()] = true
+	}
+
+	switch obj := ch.Object.(type) {
+	case *resource.Module:
+		c.changedModules = append(c.changedModules, obj)
+		c.modules[obj.Key()] = obj
+	case *resource.Service:
+		if checkSocket := c.options.CheckSocket; checkSocket != nil {
+			for _, err := range resource.CheckSockets(obj, checkSocket) {
+				c.reject(obj.Key(), err)
+			}
+		}
+		if obj.Validate() == nil && obj.Proxy != nil {
+			c.changedProxyServices = append(c.changedProxyServices, obj)
+		}
+	case *resource.Route:
+		c.routes[obj.Key()] = obj
+	case nil: // a deletion
+		if ch.Key.Kind == "route" {
+			c.routes[ch.Key] = nil // nil marks it as deleted
+		}
+	}
+}
+
+// gatherRoutesOfChangedModules adds the stored routes among c.moduleUsers to c.routes, unless they change themselves.
+func (c *checker) gatherRoutesOfChangedModules(r *state.Reader) error {
 	for _, user := range c.moduleUsers {
 		if _, known := c.routes[user]; known || user.Kind != "route" {
 			continue
@@ -62,12 +78,11 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 		}
 		c.routes[user] = route
 	}
+	return nil
+}
 
-	if err := c.gatherImportableModules(r); err != nil {
-		return err
-	}
-
-	// Load the modules of each affected route that runs any.
+// gatherModuleRoutes sets c.affectedModuleRoutes to the valid routes in c.routes that run modules, and loads those.
+func (c *checker) gatherModuleRoutes(r *state.Reader) error {
 	for _, route := range c.routes {
 		if route == nil || !c.isValid(route) || len(route.EntryModules()) == 0 {
 			continue
@@ -96,16 +111,19 @@ func (c *checker) gatherModuleUsers(r *state.Reader) error {
 
 	for i := 0; i < len(modules); i++ { // modules grows during the loop
 		for referrer, err := range r.Referrers(modules[i]) {
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case seen[referrer]:
-			case referrer.Kind == "module":
+			}
+			if seen[referrer] {
+				continue
+			}
+
+			seen[referrer] = true
+			if referrer.Kind == "module" {
 				modules = append(modules, referrer)
-			default:
+			} else {
 				c.moduleUsers = append(c.moduleUsers, referrer)
 			}
-			seen[referrer] = true
 		}
 	}
 	return nil
@@ -148,47 +166,50 @@ func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
 // a route also has the steps of its namespace and its service. A route with a split has one list for each share of its
 // requests. It also sets c.holders to all holders that it has looked at.
 func (c *checker) gatherStepLists(r *state.Reader) error {
-	holders := map[resource.Key]resource.PolicyHolder{}
-	c.holders = holders
+	c.holders = map[resource.Key]resource.PolicyHolder{}
 	for _, ch := range c.changes {
 		if holder, ok := ch.Object.(resource.PolicyHolder); ok {
-			holders[holder.Key()] = holder
+			c.holders[holder.Key()] = holder
 		}
-	}
-
-	find := func(key resource.Key) (resource.PolicyHolder, error) {
-		if holder, ok := holders[key]; ok {
-			return holder, nil
-		}
-		holder, _, err := state.Load[resource.PolicyHolder](r, key) // a missing one is reported elsewhere
-		holders[key] = holder
-		return holder, err
-	}
-
-	addRoute := func(route *resource.Route, share resource.PolicyHolder) error {
-		var service resource.PolicyHolder
-		namespace, err := find(resource.Key{Kind: "namespace", Name: route.Namespace})
-		if err == nil && route.Service != "" {
-			service, err = find(resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service})
-		}
-		c.stepLists = append(c.stepLists, newStepList(route, []resource.PolicyHolder{namespace, route, share, service}))
-		return err
 	}
 
 	var errs []error
 	for _, holder := range c.changedHolders {
-		switch route, isRoute := holder.(*resource.Route); {
+		route, isRoute := holder.(*resource.Route)
+		switch {
 		case !isRoute:
 			c.stepLists = append(c.stepLists, newStepList(holder, []resource.PolicyHolder{holder}))
 		case route.Split == nil:
-			errs = append(errs, addRoute(route, nil))
+			errs = append(errs, c.addRouteStepList(r, route, nil))
 		default:
 			for _, share := range route.Shares() {
-				errs = append(errs, addRoute(share.Route, share))
+				errs = append(errs, c.addRouteStepList(r, share.Route, share))
 			}
 		}
 	}
-	return cmp.Or(errs...)
+	return cmp.Or(errs...) // the first error
+}
+
+// addRouteStepList adds the steps of a route to c.stepLists. share is nil unless the route has a split.
+func (c *checker) addRouteStepList(r *state.Reader, route *resource.Route, share resource.PolicyHolder) error {
+	var service resource.PolicyHolder
+	namespace, err := c.loadHolder(r, resource.Key{Kind: "namespace", Name: route.Namespace})
+	if err == nil && route.Service != "" {
+		service, err = c.loadHolder(r, resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service})
+	}
+	c.stepLists = append(c.stepLists, newStepList(route, []resource.PolicyHolder{namespace, route, share, service}))
+	return err
+}
+
+// loadHolder returns a holder from c.holders, to which it first adds the stored one if necessary. It returns nil for a
+// missing one, which is reported elsewhere.
+func (c *checker) loadHolder(r *state.Reader, key resource.Key) (resource.PolicyHolder, error) {
+	if holder, ok := c.holders[key]; ok {
+		return holder, nil
+	}
+	holder, _, err := state.Load[resource.PolicyHolder](r, key)
+	c.holders[key] = holder
+	return holder, err
 }
 
 // gatherSharedStepHolders sets c.sharedStepHolders to the affected namespaces and services that have modules as steps,
@@ -202,12 +223,11 @@ func (c *checker) gatherSharedStepHolders(r *state.Reader) error {
 	}
 
 	for _, user := range c.moduleUsers {
-		if _, known := c.holders[user]; !known && user.Kind != "route" {
-			holder, _, err := state.Load[resource.PolicyHolder](r, user)
-			if err != nil {
-				return err
-			}
-			c.holders[user] = holder
+		if user.Kind == "route" {
+			continue
+		}
+		if _, err := c.loadHolder(r, user); err != nil {
+			return err
 		}
 	}
 

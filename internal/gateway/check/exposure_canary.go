@@ -35,23 +35,28 @@ func (c *checker) canaryWarnings() {
 		if err != nil || slices.ContainsFunc(canaryChanges, isChanged) {
 			continue // the changes promote the canary, or make it outdated
 		}
+		c.warnOfCombinedOpenings(canaryChanges, cand.Record.Namespace)
+	}
+}
 
-		// A draft is a namespace as the changes leave it. Put those that the canary covers into a copy of the table.
-		tableAfter := &gateway.Table{Namespaces: maps.Clone(c.table.Namespaces)}
-		var affectedNamespaces []string
-		for _, draft := range c.exposure.changedDrafts() {
-			if ns := cand.Record.Namespace; ns == "" || ns == draft.namespaceAfter.Name {
-				tableAfter.Namespaces[draft.namespaceAfter.Name] = draft.asNamespace()
-				affectedNamespaces = append(affectedNamespaces, draft.namespaceAfter.Name)
-			}
+// warnOfCombinedOpenings warns about the openings that a canary's changes cause after c.changes, but not before.
+// namespace is the one that the canary covers, or "" for all.
+func (c *checker) warnOfCombinedOpenings(canaryChanges []change.Change, namespace string) {
+	// A draft is a namespace as the changes leave it. Put those that the canary covers into a copy of the table.
+	tableAfter := &gateway.Table{Namespaces: maps.Clone(c.table.Namespaces)}
+	var affectedNamespaces []string
+	for _, draft := range c.exposure.changedDrafts() {
+		if name := draft.namespaceAfter.Name; namespace == "" || namespace == name {
+			tableAfter.Namespaces[name] = draft.asNamespace()
+			affectedNamespaces = append(affectedNamespaces, name)
 		}
+	}
 
-		warningsOfCanaryAlone := openingWarningsOf(canaryChanges, c.table, affectedNamespaces)
-		for _, warning := range openingWarningsOf(canaryChanges, tableAfter, affectedNamespaces) {
-			if !slices.Contains(warningsOfCanaryAlone, warning) {
-				warning.Message = "in the running canary, " + warning.Message
-				c.warn(warning)
-			}
+	warningsOfCanaryAlone := openingWarningsOf(canaryChanges, c.table, affectedNamespaces)
+	for _, warning := range openingWarningsOf(canaryChanges, tableAfter, affectedNamespaces) {
+		if !slices.Contains(warningsOfCanaryAlone, warning) {
+			warning.Message = "in the running canary, " + warning.Message
+			c.warn(warning)
 		}
 	}
 }

@@ -28,14 +28,36 @@ func (c *checker) checkTokenLimits() {
 		changed: map[resource.Key]resource.PolicyHolder{},
 		steps:   map[resource.Key]usageSteps{},
 	}
+	routes := c.routesForUsageCheck(&usage)
+	slices.SortFunc(routes, func(a, b *resource.Route) int { return strings.Compare(a.Name, b.Name) })
+
+	errorCount := 0
+	for _, route := range routes {
+		if culprit, ok := usage.lacksUsageReport(route); ok && errorCount < maxUsageErrors {
+			errorCount++
+			c.reject(culprit, resource.Invalid(
+				"use",
+				"",
+				"leaves route %s with a limit of tokens, but no step that counts them: add llm, or move the limit to the routes that have it",
+				route.Name,
+			))
+		}
+		if culprit, err := usage.checkPrices(route); err != nil && errorCount < maxUsageErrors {
+			errorCount++
+			c.reject(culprit, err)
+		}
+	}
+}
+
+// routesForUsageCheck records the changes in usage.changed. It returns the changed routes, and the stored routes of the
+// namespaces in which another change may affect them. It returns none if a changed resource with steps is invalid.
+func (c *checker) routesForUsageCheck(usage *usageCheck) []*resource.Route {
 	var routes []*resource.Route
 	affectedNamespaces := map[string]bool{}
-
-	// Collect the changed routes, and the namespaces whose unchanged routes may be affected.
 	for _, ch := range c.changes {
 		holder, hasSteps := ch.Object.(resource.PolicyHolder)
 		if hasSteps && !c.isValid(holder) {
-			return // reported elsewhere
+			return nil // reported elsewhere
 		}
 		usage.changed[ch.TargetKey()] = holder
 		if route, isRoute := holder.(*resource.Route); isRoute {
@@ -55,24 +77,7 @@ func (c *checker) checkTokenLimits() {
 			}
 		}
 	}
-
-	slices.SortFunc(routes, func(a, b *resource.Route) int { return strings.Compare(a.Name, b.Name) })
-	errorCount := 0
-	for _, route := range routes {
-		if culprit, ok := usage.lacksUsageReport(route); ok && errorCount < maxUsageErrors {
-			errorCount++
-			c.reject(culprit, resource.Invalid(
-				"use",
-				"",
-				"leaves route %s with a limit of tokens, but no step that counts them: add llm, or move the limit to the routes that have it",
-				route.Name,
-			))
-		}
-		if culprit, err := usage.checkPrices(route); err != nil && errorCount < maxUsageErrors {
-			errorCount++
-			c.reject(culprit, err)
-		}
-	}
+	return routes
 }
 
 const maxUsageErrors = 10

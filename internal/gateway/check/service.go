@@ -59,29 +59,37 @@ func (c *checker) cookieAffinityWarnings() {
 	}
 
 	for _, route := range routes {
-		stickyByService := map[string]bool{}
-		for _, share := range route.Shares() {
-			if share.Weight == 0 || share.Service == "" {
-				continue
-			}
-			// The changes take precedence over the stored service.
-			serviceKey := resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}
-			isSticky, changed := changedServiceIsSticky[serviceKey]
-			if s, err := c.table.Service(route.Namespace, share.Service); err == nil && !changed {
-				isSticky = hasCookieAffinity(s.Resource)
-			}
-			stickyByService[share.Service] = isSticky
+		if !c.splitsStickySessions(route, changedServiceIsSticky) {
+			continue
 		}
-
-		if len(stickyByService) > 1 && slices.Contains(slices.Collect(maps.Values(stickyByService)), true) {
-			f := lint.SplitAffinity.At(route.Key(), "split",
-				"%s: split ignores the cookie affinity of its services, so sessions move between them; use a canary",
-				route.Key())
-			if !slices.Contains(c.findings, f) {
-				c.warn(f)
-			}
+		f := lint.SplitAffinity.At(route.Key(), "split",
+			"%s: split ignores the cookie affinity of its services, so sessions move between them; use a canary",
+			route.Key())
+		if !slices.Contains(c.findings, f) {
+			c.warn(f)
 		}
 	}
+}
+
+// splitsStickySessions reports whether a route sends requests to several services, of which one has cookie affinity.
+// changedServiceIsSticky says that for the changed services, and takes precedence over the stored ones.
+func (c *checker) splitsStickySessions(route *resource.Route, changedServiceIsSticky map[resource.Key]bool) bool {
+	services := map[string]bool{}
+	hasSticky := false
+	for _, share := range route.Shares() {
+		if share.Weight == 0 || share.Service == "" {
+			continue
+		}
+		services[share.Service] = true
+
+		serviceKey := resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}
+		isSticky, changed := changedServiceIsSticky[serviceKey]
+		if s, err := c.table.Service(route.Namespace, share.Service); err == nil && !changed {
+			isSticky = hasCookieAffinity(s.Resource)
+		}
+		hasSticky = hasSticky || isSticky
+	}
+	return len(services) > 1 && hasSticky
 }
 
 // unchangedSplits returns the routes outside the change that split their traffic, and send a share of it to s.

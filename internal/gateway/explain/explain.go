@@ -143,11 +143,16 @@ func (q Request) ToHTTPRequest(ctx context.Context) (*http.Request, error) {
 		}
 		r.Header.Add(name, strings.TrimSpace(value))
 	}
+	toServerForm(r, u)
+	return r, nil
+}
+
+// toServerForm turns r, a client's request for the URL u, into the request that a server would receive.
+func toServerForm(r *http.Request, u *url.URL) {
 	if host := r.Header.Get("Host"); host != "" {
 		r.Host = host
 		r.Header.Del("Host")
 	}
-
 	if u.Scheme == "https" {
 		r.TLS = &tls.ConnectionState{ServerName: u.Hostname(), HandshakeComplete: true}
 	}
@@ -161,7 +166,6 @@ func (q Request) ToHTTPRequest(ctx context.Context) (*http.Request, error) {
 	r.URL.User = nil
 	r.URL.Fragment = ""
 	r.URL.RawFragment = ""
-	return r, nil
 }
 
 // completeURL adds the default scheme and host to a URL that lacks them.
