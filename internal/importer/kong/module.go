@@ -28,19 +28,7 @@ const repairQuery = `ctx.request().query = query.toString().replace(/^\?|;|%(?![
 // addTransformerModule generates a TypeScript module that applies the edits of a request-transformer, and adds a step
 // that runs it. Plugins with the same code share one module.
 func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []edit) {
-	// The names of the module and its secrets begin with the plugin's owner, so that they do not collide with those
-	// that another file brings into the namespace.
-	owner := "global"
-	switch {
-	case p.route != nil:
-		owner = p.route.name
-	case p.service != nil:
-		owner = p.service.name
-	case p.consumer != nil:
-		owner = p.consumer.name
-	}
-
-	statements := c.compileEdits(p, result, owner, edits)
+	statements := c.compileEdits(p, result, p.ownerName(), edits)
 	if statements == nil {
 		return
 	}
@@ -51,7 +39,7 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 
 	if c.moduleNamesBySource[source] == "" {
 		m := &resource.Module{
-			Name:      c.uniqueName("module", owner+"-transformer"),
+			Name:      c.uniqueName("module", p.ownerName()+"-transformer"),
 			Namespace: c.Namespace,
 			Payload:   []byte(source),
 			Type:      resource.TypeScript,
@@ -62,6 +50,20 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 	result.steps = append(
 		result.steps, step{policy: "module", options: c.moduleNamesBySource[source], staysOnRoute: true},
 	)
+}
+
+// ownerName returns the name of the entity that a plugin belongs to. The names of a generated module and its secrets
+// begin with it, so that they do not collide with those that another file brings into the namespace.
+func (p *plugin) ownerName() string {
+	switch {
+	case p.route != nil:
+		return p.route.name
+	case p.service != nil:
+		return p.service.name
+	case p.consumer != nil:
+		return p.consumer.name
+	}
+	return "global"
 }
 
 // editFormats has the TypeScript statement for each action of an edit. The arguments of a format are the object to
@@ -193,22 +195,34 @@ func (l *luaCompiler) template(text string) (code string, ok bool) {
 	}
 }
 
-// luaOperators pairs each operator of Lua with that of TypeScript, in levels of ascending precedence.
-var luaOperators = [][][2]string{{{"or", "||"}}, {{"and", "&&"}}, {{"==", "==="}, {"~=", "!=="}}, {{"..", "+"}}}
+// luaOperator pairs an operator of Lua with that of TypeScript.
+type luaOperator struct{ lua, typeScript string }
+
+// luaOperators has the operators in levels of ascending precedence.
+var luaOperators = [][]luaOperator{{{"or", "||"}}, {{"and", "&&"}}, {{"==", "==="}, {"~=", "!=="}}, {{"..", "+"}}}
+
+// acceptOperator consumes the next token if it is an operator of the given level, and returns its TypeScript form.
+func (l *luaCompiler) acceptOperator(level int) (operator string, ok bool) {
+	for _, op := range luaOperators[level] {
+		if l.accept(op.lua) {
+			return op.typeScript, true
+		}
+	}
+	return "", false
+}
 
 // binary compiles an expression whose operators have at least the given level in luaOperators.
 func (l *luaCompiler) binary(level int) string {
 	if level == len(luaOperators) {
 		return l.operand()
 	}
+
 	code := l.binary(level + 1)
 	for {
-		// Each pair has Lua's operator first, and TypeScript's second.
-		i := slices.IndexFunc(luaOperators[level], func(op [2]string) bool { return l.accept(op[0]) })
-		if i < 0 {
+		operator, ok := l.acceptOperator(level)
+		if !ok {
 			return code
 		}
-		operator := luaOperators[level][i][1]
 		right := l.binary(level + 1)
 		switch {
 		case operator == "+": // like Lua, these throw for nil

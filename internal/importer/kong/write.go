@@ -46,17 +46,32 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 	}
 
 	root := document.Content[0]
+	files = append(files, r.editResources(root)...)
+	if slices.ContainsFunc(files, func(f File) bool { return f.Secret }) {
+		files = append(files, File{Name: "secrets/.gitignore", Content: []byte("*\n")})
+	}
+
+	root.HeadComment = ""
+	text, err := manifest.EncodeYAML(root)
+	return append(files, File{Name: ResourceFile, Content: text}), err
+}
+
+// editResources edits the YAML of all resources: it replaces secret values with references, explains blocked routes in
+// comments, and makes the layout compact. It returns the files that the references name. root maps each kind's plural
+// to its resources, which are in the same order as in r.Objects.
+func (r *Result) editResources(root *yaml.Node) (files []File) {
 	layout := &layout{seen: map[string]*yaml.Node{}, anchors: map[string]int{}}
 	blockReasons := r.blockReasonsByRoute()
 
-	// The root maps each kind's plural to its resources, which are in the same order as in r.Objects. The content of a
-	// YAML mapping alternates between keys and values.
+	// The content of a YAML mapping alternates between keys and values.
 	for i := 0; i < len(root.Content); i += 2 {
-		root.Content[i].HeadComment = ""
+		plural, list := root.Content[i], root.Content[i+1]
+		plural.HeadComment = ""
 		objs := slices.DeleteFunc(slices.Clone(r.Objects), func(obj resource.Object) bool {
-			return resource.MustKind(obj.Key().Kind).Plural != root.Content[i].Value
+			return resource.MustKind(obj.Key().Kind).Plural != plural.Value
 		})
-		for j, item := range root.Content[i+1].Content {
+
+		for j, item := range list.Content {
 			files = append(files, r.referToValue(objs[j], item)...)
 			if key := objs[j].Key(); key.Kind == "route" && blockReasons[key.Name] != nil {
 				item.HeadComment = strings.Join(blockReasons[key.Name], "\n") +
@@ -65,14 +80,7 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 			layout.compactResource(item)
 		}
 	}
-
-	if slices.ContainsFunc(files, func(f File) bool { return f.Secret }) {
-		files = append(files, File{Name: "secrets/.gitignore", Content: []byte("*\n")})
-	}
-
-	root.HeadComment = ""
-	text, err := manifest.EncodeYAML(root)
-	return append(files, File{Name: ResourceFile, Content: text}), err
+	return files
 }
 
 // blockReasonsByRoute returns why routes respond with 501, as lines for a comment, by the name of the route.
@@ -132,7 +140,8 @@ func (l *layout) compactResource(item *yaml.Node) {
 	for i := 0; i < len(item.Content); i += 2 {
 		key := item.Content[i]
 		value := item.Content[i+1]
-		switch d, err := duration.Parse(value.Value); {
+		d, err := duration.Parse(value.Value)
+		switch {
 		case key.Value == "methods" && len(value.Content) == 1 && value.Content[0].Value == "*":
 			continue // the default needs no line
 		case strings.HasSuffix(key.Value, "Timeout") && err == nil:
@@ -157,6 +166,12 @@ func (l *layout) compactStep(s *yaml.Node) {
 	if policy == "caddy" && strings.Contains(options.Value, "\n") {
 		options.Style = yaml.LiteralStyle
 	}
+	l.shareOptions(s)
+}
+
+// shareOptions replaces the options of a step with an alias if an earlier step has the same ones.
+func (l *layout) shareOptions(s *yaml.Node) {
+	policy, options := s.Content[0].Value, s.Content[1]
 
 	// Only some options are worth sharing. Their anchor is named after the policy, or after the purpose of a known
 	// snippet.

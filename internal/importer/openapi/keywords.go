@@ -2,6 +2,7 @@ package openapi
 
 import (
 	"encoding/json"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,129 +30,190 @@ var (
 // Generators mean a time that needs no zone.
 const timeOfDay = `^([01]\d|2[0-3]):[0-5]\d(:([0-5]\d|60)(\.\d+)?)?([Zz]|[+-]([01]\d|2[0-3]):[0-5]\d)?$`
 
+// assertion is the converted form of a keyword that has no subschemas.
+type assertion struct {
+	keyword string
+	value   any
+	problem string // why the keyword cannot be checked, or ""
+	// isDropped leaves the keyword out without losing a check. Otherwise a problem marks the converted schema with
+	// lossyKeyword, which says that it accepts more than the description does.
+	isDropped bool
+}
+
 // convertAssertion copies a keyword that has no subschemas from one schema to another. If the keyword cannot be
 // checked, it returns the reason.
-//
-// A case that returns early leaves the keyword out without losing a check. A case that sets problem instead also marks
-// the converted schema with lossyKeyword, which says that it accepts more than the description does.
 func (r *reader) convertAssertion(keyword string, from, to object) (problem string) {
-	value := from[keyword]
-	text, isText := value.(string)
-	number, isNumber := value.(json.Number)
-	flag, isFlag := value.(bool)
-	rawContent := from["contentMediaType"] != nil && from["contentEncoding"] == nil
-	isBinary := from["format"] == "binary" || from["type"] == "file" || rawContent
+	if impliesBinaryFormat(keyword, from) {
+		to["format"] = "binary"
+	}
 
+	a := r.assertionFor(keyword, from)
+	if a.isDropped {
+		return a.problem
+	}
+	if (from["type"] == "string" || from["type"] == "array") && slices.Contains(numericKeywords, a.keyword) {
+		return "it applies only to numbers"
+	}
+	if describesBinary(from) && slices.Contains([]string{"minLength", "maxLength", "pattern"}, a.keyword) {
+		a.problem = "the content of files is not read"
+	}
+
+	if a.problem != "" {
+		to[lossyKeyword] = true
+		return a.problem
+	}
+	to[a.keyword] = a.value
+	return ""
+}
+
+// describesBinary reports whether a schema of the description is that of a file.
+func describesBinary(schema object) bool {
+	rawContent := schema["contentMediaType"] != nil && schema["contentEncoding"] == nil
+	return schema["format"] == "binary" || schema["type"] == "file" || rawContent
+}
+
+// impliesBinaryFormat reports whether a keyword of schema is another way to write the format binary.
+func impliesBinaryFormat(keyword string, schema object) bool {
 	switch keyword {
 	case "type":
-		if text == "file" {
-			to["format"] = "binary"
-			value = "string"
-		}
-		listed, ok := distinctStrings(value)
-		isUnknown := func(typ any) bool {
-			return !slices.Contains(schemaTypes, typ.(string)) //nolint:forcetypeassert // see distinctStrings
-		}
-		isValid := ok && len(listed) > 0 && !slices.ContainsFunc(listed, isUnknown)
-		problem = problemUnless(isValid, "it is not a type of JSON Schema")
-		if !isText {
-			value = listed
-		}
-	case "format":
-		switch {
-		case slices.Contains(annotatingFormats, text):
-			return ""
-		case text == "time" && !r.isVersion31:
-			// The schema's own pattern is converted later, and replaces this one.
-			keyword = "pattern"
-			value = timeOfDay
-		case text != "binary" && !slices.Contains(checkedFormats, text):
-			return "it is an unknown format"
-		}
+		return schema[keyword] == "file"
 	case "contentMediaType", "contentEncoding", "contentSchema":
-		if isBinary && from["format"] == nil {
-			to["format"] = "binary"
-		}
-		return problemUnless(keyword != "contentSchema", "the content of strings is not read")
+		return describesBinary(schema) && schema["format"] == nil
+	}
+	return false
+}
+
+// assertionFor converts one keyword of schema, and checks its value.
+func (r *reader) assertionFor(keyword string, schema object) assertion {
+	value := schema[keyword]
+	number, isNumber := value.(json.Number)
+	flag, isFlag := value.(bool)
+
+	a := assertion{keyword: keyword, value: value}
+	switch keyword {
+	case "type":
+		return typeAssertion(value)
+	case "format":
+		return r.formatAssertion(value)
 	case "required":
-		var ok bool
-		value, ok = distinctStrings(value)
-		//nolint:forcetypeassert // see distinctStrings
-		if (isFlag && !flag) || (ok && len(value.([]any)) == 0) {
-			return ""
-		}
-		problem = problemUnless(ok && !isText, "it must be a list of names")
+		return requiredAssertion(value)
+	case "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties", "minContains",
+		"maxContains":
+		return countAssertion(keyword, number)
+	case "contentMediaType", "contentEncoding", "contentSchema":
+		a.isDropped = true
+		a.problem = problemUnless(keyword != "contentSchema", "the content of strings is not read")
 	case "dependentRequired":
-		members, ok := value.(object)
-		for _, names := range members {
-			list, _ := names.([]any)
-			unique, valid := distinctStrings(names)
-			ok = ok && valid && len(unique) == len(list)
-		}
-		problem = problemUnless(ok, "it must have lists of names")
+		a.problem = problemUnless(hasListsOfNames(value), "it must have lists of names")
 	case "enum":
 		list, _ := value.([]any)
-		problem = problemUnless(
-			len(list) > 0 && !slices.ContainsFunc(list, func(v any) bool { return !fitsType(v, from["type"]) }),
-			"it must list values of the schema's type",
-		)
+		hasOtherType := slices.ContainsFunc(list, func(v any) bool { return !fitsType(v, schema["type"]) })
+		a.problem = problemUnless(len(list) > 0 && !hasOtherType, "it must list values of the schema's type")
 	case "const": // any value is valid
 	case "pattern":
-		problem = problemUnless(isText, "it must be a string")
-		if isText {
-			problem = r.checkPattern(text)
+		a.problem = "it must be a string"
+		if text, ok := value.(string); ok {
+			a.problem = r.checkPattern(text)
 		}
 	case "exclusiveMinimum", "exclusiveMaximum":
 		if isFlag { // before version 3.1, it modifies the limit
-			return ""
+			return assertion{isDropped: true}
 		}
-		problem = problemUnless(isNumber, "it must be a number")
+		a.problem = problemUnless(isNumber, "it must be a number")
 	case "minimum", "maximum":
 		// Before version 3.1, exclusiveMinimum and exclusiveMaximum are flags that modify these limits.
-		if exclusive := "exclusiveM" + keyword[1:]; from[exclusive] == true { // for example, exclusiveMinimum
-			keyword = exclusive
+		if exclusive := "exclusiveM" + keyword[1:]; schema[exclusive] == true { // for example, exclusiveMinimum
+			a.keyword = exclusive
 		}
-		problem = problemUnless(isNumber, "it must be a number")
+		a.problem = problemUnless(isNumber, "it must be a number")
 	case "multipleOf":
-		factor, _ := number.Float64()
-		problem = problemUnless(factor > 0, "it must be a positive number")
-	case "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties", "minContains",
-		"maxContains":
-		count, err := number.Float64()
-		if strings.HasPrefix(keyword, "max") && count >= 1<<31-1 { // how generators write "no limit"
-			return ""
-		}
-		problem = problemUnless(
-			err == nil && count >= 0 && count == float64(int32(count)), "it must be an integer that is not negative",
-		)
-		value = json.Number(strconv.Itoa(int(count)))
+		factor, _ := number.Float64() // 0 if it is not a number
+		a.problem = problemUnless(factor > 0, "it must be a positive number")
 	case "uniqueItems":
-		if isFlag && !flag {
-			return ""
-		}
-		problem = problemUnless(isFlag, "it must be true or false")
+		a.isDropped = isFlag && !flag
+		a.problem = problemUnless(isFlag, "it must be true or false")
 	case "$dynamicRef", "$recursiveRef":
-		problem = "only $ref is supported"
+		a.problem = "only $ref is supported"
 	default:
 		if !slices.Contains(slices.Concat(schemaListKeywords, schemaMapKeywords), keyword) {
-			return "it is an unknown keyword"
+			return assertion{isDropped: true, problem: "it is an unknown keyword"}
 		}
-		problem = "it must hold schemas"
+		a.problem = "it must hold schemas"
+	}
+	return a
+}
+
+// typeAssertion converts the keyword type. Swagger's file becomes string.
+func typeAssertion(value any) assertion {
+	if value == "file" {
+		value = "string"
 	}
 
-	if (from["type"] == "string" || from["type"] == "array") && slices.Contains(numericKeywords, keyword) {
-		return "it applies only to numbers"
+	listed, ok := distinctStrings(value)
+	isUnknown := func(typ any) bool {
+		return !slices.Contains(schemaTypes, typ.(string)) //nolint:forcetypeassert // see distinctStrings
 	}
-	if isBinary && slices.Contains([]string{"minLength", "maxLength", "pattern"}, keyword) {
-		problem = "the content of files is not read"
+	isValid := ok && len(listed) > 0 && !slices.ContainsFunc(listed, isUnknown)
+
+	a := assertion{keyword: "type", value: listed, problem: problemUnless(isValid, "it is not a type of JSON Schema")}
+	if _, isText := value.(string); isText {
+		a.value = value
+	}
+	return a
+}
+
+// formatAssertion converts the keyword format.
+func (r *reader) formatAssertion(value any) assertion {
+	format, _ := value.(string)
+	switch {
+	case slices.Contains(annotatingFormats, format):
+		return assertion{isDropped: true}
+	case format == "time" && !r.isVersion31:
+		// The schema's own pattern is converted later, and replaces this one.
+		return assertion{keyword: "pattern", value: timeOfDay}
+	case format != "binary" && !slices.Contains(checkedFormats, format):
+		return assertion{isDropped: true, problem: "it is an unknown format"}
+	}
+	return assertion{keyword: "format", value: value}
+}
+
+// requiredAssertion converts the keyword required. It is dropped if it is false or empty.
+func requiredAssertion(value any) assertion {
+	names, ok := distinctStrings(value)
+	if value == false || (ok && len(names) == 0) {
+		return assertion{isDropped: true}
 	}
 
-	if problem != "" {
-		keyword = lossyKeyword
-		value = true
+	_, isText := value.(string)
+	problem := problemUnless(ok && !isText, "it must be a list of names")
+	return assertion{keyword: "required", value: names, problem: problem}
+}
+
+// countAssertion converts a keyword that limits a length or a count. number is "" if its value is not a number.
+func countAssertion(keyword string, number json.Number) assertion {
+	count, err := number.Float64()
+	if strings.HasPrefix(keyword, "max") && count >= math.MaxInt32 { // how generators write "no limit"
+		return assertion{isDropped: true}
 	}
-	to[keyword] = value
-	return problem
+
+	isValid := err == nil && count >= 0 && count == float64(int32(count))
+	return assertion{
+		keyword: keyword,
+		value:   json.Number(strconv.Itoa(int(count))),
+		problem: problemUnless(isValid, "it must be an integer that is not negative"),
+	}
+}
+
+// hasListsOfNames reports whether value is an object whose members are lists of distinct strings.
+func hasListsOfNames(value any) bool {
+	members, ok := value.(object)
+	for _, names := range members {
+		list, _ := names.([]any)
+		if unique, valid := distinctStrings(names); !valid || len(unique) != len(list) {
+			return false
+		}
+	}
+	return ok
 }
 
 // problemUnless returns problem, or "" if ok is true.

@@ -128,18 +128,7 @@ func Read(data json.RawMessage, options Options) (*Result, error) {
 		return nil, errors.New("not an OpenAPI document: expected an object")
 	}
 
-	r := &reader{
-		options: options, files: map[string]file{"": {root: value}}, // "" is the main file
-		result: &Result{
-			enforcesSecurity:   options.ImportSecurity,
-			openToEveryone:     map[*resource.Route]bool{},
-			hasRequirements:    map[*resource.Route]bool{},
-			hasQueryInTemplate: map[*resource.Route]bool{},
-		},
-		serviceNamesByOrigin: map[string]string{}, serviceNames: nameSet{},
-		routeNames: nameSet{}, routesByClaim: map[string]*resource.Route{}, reported: map[Warning]bool{},
-	}
-
+	r := newReader(value, options)
 	if err := r.readVersion(root); err != nil {
 		return nil, err
 	}
@@ -158,6 +147,25 @@ func Read(data json.RawMessage, options Options) (*Result, error) {
 		r.addOrMergeRoute(draft.place, draft.Route)
 	}
 	return r.result, errors.Join(r.errs...)
+}
+
+// newReader returns a reader for the description whose main file has the decoded content root.
+func newReader(root any, options Options) *reader {
+	return &reader{
+		options: options,
+		files:   map[string]file{"": {root: root}}, // "" is the main file
+		result: &Result{
+			enforcesSecurity:   options.ImportSecurity,
+			openToEveryone:     map[*resource.Route]bool{},
+			hasRequirements:    map[*resource.Route]bool{},
+			hasQueryInTemplate: map[*resource.Route]bool{},
+		},
+		serviceNamesByOrigin: map[string]string{},
+		serviceNames:         nameSet{},
+		routeNames:           nameSet{},
+		routesByClaim:        map[string]*resource.Route{},
+		reported:             map[Warning]bool{},
+	}
 }
 
 // readVersion notes which version of OpenAPI or Swagger a description has. It fails if that is not supported.
@@ -227,14 +235,7 @@ func (r *reader) readPath(path string, pathNode node) {
 		return item.member(name)
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(item.object())) {
-		isKnown := slices.Contains(methods, name) || slices.Contains(otherPathFields, name)
-		if !isKnown && !strings.HasPrefix(name, "x-") {
-			r.addError(
-				item.member(name).place, "is not a method"+resource.SuggestionSuffix(name, "the methods are", methods),
-			)
-		}
-	}
+	r.checkPathFields(item)
 
 	for _, method := range methods {
 		if field(method).value == nil {
@@ -261,6 +262,17 @@ func (r *reader) readPath(path string, pathNode node) {
 			Methods:   []string{strings.ToUpper(method)},
 		}
 		r.completeRoute(place, basePath+path, route, model, r.readAccess(op, pathNode, item, field(method)))
+	}
+}
+
+// checkPathFields reports each field of a path item that is not a method, another known field or an extension.
+func (r *reader) checkPathFields(item node) {
+	for _, name := range slices.Sorted(maps.Keys(item.object())) {
+		isKnown := slices.Contains(methods, name) || slices.Contains(otherPathFields, name)
+		if !isKnown && !strings.HasPrefix(name, "x-") {
+			suggestion := resource.SuggestionSuffix(name, "the methods are", methods)
+			r.addError(item.member(name).place, "is not a method"+suggestion)
+		}
 	}
 }
 
