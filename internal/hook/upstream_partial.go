@@ -299,12 +299,17 @@ func (p *partialResponse) restoreFirstResponse() {
 
 	copyField(h, p.first.Header, "Content-Range")
 	if isErrorPage {
-		// Undo the hook's caching headers. With the lifetime that it has meant for a 200, caches would serve the error
-		// to other requests.
-		for name, values := range h {
-			if allowsCaching(name, values) {
-				copyField(h, p.first.Header, name)
-			}
+		p.restoreCachingHeaders()
+	}
+}
+
+// restoreCachingHeaders undoes the hook's caching headers on an error page. With the lifetime that the hook has meant
+// for a 200, caches would serve the error to other requests.
+func (p *partialResponse) restoreCachingHeaders() {
+	h := p.upstreamRes.resp.Header
+	for name, values := range h {
+		if allowsCaching(name, values) {
+			copyField(h, p.first.Header, name)
 		}
 	}
 }

@@ -16,23 +16,7 @@ var (
 // convertCORS converts Kong's cors plugin to a step with the cors policy.
 func convertCORS(p *plugin, result *conversion) {
 	config := p.config
-	configured := config.texts("origins")
-	var origins []string
-	for i, origin := range configured {
-		converted := convertOrigin(origin)
-		if converted == nil {
-			p.converter.report(
-				Omitted, config.line("origins"),
-				"%s: origin %d is not allowed here; write it as https://example.com or https://*.example.com", p.label,
-				i+1,
-			)
-		}
-		origins = append(origins, converted...)
-	}
-	if configured == nil || slices.Contains(origins, "*") {
-		origins = []string{"*"}
-	}
-
+	origins := convertOrigins(p)
 	credentials := config.boolean("credentials", false)
 	if credentials && slices.Contains(origins, "*") {
 		credentials = false
@@ -56,6 +40,29 @@ func convertCORS(p *plugin, result *conversion) {
 	}
 }
 
+// convertOrigins returns the origins of a cors plugin, and reports those that cannot be converted. A plugin that lists
+// none allows all.
+func convertOrigins(p *plugin) []string {
+	configured := p.config.texts("origins")
+	var origins []string
+	for i, origin := range configured {
+		converted := convertOrigin(origin)
+		if converted == nil {
+			p.converter.report(
+				Omitted, p.config.line("origins"),
+				"%s: origin %d is not allowed here; write it as https://example.com or https://*.example.com", p.label,
+				i+1,
+			)
+		}
+		origins = append(origins, converted...)
+	}
+
+	if configured == nil || slices.Contains(origins, "*") {
+		return []string{"*"}
+	}
+	return origins
+}
+
 // convertOrigin converts one of Kong's origins, which may be a regular expression, to the equivalent origins of the
 // cors policy. It returns nil if there are none.
 func convertOrigin(origin string) []string {
@@ -67,9 +74,8 @@ func convertOrigin(origin string) []string {
 		if strings.Contains(origin, "://*") { // in a regular expression, /* repeats the slash
 			return nil
 		}
-		origin = strings.NewReplacer(`\.`, ".", `\/`, "/", `\-`, "-").Replace(
-			anySubdomain.ReplaceAllString(origin, "://*."),
-		)
+		origin = anySubdomain.ReplaceAllString(origin, "://*.")
+		origin = strings.NewReplacer(`\.`, ".", `\/`, "/", `\-`, "-").Replace(origin)
 	}
 
 	match := simpleOrigin.FindStringSubmatch(origin)

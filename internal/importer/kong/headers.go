@@ -49,10 +49,10 @@ func (ch *chain) addConsumerHeaderSteps(rules acl) {
 	}
 
 	if c.consumerHeaderSteps == nil {
-		c.consumerHeaderSteps = &consumerHeaders{username: c.restoreUsernames(), ids: slices.Concat(
-			c.mapHeader("X-Consumer-ID", "id", func(u *consumer) string { return u.text("id") }),
-			c.mapHeader("X-Consumer-Custom-ID", "custom_id", func(u *consumer) string { return u.text("custom_id") }),
-		)}
+		username := c.restoreUsernames()
+		id := c.mapHeader("X-Consumer-ID", "id", func(u *consumer) string { return u.text("id") })
+		customID := c.mapHeader("X-Consumer-Custom-ID", "custom_id", func(u *consumer) string { return u.text("custom_id") })
+		c.consumerHeaderSteps = &consumerHeaders{username: username, ids: slices.Concat(id, customID)}
 	}
 
 	// The groups need steps of their own, unless key-auth sends the consumer's tags and those equal the groups.
@@ -100,18 +100,21 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 	if values == nil {
 		return []step{}
 	}
+	return headerMappingSteps(header, values, namePatternsByValue)
+}
 
-	// The header first gets = and the consumer's name, which is then replaced by the value. No value begins with =, so
-	// only one replacement applies. If none has, the last step removes the header.
+// headerMappingSteps returns the steps that set a header to the one of values whose patterns match the consumer's name.
+//
+// The header first gets = and the consumer's name, which is then replaced by the value. No value begins with =, so only
+// one replacement applies. If none has, the last step removes the header.
+func headerMappingSteps(header string, values []string, namePatternsByValue map[string][]string) []step {
 	lines := []string{"request_header " + header + " =" + identityHeaderPlaceholder}
 	for _, value := range values {
-		lines = append(
-			lines, "request_header "+header+" `^=("+strings.Join(namePatternsByValue[value], "|")+")$` "+value,
-		)
+		names := strings.Join(namePatternsByValue[value], "|")
+		lines = append(lines, "request_header "+header+" `^=("+names+")$` "+value)
 	}
-	return []step{
-		caddyStep(lines...), caddyStep("request_header -" + header).onlyIf("{header." + header + "}.startsWith('=')"),
-	}
+	removeUnmapped := caddyStep("request_header -" + header).onlyIf("{header." + header + "}.startsWith('=')")
+	return []step{caddyStep(lines...), removeUnmapped}
 }
 
 // restoreUsernames returns the step that replaces a consumer's name in identityHeader with its username in Kong, where

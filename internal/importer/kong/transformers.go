@@ -101,7 +101,17 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		result.steps = append(result.steps, caddyStep("method "+method))
 	}
 
-	var edits []edit // without those of Host
+	edits := readRequestEdits(p, result)
+	if slices.ContainsFunc(edits, edit.needsModule) {
+		p.converter.addTransformerModule(p, result, edits)
+		return
+	}
+	addRequestHeaderSteps(result, edits)
+}
+
+// readRequestEdits returns the edits of a request-transformer, except those of Host, which it converts at once. It
+// also records in result whether an edit concerns identityHeader.
+func readRequestEdits(p *plugin, result *conversion) (edits []edit) {
 	for _, e := range readEdits(p, result, "headers", "querystring") {
 		if strings.EqualFold(e.name, identityHeader) || strings.EqualFold(e.value.text, identityHeader) {
 			result.changesIdentity = true
@@ -116,18 +126,15 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 			edits = append(edits, e)
 		}
 	}
+	return edits
+}
 
-	needsModule := func(e edit) bool {
-		_, ok := caddyfileToken(e.value.text)
-		hasDirective := e.target == "headers" && e.action != "rename"
-		plainValue := ok && !e.isSecret() && !strings.Contains(e.value.text, "$(")
-		return !hasDirective || !plainValue
-	}
-	if slices.ContainsFunc(edits, needsModule) {
-		p.converter.addTransformerModule(p, result, edits)
-		return
-	}
-	addRequestHeaderSteps(result, edits)
+// needsModule reports whether an edit of a request cannot be written as a directive.
+func (e edit) needsModule() bool {
+	_, ok := caddyfileToken(e.value.text)
+	hasDirective := e.target == "headers" && e.action != "rename"
+	plainValue := ok && !e.isSecret() && !strings.Contains(e.value.text, "$(")
+	return !hasDirective || !plainValue
 }
 
 // convertHostEdit converts an edit of the Host header, which can only be replaced by a fixed value. Any other replace,
@@ -157,43 +164,58 @@ func addRequestHeaderSteps(result *conversion, edits []edit) {
 		}
 	}
 
-	for i, e := range edits {
-		value, _ := caddyfileToken(e.value.text)
-		ifPresent := "header({" + quote(e.name) + ": '*'})"
-		findEdit := func(action string) int {
-			return slices.IndexFunc(edits, func(other edit) bool {
-				return other.action == action && strings.EqualFold(other.name, e.name)
-			})
-		}
-		replacesWithSameValue := func(other edit) bool {
-			return other.action == "replace" && strings.EqualFold(other.name, e.name) &&
-				other.value.text == e.value.text
-		}
-
-		// Kong's add sets a header only if it is absent, and replace only if it is present. The header is set without a
-		// condition if an add follows a remove, or if an add and a replace have the same value. Only the first add of a
-		// header can have an effect.
-		firstAdd := findEdit("add")
-		isAddAfterRemove := i == firstAdd && findEdit("remove") >= 0
-		isReplaceLikeAdd := e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text
-		switch {
-		case e.action == "remove":
-			lines = append(lines, "request_header -"+e.name)
-		case e.action == "append":
-			lines = append(lines, "request_header +"+e.name+" "+value)
-		case isAddAfterRemove, isReplaceLikeAdd:
-			lines = append(lines, "request_header "+e.name+" "+value)
-		case i == firstAdd && slices.ContainsFunc(edits, replacesWithSameValue):
-			// The replace with the same value has already set the header.
-		case e.action == "add":
+	for i := range edits {
+		directive, condition := requestHeaderDirective(edits, i)
+		if condition != "" {
 			flush()
-			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(not(ifPresent)))
-		default: // replace
-			flush()
-			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(ifPresent))
+			result.steps = append(result.steps, caddyStep(directive).onlyIf(condition))
+		} else if directive != "" {
+			lines = append(lines, directive)
 		}
 	}
 	flush()
+}
+
+// requestHeaderDirective returns the directive for edits[i], and the condition under which it runs, if any. The
+// directive is "" if another edit makes it needless.
+//
+// Kong's add sets a header only if it is absent, and replace only if it is present. The header is set without a
+// condition if an add follows a remove, or if an add and a replace have the same value. Only the first add of a header
+// can have an effect.
+func requestHeaderDirective(edits []edit, i int) (directive, condition string) {
+	e := edits[i]
+	value, _ := caddyfileToken(e.value.text) // needsModule has checked the value
+	set := "request_header " + e.name + " " + value
+	ifPresent := "header({" + quote(e.name) + ": '*'})"
+	firstAdd := indexOfHeaderEdit(edits, "add", e.name)
+
+	switch e.action {
+	case "remove":
+		return "request_header -" + e.name, ""
+	case "append":
+		return "request_header +" + e.name + " " + value, ""
+	case "add":
+		if i == firstAdd && indexOfHeaderEdit(edits, "remove", e.name) >= 0 {
+			return set, ""
+		}
+		replacesWithSameValue := func(other edit) bool {
+			return other.action == "replace" && strings.EqualFold(other.name, e.name) && other.value.text == e.value.text
+		}
+		if i == firstAdd && slices.ContainsFunc(edits, replacesWithSameValue) {
+			return "", "" // the replace has already set the header
+		}
+		return set, not(ifPresent)
+	default: // replace
+		if firstAdd >= 0 && edits[firstAdd].value.text == e.value.text {
+			return set, ""
+		}
+		return set, ifPresent
+	}
+}
+
+// indexOfHeaderEdit returns the index of the first edit of a header with an action, or -1.
+func indexOfHeaderEdit(edits []edit, action, header string) int {
+	return slices.IndexFunc(edits, func(e edit) bool { return e.action == action && strings.EqualFold(e.name, header) })
 }
 
 // convertResponseTransformer converts the plugin response-transformer to Caddy's header directive. There, -name removes
