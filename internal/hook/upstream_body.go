@@ -170,10 +170,14 @@ func (up *upstreamResponse) readAsync(f *frame, convert func([]byte) (goja.Value
 	}
 
 	up.bodyWaiters = append(up.bodyWaiters, complete)
-	if up.load != nil && len(up.bodyWaiters) > 1 {
-		return promise // an earlier call has already arranged to wake all waiters
+	if up.load == nil || len(up.bodyWaiters) == 1 { // otherwise an earlier call has already arranged it
+		up.wakeWaitersWhenLoaded(f)
 	}
+	return promise
+}
 
+// wakeWaitersWhenLoaded arranges for wakeWaiters to run once the body is loaded, and starts the load if necessary.
+func (up *upstreamResponse) wakeWaitersWhenLoaded(f *frame) {
 	// Pending keeps the script's call alive until settle is called. settle runs a function on the VM's event loop.
 	settle := f.vm.Pending()
 	switch {
@@ -189,7 +193,6 @@ func (up *upstreamResponse) readAsync(f *frame, convert func([]byte) (goja.Value
 			settle(up.wakeWaiters)
 		}()
 	}
-	return promise
 }
 
 // wakeWaiters completes the promises that wait for the body.
@@ -206,28 +209,34 @@ func (up *upstreamResponse) wakeWaiters() {
 func (up *upstreamResponse) readSync(f *frame) []byte {
 	up.beforeRead(f)
 	if !up.loadIfArrived() {
-		if up.originalBody == nil {
-			f.vm.ThrowType("the body has not arrived yet: use await upstream.readBody()")
-		}
-		if up.load == nil {
-			up.startLoad(f, func() {})
-		}
-
-		ctx := f.vm.Context()
-		f.vm.RunBlocking(func() { // the wait does not count as CPU time
-			select {
-			case <-up.load.done:
-			case <-ctx.Done():
-			}
-		})
-		if ctx.Err() != nil {
-			f.vm.Throw(fmt.Errorf("read the upstream's body: %w", context.Cause(ctx)))
-		}
+		up.blockUntilLoaded(f)
 	}
 
 	data, err := up.content(f)
 	f.vm.Must(err)
 	return data
+}
+
+// blockUntilLoaded blocks the script until the body is loaded, and starts the load if necessary. It throws if the
+// script's context ends first, or if the body will only be delivered later.
+func (up *upstreamResponse) blockUntilLoaded(f *frame) {
+	if up.originalBody == nil {
+		f.vm.ThrowType("the body has not arrived yet: use await upstream.readBody()")
+	}
+	if up.load == nil {
+		up.startLoad(f, func() {})
+	}
+
+	ctx := f.vm.Context()
+	f.vm.RunBlocking(func() { // the wait does not count as CPU time
+		select {
+		case <-up.load.done:
+		case <-ctx.Done():
+		}
+	})
+	if ctx.Err() != nil {
+		f.vm.Throw(fmt.Errorf("read the upstream's body: %w", context.Cause(ctx)))
+	}
 }
 
 // content returns the script's replacement body if there is one, and otherwise the upstream's decoded body. The body

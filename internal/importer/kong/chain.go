@@ -96,26 +96,23 @@ func (c *converter) newChain(r *route) *chain {
 
 	ch.requireTLS(protocols)
 	ch.selectPlugins()
+	ch.convertPlugins()
 
-	// unconverted has the names of the plugins that have no converter, which are reported at the end. Those in
-	// pluginsBeforeIdentity are handled elsewhere.
-	unconverted := map[string]bool{}
-	generalNames := slices.Collect(maps.Keys(ch.pluginsForAllConsumers))
-	consumerNames := slices.Collect(maps.Keys(ch.consumerPlugins))
-	for _, name := range slices.Concat(generalNames, consumerNames) {
-		if !slices.Contains(pluginsBeforeIdentity, name) {
-			unconverted[name] = true
-		}
-	}
+	ch.guarded = ch.blockers != nil ||
+		slices.ContainsFunc(guardPlugins, func(name string) bool { return ch.pluginsForAllConsumers[name] != nil })
+	return ch
+}
 
+// convertPlugins adds the steps of the selected plugins in Kong's order, and then reports those without a converter.
+func (ch *chain) convertPlugins() {
+	unconverted := ch.namesWithoutConverter()
 	for _, entry := range converters {
-		delete(unconverted, entry.name)
 		if entry.name == "" { // the place of authentication and acl in the order
 			ch.convertAuthentication()
 			continue
 		}
 		// Set the X-Forwarded headers after the transformers, so that they override a transformer's values, as in Kong.
-		if entry.name == "proxy-cache" && r.service != nil {
+		if entry.name == "proxy-cache" && ch.route.service != nil {
 			ch.steps = append(ch.steps, forwardedHeaderSteps()...)
 		}
 		ch.addPlugins(entry.name, func(p *plugin) *conversion {
@@ -129,13 +126,29 @@ func (c *converter) newChain(r *route) *chain {
 		})
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(unconverted)) {
+	for _, name := range unconverted {
 		ch.addPlugins(name, reportUnconverted)
 	}
+}
 
-	ch.guarded = ch.blockers != nil ||
-		slices.ContainsFunc(guardPlugins, func(name string) bool { return ch.pluginsForAllConsumers[name] != nil })
-	return ch
+// namesWithoutConverter returns the sorted names of the selected plugins that are neither in converters nor in
+// pluginsBeforeIdentity.
+func (ch *chain) namesWithoutConverter() []string {
+	names := map[string]bool{}
+	for name := range ch.pluginsForAllConsumers {
+		names[name] = true
+	}
+	for name := range ch.consumerPlugins {
+		names[name] = true
+	}
+
+	for _, name := range pluginsBeforeIdentity {
+		delete(names, name)
+	}
+	for _, entry := range converters {
+		delete(names, entry.name)
+	}
+	return slices.Sorted(maps.Keys(names))
 }
 
 // requireTLS adds a step that rejects or redirects plaintext requests, if the route lists only protocols with TLS.
@@ -179,7 +192,8 @@ func (ch *chain) selectPlugins() {
 	// consumer applies depends on the route's authentication, so addPlugins decides that for the winners.
 	for _, p := range candidates {
 		p.appliesToSomeRoute = p.appliesToSomeRoute || p.consumer == nil
-		switch key := (override{p.name, p.consumer}); {
+		key := override{p.name, p.consumer}
+		switch {
 		case ch.pluginsForAllConsumers[p.name] != nil || overridden[key]: // a plugin with higher precedence has won
 			p.appliesToSomeRoute = true
 		case p.consumer == nil:
@@ -194,45 +208,23 @@ func (ch *chain) selectPlugins() {
 // addConsumerPlugins adds the steps of the plugins with a name that are for single consumers, each under a condition.
 // Consumers whose steps are equal share them. It returns the consumers that these conditions select.
 func (ch *chain) addConsumerPlugins(name string, convert func(*plugin) *conversion) []*consumer {
-	// The plugins are grouped by their steps, with the JSON of the steps as the key. keys is in the order of first
-	// occurrence.
 	var consumersWithOverride []*consumer
-	var keys []string
+	var keys []string // the JSON of each distinct list of steps, in the order of first occurrence
 	consumersByKey := map[string][]*consumer{}
 	stepsByKey := map[string][]step{}
 	for _, p := range ch.consumerPlugins[name] {
-		hasAuthentication := ch.identity != identity{}
-		p.appliesToSomeRoute = p.appliesToSomeRoute || hasAuthentication || ch.blockers != nil
-
-		// No condition can select the consumer if its name is in no placeholder, or is not known yet when the plugin
-		// runs.
-		indistinguishable := ch.identity.lacksPlaceholder || name == "pre-function"
-		routeHasNoConsumers := ch.identity.consumerNamePlaceholder == "" && !indistinguishable
-		if routeHasNoConsumers || p.consumer == ch.identity.rejectedAnonymous {
-			continue // no request has this consumer
-		}
-
-		result := convert(p)
-		ch.blockers = append(ch.blockers, result.blockers...)
-		changesRoute := result.upstreamPath != nil || result.preserveHost
-		if (len(result.steps) > 0 && indistinguishable) || changesRoute {
-			ch.closeRoute(p.startLine, "%s cannot be limited to one consumer on this route", p.label)
+		steps, ok := ch.convertConsumerPlugin(p, convert)
+		if !ok {
 			continue
 		}
 
-		key := string(toJSON(result.steps))
+		key := string(toJSON(steps))
 		if consumersByKey[key] == nil {
 			keys = append(keys, key)
-			stepsByKey[key] = result.steps
+			stepsByKey[key] = steps
 		}
 		consumersByKey[key] = append(consumersByKey[key], p.consumer)
 		consumersWithOverride = append(consumersWithOverride, p.consumer)
-		ch.changesIdentity = ch.changesIdentity || result.changesIdentity
-		if ch.changesIdentity && ch.identity.consumerNamePlaceholder == identityHeaderPlaceholder {
-			ch.closeRoute(
-				p.startLine, "%s depends on the header %s, which a transformer changes", p.label, identityHeader,
-			)
-		}
 	}
 
 	// Without a placeholder for the consumer's name, no step can be limited to some consumers.
@@ -240,11 +232,39 @@ func (ch *chain) addConsumerPlugins(name string, convert func(*plugin) *conversi
 		return nil
 	}
 
+	anyIsForRoute := slices.ContainsFunc(ch.consumerPlugins[name], func(p *plugin) bool { return p.route != nil })
 	for _, key := range keys {
-		anyIsForRoute := slices.ContainsFunc(ch.consumerPlugins[name], func(p *plugin) bool { return p.route != nil })
 		ch.addSteps(stepsByKey[key], ch.identity.isOneOf(consumersByKey[key]), anyIsForRoute)
 	}
 	return consumersWithOverride
+}
+
+// convertConsumerPlugin returns the steps of a plugin for one consumer, and records its other effects in ch. ok is
+// false if no request on the route has that consumer, or if the plugin cannot be limited to it, which closes the route.
+func (ch *chain) convertConsumerPlugin(p *plugin, convert func(*plugin) *conversion) (steps []step, ok bool) {
+	hasAuthentication := ch.identity != identity{}
+	p.appliesToSomeRoute = p.appliesToSomeRoute || hasAuthentication || ch.blockers != nil
+
+	// No condition can select the consumer if its name is in no placeholder, or is not known yet when the plugin runs.
+	indistinguishable := ch.identity.lacksPlaceholder || p.name == "pre-function"
+	routeHasNoConsumers := ch.identity.consumerNamePlaceholder == "" && !indistinguishable
+	if routeHasNoConsumers || p.consumer == ch.identity.rejectedAnonymous {
+		return nil, false
+	}
+
+	result := convert(p)
+	ch.blockers = append(ch.blockers, result.blockers...)
+	changesRoute := result.upstreamPath != nil || result.preserveHost
+	if (len(result.steps) > 0 && indistinguishable) || changesRoute {
+		ch.closeRoute(p.startLine, "%s cannot be limited to one consumer on this route", p.label)
+		return nil, false
+	}
+
+	ch.changesIdentity = ch.changesIdentity || result.changesIdentity
+	if ch.changesIdentity && ch.identity.consumerNamePlaceholder == identityHeaderPlaceholder {
+		ch.closeRoute(p.startLine, "%s depends on the header %s, which a transformer changes", p.label, identityHeader)
+	}
+	return result.steps, true
 }
 
 // addPlugins adds the steps of the plugins with a name: first those for single consumers, and then the general one for

@@ -66,53 +66,12 @@ func convertSizeLimit(p *plugin, result *conversion) {
 	result.steps = []step{caddyStep("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
 }
 
-// convertRateLimit converts the plugin rate-limiting to one step for each period. It names each limit after the
-// plugin's route or service, because in Kong those select the counters.
+// convertRateLimit converts the plugin rate-limiting to one step for each period.
 func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	config := p.config
-	name := "global"
-	switch {
-	case p.route != nil:
-		name = "route-" + p.route.name
-	case p.service != nil:
-		name = "service-" + p.service.name
-	}
-
-	// by is the key by which requests are counted. If it is empty, the policy's default applies.
-	by := ""
 	limitBy := config.choice("limit_by", "consumer", "credential", "ip", "service", "header", "path", "consumer-group")
-	switch {
-	case limitBy == "ip":
-		by = "{client_ip}"
-	case limitBy == "service":
-		by = "all"
-		if name == "global" && ch.route.service != nil {
-			name = "global-" + ch.route.service.name
-		}
-	case limitBy == "header" && strings.EqualFold(config.text("header_name"), "Host"):
-		by = "{host}"
-	case limitBy == "header" && headerName.MatchString(config.text("header_name")):
-		config.reportHeadersDroppedByCaddy("header_name", config.text("header_name"))
-		by = "{header." + config.text("header_name") + "}"
-	case limitBy == "credential" && ch.identity.consumerNamePlaceholder == userPlaceholder:
-		by = "{http.auth.user.key}"
-	case limitBy != "consumer" && limitBy != "credential":
-		by = "{client_ip}"
-		p.converter.report(
-			Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.label, limitBy,
-		)
-	case ch.identity.consumerNamePlaceholder == identityHeaderPlaceholder,
-		ch.identity.consumerNamePlaceholder != "" && p.route == nil && p.converter.identifiesByHeader:
-		// The consumer's name is taken from the identity header: on this route, or on another one that shares the
-		// limit.
-		by = identityHeaderPlaceholder
-		if limitBy == "credential" {
-			p.converter.report(
-				Omitted, config.line("limit_by"),
-				"%s: limit_by credential needs key-auth alone; requests count by consumer", p.label,
-			)
-		}
-	}
+	name := ch.rateLimitName(p, limitBy)
+	by := ch.rateLimitKey(p, limitBy)
 
 	for _, period := range []struct{ field, window string }{
 		{"second", "1s"}, {"minute", "1m"}, {"hour", "1h"}, {"day", "day"}, {"month", "month"},
@@ -137,14 +96,93 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	}
 }
 
+// rateLimitName names a limit after the plugin's route or service, because in Kong those select the counters.
+func (ch *chain) rateLimitName(p *plugin, limitBy string) string {
+	switch {
+	case p.route != nil:
+		return "route-" + p.route.name
+	case p.service != nil:
+		return "service-" + p.service.name
+	case limitBy == "service" && ch.route.service != nil:
+		return "global-" + ch.route.service.name
+	}
+	return "global"
+}
+
+// rateLimitKey converts the option limit_by to the key by which requests are counted, or "" for the policy's default.
+// It reports a value that has only an approximate equivalent.
+func (ch *chain) rateLimitKey(p *plugin, limitBy string) string {
+	config := p.config
+	switch limitBy {
+	case "ip":
+		return "{client_ip}"
+	case "service":
+		return "all"
+	case "consumer", "credential":
+		return ch.consumerLimitKey(p, limitBy)
+	case "header":
+		if strings.EqualFold(config.text("header_name"), "Host") {
+			return "{host}"
+		}
+		if headerName.MatchString(config.text("header_name")) {
+			config.reportHeadersDroppedByCaddy("header_name", config.text("header_name"))
+			return "{header." + config.text("header_name") + "}"
+		}
+	}
+
+	p.converter.report(
+		Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.label, limitBy,
+	)
+	return "{client_ip}"
+}
+
+// consumerLimitKey is [chain.rateLimitKey] for the values "consumer" and "credential".
+func (ch *chain) consumerLimitKey(p *plugin, limitBy string) string {
+	placeholder := ch.identity.consumerNamePlaceholder
+	if limitBy == "credential" && placeholder == userPlaceholder {
+		return "{http.auth.user.key}"
+	}
+
+	// The consumer's name may be taken from the identity header: on this route, or on another that shares the limit.
+	sharedWithHeaderRoute := placeholder != "" && p.route == nil && p.converter.identifiesByHeader
+	if placeholder != identityHeaderPlaceholder && !sharedWithHeaderRoute {
+		return ""
+	}
+	if limitBy == "credential" {
+		p.converter.report(
+			Omitted, p.config.line("limit_by"),
+			"%s: limit_by credential needs key-auth alone; requests count by consumer", p.label,
+		)
+	}
+	return identityHeaderPlaceholder
+}
+
 // placeholderLike matches what Caddy would expand or reject in a response body. A JSON object does not match.
 var placeholderLike = regexp.MustCompile("\\{[^{}\"]+\\}|\\{\\$|\\\\[{}]|`")
 
 // convertTermination converts the plugin request-termination to a step that responds, always or if a trigger is
 // present.
 func convertTermination(p *plugin, result *conversion) {
+	respond, status := terminationResponse(p)
+
+	trigger := p.config.text("trigger")
+	switch {
+	case trigger == "":
+		result.alwaysResponds = true
+		respond.guard = status >= 400
+	case headerName.MatchString(trigger): // it responds only if a header or query parameter has that name
+		p.config.reportHeadersDroppedByCaddy("trigger", trigger)
+		respond.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
+	default:
+		p.reportUnsupported(result, mayRestrictRequests, "trigger")
+	}
+	result.steps = []step{respond}
+}
+
+// terminationResponse returns the step that sends the response of a request-termination plugin, and its status.
+func terminationResponse(p *plugin) (respond step, status int) {
 	config := p.config
-	status := config.integer("status_code", 503)
+	status = config.integer("status_code", 503)
 	body := config.text("body")
 	contentType := config.text("content_type")
 	if status < 200 || status > 599 {
@@ -171,27 +209,13 @@ func convertTermination(p *plugin, result *conversion) {
 		body = ""
 	}
 
-	var respond step
 	switch {
 	case body != "":
-		respond = caddyStep("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status))
+		return caddyStep("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status)), status
 	case status >= 400:
-		respond = caddyStep("error " + strconv.Itoa(status))
-	default:
-		respond = caddyStep("respond " + strconv.Itoa(status))
+		return caddyStep("error " + strconv.Itoa(status)), status
 	}
-
-	switch trigger := config.text("trigger"); {
-	case trigger == "":
-		result.alwaysResponds = true
-		respond.guard = status >= 400
-	case headerName.MatchString(trigger): // it responds only if a header or query parameter has that name
-		config.reportHeadersDroppedByCaddy("trigger", trigger)
-		respond.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
-	default:
-		p.reportUnsupported(result, mayRestrictRequests, "trigger")
-	}
-	result.steps = []step{respond}
+	return caddyStep("respond " + strconv.Itoa(status)), status
 }
 
 // convertRedirect converts the plugin redirect.
@@ -248,26 +272,30 @@ func droppedIfBlank(code string) (header string, ok bool) {
 func convertFunction(p *plugin, result *conversion) {
 	for _, phase := range p.config.keys {
 		for _, node := range p.config.scalars(phase.Value) {
-			code := strings.Join(strings.Fields(node.Value), " ")
-			header, dropsHeader := droppedIfBlank(code)
-			switch {
-			case phase.Value == "access" && dropsHeader:
-				result.steps = append(
-					result.steps, caddyStep("request_header -"+header).onlyIf("{header."+header+`}.matches('^\\s*$')`),
-				)
-			case phase.Value == "log",
-				phase.Value == "header_filter" && !mayReject.MatchString(code) && !markerPattern.MatchString(code):
-				// This code cannot reject a request. In header_filter, that is known only if the code has no variable
-				// of the Kong file either, which markerPattern finds.
-				p.converter.report(
-					Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, phase.Value,
-				)
-			default:
-				result.blockers = append(result.blockers, p.converter.report(
-					Blocked, node.Line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.label,
-					phase.Value,
-				))
-			}
+			convertLua(p, result, phase.Value, node.Value, node.Line)
 		}
 	}
+}
+
+// convertLua converts or reports one piece of Lua code, which begins at line and runs in the given phase.
+func convertLua(p *plugin, result *conversion, phase, source string, line int) {
+	code := strings.Join(strings.Fields(source), " ")
+	if header, ok := droppedIfBlank(code); ok && phase == "access" {
+		isBlank := "{header." + header + `}.matches('^\\s*$')`
+		result.steps = append(result.steps, caddyStep("request_header -"+header).onlyIf(isBlank))
+		return
+	}
+
+	// Code in header_filter is known to be harmless only if it also has no variable of the Kong file, which
+	// markerPattern finds.
+	isHarmlessFilter := phase == "header_filter" && !mayReject.MatchString(code) && !markerPattern.MatchString(code)
+	if phase == "log" || isHarmlessFilter {
+		p.converter.report(Omitted, line, "%s: Lua in the phase %s; rewrite it as a module", p.label, phase)
+		return
+	}
+
+	finding := p.converter.report(
+		Blocked, line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.label, phase,
+	)
+	result.blockers = append(result.blockers, finding)
 }

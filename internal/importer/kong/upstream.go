@@ -97,38 +97,46 @@ func (u *upstream) selectionPolicy() options {
 	)
 	hashOn := u.choice("hash_on", "none", "ip", "path", "header", "consumer", "cookie", "query_arg", "uri_capture")
 
-	switch {
-	case algorithm == "least-connections":
+	switch algorithm {
+	case "least-connections":
 		return options{{"policy", "least_conn"}}
-	case algorithm == "latency":
+	case "latency":
 		u.converter.report(Omitted, u.line("algorithm"), "%s: the algorithm latency becomes least_conn", u.label)
 		return options{{"policy", "least_conn"}}
-	case algorithm == "sticky-sessions":
+	case "sticky-sessions":
 		return options{{"policy", "cookie"}}.withUnlessEmpty("name", u.text("sticky_sessions_cookie"))
-	case hashOn == "ip":
+	}
+	return u.hashPolicy(hashOn)
+}
+
+// hashPolicy is like [upstream.selectionPolicy], for the value of hash_on.
+func (u *upstream) hashPolicy(hashOn string) options {
+	switch hashOn {
+	case "none":
+		return nil
+	case "ip":
 		return options{{"policy", "client_ip_hash"}}
-	case hashOn == "header":
+	case "header":
 		u.reportHeadersDroppedByCaddy("hash_on_header", u.text("hash_on_header"))
 		return options{{"policy", "header"}, {"field", u.text("hash_on_header")}}
-	case hashOn == "consumer":
+	case "consumer":
 		return options{{"policy", "header"}, {"field", identityHeader}}
-	case hashOn == "cookie":
+	case "cookie":
 		u.converter.report(
 			Omitted, u.line("hash_on"),
 			"%s: hash_on cookie; clients stay with an upstream by the cookie lb, which the gateway sets", u.label,
 		)
 		// Do not use the name of Kong's cookie: Caddy would overwrite the application's cookie with that name.
 		return options{{"policy", "cookie"}}
-	case hashOn == "query_arg":
+	case "query_arg":
 		return options{{"policy", "query"}, {"key", u.text("hash_on_query_arg")}}
-	case hashOn != "none":
+	default:
 		u.converter.report(
 			Omitted, u.line("hash_on"), "%s: hash_on %s becomes uri_hash, which hashes the whole path and the query",
 			u.label, hashOn,
 		)
 		return options{{"policy", "uri_hash"}}
 	}
-	return nil
 }
 
 // weightedPolicy returns a weighted round robin, with the weights divided by their greatest common divisor.
