@@ -43,7 +43,7 @@ type chain struct {
 var pluginsBeforeIdentity = []string{"correlation-id", "cors", "jwt", "key-auth", "basic-auth", "acl"}
 
 // converters has the plugins that become steps, in the order in which Kong runs them. The entry without a name stands
-// for authentication and acl. [converter.newChain] supplies the conversions that are nil here.
+// for authentication and acl. [chain.convertPlugins] supplies the conversions that are nil here.
 var converters = []struct {
 	name    string
 	convert func(*plugin, *conversion)
