@@ -63,10 +63,18 @@ func (v *requestView) Get(key string) goja.Value {
 		return f.query()
 	case "host":
 		return f.cache.stringValue(v.Host())
+	default:
+		return v.getClientSpecific(key)
 	}
+}
 
-	// Everything but the method and the URL may be specific to the client.
+// getClientSpecific is Get for everything but the method and the URL. It notes that the script has read data that may
+// be specific to the client.
+func (v *requestView) getClientSpecific(key string) goja.Value {
+	f := (*frame)(v)
+	r := f.scope.r
 	f.noteClientDataRead()
+
 	switch key {
 	case "headers":
 		f.requestHeaders.Watcher = v
@@ -150,20 +158,12 @@ func (f *frame) methodArg(v goja.Value) string {
 // Unchanged parts of the path keep the client's original percent-encoding.
 func (f *frame) setPath(path string) {
 	u := f.scope.r.URL
-	// introduces reports whether the new path adds any of the given characters. Characters that the old path already
-	// contains do not count, because the client may have sent them escaped.
-	introduces := func(characters string) bool {
-		return strings.ContainsFunc(path, func(r rune) bool {
-			return strings.ContainsRune(characters, r) && !strings.ContainsRune(u.Path, r)
-		})
-	}
-
 	switch {
 	case !strings.HasPrefix(path, "/"):
 		f.vm.ThrowType("request.path: %q does not start with /", path)
-	case introduces("?#"):
+	case introducesAny(u.Path, path, "?#"):
 		f.vm.ThrowType("request.path: %q holds a query or fragment; set request.query for the query", path)
-	case introduces(controlChars):
+	case introducesAny(u.Path, path, controlChars):
 		f.vm.ThrowType("request.path: %q holds control characters", path)
 	}
 
@@ -180,6 +180,14 @@ func (f *frame) setPath(path string) {
 		urlpath.SetEscaped(u, escaped)
 	}
 	f.scope.pathSet = true
+}
+
+// introducesAny reports whether newPath has any of the given characters. Those that oldPath already contains do not
+// count, because the client may have sent them escaped.
+func introducesAny(oldPath, newPath, characters string) bool {
+	return strings.ContainsFunc(newPath, func(r rune) bool {
+		return strings.ContainsRune(characters, r) && !strings.ContainsRune(oldPath, r)
+	})
 }
 
 var percentEscape = regexp.MustCompile(`%[0-9A-F]{2}`)

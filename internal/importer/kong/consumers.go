@@ -34,33 +34,9 @@ func (c *converter) loadConsumers(file *object) {
 	c.consumersByList = map[string][]*consumer{}
 	c.Usernames = map[string]string{}
 	for _, o := range file.children("consumers", "consumer") {
-		kongName := cmp.Or(o.text("username"), o.text("custom_id"))
-		if kongName == "" {
-			o.reportInvalid("username", "or custom_id is required")
-		}
-
-		cons := &consumer{object: o, name: c.consumerName(o, kongName), credentials: map[string][]*object{}}
-		o.label = "consumer " + cons.name
-		cons.identityHeaderValue = cons.name
-		c.Usernames[cons.name] = kongName
-
-		o.reportUnconvertedFields("consumer")
-		c.registerForReferences("consumer", cons, o, "username")
-		for _, list := range credentialLists {
-			cons.credentials[list] = o.children(list, o.label+": "+list)
-		}
-		c.consumers = append(c.consumers, cons)
+		c.consumers = append(c.consumers, c.loadConsumer(o))
 	}
-
-	for _, list := range credentialLists {
-		for _, o := range file.children(list, list) {
-			const required = true
-			if cons, ok := resolveRef[*consumer](o, "consumer", required); ok {
-				o.label = cons.label + ": " + list
-				cons.credentials[list] = append(cons.credentials[list], o)
-			}
-		}
-	}
+	loadTopLevelCredentials(file)
 
 	for _, cons := range c.consumers {
 		cons.checkCredentialFields()
@@ -69,6 +45,39 @@ func (c *converter) loadConsumers(file *object) {
 		c.consumersByList[list] = slices.DeleteFunc(slices.Clone(c.consumers), func(cons *consumer) bool {
 			return cons.credentials[list] == nil
 		})
+	}
+}
+
+// loadConsumer reads one consumer with its nested credentials, and registers it, so that others can refer to it.
+func (c *converter) loadConsumer(o *object) *consumer {
+	kongName := cmp.Or(o.text("username"), o.text("custom_id"))
+	if kongName == "" {
+		o.reportInvalid("username", "or custom_id is required")
+	}
+
+	cons := &consumer{object: o, name: c.consumerName(o, kongName), credentials: map[string][]*object{}}
+	o.label = "consumer " + cons.name
+	cons.identityHeaderValue = cons.name
+	c.Usernames[cons.name] = kongName
+
+	o.reportUnconvertedFields("consumer")
+	c.registerForReferences("consumer", cons, o, "username")
+	for _, list := range credentialLists {
+		cons.credentials[list] = o.children(list, o.label+": "+list)
+	}
+	return cons
+}
+
+// loadTopLevelCredentials adds the credentials at the top level of file to the consumers that they refer to.
+func loadTopLevelCredentials(file *object) {
+	for _, list := range credentialLists {
+		for _, o := range file.children(list, list) {
+			const required = true
+			if cons, ok := resolveRef[*consumer](o, "consumer", required); ok {
+				o.label = cons.label + ": " + list
+				cons.credentials[list] = append(cons.credentials[list], o)
+			}
+		}
 	}
 }
 
@@ -128,15 +137,16 @@ func (c *converter) addBearerTokens(keyLines map[string]int) {
 				continue
 			}
 
+			bareToken := strings.TrimSpace(token)
 			isToken := func(own *object) bool { return own.credential("key").text == token }
 			switch {
-			case keyLines[strings.TrimSpace(token)] == 0:
-				c.convertKey(cons, o, expanded{text: strings.TrimSpace(token)}, keyLines)
+			case keyLines[bareToken] == 0:
+				c.convertKey(cons, o, expanded{text: bareToken}, keyLines)
 			case !slices.ContainsFunc(cons.credentials[keyList], isToken):
 				c.report(
 					Omitted, o.startLine,
-					"a key of consumer %s counts as the one at %s, from which it differs only by Bearer", cons.name,
-					c.formatLine(keyLines[strings.TrimSpace(token)]),
+					"a key of consumer %s counts as the one at %s, from which it differs only by Bearer",
+					cons.name, c.formatLine(keyLines[bareToken]),
 				)
 			}
 		}
@@ -165,27 +175,33 @@ func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines
 		c.addError(o.startLine, "%s: the same key is at %s", o.label, c.formatLine(keyLines[key.text]))
 	default:
 		keyLines[key.text] = o.startLine
-		hash, err := resource.HashValue(key.text)
-		k := &resource.APIKey{Name: c.keyName(cons, key, hash), Namespace: c.Namespace, Consumer: cons.name, Hash: hash}
-		c.addResource(o.startLine, k)
+		c.addKey(cons, o.startLine, key)
+	}
+}
 
-		// HashValue also returns a hash for a key that it considers unsafe, together with an error.
-		if err == nil {
-			c.sourceVariables[k.Key()] = key.variable
-		} else if len(key.text) < 16 && !resource.IsUnexpandedReference(key.text) {
-			c.report(
-				Differs, o.startLine,
-				"a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it",
-				cons.name,
-			)
-		}
-		if resource.IsUnexpandedReference(key.text) {
-			c.report(
-				Differs, o.startLine,
-				"a key of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",
-				cons.name,
-			)
-		}
+// addKey adds an API key, which is at the given line, and reports it if it could be guessed.
+func (c *converter) addKey(cons *consumer, line int, key expanded) {
+	// HashValue also returns a hash for a key that it considers unsafe, together with an error.
+	hash, err := resource.HashValue(key.text)
+	k := &resource.APIKey{Name: c.keyName(cons, key, hash), Namespace: c.Namespace, Consumer: cons.name, Hash: hash}
+	c.addResource(line, k)
+	if err == nil {
+		c.sourceVariables[k.Key()] = key.variable
+	}
+
+	switch {
+	case resource.IsUnexpandedReference(key.text):
+		c.report(
+			Differs, line,
+			"a key of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",
+			cons.name,
+		)
+	case err != nil && len(key.text) < 16:
+		c.report(
+			Differs, line,
+			"a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it",
+			cons.name,
+		)
 	}
 }
 

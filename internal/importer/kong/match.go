@@ -51,21 +51,13 @@ func (c *converter) matchesOf(ch *chain) (all []*match) {
 	}
 
 	base := match{chain: ch, path: prefixRule("/")}
-	for _, method := range r.texts("methods") {
-		method = strings.ToUpper(method)
-		if !methodName.MatchString(method) {
-			r.reportInvalid("methods", "must list methods such as GET")
-		}
-		base.methods = append(base.methods, method)
-	}
-
+	base.readMethods()
 	base.readHosts()
 	base.readHeaders()
 	if names := r.texts("snis"); names != nil {
 		// Server names restrict only HTTPS requests.
-		base.conditions = append(base.conditions, or(
-			not("protocol('https')"), hostTest("{http.request.tls.server_name}", names),
-		))
+		condition := or(not("protocol('https')"), hostTest("{http.request.tls.server_name}", names))
+		base.conditions = append(base.conditions, condition)
 	}
 
 	for _, name := range []string{"methods", "hosts", "headers", "snis", "paths"} {
@@ -120,6 +112,17 @@ func (m *match) readPath(path string) {
 	}
 }
 
+// readMethods sets the methods of the match.
+func (m *match) readMethods() {
+	for _, method := range m.route.texts("methods") {
+		method = strings.ToUpper(method)
+		if !methodName.MatchString(method) {
+			m.route.reportInvalid("methods", "must list methods such as GET")
+		}
+		m.methods = append(m.methods, method)
+	}
+}
+
 // readHosts sets the hosts of the match, or adds a condition for those that a route cannot list.
 func (m *match) readHosts() {
 	r := m.route
@@ -169,22 +172,14 @@ func (m *match) readHeaders() {
 	r := m.route
 	headers := r.child("headers")
 	for _, key := range headers.keys {
-		var alternatives []string
-		for _, value := range headers.texts(key.Value) {
-			expr, isRegexp := strings.CutPrefix(value, "~*")
-			if !isRegexp {
-				expr = "^" + literalRegexp(value) + "$"
-			}
-			alternatives = append(alternatives, expr)
-		}
-
-		if alternatives == nil {
+		values := headers.texts(key.Value)
+		if len(values) == 0 {
 			continue
 		}
 
 		m.rank.headers++
 		r.reportHeadersDroppedByCaddy("headers", key.Value)
-		expr, ok := withoutRegexpBraces("(?i)" + strings.Join(alternatives, "|"))
+		expr, ok := withoutRegexpBraces(headerValuesRegexp(values))
 		switch {
 		case sensitiveName.MatchString(key.Value):
 			m.whyInexact = r.converter.report(
@@ -200,6 +195,20 @@ func (m *match) readHeaders() {
 			m.conditions = append(m.conditions, "header_regexp("+quoteAll([]string{key.Value, expr})+")")
 		}
 	}
+}
+
+// headerValuesRegexp returns a regular expression that matches any of values, in any letter case. In Kong, a value that
+// begins with ~* is a regular expression.
+func headerValuesRegexp(values []string) string {
+	alternatives := make([]string, len(values))
+	for i, value := range values {
+		expr, isRegexp := strings.CutPrefix(value, "~*")
+		if !isRegexp {
+			expr = "^" + literalRegexp(value) + "$"
+		}
+		alternatives[i] = expr
+	}
+	return "(?i)" + strings.Join(alternatives, "|")
 }
 
 // when returns the condition of the route.
