@@ -223,20 +223,23 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 
 		if isTemplate {
 			vm.writeReplacement(&b, template, s, match)
-			continue
+		} else {
+			b.WriteString(vm.callReplacer(replacer, s, match))
 		}
-
-		// A replacer function gets the match, its groups, its offset and the whole string.
-		args := make([]goja.Value, 0, len(match)+2)
-		for _, group := range match {
-			args = append(args, group.textIn(s))
-		}
-		args = append(args, vm.rt.ToValue(match[0].start), s)
-		b.WriteString(vm.toString(jsval.Must(replacer(goja.Undefined(), args...))))
 	}
 
 	b.WriteSubstring(s, copied, s.Length())
 	return b.String()
+}
+
+// callReplacer calls a replacer function with a match, its groups, its offset and the whole string s.
+func (vm *VM) callReplacer(replacer goja.Callable, s goja.String, match []capture) goja.String {
+	args := make([]goja.Value, 0, len(match)+2)
+	for _, group := range match {
+		args = append(args, group.textIn(s))
+	}
+	args = append(args, vm.rt.ToValue(match[0].start), s)
+	return vm.toString(jsval.Must(replacer(goja.Undefined(), args...)))
 }
 
 // writeReplacement writes template to b, with references such as $1 replaced by the parts of s that match describes.
@@ -249,26 +252,9 @@ func (vm *VM) writeReplacement(b *goja.StringBuilder, template, s goja.String, m
 		}
 		vm.stopIfInterrupted()
 
-		// The reference template[i:end] stands for the text of source in the range part.
-		source := s
-		part := match[0]
-		end := i + 2
-		switch template.CharAt(i + 1) {
-		case '&': // the whole match, which part already is
-		case '$': // $$ stands for one dollar sign
-			source = template
-			part = capture{i, i + 1}
-		case '`': // the text before the match
-			part = capture{0, part.start}
-		case '\'': // the text after the match
-			part = capture{part.end, s.Length()}
-		default:
-			var group int
-			group, end = groupNumber(template, i+1, len(match))
-			if group == 0 { // not a reference, so the $ stays
-				continue
-			}
-			part = match[group]
+		source, part, end := resolveReference(template, i, s, match)
+		if source == nil { // not a reference, so the $ stays
+			continue
 		}
 
 		b.WriteSubstring(template, copied, i)
@@ -276,9 +262,34 @@ func (vm *VM) writeReplacement(b *goja.StringBuilder, template, s goja.String, m
 			b.WriteSubstring(source, part.start, part.end)
 		}
 		copied = end
-		i = end - 1
+		i = end - 1 // continue at end
 	}
 	b.WriteSubstring(template, copied, n)
+}
+
+// resolveReference reads the reference that begins with the $ at template[start], and ends before template[end]. It
+// stands for the text of source in the range part. source is nil if the $ begins no reference.
+func resolveReference(
+	template goja.String, start int, s goja.String, match []capture,
+) (source goja.String, part capture, end int) {
+	whole := match[0]
+	end = start + 2
+	switch template.CharAt(start + 1) {
+	case '&':
+		return s, whole, end
+	case '$': // $$ stands for one dollar sign
+		return template, capture{start, start + 1}, end
+	case '`': // the text before the match
+		return s, capture{0, whole.start}, end
+	case '\'': // the text after the match
+		return s, capture{whole.end, s.Length()}, end
+	}
+
+	group, end := groupNumber(template, start+1, len(match))
+	if group == 0 {
+		return nil, capture{}, end
+	}
+	return s, match[group], end
 }
 
 // groupNumber reads up to two digits at start, as long as their value stays below limit. It returns that value, or 0,

@@ -19,66 +19,75 @@ func correctFinally(program *ast.Program, code string) {
 		return
 	}
 
-	// Name a variable for each try statement whose finally block has a return inside another try statement. The space
-	// in the name keeps it from colliding with the user's variables.
-	resultVars := map[*ast.TryStatement]*ast.Identifier{}
-	eachReturn(program, func(_ *ast.ReturnStatement, enclosing []tryBlock) {
-		for i, b := range enclosing {
-			hasInnerTry := i < len(enclosing)-1
-			if hasInnerTry && b.block == b.try.Finally && resultVars[b.try] == nil {
-				resultVars[b.try] = &ast.Identifier{
-					Idx: b.block.RightBrace, Name: unistring.String(fmt.Sprint("result ", len(resultVars))),
-				}
-			}
-		}
-	})
+	resultVars := nameResultVars(program)
 	if len(resultVars) == 0 {
 		return
 	}
 
-	newBlock := func(at ast.Node, list ...ast.Statement) *ast.BlockStatement {
-		return &ast.BlockStatement{LeftBrace: at.Idx0(), List: list, RightBrace: at.Idx0()}
+	for try, v := range resultVars {
+		try.Finally.List = append(try.Finally.List, restoreResult(v))
 	}
-
-	// End each such finally block with "v: try { return v } finally { break v }", where v is the variable and also the
-	// label. The break cancels the return, so this only restores the register.
-	for try, resultVar := range resultVars {
-		try.Finally.List = append(
-			try.Finally.List,
-			&ast.LabelledStatement{Label: resultVar, Statement: &ast.TryStatement{
-				Try:  resultVar.Idx,
-				Body: newBlock(resultVar, &ast.ReturnStatement{Return: resultVar.Idx, Argument: resultVar}),
-				Finally: newBlock(
-					resultVar,
-					&ast.BranchStatement{Idx: resultVar.Idx, Token: jstoken.BREAK, Label: resultVar},
-				),
-			}},
-		)
-	}
-
-	// Make the returns in the try and catch blocks store their value: "return x" becomes "return v = (void v, x)". The
-	// comma expression keeps an anonymous function from getting the variable's name.
 	eachReturn(program, func(n *ast.ReturnStatement, enclosing []tryBlock) {
 		for _, b := range enclosing {
 			if v := resultVars[b.try]; v != nil && b.block != b.try.Finally {
-				values := []ast.Expression{&ast.UnaryExpression{Operator: jstoken.VOID, Idx: n.Return, Operand: v}}
-				if n.Argument != nil {
-					values = append(values, n.Argument)
-				}
-				n.Argument = &ast.AssignExpression{
-					Operator: jstoken.ASSIGN, Left: v, Right: &ast.SequenceExpression{Sequence: values},
-				}
+				storeResult(n, v)
 			}
 		}
 	})
-
-	// Wrap the statement in "try { let v; … } finally {}", which declares the variable. The wrapper is a try statement
-	// too, so it can replace the original in place, without a change to the parent node.
 	for try, v := range resultVars {
-		inner := *try
-		let := &ast.LexicalDeclaration{Idx: try.Try, Token: jstoken.LET, List: []*ast.Binding{{Target: v}}}
-		*try = ast.TryStatement{Try: try.Try, Body: newBlock(try, let, &inner), Finally: newBlock(v)}
+		declareAround(try, v)
 	}
+}
+
+// nameResultVars returns a variable for each try statement whose finally block has a return inside another try
+// statement. The space in the names keeps them from colliding with the user's variables.
+func nameResultVars(program *ast.Program) map[*ast.TryStatement]*ast.Identifier {
+	vars := map[*ast.TryStatement]*ast.Identifier{}
+	eachReturn(program, func(_ *ast.ReturnStatement, enclosing []tryBlock) {
+		for i, b := range enclosing {
+			hasInnerTry := i < len(enclosing)-1
+			if hasInnerTry && b.block == b.try.Finally && vars[b.try] == nil {
+				name := unistring.String(fmt.Sprint("result ", len(vars)))
+				vars[b.try] = &ast.Identifier{Idx: b.block.RightBrace, Name: name}
+			}
+		}
+	})
+	return vars
+}
+
+// restoreResult returns the statement "v: try { return v } finally { break v }", where v is the variable and also the
+// label. The break cancels the return, so this only restores the register.
+func restoreResult(v *ast.Identifier) ast.Statement {
+	try := &ast.TryStatement{
+		Try:     v.Idx,
+		Body:    blockAt(v, &ast.ReturnStatement{Return: v.Idx, Argument: v}),
+		Finally: blockAt(v, &ast.BranchStatement{Idx: v.Idx, Token: jstoken.BREAK, Label: v}),
+	}
+	return &ast.LabelledStatement{Label: v, Statement: try}
+}
+
+// storeResult turns "return x" into "return v = (void v, x)". The comma expression keeps an anonymous function from
+// getting the variable's name.
+func storeResult(n *ast.ReturnStatement, v *ast.Identifier) {
+	values := []ast.Expression{&ast.UnaryExpression{Operator: jstoken.VOID, Idx: n.Return, Operand: v}}
+	if n.Argument != nil {
+		values = append(values, n.Argument)
+	}
+	sequence := &ast.SequenceExpression{Sequence: values}
+	n.Argument = &ast.AssignExpression{Operator: jstoken.ASSIGN, Left: v, Right: sequence}
+}
+
+// declareAround wraps a statement in "try { let v; … } finally {}". The wrapper is a try statement too, so it can
+// replace the original in place, without a change to the parent node.
+func declareAround(try *ast.TryStatement, v *ast.Identifier) {
+	inner := *try
+	let := &ast.LexicalDeclaration{Idx: try.Try, Token: jstoken.LET, List: []*ast.Binding{{Target: v}}}
+	*try = ast.TryStatement{Try: try.Try, Body: blockAt(try, let, &inner), Finally: blockAt(v)}
+}
+
+// blockAt returns a block of statements with the source position of at.
+func blockAt(at ast.Node, list ...ast.Statement) *ast.BlockStatement {
+	return &ast.BlockStatement{LeftBrace: at.Idx0(), List: list, RightBrace: at.Idx0()}
 }
 
 // tryBlock is one of the blocks of a try statement, or the body of a function if try is nil.

@@ -199,17 +199,20 @@ func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 		f.setGlobal(name, n.Right, n)
 		f.ignoredRefs[n.Left] = true
 	default:
-		// The member belongs to the outermost enclosing class. Outside of a class, the span of the assignment is
-		// recorded as its owner.
-		f.leaveClasses(n.Idx0())
-		owner := spanOf(n)
-		if len(f.classes) > 0 {
-			owner = f.classes[0]
-		}
-		f.ownersByMember[string(name)] = append(f.ownersByMember[string(name)], owner)
+		f.ownersByMember[string(name)] = append(f.ownersByMember[string(name)], f.ownerOfAssigned(n))
 		f.ignoredRefs[n.Left] = true
 		f.lastAssignments[name] = spanOf(n)
 	}
+}
+
+// ownerOfAssigned returns the owner of the member that n assigns to: the outermost enclosing class, or outside of a
+// class the assignment itself.
+func (f *hookFinder) ownerOfAssigned(n *ast.AssignExpression) span {
+	f.leaveClasses(n.Idx0())
+	if len(f.classes) > 0 {
+		return f.classes[0]
+	}
+	return spanOf(n)
 }
 
 // visitCall handles the calls that define globals, and those whose arguments do not count as uses: logging and
@@ -222,7 +225,8 @@ func (f *hookFinder) visitCall(n *ast.CallExpression) {
 		return
 	}
 
-	switch id, _ := n.Callee.(*ast.Identifier); {
+	id, _ := n.Callee.(*ast.Identifier)
+	switch {
 	case id != nil && strings.HasPrefix(string(id.Name), "__name"): // esbuild's __name(fn, "name")
 		f.ignoreAsUse(n.ArgumentList[0])
 	case id != nil && strings.HasPrefix(string(id.Name), "__export"): // esbuild's list of a module's exports

@@ -51,29 +51,49 @@ const sloppyName = runtimeParam + "sloppy"
 // bundleFunctions returns the two functions that enclose a bundle: the wrapper that this package adds, and esbuild's
 // IIFE inside it.
 func bundleFunctions(program *ast.Program) (outer *ast.FunctionLiteral, inner *ast.ArrowFunctionLiteral, err error) {
-	if len(program.Body) > 0 {
-		if s, ok := program.Body[0].(*ast.ExpressionStatement); ok {
-			outer, _ = s.Expression.(*ast.FunctionLiteral)
-		}
+	outer = wrapperFunction(program)
+	if outer != nil {
+		inner = invokedArrowFunction(outer.Body)
 	}
-
-	if outer != nil && len(outer.Body.List) > 0 {
-		var call ast.Expression
-		switch s := outer.Body.List[0].(type) {
-		case *ast.ExpressionStatement:
-			call = s.Expression
-		case *ast.ReturnStatement: // a bundle with top-level await returns the result of the inner function
-			call = s.Argument
-		}
-		if call, ok := call.(*ast.CallExpression); ok {
-			inner, _ = call.Callee.(*ast.ArrowFunctionLiteral)
-		}
-	}
-
 	if inner == nil {
 		return nil, nil, fmt.Errorf("js: the bundle is not a function")
 	}
 	return outer, inner, nil
+}
+
+// wrapperFunction returns the function literal that is the first statement of program, or nil.
+func wrapperFunction(program *ast.Program) *ast.FunctionLiteral {
+	if len(program.Body) == 0 {
+		return nil
+	}
+	s, ok := program.Body[0].(*ast.ExpressionStatement)
+	if !ok {
+		return nil
+	}
+	fn, _ := s.Expression.(*ast.FunctionLiteral)
+	return fn
+}
+
+// invokedArrowFunction returns the arrow function that the first statement of body defines and calls, or nil.
+func invokedArrowFunction(body *ast.BlockStatement) *ast.ArrowFunctionLiteral {
+	if len(body.List) == 0 {
+		return nil
+	}
+
+	var expr ast.Expression
+	switch s := body.List[0].(type) {
+	case *ast.ExpressionStatement:
+		expr = s.Expression
+	case *ast.ReturnStatement: // a bundle with top-level await returns the result of the inner function
+		expr = s.Argument
+	}
+
+	call, ok := expr.(*ast.CallExpression)
+	if !ok {
+		return nil
+	}
+	fn, _ := call.Callee.(*ast.ArrowFunctionLiteral)
+	return fn
 }
 
 // extractSloppy removes the wrappers of non-strict modules from statements and returns them. Each wrapper is replaced
@@ -133,15 +153,7 @@ func isStrict(module *ast.ObjectLiteral) bool {
 // shareVariables moves variables out of fn if any of the given modules uses them. It turns the variables' declarations
 // into assignments, and returns the bindings to declare in the enclosing function.
 func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code string) (shared []*ast.Binding) {
-	// Treat every word in the modules' text as a possible use of a variable.
-	words := map[string]bool{}
-	for _, m := range modules {
-		isSeparator := func(c rune) bool { return c < 0x80 && !isWordByte(byte(c)) && !isDigit(byte(c)) }
-		for word := range strings.FieldsFuncSeq(code[m.Idx0()-1:m.Idx1()-1], isSeparator) { // positions count from 1
-			words[word] = true
-		}
-	}
-
+	words := wordsIn(modules, code) // each is a possible use of a variable
 	isShared := func(b *ast.Binding) bool {
 		id, ok := b.Target.(*ast.Identifier)
 		// esbuild's __await helpers are always shared, because a later rewrite of generators adds uses that are not in
@@ -162,10 +174,29 @@ func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code
 		d.List = own
 	}
 
-	// Replace each "var x = value" of a shared variable with "x = value".
 	body := fn.Body.(*ast.BlockStatement)
+	body.List = declarationsToAssignments(body.List, isShared)
+	return shared
+}
+
+// wordsIn returns the set of words in the text of nodes. code is the text of the program.
+func wordsIn(nodes []ast.Expression, code string) map[string]bool {
+	isSeparator := func(c rune) bool { return c < 0x80 && !isWordByte(byte(c)) && !isDigit(byte(c)) }
+	words := map[string]bool{}
+	for _, n := range nodes {
+		text := code[n.Idx0()-1 : n.Idx1()-1] // positions count from 1
+		for word := range strings.FieldsFuncSeq(text, isSeparator) {
+			words[word] = true
+		}
+	}
+	return words
+}
+
+// declarationsToAssignments returns statements with each "var x = value" of a shared variable replaced by "x = value".
+// Each of the other variables gets a var statement of its own.
+func declarationsToAssignments(statements []ast.Statement, isShared func(*ast.Binding) bool) []ast.Statement {
 	var list []ast.Statement
-	for _, s := range body.List {
+	for _, s := range statements {
 		v, ok := s.(*ast.VariableStatement)
 		if !ok {
 			list = append(list, s)
@@ -176,13 +207,11 @@ func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code
 			case !isShared(b):
 				list = append(list, &ast.VariableStatement{Var: v.Var, List: []*ast.Binding{b}})
 			case b.Initializer != nil:
-				list = append(list, &ast.ExpressionStatement{Expression: &ast.AssignExpression{
-					Operator: jstoken.ASSIGN, Left: b.Target.(*ast.Identifier), Right: b.Initializer,
-				}})
+				target := b.Target.(*ast.Identifier)
+				assignment := &ast.AssignExpression{Operator: jstoken.ASSIGN, Left: target, Right: b.Initializer}
+				list = append(list, &ast.ExpressionStatement{Expression: assignment})
 			}
 		}
 	}
-
-	body.List = list
-	return shared
+	return list
 }

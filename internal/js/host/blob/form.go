@@ -86,7 +86,6 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 // readMultipart calls appendEntry for each part of a multipart body, with a string or a File as the value. It throws a
 // TypeError if the body is malformed.
 func readMultipart(vm *js.VM, data []byte, boundary string, appendEntry func(name string, value goja.Value)) {
-	toValue := vm.Runtime().ToValue
 	reader := multipart.NewReader(bytes.NewReader(data), boundary)
 	for {
 		part, err := reader.NextRawPart()
@@ -97,27 +96,31 @@ func readMultipart(vm *js.VM, data []byte, boundary string, appendEntry func(nam
 			return
 		}
 
-		var content []byte
-		if err == nil {
-			content, err = io.ReadAll(part)
-		}
 		if err != nil {
 			vm.ThrowType("formData: %v", err)
 		}
-
-		_, disposition, _ := mime.ParseMediaType(part.Header.Get("Content-Disposition"))
-		name, ok := disposition["name"]
-		if !ok {
-			vm.ThrowType("formData: a part of the body has no name")
-		}
-
-		value := toValue(native.DecodeUTF8(content))
-		if fileName, ok := disposition["filename"]; ok {
-			value = blobScript.Call(
-				vm, "file", native.Uint8Array(vm, content), toValue(unescape.Replace(fileName)),
-				toValue(part.Header.Get("Content-Type")),
-			)
-		}
-		appendEntry(unescape.Replace(name), value)
+		appendEntry(readPart(vm, part))
 	}
+}
+
+// readPart returns the name and the value of a part of a form: a File if it has a file name, and otherwise a string.
+func readPart(vm *js.VM, part *multipart.Part) (name string, value goja.Value) {
+	content, err := io.ReadAll(part)
+	if err != nil {
+		vm.ThrowType("formData: %v", err)
+	}
+
+	_, disposition, _ := mime.ParseMediaType(part.Header.Get("Content-Disposition")) // if malformed, it has no name
+	name, ok := disposition["name"]
+	if !ok {
+		vm.ThrowType("formData: a part of the body has no name")
+	}
+
+	toValue := vm.Runtime().ToValue
+	value = toValue(native.DecodeUTF8(content))
+	if fileName, ok := disposition["filename"]; ok {
+		mediaType := toValue(part.Header.Get("Content-Type"))
+		value = blobScript.Call(vm, "file", native.Uint8Array(vm, content), toValue(unescape.Replace(fileName)), mediaType)
+	}
+	return unescape.Replace(name), value
 }
