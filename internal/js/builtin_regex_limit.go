@@ -73,19 +73,27 @@ func tryMatch(exec func(goja.FunctionCall) goja.Value, call goja.FunctionCall) (
 		if recovered == nil {
 			return
 		}
-		// goja's own values are exceptions, although some of them are strings too.
-		if _, thrown := recovered.(goja.Value); !thrown && reflect.TypeOf(recovered).Kind() == reflect.String {
-			message := reflect.ValueOf(recovered).String()
-			for _, limitErr := range [...]error{regexp2.ErrMatchTimeout, regexp2.ErrBacktrackingStackLimit} {
-				if strings.HasPrefix(message, limitErr.Error()) {
-					err = limitErr
-					return
-				}
-			}
+		if err = matchLimitErrorOf(recovered); err == nil {
+			panic(recovered)
 		}
-		panic(recovered)
 	}()
 	return exec(call), nil
+}
+
+// matchLimitErrorOf returns the error of regexp2 that a value recovered from goja stands for, or nil.
+func matchLimitErrorOf(recovered any) error {
+	// goja's own values are exceptions, although some of them are strings too.
+	if _, thrown := recovered.(goja.Value); thrown || reflect.TypeOf(recovered).Kind() != reflect.String {
+		return nil
+	}
+
+	message := reflect.ValueOf(recovered).String()
+	for _, limitErr := range [...]error{regexp2.ErrMatchTimeout, regexp2.ErrBacktrackingStackLimit} {
+		if strings.HasPrefix(message, limitErr.Error()) {
+			return limitErr
+		}
+	}
+	return nil
 }
 
 // isRuledOutInLinearTime reports whether re is certain not to match text. It uses m.linear, a version of re for Go's

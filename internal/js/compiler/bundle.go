@@ -90,12 +90,16 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 		b.allowAbsent = true
 		return b.bundle()
 	}
+	return b.outputOf(result.OutputFiles)
+}
 
+// outputOf collects the code and the source map from the files of a successful build.
+func (b *bundler) outputOf(files []api.OutputFile) (*bundleOutput, error) {
 	out := &bundleOutput{
 		moduleByFile:  map[string]string{},
 		originalFiles: originalFilesOf(b.loadedSources[b.entry.Name]),
 	}
-	for _, f := range result.OutputFiles {
+	for _, f := range files {
 		if strings.HasSuffix(f.Path, ".map") {
 			out.srcMap = f.Contents
 		} else {
@@ -284,17 +288,25 @@ func (b *bundler) findUserModule(spec, importer string) (string, bool) {
 	}
 
 	for _, name := range names {
-		if b.hasSource(name) {
-			return name, true
+		if found, ok := b.findWithAnyExt(name); ok {
+			return found, true
 		}
-		base := strings.TrimSuffix(name, sourceExt(name))
-		if b.hasSource(base) {
-			return base, true
-		}
-		for _, ext := range [...]string{".ts", ".js", ".mts", ".mjs", ".tsx", ".jsx"} {
-			if b.hasSource(base + ext) {
-				return base + ext, true
-			}
+	}
+	return "", false
+}
+
+// findWithAnyExt returns the name of the module that is called name, or the same without or with another extension.
+func (b *bundler) findWithAnyExt(name string) (string, bool) {
+	if b.hasSource(name) {
+		return name, true
+	}
+	base := strings.TrimSuffix(name, sourceExt(name))
+	if b.hasSource(base) {
+		return base, true
+	}
+	for _, ext := range [...]string{".ts", ".js", ".mts", ".mjs", ".tsx", ".jsx"} {
+		if b.hasSource(base + ext) {
+			return base + ext, true
 		}
 	}
 	return "", false

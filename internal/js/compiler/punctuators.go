@@ -118,13 +118,12 @@ func (s *scanner) scanPunctuator(c byte) {
 		s.take(tokPostfix, 1) // TypeScript's non-null assertion, x!
 		s.afterOperand = true
 		s.afterOperandIsUncertain = true
+	case strings.HasPrefix(rest, "..."):
+		s.take(tokOperator, 3)
+		s.afterDot = false
 	case c == '.':
-		n := 1
-		if strings.HasPrefix(rest, "...") {
-			n = 3
-		}
-		s.take(tokOperator, n)
-		s.afterDot = n == 1
+		s.take(tokOperator, 1)
+		s.afterDot = true
 	default:
 		s.take(tokOperator, operatorLen(rest))
 	}
