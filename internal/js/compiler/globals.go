@@ -157,6 +157,8 @@ func (g *globals) locateIfUndefined(m mention) (Reference, bool) {
 }
 
 // unguardedUses returns the first use of each undefined global, up to limit, skipping uses that a feature test guards.
+// It adds the names that it returns to g.defined.
+//
 // A test such as typeof x, where x is undefined, guards two things. It guards every use of x in the same file, because
 // the result may be stored in a variable. It also guards every other global in a branch whose condition contains the
 // test.
