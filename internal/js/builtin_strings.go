@@ -122,11 +122,11 @@ func (vm *VM) pad(method string, call goja.FunctionCall, atStart bool) goja.Valu
 		return s
 	}
 
-	filler := vm.rt.ToValue(" ").(goja.String)
+	padding := vm.rt.ToValue(" ").(goja.String)
 	if v := call.Argument(1); !goja.IsUndefined(v) {
-		filler = vm.toString(v)
+		padding = vm.toString(v)
 	}
-	if filler.Length() == 0 {
+	if padding.Length() == 0 {
 		return s
 	}
 
@@ -135,7 +135,7 @@ func (vm *VM) pad(method string, call goja.FunctionCall, atStart bool) goja.Valu
 	}
 
 	n := int(length) - s.Length()
-	fill := vm.repeated(filler, n/filler.Length()+1).Substring(0, n)
+	fill := vm.repeated(padding, n/padding.Length()+1).Substring(0, n)
 	if atStart {
 		return fill.Concat(s)
 	}
