@@ -215,22 +215,30 @@ func (vm *VM) measureReplacedLength(
 ) float64 {
 	bound := float64(s.Length())
 	lastIndex := pattern.Get("lastIndex")
-	jsval.Must(replace(s, pattern, vm.rt.ToValue(func(match goja.FunctionCall) goja.Value {
-		longest := 0 // a group in a lookahead can be longer than the match
-		for _, v := range match.Arguments {
-			if group, ok := v.(goja.String); ok {
-				longest = max(longest, group.Length())
-			} else if goja.IsNumber(v) { // the match offset, which comes after the last capture group
-				break
-			}
-		}
-		bound += perMatch + groupRefs*float64(longest)
+	addReplacement := func(match goja.FunctionCall) goja.Value {
+		bound += perMatch + groupRefs*float64(longestGroup(match))
 		return vm.rt.ToValue("")
-	})))
+	}
+	jsval.Must(replace(s, pattern, vm.rt.ToValue(addReplacement)))
 	if lastIndex != nil {
 		vm.Must(pattern.Set("lastIndex", lastIndex)) // undo the change that matching makes to a sticky pattern
 	}
 	return bound
+}
+
+// longestGroup returns the length of the longest text among the match and the capture groups that a replacer function
+// gets. A group in a lookahead can be longer than the match.
+func longestGroup(match goja.FunctionCall) int {
+	longest := 0
+	for _, v := range match.Arguments {
+		if goja.IsNumber(v) { // the match offset, which comes after the last capture group
+			break
+		}
+		if group, ok := v.(goja.String); ok {
+			longest = max(longest, group.Length())
+		}
+	}
+	return longest
 }
 
 // coerceThis converts the receiver of a string method to a string in place and returns it. It returns nil for null and

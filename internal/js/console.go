@@ -20,42 +20,27 @@ const (
 )
 
 var consoleMethods = map[string]func(c *console, args []goja.Value){
-	"log":   func(c *console, args []goja.Value) { c.log(zapcore.InfoLevel, args) },
-	"info":  func(c *console, args []goja.Value) { c.log(zapcore.InfoLevel, args) },
-	"debug": func(c *console, args []goja.Value) { c.log(zapcore.DebugLevel, args) },
-	"warn":  func(c *console, args []goja.Value) { c.log(zapcore.WarnLevel, args) },
-	"error": func(c *console, args []goja.Value) { c.log(zapcore.ErrorLevel, args) },
-	"trace": (*console).trace,
-	"dir":   (*console).dir, "dirxml": (*console).dir, "table": (*console).dir,
-	"assert": func(c *console, args []goja.Value) {
-		if len(args) == 0 || !args[0].ToBoolean() {
-			c.write(zapcore.ErrorLevel, func() string {
-				return "Assertion failed" + prefixIfAny(": ", c.vm.Format(args[min(1, len(args)):]))
-			})
-		}
-	},
-	"count": func(c *console, args []goja.Value) {
-		label := labelOf(args)
-		if c.counts == nil {
-			c.counts = map[string]int{}
-		}
-		c.counts[label]++
-		c.write(zapcore.InfoLevel, func() string { return fmt.Sprintf("%s: %d", label, c.counts[label]) })
-	},
+	"log":    func(c *console, args []goja.Value) { c.log(zapcore.InfoLevel, args) },
+	"info":   func(c *console, args []goja.Value) { c.log(zapcore.InfoLevel, args) },
+	"debug":  func(c *console, args []goja.Value) { c.log(zapcore.DebugLevel, args) },
+	"warn":   func(c *console, args []goja.Value) { c.log(zapcore.WarnLevel, args) },
+	"error":  func(c *console, args []goja.Value) { c.log(zapcore.ErrorLevel, args) },
+	"trace":  (*console).trace,
+	"dir":    (*console).dir,
+	"dirxml": (*console).dir,
+	"table":  (*console).dir,
+	"assert": (*console).assert,
+
+	"count":      (*console).count,
 	"countReset": func(c *console, args []goja.Value) { delete(c.counts, labelOf(args)) },
-	"time": func(c *console, args []goja.Value) {
-		if c.timerStarts == nil {
-			c.timerStarts = map[string]time.Time{}
-		}
-		c.timerStarts[labelOf(args)] = time.Now()
-	},
+
+	"time":    (*console).startTimer,
 	"timeLog": (*console).logElapsed,
-	"timeEnd": func(c *console, args []goja.Value) {
-		c.logElapsed(args[:min(1, len(args))])
-		delete(c.timerStarts, labelOf(args))
-	},
-	"group": (*console).group, "groupCollapsed": (*console).group,
-	"groupEnd": func(c *console, _ []goja.Value) { c.indent = strings.TrimSuffix(c.indent, "  ") },
+	"timeEnd": (*console).endTimer,
+
+	"group":          (*console).group,
+	"groupCollapsed": (*console).group,
+	"groupEnd":       func(c *console, _ []goja.Value) { c.indent = strings.TrimSuffix(c.indent, "  ") },
 }
 
 // console is the console state of a VM. It is reset for each call.
@@ -136,14 +121,11 @@ func (c *console) write(level zapcore.Level, line func() string) {
 	c.bytes += len(entry.Message)
 	if c.lines > maxLines || c.bytes > maxLoggedBytes {
 		c.lines = maxLines + 1 // drops all further output
-		c.vm.log.Warn(
-			fmt.Sprintf(
-				"console output is limited to %d lines and %d KiB per call; the rest is dropped",
-				maxLines,
-				maxLoggedBytes>>10,
-			),
-			c.vm.consoleFields()...,
+		warning := fmt.Sprintf(
+			"console output is limited to %d lines and %d KiB per call; the rest is dropped",
+			maxLines, maxLoggedBytes>>10,
 		)
+		c.vm.log.Warn(warning, c.vm.consoleFields()...)
 		return
 	}
 	entry.Write(c.vm.consoleFields()...)
@@ -174,6 +156,36 @@ func (c *console) dir(args []goja.Value) {
 		}
 		return c.vm.Inspect(args[0])
 	})
+}
+
+// assert logs its other arguments if the first is missing or falsy.
+func (c *console) assert(args []goja.Value) {
+	if len(args) == 0 || !args[0].ToBoolean() {
+		c.write(zapcore.ErrorLevel, func() string {
+			return "Assertion failed" + prefixIfAny(": ", c.vm.Format(args[min(1, len(args)):]))
+		})
+	}
+}
+
+func (c *console) count(args []goja.Value) {
+	label := labelOf(args)
+	if c.counts == nil {
+		c.counts = map[string]int{}
+	}
+	c.counts[label]++
+	c.write(zapcore.InfoLevel, func() string { return fmt.Sprintf("%s: %d", label, c.counts[label]) })
+}
+
+func (c *console) startTimer(args []goja.Value) {
+	if c.timerStarts == nil {
+		c.timerStarts = map[string]time.Time{}
+	}
+	c.timerStarts[labelOf(args)] = time.Now()
+}
+
+func (c *console) endTimer(args []goja.Value) {
+	c.logElapsed(args[:min(1, len(args))]) // only the label
+	delete(c.timerStarts, labelOf(args))
 }
 
 // logElapsed logs the time since console.time was called with the label.

@@ -20,120 +20,165 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 		return
 	}
 
-	equal := func(a, b ast.Expression) ast.Expression {
-		return &ast.BinaryExpression{Operator: jstoken.STRICT_EQUAL, Left: a, Right: b, Comparison: true}
+	c := &helperCorrector{awaitHelpers: map[unistring.String]unistring.String{}}
+	walk(program, c.visit)
+	correctGeneratorBodies(program, c.awaitHelpers)
+}
+
+// helperCorrector is the state of the walk that corrects esbuild's helpers for async generators.
+type helperCorrector struct {
+	awaitHelpers map[unistring.String]unistring.String // the name of __await for each copy of __asyncGenerator
+
+	helper          *ast.Binding     // the latest declaration of one of the helpers
+	lastAwaitHelper unistring.String // __await in the latest "value instanceof __await"
+	iteratorMethod  ast.Expression   // k in the latest "it[k] = …"
+}
+
+func (c *helperCorrector) visit(node any) {
+	switch n := node.(type) {
+	case *ast.Binding:
+		if id, ok := n.Target.(*ast.Identifier); ok && n.Initializer != nil && isGeneratorHelper(id.Name.String()) {
+			c.helper = n
+			c.iteratorMethod = nil
+		}
+	case *ast.BinaryExpression:
+		if id, ok := n.Right.(*ast.Identifier); ok && n.Operator == jstoken.INSTANCEOF {
+			c.lastAwaitHelper = id.Name
+		}
+	case *ast.AssignExpression:
+		if target, ok := n.Left.(*ast.BracketExpression); ok {
+			c.iteratorMethod = target.Member
+		}
+	case *ast.NewExpression:
+		c.correctAwaitFlag(n)
+	case *ast.CallExpression:
+		c.correctResume(n)
+	}
+}
+
+// correctAwaitFlag replaces the 1 in a helper's new __await(promise, 1) with k === "return" ? 1 : 2.
+func (c *helperCorrector) correctAwaitFlag(n *ast.NewExpression) {
+	isFlagged := len(n.ArgumentList) == 2 && isNumber(n.ArgumentList[1])
+	isInHelper := c.helper != nil && n.New < c.helper.Initializer.Idx1()
+	if !isFlagged || !isInHelper || c.iteratorMethod == nil {
+		return
 	}
 
-	awaitHelpers := map[unistring.String]unistring.String{} // the name of __await for each copy of __asyncGenerator
-	var lastAwaitHelper unistring.String
-	var helper *ast.Binding           // the latest declaration of one of the helpers
-	var iteratorMethod ast.Expression // k in the latest "it[k] = …"
+	n.ArgumentList[1] = &ast.ConditionalExpression{
+		Test:       strictEqual(c.iteratorMethod, &ast.StringLiteral{Idx: n.New, Value: "return"}),
+		Consequent: n.ArgumentList[1],
+		Alternate:  &ast.NumberLiteral{Idx: n.New, Value: int64(2)},
+	}
+}
 
-	walk(program, func(node any) {
-		switch n := node.(type) {
-		case *ast.Binding:
-			if id, ok := n.Target.(*ast.Identifier); ok && n.Initializer != nil && isGeneratorHelper(id.Name.String()) {
-				helper = n
-				iteratorMethod = nil
-			}
-		case *ast.BinaryExpression:
-			// In "value instanceof __await", the right side names the helper.
-			if id, ok := n.Right.(*ast.Identifier); ok && n.Operator == jstoken.INSTANCEOF {
-				lastAwaitHelper = id.Name
-			}
-		case *ast.AssignExpression:
-			if target, ok := n.Left.(*ast.BracketExpression); ok {
-				iteratorMethod = target.Member
-			}
-		case *ast.NewExpression: // In new __await(promise, 1), replace 1 with k === "return" ? 1 : 2.
-			isFlagged := len(n.ArgumentList) == 2 && isNumber(n.ArgumentList[1])
-			isInHelper := helper != nil && n.New < helper.Initializer.Idx1()
-			if isFlagged && isInHelper && iteratorMethod != nil {
-				n.ArgumentList[1] = &ast.ConditionalExpression{
-					Test:       equal(iteratorMethod, &ast.StringLiteral{Idx: n.New, Value: "return"}),
-					Consequent: n.ArgumentList[1], Alternate: &ast.NumberLiteral{Idx: n.New, Value: int64(2)},
-				}
-			}
-		case *ast.CallExpression:
-			// In resume(k === "return" ? k : "next", v[1] ? … : …, yes, no), also require v[1] === 1. v[1] is the flag.
-			isInHelper := helper != nil && n.LeftParenthesis < helper.Initializer.Idx1()
-			if !isInHelper || len(n.ArgumentList) != 4 {
-				return
-			}
-			resumeMethod, _ := n.ArgumentList[0].(*ast.ConditionalExpression)
-			if value, ok := n.ArgumentList[1].(*ast.ConditionalExpression); ok && resumeMethod != nil {
-				delegated := equal(value.Test, &ast.NumberLiteral{Idx: n.LeftParenthesis, Value: int64(1)})
-				resumeMethod.Test = &ast.BinaryExpression{
-					Operator: jstoken.LOGICAL_AND, Left: resumeMethod.Test, Right: delegated,
-				}
-				awaitHelpers[helper.Target.(*ast.Identifier).Name] = lastAwaitHelper
-			}
-		}
-	})
+// correctResume makes a helper's resume(k === "return" ? k : "next", v[1] ? … : …, yes, no) also require v[1] === 1 for
+// its first argument to be k. v[1] is the flag. It records which __await that helper uses.
+func (c *helperCorrector) correctResume(n *ast.CallExpression) {
+	isInHelper := c.helper != nil && n.LeftParenthesis < c.helper.Initializer.Idx1()
+	if !isInHelper || len(n.ArgumentList) != 4 {
+		return
+	}
+	method, _ := n.ArgumentList[0].(*ast.ConditionalExpression)
+	value, _ := n.ArgumentList[1].(*ast.ConditionalExpression)
+	if method == nil || value == nil {
+		return
+	}
 
-	correctGeneratorBodies(program, awaitHelpers)
+	delegated := strictEqual(value.Test, &ast.NumberLiteral{Idx: n.LeftParenthesis, Value: int64(1)})
+	method.Test = &ast.BinaryExpression{Operator: jstoken.LOGICAL_AND, Left: method.Test, Right: delegated}
+	c.awaitHelpers[c.helper.Target.(*ast.Identifier).Name] = c.lastAwaitHelper
+}
+
+func strictEqual(a, b ast.Expression) ast.Expression {
+	return &ast.BinaryExpression{Operator: jstoken.STRICT_EQUAL, Left: a, Right: b, Comparison: true}
 }
 
 // correctGeneratorBodies corrects the functions that esbuild passes to __asyncGenerator. A return statement must await
 // its value before catch and finally blocks run, and the body of a method must be able to use super. awaitHelpers has
 // the name of __await for each copy of __asyncGenerator.
 func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.String]unistring.String) {
-	isMethod := map[ast.Node]bool{}
-	awaitHelperByBody := map[ast.Node]unistring.String{}
-	var openFunctions []ast.Node // a stack, the innermost last
-
-	// enclosing returns the innermost function around n, and forgets those that the walk has left.
-	enclosing := func(n ast.Node) ast.Node {
-		for len(openFunctions) > 1 && !spanOf(openFunctions[len(openFunctions)-1]).contains(n.Idx0()) {
-			openFunctions = openFunctions[:len(openFunctions)-1]
-		}
-		return openFunctions[len(openFunctions)-1]
+	c := &bodyCorrector{
+		awaitHelpers:      awaitHelpers,
+		isMethod:          map[ast.Node]bool{},
+		awaitHelperByBody: map[ast.Node]unistring.String{},
 	}
-
-	var bodiesWithSuper []*ast.Expression // the generator bodies of methods that use super
-	walk(program, func(node any) {
-		switch n := node.(type) {
-		case *ast.MethodDefinition:
-			isMethod[n.Body] = true
-		case *ast.PropertyKeyed:
-			if n.Kind == ast.PropertyKindMethod {
-				isMethod[n.Value] = true
-			}
-		case *ast.FunctionLiteral:
-			openFunctions = append(openFunctions, n)
-		case *ast.ArrowFunctionLiteral:
-			if block, ok := n.Body.(*ast.BlockStatement); ok {
-				openFunctions = append(openFunctions, block)
-			}
-		case *ast.CallExpression:
-			// Match __asyncGenerator(this, arguments, function* () {…}).
-			id, ok := n.Callee.(*ast.Identifier)
-			if !ok || awaitHelpers[id.Name] == "" || len(n.ArgumentList) != 3 {
-				return
-			}
-			body, ok := n.ArgumentList[2].(*ast.FunctionLiteral)
-			if !ok || !body.Generator {
-				return
-			}
-
-			awaitHelperByBody[body] = awaitHelpers[id.Name]
-			if isMethod[enclosing(n)] && strings.Contains(body.Source, "super") {
-				bodiesWithSuper = append(bodiesWithSuper, &n.ArgumentList[2])
-			}
-		case *ast.ReturnStatement:
-			// Turn "return x" into "return yield new __await(x)", which is how esbuild writes an await.
-			if await := awaitHelperByBody[enclosing(n)]; await != "" && n.Argument != nil {
-				n.Argument = &ast.YieldExpression{Yield: n.Return, Argument: &ast.NewExpression{
-					New: n.Return, Callee: &ast.Identifier{Idx: n.Return, Name: await},
-					ArgumentList: []ast.Expression{n.Argument},
-				}}
-			}
-		}
-	})
-
-	for _, body := range bodiesWithSuper {
+	walk(program, c.visit)
+	for _, body := range c.bodiesWithSuper {
 		*body = asMethod(*body)
 	}
+}
+
+// bodyCorrector is the state of the walk of [correctGeneratorBodies].
+type bodyCorrector struct {
+	awaitHelpers      map[unistring.String]unistring.String
+	isMethod          map[ast.Node]bool
+	awaitHelperByBody map[ast.Node]unistring.String
+	openFunctions     []ast.Node        // a stack, the innermost last
+	bodiesWithSuper   []*ast.Expression // the generator bodies of methods that use super
+}
+
+func (c *bodyCorrector) visit(node any) {
+	switch n := node.(type) {
+	case *ast.MethodDefinition:
+		c.isMethod[n.Body] = true
+	case *ast.PropertyKeyed:
+		if n.Kind == ast.PropertyKindMethod {
+			c.isMethod[n.Value] = true
+		}
+	case *ast.FunctionLiteral:
+		c.openFunctions = append(c.openFunctions, n)
+	case *ast.ArrowFunctionLiteral:
+		if block, ok := n.Body.(*ast.BlockStatement); ok {
+			c.openFunctions = append(c.openFunctions, block)
+		}
+	case *ast.CallExpression:
+		c.recordGeneratorBody(n)
+	case *ast.ReturnStatement:
+		c.awaitReturnedValue(n)
+	}
+}
+
+// enclosing returns the innermost function around n, and forgets those that the walk has left.
+func (c *bodyCorrector) enclosing(n ast.Node) ast.Node {
+	last := len(c.openFunctions) - 1
+	for last > 0 && !spanOf(c.openFunctions[last]).contains(n.Idx0()) {
+		last--
+	}
+	c.openFunctions = c.openFunctions[:last+1]
+	return c.openFunctions[last]
+}
+
+// recordGeneratorBody records the function in a call of the form __asyncGenerator(this, arguments, function* () {…}).
+func (c *bodyCorrector) recordGeneratorBody(call *ast.CallExpression) {
+	id, ok := call.Callee.(*ast.Identifier)
+	if !ok || c.awaitHelpers[id.Name] == "" || len(call.ArgumentList) != 3 {
+		return
+	}
+	body, ok := call.ArgumentList[2].(*ast.FunctionLiteral)
+	if !ok || !body.Generator {
+		return
+	}
+
+	c.awaitHelperByBody[body] = c.awaitHelpers[id.Name]
+	if c.isMethod[c.enclosing(call)] && strings.Contains(body.Source, "super") {
+		c.bodiesWithSuper = append(c.bodiesWithSuper, &call.ArgumentList[2])
+	}
+}
+
+// awaitReturnedValue turns "return x" in a generator body into "return yield new __await(x)", which is how esbuild
+// writes an await.
+func (c *bodyCorrector) awaitReturnedValue(n *ast.ReturnStatement) {
+	helper := c.awaitHelperByBody[c.enclosing(n)]
+	if helper == "" || n.Argument == nil {
+		return
+	}
+
+	await := &ast.NewExpression{
+		New:          n.Return,
+		Callee:       &ast.Identifier{Idx: n.Return, Name: helper},
+		ArgumentList: []ast.Expression{n.Argument},
+	}
+	n.Argument = &ast.YieldExpression{Yield: n.Return, Argument: await}
 }
 
 // asMethod turns a function into a method whose super forwards to that of the surrounding code.
