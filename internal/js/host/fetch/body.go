@@ -220,24 +220,31 @@ func (b *body) readAll(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.
 	case b == nil:
 		return convertNow(vm, nil, convert)
 	case b.stream != nil:
-		var data []byte
-		return stream.ForEachChunk(vm, b.stream, func(chunk []byte) goja.Value {
-			data = append(data, chunk...)
-			if int64(len(data)) > limit {
-				vm.Throw(tooLarge(limit))
-			}
-			// A large body counts against the memory budget for bodies.
-			if vm.BodiesFor(int64(len(data))) != nil {
-				vm.CountBufferedBytes(len(chunk))
-			}
-			return goja.Undefined()
-		}, func() goja.Value { return convert(vm, data) })
+		return readWholeStream(vm, b.stream, limit, convert)
 	case b.goReader != nil:
 		return b.goReader.readAsync(vm, limit, convert)
 	case b.shared:
 		return convertNow(vm, slices.Clone(b.data), convert)
 	}
 	return convertNow(vm, b.data, convert)
+}
+
+// readWholeStream is [body.readAll] for a ReadableStream. The promise is rejected if it has more than limit bytes.
+func readWholeStream(vm *js.VM, from *goja.Object, limit int64, convert func(*js.VM, []byte) goja.Value) goja.Value {
+	var data []byte
+	onChunk := func(chunk []byte) goja.Value {
+		data = append(data, chunk...)
+		if int64(len(data)) > limit {
+			vm.Throw(tooLarge(limit))
+		}
+		// A large body counts against the memory budget for bodies.
+		if vm.BodiesFor(int64(len(data))) != nil {
+			vm.CountBufferedBytes(len(chunk))
+		}
+		return goja.Undefined()
+	}
+	onEnd := func() goja.Value { return convert(vm, data) }
+	return stream.ForEachChunk(vm, from, onChunk, onEnd)
 }
 
 func rejectedPromise(vm *js.VM, v goja.Value) goja.Value {

@@ -26,8 +26,10 @@ func init() {
 			v.replace(name, []string{ToHeaderValue(c.vm, call.Argument(1))})
 			return goja.Undefined()
 		}},
-		"add": {Arity: 2, Call: add}, "append": {Arity: 2, Call: add},
-		"del": {Arity: 1, Call: remove}, "delete": {Arity: 1, Call: remove},
+		"add":    {Arity: 2, Call: add},
+		"append": {Arity: 2, Call: add},
+		"del":    {Arity: 1, Call: remove},
+		"delete": {Arity: 1, Call: remove},
 		"has": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.viewOf(call.This)
 			return c.vm.Runtime().ToValue(len(v.headerForReading()[c.canonicalName(call.Argument(0).String())]) > 0)

@@ -73,36 +73,37 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 		out = &inflater{format: f, pipe: r}
 	}
 
-	// asyncMethod returns a JavaScript function that calls do on another goroutine, because the pipe may block, and
-	// returns a promise of undefined. Only "write" needs its argument.
-	asyncMethod := func(name string, do func([]byte) error) goja.Value {
-		return vm.NewFunction(name, 1, func(call goja.FunctionCall) goja.Value {
-			data, ok := vm.BytesOf(call.Argument(0))
-			if name == "write" && (!ok || goja.IsString(call.Argument(0))) {
-				vm.ThrowType("%s: expected bytes, got %s", class, native.TypeName(call.Argument(0)))
-			}
-			data = bytes.Clone(data) // the script may change its buffer while do runs
-			return js.Async(vm, func(context.Context) (any, error) { return nil, do(data) },
-				func(*js.VM, any) goja.Value { return goja.Undefined() })
-		})
-	}
-
 	return vm.NewLazyObject([]js.Export{
 		{Name: "readable", New: func(vm *js.VM) goja.Value { return New(vm, out, nil) }}, // a ReadableStream over out
 		{Name: "write", New: func(*js.VM) goja.Value {
-			return asyncMethod("write", func(data []byte) error {
+			return pipeMethod(vm, class, "write", func(data []byte) error {
 				_, err := in.Write(data)
 				return err
 			})
 		}},
 		{Name: "close", New: func(*js.VM) goja.Value {
-			return asyncMethod("close", func([]byte) error { return errors.Join(in.Close(), w.Close()) })
+			return pipeMethod(vm, class, "close", func([]byte) error { return errors.Join(in.Close(), w.Close()) })
 		}},
 		{Name: "abort", New: func(*js.VM) goja.Value {
-			return asyncMethod("abort", func([]byte) error {
+			return pipeMethod(vm, class, "abort", func([]byte) error {
 				return w.CloseWithError(errors.New("the stream was aborted"))
 			})
 		}},
+	})
+}
+
+// pipeMethod returns the JavaScript method name of a codec. It calls do on another goroutine, because the pipe may
+// block, and returns a promise of undefined. Only "write" needs its argument. class is for error messages.
+func pipeMethod(vm *js.VM, class, name string, do func([]byte) error) goja.Value {
+	return vm.NewFunction(name, 1, func(call goja.FunctionCall) goja.Value {
+		data, ok := vm.BytesOf(call.Argument(0))
+		if name == "write" && (!ok || goja.IsString(call.Argument(0))) {
+			vm.ThrowType("%s: expected bytes, got %s", class, native.TypeName(call.Argument(0)))
+		}
+
+		data = bytes.Clone(data) // the script may change its buffer while do runs
+		work := func(context.Context) (any, error) { return nil, do(data) }
+		return js.Async(vm, work, func(*js.VM, any) goja.Value { return goja.Undefined() })
 	})
 }
 
