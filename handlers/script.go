@@ -195,10 +195,10 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		next = request.RepeatableHandler(r, next)
 	}
 
-	clientIP := request.ClientIP(r)
-	err := h.site.Serve(w, r, clientIP, &request.StateOf(r).Record, func(w http.ResponseWriter, r *http.Request) error {
+	serveNext := func(w http.ResponseWriter, r *http.Request) error {
 		return request.AsStatusError(next.ServeHTTP(w, r))
-	})
+	}
+	err := h.site.Serve(w, r, request.ClientIP(r), &request.StateOf(r).Record, serveNext)
 	if err != nil {
 		return request.ToCaddyError(w, upload.ReplaceIfBodyTimeout(err), h.debug)
 	}

@@ -35,13 +35,17 @@ func auditInterceptions(ctx caddy.Context, report *audit.Report) {
 			hosts = append(hosts, place.Hosts...)
 		}
 
-		for i, endpoint := range report.Endpoints {
-			hidesEndpoint := func(host string) bool {
-				return siteHidesEndpoint(server, host, &endpoint, hostsByNamespace[endpoint.Namespace])
+		for i := range report.Endpoints {
+			endpoint := &report.Endpoints[i]
+			if len(endpoint.Guards) == 0 || strings.HasSuffix(endpoint.Caveat, siteCaveat) {
+				continue
 			}
-			mayNeedCaveat := len(endpoint.Guards) > 0 && !strings.HasSuffix(endpoint.Caveat, siteCaveat)
-			if mayNeedCaveat && slices.ContainsFunc(hosts, hidesEndpoint) {
-				report.Endpoints[i].Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+siteCaveat, "; ")
+
+			hidesEndpoint := func(host string) bool {
+				return siteHidesEndpoint(server, host, endpoint, hostsByNamespace[endpoint.Namespace])
+			}
+			if slices.ContainsFunc(hosts, hidesEndpoint) {
+				endpoint.Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+siteCaveat, "; ")
 			}
 		}
 	}

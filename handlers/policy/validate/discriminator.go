@@ -68,6 +68,36 @@ func (t *translator) translateDiscriminator(source object, within scope) any {
 
 	// Find the schemas that each value selects: first by the mapping, and then by the alternatives themselves.
 	mapping := mappingOf(source)
+	choice := subtypeChoice{property: property, schemasByValue: t.translateMapping(mapping, within)}
+
+	alternatives := listOf(source[subtypesKeywordOf(source)])
+	within.inAlternative = true
+	choice.alternatives = t.translateList(alternatives, within)
+	for i, alternative := range alternatives {
+		ref := t.defineAlternative(choice.alternatives[i]) // because it is used more than once
+		choice.alternatives[i] = ref
+
+		values := t.selectingValues(alternative, property)
+		if values == nil {
+			choice.unselected = append(choice.unselected, ref)
+		}
+		for _, value := range values {
+			if mapping[value] == "" {
+				choice.schemasByValue[value] = append(choice.schemasByValue[value], ref)
+			}
+		}
+	}
+
+	clauses := choice.clausesByValue()
+	// Without alternatives, subtypes inherit with allOf, and not all of them need to be listed.
+	if alternatives != nil {
+		clauses = append(clauses, choice.requireAlternative())
+	}
+	return object{"allOf": clauses}
+}
+
+// translateMapping returns, for each value in the mapping of a discriminator, a list with the schema that it selects.
+func (t *translator) translateMapping(mapping map[string]string, within scope) map[string][]any {
 	schemasByValue := map[string][]any{}
 	for _, value := range slices.Sorted(maps.Keys(mapping)) {
 		if mapping[value] == within.ownerRef {
@@ -78,57 +108,56 @@ func (t *translator) translateDiscriminator(source object, within scope) any {
 		const asBaseType = false
 		schemasByValue[value] = []any{object{"$ref": t.translateRef(mapping[value], asBaseType, within.readOnly)}}
 	}
+	return schemasByValue
+}
 
-	alternatives := listOf(source[subtypesKeywordOf(source)])
-	within.inAlternative = true
-	translated := t.translateList(alternatives, within)
-	var unselected []any // the alternatives that no value selects
-	for i, alternative := range alternatives {
-		// The translation is used more than once, so it becomes a definition.
-		name := "alternative" + strconv.Itoa(len(t.defs))
-		t.defs[name] = translated[i]
-		translated[i] = object{"$ref": "#/$defs/" + name}
-		values := t.selectingValues(alternative, property)
-		if values == nil {
-			unselected = append(unselected, translated[i])
-		}
-		for _, value := range values {
-			if mapping[value] == "" {
-				schemasByValue[value] = append(schemasByValue[value], translated[i])
-			}
-		}
+// defineAlternative adds a translated schema to the definitions, and returns a reference to it.
+func (t *translator) defineAlternative(schema any) object {
+	name := "alternative" + strconv.Itoa(len(t.defs))
+	t.defs[name] = schema
+	return object{"$ref": "#/$defs/" + name}
+}
+
+// subtypeChoice holds the translated schemas among which a discriminator chooses.
+type subtypeChoice struct {
+	property       string
+	schemasByValue map[string][]any // what each value of the property selects
+	alternatives   []any            // the schemas in oneOf or anyOf
+	unselected     []any            // the alternatives that no value selects
+}
+
+// clausesByValue returns the members of an allOf that apply to an object the schemas that its value selects.
+func (c subtypeChoice) clausesByValue() []any {
+	clauses := []any{true} // allOf must not be empty, and true accepts all
+	for _, value := range slices.Sorted(maps.Keys(c.schemasByValue)) {
+		hasValue := c.withProperty(object{"enum": []any{value}})
+		clauses = append(clauses, object{"if": hasValue, "then": anyOf(c.schemasByValue[value])})
 	}
+	return clauses
+}
 
-	hasValueIn := func(values ...any) object {
-		return object{
-			"type": "object", "required": []any{property}, "properties": object{property: object{"enum": values}},
-		}
-	}
-
+// requireAlternative returns a schema that demands a known value of the property, or else a match with an alternative
+// that no value selects. An object without the property may match any alternative.
+func (c subtypeChoice) requireAlternative() any {
 	var knownValues []any
-	cases := []any{true} // allOf must not be empty, and true accepts all
-	for _, value := range slices.Sorted(maps.Keys(schemasByValue)) {
+	for _, value := range slices.Sorted(maps.Keys(c.schemasByValue)) {
 		knownValues = append(knownValues, value)
-		cases = append(cases, object{"if": hasValueIn(value), "then": anyOf(schemasByValue[value])})
+	}
+	if knownValues == nil { // no value selects anything, so any alternative will do
+		return anyOf(c.alternatives)
 	}
 
-	switch {
-	case alternatives == nil: // subtypes inherit with allOf, and not all of them need to be listed
-	case knownValues == nil: // no value selects anything, so any alternative will do
-		cases = append(cases, anyOf(translated))
-	default:
-		// The property must have a known value, or else the object must match an alternative that no value selects. An
-		// object without the property may match any alternative.
-		valueRule := any(hasValueIn(knownValues...))
-		if unselected != nil {
-			valueRule = anyOf(append(unselected, valueRule))
-		}
-		hasStringProperty := object{
-			"type": "object", "required": []any{property}, "properties": object{property: object{"type": "string"}},
-		}
-		cases = append(cases, object{"if": hasStringProperty, "then": valueRule, "else": anyOf(translated)})
+	hasKnownValue := c.withProperty(object{"enum": knownValues})
+	return object{
+		"if":   c.withProperty(object{"type": "string"}),
+		"then": anyOf(append(c.unselected, hasKnownValue)),
+		"else": anyOf(c.alternatives),
 	}
-	return object{"allOf": cases}
+}
+
+// withProperty returns the schema of an object that has the discriminator property, with a value that matches schema.
+func (c subtypeChoice) withProperty(schema object) object {
+	return object{"type": "object", "required": []any{c.property}, "properties": object{c.property: schema}}
 }
 
 func anyOf(schemas []any) any {
@@ -154,11 +183,16 @@ func (t *translator) selectingValues(alternative any, property string) (values [
 	}
 
 	ref, hasRef := objectOf(alternative)["$ref"].(string)
-	name, _ := url.PathUnescape(ref)
-	name = pointerUnescaper.Replace(name)
-	name = name[strings.LastIndexByte(name, '/')+1:]
+	name := lastPointerToken(ref)
 	if hasRef && (values == nil || slices.Contains(values, name)) {
 		return []string{name}
 	}
 	return values
+}
+
+// lastPointerToken returns what follows the last slash in the unescaped ref, or "" if ref has an invalid escape.
+func lastPointerToken(ref string) string {
+	pointer, _ := url.PathUnescape(ref)
+	pointer = pointerUnescaper.Replace(pointer)
+	return pointer[strings.LastIndexByte(pointer, '/')+1:]
 }
