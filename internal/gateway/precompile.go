@@ -56,29 +56,31 @@ func (g *Gateway) precompile(ctx context.Context) {
 	retry := time.NewTicker(moduleRetry)
 	defer retry.Stop()
 	for {
-		isTimeToRetry := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-g.precompileWakeup:
+			g.precompileBundles(ctx, func(tried bool, _ error) bool { return !tried })
 		case <-retry.C:
-			isTimeToRetry = true
+			g.precompileBundles(ctx, func(tried bool, err error) bool { return !tried || err != nil })
 		}
-
-		if !g.Options().Precompile {
-			continue
-		}
-
-		for bundle := range bundlesOf(g.Table().servingNamespaces()) {
-			tried, err := bundle.LoadStatus()
-			due := !tried || (isTimeToRetry && err != nil)
-			if ctx.Err() == nil && due {
-				bundle.Precompile(ctx)
-				g.reportLoadFailure(ctx, bundle)
-			}
-		}
-		g.precompiled.advanceTo(0, nil) // only wakes AwaitModules; there is no index
 	}
+}
+
+// precompileBundles compiles the bundles of the table for whose [script.Bundle.LoadStatus] isDue returns true. It does
+// nothing unless the option Precompile is set.
+func (g *Gateway) precompileBundles(ctx context.Context, isDue func(tried bool, err error) bool) {
+	if !g.Options().Precompile {
+		return
+	}
+
+	for bundle := range bundlesOf(g.Table().servingNamespaces()) {
+		if isDue(bundle.LoadStatus()) && ctx.Err() == nil {
+			bundle.Precompile(ctx)
+			g.reportLoadFailure(ctx, bundle)
+		}
+	}
+	g.precompiled.advanceTo(0, nil) // only wakes AwaitModules; there is no index
 }
 
 // reportLoadFailure adds an event if a bundle has failed to load. The self-check reports it for as long as that lasts.

@@ -107,15 +107,13 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 
 			h := s.Health()
 			if h.Discovery != "" { // the error of the last lookup
-				lookups = append(lookups, fmt.Sprintf(
-					"%sdiscovery: %s; %d addresses are in use", prefix, h.Discovery, len(h.Upstreams),
-				))
+				problem := fmt.Sprintf("%sdiscovery: %s; %d addresses are in use", prefix, h.Discovery, len(h.Upstreams))
+				lookups = append(lookups, problem)
 			}
 			for _, up := range h.Upstreams {
 				if !up.Healthy {
-					upstreams = append(
-						upstreams, fmt.Sprintf("%supstream %s is unhealthy: %s", prefix, up.Address, up.Error),
-					)
+					problem := fmt.Sprintf("%supstream %s is unhealthy: %s", prefix, up.Address, up.Error)
+					upstreams = append(upstreams, problem)
 				}
 			}
 		}

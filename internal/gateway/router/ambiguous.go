@@ -44,31 +44,17 @@ func ambiguousPath(format string, args ...any) *httpmsg.StatusError {
 // path is the request's path in normal form, and entry is what the last lookup of s has found for it. No other lookup
 // may come between that one and this call.
 func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
-	// Other readings of the path are listed only if they can matter: if the route opens a part of a service that is
-	// otherwise closed, if one of its steps decides by path parameters, or if other routes have other guards.
 	var pathReadings []string
 	if !m.Route.LiteralPaths && m.mayHaveOtherReadings() {
-		// m.rest is the part of the path that the wildcard has matched.
-		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
-			if !m.Route.Resource.HasUpstream() {
-				return httpmsg.Errorf(
-					http.StatusBadRequest, "ambiguous path: a server may find a dot segment in %q", m.Path,
-				)
-			}
-			return ambiguousPath("an upstream may find a dot segment in %q", m.Path)
-		}
-		if m.Route.isPublicProxy() || m.Route.rejectsByPathParams || s.hasGuardMissingFrom(m.Route) {
-			var err *httpmsg.StatusError
-			if pathReadings, err = m.readings(); err != nil {
-				return err
-			}
+		var err *httpmsg.StatusError
+		if pathReadings, err = s.pathReadingsToCheck(m); err != nil {
+			return err
 		}
 	} else if len(s.guards) == 0 && s.maxRepeatCount == 0 {
 		// The path is unambiguous, no route has a guard, and no value is repeated.
 		return nil
 	}
 
-	matched := entry
 	upper := strings.ToUpper(method)             // some frameworks accept "get"
 	methods := [...]string{method, upper, upper} // an array, to avoid an allocation; Compact drops the duplicates
 	// Without a route, also try the routes for other methods: with the plain path, the request would have got 405 from
@@ -77,41 +63,72 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 		methods[2] = anyMethod
 	}
 
-	// Try each method, with each of the repeated values, with each reading of the path. s.repeatedValueNumber selects
-	// the value that conditions see: 1 for the first, and 0 for all of them together. With the first method and index
-	// 0, the request is as it was sent. The lookups may raise s.maxRepeatCount.
-	for methodIndex, method := range slices.Compact(methods[:]) {
-		for s.repeatedValueNumber = 0; s.repeatedValueNumber <= s.maxRepeatCount; s.repeatedValueNumber++ {
-			if s.maxRepeatCount > MaxRepeats && s.hasGuardMissingFrom(m.Route) {
-				return httpmsg.Errorf(
-					http.StatusBadRequest,
-					"ambiguous request: a value that a route's condition reads is repeated more than %d times",
-					MaxRepeats,
-				)
-			}
-			if s.repeatedValueNumber > MaxRepeats {
-				break
-			}
+	for i, method := range slices.Compact(methods[:]) {
+		isOwnMethod := i == 0
+		if err := s.checkMethod(m, entry, pathReadings, method, path, isOwnMethod); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
-			s.pathOverride = "" // conditions see the request's own path
-			if methodIndex > 0 || s.repeatedValueNumber > 0 {
-				entry = s.lookup(method, path)
-			}
-			if s.repeatedValueNumber > 0 && methodIndex == 0 && m.Route.escapesPublicPart(entry) {
-				return httpmsg.Errorf(
-					http.StatusBadRequest,
-					"ambiguous request: with one of its repeated values, it is not public (denyByDefault)",
-				)
-			}
+// pathReadingsToCheck returns the other readings of a request's path if they can matter: if the route opens a part of a
+// service that is otherwise closed, if one of its steps decides by path parameters, or if other routes have other
+// guards. The error is a 400 for a path with hidden dot segments, or with too many readings.
+func (s *search) pathReadingsToCheck(m *Match) ([]string, *httpmsg.StatusError) {
+	// m.rest is the part of the path that the wildcard has matched.
+	if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
+		if !m.Route.Resource.HasUpstream() {
+			return nil, httpmsg.Errorf(
+				http.StatusBadRequest, "ambiguous path: a server may find a dot segment in %q", m.Path,
+			)
+		}
+		return nil, ambiguousPath("an upstream may find a dot segment in %q", m.Path)
+	}
 
-			if err := s.checkReading(m, entry, method, path); err != nil {
-				return err
-			}
+	if m.Route.isPublicProxy() || m.Route.rejectsByPathParams || s.hasGuardMissingFrom(m.Route) {
+		return m.readings()
+	}
+	return nil, nil
+}
 
-			isOwnMethod := methodIndex == 0
-			if err := s.checkPathReadings(m, matched, pathReadings, method, path, isOwnMethod); err != nil {
-				return err
-			}
+// checkMethod checks a request with one reading of its method: first with its repeated values as they were sent, then
+// with each of them alone. Each time, it checks path and its other readings. matched is the entry that serves the
+// request as it was sent. isOwnMethod is true if method is spelled as the client sent it.
+func (s *search) checkMethod(
+	m *Match, matched *Entry, pathReadings []string, method, path string, isOwnMethod bool,
+) *httpmsg.StatusError {
+	for nth := 0; nth <= s.maxRepeatCount; nth++ { // the lookups may raise s.maxRepeatCount
+		if s.maxRepeatCount > MaxRepeats && s.hasGuardMissingFrom(m.Route) {
+			return httpmsg.Errorf(
+				http.StatusBadRequest,
+				"ambiguous request: a value that a route's condition reads is repeated more than %d times",
+				MaxRepeats,
+			)
+		}
+		if nth > MaxRepeats {
+			break
+		}
+
+		// Conditions see the nth of the repeated values, or all of them for 0, and the request's own path.
+		s.repeatedValueNumber = nth
+		s.pathOverride = ""
+		entry := matched
+		if !isOwnMethod || nth > 0 {
+			entry = s.lookup(method, path)
+		}
+		if isOwnMethod && nth > 0 && m.Route.escapesPublicPart(entry) {
+			return httpmsg.Errorf(
+				http.StatusBadRequest,
+				"ambiguous request: with one of its repeated values, it is not public (denyByDefault)",
+			)
+		}
+
+		if err := s.checkReading(m, entry, method, path); err != nil {
+			return err
+		}
+		if err := s.checkPathReadings(m, matched, pathReadings, method, path, isOwnMethod); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -241,22 +258,8 @@ func (s *search) requireSteps(
 	steps []Guard,
 	method, reading string,
 ) *httpmsg.StatusError {
-	// A route that splits its traffic has its steps in the chains of its shares, so check each of those.
 	if servingEntry.Route.Shares != nil {
-		for _, share := range servingEntry.Route.Shares {
-			entry := *servingEntry
-			entry.Route = share
-			notInShare := func(g Guard) bool { return !slices.Contains(share.guardsToCheck, g) }
-			shareSteps := slices.DeleteFunc(slices.Clone(steps), notInShare)
-			if err := s.requireSteps(m, &entry, shareSteps, method, reading); err != nil {
-				return err
-			}
-
-			steps = slices.DeleteFunc(slices.Clone(steps), func(g Guard) bool {
-				return g.runsOnCopy && slices.Contains(shareSteps, g) // passing it once is enough
-			})
-		}
-		return nil
+		return s.requireStepsOfShares(m, servingEntry, steps, method, reading)
 	}
 
 	for _, g := range steps {
@@ -273,6 +276,27 @@ func (s *search) requireSteps(
 			m.Ambiguity = &Ambiguity{Err: err}
 		}
 		m.Ambiguity.Routes = append(m.Ambiguity.Routes, servingEntry.Route)
+	}
+	return nil
+}
+
+// requireStepsOfShares is requireSteps for a route that splits its traffic, which has its steps in the chains of its
+// shares.
+func (s *search) requireStepsOfShares(
+	m *Match, servingEntry *Entry, steps []Guard, method, reading string,
+) *httpmsg.StatusError {
+	for _, share := range servingEntry.Route.Shares {
+		entry := *servingEntry
+		entry.Route = share
+		notInShare := func(g Guard) bool { return !slices.Contains(share.guardsToCheck, g) }
+		shareSteps := slices.DeleteFunc(slices.Clone(steps), notInShare)
+		if err := s.requireSteps(m, &entry, shareSteps, method, reading); err != nil {
+			return err
+		}
+
+		// A step that runs on a copy of the request has to be passed only once, so later shares do not require it.
+		isRequiredOnce := func(g Guard) bool { return g.runsOnCopy && slices.Contains(shareSteps, g) }
+		steps = slices.DeleteFunc(slices.Clone(steps), isRequiredOnce)
 	}
 	return nil
 }
@@ -312,9 +336,9 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 		return ambiguousPath("upstreams may read %q in too many ways", m.Path)
 	}
 
-	// The first spelling has been checked already. The loop assigns to s.pathOverride, which conditions read.
-	for _, s.pathOverride = range spellings[1:] {
-		if err := s.requireMissingSteps(m, s.lookup(method, path), method, s.pathOverride); err != nil {
+	for _, spelling := range spellings[1:] { // the first has been checked already
+		s.pathOverride = spelling // what conditions see
+		if err := s.requireMissingSteps(m, s.lookup(method, path), method, spelling); err != nil {
 			return err
 		}
 	}
@@ -324,33 +348,11 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 // checkLooseMatches requires the steps of the entries that would compete with servingEntry for the path if letter case
 // and a trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*. It must
 // follow a lookup of the same path, because it takes the case-folded path from s.
-func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path string) (err *httpmsg.StatusError) {
+func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path string) *httpmsg.StatusError {
+	var err *httpmsg.StatusError // the first error; VisitCandidates cannot be stopped
 	visit := func(entry *Entry) {
-		if err != nil || !lacksGuardOf(m.Route, entry.Route) {
-			return
-		}
-		isWider := servingEntry != nil && compareSpecificity(entry, servingEntry) > 0
-		if isWider {
-			return
-		}
-		if !entry.serves(method) && (method != http.MethodHead || !entry.serves(http.MethodGet)) {
-			return
-		}
-
-		// s.folded is the case-folded path. No copy of that buffer is needed: nothing reads the values that this match
-		// captures.
-		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded))
-		// Skip an entry that does not match even loosely, or that matches exactly and so was considered by the lookup.
-		if !s.matchAndCapture(entry.foldedPattern(), folded) || s.matchAndCapture(entry.matcher, path) ||
-			!s.conditionMayHold(entry, method, path) {
-			return
-		}
-
-		pattern := entry.Route.Resource.Paths[entry.Index]
-		if servingEntry != nil && areTwins(entry, servingEntry) {
-			err = s.requireSteps(m, entry, entry.Route.accessChecks, method, pattern) // only the guards; see areTwins
-		} else {
-			err = s.requireMissingSteps(m, entry, method, pattern)
+		if err == nil && lacksGuardOf(m.Route, entry.Route) {
+			err = s.checkLooseMatch(m, entry, servingEntry, method, path)
 		}
 	}
 
@@ -368,6 +370,36 @@ func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path s
 		tree.VisitCandidates(s.folded, visit)
 	}
 	return err
+}
+
+// checkLooseMatch requires the steps of entry if it competes with servingEntry, which may be nil, for the case-folded
+// path in s.folded.
+func (s *search) checkLooseMatch(m *Match, entry, servingEntry *Entry, method, path string) *httpmsg.StatusError {
+	isWider := servingEntry != nil && compareSpecificity(entry, servingEntry) > 0
+	if isWider {
+		return nil
+	}
+	if !entry.serves(method) && (method != http.MethodHead || !entry.serves(http.MethodGet)) {
+		return nil
+	}
+
+	// No copy of the buffer is needed: nothing reads the values that this match captures.
+	folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded))
+	if !s.matchAndCapture(entry.foldedPattern(), folded) {
+		return nil
+	}
+	if s.matchAndCapture(entry.matcher, path) { // it matches exactly, so the lookup has considered it
+		return nil
+	}
+	if !s.conditionMayHold(entry, method, path) {
+		return nil
+	}
+
+	pattern := entry.Route.Resource.Paths[entry.Index]
+	if servingEntry != nil && areTwins(entry, servingEntry) {
+		return s.requireSteps(m, entry, entry.Route.accessChecks, method, pattern) // only the guards; see areTwins
+	}
+	return s.requireMissingSteps(m, entry, method, pattern)
 }
 
 // areTwins reports whether two patterns without a wildcard differ only in letter case or a trailing slash. A user who

@@ -134,20 +134,7 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 		}
 	}
 
-	compiled := &program{
-		prog:          prog,
-		limits:        limits,
-		env:           env,
-		stats:         b.stats,
-		bodies:        bodyTypes(prog, b.Modules),
-		usesWaitUntil: mentionsWaitUntil(b.Modules),
-		pools: newPools(func() *js.Pool {
-			pool := b.runtime.Engine.NewPool(prog, limits, b.runtime.logger(b.name()))
-			pool.OnUnawaitedWork = b.reportUnawaitedWork
-			return pool
-		}),
-	}
-
+	compiled := b.newProgram(prog, limits, env)
 	b.current.Store(compiled)
 	b.lastFailure.Store(nil)
 	if previous != nil {
@@ -157,6 +144,24 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 		compiled.pools.close() // a closed bundle keeps no idle VMs
 	}
 	return compiled, nil
+}
+
+// newProgram returns the program for the bundle's code, which was compiled under the given settings.
+func (b *Bundle) newProgram(prog *js.Program, limits js.Limits, env string) *program {
+	newPool := func() *js.Pool {
+		pool := b.runtime.Engine.NewPool(prog, limits, b.runtime.logger(b.name()))
+		pool.OnUnawaitedWork = b.reportUnawaitedWork
+		return pool
+	}
+	return &program{
+		prog:          prog,
+		limits:        limits,
+		env:           env,
+		stats:         b.stats,
+		bodies:        bodyTypes(prog, b.Modules),
+		usesWaitUntil: mentionsWaitUntil(b.Modules),
+		pools:         newPools(newPool),
+	}
 }
 
 // loadFailure is why a bundle did not load under some settings.
