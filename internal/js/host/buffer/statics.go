@@ -34,21 +34,33 @@ var statics = map[string]native.Method[*class]{
 // of numbers or the result of toJSON is copied. For any other object, from tries the result of the object's valueOf
 // method.
 func (c *class) from(call goja.FunctionCall) goja.Value {
-	v := call.Argument(0)
-	buffer := c.fromPlain(call)
-	if obj, ok := v.(*goja.Object); ok && buffer == nil {
-		if valueOf, ok := goja.AssertFunction(obj.Get("valueOf")); ok {
-			call.Arguments = append([]goja.Value{native.Invoke(valueOf, obj)}, call.Arguments[1:]...)
-			buffer = c.fromPlain(call) // not c.from, which could call valueOf without end
-		}
+	if buffer := c.fromPlain(call); buffer != nil {
+		return buffer
 	}
 
+	buffer := c.fromValueOf(call)
 	if buffer == nil {
 		c.vm.ThrowType(
-			"Buffer.from: expected a string, a Buffer, an ArrayBuffer or an array, got %s", native.TypeName(v),
+			"Buffer.from: expected a string, a Buffer, an ArrayBuffer or an array, got %s",
+			native.TypeName(call.Argument(0)),
 		)
 	}
 	return buffer
+}
+
+// fromValueOf is [class.fromPlain] for the result of the first argument's valueOf method. It returns nil if there is no
+// such method.
+func (c *class) fromValueOf(call goja.FunctionCall) goja.Value {
+	obj, ok := call.Argument(0).(*goja.Object)
+	if !ok {
+		return nil
+	}
+	valueOf, ok := goja.AssertFunction(obj.Get("valueOf"))
+	if !ok {
+		return nil
+	}
+	call.Arguments = append([]goja.Value{native.Invoke(valueOf, obj)}, call.Arguments[1:]...)
+	return c.fromPlain(call) // not c.from, which could call valueOf without end
 }
 
 // fromPlain is like [class.from], but does not call valueOf. It returns nil for an unsupported value.

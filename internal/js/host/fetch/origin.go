@@ -169,11 +169,18 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 	if !namesClientHost || rules.FakeNetwork != nil { // a module test reaches only its fakes
 		return rules.transport, false, nil
 	}
+	return c.transportToClientHost(ctx, out, u, namesClientPort, rules.transport)
+}
 
-	// The URL names the host that the client has sent. The comment of Origin explains the rules. A host is declared if
-	// the route or the configuration names it as one of the gateway's own.
+// transportToClientHost is chooseTransport for a URL that names the host that the client has sent, and with
+// namesClientPort also its port. shared is the transport for ordinary requests. The comment of [Origin] explains the
+// rules.
+func (c *Client) transportToClientHost(
+	ctx context.Context, out outgoing, u *url.URL, namesClientPort bool, shared http.RoundTripper,
+) (_ http.RoundTripper, mayLoop bool, _ error) {
 	host := hostname(u)
 	localIP, listenPort := listenerAddr(ctx)
+	// A host is declared if the route or the configuration names it as one of the gateway's own.
 	isDeclared := out.routeListsHost(host) || (c.IsDeclaredHost != nil && c.IsDeclaredHost(ctx, host))
 	isOwnPort := port(u) == listenPort || (isDeclared && hasStandardPort(u))
 	isListenerAddress := host == localIP.String() || (host == "localhost" && localIP.IsLoopback())
@@ -183,7 +190,7 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 	case isLoopback(host) && c.ListensOnPort != nil && c.ListensOnPort(ctx, port(u)):
 		// The gateway listens on that port at all addresses. In a container, requests for localhost arrive at another
 		// address.
-		return rules.transport, true, nil
+		return shared, true, nil
 	case out.fromRequestURL && namesClientPort && localIP.IsValid() && !leadsHere:
 		// The URL was made from the request's own, so it means this gateway even if its host would not lead here.
 		return c.listenerTransport(net.JoinHostPort(localIP.String(), listenPort)), true, nil
@@ -195,7 +202,7 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 				"fetch new URL(path, request.url), use the port that Caddy listens on, or service(name).fetch", u.Host,
 		)
 	case isDeclared || isListenerAddress: // the host is known to be this gateway
-		return rules.transport, isOwnPort || hasStandardPort(u), nil
+		return shared, isOwnPort || hasStandardPort(u), nil
 	}
 	// Nothing is known about the host, so connect only if it resolves to the address at which the request arrived.
 	return c.localOnlyTransport(localIP, clientChosenError(u)), true, nil

@@ -22,52 +22,21 @@ type matches struct {
 // matchRules tests u, a start tag that is a new child of parent, against all rules and returns u's matching state. Each
 // selector step is evaluated at most once. The rules that select u are recorded in u.Rules.
 func (r *Rewriter) matchRules(u *Unit, parent *matches) matches {
-	subject := &r.subject // the element in the form that selectors test; it is reused
-	parent.children++
-	subject.childPosition = parent.children
-	subject.node.Type = html.ElementNode
-	subject.node.Data = u.Name
-	subject.node.Attr = subject.node.Attr[:0]
-
-	if r.needsTypeCounts {
-		if parent.ofType == nil {
-			parent.ofType = map[string]int{}
-		}
-		parent.ofType[u.Name]++
-		subject.childPositionOfType = parent.ofType[u.Name]
-	}
-
-	r.loadAttributes(u)
-
+	r.setSubject(u, parent)
 	m := matches{
 		ownSteps:           r.noSteps, // a shared empty set, which is replaced before a bit is set
 		stepsWithAncestors: parent.stepsWithAncestors,
 		textRules:          parent.textRules,
 		commentRules:       parent.commentRules,
 	}
-	stepBit := -1 // the number of the current step
+	firstBit := 0 // that of the current selector's first step
 	for i, rule := range r.rules {
 		if rule.Selector == nil {
 			continue
 		}
 
-		matched := false
-		for _, s := range rule.Selector.steps {
-			stepBit++
-			switch {
-			case s.combinator == '>' && parent.ownSteps.Bit(stepBit-1) == 0: // the parent misses the prior step
-			case s.combinator == ' ' && parent.stepsWithAncestors.Bit(stepBit-1) == 0: // no ancestor matches it
-			case !s.matchesElement(subject): // the element itself does not match
-			case s.isLast:
-				matched = true
-			default: // later steps may build on this one
-				if m.ownSteps == r.noSteps {
-					m.ownSteps = new(big.Int)
-				}
-				m.ownSteps.SetBit(m.ownSteps, stepBit, 1)
-			}
-		}
-
+		matched := r.matchSelector(rule.Selector, firstBit, parent, &m)
+		firstBit += len(rule.Selector.steps)
 		if !matched {
 			continue
 		}
@@ -86,6 +55,47 @@ func (r *Rewriter) matchRules(u *Unit, parent *matches) matches {
 		m.stepsWithAncestors = new(big.Int).Or(m.stepsWithAncestors, m.ownSteps)
 	}
 	return m
+}
+
+// setSubject counts u as a child of parent, and stores it in r.subject in the form that selectors test.
+func (r *Rewriter) setSubject(u *Unit, parent *matches) {
+	subject := &r.subject
+	parent.children++
+	subject.childPosition = parent.children
+	subject.node.Type = html.ElementNode
+	subject.node.Data = u.Name
+	subject.node.Attr = subject.node.Attr[:0]
+
+	if r.needsTypeCounts {
+		if parent.ofType == nil {
+			parent.ofType = map[string]int{}
+		}
+		parent.ofType[u.Name]++
+		subject.childPositionOfType = parent.ofType[u.Name]
+	}
+
+	r.loadAttributes(u)
+}
+
+// matchSelector reports whether r.subject matches a selector, whose steps are numbered from firstBit. It adds the
+// matching steps that later ones may build on to m.ownSteps.
+func (r *Rewriter) matchSelector(selector *Selector, firstBit int, parent, m *matches) (matched bool) {
+	for i, s := range selector.steps {
+		bit := firstBit + i
+		switch {
+		case s.combinator == '>' && parent.ownSteps.Bit(bit-1) == 0: // the parent misses the prior step
+		case s.combinator == ' ' && parent.stepsWithAncestors.Bit(bit-1) == 0: // no ancestor matches it
+		case !s.matchesElement(&r.subject): // the element itself does not match
+		case s.isLast:
+			matched = true
+		default:
+			if m.ownSteps == r.noSteps {
+				m.ownSteps = new(big.Int)
+			}
+			m.ownSteps.SetBit(m.ownSteps, bit, 1)
+		}
+	}
+	return matched
 }
 
 // loadAttributes copies the attributes of u to r.subject, the node that selectors are tested against. If an attribute

@@ -44,13 +44,6 @@ func tagName(raw []byte) []byte {
 // attribute, such as "/>". The tokenizer cannot be used for this: it does not report the source text of attributes,
 // which is needed to copy unmodified ones byte for byte.
 func splitAttributes(s string) (list []Attribute, tail string) {
-	indexOrEnd := func(s, stop string) int {
-		if i := strings.IndexAny(s, stop); i >= 0 {
-			return i
-		}
-		return len(s)
-	}
-
 	for {
 		fromName := strings.TrimLeft(s, space+"/")
 		if fromName == "" || fromName[0] == '>' {
@@ -59,22 +52,37 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 
 		nameLen := 1 + indexOrEnd(fromName[1:], space+"/>=") // even "=" can be the first character of a name
 		a := Attribute{separator: s[:len(s)-len(fromName)], writtenName: fromName[:nameLen]}
-		s = fromName[len(a.writtenName):]
-		if rest, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
-			rest = strings.TrimLeft(rest, space)
-			if rest != "" && (rest[0] == '"' || rest[0] == '\'') {
-				a.Value, rest, _ = strings.Cut(rest[1:], rest[:1]) // up to the matching quote
-			} else {
-				a.Value = rest[:indexOrEnd(rest, space+">")]
-				rest = rest[len(a.Value):]
-			}
-			a.assignment = s[:len(s)-len(rest)]
-			s = rest
-		}
-
 		a.Name = lowerASCII(a.writtenName)
+		a.assignment, a.Value, s = cutAssignment(fromName[nameLen:])
 		list = append(list, a)
 	}
+}
+
+// cutAssignment splits s, which follows the name of an attribute, after its "=value" part, and also returns the value
+// without quotes. If s has no such part, rest is s.
+func cutAssignment(s string) (assignment, value, rest string) {
+	rest, ok := strings.CutPrefix(strings.TrimLeft(s, space), "=")
+	if !ok {
+		return "", "", s
+	}
+
+	rest = strings.TrimLeft(rest, space)
+	if rest != "" && (rest[0] == '"' || rest[0] == '\'') {
+		quote := rest[:1]
+		value, rest, _ = strings.Cut(rest[1:], quote)
+	} else {
+		end := indexOrEnd(rest, space+">")
+		value, rest = rest[:end], rest[end:]
+	}
+	return s[:len(s)-len(rest)], value, rest
+}
+
+// indexOrEnd returns the index in s of the first of chars, or len(s).
+func indexOrEnd(s, chars string) int {
+	if i := strings.IndexAny(s, chars); i >= 0 {
+		return i
+	}
+	return len(s)
 }
 
 // Attributes returns the attributes of an element. The caller must not change them.
