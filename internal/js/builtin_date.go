@@ -55,19 +55,22 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 			_ = vm.defineMethod(proto, name, 0, localePolyfill.method(vm, name))
 		}
 
-		start, end := time.Unix(0, 0).In(zone).ZoneBounds()
-		if hasFixedOffset := start.IsZero() && end.IsZero(); hasFixedOffset {
-			return class // Date's built-in setHours etc. are correct if the zone's UTC offset never changes
-		}
-
-		// Replace the setters with those of date.js, and keep their original lengths.
-		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
-			newSetter := jsval.NativeFunc(exports.Get("setter"))
-			setter := newSetter(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
-			arity := int(jsval.Integer(proto.Get("set" + part).(*goja.Object).Get("length")))
-			_ = vm.defineMethod(proto, "set"+part, arity, jsval.NativeFunc(setter))
+		// Date's built-in setHours etc. are correct only if the zone's UTC offset never changes.
+		if start, end := time.Unix(0, 0).In(zone).ZoneBounds(); !start.IsZero() || !end.IsZero() {
+			vm.replaceDateSetters(proto, exports)
 		}
 		return class
+	}
+}
+
+// replaceDateSetters replaces the setters of Date's prototype with those from the exports of date.js, and keeps their
+// original lengths.
+func (vm *VM) replaceDateSetters(proto, exports *goja.Object) {
+	for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
+		newSetter := jsval.NativeFunc(exports.Get("setter"))
+		setter := newSetter(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
+		arity := int(jsval.Integer(proto.Get("set" + part).(*goja.Object).Get("length")))
+		_ = vm.defineMethod(proto, "set"+part, arity, jsval.NativeFunc(setter)) // proto is an ordinary object
 	}
 }
 

@@ -28,21 +28,8 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, converted 
 		mapping[entry.value] = def
 	}
 
-	// If the schema lists no alternatives, its subtypes, and their subtypes in turn, are the alternatives.
 	if definedAt != nil && schema.member("oneOf").value == nil && schema.member("anyOf").value == nil {
-		seen := map[string]bool{}
-		for queue := slices.Clone(r.schemas.subtypes[*definedAt]); len(queue) > 0; queue = queue[1:] {
-			name := queue[0]
-			if seen[name] {
-				continue
-			}
-			seen[name] = true
-			subtype, subtypeTarget, _ := r.resolveRef("", r.refToNamed(name)) // "": the main file
-			queue = append(queue, r.schemas.subtypes[subtypeTarget]...)
-			if value := discriminatorValue(subtype, name); mapping[value] == nil {
-				mapping[value] = r.ensureDefinition(subtype, r.refToNamed(name), wholeSchema)
-			}
-		}
+		r.addSubtypes(mapping, *definedAt) // the schema lists no alternatives, so its subtypes are those
 	}
 
 	discriminator := object{"propertyName": property}
@@ -50,6 +37,25 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, converted 
 		discriminator["mapping"] = mapping
 	}
 	converted["discriminator"] = discriminator
+}
+
+// addSubtypes adds the subtypes of the schema at base, and their subtypes in turn, to a discriminator's mapping. It
+// keeps the existing entries.
+func (r *reader) addSubtypes(mapping object, base target) {
+	seen := map[string]bool{}
+	for queue := slices.Clone(r.schemas.subtypes[base]); len(queue) > 0; queue = queue[1:] {
+		name := queue[0]
+		if seen[name] {
+			continue
+		}
+		seen[name] = true
+
+		subtype, subtypeTarget, _ := r.resolveRef("", r.refToNamed(name)) // "": the main file
+		queue = append(queue, r.schemas.subtypes[subtypeTarget]...)
+		if value := discriminatorValue(subtype, name); mapping[value] == nil {
+			mapping[value] = r.ensureDefinition(subtype, r.refToNamed(name), wholeSchema)
+		}
+	}
 }
 
 // discriminatorProperty returns the name of a schema's discriminator property, or "".

@@ -28,15 +28,21 @@ func (r *reader) firstServer(list node) (origin, basePath string) {
 		r.warn(lint.OpenAPIServer, servers[1].place, "is not used, only the first server is")
 	}
 
-	address := servers[0].member("url").text()
-	variables := servers[0].member("variables")
+	return r.parseServer(servers[0])
+}
+
+// parseServer returns the origin and the path of a server's URL, with the defaults of its variables filled in.
+func (r *reader) parseServer(server node) (origin, basePath string) {
+	urlNode := server.member("url")
+	address := urlNode.text()
+	variables := server.member("variables")
 	for name := range variables.object() {
 		address = strings.ReplaceAll(address, "{"+name+"}", fmt.Sprint(variables.member(name).member("default").value))
 	}
 
 	if host := bareHost.FindString(address); host != "" {
 		r.warn(
-			lint.OpenAPIServer, servers[0].member("url").place,
+			lint.OpenAPIServer, urlNode.place,
 			"has no scheme, so only its path is used; begin it with http:// or https://",
 		)
 		address = address[len(host):]
@@ -49,14 +55,14 @@ func (r *reader) firstServer(list node) (origin, basePath string) {
 		}
 	} else {
 		// The path may still be usable: it is what follows the host.
-		r.warn(lint.OpenAPIServer, servers[0].member("url").place, "is not a valid URL")
+		r.warn(lint.OpenAPIServer, urlNode.place, "is not a valid URL")
 		_, address, _ = strings.Cut(address, "//")
 		_, basePath, _ = strings.Cut(address, "/")
 	}
 
 	if strings.Contains(basePath, "{") {
 		r.warn(
-			lint.OpenAPIServer, servers[0].member("url").place,
+			lint.OpenAPIServer, urlNode.place,
 			"has an undefined variable, which becomes a parameter of every path; give it a default in variables",
 		)
 	}
@@ -97,16 +103,26 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 	case r.options.Service != "":
 		r.warn(lint.OpenAPIServer, lists[i].place, "has another host, but its routes lead to the service "+mainName)
 		return mainName, base
-	case r.serviceNamesByOrigin[origin] == "": // the first operation of another host creates its service
-		_, host, _ := strings.Cut(origin, "://")
-		const maxPrefix = 64 // bytes of mainName in the new name
-		name := resourceNameOr(mainName[:min(len(mainName), maxPrefix)]+"-"+host, mainName)
-		r.serviceNamesByOrigin[origin] = r.serviceNames.reserveUnique(name)
-		r.result.OtherServices = append(r.result.OtherServices, &resource.Service{
-			Name: r.serviceNamesByOrigin[origin], Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3,
-		})
 	}
-	return r.serviceNamesByOrigin[origin], base
+	return r.ensureServiceFor(origin), base
+}
+
+// ensureServiceFor returns the name of the service for an origin other than the main one, and creates it on first use.
+func (r *reader) ensureServiceFor(origin string) string {
+	if name := r.serviceNamesByOrigin[origin]; name != "" {
+		return name
+	}
+
+	const maxPrefix = 64 // bytes of mainName in the new name
+	mainName := r.result.Service.Name
+	_, host, _ := strings.Cut(origin, "://")
+	name := resourceNameOr(mainName[:min(len(mainName), maxPrefix)]+"-"+host, mainName)
+	name = r.serviceNames.reserveUnique(name)
+	r.serviceNamesByOrigin[origin] = name
+
+	service := &resource.Service{Name: name, Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3}
+	r.result.OtherServices = append(r.result.OtherServices, service)
+	return name
 }
 
 // Services returns the services that routes lead to.

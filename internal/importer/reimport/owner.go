@@ -51,15 +51,18 @@ type Import struct {
 func New(format, source string, stored, imported []resource.Object) *Import {
 	namePrefix, sourceName := nameAfterSource(format, source, imported)
 	im := &Import{
-		format: format, name: sourceName, stored: stored,
+		format:            format,
+		name:              sourceName,
+		stored:            stored,
 		storedByKey:       indexByKey(stored),
-		ownedByThisImport: map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
+		ownedByThisImport: map[resource.Key]bool{},
+		doubtful:          map[resource.Key]bool{},
 	}
 
 	im.findShared(imported)
 	// Members of a project belong to no import, although one that was exported may still have an import's mark.
-	stored = slices.DeleteFunc(slices.Clone(stored), func(o resource.Object) bool { return o.Metadata().Project != "" })
-	byImportName := groupBy(stored, importNameOf)
+	unowned := slices.DeleteFunc(slices.Clone(stored), func(o resource.Object) bool { return o.Metadata().Project != "" })
+	byImportName := groupBy(unowned, importNameOf)
 
 	// Give this import a name that no earlier one has. It keeps that name unless it turns out to repeat an earlier
 	// import.
@@ -69,11 +72,9 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 
 	isOurs := map[string]bool{} // by the name of an earlier import
 	for earlierName, objects := range byImportName {
-		shared, total := im.countShared(objects)
 		// The same directory and file name may be another checkout of the same files, or the files of another team.
 		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(earlierName, namePrefix)
-		halfShared := shared > 0 && 2*shared >= min(total, len(imported))
-		isRepeated := 2*shared > total || (sameLabel && halfShared)
+		isRepeated := im.repeats(objects, len(imported), sameLabel)
 		isEdited := strings.HasPrefix(earlierName, sourceName) && keepsMostOf(objects, imported)
 		isOurs[earlierName] = strings.HasPrefix(earlierName, format+":") && (isRepeated || isEdited)
 	}
@@ -84,13 +85,26 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		isOurs[sourceName] = byImportName[sourceName+"-2"] == nil
 	}
 
+	im.adopt(unowned, isOurs, sourceName)
+	return im
+}
+
+// repeats reports whether the files, which have importedCount resources, mostly repeat an earlier import. If that
+// import has the same label, half of the smaller of the two is enough.
+func (im *Import) repeats(earlier []resource.Object, importedCount int, sameLabel bool) bool {
+	shared, total := im.countShared(earlier)
+	halfShared := shared > 0 && 2*shared >= min(total, importedCount)
+	return 2*shared > total || (sameLabel && halfShared)
+}
+
+// adopt takes over the name and the resources of the earlier imports in isOurs. The origin of any other resource is
+// uncertain if it comes from the same source, or if it has no mark and the files have some of the unmarked resources.
+func (im *Import) adopt(stored []resource.Object, isOurs map[string]bool, sourceName string) {
 	// Releases before 0.4.0 did not mark what they imported.
-	sharesUnmarked := slices.ContainsFunc(byImportName[""], func(obj resource.Object) bool {
-		return im.alsoInFiles[obj.Key()] && (format == Kong || obj.Key().Kind == "route")
+	sharesUnmarked := slices.ContainsFunc(stored, func(obj resource.Object) bool {
+		return importNameOf(obj) == "" && im.alsoInFiles[obj.Key()] && (im.format == Kong || obj.Key().Kind == "route")
 	})
 
-	// Adopt the name and the resources of an earlier import that is ours. Any other resource is doubtful if it comes
-	// from the same source, or if it has no mark and the files have some of the unmarked resources.
 	for _, obj := range stored {
 		if markedName := importNameOf(obj); isOurs[markedName] {
 			im.name = markedName
@@ -99,7 +113,6 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 			im.doubtful[obj.Key()] = strings.HasPrefix(markedName, sourceName) || (markedName == "" && sharesUnmarked)
 		}
 	}
-	return im
 }
 
 // nameAfterSource returns the name that an import gets from its source, in the form "<format>:<label>:<hash>". prefix

@@ -29,26 +29,32 @@ type Findings struct {
 // modules may import those. If there are such exports, Lint bundles src again. It caches the result. s must have been
 // compiled from src alone.
 func (s *Script) Lint(src Source, o Options) Findings {
-	s.lintOnce.Do(func() {
-		s.fullFindings = s.Findings
-		isTreeShaken := func(name string) bool {
-			return name != "default" && !slices.Contains(o.DataExports, name) && !slices.Contains(o.Hooks, name)
-		}
-		if !slices.ContainsFunc(exportsOf(string(src.Code)), isTreeShaken) {
-			return
-		}
-
-		o.StubMissingImports = true
-		b := newBundler([]Source{src}, o)
-		b.keepAllExports = true
-		b.parseAsTSX = s.parsedAsTSX
-		if bundled, err := b.bundle(); err == nil {
-			if parsed, err := bundled.parse(); err == nil {
-				s.fullFindings = parsed.lint(src, o)
-			}
-		}
-	})
+	s.lintOnce.Do(func() { s.fullFindings = s.lintAllExports(src, o) })
 	return s.fullFindings
+}
+
+// lintAllExports is [Script.Lint] without the cache. If src cannot be bundled again, it returns the findings of s.
+func (s *Script) lintAllExports(src Source, o Options) Findings {
+	isTreeShaken := func(name string) bool {
+		return name != "default" && !slices.Contains(o.DataExports, name) && !slices.Contains(o.Hooks, name)
+	}
+	if !slices.ContainsFunc(exportsOf(string(src.Code)), isTreeShaken) {
+		return s.Findings
+	}
+
+	o.StubMissingImports = true
+	b := newBundler([]Source{src}, o)
+	b.keepAllExports = true
+	b.parseAsTSX = s.parsedAsTSX
+	bundled, err := b.bundle()
+	if err != nil {
+		return s.Findings
+	}
+	parsed, err := bundled.parse()
+	if err != nil {
+		return s.Findings
+	}
+	return parsed.lint(src, o)
 }
 
 // lint returns the findings for a parsed bundle. It walks the tree once, and shows each node to every check.
@@ -125,24 +131,31 @@ func exportsOf(code string) (names []string) {
 		}
 
 		s.next()
-		if s.tok != tokOpen { // a declaration, as opposed to export { … }
-			for slices.Contains([]string{"async", "function", "const", "let", "var"}, s.text) {
-				s.next()
-			}
-			if s.text != "type" && s.text != "interface" {
-				names = append(names, s.text)
-			}
+		if s.tok == tokOpen {
+			names = appendListedExports(names, &s)
 			continue
 		}
 
-		// In export { a, b as c }, each exported name is the token before a comma or the closing brace.
-		previous := ""
-		for s.tok != tokClose && s.next() != tokEOF {
-			if previous != "" && (s.tok == tokComma || s.tok == tokClose) {
-				names = append(names, previous)
-			}
-			previous = s.text
+		// It is a declaration.
+		for slices.Contains([]string{"async", "function", "const", "let", "var"}, s.text) {
+			s.next()
 		}
+		if s.text != "type" && s.text != "interface" {
+			names = append(names, s.text)
+		}
+	}
+	return names
+}
+
+// appendListedExports reads a list such as { a, b as c }, with s at the opening brace, and appends the exported names.
+// Each is the token before a comma or the closing brace.
+func appendListedExports(names []string, s *scanner) []string {
+	previous := ""
+	for s.tok != tokClose && s.next() != tokEOF {
+		if previous != "" && (s.tok == tokComma || s.tok == tokClose) {
+			names = append(names, previous)
+		}
+		previous = s.text
 	}
 	return names
 }

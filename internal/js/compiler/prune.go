@@ -52,7 +52,8 @@ func usageOf(code string) *usage {
 	}
 
 	var tracker functionTracker
-	for s := (scanner{src: code}); s.next() != tokEOF; {
+	s := scanner{src: code}
+	for s.next() != tokEOF {
 		if s.alternative != nil { // a slash may be a division or a regular expression
 			return nil
 		}
@@ -65,14 +66,7 @@ func usageOf(code string) *usage {
 
 		name := code[s.start:s.pos]
 		if rest, ok := strings.CutPrefix(code[s.pos:], "."); ok && rest != "" && isWordByte(rest[0]) {
-			member := scanner{src: rest}
-			member.next()
-			key := [2]string{name, rest[:member.pos]}
-			after := strings.TrimPrefix(rest[member.pos:], "?.")
-			called := !followsNew && strings.HasPrefix(after, "(")
-			tagsTemplate := strings.HasPrefix(after, "`")
-			u.memberAccesses[key] = u.memberAccesses[key] || called || tagsTemplate
-			u.partial[name]++
+			u.recordMemberAccess(name, rest, followsNew)
 			continue
 		}
 
@@ -84,6 +78,20 @@ func usageOf(code string) *usage {
 		}
 	}
 	return u
+}
+
+// recordMemberAccess records a use of the form object.member. rest is the code after the dot, and followsNew says
+// whether the keyword new precedes the access, which makes it no method call.
+func (u *usage) recordMemberAccess(object, rest string, followsNew bool) {
+	member := scanner{src: rest}
+	member.next()
+	key := [2]string{object, rest[:member.pos]}
+
+	after := strings.TrimPrefix(rest[member.pos:], "?.")
+	called := !followsNew && strings.HasPrefix(after, "(")
+	tagsTemplate := strings.HasPrefix(after, "`")
+	u.memberAccesses[key] = u.memberAccesses[key] || called || tagsTemplate
+	u.partial[object]++
 }
 
 // functionTracker tracks the function to which a token belongs.
@@ -139,36 +147,47 @@ func pruneUnusedExports(code string) string {
 	}
 
 	out := []byte(code)
-	lineAt := func(at int) string { return code[at : at+strings.IndexByte(code[at:], '\n')+1] }
-	blankLineAt := func(at int) { copy(out[at:], strings.Repeat(" ", len(lineAt(at))-1)) }
-
 	for range maxNamespaceDepth {
 		for _, at := range u.calls {
-			call := exportCall.FindStringSubmatch(lineAt(at))
-			if call == nil {
-				continue
-			}
-			namespace := call[1]
-			usedAsWhole := u.whole[namespace] != 2 // the declaration and this call are two uses
-			declaredAbove := strings.HasSuffix(code[:at], "\nvar "+namespace+" = {};\n")
-			if usedAsWhole || !declaredAbove || u.isInspected(namespace) {
-				continue
-			}
-
-			u.whole[namespace] = 0 // skip this namespace in later passes
-			for memberOffset, variable := range u.unusedMembers(namespace, code, at+len(call[0])) {
-				blankLineAt(memberOffset)
-				u.whole[variable]--
-			}
+			u.pruneNamespace(out, code, at)
 		}
 	}
 
 	for _, at := range u.calls {
-		if m := nameCall.FindStringSubmatch(lineAt(at)); m != nil && !u.needsNameCall(m[1], m[2]) {
-			blankLineAt(at)
+		if m := nameCall.FindStringSubmatch(lineAt(code, at)); m != nil && !u.needsNameCall(m[1], m[2]) {
+			blankLine(out, code, at)
 		}
 	}
 	return string(out)
+}
+
+// pruneNamespace blanks the unused members in out, a copy of code, if the call at code[at] is one of __export that can
+// be pruned safely. It subtracts the removed uses from u.
+func (u *usage) pruneNamespace(out []byte, code string, at int) {
+	call := exportCall.FindStringSubmatch(lineAt(code, at))
+	if call == nil {
+		return
+	}
+	namespace := call[1]
+	usedAsWhole := u.whole[namespace] != 2 // the declaration and this call are two uses
+	declaredAbove := strings.HasSuffix(code[:at], "\nvar "+namespace+" = {};\n")
+	if usedAsWhole || !declaredAbove || u.isInspected(namespace) {
+		return
+	}
+
+	u.whole[namespace] = 0 // skip this namespace in later passes
+	for memberOffset, variable := range u.unusedMembers(namespace, code, at+len(call[0])) {
+		blankLine(out, code, memberOffset)
+		u.whole[variable]--
+	}
+}
+
+// lineAt returns the line that begins at code[at], with its newline.
+func lineAt(code string, at int) string { return code[at : at+strings.IndexByte(code[at:], '\n')+1] }
+
+// blankLine overwrites the line that begins at code[at] with spaces in out, a copy of code. It keeps the newline.
+func blankLine(out []byte, code string, at int) {
+	copy(out[at:], strings.Repeat(" ", len(lineAt(code, at))-1))
 }
 
 // needsNameCall reports whether the call __name(function, givenName), which sets the function's name property, has an
