@@ -36,16 +36,18 @@ func Module() js.Module {
 
 	// Each algorithm also has a function that hashes in one step, such as sha256(data, encoding).
 	for _, alg := range algorithms {
-		exports = append(
-			exports,
-			native.Function(alg.exportName, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-				h := alg.newHash()
-				writeToHash(vm, h, bytesArg(vm, alg.exportName, call.Argument(0)))
-				return encodeDigest(vm, h.Sum(nil), call.Argument(1))
-			}),
-		)
+		exports = append(exports, hashFunction(alg))
 	}
 	return js.Module{Name: "dgate/crypto", Exports: exports}
+}
+
+// hashFunction returns the export that hashes with alg in one step, such as sha256(data, encoding).
+func hashFunction(alg algorithm) js.Export {
+	return native.Function(alg.exportName, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+		h := alg.newHash()
+		writeToHash(vm, h, bytesArg(vm, alg.exportName, call.Argument(0)))
+		return encodeDigest(vm, h.Sum(nil), call.Argument(1))
+	})
 }
 
 func createHash(vm *js.VM, call goja.FunctionCall) goja.Value {

@@ -96,24 +96,29 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	address, _, _ := net.SplitHostPort(peer.remoteAddr) // a Unix socket has none
 	address, _, _ = strings.Cut(address, "%")           // drop the IPv6 zone
 
-	// For each of names, actual is what the gateway itself has seen, and claimed is what the outgoing request says now.
-	// The gateway has no value of its own for X-Forwarded-Prefix.
-	for i, actual := range [len(names)]string{address, peer.scheme, peer.host, ""} {
-		name := names[i]
+	// For each of names, this is what the gateway itself has seen. It has no value for X-Forwarded-Prefix.
+	actual := [len(names)]string{address, peer.scheme, peer.host, ""}
+	for i, name := range names {
 		mayBeFromPeer := passesOnIncoming || scope.MayHaveCopied(name)
 		copied := mayBeFromPeer && peer.hasSentValue(h, name)
 		claimed := strings.Join(h[name], ", ")
-		isScriptsChoice := !copied && (!passesOnIncoming || claimed != "")
-		claimIsTrusted := peerIsTrustedProxy && claimed != ""
-		switch {
-		case isScriptsChoice: // it stays
-		case claimIsTrusted && name == forwardedFor && actual != "":
-			h[name] = []string{claimed + ", " + actual}
-		case claimIsTrusted && name != forwardedPrefix: // it stays as the proxy sent it
-		case actual == "":
-			delete(h, name)
-		default:
-			h[name] = []string{actual}
+		if copied || (passesOnIncoming && claimed == "") {
+			forwardLikeRoute(h, name, claimed, actual[i], peerIsTrustedProxy)
 		}
+	}
+}
+
+// forwardLikeRoute gives the named header the value that a route would send. claimed is its value in h, which is the
+// peer's, and actual is what the gateway itself has seen. Either may be "".
+func forwardLikeRoute(h http.Header, name, claimed, actual string, peerIsTrustedProxy bool) {
+	claimIsTrusted := peerIsTrustedProxy && claimed != ""
+	switch {
+	case claimIsTrusted && name == forwardedFor && actual != "":
+		h[name] = []string{claimed + ", " + actual}
+	case claimIsTrusted && name != forwardedPrefix: // it stays as the proxy sent it
+	case actual == "":
+		delete(h, name)
+	default:
+		h[name] = []string{actual}
 	}
 }

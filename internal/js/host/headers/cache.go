@@ -170,15 +170,7 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 	}
 
 	if !native.IsNullish(obj.GetSymbol(goja.SymIterator)) {
-		vm.Runtime().ForOf(obj, func(item goja.Value) bool {
-			pair, ok := item.(*goja.Object)
-			if !ok || native.IsNullish(pair.Get("0")) || pair.Get("1") == nil {
-				vm.ThrowType("%s: expected pairs of name and value", what)
-			}
-			name := c.checkName(what, pair.Get("0").String())
-			h[name] = append(h[name], ToHeaderValue(vm, pair.Get("1")))
-			return true
-		})
+		c.addPairs(h, what, obj)
 		return h
 	}
 
@@ -187,4 +179,17 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 		h[name] = append(h[name], c.toValues(obj.Get(key))...)
 	}
 	return h
+}
+
+// addPairs adds the name-value pairs of an iterable to h. The parameter "what" is the prefix of error messages.
+func (c *cache) addPairs(h http.Header, what string, iterable *goja.Object) {
+	c.vm.Runtime().ForOf(iterable, func(item goja.Value) bool {
+		pair, ok := item.(*goja.Object)
+		if !ok || native.IsNullish(pair.Get("0")) || pair.Get("1") == nil {
+			c.vm.ThrowType("%s: expected pairs of name and value", what)
+		}
+		name := c.checkName(what, pair.Get("0").String())
+		h[name] = append(h[name], ToHeaderValue(c.vm, pair.Get("1")))
+		return true
+	})
 }

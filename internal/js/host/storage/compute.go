@@ -54,18 +54,25 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 		native.Set(vm, result, "finish", vm.Runtime().ToValue(l.finish))
 		native.Set(vm, result, "fail", vm.Runtime().ToValue(l.fail))
 	case flight != nil:
-		wait := func(ctx context.Context) (outcome, error) {
-			defer caller.reportSharedUse(key.namespace)
-			return flight.wait(ctx)
-		}
-		native.Set(vm, result, "value", js.Async(vm, wait, func(vm *js.VM, o outcome) goja.Value {
-			native.Set(vm, result, "failure", parseOutcome(vm, o.failure))
-			return parseOutcome(vm, o.value)
-		}))
+		awaitFlight(vm, result, flight, caller, key.namespace)
 	default:
 		native.Set(vm, result, "value", native.ParseJSON(vm, value))
 	}
 	return result
+}
+
+// awaitFlight sets result.value to a promise for the value that another caller is computing in the given namespace. It
+// sets result.failure before that promise is fulfilled.
+func awaitFlight(vm *js.VM, result *goja.Object, f *flight, caller Caller, namespace string) {
+	wait := func(ctx context.Context) (outcome, error) {
+		defer caller.reportSharedUse(namespace)
+		return f.wait(ctx)
+	}
+	deliver := func(vm *js.VM, o outcome) goja.Value {
+		native.Set(vm, result, "failure", parseOutcome(vm, o.failure))
+		return parseOutcome(vm, o.value)
+	}
+	native.Set(vm, result, "value", js.Async(vm, wait, deliver))
 }
 
 func parseOutcome(vm *js.VM, value []byte) goja.Value {

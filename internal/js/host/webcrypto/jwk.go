@@ -104,22 +104,8 @@ func algOf(k *key) string {
 // a public or private key of package rsa, ecdsa or ed25519. It fails if w conflicts with k's algorithm, usages or
 // extractability. The caller must still validate the result with [key.checkMaterial].
 func (w *jwk) toKeyMaterial(k *key) (any, error) {
-	if k.scheme.jwkType == "" {
-		return nil, dataError("%s keys cannot be imported as a JSON Web Key", k.scheme.name)
-	}
-	if w.Kty != k.scheme.jwkType {
-		return nil, dataError("the member kty is %q, expected %q", w.Kty, k.scheme.jwkType)
-	}
-	if want := algOf(k); w.Alg != "" && want != "" && w.Alg != want {
-		return nil, dataError("the member alg is %q, expected %q", w.Alg, want)
-	}
-	if k.extractable && w.Ext != nil && !*w.Ext {
-		return nil, dataError("the member ext forbids an extractable key")
-	}
-	for _, usage := range k.usages {
-		if w.KeyOps != nil && !slices.Contains(w.KeyOps, usage) {
-			return nil, dataError("the member key_ops does not allow %q", usage)
-		}
+	if err := w.checkCompatible(k); err != nil {
+		return nil, err
 	}
 
 	switch w.Kty {
@@ -134,6 +120,28 @@ func (w *jwk) toKeyMaterial(k *key) (any, error) {
 		return nil, dataError("the member k is missing")
 	}
 	return []byte(w.K), nil
+}
+
+// checkCompatible fails if w conflicts with the algorithm, extractability or usages of k.
+func (w *jwk) checkCompatible(k *key) error {
+	if k.scheme.jwkType == "" {
+		return dataError("%s keys cannot be imported as a JSON Web Key", k.scheme.name)
+	}
+	if w.Kty != k.scheme.jwkType {
+		return dataError("the member kty is %q, expected %q", w.Kty, k.scheme.jwkType)
+	}
+	if want := algOf(k); w.Alg != "" && want != "" && w.Alg != want {
+		return dataError("the member alg is %q, expected %q", w.Alg, want)
+	}
+	if k.extractable && w.Ext != nil && !*w.Ext {
+		return dataError("the member ext forbids an extractable key")
+	}
+	for _, usage := range k.usages {
+		if w.KeyOps != nil && !slices.Contains(w.KeyOps, usage) {
+			return dataError("the member key_ops does not allow %q", usage)
+		}
+	}
+	return nil
 }
 
 // rsaKey returns the RSA key in w. It is private if w has the member d.
