@@ -34,7 +34,6 @@ func Module() js.Module {
 		native.Function("verifyPassword", 2, verifyPassword),
 	}
 
-	// Each algorithm also has a function that hashes in one step, such as sha256(data, encoding).
 	for _, alg := range algorithms {
 		exports = append(exports, hashFunction(alg))
 	}
