@@ -132,8 +132,9 @@ func (d *dateFields) readLegacy(s string) bool {
 		timeParts := match[1:] // hours, minutes, seconds and fraction; empty unless the token is a time
 		rest := s[len(token):]
 		sawNumber := hasTime || len(numbers) > 0
+		isSign := token[0] == '+' || token[0] == '-'
 
-		switch c := token[0]; {
+		switch {
 		case timeParts[0] != "": // a time of day
 			if hasTime || startsWithDigit(rest) {
 				return false
@@ -143,7 +144,7 @@ func (d *dateFields) readLegacy(s string) bool {
 		case startsWithDigit(token):
 			numbers = append(numbers, token)
 			rest = strings.TrimPrefix(rest, "-") // a separator, not the sign of an offset
-		case (c == '+' || c == '-') && (hasTime || d.hasZone): // a UTC offset
+		case isSign && (hasTime || d.hasZone): // a UTC offset
 			n := d.readOffset(s)
 			if n == 0 {
 				return false

@@ -110,22 +110,27 @@ func (e *Engine) CheckWithSecrets(
 		err = nil
 	}
 
-	// Top-level code cannot read secrets. An attempt is added to the error if that code has thrown, and is a warning
-	// otherwise.
+	secretWarnings, err := reportSecretReads(p, isSecret, err)
+	return slices.Concat(warnings, secretWarnings, p.warnings, e.lint(p, src)), err
+}
+
+// reportSecretReads reports the secrets that the top-level code of p has tried to read, which it cannot. If that code
+// has thrown, they are joined to its error runErr. Otherwise they are warnings, and runErr is returned as it is.
+func reportSecretReads(p *Program, isSecret func(name string) bool, runErr error) (lint.Findings, error) {
+	var warnings lint.Findings
 	for _, variable := range p.unsetVariables {
 		if !isSecret(variable.name) {
 			continue
 		}
 		secretErr := variable.secretReadError()
-		secretErr.Kind = KindOf(err)
+		secretErr.Kind = KindOf(runErr)
 		if secretErr.Kind == Throw || secretErr.Kind == Reject {
-			err = errors.Join(err, secretErr)
+			runErr = errors.Join(runErr, secretErr)
 		} else {
 			warnings.Add(lint.TopLevelSecret, "", "%s", secretErr)
 		}
 	}
-
-	return slices.Concat(warnings, p.warnings, e.lint(p, src)), err
+	return warnings, runErr
 }
 
 // Compile bundles the sources, of which the first is the entry, and runs the top level once under the limits. The
@@ -141,30 +146,35 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 	// Concurrent callers share one compilation. If the caller that started it cancels, another caller restarts it.
 	key := contentHash(sources, uint64(lim.CPU))
 	load := func(ctx context.Context, key [32]byte) (*Program, error) {
-		if p := e.programs.get(key); p != nil {
-			return p, nil
-		}
-
-		const stubImports = false // a missing import is an error
-		p, err := e.build(sources, stubImports)
-		if err != nil {
-			return nil, err
-		}
-		if _, err := e.runTrial(ctx, p, lim, sources[0]); err != nil {
-			return nil, err
-		}
-		e.programs.put(key, p)
-		return p, nil
+		return e.loadProgram(ctx, key, sources, lim)
 	}
 	p, err := e.compilations.Get(ctx, key, otter.LoaderFunc[[32]byte, *Program](load))
-
 	if err == nil {
 		e.compilations.Invalidate(key) // e.programs keeps the result from now on
+		return p, nil
 	}
-	if err != nil && KindOf(err) == 0 && ctx.Err() != nil { // Kind 0: not an error of a script
+	if KindOf(err) == 0 && ctx.Err() != nil { // Kind 0: not an error of a script
 		return nil, contextError(ctx)
 	}
 	return p, err
+}
+
+// loadProgram returns the program that e.programs has under key, or else builds it, runs its top level, and adds it.
+func (e *Engine) loadProgram(ctx context.Context, key [32]byte, sources []Source, lim Limits) (*Program, error) {
+	if p := e.programs.get(key); p != nil {
+		return p, nil
+	}
+
+	const stubImports = false // a missing import is an error
+	p, err := e.build(sources, stubImports)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := e.runTrial(ctx, p, lim, sources[0]); err != nil {
+		return nil, err
+	}
+	e.programs.put(key, p)
+	return p, nil
 }
 
 // runTrial runs the top-level code of p on a temporary VM, and records in p the hooks and the data that the module

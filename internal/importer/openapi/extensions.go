@@ -38,25 +38,32 @@ func (r *reader) reportKongExtensions(objects ...node) (mayGuard bool) {
 			}
 
 			extension := n.member(key)
-			onlySettings := strings.HasSuffix(name, "-defaults")
-			for field := range extension.object() {
-				onlySettings = onlySettings && slices.Contains(kongSettings, field)
+			isDisabled := strings.HasPrefix(name, "plugin-") && extension.member("enabled").value == false
+			if isDisabled {
+				continue
 			}
-
-			switch {
-			case strings.HasPrefix(name, "plugin-") && extension.member("enabled").value == false: // disabled
-			case onlySettings || slices.Contains(kongHarmless, name):
+			if isHarmlessKongExtension(name, extension) {
 				r.warnNotImported(extension.place, "is not converted"+advice)
-			default:
-				r.warnNotImported(
-					extension.place,
-					"is not converted and may be a guard, so its routes respond 501"+advice,
-				)
-				mayGuard = true
+				continue
 			}
+			r.warnNotImported(extension.place, "is not converted and may be a guard, so its routes respond 501"+advice)
+			mayGuard = true
 		}
 	}
 	return mayGuard
+}
+
+// isHarmlessKongExtension reports whether the extension x-kong-<name> is known not to restrict access or hide data.
+func isHarmlessKongExtension(name string, extension node) bool {
+	if slices.Contains(kongHarmless, name) {
+		return true
+	}
+	for field := range extension.object() {
+		if !slices.Contains(kongSettings, field) {
+			return false
+		}
+	}
+	return strings.HasSuffix(name, "-defaults")
 }
 
 // access is what a description says about the clients of an operation.

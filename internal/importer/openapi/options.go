@@ -99,22 +99,35 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	locationSchema["properties"].(object)[name] = schema //nolint:forcetypeassert // see above
 
 	required := p.Required && option != "path" // a match of the route implies its path parameters
-	switch {
-	case option == "headers" && strings.ContainsAny(name, "_."):
-		r.warn(lint.DroppedHeaderOption, paramSource.place, fmt.Sprintf(
+	if option == "headers" && !r.checkHeaderParameter(name, required, paramSource.place) {
+		return
+	}
+	if !required {
+		return
+	}
+	if schema == true && isNestedArray(r.convertSchema(paramSource.schema, nil)) {
+		return // an unchecked list of lists or objects can arrive in fields with any names, so none can be required
+	}
+	names, _ := locationSchema["required"].([]any)
+	locationSchema["required"] = append(names, name)
+}
+
+// checkHeaderParameter warns about a header that may not reach validation as the document describes it, and so must
+// not be required. It reports whether the header is free of such problems.
+func (r *reader) checkHeaderParameter(name string, required bool, place string) bool {
+	if strings.ContainsAny(name, "_.") {
+		r.warn(lint.DroppedHeaderOption, place, fmt.Sprintf(
 			"is the header %s, which Caddy drops unless the global option servers lists it in expected_underscore_headers "+
 				"or expected_dot_headers; it is checked only if it arrives",
 			name,
 		))
-	case option == "headers" && required &&
-		slices.Contains([]string{"connection", "content-length", "trailer", "transfer-encoding"}, name):
-		r.warn(lint.OpenAPIUnchecked, paramSource.place, "is not required: the header depends on the HTTP version")
-	case required && schema == true && isNestedArray(r.convertSchema(paramSource.schema, nil)):
-		// An unchecked list of lists or objects can arrive in fields with any names, so none can be required.
-	case required:
-		names, _ := locationSchema["required"].([]any)
-		locationSchema["required"] = append(names, name)
+		return false
 	}
+	if required && slices.Contains([]string{"connection", "content-length", "trailer", "transfer-encoding"}, name) {
+		r.warn(lint.OpenAPIUnchecked, place, "is not required: the header depends on the HTTP version")
+		return false
+	}
+	return true
 }
 
 // parameterSchemaAndStyle is like schemaAndStyleOf for a parameter, which may have media types instead of a style.
@@ -151,15 +164,8 @@ func (r *reader) schemaAndStyleOf(s source, option, styleName string, explode *b
 	defaultStyle := stylesOf[option][0]
 	styleName = cmp.Or(styleName, defaultStyle)
 	if !slices.Contains(stylesOf[option], styleName) {
-		r.warn(
-			lint.OpenAPIUnchecked,
-			s.place,
-			"is not checked: its style is invalid"+resource.SuggestionSuffix(
-				styleName,
-				"the styles are",
-				stylesOf[option],
-			),
-		)
+		suggestion := resource.SuggestionSuffix(styleName, "the styles are", stylesOf[option])
+		r.warn(lint.OpenAPIUnchecked, s.place, "is not checked: its style is invalid"+suggestion)
 		return true, nil
 	}
 
@@ -169,50 +175,48 @@ func (r *reader) schemaAndStyleOf(s source, option, styleName string, explode *b
 		explode = new(s.collectionFormat == "multi")
 	}
 
-	exploded := *cmp.Or(explode, new(styleName == "form")) // by default, only the style form explodes
-	switch isObject := allowsType(schema, "object"); {
-	case styleName == "deepObject":
+	if styleName == "deepObject" {
 		return schema, object{"style": styleName}
-	case isNestedArray(schema) && option != "body":
+	}
+	if isNestedArray(schema) && option != "body" {
 		r.warn(
 			lint.OpenAPIUnchecked,
 			s.place,
 			"is not checked: only deepObject and JSON can serialize a list of lists or objects",
 		)
 		return true, nil
-	case styleName == "label" || styleName == "matrix", isObject: // these always need an entry
-	case !allowsType(schema, "array"), exploded && defaultStyle == "form": // a scalar, or a list as repeated fields
-		return schema, nil
+	}
+	return schema, styleEntry(schema, styleName, defaultStyle, explode)
+}
+
+// styleEntry returns the entry in the option styles for a field with a style other than deepObject, or nil if it needs
+// none. explode is nil if the document does not set it.
+func styleEntry(schema any, styleName, defaultStyle string, explode *bool) object {
+	explodesByDefault := styleName == "form"
+	exploded := explodesByDefault
+	if explode != nil {
+		exploded = *explode
+	}
+
+	alwaysNeedsEntry := styleName == "label" || styleName == "matrix" || allowsType(schema, "object")
+	usesRepeatedFields := exploded && defaultStyle == "form"
+	if !alwaysNeedsEntry && (!allowsType(schema, "array") || usesRepeatedFields) {
+		return nil
 	}
 
 	style := object{"style": styleName}
-	if exploded != (styleName == "form") {
+	if exploded != explodesByDefault {
 		style["explode"] = exploded
 	}
-	return schema, style
+	return style
 }
 
-// assemble returns the options of validate as JSON, or nil if they cannot be used. If they are too large for a route,
-// it leaves out the deepest levels of the schemas. needsDialect sets the option openapi even if no schema needs it.
+// assemble returns the options of validate as JSON, or nil if they cannot be used. needsDialect sets the option openapi
+// even if no schema needs it.
 func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMessage {
-	attempt := &assembly{maxDepth: unlimited}
-	options := c.encode(attempt)
-	// If a subschema accepts more than the document says, keywords such as not and oneOf could reject valid values. A
-	// loose assembly leaves those keywords out.
-	if options != nil && attempt.acceptsTooMuch {
-		options = c.encode(&assembly{maxDepth: unlimited, loose: true})
-	}
-
+	options := r.encodeToFit(place, c)
 	if options == nil {
-		var depth int
-		options, depth = c.encodeDeepestFitting()
-		if options == nil {
-			r.warn(lint.OpenAPIUnchecked, place, "has schemas that are too large, so requests are not checked")
-			return nil
-		}
-		r.warn(lint.OpenAPIUnchecked, place, fmt.Sprintf(
-			"has schemas that are too large, so values nested deeper than level %d are not checked", max(depth-1, 0),
-		))
+		return nil
 	}
 
 	for _, schema := range options.schemas {
@@ -220,16 +224,37 @@ func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMe
 			r.warn(lint.OpenAPIUnchecked, place, "is not checked: "+strings.ReplaceAll(err.Error(), "\n", "; "))
 			return nil
 		}
-		needsDialect = needsDialect ||
-			slices.ContainsFunc(dialectKeywords, func(keyword string) bool {
-				return bytes.Contains(schema, []byte(keyword))
-			})
 	}
 
-	if needsDialect {
+	if needsDialect || slices.ContainsFunc(options.schemas, hasDialectKeyword) {
 		options.all["openapi"] = true
 	}
 	return encode(options.all)
+}
+
+// encodeToFit encodes the options. If they are too large for a route, it warns, and leaves out the deepest levels of
+// the schemas. It returns nil if even that is not enough.
+func (r *reader) encodeToFit(place string, c *checks) *encodedOptions {
+	attempt := &assembly{maxDepth: unlimited}
+	options := c.encode(attempt)
+	// If a subschema accepts more than the document says, keywords such as not and oneOf could reject valid values. A
+	// loose assembly leaves those keywords out.
+	if options != nil && attempt.acceptsTooMuch {
+		options = c.encode(&assembly{maxDepth: unlimited, loose: true})
+	}
+	if options != nil {
+		return options
+	}
+
+	options, depth := c.encodeDeepestFitting()
+	if options == nil {
+		r.warn(lint.OpenAPIUnchecked, place, "has schemas that are too large, so requests are not checked")
+		return nil
+	}
+	r.warn(lint.OpenAPIUnchecked, place, fmt.Sprintf(
+		"has schemas that are too large, so values nested deeper than level %d are not checked", max(depth-1, 0),
+	))
+	return options
 }
 
 // encodeDeepestFitting encodes the options with ever more levels of their schemas. It returns the last result that was
@@ -255,6 +280,12 @@ var dialectKeywords = []string{
 	`"format":"iri`,
 }
 
+func hasDialectKeyword(schema json.RawMessage) bool {
+	return slices.ContainsFunc(dialectKeywords, func(keyword string) bool {
+		return bytes.Contains(schema, []byte(keyword))
+	})
+}
+
 // encodedOptions are options whose schemas are JSON.
 type encodedOptions struct {
 	all     object
@@ -265,30 +296,37 @@ type encodedOptions struct {
 func (c *checks) encode(a *assembly) *encodedOptions {
 	e := &encodedOptions{all: maps.Clone(c.otherOptions)}
 	content := object{}
-	// Encode the schemas of the options into e.all, and those of the media types into content.
-	for _, part := range []struct{ from, to object }{{c.schemas, e.all}, {c.content, content}} {
-		for _, key := range slices.Sorted(maps.Keys(part.from)) {
-			part.to[key] = part.from[key]
-			if part.from[key] == sameAsBody {
-				continue
-			}
-			selfContained := a.standalone(part.from[key])
-			if a.size > maxOptions {
-				return nil
-			}
-			data := encode(selfContained)
-			part.to[key] = data
-			e.schemas = append(e.schemas, data)
-		}
+	if !e.addSchemas(e.all, c.schemas, a) || !e.addSchemas(content, c.content, a) {
+		return nil
 	}
 
-	for option, members := range map[string]object{"content": content, "styles": c.styles} {
-		if len(members) > 0 {
-			e.all[option] = members
-		}
+	if len(content) > 0 {
+		e.all["content"] = content
+	}
+	if len(c.styles) > 0 {
+		e.all["styles"] = c.styles
 	}
 	if len(encode(e.all)) > maxOptions {
 		return nil
 	}
 	return e
+}
+
+// addSchemas encodes each schema in from, and adds it to to and to e.schemas. It reports whether they have all fit.
+func (e *encodedOptions) addSchemas(to, from object, a *assembly) bool {
+	for _, key := range slices.Sorted(maps.Keys(from)) {
+		if from[key] == sameAsBody {
+			to[key] = from[key]
+			continue
+		}
+
+		selfContained := a.standalone(from[key])
+		if a.size > maxOptions {
+			return false
+		}
+		data := encode(selfContained)
+		to[key] = data
+		e.schemas = append(e.schemas, data)
+	}
+	return true
 }

@@ -56,29 +56,15 @@ func literalPrefix(pattern string) string { return pattern[:strings.IndexAny(pat
 // weakeningReason says why obj may admit more requests after this import than before, or returns "" if it does not. obj
 // is a leftover route, or a resource that such a route uses.
 func (p *planner) weakeningReason(obj resource.Object) string {
-	changed := p.ChangedSecrets[obj.Key()] // the switch decides this for services and modules
-	switch old := obj.(type) {
-	case *resource.Route:
-		if p.admitsRevokedLogin(old) {
+	if route, ok := obj.(*resource.Route); ok {
+		if p.admitsRevokedLogin(route) {
 			return revokedReason
 		}
-		for _, path := range old.Paths {
-			own := literalPrefix(path)
-			if slices.ContainsFunc(p.vacatedPrefixes, func(other string) bool {
-				return strings.HasPrefix(other, own) || strings.HasPrefix(own, other)
-			}) {
-				return "it may get the requests of a route that has changed"
-			}
+		if slices.ContainsFunc(route.Paths, p.overlapsVacatedPath) {
+			return "it may get the requests of a route that has changed"
 		}
-	case *resource.Service:
-		next, ok := p.imported[old.Key()].(*resource.Service)
-		changed = ok && firstURL(next).Path != firstURL(old).Path
-	case *resource.Module:
-		next, ok := p.imported[old.Key()].(*resource.Module)
-		changed = ok && !bytes.Equal(next.Payload, old.Payload)
 	}
-
-	if changed {
+	if p.changesBehaviorOf(obj) {
 		return obj.Key().String() + " has changed"
 	}
 	checksKeys := func(s resource.Step) bool {
@@ -98,6 +84,28 @@ func (p *planner) weakeningReason(obj resource.Object) string {
 		}
 	}
 	return ""
+}
+
+// overlapsVacatedPath reports whether a pattern may match requests that another route no longer takes.
+func (p *planner) overlapsVacatedPath(pattern string) bool {
+	own := literalPrefix(pattern)
+	return slices.ContainsFunc(p.vacatedPrefixes, func(other string) bool {
+		return strings.HasPrefix(other, own) || strings.HasPrefix(own, other)
+	})
+}
+
+// changesBehaviorOf reports whether the import changes the path of a stored service, the code of a module, or the value
+// of a secret.
+func (p *planner) changesBehaviorOf(obj resource.Object) bool {
+	switch old := obj.(type) {
+	case *resource.Service:
+		next, ok := p.imported[old.Key()].(*resource.Service)
+		return ok && firstURL(next).Path != firstURL(old).Path
+	case *resource.Module:
+		next, ok := p.imported[old.Key()].(*resource.Module)
+		return ok && !bytes.Equal(next.Payload, old.Payload)
+	}
+	return p.ChangedSecrets[obj.Key()]
 }
 
 func firstURL(service *resource.Service) *url.URL {
@@ -191,28 +199,35 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	lostCount := 0
 	remaining := slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
-		// consumerDirective is the beginning of the step's directive if that lists Kong's consumers, and otherwise nil.
-		consumerDirective := consumerList.Find(step.Options)
-		adjustable := step.Policy == "rate-limit" || step.Policy == "cors" || consumerDirective != nil
-		mapsConsumerIDs := bytes.Contains(consumerDirective, []byte("-ID"))
-		optionsMayChange := (!p.ownedByThisImport[route.Key()] && adjustable) || mapsConsumerIDs
-		oldOptions := modernizeIdentityDirective.Replace(string(step.Options))
-
-		isCounterpart := func(s resource.Step) bool {
-			sameStep := s.Policy == step.Policy && s.Module == step.Module && s.When == step.When
-			isAllowedUpdate := optionsMayChange && bytes.HasPrefix(s.Options, consumerDirective)
-			sameOptions := modernizeIdentityDirective.Replace(string(s.Options)) == oldOptions
-			return sameStep && (isAllowedUpdate || sameOptions)
-		}
-		if !slices.ContainsFunc(remaining, isCounterpart) {
+		if !hasCounterpart(step, remaining, p.ownedByThisImport[route.Key()]) {
 			lostCount = i + 1
 		}
 	}
-
-	if lostCount > 0 {
-		route.Use = joinSteps(splitSteps(route.Use), withoutCredentialRemoval(splitSteps(old.Use)[:lostCount], next))
+	if lostCount == 0 {
+		return false
 	}
-	return lostCount > 0
+
+	kept := withoutCredentialRemoval(splitSteps(old.Use)[:lostCount], next)
+	route.Use = joinSteps(splitSteps(route.Use), kept)
+	return true
+}
+
+// hasCounterpart reports whether one of steps is the same as old, or an update of it that does not count as a loss.
+// routeIsImported says whether this import owns the route that runs the steps.
+func hasCounterpart(old resource.Step, steps []resource.Step, routeIsImported bool) bool {
+	// consumerDirective is the beginning of the step's directive if that lists Kong's consumers, and otherwise nil.
+	consumerDirective := consumerList.Find(old.Options)
+	adjustable := old.Policy == "rate-limit" || old.Policy == "cors" || consumerDirective != nil
+	mapsConsumerIDs := bytes.Contains(consumerDirective, []byte("-ID"))
+	optionsMayChange := (!routeIsImported && adjustable) || mapsConsumerIDs
+	oldOptions := modernizeIdentityDirective.Replace(string(old.Options))
+
+	return slices.ContainsFunc(steps, func(s resource.Step) bool {
+		sameStep := s.Policy == old.Policy && s.Module == old.Module && s.When == old.When
+		isAllowedUpdate := optionsMayChange && bytes.HasPrefix(s.Options, consumerDirective)
+		sameOptions := modernizeIdentityDirective.Replace(string(s.Options)) == oldOptions
+		return sameStep && (isAllowedUpdate || sameOptions)
+	})
 }
 
 // withoutCredentialRemoval deletes from steps the directives that remove a credential header, if the service has the
