@@ -94,9 +94,8 @@ func (vm *VM) rejectProxyPrototypeCycles() error {
 	describe := jsval.NativeFunc(object.Get("getOwnPropertyDescriptor"))
 	accessor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue("__proto__")}}).(*goja.Object)
 
-	if err := vm.addCheckToMethod(accessor, "set", func(_ string, call *goja.FunctionCall) {
-		vm.checkPrototype(call.This, call.Argument(0))
-	}); err != nil {
+	checkSetter := func(_ string, call *goja.FunctionCall) { vm.checkPrototype(call.This, call.Argument(0)) }
+	if err := vm.addCheckToMethod(accessor, "set", checkSetter); err != nil {
 		return err
 	}
 
@@ -108,22 +107,15 @@ func (vm *VM) rejectProxyPrototypeCycles() error {
 // proxy. A property lookup would then recurse forever without running any JavaScript. goja itself rejects only cycles
 // that contain no proxy.
 func (vm *VM) checkPrototype(v, proto goja.Value) {
-	// Find the first proxy in proto's prototype chain, and the object behind v if v is a proxy.
-	firstProxy, _ := proto.(*goja.Object)
-	for firstProxy != nil && firstProxy.ExportType() != jsval.ProxyType {
-		firstProxy = firstProxy.Prototype()
-	}
-
-	target, _ := v.(*goja.Object)
-	for target != nil && target.ExportType() == jsval.ProxyType {
-		p, _ := jsval.ProxyOf(target)
-		target = p.Target()
-	}
+	firstProxy := firstProxyInChain(proto)
+	target := objectBehindProxies(v)
 
 	// Visit every object that a lookup through firstProxy can reach. Reaching target means a cycle.
 	seen := map[*goja.Object]bool{}
-	for queue := []*goja.Object{firstProxy}; len(queue) > 0; queue = queue[1:] {
+	queue := []*goja.Object{firstProxy}
+	for len(queue) > 0 {
 		obj := queue[0]
+		queue = queue[1:]
 		vm.stopIfInterrupted()
 		if obj == nil || seen[obj] {
 			continue
@@ -139,4 +131,23 @@ func (vm *VM) checkPrototype(v, proto goja.Value) {
 			queue = append(queue, obj.Prototype())
 		}
 	}
+}
+
+// firstProxyInChain returns the first proxy among v and its prototypes, or nil.
+func firstProxyInChain(v goja.Value) *goja.Object {
+	obj, _ := v.(*goja.Object)
+	for obj != nil && obj.ExportType() != jsval.ProxyType {
+		obj = obj.Prototype()
+	}
+	return obj
+}
+
+// objectBehindProxies follows the targets of proxies from v to an ordinary object. It returns nil if there is none.
+func objectBehindProxies(v goja.Value) *goja.Object {
+	obj, _ := v.(*goja.Object)
+	for obj != nil && obj.ExportType() == jsval.ProxyType {
+		p, _ := jsval.ProxyOf(obj)
+		obj = p.Target()
+	}
+	return obj
 }

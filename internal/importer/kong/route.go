@@ -45,9 +45,18 @@ func (c *converter) convertRoutes() {
 	clearIdentityOnOpenRoutes(chains)
 	c.prioritize(matches)
 	outputs := c.addRoutesFor(matches)
+	c.finishServices()
+	for _, out := range outputs {
+		if len(out.steps) > 0 {
+			out.Use = toJSON(out.steps)
+		}
+	}
+}
 
-	// A variant is a DGate service. A Kong service needs several if its routes need different paths or hosts upstream.
-	// One without routes gets a single variant.
+// finishServices moves the steps that all routes of a variant share to that variant, and gives a usable service without
+// routes a single variant. A variant is a DGate service. A Kong service needs several if its routes need different
+// paths or hosts upstream.
+func (c *converter) finishServices() {
 	for _, s := range c.services {
 		if s.variants == nil && s.enabled && s.scheme != "" && len(s.addresses()) > 0 {
 			const preserveHost = false
@@ -55,12 +64,6 @@ func (c *converter) convertRoutes() {
 		}
 		for _, variant := range s.variants {
 			variant.hoistSteps()
-		}
-	}
-
-	for _, out := range outputs {
-		if len(out.steps) > 0 {
-			out.Use = toJSON(out.steps)
 		}
 	}
 }
@@ -138,24 +141,28 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 
 	const blockingStepBytes = 1024 // room for the step that closes the route
 	if len(out.steps) >= resource.MaxSteps || len(toJSON(out.steps)) > resource.MaxUseSize-blockingStepBytes {
-		blockers = append(
-			blockers, c.report(Blocked, r.startLine, "%s needs more steps than a route can have", r.label),
-		)
+		blockers = append(blockers, c.report(Blocked, r.startLine, "%s needs more steps than a route can have", r.label))
 		out.steps = nil
 	}
 	if blockers != nil {
 		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blockers))
 	}
 
+	c.declareAccess(out, m, blockers != nil)
+	return out, variant, blockers
+}
+
+// declareAccess sets what denyByDefault needs to know about the route for m: whether it is public, and which of its
+// steps are guards. A blocked route is never public.
+func (c *converter) declareAccess(out *pendingRoute, m *match, blocked bool) {
 	hasOpenPreflights := m.skipsAuthOnPreflight && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
 	admitsGuests := hasOpenPreflights || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard })
-	out.Public = c.DenyByDefault && blockers == nil && admitsGuests
-	// Only caddy steps need guard: true, and only under denyByDefault. The server knows which other policies are
-	// guards.
+	out.Public = c.DenyByDefault && !blocked && admitsGuests
+
+	// Only caddy steps need guard: true. The server knows which other policies are guards.
 	for i, s := range out.steps {
 		out.steps[i].guard = s.guard && s.policy == "caddy" && c.DenyByDefault
 	}
-	return out, variant, blockers
 }
 
 // blockingStep returns the first step of a route that must not serve requests. It responds with 501, and names up to 10
@@ -169,11 +176,15 @@ func (c *converter) blockingStep(blockers []*Finding) step {
 		}
 	}
 
+	const maxListed = 10
 	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
-	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(lines[:min(len(lines), 10)]), "[]"), " ", ", ")
-	s := guardStep(fmt.Sprintf(
-		`error "not converted from %s, line %s" 501`, invalidNameChars.ReplaceAllString(filepath.Base(file), "-"), list,
-	))
+	var numbers []string
+	for _, line := range lines[:min(len(lines), maxListed)] {
+		numbers = append(numbers, strconv.Itoa(line))
+	}
+
+	name := invalidNameChars.ReplaceAllString(filepath.Base(file), "-")
+	s := guardStep(fmt.Sprintf(`error "not converted from %s, line %s" 501`, name, strings.Join(numbers, ", ")))
 	s.staysOnRoute = true
 	return s
 }
@@ -186,15 +197,7 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	basePath := m.route.service.path
 	isRootPrefix := rule.condition == "" // the prefix /, of which there is nothing to strip with path_handling v0
 	strips := m.stripsPath && (!isRootPrefix || m.concatenatesPaths)
-
-	// X-Forwarded-Prefix names the prefix that is stripped, if that is fixed. Otherwise the client's value is removed.
-	prefixStep := caddyStep("request_header -X-Forwarded-Prefix")
-	stripsFixedPrefix := strips && rule.regexp == "" && rule.literalPrefix != "/"
-	if prefix, ok := caddyfileToken(patternEscaper.Replace(rule.literalPrefix)); ok && stripsFixedPrefix {
-		prefixStep = caddyStep("request_header X-Forwarded-Prefix " + prefix)
-		prefixStep.staysOnRoute = true
-	}
-	out.steps = slices.Insert(out.steps, 0, prefixStep)
+	out.steps = slices.Insert(out.steps, 0, forwardedPrefixStep(rule, strips))
 
 	switch {
 	case m.upstreamPath != nil:
@@ -218,8 +221,33 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 		}
 		out.Rewrite = patternEscaper.Replace(basePath) + "{*}"
 		return "", nil
-	case !strips:
+	case strips:
+		return out.convertStripPath(m)
+	default:
 		return basePath, nil
+	}
+}
+
+// forwardedPrefixStep returns the step that sets X-Forwarded-Prefix to the prefix that is stripped, if that is fixed.
+// Otherwise the step removes the client's value.
+func forwardedPrefixStep(rule pathRule, strips bool) step {
+	stripsFixedPrefix := strips && rule.regexp == "" && rule.literalPrefix != "/"
+	prefix, ok := caddyfileToken(patternEscaper.Replace(rule.literalPrefix))
+	if !ok || !stripsFixedPrefix {
+		return caddyStep("request_header -X-Forwarded-Prefix")
+	}
+
+	s := caddyStep("request_header X-Forwarded-Prefix " + prefix)
+	s.staysOnRoute = true
+	return s
+}
+
+// convertStripPath makes the route remove what its path has matched. It has the results of [pendingRoute.convertPath].
+func (out *pendingRoute) convertStripPath(m *match) (servicePath string, problem *Finding) {
+	r := m.route
+	rule := m.path
+	basePath := r.service.path
+	switch {
 	case rule.needsCondition: // the route's pattern cannot express the regular expression
 		if !out.replacePath(rule, "/?", "/") { // an optional slash after the match is replaced too
 			return basePath, r.converter.report(
@@ -232,18 +260,18 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 		out.StripPath = true
 	}
 
+	if basePath == "" || m.concatenatesPaths {
+		return basePath, nil
+	}
+
 	// If nothing remains of the request's path, Kong keeps the request's trailing slash, but DGate keeps that of the
 	// service's URL. So give the URL a trailing slash exactly if the stripped prefix has one.
-	prefixEndsWithSlash := strings.HasSuffix(strings.TrimSuffix(rule.pattern, "*"), "/") &&
-		!rule.needsCondition && !rule.regexpMatchesWholePath
-	switch trimmed := strings.TrimSuffix(basePath, "/"); {
-	case basePath == "" || m.concatenatesPaths:
-		return basePath, nil
-	case prefixEndsWithSlash:
-		return trimmed + "/", nil
-	default:
-		return trimmed, nil
+	servicePath = strings.TrimSuffix(basePath, "/")
+	stripsPrefix := !rule.needsCondition && !rule.regexpMatchesWholePath
+	if stripsPrefix && strings.HasSuffix(strings.TrimSuffix(rule.pattern, "*"), "/") {
+		servicePath += "/"
 	}
+	return servicePath, nil
 }
 
 // dropParents is a directive that removes ".." segments. It keeps a capture that begins within a segment, as in
@@ -284,45 +312,47 @@ func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 		return false
 	}
 
-	convertible := true
-	// substitute returns the template with each capture replaced. group is the name or number of the capture, and
-	// following is the text after it.
-	substitute := func(replacement func(group, following string) string) string {
-		var b strings.Builder
-		copiedUpTo := 0
-		for _, span := range uriCapture.FindAllStringIndex(template, -1) {
-			start, end := span[0], span[1]
-			submatches := uriCapture.FindStringSubmatch(template[start:end])
-			group := submatches[1] + submatches[2] // as in uri_captures.id or uri_captures["id"]; the other is empty
-			b.WriteString(template[copiedUpTo:start] + replacement(group, template[end:]))
-			copiedUpTo = end
-		}
-		return b.String() + template[copiedUpTo:]
-	}
-
 	// The route's rewrite suffices if its pattern expresses the rule exactly, or if the template has no captures.
 	if !rule.needsCondition || withoutCaptures == template {
-		rewrite := substitute(func(group, _ string) string {
-			convertible = convertible && rule.paramsByGroup[group] != ""
-			return "{" + rule.paramsByGroup[group] + "}"
+		rewrite, ok := substituteCaptures(template, func(group, _ string) (string, bool) {
+			param := rule.paramsByGroup[group]
+			return "{" + param + "}", param != ""
 		})
-		if convertible {
+		if ok {
 			out.Rewrite = rewrite
 		}
-		return convertible
+		return ok
 	}
 
 	re := regexp.MustCompile(rule.regexp)
-	replacement := substitute(func(group, following string) string {
+	replacement, ok := substituteCaptures(template, func(group, following string) (string, bool) {
 		n, err := strconv.Atoi(group)
 		if err != nil {
 			n = re.SubexpIndex(group)
 		}
 		groupExists := n >= 0 && n <= re.NumSubexp()
-		convertible = convertible && groupExists && !wordStart.MatchString(following) // ${1}x would need braces
-		return "$" + strconv.Itoa(n)
+		return "$" + strconv.Itoa(n), groupExists && !wordStart.MatchString(following) // ${1}x would need braces
 	})
-	return convertible && out.replacePath(rule, "(?s:.*)", replacement)
+	return ok && out.replacePath(rule, "(?s:.*)", replacement)
+}
+
+// substituteCaptures returns template with each capture replaced, or false if replace returns false for one. group is
+// the name or number of the capture, and following is the text after it.
+func substituteCaptures(template string, replace func(group, following string) (string, bool)) (string, bool) {
+	var b strings.Builder
+	copiedUpTo := 0
+	for _, span := range uriCapture.FindAllStringIndex(template, -1) {
+		start, end := span[0], span[1]
+		submatches := uriCapture.FindStringSubmatch(template[start:end])
+		group := submatches[1] + submatches[2] // as in uri_captures.id or uri_captures["id"]; the other is empty
+		replacement, ok := replace(group, template[end:])
+		if !ok {
+			return "", false
+		}
+		b.WriteString(template[copiedUpTo:start] + replacement)
+		copiedUpTo = end
+	}
+	return b.String() + template[copiedUpTo:], true
 }
 
 var wordStart = regexp.MustCompile(`^\w`)

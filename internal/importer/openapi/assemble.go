@@ -22,6 +22,9 @@ var descendingKeywords = []string{
 	"properties", "patternProperties", "additionalProperties", "unevaluatedProperties", "propertyNames",
 }
 
+// exactKeywords are the keywords that would reject valid values if a subschema accepts too much.
+var exactKeywords = []string{"not", "if", "then", "else", "maxContains", "unevaluatedItems", "unevaluatedProperties"}
+
 // assembly copies converted schemas together with the definitions that they need, so that they fit into the options of
 // a validate step. To fit, it can leave out what is nested too deeply.
 type assembly struct {
@@ -90,49 +93,16 @@ func (a *assembly) copySchema(schema any, level int) any {
 
 	result := make(object, len(original))
 	for keyword, value := range original {
-		childLevel := level
-		if slices.Contains(descendingKeywords, keyword) {
-			childLevel++
-		}
-
 		list, _ := value.([]any)
 		a.size += len(keyword) + len(list)
 
-		needsExactSubschemas := slices.Contains(
-			[]string{"not", "if", "then", "else", "maxContains", "unevaluatedItems", "unevaluatedProperties"}, keyword,
-		)
 		switch {
 		case keyword == lossyKeyword: // the converter adds it to a schema that accepts more than the description does
 			a.acceptsTooMuch = true
-		case a.loose && needsExactSubschemas: // left out
+		case a.loose && slices.Contains(exactKeywords, keyword): // left out
 		case keyword == "discriminator" && level == a.maxDepth: // left out: it may depend on its property's schema
-		case keyword == "discriminator":
-			mapping, _ := value.(object)["mapping"].(object) //nolint:forcetypeassert // as it was converted
-			for d := range maps.Values(mapping) {
-				a.enqueue(d.(*definition), level) //nolint:forcetypeassert // as it was converted
-			}
-			result[keyword] = value
-		case keyword == "$ref":
-			a.enqueue(value.(*definition), level) //nolint:forcetypeassert // as it was converted
-			result[keyword] = value
-		case slices.Contains(schemaKeywords, keyword):
-			result[keyword] = a.copySchema(value, childLevel)
-		case slices.Contains(schemaListKeywords, keyword):
-			copied := make([]any, len(list))
-			for i, each := range list {
-				copied[i] = a.copySchema(each, childLevel)
-			}
-			result[keyword] = copied
-		case slices.Contains(schemaMapKeywords, keyword):
-			members, _ := value.(object)
-			copied := make(object, len(members))
-			for name, each := range members {
-				a.size += len(name)
-				copied[name] = a.copySchema(each, childLevel)
-			}
-			result[keyword] = copied
 		default:
-			result[keyword] = value
+			result[keyword] = a.copyKeyword(keyword, value, level)
 		}
 	}
 
@@ -142,4 +112,44 @@ func (a *assembly) copySchema(schema any, level int) any {
 		delete(result, "oneOf")
 	}
 	return result
+}
+
+// copyKeyword returns the value of a keyword for the copy of a schema at some level. It copies the subschemas in the
+// value, and enqueues the definitions that it refers to.
+func (a *assembly) copyKeyword(keyword string, value any, level int) any {
+	childLevel := level
+	if slices.Contains(descendingKeywords, keyword) {
+		childLevel++
+	}
+
+	switch {
+	case keyword == "discriminator":
+		mapping, _ := value.(object)["mapping"].(object) //nolint:forcetypeassert // as it was converted
+		for d := range maps.Values(mapping) {
+			a.enqueue(d.(*definition), level) //nolint:forcetypeassert // as it was converted
+		}
+		return value
+	case keyword == "$ref":
+		a.enqueue(value.(*definition), level) //nolint:forcetypeassert // as it was converted
+		return value
+	case slices.Contains(schemaKeywords, keyword):
+		return a.copySchema(value, childLevel)
+	case slices.Contains(schemaListKeywords, keyword):
+		list, _ := value.([]any)
+		copied := make([]any, len(list))
+		for i, each := range list {
+			copied[i] = a.copySchema(each, childLevel)
+		}
+		return copied
+	case slices.Contains(schemaMapKeywords, keyword):
+		members, _ := value.(object)
+		copied := make(object, len(members))
+		for name, each := range members {
+			a.size += len(name)
+			copied[name] = a.copySchema(each, childLevel)
+		}
+		return copied
+	default:
+		return value
+	}
 }

@@ -103,33 +103,45 @@ func (r *reader) sourceOf(extensions map[string]any) (s source, ok bool) {
 
 // readSecurityAndServer returns the model of the security of a description, and for Swagger 2.0 also of its server.
 func (r *reader) readSecurityAndServer(root node) (*openapi3.T, error) {
-	schemes := object{}
+	security, schemes := r.securityOutline(root)
+	if r.isSwagger {
+		return r.swaggerSecurityAndServer(root, security, schemes)
+	}
+
+	outline := object{"security": security, "components": object{"securitySchemes": schemes}}
+	doc := new(openapi3.T)
+	return doc, json.Unmarshal(encode(outline), doc)
+}
+
+// securityOutline returns the security requirements of a description, and the outlines of its schemes by name. Unless
+// security is imported, both are empty, and it warns if the description has any.
+func (r *reader) securityOutline(root node) (security any, schemes object) {
 	schemesNode := root.member("components").member("securitySchemes")
 	if r.isSwagger {
 		schemesNode = root.member("securityDefinitions")
 	}
 
-	var security any
-	if r.options.ImportSecurity {
-		security = root.member("security").value
-		for _, name := range slices.Sorted(maps.Keys(schemesNode.object())) {
-			scheme := r.pickFields(r.followReferences(schemesNode.member(name), remoteIsWarning), schemeFields)
-			scheme["flow"] = "implicit" // the flow does not matter, but the library needs one
-			schemes[name] = scheme
+	schemes = object{}
+	if !r.options.ImportSecurity {
+		if len(schemesNode.object()) > 0 || len(root.member("security").items()) > 0 {
+			r.warn(
+				lint.OpenAPISecurity, "security", "is not imported; pass --security, or use a policy such as jwt or oidc",
+			)
 		}
-	} else if len(schemesNode.object())+len(root.member("security").items()) > 0 {
-		r.warn(
-			lint.OpenAPISecurity, "security", "is not imported; pass --security, or use a policy such as jwt or oidc",
-		)
+		return nil, schemes
 	}
 
-	if !r.isSwagger {
-		doc := new(openapi3.T)
-		return doc, json.Unmarshal(encode(object{
-			"security": security, "components": object{"securitySchemes": schemes},
-		}), doc)
+	for _, name := range slices.Sorted(maps.Keys(schemesNode.object())) {
+		scheme := r.pickFields(r.followReferences(schemesNode.member(name), remoteIsWarning), schemeFields)
+		scheme["flow"] = "implicit" // the flow does not matter, but the library needs one
+		schemes[name] = scheme
 	}
+	return root.member("security").value, schemes
+}
 
+// swaggerSecurityAndServer converts the server of a Swagger 2.0 description, and the results of
+// [reader.securityOutline], to the model.
+func (r *reader) swaggerSecurityAndServer(root node, security any, schemes object) (*openapi3.T, error) {
 	outline := r.pickFields(root, object{"host": "", "basePath": ""})
 	outline["security"] = security
 	outline["securityDefinitions"] = schemes
@@ -169,30 +181,7 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 	}
 
 	// The operation's own parameters come first, so they override those of its path.
-	var parameters []object
-	seenByLocationAndName := map[[2]any]bool{}
-	for _, list := range []node{op.member("parameters"), pathParameters} {
-		if _, ok := list.value.([]any); !ok && list.value != nil {
-			r.warn(lint.OpenAPIIgnored, list.place, "is ignored: it must be a list")
-		}
-		for _, n := range list.items() {
-			parameter := r.parameterOutline(r.followReferences(n, remoteIsWarning))
-			if parameter == nil {
-				continue
-			}
-
-			key := [2]any{parameter["in"], parameter["name"]}
-			if parameter["in"] == "header" {
-				key[1] = strings.ToLower(fmt.Sprint(parameter["name"]))
-			}
-			if !seenByLocationAndName[key] {
-				parameters = append(parameters, parameter)
-				seenByLocationAndName[key] = true
-			}
-		}
-	}
-
-	outline["parameters"] = parameters
+	outline["parameters"] = r.parameterOutlines(op.member("parameters"), pathParameters)
 	if r.isSwagger {
 		return r.swaggerOperation(op, outline)
 	}
@@ -205,6 +194,36 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 
 	model := new(openapi3.Operation)
 	return model, json.Unmarshal(encode(outline), model)
+}
+
+// parameterOutlines returns the outlines of the parameters in lists. Of several with the same location and name, it
+// keeps the first.
+func (r *reader) parameterOutlines(lists ...node) []object {
+	type identity struct{ in, name any }
+	seen := map[identity]bool{}
+
+	var parameters []object
+	for _, list := range lists {
+		if _, ok := list.value.([]any); !ok && list.value != nil {
+			r.warn(lint.OpenAPIIgnored, list.place, "is ignored: it must be a list")
+		}
+		for _, n := range list.items() {
+			parameter := r.parameterOutline(r.followReferences(n, remoteIsWarning))
+			if parameter == nil {
+				continue
+			}
+
+			id := identity{in: parameter["in"], name: parameter["name"]}
+			if id.in == "header" {
+				id.name = strings.ToLower(fmt.Sprint(id.name))
+			}
+			if !seen[id] {
+				parameters = append(parameters, parameter)
+				seen[id] = true
+			}
+		}
+	}
+	return parameters
 }
 
 // swaggerOperation converts the outline of a Swagger 2.0 operation to the model. If its body cannot be converted, it
@@ -242,21 +261,8 @@ func (r *reader) parameterOutline(n node) object {
 		return nil
 	}
 	outline := r.pickFields(n, parameterFields)
-
-	locations := []string{"query", "header", "path", "cookie"}
-	if r.isSwagger {
-		locations = []string{"query", "header", "path", "body", "formData"}
-	}
-	switch in := n.member("in").text(); {
-	case !slices.Contains(locations, in):
-		r.warn(
-			lint.OpenAPIUnchecked,
-			n.place,
-			"is not checked: its field in is invalid"+resource.SuggestionSuffix(in, "the locations are", locations),
-		)
-		return nil
-	case n.member("name").text() == "" && in != "body":
-		r.warn(lint.OpenAPIUnchecked, n.place, "is not checked: it has no name")
+	if problem := r.whyUncheckable(n); problem != "" {
+		r.warn(lint.OpenAPIUnchecked, n.place, problem)
 		return nil
 	}
 
@@ -279,6 +285,22 @@ func (r *reader) parameterOutline(n node) object {
 	return outline
 }
 
+// whyUncheckable returns the warning for a parameter that lacks a valid location or a name, or else "".
+func (r *reader) whyUncheckable(parameter node) string {
+	locations := []string{"query", "header", "path", "cookie"}
+	if r.isSwagger {
+		locations = []string{"query", "header", "path", "body", "formData"}
+	}
+
+	in := parameter.member("in").text()
+	if !slices.Contains(locations, in) {
+		return "is not checked: its field in is invalid" + resource.SuggestionSuffix(in, "the locations are", locations)
+	}
+	if parameter.member("name").text() == "" && in != "body" {
+		return "is not checked: it has no name"
+	}
+	return ""
+}
 func (r *reader) requestBodyOutline(n node) object {
 	body := r.pickFields(n, object{"required": false})
 	if content := n.member("content"); content.object() == nil {

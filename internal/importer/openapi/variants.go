@@ -89,13 +89,6 @@ func (f *Result) AddPreflights(existing []*resource.Route) {
 	takenNames := nameSet{}
 	claimsWithPreflight := map[string]bool{}
 
-	preflight := func(r *resource.Route) *resource.Route {
-		return &resource.Route{
-			Namespace: r.Namespace, Hosts: r.Hosts, Paths: r.Paths[:1], Methods: []string{"OPTIONS"}, When: isPreflight,
-			Service: r.Service, PreserveHost: r.PreserveHost, StripPath: r.StripPath, Rewrite: r.Rewrite,
-		}
-	}
-
 	previousServices := map[string]string{} // by the name of the route
 	for _, route := range existing {
 		previousServices[route.Name] = route.Service
@@ -105,12 +98,12 @@ func (f *Result) AddPreflights(existing []*resource.Route) {
 		routesByClaim[route.Claims()[0].Token] = route
 		takenNames[route.Name] = 1                          // 1: no number has been appended to it yet
 		if indexOfPolicy(stepsOf(route.Use), "cors") >= 0 { // the cors step responds to preflights itself
-			claimsWithPreflight[preflight(route).Claims()[0].Token] = true
+			claimsWithPreflight[preflightFor(route).Claims()[0].Token] = true
 		}
 	}
 
 	for _, route := range f.Routes {
-		added := preflight(route)
+		added := preflightFor(route)
 		token := added.Claims()[0].Token
 		// A route that only responds with 501, in place of a guard for Kong, needs no preflight.
 		if claimsWithPreflight[token] || slices.ContainsFunc(stepsOf(route.Use), isDirective(closedByKongDirective)) {
@@ -130,5 +123,20 @@ func (f *Result) AddPreflights(existing []*resource.Route) {
 
 		f.Routes = append(f.Routes, added)
 		f.openToEveryone[added] = true
+	}
+}
+
+// preflightFor returns a route without a name that forwards the preflight requests for the first path of r.
+func preflightFor(r *resource.Route) *resource.Route {
+	return &resource.Route{
+		Namespace:    r.Namespace,
+		Hosts:        r.Hosts,
+		Paths:        r.Paths[:1],
+		Methods:      []string{"OPTIONS"},
+		When:         isPreflight,
+		Service:      r.Service,
+		PreserveHost: r.PreserveHost,
+		StripPath:    r.StripPath,
+		Rewrite:      r.Rewrite,
 	}
 }
