@@ -29,7 +29,7 @@ var exactKeywords = []string{"not", "if", "then", "else", "maxContains", "uneval
 // a validate step. To fit, it can leave out what is nested too deeply.
 type assembly struct {
 	maxDepth int // members and items below this level are not checked
-	// loose leaves out the keywords that would reject valid values if a subschema accepts too much.
+	// loose leaves out the exactKeywords.
 	loose bool
 
 	acceptsTooMuch bool            // a copied schema accepts more than the description does
