@@ -50,16 +50,18 @@ type Pool struct {
 // NewPool returns a pool of VMs that run p under lim. Console output goes to log, or is discarded if log is nil.
 func (e *Engine) NewPool(p *Program, lim Limits, log *zap.Logger) *Pool {
 	lim = lim.withDefaults()
+	e.raiseMaxVMs(int64(lim.VMs) * 4) // the engine allows at least four times as many VMs as any pool
+	return &Pool{engine: e, prog: p, limits: lim, log: log, maxCreating: max(1, runtime.GOMAXPROCS(0)/2)}
+}
 
-	// Raise the engine's limit on VMs to four times that of the pool, unless it is already as high.
-	for limit := int64(lim.VMs) * 4; ; {
+// raiseMaxVMs raises the engine's limit on VMs, unless it is already as high.
+func (e *Engine) raiseMaxVMs(limit int64) {
+	for {
 		old := e.maxVMs.Load()
 		if limit <= old || e.maxVMs.CompareAndSwap(old, limit) {
-			break
+			return
 		}
 	}
-
-	return &Pool{engine: e, prog: p, limits: lim, log: log, maxCreating: max(1, runtime.GOMAXPROCS(0)/2)}
 }
 
 // Get is like [Pool.GetFor] for a caller without a route.
@@ -75,38 +77,18 @@ func (p *Pool) Get(ctx context.Context) (*VM, error) { return p.GetFor(ctx, "") 
 // The error is an *Error. Its kind is Busy if a wait timed out.
 func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	p.mu.Lock()
-	// First wait until the route may borrow another VM. A loan is one VM that a route has borrowed.
 	loans := p.loansOf(route)
-	if len(loans.waiting) > 0 || !p.tryAddLoan(loans) {
-		// If the wait succeeds, endLoan has added a loan for this caller.
-		if _, err := p.await(ctx, &loans.waiting, poolWait); err != nil {
-			if err.Kind == Busy {
-				err.Message = fmt.Sprintf("all %d VMs of the route were busy for %s (limit vms)", loans.lent, poolWait)
-			}
-			p.mu.Unlock()
-			return nil, p.reportFailure(err)
-		}
+	if err := p.awaitLoan(ctx, loans); err != nil {
+		p.mu.Unlock()
+		return nil, p.reportFailure(err)
 	}
-
-	// Then find a VM. If vm stays nil, it is this caller's turn to create one.
-	var vm *VM
-	switch n := len(p.idle); {
-	case n > 0:
-		vm = p.idle[n-1]
-		p.idle[n-1] = nil
-		p.idle = p.idle[:n-1]
-	case p.creating < p.maxCreating:
-		p.creating++
-	default:
-		var err *Error
-		if vm, err = p.await(ctx, &p.waiting, maxQueueWait); err != nil {
-			p.endLoan(loans)
-			p.mu.Unlock()
-			return nil, p.reportFailure(err)
-		}
+	vm, err := p.takeVMOrTurn(ctx)
+	if err != nil {
+		p.endLoan(loans)
+		p.mu.Unlock()
+		return nil, p.reportFailure(err)
 	}
 	p.mu.Unlock()
-
 	if vm == nil {
 		return p.create(ctx, loans)
 	}
@@ -118,6 +100,37 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 		return p.GetFor(ctx, route)
 	}
 	return vm, nil
+}
+
+// awaitLoan waits until a route may borrow another VM, and adds that loan to loans. The caller must hold p.mu, which is
+// released during a wait.
+func (p *Pool) awaitLoan(ctx context.Context, loans *routeLoans) *Error {
+	if len(loans.waiting) == 0 && p.tryAddLoan(loans) {
+		return nil
+	}
+
+	// If the wait succeeds, endLoan has added a loan for this caller.
+	_, err := p.await(ctx, &loans.waiting, poolWait)
+	if err != nil && err.Kind == Busy {
+		err.Message = fmt.Sprintf("all %d VMs of the route were busy for %s (limit vms)", loans.lent, poolWait)
+	}
+	return err
+}
+
+// takeVMOrTurn returns an idle VM, or nil if it is the caller's turn to create one. It waits if there is neither. The
+// caller must hold p.mu, which is released during a wait.
+func (p *Pool) takeVMOrTurn(ctx context.Context) (*VM, *Error) {
+	if n := len(p.idle); n > 0 {
+		vm := p.idle[n-1]
+		p.idle[n-1] = nil
+		p.idle = p.idle[:n-1]
+		return vm, nil
+	}
+	if p.creating < p.maxCreating {
+		p.creating++
+		return nil, nil
+	}
+	return p.await(ctx, &p.waiting, maxQueueWait)
 }
 
 // ReuseWhile makes the pool discard vm, instead of lending it again, once holds returns false. Use it for a value that

@@ -57,17 +57,17 @@ func (vm *VM) Freeze(v goja.Value) goja.Value {
 	return jsval.NativeFunc(vm.builtin("Object").Get("freeze"))(goja.FunctionCall{Arguments: []goja.Value{v}})
 }
 
+// lookupStart returns the object at which a property lookup on the target of an instance begins: the one that holds the
+// properties added by scripts, which inherits from target, or target itself if none were added.
+func lookupStart(target *goja.Object) *goja.Object {
+	if own := instanceOf(target).added; own != nil {
+		return own
+	}
+	return target
+}
+
 // newInstanceTraps creates the *goja.ProxyTrapConfig that all instances on a VM share.
 func newInstanceTraps(vm *VM) any {
-	// lookupStart returns the object at which a property lookup begins: the one that holds the properties added by
-	// scripts, which inherits from target, or target itself if none were added.
-	lookupStart := func(target *goja.Object) *goja.Object {
-		if own := instanceOf(target).added; own != nil {
-			return own
-		}
-		return target
-	}
-
 	return &goja.ProxyTrapConfig{
 		Set: func(target *goja.Object, key string, v, receiver goja.Value) bool {
 			// A property of the Go data is assigned there, unless the script has redefined it.
@@ -100,8 +100,11 @@ func newInstanceTraps(vm *VM) any {
 				return goja.PropertyDescriptor{}
 			}
 			return goja.PropertyDescriptor{
-				Value: d.Get("value"), Getter: d.Get("get"), Setter: d.Get("set"),
-				Writable: flagOf(d.Get("writable")), Enumerable: flagOf(d.Get("enumerable")),
+				Value:        d.Get("value"),
+				Getter:       d.Get("get"),
+				Setter:       d.Get("set"),
+				Writable:     flagOf(d.Get("writable")),
+				Enumerable:   flagOf(d.Get("enumerable")),
 				Configurable: goja.FLAG_TRUE, // a proxy must report a property as configurable if its target lacks it
 			}
 		},
@@ -132,27 +135,31 @@ func (i *instance) defineString(target *goja.Object, key string, d goja.Property
 
 // define stores a property in i.added, and reports whether that succeeded.
 func (i *instance) define(target *goja.Object, key goja.Value, d goja.PropertyDescriptor) bool {
-	rt := i.vm.rt
 	if i.added == nil {
-		i.added = rt.CreateObject(target)
+		i.added = i.vm.rt.CreateObject(target)
 		i.addedNames = map[string]bool{}
 	}
-
-	descriptor := rt.CreateObject(nil)
-	for name, v := range map[string]goja.Value{"value": d.Value, "get": d.Getter, "set": d.Setter} {
-		if v != nil {
-			i.vm.Must(descriptor.Set(name, v))
-		}
-	}
-	for name, flag := range map[string]goja.Flag{
-		"writable": d.Writable, "enumerable": d.Enumerable, "configurable": d.Configurable,
-	} {
-		if flag != goja.FLAG_NOT_SET {
-			i.vm.Must(descriptor.Set(name, flag.Bool()))
-		}
-	}
-
+	descriptor := i.vm.descriptorObject(d)
 	return i.vm.callReflect("defineProperty", i.added, key, descriptor).ToBoolean()
+}
+
+// descriptorObject converts a property descriptor to the object that Reflect.defineProperty takes.
+func (vm *VM) descriptorObject(d goja.PropertyDescriptor) *goja.Object {
+	descriptor := vm.rt.CreateObject(nil)
+	values := map[string]goja.Value{"value": d.Value, "get": d.Getter, "set": d.Setter}
+	for name, v := range values {
+		if v != nil {
+			vm.Must(descriptor.Set(name, v))
+		}
+	}
+
+	flags := map[string]goja.Flag{"writable": d.Writable, "enumerable": d.Enumerable, "configurable": d.Configurable}
+	for name, flag := range flags {
+		if flag != goja.FLAG_NOT_SET {
+			vm.Must(descriptor.Set(name, flag.Bool()))
+		}
+	}
+	return descriptor
 }
 
 // Get implements goja.DynamicObject.

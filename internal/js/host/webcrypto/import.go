@@ -32,16 +32,7 @@ func importKey(vm *js.VM, args []goja.Value) job {
 	format := formatArg(vm, "importKey", formatName)
 	k := newKey(algorithmArg(vm, "importKey", algorithm), extractable, usages)
 
-	var material any
-	var err error
-	if format == "jwk" {
-		var webKey *jwk
-		if webKey, err = jwkOf(vm, data); err == nil {
-			material, err = webKey.toKeyMaterial(k)
-		}
-	} else {
-		material, err = k.parse(format, bytesOf(vm, "importKey", data))
-	}
+	material, err := k.readMaterial(vm, format, data)
 	if err != nil {
 		return completedJob(nil, err)
 	}
@@ -51,6 +42,19 @@ func importKey(vm *js.VM, args []goja.Value) job {
 		return completedJob(nil, err)
 	}
 	return completedJob(k, k.checkUsages("importKey"))
+}
+
+// readMaterial decodes the data that a script has passed to importKey.
+func (k *key) readMaterial(vm *js.VM, format string, data goja.Value) (any, error) {
+	if format != "jwk" {
+		return k.parse(format, bytesOf(vm, "importKey", data))
+	}
+
+	webKey, err := jwkOf(vm, data)
+	if err != nil {
+		return nil, err
+	}
+	return webKey.toKeyMaterial(k)
 }
 
 // newKey returns a key for the algorithm p, without key material.
