@@ -63,8 +63,10 @@ func (r *recordReader) next() bool {
 
 // addTo adds the current record to c.
 func (r *recordReader) addTo(c *Counts) {
-	for column := uint64(0); r.inRecord; {
-		switch n := r.readUvarint(); {
+	var column uint64
+	for r.inRecord {
+		n := r.readUvarint()
+		switch {
 		case n == 0:
 			r.inRecord = false
 		case column >= columnCount:
@@ -132,11 +134,7 @@ func (w *recordWriter) merge(frames []frame) []byte {
 
 	// Each round sums the records with the lowest ID.
 	for len(readers) > 0 {
-		id := readers[0].id
-		for i := range readers {
-			id = min(id, readers[i].id)
-		}
-
+		id := lowestID(readers)
 		var sum Counts
 		for i := len(readers) - 1; i >= 0; i-- {
 			r := &readers[i]
@@ -154,4 +152,13 @@ func (w *recordWriter) merge(frames []frame) []byte {
 		w.write(id, &sum)
 	}
 	return w.finish()
+}
+
+// lowestID returns the lowest ID among the current records of readers, of which there is at least one.
+func lowestID(readers []recordReader) uint32 {
+	id := readers[0].id
+	for i := range readers {
+		id = min(id, readers[i].id)
+	}
+	return id
 }

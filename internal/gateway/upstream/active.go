@@ -72,28 +72,40 @@ func (c *checker) run(ctx context.Context) {
 	ticker := time.NewTicker(cmp.Or(time.Duration(c.Interval), checkInterval))
 	defer ticker.Stop()
 
-	// The upstream may be a site of this process that is not listening yet. A first check whose connection fails during
-	// startup therefore does not count, and is repeated when startupEnd is closed. startupEnd is nil if startup is
-	// already over, and for all later checks.
-	for startupEnd := c.pools.options.Load().startedIfPending(); ; startupEnd = nil {
-		var repeatAfterStartup <-chan struct{}
-		if prober, ok := c.pools.options.Load().InternalForwarder.(Prober); ok {
-			p := &probe{checkedUpstream: *c.upstream.Load(), prober: prober}
-			result, passed := c.check(ctx, p)
-			if startupEnd != nil && p.connFailed {
-				repeatAfterStartup = startupEnd
-			} else if c.recordResult(ctx, result, passed, p.connected) {
-				prober.HealthChanged(p.address, passed)
-			}
-		}
+	startupEnd := c.pools.options.Load().startedIfPending()
+	for {
+		repeat := c.checkAndRecord(ctx, startupEnd)
+		startupEnd = nil // only the first check is excused
 
 		select {
 		case <-ticker.C:
-		case <-repeatAfterStartup:
+		case <-repeat:
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// checkAndRecord checks the upstream once, records the result, and announces a change of its health.
+//
+// startupEnd is closed when the process has started, or is nil. Until then, the upstream may be a site of this process
+// that is not listening yet. So if the connection fails and startupEnd is not nil, the check does not count, and
+// startupEnd is returned as the signal to repeat it. Otherwise the result is nil.
+func (c *checker) checkAndRecord(ctx context.Context, startupEnd <-chan struct{}) (repeat <-chan struct{}) {
+	prober, ok := c.pools.options.Load().InternalForwarder.(Prober)
+	if !ok {
+		return nil
+	}
+
+	p := &probe{checkedUpstream: *c.upstream.Load(), prober: prober}
+	result, passed := c.check(ctx, p)
+	if startupEnd != nil && p.connFailed {
+		return startupEnd
+	}
+	if c.recordResult(ctx, result, passed, p.connected) {
+		prober.HealthChanged(p.address, passed)
+	}
+	return nil
 }
 
 // check checks the upstream once, and describes the result. It sets p.address, and p.target if the check has its own
@@ -142,25 +154,13 @@ func (t *Target) withScheme(scheme string) *Target {
 	return &checked
 }
 
-// send sends the request of a check, and judges the response. result describes the outcome for people, as in "status
+// send sends the request of a check, and evaluates the response. result describes the outcome for people, as in "status
 // 200".
 func (c *checker) send(ctx context.Context, p *probe) (result string, passed bool) {
-	uri := strings.ReplaceAll(c.URI, " ", "%20") // net/url does not escape a query
-	req, err := http.NewRequestWithContext(
-		ctx, c.Method, p.target.Scheme+"://"+p.address+uri, strings.NewReader(c.Body),
-	)
+	req, err := c.newRequest(ctx, p)
 	if err != nil {
 		return err.Error(), false
 	}
-
-	for name, values := range c.Headers {
-		for _, value := range values {
-			req.Header.Add(name, value)
-		}
-	}
-	req.Host = cmp.Or(req.Header.Get("Host"), p.target.Host)
-	req.Header.Del("Host")
-
 	client := http.Client{Transport: p}
 	if !c.FollowRedirects {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
@@ -171,19 +171,44 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 		return urlErr.Err.Error(), false
 	}
 	defer res.Body.Close() //nolint:errcheck // it has been read
+	return c.evaluate(res)
+}
 
+// newRequest returns the request of a check.
+func (c *checker) newRequest(ctx context.Context, p *probe) (*http.Request, error) {
+	uri := strings.ReplaceAll(c.URI, " ", "%20") // net/url does not escape a query
+	checkURL := p.target.Scheme + "://" + p.address + uri
+	req, err := http.NewRequestWithContext(ctx, c.Method, checkURL, strings.NewReader(c.Body))
+	if err != nil {
+		return nil, err
+	}
+
+	for name, values := range c.Headers {
+		for _, value := range values {
+			req.Header.Add(name, value)
+		}
+	}
+	req.Host = cmp.Or(req.Header.Get("Host"), p.target.Host)
+	req.Header.Del("Host")
+	return req, nil
+}
+
+// evaluate reads a response, and compares it with the expected status and body. Its results are those of send.
+func (c *checker) evaluate(res *http.Response) (result string, passed bool) {
+	const any2xx = 2
 	result = "status " + strconv.Itoa(res.StatusCode)
-	passed = statusMatches(res.StatusCode, cmp.Or(c.ExpectStatus, 2)) // 2 stands for any 2xx
+	passed = statusMatches(res.StatusCode, cmp.Or(c.ExpectStatus, any2xx))
 	body := io.LimitReader(res.Body, cmp.Or(c.MaxSize, maxCheckBody))
 	if !passed || c.ExpectBody == nil {
 		_, _ = io.Copy(io.Discard, body) // so that the connection can be reused
 		return result, passed
 	}
 
-	switch data, err := io.ReadAll(body); {
-	case err != nil:
+	data, err := io.ReadAll(body)
+	if err != nil {
 		return result + ", but the body broke off: " + err.Error(), false
-	case !c.ExpectBody.Match(data):
+	}
+	if !c.ExpectBody.Match(data) {
 		return result + ", but the body does not match expect_body", false
 	}
 	return result, true
@@ -212,26 +237,29 @@ func (c *checker) recordResult(ctx context.Context, result string, passed, conne
 	if connected && tr.condition()&skipped != 0 && tr.unreachable {
 		tr.nextProbeAt = tr.skipChangedAt.Add(initialSkip)
 	}
+	return c.countResult(passed)
+}
 
-	// The state changes after enough results in a row that contradict it.
-	var needed int
-	switch isDown := tr.condition()&down != 0; {
-	case passed && isDown:
-		needed = c.Passes
-	case !passed && !isDown:
-		needed = c.Fails
-	default: // the result confirms the state
+// countResult changes the upstream's condition down after enough results in a row that contradict it, and reports
+// whether it has done so. The caller holds the tracker's mutex.
+func (c *checker) countResult(passed bool) bool {
+	isUp := c.tracker.condition()&down == 0
+	if passed == isUp { // the result confirms the state
 		c.contraryResults = 0
 		return false
 	}
 
+	needed := c.Fails
+	if passed {
+		needed = c.Passes
+	}
 	c.contraryResults++
 	if c.contraryResults < needed {
 		return false
 	}
 
 	c.contraryResults = 0
-	tr.setCondition(down, !passed)
+	c.tracker.setCondition(down, !passed)
 	return true
 }
 

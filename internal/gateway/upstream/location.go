@@ -33,11 +33,14 @@ func (x *Exchange) rewriteLocation(h http.Header) {
 	}
 
 	to, err := url.Parse(values[0])
-	switch {
-	case err != nil || (to.Scheme != "" && to.Host == ""): // malformed, or opaque like mailto:
-	case !x.ForwardPrefix:
+	if err != nil || (to.Scheme != "" && to.Host == "") { // malformed, or opaque like mailto:
+		return
+	}
+	if !x.ForwardPrefix {
 		x.warnOfPrivateRedirect(to)
-	case x.makePublic(to):
+		return
+	}
+	if x.makePublic(to) {
 		h["Location"] = []string{to.String()}
 	}
 }
@@ -73,21 +76,22 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		return false
 	}
 
-	// Replace the service's base path with the prefix that the route has stripped.
-	path := cmp.Or(to.EscapedPath(), "/")
-	inBase := isBelow(path, basePath)
-	switch {
-	case isBelow(path, prefix) && (!inBase || len(prefix) >= len(basePath)): // it has the prefix already
-	case inBase:
-		path = cmp.Or(prefix+path[len(basePath):], "/")
-	default: // outside the base path, which another route may serve
-	}
-
+	path := replaceBasePath(cmp.Or(to.EscapedPath(), "/"), basePath, prefix)
 	if to.Host == "" && strings.HasPrefix(path, "//") {
 		path = "/." + path // a path that begins with two slashes would name a host
 	}
 	urlpath.SetEscaped(to, path)
 	return true
+}
+
+// replaceBasePath replaces basePath at the start of path with prefix. It leaves a path that has the prefix already, and
+// one outside basePath, which another route may serve. If path begins with both, the longer one counts.
+func replaceBasePath(path, basePath, prefix string) string {
+	hasPrefix := isBelow(path, prefix) && len(prefix) >= len(basePath)
+	if hasPrefix || !isBelow(path, basePath) {
+		return path
+	}
+	return cmp.Or(prefix+path[len(basePath):], "/")
 }
 
 // leadsToOtherApp reports whether a URL with the client's host belongs to another application. basePath is the path of

@@ -145,28 +145,10 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	}
 
 	for i, raw := range res.URLs {
-		u, err := url.Parse(raw)
+		t, err := s.parseTarget(raw)
 		if err != nil {
 			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
 		}
-
-		socket := resource.SocketPathOf(raw)
-		// For a Unix socket, newTarget gets a dummy URL. The socket's address replaces that URL's below.
-		if socket != "" {
-			u = &url.URL{Scheme: "http", Host: "localhost"}
-		}
-
-		t, err := s.newTarget(u)
-		if err != nil {
-			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
-		}
-		if socket != "" {
-			t.Dial = "unix/" + socket
-			t.origin = "" // so that no URL that a script chooses leads to it
-			t.Transport.Socket = socket
-			t.Transport.Named = false // it is not dialed by a host name
-		}
-
 		t.Index = i
 		t.url = raw
 		t.auth = s.auth
@@ -187,17 +169,48 @@ func NewUnnamedService(namespace string) *Service {
 	return s
 }
 
+// parseTarget turns one of the service's URLs, which may name a Unix socket, into a Target with the settings of s.
+func (s *Service) parseTarget(raw string) (*Target, error) {
+	u, err := url.Parse(raw)
+	if err != nil {
+		return nil, err
+	}
+	socket := resource.SocketPathOf(raw)
+	if socket == "" {
+		return s.newTarget(u)
+	}
+
+	// A socket starts as the target for a dummy URL, whose address it then replaces.
+	t, err := s.newTarget(&url.URL{Scheme: "http", Host: "localhost"})
+	if err != nil {
+		return nil, err
+	}
+	t.Dial = "unix/" + socket
+	t.origin = "" // so that no URL that a script chooses leads to it
+	t.Transport.Socket = socket
+	t.Transport.Named = false // it is not dialed by a host name
+	return t, nil
+}
+
+// cleanBasePath normalizes the escaped path of a target's URL. An empty path stays empty.
+func cleanBasePath(path string) string {
+	if path == "" {
+		return ""
+	}
+	path = urlpath.Clean("/" + strings.TrimLeft(path, "/"))
+	for strings.Contains(path, "//") { // a URL that is written by hand may have doubled slashes
+		path = strings.ReplaceAll(path, "//", "/")
+	}
+	return path
+}
+
 // newTarget turns a URL into a Target with the settings of s.
 func (s *Service) newTarget(u *url.URL) (*Target, error) {
 	t := &Target{
-		Host: u.Host, path: u.EscapedPath(), query: u.RawQuery,
+		Host:      u.Host,
 		Transport: TransportKey{HTTP2: s.Resource.HTTP2Only, ConnectTimeout: time.Duration(s.Resource.ConnectTimeout)},
-	}
-	if t.path != "" {
-		t.path = urlpath.Clean("/" + strings.TrimLeft(t.path, "/"))
-		for strings.Contains(t.path, "//") { // a URL that is written by hand may have doubled slashes
-			t.path = strings.ReplaceAll(t.path, "//", "/")
-		}
+		path:      cleanBasePath(u.EscapedPath()),
+		query:     u.RawQuery,
 	}
 
 	t.Scheme = "http"
@@ -244,18 +257,20 @@ func (s *Service) targetsForScriptURL(u *url.URL, p *pool) (targets []*Target, _
 	seen := map[string]bool{}
 	for _, t := range p.targets {
 		matches := t.origin == chosen.Dial || t.Dial == chosen.Dial
-		if matches && t.Scheme == chosen.Scheme && !seen[t.Dial] {
-			seen[t.Dial] = true
-			clone := *t
-			clone.path = chosen.path
-			clone.query = chosen.query
-			clone.Transport.HTTP2 = chosen.Transport.HTTP2
-			if t.Dial == chosen.Dial { // the URL names this very address, so its host applies, also for TLS
-				clone.Host = chosen.Host
-				clone.Transport.ServerName = ""
-			}
-			targets = append(targets, &clone)
+		if !matches || t.Scheme != chosen.Scheme || seen[t.Dial] {
+			continue
 		}
+		seen[t.Dial] = true
+
+		clone := *t
+		clone.path = chosen.path
+		clone.query = chosen.query
+		clone.Transport.HTTP2 = chosen.Transport.HTTP2
+		if t.Dial == chosen.Dial { // the URL names this very address, so its host applies, also for TLS
+			clone.Host = chosen.Host
+			clone.Transport.ServerName = ""
+		}
+		targets = append(targets, &clone)
 	}
 
 	if targets == nil {

@@ -13,7 +13,8 @@ var tunnelBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }} //
 // buffer, and borrows a large one while there is more to read.
 func copyWithSmallBuffer(to io.Writer, from io.Reader) error {
 	small := make([]byte, 1<<10)
-	for lastReadWasFull := false; ; {
+	lastReadWasFull := false
+	for {
 		var err error
 		if lastReadWasFull {
 			large := tunnelBuffers.Get().(*[32 << 10]byte)
