@@ -61,7 +61,7 @@ func (r *recordReader) next() bool {
 	return !r.damaged
 }
 
-// addTo adds the current record to c.
+// addTo adds the current record to c. It marks the reader as damaged if the record has too many columns.
 func (r *recordReader) addTo(c *Counts) {
 	var column uint64
 	for r.inRecord {
