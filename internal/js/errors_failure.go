@@ -69,16 +69,9 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 
 	switch {
 	case errors.As(err, &interrupted):
-		// Only leaveScript reveals why the watchdog has interrupted the script. The caller expects the script to count
-		// as running, so enterScript follows.
-		interruptKind := vm.watchdogSlot.leaveScript()
-		vm.watchdogSlot.enterScript()
-		return vm.interruptError(interruptKind, interrupted.Stack())
+		return vm.interruptError(vm.takeInterruptKind(), interrupted.Stack())
 	case errors.As(err, &builtinInterrupted):
-		// As above, but the interrupt has stopped a built-in function.
-		interruptKind := vm.watchdogSlot.leaveScript()
-		vm.watchdogSlot.enterScript()
-		return vm.interruptError(interruptKind, builtinInterrupted.stack)
+		return vm.interruptError(vm.takeInterruptKind(), builtinInterrupted.stack)
 	case errors.As(err, &overflow):
 		vm.unusable = true
 		e := &Error{Kind: Stack, Message: fmt.Sprintf("exceeded the call stack limit of %d", vm.limits.Stack)}
@@ -95,6 +88,14 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 	}
 
 	return &Error{Kind: kind, Message: err.Error(), Err: err}
+}
+
+// takeInterruptKind returns why the watchdog has interrupted the running script. Only leaveScript reveals that, and
+// enterScript follows because the script must still count as running.
+func (vm *VM) takeInterruptKind() Kind {
+	kind := vm.watchdogSlot.leaveScript()
+	vm.watchdogSlot.enterScript()
+	return kind
 }
 
 // interruptError returns the error for an interrupt of the given kind. It marks the VM as unusable. The watchdog's slot

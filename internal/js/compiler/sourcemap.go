@@ -35,19 +35,22 @@ func fixSourceMap(data []byte, rename func(string) string) ([]byte, error) {
 func dropRepeats(mappings string) string {
 	lines := strings.Split(mappings, ";")
 	for i, line := range lines {
-		for {
-			// A repeat is one number, the generated column, followed by "AAA": three zero deltas for the source, line
-			// and column.
-			lastComma := strings.LastIndexByte(line, ',')
-			column, hasZeroDeltas := strings.CutSuffix(line[lastComma+1:], "AAA")
-			if lastComma < 0 || !hasZeroDeltas || len(strings.TrimLeft(column, sourcemap.ContinuationDigits)) != 1 {
-				break
-			}
-			line = line[:lastComma]
-		}
-		lines[i] = line
+		lines[i] = trimRepeats(line)
 	}
 	return strings.Join(lines, ";")
+}
+
+// trimRepeats is [dropRepeats] for one line. A repeat is one number, the generated column, followed by "AAA": three
+// zero deltas for the source, line and column.
+func trimRepeats(line string) string {
+	for {
+		lastComma := strings.LastIndexByte(line, ',')
+		column, hasZeroDeltas := strings.CutSuffix(line[lastComma+1:], "AAA")
+		if lastComma < 0 || !hasZeroDeltas || len(strings.TrimLeft(column, sourcemap.ContinuationDigits)) != 1 {
+			return line
+		}
+		line = line[:lastComma]
+	}
 }
 
 // shiftColumns adds one to all generated and original columns in the mappings of a source map, whose lines are
@@ -64,29 +67,45 @@ func shiftColumns(mappings string) (string, error) {
 			b.WriteByte(';')
 		}
 
-		// Decode only the segments that must change, and copy the rest of the line.
-		for isFirstInLine := true; line != "" && (isFirstInLine || !originalShifted); isFirstInLine = false {
-			segment, rest, more := strings.Cut(line, ",")
-			fields, err := sourcemap.DecodeVLQ(segment)
-			if err != nil {
-				return "", err
-			}
-			if isFirstInLine {
-				fields[0]++ // the generated column
-			}
-			if len(fields) >= 4 && !originalShifted { // a shorter segment has no original position
-				fields[3]++ // the original column
-				originalShifted = true
-			}
-			for _, f := range fields {
-				sourcemap.EncodeVLQ(&b, f)
-			}
-			if more {
-				b.WriteByte(',')
-			}
-			line = rest
+		var err error
+		if originalShifted, err = shiftLine(&b, line, originalShifted); err != nil {
+			return "", err
 		}
-		b.WriteString(line)
 	}
 	return b.String(), nil
+}
+
+// shiftLine writes one line of mappings to b, with its first generated column incremented. Unless originalShifted is
+// true already, it also increments the first original column. It returns whether that has been done by now.
+func shiftLine(b *strings.Builder, line string, originalShifted bool) (bool, error) {
+	const generatedColumn, originalColumn = 0, 3 // fields of a segment
+
+	// Decode only the segments that must change, and copy the rest of the line.
+	generatedShifted := false
+	for line != "" && (!generatedShifted || !originalShifted) {
+		segment, rest, more := strings.Cut(line, ",")
+		fields, err := sourcemap.DecodeVLQ(segment)
+		if err != nil {
+			return false, err
+		}
+
+		if !generatedShifted {
+			fields[generatedColumn]++
+			generatedShifted = true
+		}
+		if !originalShifted && len(fields) > originalColumn {
+			fields[originalColumn]++
+			originalShifted = true
+		}
+
+		for _, f := range fields {
+			sourcemap.EncodeVLQ(b, f)
+		}
+		if more {
+			b.WriteByte(',')
+		}
+		line = rest
+	}
+	b.WriteString(line)
+	return originalShifted, nil
 }

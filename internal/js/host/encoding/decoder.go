@@ -62,19 +62,25 @@ func newCharset(label string) *charset {
 
 // decodeUTF8 is the decode function of the charset UTF-8.
 func decodeUTF8(data []byte, final bool) (text string, rest []byte, ok bool) {
-	// Hold back an incomplete character at the end of the chunk.
 	if !final {
-		for n := 1; n <= min(utf8.UTFMax-1, len(data)); n++ {
-			if tail := data[len(data)-n:]; utf8.RuneStart(tail[0]) {
-				if !utf8.FullRune(tail) {
-					data = data[:len(data)-n]
-					rest = tail
-				}
-				break
-			}
-		}
+		data, rest = cutIncompleteRune(data)
 	}
 	return native.DecodeUTF8(data), rest, utf8.Valid(data)
+}
+
+// cutIncompleteRune splits off the beginning of a UTF-8 sequence at the end of data. tail is nil if there is none.
+func cutIncompleteRune(data []byte) (complete, tail []byte) {
+	for n := 1; n <= min(utf8.UTFMax-1, len(data)); n++ {
+		start := len(data) - n
+		if !utf8.RuneStart(data[start]) {
+			continue
+		}
+		if utf8.FullRune(data[start:]) {
+			break
+		}
+		return data[:start], data[start:]
+	}
+	return data, nil
 }
 
 // decodeUTF16 returns the decode function of the charset UTF-16 with the given byte order.
@@ -124,11 +130,13 @@ func decodeMultiByte(t transform.Transformer) func(data []byte, final bool) (tex
 	return func(data []byte, final bool) (text string, rest []byte, ok bool) {
 		var b strings.Builder
 		var buf [4096]byte
-		for err := transform.ErrShortDst; errors.Is(err, transform.ErrShortDst); {
-			var written, read int
-			written, read, err = t.Transform(buf[:], data, final)
+		for {
+			written, read, err := t.Transform(buf[:], data, final)
 			b.Write(buf[:written])
 			data = data[read:]
+			if !errors.Is(err, transform.ErrShortDst) { // with ErrShortSrc, data is an incomplete character
+				break
+			}
 		}
 
 		if final {
@@ -208,7 +216,11 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 	if options, ok := call.Argument(1).(*goja.Object); ok {
 		moreChunksFollow = native.Truthy(options.Get("stream"))
 	}
+	return d.vm.Runtime().ToValue(d.decodeChunk(data, moreChunksFollow))
+}
 
+// decodeChunk decodes the next chunk of a stream. If d.fatal is set, it throws for invalid bytes and resets d.
+func (d *decoder) decodeChunk(data []byte, moreChunksFollow bool) string {
 	if len(d.incompleteTail) > 0 {
 		data = slices.Concat(d.incompleteTail, data)
 	}
@@ -231,7 +243,7 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 	d.incompleteTail = slices.Clone(rest)
 	decodedAny := len(data) > len(rest)
 	d.started = moreChunksFollow && (d.started || decodedAny)
-	return d.vm.Runtime().ToValue(text)
+	return text
 }
 
 // Get implements goja.DynamicObject.

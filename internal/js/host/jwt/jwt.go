@@ -73,32 +73,8 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 		"leeway",
 	)
 
-	rules := jwt.Rules{
-		Keys:     c.keySource(opts),
-		Issuer:   opts.text("issuer"),
-		Tenants:  opts.texts("tenants"),
-		Audience: opts.texts("audience"),
-		Leeway:   jwt.Leeway,
-	}
-	if err := jwt.CheckTenants(rules.Issuer, rules.Tenants); err != nil {
-		opts.throw("%s", err)
-	}
-
-	if !native.IsNullish(opts.obj.Get("leeway")) {
-		rules.Leeway = opts.duration("leeway")
-	}
-	for _, name := range opts.texts("algorithms") {
-		rules.Algorithms = append(rules.Algorithms, opts.algorithm("algorithms", name, rules.Keys.Algorithms()))
-	}
-
-	token := ""
-	if goja.IsString(call.Argument(0)) {
-		token = call.Argument(0).String()
-	}
-	// Accept the whole value of an Authorization header, too.
-	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
-		token = strings.TrimSpace(rest)
-	}
+	rules := c.rulesOf(opts)
+	token := tokenOf(call.Argument(0))
 
 	var namespace string // the script of a site may have none
 	if scope, ok := vm.Scope().(native.NamespacedScope); ok {
@@ -122,6 +98,41 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 		}
 		return json.Marshal(claims)
 	}, native.ParseJSON)
+}
+
+// rulesOf returns the rules that the options of verify specify, and throws if they are invalid.
+func (c *keyCache) rulesOf(opts options) jwt.Rules {
+	rules := jwt.Rules{
+		Keys:     c.keySource(opts),
+		Issuer:   opts.text("issuer"),
+		Tenants:  opts.texts("tenants"),
+		Audience: opts.texts("audience"),
+		Leeway:   jwt.Leeway,
+	}
+	if err := jwt.CheckTenants(rules.Issuer, rules.Tenants); err != nil {
+		opts.throw("%s", err)
+	}
+
+	if !native.IsNullish(opts.obj.Get("leeway")) {
+		rules.Leeway = opts.duration("leeway")
+	}
+	for _, name := range opts.texts("algorithms") {
+		rules.Algorithms = append(rules.Algorithms, opts.algorithm("algorithms", name, rules.Keys.Algorithms()))
+	}
+	return rules
+}
+
+// tokenOf returns the token in v, which may also be the whole value of an Authorization header. It returns "" if v is
+// not a string.
+func tokenOf(v goja.Value) string {
+	if !goja.IsString(v) {
+		return ""
+	}
+	text := v.String()
+	if scheme, token, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		return strings.TrimSpace(token)
+	}
+	return text
 }
 
 // keySource returns the key source that the options specify, and throws if there is none.
@@ -153,34 +164,39 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	opts := readOptions(vm, "sign", call.Argument(1), "secret", "pem", "algorithm", "expiresIn")
 	payload := opts.claimsJSON(call.Argument(0))
 
-	var key any
-	var algorithms []jose.SignatureAlgorithm
-	var err error
-	switch opts.atMostOneOf("secret", "pem") {
-	case "secret":
-		keys, secretErr := jwt.NewSecretKeys(opts.bytes("secret"))
-		if secretErr != nil {
-			opts.throw("secret: %s", secretErr)
-		}
-		key = slices.Clone(opts.bytes("secret"))
-		algorithms = keys.Algorithms()
-	case "pem":
-		if key, algorithms, err = jwt.ParsePrivateKey(opts.pem()); err != nil {
-			opts.throw("pem %s", err)
-		}
-	default:
-		opts.throw("secret or pem is required")
-	}
-
+	key, algorithms := opts.signingKey()
 	algorithm := algorithms[0]
 	if name := opts.text("algorithm"); name != "" {
 		algorithm = opts.algorithm("algorithm", name, algorithms)
 	}
 
 	var token string
+	var err error
 	vm.RunBlocking(func() { token, err = jwt.Sign(payload, key, algorithm) })
 	vm.Must(err)
 	return vm.Runtime().ToValue(token)
+}
+
+// signingKey returns the key that the options of sign specify, and the algorithms that it supports. It throws if there
+// is no valid key.
+func (o options) signingKey() (key any, algorithms []jose.SignatureAlgorithm) {
+	switch o.atMostOneOf("secret", "pem") {
+	case "secret":
+		keys, err := jwt.NewSecretKeys(o.bytes("secret"))
+		if err != nil {
+			o.throw("secret: %s", err)
+		}
+		key = slices.Clone(o.bytes("secret"))
+		algorithms = keys.Algorithms()
+	case "pem":
+		var err error
+		if key, algorithms, err = jwt.ParsePrivateKey(o.pem()); err != nil {
+			o.throw("pem %s", err)
+		}
+	default:
+		o.throw("secret or pem is required")
+	}
+	return key, algorithms
 }
 
 // claimsJSON returns v, the first argument of sign, as JSON. It adds "iat" if that claim is missing, and sets "exp"
