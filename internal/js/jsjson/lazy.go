@@ -64,36 +64,38 @@ func (lv *lazyValue) locateEntries() {
 		return
 	}
 
-	lv.codec.runExemptIf(lv.src.exemptFromCPULimit, func() {
-		p := lv.parserAt(lv.start())
-		const spare = 4 // extra capacity, so that adding an entry does not copy a huge slice
-		switch {
-		case lv.span.elementOffsets != nil: // the scanner has already noted where the elements are
-			lv.elements = make([]uint32, lv.span.count)
-			for i, at := range lv.span.elementOffsets {
-				lv.elements[i] = at - uint32(lv.src.offsetInOriginal)
-			}
-		case lv.isArray:
-			lv.elements = make([]uint32, 0, lv.span.count)
-			for more := p.enterContainer(']'); more; more = p.nextEntry(']') {
-				lv.elements = append(lv.elements, uint32(p.pos))
-				p.pos = p.valueEnd(p.pos)
-			}
-		default:
-			lv.members = p.members(make([]member, 0, lv.span.count+spare))
-			// If keys may be repeated or be integers, bring the members into the order that JavaScript gives
-			// properties.
-			if lv.span.quirks&quirkIrregularKeys != 0 {
-				lv.members = inPropertyOrder(lv.members)
-			}
-		}
+	lv.codec.runExemptIf(lv.src.exemptFromCPULimit, lv.scanEntries)
+}
 
-		count := len(lv.elements) + len(lv.members)
-		lv.values = make([]goja.Value, count, count+spare)
-		if len(lv.members) > maxCheckedKeys { // a few keys are searched linearly
-			lv.buildKeyIndex()
+// scanEntries does the work of locateEntries.
+func (lv *lazyValue) scanEntries() {
+	p := lv.parserAt(lv.start())
+	const spare = 4 // extra capacity, so that adding an entry does not copy a huge slice
+	switch {
+	case lv.span.elementOffsets != nil: // the scanner has already noted where the elements are
+		lv.elements = make([]uint32, lv.span.count)
+		for i, at := range lv.span.elementOffsets {
+			lv.elements[i] = at - uint32(lv.src.offsetInOriginal)
 		}
-	})
+	case lv.isArray:
+		lv.elements = make([]uint32, 0, lv.span.count)
+		for more := p.enterContainer(']'); more; more = p.nextEntry(']') {
+			lv.elements = append(lv.elements, uint32(p.pos))
+			p.pos = p.valueEnd(p.pos)
+		}
+	default:
+		lv.members = p.members(make([]member, 0, lv.span.count+spare))
+		// If keys may be repeated or be integers, bring the members into the order that JavaScript gives properties.
+		if lv.span.quirks&quirkIrregularKeys != 0 {
+			lv.members = inPropertyOrder(lv.members)
+		}
+	}
+
+	count := len(lv.elements) + len(lv.members)
+	lv.values = make([]goja.Value, count, count+spare)
+	if len(lv.members) > maxCheckedKeys { // a few keys are searched linearly
+		lv.buildKeyIndex()
+	}
 }
 
 func (lv *lazyValue) buildKeyIndex() {

@@ -104,10 +104,18 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 
 // find returns the cached bundle with the given name, or nil if it is missing or damaged.
 func (c *Cache) find(name string) *cached {
-	if entry := cmp.Or(c.used[name], c.earlier[name]); entry != nil || c.Dir == "" {
+	if entry := cmp.Or(c.used[name], c.earlier[name]); entry != nil {
 		return entry
 	}
+	if c.Dir == "" {
+		return nil
+	}
+	return c.load(name)
+}
 
+// load reads a bundle from c.Dir, without its code if c.OnlyDigests is set. It returns nil if the file is missing or
+// damaged.
+func (c *Cache) load(name string) *cached {
 	file, err := os.Open(filepath.Join(c.Dir, name))
 	if err != nil {
 		return nil
@@ -153,13 +161,20 @@ func (c *Cache) Save() error {
 		}
 	}
 
-	for name, entry := range c.used {
-		if err == nil && !entry.saved {
-			header, _ := json.Marshal(entry) // these field types always marshal
-			data := slices.Concat(header, []byte("\n"), entry.code)
-			err = atomicfile.Write(filepath.Join(c.Dir, name), data, false /* sync */)
-			entry.saved = err == nil
-		}
+	if err != nil {
+		return err
 	}
-	return err
+
+	for name, entry := range c.used {
+		if entry.saved {
+			continue
+		}
+		header, _ := json.Marshal(entry) // these field types always marshal
+		data := slices.Concat(header, []byte("\n"), entry.code)
+		if err := atomicfile.Write(filepath.Join(c.Dir, name), data, false /* sync */); err != nil {
+			return err
+		}
+		entry.saved = true
+	}
+	return nil
 }

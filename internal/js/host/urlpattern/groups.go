@@ -21,56 +21,57 @@ func groupsOf(pattern string, isPath bool) []group {
 	unnamedCount := 0
 	inBraces := false
 	for i := 0; i < len(pattern); {
-		start := i
-		name := ""
 		switch pattern[i] {
 		case '\\':
 			i += 2
-			continue
 		case '{':
 			inBraces = true
 			i++
-			continue
 		case '}': // closes braces that contain only fixed text
 			inBraces = false
 			_, i = modifierAt(pattern, i+1)
-			continue
-		case ':': // a named group, as in :id or :id(\d+)
-			rest := pattern[i+1:]
-			name = rest[:len(rest)-len(strings.TrimLeftFunc(rest, isNameRune))]
-			i = skipRegexp(pattern, i+1+len(name))
-		case '(': // a regular expression
-			i = skipRegexp(pattern, i)
-		case '*': // a wildcard
-			i++
+		case ':', '(', '*':
+			var g group
+			g, i = readGroup(pattern, i, isPath, inBraces)
+			inBraces = false
+			if g.name == "" {
+				g.name = strconv.Itoa(unnamedCount)
+				unnamedCount++
+			}
+			groups = append(groups, g)
 		default:
 			i++
-			continue
 		}
-
-		// A group has just been read. Those without a name are numbered.
-		if name == "" {
-			name = strconv.Itoa(unnamedCount)
-			unnamedCount++
-		}
-
-		source := pattern[start:i]
-		// An affix is fixed text that is optional or repeated together with the group.
-		hasAffix := isPath && start > 0 && pattern[start-1] == '/'
-		// The group is in braces, as in "{-:id.txt}?". Skip to their end, where its modifier is.
-		if inBraces {
-			hasAffix = pattern[start-1] != '{' || !strings.HasPrefix(pattern[i:], "}")
-			i = skipToClosingBrace(pattern, i) + 1
-			inBraces = false
-		}
-
-		var groupModifier byte
-		groupModifier, i = modifierAt(pattern, i)
-		// Without an affix, a group with * matches the empty string rather than nothing.
-		optional := groupModifier == '?' || (groupModifier == '*' && hasAffix)
-		groups = append(groups, group{name: name, optional: optional, source: source})
 	}
 	return groups
+}
+
+// readGroup reads the group at pattern[start], whose name is "" if it has none. It also returns the index after the
+// group's closing brace and modifier, if it has those.
+func readGroup(pattern string, start int, isPath, inBraces bool) (g group, end int) {
+	switch pattern[start] {
+	case ':': // a named group, as in :id or :id(\d+)
+		rest := pattern[start+1:]
+		g.name = rest[:len(rest)-len(strings.TrimLeftFunc(rest, isNameRune))]
+		end = skipRegexp(pattern, start+1+len(g.name))
+	case '(': // a regular expression
+		end = skipRegexp(pattern, start)
+	default: // a wildcard
+		end = start + 1
+	}
+	g.source = pattern[start:end]
+
+	// An affix is fixed text that is optional or repeated together with the group.
+	hasAffix := isPath && start > 0 && pattern[start-1] == '/'
+	if inBraces { // as in "{-:id.txt}?", where the modifier follows the braces
+		hasAffix = pattern[start-1] != '{' || !strings.HasPrefix(pattern[end:], "}")
+		end = skipToClosingBrace(pattern, end) + 1
+	}
+
+	modifier, end := modifierAt(pattern, end)
+	// Without an affix, a group with * matches the empty string rather than nothing.
+	g.optional = modifier == '?' || (modifier == '*' && hasAffix)
+	return g, end
 }
 
 // skipToClosingBrace returns the index of the first unescaped } at or after pattern[i]. Without one, the result is at

@@ -70,75 +70,86 @@ func (s scryptParams) derive(ctx context.Context) (any, error) {
 
 // readScrypt parses the arguments (password, salt, keylen, options), and throws if they exceed a limit.
 func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
-	throwRangeError := func(format string, args ...any) {
-		vm.Throw(&js.RangeError{Message: "scrypt: " + fmt.Sprintf(format, args...)})
-	}
-	bytesArg := func(name string, v goja.Value) []byte {
-		b, ok := vm.BytesOf(v)
-		if !ok {
-			vm.ThrowType("scrypt: %s must be a string or bytes, got %s", name, native.TypeName(v))
-		}
-		return bytes.Clone(b)
-	}
-	integerArg := func(name string, v goja.Value, limit int64) int64 {
-		if !goja.IsNumber(v) {
-			vm.ThrowType("scrypt: %s must be a number, got %s", name, native.TypeName(v))
-		}
-		n := v.ToInteger()
-		if float64(n) != v.ToFloat() || n < 0 || n > limit {
-			throwRangeError("%s must be an integer from 0 to %d, got %s", name, limit, v)
-		}
-		return n
-	}
-
 	options, ok := call.Argument(3).(*goja.Object)
 	if !ok && !native.IsNullish(call.Argument(3)) {
 		vm.ThrowType("scrypt: expected an options object, got %s", native.TypeName(call.Argument(3)))
 	}
 
-	// option returns an integer option, from 0 to limit, that has one or more alternative names.
-	option := func(defaultValue, limit int64, names ...string) int64 {
-		n := int64(0)
-		seen := false
-		for _, name := range names {
-			if options == nil || native.IsNullish(options.Get(name)) {
-				continue
-			}
-			if seen {
-				vm.ThrowType("scrypt: %s and %s are the same option: set only one", names[0], name)
-			}
-			n = integerArg(name, options.Get(name), limit)
-			seen = true
-		}
-		if n == 0 { // as in Node.js, 0 selects the default
-			return defaultValue
-		}
-		return n
-	}
-
+	args := scryptArgs{vm: vm, options: options}
 	s := scryptParams{
-		password: bytesArg("password", call.Argument(0)),
-		salt:     bytesArg("salt", call.Argument(1)),
-		size:     int(integerArg("keylen", call.Argument(2), maxScryptKey)),
-		n:        int(option(16384, maxScryptCost, "N", "cost")),
-		r:        int(option(8, maxScryptBlocks, "r", "blockSize")),
-		p:        int(option(1, maxScryptBlocks, "p", "parallelization")),
+		password: args.bytes("password", call.Argument(0)),
+		salt:     args.bytes("salt", call.Argument(1)),
+		size:     int(args.integer("keylen", call.Argument(2), maxScryptKey)),
+		n:        int(args.option(16384, maxScryptCost, "N", "cost")),
+		r:        int(args.option(8, maxScryptBlocks, "r", "blockSize")),
+		p:        int(args.option(1, maxScryptBlocks, "p", "parallelization")),
 	}
 
 	const maxExactInteger = 1 << 53 // in a JavaScript number
-	maxmem := option(defaultMaxmem, maxExactInteger, "maxmem")
+	maxmem := args.option(defaultMaxmem, maxExactInteger, "maxmem")
 	cost := int64(s.n) * int64(s.r*s.p)
 	switch {
 	case s.n < 2 || s.n&(s.n-1) != 0:
-		throwRangeError("N must be a power of two above 1, got %d", s.n)
+		args.throwRange("N must be a power of two above 1, got %d", s.n)
 	case len(s.salt) > maxScryptSalt:
-		throwRangeError("salt must have at most %d bytes, got %d", maxScryptSalt, len(s.salt))
+		args.throwRange("salt must have at most %d bytes, got %d", maxScryptSalt, len(s.salt))
 	case s.r*s.p > maxScryptBlocks:
-		throwRangeError("r * p must be at most %d, got %d", maxScryptBlocks, s.r*s.p)
+		args.throwRange("r * p must be at most %d, got %d", maxScryptBlocks, s.r*s.p)
 	case cost > maxScryptCost:
-		throwRangeError("N * r * p must be at most %d, got %d", maxScryptCost, cost)
+		args.throwRange("N * r * p must be at most %d, got %d", maxScryptCost, cost)
 	case s.memory() > maxmem:
-		throwRangeError("these parameters need %d bytes, but maxmem is %d: raise maxmem", s.memory(), maxmem)
+		args.throwRange("these parameters need %d bytes, but maxmem is %d: raise maxmem", s.memory(), maxmem)
 	}
 	return s
+}
+
+// scryptArgs converts the arguments of scrypt. Its methods throw if a value is invalid.
+type scryptArgs struct {
+	vm      *js.VM
+	options *goja.Object // may be nil
+}
+
+func (a scryptArgs) throwRange(format string, args ...any) {
+	a.vm.Throw(&js.RangeError{Message: "scrypt: " + fmt.Sprintf(format, args...)})
+}
+
+// bytes returns a copy of the bytes of v.
+func (a scryptArgs) bytes(name string, v goja.Value) []byte {
+	b, ok := a.vm.BytesOf(v)
+	if !ok {
+		a.vm.ThrowType("scrypt: %s must be a string or bytes, got %s", name, native.TypeName(v))
+	}
+	return bytes.Clone(b)
+}
+
+// integer returns v, which must be an integer from 0 to limit.
+func (a scryptArgs) integer(name string, v goja.Value, limit int64) int64 {
+	if !goja.IsNumber(v) {
+		a.vm.ThrowType("scrypt: %s must be a number, got %s", name, native.TypeName(v))
+	}
+	n := v.ToInteger()
+	if float64(n) != v.ToFloat() || n < 0 || n > limit {
+		a.throwRange("%s must be an integer from 0 to %d, got %s", name, limit, v)
+	}
+	return n
+}
+
+// option returns an integer option, from 0 to limit, that has one or more alternative names.
+func (a scryptArgs) option(defaultValue, limit int64, names ...string) int64 {
+	n := int64(0)
+	seen := false
+	for _, name := range names {
+		if a.options == nil || native.IsNullish(a.options.Get(name)) {
+			continue
+		}
+		if seen {
+			a.vm.ThrowType("scrypt: %s and %s are the same option: set only one", names[0], name)
+		}
+		n = a.integer(name, a.options.Get(name), limit)
+		seen = true
+	}
+	if n == 0 { // as in Node.js, 0 selects the default
+		return defaultValue
+	}
+	return n
 }
