@@ -49,20 +49,7 @@ func (p *Pool) endLoan(loans *routeLoans) {
 // countVMAndMakeRoom counts a VM that p is about to create, and adds p to the engine's list of pools. If the count then
 // exceeds the engine's limit, it discards idle VMs from any pool.
 func (e *Engine) countVMAndMakeRoom(p *Pool) {
-	p.mu.Lock()
-	e.poolsMu.Lock()
-	if !p.isListedInEngine && !p.closed {
-		p.isListedInEngine = true
-		e.pools = append(e.pools, p)
-	}
-	var poolsToShrink []*Pool
-	if e.liveVMs.Add(1) > e.maxVMs.Load() {
-		poolsToShrink = slices.Clone(e.pools)
-	}
-	e.poolsMu.Unlock()
-	p.mu.Unlock()
-
-	for _, other := range poolsToShrink {
+	for _, other := range e.countVM(p) {
 		excess := e.liveVMs.Load() - e.maxVMs.Load()
 		if excess <= 0 {
 			return
@@ -71,6 +58,24 @@ func (e *Engine) countVMAndMakeRoom(p *Pool) {
 		other.discardOldestIdle(min(len(other.idle), int(excess)))
 		other.mu.Unlock()
 	}
+}
+
+// countVM counts a new VM of p, and lists p in e.pools. If the engine then has too many VMs, it returns a copy of that
+// list, and otherwise nil.
+func (e *Engine) countVM(p *Pool) (poolsToShrink []*Pool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	e.poolsMu.Lock()
+	defer e.poolsMu.Unlock()
+
+	if !p.isListedInEngine && !p.closed {
+		p.isListedInEngine = true
+		e.pools = append(e.pools, p)
+	}
+	if e.liveVMs.Add(1) > e.maxVMs.Load() {
+		return slices.Clone(e.pools)
+	}
+	return nil
 }
 
 // removePool removes a closed pool from the engine's list.

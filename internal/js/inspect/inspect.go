@@ -138,23 +138,22 @@ func (in *inspector) writeObject(o *goja.Object, depth int) {
 		return
 	}
 
-	switch exportType {
-	case jsval.PromiseType:
+	switch {
+	case exportType == jsval.PromiseType:
 		in.writePromise(jsval.PromiseOf(o), depth)
-		return
-	case jsval.ArrayBufferType:
+	case exportType == jsval.ArrayBufferType:
 		fmt.Fprintf(in, "ArrayBuffer { byteLength: %d }", jsval.Integer(o.Get("byteLength")))
-		return
-	case jsval.MapType:
+	case exportType == jsval.MapType:
 		in.writeCollection(o, "Map", depth)
-		return
-	case jsval.SetType:
-		if o.ClassName() != "Array" { // an array exports as the same Go type
-			in.writeCollection(o, "Set", depth)
-			return
-		}
+	case exportType == jsval.SetType && o.ClassName() != "Array": // an array exports as the same Go type
+		in.writeCollection(o, "Set", depth)
+	default:
+		in.writeByClass(o, depth)
 	}
+}
 
+// writeByClass writes an object in the form that suits its JavaScript class. It may throw.
+func (in *inspector) writeByClass(o *goja.Object, depth int) {
 	switch class := jsjson.ClassName(o); class {
 	case "Error":
 		in.writeError(o, depth)

@@ -41,66 +41,91 @@ func Globals(client *fetch.Client) []js.Global {
 // connect implements connect(url, protocols, headers), where headers is a list of [name, value] pairs. It returns the
 // object through which websocket.js controls the connection. That object's promise "opened" yields the subprotocol.
 func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value {
-	switch {
-	case vm.Scope() != nil: // a hook is running
-	case vm.CallNumber() != 0: // a call without a scope is the top-level code
-		vm.ThrowType("WebSocket is not available while a module is being loaded: connect in a hook")
-	default: // this callback belongs to a hook call that has already ended
-		vm.ThrowType("request is finished")
+	if vm.Scope() == nil { // no hook is running
+		if vm.CallNumber() != 0 { // a call without a scope is the top-level code
+			vm.ThrowType("WebSocket is not available while a module is being loaded: connect in a hook")
+		}
+		vm.ThrowType("request is finished") // this callback belongs to a hook call that has already ended
 	}
 
 	rt := vm.Runtime()
 	target := call.Argument(0).String()
+	options := dialOptions(rt, call.Argument(1), call.Argument(2))
+
+	c := newConn(vm, client)
+	handle := rt.NewObject()
+	opened, markCanceled := js.Cancelable(vm,
+		func(context.Context) (string, error) { return c.dial(target, options) },
+		func(_ *js.VM, protocol string) goja.Value { return rt.ToValue(protocol) })
+
+	ctl := &controls{vm: vm, conn: c, markCanceled: markCanceled}
+	native.Set(vm, handle, "opened", opened)
+	native.Set(vm, handle, "receive", rt.ToValue(ctl.receive))
+	native.Set(vm, handle, "buffered", rt.ToValue(ctl.buffered))
+	native.Set(vm, handle, "send", rt.ToValue(ctl.send))
+	native.Set(vm, handle, "close", rt.ToValue(ctl.close))
+	native.Set(vm, handle, "abort", rt.ToValue(ctl.abort))
+	return handle
+}
+
+// dialOptions reads a list of subprotocols, and one of [name, value] pairs.
+func dialOptions(rt *goja.Runtime, protocols, headers goja.Value) *websocket.DialOptions {
 	options := &websocket.DialOptions{HTTPHeader: http.Header{}}
-	rt.ForOf(call.Argument(1), func(v goja.Value) bool {
+	rt.ForOf(protocols, func(v goja.Value) bool {
 		options.Subprotocols = append(options.Subprotocols, v.String())
 		return true
 	})
-	rt.ForOf(call.Argument(2), func(v goja.Value) bool {
+	rt.ForOf(headers, func(v goja.Value) bool {
 		pair := v.ToObject(rt)
 		options.HTTPHeader.Add(native.StringOrEmpty(pair.Get("0")), native.StringOrEmpty(pair.Get("1")))
 		return true
 	})
+	return options
+}
 
-	c := newConn(vm, client)
-	handle := rt.NewObject()
+// controls implements the methods of the object that [connect] returns.
+type controls struct {
+	vm     *js.VM
+	conn   *conn
+	closed bool // the script has called close
+
 	// If a dial or receive is still pending when the hook call ends, the VM is discarded. To keep the VM reusable, the
 	// latest of these operations is marked as canceled once the script closes the socket. markCanceled always belongs
 	// to that latest operation. Its argument nil leaves the operation's promise pending, instead of rejecting it.
-	closed := false
-	opened, markCanceled := js.Cancelable(vm,
-		func(context.Context) (string, error) { return c.dial(target, options) },
-		func(_ *js.VM, protocol string) goja.Value { return rt.ToValue(protocol) })
-	native.Set(vm, handle, "opened", opened)
+	markCanceled func(goja.Value)
+}
 
-	for name, fn := range map[string]func(goja.FunctionCall) goja.Value{
-		"receive": func(goja.FunctionCall) (next goja.Value) {
-			next, markCanceled = js.Cancelable(vm, c.receive, messageValue)
-			if closed {
-				markCanceled(nil)
-			}
-			return next
-		},
-		"buffered": func(goja.FunctionCall) goja.Value { return rt.ToValue(c.unsentBytes.Load()) },
-		"send": func(call goja.FunctionCall) goja.Value {
-			vm.Must(c.send(messageOf(vm, call.Argument(0))))
-			return goja.Undefined()
-		},
-		"close": func(call goja.FunctionCall) goja.Value {
-			closed = true
-			markCanceled(nil)
-			c.close(websocket.StatusCode(call.Argument(0).ToInteger()), call.Argument(1).String())
-			return goja.Undefined()
-		},
-		"abort": func(goja.FunctionCall) goja.Value {
-			markCanceled(nil)
-			c.closeSocket()
-			return goja.Undefined()
-		},
-	} {
-		native.Set(vm, handle, name, rt.ToValue(fn))
+// receive returns a promise for the next message.
+func (c *controls) receive(goja.FunctionCall) goja.Value {
+	next, markCanceled := js.Cancelable(c.vm, c.conn.receive, messageValue)
+	c.markCanceled = markCanceled
+	if c.closed {
+		markCanceled(nil)
 	}
-	return handle
+	return next
+}
+
+func (c *controls) buffered(goja.FunctionCall) goja.Value {
+	return c.vm.Runtime().ToValue(c.conn.unsentBytes.Load())
+}
+
+func (c *controls) send(call goja.FunctionCall) goja.Value {
+	c.vm.Must(c.conn.send(messageOf(c.vm, call.Argument(0))))
+	return goja.Undefined()
+}
+
+// close implements close(code, reason).
+func (c *controls) close(call goja.FunctionCall) goja.Value {
+	c.closed = true
+	c.markCanceled(nil)
+	c.conn.close(websocket.StatusCode(call.Argument(0).ToInteger()), call.Argument(1).String())
+	return goja.Undefined()
+}
+
+func (c *controls) abort(goja.FunctionCall) goja.Value {
+	c.markCanceled(nil)
+	c.conn.closeSocket()
+	return goja.Undefined()
 }
 
 // messageOf copies a string, bytes or a Blob into a message.
