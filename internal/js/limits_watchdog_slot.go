@@ -165,7 +165,7 @@ func (s *watchSlot) runExempt(fn func()) {
 // inspect is called on each watchdog tick, and interrupts the script if it has exceeded a limit. stretch is the number
 // of the running stretch, as the watchdog has read it from s.stretch. cpuUsed is the script's estimated CPU time since
 // the previous tick, and is charged only if the same stretch was running at that tick. The heap's growth since then is
-// divided by suspects, the number of goroutines that may have caused it. With 0 suspects, nobody is charged.
+// divided by suspects, the number of goroutines that may have caused it. With 0 suspects, it is not charged.
 func (s *watchSlot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize, suspects int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
