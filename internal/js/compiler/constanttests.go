@@ -149,14 +149,20 @@ func (f constantTestFinder) kindOf(e ast.Expression) valueKind {
 			}
 		}
 	case *ast.CallExpression:
-		switch kind := f.kindOf(e.Callee); {
-		case kind == kindGet:
-			return kindGetResult
-		case kind == kindGetCookie:
-			return kindCookie
-		case len(e.ArgumentList) == 0 && kind != kindStatus:
-			return kind
-		}
+		return f.kindOfCall(e)
+	}
+	return kindUnknown
+}
+
+func (f constantTestFinder) kindOfCall(call *ast.CallExpression) valueKind {
+	callee := f.kindOf(call.Callee)
+	switch {
+	case callee == kindGet:
+		return kindGetResult
+	case callee == kindGetCookie:
+		return kindCookie
+	case len(call.ArgumentList) == 0 && callee != kindStatus:
+		return callee
 	}
 	return kindUnknown
 }
@@ -175,14 +181,7 @@ func (f constantTestFinder) visit(node any) {
 			f.bindItem(declaration.Target, f.kindOf(n.Source))
 		}
 	case *ast.CallExpression:
-		dot, ok := n.Callee.(*ast.DotExpression)
-		switch {
-		case !ok || len(n.ArgumentList) == 0:
-		case f.kindOf(dot) == kindForEach:
-			f.bindParameters(n.ArgumentList[0], kindUnknown, kindHeaderName) // the callback gets (value, name)
-		case dot.Identifier.Name == "startsWith":
-			f.checkHeaderName(n, dot.Left, n.ArgumentList[0])
-		}
+		f.visitCall(n)
 	case *ast.BinaryExpression:
 		if n.Comparison {
 			f.checkComparison(n, n.Left, n.Right)
@@ -190,6 +189,20 @@ func (f constantTestFinder) visit(node any) {
 		} else if n.Operator == jstoken.COALESCE && f.kindOf(n.Left) == kindGetResult && !isEmptyString(n.Right) {
 			f.report(lint.ConstantTest, n, `get returns "" for a missing value, so ?? has no effect; use ||`)
 		}
+	}
+}
+
+// visitCall tracks the parameters of a callback of headers.forEach, and checks a call of startsWith on a header name.
+func (f constantTestFinder) visitCall(call *ast.CallExpression) {
+	dot, ok := call.Callee.(*ast.DotExpression)
+	if !ok || len(call.ArgumentList) == 0 {
+		return
+	}
+
+	if f.kindOf(dot) == kindForEach {
+		f.bindParameters(call.ArgumentList[0], kindUnknown, kindHeaderName) // the callback gets (value, name)
+	} else if dot.Identifier.Name == "startsWith" {
+		f.checkHeaderName(call, dot.Left, call.ArgumentList[0])
 	}
 }
 

@@ -33,58 +33,76 @@ func dropRedundantNameCalls(program *ast.Program, code string) {
 	var defPropBinding *ast.Binding // esbuild's alias of Object.defineProperty
 
 	walk(program, func(node any) {
-		switch node := node.(type) {
-		case *ast.Binding:
-			id, ok := node.Target.(*ast.Identifier)
-			if !ok {
-				return
-			}
-			if id.Name == "__defProp" {
-				defPropBinding = node
-			}
-			if strings.HasPrefix(id.Name.String(), "__name") && isNameHelper(helpers.unwrap(node.Initializer)) {
-				helpers[id.Name] = &nameHelper{binding: node}
-			}
-			node.Initializer = helpers.dropInferred(node.Initializer, id.Name)
-		case *ast.AssignExpression:
-			if id, ok := node.Left.(*ast.Identifier); ok {
-				node.Right = helpers.dropInferred(node.Right, id.Name)
-			}
-		case *ast.PropertyShort:
-			node.Initializer = helpers.dropInferred(node.Initializer, node.Name.Name)
-		case *ast.PropertyKeyed:
-			node.Value = helpers.dropInferred(node.Value, keyName(node.Key))
-		case *ast.FieldDefinition:
-			node.Initializer = helpers.dropInferred(node.Initializer, keyName(node.Key))
-		case *ast.ClassLiteral:
-			if node.Name != nil {
-				helpers.dropNameBlock(node, node.Name.Name)
-			}
-		case *ast.ExpressionStatement: // __name(a, "a")
-			if f, name, ok := helpers.parseCall(node.Expression); ok && isIdentifierNamed(f, name) {
-				node.Expression = &ast.NullLiteral{Idx: f.Idx0()}
-			}
-		case *ast.Expression: // walk also passes a pointer to each expression, so that it can be replaced
-			*node = helpers.inline(*node)
-		case *ast.CallExpression: // a call that has survived the cases above
-			if _, _, ok := helpers.parseCall(node); ok {
-				helpers[node.Callee.(*ast.Identifier).Name].called = true
-			}
+		if binding, ok := node.(*ast.Binding); ok && isBindingOf(binding, "__defProp") {
+			defPropBinding = binding
 		}
+		helpers.simplify(node)
 	})
 
-	allUnused := true
-	for _, helper := range helpers {
-		if !helper.called {
-			helper.binding.Initializer = &ast.NullLiteral{Idx: helper.binding.Idx0()}
-		}
-		allUnused = allUnused && !helper.called
-	}
-
+	allUnused := helpers.dropUncalled()
 	// __defProp is unused too if it occurs only in its declaration and in __name.
 	if allUnused && defPropBinding != nil && strings.Count(code, "__defProp") == 2 {
 		defPropBinding.Initializer = nil
 	}
+}
+
+func isBindingOf(binding *ast.Binding, name unistring.String) bool {
+	id, ok := binding.Target.(*ast.Identifier)
+	return ok && id.Name == name
+}
+
+// simplify removes a redundant __name call from one node of a [walk]. It also records the helper that the node
+// defines or still calls.
+func (helpers nameHelpers) simplify(node any) {
+	switch node := node.(type) {
+	case *ast.Binding:
+		id, ok := node.Target.(*ast.Identifier)
+		if !ok {
+			return
+		}
+		if strings.HasPrefix(id.Name.String(), "__name") && isNameHelper(helpers.unwrap(node.Initializer)) {
+			helpers[id.Name] = &nameHelper{binding: node}
+		}
+		node.Initializer = helpers.dropInferred(node.Initializer, id.Name)
+	case *ast.AssignExpression:
+		if id, ok := node.Left.(*ast.Identifier); ok {
+			node.Right = helpers.dropInferred(node.Right, id.Name)
+		}
+	case *ast.PropertyShort:
+		node.Initializer = helpers.dropInferred(node.Initializer, node.Name.Name)
+	case *ast.PropertyKeyed:
+		node.Value = helpers.dropInferred(node.Value, keyName(node.Key))
+	case *ast.FieldDefinition:
+		node.Initializer = helpers.dropInferred(node.Initializer, keyName(node.Key))
+	case *ast.ClassLiteral:
+		if node.Name != nil {
+			helpers.dropNameBlock(node, node.Name.Name)
+		}
+	case *ast.ExpressionStatement: // __name(a, "a")
+		if f, name, ok := helpers.parseCall(node.Expression); ok && isIdentifierNamed(f, name) {
+			node.Expression = &ast.NullLiteral{Idx: f.Idx0()}
+		}
+	case *ast.Expression: // walk also passes a pointer to each expression, so that it can be replaced
+		*node = helpers.inline(*node)
+	case *ast.CallExpression: // a call that has survived the cases above
+		if _, _, ok := helpers.parseCall(node); ok {
+			helpers[node.Callee.(*ast.Identifier).Name].called = true
+		}
+	}
+}
+
+// dropUncalled replaces the definition of each helper that is no longer called with null. It reports whether none is
+// left.
+func (helpers nameHelpers) dropUncalled() (allDropped bool) {
+	allDropped = true
+	for _, helper := range helpers {
+		if helper.called {
+			allDropped = false
+		} else {
+			helper.binding.Initializer = &ast.NullLiteral{Idx: helper.binding.Idx0()}
+		}
+	}
+	return allDropped
 }
 
 // isNameHelper reports whether e is esbuild's definition of __name:

@@ -3,6 +3,7 @@ package buffer
 import (
 	"bytes"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -98,9 +99,11 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 	args = append(args, goja.Undefined(), goja.Undefined()) // so that offset and length can be indexed
 	text, offset, length := args[0].(goja.String), args[1], args[2]
 
-	// The negated form also rejects NaN.
-	if !native.IsNullish(offset) && !(offset.ToFloat() >= 0 && offset.ToFloat() <= float64(len(b))) {
-		c.throwRange("write: the offset %v is out of range, expected 0 to %d", offset, len(b))
+	if !native.IsNullish(offset) {
+		inRange := offset.ToFloat() >= 0 && offset.ToFloat() <= float64(len(b)) // false for NaN
+		if !inRange {
+			c.throwRange("write: the offset %v is out of range, expected 0 to %d", offset, len(b))
+		}
 	}
 	b = b[clampedIndexOr(offset, 0, len(b)):]      // by default from the start
 	b = b[:clampedIndexOr(length, len(b), len(b))] // by default to the end
@@ -108,14 +111,18 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 	enc := c.encodingOf(encodingName)
 	data := enc.toBytes(text)
 	if len(data) > len(b) {
-		data = data[:len(b)]
-		if enc.charSize > 0 { // all characters have this size
-			data = data[:len(data)/enc.charSize*enc.charSize]
-		} else {
-			data = data[:len(strings.ToValidUTF8(string(data), ""))] // drop the last character if it was cut in half
-		}
+		data = trimPartialCharacter(data[:len(b)], enc.charSize)
 	}
 	return c.vm.Runtime().ToValue(copy(b, data))
+}
+
+// trimPartialCharacter drops the last character of encoded text if it is incomplete. charSize is the size of every
+// character, or 0 for UTF-8.
+func trimPartialCharacter(data []byte, charSize int) []byte {
+	if charSize > 0 {
+		return data[:len(data)-len(data)%charSize]
+	}
+	return data[:len(strings.ToValidUTF8(string(data), ""))]
 }
 
 // copy implements copy(target, targetStart, sourceStart, sourceEnd).
@@ -160,10 +167,10 @@ func (c *class) fillWith(b []byte, v, encodingName goja.Value) {
 
 // valueAsBytes converts v, the value argument of fill or indexOf, to bytes. encodingName applies if v is a string.
 func (c *class) valueAsBytes(v, encodingName goja.Value) []byte {
-	switch _, isObject := v.(*goja.Object); {
-	case goja.IsString(v):
+	if goja.IsString(v) {
 		return c.encode(v, encodingName)
-	case isObject:
+	}
+	if _, isObject := v.(*goja.Object); isObject {
 		return c.bytesOf("value", v)
 	}
 	return []byte{byte(v.ToInteger())}
@@ -194,30 +201,40 @@ func indexMethod(fromEnd bool) func(*class, goja.FunctionCall) goja.Value {
 		}
 
 		want := c.valueAsBytes(call.Argument(0), encodingName)
-		searchStart := 0
-		if fromEnd {
-			searchStart = len(b)
-		}
-
-		if position := from.ToFloat(); !native.IsNullish(from) && position == position { // NaN differs from itself
-			if position < 0 { // a negative position counts from the end
-				position += float64(len(b))
+		position := from.ToFloat()
+		if native.IsNullish(from) || math.IsNaN(position) { // search all of b
+			position = 0
+			if fromEnd {
+				position = float64(len(b))
 			}
-			if position < 0 && fromEnd {
-				return c.vm.Runtime().ToValue(-1)
-			}
-			searchStart = int(max(0, min(position, float64(len(b)))))
+		} else if position < 0 { // it counts from the end
+			position += float64(len(b))
 		}
 
 		if fromEnd {
-			return c.vm.Runtime().ToValue(bytes.LastIndex(b[:min(searchStart+len(want), len(b))], want))
+			return c.vm.Runtime().ToValue(lastIndexFrom(b, want, position))
 		}
-		found := bytes.Index(b[searchStart:], want)
-		if found >= 0 {
-			found += searchStart
-		}
-		return c.vm.Runtime().ToValue(found)
+		return c.vm.Runtime().ToValue(indexFrom(b, want, position))
 	}
+}
+
+// indexFrom returns the index of the first want in b that begins at or after position, or -1.
+func indexFrom(b, want []byte, position float64) int {
+	start := int(max(0, min(position, float64(len(b)))))
+	if i := bytes.Index(b[start:], want); i >= 0 {
+		return start + i
+	}
+	return -1
+}
+
+// lastIndexFrom returns the index of the last want in b that begins at or before position, or -1.
+func lastIndexFrom(b, want []byte, position float64) int {
+	if position < 0 {
+		return -1
+	}
+	start := int(min(position, float64(len(b))))
+	end := min(start+len(want), len(b))
+	return bytes.LastIndex(b[:end], want)
 }
 
 // swapMethod returns a method that reverses each group of n bytes.

@@ -72,15 +72,7 @@ func kindOf(v goja.Value) string {
 			return "Set"
 		}
 	case reflect.TypeFor[map[string]any]():
-		switch {
-		case tag == "WeakMap", tag == "WeakSet":
-			return ""
-		case tag == "DataView" && obj.Get("buffer") != nil:
-			return tag
-		case class == "Error", class == "RegExp", class == "String":
-			return class
-		}
-		return "Object"
+		return kindOfMapLike(obj, class, tag)
 	default:
 		if t.Kind() == reflect.Slice && t.Elem().Kind() != reflect.Interface {
 			return tag // typed arrays
@@ -92,6 +84,19 @@ func kindOf(v goja.Value) string {
 		return class
 	}
 	return ""
+}
+
+// kindOfMapLike is [kindOf] for an object that goja would export as a map. tag is its Symbol.toStringTag.
+func kindOfMapLike(obj *goja.Object, class, tag string) string {
+	switch {
+	case tag == "WeakMap", tag == "WeakSet":
+		return ""
+	case tag == "DataView" && obj.Get("buffer") != nil:
+		return tag
+	case class == "Error", class == "RegExp", class == "String":
+		return class
+	}
+	return "Object"
 }
 
 // shareMemory returns a new ArrayBuffer that uses the memory of the ArrayBuffer v, so that v can be transferred without

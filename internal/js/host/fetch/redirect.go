@@ -42,24 +42,38 @@ func prepareRedirect(req *http.Request, via []*http.Request) error {
 		}
 	}
 
-	status := req.Response.StatusCode
-	isRead := previous.Method == "" || previous.Method == http.MethodGet || previous.Method == http.MethodHead
-	isRedirectedPost := previous.Method == http.MethodPost &&
-		(status == http.StatusMovedPermanently || status == http.StatusFound)
-	becomesGet := isRedirectedPost || (status == http.StatusSeeOther && !isRead)
-	if becomesGet {
-		req.Method = http.MethodGet
-		req.Body = nil
-		req.GetBody = nil
-		req.ContentLength = 0
-		for _, name := range [...]string{"Content-Encoding", "Content-Language", "Content-Location", "Content-Type"} {
-			delete(req.Header, name)
-		}
+	if redirectsToGET(previous.Method, req.Response.StatusCode) {
+		changeToGET(req)
 		return nil
 	}
-
 	req.Method = previous.Method
-	// The method stays, so the body must be sent again. net/http does that itself only in some cases.
+	return resendBody(req, previous)
+}
+
+// redirectsToGET reports whether a redirect with a status turns a request with another method into a GET.
+func redirectsToGET(method string, status int) bool {
+	switch status {
+	case http.StatusMovedPermanently, http.StatusFound:
+		return method == http.MethodPost
+	case http.StatusSeeOther:
+		return method != "" && method != http.MethodGet && method != http.MethodHead
+	}
+	return false
+}
+
+// changeToGET makes req a GET, without the body and the headers that describe it.
+func changeToGET(req *http.Request) {
+	req.Method = http.MethodGet
+	req.Body = nil
+	req.GetBody = nil
+	req.ContentLength = 0
+	for _, name := range [...]string{"Content-Encoding", "Content-Language", "Content-Location", "Content-Type"} {
+		delete(req.Header, name)
+	}
+}
+
+// resendBody gives req the body of the previous request, if any. net/http does that itself only in some cases.
+func resendBody(req, previous *http.Request) error {
 	if req.Body != nil || previous.Body == nil || previous.Body == http.NoBody {
 		return nil
 	}
