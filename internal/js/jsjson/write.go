@@ -252,7 +252,8 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 	w.enterObject(obj)
 	outerIndent := w.indent
 	w.indent += w.indentStep
-	switch copying := lazy != nil && !lazy.materialized && w.canCopySourceText(); {
+	copying := lazy != nil && !lazy.materialized && w.canCopySourceText()
+	switch {
 	case copying && lazy.isArray:
 		w.writeLazyElements(lazy)
 	case copying:
@@ -316,9 +317,11 @@ func (w *writer) writeElements(obj *goja.Object, outerIndent string) {
 
 // writeProperties writes the properties of an object in braces.
 func (w *writer) writeProperties(obj *goja.Object, outerIndent string) {
-	keys := w.keys
-	switch r := recordOf(obj); {
+	var keys []string
+	r := recordOf(obj)
+	switch {
 	case w.hasKeyList:
+		keys = w.keys
 	case r != nil:
 		keys = r.Keys()
 	default:

@@ -117,8 +117,12 @@ func (m module) addCollection(a *arguments) goja.Value {
 		warnOfUnknownProperties("name", "namespace", "schema", "type", "visibility", "tags")
 	o.checkNamespace(a.namespace)
 	c := &resource.Collection{
-		Namespace: a.namespace, Name: o.requiredText("name"), Schema: o.json("schema"),
-		Type: o.textOr("type", ""), Visibility: o.textOr("visibility", ""), Tags: o.texts("tags"),
+		Namespace:  a.namespace,
+		Name:       o.requiredText("name"),
+		Schema:     o.json("schema"),
+		Type:       o.textOr("type", ""),
+		Visibility: o.textOr("visibility", ""),
+		Tags:       o.texts("tags"),
 	}
 	return startWrite(a, func(ctx context.Context) (*resource.Collection, error) {
 		return m.store.PutCollection(ctx, c)

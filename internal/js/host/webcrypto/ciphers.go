@@ -30,12 +30,7 @@ func encryption(p params, k *key) transform {
 	case "AES-CBC":
 		c := newAESCipher(p, k)
 		iv := p.blockSizedBytes("iv")
-		return func(data []byte) ([]byte, error) {
-			padding := aes.BlockSize - len(data)%aes.BlockSize // its length in bytes, as in PKCS #7
-			data = append(bytes.Clone(data), bytes.Repeat([]byte{byte(padding)}, padding)...)
-			cipher.NewCBCEncrypter(c, iv).CryptBlocks(data, data)
-			return data, nil
-		}
+		return func(data []byte) ([]byte, error) { return encryptCBC(c, iv, data), nil }
 	case "AES-CTR":
 		return ctr(p, k)
 	case "AES-KW":
@@ -63,20 +58,7 @@ func decryption(p params, k *key) transform {
 	case "AES-CBC":
 		c := newAESCipher(p, k)
 		iv := p.blockSizedBytes("iv")
-		return func(data []byte) ([]byte, error) {
-			if len(data) == 0 || len(data)%aes.BlockSize != 0 {
-				return nil, errors.New("no whole blocks")
-			}
-
-			data = bytes.Clone(data)
-			cipher.NewCBCDecrypter(c, iv).CryptBlocks(data, data)
-			padding := int(data[len(data)-1]) // its length in bytes, as in PKCS #7
-			if padding == 0 || padding > aes.BlockSize ||
-				!bytes.HasSuffix(data, bytes.Repeat([]byte{byte(padding)}, padding)) {
-				return nil, errors.New("wrong padding")
-			}
-			return data[:len(data)-padding], nil
-		}
+		return func(data []byte) ([]byte, error) { return decryptCBC(c, iv, data) }
 	case "AES-CTR":
 		return ctr(p, k)
 	case "AES-KW":
@@ -91,6 +73,29 @@ func decryption(p params, k *key) transform {
 
 	domexception.Throw(p.vm, "NotSupportedError", "%s: %s does not decrypt", p.method, k.scheme.name)
 	return nil
+}
+
+// encryptCBC pads a copy of data as in PKCS #7, and encrypts it.
+func encryptCBC(c cipher.Block, iv, data []byte) []byte {
+	padding := aes.BlockSize - len(data)%aes.BlockSize
+	out := append(bytes.Clone(data), bytes.Repeat([]byte{byte(padding)}, padding)...)
+	cipher.NewCBCEncrypter(c, iv).CryptBlocks(out, out)
+	return out
+}
+
+// decryptCBC reverses [encryptCBC].
+func decryptCBC(c cipher.Block, iv, data []byte) ([]byte, error) {
+	if len(data) == 0 || len(data)%aes.BlockSize != 0 {
+		return nil, errors.New("no whole blocks")
+	}
+
+	out := bytes.Clone(data)
+	cipher.NewCBCDecrypter(c, iv).CryptBlocks(out, out)
+	padding := int(out[len(out)-1]) // each byte of the padding is its length
+	if padding == 0 || padding > aes.BlockSize || !bytes.HasSuffix(out, bytes.Repeat([]byte{byte(padding)}, padding)) {
+		return nil, errors.New("wrong padding")
+	}
+	return out[:len(out)-padding], nil
 }
 
 // blockSizedBytes returns the named algorithm parameter, which must be exactly one AES block long.

@@ -232,21 +232,30 @@ func (c *conn) receive(context.Context) (message, error) {
 		}
 	}
 
+	if reply := c.awaitCloseReply(err); reply != nil {
+		return message{closeFrame: reply}, nil
+	}
+	return m, &networkError{err: err}
+}
+
+// awaitCloseReply returns the peer's close frame if a read has failed with readErr because c.closeHandshake consumed
+// that frame and closed the socket, which is a normal closure. It waits for the writer to finish. Otherwise, or if the
+// hook call ends first, it returns nil.
+func (c *conn) awaitCloseReply(readErr error) *websocket.CloseError {
 	c.mu.Lock()
 	closing := c.closeFrame != nil
 	c.mu.Unlock()
-	// The read may have failed because c.closeHandshake consumed the peer's close frame and closed the socket. That is
-	// a normal closure, so wait for the writer to finish and return the frame that it saved in c.closeReply.
-	if closing && (errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled)) {
-		select {
-		case <-c.done:
-			if c.closeReply != nil {
-				return message{closeFrame: c.closeReply}, nil
-			}
-		case <-c.callCtx.Done():
-		}
+	socketClosed := errors.Is(readErr, net.ErrClosed) || errors.Is(readErr, context.Canceled)
+	if !closing || !socketClosed {
+		return nil
 	}
-	return m, &networkError{err: err}
+
+	select {
+	case <-c.done:
+		return c.closeReply
+	case <-c.callCtx.Done():
+		return nil
+	}
 }
 
 func (c *conn) read() (message, error) {
