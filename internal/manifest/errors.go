@@ -29,26 +29,39 @@ var listIndex = regexp.MustCompile(`\[[0-9]+\]`)
 // maxOtherLines is how many other lines with the same problem an error names.
 const maxOtherLines = 5
 
+// errorGroup is an error together with later ones that have the same problem.
+type errorGroup struct {
+	first *Error
+	lines []string // the lines of the other errors
+	more  int      // how many errors did not fit into lines
+}
+
+// merged returns the first error, extended with the lines of the others.
+func (g *errorGroup) merged() *Error {
+	also := strings.Join(g.lines, ", ")
+	if g.more > 0 {
+		also += fmt.Sprintf(" and %d more", g.more)
+	}
+	if also == "" {
+		return g.first
+	}
+	return &Error{File: g.first.File, Line: g.first.Line, Err: fmt.Errorf("%w (also at %s)", g.first.Err, also)}
+}
+
 // groupErrors merges the errors of a file that have the same problem into the first of them, which then names the lines
 // of the others. problem returns the text by which errors are compared, apart from list indexes in it.
 func groupErrors(errs []*Error, problem func(*Error) string) []error {
-	type group struct {
-		*Error
-		lines []string // the lines of the other errors
-		more  int      // how many errors did not fit into lines
-	}
-
-	groups := map[string]*group{}
-	var order []*group
+	groups := map[string]*errorGroup{}
+	var order []*errorGroup
 	for _, e := range errs {
 		key := e.File + "\n" + listIndex.ReplaceAllString(problem(e), "")
 		g := groups[key]
 		switch {
 		case g == nil:
-			g = &group{Error: e}
+			g = &errorGroup{first: e}
 			groups[key] = g
 			order = append(order, g)
-		case e.Line == g.Line: // another item of the same list
+		case e.Line == g.first.Line: // another item of the same list
 		case len(g.lines) < maxOtherLines:
 			g.lines = append(g.lines, fmt.Sprint(e.Line))
 		default:
@@ -58,14 +71,7 @@ func groupErrors(errs []*Error, problem func(*Error) string) []error {
 
 	grouped := make([]error, len(order))
 	for i, g := range order {
-		also := strings.Join(g.lines, ", ")
-		if g.more > 0 {
-			also += fmt.Sprintf(" and %d more", g.more)
-		}
-		if also != "" {
-			g.Error = &Error{File: g.File, Line: g.Line, Err: fmt.Errorf("%w (also at %s)", g.Err, also)}
-		}
-		grouped[i] = g.Error
+		grouped[i] = g.merged()
 	}
 	return grouped
 }

@@ -108,28 +108,34 @@ func hasOnlyForeignKeys(trees []*yaml.Node) bool {
 			hasContent = hasContent || !isNull(tree)
 			continue
 		}
-		if hasOnlyDeclarations(tree) { // it only declares a project or an edition (a set of defaults)
+		// A file that only declares a project or an edition (a set of defaults) is not foreign either.
+		if hasOnlyDeclarations(tree) || hasKindKey(tree) {
 			return false
 		}
-
-		openAPI := isOpenAPI(tree)
-		for i := 0; i+1 < len(tree.Content); i += 2 {
-			key := tree.Content[i].Value
-			value := resolveAlias(tree.Content[i+1])
-			hasContent = true
-			if _, ok := resource.KindByName(key); ok && !isNonNullScalar(value) {
-				return false
-			}
-
-			isListOfMappings := value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
-				resolveAlias(value.Content[0]).Kind == yaml.MappingNode
-			openAPIKey := openAPI && (key == "servers" || key == "security") // they resemble services and secrets
-			if isListOfMappings && !openAPIKey && resource.ClosestMatch(key, kindPlurals()) != "" {
-				return false
-			}
-		}
+		hasContent = hasContent || len(tree.Content) >= 2 // a key and its value
 	}
 	return hasContent
+}
+
+// hasKindKey reports whether a key of a mapping is a resource kind. A key that seems to be a misspelled kind counts if
+// it holds a list of mappings.
+func hasKindKey(mapping *yaml.Node) bool {
+	openAPI := isOpenAPI(mapping)
+	for i := 0; i+1 < len(mapping.Content); i += 2 {
+		key := mapping.Content[i].Value
+		value := resolveAlias(mapping.Content[i+1])
+		if _, ok := resource.KindByName(key); ok && !isNonNullScalar(value) {
+			return true
+		}
+
+		isListOfMappings := value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
+			resolveAlias(value.Content[0]).Kind == yaml.MappingNode
+		openAPIKey := openAPI && (key == "servers" || key == "security") // they resemble services and secrets
+		if isListOfMappings && !openAPIKey && resource.ClosestMatch(key, kindPlurals()) != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // isOpenAPI reports whether a mapping is an OpenAPI document.

@@ -28,16 +28,18 @@ func ParseSpan(text string, now time.Time) (Span, error) {
 
 	const firstZone = 14 * time.Hour // how long before midnight UTC a date begins somewhere
 	month, err := time.Parse(monthLayout, text)
-	switch s := (Span{Month: month}); {
-	case err != nil:
+	if err != nil {
 		return Span{}, errors.New("period must be current or previous, or a month such as 2026-12")
-	case month.Sub(now) > firstZone:
-		return Span{}, fmt.Errorf("period %s has not begun: name this month or an earlier one", text)
-	case monthExpired(s.endDate(), now):
-		return Span{}, fmt.Errorf("period %s is no longer kept: name one of the last %d months", text, keptMonths)
-	default:
-		return s, nil
 	}
+	if month.Sub(now) > firstZone {
+		return Span{}, fmt.Errorf("period %s has not begun: name this month or an earlier one", text)
+	}
+
+	s := Span{Month: month}
+	if monthExpired(s.endDate(), now) {
+		return Span{}, fmt.Errorf("period %s is no longer kept: name one of the last %d months", text, keptMonths)
+	}
+	return s, nil
 }
 
 // IsCurrent reports whether s is the zero value.
@@ -82,12 +84,7 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 				periods[newestPart.calendar] = span.periodIn(newestPart.calendar, now)
 			}
 			if p := periods[newestPart.calendar]; p.endDate == key.date {
-				entry := Entry{
-					Namespace: namespace, Account: key.Account, Item: key.Item,
-					Plan: newestPart.plan, Limit: newestPart.limit, Calendar: newestPart.calendar,
-				}
-				sum, plans := t.sum()
-				all = append(all, Total{Entry: entry, Period: p, Amounts: sum, Plans: plans})
+				all = append(all, t.report(&key, &newestPart, p))
 				wasSealedEarly = wasSealedEarly || t.sealedEarly(&key, now)
 			}
 		}
@@ -104,6 +101,20 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 	return all, gaps
 }
 
+// report returns t as the total of a period, with the plan, limit and calendar of its newest part.
+func (t *total) report(key *totalKey, newest *totalPart, p Period) Total {
+	entry := Entry{
+		Namespace: key.namespace,
+		Account:   key.Account,
+		Item:      key.Item,
+		Plan:      newest.plan,
+		Limit:     newest.limit,
+		Calendar:  newest.calendar,
+	}
+	sum, plans := t.sum()
+	return Total{Entry: entry, Period: p, Amounts: sum, Plans: plans}
+}
+
 func byTime(a, b totalPart) int { return cmp.Compare(a.setAt, b.setAt) }
 
 // sum adds up all parts, and those of each plan.
@@ -113,8 +124,14 @@ func (t *total) sum() (all Amounts, plans []PlanUsage) {
 	for _, p := range sums {
 		all.add(p.Amounts)
 		plans = append(plans, PlanUsage{
-			Plan: p.plan, Limit: p.limit, Used: p.Used + p.Input + p.Output, Input: p.Input, Cached: p.Cached,
-			Output: p.Output, CacheWrite: p.CacheWrite, Estimated: p.Estimated,
+			Plan:       p.plan,
+			Limit:      p.limit,
+			Used:       p.Used + p.Input + p.Output,
+			Input:      p.Input,
+			Cached:     p.Cached,
+			Output:     p.Output,
+			CacheWrite: p.CacheWrite,
+			Estimated:  p.Estimated,
 		})
 	}
 	return all, plans

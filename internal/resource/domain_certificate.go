@@ -50,26 +50,28 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 			errs = append(errs, keyErr)
 		}
 	}
-	if leaf == nil {
-		return errs
+	if leaf != nil {
+		if err := d.checkCoverage(leaf, patterns); err != nil {
+			errs = append(errs, err)
+		}
 	}
+	return errs
+}
 
+// checkCoverage returns an error unless a certificate covers all patterns, which are d.Patterns parsed.
+func (d *Domain) checkCoverage(leaf *x509.Certificate, patterns []HostPattern) error {
 	var uncovered []string
 	for i, p := range patterns {
 		if !certCovers(leaf, p) {
 			uncovered = append(uncovered, d.Patterns[i])
 		}
 	}
-	if len(uncovered) > 0 {
-		errs = append(errs, Invalid(
-			"cert",
-			"",
-			"does not cover %s, only %s",
-			truncateMessage(strings.Join(uncovered, ", ")),
-			listCertificateNames(leaf),
-		))
+	if len(uncovered) == 0 {
+		return nil
 	}
-	return errs
+
+	list := truncateMessage(strings.Join(uncovered, ", "))
+	return Invalid("cert", "", "does not cover %s, only %s", list, listCertificateNames(leaf))
 }
 
 // normalizeAndMatchKey normalizes d.PrivateKey, and checks that it belongs to the certificate in d.Cert. If leaf is

@@ -54,16 +54,26 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 		return parseHostRegexp(pattern[1 : len(pattern)-1])
 	}
 
-	withoutLeadingStars := strings.TrimLeft(pattern, "*")
-	text := strings.TrimRight(withoutLeadingStars, "*")
-	p := HostPattern{Form: HostExact, Text: text}
-	leadingStar := len(withoutLeadingStars) < len(pattern)
-	trailingStar := len(text) < len(withoutLeadingStars)
+	if pattern == "" {
+		return HostPattern{}, errors.New("must not be empty")
+	}
+
+	p := cutStars(pattern)
+	if p.Form == HostAny {
+		return p, nil
+	}
+	err := p.normalize()
+	return p, err
+}
+
+// cutStars returns a pattern whose form follows from the stars at the ends of text. Its Text is not normalized yet.
+func cutStars(text string) HostPattern {
+	p := HostPattern{Form: HostExact, Text: strings.Trim(text, "*")}
+	leadingStar := strings.HasPrefix(text, "*")
+	trailingStar := strings.HasSuffix(text, "*")
 	switch {
-	case pattern == "":
-		return p, errors.New("must not be empty")
-	case text == "":
-		return HostPattern{Form: HostAny}, nil
+	case p.Text == "":
+		p.Form = HostAny
 	case leadingStar && trailingStar:
 		p.Form = HostInfix
 	case leadingStar:
@@ -71,17 +81,21 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 	case trailingStar:
 		p.Form = HostPrefix
 	}
+	return p
+}
 
-	if len(text) <= maxUnicodeHost { // longer text is rejected below
+// normalize validates p.Text, and converts it to the form in which it is compared with hosts.
+func (p *HostPattern) normalize() error {
+	if len(p.Text) <= maxUnicodeHost { // longer text is rejected below
 		if err := p.convertToPunycode(); err != nil {
-			return p, err
+			return err
 		}
 	}
 	switch {
 	case len(p.Text) > MaxHost:
-		return p, fmt.Errorf("must not be longer than %d bytes", MaxHost)
+		return fmt.Errorf("must not be longer than %d bytes", MaxHost)
 	case !httpguts.ValidHostHeader(p.Text):
-		return p, errors.New(
+		return errors.New(
 			"must be a host name such as example.com, *.example.com, api.* or *shop*, or a regular expression between slashes",
 		)
 	}
@@ -97,11 +111,11 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 
 	switch {
 	case p.Text == "":
-		return p, errors.New("must be more than a dot")
+		return errors.New("must be more than a dot")
 	case p.Form == HostExact && strings.ContainsAny(p.Text, "[]"):
-		return p, errors.New("may have brackets only around an IPv6 address, with nothing after them")
+		return errors.New("may have brackets only around an IPv6 address, with nothing after them")
 	}
-	return p, nil
+	return nil
 }
 
 // idnaProfile converts Unicode host names as browsers do. It allows underscores, which internal hosts may have.
@@ -220,30 +234,34 @@ func NormalizeHostHeader(header string) (normal string, ok bool) {
 		return "", false
 	}
 
-	var canonical string
-	if inner, bracketed := strings.CutPrefix(host, "["); bracketed {
-		inner, closed := strings.CutSuffix(inner, "]")
-		addr, err := netip.ParseAddr(inner)
-		if !closed || err != nil || !addr.Is6() {
-			return "", false
-		}
-
-		shortestForm := addr.WithZone("").AppendTo(make([]byte, 0, 64))
-		if string(shortestForm) == inner {
-			return header, true
-		}
-		canonical = "[" + string(shortestForm) + "]"
-	} else {
-		canonical = strings.ToLower(strings.TrimSuffix(host, "."))
-		if header != "" && !hasValidLabels(canonical) {
-			return "", false
-		}
+	if strings.HasPrefix(host, "[") {
+		return normalizeIPv6Header(header, host, port)
 	}
 
+	canonical := strings.ToLower(strings.TrimSuffix(host, "."))
+	if header != "" && !hasValidLabels(canonical) {
+		return "", false
+	}
 	if canonical == host {
 		return header, true
 	}
 	return canonical + port, true
+}
+
+// normalizeIPv6Header is [NormalizeHostHeader] for a header that consists of host, which begins with a bracket, and
+// port. It does not allocate if the header is normal already.
+func normalizeIPv6Header(header, host, port string) (normal string, ok bool) {
+	inner, closed := strings.CutSuffix(host[len("["):], "]")
+	addr, err := netip.ParseAddr(inner)
+	if !closed || err != nil || !addr.Is6() {
+		return "", false
+	}
+
+	shortestForm := addr.WithZone("").AppendTo(make([]byte, 0, 64))
+	if string(shortestForm) == inner {
+		return header, true
+	}
+	return "[" + string(shortestForm) + "]" + port, true
 }
 
 // hasValidLabels reports whether host is one or more non-empty labels of lower-case letters, digits, hyphens and
