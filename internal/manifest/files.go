@@ -99,8 +99,7 @@ func filesInDirectory(dir string) ([]inputFile, error) {
 var kindKeyPattern = regexp.MustCompile(`(?m)(^|[{,\s])["']?(` + strings.Join(kindPlurals(), "|") + `)["']?\s*:`)
 
 // hasOnlyForeignKeys reports whether a file belongs to another program, as tsconfig.json does. trees are its YAML
-// documents. A foreign file has content, but none of its keys is a resource kind. A key that seems to be a misspelled
-// kind counts as a kind if it holds a list of mappings.
+// documents. A foreign file has content, but none of its keys is a resource kind.
 func hasOnlyForeignKeys(trees []*yaml.Node) bool {
 	hasContent := false
 	for _, tree := range trees {
