@@ -57,25 +57,35 @@ func New(ops []state.Op, began time.Time) (*Overlay, error) {
 		if op.Only { // the operation only checks a precondition
 			continue
 		}
-
-		o.changes[op.Key] = indexedOp{Op: op, position: len(o.changes)}
-		o.changedKinds[resource.Key{Kind: op.Key.Kind, Namespace: op.Key.Namespace}] = true
-		o.changedKinds[resource.Key{Kind: op.Key.Kind}] = true
-		if !slices.Contains([]string{"route", "module", "namespace", "domain"}, op.Key.Kind) {
-			o.changesData = true
-		}
-		if op.Key.Kind == "document" {
-			o.documents[CollectionOf(op.Key)] = append(o.documents[CollectionOf(op.Key)], op.Key)
-		}
-		if op.Key.Kind == "key" && !op.Delete {
-			obj, err := resource.DecodeStored(resource.MustKind("key"), op.Data)
-			if err != nil {
-				return nil, err
-			}
-			o.apiKeysByHash[keyHash{op.Key.Namespace, obj.(*resource.APIKey).Hash}] = op.Key
+		if err := o.add(op); err != nil {
+			return nil, err
 		}
 	}
 	return o, nil
+}
+
+// add indexes one operation. It fails if the operation stores an API key that cannot be decoded.
+func (o *Overlay) add(op state.Op) error {
+	key := op.Key
+	o.changes[key] = indexedOp{Op: op, position: len(o.changes)}
+	o.changedKinds[resource.Key{Kind: key.Kind, Namespace: key.Namespace}] = true
+	o.changedKinds[resource.Key{Kind: key.Kind}] = true
+	if !slices.Contains([]string{"route", "module", "namespace", "domain"}, key.Kind) {
+		o.changesData = true
+	}
+
+	switch {
+	case key.Kind == "document":
+		collection := CollectionOf(key)
+		o.documents[collection] = append(o.documents[collection], key)
+	case key.Kind == "key" && !op.Delete:
+		obj, err := resource.DecodeStored(resource.MustKind("key"), op.Data)
+		if err != nil {
+			return err
+		}
+		o.apiKeysByHash[keyHash{key.Namespace, obj.(*resource.APIKey).Hash}] = key
+	}
+	return nil
 }
 
 // CollectionOf returns the key of a document's collection.

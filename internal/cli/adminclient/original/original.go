@@ -105,10 +105,12 @@ func (r *reader) readNamespace(ctx context.Context, namespace string) error {
 		}
 
 		for _, raw := range list {
-			if obj := r.decodeOrRecordUnread(kind, raw, namespace); obj != nil {
-				if err := r.addListed(ctx, obj); err != nil {
-					return err
-				}
+			obj := r.decodeOrRecordUnread(kind, raw, namespace)
+			if obj == nil {
+				continue
+			}
+			if err := r.addListed(ctx, obj); err != nil {
+				return err
 			}
 		}
 	}
@@ -257,11 +259,14 @@ func (s Server) listDocuments(
 ) (all []json.RawMessage, err error) {
 	for {
 		limit, offset := page(len(all))
+		query := url.Values{
+			"namespace":  {collection.Namespace},
+			"collection": {collection.Name},
+			"limit":      {strconv.Itoa(limit)},
+			"offset":     {strconv.Itoa(offset)},
+		}
 		var body struct{ Documents []json.RawMessage }
-		err := s.get(ctx, []string{"document"}, url.Values{
-			"namespace": {collection.Namespace}, "collection": {collection.Name},
-			"limit": {strconv.Itoa(limit)}, "offset": {strconv.Itoa(offset)},
-		}, &body)
+		err := s.get(ctx, []string{"document"}, query, &body)
 		all = append(all, body.Documents...)
 		if err != nil || len(body.Documents) < pageSize {
 			return all, err
