@@ -31,13 +31,10 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 		// name is "" unless the whole token is a variable. A list variable is written as {env.NAME...}.
 		name, isList := strings.CutSuffix(variableName(token), listSuffix)
 		isKey := bytes.HasPrefix(value[consumed:], []byte(":"))
-		// The JSON is compact, so the text before a token shows its key, and the open brackets show its place. "[{"
-		// means inside an item of a list: an entry of the "split" field, or a step of the "use" field.
-		isWeight := f.Name == "split" && string(brackets) == "[{" && bytes.HasSuffix(out, []byte(`"weight":`))
 
 		var err error
 		switch {
-		case isWeight && name != "":
+		case name != "" && isWeightAt(f, brackets, out):
 			token, err = l.expandScalar(&resource.Field{Name: "weight", Type: "int"}, token)
 		case string(token) == "{", string(token) == "[":
 			brackets = append(brackets, token[0])
@@ -56,11 +53,7 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 				consumed++ // drops the comma after an empty list
 			}
 		default:
-			// In "split", a step is inside the "use" list of an entry, hence the two levels.
-			inStep := (f.Name == useField && string(brackets) == "[{") ||
-				(f.Name == "split" && string(brackets) == "[{[{")
-			isCondition := inStep && bytes.HasSuffix(out, []byte(`"when":`))
-			token, err = l.expandToken(f, token, isCondition)
+			token, err = l.expandToken(f, token, isConditionAt(f, brackets, out))
 		}
 
 		if err != nil {
@@ -71,6 +64,20 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 	return append(out, value[consumed:]...), nil
 }
 
+// isWeightAt reports whether a token of the field f is the weight of an entry of a split. brackets are the open
+// brackets around the token, where "[{" means inside an item of a list. before is the compact JSON that precedes the
+// token, and so ends with its key.
+func isWeightAt(f *resource.Field, brackets, before []byte) bool {
+	return f.Name == "split" && string(brackets) == "[{" && bytes.HasSuffix(before, []byte(`"weight":`))
+}
+
+// isConditionAt is like isWeightAt for the "when" of a step.
+func isConditionAt(f *resource.Field, brackets, before []byte) bool {
+	inStep := f.Name == useField && string(brackets) == "[{"
+	inStepOfSplit := f.Name == "split" && string(brackets) == "[{[{" // in the "use" list of an entry
+	return (inStep || inStepOfSplit) && bytes.HasSuffix(before, []byte(`"when":`))
+}
+
 // expandToken expands the variables in one token of the field f. The token is a string, or a variable without quotes,
 // whose value then decides its type. isCondition is set for the value of a step's "when".
 func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isCondition bool) (json.RawMessage, error) {
@@ -78,19 +85,7 @@ func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isConditi
 	name := variableName(token)
 	isUnquoted := token[0] == '{'
 	if isUnquoted || (name != "" && f.Type == "ints") {
-		text, err := l.resolvePlaceholder(f, "env", name)
-		switch {
-		case isCondition: // the value is the condition's code
-			return mustMarshalJSON(text), err
-		case f.Name == useField, f.Name == "split":
-			// In a step, a value that is a JSON object or array stays a string, which a module may parse.
-			return typedScalar(text), err
-		case !l.allowsVariable(name): // left as it is written
-			return token, err
-		case json.Valid([]byte(text)):
-			return mustMarshalJSON(json.RawMessage(text)), err
-		}
-		return mustMarshalJSON(text), err
+		return l.expandTypedVariable(f, token, name, isCondition)
 	}
 
 	var text string
@@ -109,6 +104,25 @@ func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isConditi
 		return token, err
 	}
 	return mustMarshalJSON(expanded), err
+}
+
+// expandTypedVariable is expandToken for a token that is only the variable name, and whose value decides its type.
+func (l *loader) expandTypedVariable(
+	f *resource.Field, token json.RawMessage, name string, isCondition bool,
+) (json.RawMessage, error) {
+	text, err := l.resolvePlaceholder(f, "env", name)
+	switch {
+	case isCondition: // the value is the condition's code
+		return mustMarshalJSON(text), err
+	case f.Name == useField, f.Name == "split":
+		// In a step, a value that is a JSON object or array stays a string, which a module may parse.
+		return typedScalar(text), err
+	case !l.allowsVariable(name): // left as it is written
+		return token, err
+	case json.Valid([]byte(text)):
+		return mustMarshalJSON(json.RawMessage(text)), err
+	}
+	return mustMarshalJSON(text), err
 }
 
 // typedScalar returns a value as a number, a boolean or a string, whichever it looks like. The syntax is valid in JSON

@@ -37,7 +37,12 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 	if kind.IsCredential && !isLiteral {
 		l.notePlainCredentials(kind, node, fields)
 	}
+	return l.expandFields(kind, node, fields, isLiteral)
+}
 
+// expandFields does the work of expandPlaceholders, and modifies fields. With isLiteral, it expands only secrets, keys
+// and certificates.
+func (l *loader) expandFields(kind *resource.Kind, node *yaml.Node, fields []member, isLiteral bool) (_ []member, ok bool) {
 	ok = true
 	var fieldsWithoutValue []*resource.Field
 	for i := range fields {
@@ -140,14 +145,15 @@ func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 		)
 	}
 
+	neededCertificate := f.Name == "cert" && l.reader.RequireCertificates
+	optional := f.IsLargeOrSecret && l.reader.AllowMissingSecrets && !neededCertificate
+
 	var firstErr error
 	expanded := pattern.ReplaceAllStringFunc(text, func(placeholder string) string {
 		parts := pattern.FindStringSubmatch(placeholder)
 		source, name := parts[1], parts[2]
 		value, err := l.resolvePlaceholder(f, source, name)
 
-		neededCertificate := f.Name == "cert" && l.reader.RequireCertificates
-		optional := f.IsLargeOrSecret && l.reader.AllowMissingSecrets && !neededCertificate
 		hasNoValue := errors.Is(err, errUnset) || errors.Is(err, errEmpty) || errors.Is(err, fs.ErrNotExist)
 		if optional && hasNoValue {
 			l.placeholdersWithoutValue = append(l.placeholdersWithoutValue, placeholder)

@@ -114,10 +114,14 @@ func jsonNumber(text string) json.RawMessage {
 		}
 		return json.RawMessage(n.String())
 	}
-
 	if groupedDigits.MatchString(text) {
 		text = strings.ReplaceAll(text, "_", "")
 	}
+	return decimalToJSON(text)
+}
+
+// decimalToJSON converts a decimal number such as +.5 or 1.e3 to JSON. It returns nil if text is not such a number.
+func decimalToJSON(text string) json.RawMessage {
 	parts := decimal.FindStringSubmatch(text)
 	if parts == nil {
 		return nil

@@ -170,13 +170,10 @@ func (t *translator) translatePattern() error {
 			name := t.readName(len("(?<"))
 			t.out.WriteString("(?<" + uniqueGroupName(name, groupsSoFar[name]) + ">")
 			groupsSoFar[name]++
-		case t.lookingAt("(?") && !t.lookingAt("(?:") && !t.lookingAt("(?=") && !t.lookingAt("(?!") && !t.lookingAt("(?<"):
-			// A modifier group, such as (?i:…).
-			end := strings.IndexByte(t.src[t.pos:], ':')
-			if end < 0 || !validModifiers(t.src[t.pos+len("(?"):t.pos+end]) {
-				return fmt.Errorf("invalid group at %q: modifiers are written (?i:…)", shorten(t.src[t.pos:]))
+		case t.atModifierGroup():
+			if err := t.copyModifiers(); err != nil {
+				return err
 			}
-			t.copyBytes(end + 1)
 		case t.lookingAt("{") && quantifierLength(t.src[t.pos:]) > 0:
 			t.copyBytes(quantifierLength(t.src[t.pos:]))
 		case t.unicodeMode && (t.lookingAt("{") || t.lookingAt("}") || t.lookingAt("]")):
@@ -187,6 +184,22 @@ func (t *translator) translatePattern() error {
 			t.copyBytes(1)
 		}
 	}
+	return nil
+}
+
+// atModifierGroup reports whether a group such as (?i:…) begins here: one with "(?" that is of no other standard kind.
+func (t *translator) atModifierGroup() bool {
+	return t.lookingAt("(?") && !t.lookingAt("(?:") && !t.lookingAt("(?=") && !t.lookingAt("(?!") && !t.lookingAt("(?<")
+}
+
+// copyModifiers validates and copies the start of a modifier group, up to its colon.
+func (t *translator) copyModifiers() error {
+	rest := t.src[t.pos:]
+	colon := strings.IndexByte(rest, ':')
+	if colon < 0 || !validModifiers(rest[len("(?"):colon]) {
+		return fmt.Errorf("invalid group at %q: modifiers are written (?i:…)", shorten(rest))
+	}
+	t.copyBytes(colon + 1)
 	return nil
 }
 

@@ -48,11 +48,7 @@ func (s Style) WriteExcerpt(w io.Writer, text []byte, line, column int) {
 	markedLine := lines[line-1]
 	beforeColumn := markedLine[:min(max(column-1, 0), len(markedLine))]
 	caretColumn, _ := printableLine(beforeColumn)
-	lastShownLine := min(line+contextLines, len(lines))
-	// If the text ends with a line break, do not show the empty line after it.
-	if lastShownLine > line && lastShownLine == len(lines) && lines[lastShownLine-1] == "" {
-		lastShownLine--
-	}
+	lastShownLine := lastContextLine(lines, line)
 
 	// If the marked column does not fit, scroll sideways so that it is in the middle.
 	digits := len(fmt.Sprint(lastShownLine))
@@ -74,6 +70,16 @@ func (s Style) WriteExcerpt(w io.Writer, text []byte, line, column int) {
 			fmt.Fprintf(w, "    %*s | %s%s\n", digits, "", strings.Repeat(" ", caretColumn-start), s.Paint(Red, "^"))
 		}
 	}
+}
+
+// lastContextLine returns the number of the last line to show after the marked one. If the text ends with a line break,
+// the empty line after that is left out.
+func lastContextLine(lines []string, marked int) int {
+	last := min(marked+contextLines, len(lines))
+	if last > marked && last == len(lines) && lines[last-1] == "" {
+		return last - 1
+	}
+	return last
 }
 
 // clip returns the part of a line that begins at the column start and fits into width.
