@@ -196,7 +196,7 @@ func (l *loop) reset() {
 	l.queue = l.queue[:0]
 	l.mu.Unlock()
 
-	// Drop a wake-up signal that nobody has received.
+	// Drop a pending wake-up signal.
 	select {
 	case <-l.wake:
 	default:
