@@ -2,6 +2,7 @@ package js
 
 import (
 	"errors"
+	"math"
 	"strings"
 
 	"github.com/dop251/goja"
@@ -18,57 +19,81 @@ import (
 // replace shortcuts that avoid calling exec. It also removes the legacy method compile.
 func (vm *VM) installMatching() error {
 	proto := vm.regexPrototype()
-	limitedExec := vm.limitMatch(jsval.NativeFunc(proto.Get("exec")))
-	exec := func(call goja.FunctionCall) goja.Value {
+	exec := vm.newLimitedExec(jsval.NativeFunc(proto.Get("exec")))
+	execFn := vm.NewFunction("exec", 1, exec)
+	shortcuts := &regexShortcuts{
+		vm:             vm,
+		proto:          proto,
+		exec:           exec,
+		execFn:         execFn,
+		genericSplit:   jsval.NativeFunc(proto.GetSymbol(goja.SymSplit)),
+		genericReplace: jsval.NativeFunc(proto.GetSymbol(goja.SymReplace)),
+	}
+	split := vm.NewFunction("[Symbol.split]", 2, shortcuts.split)
+	replace := vm.NewFunction("[Symbol.replace]", 2, shortcuts.replace)
+
+	const writable, configurable, enumerable = goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE
+	return errors.Join(
+		proto.DefineDataProperty("exec", execFn, writable, configurable, enumerable),
+		proto.DefineDataPropertySymbol(goja.SymSplit, split, writable, configurable, enumerable),
+		proto.DefineDataPropertySymbol(goja.SymReplace, replace, writable, configurable, enumerable),
+		proto.Delete("compile"),
+	)
+}
+
+// newLimitedExec wraps goja's RegExp.prototype.exec, so that it enforces the limits and supports translated patterns.
+func (vm *VM) newLimitedExec(original func(goja.FunctionCall) goja.Value) func(goja.FunctionCall) goja.Value {
+	limited := vm.limitMatch(original)
+	return func(call goja.FunctionCall) goja.Value {
 		m := vm.translatedMatcherOf(call.This)
 		if m == nil { // goja runs this pattern as it was written
-			return limitedExec(call)
+			return limited(call)
 		}
-
 		if vm.isRuledOutInLinearTime(m, call.This.(*goja.Object), call.Argument(0)) {
 			return goja.Null()
 		}
 
-		found := limitedExec(call)
+		found := limited(call)
 		vm.addIndicesAndGroupNames(m, call.Argument(0), found)
 		return found
 	}
-	execFn := vm.NewFunction("exec", 1, exec)
+}
 
-	// The shortcuts are only correct if the script has overridden nothing that split and replace would call.
-	asUnmodified := func(v goja.Value) (*goja.Object, bool) {
-		re, ok := v.(*goja.Object)
-		return re, ok && vm.isPlainRegExp(re) && proto.Get("exec") == execFn
+// regexShortcuts implements the methods split and replace of RegExp.prototype. Its shortcuts are only correct if the
+// script has overridden nothing that these methods would call. Otherwise it uses goja's generic versions.
+type regexShortcuts struct {
+	vm     *VM
+	proto  *goja.Object // RegExp.prototype
+	exec   func(goja.FunctionCall) goja.Value
+	execFn *goja.Object // exec, as it was installed on proto
+
+	genericSplit, genericReplace func(goja.FunctionCall) goja.Value
+}
+
+// asUnmodified returns v if it is a plain RegExp whose method exec has not been replaced by the script.
+func (s *regexShortcuts) asUnmodified(v goja.Value) (*goja.Object, bool) {
+	re, ok := v.(*goja.Object)
+	return re, ok && s.vm.isPlainRegExp(re) && s.proto.Get("exec") == s.execFn
+}
+
+func (s *regexShortcuts) split(call goja.FunctionCall) goja.Value {
+	re, ok := s.asUnmodified(call.This)
+	if !ok || s.proto.Get("constructor") != s.vm.regexpConstructor {
+		return s.genericSplit(call)
 	}
+	if parts := s.vm.splitDirectly(re, call); parts != nil {
+		return parts
+	}
+	return s.vm.splitWithExec(s.exec, re, call)
+}
 
-	genericSplit := jsval.NativeFunc(proto.GetSymbol(goja.SymSplit))
-	split := vm.NewFunction("[Symbol.split]", 2, func(call goja.FunctionCall) goja.Value {
-		re, ok := asUnmodified(call.This)
-		if !ok || proto.Get("constructor") != vm.regexpConstructor {
-			return genericSplit(call)
+func (s *regexShortcuts) replace(call goja.FunctionCall) goja.Value {
+	if re, ok := s.asUnmodified(call.This); ok {
+		if text := s.vm.replaceDirectly(re, call); text != nil {
+			return text
 		}
-		if parts := vm.splitDirectly(re, call); parts != nil {
-			return parts
-		}
-		return vm.splitWithExec(exec, re, call)
-	})
-
-	genericReplace := jsval.NativeFunc(proto.GetSymbol(goja.SymReplace))
-	replace := vm.NewFunction("[Symbol.replace]", 2, func(call goja.FunctionCall) goja.Value {
-		if re, ok := asUnmodified(call.This); ok {
-			if text := vm.replaceDirectly(re, call); text != nil {
-				return text
-			}
-		}
-		return genericReplace(call)
-	})
-
-	// The flags make the properties writable and configurable, but not enumerable.
-	return errors.Join(
-		proto.DefineDataProperty("exec", execFn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE),
-		proto.DefineDataPropertySymbol(goja.SymSplit, split, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE),
-		proto.DefineDataPropertySymbol(goja.SymReplace, replace, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE),
-		proto.Delete("compile"))
+	}
+	return s.genericReplace(call)
 }
 
 // splitWithExec implements RegExp.prototype[Symbol.split] for an unmodified RegExp. goja's version is too slow once
@@ -77,15 +102,8 @@ func (vm *VM) splitWithExec(
 	exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall,
 ) goja.Value {
 	s := vm.toString(call.Argument(0))
-	// Search with a global (g), non-sticky (y) copy of re, so that each exec finds the next separator. It needs no
-	// indices (d), and has the flag u in place of v.
-	flags := strings.NewReplacer("y", "", "g", "", "d", "", "v", "u").Replace(re.Get("flags").String()) + "g"
-	splitter, err := vm.rt.New(vm.builtin("RegExp"), re, vm.rt.ToValue(flags))
-	if err != nil {
-		panic(err)
-	}
-
-	limit := uint32(1<<32 - 1)
+	splitter, unicode := vm.newSplitter(re)
+	limit := uint32(math.MaxUint32)
 	if v := call.Argument(1); !goja.IsUndefined(v) {
 		limit = uint32(v.ToInteger())
 	}
@@ -108,16 +126,16 @@ func (vm *VM) splitWithExec(
 		}
 		// After an empty match directly behind the previous one, the search goes on from the next character.
 		if matchEnd == partStart {
-			if err := splitter.Set("lastIndex", nextIndex(s, matchEnd, strings.Contains(flags, "u"))); err != nil {
+			if err := splitter.Set("lastIndex", nextIndex(s, matchEnd, unicode)); err != nil {
 				panic(err)
 			}
 			continue
 		}
 
 		parts = append(parts, s.Substring(partStart, matchStart))
-		// Capture groups become parts too.
-		for i := range found.Get("length").ToInteger() - 1 {
-			parts = append(parts, found.Get(vm.rt.ToValue(i+1).String()))
+		groupCount := found.Get("length").ToInteger() - 1
+		for group := int64(1); group <= groupCount; group++ { // capture groups become parts too
+			parts = append(parts, found.Get(vm.rt.ToValue(group).String()))
 		}
 		partStart = matchEnd
 	}
@@ -126,6 +144,17 @@ func (vm *VM) splitWithExec(
 		parts = append(parts, s.Substring(partStart, s.Length()))
 	}
 	return vm.rt.NewArray(parts[:min(len(parts), int(limit))]...)
+}
+
+// newSplitter returns a global (g), non-sticky (y) copy of re, so that each exec finds the next separator. It needs no
+// indices (d), and has the flag u in place of v. unicode is true if it has that flag.
+func (vm *VM) newSplitter(re *goja.Object) (splitter *goja.Object, unicode bool) {
+	flags := strings.NewReplacer("y", "", "g", "", "d", "", "v", "u").Replace(re.Get("flags").String()) + "g"
+	splitter, err := vm.rt.New(vm.builtin("RegExp"), re, vm.rt.ToValue(flags))
+	if err != nil {
+		panic(err)
+	}
+	return splitter, strings.Contains(flags, "u")
 }
 
 // nextIndex returns the index of the character after the one at i. With unicode, a surrogate pair is one character.

@@ -55,36 +55,37 @@ func (b *bundler) displayName(source string) string {
 func (b *bundler) convertErrors(msgs []api.Message) error {
 	const maxErrors = 20
 	var errs []error
-	for _, m := range msgs {
-		e := &Error{Module: b.entry.Name, Kind: Syntax, Message: m.Text}
-		fromResolverPlugin := strings.HasPrefix(m.Text, "module \"") && m.PluginName != ""
-		if fromResolverPlugin || strings.HasPrefix(m.Text, "No matching export") {
-			e.Kind = Import
-			e.Message = strings.ReplaceAll(e.Message, `"`+nsHost+":", `"`) // hide esbuild's namespaces
-			e.Message = strings.ReplaceAll(e.Message, `"`+nsUser+":", `"`)
-		}
-
-		if location := m.Location; location != nil {
-			// For an import() or require() that could not be resolved, use the message that the resolver has saved.
-			if message, ok := b.unresolvedImports[importSite{location.File, m.Text}]; ok {
-				e.Kind = Import
-				e.Message = message
-			}
-			// The prefix marks a file of the user, rather than of a host module.
-			if name, ok := strings.CutPrefix(location.File, nsUser+":"); ok {
-				e.Module = name
-				e.File = b.byName[name].File()
-				e.Line, e.Column = b.clampPosition(name, location)
-				b.byName[name].applySourceMap(e)
-			}
-		}
-
-		errs = append(errs, e)
-		if len(errs) == maxErrors {
-			break
-		}
+	for _, m := range msgs[:min(len(msgs), maxErrors)] {
+		errs = append(errs, b.convertError(m))
 	}
 	return errors.Join(errs...)
+}
+
+// convertError classifies one of esbuild's messages. The result has a position only if that is in a file of the user.
+func (b *bundler) convertError(m api.Message) *Error {
+	e := &Error{Module: b.entry.Name, Kind: Syntax, Message: m.Text}
+	fromResolverPlugin := strings.HasPrefix(m.Text, "module \"") && m.PluginName != ""
+	if fromResolverPlugin || strings.HasPrefix(m.Text, "No matching export") {
+		e.Kind = Import
+		e.Message = strings.ReplaceAll(e.Message, `"`+nsHost+":", `"`) // hide esbuild's namespaces
+		e.Message = strings.ReplaceAll(e.Message, `"`+nsUser+":", `"`)
+	}
+	if m.Location == nil {
+		return e
+	}
+
+	// For an import() or require() that could not be resolved, use the message that the resolver has saved.
+	if message, ok := b.unresolvedImports[importSite{m.Location.File, m.Text}]; ok {
+		e.Kind = Import
+		e.Message = message
+	}
+	if name, ok := strings.CutPrefix(m.Location.File, nsUser+":"); ok {
+		e.Module = name
+		e.File = b.byName[name].File()
+		e.Line, e.Column = b.clampPosition(name, m.Location)
+		b.byName[name].applySourceMap(e)
+	}
+	return e
 }
 
 // clampPosition returns the 1-based position of l, limited to the end of the named module's source. loadUser appends

@@ -45,15 +45,19 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		code += b.declaredHooksCode(src)
 	}
 	code += sourceMapComment
+	return api.OnLoadResult{Contents: &code, Loader: b.loaderFor(src, code)}, nil
+}
 
-	loader := api.LoaderTS
+// loaderFor returns the loader for a script, whose complete code for esbuild is code.
+func (b *bundler) loaderFor(src *loadedSource, code string) api.Loader {
 	switch {
 	case src.Lang == JavaScript:
-		loader = api.LoaderJSX
+		return api.LoaderJSX
 	case b.parseAsTSX || strings.EqualFold(path.Ext(src.Name), ".tsx") || strings.Contains(code, "@jsx"):
-		loader = api.LoaderTSX
+		return api.LoaderTSX
+	default:
+		return api.LoaderTS
 	}
-	return api.OnLoadResult{Contents: &code, Loader: loader}, nil
 }
 
 // loadHost generates an ES module that wraps a module provided by the runtime. Each export is a call marked as pure,

@@ -134,7 +134,8 @@ func (s *scanner) setToken(tok token, isOperandEnd, isUncertain bool) {
 func (s *scanner) skipSpace() {
 	s.followsNewline = false
 	for s.pos < len(s.src) {
-		switch c := s.src[s.pos]; {
+		c := s.src[s.pos]
+		switch {
 		case c == '\n' || c == '\r':
 			s.followsNewline = true
 			s.pos++
@@ -143,15 +144,7 @@ func (s *scanner) skipSpace() {
 		case c == '/' && strings.HasPrefix(s.src[s.pos:], "//"), s.pos == 0 && strings.HasPrefix(s.src, "#!"):
 			s.pos += lineEnd(s.src[s.pos:])
 		case c == '/' && strings.HasPrefix(s.src[s.pos:], "/*"):
-			end := strings.Index(s.src[s.pos+2:], "*/")
-			if end < 0 {
-				s.pos = len(s.src)
-				return
-			}
-			if strings.ContainsAny(s.src[s.pos:s.pos+2+end], "\n\r\u2028\u2029") {
-				s.followsNewline = true
-			}
-			s.pos += len("/*") + end + len("*/")
+			s.skipBlockComment()
 		case c >= utf8.RuneSelf && s.atUnicodeSpace():
 			r, size := utf8.DecodeRuneInString(s.src[s.pos:])
 			s.followsNewline = s.followsNewline || r == '\u2028' || r == '\u2029'
@@ -160,6 +153,21 @@ func (s *scanner) skipSpace() {
 			return
 		}
 	}
+}
+
+// skipBlockComment skips the comment that begins with /* at the current position. An unterminated one extends to the
+// end of the source.
+func (s *scanner) skipBlockComment() {
+	body, _, terminated := strings.Cut(s.src[s.pos+len("/*"):], "*/")
+	if !terminated {
+		s.pos = len(s.src)
+		return
+	}
+
+	if strings.ContainsAny(body, "\n\r\u2028\u2029") {
+		s.followsNewline = true
+	}
+	s.pos += len("/*") + len(body) + len("*/")
 }
 
 // lineEnd returns the length of s up to the end of its first line.

@@ -101,36 +101,40 @@ func newTextEncoder(vm *js.VM) any {
 	native.DefineMember(vm, class, "name", rt.ToValue("TextEncoder"))
 	native.DefineMember(vm, proto, "encoding", rt.ToValue("utf-8"))
 
-	native.DefineMember(vm, proto, "encode", vm.NewFunction("encode", 0, func(call goja.FunctionCall) goja.Value {
-		text := ""
-		if v := call.Argument(0); !goja.IsUndefined(v) {
-			text = v.String()
-		}
-		return native.Uint8Array(vm, []byte(text))
-	}))
+	encode := func(call goja.FunctionCall) goja.Value { return textEncoderEncode(vm, call) }
+	native.DefineMember(vm, proto, "encode", vm.NewFunction("encode", 0, encode))
 
-	native.DefineMember(
-		vm,
-		proto,
-		"encodeInto",
-		vm.NewFunction("encodeInto", 2, func(call goja.FunctionCall) goja.Value {
-			target, ok := call.Argument(1).(*goja.Object)
-			if !ok {
-				vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(call.Argument(1)))
-			}
-			dst, ok := vm.BytesOf(target)
-			if !ok {
-				vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(target))
-			}
-
-			read, written := encodeInto(dst, call.Argument(0).String())
-			result := rt.NewObject()
-			native.Set(vm, result, "read", rt.ToValue(read))
-			native.Set(vm, result, "written", rt.ToValue(written))
-			return result
-		}),
-	)
+	encodeInPlace := func(call goja.FunctionCall) goja.Value { return textEncoderEncodeInto(vm, call) }
+	native.DefineMember(vm, proto, "encodeInto", vm.NewFunction("encodeInto", 2, encodeInPlace))
 	return class
+}
+
+// textEncoderEncode implements TextEncoder.prototype.encode.
+func textEncoderEncode(vm *js.VM, call goja.FunctionCall) goja.Value {
+	text := ""
+	if v := call.Argument(0); !goja.IsUndefined(v) {
+		text = v.String()
+	}
+	return native.Uint8Array(vm, []byte(text))
+}
+
+// textEncoderEncodeInto implements TextEncoder.prototype.encodeInto.
+func textEncoderEncodeInto(vm *js.VM, call goja.FunctionCall) goja.Value {
+	target, ok := call.Argument(1).(*goja.Object)
+	if !ok {
+		vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(call.Argument(1)))
+	}
+	dst, ok := vm.BytesOf(target)
+	if !ok {
+		vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(target))
+	}
+
+	read, written := encodeInto(dst, call.Argument(0).String())
+	rt := vm.Runtime()
+	result := rt.NewObject()
+	native.Set(vm, result, "read", rt.ToValue(read))
+	native.Set(vm, result, "written", rt.ToValue(written))
+	return result
 }
 
 // encodeInto writes as many whole characters as fit. It returns the number of UTF-16 code units read and of bytes
