@@ -16,7 +16,8 @@ import (
 // This works because esbuild uses only the last such comment, and ignores URLs with an unknown scheme.
 const noSourceMap = "\n//# sourceMappingURL=none:"
 
-// loadUser returns a user module's code for esbuild, with generated code appended, and selects its loader.
+// loadUser returns a user module's code for esbuild, with generated code appended, and selects its loader. It records
+// the module in b.loadedSources and, unless it is the entry, in b.importedModules.
 func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	src := &loadedSource{Source: b.byName[args.Path]}
 	src.codeWithoutMap, src.inlineSourceMap = sourcemap.SplitInline(src.Code)
