@@ -73,20 +73,24 @@ func digestInputOf(r Resource) ([]byte, error) {
 	}
 	input, _ := json.Marshal([]string{r.Key().Kind, string(data)}) // strings always encode
 	input = append(input, r.undecodedFields...)                    // fields with variables, which could not be decoded
+	return append(input, modTimesOfNamedFiles(data, filepath.Dir(file))...), nil
+}
 
-	// Add the modification time of each file that a placeholder {file.PATH} names.
-	for _, match := range placeholderPattern.FindAllStringSubmatch(string(data), -1) {
+// modTimesOfNamedFiles concatenates the modification times of the files that the placeholders {file.PATH} in an encoded
+// resource name. Relative paths start at dir.
+func modTimesOfNamedFiles(encoded []byte, dir string) (times []byte) {
+	for _, match := range placeholderPattern.FindAllStringSubmatch(string(encoded), -1) {
 		source, name := match[1], match[2]
 		if source != "file" {
 			continue
 		}
 		_ = json.Unmarshal([]byte(`"`+name+`"`), &name) // undoes the escapes of JSON
 		if !filepath.IsAbs(name) {
-			name = filepath.Join(filepath.Dir(file), name)
+			name = filepath.Join(dir, name)
 		}
-		input = append(input, modTime(name)...)
+		times = append(times, modTime(name)...)
 	}
-	return input, nil
+	return times
 }
 
 // modTime returns the modification time of a file, or "" if it is not accessible.

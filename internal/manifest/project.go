@@ -159,14 +159,18 @@ func (l *loader) dedupeSharedNamespaces() {
 	}
 
 	kept := l.resources[:0]
-	indexInKept := map[resource.Key]int{}
+	indexInKept := map[resource.Key]int{} // of the namespaces
 	for _, r := range l.resources {
-		switch i, repeated := indexInKept[r.Key()]; {
-		case !repeated:
+		i, repeated := indexInKept[r.Key()]
+		if !repeated {
 			if r.Key().Kind == "namespace" {
 				indexInKept[r.Key()] = len(kept)
 			}
 			kept = append(kept, r)
+			continue
+		}
+
+		switch {
 		case kept[i].Metadata().Project == r.Metadata().Project:
 			l.recordErrorFor(r, "%s is already defined at %s", r.Key(), kept[i].Place)
 		case !equalExceptProject(kept[i].Object, r.Object):

@@ -176,12 +176,10 @@ func (l *Limiter) saveAll(path string) (err error) {
 // format 2 cannot read go to a second file.
 func (l *Limiter) saveCounters(path string) error {
 	if l.Mixed() {
-		return errors.Join(
-			l.writeFile(path+extraSuffix, kindSnapshot, func(c *counter) bool {
-				return c.isDurable() && !c.fitsLegacy()
-			}),
-			l.writeFile(path, kindLegacy, func(c *counter) bool { return c.isDurable() && c.fitsLegacy() }),
-		)
+		fitsFormat2 := func(c *counter) bool { return c.isDurable() && c.fitsLegacy() }
+		needsExtraFile := func(c *counter) bool { return c.isDurable() && !c.fitsLegacy() }
+		extraErr := l.writeFile(path+extraSuffix, kindSnapshot, needsExtraFile)
+		return errors.Join(extraErr, l.writeFile(path, kindLegacy, fitsFormat2))
 	}
 	if err := l.writeFile(path, kindSnapshot, (*counter).isDurable); err != nil {
 		return err

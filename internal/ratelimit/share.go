@@ -48,7 +48,8 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 	defer ticker.Stop()
 
 	for ctx.Err() == nil {
-		if allReadSums := cluster.Level() >= levelSums; l.totals.maySeal.Swap(allReadSums) != allReadSums {
+		allReadSums := cluster.Level() >= levelSums
+		if before := l.totals.maySeal.Swap(allReadSums); before != allReadSums {
 			l.resendAll() // sums were held back until now
 		}
 
@@ -182,26 +183,37 @@ func (l *Limiter) encodeChanges(emit func(message []byte)) {
 
 	message := newMessage(messageKind, l.processID)
 	for i := range l.shards {
-		s := &l.shards[i]
-		s.mu.Lock()
-		for _, key := range s.unsentKeys {
-			if c := s.counters[key]; c != nil && c.isQueued {
-				c.advanceWindowTo(l.now())
-				if messageKind != kindLegacy || c.fitsLegacy() {
-					message = c.appendTally(message, &c.ownTally)
-				}
-				c.isQueued = false
-				c.unsentInSnapshot = false
-				c.unsentCount = 0
-			}
-		}
-		s.unsentKeys = s.unsentKeys[:0]
-		s.mu.Unlock()
-
-		isLastShard := i == shardCount-1
-		if len(message) >= maxMessage || (isLastShard && len(message) > headerSize) {
+		message = l.appendUnsent(message, messageKind, &l.shards[i])
+		if len(message) >= maxMessage {
 			emit(message)
 			message = newMessage(messageKind, l.processID)
 		}
 	}
+	if len(message) > headerSize {
+		emit(message)
+	}
+}
+
+// appendUnsent appends this node's tallies of the queued counters of s to a message of kind k, and empties the queue. A
+// legacy message omits the counters that do not fit its format.
+func (l *Limiter) appendUnsent(message []byte, k kind, s *shard) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, key := range s.unsentKeys {
+		c := s.counters[key]
+		if c == nil || !c.isQueued {
+			continue
+		}
+
+		c.advanceWindowTo(l.now())
+		if k != kindLegacy || c.fitsLegacy() {
+			message = c.appendTally(message, &c.ownTally)
+		}
+		c.isQueued = false
+		c.unsentInSnapshot = false
+		c.unsentCount = 0
+	}
+	s.unsentKeys = s.unsentKeys[:0]
+	return message
 }

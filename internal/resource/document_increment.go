@@ -50,18 +50,7 @@ func (inc Increment) AddTo(stored []byte) ([]byte, error) {
 func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 	valueStart, valueEnd, found := findMember(object, name)
 	if !found {
-		quoted, err := MarshalUnescaped(name)
-		if err != nil {
-			return nil, err
-		}
-		separator := ","
-		if valueStart == 0 { // findMember's range is zero only for an empty object
-			separator = ""
-		}
-		end := bytes.LastIndexByte(object, '}')
-		return slices.Concat(
-			object[:end], []byte(separator), quoted, []byte(":"+strconv.FormatInt(amount, 10)+"}"),
-		), nil
+		return appendMember(object, name, amount)
 	}
 
 	before, err := strconv.ParseInt(string(object[valueStart:valueEnd]), 10, 64)
@@ -76,6 +65,21 @@ func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 	return slices.Concat(object[:valueStart], strconv.AppendInt(nil, after, 10), object[valueEnd:]), nil
 }
 
+// appendMember returns a copy of a JSON object with one more member.
+func appendMember(object []byte, name string, value int64) ([]byte, error) {
+	quoted, err := MarshalUnescaped(name)
+	if err != nil {
+		return nil, err
+	}
+
+	unclosed := object[:bytes.LastIndexByte(object, '}')]
+	separator := ","
+	if isEmpty := string(bytes.TrimSpace(unclosed)) == "{"; isEmpty {
+		separator = ""
+	}
+	return slices.Concat(unclosed, []byte(separator), quoted, []byte(":"+strconv.FormatInt(value, 10)+"}")), nil
+}
+
 // findMember returns the byte range of a member's value in a valid JSON object. If the name occurs several times, the
 // last one counts. If it is missing, the range is that of the object's last value, or zero for an empty object.
 func findMember(object []byte, name string) (from, to int, found bool) {
@@ -88,11 +92,10 @@ func findMember(object []byte, name string) (from, to int, found bool) {
 			return 0, 0, false
 		}
 
-		// Until the name is found, track the latest value.
-		if key == name || !found {
+		if key == name {
 			to = int(dec.InputOffset())
 			from = to - len(value)
-			found = found || key == name
+			found = true
 		}
 	}
 	return from, to, found

@@ -46,18 +46,7 @@ func cutZone(text string) (zone string, words []string) {
 func rewriteForCron(text string) (string, error) {
 	zone, words := cutZone(text)
 	if len(words) >= 2 && words[0] == "@every" {
-		interval := strings.Join(words[1:], " ")
-		if _, err := duration.Parse(interval); err != nil {
-			return "", fmt.Errorf("the interval %w", err)
-		}
-		switch portable := duration.Portable(interval); {
-		case portable == interval:
-			return text, nil
-		case zone != "" && daysPattern.MatchString(interval):
-			return "", fmt.Errorf("@every counts days in UTC; for local midnight, use %s @daily", zone)
-		default:
-			return strings.TrimSpace(zone + " @every " + portable), nil
-		}
+		return rewriteInterval(text, zone, strings.Join(words[1:], " "))
 	}
 
 	if len(words) != len(cronFields) {
@@ -81,4 +70,20 @@ func rewriteForCron(text string) (string, error) {
 		return text, nil
 	}
 	return strings.TrimSpace(zone + " " + strings.Join(words, " ")), nil
+}
+
+// rewriteInterval is [rewriteForCron] for a text that consists of a zone, which may be "", @every and an interval.
+func rewriteInterval(text, zone, interval string) (string, error) {
+	if _, err := duration.Parse(interval); err != nil {
+		return "", fmt.Errorf("the interval %w", err)
+	}
+
+	portable := duration.Portable(interval)
+	if portable == interval {
+		return text, nil
+	}
+	if zone != "" && daysPattern.MatchString(interval) {
+		return "", fmt.Errorf("@every counts days in UTC; for local midnight, use %s @daily", zone)
+	}
+	return strings.TrimSpace(zone + " @every " + portable), nil
 }

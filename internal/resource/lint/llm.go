@@ -49,18 +49,18 @@ func LLMModels(names []string) (f Findings) {
 func LLMRoute(route *resource.Route, steps []resource.Step, findService func(name string) *resource.Service) Findings {
 	var f Findings
 	isLLM := func(step resource.Step) bool { return step.Policy == "llm" }
-	proxiesWithLLM := false
+	usesLLM := false
 	for _, step := range steps {
 		// An inherited step with a condition may be meant for other routes.
 		if isLLM(step) && (step.When == "" || slices.ContainsFunc(route.Steps(), isLLM)) {
-			proxiesWithLLM = route.Service != ""
+			usesLLM = true
 			f.checkFailover(route, step, findService)
 		}
 	}
 
 	// A rewrite to a known endpoint makes the route's own paths harmless.
 	unknownPathIndex := slices.IndexFunc(route.Paths, func(path string) bool { return !isKnownEndpoint(path) })
-	if proxiesWithLLM && unknownPathIndex >= 0 && !isKnownEndpoint(route.Rewrite) {
+	if usesLLM && route.Service != "" && unknownPathIndex >= 0 && !isKnownEndpoint(route.Rewrite) {
 		f.Add(
 			llmUnknownEndpoint,
 			itemPath("paths", unknownPathIndex),
