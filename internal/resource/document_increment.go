@@ -81,7 +81,7 @@ func appendMember(object []byte, name string, value int64) ([]byte, error) {
 }
 
 // findMember returns the byte range of a member's value in a valid JSON object. If the name occurs several times, the
-// last one counts. If it is missing, the range is that of the object's last value, or zero for an empty object.
+// last one counts.
 func findMember(object []byte, name string) (from, to int, found bool) {
 	dec := json.NewDecoder(bytes.NewReader(object))
 	_, _ = dec.Token() // the opening brace
