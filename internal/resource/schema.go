@@ -150,12 +150,25 @@ func compileSchema(raw json.RawMessage, forRequests, ecmaPatterns bool) (s *sche
 	}
 
 	s = &schema{budget: &costBudget{left: maxWorkSteps}}
+	compiler := newSchemaCompiler(s.budget, forRequests, ecmaPatterns)
+	if err := compiler.AddResource(schemaURL, doc); err != nil {
+		return nil, Invalid("schema", "", "%s", err)
+	}
+	if s.compiled, err = compiler.Compile(schemaURL); err != nil {
+		return nil, schemaErrors(doc, err)
+	}
+	return s, nil
+}
+
+// newSchemaCompiler returns the compiler for [compileSchema]. Its work, and that of the schemas that it compiles, is
+// charged to budget.
+func newSchemaCompiler(budget *costBudget, forRequests, ecmaPatterns bool) *jsonschema.Compiler {
 	compiler := jsonschema.NewCompiler()
 	compiler.DefaultDraft(jsonschema.Draft2020)
 	compiler.UseLoader(noLoader{})
-	compiler.UseRegexpEngine(s.budget.compileRE2)
+	compiler.UseRegexpEngine(budget.compileRE2)
 	if ecmaPatterns {
-		compiler.UseRegexpEngine(s.budget.compileECMAScript)
+		compiler.UseRegexpEngine(budget.compileECMAScript)
 	}
 	compiler.AssertFormat()
 
@@ -164,18 +177,11 @@ func compileSchema(raw json.RawMessage, forRequests, ecmaPatterns bool) (s *sche
 		URL: "dgate:///steps",
 		Compile: func(c *jsonschema.CompilerContext, obj map[string]any) (jsonschema.SchemaExt, error) {
 			tightenFormat(c.Enqueue(nil), forRequests) // Enqueue(nil) is the object being compiled
-			return newCostMeter(c, obj, s.budget), nil
+			return newCostMeter(c, obj, budget), nil
 		},
 	})
 	compiler.AssertVocabs()
-
-	if err := compiler.AddResource(schemaURL, doc); err != nil {
-		return nil, Invalid("schema", "", "%s", err)
-	}
-	if s.compiled, err = compiler.Compile(schemaURL); err != nil {
-		return nil, schemaErrors(doc, err)
-	}
-	return s, nil
+	return compiler
 }
 
 // tightenFormat replaces the format of s with one that also rejects what the library accepts by mistake: an email

@@ -79,14 +79,8 @@ func (v Validate) Findings() (f Findings) {
 			f.addIf(reason != "", ignoredKeyword, s.Path+"."+keyword, "ignores %s.%s: %s", s.Path, keyword, reason)
 		}
 
-		if s.Part != "headers" {
-			continue
-		}
-		f = append(f, droppedHeaderFindings(DroppedHeaderOption, s.Path+".required", s.Required...)...)
-		patterns, _ := s.Keywords["patternProperties"].(map[string]any)
-		for pattern := range patterns {
-			f.addIf(uppercaseLetter.MatchString(pattern), ignoredKeyword, s.Path+".patternProperties",
-				"matches %q in %s.patternProperties against lowercase names: write it in lowercase", pattern, s.Path)
+		if s.Part == "headers" {
+			f = append(f, headerSchemaFindings(s)...)
 		}
 	}
 
@@ -100,6 +94,17 @@ func (v Validate) Findings() (f Findings) {
 		"",
 		"ignores max_body and optional_body without a body schema: add one, or limit the size with request_body in a caddy step",
 	)
+	return f
+}
+
+// headerSchemaFindings returns the warnings that apply only to a schema for headers.
+func headerSchemaFindings(s Schema) Findings {
+	f := droppedHeaderFindings(DroppedHeaderOption, s.Path+".required", s.Required...)
+	patterns, _ := s.Keywords["patternProperties"].(map[string]any)
+	for pattern := range patterns {
+		f.addIf(uppercaseLetter.MatchString(pattern), ignoredKeyword, s.Path+".patternProperties",
+			"matches %q in %s.patternProperties against lowercase names: write it in lowercase", pattern, s.Path)
+	}
 	return f
 }
 

@@ -62,20 +62,23 @@ func analyze(source string) policyinfo.Reads {
 	ast.PostOrderVisit(tree.NativeRep().Expr(), ast.NewExprVisitor(a.visit))
 
 	// Sort the comparisons, so that equal conditions have equal results, and duplicates can be removed.
-	slices.SortFunc(a.Comparisons, func(x, y policyinfo.Comparison) int {
-		order := cmp.Or(cmp.Compare(x.Input, y.Input), cmp.Compare(x.Value, y.Value))
-		if order != 0 || x.Whole == y.Whole {
-			return order
-		}
-		if x.Whole { // partial comparisons come first
-			return 1
-		}
-		return -1
-	})
+	slices.SortFunc(a.Comparisons, compareComparisons)
 	a.Comparisons = slices.Compact(a.Comparisons)
 
 	a.Address = addressTestOf(tree.NativeRep().Expr())
 	return a.Reads
+}
+
+// compareComparisons orders comparisons by input and value. Partial ones come before whole ones.
+func compareComparisons(x, y policyinfo.Comparison) int {
+	order := cmp.Or(cmp.Compare(x.Input, y.Input), cmp.Compare(x.Value, y.Value))
+	if order != 0 || x.Whole == y.Whole {
+		return order
+	}
+	if x.Whole {
+		return 1
+	}
+	return -1
 }
 
 // visit records what one node of the syntax tree reads.
@@ -101,15 +104,20 @@ func (a *analysis) visitCall(e ast.Expr) {
 		return
 	}
 
-	function := e.AsCall().FunctionName()
-	args := e.AsCall().Args()
-	if e.AsCall().IsMemberFunction() { // a.matches(b) is matches(a, b)
-		args = append([]ast.Expr{e.AsCall().Target()}, args...)
-	} else if partsReadByMatcher[function] != 0 {
-		a.visitMatcher(function, args[1].AsList().Elements()) // args[0] is the request
-		return
+	call := e.AsCall()
+	function := call.FunctionName()
+	switch {
+	case call.IsMemberFunction(): // a.matches(b) is matches(a, b)
+		a.visitFunction(function, append([]ast.Expr{call.Target()}, call.Args()...))
+	case partsReadByMatcher[function] != 0:
+		a.visitMatcher(function, call.Args()[1].AsList().Elements()) // the first argument is the request
+	default:
+		a.visitFunction(function, call.Args())
 	}
+}
 
+// visitFunction records which strings an operator or a function compares. An unknown one may read anything.
+func (a *analysis) visitFunction(function string, args []ast.Expr) {
 	// These say whether all of the input must equal the string.
 	const whole, partial = true, false
 
