@@ -37,20 +37,9 @@ func loadPolicies() ([]policyinfo.Policy, error) {
 		}
 
 		for _, f := range structs.fields(structName) {
-			if f.siteOnly { // resources cannot use the option
-				continue
+			if !f.siteOnly { // resources cannot use the other options
+				policy.Options = append(policy.Options, optionFromComment(f.name, f.typ, f.doc))
 			}
-			option := policyinfo.Option{Name: f.name, Type: f.typ, Help: strings.Join(strings.Fields(f.doc), " ")}
-			if match := defaultText.FindStringSubmatch(option.Help); match != nil {
-				sentence, value := match[0], match[1]
-				option.Default = value
-				option.Help = strings.Replace(option.Help, sentence, "", 1)
-			}
-			if help, ok := strings.CutSuffix(option.Help, " Required."); ok {
-				option.Required = true
-				option.Help = help
-			}
-			policy.Options = append(policy.Options, option)
 		}
 
 		// A policy without options that decodes itself is written as a plain string.
@@ -59,6 +48,19 @@ func loadPolicies() ([]policyinfo.Policy, error) {
 		all = append(all, policy)
 	}
 	return all, nil
+}
+
+// optionFromComment describes an option. A final sentence "Default: …" or "Required." moves from its comment to the
+// field of that name.
+func optionFromComment(name, typ, comment string) policyinfo.Option {
+	option := policyinfo.Option{Name: name, Type: typ, Help: strings.Join(strings.Fields(comment), " ")}
+	if match := defaultText.FindStringSubmatch(option.Help); match != nil {
+		sentence, value := match[0], match[1]
+		option.Default = value
+		option.Help = strings.Replace(option.Help, sentence, "", 1)
+	}
+	option.Help, option.Required = strings.CutSuffix(option.Help, " Required.")
+	return option
 }
 
 var (
@@ -141,30 +143,9 @@ func declareSteps(b *bytes.Buffer) error {
 		"\ndeclare namespace DGate {\n\t/** The policies that `use` can list, with their options. */\n\tinterface Policies {\n",
 	)
 	for _, p := range all {
-		fmt.Fprintf(b, "\t\t/** %s */\n\t\t%q: ", p.Help, p.Name)
-		if len(p.Options) == 0 { // its step has a string in place of options
-			b.WriteString("string;\n")
-			continue
+		if err := declarePolicy(b, p); err != nil {
+			return err
 		}
-
-		b.WriteString("{\n")
-		for _, o := range p.Options {
-			help := o.Help
-			optional := "?"
-			if o.Default != "" {
-				help += " Default: " + o.Default + "."
-			}
-			if o.Required {
-				optional = ""
-			}
-
-			tsType, known := optionTypes[o.Type]
-			if !known {
-				return fmt.Errorf("%s.%s: the type %q is not among optionTypes", p.Name, o.Name, o.Type)
-			}
-			fmt.Fprintf(b, "\t\t\t/** %s */\n\t\t\t%s%s: %s;\n", help, o.Name, optional, tsType)
-		}
-		b.WriteString("\t\t};\n")
 	}
 
 	b.WriteString(`	}
@@ -182,13 +163,47 @@ func declareSteps(b *bytes.Buffer) error {
 	return nil
 }
 
+// declarePolicy writes the member of the TypeScript interface Policies for one policy.
+func declarePolicy(b *bytes.Buffer, p policyinfo.Policy) error {
+	fmt.Fprintf(b, "\t\t/** %s */\n\t\t%q: ", p.Help, p.Name)
+	if len(p.Options) == 0 { // its step has a string in place of options
+		b.WriteString("string;\n")
+		return nil
+	}
+
+	b.WriteString("{\n")
+	for _, o := range p.Options {
+		tsType, known := optionTypes[o.Type]
+		if !known {
+			return fmt.Errorf("%s.%s: the type %q is not among optionTypes", p.Name, o.Name, o.Type)
+		}
+
+		help := o.Help
+		if o.Default != "" {
+			help += " Default: " + o.Default + "."
+		}
+		optional := "?"
+		if o.Required {
+			optional = ""
+		}
+		fmt.Fprintf(b, "\t\t\t/** %s */\n\t\t\t%s%s: %s;\n", help, o.Name, optional, tsType)
+	}
+	b.WriteString("\t\t};\n")
+	return nil
+}
+
 // optionTypes are the types of options in TypeScript.
 var optionTypes = map[string]string{
-	"string": "string", "bool": "boolean", "integer": "number", "duration": "string | number",
-	"size": "string | number", "JSON": "unknown",
-	"object of JSON":           "Record<string, unknown>",
-	"object of list of object": "{ [name: string]: Record<string, any>[] }",
-	"object of integer":        "Record<string, number>", "object of string": "Record<string, string>",
+	"string":                    "string",
+	"bool":                      "boolean",
+	"integer":                   "number",
+	"duration":                  "string | number",
+	"size":                      "string | number",
+	"JSON":                      "unknown",
+	"object of JSON":            "Record<string, unknown>",
+	"object of list of object":  "{ [name: string]: Record<string, any>[] }",
+	"object of integer":         "Record<string, number>",
+	"object of string":          "Record<string, string>",
 	"string, or list of string": "string | string[]",
 }
 

@@ -33,11 +33,10 @@ func (s *Scope) SendPendingResponse() error {
 		upload.awaitBuffered(true /* untilPause */)
 	}
 
-	switch {
-	case answer == nil:
-	case answer.Socket != nil: // an upgraded WebSocket
-		return s.tunnel(answer.Socket)
-	default:
+	if answer != nil {
+		if answer.Socket != nil { // an upgraded WebSocket
+			return s.tunnel(answer.Socket)
+		}
 		err = s.sendAnswer(answer)
 	}
 

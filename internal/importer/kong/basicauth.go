@@ -34,19 +34,41 @@ func (o *Options) AddPasswordHashes(text []byte) {
 }
 
 // convertBasicAuth converts the plugin basic-auth to a basic_auth directive, with the users of the consumers that the
-// ACL rules admit. The result has no steps, and so admits nobody, if there are no such users or too many.
-func convertBasicAuth(p *plugin, result *conversion, rules acl) (method authMethod) {
+// ACL rules admit. The result has no steps, and so admits no client, if there are no such users or too many.
+func convertBasicAuth(p *plugin, result *conversion, rules acl) authMethod {
 	hideCredentials := p.config.boolean("hide_credentials", false)
-	lines := []string{"basic_auth {"}
-	if realm := p.config.text("realm"); realm != "" && realm != "service" { // "service" is Kong's default
-		if quoted, ok := caddyfileToken(realm); ok {
-			lines[0] = "basic_auth bcrypt " + quoted + " {"
-		} else {
-			p.reportUnsupported(result, restrictsNothing, "realm")
-		}
+	firstLine := basicAuthFirstLine(p, result)
+	userLines, logins := basicAuthUsers(p, result, rules)
+	if logins == nil {
+		return authMethod{}
 	}
 
-	var logins []login
+	lines := slices.Concat([]string{firstLine}, userLines, []string{"}"})
+	method := authMethod{
+		verifySteps:   []step{caddyStep(lines...)},
+		identifySteps: []step{identifyBy(userPlaceholder, logins)},
+	}
+	if hideCredentials {
+		method.afterSteps = []step{caddyStep("request_header -Authorization")}
+	}
+	return method
+}
+
+// basicAuthFirstLine returns the line that opens the directive basic_auth, with the plugin's realm. It reports a realm
+// that a Caddyfile cannot express.
+func basicAuthFirstLine(p *plugin, result *conversion) string {
+	if realm := p.config.text("realm"); realm != "" && realm != "service" { // "service" is Kong's default
+		if quoted, ok := caddyfileToken(realm); ok {
+			return "basic_auth bcrypt " + quoted + " {"
+		}
+		p.reportUnsupported(result, restrictsNothing, "realm")
+	}
+	return "basic_auth {"
+}
+
+// basicAuthUsers returns a line of the directive basic_auth and a login for each usable credential of the consumers
+// that the rules admit. If there are too many, it adds a blocker to result and returns none.
+func basicAuthUsers(p *plugin, result *conversion, rules acl) (lines []string, logins []login) {
 	for _, cons := range p.converter.consumersByList[basicList] {
 		for _, cred := range cons.credentials[basicList] {
 			if !rules.admits(cons) {
@@ -56,7 +78,7 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (method authMeth
 				result.blockers = append(result.blockers, p.converter.report(
 					Blocked, p.startLine, "%s has more than %d users; use key-auth or oidc", p.label, maxPasswords,
 				))
-				return authMethod{}
+				return nil, nil
 			}
 
 			name := cred.text("username")
@@ -69,16 +91,7 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (method authMeth
 			}
 		}
 	}
-
-	if logins == nil {
-		return authMethod{}
-	}
-	method.verifySteps = []step{caddyStep(append(lines, "}")...)}
-	method.identifySteps = []step{identifyBy(userPlaceholder, logins)}
-	if hideCredentials {
-		method.afterSteps = []step{caddyStep("request_header -Authorization")}
-	}
-	return method
+	return lines, logins
 }
 
 // passwordHash returns the bcrypt hash of a credential's password. If the credential cannot be converted, it reports
@@ -92,17 +105,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	}
 
 	c.rejectUnexpandedReference(cred.line("password"), cred.label+": password", cred.credential("password"))
-	problem := ""
-	switch {
-	case !userName.MatchString(name) || name == "import": // the Caddyfile would read "import" as its directive
-		problem = "has a user name that basic_auth cannot take"
-	case password == "" || len(password) > 72:
-		problem = "needs a password of 1 to 72 bytes"
-	case c.passwordsAreHashed || kongHash.MatchString(password):
-		// A dump of Kong has hashes, which must not become passwords.
-		problem = "has Kong's hash in place of the password; put the password there"
-	}
-	if problem != "" {
+	if problem := c.loginProblem(name, password); problem != "" {
 		c.report(Omitted, cred.startLine, "the basic-auth credential of consumer %s %s", cons.name, problem)
 		return ""
 	}
@@ -120,21 +123,38 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 		)
 	}
 
-	// Reuse the hash of an earlier import if it matches, because a new one would have another salt.
-	earlierHashes := c.earlierHashesByUser[name]
-	i := slices.IndexFunc(earlierHashes, func(hash string) bool {
-		cost, _ := bcrypt.Cost([]byte(hash))
-		return cost == bcrypt.DefaultCost && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil
-	})
-	if i >= 0 {
-		c.hashesByLogin[key] = earlierHashes[i]
-		return earlierHashes[i]
-	}
-
-	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
+	hash, err := c.reuseOrGenerateHash(name, password)
 	if err != nil {
 		c.addError(cred.startLine, "%s: %v", cred.label, err)
 	}
-	c.hashesByLogin[key] = string(hash)
-	return string(hash)
+	c.hashesByLogin[key] = hash
+	return hash
+}
+
+// loginProblem says why a user name and password cannot be converted, or returns "".
+func (c *converter) loginProblem(name, password string) string {
+	switch {
+	case !userName.MatchString(name) || name == "import": // the Caddyfile would read "import" as its directive
+		return "has a user name that basic_auth cannot take"
+	case password == "" || len(password) > 72: // the limit of bcrypt
+		return "needs a password of 1 to 72 bytes"
+	case c.passwordsAreHashed || kongHash.MatchString(password):
+		// A dump of Kong has hashes, which must not become passwords.
+		return "has Kong's hash in place of the password; put the password there"
+	}
+	return ""
+}
+
+// reuseOrGenerateHash returns a bcrypt hash of a user's password. It reuses the hash of an earlier import if that
+// matches, because a new one would have another salt.
+func (c *converter) reuseOrGenerateHash(name, password string) (string, error) {
+	for _, hash := range c.earlierHashesByUser[name] {
+		cost, _ := bcrypt.Cost([]byte(hash)) // 0 for a malformed hash
+		if cost == bcrypt.DefaultCost && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil {
+			return hash, nil
+		}
+	}
+
+	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
+	return string(hash), err
 }

@@ -62,22 +62,7 @@ func (c *converter) load(file *object) {
 	c.upstreams = map[string]*upstream{}
 	c.plugins = map[scope][]*plugin{}
 	c.byName = map[[2]string]any{}
-
-	switch version := file.text("_format_version"); version {
-	case "1.1", "2.1":
-		c.hasUnmarkedRegexps = true
-	case "3.0", "3":
-	default:
-		file.reportInvalid("_format_version", `must be "1.1", "2.1" or "3.0"`)
-	}
-
-	// With _transform: false, Kong stores the passwords as they are, so the file has their hashes.
-	c.passwordsAreHashed = !file.boolean("_transform", true)
-	c.defaults = file.child("_info").child("defaults")
-	c.sharedConfigs = file.child("_plugin_configs")
-	if tags := file.child("_info").node("select_tags"); tags != nil && len(tags.Content) > 0 {
-		c.SuggestedProject = validName("kong", c.expand(tags.Content[0]).text)
-	}
+	c.loadSettings(file)
 
 	for _, o := range file.children("certificates", "certificate") {
 		c.registerForReferences("certificate", o, o) // the object itself serves as the entity
@@ -103,7 +88,30 @@ func (c *converter) load(file *object) {
 	for _, o := range file.children("routes", "route") {
 		c.loadRoute(o, nil)
 	}
+	c.loadAllPlugins(file)
+}
 
+// loadSettings reads the top-level fields that apply to the whole file.
+func (c *converter) loadSettings(file *object) {
+	switch version := file.text("_format_version"); version {
+	case "1.1", "2.1":
+		c.hasUnmarkedRegexps = true
+	case "3.0", "3":
+	default:
+		file.reportInvalid("_format_version", `must be "1.1", "2.1" or "3.0"`)
+	}
+
+	// With _transform: false, Kong stores the passwords as they are, so the file has their hashes.
+	c.passwordsAreHashed = !file.boolean("_transform", true)
+	c.defaults = file.child("_info").child("defaults")
+	c.sharedConfigs = file.child("_plugin_configs")
+	if tags := file.child("_info").node("select_tags"); tags != nil && len(tags.Content) > 0 {
+		c.SuggestedProject = validName("kong", c.expand(tags.Content[0]).text)
+	}
+}
+
+// loadAllPlugins reads the file's own plugins, those that are nested in its entities, and its filter chains.
+func (c *converter) loadAllPlugins(file *object) {
 	c.loadPlugins(file, scope{})
 	for _, s := range c.services {
 		c.loadPlugins(s.object, scope{service: s})
@@ -211,22 +219,7 @@ func (c *converter) loadRoute(o *object, parent *service) {
 // plugin, which closes its routes.
 func (c *converter) loadPlugins(owner *object, parent scope) {
 	for _, o := range owner.children("plugins", "plugin") {
-		p := &plugin{object: o, scope: parent, name: o.text("name")}
-		if p.name == "" {
-			o.reportInvalid("name", "is required")
-		}
-
-		o.label = fmt.Sprintf("plugin %.64s", p.name)
-		p.config = o.child("config")
-		p.config.label = o.label
-		if name := o.text("_config"); name != "" { // a reference to a shared configuration of decK
-			if !c.sharedConfigs.has(name) {
-				o.reportInvalid("_config", "is not in _plugin_configs")
-			}
-			p.config.applyDefaults(c.sharedConfigs.node(name))
-		}
-
-		p.resolveScope()
+		p := c.newPlugin(o, parent)
 		if !o.boolean("enabled", true) || !servesHTTP(o.texts("protocols")) {
 			continue
 		}
@@ -247,6 +240,28 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		}
 		c.attachPlugin(p)
 	}
+}
+
+// newPlugin reads the name, configuration and scope of a plugin. parent is the scope that it gets from the entity that
+// lists it.
+func (c *converter) newPlugin(o *object, parent scope) *plugin {
+	p := &plugin{object: o, scope: parent, name: o.text("name")}
+	if p.name == "" {
+		o.reportInvalid("name", "is required")
+	}
+
+	o.label = fmt.Sprintf("plugin %.64s", p.name)
+	p.config = o.child("config")
+	p.config.label = o.label
+	if name := o.text("_config"); name != "" { // a reference to a shared configuration of decK
+		if !c.sharedConfigs.has(name) {
+			o.reportInvalid("_config", "is not in _plugin_configs")
+		}
+		p.config.applyDefaults(c.sharedConfigs.node(name))
+	}
+
+	p.resolveScope()
+	return p
 }
 
 // resolveScope sets the route, service and consumer that the plugin's own fields refer to.

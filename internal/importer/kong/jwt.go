@@ -14,18 +14,57 @@ import (
 // convertJWT converts a jwt plugin to a method of authentication, with one jwt step for each credential of the
 // consumers that the rules admit. soleMethod says that no other plugin can accept the request instead. Problems that
 // close the route are added to result.
-func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (method authMethod) {
-	config := p.config
-	c := p.converter
-	keyClaim := cmp.Or(config.text("key_claim_name"), "iss")
+func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) authMethod {
+	keyClaim := cmp.Or(p.config.text("key_claim_name"), "iss")
 	if keyClaim == "kid" {
 		reportUncomparedKid(p, result, rules)
 	}
+
+	steps, logins, unusable := convertJWTCredentials(p, rules, keyClaim)
+	if steps == nil {
+		if soleMethod { // there is no other way in, so the unusable credentials close the route
+			for _, f := range unusable {
+				f.Severity = Blocked
+			}
+			result.blockers = append(result.blockers, unusable...)
+		}
+		return authMethod{}
+	}
+	if len(steps) >= resource.MaxSteps {
+		result.blockers = append(result.blockers, p.converter.report(
+			Blocked, p.startLine, "%s has more than %d credentials; use one issuer with a JWKS", p.label,
+			resource.MaxSteps-1,
+		))
+		return authMethod{verifySteps: steps[:1]} // the route is closed anyway
+	}
+
+	// Add the step that names the consumer in identityHeader, if the consumer can be determined.
+	method := authMethod{verifySteps: steps}
+	hasSeveralConsumers := slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })
+	switch {
+	case keyClaim == "iss" && !soleMethod: // another method may have accepted the request, and set no issuer
+		method.identifySteps = []step{identifyBy("{http.auth.user.iss}", logins).onlyIf("{http.auth.user.iss} != ''")}
+	case keyClaim == "iss" || (soleMethod && !hasSeveralConsumers):
+		// The issuer identifies the consumer, or there is only one consumer.
+		method.identifySteps = []step{identifyBy("{http.auth.user.iss}", logins)}
+	default:
+		method.lacksIdentityHeader = true
+		p.converter.report(
+			Omitted, p.config.line("key_claim_name"), "%s: %s is not sent, and limits count by the claim sub", p.label,
+			identityHeader,
+		)
+	}
+	return method
+}
+
+// convertJWTCredentials returns a jwt step and a login for each usable credential of the consumers that the rules
+// admit, and the findings that it has reported for the others. keyClaim is the claim that selects a credential.
+func convertJWTCredentials(p *plugin, rules acl, keyClaim string) (steps []step, logins []login, unusable []*Finding) {
+	c := p.converter
 	leeway := convertJWTLeeway(p)
 	cookie := convertJWTLocations(p)
-	secretIsBase64 := config.boolean("secret_is_base64", false)
-	var logins []login
-	var unusable []*Finding
+	secretIsBase64 := p.config.boolean("secret_is_base64", false)
+
 	for _, owner := range c.consumersByList[jwtList] {
 		for _, cred := range owner.credentials[jwtList] {
 			if !rules.admits(owner) {
@@ -34,7 +73,8 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 
 			claimValue := cred.text("key")
 			keyOption, problem := c.jwtKey(owner, cred, secretIsBase64)
-			if _, ok := caddyfileToken(literalRegexp(claimValue)); problem == "" && (claimValue == "" || !ok) {
+			_, isExpressible := caddyfileToken(literalRegexp(claimValue))
+			if problem == "" && (claimValue == "" || !isExpressible) {
 				problem = "has no usable key, the value that the claim " + keyClaim + " must have"
 			}
 			if problem != "" {
@@ -46,40 +86,11 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 
 			jwtOptions := append(keyClaimOptions(keyClaim, claimValue), keyOption())
 			jwtOptions = jwtOptions.withUnlessEmpty("cookie", cookie).withUnlessEmpty("leeway", leeway)
-			method.verifySteps = append(method.verifySteps, step{policy: "jwt", options: jwtOptions})
+			steps = append(steps, step{policy: "jwt", options: jwtOptions})
 			logins = append(logins, login{claimValue, owner})
 		}
 	}
-
-	// Add the step that names the consumer in identityHeader, if the consumer can be determined.
-	hasSeveralConsumers := slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })
-	switch {
-	case method.verifySteps == nil && unusable != nil && soleMethod:
-		// No credential is usable and there is no other way in, so the route is closed.
-		for _, f := range unusable {
-			f.Severity = Blocked
-		}
-		result.blockers = append(result.blockers, unusable...)
-	case method.verifySteps == nil: // the method admits nobody
-	case len(method.verifySteps) >= resource.MaxSteps:
-		result.blockers = append(result.blockers, c.report(
-			Blocked, p.startLine, "%s has more than %d credentials; use one issuer with a JWKS", p.label,
-			resource.MaxSteps-1,
-		))
-		method.verifySteps = method.verifySteps[:1] // the route is closed anyway
-	case keyClaim == "iss" && !soleMethod: // another method may have accepted the request, and set no issuer
-		method.identifySteps = []step{identifyBy("{http.auth.user.iss}", logins).onlyIf("{http.auth.user.iss} != ''")}
-	case keyClaim == "iss" || (soleMethod && !hasSeveralConsumers):
-		// The issuer identifies the consumer, or there is only one consumer.
-		method.identifySteps = []step{identifyBy("{http.auth.user.iss}", logins)}
-	default:
-		method.lacksIdentityHeader = true
-		c.report(
-			Omitted, config.line("key_claim_name"), "%s: %s is not sent, and limits count by the claim sub", p.label,
-			identityHeader,
-		)
-	}
-	return method
+	return steps, logins, unusable
 }
 
 // reportUncomparedKid reports that a jwt plugin selects credentials by the header kid, which a jwt step cannot check.
