@@ -89,7 +89,8 @@ func (p *parser) tryRecord() goja.Value {
 		signature = append(signature, text[i:keyEnd]...)
 		valueStart := skipSpace(skipSpace(keyEnd+1) + len(":")) // after the key's closing quote and the colon
 		valueEnd := p.valueEnd(valueStart)
-		offsets = binary.LittleEndian.AppendUint32(offsets, uint32(valueStart-start)|uint32(valueEnd-start)<<16)
+		bounds := uint32(valueStart-start) | uint32(valueEnd-start)<<16 // two bytes each; see recordText.offsets
+		offsets = binary.LittleEndian.AppendUint32(offsets, bounds)
 
 		i = skipSpace(valueEnd)
 		if text[i] == ',' {

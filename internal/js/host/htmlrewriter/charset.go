@@ -28,7 +28,8 @@ func charsetOf(contentType string) (charset, error) {
 		return charset{}, fmt.Errorf("the Content-Type has the unknown charset %q", label)
 	}
 
-	switch name, _ := htmlindex.Name(e); {
+	name, _ := htmlindex.Name(e) // cannot fail for an encoding from htmlindex
+	switch {
 	case name == "utf-8":
 		return charset{}, nil
 	case strings.HasPrefix(name, "utf-16"), name == "iso-2022-jp", name == "replacement":

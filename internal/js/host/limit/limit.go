@@ -58,19 +58,22 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	}
 
 	decision := rehearsal.DecideOrReplay(vm.Context(), limiter, &claim)
-	// decision.Left is how many more requests may pass now, and decision.More is the time until the limit allows more.
-	retryAfter := 0.0
-	if decision.More == ratelimit.Never {
-		retryAfter = math.Inf(1)
-	} else if decision.Left == 0 || !decision.Pass {
-		retryAfter = math.Ceil(decision.More.Seconds())
-	}
-
 	result := vm.Runtime().NewObject()
 	native.Set(vm, result, "allowed", vm.Runtime().ToValue(decision.Pass))
 	native.Set(vm, result, "remaining", vm.Runtime().ToValue(decision.Left))
-	native.Set(vm, result, "retryAfter", vm.Runtime().ToValue(retryAfter))
+	native.Set(vm, result, "retryAfter", vm.Runtime().ToValue(retryAfterSeconds(decision)))
 	return result
+}
+
+// retryAfterSeconds returns the time until the limit allows another request, which is 0 if it does now.
+func retryAfterSeconds(decision ratelimit.Decision) float64 {
+	switch {
+	case decision.More == ratelimit.Never:
+		return math.Inf(1)
+	case decision.Left == 0 || !decision.Pass:
+		return math.Ceil(decision.More.Seconds())
+	}
+	return 0
 }
 
 // options holds the optional arguments of take.
@@ -91,15 +94,20 @@ func readOptions(vm *js.VM, v goja.Value, limit int) options {
 	}
 
 	for _, name := range object.Keys() {
-		switch value := object.Get(name); {
-		case name != "burst" && name != "cost" && name != "timezone":
+		value := object.Get(name)
+		if name != "burst" && name != "cost" && name != "timezone" {
 			vm.ThrowType("take: unknown option %.100q; there are burst, cost and timezone", name)
-		case native.IsNullish(value): // the option keeps its default
-		case name == "burst":
+		}
+		if native.IsNullish(value) {
+			continue // the option keeps its default
+		}
+
+		switch name {
+		case "burst":
 			o.burst = integerArg(vm, name, value, 1, limit)
-		case name == "cost":
+		case "cost":
 			o.cost = integerArg(vm, name, value, 0, ratelimit.MaxLimit)
-		default:
+		case "timezone":
 			o.timezone = value.String()
 		}
 	}

@@ -124,27 +124,34 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 			}
 			j = prepare(vm, call.Arguments)
 		})
-		if ex == nil && j.runsInBackground {
-			return js.Async(vm, func(ctx context.Context) (any, error) { return runThrottled(ctx, j.do) }, resultValue)
-		}
-
-		promise, resolve, reject := vm.NewPromise()
 		if ex != nil {
+			promise, _, reject := vm.NewPromise()
 			reject(ex.Value())
 			return promise
 		}
 
-		// The job is quick, so run it now and settle the promise at once.
-		var v any
-		var err error
-		vm.RunOutsideCPULimit(j.size, func() { v, err = j.do() })
-		if err != nil {
-			reject(vm.Error(err))
-		} else if ex := vm.Runtime().Try(func() { resolve(resultValue(vm, v)) }); ex != nil {
-			reject(ex.Value())
+		if j.runsInBackground {
+			return js.Async(vm, func(ctx context.Context) (any, error) { return runThrottled(ctx, j.do) }, resultValue)
 		}
-		return promise
+		return j.runNow(vm)
 	})
+}
+
+// runNow runs a quick job on the VM's goroutine, and returns a promise that is already settled.
+func (j job) runNow(vm *js.VM) goja.Value {
+	promise, resolve, reject := vm.NewPromise()
+	var v any
+	var err error
+	vm.RunOutsideCPULimit(j.size, func() { v, err = j.do() })
+	if err != nil {
+		reject(vm.Error(err))
+		return promise
+	}
+
+	if ex := vm.Runtime().Try(func() { resolve(resultValue(vm, v)) }); ex != nil {
+		reject(ex.Value())
+	}
+	return promise
 }
 
 // processors is a semaphore that allows at most GOMAXPROCS slow jobs to run at once.
