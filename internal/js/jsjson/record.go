@@ -113,7 +113,8 @@ func (p *parser) tryRecord() goja.Value {
 	}
 
 	p.pos = i + 1
-	// Copy the text, so that an item that the script keeps does not retain the whole body.
+	// Copy the text, so that an item that the script keeps does not retain the whole body. The text and the offsets
+	// share one allocation.
 	textAndOffsets := text[start:p.pos] + string(offsets)
 	size := p.pos - start
 	src := &recordText{
