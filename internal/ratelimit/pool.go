@@ -161,13 +161,7 @@ func (s *shard) makeRoom(pool Pool, now int64) {
 	hasDoubled := l.size > 2*l.sizeAfterSweep
 	isFullAndDue := l.size >= pool.capacity() && now-l.sweptAt > int64(10*time.Second)
 	if hasDoubled || isFullAndDue {
-		for c := l.oldest; c != nil; c = c.newer {
-			if c.isIdle(now) {
-				s.remove(c)
-			}
-		}
-		l.sizeAfterSweep = l.size
-		l.sweptAt = now
+		s.sweep(l, now)
 	}
 
 	if l.size >= pool.capacity() {
@@ -176,6 +170,16 @@ func (s *shard) makeRoom(pool Pool, now int64) {
 	}
 }
 
+// sweep removes all idle counters of a pool.
+func (s *shard) sweep(l *lruList, now int64) {
+	for c := l.oldest; c != nil; c = c.newer { // remove leaves c.newer as it is
+		if c.isIdle(now) {
+			s.remove(c)
+		}
+	}
+	l.sizeAfterSweep = l.size
+	l.sweptAt = now
+}
 func (s *shard) remove(c *counter) {
 	s.highestRemovedTotal = max(s.highestRemovedTotal, c.ownTally.total)
 	s.pools[c.pool].unlink(c)

@@ -189,7 +189,8 @@ func (t *totals) encode(emit func(message []byte) error, pick picker) error {
 func (l *Limiter) SendTotals(ctx context.Context, cluster Cluster, to, namespace string, span Span) error {
 	now := clock.Now()
 	b := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, to, message) })
-	return b.flushUnlessFailed(l.totals.encode(b.add, partsWhere(func(key *totalKey, _ *totalPart) bool {
+	inReport := partsWhere(func(key *totalKey, _ *totalPart) bool {
 		return key.namespace == namespace && span.needsTotal(key, now)
-	})))
+	})
+	return b.flushUnlessFailed(l.totals.encode(b.add, inReport))
 }

@@ -29,8 +29,6 @@ type Difference struct {
 func Differences(before, after Object) ([]Difference, error) {
 	var diffs []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
-		oldValue := f.Value(before)
-		newValue := f.Value(after)
 		oldJSON, newJSON, err := f.encodeBoth(before, after)
 		if err != nil {
 			return nil, err
@@ -39,30 +37,33 @@ func Differences(before, after Object) ([]Difference, error) {
 			continue
 		}
 
-		if f.Name == "use" { // the steps are compared one by one
+		switch f.Name {
+		case "use": // the steps are compared one by one
 			diffs = append(diffs, stepDifferences(oldJSON, newJSON)...)
-			continue
-		}
-		// The weights of a split are always shown in detail.
-		if f.Name == "split" {
+		case "split": // the weights are always shown in detail
 			diffs = append(diffs, fieldDetails(f.Name, oldJSON, newJSON)...)
-			continue
+		default:
+			diffs = append(diffs, f.describeChange(before, after, oldJSON, newJSON))
 		}
-
-		// A quiet field is large or secret, so its values are left out.
-		d := Difference{Field: f.Name}
-		_, isModule := after.(*Module)
-		oldText, isFileContent := oldValue.([]byte)
-		switch {
-		case !f.IsLargeOrSecret, isModule && f.Name == "limits": // a module's limits are only numbers
-			d.Old = oldJSON
-			d.New = newJSON
-		case isFileContent && !f.Secret && len(oldText) > 0 && len(newValue.([]byte)) > 0:
-			d.Lines = codeDifference(oldText, newValue.([]byte))
-		}
-		diffs = append(diffs, d)
 	}
 	return append(diffs, projectDifference(before, after)...), nil
+}
+
+// describeChange returns the difference for a field that has changed from oldJSON to newJSON. It leaves out values that
+// are large or secret, but has a diff for a file.
+func (f *Field) describeChange(before, after Object, oldJSON, newJSON []byte) Difference {
+	_, isModule := after.(*Module)
+	if !f.IsLargeOrSecret || (isModule && f.Name == "limits") { // a module's limits are only numbers
+		return Difference{Field: f.Name, Old: oldJSON, New: newJSON}
+	}
+
+	d := Difference{Field: f.Name}
+	oldFile, _ := f.Value(before).([]byte)
+	newFile, _ := f.Value(after).([]byte)
+	if !f.Secret && len(oldFile) > 0 && len(newFile) > 0 {
+		d.Lines = codeDifference(oldFile, newFile)
+	}
+	return d
 }
 
 // encodeBoth returns the JSON of the field in two resources.

@@ -107,18 +107,22 @@ func (c *canonicalizer) copyObject() {
 	}
 	c.next() // the closing brace
 
-	// members has each key once, with the span of its last value, so write the object again from those spans.
 	if hasDuplicate {
-		written := slices.Clone(c.out)
-		c.out = c.out[:start+1] // keep only the opening brace
-		for i, m := range members.list {
-			if i > 0 {
-				c.out = append(c.out, ',')
-			}
-			c.out = append(c.out, written[m.from:m.to]...)
-		}
+		c.rewriteMembers(start+1, members.list)
 	}
 	c.out = append(c.out, '}')
+}
+
+// rewriteMembers replaces the output from the offset start on with the given members, which are spans of that output.
+func (c *canonicalizer) rewriteMembers(start int, members []memberSpan) {
+	written := slices.Clone(c.out)
+	c.out = c.out[:start]
+	for i, m := range members {
+		if i > 0 {
+			c.out = append(c.out, ',')
+		}
+		c.out = append(c.out, written[m.from:m.to]...)
+	}
 }
 
 // copyString copies a string whose opening quote has been consumed. An unpaired surrogate stands for no character, so
@@ -203,17 +207,7 @@ const maxLinearSearch = 16
 // returns true.
 func (ms *memberSet) addOrReplace(text []byte, m memberSpan) (replaced bool) {
 	name := text[m.from:m.nameEnd]
-	var i int
-	var found bool
-	if ms.indexByName != nil {
-		i, found = ms.indexByName[string(name)]
-	} else {
-		i = slices.IndexFunc(ms.list, func(other memberSpan) bool {
-			return bytes.Equal(text[other.from:other.nameEnd], name)
-		})
-		found = i >= 0
-	}
-	if found {
+	if i, found := ms.find(text, name); found {
 		ms.list[i] = m
 		return true
 	}
@@ -229,4 +223,14 @@ func (ms *memberSet) addOrReplace(text []byte, m memberSpan) (replaced bool) {
 		}
 	}
 	return false
+}
+
+// find returns the position in ms.list of the member with a name. The members' offsets refer to text.
+func (ms *memberSet) find(text, name []byte) (i int, found bool) {
+	if ms.indexByName != nil {
+		i, found = ms.indexByName[string(name)]
+		return i, found
+	}
+	i = slices.IndexFunc(ms.list, func(m memberSpan) bool { return bytes.Equal(text[m.from:m.nameEnd], name) })
+	return i, i >= 0
 }
