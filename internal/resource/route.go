@@ -66,19 +66,7 @@ func (r *Route) SetKey(k Key) { r.Namespace, r.Name = k.Namespace, k.Name }
 
 // Validate implements [Object]. It also normalizes the route: it uppercases the methods and drops duplicates in lists.
 func (r *Route) Validate() error {
-	if r.Methods == nil {
-		r.Methods = []string{"*"} // every release can read this, unlike a missing list
-	}
-	for i, m := range r.Methods {
-		if upper := strings.ToUpper(m); upper != m {
-			r.Methods = slices.Clone(r.Methods) // the slice may be shared
-			r.Methods[i] = upper
-		}
-	}
-	r.Paths = withoutDuplicates(r.Paths)
-	r.Methods = withoutDuplicates(r.Methods)
-	r.Modules = withoutDuplicates(r.Modules)
-	r.Tags = withoutDuplicates(r.Tags)
+	r.normalizeLists()
 
 	errs := checkNameNamespaceAndTags(r.Name, r.Namespace, r.Tags)
 	errs = slices.Concat(errs, r.checkPaths(), r.normalizeSplit())
@@ -96,6 +84,24 @@ func (r *Route) Validate() error {
 	}
 	errs = append(errs, normalizeSteps(&r.Use, r)...)
 	return errors.Join(errs...)
+}
+
+// normalizeLists fills in and uppercases the methods, and drops duplicate paths, methods, modules and tags.
+func (r *Route) normalizeLists() {
+	if r.Methods == nil {
+		r.Methods = []string{"*"} // every release can read this, unlike a missing list
+	}
+	for i, m := range r.Methods {
+		if upper := strings.ToUpper(m); upper != m {
+			r.Methods = slices.Clone(r.Methods) // the slice may be shared
+			r.Methods[i] = upper
+		}
+	}
+
+	r.Paths = withoutDuplicates(r.Paths)
+	r.Methods = withoutDuplicates(r.Methods)
+	r.Modules = withoutDuplicates(r.Modules)
+	r.Tags = withoutDuplicates(r.Tags)
 }
 
 func (r *Route) checkForwardPrefix() []error {

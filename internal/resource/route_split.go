@@ -106,11 +106,13 @@ func (r *Route) normalizeSplit() []error {
 	var decoded []any
 	decoder := json.NewDecoder(bytes.NewReader(r.Split))
 	decoder.UseNumber()
-	switch {
-	case decoder.Decode(&decoded) != nil:
+	if decoder.Decode(&decoded) != nil {
 		return errorListAt(
 			"split", `must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`,
 		)
+	}
+
+	switch {
 	case len(decoded) == 0:
 		r.Split = nil
 		return nil
@@ -120,12 +122,15 @@ func (r *Route) normalizeSplit() []error {
 		return errorListAt("split", "cannot be combined with service: remove that, and list %s in split", r.Service)
 	}
 
-	// The shape checks the structure and the types of the JSON, and the loop below what the entries say.
-	errs := splitShape().check("split", decoded)
-	if errs != nil {
+	if errs := splitShape().check("split", decoded); errs != nil {
 		return errs
 	}
+	return r.checkSplitEntries(decoded)
+}
 
+// checkSplitEntries validates the weights, services and steps of the split. decoded is its JSON, which must have the
+// right shape.
+func (r *Route) checkSplitEntries(decoded []any) (errs []error) {
 	totalWeight := 0
 	for i, entry := range r.splitEntries() {
 		entryPath := indexPath("split", i)

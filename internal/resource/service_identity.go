@@ -63,8 +63,12 @@ func (s *Service) checkIdentityHeaders() []error {
 		s.IdentityHeaders = nil
 	}
 
-	errs = identityHeadersShape().check(at, members)
+	return append(identityHeadersShape().check(at, members), s.checkIdentityHeaderNames(at, members)...)
+}
 
+// checkIdentityHeaderNames rejects a header that is set twice, and an entry whose header and claim seem to be swapped.
+// members are the entries of the field at.
+func (s *Service) checkIdentityHeaderNames(at string, members map[string]any) (errs []error) {
 	fieldByHeader := map[string]string{} // for each header, the field that sets it
 	if c := CredentialOf(s); c.Secret != "" {
 		fieldByHeader[c.HeaderName()] = "credential"
@@ -78,9 +82,8 @@ func (s *Service) checkIdentityHeaders() []error {
 
 		claim, _ := members[name].(string)
 		if hasXPrefix(claim) && !hasXPrefix(name) {
-			errs = append(
-				errs,
-				errorListAt(field, "has the header and the claim swapped: write %s: %s", claim, name)...)
+			swapped := errorListAt(field, "has the header and the claim swapped: write %s: %s", claim, name)
+			errs = append(errs, swapped...)
 		}
 		fieldByHeader[header] = field
 	}

@@ -78,9 +78,13 @@ func ListedSteps(holder PolicyHolder) iter.Seq2[string, Step] {
 			return
 		}
 
-		more := yieldAll("use", stepsOf(r.Use))
+		if !yieldAll("use", stepsOf(r.Use)) {
+			return
+		}
 		for i, entry := range r.splitEntries() {
-			more = more && yieldAll(indexPath("split", i)+".use", stepsOf(entry.Use))
+			if !yieldAll(indexPath("split", i)+".use", stepsOf(entry.Use)) {
+				return
+			}
 		}
 	}
 }
@@ -120,31 +124,37 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 
 	steps := stepsOf(use)
 	for i, step := range steps {
-		var problem string
-		switch {
-		case !step.Origin:
-			continue
-		case route == nil:
-			problem = "is only for the steps of a route"
-		case !route.HasUpstream():
-			problem = "needs a service on the route, which becomes the Worker's origin"
-		case len(route.Modules) > 0:
-			problem = "cannot be combined with the field modules: list those in use, or in the imports of the Worker"
-		case i < len(steps)-1:
-			problem = "is only for the last step, because the Worker runs after all others"
-		case step.When != "" || step.Guard:
-			problem = "cannot be combined with when or guard: put the condition on the route, " +
-				"and guards in earlier steps"
-		case step.ServesRefused:
-			problem = "cannot be combined with servesRefused, because no refused request reaches the Worker"
-		case step.Public:
-			problem = "cannot be combined with public, because the Worker runs after all guards"
-		default:
+		if !step.Origin {
 			continue
 		}
-		errs = append(errs, errorListAt(indexPath("use", i)+".origin", "%s", problem)...)
+		isLast := i == len(steps)-1
+		if problem := originProblem(step, isLast, route); problem != "" {
+			errs = append(errs, errorListAt(indexPath("use", i)+".origin", "%s", problem)...)
+		}
 	}
 	return errs
+}
+
+// originProblem returns why a step must not have origin: true, or "". route is nil for a step of another resource.
+func originProblem(step Step, isLast bool, route *Route) string {
+	switch {
+	case route == nil:
+		return "is only for the steps of a route"
+	case !route.HasUpstream():
+		return "needs a service on the route, which becomes the Worker's origin"
+	case len(route.Modules) > 0:
+		return "cannot be combined with the field modules: list those in use, or in the imports of the Worker"
+	case !isLast:
+		return "is only for the last step, because the Worker runs after all others"
+	case step.When != "" || step.Guard:
+		return "cannot be combined with when or guard: put the condition on the route, " +
+			"and guards in earlier steps"
+	case step.ServesRefused:
+		return "cannot be combined with servesRefused, because no refused request reaches the Worker"
+	case step.Public:
+		return "cannot be combined with public, because the Worker runs after all guards"
+	}
+	return ""
 }
 
 // BundledModules returns the modules that are compiled together with the module entry: itself, and those in the field

@@ -59,15 +59,11 @@ func (j *Judge) describeUnexplained(isEvidence evidenceTest) string {
 // any client or burst. The baseline hardly grows in the last stage, so it is padded to EnoughRequests with what else is
 // known.
 func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) samplePair {
-	// fillToEnough adds imaginary requests that fail at rate.
-	fillToEnough := func(s sample, rate float64) sample {
-		return s.plus(sample{requests: 1, failed: rate}.scaledBy(max(0, EnoughRequests-s.requests)))
-	}
 	if isLatency(signal) {
 		baselineSample := sampleOf(r.Live.Slow[signal])
 		// Only the total is padded, because a single route without a baseline may always have been slow.
-		if r == j.routes[0] {
-			baselineSample = fillToEnough(baselineSample, baselineSample.rate())
+		if isTotal := r == j.routes[0]; isTotal {
+			baselineSample = baselineSample.paddedToEnough(baselineSample.rate())
 		}
 		return samplePair{baselineSample, sampleOf(r.Canary.Slow[signal])}
 	}
@@ -84,7 +80,13 @@ func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) samplePair {
 	if signal != sigRedirects { // the redirects of one route say nothing about another
 		rate = max(rate, j.limits[signal].usualRate)
 	}
-	return samplePair{fillToEnough(baselineSample, rate), r.Canary.sample(signal)}
+	return samplePair{baselineSample.paddedToEnough(rate), r.Canary.sample(signal)}
+}
+
+// paddedToEnough returns s with imaginary requests that fail at rate, so that it has at least EnoughRequests.
+func (s sample) paddedToEnough(rate float64) sample {
+	missing := max(0, EnoughRequests-s.requests)
+	return s.plus(sample{requests: 1, failed: rate}.scaledBy(missing))
 }
 
 // neverSucceeds reports whether all requests of the canary have gone wrong, where most usually succeed. One failure is
