@@ -46,8 +46,7 @@ func (s *Service) joinsIdentityHeaders() bool {
 	return false
 }
 
-// checkIdentityHeaders validates and normalizes `identityHeaders`. It also rejects a header that is set twice, and an
-// entry whose header and claim seem to be swapped.
+// checkIdentityHeaders validates and normalizes `identityHeaders`.
 func (s *Service) checkIdentityHeaders() []error {
 	const at = "identityHeaders"
 	errs := normalizeOptionalJSON(at, &s.IdentityHeaders, maxIdentityHeadersSize)

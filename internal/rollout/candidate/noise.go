@@ -7,7 +7,7 @@ const (
 	// deploy runs. It is divided among the routes.
 	alphaNoise = 0.02
 	// surplusRequests is how many bad requests the canary must have beyond those that the baseline's rate predicts,
-	// after rounding, before it is aborted for doubt.
+	// after rounding, before an excess counts as beyond chance.
 	surplusRequests = 3
 )
 
