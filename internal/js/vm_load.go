@@ -65,12 +65,7 @@ func (vm *VM) load(ctx context.Context) error {
 	}
 
 	if r.err == nil && vm.prog.inTrialRun {
-		vm.data = map[string][]byte{}
-		for _, name := range vm.engine.dataExportNames {
-			if r.err == nil { // serializeData may fail r
-				vm.data[name] = bundle.serializeData(r, name)
-			}
-		}
+		bundle.serializeDataExports(r)
 	}
 
 	if r.err != nil {
@@ -134,27 +129,9 @@ func (b *bundleObject) run() (goja.Value, error) {
 		return nil, fmt.Errorf("js: the bundle is not a function")
 	}
 
-	// The bundle gets only the helpers that its code uses.
 	b.obj = vm.rt.NewObject()
-	if vm.prog.UsesHost {
-		if err := b.obj.Set("host", vm.hostExport); err != nil {
-			return nil, err
-		}
-	}
-	if vm.prog.NeedsShiftCheck {
-		if err := b.obj.Set("shift", vm.checkShiftOperand); err != nil {
-			return nil, err
-		}
-	}
-	if vm.prog.NeedsObjectCopiers {
-		for name, fn := range vm.codec().Copiers() {
-			_ = b.obj.Set(name, vm.NewFunction(name, 0, fn))
-		}
-	}
-	if vm.prog.NeedsPowCheck {
-		if err := b.obj.Set("pow", vm.newPow()); err != nil {
-			return nil, err
-		}
+	if err := b.setHelpers(); err != nil {
+		return nil, err
 	}
 
 	if vm.prog.NeedsConcatCheck {
@@ -162,6 +139,30 @@ func (b *bundleObject) run() (goja.Value, error) {
 		return bundle(goja.Undefined(), b.obj, vm.rt.ToValue(vm.checkConcatenation), template)
 	}
 	return bundle(goja.Undefined(), b.obj)
+}
+
+// setHelpers puts the Go functions that the bundle's code uses, and only those, on b.obj.
+func (b *bundleObject) setHelpers() error {
+	vm := b.vm
+	if vm.prog.UsesHost {
+		if err := b.obj.Set("host", vm.hostExport); err != nil {
+			return err
+		}
+	}
+	if vm.prog.NeedsShiftCheck {
+		if err := b.obj.Set("shift", vm.checkShiftOperand); err != nil {
+			return err
+		}
+	}
+	if vm.prog.NeedsObjectCopiers {
+		for name, fn := range vm.codec().Copiers() {
+			_ = b.obj.Set(name, vm.NewFunction(name, 0, fn)) // obj is a new, ordinary object
+		}
+	}
+	if vm.prog.NeedsPowCheck {
+		return b.obj.Set("pow", vm.newPow())
+	}
+	return nil
 }
 
 // usedStub reports whether the script used one of the placeholders that [Engine.Check] substitutes for imports of other
@@ -172,6 +173,17 @@ func (b *bundleObject) usedStub() bool {
 	}
 	v := b.obj.Get("touched") // a placeholder sets this when it is used
 	return v != nil && v.ToBoolean()
+}
+
+// serializeDataExports sets vm.data to the JSON of the exports that hold data. It stops if one of them makes r fail.
+func (b *bundleObject) serializeDataExports(r *Run) {
+	b.vm.data = map[string][]byte{}
+	for _, name := range b.vm.engine.dataExportNames {
+		b.vm.data[name] = b.serializeData(r, name)
+		if r.err != nil {
+			return
+		}
+	}
 }
 
 // serializeData serializes an export that [Program.DataExportJSON] returns. This may run the script's toJSON methods,

@@ -45,23 +45,26 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if !textFile.MatchString(args.Path) {
 		return api.OnLoadResult{}, nil // an empty result lets esbuild read the file
 	}
+	return b.loadTextFile(args.Path)
+}
 
-	data, err := os.ReadFile(args.Path)
+// loadTextFile reads a file that is in no package, converts it to UTF-8, and applies the module's tsconfig.json if
+// esbuild would find none.
+func (b *bundler) loadTextFile(path string) (api.OnLoadResult, error) {
+	data, err := os.ReadFile(path)
 	if err != nil {
 		return api.OnLoadResult{}, err
 	}
 	if data, err = text.DecodeToUTF8(data); err != nil {
-		return api.OnLoadResult{}, fmt.Errorf("%s: %w", filepath.Base(args.Path), err)
+		return api.OnLoadResult{}, fmt.Errorf("%s: %w", filepath.Base(path), err)
 	}
 
 	code := string(data)
-	if hasJSX(args.Path) {
+	if hasJSX(path) {
 		code += jsx.RuntimePragma(code)
 	}
-	// If a directory above the file has a tsconfig.json, esbuild applies that itself. Otherwise the module's
-	// tsconfig.json applies.
-	if configurableFile.MatchString(args.Path) && findUpwards(filepath.Dir(args.Path), "tsconfig.json") == "" {
-		if result, changed := b.applyTSConfig(args.Path, code, loaderFor(args.Path)); changed {
+	if configurableFile.MatchString(path) && findUpwards(filepath.Dir(path), "tsconfig.json") == "" {
+		if result, changed := b.applyTSConfig(path, code, loaderFor(path)); changed {
 			return result, nil
 		}
 	}
@@ -106,18 +109,26 @@ const useStrict = "\"use strict\";\n"
 
 // transform compiles one file to JavaScript with an inline source map, and leaves its imports as they are.
 func (b *bundler) transform(path string, source api.OnLoadResult, tsconfig string) ([]byte, []api.Message) {
+	provideSource := func(build api.PluginBuild) {
+		build.OnResolve(api.OnResolveOptions{Filter: ".*"}, func(api.OnResolveArgs) (api.OnResolveResult, error) {
+			return api.OnResolveResult{Path: path}, nil
+		})
+		build.OnLoad(api.OnLoadOptions{Filter: ".*"}, func(api.OnLoadArgs) (api.OnLoadResult, error) {
+			return source, nil
+		})
+	}
+
 	result := api.Build(api.BuildOptions{
-		EntryPoints: []string{path}, Outfile: path + ".js", AbsWorkingDir: b.dir, Tsconfig: tsconfig,
-		JSX: api.JSXAutomatic, Charset: api.CharsetUTF8, LogLevel: api.LogLevelSilent,
-		Sourcemap: api.SourceMapInline, SourcesContent: api.SourcesContentExclude,
-		Plugins: []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
-			build.OnResolve(api.OnResolveOptions{Filter: ".*"}, func(api.OnResolveArgs) (api.OnResolveResult, error) {
-				return api.OnResolveResult{Path: path}, nil
-			})
-			build.OnLoad(api.OnLoadOptions{Filter: ".*"}, func(api.OnLoadArgs) (api.OnLoadResult, error) {
-				return source, nil
-			})
-		}}},
+		EntryPoints:    []string{path},
+		Outfile:        path + ".js",
+		AbsWorkingDir:  b.dir,
+		Tsconfig:       tsconfig,
+		JSX:            api.JSXAutomatic,
+		Charset:        api.CharsetUTF8,
+		LogLevel:       api.LogLevelSilent,
+		Sourcemap:      api.SourceMapInline,
+		SourcesContent: api.SourcesContentExclude,
+		Plugins:        []api.Plugin{{Name: "dgate", Setup: provideSource}},
 	})
 	if len(result.Errors) > 0 {
 		return nil, result.Errors

@@ -80,11 +80,14 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 	if b.failedToParse && !hasJSX(f.Path) && !f.importsAny(f.isPackage) {
 		return nil, false, nil // the compiler reports the error, or accepts the file as TypeScript with JSX
 	}
+	if err != nil {
+		return nil, false, err
+	}
 
 	// With the file as the only input, there is nothing to bundle, unless a tsconfig.json configures its JSX.
 	needsTSConfig := b.changedByTSConfig && hasJSX(f.Path)
-	if err != nil || (len(out.meta.Inputs) == 1 && !needsTSConfig) {
-		return nil, false, err
+	if len(out.meta.Inputs) == 1 && !needsTSConfig {
+		return nil, false, nil
 	}
 
 	if hooks := b.hooksToExport(out); len(hooks) > 0 {
@@ -235,8 +238,10 @@ func (f File) UnexportedHooks() []string {
 	}
 
 	result := api.Build(api.BuildOptions{
-		Stdin:  &api.StdinOptions{Contents: string(f.Code), Loader: loaderFor(f.Path)},
-		Format: api.FormatESModule, Metafile: true, LogLevel: api.LogLevelSilent,
+		Stdin:       &api.StdinOptions{Contents: string(f.Code), Loader: loaderFor(f.Path)},
+		Format:      api.FormatESModule,
+		Metafile:    true,
+		LogLevel:    api.LogLevelSilent,
 		TsconfigRaw: `{"compilerOptions":{"experimentalDecorators":true}}`,
 	})
 

@@ -89,43 +89,22 @@ func rewriteInvalid(pattern OriginalPattern, posix bool) (source, problem string
 		}
 
 		piece := t.consumeRawCharacter()
+		output := piece
 		switch {
 		case piece == "[" && (classDepth == 0 || pattern.HasFlag('v')):
 			classDepth++
-		case piece == "[" && posix && posixClass.MatchString(rest):
-			class := posixClass.FindString(rest)
-			problem = cmp.Or(problem, "the POSIX class "+class+" is not valid JavaScript; list the characters instead")
-			t.pos += len(class) - len(piece)
-			piece = goClass("[" + class + "]")
-		case piece == `\p{Hyphen}`:
-			problem = cmp.Or(problem, `\p{Hyphen} is not valid JavaScript; write \p{Dash}`)
-			piece = hyphens
-			if classDepth == 0 {
-				piece = "[" + piece + "]"
-			}
-		case len(piece) == 2 && piece[0] == '\\' && strings.IndexByte("aeAGzZ", piece[1]) >= 0:
-			problem = cmp.Or(
-				problem,
-				"in JavaScript, "+piece+" matches the letter "+piece[1:]+
-					`; write ^ or $ for an anchor, and \xHH for a control character`,
-			)
-		case piece == "[" && problem == "" && posixClass.MatchString(rest):
-			problem = "JavaScript has no POSIX classes, so " + posixClass.FindString(rest) +
-				" matches its own letters; list the characters instead"
-		case classDepth > 0 && piece == "]":
+		case piece == "]" && classDepth > 0:
 			classDepth--
+		case piece == "[": // inside a class
+			var found string
+			output, found = t.repairPOSIXClass(rest, posix)
+			problem = cmp.Or(problem, found)
 		case classDepth == 0 && (piece == "^" || piece == "$" || piece == `\b` || piece == `\B`):
 			assertionStart = len(pieces)
-		case t.unicodeMode && len(piece) == 2 && piece[0] == '\\':
-			inClass := classDepth > 0
-			hasNamedGroups := len(t.groupCountByName) > 0
-			if meant, n := invalidEscape(rest, inClass, groupCount, hasNamedGroups); n > 0 {
-				problem = cmp.Or(
-					problem, rest[:n]+" is not valid JavaScript with the flag u, and is read as "+meant+"; write that",
-				)
-				t.pos += n - len(piece)
-				piece = meant
-			}
+		case strings.HasPrefix(piece, `\`):
+			var found string
+			output, found = t.repairEscape(piece, rest, classDepth > 0, groupCount)
+			problem = cmp.Or(problem, found)
 		case classDepth > 0: // inside a class, parentheses are ordinary characters
 		case piece == "(":
 			openGroups = append(openGroups, -1)
@@ -139,7 +118,7 @@ func rewriteInvalid(pattern OriginalPattern, posix bool) (source, problem string
 			openGroups = openGroups[:len(openGroups)-1]
 		}
 
-		pieces = append(pieces, piece)
+		pieces = append(pieces, output)
 		if assertionStart >= 0 && t.atQuantifier() {
 			problem = cmp.Or(
 				problem,
@@ -155,6 +134,54 @@ func rewriteInvalid(pattern OriginalPattern, posix bool) (source, problem string
 		return pattern.Source, ""
 	}
 	return strings.Join(pieces, ""), problem
+}
+
+// repairPOSIXClass handles a "[" inside a class, which has been consumed and begins rest. If it begins text such as
+// [:digit:], that is a problem, and with posix the text is consumed and replaced. Otherwise the output is "[".
+func (t *translator) repairPOSIXClass(rest string, posix bool) (output, problem string) {
+	class := posixClass.FindString(rest)
+	if class == "" {
+		return "[", ""
+	}
+	if !posix {
+		return "[", "JavaScript has no POSIX classes, so " + class +
+			" matches its own letters; list the characters instead"
+	}
+
+	t.pos += len(class) - len("[")
+	problem = "the POSIX class " + class + " is not valid JavaScript; list the characters instead"
+	return goClass("[" + class + "]"), problem
+}
+
+// repairEscape returns the output for an escape, which has been consumed and begins rest, and its problem, or "". It
+// consumes the remainder of an invalid escape that is longer, such as an octal one.
+func (t *translator) repairEscape(escape, rest string, inClass bool, groupCount int) (output, problem string) {
+	if escape == `\p{Hyphen}` {
+		problem = `\p{Hyphen} is not valid JavaScript; write \p{Dash}`
+		if inClass {
+			return hyphens, problem
+		}
+		return "[" + hyphens + "]", problem
+	}
+
+	if len(escape) != 2 {
+		return escape, ""
+	}
+	if strings.IndexByte("aeAGzZ", escape[1]) >= 0 { // valid, but with another meaning than in Go
+		return escape, "in JavaScript, " + escape + " matches the letter " + escape[1:] +
+			`; write ^ or $ for an anchor, and \xHH for a control character`
+	}
+	if !t.unicodeMode {
+		return escape, ""
+	}
+
+	hasNamedGroups := len(t.groupCountByName) > 0
+	meant, n := invalidEscape(rest, inClass, groupCount, hasNamedGroups)
+	if n == 0 {
+		return escape, ""
+	}
+	t.pos += n - len(escape)
+	return meant, rest[:n] + " is not valid JavaScript with the flag u, and is read as " + meant + "; write that"
 }
 
 // atNonstandardGroup reports whether supported nonstandard syntax begins at the current position: a comment, an atomic

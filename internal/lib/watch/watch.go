@@ -42,14 +42,16 @@ func StampsBelow(wanted func(name string) bool, folders ...string) []Stamp {
 	var names []string
 	for _, folder := range folders {
 		_ = filepath.WalkDir(folder, func(path string, entry os.DirEntry, err error) error {
-			switch {
-			case err != nil:
+			if err != nil {
 				return nil // it has been deleted meanwhile
-			case path != folder && strings.HasPrefix(entry.Name(), "."), entry.Name() == "node_modules":
-				if entry.IsDir() {
-					return filepath.SkipDir
-				}
-			case !entry.IsDir() && wanted(entry.Name()):
+			}
+
+			isHidden := path != folder && strings.HasPrefix(entry.Name(), ".")
+			isSkipped := isHidden || entry.Name() == "node_modules"
+			if isSkipped && entry.IsDir() {
+				return filepath.SkipDir
+			}
+			if !isSkipped && !entry.IsDir() && wanted(entry.Name()) {
 				names = append(names, path)
 			}
 			return nil
