@@ -66,8 +66,7 @@ const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
 // rewriteInvalid makes one pass of [repairLegacySyntax], and has the same results. If posix is true, it reads text such
 // as [:digit:] as a POSIX class.
 //
-// It copies the pattern piece by piece. Each case of its switch either tracks classes and groups, or reports a legacy
-// construct and, unless that is valid JavaScript with another meaning, replaces it. Only the first problem is kept.
+// It copies the pattern piece by piece, and tracks its classes and groups. Only the first problem is kept.
 func rewriteInvalid(pattern OriginalPattern, posix bool) (source, problem string) {
 	t := translator{src: pattern.Source, unicodeMode: pattern.HasFlag('u') || pattern.HasFlag('v')}
 	groupCount := t.countGroups()
