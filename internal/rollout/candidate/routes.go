@@ -86,22 +86,27 @@ func (g Group) sample(signal int) sample {
 
 // since returns the requests that have ended after an earlier count. ok is false if a count has decreased, because a
 // node has lost its counts meanwhile.
-func (g Group) since(earlier Group) (_ Group, ok bool) {
-	ok = g.Rejected >= earlier.Rejected && g.Redirected >= earlier.Redirected
-	minus := func(a, b Served) Served {
-		ok = ok && a.Failures >= b.Failures && a.Requests-a.Failures >= b.Requests-b.Failures
-		return Served{Requests: a.Requests - b.Requests, Failures: a.Failures - b.Failures}
-	}
-
-	d := Group{
-		Served:     minus(g.Served, earlier.Served),
+func (g Group) since(earlier Group) (d Group, ok bool) {
+	d = Group{
+		Served:     g.Served.minus(earlier.Served),
 		Rejected:   g.Rejected - earlier.Rejected,
 		Redirected: g.Redirected - earlier.Redirected,
 	}
+	ok = g.Served.includes(earlier.Served) && g.Rejected >= earlier.Rejected && g.Redirected >= earlier.Redirected
 	for i := range d.Judged {
-		d.Judged[i] = minus(g.Judged[i], earlier.Judged[i])
+		d.Judged[i] = g.Judged[i].minus(earlier.Judged[i])
+		ok = ok && g.Judged[i].includes(earlier.Judged[i])
 	}
 	return d, ok
+}
+
+// includes reports whether s has at least the failures and the other requests of an earlier count.
+func (s Served) includes(earlier Served) bool {
+	return s.Failures >= earlier.Failures && s.Requests-s.Failures >= earlier.Requests-earlier.Failures
+}
+
+func (s Served) minus(earlier Served) Served {
+	return Served{Requests: s.Requests - earlier.Requests, Failures: s.Failures - earlier.Failures}
 }
 
 // Groups has both groups.
@@ -169,10 +174,7 @@ const maxRecent = 8
 // and its latency, both for its route and in the total. A response that the user has declared as expected counts as
 // neither a failure, a rejection nor a redirect.
 func (t *Tally) CountResponse(request *OpenRequest, status int, failed bool) {
-	hash := fnv.New32a()
-	_, _ = hash.Write([]byte(request.Client))
-	clientBucket := int(hash.Sum32() % clientBuckets)
-
+	clientBucket := bucketOfClient(request.Client)
 	took := time.Duration(request.latency.Load())
 	group := baseline
 	if request.InCanary {
@@ -180,13 +182,7 @@ func (t *Tally) CountResponse(request *OpenRequest, status int, failed bool) {
 	}
 
 	succeeded := !failed && status < http.StatusBadRequest
-	rejected := !failed && !succeeded && !request.HasExpectedResponse
-	countsAsFailure := failed && !request.HasExpectedResponse
-	outcomes := [numSignals]Served{sigFailures: oneRequest(countsAsFailure)}
-	if !countsAsFailure { // a failure hides whether the request would have got a 4xx
-		outcomes[sigRejections] = oneRequest(rejected)
-		outcomes[sigRedirects] = oneRequest(request.Redirected && !request.HasExpectedResponse)
-	}
+	outcomes := statusOutcomes(request, succeeded, failed)
 
 	tallies := &t.routes
 	tallies.mu.Lock()
@@ -219,6 +215,28 @@ func (t *Tally) CountResponse(request *OpenRequest, status int, failed bool) {
 	if route != nil {
 		route.count(group, clientBucket, outcomes, &tallies.total)
 	}
+}
+
+// bucketOfClient returns the bucket into which a client is hashed.
+func bucketOfClient(client string) int {
+	hash := fnv.New32a()
+	_, _ = hash.Write([]byte(client)) // it never fails
+	return int(hash.Sum32() % clientBuckets)
+}
+
+// statusOutcomes returns what a response adds to each signal other than those of latency. A response that has neither
+// succeeded nor failed is a rejection.
+func statusOutcomes(request *OpenRequest, succeeded, failed bool) (outcomes [numSignals]Served) {
+	unexpected := !request.HasExpectedResponse
+	if failed && unexpected {
+		outcomes[sigFailures] = Served{Requests: 1, Failures: 1}
+		return outcomes // a failure hides whether the request would have got a 4xx
+	}
+
+	outcomes[sigFailures] = Served{Requests: 1}
+	outcomes[sigRejections] = oneRequest(!succeeded && unexpected)
+	outcomes[sigRedirects] = oneRequest(request.Redirected && unexpected)
+	return outcomes
 }
 
 // oneRequest returns the counts of a single request. For a signal other than sigFailures, failed means that the request
@@ -302,16 +320,20 @@ func (r *routeTally) count(group, clientBucket int, outcomes [numSignals]Served,
 		failuresByClient := &r.recentFailures[group][signal]
 		ignored := r.ignoresClient(failuresByClient, clientBucket, total)
 		if outcome.Failures > 0 {
-			failuresByClient[clientBucket]++
-			// Halving all counts makes old failures fade.
-			if failuresByClient[clientBucket] == maxRecent {
-				for i := range failuresByClient {
-					failuresByClient[i] /= 2
-				}
-			}
+			addRecentFailure(failuresByClient, clientBucket)
 		}
 		if !ignored {
 			g.Judged[signal].add(outcome)
+		}
+	}
+}
+
+// addRecentFailure counts a failure of a client. At maxRecent, it halves all counts, so that old failures fade.
+func addRecentFailure(failuresByClient *[clientBuckets]uint8, clientBucket int) {
+	failuresByClient[clientBucket]++
+	if failuresByClient[clientBucket] == maxRecent {
+		for i := range failuresByClient {
+			failuresByClient[i] /= 2
 		}
 	}
 }

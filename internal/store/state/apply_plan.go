@@ -55,21 +55,7 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 	p := &plan{tx: tx, version: m.version(index), now: now, effectByKey: map[resource.Key]*effect{}}
 
 	for i, c := range changes {
-		if err := c.check(); err != nil {
-			p.addFailure(i, c.key, err)
-			p.results = append(p.results, OpResult{})
-			continue
-		}
-		if c.typ.isClusterWide() {
-			if c.typ == setClusterID && m.clusterID != "" && m.clusterID != c.clusterID {
-				p.addFailure(
-					i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", m.clusterID),
-				)
-			}
-			p.clusterID = c.clusterID
-			continue // a cluster-wide change is not an Op, so it has no result
-		}
-		if err := p.addOperation(i, c); err != nil {
+		if err := p.addChange(i, c, m.clusterID); err != nil {
 			return nil, err
 		}
 	}
@@ -92,6 +78,26 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 
 	slices.SortStableFunc(p.failures, func(a, b failure) int { return a.op - b.op })
 	return p, nil
+}
+
+// addChange adds c, the command's change number i, to the plan. currentClusterID is "" if the cluster has no ID yet. A
+// rejected change is recorded in p.failures, and only database errors are returned.
+func (p *plan) addChange(i int, c change, currentClusterID string) error {
+	if err := c.check(); err != nil {
+		p.addFailure(i, c.key, err)
+		p.results = append(p.results, OpResult{})
+		return nil
+	}
+	if !c.typ.isClusterWide() {
+		return p.addOperation(i, c)
+	}
+
+	// A cluster-wide change is not an Op, so it has no result.
+	if c.typ == setClusterID && currentClusterID != "" && currentClusterID != c.clusterID {
+		p.addFailure(i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", currentClusterID))
+	}
+	p.clusterID = c.clusterID
+	return nil
 }
 
 func (p *plan) addFailure(op int, key resource.Key, err error) {
@@ -138,39 +144,19 @@ func (p *plan) addOperation(i int, c change) error {
 		}
 	}
 
-	result := OpResult{Record: Record{Key: c.key}}
-	switch {
-	case c.typ == requireResource: // only a condition, so nothing is written
-		if effect.new != nil {
-			result.Version = effect.new.version
-			result.Record = effect.new.record(c.key)
-		}
-		p.results = append(p.results, result)
+	var result OpResult
+	switch c.typ {
+	case requireResource: // only a condition, so nothing is written
+		p.results = append(p.results, effect.unchangedResult())
 		return nil
-	case c.typ == deleteResource:
+	case deleteResource:
+		result = OpResult{Record: Record{Key: c.key}}
 		result.Changed = effect.new != nil
 		result.Version = p.version
 		effect.new = nil
 		effect.validatedRefs = nil
-	case effect.new != nil && bytes.Equal(effect.new.data, c.data): // the data is unchanged
-		result.Version = effect.new.version
-		result.Record = effect.new.record(c.key)
-		effect.validatedRefs = c.refs
-	default: // a put or an increment with new data
-		result.Created = effect.new == nil
-		result.Changed = true
-		result.Version = p.version
-		next := &storedValue{
-			created: p.now.UnixNano(), updated: p.now.UnixNano(), version: p.version,
-			data: c.data, refs: withoutFingerprints(c.refs), claims: c.claims, fingerprint: c.fingerprint,
-			expires: c.expires,
-		}
-		if effect.new != nil {
-			next.created = effect.new.created
-		}
-		effect.new = next
-		effect.validatedRefs = c.refs
-		result.Record = next.record(c.key)
+	default:
+		result = p.putData(effect, c)
 	}
 
 	effect.opIndex = i
@@ -178,6 +164,45 @@ func (p *plan) addOperation(i int, c change) error {
 	effect.revalidated = c.revalidated
 	p.results = append(p.results, result)
 	return nil
+}
+
+// unchangedResult returns the result of an operation that leaves the resource as it is.
+func (e *effect) unchangedResult() OpResult {
+	result := OpResult{Record: Record{Key: e.key}}
+	if e.new != nil {
+		result.Version = e.new.version
+		result.Record = e.new.record(e.key)
+	}
+	return result
+}
+
+// putData applies a put or an increment to e. A resource whose data stays the same keeps its version.
+func (p *plan) putData(e *effect, c change) (result OpResult) {
+	e.validatedRefs = c.refs
+	if e.new != nil && bytes.Equal(e.new.data, c.data) {
+		return e.unchangedResult()
+	}
+
+	next := &storedValue{
+		created:     p.now.UnixNano(),
+		updated:     p.now.UnixNano(),
+		version:     p.version,
+		data:        c.data,
+		refs:        withoutFingerprints(c.refs),
+		claims:      c.claims,
+		fingerprint: c.fingerprint,
+		expires:     c.expires,
+	}
+	if e.new != nil {
+		next.created = e.new.created
+	}
+
+	result.Created = e.new == nil
+	result.Changed = true
+	result.Version = p.version
+	result.Record = next.record(c.key)
+	e.new = next
+	return result
 }
 
 // incremented returns a copy of c whose data is the document after the increment. It increments the stored document s,
