@@ -217,30 +217,34 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 		abort.Listen(x.ctx, vm, req.signal, x.abort)
 	}
 	httpReq := routing.attachTo(req.buildHTTPRequest(x, content, destination))
-	client := c.clientFor(req.redirect)
-	// awaitPermission is nil unless the hook needs permission for outgoing calls.
-	awaitPermission := PermitOf(vm)
+	return x.start(vm, vmClasses, c.clientFor(req.redirect), httpReq)
+}
 
-	// The first function runs on its own goroutine. The second converts its result on the VM's event loop.
-	// x.rejectFetch lets an abort reject the promise early.
-	var promise goja.Value
-	promise, x.rejectFetch = js.Cancelable(vm,
-		func(context.Context) (*exchange, error) {
-			if awaitPermission != nil {
-				if err := awaitPermission(x.ctx); err != nil {
-					x.end()
-					return x, err
-				}
-			}
-			return x, x.do(client, httpReq)
-		},
-		func(vm *js.VM, x *exchange) goja.Value {
-			if x.abortReason != nil { // the script has aborted the fetch
+// start sends r on another goroutine, once the hook has permission for outgoing calls. It returns a promise of the
+// Response, and sets x.rejectFetch, so that an abort can reject that promise early.
+func (x *exchange) start(vm *js.VM, vmClasses *classes, client *http.Client, r *http.Request) goja.Value {
+	awaitPermission := PermitOf(vm) // nil if the hook needs none
+	roundTrip := func(context.Context) (*exchange, error) {
+		if awaitPermission != nil {
+			if err := awaitPermission(x.ctx); err != nil {
 				x.end()
-				panic(x.abortReason)
+				return x, err
 			}
-			return vmClasses.newResponse(x)
-		})
+		}
+		return x, x.do(client, r)
+	}
+
+	// toResponse runs on the VM's event loop.
+	toResponse := func(_ *js.VM, x *exchange) goja.Value {
+		if x.abortReason != nil { // the script has aborted the fetch
+			x.end()
+			panic(x.abortReason)
+		}
+		return vmClasses.newResponse(x)
+	}
+
+	promise, reject := js.Cancelable(vm, roundTrip, toResponse)
+	x.rejectFetch = reject
 	return promise
 }
 
@@ -262,7 +266,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 	if err != nil {
 		err = x.wrapError(redactURL(r, err))
 		x.end()
-		if errors.Is(err, errAborted) { // return no error, so that Client.send rejects with x.abortReason
+		if errors.Is(err, errAborted) { // return no error, so that the promise is rejected with x.abortReason
 			return nil
 		}
 		return err

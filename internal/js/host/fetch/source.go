@@ -178,19 +178,21 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 		})
 	}
 
-	return js.Async(vm, func(context.Context) (result, error) {
+	read := func(context.Context) (result, error) {
 		data, err := s.readAll(limit, budget)
 		// An abort is passed as a result, so that s.throwReadError can throw the script's abort reason.
 		if errors.Is(err, errAborted) {
 			return result{err: err}, nil
 		}
 		return result{data: data}, err
-	}, func(vm *js.VM, r result) goja.Value {
+	}
+	toValue := func(vm *js.VM, r result) goja.Value {
 		if r.err != nil {
 			s.throwReadError(vm, r.err)
 		}
 		return convert(vm, r.data)
-	})
+	}
+	return js.Async(vm, read, toValue)
 }
 
 // throwReadError throws the read error err. If the script aborted the fetch, it throws the script's abort reason

@@ -52,19 +52,24 @@ func (r *readRecord) readAndRecord(ctx context.Context, id secretID) (value stri
 	}
 
 	value, found, err = r.src.Secret(ctx, id.namespace, id.name)
-	result := fingerprintOf(value, found, err)
+	r.record(id, fingerprintOf(value, found, err))
+	return value, found, err
+}
 
+// record notes the result of reading a secret, unless the secret is new and its name exceeds what is left of
+// maxNameBytes.
+func (r *readRecord) record(id secretID, result fingerprint) {
 	if earlier, ok := r.seen[id]; ok {
 		if earlier != result {
 			r.seen[id] = fingerprint{} // the VM has seen two values, and this matches neither
 		}
-	} else {
-		r.nameBytes += len(id.name)
-		if r.nameBytes <= maxNameBytes {
-			r.seen[secretID{namespace: id.namespace, name: strings.Clone(id.name)}] = result
-		}
+		return
 	}
-	return value, found, err
+
+	r.nameBytes += len(id.name)
+	if r.nameBytes <= maxNameBytes {
+		r.seen[secretID{namespace: id.namespace, name: strings.Clone(id.name)}] = result
+	}
 }
 
 // isUpToDate reports whether every recorded secret still has the value that the VM has read.

@@ -79,11 +79,9 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if init, ok := call.Argument(0).(*goja.Object); ok {
 		compiled, err = readInit(vm, init, maxPattern).New(options)
 	} else {
-		compiled, err = spec.New(
-			boundedText(vm, "the pattern", call.Argument(0), maxPattern),
-			boundedText(vm, "baseURL", call.Argument(1), maxInput),
-			options,
-		)
+		text := boundedText(vm, "the pattern", call.Argument(0), maxPattern)
+		baseURL := boundedText(vm, "baseURL", call.Argument(1), maxInput)
+		compiled, err = spec.New(text, baseURL, options)
 	}
 
 	if err != nil {
@@ -93,7 +91,12 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 		}
 		vm.ThrowType("URLPattern: invalid pattern %s: %s", vm.Inspect(call.Argument(0)), reason)
 	}
+	return vm.Runtime().NewDynamicObject(newPattern(vm, compiled))
+}
 
+// newPattern finds the groups in each component of a compiled pattern. It throws a TypeError if one of them uses a set
+// operation.
+func newPattern(vm *js.VM, compiled *spec.URLPattern) *pattern {
 	p := &pattern{
 		vm:   vm,
 		spec: compiled,
@@ -115,7 +118,7 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 			}
 		}
 	}
-	return vm.Runtime().NewDynamicObject(p)
+	return p
 }
 
 // match matches a URL against a pattern. The JavaScript arguments are (pattern, input, base). The match result is nil
@@ -146,21 +149,28 @@ func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 	for i, componentMatch := range componentMatches {
 		component := rt.NewObject()
-		groups := rt.NewObject()
-		for _, g := range p.groups[i] {
-			// An optional group that has matched nothing is undefined.
-			v := goja.Undefined()
-			if s := componentMatch.Groups[g.name]; s != "" || !g.optional {
-				v = rt.ToValue(s)
-			}
-			// The flags make the property writable, configurable and enumerable.
-			vm.Must(groups.DefineDataProperty(g.name, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE))
-		}
+		groups := groupsObject(vm, p.groups[i], componentMatch.Groups)
 		native.Set(vm, component, "input", rt.ToValue(componentMatch.Input))
 		native.Set(vm, component, "groups", groups)
 		native.Set(vm, result, components[i], component)
 	}
 	return result
+}
+
+// groupsObject returns an object with the captured text of each group. An optional group that has matched nothing is
+// undefined.
+func groupsObject(vm *js.VM, groups []group, captured map[string]string) *goja.Object {
+	const writable, configurable, enumerable = goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE
+	rt := vm.Runtime()
+	obj := rt.NewObject()
+	for _, g := range groups {
+		v := goja.Undefined()
+		if s := captured[g.name]; s != "" || !g.optional {
+			v = rt.ToValue(s)
+		}
+		vm.Must(obj.DefineDataProperty(g.name, v, writable, configurable, enumerable))
+	}
+	return obj
 }
 
 // readInit converts an object with URL components, each of at most limit bytes.
@@ -172,21 +182,17 @@ func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 		return nil
 	}
 
-	init := &spec.URLPatternInit{BaseURL: readComponent("baseURL", maxInput)}
-	// The fields are in the order of components.
-	for i, target := range [...]**string{
-		&init.Protocol,
-		&init.Username,
-		&init.Password,
-		&init.Hostname,
-		&init.Port,
-		&init.Pathname,
-		&init.Search,
-		&init.Hash,
-	} {
-		*target = readComponent(components[i], limit)
+	return &spec.URLPatternInit{
+		BaseURL:  readComponent("baseURL", maxInput),
+		Protocol: readComponent("protocol", limit),
+		Username: readComponent("username", limit),
+		Password: readComponent("password", limit),
+		Hostname: readComponent("hostname", limit),
+		Port:     readComponent("port", limit),
+		Pathname: readComponent("pathname", limit),
+		Search:   readComponent("search", limit),
+		Hash:     readComponent("hash", limit),
 	}
-	return init
 }
 
 // boundedText converts v to a string, and throws if it exceeds limit bytes. Treating an oversized URL as a mismatch

@@ -92,14 +92,7 @@ func (s *Selector) parseCompound(text string) (test, error) {
 
 	var tests []test
 	for text != "" {
-		// A simple selector extends to the start of the next one. The search for that skips the first character, or a
-		// leading escape or bracketed attribute as a whole.
-		end := 1 + indexTopLevel(text[1:], ":.#[")
-		if text[0] == '[' || text[0] == '\\' {
-			end = tokenLength(text)
-			end += indexTopLevel(text[end:], ":.#[")
-		}
-
+		end := simpleSelectorLength(text)
 		t, err := s.parseSimple(text[:end])
 		if err != nil {
 			return nil, err
@@ -111,20 +104,35 @@ func (s *Selector) parseCompound(text string) (test, error) {
 	return func(e *subject) bool { return !slices.ContainsFunc(tests, func(t test) bool { return !t(e) }) }, nil
 }
 
+// simpleSelectorLength returns the length of the first simple selector in text, which extends to the start of the next
+// one. text must not be empty.
+func simpleSelectorLength(text string) int {
+	first := 1 // the selector's own first character, such as the dot of a class
+	if text[0] == '[' || text[0] == '\\' {
+		first = tokenLength(text)
+	}
+	return first + indexTopLevel(text[first:], ":.#[")
+}
+
 // caseSensitive matches the "s" flag of an attribute selector, as in [a="b" s]. cascadia cannot parse the flag.
 // Removing it is safe because matching is case-sensitive by default.
 var caseSensitive = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(["']\s*|[^=\s]\s+)[sS]\s*\]$`) })
 
 // parseSimple parses one type, class, ID, attribute or pseudo-class selector.
 func (s *Selector) parseSimple(text string) (test, error) {
-	if text[0] != ':' {
-		sel, err := cascadia.Parse(caseSensitive().ReplaceAllString(text, "$1]"))
-		if err != nil {
-			return nil, err
-		}
-		return func(e *subject) bool { return sel.Match(&e.node) }, nil
+	if text[0] == ':' {
+		return s.parsePseudoClass(text)
 	}
 
+	sel, err := cascadia.Parse(caseSensitive().ReplaceAllString(text, "$1]"))
+	if err != nil {
+		return nil, err
+	}
+	return func(e *subject) bool { return sel.Match(&e.node) }, nil
+}
+
+// parsePseudoClass parses a selector such as :nth-child(2n). It sets s.countsByType if the selector needs that.
+func (s *Selector) parsePseudoClass(text string) (test, error) {
 	name, argument, hasArgument := strings.Cut(text, "(")
 	argument, closed := strings.CutSuffix(argument, ")")
 	name = lowerASCII(name)
@@ -142,11 +150,14 @@ func (s *Selector) parseSimple(text string) (test, error) {
 	}
 
 	matchesPosition, err := parseNth(argument)
+	if err != nil {
+		return nil, err
+	}
 	if strings.HasSuffix(name, "-child") {
-		return func(e *subject) bool { return matchesPosition(e.childPosition) }, err
+		return func(e *subject) bool { return matchesPosition(e.childPosition) }, nil
 	}
 	s.countsByType = true
-	return func(e *subject) bool { return matchesPosition(e.childPositionOfType) }, err
+	return func(e *subject) bool { return matchesPosition(e.childPositionOfType) }, nil
 }
 
 // parseNot parses the argument of :not. Its test passes if no selector of the list matches.
@@ -175,8 +186,11 @@ var nthSyntax = sync.OnceValue(func() *regexp.Regexp {
 // parseNth parses the CSS notation an+b and returns a function that reports whether a position matches.
 func parseNth(text string) (func(int) bool, error) {
 	text = lowerASCII(strings.Trim(text, space))
-	if keyword, ok := map[string]string{"odd": "2n+1", "even": "2n"}[text]; ok {
-		text = keyword
+	switch text {
+	case "odd":
+		text = "2n+1"
+	case "even":
+		text = "2n"
 	}
 
 	m := nthSyntax().FindStringSubmatch(text)
@@ -212,30 +226,48 @@ func indexTopLevel(text, chars string) int {
 // tokenLength returns the length in bytes of the CSS escape, quoted string or bracketed expression at the start of
 // text. It returns 1 if text starts with anything else.
 func tokenLength(text string) int {
-	switch c := text[0]; c {
+	switch text[0] {
 	case '\\':
-		// An escape is a backslash followed by up to 6 hexadecimal digits, or by any one character.
-		digits := min(6, len(text)-1-len(strings.TrimLeft(text[1:], "0123456789abcdefABCDEF")))
-		if digits > 0 && strings.IndexAny(text[1+digits:], space) == 0 {
-			return digits + 2 // with the backslash, and the space that ends a hexadecimal escape
-		}
-		return min(len(text), 1+max(digits, 1))
+		return escapeLength(text)
 	case '"', '\'':
-		for i := 1; i < len(text); i++ {
-			switch text[i] {
-			case '\\':
-				i++
-			case c:
-				return i + 1
-			}
-		}
-		return len(text)
+		return quotedLength(text)
 	case '[':
 		return min(len(text), 2+indexTopLevel(text[1:], "]")) // 2 for the brackets
 	case '(':
 		return min(len(text), 2+indexTopLevel(text[1:], ")"))
 	}
 	return 1
+}
+
+// escapeLength returns the length of the escape at the start of text: a backslash, followed by up to 6 hexadecimal
+// digits and an optional space, or else by any one byte.
+func escapeLength(text string) int {
+	rest := text[1:]
+	digits := min(6, len(rest)-len(strings.TrimLeft(rest, "0123456789abcdefABCDEF")))
+	if digits == 0 {
+		return min(len(text), 2)
+	}
+
+	length := 1 + digits
+	if strings.IndexAny(text[length:], space) == 0 {
+		length++
+	}
+	return length
+}
+
+// quotedLength returns the length of the string at the start of text, with its quotes. An unterminated one extends to
+// the end of text.
+func quotedLength(text string) int {
+	quote := text[0]
+	for i := 1; i < len(text); i++ {
+		switch text[i] {
+		case '\\':
+			i++
+		case quote:
+			return i + 1
+		}
+	}
+	return len(text)
 }
 
 // splitTopLevel splits text at each separator that is outside brackets, strings and escapes.
