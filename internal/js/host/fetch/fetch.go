@@ -259,7 +259,8 @@ func (c *Client) clientFor(redirect string) *http.Client {
 	return &c.follow
 }
 
-// do sends the request and waits for the response headers.
+// do sends the request, waits for the response headers, and records the response in x. After a failure it ends x. If
+// the script has aborted the request, it returns nil without a response.
 func (x *exchange) do(client *http.Client, r *http.Request) error {
 	start := time.Now()
 	resp, err := client.Do(r) //nolint:bodyclose // exchange.end closes the body
