@@ -95,19 +95,27 @@ func (m *Module) Validate() error {
 	)
 	errs = append(errs, CheckEdition(m.Edition))
 
-	// The schedule is stored in a form that older releases parse too.
-	m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule))
-	if m.Schedule != "" {
-		if _, err := schedule.Parse(m.Schedule); err != nil {
-			errs = append(errs, Invalid(
-				"schedule",
-				m.Schedule,
-				"must be five fields as in crontab, such as 30 3 * * *, or one of @hourly, @daily, @weekly, @monthly, @yearly, @every 10m: %v",
-				err,
-			))
-		}
+	if err := m.normalizeSchedule(); err != nil {
+		errs = append(errs, err)
 	}
 	return errors.Join(append(errs, m.normalizeLimits()...)...)
+}
+
+// normalizeSchedule validates the schedule, and rewrites it in a form that older releases parse too.
+func (m *Module) normalizeSchedule() error {
+	m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule))
+	if m.Schedule == "" {
+		return nil
+	}
+	if _, err := schedule.Parse(m.Schedule); err != nil {
+		return Invalid(
+			"schedule",
+			m.Schedule,
+			"must be five fields as in crontab, such as 30 3 * * *, or one of @hourly, @daily, @weekly, @monthly, @yearly, @every 10m: %v",
+			err,
+		)
+	}
+	return nil
 }
 
 func (m *Module) checkImports() (errs []error) {

@@ -61,51 +61,36 @@ func ServiceFindings(s *resource.Service) Findings {
 	return f.AttributedTo(s.Key())
 }
 
+// proxyOptions has the parts of a service's `proxy` that are checked.
+type proxyOptions struct {
+	Balancing struct {
+		Policy selectionPolicy `json:"selection_policy"`
+	} `json:"load_balancing"`
+	Checks struct {
+		Passive struct {
+			Duration resource.Duration `json:"fail_duration"`
+			Latency  resource.Duration `json:"unhealthy_latency"`
+			Statuses []int             `json:"unhealthy_status"`
+			MaxFails int               `json:"max_fails"`
+		}
+	} `json:"health_checks"`
+}
+
+type selectionPolicy struct {
+	Policy, Field string
+	Weights       []int
+	Fallback      *selectionPolicy
+}
+
 // checkProxy warns about options of `proxy` that do not have their intended effect.
 func (fs *Findings) checkProxy(s *resource.Service) {
-	type selection struct {
-		Policy, Field string
-		Weights       []int
-		Fallback      *selection
-	}
-	var proxy struct {
-		Balancing struct {
-			Policy selection `json:"selection_policy"`
-		} `json:"load_balancing"`
-		Checks struct {
-			Passive struct {
-				Duration resource.Duration `json:"fail_duration"`
-				Latency  resource.Duration `json:"unhealthy_latency"`
-				Statuses []int             `json:"unhealthy_status"`
-				MaxFails int               `json:"max_fails"`
-			}
-		} `json:"health_checks"`
-	}
+	var proxy proxyOptions
 	if json.Unmarshal(s.Proxy, &proxy) != nil {
 		return
 	}
+	fs.checkSelectionPolicies(s, &proxy.Balancing.Policy)
 
-	// Walk the selection policy and its chain of fallbacks.
-	field := "proxy.load_balancing.selection_policy"
-	first := &proxy.Balancing.Policy
-	for policy := first; policy != nil; policy = policy.Fallback {
-		if policy.Policy == "header" {
-			// Caddy drops headers with an underscore or a dot in their names, so the policy would never see them.
-			dropped := droppedHeaderFindings(droppedHeader, "field", policy.Field)
-			*fs = append(*fs, dropped.UnderField(field, field+" ")...)
-		}
-		if policy != first && policy.Weights != nil { // validation checks those of the first policy
-			fs.addIf(
-				len(policy.Weights) != len(s.URLs) || s.Discovery != "" || s.Instances != "",
-				fallbackWeights,
-				field+".weights",
-				"the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery",
-			)
-		}
-		field += ".fallback"
-	}
-
-	// Placeholders in the options cannot read such headers either.
+	// Placeholders in the options cannot read the headers that Caddy drops.
 	placeholders := policyinfo.ReadsOf(string(s.Proxy))
 	dropped := droppedHeaderFindings(droppedHeader, "", placeholders.Headers...)
 	*fs = append(*fs, dropped.UnderField("proxy", "proxy ")...)
@@ -114,4 +99,22 @@ func (fs *Findings) checkProxy(s *resource.Service) {
 	hasLimits := passive.Latency > 0 || len(passive.Statuses) > 0 || passive.MaxFails > 0
 	fs.addIf(hasLimits && passive.Duration == 0, passiveCheckOff, "proxy.health_checks.passive",
 		"proxy.health_checks.passive counts no failures; set fail_duration")
+}
+
+// checkSelectionPolicies checks the selection policy of a service, and its chain of fallbacks.
+func (fs *Findings) checkSelectionPolicies(s *resource.Service, first *selectionPolicy) {
+	field := "proxy.load_balancing.selection_policy"
+	for policy := first; policy != nil; policy = policy.Fallback {
+		if policy.Policy == "header" {
+			// Caddy drops headers with an underscore or a dot in their names, so the policy would never see them.
+			dropped := droppedHeaderFindings(droppedHeader, "field", policy.Field)
+			*fs = append(*fs, dropped.UnderField(field, field+" ")...)
+		}
+		if policy != first && policy.Weights != nil { // validation checks those of the first policy
+			mismatched := len(policy.Weights) != len(s.URLs) || s.Discovery != "" || s.Instances != ""
+			fs.addIf(mismatched, fallbackWeights, field+".weights",
+				"the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery")
+		}
+		field += ".fallback"
+	}
 }

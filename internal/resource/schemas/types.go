@@ -103,36 +103,48 @@ func (s *Set) schemaOfType(t reflect.Type) Schema {
 func (s *Set) schemaOfStruct(t reflect.Type) Schema {
 	properties := Schema{}
 	required := []string{}
-	// These are the index paths of the structs whose fields JSON writes at the top level. The empty path is t itself.
-	promotedStructs := [][]int{{}}
-
-	for _, f := range reflect.VisibleFields(t) {
+	for _, f := range encodedFields(t) {
 		name, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
-		parentIndex := f.Index[:len(f.Index)-1]
-		isParent := func(index []int) bool { return slices.Equal(index, parentIndex) }
+		name = cmp.Or(name, f.Name)
+
+		omittable := strings.Contains(flags, "omit") // omitempty or omitzero
+		inEmbeddedPointer := t.FieldByIndex(parentIndex(f)).Type.Kind() == reflect.Pointer
+		if !omittable && !inEmbeddedPointer {
+			required = append(required, name)
+		}
+
+		schema := s.schemaOfType(f.Type)
+		kind := f.Type.Kind()
+		mayBeNil := kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map
+		if flags == "" && mayBeNil {
+			schema = nullable(schema)
+		}
+		properties[name] = withDescription(schema, f.Tag.Get("help"), "")
+	}
+	return Schema{"type": "object", "properties": properties, "required": required}
+}
+
+// encodedFields returns the fields that JSON writes at the top level of the struct t, including promoted ones.
+func encodedFields(t reflect.Type) (fields []reflect.StructField) {
+	// These are the index paths of the structs whose fields are at the top level. The empty path is t itself.
+	promotedStructs := [][]int{{}}
+	for _, f := range reflect.VisibleFields(t) {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		isParent := func(index []int) bool { return slices.Equal(index, parentIndex(f)) }
 		switch {
 		case name == "-", !slices.ContainsFunc(promotedStructs, isParent):
 			// The field is not encoded, or is inside a struct that stays nested.
 		case f.Anonymous && name == "":
 			promotedStructs = append(promotedStructs, f.Index)
 		case f.IsExported():
-			name = cmp.Or(name, f.Name)
-			schema := s.schemaOfType(f.Type)
-			omittable := strings.Contains(flags, "omit")                                  // omitempty or omitzero
-			if !omittable && t.FieldByIndex(parentIndex).Type.Kind() != reflect.Pointer { // not in an embedded pointer
-				required = append(required, name)
-			}
-
-			kind := f.Type.Kind()
-			mayBeNil := kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map
-			if flags == "" && mayBeNil {
-				schema = nullable(schema)
-			}
-			properties[name] = withDescription(schema, f.Tag.Get("help"), "")
+			fields = append(fields, f)
 		}
 	}
-	return Schema{"type": "object", "properties": properties, "required": required}
+	return fields
 }
+
+// parentIndex returns the index path of the struct that declares f.
+func parentIndex(f reflect.StructField) []int { return f.Index[:len(f.Index)-1] }
 
 // Array describes a list.
 func Array(items Schema) Schema { return Schema{"type": "array", "items": items} }

@@ -275,11 +275,13 @@ func (t *Tally) Counts() Counts {
 
 // Sum adds up what several nodes have counted. Equal findings are merged, and the most frequent come first.
 func Sum(all ...Counts) Counts {
-	sum := Counts{Undecided: map[string]uint64{}, Findings: []Finding{}, Routes: sumRoutes(all)}
-	sum.Latency = sumLatencies(all)
-	sum.Calls = map[string]Calls{}
-
-	findingIndex := map[Difference]int{} // in sum.Findings
+	sum := Counts{
+		Undecided: map[string]uint64{},
+		Findings:  sumFindings(all),
+		Routes:    sumRoutes(all),
+		Latency:   sumLatencies(all),
+		Calls:     map[string]Calls{},
+	}
 	for _, c := range all {
 		sum.Requests += c.Requests
 		sum.Touched += c.Touched
@@ -304,23 +306,29 @@ func Sum(all ...Counts) Counts {
 		for why, n := range c.Undecided {
 			sum.Undecided[why] += n
 		}
+	}
+	return sum
+}
 
+// sumFindings merges the equal findings of several nodes, and puts the most frequent first. The result is never nil.
+func sumFindings(all []Counts) []Finding {
+	sum := []Finding{}
+	indexInSum := map[Difference]int{}
+	for _, c := range all {
 		for _, f := range c.Findings {
 			f.Impact = cmp.Or(f.Impact, ImpactResponse) // see Difference.Impact
-			i, known := findingIndex[f.Difference]
-			if !known {
-				findingIndex[f.Difference] = len(sum.Findings)
-				f.Examples = slices.Clone(f.Examples) // the caller may edit the sum
-				sum.Findings = append(sum.Findings, f)
+			if i, known := indexInSum[f.Difference]; known {
+				sum[i].Count += f.Count
+				sum[i].addExamples(f.Examples...)
 				continue
 			}
-			merged := &sum.Findings[i]
-			merged.Count += f.Count
-			merged.addExamples(f.Examples...)
+			indexInSum[f.Difference] = len(sum)
+			f.Examples = slices.Clone(f.Examples) // the caller may edit the sum
+			sum = append(sum, f)
 		}
 	}
 
-	slices.SortFunc(sum.Findings, func(a, b Finding) int {
+	slices.SortFunc(sum, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Text, b.Text))
 	})
 	return sum
