@@ -197,15 +197,10 @@ type NamedError interface {
 // fail, the call's error wraps err.
 func (vm *VM) Error(err error) *goja.Object {
 	var (
-		typeErr   *TypeError
-		syntaxErr *SyntaxError
-		rangeErr  *RangeError
 		exception *goja.Exception
-		named     NamedError
 		custom    ObjectError
 		obj       *goja.Object
 	)
-
 	switch {
 	case errors.As(err, &exception):
 		if thrown, ok := exception.Value().(*goja.Object); ok {
@@ -216,21 +211,32 @@ func (vm *VM) Error(err error) *goja.Object {
 		obj = custom.Object(vm)
 		vm.rememberCause(obj, err)
 		return obj
-	case errors.As(err, &typeErr):
-		obj = vm.newError("TypeError", err.Error())
-	case errors.As(err, &syntaxErr):
-		obj = vm.newError("SyntaxError", err.Error())
-	case errors.As(err, &rangeErr):
-		obj = vm.newError("RangeError", err.Error())
 	default:
-		obj = vm.newError("Error", err.Error())
+		obj = vm.newError(errorClassOf(err), err.Error())
 	}
 
+	var named NamedError
 	if errors.As(err, &named) {
-		_ = obj.DefineDataProperty("name", vm.rt.ToValue(named.Name()), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+		const writable, configurable, enumerable = goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE
+		// This cannot fail on a new error object.
+		_ = obj.DefineDataProperty("name", vm.rt.ToValue(named.Name()), writable, configurable, enumerable)
 	}
 	vm.rememberCause(obj, err)
 	return obj
+}
+
+// errorClassOf returns the name of the built-in JavaScript class that represents err.
+func errorClassOf(err error) string {
+	if _, ok := errors.AsType[*TypeError](err); ok {
+		return "TypeError"
+	}
+	if _, ok := errors.AsType[*SyntaxError](err); ok {
+		return "SyntaxError"
+	}
+	if _, ok := errors.AsType[*RangeError](err); ok {
+		return "RangeError"
+	}
+	return "Error"
 }
 
 // newError constructs a built-in error, even if the script has replaced the global constructor.

@@ -22,16 +22,9 @@ func lineOfKey(node *yaml.Node, field string) int {
 func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 	name, rest := cutPath(path)
 	line := node.Line
-	// Find the field first, and then follow the rest of the path. The field's key may have another spelling, as in
-	// payloadFile for payload. A mapping's Content has keys and values in turn.
-	for i := 0; i+1 < len(node.Content); i += 2 {
-		key := node.Content[i].Value
-		f, ok := kind.FieldByName(fieldOfKey(key))
-		if key == name || (ok && f.Name == name) {
-			line = node.Content[i].Line
-			node = node.Content[i+1]
-			break
-		}
+	if key, value := fieldNode(kind, node, name); key != nil {
+		line = key.Line
+		node = value
 	}
 
 	for rest != "" {
@@ -51,6 +44,19 @@ func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 		node = value
 	}
 	return line
+}
+
+// fieldNode is like [childNode] for a field of a resource, whose key may have another spelling, as in payloadFile for
+// payload.
+func fieldNode(kind *resource.Kind, mapping *yaml.Node, name string) (key, value *yaml.Node) {
+	for i := 0; i+1 < len(mapping.Content); i += 2 { // Content has keys and values in turn
+		spelling := mapping.Content[i].Value
+		f, ok := kind.FieldByName(fieldOfKey(spelling))
+		if spelling == name || (ok && f.Name == name) {
+			return mapping.Content[i], mapping.Content[i+1]
+		}
+	}
+	return nil, nil
 }
 
 // childNode returns the key and value of a mapping's member. For a list, name is an index, and both results are the

@@ -83,10 +83,32 @@ func (p textPosition) splitLine() (before, after string) {
 // indicators are the characters that a string can begin with only if it is quoted.
 const indicators = "*&!%@`|>"
 
+// describeStrayText describes text near a parser error that does not belong in YAML, or returns "" if there is none.
+// failure and start are as in [describeYAMLError].
+func describeStrayText(failure, start textPosition) string {
+	before, _ := failure.splitLine()
+	above := lineAbove(failure)
+	switch {
+	case failure.lineMatches(noBreakSpace) || start.lineMatches(noBreakSpace) || above.lineMatches(noBreakSpace):
+		return "there is a no-break space (U+00A0) on this line or the one above; replace it with a regular space"
+	case failure.lineMatches(codeFence):
+		return errFence.Error()
+	case failure.lineMatches(slashComment) || above.lineMatches(slashComment):
+		return "a comment begins with #, not with //"
+	case strings.TrimLeft(before, " \t") == "" && strings.Contains(before+string(failure.char()), "\t"):
+		return "this line begins with a tab; YAML is indented with spaces"
+	}
+	return ""
+}
+
 // describeYAMLError guesses the cause of a parser error from its message and the text around it. failure is where the
 // parser has failed, and start is where the construct that it was reading begins. pointsAtStart is true if the
 // description is about the line of start. The first case that fits wins.
 func describeYAMLError(loadErr *yaml.LoadError, failure, start textPosition) (description string, pointsAtStart bool) {
+	if stray := describeStrayText(failure, start); stray != "" {
+		return stray, false
+	}
+
 	message := loadErr.Message
 	mentions := func(part string) bool { return strings.Contains(message, part) }
 	before, _ := failure.splitLine()
@@ -97,15 +119,6 @@ func describeYAMLError(loadErr *yaml.LoadError, failure, start textPosition) (de
 	}
 
 	switch {
-	case failure.lineMatches(noBreakSpace) || start.lineMatches(noBreakSpace) || lineAbove(failure).lineMatches(noBreakSpace):
-		return "there is a no-break space (U+00A0) on this line or the one above; replace it with a regular space",
-			false
-	case failure.lineMatches(codeFence):
-		return errFence.Error(), false
-	case failure.lineMatches(slashComment) || lineAbove(failure).lineMatches(slashComment):
-		return "a comment begins with #, not with //", false
-	case strings.TrimLeft(before, " \t") == "" && strings.Contains(before+string(failure.char()), "\t"):
-		return "this line begins with a tab; YAML is indented with spaces", false
 	case mentions("unknown anchor"):
 		return "a string that begins with * needs quotes (or else an anchor of that name is missing)", false
 	case mentions("escape"):

@@ -33,14 +33,11 @@ func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 	}
 
 	// For a package, keep only the first segment of each run of segments from the same source.
+	continuesPackage := func(a, b sourcemap.Segment) bool {
+		return a.SourceIndex == b.SourceIndex && isPackage[a.SourceIndex]
+	}
 	for i, segments := range lines {
-		kept := segments[:0]
-		for j, s := range segments {
-			if !isPackage[s.SourceIndex] || j == 0 || segments[j-1].SourceIndex != s.SourceIndex {
-				kept = append(kept, s)
-			}
-		}
-		lines[i] = kept
+		lines[i] = slices.CompactFunc(segments, continuesPackage)
 	}
 
 	m.Names = []string{}

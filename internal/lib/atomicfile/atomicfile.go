@@ -2,7 +2,6 @@
 package atomicfile
 
 import (
-	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -40,11 +39,16 @@ func Stream(path string, o Options, write func(*os.File) error) error {
 		}
 	}()
 
-	if err = write(f); err == nil && !o.NoSync {
+	err = write(f)
+	if err == nil && !o.NoSync {
 		err = f.Sync()
 	}
-	if err = cmp.Or(err, f.Close()); err != nil {
+	closeErr := f.Close()
+	if err != nil {
 		return err
+	}
+	if closeErr != nil {
+		return closeErr
 	}
 
 	if o.NoReplace {

@@ -71,30 +71,39 @@ var cronFields = [...]struct{ name, values string }{
 func explainParseError(parser cron.Parser, text string, err error) error {
 	_, words := cutZone(text)
 	if len(words) == len(cronFields) {
-		for i, field := range cronFields {
-			onlyThisField := []string{"*", "*", "*", "*", "*"}
-			onlyThisField[i] = words[i]
-			if _, fieldErr := parser.Parse(strings.Join(onlyThisField, " ")); fieldErr == nil {
-				continue
+		for i, word := range words {
+			if fieldErr := checkField(parser, i, word); fieldErr != nil {
+				return fieldErr
 			}
-
-			// If the field is valid with lenient steps, its only fault is a step that is too large, as in */90.
-			lenient := cron.MustNewParser(syntax | cron.LenientSteps)
-			if _, lenientErr := lenient.Parse(strings.Join(onlyThisField, " ")); lenientErr == nil {
-				return fmt.Errorf(
-					"the step of %s exceeds its range of %s; for an interval, use a form like @every 90m or @every 2d",
-					words[i],
-					field.name,
-				)
-			}
-			return fmt.Errorf("%s is wrong: %s are %s", words[i], field.name, field.values)
 		}
 	}
 
-	for cause := err; cause != nil; cause = errors.Unwrap(cause) {
-		err = cause
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
 	}
 	return err
+}
+
+// checkField returns an error that explains why word is invalid as cronFields[i], or nil if it is valid.
+func checkField(parser cron.Parser, i int, word string) error {
+	words := []string{"*", "*", "*", "*", "*"}
+	words[i] = word
+	onlyThisField := strings.Join(words, " ")
+	if _, err := parser.Parse(onlyThisField); err == nil {
+		return nil
+	}
+
+	// If the field is valid with lenient steps, its only fault is a step that is too large, as in */90.
+	field := cronFields[i]
+	lenient := cron.MustNewParser(syntax | cron.LenientSteps)
+	if _, err := lenient.Parse(onlyThisField); err == nil {
+		return fmt.Errorf(
+			"the step of %s exceeds its range of %s; for an interval, use a form like @every 90m or @every 2d",
+			word,
+			field.name,
+		)
+	}
+	return fmt.Errorf("%s is wrong: %s are %s", word, field.name, field.values)
 }
 
 // Next returns the first run time after t.

@@ -57,20 +57,27 @@ func DecodeToUTF8(data []byte) ([]byte, error) {
 		}
 	}
 
-	// Otherwise, the text must be valid UTF-8 without NUL bytes.
 	data = bytes.TrimPrefix(data, []byte(utf8Mark))
+	if err := checkUTF8(data); err != nil {
+		return nil, err
+	}
+	return data, nil
+}
+
+// checkUTF8 returns an [*Error] unless data is valid UTF-8 without NUL bytes.
+func checkUTF8(data []byte) error {
 	line := 1
 	for i := 0; i < len(data); {
 		r, size := utf8.DecodeRune(data[i:])
 		switch {
 		case r == utf8.RuneError && size <= 1, r == 0:
-			return nil, &Error{Line: line, Byte: data[i], looksLikeDER: bytes.HasPrefix(data, []byte(derPrefix))}
+			return &Error{Line: line, Byte: data[i], looksLikeDER: bytes.HasPrefix(data, []byte(derPrefix))}
 		case r == '\n':
 			line++
 		}
 		i += size
 	}
-	return data, nil
+	return nil
 }
 
 // guessUTF16 recognizes UTF-16 without a byte-order mark, or returns nil. More than half of the characters must have a
