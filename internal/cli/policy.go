@@ -19,71 +19,75 @@ import (
 // program's.
 func (s *commands) policyCommand() *cobra.Command {
 	policies := &cobra.Command{
-		Use: "policy", Aliases: []string{"policies"}, Short: "Show the policies that resources can use",
-		GroupID: session.GroupNode, RunE: session.ShowHelpOrRejectSubcommand,
-		Example: "  " + s.ProgramName + " policy show cors",
+		Use:     "policy",
+		Aliases: []string{"policies"},
+		Short:   "Show the policies that resources can use",
 		Long:    "Show the policies that namespaces, routes and services can list in their use field.",
+		Example: "  " + s.ProgramName + " policy show cors",
+		GroupID: session.GroupNode,
+		RunE:    session.ShowHelpOrRejectSubcommand,
 	}
-
-	policies.AddCommand(
-		&cobra.Command{
-			Use: "list", Aliases: []string{"ls"}, Short: "List the policies",
-			Example: "  " + s.ProgramName + " policy list",
-			Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-			RunE: func(cmd *cobra.Command, _ []string) error {
-				return s.printPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
-					return all, policyList(all), nil
-				})
-			},
-		},
-		&cobra.Command{
-			Use: "show <name>", Aliases: []string{"get"}, Short: "Show the options of a policy, and an example",
-			Example: "  " + s.ProgramName + " policy show cors",
-			Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
-			RunE: func(cmd *cobra.Command, args []string) error {
-				return s.printPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
-					names := make([]string, len(all))
-					for i, p := range all {
-						names[i] = p.Name
-					}
-
-					i := slices.Index(names, args[0])
-					if i < 0 {
-						return nil, "", fmt.Errorf(
-							"the server has no policy %q%s",
-							args[0],
-							resource.SuggestionSuffix(args[0], "available:", names),
-						)
-					}
-					return all[i], policyHelp(all[i]), nil
-				})
-			},
-		},
-		session.HelpCommand(policies),
-	)
+	policies.AddCommand(s.policyListCommand(), s.policyShowCommand(), session.HelpCommand(policies))
 	return policies
 }
 
-// printPolicies fetches the server's policies and passes them to format. It prints the resulting data if -o asks for a
-// format for programs, such as JSON, and the resulting text otherwise.
-func (s *commands) printPolicies(
-	cmd *cobra.Command, format func([]policyinfo.Policy) (data any, text string, err error),
-) error {
-	return s.CallAndShow(
-		cmd,
-		adminclient.Get(nil, "api", "v1", "policy"),
-		s.ThenEndOutput(session.DecodeJSONThen(func(all []policyinfo.Policy) error {
-			data, text, err := format(all)
-			if err != nil {
-				return err
-			}
-			if s.WantsMachineOutput(cmd) {
-				return s.PrintValue(data)
-			}
-			_, err = fmt.Fprint(s.Stdout, text)
-			return err
-		})),
-	)
+func (s *commands) policyListCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:               "list",
+		Aliases:           []string{"ls"},
+		Short:             "List the policies",
+		Example:           "  " + s.ProgramName + " policy list",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return s.withPolicies(cmd, func(all []policyinfo.Policy) error {
+				return s.printDataOrText(cmd, all, policyList(all))
+			})
+		},
+	}
+}
+
+func (s *commands) policyShowCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:               "show <name>",
+		Aliases:           []string{"get"},
+		Short:             "Show the options of a policy, and an example",
+		Example:           "  " + s.ProgramName + " policy show cors",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return s.withPolicies(cmd, func(all []policyinfo.Policy) error { return s.showPolicy(cmd, all, args[0]) })
+		},
+	}
+}
+
+// showPolicy prints the policy with the given name, or returns an error that suggests other names.
+func (s *commands) showPolicy(cmd *cobra.Command, all []policyinfo.Policy, name string) error {
+	names := make([]string, len(all))
+	for i, p := range all {
+		names[i] = p.Name
+	}
+
+	i := slices.Index(names, name)
+	if i < 0 {
+		return fmt.Errorf("the server has no policy %q%s", name, resource.SuggestionSuffix(name, "available:", names))
+	}
+	return s.printDataOrText(cmd, all[i], policyHelp(all[i]))
+}
+
+// withPolicies fetches the server's policies, passes them to show, and then ends the output.
+func (s *commands) withPolicies(cmd *cobra.Command, show func([]policyinfo.Policy) error) error {
+	call := adminclient.Get(nil, "api", "v1", "policy")
+	return s.CallAndShow(cmd, call, s.ThenEndOutput(session.DecodeJSONThen(show)))
+}
+
+// printDataOrText prints data if -o asks for a format for programs, such as JSON, and text otherwise.
+func (s *commands) printDataOrText(cmd *cobra.Command, data any, text string) error {
+	if s.WantsMachineOutput(cmd) {
+		return s.PrintValue(data)
+	}
+	_, err := fmt.Fprint(s.Stdout, text)
+	return err
 }
 
 // policyList returns a line for each policy, with the first sentence of its help.

@@ -52,9 +52,11 @@ func (s *commands) postClusterOperation(cmd *cobra.Command, name string, request
 
 func (s *commands) statusCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Show node and cluster health, and what to do about problems",
-		Example: "  " + s.ProgramName + " status -o table",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Use:               "status",
+		Short:             "Show node and cluster health, and what to do about problems",
+		Example:           "  " + s.ProgramName + " status -o table",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.CallAndShow(cmd, adminclient.Get(nil, "cluster", "status"), s.ThenEndOutput(s.printStatus))
 		},
@@ -113,8 +115,11 @@ func explainUnavailable(err error) error {
 
 func (s *commands) membersCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "members", Short: "List the nodes", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		Example: "  " + s.ProgramName + " cluster members -o table",
+		Use:               "members",
+		Short:             "List the nodes",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  " + s.ProgramName + " cluster members -o table",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.CallAndShow(cmd, adminclient.Get(nil, "cluster", "members"), s.ThenEndOutput(s.printMembers))
 		},
@@ -123,14 +128,16 @@ func (s *commands) membersCommand() *cobra.Command {
 
 func (s *commands) joinCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "join <address…>", Short: "Join the node to another cluster",
+		Use:   "join <address…>",
+		Short: "Join the node to another cluster",
 		Long: `Join the node at --admin to the cluster that has a member at one of the given
 addresses, without changing its configuration. The node must have that cluster's
 name and secret in its Caddyfile, and no resources of its own.
 
 Addresses are host:port, dns://name:port or srv://_dgate._tcp.name.`,
-		Example: "  " + s.ProgramName + " cluster join 10.0.0.1:7373",
-		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  " + s.ProgramName + " cluster join 10.0.0.1:7373",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return s.postClusterOperation(cmd, "join", map[string]any{"addresses": args})
 		},
@@ -139,11 +146,13 @@ Addresses are host:port, dns://name:port or srv://_dgate._tcp.name.`,
 
 func (s *commands) leaveCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "leave", Short: "Remove this node from its cluster",
+		Use:   "leave",
+		Short: "Remove this node from its cluster",
 		Long: `Remove the node at --admin from its cluster. It keeps serving its last known
 state but receives no more changes, so stop it afterwards.`,
-		Example: "  " + s.ProgramName + " cluster leave --admin http://10.0.0.3:2019",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  " + s.ProgramName + " cluster leave --admin http://10.0.0.3:2019",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.postClusterOperation(cmd, "leave", struct{}{})
 		},
@@ -153,11 +162,13 @@ state but receives no more changes, so stop it afterwards.`,
 func (s *commands) removeCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "remove <id>", Short: "Remove a node from the cluster",
+		Use:   "remove <id>",
+		Short: "Remove a node from the cluster",
 		Long: `Remove a node from the cluster by ID, name or address. Fails if the remaining
 reachable voters would not form a quorum.`,
-		Example: "  " + s.ProgramName + " cluster remove web2-5f0c61a2",
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: s.completeMembers,
+		Example:           "  " + s.ProgramName + " cluster remove web2-5f0c61a2",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: s.completeMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return s.postClusterOperation(cmd, "remove", map[string]any{"id": args[0], "force": force})
 		},
@@ -168,10 +179,12 @@ reachable voters would not form a quorum.`,
 
 func (s *commands) transferCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "transfer [id]", Short: "Transfer leadership to another node",
-		Long:    "Transfer leadership to the node with the given ID, name or address, or to any up-to-date node.",
-		Example: "  " + s.ProgramName + " cluster transfer web2",
-		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: s.completeMembers,
+		Use:               "transfer [id]",
+		Short:             "Transfer leadership to another node",
+		Long:              "Transfer leadership to the node with the given ID, name or address, or to any up-to-date node.",
+		Example:           "  " + s.ProgramName + " cluster transfer web2",
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: s.completeMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			// There is at most one argument. Without one, the ID is empty, which means any up-to-date node.
 			return s.postClusterOperation(cmd, "transfer", map[string]any{"id": strings.Join(args, "")})
@@ -185,7 +198,8 @@ func (s *commands) recoverCommand() *cobra.Command {
 	var yes bool
 	var lastIndex uint64
 	cmd := &cobra.Command{
-		Use: "recover --yes", Short: "Recover from permanent quorum loss as a single-node cluster",
+		Use:   "recover --yes",
+		Short: "Recover from permanent quorum loss as a single-node cluster",
 		Long: `Turn the node at --admin into a new single-node cluster after quorum is
 permanently lost. Choose the node with the highest index in cluster status.
 
@@ -196,8 +210,9 @@ Every entry in the node's log is treated as committed, and entries that only the
 lost nodes had are gone. Members of the old cluster are rejected; to reuse them,
 empty their data_dir before they start, and join them again. Their join option
 must list this node, or they can start an empty cluster of their own.`,
-		Example: "  " + s.ProgramName + " cluster recover --yes --last-index 4711",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  " + s.ProgramName + " cluster recover --yes --last-index 4711",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes {
 				return errors.New(
@@ -207,9 +222,10 @@ must list this node, or they can start an empty cluster of their own.`,
 			return s.postClusterOperation(cmd, "recover", map[string]any{"yes": true, "lastIndex": lastIndex})
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the other voters are permanently lost")
-	cmd.Flags().
-		Uint64Var(&lastIndex, "last-index", 0, "highest `index` seen on any node; fail if this node is behind it")
+
+	flags := cmd.Flags()
+	flags.BoolVar(&yes, "yes", false, "confirm that the other voters are permanently lost")
+	flags.Uint64Var(&lastIndex, "last-index", 0, "highest `index` seen on any node; fail if this node is behind it")
 	return cmd
 }
 
@@ -217,14 +233,16 @@ must list this node, or they can start an empty cluster of their own.`,
 func (s *commands) tokenCommand() *cobra.Command {
 	var generate bool
 	cmd := &cobra.Command{
-		Use: "token", Short: "Print the join token, or generate a cluster secret",
+		Use:   "token",
+		Short: "Print the join token, or generate a cluster secret",
 		Long: `Print the join token for the token option of another node's cluster block. It
 contains the cluster's name, secret and member addresses, and grants full access.
 Only local or authenticated requests may read it.
 
 --new generates a value for the secret option instead, and needs no server.`,
-		Example: "  " + s.ProgramName + " cluster token --new\n  " + s.ProgramName + " cluster token",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  " + s.ProgramName + " cluster token --new\n  " + s.ProgramName + " cluster token",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if generate {
 				_, err := fmt.Fprintln(s.Stdout, newSecret())

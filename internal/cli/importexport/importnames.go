@@ -20,53 +20,65 @@ type projectNames struct {
 // renameClashing renames the imported services and routes whose names are used by another API, and points the routes to
 // the renamed services. It edits them in place.
 func (n projectNames) renameClashing(services []*resource.Service, routes []*resource.Route) {
-	// A claim, such as "GET /pets", identifies requests that a route matches. A route's first claim serves to recognize
-	// its stored version, whatever that is named.
 	storedByClaim := map[string]*resource.Route{}
-	taken := map[resource.Key]bool{} // the names that this import uses
-	claimOf := func(r *resource.Route) string { return r.Claims()[0].Token }
 	for _, route := range reimport.OfType[*resource.Route](n.target.stored) {
-		storedByClaim[claimOf(route)] = route
+		storedByClaim[firstClaimOf(route)] = route
 	}
 
+	taken := map[resource.Key]bool{}       // the names that this import uses
 	previousService := map[string]string{} // by imported name, the stored service that now has its routes
 	for _, route := range routes {
-		if old := storedByClaim[claimOf(route)]; old != nil {
+		taken[route.Key()] = true
+		if old := storedByClaim[firstClaimOf(route)]; old != nil {
 			previousService[route.Service] = old.Service
 		}
-		taken[route.Key()] = true
 	}
-
 	for _, service := range services {
 		taken[service.Key()] = true
 	}
 
 	newServiceNames := map[string]string{} // by imported name
 	for _, service := range services {
-		importedName := service.Name
-		stored := n.target.StoredResource(service.Key())
-		// Users create a service named after the API's title so that the import takes it over. So a service that
-		// belongs to no project and to no other import is no clash.
-		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.IsFromOtherImport(service.Key())
-		service.Name = n.claimName(service.Key(), previousService[importedName], unowned || n.adopt, taken)
-		newServiceNames[importedName] = service.Name
+		name := n.claimServiceName(service, previousService[service.Name], taken)
+		newServiceNames[service.Name] = name
+		service.Name = name
 	}
 
 	for _, route := range routes {
 		if name, ok := newServiceNames[route.Service]; ok {
 			route.Service = name
 		}
-
-		previousName := ""
-		isSameRoute := false
-		if old := storedByClaim[claimOf(route)]; old != nil {
-			previousName = old.Name
-		}
-		if stored, ok := n.target.StoredResource(route.Key()).(*resource.Route); ok {
-			isSameRoute = slices.Equal(stored.Paths, route.Paths) || (n.adopt && stored.Service == route.Service)
-		}
-		route.Name = n.claimName(route.Key(), previousName, isSameRoute, taken)
+		route.Name = n.claimRouteName(route, storedByClaim[firstClaimOf(route)], taken)
 	}
+}
+
+// firstClaimOf returns a string such as "GET /pets", which identifies requests that a route matches. It serves to
+// recognize the stored version of the route, whatever that is named.
+func firstClaimOf(route *resource.Route) string { return route.Claims()[0].Token }
+
+// claimServiceName is [projectNames.claimName] for a service.
+func (n projectNames) claimServiceName(
+	service *resource.Service, previousName string, taken map[resource.Key]bool,
+) string {
+	key := service.Key()
+	stored := n.target.StoredResource(key)
+	// Users create a service named after the API's title so that the import takes it over. So a service that belongs to
+	// no project and to no other import is no clash.
+	unowned := stored != nil && stored.Metadata().Project == "" && !n.target.IsFromOtherImport(key)
+	return n.claimName(key, previousName, unowned || n.adopt, taken)
+}
+
+// claimRouteName is [projectNames.claimName] for a route. previous is the stored route with the same first claim, or
+// nil.
+func (n projectNames) claimRouteName(route, previous *resource.Route, taken map[resource.Key]bool) string {
+	previousName := ""
+	if previous != nil {
+		previousName = previous.Name
+	}
+
+	stored, isStored := n.target.StoredResource(route.Key()).(*resource.Route)
+	isSameRoute := isStored && (slices.Equal(stored.Paths, route.Paths) || (n.adopt && stored.Service == route.Service))
+	return n.claimName(route.Key(), previousName, isSameRoute, taken)
 }
 
 // claimName returns the name for an imported resource, and marks it as taken. The name is one of these:

@@ -56,8 +56,14 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 		}
 		plans = append(plans, p)
 	}
+	return im.confirmAndApply(cmd, client, plans)
+}
 
-	err = cmp.Or(im.showPlans(cmd, plans), im.failIfStrictAndIncomplete())
+// confirmAndApply shows the plans. Unless this is a dry run or nothing would change, it then asks for confirmation and
+// applies them.
+func (im *importer) confirmAndApply(cmd *cobra.Command, client *adminclient.Client, plans []*plan.Plan) error {
+	showErr := im.showPlans(cmd, plans)
+	err := cmp.Or(showErr, im.failIfStrictAndIncomplete())
 	if err != nil || im.dryRun || !slices.ContainsFunc(plans, (*plan.Plan).HasChanges) {
 		return err
 	}
@@ -76,14 +82,15 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 // documents.
 func (im *importer) applyPlans(ctx context.Context, client *adminclient.Client, plans []*plan.Plan) error {
 	status := im.session.StatusLine()
-	for i, p := range plans {
-		if !p.HasChanges() {
-			continue
+	if resources := plans[0]; resources.HasChanges() {
+		if _, err := resources.Apply(ctx, client, im.session.Warn); err != nil {
+			return err
 		}
-		if i == 0 {
-			if _, err := p.Apply(ctx, client, im.session.Warn); err != nil {
-				return err
-			}
+	}
+
+	for i := 1; i < len(plans); i++ {
+		p := plans[i]
+		if !p.HasChanges() {
 			continue
 		}
 
@@ -181,18 +188,15 @@ func splitDocuments(documents []documentWithParents) (batches [][]resource.Objec
 func (im *importer) planSkippingRejected(
 	ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key,
 ) (*plan.Plan, error) {
-	p := &plan.Plan{
-		Ops:     putAndDeleteOperations(objs, deleted),
-		Effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}, // the effects if no operation is left
-	}
+	ops := putAndDeleteOperations(objs, deleted)
 	// With --adopt, the import takes over resources of other projects. A batch of documents needs that too, because it
 	// is planned before its collections have been adopted.
-	for i := range p.Ops {
-		p.Ops[i].Adopt = im.adopt
+	for i := range ops {
+		ops[i].Adopt = im.adopt
 	}
 
-	for len(p.Ops) > 0 {
-		trial := &plan.Plan{Ops: p.Ops}
+	for len(ops) > 0 {
+		trial := &plan.Plan{Ops: ops}
 		err := trial.FetchEffects(ctx, client)
 		if err == nil {
 			im.session.Warn(trial.Effects.Warnings...)
@@ -206,20 +210,29 @@ func (im *importer) planSkippingRejected(
 			return nil, err
 		}
 
-		var remaining []adminclient.Operation
-		for i, op := range p.Ops {
-			if why := reasons[i]; why != nil {
-				im.recordSkipped(op.Put.Key(), strings.Join(why, "; "))
-			} else {
-				remaining = append(remaining, op)
-			}
-		}
-		if len(remaining) == len(p.Ops) { // nothing was skipped, so another try would fail too
+		remaining := im.skipRejected(ops, reasons)
+		if len(remaining) == len(ops) { // nothing was skipped, so another try would fail too
 			return nil, err
 		}
-		p.Ops = remaining
+		ops = remaining
 	}
-	return p, nil
+
+	noEffects := &adminclient.Effects{JSON: []byte(`{"results":[]}`)}
+	return &plan.Plan{Effects: noEffects}, nil
+}
+
+// skipRejected records as skipped the operations whose indexes are in reasons, and returns the others. All operations
+// must be puts.
+func (im *importer) skipRejected(ops []adminclient.Operation, reasons map[int][]string) []adminclient.Operation {
+	var remaining []adminclient.Operation
+	for i, op := range ops {
+		if why := reasons[i]; why != nil {
+			im.recordSkipped(op.Put.Key(), strings.Join(why, "; "))
+		} else {
+			remaining = append(remaining, op)
+		}
+	}
+	return remaining
 }
 
 func putAndDeleteOperations(objs []resource.Object, deleted []resource.Key) (ops []adminclient.Operation) {
@@ -266,7 +279,9 @@ func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 	if err := plan.Show(im.session.Session, cmd, plans[0]); err != nil {
 		return err
 	}
-
+	if len(plans) == 1 {
+		return nil
+	}
 	countByAction := map[string]int{}
 	for _, p := range plans[1:] {
 		for i, op := range p.Ops {
@@ -276,9 +291,6 @@ func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 		}
 	}
 
-	if len(plans) == 1 {
-		return nil
-	}
 	_, err := fmt.Fprintf(
 		im.session.NotesWriter(cmd),
 		"documents: %d to create, %d to change; %s\n",
@@ -303,7 +315,10 @@ func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs
 			continue
 		}
 		var existing resource.Namespace
-		if err := cmp.Or(err, json.Unmarshal(data, &existing)); err != nil {
+		if err == nil {
+			err = json.Unmarshal(data, &existing)
+		}
+		if err != nil {
 			return fmt.Errorf("read %s: %w", ns.Key(), err)
 		}
 

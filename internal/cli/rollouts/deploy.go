@@ -86,7 +86,12 @@ func (s *commands) deployCommand() *cobra.Command {
 
 	input.AddSourceFlags(s.Session, d.cmd)
 	s.addShowBodiesFlag(d.cmd)
+	d.addFlags()
+	return d.cmd
+}
 
+// addFlags defines the flags that set the fields of d. The durations that d has now are their defaults.
+func (d *deployment) addFlags() {
 	flags := d.cmd.Flags()
 	flags.BoolVar(&d.dryRun, "dry-run", false, "only plan and check; a token with the read role suffices")
 	flags.BoolVar(&d.skipTrafficTests, "now", false, "check and apply, without a rehearsal or canary")
@@ -111,14 +116,13 @@ func (s *commands) deployCommand() *cobra.Command {
 		&d.canaryBy, "canary-by", candidate.ByRequest,
 		"`unit` of the canary's share: request, or address to keep each client on one version",
 	)
-	return d.cmd
 }
 
 // checkFlags validates the flags up front, because the server would reject some values only after the rehearsal. It
 // also splits the values of --accept at white space.
 func (d *deployment) checkFlags() error {
 	switch {
-	case min(d.rehearsalDuration, d.stageDuration) < time.Second:
+	case d.rehearsalDuration < time.Second || d.stageDuration < time.Second:
 		return errors.New("--rehearse and --step must be at least 1s; to skip the traffic, use --now")
 	case d.deadline <= 3*d.stageDuration:
 		return errors.New("--deadline must be longer than the three steps together")
