@@ -86,7 +86,7 @@ func checkNodeReady(cmd *cobra.Command, client *adminclient.Client) error {
 		return explainUnavailable(err)
 	}
 
-	// A node with faults passes this probe as "degraded" if no other node is healthier. Only the body tells that, and
+	// A node with faults passes this probe as "degraded" if no other node is healthier. Only the body shows that, and
 	// this command counts it as not ready.
 	var body struct{ Status, Error string }
 	if json.Unmarshal(response.Body, &body) == nil && body.Status == adminapi.Degraded {

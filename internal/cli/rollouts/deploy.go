@@ -75,7 +75,7 @@ func (s *commands) deployCommand() *cobra.Command {
 			s.ProgramName + " deploy -f gateway -n shop --dry-run",
 		PreRunE: func(*cobra.Command, []string) error { return d.checkFlags() },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s.Flags.Unattended = true // tells the server that nobody reads the plan
+			s.Flags.Unattended = true // the server learns that no person reads the plan
 			if !d.dryRun {
 				input.BeforePlan = s.abortCandidatesOfProject
 			}
