@@ -120,11 +120,8 @@ func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall))
 
 	const writable, configurable, enumerable = goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE
 	if wrapper.GetSymbol(goja.SymSpecies) == nil { // typed arrays inherit Symbol.species
-		getter := vm.NewFunction(
-			"get [Symbol.species]",
-			0,
-			func(call goja.FunctionCall) goja.Value { return call.This },
-		)
+		returnThis := func(call goja.FunctionCall) goja.Value { return call.This }
+		getter := vm.NewFunction("get [Symbol.species]", 0, returnThis)
 		_ = wrapper.DefineAccessorPropertySymbol(goja.SymSpecies, getter, nil, configurable, enumerable)
 	}
 

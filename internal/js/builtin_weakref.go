@@ -48,32 +48,34 @@ func newWeakRef(vm *VM) goja.Value {
 		_ = obj.SetPrototype(call.This.Prototype())
 		return obj
 	}).(*goja.Object)
-	// The flags make the properties read-only, configurable and not enumerable, as for built-in classes.
-	_ = class.DefineDataProperty("name", vm.rt.ToValue("WeakRef"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 
+	// The class and its prototype are new, ordinary objects, so the calls below cannot fail.
+	const writable, configurable, enumerable = goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE
+	name := vm.rt.ToValue("WeakRef")
+	_ = class.DefineDataProperty("name", name, writable, configurable, enumerable)
 	proto := class.Get("prototype").(*goja.Object)
-	_ = proto.DefineDataPropertySymbol(
-		goja.SymToStringTag, vm.rt.ToValue("WeakRef"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE,
-	)
-
-	_ = vm.defineMethod(proto, "deref", 0, func(call goja.FunctionCall) goja.Value {
-		obj, _ := call.This.(*goja.Object)
-		if obj == nil {
-			vm.ThrowType("WeakRef.prototype.deref called on an incompatible receiver")
-		}
-		ref, ok := obj.Export().(*weakRef)
-		if !ok {
-			vm.ThrowType("WeakRef.prototype.deref called on an incompatible receiver")
-		}
-
-		target := ref.target.Value()
-		if target == nil {
-			return goja.Undefined()
-		}
-		vm.keepAlive(ref, target)
-		return target
-	})
+	_ = proto.DefineDataPropertySymbol(goja.SymToStringTag, name, writable, configurable, enumerable)
+	_ = vm.defineMethod(proto, "deref", 0, vm.derefWeakRef)
 	return class
+}
+
+// derefWeakRef implements WeakRef.prototype.deref.
+func (vm *VM) derefWeakRef(call goja.FunctionCall) goja.Value {
+	obj, _ := call.This.(*goja.Object)
+	if obj == nil {
+		vm.ThrowType("WeakRef.prototype.deref called on an incompatible receiver")
+	}
+	ref, ok := obj.Export().(*weakRef)
+	if !ok {
+		vm.ThrowType("WeakRef.prototype.deref called on an incompatible receiver")
+	}
+
+	target := ref.target.Value()
+	if target == nil {
+		return goja.Undefined()
+	}
+	vm.keepAlive(ref, target)
+	return target
 }
 
 func newFinalizationRegistry(vm *VM) goja.Value {

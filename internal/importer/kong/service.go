@@ -70,26 +70,9 @@ func (s *service) readAddress() {
 	s.path = s.text("path")
 
 	if s.has("url") {
-		errsBefore := len(s.converter.errs)
-		u, err := url.Parse(s.text("url"))
-		if err != nil || u.Hostname() == "" {
-			// If url has an unset variable, reading it has already added an error.
-			if len(s.converter.errs) == errsBefore {
-				s.reportInvalid("url", "must be an absolute URL such as http://orders:8080")
-			}
+		var ok bool
+		if protocol, ok = s.readURL(); !ok {
 			return
-		}
-
-		if u.User != nil || u.RawQuery != "" {
-			s.converter.report(
-				Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.label,
-			)
-		}
-		protocol = u.Scheme
-		s.host = u.Hostname()
-		s.path = u.EscapedPath()
-		if s.port, err = strconv.Atoi(u.Port()); err != nil {
-			s.port = defaultPort(schemes[protocol])
 		}
 	}
 
@@ -109,6 +92,30 @@ func (s *service) readAddress() {
 		s.path = ""
 	}
 	s.settings.HTTP2Only = protocol == "grpcs"
+}
+
+// readURL sets the host, port and path of the service from the field url, and returns its protocol. If the URL is
+// invalid, it reports that and returns false.
+func (s *service) readURL() (protocol string, ok bool) {
+	errsBefore := len(s.converter.errs)
+	u, err := url.Parse(s.text("url"))
+	if err != nil || u.Hostname() == "" {
+		// If url has an unset variable, reading it has already added an error.
+		if len(s.converter.errs) == errsBefore {
+			s.reportInvalid("url", "must be an absolute URL such as http://orders:8080")
+		}
+		return "", false
+	}
+
+	if u.User != nil || u.RawQuery != "" {
+		s.converter.report(Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.label)
+	}
+	s.host = u.Hostname()
+	s.path = u.EscapedPath()
+	if s.port, err = strconv.Atoi(u.Port()); err != nil {
+		s.port = defaultPort(schemes[u.Scheme])
+	}
+	return u.Scheme, true
 }
 
 func defaultPort(scheme string) int {
@@ -150,8 +157,8 @@ func (s *service) readSettings() {
 
 	if cert, ok := resolveRefField[*object](s.object, "client_certificate", "certificate"); ok {
 		pair := strings.TrimSpace(cert.text("cert")) + "\n" + strings.TrimSpace(cert.text("key"))
-		// The secret comes from no environment variable ("").
-		s.settings.ClientCertificate = s.converter.ensureSecret(cert.startLine, s.name+"-client", pair, "")
+		const noVariable = "" // the secret comes from no environment variable
+		s.settings.ClientCertificate = s.converter.ensureSecret(cert.startLine, s.name+"-client", pair, noVariable)
 	}
 }
 

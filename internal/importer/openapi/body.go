@@ -51,36 +51,8 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 			break
 		}
 
-		media := mediaType(key)
-		schema := r.convertSchema(src.schema, nil) // nil: the schema is inline, not a definition
-		isRange := strings.HasSuffix(media, "/*")
-		switch {
-		case media == "":
-			r.warn(lint.OpenAPIUnchecked, src.place, "is not a media type, so other media types pass unchecked")
-			media = "*/*"
-			schema = true
-		case src.schema.value == nil && (isJSON(media) || isForm(media)):
-			r.warn(lint.OpenAPIUnchecked, src.place, "has no schema, so the body is not checked")
-		case acceptsAnyString(schema) && (!isJSON(media) || isBinary(schema)):
-			schema = true
-		case isRange:
-			r.warn(lint.OpenAPIUnchecked, src.place, "accepts any media type, but only JSON and forms are checked")
-		case isForm(media):
-			r.addEncoding(c, src, media, schema, content.Encoding)
-		case !isJSON(media):
-			r.warn(lint.OpenAPIUnchecked, src.place, "is not checked, because only JSON and forms are")
-			schema = true
-		}
-
-		// Two entries have the same media type if they differ only in their parameters. The body may then match either
-		// schema.
-		if other, ok := c.content[media]; ok && string(encode(other)) != string(encode(schema)) {
-			schema = object{"anyOf": []any{other, schema}}
-			if !isJSON(media) && !isForm(media) {
-				schema = true
-			}
-		}
-		c.content[media] = schema
+		media, schema := r.convertContent(c, src, mediaType(key), content.Encoding)
+		c.addContent(media, schema)
 	}
 
 	if !required && len(c.content) > 0 {
@@ -88,14 +60,49 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 	}
 	if schema := c.content[multipartForm]; schema != nil && schema != true {
 		c.otherOptions["max_body"] = maxUpload
-		r.warn(
-			lint.OpenAPIUnchecked,
-			place,
-			"accepts uploads of at most "+maxUpload+" unless its route has another max_body",
-		)
+		r.warn(lint.OpenAPIUnchecked, place, "accepts uploads of at most "+maxUpload+" unless its route has another max_body")
 	}
 
 	c.moveJSONSchemaToBody()
+}
+
+// convertContent returns the media type and schema with which to check one entry of a request body's content, and
+// warns about what stays unchecked. media is "" if the entry's key is invalid. For a form, it adds the styles of the
+// fields to c.
+func (r *reader) convertContent(c *checks, src source, media string, encodings openapi3.Encodings) (string, any) {
+	schema := r.convertSchema(src.schema, nil) // nil: the schema is inline, not a definition
+	isRange := strings.HasSuffix(media, "/*")
+	switch {
+	case media == "":
+		r.warn(lint.OpenAPIUnchecked, src.place, "is not a media type, so other media types pass unchecked")
+		return "*/*", true
+	case src.schema.value == nil && (isJSON(media) || isForm(media)):
+		r.warn(lint.OpenAPIUnchecked, src.place, "has no schema, so the body is not checked")
+	case acceptsAnyString(schema) && (!isJSON(media) || isBinary(schema)):
+		return media, true
+	case isRange:
+		r.warn(lint.OpenAPIUnchecked, src.place, "accepts any media type, but only JSON and forms are checked")
+	case isForm(media):
+		r.addEncoding(c, src, media, schema, encodings)
+	case !isJSON(media):
+		r.warn(lint.OpenAPIUnchecked, src.place, "is not checked, because only JSON and forms are")
+		return media, true
+	}
+	return media, schema
+}
+
+// addContent sets the schema for a media type. Two entries have the same media type if they differ only in their
+// parameters. The body may then match either schema.
+func (c *checks) addContent(media string, schema any) {
+	other, exists := c.content[media]
+	switch {
+	case !exists || string(encode(other)) == string(encode(schema)):
+		c.content[media] = schema
+	case isJSON(media) || isForm(media):
+		c.content[media] = object{"anyOf": []any{other, schema}}
+	default:
+		c.content[media] = true
+	}
 }
 
 // moveJSONSchemaToBody moves the schema for JSON to the option body, which stands for application/json and all types
@@ -120,11 +127,12 @@ func (c *checks) moveJSONSchemaToBody() {
 	jsonSuffixDiffers := c.content["application/*+json"] != nil && // if so, the types with +json must stay listed
 		string(encode(c.content["application/*+json"])) != bodySchema
 	for media, schema := range c.content {
-		switch {
-		case string(encode(schema)) != bodySchema: // it keeps its own schema
-		case media == "application/json", strings.HasSuffix(media, "+json") && !jsonSuffixDiffers:
+		if string(encode(schema)) != bodySchema {
+			continue
+		}
+		if media == "application/json" || (strings.HasSuffix(media, "+json") && !jsonSuffixDiffers) {
 			delete(c.content, media)
-		default:
+		} else {
 			c.content[media] = sameAsBody
 		}
 	}
@@ -145,32 +153,34 @@ func (r *reader) addEncoding(c *checks, src source, media string, schema any, en
 	for _, keywords := range applicableSchemas(schema) {
 		properties, _ := keywords["properties"].(object)
 		for _, name := range slices.Sorted(maps.Keys(properties)) {
-			property := properties[name]
-			encoding := encodings[name]
-			if encoding == nil {
-				encoding = new(openapi3.Encoding)
-			}
-
-			var style object
-			switch {
-			case isJSON(mediaType(encoding.ContentType)):
-				if allowsType(property, "array") && !isNestedArray(property) { // objects are JSON anyway
-					style = object{"style": "json"}
-				}
-			case media == urlEncoded || encoding.Style != "" || encoding.Explode != nil:
-				_, style = r.schemaAndStyleOf(
-					source{place: src.place + ".encoding." + name}, "body", encoding.Style, encoding.Explode, property,
-				)
-			}
-
-			if encoding.AllowReserved && media == urlEncoded {
-				style = mergeInto(style, object{"allow_reserved": true})
-			}
-			if style != nil {
+			place := src.place + ".encoding." + name
+			if style := r.styleOfFormField(place, media, properties[name], encodings[name]); style != nil {
 				c.styles["body."+name] = style
 			}
 		}
 	}
+}
+
+// styleOfFormField returns the style of a field with the schema property, or nil if it needs none. encoding may be nil.
+func (r *reader) styleOfFormField(place, media string, property any, encoding *openapi3.Encoding) object {
+	if encoding == nil {
+		encoding = new(openapi3.Encoding)
+	}
+
+	var style object
+	switch {
+	case isJSON(mediaType(encoding.ContentType)):
+		if allowsType(property, "array") && !isNestedArray(property) { // objects are JSON anyway
+			style = object{"style": "json"}
+		}
+	case media == urlEncoded || encoding.Style != "" || encoding.Explode != nil:
+		_, style = r.schemaAndStyleOf(source{place: place}, "body", encoding.Style, encoding.Explode, property)
+	}
+
+	if encoding.AllowReserved && media == urlEncoded {
+		style = mergeInto(style, object{"allow_reserved": true})
+	}
+	return style
 }
 
 // addSwaggerForm adds the form that kin-openapi has made of Swagger's formData parameters, and reports whether it is

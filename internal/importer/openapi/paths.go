@@ -70,32 +70,14 @@ func (r *reader) routePatterns(
 	var pattern strings.Builder
 	end := 0 // how much of template has been converted
 	for _, span := range templateParameter.FindAllStringIndex(template, -1) {
-		before := template[end:span[0]]
+		open, closing := span[0], span[1]-1 // the positions of the braces
+		before := template[end:open]
 		if strings.Count(before, "{") > strings.Count(before, "}") { // a repeat count in {id:[0-9]{4}}
 			continue
 		}
 		pattern.WriteString(before)
-		end = span[1]
-
-		// segments is what the parameter's value looks like, such as shelves/*. {+name} and {name*} take any number of
-		// them.
-		name, segments, _ := strings.Cut(template[span[0]+1:end-1], "=")
-		if plain := strings.Trim(name, "+*"); plain != name {
-			name = plain
-			segments = "**"
-		}
-
-		fromSchemaPattern := false
-		if p := op.Parameters.GetByInAndName("path", name); p != nil && segments == "" {
-			// The source has the parameter's schema as it is written in the file.
-			s, _ := r.sourceOf(p.Extensions)
-			expression := s.schema.member("pattern").text()
-			segments = wildcards.Replace(strings.Trim(expression, "^$"))
-			if !strings.Contains(segments, "/") {
-				segments = ""
-			}
-			fromSchemaPattern = true
-		}
+		end = closing + 1
+		name, segments, fromSchema := r.parseTemplateParameter(template[open+1:closing], op)
 
 		// A route's pattern can have a wildcard for several segments only at its end. Elsewhere, such a parameter
 		// stands for a single segment, as an ordinary one does.
@@ -106,18 +88,8 @@ func (r *reader) routePatterns(
 			continue
 		}
 
-		// Spell out the segments: shelves/*/books/** becomes shelves/{name-part}/books/*.
-		needsSecondPattern = needsSecondPattern || fromSchemaPattern
-		parts := strings.Split(segments, "/")
-		for i, part := range parts {
-			switch part {
-			case "*":
-				parts[i] = "{" + taken.reserveUnique(name+"-part") + "}"
-			case "**":
-				parts[i] = "*"
-			}
-		}
-		pattern.WriteString(strings.Join(parts, "/"))
+		needsSecondPattern = needsSecondPattern || fromSchema
+		pattern.WriteString(spellOutSegments(name, segments, taken))
 	}
 
 	patterns = []string{pattern.String() + template[end:]}
@@ -128,4 +100,42 @@ func (r *reader) routePatterns(
 		}
 	}
 	return patterns, pathParams
+}
+
+// parseTemplateParameter parses the text between the braces of a parameter in a path template. segments is what its
+// value looks like, such as shelves/*, or "" if that is unknown. fromSchema is true if segments comes from the pattern
+// in the parameter's schema, and not from the template.
+func (r *reader) parseTemplateParameter(text string, op *openapi3.Operation) (name, segments string, fromSchema bool) {
+	name, segments, _ = strings.Cut(text, "=")
+	if plain := strings.Trim(name, "+*"); plain != name { // {+name} and {name*} take any number of segments
+		return plain, "**", false
+	}
+	p := op.Parameters.GetByInAndName("path", name)
+	if p == nil || segments != "" {
+		return name, segments, false
+	}
+
+	// The source has the parameter's schema as it is written in the file.
+	src, _ := r.sourceOf(p.Extensions)
+	expression := src.schema.member("pattern").text()
+	segments = wildcards.Replace(strings.Trim(expression, "^$"))
+	if !strings.Contains(segments, "/") {
+		return name, "", false
+	}
+	return name, segments, true
+}
+
+// spellOutSegments turns the segments of a parameter into a part of a route's pattern: shelves/*/books/** becomes
+// shelves/{name-part}/books/*. It reserves the new names in taken.
+func spellOutSegments(name, segments string, taken nameSet) string {
+	parts := strings.Split(segments, "/")
+	for i, part := range parts {
+		switch part {
+		case "*":
+			parts[i] = "{" + taken.reserveUnique(name+"-part") + "}"
+		case "**":
+			parts[i] = "*"
+		}
+	}
+	return strings.Join(parts, "/")
 }

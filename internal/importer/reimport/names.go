@@ -14,17 +14,11 @@ import (
 // Kong, that of a project's resource or of a different resource from another import, and in any import, that of a
 // consumer whose keys were created elsewhere.
 func (p *planner) checkNames(imported []resource.Object) error {
-	for _, obj := range imported {
-		if old := p.storedByKey[obj.Key()]; p.format == Kong && old != nil && old.Metadata().Project != "" {
-			return fmt.Errorf(
-				"%s belongs to the project %s; pass --project, or use another name", old.Key(), old.Metadata().Project,
-			)
-		}
-		if key := obj.Key(); p.format == Kong && p.IsFromOtherImport(key) && p.conflictsWithStored(obj) {
-			return fmt.Errorf(
-				"%s would replace a different one of the import %s; pass the files of both to one import, "+
-					"or use other names or another namespace", key, importNameOf(p.storedByKey[key]),
-			)
+	if p.format == Kong {
+		for _, obj := range imported {
+			if err := p.checkReplaceable(obj); err != nil {
+				return err
+			}
 		}
 	}
 
@@ -40,6 +34,25 @@ func (p *planner) checkNames(imported []resource.Object) error {
 				k.Consumer,
 			)
 		}
+	}
+	return nil
+}
+
+// checkReplaceable returns an error if the stored resource with the name of obj belongs to a project, or comes from
+// another import and conflicts with obj.
+func (p *planner) checkReplaceable(obj resource.Object) error {
+	key := obj.Key()
+	old := p.storedByKey[key]
+	if old != nil && old.Metadata().Project != "" {
+		return fmt.Errorf(
+			"%s belongs to the project %s; pass --project, or use another name", old.Key(), old.Metadata().Project,
+		)
+	}
+	if p.IsFromOtherImport(key) && p.conflictsWithStored(obj) {
+		return fmt.Errorf(
+			"%s would replace a different one of the import %s; pass the files of both to one import, "+
+				"or use other names or another namespace", key, importNameOf(old),
+		)
 	}
 	return nil
 }

@@ -152,20 +152,24 @@ func (c *headerCheck) typeOfCall(e *ast.CallExpression) string {
 // typeOfFunction returns "function" if the function is accepted as a hook, and otherwise "".
 func (c *headerCheck) typeOfFunction(params *ast.ParameterList, body ast.ConciseBody) string {
 	parameterTypes := []string{"ctx", "response"} // a hook gets these, in this order
-	ok := params.Rest == nil && len(params.List) <= len(parameterTypes)
+	if params.Rest != nil || len(params.List) > len(parameterTypes) {
+		return ""
+	}
 	for i, param := range params.List {
-		ok = ok && param.Initializer == nil && c.declare(param.Target, parameterTypes[i])
+		if param.Initializer != nil || !c.declare(param.Target, parameterTypes[i]) {
+			return ""
+		}
 	}
 
 	switch body := body.(type) {
 	case *ast.BlockStatement:
-		ok = ok && c.acceptStatements(body.List)
+		if !c.acceptStatements(body.List) {
+			return ""
+		}
 	case *ast.ExpressionBody:
-		ok = ok && slices.Contains([]string{"value", "edit"}, c.typeOf(body.Expression))
-	}
-
-	if !ok {
-		return ""
+		if typ := c.typeOf(body.Expression); typ != "value" && typ != "edit" {
+			return ""
+		}
 	}
 	return "function"
 }
