@@ -125,7 +125,8 @@ func defaultPort(scheme string) int {
 	return 80
 }
 
-// readSettings converts the retries, timeouts and TLS options.
+// readSettings converts the retries, timeouts and TLS options, and takes over the blocking findings of the service's
+// upstream entity.
 func (s *service) readSettings() {
 	const defaultTimeout = 60000 // in milliseconds
 	milliseconds := func(n int) resource.Duration {
