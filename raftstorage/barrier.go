@@ -23,7 +23,8 @@ func (n *Node) Barrier(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.proposeTimeout, errors.New("timed out"))
 	defer cancel()
 
-	switch err = s.awaitLeaderCommits(ctx); {
+	err = s.awaitLeaderCommits(ctx)
+	switch {
 	case err == nil:
 		return nil
 	case s.stopped():
@@ -85,15 +86,8 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 
 	// The commit index is valid only if this node is still the leader after reading it.
 	committed := rn.raft.CommitIndex()
-	verified := make(chan error, 1)
-	go func() { verified <- rn.awaitFuture(rn.raft.VerifyLeader()) }()
-	select {
-	case err := <-verified:
-		if err != nil {
-			return 0, err
-		}
-	case <-ctx.Done():
-		return 0, context.Cause(ctx)
+	if err := rn.confirmLeadership(ctx); err != nil {
+		return 0, err
 	}
 
 	// Leadership must not have changed hands in between. settledTerm is the last term in which this node, as leader,
@@ -107,6 +101,18 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	return index, rn.store.db.Wait(ctx, index)
+}
+
+// confirmLeadership waits until a quorum has confirmed that this node is the leader, or until ctx is done.
+func (rn *raftNode) confirmLeadership(ctx context.Context) error {
+	verified := make(chan error, 1)
+	go func() { verified <- rn.awaitFuture(rn.raft.VerifyLeader()) }()
+	select {
+	case err := <-verified:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // lastFSMIndex returns the index of the last entry, at or before index, that raft passes to the FSM. Raft's internal

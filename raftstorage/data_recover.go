@@ -51,33 +51,11 @@ func (d *data) cancelInterruptedRecovery(servers []raft.Server) {
 // appendSoleVoterConfig appends to the raft log, in a new term, a configuration with only this server. An empty address
 // means a standalone node. Raft must be stopped.
 func (d *data) appendSoleVoterConfig(address string) error {
-	lastIndex, err := d.retryingLog.LastIndex()
+	lastIndex, lastTerm, err := d.highestIndexAndTerm()
 	if err != nil {
-		return fmt.Errorf("read log: %w", err)
+		return err
 	}
-	var lastEntry raft.Log
-	if lastIndex > 0 {
-		if err := d.retryingLog.GetLog(lastIndex, &lastEntry); err != nil {
-			return fmt.Errorf("read log: %w", err)
-		}
-	}
-
-	// The new entry follows both the log and the newest snapshot, in a term above any that this server has seen.
-	snaps, err := d.snaps.List()
-	if err != nil {
-		return fmt.Errorf("list snapshots: %w", err)
-	}
-	term := lastEntry.Term
-	if len(snaps) > 0 { // they are listed newest first
-		lastIndex = max(lastIndex, snaps[0].Index)
-		term = max(term, snaps[0].Term)
-	}
-
-	storedTerm, err := d.retryingLog.GetUint64(currentTermKey)
-	if err != nil && !disk.IsNilOrNotFound(err) {
-		return fmt.Errorf("read log: %w", err)
-	}
-	term = max(term, storedTerm) + 1
+	term := lastTerm + 1
 
 	alone := raft.Configuration{
 		Servers: []raft.Server{{Suffrage: raft.Voter, ID: d.id(), Address: raft.ServerAddress(address)}},
@@ -100,4 +78,35 @@ func (d *data) appendSoleVoterConfig(address string) error {
 		return fmt.Errorf("write log: %w", err)
 	}
 	return nil
+}
+
+// highestIndexAndTerm returns the highest index in the log and the newest snapshot, and the highest term that this
+// server has seen.
+func (d *data) highestIndexAndTerm() (index, term uint64, err error) {
+	index, err = d.retryingLog.LastIndex()
+	if err != nil {
+		return 0, 0, fmt.Errorf("read log: %w", err)
+	}
+	if index > 0 {
+		var lastEntry raft.Log
+		if err := d.retryingLog.GetLog(index, &lastEntry); err != nil {
+			return 0, 0, fmt.Errorf("read log: %w", err)
+		}
+		term = lastEntry.Term
+	}
+
+	snaps, err := d.snaps.List()
+	if err != nil {
+		return 0, 0, fmt.Errorf("list snapshots: %w", err)
+	}
+	if len(snaps) > 0 { // they are listed newest first
+		index = max(index, snaps[0].Index)
+		term = max(term, snaps[0].Term)
+	}
+
+	storedTerm, err := d.retryingLog.GetUint64(currentTermKey)
+	if err != nil && !disk.IsNilOrNotFound(err) {
+		return 0, 0, fmt.Errorf("read log: %w", err)
+	}
+	return index, max(term, storedTerm), nil
 }

@@ -34,32 +34,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	defer func() { f.node.store.cfg.Applied(time.Since(began)) }() // a callback that takes the duration
 	// The state halts, and stays read-only, at an entry that this version of the program does not understand.
 	haltedBefore := f.node.store.db.HaltErr() != nil
-
-	var outcomes []state.Outcome
-	f.node.retryingLog.RetryUntilSuccess("write state", func() error {
-		if f.node.ctx.Err() != nil {
-			return nil // shutdown has begun
-		}
-		if err := f.node.persistCommitIndex(entries[len(entries)-1].Index); err != nil {
-			return err
-		}
-		if err := f.applySkippedCommands(entries[0].Index); err != nil {
-			return err
-		}
-
-		// A retry resumes after the entries that already have an outcome.
-		for _, outcome := range f.node.store.db.Apply(entries[len(outcomes):]) {
-			if storageErr := new(state.StorageError); errors.As(outcome.Err, &storageErr) {
-				// The rest of the batch has failed too. The storage counts as failing until a retry succeeds.
-				f.node.retryingLog.SetStateBlocked(true)
-				return storageErr
-			}
-			outcomes = append(outcomes, outcome)
-		}
-		return nil
-	})
-	f.node.retryingLog.SetStateBlocked(false)
-
+	outcomes := f.applyWithRetries(entries)
 	if err := f.node.store.db.HaltErr(); err != nil && !haltedBefore {
 		f.node.store.log().Error(
 			"this node is read-only from now on and needs a newer version of the program", zap.Error(err),
@@ -77,6 +52,36 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 	}
 	return results
+}
+
+// applyWithRetries applies entries, and retries for as long as the storage fails. It returns their outcomes, which are
+// fewer than the entries if shutdown has begun.
+func (f *fsm) applyWithRetries(entries []state.Entry) []state.Outcome {
+	var outcomes []state.Outcome
+	f.node.retryingLog.RetryUntilSuccess("write state", func() error {
+		if f.node.ctx.Err() != nil {
+			return nil // shutdown has begun
+		}
+		if err := f.node.persistCommitIndex(entries[len(entries)-1].Index); err != nil {
+			return err
+		}
+		if err := f.applySkippedCommands(entries[0].Index); err != nil {
+			return err
+		}
+
+		// A retry resumes after the entries that already have an outcome.
+		for _, outcome := range f.node.store.db.Apply(entries[len(outcomes):]) {
+			if storageErr, ok := errors.AsType[*state.StorageError](outcome.Err); ok {
+				// The rest of the batch has failed too. The storage counts as failing until a retry succeeds.
+				f.node.retryingLog.SetStateBlocked(true)
+				return storageErr
+			}
+			outcomes = append(outcomes, outcome)
+		}
+		return nil
+	})
+	f.node.retryingLog.SetStateBlocked(false)
+	return outcomes
 }
 
 func entryOf(l *raft.Log) state.Entry {

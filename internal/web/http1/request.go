@@ -63,19 +63,10 @@ func canWriteHeaderVerbatim(req *http.Request, target string, trace *httptrace.C
 // appendHeader appends the bytes that [http.Request.Write] writes for the header of a GET, or of a request with a body.
 // target is the path and query for the request line. [canWriteHeaderVerbatim] must be true for the request.
 func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
-	// As in net/http, a missing User-Agent gets the default, and an empty one is left out.
-	agent := "Go-http-client/1.1"
-	if values, ok := req.Header["User-Agent"]; ok {
-		agent = ""
-		if len(values) > 0 {
-			agent = values[0]
-		}
-	}
-
 	b = append(b, req.Method...)
 	b = appendLine(b, " ", target, " HTTP/1.1") // completes the request line
 	b = appendLine(b, "Host", ": ", cmp.Or(req.Host, req.URL.Host))
-	if agent != "" {
+	if agent := userAgentOf(req.Header); agent != "" {
 		b = appendLine(b, "User-Agent", ": ", textproto.TrimString(agent))
 	}
 	if req.ContentLength > 0 {
@@ -99,6 +90,18 @@ func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
 		c.fields = nil // forget the names too
 	}
 	return append(b, "\r\n"...)
+}
+
+// userAgentOf returns the User-Agent to send, or "" for none. As in net/http, a missing one gets the default.
+func userAgentOf(h http.Header) string {
+	values, ok := h["User-Agent"]
+	if !ok {
+		return "Go-http-client/1.1"
+	}
+	if len(values) == 0 {
+		return ""
+	}
+	return values[0]
 }
 
 // appendLine appends a, b, c and a line break.

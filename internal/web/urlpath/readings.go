@@ -60,12 +60,14 @@ func Readings(escaped string, dropParams bool) (readings []string, complete bool
 	// The list grows while it is traversed, until no transformation yields a new path.
 	for i := 0; i < len(readings); i++ {
 		for _, transform := range transforms {
-			if next := transform(readings[i]); !slices.Contains(readings, next) {
-				if len(readings) == maxReadings {
-					return readings, false
-				}
-				readings = append(readings, next)
+			next := transform(readings[i])
+			if slices.Contains(readings, next) {
+				continue
 			}
+			if len(readings) == maxReadings {
+				return readings, false
+			}
+			readings = append(readings, next)
 		}
 	}
 	return readings, true

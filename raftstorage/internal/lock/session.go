@@ -30,8 +30,13 @@ type Timing struct {
 // DefaultTiming returns the default durations.
 func DefaultTiming() *Timing {
 	return &Timing{
-		TTL: 20 * time.Second, Margin: 2 * time.Second, Idle: time.Minute, Poll: 5 * time.Second,
-		Tick: 2 * time.Second, Close: time.Second, GiveWay: 100 * time.Millisecond,
+		TTL:     20 * time.Second,
+		Margin:  2 * time.Second,
+		Idle:    time.Minute,
+		Poll:    5 * time.Second,
+		Tick:    2 * time.Second,
+		Close:   time.Second,
+		GiveWay: 100 * time.Millisecond,
 	}
 }
 
@@ -268,15 +273,7 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	ctx, cancel := context.WithTimeout(s.ctx, interval)
 	defer cancel()
 
-	s.numWrites++
-	data, err := json.Marshal(sessionData{Server: m.serverID(), Beat: s.numWrites})
-	if err == nil {
-		_, err = m.group.CommitOps(ctx, state.Op{Key: s.key, Data: data, If: state.Condition{Mode: state.Present}})
-	}
-	if err == nil && m.group.NeedsKeepAlive() {
-		err = m.group.KeepAlive(ctx, s.key.Name)
-	}
-
+	err := m.rewriteRecord(ctx, s)
 	switch {
 	case err == nil:
 		s.expiryTimer.Reset(time.Until(proposedAt.Add(m.timing.TTL - m.timing.Margin)))
@@ -286,6 +283,24 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 		s.end(errSessionGone)
 	}
 	return interval / 6 // retry soon after a failure
+}
+
+// rewriteRecord stores the next heartbeat of a session, and also sends KeepAlive if the group needs that.
+func (m *Manager) rewriteRecord(ctx context.Context, s *session) error {
+	s.numWrites++
+	data, err := json.Marshal(sessionData{Server: m.serverID(), Beat: s.numWrites})
+	if err != nil {
+		return err
+	}
+
+	op := state.Op{Key: s.key, Data: data, If: state.Condition{Mode: state.Present}}
+	if _, err := m.group.CommitOps(ctx, op); err != nil {
+		return err
+	}
+	if m.group.NeedsKeepAlive() {
+		return m.group.KeepAlive(ctx, s.key.Name)
+	}
+	return nil
 }
 
 // startGoroutine runs a goroutine that Close waits for. It returns false if the Manager is closed.
