@@ -140,10 +140,9 @@ func (db *DB) applyIsolatingPanics(entries []Entry, outcomes []Outcome) error {
 // fatalError returns the last outcome's error if it prevents further entries from being applied.
 func fatalError(outcomes []Outcome) error {
 	err := outcomes[len(outcomes)-1].Err
-	if storage := new(StorageError); errors.As(err, &storage) {
-		return err
-	}
-	if halted := new(HaltError); errors.As(err, &halted) {
+	_, isStorageError := errors.AsType[*StorageError](err)
+	_, isHaltError := errors.AsType[*HaltError](err)
+	if isStorageError || isHaltError {
 		return err
 	}
 	return nil
@@ -159,14 +158,13 @@ func failAll(outcomes []Outcome, err error) []Outcome {
 
 // batch is the write transaction of an Apply call.
 type batch struct {
-	tx               *bolt.Tx
-	dedupeWindow     int // number of command IDs kept for deduplication
-	historyLimits    historyLimits
-	meta             meta
-	rewind           *rewindLog
-	changes          []Change
-	hashes           []hashAt // state hash after each change
-	changesClusterID bool     // the current command sets or replaces the cluster ID
+	tx            *bolt.Tx
+	dedupeWindow  int // number of command IDs kept for deduplication
+	historyLimits historyLimits
+	meta          meta
+	rewind        *rewindLog
+	changes       []Change
+	hashes        []hashAt // state hash after each change
 }
 
 // applyBatch applies entries in one transaction, and fills in their outcomes, including any errors. It returns an error
@@ -185,22 +183,10 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		rewind:        &db.rewind,
 	}
 	var halted *HaltError
-
-	err := db.handle.bolt.Update(func(tx *bolt.Tx) error {
+	err := db.handle.bolt.Update(func(tx *bolt.Tx) (err error) {
 		b.tx = tx
-		for i, e := range entries {
-			if e.Index <= b.meta.index {
-				continue // already applied
-			}
-			if err := b.applyEntry(e, &outcomes[i]); err != nil {
-				if !errors.As(err, &halted) {
-					return err
-				}
-				failAll(outcomes[i:], halted)
-				break // commit the entries before this one
-			}
-			b.meta.index = e.Index
-			b.meta.term = e.Term
+		if halted, err = b.applyEntries(entries, outcomes); err != nil {
+			return err
 		}
 		return b.meta.write(tx)
 	})
@@ -214,6 +200,29 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		db.halt(halted)
 	}
 	return nil
+}
+
+// applyEntries applies the entries that are not applied yet, and fills in their outcomes. It stops at one that is not
+// understood, and returns the reason as halted; the entries before that one can be committed. err comes from the
+// database.
+func (b *batch) applyEntries(entries []Entry, outcomes []Outcome) (halted *HaltError, err error) {
+	for i, e := range entries {
+		if e.Index <= b.meta.index {
+			continue
+		}
+
+		err := b.applyEntry(e, &outcomes[i])
+		if halted, ok := errors.AsType[*HaltError](err); ok {
+			failAll(outcomes[i:], halted)
+			return halted, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		b.meta.index = e.Index
+		b.meta.term = e.Term
+	}
+	return nil, nil
 }
 
 // applyEntry applies one entry. It returns a *HaltError if the entry is not understood; other errors come from the
@@ -302,17 +311,18 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 		}
 	}
 
-	b.changesClusterID = p.clusterID != "" && p.clusterID != b.meta.clusterID
+	changesClusterID := p.clusterID != "" && p.clusterID != b.meta.clusterID
 	b.meta.setClusterID(p.clusterID)
 
 	outcome.Results = p.results
-	b.recordChanges(index, cmd.ID, p)
+	b.recordChanges(index, cmd.ID, p, changesClusterID)
 	return b.rememberOutcome(cmd.ID, outcome)
 }
 
 // recordChanges folds a command's changes into b.meta.hash, the rolling hash that nodes compare to detect divergence.
-// It also queues the changes in b.changes, which subscribers receive after the commit.
-func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
+// It also queues the changes in b.changes, which subscribers receive after the commit. changesClusterID says that the
+// command sets or replaces the cluster ID, which counts as a change even if no resource changes.
+func (b *batch) recordChanges(index uint64, id [16]byte, p *plan, changesClusterID bool) {
 	h := sha256.New()
 	writeNumber := func(v uint64) { h.Write(binary.BigEndian.AppendUint64(nil, v)) }
 	writeBytes := func(s []byte) {
@@ -344,7 +354,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 		writeBytes(effect.new.encode())
 	}
 
-	if len(keys) == 0 && !b.changesClusterID {
+	if len(keys) == 0 && !changesClusterID {
 		return
 	}
 

@@ -40,27 +40,16 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 		meta:          db.currentMeta(),
 		oldDB:         db.handle.bolt,
 	}
-	err = next.createEmpty(db.newPath())
-	if err == nil {
-		err = next.build()
-	}
-
-	// On success, the new database replaces state.db. In all other cases it is dropped.
-	var newerFormat *newerFormatError
-	switch {
-	case err == nil && next.outcome.Err == nil && !next.isDuplicate:
-		if err = db.installReplacement(next); err == nil {
-			*outcome = next.outcome
-			return nil
-		}
-	case errors.As(err, &newerFormat):
-		err = &HaltError{Index: e.Index, Reason: err.Error()}
+	installed, err := db.buildAndInstall(next)
+	if installed {
+		*outcome = next.outcome
+		return nil
 	}
 
 	if dropErr := next.discard(db.newPath()); err == nil {
 		err = dropErr
 	}
-	if halted := (*HaltError)(nil); errors.As(err, &halted) {
+	if halted, ok := errors.AsType[*HaltError](err); ok {
 		return halted
 	}
 	if err != nil {
@@ -74,6 +63,24 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	}
 	*outcome = next.outcome
 	return noOpOutcome[0].Err
+}
+
+// buildAndInstall builds the database of next, and makes it the file state.db. installed is false, without an error, if
+// the command is rejected or a duplicate. The error is a *HaltError if the backup has a newer format.
+func (db *DB) buildAndInstall(next *replacement) (installed bool, err error) {
+	err = next.createEmpty(db.newPath())
+	if err == nil {
+		err = next.oldDB.View(next.build)
+	}
+	if _, ok := errors.AsType[*newerFormatError](err); ok {
+		return false, &HaltError{Index: next.entry.Index, Reason: err.Error()}
+	}
+	if err != nil || next.outcome.Err != nil || next.isDuplicate {
+		return false, err
+	}
+
+	err = db.installReplacement(next)
+	return err == nil, err
 }
 
 // installReplacement makes the finished database of next the file state.db, and starts to use it.
@@ -124,47 +131,45 @@ func (r *replacement) discard(path string) error {
 	return errors.Join(r.newDB.Close(), os.Remove(path))
 }
 
-// build fills the new database. It returns disk errors and errors caused by a newer format. An invalid backup is
-// reported in the outcome instead, identically on every node.
-func (r *replacement) build() error {
-	return r.oldDB.View(func(tx *bolt.Tx) error {
-		r.outcome = Outcome{Index: r.entry.Index}
+// build fills the new database. tx reads the old one. It returns disk errors and errors caused by a newer format. An
+// invalid backup is reported in the outcome instead, identically on every node.
+func (r *replacement) build(tx *bolt.Tx) error {
+	r.outcome = Outcome{Index: r.entry.Index}
 
-		previous, err := rememberedOutcome(tx, r.cmd.ID, nil) // nil: a restore has no operations with results
-		if err != nil {
-			return err
-		}
-		if previous != nil {
-			r.isDuplicate = true
-			r.outcome = *previous
-			return nil
-		}
-
-		r.outcome.Err = r.meta.checkNotForgotten(r.cmd)
-		if r.outcome.Err != nil {
-			return nil
-		}
-
-		backup, rejection, err := r.verifyBackup(tx)
-		if err != nil {
-			return err
-		}
-		if rejection != nil {
-			r.outcome.Err = rejection
-			return nil
-		}
-
-		err = r.fill(tx, backup)
-		if contentErr, ok := errors.AsType[*contentError](err); ok {
-			r.outcome.Err = &resource.Error{
-				Code:    resource.ValidationFailed,
-				Message: "the backup cannot be restored: " + contentErr.Error(),
-				Err:     contentErr,
-			}
-			return nil
-		}
+	previous, err := rememberedOutcome(tx, r.cmd.ID, nil) // nil: a restore has no operations with results
+	if err != nil {
 		return err
-	})
+	}
+	if previous != nil {
+		r.isDuplicate = true
+		r.outcome = *previous
+		return nil
+	}
+
+	r.outcome.Err = r.meta.checkNotForgotten(r.cmd)
+	if r.outcome.Err != nil {
+		return nil
+	}
+
+	backup, rejection, err := r.verifyBackup(tx)
+	if err != nil {
+		return err
+	}
+	if rejection != nil {
+		r.outcome.Err = rejection
+		return nil
+	}
+
+	err = r.fill(tx, backup)
+	if contentErr, ok := errors.AsType[*contentError](err); ok {
+		r.outcome.Err = &resource.Error{
+			Code:    resource.ValidationFailed,
+			Message: "the backup cannot be restored: " + contentErr.Error(),
+			Err:     contentErr,
+		}
+		return nil
+	}
+	return err
 }
 
 // contentError means that a well-formed backup has inconsistent content.
@@ -180,18 +185,20 @@ func (e *contentError) Unwrap() error { return e.err }
 func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err error) {
 	parts := newPartReader(tx, r.restore.ID)
 	var highestVersion uint64
-	backup, err = readBackup(parts, func(_ resource.Key, value []byte) error {
+	noteResource := func(_ resource.Key, value []byte) error {
 		s, err := decodeStored(value, withoutLinks)
 		if err == nil {
 			highestVersion = max(highestVersion, s.version)
 		}
 		return err
-	}, func(s section, key, _ []byte) error {
+	}
+	noteOther := func(s section, key, _ []byte) error {
 		if s == sectionHistory { // the key of a history record is its version
 			highestVersion = max(highestVersion, binary.BigEndian.Uint64(key))
 		}
 		return nil
-	})
+	}
+	backup, err = readBackup(parts, noteResource, noteOther)
 
 	var newerFormat *newerFormatError
 	switch {
@@ -222,18 +229,9 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	out := &bulkLoader{db: r.newDB}
 	defer out.rollback()
 
-	_, err := readBackup(newPartReader(tx, r.restore.ID), func(key resource.Key, value []byte) error {
-		return r.putResource(out, tx, key, value)
-	}, func(s section, key, value []byte) error {
-		if s == sectionUsage { // usage counts are in a backup, but are not part of the state
-			return nil
-		}
-		return out.add(s, key, value)
-	})
-	if err != nil {
+	if err := r.copyBackup(out, tx); err != nil {
 		return err
 	}
-
 	if err := r.copySurviving(out, tx); err != nil {
 		return err
 	}
@@ -260,6 +258,19 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 		return err
 	}
 	return out.commit()
+}
+
+// copyBackup writes the records of the backup, whose parts are in the old database, tx, to out.
+func (r *replacement) copyBackup(out *bulkLoader, tx *bolt.Tx) error {
+	putResource := func(key resource.Key, value []byte) error { return r.putResource(out, tx, key, value) }
+	putOther := func(s section, key, value []byte) error {
+		if s == sectionUsage { // usage counts are in a backup, but are not part of the state
+			return nil
+		}
+		return out.add(s, key, value)
+	}
+	_, err := readBackup(newPartReader(tx, r.restore.ID), putResource, putOther)
+	return err
 }
 
 // recordCommand adds the restore to the history of the new database, tx, and remembers its command ID, as for any other
@@ -328,15 +339,7 @@ func (r *replacement) copySurviving(out *bulkLoader, tx *bolt.Tx) error {
 		if kind == nil || name == Part || name == PendingSchema {
 			continue
 		}
-		err := kind.ForEach(func(k, v []byte) error {
-			if name == Setting && bytes.Equal(k, itemKey(restoredKey())) {
-				return nil // recordRestore writes a new one
-			}
-			// A key is the kind, a zero byte, and the key within the kind.
-			key := bytes.Join([][]byte{[]byte(name), k}, []byte{0})
-			return out.add(sectionResource, key, v)
-		})
-		if err != nil {
+		if err := copyKind(out, name, kind); err != nil {
 			return err
 		}
 	}
@@ -346,6 +349,19 @@ func (r *replacement) copySurviving(out *bulkLoader, tx *bolt.Tx) error {
 		return err
 	}
 	return tx.Bucket(bucketChunks).ForEach(func(k, v []byte) error { return out.add(sectionChunk, k, v) })
+}
+
+// copyKind writes the resources in the bucket of the named kind to out, except for the record of the last restore, of
+// which recordRestore writes a new one.
+func copyKind(out *bulkLoader, name string, kind *bolt.Bucket) error {
+	return kind.ForEach(func(k, v []byte) error {
+		if name == Setting && bytes.Equal(k, itemKey(restoredKey())) {
+			return nil
+		}
+		// A key is the kind, a zero byte, and the key within the kind.
+		key := bytes.Join([][]byte{[]byte(name), k}, []byte{0})
+		return out.add(sectionResource, key, v)
+	})
 }
 
 // updateMeta updates r.meta to reflect the restore: its rolling hash, its indexes, its change count, and the cluster ID

@@ -160,8 +160,19 @@ func verifyDatabase(tx *bolt.Tx) (meta, error) {
 		}
 	}
 
+	if err := verifyResources(tx); err != nil {
+		return m, &damageError{err}
+	}
+	if err := verifyHistory(tx); err != nil {
+		return m, &damageError{err}
+	}
+	return m, nil
+}
+
+// verifyResources checks the checksum of each resource.
+func verifyResources(tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
-	err = resources.ForEachBucket(func(kind []byte) error {
+	return resources.ForEachBucket(func(kind []byte) error {
 		return resources.Bucket(kind).ForEach(func(k, v []byte) error {
 			if _, err := cutChecksum(v); err != nil {
 				key, _ := splitItemKey(string(kind), k)
@@ -170,14 +181,6 @@ func verifyDatabase(tx *bolt.Tx) (meta, error) {
 			return nil
 		})
 	})
-
-	if err == nil {
-		err = verifyHistory(tx)
-	}
-	if err != nil {
-		return m, &damageError{err}
-	}
-	return m, nil
 }
 
 // markClean removes the dirty file. The state must have been synced.

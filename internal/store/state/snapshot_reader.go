@@ -90,37 +90,47 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 	defer dec.Close()
 
 	body := bufio.NewReaderSize(dec, 64<<10)
-	var count uint64
+	count, err := readRecords(body, sum, magic, add)
+	if err != nil {
+		return m, err
+	}
+	return m, readTrailer(body, sum, count)
+}
+
+// readRecords reads and hashes the records up to the end marker, checks their order, and calls add for each. magic says
+// whether they belong to a snapshot or a backup.
+func readRecords(
+	body byteReader, sum hash.Hash, magic string, add func(s section, key, value []byte) error,
+) (count uint64, _ error) {
 	var lastSection section
 	var lastKey []byte
 	for {
 		msg, err := readMessage(body, sum, maxRecordSize)
 		if err != nil {
-			return m, err
+			return 0, err
 		}
-		if len(msg) == 0 {
-			break // the end marker
+		if len(msg) == 0 { // the end marker
+			return count, nil
 		}
-		count++
+
 		recordSection, key, value, err := decodeRecord(msg)
 		if err != nil {
-			return m, err
+			return 0, err
 		}
-
 		if recordSection == sectionUsage && magic != backupMagic { // only backups have this section
-			return m, errMalformed
+			return 0, errMalformed
 		}
 		if recordSection < lastSection || (recordSection == lastSection && bytes.Compare(key, lastKey) <= 0) {
-			return m, errors.New("its records are out of order")
+			return 0, errors.New("its records are out of order")
 		}
 
+		count++
 		lastSection = recordSection
 		lastKey = append(lastKey[:0], key...)
 		if err := add(recordSection, key, value); err != nil {
-			return m, err
+			return 0, err
 		}
 	}
-	return m, readTrailer(body, sum, count)
 }
 
 func magicName(magic string) string {
