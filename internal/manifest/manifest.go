@@ -120,11 +120,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		return Files{}, err
 	}
 
-	// Sort the resources into dependency order, which is the order of the kinds.
-	kindRank := func(r Resource) int {
-		return slices.IndexFunc(resource.AllKinds, func(k *resource.Kind) bool { return k.Name == r.Key().Kind })
-	}
-	slices.SortStableFunc(l.resources, func(a, b Resource) int { return kindRank(a) - kindRank(b) })
+	sortByDependency(l.resources)
 	slices.Sort(l.placeholdersWithoutValue)
 
 	lacksResourceFiles := func(pattern string) bool {
@@ -148,6 +144,14 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		routesWrittenFor:        routesWrittenFor,
 		movesRestrictedResource: l.moved.guarded,
 	}, nil
+}
+
+// sortByDependency sorts resources into dependency order, which is the order of their kinds. The sort is stable.
+func sortByDependency(resources []Resource) {
+	kindRank := func(r Resource) int {
+		return slices.IndexFunc(resource.AllKinds, func(k *resource.Kind) bool { return k.Name == r.Key().Kind })
+	}
+	slices.SortStableFunc(resources, func(a, b Resource) int { return kindRank(a) - kindRank(b) })
 }
 
 // Resource is a resource and where it was listed, as file:line.

@@ -152,8 +152,7 @@ func (c *counter) isIdle(now int64) bool {
 func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, now int64) (decision Decision) {
 	rule := &claim.Rule
 	cost := uint64(claim.Cost)
-	// Only sliding windows have a token bucket.
-	usesBucket := c.expires == 0 && (claim.Mode == ModeCount || claim.Mode == ModePeek)
+	usesBucket := c.usesBucket(claim.Mode)
 	c.advanceWindowTo(now)
 
 	if claim.Mode == ModeCharge {
@@ -187,30 +186,58 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	}
 
 	left := rule.limit - min(used, rule.limit)
-	if usesBucket && c.fullAt > now {
-		missingTokens := uint64((c.fullAt - now + rule.refillInterval - 1) / rule.refillInterval) // rounded up
-		left = min(left, rule.burst-min(missingTokens, rule.burst))
+	if usesBucket {
+		left = min(left, c.tokensLeft(rule, now))
 	}
 	decision.Used = int64(used)
 	decision.Left = int(left)
 
-	// More is how long it takes until a rejected claim could pass or, if the claim has passed, until Left grows.
-	wantedRoom := left + 1
-	if !decision.Pass {
-		wantedRoom = cost
-	}
+	// More is how long it takes until Left grows or, for a rejected claim, until it could pass.
 	switch {
-	case !decision.Pass && cost > rule.burst: // more than the bucket can ever hold
+	case decision.Pass:
+		decision.More = c.timeUntilRoomFor(left+1, claim, also, periodLeft, now)
+	case cost > rule.burst: // more than the bucket can ever hold
 		decision.More = Never
-	case c.expires != 0: // a calendar period
-		decision.More = periodLeft
-	case wantedRoom <= rule.limit:
-		decision.More = time.Duration(c.timeUntilAtMost(rule.limit-wantedRoom, also, now))
-	}
-	if usesBucket && wantedRoom <= rule.burst {
-		decision.More = max(decision.More, time.Duration(c.fullAt-now-int64(rule.burst-wantedRoom)*rule.refillInterval))
+	default:
+		decision.More = c.timeUntilRoomFor(cost, claim, also, periodLeft, now)
 	}
 	return decision
+}
+
+// usesBucket reports whether claims with a mode are subject to the token bucket. Only sliding windows have one.
+func (c *counter) usesBucket(mode Mode) bool {
+	return c.expires == 0 && (mode == ModeCount || mode == ModePeek)
+}
+
+// tokensLeft returns how many whole tokens the bucket has, or the rule's limit if it is full.
+func (c *counter) tokensLeft(rule *Rule, now int64) uint64 {
+	if c.fullAt <= now {
+		return rule.limit
+	}
+	missing := uint64((c.fullAt - now + rule.refillInterval - 1) / rule.refillInterval) //nolint:gosec // positive
+	return rule.burst - min(missing, rule.burst)
+}
+
+// timeUntilRoomFor returns how long it takes until the window and the bucket have room for n. It disregards either of
+// them if that can never hold n. The other parameters are those of [counter.decide].
+//
+//nolint:gosec // amounts are at most MaxLimit
+func (c *counter) timeUntilRoomFor(
+	n uint64, claim *Claim, also *tally, periodLeft time.Duration, now int64,
+) time.Duration {
+	if c.expires != 0 { // a calendar period
+		return periodLeft
+	}
+
+	rule := &claim.Rule
+	var wait int64
+	if n <= rule.limit {
+		wait = c.timeUntilAtMost(rule.limit-n, also, now)
+	}
+	if c.usesBucket(claim.Mode) && n <= rule.burst {
+		wait = max(wait, c.fullAt-now-int64(rule.burst-n)*rule.refillInterval)
+	}
+	return time.Duration(wait)
 }
 
 // deductRoundingExcess returns the amount to charge for a cost that has been rounded up by excess millionths. That is
@@ -279,17 +306,7 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew
 
 	growth := entry.total - remote.total
 	isFirstMessage := remote.total == 0
-	var received tally
-	if c.expires != 0 {
-		skew = 0 // the parts of a calendar period do not stand for times
-	}
-	// Convert the ages of the counts to our own parts, and drop those that have left the window.
-	for age, n := range entry.countByAge {
-		if partsAgo := c.currentPart - c.partAt(writtenAt) + max(int64(age)-skew, 0); partsAgo <= windowParts {
-			received.add(c.currentPart-partsAgo, uint64(n))
-		}
-	}
-
+	received := c.tallyOfEntry(entry, writtenAt, skew)
 	remote.total = entry.total
 	remote.sum = received.sum
 	if remote.inPart != nil {
@@ -312,6 +329,23 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew
 		// An earlier release sends only its total. The debt that its growth can cause is limited to one window.
 		c.takeFromBucket(int64(min(growth, remote.sum)), 1, now) //nolint:gosec // at most keptParts<<32
 	}
+}
+
+// tallyOfEntry converts the counts of an entry from ages to the counter's own parts, and drops those that have left the
+// window. writtenAt and skew are as for [counter.mergeRemote].
+func (c *counter) tallyOfEntry(entry *counterEntry, writtenAt, skew int64) tally {
+	if c.expires != 0 {
+		skew = 0 // the parts of a calendar period do not stand for times
+	}
+
+	var t tally
+	messageAge := c.currentPart - c.partAt(writtenAt) // in parts
+	for age, n := range entry.countByAge {
+		if partsAgo := messageAge + max(int64(age)-skew, 0); partsAgo <= windowParts {
+			t.add(c.currentPart-partsAgo, uint64(n))
+		}
+	}
+	return t
 }
 
 // findOrAddOtherTally returns the tally of another node, and adds an empty one if there is none.

@@ -49,30 +49,11 @@ func (l *Limiter) encodeSnapshot(
 		}
 	}
 
-	wanted := func(node uint64) bool { return source == allProcesses || source == node }
 	messages := map[uint64][]byte{} // by the process that has counted
-	add := func(node uint64, c *counter, t tally) {
-		if messages[node] == nil {
-			messages[node] = newMessage(messageKind, node)
-		}
-		messages[node] = c.appendTally(messages[node], &t)
-	}
-
 	for i := range l.shards {
 		l.visitAndDropIdle(&l.shards[i], func(c *counter) {
-			if !selected(c) {
-				return
-			}
-			counted := c.ownTally.sum > 0 || c.refunded             // other nodes may still have a refunded count
-			if (counted && wanted(l.processID)) || c.resetAt != 0 { // any process may have made the reset
-				// Note whether this snapshot includes counts that are also queued to be sent on their own.
-				c.unsentInSnapshot = c.isQueued
-				add(l.processID, c, c.ownTally)
-			}
-			for j := range c.others {
-				if other := &c.others[j]; other.sum > 0 && wanted(other.node) {
-					add(other.node, c, other.toTally())
-				}
+			if selected(c) {
+				l.appendCounter(messages, messageKind, source, c)
 			}
 		})
 
@@ -82,6 +63,30 @@ func (l *Limiter) encodeSnapshot(
 		}
 	}
 	return nil
+}
+
+// appendCounter appends the counts that the process source, or [allProcesses], has in c to the messages of those
+// processes. It begins a message of messageKind where there is none. The caller holds the lock of c's shard.
+func (l *Limiter) appendCounter(messages map[uint64][]byte, messageKind kind, source uint64, c *counter) {
+	wanted := func(node uint64) bool { return source == allProcesses || source == node }
+	add := func(node uint64, t tally) {
+		if messages[node] == nil {
+			messages[node] = newMessage(messageKind, node)
+		}
+		messages[node] = c.appendTally(messages[node], &t)
+	}
+
+	counted := c.ownTally.sum > 0 || c.refunded             // other nodes may still have a refunded count
+	if (counted && wanted(l.processID)) || c.resetAt != 0 { // any process may have made the reset
+		// Note whether this snapshot includes counts that are also queued to be sent on their own.
+		c.unsentInSnapshot = c.isQueued
+		add(l.processID, c.ownTally)
+	}
+	for i := range c.others {
+		if other := &c.others[i]; other.sum > 0 && wanted(other.node) {
+			add(other.node, other.toTally())
+		}
+	}
 }
 
 // emitDueMessages emits the messages that are large enough, and deletes them from the map. It emits all if flushAll is

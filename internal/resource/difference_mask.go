@@ -132,19 +132,25 @@ func maskDirectives(text string) string {
 			continue
 		}
 
-		for _, bounds := range directiveWord.FindAllStringIndex(line, -1) {
-			wordStart, wordEnd := bounds[0], bounds[1]
-			nameMatch := nameWord.FindStringSubmatch(line[wordStart:wordEnd])
-			if nameMatch == nil || !isCredentialName(nameMatch[1]) {
-				continue
-			}
-
-			if !onlyPlaceholders.MatchString(line[wordEnd:]) {
-				lines[i] = line[:wordEnd] + " " + Redacted
-			}
-			inCredentialBlock = strings.HasSuffix(content, "{")
-			break
+		nameEnd, found := credentialNameEnd(line)
+		if !found {
+			continue
 		}
+		if !onlyPlaceholders.MatchString(line[nameEnd:]) {
+			lines[i] = line[:nameEnd] + " " + Redacted
+		}
+		inCredentialBlock = strings.HasSuffix(content, "{")
 	}
 	return strings.Join(lines, "\n")
+}
+
+// credentialNameEnd returns the offset after the first token of a Caddyfile line that names a credential.
+func credentialNameEnd(line string) (end int, found bool) {
+	for _, bounds := range directiveWord.FindAllStringIndex(line, -1) {
+		wordStart, wordEnd := bounds[0], bounds[1]
+		if m := nameWord.FindStringSubmatch(line[wordStart:wordEnd]); m != nil && isCredentialName(m[1]) {
+			return wordEnd, true
+		}
+	}
+	return 0, false
 }

@@ -43,16 +43,18 @@ func foldName(name string) string {
 	return strings.TrimSuffix(strings.ToLower(separators.Replace(name)), "s")
 }
 
-// nestedNameHints maps the folded names of policies and proxy options to a pair: the field that they belong in, and a
-// hint.
-var nestedNameHints = sync.OnceValue(func() map[string][2]string {
-	hints := map[string][2]string{}
+// nestedHint is the hint for a name that belongs inside a field.
+type nestedHint struct{ field, text string }
+
+// nestedNameHints has the hints for policies and proxy options, by their folded names.
+var nestedNameHints = sync.OnceValue(func() map[string]nestedHint {
+	hints := map[string]nestedHint{}
 	policies, _ := policyinfo.List() // without them, the hint lists the fields
 	for _, p := range policies {
-		hints[foldName(p.Name)] = [2]string{"use", "; " + p.Name + " is a policy: list it in use"}
+		hints[foldName(p.Name)] = nestedHint{"use", "; " + p.Name + " is a policy: list it in use"}
 	}
 	for name := range proxyShape.properties() {
-		hints[foldName(name)] = [2]string{"proxy", "; did you mean " + name + " in proxy?"}
+		hints[foldName(name)] = nestedHint{"proxy", "; did you mean " + name + " in proxy?"}
 	}
 	return hints
 })
@@ -71,11 +73,8 @@ func FieldHint(name, listIntro string, fields []string) string {
 		}
 	}
 
-	if nested, ok := nestedNameHints()[folded]; ok {
-		field, hint := nested[0], nested[1]
-		if slices.Contains(fields, field) {
-			return hint
-		}
+	if hint, ok := nestedNameHints()[folded]; ok && slices.Contains(fields, hint.field) {
+		return hint.text
 	}
 	return SuggestionSuffix(name, listIntro, fields)
 }
