@@ -99,30 +99,34 @@ func (l *Limiter) mergeMessage(message []byte, writtenAt, skew int64) (from head
 
 	r := reader{rest: message[headerSize:]}
 	for len(r.rest) > 0 && !r.failed {
-		switch {
-		case from.kind < kindPositions: // the kinds that have counters
-			if entry := readCounterEntry(&r, from.kind); !r.failed {
-				l.mergeRemote(&from, &entry, writtenAt, skew)
-			}
-		case from.kind == kindTotalParts:
-			l.mergeTotalEntry(&r, from.node)
-		case from.kind == kindTotalSums:
-			l.mergeSumEntries(&r)
-		case from.kind == kindModels:
-			if namespace, model := readPosition(&r); !r.failed { // names are encoded like positions
-				l.addModel(namespace, model)
-			}
-		default: // kindPositions
-			if limit, p := readPosition(&r); !r.failed {
-				l.addPosition(limit, p)
-			}
-		}
+		l.mergeEntry(&r, &from, writtenAt, skew)
 	}
-
 	if r.failed {
 		return from, errMessage
 	}
 	return from, nil
+}
+
+// mergeEntry reads the next entry of a message and merges it. An invalid one sets r.failed.
+func (l *Limiter) mergeEntry(r *reader, from *header, writtenAt, skew int64) {
+	switch from.kind {
+	case kindLegacy, kindUpdate, kindSnapshot:
+		if entry := readCounterEntry(r, from.kind); !r.failed {
+			l.mergeRemote(from, &entry, writtenAt, skew)
+		}
+	case kindTotalParts:
+		l.mergeTotalEntry(r, from.node)
+	case kindTotalSums:
+		l.mergeSumEntries(r)
+	case kindModels:
+		if namespace, model := readPosition(r); !r.failed { // names are encoded like positions
+			l.addModel(namespace, model)
+		}
+	default: // kindPositions
+		if limit, p := readPosition(r); !r.failed {
+			l.addPosition(limit, p)
+		}
+	}
 }
 
 // counterEntry is a decoded entry of a message: the counts of one node for one key. See [counter] for the fields.

@@ -56,20 +56,25 @@ func RouteFindings(r *resource.Route, readsOf func(condition string) policyinfo.
 	findings.addIf(foreignRef != "", rewriteSyntax, "rewrite",
 		"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", foreignRef)
 
-	// The last three arguments are the finding's field, and how its message names the place.
-	findings.checkParameters(r, readsOf(r.When), "when", "when", "")
-	for field, step := range resource.ListedSteps(r) {
-		findings.checkParameters(r, readsOf(step.When), field+".when", field, " in when")
+	findings.checkRouteParameters(r, readsOf)
+	return findings.AttributedTo(r.Key())
+}
 
-		field += "." + step.Policy
+// checkRouteParameters calls [Findings.checkParameters] for the condition of a route, and for the conditions and
+// options of its steps.
+func (fs *Findings) checkRouteParameters(r *resource.Route, readsOf func(condition string) policyinfo.Reads) {
+	fs.checkParameters(r, readsOf(r.When), "when", "when", "")
+	for stepField, step := range resource.ListedSteps(r) {
+		fs.checkParameters(r, readsOf(step.When), stepField+".when", stepField, " in when")
+
+		policyField := stepField + "." + step.Policy
 		optionReads := policyinfo.TraitsOf(step.Policy, step.Options).PlaceholderReads
 		if step.Policy == "rate-limit" {
-			findings.checkParameters(r, optionReads, field+".by", field, " in by")
+			fs.checkParameters(r, optionReads, policyField+".by", policyField, " in by")
 		} else if step.Policy != "" {
-			findings.checkParameters(r, optionReads, field, field, "")
+			fs.checkParameters(r, optionReads, policyField, policyField, "")
 		}
 	}
-	return findings.AttributedTo(r.Key())
 }
 
 // checkParameters warns about the placeholders in a field that will not have the value of a route's parameter. The
