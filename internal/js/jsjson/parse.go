@@ -278,7 +278,8 @@ func (p *parser) object() goja.Value {
 		key, _ := p.parseString()
 		key = p.codec.intern(key)
 		p.expectColon()
-		if v := p.memberValue(key); arrayIndex(key) < 0 { // the key is no array index
+		v := p.memberValue(key)
+		if arrayIndex(key) < 0 { // the key is no array index
 			p.codec.putWithoutPrototype(obj, key, v)
 		} else {
 			indexed = append(indexed, property{key, v})
@@ -288,7 +289,7 @@ func (p *parser) object() goja.Value {
 	if indexed != nil {
 		obj = p.codec.withIndexed(obj, indexed)
 	}
-	_ = obj.SetPrototype(p.codec.objectPrototype)
+	_ = obj.SetPrototype(p.codec.objectPrototype) // a new object is extensible, so this cannot fail
 	return obj
 }
 

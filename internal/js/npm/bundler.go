@@ -73,21 +73,32 @@ func (b *bundler) build(extra string) (*output, error) {
 		return nil, b.convertErrors(result.Errors)
 	}
 
-	out := new(output)
-	for _, file := range result.OutputFiles {
-		switch filepath.Base(file.Path) { // CSS modules of packages also produce a style sheet
-		case opts.Outfile:
-			// The source map's comment goes after the code, whichever of the two files comes first.
-			out.code = append(b.restoreRequire(file.Contents), out.code...)
-		case opts.Outfile + ".map":
+	code, err := b.codeWithSourceMap(result.OutputFiles, opts.Outfile)
+	if err != nil {
+		return nil, err
+	}
+	out := &output{code: code}
+	return out, json.Unmarshal([]byte(result.Metafile), &out.meta)
+}
+
+// codeWithSourceMap returns the code of the output file with the given name, followed by its source map as a comment.
+// It ignores other files, such as the style sheets that CSS modules of packages produce.
+func (b *bundler) codeWithSourceMap(files []api.OutputFile, name string) ([]byte, error) {
+	var code []byte
+	var comment string
+	for _, file := range files {
+		switch filepath.Base(file.Path) {
+		case name:
+			code = b.restoreRequire(file.Contents)
+		case name + ".map":
 			m, err := reduceSourceMap(file.Contents)
 			if err != nil {
 				return nil, err
 			}
-			out.code = append(out.code, m.Comment()...)
+			comment = m.Comment()
 		}
 	}
-	return out, json.Unmarshal([]byte(result.Metafile), &out.meta)
+	return append(code, comment...), nil
 }
 
 // restoreRequire changes __require() back to require() for imports of other DGate modules. esbuild's __require would
@@ -112,14 +123,15 @@ func (b *bundler) setup(build api.PluginBuild) {
 	})
 
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: "file"}, b.load)
-	// A built-in module that is loaded with require() becomes a CommonJS module that exports its default export.
-	build.OnLoad(api.OnLoadOptions{
-		Filter: ".*", Namespace: nsRequiredBuiltIn,
-	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
-		code := fmt.Sprintf("import whole from %q; module.exports = whole;", args.Path)
-		return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
-	})
+	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsRequiredBuiltIn}, loadRequiredBuiltIn)
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsMissingNodeModule}, loadMissing)
+}
+
+// loadRequiredBuiltIn turns a built-in module that is loaded with require() into a CommonJS module that exports its
+// default export.
+func loadRequiredBuiltIn(args api.OnLoadArgs) (api.OnLoadResult, error) {
+	code := fmt.Sprintf("import whole from %q; module.exports = whole;", args.Path)
+	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 }
 
 // recordAndWatch records a file as an input of the bundle, and passes it to Watch, along with the configuration files

@@ -15,10 +15,14 @@ const skipPlugin = "as usual"
 
 // isResolvable reports whether esbuild can resolve an import.
 func isResolvable(build api.PluginBuild, args api.OnResolveArgs) bool {
-	return len(build.Resolve(args.Path, api.ResolveOptions{
-		Importer: args.Importer, Namespace: args.Namespace, ResolveDir: args.ResolveDir, Kind: args.Kind,
+	result := build.Resolve(args.Path, api.ResolveOptions{
+		Importer:   args.Importer,
+		Namespace:  args.Namespace,
+		ResolveDir: args.ResolveDir,
+		Kind:       args.Kind,
 		PluginData: skipPlugin,
-	}).Errors) == 0
+	})
+	return len(result.Errors) == 0
 }
 
 // resolve decides whether an import stays external, is replaced by generated code, or is bundled. For an import to
@@ -51,8 +55,7 @@ func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResol
 	importer := installedPackageOf(args.Importer)
 	alternative, isUnsupported := alternatives[importer]
 	if isUnsupported && slices.Contains(addonLoaders, args.Path) {
-		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
-			"the package %s cannot run here: it is not pure JavaScript; %s", importer, alternative)}}}
+		return resolveErrorf("the package %s cannot run here: it is not pure JavaScript; %s", importer, alternative)
 	}
 
 	name := strings.TrimPrefix(args.Path, "node:")
@@ -61,10 +64,16 @@ func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResol
 		return api.OnResolveResult{}
 	}
 	if isUnsupported {
-		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
-			"the package %s cannot run here: it needs the module %s of Node.js; %s", importer, name, alternative)}}}
+		return resolveErrorf(
+			"the package %s cannot run here: it needs the module %s of Node.js; %s", importer, name, alternative,
+		)
 	}
 	return api.OnResolveResult{Path: name, Namespace: nsMissingNodeModule}
+}
+
+// resolveErrorf returns the result for an import that must fail the build.
+func resolveErrorf(format string, args ...any) api.OnResolveResult {
+	return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(format, args...)}}}
 }
 
 // resolveRelative resolves a relative import of a file outside node_modules. Another stored module stays external, and
@@ -108,7 +117,8 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 // esbuild.
 func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	fromProject := b.inProject(args.Importer)
-	switch name := strings.TrimPrefix(args.Path, "node:"); {
+	name := strings.TrimPrefix(args.Path, "node:")
+	switch {
 	case b.findInstalledPackage(args.ResolveDir, packageName(args.Path)):
 		return api.OnResolveResult{}
 	case fromProject && b.isStoredModule(args.Path):

@@ -1,7 +1,6 @@
 package webcrypto
 
 import (
-	"cmp"
 	"crypto/cipher"
 	"crypto/ecdsa"
 	"crypto/hkdf"
@@ -92,28 +91,33 @@ func derivation(p params, k *key, size int) job {
 	h := hashes[p.hash()]
 	salt := p.bytes("salt")
 	secret := k.material.([]byte)
-	switch k.scheme.name {
-	case "PBKDF2":
-		iterations := p.integerInRange("iterations", 1, maxIterations)
-		blocks := (size + h.Size() - 1) / h.Size() // each block of output repeats all iterations
-		if iterations*blocks > maxIterations {
-			domexception.Throw(
-				p.vm, "OperationError", "%s: %d bytes with %d iterations take too long, expected at most %d iterations",
-				p.method, size, iterations, maxIterations/blocks,
-			)
+	if k.scheme.name == "PBKDF2" {
+		const maxInlineIterations = 100
+		iterations := pbkdf2Iterations(p, size, h.Size())
+		derive := func() (any, error) {
+			return derivationResult(pbkdf2.Key(h.New, string(secret), salt, iterations, size))
 		}
-		return job{
-			runsInBackground: iterations > 100,
-			do: func() (any, error) {
-				return derivationResult(pbkdf2.Key(h.New, string(secret), salt, iterations, size))
-			},
-		}
-	default: // HKDF, the only other scheme that can derive keys
-		info := p.bytes("info")
-		return job{
-			do: func() (any, error) { return derivationResult(hkdf.Key(h.New, secret, salt, string(info), size)) },
-		}
+		return job{do: derive, runsInBackground: iterations > maxInlineIterations}
 	}
+
+	// HKDF is the only other scheme that can derive keys.
+	info := p.bytes("info")
+	derive := func() (any, error) { return derivationResult(hkdf.Key(h.New, secret, salt, string(info), size)) }
+	return job{do: derive}
+}
+
+// pbkdf2Iterations returns the parameter iterations. It throws if deriving size bytes, with a hash of hashSize bytes,
+// would take more than maxIterations in all.
+func pbkdf2Iterations(p params, size, hashSize int) int {
+	iterations := p.integerInRange("iterations", 1, maxIterations)
+	blocks := (size + hashSize - 1) / hashSize // each block of output repeats all iterations
+	if iterations*blocks > maxIterations {
+		domexception.Throw(
+			p.vm, "OperationError", "%s: %d bytes with %d iterations take too long, expected at most %d iterations",
+			p.method, size, iterations, maxIterations/blocks,
+		)
+	}
+	return iterations
 }
 
 // ecdhAgreement returns a job that derives size bytes of the ECDH shared secret, or all of it if size is 0.
@@ -129,24 +133,31 @@ func ecdhAgreement(p params, k *key, size int) job {
 	}
 
 	return job{do: func() (any, error) {
-		private, err := ownKey.ECDH()
-		if err != nil {
-			return derivationResult(nil, err)
-		}
-		peerPublic, err := peerKey.ECDH()
-		if err != nil {
-			return derivationResult(nil, err)
-		}
-
-		secret, err := private.ECDH(peerPublic)
+		secret, err := sharedSecret(ownKey, peerKey)
 		if err == nil && size > len(secret) {
 			err = fmt.Errorf("%s: the curve %s gives %d bits, not %d", p.method, k.curve, 8*len(secret), 8*size)
 		}
 		if err != nil {
 			return derivationResult(nil, err)
 		}
-		return secret[:cmp.Or(size, len(secret))], nil
+		if size == 0 {
+			return secret, nil
+		}
+		return secret[:size], nil
 	}}
+}
+
+// sharedSecret performs the ECDH key agreement.
+func sharedSecret(own *ecdsa.PrivateKey, peer *ecdsa.PublicKey) ([]byte, error) {
+	private, err := own.ECDH()
+	if err != nil {
+		return nil, err
+	}
+	public, err := peer.ECDH()
+	if err != nil {
+		return nil, err
+	}
+	return private.ECDH(public)
 }
 
 // derivationResult returns the result of a job, with any error as an OperationError.
@@ -166,19 +177,21 @@ func newGCM(p params, k *key) (c cipher.AEAD, iv, additional []byte) {
 		tagBits = p.integerInRange("tagLength", 96, 128)
 	}
 
-	var err error
+	block := newAESCipher(p, k)
 	bothNonstandard := tagBits != 128 && len(iv) != 12 // crypto/cipher can vary only one of the two sizes
-	switch block := newAESCipher(p, k); {
-	case len(iv) == 0 || tagBits%8 != 0 || bothNonstandard:
+	if len(iv) == 0 || tagBits%8 != 0 || bothNonstandard {
 		domexception.Throw(
 			p.vm, "OperationError",
-			"%s: expected an iv (12 bytes recommended) and a tagLength of 128, got %d bytes and %d bits", p.method,
-			len(iv), tagBits,
+			"%s: expected an iv (12 bytes recommended) and a tagLength of 128, got %d bytes and %d bits",
+			p.method, len(iv), tagBits,
 		)
-	case tagBits != 128:
-		c, err = cipher.NewGCMWithTagSize(block, tagBits/8)
-	default:
+	}
+
+	var err error
+	if tagBits == 128 {
 		c, err = cipher.NewGCMWithNonceSize(block, len(iv))
+	} else {
+		c, err = cipher.NewGCMWithTagSize(block, tagBits/8)
 	}
 	p.vm.Must(err)
 	return c, iv, additional

@@ -76,30 +76,34 @@ func (c *classes) urlClass() *goja.Object {
 		return c.url
 	}
 
-	var proto *goja.Object
-	c.url, proto = c.newClass("URL", urlKeys, func(call goja.ConstructorCall) goja.DynamicObject {
-		u, err := c.parse("URL", call.Arguments)
-		if err != nil {
-			c.throwInvalid(call.Argument(0), err)
-		}
-		return c.newURL(u, call.Arguments)
-	}, map[string]native.Method[*classes]{
-		"toString": {Call: hrefOf}, "toJSON": {Call: hrefOf},
-	})
+	methods := map[string]native.Method[*classes]{"toString": {Call: hrefOf}, "toJSON": {Call: hrefOf}}
+	class, proto := c.newClass("URL", urlKeys, c.constructURL, methods)
+	c.url = class
 
 	canParse := c.vm.NewFunction("canParse", 1, func(call goja.FunctionCall) goja.Value {
 		_, err := c.parse("URL.canParse", call.Arguments)
 		return c.vm.Runtime().ToValue(err == nil)
 	})
-	native.DefineMember(c.vm, c.url, "canParse", canParse)
-	native.DefineMember(c.vm, c.url, "parse", c.vm.NewFunction("parse", 1, func(call goja.FunctionCall) goja.Value {
+	native.DefineMember(c.vm, class, "canParse", canParse)
+
+	parse := c.vm.NewFunction("parse", 1, func(call goja.FunctionCall) goja.Value {
 		u, err := c.parse("URL.parse", call.Arguments)
 		if err != nil {
 			return goja.Null()
 		}
 		return c.vm.NewInstance(c.newURL(u, call.Arguments), proto)
-	}))
-	return c.url
+	})
+	native.DefineMember(c.vm, class, "parse", parse)
+	return class
+}
+
+// constructURL implements new URL(url, base).
+func (c *classes) constructURL(call goja.ConstructorCall) goja.DynamicObject {
+	u, err := c.parse("URL", call.Arguments)
+	if err != nil {
+		c.throwInvalid(call.Argument(0), err)
+	}
+	return c.newURL(u, call.Arguments)
 }
 
 // parse parses the arguments (url, base) of the URL constructor, URL.parse or URL.canParse. base is optional.
