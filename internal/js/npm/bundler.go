@@ -53,7 +53,7 @@ func newBundler(f File) *bundler {
 	return b
 }
 
-// build appends extra to the file's source, and bundles the result.
+// build appends extra to the file's source, and bundles the result. If that fails, it sets b.failedToParse.
 func (b *bundler) build(extra string) (*output, error) {
 	b.appendedCode = extra
 	b.recordAndWatch(b.Path)
