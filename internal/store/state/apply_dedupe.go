@@ -116,33 +116,20 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Out
 		}
 		value = value[flagsSize+versionSize:]
 
-		result := OpResult{
-			Created: flags&flagCreated != 0,
-			Changed: flags&flagChanged != 0,
-			Version: version,
-			Record:  Record{Key: write.Key},
-		}
-
 		if err := checkKey(write.Key); err != nil {
 			return idConflict(index), nil // the stored command cannot have had an invalid key
 		}
-		current, err := getStored(tx, write.Key)
-		switch {
-		case err != nil:
+
+		result := OpResult{Created: flags&flagCreated != 0, Changed: flags&flagChanged != 0, Version: version}
+		record, known, err := write.writtenRecord(tx, version, result.Created)
+		if err != nil {
 			return nil, err
-		case current != nil && current.version == version: // unchanged since the command
-			result.Record = current.record(write.Key)
-		case write.isIncrement:
+		}
+		if !known {
 			return &Outcome{Index: index, Err: resource.Errorf(resource.OutcomeUnknown,
 				"%s was incremented, but has changed since: the resulting value is unknown", write.Key)}, nil
-		case write.Data != nil: // a put, which was overwritten or deleted since
-			if current != nil && !result.Created {
-				write.CreatedAt = current.record(write.Key).CreatedAt
-			}
-			result.Record = write.Record
-			result.Record.Version = version
 		}
-
+		result.Record = record
 		outcome.Results = append(outcome.Results, result)
 	}
 
@@ -150,6 +137,30 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Out
 		return idConflict(index), nil // the stored command had more operations
 	}
 	return outcome, nil
+}
+
+// writtenRecord returns the record as an applied operation left it at version. created says whether that operation
+// created the resource. known is false for an increment whose result has changed since.
+func (w intendedWrite) writtenRecord(tx *bolt.Tx, version uint64, created bool) (_ Record, known bool, _ error) {
+	current, err := getStored(tx, w.Key)
+	switch {
+	case err != nil:
+		return Record{}, false, err
+	case current != nil && current.version == version: // unchanged since the command
+		return current.record(w.Key), true, nil
+	case w.isIncrement:
+		return Record{}, false, nil
+	case w.Data == nil: // the operation stored nothing
+		return Record{Key: w.Key}, true, nil
+	}
+
+	// The operation was a put, whose record has been overwritten or deleted since.
+	record := w.Record
+	record.Version = version
+	if current != nil && !created {
+		record.CreatedAt = current.record(w.Key).CreatedAt
+	}
+	return record, true, nil
 }
 
 // idConflict returns the outcome of a command that reuses another command's ID.
@@ -189,6 +200,11 @@ func (b *batch) rememberOutcome(id [16]byte, outcome *Outcome) error {
 	}
 
 	b.meta.commandIDCount++
+	return b.evictOldIDs(ids, order)
+}
+
+// evictOldIDs deletes the oldest command IDs from the buckets ids and order, until at most b.dedupeWindow are left.
+func (b *batch) evictOldIDs(ids, order *bolt.Bucket) error {
 	for b.meta.commandIDCount > uint64(b.dedupeWindow) {
 		oldestIndexKey, oldestID := order.Cursor().First()
 		if oldestIndexKey == nil {

@@ -223,13 +223,7 @@ func (b *batch) assembleChunks(large *largeCommand) (command []byte, rejection, 
 		}
 
 		command = append(command, data...)
-		if header.refCount > 1 {
-			header.refCount--
-			err = chunks.Put(sum[:], header.prependTo(data))
-		} else {
-			err = b.dropChunk(indexKey(header.index), sum[:])
-		}
-		if err != nil {
+		if err := b.releaseChunk(sum[:], header, data); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -238,6 +232,15 @@ func (b *batch) assembleChunks(large *largeCommand) (command []byte, rejection, 
 		rejection = resource.Errorf(resource.BadRequest, "a command does not match its declared size")
 	}
 	return command, rejection, nil
+}
+
+// releaseChunk removes one reference to the stored chunk with the given hash, and deletes it if that was the last.
+func (b *batch) releaseChunk(sum []byte, header chunkHeader, data []byte) error {
+	if header.refCount <= 1 {
+		return b.dropChunk(indexKey(header.index), sum)
+	}
+	header.refCount--
+	return b.tx.Bucket(bucketChunks).Put(sum, header.prependTo(data))
 }
 
 // countChunks returns the total size of the stored chunks, to recompute meta.chunkBytes after loading a snapshot.

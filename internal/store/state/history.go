@@ -69,9 +69,26 @@ func (c Content) Exists() bool { return c != Content{} }
 // recordHistory records a command's changes of user-facing resources in the history, with their old content. It records
 // nothing if there are no such changes and no canary event.
 func (b *batch) recordHistory(cmd *Command, p *plan) error {
-	transaction := Transaction{Index: p.version, Time: cmd.Time, Origin: *cmd.Origin}
-	var oldValues []*storedValue
-	var oldDataSize int
+	changes, oldValues := p.revisionsOf(cmd)
+	transaction := Transaction{Index: p.version, Time: cmd.Time, Origin: *cmd.Origin, Changes: changes}
+	if len(changes) == 0 && transaction.Canary.ID == "" {
+		return nil
+	}
+
+	oldDataSize := 0
+	for _, old := range oldValues {
+		oldDataSize += len(old.data)
+	}
+	transaction.OmitsOldData = uint64(oldDataSize) > b.historyLimits.bytes/2
+	if transaction.OmitsOldData {
+		oldValues = nil
+	}
+	return b.addTransaction(&transaction, oldValues)
+}
+
+// revisionsOf returns a revision for each user-facing resource that cmd changes according to p, and the values that it
+// replaces or deletes.
+func (p *plan) revisionsOf(cmd *Command) (revisions []Revision, oldValues []*storedValue) {
 	seen := map[resource.Key]bool{}
 	for _, c := range cmd.changes {
 		effect := p.effectByKey[c.key]
@@ -93,22 +110,13 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 			revision.Before = ContentOf(old.data)
 			revision.VersionBefore = old.version
 			oldValues = append(oldValues, old)
-			oldDataSize += len(old.data)
 		}
 		if effect.new != nil {
 			revision.After = ContentOf(effect.new.data)
 		}
-		transaction.Changes = append(transaction.Changes, revision)
+		revisions = append(revisions, revision)
 	}
-
-	if len(transaction.Changes) == 0 && transaction.Canary.ID == "" {
-		return nil
-	}
-	transaction.OmitsOldData = uint64(oldDataSize) > b.historyLimits.bytes/2
-	if transaction.OmitsOldData {
-		oldValues = nil
-	}
-	return b.addTransaction(&transaction, oldValues)
+	return revisions, oldValues
 }
 
 // addTransaction stores a transaction with the values that it has replaced or deleted, and trims the history.

@@ -22,21 +22,24 @@ func (r *Reader) History(before uint64) iter.Seq2[*Transaction, error] {
 		}
 
 		cursor := bucket.Cursor()
-		// Start at the last key, or just before the first key that is at least before.
-		seekStart := cursor.Last
-		if before > 0 {
-			if next, _ := cursor.Seek(indexKey(before)); next != nil {
-				seekStart = cursor.Prev
-			}
-		}
-
-		for k, v := seekStart(); k != nil; k, v = cursor.Prev() {
+		for k, v := seekBefore(cursor, before); k != nil; k, v = cursor.Prev() {
 			t, err := decodeTransaction(k, v)
 			if !yield(t, err) || err != nil {
 				return
 			}
 		}
 	}
+}
+
+// seekBefore moves cursor to the newest transaction whose index is less than before, or to the newest of all if before
+// is 0. key is nil if there is none.
+func seekBefore(cursor *bolt.Cursor, before uint64) (key, value []byte) {
+	if before > 0 {
+		if next, _ := cursor.Seek(indexKey(before)); next != nil {
+			return cursor.Prev()
+		}
+	}
+	return cursor.Last()
 }
 
 // Transaction returns the transaction with the given [Transaction.Index], which is a resource version rather than a log

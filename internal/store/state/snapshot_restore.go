@@ -163,35 +163,43 @@ func (l *bulkLoader) put(s section, key, value []byte) error {
 	case sectionResource:
 		return l.putResource(key, value)
 	case sectionCommandID:
-		// The key is a command's ID, and the value is its outcome. They let the store recognize a repeated command.
-		const commandIDSize = 16
-		l.commandIDCount++
-		index, ok := indexOfOutcome(value)
-		if !ok || len(key) != commandIDSize {
-			return errMalformed
-		}
-		if err := l.tx.Bucket(bucketIDOrder).Put(indexKey(index), key); err != nil {
-			return err
-		}
-		return l.tx.Bucket(bucketIDs).Put(key, value)
+		return l.putCommandID(key, value)
 	case sectionHistory:
 		return l.putHistory(bucketHistory, s, key, value)
 	case sectionContent:
 		return l.putHistory(bucketContents, s, key, value)
 	default: // sectionChunk; readSnapshot rejects unknown sections
-		// A chunk is a piece of a large command, stored under the hash of its data.
-		header, data, err := cutChunkHeader(value)
-		if err != nil {
-			return err
-		}
-		if sum := sha256.Sum256(data); !bytes.Equal(sum[:], key) {
-			return errors.New("a chunk does not match its hash")
-		}
-		if err := l.tx.Bucket(bucketChunkOrder).Put(indexKey(header.index), key); err != nil {
-			return err
-		}
-		return l.tx.Bucket(bucketChunks).Put(key, value)
+		return l.putChunk(key, value)
 	}
+}
+
+// putCommandID stores a command's outcome under its ID, by which the store recognizes a repeated command.
+func (l *bulkLoader) putCommandID(id, outcome []byte) error {
+	const commandIDSize = 16
+	l.commandIDCount++
+	index, ok := indexOfOutcome(outcome)
+	if !ok || len(id) != commandIDSize {
+		return errMalformed
+	}
+	if err := l.tx.Bucket(bucketIDOrder).Put(indexKey(index), id); err != nil {
+		return err
+	}
+	return l.tx.Bucket(bucketIDs).Put(id, outcome)
+}
+
+// putChunk stores a piece of a large command. key must be the hash of its data.
+func (l *bulkLoader) putChunk(key, value []byte) error {
+	header, data, err := cutChunkHeader(value)
+	if err != nil {
+		return err
+	}
+	if sum := sha256.Sum256(data); !bytes.Equal(sum[:], key) {
+		return errors.New("a chunk does not match its hash")
+	}
+	if err := l.tx.Bucket(bucketChunkOrder).Put(indexKey(header.index), key); err != nil {
+		return err
+	}
+	return l.tx.Bucket(bucketChunks).Put(key, value)
 }
 
 // putResource stores a resource and indexes it. It fails if another resource holds one of its claims, which are values
