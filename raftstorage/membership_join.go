@@ -219,35 +219,10 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	if err := ms.checkSameCluster(member); err != nil {
 		return err
 	}
-
-	// The pledge is the file that stores this server's promises. If they name another cluster, they bind the server in
-	// two cases: it has promised to help form that cluster, or it has the option expect, with which it can take part in
-	// forming clusters.
-	promises := ms.pledge.Promises()
-	promisedToAnother := promises.Cluster() != "" && promises.Cluster() != member.Cluster
-	promiseBinds := promises.Promised != nil || config.Expect > 0
-	if promisedToAnother && promiseBinds {
-		return fmt.Errorf(
-			"it is in cluster %s, and this server has committed to cluster %s", member.Cluster, promises.Cluster(),
-		)
+	if err := ms.pledgeToJoin(member.Cluster, config); err != nil {
+		return err
 	}
-
-	if config.Expect == 0 && promises.Joining != "" && promises.Joining != member.Cluster {
-		if err := ms.pledge.CancelJoin(promises.Joining); err != nil { // the join list now points to another cluster
-			return err
-		}
-	}
-	if config.Expect > 0 {
-		// Persist the intent to join before sending the request, so that this server cannot help bootstrap another
-		// cluster, even after a restart.
-		if err := ms.pledge.PromiseToJoin(member.Cluster); err != nil {
-			return err
-		}
-	}
-
-	ms.mu.Lock()
-	ms.joinTarget = member.Cluster
-	ms.mu.Unlock()
+	ms.setJoinTarget(member.Cluster)
 
 	ctx, cancel := context.WithTimeout(ctx, 2*ms.timing.configChangeTimeout)
 	defer cancel()
@@ -257,14 +232,43 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	err := ms.callPeer(ctx, member.LeaderAddress, "join", request, nil) // nil: no result to decode
 	// If the request has certainly failed, this server is free to join another cluster.
 	if err != nil && (hadNoEffect(err) || isRefusal(err)) {
-		ms.mu.Lock()
-		ms.joinTarget = ""
-		ms.mu.Unlock()
+		ms.setJoinTarget("")
 		if err := ms.pledge.CancelJoin(member.Cluster); err != nil {
 			return err
 		}
 	}
 	return err
+}
+
+func (ms *membership) setJoinTarget(cluster string) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	ms.joinTarget = cluster
+}
+
+// pledgeToJoin updates the pledge, the file that stores this server's promises, before it asks to join cluster. It
+// fails if the server is bound to another cluster.
+func (ms *membership) pledgeToJoin(cluster string, config *Cluster) error {
+	// Promises that name another cluster bind the server in two cases: it has promised to help form that cluster, or it
+	// has the option expect, with which it can take part in forming clusters.
+	promises := ms.pledge.Promises()
+	promisedToAnother := promises.Cluster() != "" && promises.Cluster() != cluster
+	promiseBinds := promises.Promised != nil || config.Expect > 0
+	if promisedToAnother && promiseBinds {
+		return fmt.Errorf(
+			"it is in cluster %s, and this server has committed to cluster %s", cluster, promises.Cluster(),
+		)
+	}
+
+	if config.Expect > 0 {
+		// Persist the intent to join before sending the request, so that this server cannot help bootstrap another
+		// cluster, even after a restart.
+		return ms.pledge.PromiseToJoin(cluster)
+	}
+	if config.Expect == 0 && promises.Joining != "" && promises.Joining != cluster {
+		return ms.pledge.CancelJoin(promises.Joining) // the join list now points to another cluster
+	}
+	return nil
 }
 
 // isRefusal reports whether the leader rejected the request, so that nothing changed.

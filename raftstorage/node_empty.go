@@ -17,18 +17,21 @@ func (n *Node) Untouched(before time.Time) bool {
 
 	var untouched bool
 	err = s.db.View(func(r *state.Reader) error {
-		if hasResources(r) {
-			return nil
-		}
-		for rec, err := range r.List(state.File, "") {
-			if err != nil || rec.CreatedAt.Before(before) {
-				return err
-			}
-		}
-		untouched = true
+		untouched = !hasResources(r) && !hasFilesBefore(r, before)
 		return nil
 	})
 	return err == nil && untouched
+}
+
+// hasFilesBefore reports whether certificate data was stored before the given time. An unreadable record counts as
+// such.
+func hasFilesBefore(r *state.Reader, before time.Time) bool {
+	for rec, err := range r.List(state.File, "") {
+		if err != nil || rec.CreatedAt.Before(before) {
+			return true
+		}
+	}
+	return false
 }
 
 // hasResources reports whether a user has stored a resource. An unreadable record counts as one.

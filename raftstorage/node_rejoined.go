@@ -25,7 +25,8 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	ms := s.membership
 	config := s.clusterConfig()
 	readOnlyErr := s.checkWritable()
-	switch leader, _ := s.leadership.get(); {
+	leader, _ := s.leadership.get()
+	switch {
 	case s.isSoleVoter(raft.Configuration{Servers: ms.servers()}):
 		return nil
 	case config == nil: // no cluster is configured
@@ -101,7 +102,8 @@ func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) e
 	var responded bool
 	var authErr error
 	for i, info := range infos {
-		switch authProblem := peer.Refusal(errs[i]); {
+		authProblem := peer.Refusal(errs[i])
+		switch {
 		case authProblem != "":
 			authErr = fmt.Errorf("%s: %s", addresses[i], authProblem)
 		case errs[i] != nil || info.ID == string(ms.id()): // down, or this node itself

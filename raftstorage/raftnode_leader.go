@@ -14,18 +14,8 @@ import (
 // runLeader runs when this node becomes leader. It applies the entries of earlier terms, assigns a cluster ID if there
 // is none, and then runs the leader's background loops until ctx is done.
 func (rn *raftNode) runLeader(ctx context.Context) {
-	// Retry each step with a growing pause, until it succeeds or ctx is done.
-	for _, step := range []func(context.Context) error{rn.awaitEarlierTermsApplied, rn.ensureClusterID} {
-		for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
-			err := step(ctx)
-			if err == nil {
-				break
-			}
-			if !sleepUnlessDone(ctx, pause) {
-				return
-			}
-			rn.store.log().Warn("leader initialization failed; retrying", zap.Error(err))
-		}
+	if !rn.retryInitStep(ctx, rn.awaitEarlierTermsApplied) || !rn.retryInitStep(ctx, rn.ensureClusterID) {
+		return
 	}
 
 	if err := rn.updateOwnAddress(ctx); err != nil { // autopilot retries this
@@ -40,6 +30,21 @@ func (rn *raftNode) runLeader(ctx context.Context) {
 		wg.Go(func() { task(ctx) })
 	}
 	wg.Wait()
+}
+
+// retryInitStep runs a step of a new leader's initialization, with growing pauses, until it succeeds. It returns false
+// if ctx is done first.
+func (rn *raftNode) retryInitStep(ctx context.Context, step func(context.Context) error) bool {
+	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
+		err := step(ctx)
+		if err == nil {
+			return true
+		}
+		if !sleepUnlessDone(ctx, pause) {
+			return false
+		}
+		rn.store.log().Warn("leader initialization failed; retrying", zap.Error(err))
+	}
 }
 
 // awaitEarlierTermsApplied waits until all entries of earlier terms are applied here.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"slices"
 	"strings"
 )
 
@@ -69,10 +68,8 @@ func ParseToken(text string) (Token, error) {
 
 // String returns the token in the form that [ParseToken] accepts, including the unredacted secret.
 func (t Token) String() string {
-	return strings.Join(slices.Concat(
-		[]string{tokenPrefix, url.QueryEscape(t.Cluster), url.QueryEscape(t.Secret)},
-		[]string{strings.Join(t.Addresses, ",")},
-	), ":")
+	addresses := strings.Join(t.Addresses, ",")
+	return strings.Join([]string{tokenPrefix, url.QueryEscape(t.Cluster), url.QueryEscape(t.Secret), addresses}, ":")
 }
 
 // CheckName validates the name of a cluster. The name becomes a part of certificates, so it has 1 to 63 letters,
