@@ -207,7 +207,7 @@ func withoutAddress(err error) error {
 }
 
 // requestJoin sends a join request to the leader of member's cluster. Calling the leader directly proves that this
-// server can reach it.
+// server can reach it. The cluster stays recorded as the one being joined, unless the request has certainly failed.
 func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	config := ms.clusterConfig()
 	if member.LeaderAddress == "" {
