@@ -141,17 +141,16 @@ func NewEngine(options Options) *Engine {
 		isForReplay:     options.IsForReplay,
 		bodyPermits:     semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
 		compilations:    otter.Must(&otter.Options[[32]byte, *Program]{}),
+		programs:        newWeakCache[Program](),
+		scripts:         newWeakCache[compiler.Script](),
 	}
 
+	hasGlobal := func(name string) bool { return e.globals[name] != nil || slices.Contains(gojaGlobalNames(), name) }
 	e.compilerOptions = compiler.Options{
 		DataExports: options.DataExports,
 		HostModules: map[string]compiler.HostModule{},
+		HasGlobal:   hasGlobal,
 	}
-	e.compilerOptions.HasGlobal = func(name string) bool {
-		return e.globals[name] != nil || slices.Contains(gojaGlobalNames(), name)
-	}
-	e.programs = newWeakCache[Program]()
-	e.scripts = newWeakCache[compiler.Script]()
 
 	if e.countFailure == nil {
 		e.countFailure = func(string, Kind) {}

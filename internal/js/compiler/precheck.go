@@ -28,17 +28,19 @@ func CheckSizeAndNesting(src Source) error {
 		)
 	}
 
-	text := string(src.Code)
+	topLevel := frame{commaIsOperator: true}
+	todo := []*tokenization{{scanner: &scanner{src: string(src.Code)}, frames: []frame{topLevel}}}
+	forks := 1
+	addFork := func(other *tokenization) bool {
+		todo = append(todo, other)
+		forks++
+		return forks <= maxForks
+	}
+
 	// Scan every possible tokenization. scan adds one to todo whenever it meets an ambiguous slash.
-	todo := []*tokenization{{scanner: &scanner{src: text}, frames: []frame{{commaIsOperator: true}}}}
-	for forks := 1; len(todo) > 0; {
+	for len(todo) > 0 {
 		current := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
-		addFork := func(other *tokenization) bool {
-			todo = append(todo, other)
-			forks++
-			return forks <= maxForks
-		}
 		if err := current.scan(&src, addFork); err != nil {
 			return err
 		}
@@ -82,20 +84,8 @@ func (b *tokenization) scan(src *Source, fork func(*tokenization) bool) error {
 		}
 		b.next()
 
-		// The scanner has met an ambiguous slash. Continue the other interpretation with its own copy of the counters.
 		if b.alternative != nil {
-			other := *b
-			other.scanner = b.alternative
-			other.frames = append([]frame(nil), b.frames...)
-			b.alternative = nil
-			if !fork(&other) {
-				return src.errorAt(
-					TooLarge,
-					b.start,
-					"too many slashes that could be a division or a regular expression; parenthesize regular expressions that begin a statement",
-				)
-			}
-			if err := other.countAndCheck(src, prev); err != nil {
+			if err := b.forkAlternative(src, prev, fork); err != nil {
 				return err
 			}
 		}
@@ -107,6 +97,23 @@ func (b *tokenization) scan(src *Source, fork func(*tokenization) bool) error {
 			return err
 		}
 	}
+}
+
+// forkAlternative passes the other interpretation of an ambiguous slash to fork, with its own copy of the counters,
+// and counts that interpretation's current token.
+func (b *tokenization) forkAlternative(src *Source, prev previousToken, fork func(*tokenization) bool) error {
+	other := *b
+	other.scanner = b.alternative
+	other.frames = append([]frame(nil), b.frames...)
+	b.alternative = nil
+	if !fork(&other) {
+		return src.errorAt(
+			TooLarge,
+			b.start,
+			"too many slashes that could be a division or a regular expression; parenthesize regular expressions that begin a statement",
+		)
+	}
+	return other.countAndCheck(src, prev)
 }
 
 // previousToken describes the token before the current one.
@@ -305,10 +312,9 @@ func TooDeepGroupOffset(text string) int {
 		case ']':
 			inCharClass = false
 		case '(':
-			if inCharClass {
-				break
+			if !inCharClass {
+				depth++
 			}
-			depth++
 			if depth > maxGroups {
 				return i
 			}

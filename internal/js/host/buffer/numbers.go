@@ -69,11 +69,9 @@ func numberMethods() map[string]native.Method[*class] {
 				baseName = format.name
 			}
 			for _, name := range []string{baseName, strings.Replace(baseName, "UInt", "Uint", 1)} {
-				methods["read"+name] = native.Method[*class]{Arity: 1, Call: readMethod("read"+name, format, bigEndian)}
-				methods["write"+name] = native.Method[*class]{
-					Arity: 2,
-					Call:  writeMethod("write"+name, format, bigEndian),
-				}
+				read, write := "read"+name, "write"+name
+				methods[read] = native.Method[*class]{Arity: 1, Call: readMethod(read, format, bigEndian)}
+				methods[write] = native.Method[*class]{Arity: 2, Call: writeMethod(write, format, bigEndian)}
 			}
 		}
 	}
@@ -102,7 +100,7 @@ func writeMethod(name string, format *numberFormat, bigEndian bool) func(*class,
 
 		if format.bounds != nil {
 			value = math.Trunc(value)
-			if value != value { // NaN
+			if math.IsNaN(value) {
 				value = 0
 			}
 			if low, high := format.bounds(len(target)); value < low || value > high {

@@ -66,15 +66,8 @@ func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*A
 
 	switch {
 	case response.status == http.StatusSwitchingProtocols:
-		// response.exchange is the fetch that produced the response. Its connection now belongs to the caller, and has
-		// no timeout.
-		a.Socket, ok = response.exchange.resp.Body.(io.ReadWriteCloser)
-		if !ok || response.exchange.ctx.Err() != nil {
-			return nil, typeError("the response has the status 101, but no open WebSocket")
-		}
-		response.exchange.outliveCall(ctx)
-		if response.exchange.timer != nil {
-			response.exchange.timer.Stop()
+		if a.Socket, err = response.takeSocket(ctx); err != nil {
+			return nil, err
 		}
 	case response.status == http.StatusResetContent && response.exchange == nil:
 		// A 205 that the script has made has no body, but net/http enforces that only for 204 and 304.
@@ -85,6 +78,22 @@ func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*A
 		delete(a.Header, "Content-Encoding")
 	}
 	return a, nil
+}
+
+// takeSocket returns the upgraded connection of a fetched response with the status 101. The connection then belongs to
+// the caller, has no timeout, and lasts until ctx is done.
+func (r *Response) takeSocket(ctx context.Context) (io.ReadWriteCloser, error) {
+	exchange := r.exchange // the fetch that produced the response
+	socket, ok := exchange.resp.Body.(io.ReadWriteCloser)
+	if !ok || exchange.ctx.Err() != nil {
+		return nil, typeError("the response has the status 101, but no open WebSocket")
+	}
+
+	exchange.outliveCall(ctx)
+	if exchange.timer != nil {
+		exchange.timer.Stop()
+	}
+	return socket, nil
 }
 
 // setContent makes b the content of the Answer. It normally sets Body. The content is sent through Pump instead in
@@ -103,26 +112,31 @@ func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 	}
 
 	fetched := b.goReader != nil && b.goReader.exchange != nil
-	a.Size = b.size()
 	isStillUploading := fetched && b.goReader.exchange.sendingRequestStream
-	switch {
-	case b.stream != nil, b.goReader != nil && needsEncoding, isStillUploading:
+	a.Size = b.size()
+	if b.stream != nil || (b.goReader != nil && needsEncoding) || isStillUploading {
 		a.stream = b.readableStream(vm)
 		return
-	case fetched:
-		b.goReader.exchange.outliveCall(ctx)
-	case needsEncoding:
-		// The content is in memory, so encode it in one final chunk.
-		e := encoder{vm: vm, answer: a, emit: func(data []byte) error {
-			b.data = data
-			return nil
-		}}
-		const isLastChunk = true
-		vm.Must(e.write(b.data, isLastChunk))
 	}
 
+	if fetched {
+		b.goReader.exchange.outliveCall(ctx)
+	} else if needsEncoding {
+		a.encodeInMemory(vm, b)
+	}
 	a.Body = b.reader()
-	a.Size = b.size()
+	a.Size = b.size() // encoding may have changed it
+}
+
+// encodeInMemory makes b.data consistent with the Answer's Content-Encoding; see [encoder].
+func (a *Answer) encodeInMemory(vm *js.VM, b *body) {
+	replaceData := func(data []byte) error {
+		b.data = data
+		return nil
+	}
+	e := encoder{vm: vm, answer: a, emit: replaceData}
+	const isLastChunk = true
+	vm.Must(e.write(b.data, isLastChunk))
 }
 
 // IsInMemory reports whether all of the content is in memory.
@@ -168,15 +182,17 @@ func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
 		send = (&encoder{vm: vm, answer: a, emit: write}).write
 	}
 
-	return stream.ForEachChunk(vm, a.stream, func(data []byte) goja.Value {
+	onChunk := func(data []byte) goja.Value {
 		const isEnd = false
 		vm.Must(send(data, isEnd))
 		return goja.Undefined()
-	}, func() goja.Value {
+	}
+	onEnd := func() goja.Value {
 		const isEnd = true
 		vm.Must(send(nil, isEnd))
 		return goja.Undefined()
-	})
+	}
+	return stream.ForEachChunk(vm, a.stream, onChunk, onEnd)
 }
 
 // Cancel cancels the script's body stream. Call it when the content will not be sent.

@@ -45,23 +45,27 @@ func (e *encoder) write(p []byte, last bool) error {
 	}
 
 	if e.compressor != nil {
-		e.compressed.Reset()
-		e.vm.RunOutsideCPULimit(len(p), func() {
-			// Errors are ignored, because writing to a bytes.Buffer cannot fail.
-			_, _ = e.compressor.Write(p)
-			if last {
-				_ = e.compressor.Close()
-			} else {
-				_ = e.compressor.Flush()
-			}
-		})
-		p = e.compressed.Bytes()
+		p = e.compress(p, last)
 	}
-
 	if len(p) == 0 {
 		return nil
 	}
 	return e.emit(p)
+}
+
+// compress returns the compressed form of the chunk p, which is valid until the next call. last ends the gzip stream.
+func (e *encoder) compress(p []byte, last bool) []byte {
+	e.compressed.Reset()
+	e.vm.RunOutsideCPULimit(len(p), func() {
+		// Errors are ignored, because writing to a bytes.Buffer cannot fail.
+		_, _ = e.compressor.Write(p)
+		if last {
+			_ = e.compressor.Close()
+		} else {
+			_ = e.compressor.Flush()
+		}
+	})
+	return e.compressed.Bytes()
 }
 
 // chooseEncoding decides from head, the start of the body, whether to pass the body through, to drop its
