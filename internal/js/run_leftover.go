@@ -120,15 +120,7 @@ func (r *Run) recoverFromOldTimer() {
 	}
 
 	vm.log.Error("a timer that outlived its hook was stopped", zap.Error(r.err))
-	vm.watchdogSlot.leaveScript()
-	vm.watchdogSlot.heapGrowth.resetChargedGrowth(readHeapSize())
-	vm.rt.ClearInterrupt()
-	vm.interrupted.Store(false)
-
-	// Undo what the interrupt has recorded.
-	vm.watchdogSlot.interruptKind = 0
-	vm.exceededMatchLimit = ""
-	vm.unusable = false
+	vm.clearInterrupt()
 	vm.inEarlierCall = false
 
 	vm.mustNotReuse = true
@@ -141,6 +133,18 @@ func (r *Run) recoverFromOldTimer() {
 		timers.ofEarlierCalls = nil
 	}
 	vm.watchdogSlot.enterScript()
+}
+
+// clearInterrupt stops the watchdog's accounting of the script, and undoes all that an interrupt has recorded, so that
+// the VM can run again.
+func (vm *VM) clearInterrupt() {
+	vm.watchdogSlot.leaveScript()
+	vm.watchdogSlot.heapGrowth.resetChargedGrowth(readHeapSize())
+	vm.rt.ClearInterrupt()
+	vm.interrupted.Store(false)
+	vm.watchdogSlot.interruptKind = 0
+	vm.exceededMatchLimit = ""
+	vm.unusable = false
 }
 
 // reportUnawaitedWork calls [Pool.OnUnawaitedWork], unless the call has failed, which its caller reports.
@@ -235,16 +239,17 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 		return true
 	}
 
-	const noHook = ""
-	r := vm.beginCall(context.WithoutCancel(ctx), noHook, betweenCalls{vm})
-	// The body of the call is this Go function instead of a hook. It takes no arguments.
-	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) {
+	fireOverdue := func(goja.Value, ...goja.Value) (goja.Value, error) {
 		now := time.Now()
 		for len(timers.ofEarlierCalls) > 0 && !timers.ofEarlierCalls[0].due.After(now) && vm.reusable() {
 			timers.fire(vm, &timers.ofEarlierCalls)
 		}
 		return goja.Undefined(), nil
-	}, nil)
+	}
+
+	const noHook = ""
+	r := vm.beginCall(context.WithoutCancel(ctx), noHook, betweenCalls{vm})
+	r.start(fireOverdue, nil) // in place of a hook, and without arguments
 
 	failed := !vm.reusable() || vm.loop.hasUnfinishedWork()
 	r.End()

@@ -90,14 +90,12 @@ func (l *loader) checkEditions() {
 		}
 
 		// Another project lists the namespace, and storing that would turn any missing settings off again.
-		listedNamespace := l.resources[i]
-		if _, missing := required.WithSafeDefaults(*listedNamespace.Object.(*resource.Namespace)); len(missing) > 0 {
+		listed := l.resources[i]
+		_, missing := required.WithSafeDefaults(*listed.Object.(*resource.Namespace))
+		if len(missing) > 0 {
 			l.recordErrorFor(
-				listedNamespace,
-				"%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
-				namespace.Key(),
-				strings.Join(missing, ", "),
-				namespace.Place,
+				listed, "%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
+				namespace.Key(), strings.Join(missing, ", "), namespace.Place,
 			)
 		}
 	}
@@ -172,12 +170,14 @@ func (rs Resources) RequiredNamespaces() (all required.Namespaces) {
 		}
 
 		name := r.Key().Namespace
-		if _, found := indexByName[name]; !found {
-			indexByName[name] = len(all)
+		i, found := indexByName[name]
+		if !found {
+			i = len(all)
+			indexByName[name] = i
 			all = append(all, required.Namespace{Name: name, Place: r.editionPlace(), ListedRoutes: map[string]bool{}})
 		}
-		if n := &all[indexByName[name]]; !slices.Contains(n.Projects, r.Metadata().Project) {
-			n.Projects = append(n.Projects, r.Metadata().Project)
+		if project := r.Metadata().Project; !slices.Contains(all[i].Projects, project) {
+			all[i].Projects = append(all[i].Projects, project)
 		}
 	}
 

@@ -17,23 +17,22 @@ import (
 func parse(text []byte) ([]*yaml.Node, error) {
 	text = bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n")) // byte order marks of concatenated files
 
-	looksLikeJSON := objectStart.Match(text)
-	var jsonErr error
-	if looksLikeJSON {
-		var trees []*yaml.Node
-		trees, jsonErr = parseJSON(text)
-		// With these two errors, YAML must not be tried, because it would silently read the mistake as a string.
-		if jsonErr == nil || errors.Is(jsonErr, errNoNumber) || errors.Is(jsonErr, errComment) {
-			return trees, jsonErr
-		}
+	if !objectStart.Match(text) {
+		return parseYAML(text)
+	}
+
+	trees, jsonErr := parseJSON(text)
+	// With these two errors, YAML must not be tried, because it would silently read the invalid part as a string.
+	if jsonErr == nil || errors.Is(jsonErr, errNoNumber) || errors.Is(jsonErr, errComment) {
+		return trees, jsonErr
 	}
 
 	// What looks like JSON may still be a YAML flow mapping.
 	trees, err := parseYAML(text)
-	if err != nil && looksLikeJSON {
+	if err != nil {
 		return nil, jsonErr
 	}
-	return trees, err
+	return trees, nil
 }
 
 // objectStart matches the start of a JSON object, including comments before it, which JSON does not allow.
@@ -67,15 +66,15 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 			return trees, nil
 		}
 		if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
-			offset := int(syntaxErr.Offset) - 1
+			offset := int(syntaxErr.Offset) - 1 // Offset includes the offending byte
 			return nil, &Error{Line: lines.advanceTo(offset), Err: ExplainJSONError(text[offset:], err)}
 		}
 		if err != nil {
 			return nil, &Error{Line: lines.advanceTo(len(text)), Err: errors.New("unexpected end of JSON input")}
 		}
 
-		lines.advanceTo(int(dec.InputOffset()) - len(value)) // the start of the value
-		tree, err := nodeFromJSON(value, lines.line)
+		start := int(dec.InputOffset()) - len(value)
+		tree, err := nodeFromJSON(value, lines.advanceTo(start))
 		if err != nil {
 			return nil, err
 		}

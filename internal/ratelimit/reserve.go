@@ -37,7 +37,8 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 	for i := range claims {
 		decision := l.Decide(&claims[i])
 		key := claims[i].Key
-		switch reserved := rs.keys[key]; {
+		reserved := rs.keys[key]
+		switch {
 		case !decision.Pass:
 			return nil, &Refusal{Claim: i, Decision: decision}
 		case claims[i].Cost == 0: // nothing to reserve
@@ -56,6 +57,12 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 		return nil, refusal
 	}
 
+	rs.add(amounts)
+	return func() { rs.release(amounts) }, nil
+}
+
+// add reserves an amount in each of some counters. The caller holds rs.mu.
+func (rs *reservations) add(amounts map[Key]int64) {
 	if rs.keys == nil {
 		rs.keys = map[Key]*reservation{}
 	}
@@ -65,7 +72,6 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 		}
 		rs.keys[key].amount += amount
 	}
-	return func() { rs.release(amounts) }, nil
 }
 
 // release ends a reservation, and wakes the requests that wait for it.
