@@ -44,18 +44,9 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 		return "", err
 	}
 
-	// Reject a process that a later one has replaced: record.Before lists the nonces of replaced processes. Also reject
-	// a new process whose log, which ends at info.Last, lacks entries that earlier processes with this ID had applied.
 	record, known := records[info.ID]
-	confirmedIndex := a.contacts.get(info.ID).applied.highestOfOtherProcesses(info.Nonce)
-	switch {
-	case slices.Contains(record.Before, info.Nonce):
-		return copiedDirMessage(info.ID), nil
-	case known && record.Nonce != info.Nonce && info.Last < confirmedIndex:
-		return fmt.Sprintf(
-			"the data directory is older than what server %s has confirmed (its log ends at %d, and %d was applied): "+
-				"delete it, so that this node joins as a new server", info.ID, info.Last, confirmedIndex,
-		), nil
+	if reason := a.staleProcessReason(info, record, known); reason != "" {
+		return reason, nil
 	}
 
 	a.contacts.recordPulse(info)
@@ -70,6 +61,24 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 		wake(a.wake) // the feature level (log format version) may be able to rise now
 	}
 	return "", errors.Join(moveErr, saveErr)
+}
+
+// staleProcessReason says why the process that reported info must stop using its server ID, or returns "". known says
+// whether that ID has a member record, which is then record.
+func (a *autopilot) staleProcessReason(info nodeInfo, record memberRecord, known bool) string {
+	if slices.Contains(record.Before, info.Nonce) { // a later process has replaced it
+		return copiedDirMessage(info.ID)
+	}
+
+	// The log of a new process must have all entries that earlier processes with this ID had applied.
+	confirmedIndex := a.contacts.get(info.ID).applied.highestOfOtherProcesses(info.Nonce)
+	if known && record.Nonce != info.Nonce && info.Last < confirmedIndex {
+		return fmt.Sprintf(
+			"the data directory is older than what server %s has confirmed (its log ends at %d, and %d was applied): "+
+				"delete it, so that this node joins as a new server", info.ID, info.Last, confirmedIndex,
+		)
+	}
+	return ""
 }
 
 // recordOf builds a server's member record from its status report and its previous record. If the server has

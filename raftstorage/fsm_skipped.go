@@ -25,14 +25,15 @@ func (f *fsm) applySkippedCommands(nextIndex uint64) error {
 	var missing []state.Entry
 	for i := db.AppliedIndex() + 1; i < nextIndex; i++ {
 		var entry raft.Log
-		switch err := f.node.logs.GetLog(i, &entry); {
-		case errors.Is(err, raft.ErrLogNotFound):
+		err := f.node.logs.GetLog(i, &entry)
+		if errors.Is(err, raft.ErrLogNotFound) {
 			// Continue after the snapshot that has replaced the entry.
 			if i, err = f.skipSnapshotted(i); err != nil {
 				return err
 			}
 			continue
-		case err != nil:
+		}
+		if err != nil {
 			return err
 		}
 

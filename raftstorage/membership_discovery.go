@@ -99,19 +99,16 @@ func resolveJoin(ctx context.Context, r resolver, entries []string) (addresses [
 		if err == nil && len(found) == 0 {
 			err = errors.New("it resolves to no address")
 		}
-		addresses = append(addresses, found...)
 		if err != nil {
 			problems = append(problems, fmt.Errorf("join %s: %w", text, err))
 		}
-	}
-
-	var unique []string
-	for _, a := range addresses {
-		if !slices.Contains(unique, a) {
-			unique = append(unique, a)
+		for _, address := range found {
+			if !slices.Contains(addresses, address) {
+				addresses = append(addresses, address)
+			}
 		}
 	}
-	return unique, errors.Join(problems...)
+	return addresses, errors.Join(problems...)
 }
 
 // resolve looks up the addresses of one entry. A plain host:port is returned as it is.

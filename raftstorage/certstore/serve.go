@@ -164,12 +164,7 @@ func reply(w http.ResponseWriter, response socketResponse) {
 // acquireAndHoldLock acquires a lock and keeps the request open until the client unlocks or disconnects. With wait, it
 // waits until the lock is free.
 func (s *Server) acquireAndHoldLock(w http.ResponseWriter, r *http.Request, request socketRequest, wait bool) {
-	acquire := s.storage.TryLock
-	if wait {
-		acquire = func(ctx context.Context, name string) (bool, error) { return true, s.storage.Lock(ctx, name) }
-	}
-
-	ok, err := acquire(r.Context(), request.Key)
+	ok, err := s.acquire(r.Context(), request.Key, wait)
 	if err != nil {
 		reply(w, errorResponse(err))
 		return
@@ -178,7 +173,20 @@ func (s *Server) acquireAndHoldLock(w http.ResponseWriter, r *http.Request, requ
 		reply(w, socketResponse{}) // not OK: someone else holds the lock
 		return
 	}
+	s.holdLock(w, r, request.Key)
+}
 
+// acquire takes a lock, and reports whether it has succeeded. With wait, it waits until the lock is free.
+func (s *Server) acquire(ctx context.Context, name string, wait bool) (bool, error) {
+	if wait {
+		return true, s.storage.Lock(ctx, name)
+	}
+	return s.storage.TryLock(ctx, name)
+}
+
+// holdLock sends the client an ID for the lock that has been acquired for it. It releases that lock when the client
+// unlocks or disconnects, and returns only then.
+func (s *Server) holdLock(w http.ResponseWriter, r *http.Request, name string) {
 	held := &clientLock{release: make(chan struct{}), released: make(chan struct{})}
 	s.mu.Lock()
 	s.lastLockID++
@@ -193,7 +201,7 @@ func (s *Server) acquireAndHoldLock(w http.ResponseWriter, r *http.Request, requ
 	case <-r.Context().Done():
 	}
 
-	held.err = s.storage.Unlock(context.WithoutCancel(r.Context()), request.Key)
+	held.err = s.storage.Unlock(context.WithoutCancel(r.Context()), name)
 	s.mu.Lock()
 	delete(s.locks, id)
 	s.mu.Unlock()

@@ -64,12 +64,20 @@ func New(o Options) *Transport {
 			self:        o.Self,
 			onForeign:   o.OnForeignPeer,
 		},
-		MaxPool: raftConns, Timeout: raftTimeout, Logger: o.Logger,
+		MaxPool: raftConns,
+		Timeout: raftTimeout,
+		Logger:  o.Logger,
 	})
 	return &Transport{
-		NetworkTransport: trans, addresses: o.Addresses, self: o.Self(),
-		starting: o.OnRaftStarting, checkStalled: o.CheckStalled, checkLink: o.CheckLink, mayLead: o.MayLead,
-		snapshotSlots: make(chan struct{}, maxSnapshotTransfers), done: o.Done,
+		NetworkTransport: trans,
+		addresses:        o.Addresses,
+		self:             o.Self(),
+		starting:         o.OnRaftStarting,
+		checkStalled:     o.CheckStalled,
+		checkLink:        o.CheckLink,
+		mayLead:          o.MayLead,
+		snapshotSlots:    make(chan struct{}, maxSnapshotTransfers),
+		done:             o.Done,
 	}
 }
 
