@@ -121,16 +121,61 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 const pulseValidity = 2 * time.Minute
 
 // collectCandidates returns the health of each server, as a candidate for promotion or demotion. It comes from the
-// server's pulses (periodic status reports). A server is queried directly if it sends no pulses, does not follow this
-// leader, or is eligible for promotion.
+// server's pulses (periodic status reports), or from a direct query.
 func (a *autopilot) collectCandidates(
 	ctx context.Context, servers []raft.Server, records map[string]memberRecord,
 ) []candidate {
-	var toQuery []raft.Server
+	toQuery := a.serversToQuery(servers, records)
+
+	// Read this leader's indexes before querying the servers. Otherwise, entries appended during the queries would make
+	// the servers appear to lag.
+	leaderLastIndex := a.currentRaft().LastIndex()
+	leaderAppliedIndex := a.db.AppliedIndex()
+
+	queryErrs := a.refreshContacts(ctx, toQuery)
+	a.logReachability(servers, queryErrs)
+
+	now := time.Now()
+	candidates := make([]candidate, len(servers))
+	for i, server := range servers {
+		id := string(server.ID)
+		contact := a.contacts.get(id)
+		queryErr, wasQueried := queryErrs[id]
+
+		c := candidate{
+			id:             id,
+			voter:          server.Suffrage == raft.Voter,
+			edge:           contact.report.Edge,
+			level:          contact.report.Level,
+			reachProblem:   reachNotChecked,
+			downtime:       contact.downtime(),
+			storageProblem: contact.report.Storage,
+			unreachable:    unreachableReason(queryErr, contact.sourceHostWhileSilent(), a.lastKnownAddress(server)),
+			reachesLeader:  now.Sub(contact.lastStatusReportAt) < pulseValidity,
+		}
+		if record, ok := records[id]; ok { // a server that is joining has no record yet
+			c.edge = record.Role == Edge
+		}
+		if !contact.followingSince.IsZero() {
+			c.followingFor = max(now.Sub(contact.followingSince), 1) // never 0, which means "not following"
+		}
+		if wasQueried { // an older report would overstate the lag
+			c.lag = leaderLastIndex - min(leaderLastIndex, contact.report.Last)
+			c.applyLag = leaderAppliedIndex - min(leaderAppliedIndex, contact.report.Applied)
+		}
+		candidates[i] = c
+	}
+	return candidates
+}
+
+// serversToQuery returns the servers whose health must be asked for: this leader, and those that send no pulses, do not
+// follow this leader, or are eligible for promotion.
+func (a *autopilot) serversToQuery(servers []raft.Server, records map[string]memberRecord) []raft.Server {
 	voters := votersOf(servers)
 	down := func(s raft.Server) bool { return a.contacts.get(string(s.ID)).downtime() > 0 }
 	hasVacancy := len(voters) < a.voterTarget() || slices.ContainsFunc(voters, down)
 
+	var toQuery []raft.Server
 	for _, server := range servers {
 		contact := a.contacts.get(string(server.ID))
 		promotable := hasVacancy && server.Suffrage != raft.Voter && records[string(server.ID)].Role != Edge
@@ -140,58 +185,21 @@ func (a *autopilot) collectCandidates(
 			toQuery = append(toQuery, server)
 		}
 	}
+	return toQuery
+}
 
-	// Read this leader's indexes before querying the servers. Otherwise, entries appended during the queries would make
-	// the servers appear to lag.
-	leaderLastIndex := a.currentRaft().LastIndex()
-	leaderAppliedIndex := a.db.AppliedIndex()
-
-	infos, errs := a.queryMembers(ctx, toQuery)
-	queryErrs := map[string]error{}
-	for i, server := range toQuery {
+// refreshContacts queries the servers, and records their responses in a.contacts. It returns the error of each query,
+// which may be nil, by server ID.
+func (a *autopilot) refreshContacts(ctx context.Context, servers []raft.Server) map[string]error {
+	infos, errs := a.queryMembers(ctx, servers)
+	errByID := map[string]error{}
+	for i, server := range servers {
 		a.contacts.recordQuery(string(server.ID), infos[i], errs[i])
-		queryErrs[string(server.ID)] = errs[i]
+		errByID[string(server.ID)] = errs[i]
 		// The responder may be an unknown server that has started a cluster of its own at the member's address.
 		a.notifyIfStrayCluster(ctx, infos[i])
 	}
-	a.logReachability(servers, queryErrs)
-
-	now := time.Now()
-	candidates := make([]candidate, len(servers))
-	for i, server := range servers {
-		id := string(server.ID)
-		contact := a.contacts.get(id)
-
-		edge := contact.report.Edge // a server that is joining has no record yet
-		if record, ok := records[id]; ok {
-			edge = record.Role == Edge
-		}
-
-		c := candidate{
-			id:             id,
-			voter:          server.Suffrage == raft.Voter,
-			edge:           edge,
-			level:          contact.report.Level,
-			reachProblem:   reachNotChecked,
-			downtime:       contact.downtime(),
-			storageProblem: contact.report.Storage,
-			unreachable: unreachableReason(
-				queryErrs[id], contact.sourceHostWhileSilent(), a.lastKnownAddress(server),
-			),
-			reachesLeader: now.Sub(contact.lastStatusReportAt) < pulseValidity,
-		}
-		if !contact.followingSince.IsZero() {
-			c.followingFor = max(now.Sub(contact.followingSince), 1) // never 0, which means "not following"
-		}
-		// Compute the lag only for servers that were queried just now. An older report would overstate it.
-		if _, wasQueried := queryErrs[id]; wasQueried {
-			c.lag = leaderLastIndex - min(leaderLastIndex, contact.report.Last)
-			c.applyLag = leaderAppliedIndex - min(leaderAppliedIndex, contact.report.Applied)
-		}
-
-		candidates[i] = c
-	}
-	return candidates
+	return errByID
 }
 
 // voterTarget returns the desired number of voters.
@@ -239,20 +247,27 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 	if promotedID == "" {
 		return nil
 	}
-
 	if downVoter != "" {
-		// Demote first. Neither step then needs more running voters than there are, and if the leader fails between
-		// them, its successor fills the vacancy. The old voter remains a member, and is a spare if it returns.
-		if err := a.demote(ctx, downVoter); errors.Is(err, errVoteNeeded) {
-			return nil // another voter has just failed too
-		} else if err != nil {
-			return err
-		}
-		a.log().Warn(
-			"a spare replaces a voter that is down", zap.String("voter", downVoter), zap.String("spare", promotedID),
-		)
+		return a.replaceVoter(ctx, downVoter, promotedID, servers)
 	}
 	return a.promote(promotedID, servers)
+}
+
+// replaceVoter promotes a spare in place of a voter that is down, which remains a member, and is a spare if it returns.
+// checkedServers is as for [autopilot.promote].
+func (a *autopilot) replaceVoter(ctx context.Context, downVoter, spare string, checkedServers []raft.Server) error {
+	// Demote first. Neither step then needs more running voters than there are, and if the leader fails between
+	// them, its successor fills the vacancy.
+	err := a.demote(ctx, downVoter)
+	if errors.Is(err, errVoteNeeded) {
+		return nil // another voter has just failed too
+	}
+	if err != nil {
+		return err
+	}
+
+	a.log().Warn("a spare replaces a voter that is down", zap.String("voter", downVoter), zap.String("spare", spare))
+	return a.promote(spare, checkedServers)
 }
 
 // promote makes server id a voter. It does nothing if the server has changed since checkedServers, the configuration
@@ -270,9 +285,8 @@ func (a *autopilot) promote(id string, checkedServers []raft.Server) error {
 	}
 
 	const anyPrevIndex = 0 // apply the change whatever the configuration's current index
-	if err := rn.awaitFuture(
-		rn.raft.AddVoter(server.ID, server.Address, anyPrevIndex, a.timing.configChangeTimeout),
-	); err != nil {
+	future := rn.raft.AddVoter(server.ID, server.Address, anyPrevIndex, a.timing.configChangeTimeout)
+	if err := rn.awaitFuture(future); err != nil {
 		return changeError("promote server "+id, err)
 	}
 
@@ -306,9 +320,8 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 		return nil // raft is stopped or restarting
 	}
 	const anyPrevIndex = 0 // apply the change whatever the configuration's current index
-	if err := rn.awaitFuture(
-		rn.raft.DemoteVoter(raft.ServerID(id), anyPrevIndex, a.timing.configChangeTimeout),
-	); err != nil {
+	future := rn.raft.DemoteVoter(raft.ServerID(id), anyPrevIndex, a.timing.configChangeTimeout)
+	if err := rn.awaitFuture(future); err != nil {
 		return changeError("demote server "+id, err)
 	}
 

@@ -189,16 +189,17 @@ func (d *data) isFresh() (bool, error) {
 		return false, nil
 	}
 
-	_, err = os.Stat(d.cfg.path(joiningFile))
-	joining := err == nil
-	info, err := os.Stat(d.cfg.path(state.FileName))
-	hasState := err == nil && info.Size() > 0
-	switch {
-	case len(snaps) > 0 || (hasState && !joining):
-		// Only a node that is still waiting to join may have a state without a log.
+	_, joiningErr := os.Stat(d.cfg.path(joiningFile))
+	joining := joiningErr == nil
+	info, stateErr := os.Stat(d.cfg.path(state.FileName))
+	hasState := stateErr == nil && info.Size() > 0
+
+	// Only a node that is still waiting to join may have a state without a log.
+	if len(snaps) > 0 || (hasState && !joining) {
 		return false, d.logLostError()
-	case err != nil && !errors.Is(err, os.ErrNotExist):
-		return false, fmt.Errorf("data directory: %w", err)
+	}
+	if stateErr != nil && !errors.Is(stateErr, os.ErrNotExist) {
+		return false, fmt.Errorf("data directory: %w", stateErr)
 	}
 	return true, nil
 }

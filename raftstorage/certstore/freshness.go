@@ -43,28 +43,30 @@ func (f *freshness) catchUpIfNeeded(ctx context.Context, name string) bool {
 		return false
 	}
 
-	// A barrier that is already running may miss a write made just before this call, so share only the next one.
-	f.mu.Lock()
-	var call *barrierCall
-	switch {
-	case f.running == nil:
-		call = &barrierCall{done: make(chan struct{})}
-		f.running = call
-		go f.runBarriers(call)
-	case f.next == nil:
-		f.next = &barrierCall{done: make(chan struct{})}
-		call = f.next
-	default:
-		call = f.next
-	}
-	f.mu.Unlock()
-
+	call := f.requestBarrier()
 	select {
 	case <-call.done:
 		return call.err == nil
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// requestBarrier returns a barrier that starts now or later. One that is already running may miss a write made just
+// before this call, so only the next one is shared.
+func (f *freshness) requestBarrier() *barrierCall {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if f.running == nil {
+		f.running = &barrierCall{done: make(chan struct{})}
+		go f.runBarriers(f.running)
+		return f.running
+	}
+	if f.next == nil {
+		f.next = &barrierCall{done: make(chan struct{})}
+	}
+	return f.next
 }
 
 // runBarriers runs the given barrier and then each queued one, until none is left.

@@ -56,16 +56,18 @@ func Clean(path string) string {
 	}
 
 	segments := strings.Split(path[1:], "/")
-	out := segments[:0]
+	out := segments[:0] // filtered in place
 	for i, segment := range segments {
 		dots := countDots(segment)
-		if dots == 2 {
-			out = out[:max(0, len(out)-1)] // ".." removes the previous segment
-		}
-		switch {
-		case dots == 0:
+		if dots == 0 {
 			out = append(out, segment)
-		case i == len(segments)-1: // "/a/." and "/a/b/.." become "/a/"
+			continue
+		}
+
+		if dots == 2 && len(out) > 0 { // ".." removes the previous segment
+			out = out[:len(out)-1]
+		}
+		if i == len(segments)-1 { // "/a/." and "/a/b/.." become "/a/"
 			out = append(out, "")
 		}
 	}
