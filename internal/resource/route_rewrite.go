@@ -51,9 +51,10 @@ func ParseRewrite(template string) (rw Rewrite, err error) {
 
 // escapeLiteral percent-encodes what a path cannot contain, and keeps existing escapes.
 func escapeLiteral(literal string) (string, error) {
-	switch _, err := url.PathUnescape(literal); {
-	case err != nil:
+	if _, err := url.PathUnescape(literal); err != nil {
 		return "", errors.New("must write a percent sign as %25")
+	}
+	switch {
 	case strings.ContainsAny(literal, "?#"):
 		return "", errors.New(
 			"must be a path without a query or fragment; the client's query is kept, and the URL of the service can add to it",

@@ -103,9 +103,12 @@ func Chain(tb testing.TB, names ...string) (chain []string, key string) {
 			tb.Fatal(err)
 		}
 		templates[i] = &x509.Certificate{
-			SerialNumber: big.NewInt(int64(i + 1)), Subject: pkix.Name{CommonName: subject},
-			NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), BasicConstraintsValid: true,
-			IsCA: i > 0,
+			SerialNumber:          big.NewInt(int64(i + 1)),
+			Subject:               pkix.Name{CommonName: subject},
+			NotBefore:             time.Now().Add(-time.Hour),
+			NotAfter:              time.Now().Add(time.Hour),
+			BasicConstraintsValid: true,
+			IsCA:                  subject != "leaf",
 		}
 	}
 	templates[0].DNSNames = names

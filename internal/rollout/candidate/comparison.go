@@ -89,30 +89,37 @@ func (c *comparison) hasLittleHistory() bool {
 // including bursts, or the baseline plus the route's requests from before the canary. The last resort is an assumed
 // rate, based on that of all routes.
 func (c *comparison) totals(l limits) samplePair {
-	// certainSize is so large a sample size that an assumed rate has almost no sampling error.
-	const certainSize = 1e6
 	p := c.filter.likeliest.outsideBursts
 	if l.hasLittleHistory {
 		p = c.all
 	}
-
-	switch measured := p[baseline]; {
-	case measured.requests >= EnoughRequests: // the baseline is large enough as it is
-	case c.all[baseline].requests >= EnoughRequests:
-		// The baseline was failing throughout, as when the change is a repair.
-		p[baseline] = c.all[baseline]
-	case c.beforeCanary.requests >= EnoughRequests:
-		p[baseline] = measured.plus(c.beforeCanary)
-	case measured.requests > 0: // too few requests, so give the canary the benefit of seriousRise
-		assumedRate := min(1, max(measured.rate(), l.usualRate)+seriousRise)
-		p[baseline] = sample{requests: 1, failed: assumedRate}.scaledBy(certainSize)
-	default:
-		p[baseline] = sample{requests: 1, failed: l.usualRate}.scaledBy(certainSize)
+	if p[baseline].requests < EnoughRequests {
+		p[baseline] = c.substituteBaseline(p[baseline], l.usualRate)
 	}
 
 	// A baseline that is better than harmlessRate must not make a harmless rate look like a regression.
 	p[baseline].failed = max(p[baseline].failed, l.harmlessRate*p[baseline].requests)
 	return p
+}
+
+// substituteBaseline returns the sample to use in place of measured, a baseline with too few requests. That is the
+// first of these that is large enough: the baseline including bursts, or measured plus the route's requests from before
+// the canary. The last resort is an assumed rate, based on usualRate, which is that of all routes.
+func (c *comparison) substituteBaseline(measured sample, usualRate float64) sample {
+	if c.all[baseline].requests >= EnoughRequests {
+		return c.all[baseline] // the baseline was failing throughout, as when the change is a repair
+	}
+	if c.beforeCanary.requests >= EnoughRequests {
+		return measured.plus(c.beforeCanary)
+	}
+
+	assumedRate := usualRate
+	if measured.requests > 0 { // too few requests, so give the canary the benefit of seriousRise
+		assumedRate = min(1, max(measured.rate(), usualRate)+seriousRise)
+	}
+	// certainSize is so large a sample size that an assumed rate has almost no sampling error.
+	const certainSize = 1e6
+	return sample{requests: 1, failed: assumedRate}.scaledBy(certainSize)
 }
 
 // burst returns the canary's part of the burst in progress, paired with the usual baseline. If the baseline shares the

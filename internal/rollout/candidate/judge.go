@@ -255,8 +255,8 @@ func (j *Judge) findOrAddRoute(route Route) *judgedRoute {
 		}
 		earlierSample := sample{requests: n, failed: min(float64(failed), n*maxUsualRate[signal])}
 		total := &j.routes[0].bySignal[signal]
-		// r may be the total itself.
-		r.bySignal[signal].beforeCanary, total.beforeCanary = earlierSample, total.beforeCanary.plus(earlierSample)
+		total.beforeCanary = total.beforeCanary.plus(earlierSample)
+		r.bySignal[signal].beforeCanary = earlierSample // r may be the total itself
 	}
 	return r
 }
@@ -350,21 +350,30 @@ func (r *judgedRoute) routeSuffix() string {
 // limit. awaiting names the changes that a request must still use successfully. While it waits for such requests, it
 // resets j.heldSince, from which the time limits count.
 func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string {
-	hasFurtherStep := rec.hasWiderShare()
-	canaryTotal := j.routes[0].Canary
 	held := now.Sub(j.heldSince)
-	// Requests that recordRoute has skipped are no evidence for a promotion.
-	canaryTotal.Requests = min(canaryTotal.Requests, j.judgedRequests)
-
 	if r := j.hangingRoute(rec, false /* overdue */); r != nil && held < maxWait {
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.routeSuffix())
 	}
 
-	// Only the last step waits for MinRequests. An earlier, smaller share may have no clients at all.
-	if !hasFurtherStep && j.hangingRoute(rec, true /* overdue */) == nil &&
-		canaryTotal.Requests < rec.Schedule.MinRequests {
+	// Requests that recordRoute has skipped are no evidence for a promotion.
+	canaryTotal := j.routes[0].Canary
+	canaryTotal.Requests = min(canaryTotal.Requests, j.judgedRequests)
+
+	// Only the last step waits for traffic. An earlier, smaller share may have no clients at all.
+	if !rec.hasWiderShare() && j.hangingRoute(rec, true /* overdue */) == nil {
+		if reason := j.holdForTraffic(rec, canaryTotal, awaiting, now); reason != "" {
+			return reason
+		}
+	}
+	return j.holdForEvidence(rec, canaryTotal, held)
+}
+
+// holdForTraffic returns which requests the last step still lacks, or "". While it waits for new requests, it sets
+// j.heldSince to now, so that the time limits for holding do not begin.
+func (j *Judge) holdForTraffic(rec *Record, canaryTotal Group, awaiting []string, now time.Time) string {
+	if canaryTotal.Requests < rec.Schedule.MinRequests {
 		if canaryTotal.Unanswered == 0 {
-			j.heldSince = now // the time limits for holding have not begun
+			j.heldSince = now
 		}
 		return fmt.Sprintf(
 			"waiting for requests that exercise the changes: %d of %d so far",
@@ -373,17 +382,23 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 		)
 	}
 
-	// The last step also waits for the awaited changes, unless there is already evidence against the canary.
-	if !hasFurtherStep && len(awaiting) > 0 && j.hangingRoute(rec, true /* overdue */) == nil &&
-		j.describeDoubt(isBeyondChance) == "" {
+	// Do not wait for the awaited changes if there is already evidence against the canary.
+	if len(awaiting) > 0 && j.describeDoubt(isBeyondChance) == "" {
 		j.heldSince = now
 		return "waiting for a successful request that uses " + strings.Join(awaiting, ", ")
 	}
+	return ""
+}
+
+// holdForEvidence returns why the counts are still inconclusive, or "" if they are not, or if the step has been held
+// for long enough.
+func (j *Judge) holdForEvidence(rec *Record, canaryTotal Group, held time.Duration) string {
+	isLastStep := !rec.hasWiderShare()
+	maxExtension := extraSteps * rec.Schedule.Step
 
 	// Hold for a limited time while a rate looks elevated, and for longer while a burst of failures is in progress.
-	mayExtend := held < extraSteps*rec.Schedule.Step ||
-		(!hasFurtherStep && canaryTotal.Requests+canaryTotal.Overdue < EnoughRequests)
-	mayAwaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
+	mayExtend := held < maxExtension || (isLastStep && canaryTotal.Requests+canaryTotal.Overdue < EnoughRequests)
+	mayAwaitRecovery := held < maxExtension+maxWait
 	for r, signal := range j.comparisons {
 		c := &r.bySignal[signal]
 		l := j.limits[signal]
@@ -393,10 +408,10 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 		}
 	}
 
-	// A canary that would be aborted in doubt first gets more time to dispel it.
-	if rec.abortsInDoubt() && !hasFurtherStep && held < extraSteps*rec.Schedule.Step {
-		if doubt := j.describeDoubt(isSuspicious); doubt != "" {
-			return "waiting for more requests, because " + doubt
+	// A canary that would be aborted for an inconclusive result first gets more time.
+	if rec.abortsInDoubt() && isLastStep && held < maxExtension {
+		if suspicion := j.describeDoubt(isSuspicious); suspicion != "" {
+			return "waiting for more requests, because " + suspicion
 		}
 	}
 	return ""
