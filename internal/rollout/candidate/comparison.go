@@ -85,9 +85,7 @@ func (c *comparison) hasLittleHistory() bool {
 }
 
 // totals returns the samples by which to compare the groups: their requests outside bursts of failures. If that leaves
-// the baseline with fewer than [EnoughRequests] requests, it uses the first of these that is large enough: the baseline
-// including bursts, or the baseline plus the route's requests from before the canary. The last resort is an assumed
-// rate, based on that of all routes.
+// the baseline with fewer than [EnoughRequests] requests, it uses a substitute.
 func (c *comparison) totals(l limits) samplePair {
 	p := c.filter.likeliest.outsideBursts
 	if l.hasLittleHistory {
