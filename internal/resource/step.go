@@ -115,40 +115,37 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 	// If the holder is a namespace, its key has only a name.
 	namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name)
 	var uses []SecretUse
-
-	// isAlternative is set for a step in the option `any`, which cannot have alternatives of its own.
-	var visit func(at string, step Step, isAlternative bool)
-	visit = func(at string, step Step, isAlternative bool) {
-		var options struct {
-			Secret string          `json:"secret"`
-			Any    json.RawMessage `json:"any"`
-		}
-		if step.Policy == "" || len(step.Options) <= len("{}") || json.Unmarshal(step.Options, &options) != nil {
-			return
-		}
-
-		field := at + "." + step.Policy
-		if options.Secret != "" {
-			uses = append(uses, SecretUse{
-				Field:  field + ".secret",
-				Step:   step,
-				Secret: Key{Kind: "secret", Namespace: namespace, Name: options.Secret},
-			})
-		}
-		if !isAlternative {
-			for i, alternative := range stepsOf(options.Any) {
-				visit(indexPath(field+".any", i), alternative, true /* isAlternative */)
-			}
+	add := func(at string, step Step, secret string) {
+		if secret != "" {
+			key := Key{Kind: "secret", Namespace: namespace, Name: secret}
+			uses = append(uses, SecretUse{Field: at + "." + step.Policy + ".secret", Step: step, Secret: key})
 		}
 	}
 
 	for at, step := range ListedSteps(holder) {
-		visit(at, step, false /* isAlternative */)
+		secret, alternatives := secretOptions(step)
+		add(at, step, secret)
+		for i, alternative := range stepsOf(alternatives) {
+			secret, _ := secretOptions(alternative) // an alternative has none of its own
+			add(indexPath(at+"."+step.Policy+".any", i), alternative, secret)
+		}
 	}
 	if s, ok := holder.(*Service); ok {
 		uses = append(uses, s.secretUses()...)
 	}
 	return uses
+}
+
+// secretOptions returns the options `secret` and `any` of a policy. Both are empty for a module or invalid options.
+func secretOptions(step Step) (secret string, alternatives json.RawMessage) {
+	var options struct {
+		Secret string          `json:"secret"`
+		Any    json.RawMessage `json:"any"`
+	}
+	if step.Policy == "" || len(step.Options) <= len("{}") || json.Unmarshal(step.Options, &options) != nil {
+		return "", nil
+	}
+	return options.Secret, options.Any
 }
 
 // ServiceReferences lists the services that the policies of a resource name in an option `service`, or in the lists of
@@ -285,9 +282,23 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		return step, errorListAt(at, `must be an object that names a policy, such as {"cors": {}}`)
 	}
 
+	if errs := step.takeCommonMembers(at, members); errs != nil {
+		return step, errs
+	}
+
+	if module, ok := members["module"]; ok {
+		errs = step.readModule(at, module, members)
+	} else {
+		errs = step.readPolicy(at, members)
+	}
+	return step, errs
+}
+
+// takeCommonMembers reads the members that any step may have (when, guard and public), and deletes them from members.
+func (step *Step) takeCommonMembers(at string, members map[string]json.RawMessage) []error {
 	if when, ok := members["when"]; ok {
 		if json.Unmarshal(when, &step.When) != nil || step.When == "" {
-			return step, errorListAt(at+".when", "must be an expression, such as method('POST')")
+			return errorListAt(at+".when", "must be an expression, such as method('POST')")
 		}
 		delete(members, "when")
 	}
@@ -296,7 +307,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	if guard, ok := members["guard"]; ok && len(members) > 1 {
 		isModule := members["module"] != nil
 		if errs := step.readGuard(at+".guard", guard, isModule); errs != nil {
-			return step, errs
+			return errs
 		}
 		step.hasGuardField = true
 		delete(members, "guard")
@@ -304,20 +315,18 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 
 	if public, ok := members["public"]; ok && len(members) > 1 {
 		if json.Unmarshal(public, &step.Public) != nil {
-			return step, errorListAt(at+".public", "must be true or false")
+			return errorListAt(at+".public", "must be true or false")
 		}
 		step.hasPublicField = true
 		delete(members, "public")
 	}
+	return nil
+}
 
-	if module, ok := members["module"]; ok {
-		errs = step.readModule(at, module, members)
-		return step, errs
-	}
+// readPolicy reads a step such as {"cors": {}} into step. members are those that [Step.takeCommonMembers] has left.
+func (step *Step) readPolicy(at string, members map[string]json.RawMessage) (errs []error) {
 	if _, ok := members["servesRefused"]; ok && len(members) > 1 {
-		return step, errorListAt(
-			at+".servesRefused", "is only for a module: set it on the step that has the errorHandler",
-		)
+		return errorListAt(at+".servesRefused", "is only for a module: set it on the step that has the errorHandler")
 	}
 
 	names := sortedKeys(members)
@@ -326,7 +335,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		if len(names) > 1 {
 			found = strings.Join(names, " and ")
 		}
-		return step, errorListAt(
+		return errorListAt(
 			at,
 			"must name one policy, not %s; use one list item per policy, and indent its options below its name",
 			found,
@@ -334,13 +343,14 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	}
 
 	step.Policy = names[0]
+	options := members[step.Policy]
 	// Options that are not an object are left to the policy to validate.
-	if options := members[step.Policy]; options[0] != '{' && string(options) != "null" {
+	if options[0] != '{' && string(options) != "null" {
 		step.Options = options
-		return step, nil
+		return nil
 	}
-	step.Options, errs = stepOptions(at+memberSelector(step.Policy), members[step.Policy])
-	return step, errs
+	step.Options, errs = stepOptions(at+memberSelector(step.Policy), options)
+	return errs
 }
 
 // readGuard reads the value of guard. false is the default, and so declares nothing.

@@ -77,9 +77,8 @@ type Hooks struct {
 func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 	// Each format continues "route <name>", so it starts with a space or a colon.
 	add := func(rule Rule, field, format string, args ...any) {
-		findings = append(
-			findings, rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...),
-		)
+		finding := rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...)
+		findings = append(findings, finding)
 	}
 
 	changed := hooks.RouteChanged || hooks.EntryChanged

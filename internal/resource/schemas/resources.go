@@ -78,65 +78,52 @@ func (s *Set) StoredResource(kind *resource.Kind) Schema {
 
 // InputResource describes a resource as users write it. It refers to the schemas of [Set.DefineStepSchemas].
 func (s *Set) InputResource(kind *resource.Kind) Schema {
-	return s.Define(PascalCase(kind.Name)+"Input", func() Schema {
-		properties := Schema{}
-		for name := range s.metadataProperties(kind) {
-			properties[name] = s.hideFromCompletions(Schema{"description": "Set by the server."})
+	return s.Define(PascalCase(kind.Name)+"Input", func() Schema { return s.inputSchema(kind) })
+}
+
+// inputSchema builds the definition for [Set.InputResource].
+func (s *Set) inputSchema(kind *resource.Kind) Schema {
+	properties := Schema{}
+	for name := range s.metadataProperties(kind) {
+		properties[name] = s.hideFromCompletions(Schema{"description": "Set by the server."})
+	}
+
+	var required []string
+	var alternatives []Schema
+	for _, f := range kind.Fields {
+		names := s.addField(properties, kind, f)
+		mayBeInURL := !s.forFiles && slices.Contains(kind.KeyFields(), f.Name) // as a key field in a request
+		// The name of a namespace defaults to the namespace of the files.
+		hasDefault := kind.Name == "namespace"
+		if !f.Required || mayBeInURL || hasDefault {
+			continue
 		}
 
-		var required []string
-		var alternatives []Schema
-		for _, f := range kind.Fields {
-			names := s.addField(properties, kind, f)
-			mayBeInURL := !s.forFiles && slices.Contains(kind.KeyFields(), f.Name) // as a key field in a request
-			switch {
-			case !f.Required, mayBeInURL: // not required
-			case kind.Name == "namespace": // the name may be omitted: it is then the namespace of the files
-			case len(names) == 1:
-				required = append(required, f.Name)
-			default:
-				// A required field with several spellings needs exactly one of them.
-				alternatives = append(alternatives, Schema{"oneOf": requireEach(names)})
-			}
+		if len(names) == 1 {
+			required = append(required, f.Name)
+		} else { // a field with several spellings needs exactly one of them
+			alternatives = append(alternatives, Schema{"oneOf": requireEach(names)})
 		}
+	}
 
-		if s.forFiles {
-			properties["literal"] = withDescription(
-				s.valueSchema("bool"),
-				"Keep {env.NAME} as text, except in secret values.",
-				"",
-			)
-		}
-		schema := Object(properties, required...)
-		schema["title"] = kind.Name
-		if alternatives != nil {
-			schema["allOf"] = alternatives
-		}
-		return schema
-	})
+	if s.forFiles {
+		properties["literal"] = withDescription(
+			s.valueSchema("bool"),
+			"Keep {env.NAME} as text, except in secret values.",
+			"",
+		)
+	}
+	schema := Object(properties, required...)
+	schema["title"] = kind.Name
+	if alternatives != nil {
+		schema["allOf"] = alternatives
+	}
+	return schema
 }
 
 // addField adds the properties that can set a field, and returns their names.
 func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field) []string {
-	schema := kind.FieldSchema(f.Name)
-	switch {
-	case f.Name == "use":
-		schema = nullable(Array(s.ref("Step")))
-	case f.Choices != nil:
-		schema = s.orVariable(Schema{"type": "string", "enum": f.Choices})
-	case f.Type == "bytes", f.Type == "string" && f.IsLargeOrSecret: // code or a large text takes no variable
-		schema = s.valueSchema(f.Type)
-	case schema == nil:
-		schema = s.withVariables(s.valueSchema(f.Type))
-	default:
-		schema = s.withVariables(schema)
-	}
-
-	// The edition of a file, which selects a set of defaults, gives these two fields a default. A file can decline it
-	// only with null.
-	if s.forFiles && kind.Name == "namespace" && (f.Name == "errors" || f.Name == "preserveHost") {
-		schema = AnyOf(schema, Schema{"type": "null"})
-	}
+	schema := s.fieldSchema(kind, f)
 	properties[f.Name] = withDescription(schema, f.Help, f.Default)
 	if !s.forFiles {
 		return []string{f.Name}
@@ -159,6 +146,30 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 	return names
 }
 
+// fieldSchema returns the schema of a field's value, without a description.
+func (s *Set) fieldSchema(kind *resource.Kind, f resource.Field) Schema {
+	schema := kind.FieldSchema(f.Name)
+	switch {
+	case f.Name == "use":
+		schema = nullable(Array(s.ref("Step")))
+	case f.Choices != nil:
+		schema = s.orVariable(Schema{"type": "string", "enum": f.Choices})
+	case f.Type == "bytes", f.Type == "string" && f.IsLargeOrSecret: // code or a large text takes no variable
+		schema = s.valueSchema(f.Type)
+	case schema == nil:
+		schema = s.withVariables(s.valueSchema(f.Type))
+	default:
+		schema = s.withVariables(schema)
+	}
+
+	// The edition of a file, which selects a set of defaults, gives these two fields a default. A file can decline it
+	// only with null.
+	if s.forFiles && kind.Name == "namespace" && (f.Name == "errors" || f.Name == "preserveHost") {
+		return AnyOf(schema, Schema{"type": "null"})
+	}
+	return schema
+}
+
 // hideFromCompletions keeps a property out of an editor's completions.
 func (s *Set) hideFromCompletions(schema Schema) Schema {
 	if s.forFiles {
@@ -175,10 +186,34 @@ func requireEach(names []string) (each []Schema) {
 	return each
 }
 
-// DefineStepSchemas adds the schemas of the registered policies, and of an element of `use`.
+// DefineStepSchemas adds the schemas of the registered policies, and of an element of `use`. If listing the policies
+// fails, it still defines the latter.
 func (s *Set) DefineStepSchemas() error {
 	policies, err := policyinfo.List()
-	properties := Schema{
+	properties := s.stepProperties()
+	names := []string{"module"}
+	for _, p := range policies {
+		names = append(names, p.Name)
+		properties[p.Name] = s.Define(PascalCase(p.Name)+"Policy", func() Schema {
+			return withDescription(s.policySchema(p), p.Help, "")
+		})
+	}
+
+	step := Object(properties)
+	choices := requireEach(names)
+	if s.forFiles {
+		for _, choice := range choices { // editors would report that "module" is missing
+			choice["errorMessage"] = "A step must name one of: " + strings.Join(names, ", ") + "."
+		}
+	}
+	step["oneOf"] = choices
+	s.Definitions["Step"] = step
+	return err
+}
+
+// stepProperties returns the properties of a step other than the names of policies.
+func (s *Set) stepProperties() Schema {
+	return Schema{
 		"module":  withDescription(s.optionSchema("string"), "Name of a module whose hooks run as this step.", ""),
 		"options": withDescription(nullable(AnyObject()), "Options for the module.", ""),
 		"when": withDescription(
@@ -206,25 +241,6 @@ func (s *Set) DefineStepSchemas() error {
 			"",
 		),
 	}
-
-	names := []string{"module"}
-	for _, p := range policies {
-		names = append(names, p.Name)
-		properties[p.Name] = s.Define(PascalCase(p.Name)+"Policy", func() Schema {
-			return withDescription(s.policySchema(p), p.Help, "")
-		})
-	}
-
-	step := Object(properties)
-	choices := requireEach(names)
-	if s.forFiles {
-		for _, choice := range choices { // editors would report that "module" is missing
-			choice["errorMessage"] = "A step must name one of: " + strings.Join(names, ", ") + "."
-		}
-	}
-	step["oneOf"] = choices
-	s.Definitions["Step"] = step
-	return err
 }
 
 // policySchema returns the schema of a policy's options.
