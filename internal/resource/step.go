@@ -274,8 +274,8 @@ func parseSteps(at string, use json.RawMessage) (steps []Step, errs []error) {
 	return steps, errs
 }
 
-// parseStep parses one step, whose path in errors is at. It first removes the members that any step may have: when,
-// guard and public. What is left must be a module with its own members, or exactly one policy.
+// parseStep parses one step, whose path in errors is at. Besides the members that any step may have, it must be a
+// module with its own members, or exactly one policy.
 func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil || members == nil {
@@ -365,8 +365,8 @@ func (step *Step) readGuard(at string, value json.RawMessage, isModule bool) []e
 	return nil
 }
 
-// readModule reads a step such as {"module": "audit", "options": {}} into step. members are those that [parseStep] has
-// not removed, and module is the value of the member of that name.
+// readModule reads a step such as {"module": "audit", "options": {}} into step. members are those that
+// [Step.takeCommonMembers] has left, and module is the value of the member of that name.
 func (step *Step) readModule(at string, module json.RawMessage, members map[string]json.RawMessage) (errs []error) {
 	if json.Unmarshal(module, &step.Module) != nil {
 		return errorListAt(at+".module", "must be the name of a module")
