@@ -34,39 +34,13 @@ func (n *Node) Recover(ctx context.Context, lastIndexSeen uint64) error {
 // configuration with only this server, and waits until a new cluster ID is committed.
 func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	rn := s.raftNode.Load()
-	r := rn.raft
-	currentLeader := rn.currentLeader()
-	servers := rn.servers()
-	self, isMember := findServer(servers, string(s.id()))
-	switch lastIndex := r.LastIndex(); {
-	case len(servers) == 0:
-		return resource.Errorf(resource.Conflict, "this node has nothing to recover: it has not been in a cluster yet")
-		// s.clusterPledge has this node's durable promises. Recovering is the new cluster ID of an unfinished recovery.
-	case !isMember && s.clusterPledge.Promises().Recovering == "":
-		return resource.Errorf(resource.Conflict, "this node was removed from its cluster")
-	case s.membership.gaveUpServerID():
-		return resource.Errorf(resource.Conflict, "another process is server %s now", s.id())
-	case currentLeader.isSelf || (self.Suffrage == raft.Voter && len(votersOf(servers)) == 1):
-		return resource.Errorf(resource.Conflict, "this node is the leader, so there is nothing to recover")
-	case currentLeader.known():
-		return resource.Errorf(
-			resource.Conflict,
-			"the cluster has a leader, %s: remove the members that are lost instead",
-			currentLeader.id,
-		)
-	case lastIndexSeen != 0 && lastIndexSeen != lastIndex:
-		return resource.Errorf(
-			resource.Conflict, "the log ends at %d now and not at %d: check the status again", lastIndex, lastIndexSeen,
-		)
-	}
-
-	if err := s.checkNoLeader(ctx, servers); err != nil {
+	if err := s.checkRecoverable(ctx, rn, lastIndexSeen); err != nil {
 		return err
 	}
 
 	newClusterID := form.NewID()
 	s.log().Warn("this node becomes the only voter of a new cluster; its entire log is treated as committed",
-		zap.String("before", s.db.ClusterID()), zap.String("now", newClusterID), zap.Uint64("index", r.LastIndex()))
+		zap.String("before", s.db.ClusterID()), zap.String("now", newClusterID), zap.Uint64("index", rn.raft.LastIndex()))
 	if err := s.restartRaft(func() error { return s.appendRecovery(newClusterID, s.endpoint.address) }); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
@@ -89,6 +63,37 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	return nil
 }
 
+// checkRecoverable returns an error unless this node is a member of a cluster that has lost its quorum, and its log
+// still ends at lastIndexSeen, if that is not 0.
+func (s *store) checkRecoverable(ctx context.Context, rn *raftNode, lastIndexSeen uint64) error {
+	currentLeader := rn.currentLeader()
+	servers := rn.servers()
+	self, isMember := findServer(servers, string(s.id()))
+	lastIndex := rn.raft.LastIndex()
+
+	switch {
+	case len(servers) == 0:
+		return resource.Errorf(resource.Conflict, "this node has nothing to recover: it has not been in a cluster yet")
+	case !isMember && s.clusterPledge.Promises().Recovering == "": // no earlier recovery is unfinished
+		return resource.Errorf(resource.Conflict, "this node was removed from its cluster")
+	case s.membership.gaveUpServerID():
+		return resource.Errorf(resource.Conflict, "another process is server %s now", s.id())
+	case currentLeader.isSelf || (self.Suffrage == raft.Voter && len(votersOf(servers)) == 1):
+		return resource.Errorf(resource.Conflict, "this node is the leader, so there is nothing to recover")
+	case currentLeader.known():
+		return resource.Errorf(
+			resource.Conflict,
+			"the cluster has a leader, %s: remove the members that are lost instead",
+			currentLeader.id,
+		)
+	case lastIndexSeen != 0 && lastIndexSeen != lastIndex:
+		return resource.Errorf(
+			resource.Conflict, "the log ends at %d now and not at %d: check the status again", lastIndex, lastIndexSeen,
+		)
+	}
+	return s.checkNoLeader(ctx, servers)
+}
+
 // checkNoLeader returns an error if any member has a leader, or if a quorum of voters is running and can elect one.
 func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error {
 	voters := votersOf(servers)
@@ -101,17 +106,20 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 	for i, info := range infos {
 		// Replaced is set if the server has given up its ID to another process.
 		active := errs[i] == nil && info.Replaced == "" && !info.Removed
-		switch refusal := peer.Refusal(errs[i]); {
-		case active && info.hasLiveLeader():
+		if active && info.hasLiveLeader() {
 			return resource.Errorf(
 				resource.Conflict,
 				"server %s follows the leader %s, so the cluster has quorum: fix this node's connection to it", info.ID,
 				info.Leader,
 			)
-		case servers[i].Suffrage != raft.Voter: // non-voters do not count toward the quorum
-		case active:
+		}
+		if servers[i].Suffrage != raft.Voter {
+			continue
+		}
+
+		if active {
 			alive++
-		case refusal != "": // it has failed to authenticate with this node
+		} else if refusal := peer.Refusal(errs[i]); refusal != "" { // it has failed to authenticate with this node
 			rejecting++
 			lastRefusal = fmt.Sprintf("server %s: %s", servers[i].ID, refusal)
 		}
@@ -149,11 +157,14 @@ func (s *store) finishRecovery(ctx context.Context) error {
 	if s.db.ClusterID() != id {
 		ctx, cancel := context.WithTimeout(ctx, ms.timing.configChangeTimeout)
 		defer cancel()
-		// Anew makes resource versions jump past all earlier ones, which the lost servers may have assigned too.
-		if _, err := s.propose(ctx, state.Command{
-			ClusterID: id, ReplaceID: true, Anew: s.membership.allSupportLevel(state.LevelAnew),
-			Ops: []state.Op{{Key: recoveredKey(s.db.ClusterID()), Data: []byte("true")}},
-		}); err != nil {
+		cmd := state.Command{
+			ClusterID: id,
+			ReplaceID: true,
+			// Resource versions jump past all earlier ones, which the lost servers may have assigned too.
+			Anew: ms.allSupportLevel(state.LevelAnew),
+			Ops:  []state.Op{{Key: recoveredKey(s.db.ClusterID()), Data: []byte("true")}},
+		}
+		if _, err := s.propose(ctx, cmd); err != nil {
 			return fmt.Errorf("new id of the cluster: %w", err)
 		}
 	}

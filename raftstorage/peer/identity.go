@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -81,27 +82,11 @@ func (t *trust) authenticatePeer(
 	}
 
 	leaf := state.PeerCertificates[0]
-	options := x509.VerifyOptions{
-		Roots: t.rootPool, Intermediates: x509.NewCertPool(), CurrentTime: now,
-		KeyUsages: []x509.ExtKeyUsage{usage},
-	}
-	for _, cert := range state.PeerCertificates[1:] {
-		options.Intermediates.AddCert(cert)
-	}
-
-	chains, err := leaf.Verify(options)
-	switch {
-	case err != nil:
-		// Verify checks expiry first, which can hide an unknown CA. Verify again at a time when the certificate was
-		// valid.
-		if isExpired(err) {
-			options.CurrentTime = leaf.NotAfter
-			if _, retryErr := leaf.Verify(options); retryErr != nil {
-				err = retryErr
-			}
-		}
+	chains, err := t.verifyChain(leaf, state.PeerCertificates[1:], usage, now)
+	if err != nil {
 		return verifiedPeer{}, t.explainVerifyError(leaf, err, now)
-	case !allowsServerAndClient(leaf):
+	}
+	if !allowsServerAndClient(leaf) {
 		return verifiedPeer{}, &refusal{
 			reason: reasonCertificate,
 			text:   "its certificate must be for server authentication and client authentication",
@@ -115,6 +100,32 @@ func (t *trust) authenticatePeer(
 	return verifiedPeer{
 		Identity: Identity{Cluster: t.cluster, ServerID: serverID}, roots: chainRoots(chains), leaf: leaf,
 	}, nil
+}
+
+// verifyChain verifies leaf against t's roots. If leaf has expired and has another fault too, such as an unknown CA, it
+// returns the error for that fault.
+func (t *trust) verifyChain(
+	leaf *x509.Certificate, intermediates []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time,
+) ([][]*x509.Certificate, error) {
+	options := x509.VerifyOptions{
+		Roots:         t.rootPool,
+		Intermediates: x509.NewCertPool(),
+		CurrentTime:   now,
+		KeyUsages:     []x509.ExtKeyUsage{usage},
+	}
+	for _, cert := range intermediates {
+		options.Intermediates.AddCert(cert)
+	}
+
+	chains, err := leaf.Verify(options)
+	if isExpired(err) {
+		// Verify checks expiry first, so verify again at a time when the certificate was valid.
+		options.CurrentTime = leaf.NotAfter
+		if _, retryErr := leaf.Verify(options); retryErr != nil {
+			return nil, retryErr
+		}
+	}
+	return chains, err
 }
 
 // checkIdentity checks the names in a verified certificate. cluster and serverID are the results of identityIn.
@@ -157,26 +168,21 @@ func allowsServerAndClient(cert *x509.Certificate) bool {
 
 // checkName checks a custom PKI's certificate against t.requiredName, if that is set.
 func (t *trust) checkName(leaf *x509.Certificate) error {
-	if t.requiredName == "" {
+	if t.requiredName == "" || hasName(leaf, t.requiredName) {
 		return nil
 	}
-
-	ok := false
-	if strings.Contains(t.requiredName, "://") {
-		for _, uri := range leaf.URIs {
-			ok = ok || uri.String() == t.requiredName
-		}
-	} else {
-		ok = leaf.VerifyHostname(t.requiredName) == nil
+	return &refusal{
+		reason: reasonCertificate,
+		text:   fmt.Sprintf("its certificate is not for the name %q that peers must have", t.requiredName),
 	}
+}
 
-	if !ok {
-		return &refusal{
-			reason: reasonCertificate,
-			text:   fmt.Sprintf("its certificate is not for the name %q that peers must have", t.requiredName),
-		}
+// hasName reports whether cert is for name, which is a URI or a DNS name.
+func hasName(cert *x509.Certificate, name string) bool {
+	if strings.Contains(name, "://") {
+		return slices.ContainsFunc(cert.URIs, func(uri *url.URL) bool { return uri.String() == name })
 	}
-	return nil
+	return cert.VerifyHostname(name) == nil
 }
 
 // identityIn reads the cluster and the server id from a certificate. Until the certificate is verified, use the results
