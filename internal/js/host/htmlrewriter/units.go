@@ -71,7 +71,7 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 
 	for _, name := range shape.methods {
 		method := methods[name]
-		native.DefineMember(vm, proto, name, vm.NewFunction(name, 0, func(call goja.FunctionCall) goja.Value {
+		call := func(call goja.FunctionCall) goja.Value {
 			v, ok := native.GoData[*view](call.This)
 			if !ok || v.Kind != kind {
 				vm.ThrowType("HTMLRewriter: %s must be called on its %s", name, shape.name)
@@ -82,7 +82,8 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 				return result
 			}
 			return call.This
-		}))
+		}
+		native.DefineMember(vm, proto, name, vm.NewFunction(name, 0, call))
 	}
 	return proto
 }
@@ -128,41 +129,45 @@ var escaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 // insertMethod wraps insert as a JavaScript method that takes the arguments (content, options).
 func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.FunctionCall) goja.Value {
 	return func(v *view, call goja.FunctionCall) goja.Value {
-		s := v.session
-		content := new(markup.Content)
-		options, hasOptions := call.Argument(1).(*goja.Object)
-		if !hasOptions && !native.IsNullish(call.Argument(1)) {
-			s.vm.ThrowType(
-				"HTMLRewriter: expected options such as { html: true }, got %s", native.TypeName(call.Argument(1)),
-			)
-		}
-
-		isHTML := hasOptions && native.Truthy(options.Get("html"))
-		fill := func(text goja.Value) {
-			content.HTML = text.String()
-			if !isHTML {
-				content.HTML = escaper.Replace(content.HTML)
-			}
-			content.HTML = s.charset.encode(content.HTML)
-		}
-
-		if obj, ok := call.Argument(0).(*goja.Object); ok {
-			// readInsertedContent passes the object's text to fillFunc. For a stream or a Response, it does so later
-			// and returns a promise, for which the session waits before it advances.
-			fillFunc := s.vm.NewFunction("fill", 1, func(call goja.FunctionCall) goja.Value {
-				fill(call.Argument(0))
-				return goja.Undefined()
-			})
-			promise := native.Invoke(s.readInsertedContent, goja.Undefined(), obj, fillFunc)
-			if !native.IsNullish(promise) {
-				s.pendingReads = append(s.pendingReads, promise)
-			}
-		} else {
-			fill(call.Argument(0))
-		}
+		content := v.session.readContent(call.Argument(0), call.Argument(1))
 		insert(v.Unit, content)
 		return nil
 	}
+}
+
+// readContent converts the arguments (content, options) of a method that inserts content. For a stream or a Response,
+// the result is filled in later, before the session advances.
+func (s *session) readContent(value, optionsArg goja.Value) *markup.Content {
+	options, hasOptions := optionsArg.(*goja.Object)
+	if !hasOptions && !native.IsNullish(optionsArg) {
+		s.vm.ThrowType("HTMLRewriter: expected options such as { html: true }, got %s", native.TypeName(optionsArg))
+	}
+	isHTML := hasOptions && native.Truthy(options.Get("html"))
+
+	content := new(markup.Content)
+	fill := func(text goja.Value) {
+		content.HTML = text.String()
+		if !isHTML {
+			content.HTML = escaper.Replace(content.HTML)
+		}
+		content.HTML = s.charset.encode(content.HTML)
+	}
+	obj, isObject := value.(*goja.Object)
+	if !isObject {
+		fill(value)
+		return content
+	}
+
+	// readInsertedContent passes the object's text to fillFunc. If it does so later, it returns a promise.
+	fillFunc := s.vm.NewFunction("fill", 1, func(call goja.FunctionCall) goja.Value {
+		fill(call.Argument(0))
+		return goja.Undefined()
+	})
+	promise := native.Invoke(s.readInsertedContent, goja.Undefined(), obj, fillFunc)
+	if !native.IsNullish(promise) {
+		s.pendingReads = append(s.pendingReads, promise)
+	}
+	return content
 }
 
 // view is the goja.DynamicObject through which a handler accesses an element, text or other [markup.Unit].

@@ -198,16 +198,16 @@ func Tee(vm *js.VM, stream *goja.Object) (a, b *goja.Object) {
 // If write returns a promise, the next read waits for that promise. At the end of the stream, done is called, and its
 // result resolves the promise that ForEachChunk returns. A chunk that is neither a buffer nor a string is an error.
 func ForEachChunk(vm *js.VM, stream *goja.Object, write func([]byte) goja.Value, done func() goja.Value) goja.Value {
-	return readable.Call(vm, "each", stream,
-		vm.NewFunction("write", 1, func(call goja.FunctionCall) goja.Value {
-			data, ok := vm.BytesOf(call.Argument(0))
-			if !ok {
-				vm.ThrowType(
-					"a body is a stream of bytes: expected a typed array, an ArrayBuffer or a string as a chunk, got %s",
-					native.TypeName(call.Argument(0)),
-				)
-			}
-			return write(data)
-		}),
-		vm.NewFunction("done", 0, func(goja.FunctionCall) goja.Value { return done() }))
+	writeFunc := vm.NewFunction("write", 1, func(call goja.FunctionCall) goja.Value {
+		data, ok := vm.BytesOf(call.Argument(0))
+		if !ok {
+			vm.ThrowType(
+				"a body is a stream of bytes: expected a typed array, an ArrayBuffer or a string as a chunk, got %s",
+				native.TypeName(call.Argument(0)),
+			)
+		}
+		return write(data)
+	})
+	doneFunc := vm.NewFunction("done", 0, func(goja.FunctionCall) goja.Value { return done() })
+	return readable.Call(vm, "each", stream, writeFunc, doneFunc)
 }

@@ -120,8 +120,9 @@ func keyPairJob(k *key, private, public any) job {
 		forPublic = nil
 	}
 
+	all := slices.Concat(forPrivate, forPublic)
 	for _, usage := range k.usages {
-		if all := slices.Concat(forPrivate, forPublic); !slices.Contains(all, usage) {
+		if !slices.Contains(all, usage) {
 			return completedJob(nil, domexception.Errorf(
 				"SyntaxError", "generateKey: %s keys do not support %q, only %s", k.scheme.name, usage,
 				strings.Join(all, ", "),

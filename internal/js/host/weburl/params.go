@@ -113,14 +113,20 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 		return slices.Clone(p.list)
 	}
 
-	var list []param
-	if native.IsNullish(obj.GetSymbol(goja.SymIterator)) { // a record
-		native.ForEachEntry(c.vm, obj, func(name, value goja.Value) {
-			list = append(list, param{name.String(), value.String()})
-		})
-		return list
+	if !native.IsNullish(obj.GetSymbol(goja.SymIterator)) {
+		return c.paramsFromPairs(obj)
 	}
 
+	var list []param
+	native.ForEachEntry(c.vm, obj, func(name, value goja.Value) {
+		list = append(list, param{name.String(), value.String()})
+	})
+	return list
+}
+
+// paramsFromPairs reads an iterable of pairs of name and value, and throws for an item of another form.
+func (c *classes) paramsFromPairs(obj *goja.Object) []param {
+	var list []param
 	c.vm.Runtime().ForOf(obj, func(item goja.Value) bool {
 		pair, ok := item.(*goja.Object)
 		if !ok || native.IsNullish(pair.Get("length")) || pair.Get("length").ToInteger() != 2 {

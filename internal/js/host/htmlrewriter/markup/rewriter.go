@@ -132,16 +132,17 @@ func (r *Rewriter) Next() (*Unit, error) {
 
 	for !r.needsInput && !r.ended && len(r.out) < chunkSize {
 		u, err := r.nextUnit()
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, err
-		case u == nil:
-		case len(u.Rules) > 0 || u.OnEndTag != nil:
+		}
+		if u == nil {
+			continue
+		}
+		if len(u.Rules) > 0 || u.OnEndTag != nil {
 			r.current = u
 			return u, nil
-		default:
-			r.writeUnit(u)
 		}
+		r.writeUnit(u)
 	}
 	return nil, nil //nolint:nilnil // nil means no unit
 }
@@ -150,7 +151,7 @@ func (r *Rewriter) top() *frame { return &r.stack[len(r.stack)-1] }
 
 // nextUnit consumes a token or closes an element, and returns the resulting unit. The unit is nil if the token was
 // copied straight to the output or more input is needed.
-func (r *Rewriter) nextUnit() (u *Unit, err error) {
+func (r *Rewriter) nextUnit() (*Unit, error) {
 	top := r.top()
 	if r.textEndPending {
 		r.textEndPending = false
@@ -161,35 +162,43 @@ func (r *Rewriter) nextUnit() (u *Unit, err error) {
 	r.retryToken = token{}
 	if t.raw == nil {
 		allowCDATA := top.namespace != htmlNS // only in SVG and MathML
+		var err error
 		if t, err = r.in.next(allowCDATA); err != nil {
 			return nil, err
 		}
 	}
 
-	// t.raw is nil if the scanner has no complete token.
 	switch {
-	case t.raw == nil && !r.in.eof:
-		r.needsInput = true
-	case t.raw == nil && len(r.stack) > 1: // the input has ended with elements still open
-		u = r.closeElement(nil)
-	case t.raw == nil:
-		r.ended = true
-		u = &Unit{Kind: DocumentEnd, Rules: r.documentRules(DocumentEnd)}
+	case t.raw == nil: // the scanner has no complete token
+		return r.handleExhaustedInput(), nil
 	case t.kind == html.StartTagToken || t.kind == html.SelfClosingTagToken:
 		return r.handleStartTag(t)
 	case t.kind == html.EndTagToken:
-		u = r.handleEndTag(t)
+		return r.handleEndTag(t), nil
 	case t.kind == html.TextToken && len(top.textRules) > 0:
 		r.textEndPending = true
-		u = &Unit{Kind: Text, Rules: top.textRules, raw: t.raw}
+		return &Unit{Kind: Text, Rules: top.textRules, raw: t.raw}, nil
 	case t.kind == html.CommentToken && string(t.raw) != "</>": // HTML ignores </>
-		u = &Unit{Kind: Comment, Rules: top.commentRules, raw: t.raw}
+		return &Unit{Kind: Comment, Rules: top.commentRules, raw: t.raw}, nil
 	case t.kind == html.DoctypeToken:
-		u = &Unit{Kind: Doctype, Rules: r.documentRules(Doctype), raw: t.raw}
-	default:
-		r.emit(t.raw)
+		return &Unit{Kind: Doctype, Rules: r.documentRules(Doctype), raw: t.raw}, nil
 	}
-	return u, nil
+	r.emit(t.raw)
+	return nil, nil //nolint:nilnil // nil means no unit
+}
+
+// handleExhaustedInput asks for more input. If there is none, it closes the innermost element that is still open, or
+// else ends the document. It returns the resulting unit, or nil.
+func (r *Rewriter) handleExhaustedInput() *Unit {
+	if !r.in.eof {
+		r.needsInput = true
+		return nil
+	}
+	if len(r.stack) > 1 {
+		return r.closeElement(nil)
+	}
+	r.ended = true
+	return &Unit{Kind: DocumentEnd, Rules: r.documentRules(DocumentEnd)}
 }
 
 // handleStartTag opens an element and returns its unit. If the tag implicitly closes the innermost element, it closes
@@ -206,16 +215,12 @@ func (r *Rewriter) handleStartTag(t token) (*Unit, error) {
 	}
 
 	u := &Unit{
-		Kind: Element, Name: name, Namespace: top.childNamespace,
-		SelfClosing: t.kind == html.SelfClosingTagToken, raw: t.raw,
+		Kind:        Element,
+		Name:        name,
+		Namespace:   namespaceOfChild(top, name),
+		SelfClosing: t.kind == html.SelfClosingTagToken,
+		raw:         t.raw,
 	}
-	switch {
-	case name == "svg" && (top.childNamespace == htmlNS || top.name == "annotation-xml"):
-		u.Namespace = svgNS
-	case name == "math" && top.childNamespace == htmlNS:
-		u.Namespace = mathMLNS
-	}
-
 	isHTML := u.Namespace == htmlNS
 	if isHTML {
 		u.Void = elementTraits.void // HTML ignores the slash in <div/>
@@ -239,14 +244,26 @@ func (r *Rewriter) handleStartTag(t token) (*Unit, error) {
 	return u, nil
 }
 
+// namespaceOfChild returns the namespace of an element with the given tag name that starts directly inside parent.
+func namespaceOfChild(parent *frame, name string) string {
+	switch {
+	case name == "svg" && (parent.childNamespace == htmlNS || parent.name == "annotation-xml"):
+		return svgNS
+	case name == "math" && parent.childNamespace == htmlNS:
+		return mathMLNS
+	}
+	return parent.childNamespace
+}
+
 // handleEndTag closes the innermost element. If the tag belongs to an outer element, the tag is also left for the next
 // call of nextUnit. An end tag without an open element is copied to the output.
 func (r *Rewriter) handleEndTag(t token) *Unit {
-	switch name := lowerASCII(atom.String(tagName(t.raw))); {
-	case r.openByName[name] == 0:
+	name := lowerASCII(atom.String(tagName(t.raw)))
+	if r.openByName[name] == 0 {
 		r.emit(t.raw)
 		return nil
-	case r.top().name != name:
+	}
+	if r.top().name != name {
 		r.retryToken = t
 		return r.closeElement(nil)
 	}
