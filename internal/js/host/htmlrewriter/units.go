@@ -64,6 +64,7 @@ func (c *classes) wrapUnit(s *session) goja.Value {
 	return obj
 }
 
+// newPrototype returns the prototype with the methods for one kind of unit.
 func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 	proto := vm.Runtime().NewObject()
 	shape := shapes[kind]

@@ -303,7 +303,8 @@ func (r *Rewriter) closeElement(raw []byte) *Unit {
 	}
 }
 
-// writeUnit writes u to the output, including the caller's modifications and inserted content.
+// writeUnit writes u to the output, including the caller's modifications and inserted content. For the start tag of an
+// open element, it also records what closeElement needs, and begins to drop the element's content if u asks for that.
 func (r *Rewriter) writeUnit(u *Unit) {
 	r.emitContent(u.before...)
 	r.emit(u.markup())
