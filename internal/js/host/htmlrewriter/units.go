@@ -72,7 +72,7 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 
 	for _, name := range shape.methods {
 		method := methods[name]
-		call := func(call goja.FunctionCall) goja.Value {
+		checked := func(call goja.FunctionCall) goja.Value {
 			v, ok := native.GoData[*view](call.This)
 			if !ok || v.Kind != kind {
 				vm.ThrowType("HTMLRewriter: %s must be called on its %s", name, shape.name)
@@ -84,7 +84,7 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 			}
 			return call.This
 		}
-		native.DefineMember(vm, proto, name, vm.NewFunction(name, 0, call))
+		native.DefineMember(vm, proto, name, vm.NewFunction(name, 0, checked))
 	}
 	return proto
 }
