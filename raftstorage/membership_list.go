@@ -35,28 +35,35 @@ func (ms *membership) queryMembers(ctx context.Context, servers []raft.Server) (
 			infos[i] = ms.nodeInfo()
 			continue
 		}
-		wg.Go(func() {
-			infos[i], errs[i] = ms.queryServer(ctx, ms.lastKnownAddress(server))
-			if errs[i] != nil {
-				return
-			}
-			if info := infos[i]; info.ID != string(server.ID) {
-				errs[i] = fmt.Errorf("server %s responds at %s", info.ID, ms.lastKnownAddress(server))
-			} else {
-				errs[i] = ms.checkSameCluster(info)
-			}
-		})
+		wg.Go(func() { infos[i], errs[i] = ms.queryMember(ctx, server) })
 	}
 	wg.Wait()
 	return infos, errs
+}
+
+// queryMember is [membership.queryMembers] for one other server. If the wrong server responds, it returns that server's
+// status together with the error.
+func (ms *membership) queryMember(ctx context.Context, server raft.Server) (nodeInfo, error) {
+	info, err := ms.queryServer(ctx, ms.lastKnownAddress(server))
+	if err != nil {
+		return info, err
+	}
+	if info.ID != string(server.ID) {
+		return info, fmt.Errorf("server %s responds at %s", info.ID, ms.lastKnownAddress(server))
+	}
+	return info, ms.checkSameCluster(info)
 }
 
 // describeMember builds the Member for server. info and err are the result of querying that server. leader is the
 // leader's status report, or the zero value if no leader responded.
 func describeMember(server raft.Server, record memberRecord, info nodeInfo, err error, leader nodeInfo) Member {
 	m := Member{
-		ID: string(server.ID), Name: record.Name, Version: record.Version, Level: record.Level,
-		Leader: string(server.ID) == leader.ID, Role: roleIn(server, record),
+		ID:      string(server.ID),
+		Name:    record.Name,
+		Version: record.Version,
+		Level:   record.Level,
+		Leader:  string(server.ID) == leader.ID,
+		Role:    roleIn(server, record),
 		Problem: leader.Problems[string(server.ID)],
 	}
 
@@ -67,14 +74,7 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 	}
 
 	if err != nil {
-		// Apart says why a member that is known to be running cannot be reached. It is empty if the member may be down.
-		// Without a source host and an address, unreachableReason recognizes only an authentication failure. That the
-		// member can dial out but cannot be dialed is known from the leader's report.
-		const noSourceHost, noAddress = "", ""
-		m.Apart = unreachableReason(err, noSourceHost, noAddress)
-		if m.Apart == "" && isDialOutOnlyProblem(m.Problem) {
-			m.Apart = m.Problem
-		}
+		m.Apart = whyApart(err, m.Problem)
 		m.Problem = m.Apart
 		if m.Apart == "" {
 			m.Problem = "it does not respond: " + err.Error()
@@ -104,4 +104,18 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 		m.Problem = adminapi.NotFollowing
 	}
 	return m
+}
+
+// whyApart says why a member that is known to be running cannot be reached. It returns "" if the member may be down.
+// queryErr is the error of querying the member, and leaderProblem is what the leader reports about it.
+func whyApart(queryErr error, leaderProblem string) string {
+	// Without a source host and an address, unreachableReason recognizes only an authentication failure.
+	const noSourceHost, noAddress = "", ""
+	if reason := unreachableReason(queryErr, noSourceHost, noAddress); reason != "" {
+		return reason
+	}
+	if isDialOutOnlyProblem(leaderProblem) { // it can dial out, but cannot be dialed
+		return leaderProblem
+	}
+	return ""
 }

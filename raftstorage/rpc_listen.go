@@ -87,11 +87,13 @@ func ownAddress() (string, error) {
 	var firstIPv6 string
 	for _, a := range all {
 		n, ok := a.(*net.IPNet)
-		switch {
-		case !ok || !n.IP.IsGlobalUnicast():
-		case n.IP.To4() != nil:
+		if !ok || !n.IP.IsGlobalUnicast() {
+			continue
+		}
+		if n.IP.To4() != nil {
 			return n.IP.String(), nil
-		case firstIPv6 == "":
+		}
+		if firstIPv6 == "" {
 			firstIPv6 = n.IP.String()
 		}
 	}

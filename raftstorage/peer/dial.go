@@ -81,25 +81,28 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 		return err
 	}
 
-	switch handshakeStatus(status[0]) {
-	case statusAccepted:
-	case statusFull:
-		return &refusal{reason: reasonLimit, text: "it has too many connections for " + c.protocol}
-	case statusNotServed:
-		return &refusal{reason: reasonOther, text: "it accepts no connections for " + c.protocol + " at the moment"}
-	default:
-		return &refusal{
-			reason: reasonProtocol,
-			text: fmt.Sprintf(
-				"it responded to the handshake with %q, so it runs another version of DGate", status[0],
-			),
-		}
+	if err := handshakeStatus(status[0]).asError(c.protocol); err != nil {
+		return err
 	}
-
 	if !stopAfterFunc() { // ctx has ended, and has set a deadline that makes c unusable
 		return context.Cause(ctx)
 	}
 	return nil
+}
+
+// asError returns why the server has refused a connection for protocol, or nil if it has accepted it.
+func (s handshakeStatus) asError(protocol string) error {
+	switch s {
+	case statusAccepted:
+		return nil
+	case statusFull:
+		return &refusal{reason: reasonLimit, text: "it has too many connections for " + protocol}
+	case statusNotServed:
+		return &refusal{reason: reasonOther, text: "it accepts no connections for " + protocol + " at the moment"}
+	default:
+		text := fmt.Sprintf("it responded to the handshake with %q, so it runs another version of DGate", byte(s))
+		return &refusal{reason: reasonProtocol, text: text}
+	}
 }
 
 // trackDialed registers a dialed connection. It returns false if its port or raft layer is closed.
