@@ -30,35 +30,43 @@ func (p *plan) checkUnused(e *effect) error {
 // command. A referrer that the command itself touches is included only if include returns true for it. Expired
 // referrers are skipped, and their deletion is added to the plan.
 func (p *plan) remainingReferrerKinds(e *effect, include func(*effect) bool) (map[string]bool, error) {
-	kinds := map[string]bool{}
-
-	// Look up the referrers that the command does not touch. One per kind is enough, so seek to the next kind after a
-	// match.
-	prefix := refPrefix(e.key)
-	cursor := p.tx.Bucket(bucketRefs).Cursor()
-	for k, _ := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); {
-		referrer, ok := splitKey(k[len(prefix):])
-		if !ok {
-			return nil, damagedError(e.key, errMalformed)
-		}
-		touched, err := p.touchesOrExpires(referrer)
-		if err != nil {
-			return nil, err
-		}
-		if touched { // the loop below handles the referrers that the command touches
-			k, _ = cursor.Next()
-			continue
-		}
-
-		kinds[referrer.Kind] = true
-		// A zero byte follows the kind in each key, so \x01 sorts after all keys of this kind.
-		k, _ = cursor.Seek(append(append([]byte(nil), prefix...), referrer.Kind+"\x01"...))
+	kinds, err := p.untouchedReferrerKinds(e.key)
+	if err != nil {
+		return nil, err
 	}
 
 	for _, other := range p.referrersInPlan(e.key) {
 		if include(other) {
 			kinds[other.key.Kind] = true
 		}
+	}
+	return kinds, nil
+}
+
+// untouchedReferrerKinds returns the kinds of the stored resources that refer to target, and that the command does not
+// touch. It adds the deletion of the expired ones that it meets to the plan.
+func (p *plan) untouchedReferrerKinds(target resource.Key) (map[string]bool, error) {
+	kinds := map[string]bool{}
+	prefix := refPrefix(target)
+	cursor := p.tx.Bucket(bucketRefs).Cursor()
+	k, _ := cursor.Seek(prefix)
+	for k != nil && bytes.HasPrefix(k, prefix) {
+		referrer, ok := splitKey(k[len(prefix):])
+		if !ok {
+			return nil, damagedError(target, errMalformed)
+		}
+		touched, err := p.touchesOrExpires(referrer)
+		if err != nil {
+			return nil, err
+		}
+		if touched {
+			k, _ = cursor.Next()
+			continue
+		}
+
+		// One referrer per kind is enough. A zero byte follows the kind in each key, so 1 sorts after all of this kind.
+		kinds[referrer.Kind] = true
+		k, _ = cursor.Seek(slices.Concat(prefix, []byte(referrer.Kind+"\x01")))
 	}
 	return kinds, nil
 }
@@ -161,26 +169,30 @@ func (p *plan) claimOwner(e *effect, token string) (string, bool) {
 		}
 	}
 
-	// Otherwise look among the resources that the command stores. The map is built on first use.
+	// Otherwise look among the resources that the command stores.
 	if p.claimed == nil {
-		p.claimed = map[string]*effect{}
-		for _, other := range p.effects {
-			if other.new == nil || !other.changed() {
-				continue
-			}
-			for _, c := range other.new.claims {
-				k := string(claimKey(other.key, c.Token))
-				if p.claimed[k] == nil {
-					p.claimed[k] = other
-				}
-			}
-		}
+		p.claimed = firstClaimants(p.effects)
 	}
-
 	if first := p.claimed[string(claimKey(e.key, token))]; first != nil && first != e {
 		return first.key.Name, true
 	}
 	return "", false
+}
+
+// firstClaimants returns, by [claimKey], the first of the effects that stores a changed resource with that claim.
+func firstClaimants(effects []*effect) map[string]*effect {
+	claimants := map[string]*effect{}
+	for _, e := range effects {
+		if e.new == nil || !e.changed() {
+			continue
+		}
+		for _, c := range e.new.claims {
+			if k := string(claimKey(e.key, c.Token)); claimants[k] == nil {
+				claimants[k] = e
+			}
+		}
+	}
+	return claimants
 }
 
 // addToIndexes adds a resource to the reference, claim and expiry indexes.
@@ -188,38 +200,40 @@ func addToIndexes(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 	return addAllToIndexes(tx, []*effect{{key: key, new: s}})
 }
 
-// addAllToIndexes adds the new value of each effect to the reference, claim and expiry indexes. It sorts references and
-// claims by key first. bbolt splits a leaf page only on commit, so unsorted inserts would keep shifting the entries of
-// one growing page, which takes quadratic time.
+// indexEntry is a key and its value in an index bucket.
+type indexEntry struct{ key, value []byte }
+
+// addAllToIndexes adds the new value of each effect to the reference, claim and expiry indexes.
 func addAllToIndexes(tx *bolt.Tx, effects []*effect) error {
-	type entry struct{ key, value []byte }
-	var refs, claims []entry
+	var refs, claims []indexEntry
 	for _, e := range effects {
 		for _, r := range e.new.refs {
-			refs = append(refs, entry{key: refKey(r.Target, e.key)})
+			refs = append(refs, indexEntry{key: refKey(r.Target, e.key)})
 		}
 		for _, c := range e.new.claims {
-			claims = append(claims, entry{key: claimKey(e.key, c.Token), value: []byte(e.key.Name)})
+			claims = append(claims, indexEntry{key: claimKey(e.key, c.Token), value: []byte(e.key.Name)})
 		}
 		if err := addToExpiryIndex(tx, e.key, e.new); err != nil {
 			return err
 		}
 	}
 
-	put := func(bucket *bolt.Bucket, entries []entry) error {
-		slices.SortStableFunc(entries, func(a, b entry) int { return bytes.Compare(a.key, b.key) })
-		for _, e := range entries {
-			if err := bucket.Put(e.key, e.value); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-
-	if err := put(tx.Bucket(bucketRefs), refs); err != nil {
+	if err := putSorted(tx.Bucket(bucketRefs), refs); err != nil {
 		return err
 	}
-	return put(tx.Bucket(bucketClaims), claims)
+	return putSorted(tx.Bucket(bucketClaims), claims)
+}
+
+// putSorted sorts entries by key, and stores them. bbolt splits a leaf page only on commit, so unsorted inserts would
+// keep shifting the entries of one growing page, which takes quadratic time.
+func putSorted(bucket *bolt.Bucket, entries []indexEntry) error {
+	slices.SortStableFunc(entries, func(a, b indexEntry) int { return bytes.Compare(a.key, b.key) })
+	for _, e := range entries {
+		if err := bucket.Put(e.key, e.value); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // removeFromIndexes removes a resource from the reference, claim and expiry indexes.
