@@ -102,28 +102,22 @@ func (s *Scheduler) update(change func(*Status)) {
 
 // Run makes backups until ctx is done. It follows changes of the options, and is idle while no directory is set.
 func (s *Scheduler) Run(ctx context.Context) {
-	var currentSeries series
-	var appliedOptions Options
+	var files series
+	var previous Options
 	for {
 		var timer <-chan time.Time // nil, and so never ready, while backups are off
-		if options := s.Status().Options; options.Dir != "" {
-			// The files of one node in one directory are a series. It changes with the directory or the node's ID.
-			if files := (series{dir: options.Dir, node: s.source.ID()}); files != currentSeries {
-				currentSeries = files
-				s.loadLastBackup(files)
+		options := s.Status().Options
+		if options.Dir != "" {
+			files = s.selectSeries(options.Dir, files)
+			if options != previous {
+				s.deleteSurplus(files, options.Keep)
 			}
-			if options != appliedOptions {
-				appliedOptions = options
-				if err := currentSeries.trimToKeep(time.Now(), options.Keep); err != nil {
-					s.logger().Warn("cannot delete surplus backups before the next one is written", zap.Error(err))
-				}
-			}
-			wait := s.backUpIfDue(ctx, currentSeries, options)
+			wait := s.backUpIfDue(ctx, files, options)
 			timer = time.After(min(wait, maxPause))
-		} else if appliedOptions.Dir != "" {
-			appliedOptions = options
+		} else if previous.Dir != "" {
 			s.logger().Info("scheduled backups are turned off", event.TaskStateField(task))
 		}
+		previous = options
 
 		select {
 		case <-timer:
@@ -131,6 +125,23 @@ func (s *Scheduler) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// selectSeries returns the series, that is, the files, of this node in dir. If that is not the previous one, because
+// the directory or the node's ID has changed, it loads the last backup of the new series.
+func (s *Scheduler) selectSeries(dir string, previous series) series {
+	files := series{dir: dir, node: s.source.ID()}
+	if files != previous {
+		s.loadLastBackup(files)
+	}
+	return files
+}
+
+// deleteSurplus applies a new value of [Options.Keep] to the existing files, and only logs an error.
+func (s *Scheduler) deleteSurplus(files series, keep int) {
+	if err := files.trimToKeep(time.Now(), keep); err != nil {
+		s.logger().Warn("cannot delete surplus backups before the next one is written", zap.Error(err))
 	}
 }
 
@@ -176,16 +187,7 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Optio
 		return readyPause
 	}
 
-	file, err := files.writeNew(began, func(w io.Writer) error { return s.source.Backup(ctx, w) })
-	if err == nil {
-		s.logger().
-			Info("wrote a backup", zap.String("file", file.Path), zap.Int64("bytes", file.Size), event.TaskStateField(task))
-		s.update(func(status *Status) { status.Last = file })
-		if err = files.deleteAllButNewest(file, options.Keep); err != nil {
-			err = fmt.Errorf("delete old backups: %w", err)
-		}
-	}
-
+	err := s.backUp(ctx, files, began, options.Keep)
 	if ctx.Err() != nil {
 		return 0
 	}
@@ -202,4 +204,21 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Optio
 
 	s.update(func(status *Status) { status.Problem = nil })
 	return time.Since(began) // pause for as long as the backup took, in case that exceeds the interval
+}
+
+// backUp writes the backup for a time, records it as the last one, and deletes all but the newest keep files.
+func (s *Scheduler) backUp(ctx context.Context, files series, now time.Time, keep int) error {
+	file, err := files.writeNew(now, func(w io.Writer) error { return s.source.Backup(ctx, w) })
+	if err != nil {
+		return err
+	}
+	s.logger().Info(
+		"wrote a backup", zap.String("file", file.Path), zap.Int64("bytes", file.Size), event.TaskStateField(task),
+	)
+	s.update(func(status *Status) { status.Last = file })
+
+	if err := files.deleteAllButNewest(file, keep); err != nil {
+		return fmt.Errorf("delete old backups: %w", err)
+	}
+	return nil
 }

@@ -253,30 +253,9 @@ func (op Op) toChange() (change, error) {
 		return change{typ: putResource, key: op.Key, data: op.Data, cond: op.If, refs: needsToRefs(op.Needs)}, nil
 	}
 
-	kind, ok := resource.KindByName(op.Key.Kind)
-	if !ok || kind.Name != op.Key.Kind {
-		return change{}, resource.Errorf(resource.BadRequest, "no such kind: %s", op.Key.Kind)
-	}
-
-	obj, err := resource.DecodeStored(kind, op.Data)
+	obj, err := op.validatedObject()
 	if err != nil {
-		return change{}, &resource.Error{
-			Code: resource.BadRequest, Message: fmt.Sprintf("%s cannot be read", op.Key), Err: err,
-		}
-	}
-	if obj.Key() != op.Key {
-		return change{}, resource.Errorf(resource.BadRequest, "%s has the data of %s", op.Key, obj.Key())
-	}
-
-	if op.Increment != nil {
-		if kind.Scope != resource.InCollection {
-			return change{}, resource.Errorf(
-				resource.BadRequest, "only documents can be incremented, and %s is not one", op.Key,
-			)
-		}
-		if err := op.Increment.Check(); err != nil {
-			return change{}, resource.ValidationError(err)
-		}
+		return change{}, err
 	}
 
 	refs := obj.References()
@@ -284,10 +263,47 @@ func (op Op) toChange() (change, error) {
 		refs[i].Fingerprint = op.Against[refs[i].Target]
 	}
 	return change{
-		typ: op.changeType(), key: op.Key, data: op.Data, cond: op.If, refs: refs, claims: obj.Claims(),
-		fingerprint: obj.Fingerprint(), pending: op.Pending, revalidated: op.Revalidated,
-		expires: expiryOf(op.Expires), increment: op.Increment,
+		typ:         op.changeType(),
+		key:         op.Key,
+		data:        op.Data,
+		cond:        op.If,
+		refs:        refs,
+		claims:      obj.Claims(),
+		fingerprint: obj.Fingerprint(),
+		pending:     op.Pending,
+		revalidated: op.Revalidated,
+		expires:     expiryOf(op.Expires),
+		increment:   op.Increment,
 	}, nil
+}
+
+// validatedObject decodes the object that op stores, and checks that it fits the key and the increment of op.
+func (op Op) validatedObject() (resource.Object, error) {
+	kind, ok := resource.KindByName(op.Key.Kind)
+	if !ok || kind.Name != op.Key.Kind {
+		return nil, resource.Errorf(resource.BadRequest, "no such kind: %s", op.Key.Kind)
+	}
+
+	obj, err := resource.DecodeStored(kind, op.Data)
+	if err != nil {
+		return nil, &resource.Error{
+			Code: resource.BadRequest, Message: fmt.Sprintf("%s cannot be read", op.Key), Err: err,
+		}
+	}
+	if obj.Key() != op.Key {
+		return nil, resource.Errorf(resource.BadRequest, "%s has the data of %s", op.Key, obj.Key())
+	}
+
+	if op.Increment == nil {
+		return obj, nil
+	}
+	if kind.Scope != resource.InCollection {
+		return nil, resource.Errorf(resource.BadRequest, "only documents can be incremented, and %s is not one", op.Key)
+	}
+	if err := op.Increment.Check(); err != nil {
+		return nil, resource.ValidationError(err)
+	}
+	return obj, nil
 }
 
 // needsToRefs converts [Op.Needs] to references.

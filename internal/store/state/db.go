@@ -74,20 +74,8 @@ func Open(dir string, opts Options) (*DB, error) {
 		historyLimits: cmp.Or(opts.historyLimits, historyLimits{count: maxHistory, bytes: maxHistoryBytes}),
 	}
 
-	// Remove what an interrupted attempt to replace the database has left behind.
-	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("unfinished state: %w", err)
-	}
-	// The dirty file exists while the state is open. If it is still there, unsynced writes may have been lost.
-	switch _, err := os.Stat(filepath.Join(dir, dirtyFile)); {
-	case errors.Is(err, os.ErrNotExist):
-		db.needsDirtyFile = true // the last process closed the state cleanly
-	case err != nil:
-		return nil, fmt.Errorf("state directory: %w", err)
-	default:
-		if err := db.deleteForRebuild("the process ended without closing state.db"); err != nil {
-			return nil, err
-		}
+	if err := db.cleanUpAfterLastProcess(); err != nil {
+		return nil, err
 	}
 
 	// On a full disk, the dirty file cannot be written, but the state is still opened for reading.
@@ -103,6 +91,25 @@ func Open(dir string, opts Options) (*DB, error) {
 	db.hashes.reset(db.meta)
 	db.waiters.applied = db.meta.index
 	return db, nil
+}
+
+// cleanUpAfterLastProcess removes an unfinished replacement of the database, and the database itself if the last
+// process has not closed it. If it has, the method sets db.needsDirtyFile.
+func (db *DB) cleanUpAfterLastProcess() error {
+	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("unfinished state: %w", err)
+	}
+
+	// The dirty file exists while the state is open. If it is still there, unsynced writes may have been lost.
+	_, err := os.Stat(filepath.Join(db.dir, dirtyFile))
+	if errors.Is(err, os.ErrNotExist) {
+		db.needsDirtyFile = true
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("state directory: %w", err)
+	}
+	return db.deleteForRebuild("the process ended without closing state.db")
 }
 
 func (db *DB) path() string    { return filepath.Join(db.dir, FileName) }

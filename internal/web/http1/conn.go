@@ -99,18 +99,7 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 	body.reader.Reset(c)
 	body.stopCloseOnCancel = context.AfterFunc(ctx, c.close)
 
-	var (
-		res *http.Response
-		err error
-	)
-	if needsUploadGoroutine(req) {
-		body.upload = c.startUpload(req)
-		res, err = c.readHeader(body.reader, req, trace)
-		err = body.upload.finishRoundTrip(err)
-	} else if err = c.sendInOneWrite(req, trace); err == nil {
-		res, err = c.readHeaderWithTimeout(body.reader, req, trace)
-	}
-
+	res, err := c.sendAndReadHeader(req, body, trace)
 	if err != nil {
 		body.stopCloseOnCancel()
 		c.close()
@@ -126,16 +115,34 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 	body.unknownLength = res.ContentLength < 0
 
 	// The body's wrapper returns the connection to the pool when it ends. Without a body, that happens now.
-	if switchesProtocol(res) {
+	switch {
+	case switchesProtocol(res):
 		body.content = body.reader
 		res.Body = &upgradedBody{body}
-	} else if req.Method == http.MethodHead || res.ContentLength == 0 {
+	case req.Method == http.MethodHead || res.ContentLength == 0:
 		body.finish(io.EOF) //nolint:errcheck // it only returns io.EOF
-	} else {
+	default:
 		body.content = res.Body
 		res.Body = body
 	}
 	return res, nil
+}
+
+// sendAndReadHeader sends req, and reads the header of its response from body.reader. If the request is sent by another
+// goroutine, it sets body.upload.
+func (c *conn) sendAndReadHeader(
+	req *http.Request, body *responseBody, trace *httptrace.ClientTrace,
+) (*http.Response, error) {
+	if needsUploadGoroutine(req) {
+		body.upload = c.startUpload(req)
+		res, err := c.readHeader(body.reader, req, trace)
+		return res, body.upload.finishRoundTrip(err)
+	}
+
+	if err := c.sendInOneWrite(req, trace); err != nil {
+		return nil, err
+	}
+	return c.readHeaderWithTimeout(body.reader, req, trace)
 }
 
 // sendInOneWrite sends a request in a single write.
