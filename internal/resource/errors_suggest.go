@@ -33,25 +33,25 @@ func ClosestMatch(word string, candidates []string) string {
 
 // editDistance is the Levenshtein distance of two short words.
 func editDistance(a, b string) int {
-	// Only one row of the table is kept, and overwritten from left to right.
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
+	// While a[i] is processed, previous[j] is the distance between a[:i] and b[:j], and current[j] is that for a[:i+1].
+	previous := make([]int, len(b)+1)
+	current := make([]int, len(b)+1)
+	for j := range previous {
+		previous[j] = j
 	}
 
 	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		// diagonal is the distance of the two prefixes without a[i] and b[j].
+		current[0] = i + 1
 		for j := range len(b) {
-			substitutionCost := diagonal
+			substitution := previous[j]
 			if a[i] != b[j] {
-				substitutionCost++
+				substitution++
 			}
-			diagonal = row[j+1]
-			// Take the cheapest of a substitution, a deletion and an insertion.
-			row[j+1] = min(substitutionCost, diagonal+1, row[j]+1)
+			deletion := previous[j+1] + 1
+			insertion := current[j] + 1
+			current[j+1] = min(substitution, deletion, insertion)
 		}
+		previous, current = current, previous
 	}
-	return row[len(b)]
+	return previous[len(b)]
 }

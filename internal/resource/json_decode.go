@@ -36,57 +36,73 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	}
 
 	obj := kind.New()
-	target := reflect.ValueOf(obj).Elem()
+	d := objectDecoder{
+		kind:            kind,
+		mode:            mode,
+		target:          reflect.ValueOf(obj).Elem(),
+		isHandWritten:   !slices.ContainsFunc(members, func(m member) bool { return m.name == "version" }),
+		spellingByField: map[string]string{},
+	}
 	var errs []error
-	hasUnknown := false
-
-	// Input with a version is a response that a program sends back. Any other input counts as written by hand, and its
-	// durations need units.
-	isHandWritten := !slices.ContainsFunc(members, func(m member) bool { return m.name == "version" })
-	spellingByField := map[string]string{} // the name or alias by which the input has given each field
 	for _, m := range members {
-		field := kind.findField(m.name, mode)
-		switch {
-		case m.name == "project" && mode == StrictInFile && isHandWritten:
-			errs = append(errs, Invalid(m.name, "", "belongs at the top level of the file, beside the lists"))
-			continue
-		case field == nil && mode != Lenient && !isMetadataField(m.name):
-			hint := unknownFieldHint(kind, m.name, mode)
-			errs = append(errs, Invalid(m.name, "", "is not a field of %s%s", kind.Name, hint))
-			hasUnknown = true
-			continue
-		case field == nil:
-			continue // an unknown field in Lenient mode, or one that responses add
-		case spellingByField[field.Name] != "":
-			errs = append(errs, Invalid(m.name, "", "is given twice%s", aliasNote(spellingByField[field.Name], m.name)))
-			continue
-		}
-
-		spellingByField[field.Name] = m.name
-		if err := setField(target.FieldByIndex(field.index), field, m, isHandWritten); err != nil {
+		if err := d.decodeMember(m); err != nil {
 			errs = append(errs, err)
 		}
 	}
-
 	if len(errs) > 0 {
-		errs = append(errs, remainingErrors(kind, obj, spellingByField, hasUnknown, errs)...)
+		errs = append(errs, d.remainingErrors(obj, errs)...)
 		return nil, ValidationError(errors.Join(errs...))
 	}
 
 	// Responses show some fields of a route differently from how they are stored, so convert those back.
-	if route, ok := obj.(*Route); ok && !isHandWritten {
+	if route, ok := obj.(*Route); ok && !d.isHandWritten {
 		route.fromResponse(members)
 	}
 	return obj, nil
 }
 
+// objectDecoder fills one resource from the members of a JSON object.
+type objectDecoder struct {
+	kind   *Kind
+	mode   Mode
+	target reflect.Value // the struct of the resource
+	// isHandWritten is false for input with a version, which is a response that a program sends back. In any other
+	// input, durations need units.
+	isHandWritten bool
+
+	spellingByField map[string]string // the name or alias by which the input has given each field so far
+	hasUnknown      bool              // whether a member was rejected as an unknown field
+}
+
+// decodeMember sets the field that m names, or returns why m is not acceptable.
+func (d *objectDecoder) decodeMember(m member) error {
+	if m.name == "project" && d.mode == StrictInFile && d.isHandWritten {
+		return Invalid(m.name, "", "belongs at the top level of the file, beside the lists")
+	}
+
+	field := d.kind.findField(m.name, d.mode)
+	if field == nil {
+		if d.mode == Lenient || isMetadataField(m.name) {
+			return nil
+		}
+		d.hasUnknown = true
+		return Invalid(m.name, "", "is not a field of %s%s", d.kind.Name, unknownFieldHint(d.kind, m.name, d.mode))
+	}
+
+	if first := d.spellingByField[field.Name]; first != "" {
+		return Invalid(m.name, "", "is given twice%s", aliasNote(first, m.name))
+	}
+	d.spellingByField[field.Name] = m.name
+	return setField(d.target.FieldByIndex(field.index), field, m, d.isHandWritten)
+}
+
 // remainingErrors validates the part of an object that could be decoded, so that all errors are reported together. It
 // skips the fields that errs already covers. It also skips a missing key field, which may still come from elsewhere,
 // such as the URL, and any missing field if an unknown one may have been meant for it.
-func remainingErrors(kind *Kind, obj Object, spellingByField map[string]string, hasUnknown bool, errs []error) []error {
+func (d *objectDecoder) remainingErrors(obj Object, errs []error) []error {
 	reported := map[string]bool{}
 	for _, e := range FieldErrors(errors.Join(errs...)) {
-		if f := kind.findField(e.Field, Lenient); f != nil {
+		if f := d.kind.findField(e.Field, Lenient); f != nil {
 			reported[f.Name] = true
 		}
 	}
@@ -99,7 +115,8 @@ func remainingErrors(kind *Kind, obj Object, spellingByField map[string]string, 
 			name = name[:i]
 		}
 
-		isExcusablyMissing := spellingByField[name] == "" && (hasUnknown || slices.Contains(kind.KeyFields(), name))
+		isMissing := d.spellingByField[name] == ""
+		isExcusablyMissing := isMissing && (d.hasUnknown || slices.Contains(d.kind.KeyFields(), name))
 		if !reported[name] && !isExcusablyMissing {
 			remaining = append(remaining, e)
 		}
@@ -215,50 +232,60 @@ type member struct {
 // splitObject returns the members of a JSON object in their order, including repeated ones. It rejects JSON that is
 // nested too deeply.
 func splitObject(data []byte) ([]member, error) {
-	badRequest := func(format string, args ...any) error {
-		return Errorf(BadRequest, "error unmarshalling body: "+format, args...)
-	}
-
 	if !utf8.Valid(data) {
-		return nil, badRequest("it is not valid UTF-8")
+		return nil, bodyErrorf("it is not valid UTF-8")
 	}
 	if depthExceeds(data, maxDepth) {
-		return nil, badRequest("it is nested deeper than %d", maxDepth)
+		return nil, bodyErrorf("it is nested deeper than %d", maxDepth)
 	}
 
 	dec := json.NewDecoder(bytes.NewReader(data))
 	start, err := dec.Token()
 	if errors.Is(err, io.EOF) {
-		return nil, badRequest("it is empty; a JSON object is expected")
+		return nil, bodyErrorf("it is empty; a JSON object is expected")
 	}
 	if err != nil {
-		return nil, badRequest("%s at byte %d", err, dec.InputOffset())
+		return nil, bodyErrorf("%s at byte %d", err, dec.InputOffset())
 	}
 	if start != json.Delim('{') {
-		return nil, badRequest("a JSON object is expected")
+		return nil, bodyErrorf("a JSON object is expected")
 	}
 
+	members, err := readMembers(dec)
+	if err != nil {
+		return nil, bodyErrorf("%s at byte %d", err, dec.InputOffset())
+	}
+	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+		return nil, bodyErrorf("unexpected data after the object, at byte %d", dec.InputOffset())
+	}
+	return members, nil
+}
+
+// readMembers reads the rest of an object after its opening brace, including the closing one.
+func readMembers(dec *json.Decoder) ([]member, error) {
 	var members []member
 	for dec.More() {
 		name, err := dec.Token()
 		if err != nil {
-			return nil, badRequest("%s at byte %d", err, dec.InputOffset())
+			return nil, err
 		}
 		var m member
-		m.name, _ = name.(string)
+		m.name, _ = name.(string) // the decoder accepts only strings as names
 		if err := dec.Decode(&m.value); err != nil {
-			return nil, badRequest("%s at byte %d", explainEOF(err), dec.InputOffset())
+			return nil, explainEOF(err)
 		}
 		members = append(members, m)
 	}
 
-	if _, err := dec.Token(); err != nil { // the closing brace
-		return nil, badRequest("%s at byte %d", explainEOF(err), dec.InputOffset())
-	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, badRequest("unexpected data after the object, at byte %d", dec.InputOffset())
+	if _, err := dec.Token(); err != nil {
+		return nil, explainEOF(err)
 	}
 	return members, nil
+}
+
+// bodyErrorf returns the error for a body that is not one JSON object.
+func bodyErrorf(format string, args ...any) error {
+	return Errorf(BadRequest, "error unmarshalling body: "+format, args...)
 }
 
 func explainEOF(err error) error {

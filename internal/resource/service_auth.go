@@ -95,32 +95,42 @@ func CertificateDateProblem(cert *tls.Certificate, now time.Time) string {
 
 // secretUses lists the secrets that the service's own fields name.
 func (s *Service) secretUses() (uses []SecretUse) {
-	const unusable = "%s; requests get 503 until it is replaced"
+	secretKey := func(name string) Key { return Key{Kind: "secret", Namespace: s.Namespace, Name: name} }
 	if c := CredentialOf(s); c.Secret != "" {
 		uses = append(uses, SecretUse{
-			Field: "credential.secret", Secret: Key{Kind: "secret", Namespace: s.Namespace, Name: c.Secret},
-			DescribeValueProblem: func(value string) string {
-				if _, err := c.HeaderValue(value); err != nil {
-					return fmt.Sprintf(unusable, err)
-				}
-				return ""
-			},
+			Field:                "credential.secret",
+			Secret:               secretKey(c.Secret),
+			DescribeValueProblem: c.valueProblem,
 		})
 	}
-
 	if s.ClientCertificate != "" {
 		uses = append(uses, SecretUse{
-			Field: "clientCertificate", Secret: Key{Kind: "secret", Namespace: s.Namespace, Name: s.ClientCertificate},
-			DescribeValueProblem: func(value string) string {
-				cert, err := ParseClientCertificate(value)
-				if err != nil {
-					return fmt.Sprintf(unusable, err)
-				}
-				return CertificateDateProblem(cert, time.Now())
-			},
+			Field:                "clientCertificate",
+			Secret:               secretKey(s.ClientCertificate),
+			DescribeValueProblem: clientCertificateProblem,
 		})
 	}
 	return uses
+}
+
+// unusableSecretFormat describes the error of a secret that a service cannot use.
+const unusableSecretFormat = "%s; requests get 503 until it is replaced"
+
+// valueProblem says why the value of a secret cannot be sent as the credential, or returns "".
+func (c Credential) valueProblem(secret string) string {
+	if _, err := c.HeaderValue(secret); err != nil {
+		return fmt.Sprintf(unusableSecretFormat, err)
+	}
+	return ""
+}
+
+// clientCertificateProblem says why the value of a secret does not work as a client certificate now, or returns "".
+func clientCertificateProblem(secret string) string {
+	cert, err := ParseClientCertificate(secret)
+	if err != nil {
+		return fmt.Sprintf(unusableSecretFormat, err)
+	}
+	return CertificateDateProblem(cert, time.Now())
 }
 
 // maxCredentialSize bounds the JSON of the field `credential`, in bytes.
@@ -128,26 +138,35 @@ const maxCredentialSize = 1 << 10
 
 // checkAuth validates `credential` and `clientCertificate`. Errors do not quote them, because a user may have put a
 // secret's value where its name belongs.
-func (s *Service) checkAuth() (errs []error) {
+func (s *Service) checkAuth() []error {
+	return append(s.checkClientCertificate(), s.checkCredential()...)
+}
+
+func (s *Service) checkClientCertificate() []error {
 	switch {
 	case s.ClientCertificate == "":
+		return nil
 	case checkName("", s.ClientCertificate) != nil:
-		errs = errorListAt("clientCertificate", secretNameProblem)
+		return errorListAt("clientCertificate", secretNameProblem)
 	case !slices.ContainsFunc(s.URLs, usesTLS):
-		errs = errorListAt("clientCertificate", "has no effect: none of urls begins with https or wss")
+		return errorListAt("clientCertificate", "has no effect: none of urls begins with https or wss")
+	}
+	return nil
+}
+
+// checkCredential normalizes the JSON of `credential`, and validates it.
+func (s *Service) checkCredential() []error {
+	errs := normalizeOptionalJSON("credential", &s.Credential, maxCredentialSize)
+	if errs != nil || s.Credential == nil {
+		return errs
 	}
 
-	jsonErrs := normalizeOptionalJSON("credential", &s.Credential, maxCredentialSize)
-	if jsonErrs != nil || s.Credential == nil {
-		return append(errs, jsonErrs...)
-	}
 	var members map[string]any
 	if json.Unmarshal(s.Credential, &members) != nil {
-		return append(errs, errorListAt("credential", `must be an object such as {"secret": "orders-key"}`)...)
+		return errorListAt("credential", `must be an object such as {"secret": "orders-key"}`)
 	}
-
 	if _, ok := members["secret"]; !ok {
-		errs = append(errs, errorListAt("credential.secret", "is required")...)
+		errs = errorListAt("credential.secret", "is required")
 	}
 	return append(errs, credentialShape().check("credential", members)...)
 }

@@ -58,19 +58,21 @@ type Place struct {
 	HasRouteForPath func(path string) bool
 }
 
-// Findings returns the warnings about the options. Most are about the option "by", the key by which the policy counts
-// requests. The arguments of addIf are a condition, a rule, the option and the message.
-func (l RateLimit) Findings() (f Findings) {
-	const constantMessage = "counts all clients together, because by is a constant: "
-	switch {
-	case l.By == "", l.By == "all", strings.Contains(l.By, "{") && strings.Contains(l.By, "}"):
-		// by is unset, or is meant as a constant, or has a placeholder.
-	case barePlaceholder.MatchString(l.By):
-		f.Add(constantLimitKey, "by", constantMessage+"write {%s}", l.By)
-	default:
-		f.Add(constantLimitKey, "by",
-			constantMessage+`write "{client_ip}" to count by address, remove by to count by user, or write all`)
+// Findings returns the warnings about the options.
+func (l RateLimit) Findings() Findings {
+	f := l.keyFindings()
+	f.addIf(l.HasCalendarWindow && !l.Named, unnamedQuota, "name",
+		"has a calendar period but no name, so an edit or a rename can restart its counts at zero: set name")
+	for _, plan := range l.Plans {
+		f.addIf(looksLikeList(plan), literalValue, "plans",
+			"compares plans with %q literally: list each plan; limit applies to all others", plan)
 	}
+	return f
+}
+
+// keyFindings returns the warnings about the option "by", the key by which the policy counts requests.
+func (l RateLimit) keyFindings() Findings {
+	f := l.constantKeyFindings()
 
 	keyInputs := policyinfo.ReadsOf(l.By)
 	f = append(f, l.pathParamFindings(keyInputs.Params)...)
@@ -88,18 +90,26 @@ func (l RateLimit) Findings() (f Findings) {
 			"does not limit clients, because {%s} changes with each connection: write {client_ip}",
 			ephemeralPlaceholders[i])
 	}
-	f.addIf(
-		l.HasCalendarWindow && keyReads("http.auth.user.id") && keyReads("http.auth.user.plan"),
-		unstableLimitKey,
-		"by",
-		"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans",
-	)
-	f.addIf(l.HasCalendarWindow && !l.Named, unnamedQuota, "name",
-		"has a calendar period but no name, so an edit or a rename can restart its counts at zero: set name")
+	if l.HasCalendarWindow && keyReads("http.auth.user.id") && keyReads("http.auth.user.plan") {
+		f.Add(unstableLimitKey, "by",
+			"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
+	}
+	return f
+}
 
-	for _, plan := range l.Plans {
-		f.addIf(looksLikeList(plan), literalValue, "plans",
-			"compares plans with %q literally: list each plan; limit applies to all others", plan)
+// constantKeyFindings reports an option "by" that has no placeholder, unless it is unset or "all".
+func (l RateLimit) constantKeyFindings() (f Findings) {
+	hasPlaceholder := strings.Contains(l.By, "{") && strings.Contains(l.By, "}")
+	if l.By == "" || l.By == "all" || hasPlaceholder {
+		return nil
+	}
+
+	const constantMessage = "counts all clients together, because by is a constant: "
+	if barePlaceholder.MatchString(l.By) {
+		f.Add(constantLimitKey, "by", constantMessage+"write {%s}", l.By)
+	} else {
+		f.Add(constantLimitKey, "by",
+			constantMessage+`write "{client_ip}" to count by address, remove by to count by user, or write all`)
 	}
 	return f
 }

@@ -63,19 +63,23 @@ func (a Access) Loosened(before, after string) (names []string) {
 	merged := maps.Clone(oldOptions)
 	maps.Copy(merged, newOptions)
 	for _, name := range slices.Sorted(maps.Keys(merged)) {
-		oldValue := oldOptions[name]
-		newValue := newOptions[name]
-		// The first three cases are harmless: an option that is neutral or unchanged, an allow list that has not grown,
-		// and a deny list that has not shrunk.
-		switch {
-		case slices.Contains(a.Neutral, name), reflect.DeepEqual(oldValue, newValue):
-		case slices.Contains(a.Allow, name) && a.admitsNoMore(name, oldValue, newValue):
-		case slices.Contains(a.Deny, name) && containsAll(asList(newValue), asList(oldValue)):
-		default:
+		if !a.isHarmlessChange(name, oldOptions[name], newOptions[name]) {
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// isHarmlessChange reports whether the option name admits no more clients with its new value: it is neutral or
+// unchanged, an allow list that has not grown, or a deny list that has not shrunk.
+func (a Access) isHarmlessChange(name string, before, after any) bool {
+	if slices.Contains(a.Neutral, name) || reflect.DeepEqual(before, after) {
+		return true
+	}
+	if slices.Contains(a.Allow, name) && a.admitsNoMore(name, before, after) {
+		return true
+	}
+	return slices.Contains(a.Deny, name) && containsAll(asList(after), asList(before))
 }
 
 // decodeOptions decodes a JSON object. It returns an empty map for "", and nil for anything that is not an object.
