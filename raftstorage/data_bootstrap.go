@@ -66,19 +66,24 @@ func (d *data) verifyAndSaveClusterID() error {
 
 	path := d.cfg.path(clusterIDFile)
 	data, err := os.ReadFile(path)
-	switch savedID := strings.TrimSpace(string(data)); {
-	case err == nil && savedID == id:
+	if errors.Is(err, os.ErrNotExist) {
+		return d.saveClusterID()
+	}
+	if err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+
+	savedID := strings.TrimSpace(string(data))
+	if savedID == id {
 		d.savedClusterID.Store(&id)
 		return nil
-	case err == nil && savedID != "" && savedID != d.db.SealID() && d.clusterPledge.Promises().Recovering != id:
+	}
+	if savedID != "" && savedID != d.db.SealID() && d.clusterPledge.Promises().Recovering != id {
 		// The file names another cluster, and no recovery explains that.
 		return fmt.Errorf(
 			"the state is of cluster %s and the data directory of cluster %s: they do not belong together", id, savedID,
 		)
-	case err != nil && !errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("data directory: %w", err)
 	}
-
 	return d.saveClusterID()
 }
 

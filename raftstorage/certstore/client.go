@@ -119,18 +119,10 @@ func (c *Client) TryLock(ctx context.Context, name string) (bool, error) {
 
 // Unlock implements [certmagic.Storage]. It releases the oldest lock of that name that this client holds, if any.
 func (c *Client) Unlock(ctx context.Context, name string) error {
-	c.mu.Lock()
-	locks := c.locks[name]
-	if len(locks) == 0 {
-		c.mu.Unlock()
+	lock := c.takeOldestLock(name)
+	if lock == nil {
 		return nil
 	}
-	lock := locks[0]
-	c.locks[name] = locks[1:]
-	if len(locks) == 1 {
-		delete(c.locks, name)
-	}
-	c.mu.Unlock()
 
 	ctx, cancel := context.WithTimeout(ctx, unlockTimeout)
 	defer cancel()
@@ -143,6 +135,23 @@ func (c *Client) Unlock(ctx context.Context, name string) error {
 		err = closeErr
 	}
 	return err
+}
+
+// takeOldestLock removes the oldest lock with a name from c.locks and returns it, or nil if there is none.
+func (c *Client) takeOldestLock(name string) *remoteLock {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	locks := c.locks[name]
+	if len(locks) == 0 {
+		return nil
+	}
+
+	if len(locks) == 1 {
+		delete(c.locks, name)
+	} else {
+		c.locks[name] = locks[1:]
+	}
+	return locks[0]
 }
 
 // RenewLockLease implements [certmagic.LockLeaseRenewer].

@@ -135,31 +135,39 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 	defer tracker.mu.Unlock()
 	a.Stage = tracker.stage
 	a.Conn = tracker.conn
+	if err != nil {
+		return res, tracker.classifyFailure(ctx, a, err)
+	}
 
-	netErr, _ := errors.AsType[net.Error](err)
+	a.Stage = Sent
+	bodyless := res.StatusCode == http.StatusNotModified || res.StatusCode == http.StatusNoContent
+	if res.ContentLength > 0 && bodyless {
+		res.Body.Close() //nolint:errcheck // there is none, which HTTP/2 would report as truncated
+		res.Body = http.NoBody
+		res.ContentLength = 0
+	}
+	return res, nil
+}
+
+// classifyFailure records in a what the error of a round trip means, and returns the error for the caller of Send. ctx
+// is that of the round trip. The caller holds mu.
+func (d *fallbackTracker) classifyFailure(ctx context.Context, a *Attempt, err error) error {
 	switch {
-	case err == nil:
-		a.Stage = Sent
-		bodyless := res.StatusCode == http.StatusNotModified || res.StatusCode == http.StatusNoContent
-		if res.ContentLength > 0 && bodyless {
-			res.Body.Close() //nolint:errcheck // there is none, which HTTP/2 would report as truncated
-			res.Body = http.NoBody
-			res.ContentLength = 0
-		}
-	case tracker.stopReason == errRefused: //nolint:errorlint // it is not wrapped
+	case d.stopReason == errRefused: //nolint:errorlint // it is not wrapped
 		a.Stage = Connecting
 		a.StreamRefused = true
-		err = errRefused
-	case tracker.stopReason != nil: // errStale
+		return errRefused
+	case d.stopReason != nil: // errStale
 		a.ReusedConnLost = true
-		err = errStale
-	case tracker.stage == Connected && tracker.http2 && isInvalidRequest(err):
+		return errStale
+	case d.stage == Connected && d.http2 && isInvalidRequest(err):
 		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection
-	case tracker.reusesHTTP1() && !tracker.responding && ctx.Err() == nil:
+	case d.reusesHTTP1() && !d.responding && ctx.Err() == nil:
 		// A timeout does not show that the connection was stale.
-		a.ReusedConnLost = netErr == nil || !netErr.Timeout()
+		netErr, isNetErr := errors.AsType[net.Error](err)
+		a.ReusedConnLost = !isNetErr || !netErr.Timeout()
 	}
-	return res, err
+	return err
 }
 
 // isInvalidRequest reports whether HTTP/2 has refused to send a request. These errors have no type, only a text.

@@ -1,7 +1,6 @@
 package http1
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -158,29 +157,35 @@ func (g *gatherer) send(body io.Reader, length int64) (bodyErr, writeErr error) 
 // copyBody reads the body into the buffer until it ends or a write fails. It returns an error if reading fails or the
 // body does not have the given length; the error of a write is in g.err. It does not hold mu while it reads, so that
 // the timer can send what has arrived.
-func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
+func (g *gatherer) copyBody(body io.Reader, length int64) error {
+	if !g.commitRead(0) { // the header may already be due
+		return nil
+	}
+
 	var total int64
-	// Each round first accounts for the n bytes and the error of the previous read, and then reads again.
-	for n := 0; g.commitRead(n); total += int64(n) {
-		// Once the announced length has been read, read on to the end: the body may be longer, or over HTTP/2 may still
-		// fail.
-		if err == nil && total == length {
-			extra, endErr := io.Copy(io.Discard, body)
-			total += extra
-			err = cmp.Or(endErr, io.EOF)
-		}
-		switch {
-		case err == nil:
-		case err != io.EOF: //nolint:errorlint // readers return it unwrapped
-			return err
-		case total != length:
-			return wrapBroken(fmt.Errorf("http: ContentLength=%d with Body length %d", length, total))
-		default:
+	var err error
+	for err == nil && total != length {
+		free := g.buf[g.used:]
+		var n int
+		n, err = body.Read(free[:min(int64(len(free)), length-total)])
+		total += int64(n)
+		if !g.commitRead(n) {
 			return nil
 		}
+	}
 
-		free := g.buf[g.used:]
-		n, err = body.Read(free[:min(int64(len(free)), length-total)])
+	// After the announced length, read on to the end: the body may be longer, or over HTTP/2 may still fail.
+	if err == nil {
+		var extra int64
+		extra, err = io.Copy(io.Discard, body)
+		total += extra
+	}
+
+	if err != nil && err != io.EOF { //nolint:errorlint // readers return it unwrapped
+		return err
+	}
+	if total != length {
+		return wrapBroken(fmt.Errorf("http: ContentLength=%d with Body length %d", length, total))
 	}
 	return nil
 }
