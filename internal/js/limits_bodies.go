@@ -233,18 +233,25 @@ func (vm *VM) prepareToProcessBodies() bool {
 	vm.watchdogSlot.leaveScript() // the wait below is not the script's CPU time
 	b.returnUnusedReservation()
 	vm.watchdogSlot.heapGrowth.chargeBodies(uint64(b.size.Load()))
-	// The call holds a permit while vm.permitTimer is set.
-	if vm.permitTimer == nil && b.ctx.Err() == nil && b.acquireOrFailCall(vm.engine.bodyPermits, 1, errNoPermit) {
-		permits := vm.engine.bodyPermits
-		vm.permitTimer = time.AfterFunc(maxPermitTime, func() { permits.Release(1) })
-	}
-
+	vm.takeBodyPermit(b)
 	vm.watchdogSlot.enterScript()
 	if b.ctx.Err() != nil {
 		vm.watchdogSlot.interrupt(contextKind(b.ctx))
 		return false
 	}
 	return true
+}
+
+// takeBodyPermit waits for a permit to process a large body, unless the call has ended or already holds one. The call
+// holds it while vm.permitTimer is set. If the wait takes too long, the call fails.
+func (vm *VM) takeBodyPermit(b *Bodies) {
+	if vm.permitTimer != nil || b.ctx.Err() != nil {
+		return
+	}
+	permits := vm.engine.bodyPermits
+	if b.acquireOrFailCall(permits, 1, errNoPermit) {
+		vm.permitTimer = time.AfterFunc(maxPermitTime, func() { permits.Release(1) })
+	}
 }
 
 // releaseBodyPermit releases the call's permit to process a large body, if it holds one.

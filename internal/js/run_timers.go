@@ -188,9 +188,8 @@ func newTimer(name string, hasDelay, repeat bool) func(*VM) goja.Value {
 // Sleep returns a promise that a timer fulfills after d.
 func Sleep(vm *VM, d time.Duration) goja.Value {
 	promise, resolve, _ := vm.rt.NewPromise()
-	vm.loop.timers.add(vm, timer{due: time.Now().Add(d), fn: func(goja.Value, ...goja.Value) (goja.Value, error) {
-		return nil, resolve(goja.Undefined())
-	}})
+	fulfill := func(goja.Value, ...goja.Value) (goja.Value, error) { return nil, resolve(goja.Undefined()) }
+	vm.loop.timers.add(vm, timer{due: time.Now().Add(d), fn: fulfill})
 	return vm.rt.ToValue(promise)
 }
 

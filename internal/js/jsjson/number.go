@@ -16,15 +16,15 @@ func isDigit(c byte) bool { return c-'0' <= 9 }
 // number parses a JSON number into a JavaScript value. If p.keepsNumberText is set, it remembers the text of a number
 // that JavaScript would format differently, so that it can be written back unchanged.
 func (p *parser) number() goja.Value {
+	codec := p.codec
 	literal, isPlain := p.numberLiteral()
 	if isPlain {
-		return plainNumber(p.codec.rt, literal)
+		return plainNumber(codec.rt, literal)
 	}
 	if !p.keepsNumberText {
-		return p.codec.rt.ToValue(parseFloat(literal))
+		return codec.rt.ToValue(parseFloat(literal))
 	}
 
-	codec := p.codec
 	// The codec caches the values of recent literals. cached points to the slot for this one, which may hold another.
 	cached := codec.literalCacheSlot(literal)
 	if cached.literal == literal {
@@ -33,7 +33,7 @@ func (p *parser) number() goja.Value {
 
 	// The text needs to be kept only if JavaScript would format the number differently.
 	f := parseFloat(literal)
-	v := p.codec.rt.ToValue(f)
+	v := codec.rt.ToValue(f)
 	var buf [32]byte
 	if string(appendFloat(buf[:0], f)) == literal {
 		return v

@@ -122,7 +122,7 @@ func inPropertyOrder(members []member) []member {
 		indexByKey = make(map[string]int32, len(members))
 	}
 
-	properties := members[:0]
+	properties := members[:0] // the loop never writes beyond the member that it has read
 	hasIndexKeys := false
 	for _, m := range members {
 		if i := findMember(properties, indexByKey, m.key); i >= 0 {
@@ -136,14 +136,19 @@ func inPropertyOrder(members []member) []member {
 		hasIndexKeys = hasIndexKeys || arrayIndex(m.key) >= 0
 	}
 
-	if !hasIndexKeys {
-		return properties
+	if hasIndexKeys {
+		return withIndexKeysFirst(properties)
 	}
+	return properties
+}
 
-	nonIndexKeys := slices.DeleteFunc(slices.Clone(properties), func(m member) bool { return arrayIndex(m.key) >= 0 })
-	properties = slices.DeleteFunc(properties, func(m member) bool { return arrayIndex(m.key) < 0 })
-	slices.SortFunc(properties, func(a, b member) int { return compareIndexes(a.key, b.key) })
-	return append(properties, nonIndexKeys...)
+// withIndexKeysFirst moves the members whose keys are array indexes to the front, in ascending order and in place. The
+// others keep their order.
+func withIndexKeysFirst(members []member) []member {
+	others := slices.DeleteFunc(slices.Clone(members), func(m member) bool { return arrayIndex(m.key) >= 0 })
+	indexed := slices.DeleteFunc(members, func(m member) bool { return arrayIndex(m.key) < 0 })
+	slices.SortFunc(indexed, func(a, b member) int { return compareIndexes(a.key, b.key) })
+	return append(indexed, others...)
 }
 
 // findMember returns the index in list of the last member with key, or -1. If indexByKey is nil, list is searched

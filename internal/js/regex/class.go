@@ -21,19 +21,23 @@ const anyCharacter = `[\s\S]`
 // String returns the set as an expression that goja accepts: a plain class if possible, and otherwise an alternation.
 func (s *charSet) String() string {
 	members := strings.Join(s.members, "")
-
-	if len(s.others)+len(s.sequences) == 0 {
-		switch {
-		case members == "" && s.negated:
-			return anyCharacter
-		case members == "":
-			return `[^\s\S]` // matches nothing
-		case s.negated:
-			return "[^" + members + "]"
-		}
-		return "[" + members + "]"
+	if len(s.others) > 0 || len(s.sequences) > 0 {
+		return s.alternation(members)
 	}
 
+	switch {
+	case members == "" && s.negated:
+		return anyCharacter
+	case members == "":
+		return `[^\s\S]` // matches nothing
+	case s.negated:
+		return "[^" + members + "]"
+	}
+	return "[" + members + "]"
+}
+
+// alternation returns the set as a group of alternatives. members is s.members, joined.
+func (s *charSet) alternation(members string) string {
 	sequences := slices.Clone(s.sequences) // sorted below, so that the longest string is tried first
 	slices.SortStableFunc(sequences, func(a, b string) int { return len(b) - len(a) })
 	alternatives := slices.Concat(sequences, s.others)
@@ -65,7 +69,11 @@ func (s *charSet) add(other *charSet) {
 
 // translateClass translates the character class at the current position.
 func (t *translator) translateClass() error {
-	if !t.unicodeSets { // no v flag
+	if !t.unicodeSets && !t.unicodeMode { // neither the v flag nor the u flag
+		t.translateLegacyClass()
+		return nil
+	}
+	if !t.unicodeSets {
 		return t.translatePlainClass()
 	}
 
@@ -76,19 +84,19 @@ func (t *translator) translateClass() error {
 	return err
 }
 
-// translatePlainClass translates a character class in a pattern that does not have the v flag. With the u flag, it
-// escapes a hyphen next to a class escape, so that the hyphen does not form a range.
-func (t *translator) translatePlainClass() error {
-	if !t.unicodeMode { // no u flag either
-		start := t.pos
-		for t.pos < len(t.src) && !t.lookingAt("]") {
-			t.consumeRawCharacter()
-		}
-		t.pos = min(t.pos+1, len(t.src))
-		t.out.WriteString(t.rewriteSurrogateClass(t.src[start:t.pos]))
-		return nil
+// translateLegacyClass translates a character class in a pattern that has neither the u flag nor the v flag.
+func (t *translator) translateLegacyClass() {
+	start := t.pos
+	for t.pos < len(t.src) && !t.lookingAt("]") {
+		t.consumeRawCharacter()
 	}
+	t.pos = min(t.pos+1, len(t.src)) // consumes the ], if there is one
+	t.out.WriteString(t.rewriteSurrogateClass(t.src[start:t.pos]))
+}
 
+// translatePlainClass translates a character class in a pattern that has the u flag. It escapes a hyphen next to a
+// class escape, so that the hyphen does not form a range.
+func (t *translator) translatePlainClass() error {
 	t.copyBytes(1) // the [
 	if t.lookingAt("^") {
 		t.copyBytes(1)
@@ -138,57 +146,74 @@ func (t *translator) parseSetClass() (*charSet, error) {
 // operands, or a chain of operands that are joined by the same set operator.
 func (t *translator) parseOperands() (*charSet, error) {
 	s := &charSet{}
-	seenOperator := "" // the set operator seen so far: "--", "&&" or ""
-	for operandCount := 0; ; operandCount++ {
-		switch {
-		case t.pos >= len(t.src):
-			return nil, errUnterminated
-		case t.lookingAt("]"):
+	operandCount := 0
+	hasRange := false
+	for t.pos < len(t.src) {
+		if t.lookingAt("]") {
 			t.pos++
 			return s, nil
-		case t.lookingAt("--"), t.lookingAt("&&"):
-			operator := t.src[t.pos : t.pos+2]
-			followsUnion := seenOperator == "" && operandCount > 1           // as in [ab--c]
-			mixesOperators := seenOperator != "" && seenOperator != operator // as in [a--b&&c]
-			if operandCount == 0 || followsUnion || mixesOperators {
-				return nil, errOperands(operator)
-			}
-
-			seenOperator = operator
-			t.pos += 2
-			right, err := t.parseOperand()
-			if err != nil {
-				return nil, err
-			}
-			if right.isRange {
-				return nil, errOperands(operator)
-			}
-
-			if len(s.sequences)+len(right.sequences) > 0 {
-				return nil, fmt.Errorf("%s is only supported between single characters, not strings", operator)
-			}
-
-			// A lookahead for the right operand subtracts it from the left one, or intersects the two.
-			lookahead := "(?!"
-			if operator == "&&" {
-				lookahead = "(?="
-			}
-			s = &charSet{others: []string{"(?:" + lookahead + right.String() + ")" + s.String() + ")"}}
-		case seenOperator != "":
-			return nil, errOperands(seenOperator)
-		default:
-			operand, err := t.parseOperand()
-			if err != nil {
-				return nil, err
-			}
-			s.add(operand)
-			if operand.isRange {
-				// A range is not a valid left operand of -- or &&. Count it twice, so that an operator after it is
-				// rejected like one after a union.
-				operandCount++
-			}
 		}
+		if operator := t.peekSetOperator(); operator != "" {
+			if operandCount != 1 || hasRange { // as in [--c], [ab--c] and [a-z--c]
+				return nil, errOperands(operator)
+			}
+			return t.parseOperatorChain(s, operator)
+		}
+
+		operand, err := t.parseOperand()
+		if err != nil {
+			return nil, err
+		}
+		s.add(operand)
+		operandCount++
+		hasRange = hasRange || operand.isRange
 	}
+	return nil, errUnterminated
+}
+
+// peekSetOperator returns the set operator at the current position, "--" or "&&", or "" if there is none.
+func (t *translator) peekSetOperator() string {
+	if t.lookingAt("--") || t.lookingAt("&&") {
+		return t.src[t.pos : t.pos+2]
+	}
+	return ""
+}
+
+// parseOperatorChain parses the rest of a character class, from the operator that follows its first operand, left, to
+// the closing bracket.
+func (t *translator) parseOperatorChain(left *charSet, operator string) (*charSet, error) {
+	// A lookahead for the right operand subtracts it from the left one, or intersects the two.
+	lookahead := "(?!"
+	if operator == "&&" {
+		lookahead = "(?="
+	}
+
+	for t.peekSetOperator() == operator {
+		t.pos += len(operator)
+		right, err := t.parseOperand()
+		if err != nil {
+			return nil, err
+		}
+		if right.isRange {
+			return nil, errOperands(operator)
+		}
+		if len(left.sequences) > 0 || len(right.sequences) > 0 {
+			return nil, fmt.Errorf("%s is only supported between single characters, not strings", operator)
+		}
+		left = &charSet{others: []string{"(?:" + lookahead + right.String() + ")" + left.String() + ")"}}
+	}
+
+	if t.pos >= len(t.src) {
+		return nil, errUnterminated
+	}
+	if other := t.peekSetOperator(); other != "" { // as in [a--b&&c]
+		return nil, errOperands(other)
+	}
+	if !t.lookingAt("]") { // as in [a--bc]
+		return nil, errOperands(operator)
+	}
+	t.pos++
+	return left, nil
 }
 
 func errOperands(operator string) error {
@@ -246,18 +271,19 @@ func (t *translator) parseStrings() (*charSet, error) {
 		}
 
 		c, err := t.parseMember()
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, err
-		case c != "|" && c != "}":
+		}
+		if c != "|" && c != "}" {
 			word = append(word, c)
 			continue
-		case len(word) == 1:
-			s.members = append(s.members, word[0])
-		default:
-			s.sequences = append(s.sequences, literalPattern(word))
 		}
 
+		if len(word) == 1 {
+			s.members = append(s.members, word[0])
+		} else {
+			s.sequences = append(s.sequences, literalPattern(word))
+		}
 		if c == "}" {
 			return s, nil
 		}
