@@ -39,7 +39,7 @@ func (p *parser) number() goja.Value {
 		return v
 	}
 
-	literal = strings.Clone(literal)
+	literal = strings.Clone(literal) // so that it does not keep the whole input in memory
 	v = codec.digits.remember(v, literal)
 	if len(literal) <= maxInternedLen {
 		*cached = recentValue{literal: literal, value: v}
