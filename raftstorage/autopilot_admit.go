@@ -15,40 +15,7 @@ import (
 // serveJoin adds the calling server to this cluster. from is the caller's authenticated identity, and joiner is what it
 // says about itself. The server starts as a non-voter, so that it cannot affect quorum if it turns out to be faulty.
 func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, joiner nodeInfo) (any, error) {
-	cluster := a.db.ClusterID()
-	switch {
-	// During Node.Recover, boundClusterID returns the new cluster ID while a.db still has the old one. Reject joins
-	// until the new ID is committed.
-	case !a.isSettledLeader() || cluster != a.boundClusterID():
-		return nil, notLeader()
-	case from.ServerID != joiner.ID:
-		return nil, resource.Errorf(
-			resource.Unauthorized, "server %s sent a request on behalf of server %s", from.ServerID, joiner.ID,
-		)
-	case cluster == "" || joiner.Cluster != cluster:
-		return nil, resource.Errorf(
-			resource.Conflict,
-			"this is cluster %s, but server %s wants to join cluster %s",
-			cluster,
-			joiner.ID,
-			joiner.Cluster,
-		)
-	case a.strayClusterReason() != "":
-		// This node has itself started a new cluster at the address of a member of an existing one.
-		return nil, resource.Errorf(resource.Conflict, "server %s has started a second cluster: see its status", a.id())
-	case joiner.Level < a.usedFeatureLevel():
-		// The feature level is the version of the log format. The server could not read what this cluster writes.
-		return nil, resource.Errorf(
-			resource.Conflict,
-			"server %s supports feature level %d and cluster %s uses level %d: upgrade it",
-			joiner.ID,
-			joiner.Level,
-			cluster,
-			a.usedFeatureLevel(),
-		)
-	}
-
-	if err := checkAdvertised(joiner.Address); err != nil {
+	if err := a.checkJoinRequest(from, joiner); err != nil {
 		return nil, err
 	}
 
@@ -71,6 +38,39 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, joiner no
 	}
 	wake(a.wake) // make the autopilot's loop look at the new member
 	return struct{}{}, err
+}
+
+// checkJoinRequest returns an error if this node cannot admit servers now, or if the joiner's identity, cluster,
+// feature level or address rules it out.
+func (a *autopilot) checkJoinRequest(from peer.Identity, joiner nodeInfo) error {
+	cluster := a.db.ClusterID()
+	switch {
+	// During Node.Recover, boundClusterID returns the new cluster ID while a.db still has the old one. Reject joins
+	// until the new ID is committed.
+	case !a.isSettledLeader() || cluster != a.boundClusterID():
+		return notLeader()
+	case from.ServerID != joiner.ID:
+		return resource.Errorf(
+			resource.Unauthorized, "server %s sent a request on behalf of server %s", from.ServerID, joiner.ID,
+		)
+	case cluster == "" || joiner.Cluster != cluster:
+		return resource.Errorf(
+			resource.Conflict,
+			"this is cluster %s, but server %s wants to join cluster %s",
+			cluster, joiner.ID, joiner.Cluster,
+		)
+	case a.strayClusterReason() != "":
+		// This node has itself started a new cluster at the address of a member of an existing one.
+		return resource.Errorf(resource.Conflict, "server %s has started a second cluster: see its status", a.id())
+	case joiner.Level < a.usedFeatureLevel():
+		// The feature level is the version of the log format. The server could not read what this cluster writes.
+		return resource.Errorf(
+			resource.Conflict,
+			"server %s supports feature level %d and cluster %s uses level %d: upgrade it",
+			joiner.ID, joiner.Level, cluster, a.usedFeatureLevel(),
+		)
+	}
+	return checkAdvertised(joiner.Address)
 }
 
 // checkAdvertised returns an error if a joining server's address is not one that other servers can dial.
@@ -135,21 +135,22 @@ func (a *autopilot) freeAddressFor(ctx context.Context, joiner nodeInfo, other r
 		)
 	}
 
-	switch responder, err := a.queryServer(ctx, joiner.Address); {
-	case err != nil:
+	responder, err := a.queryServer(ctx, joiner.Address)
+	if err != nil {
 		return resource.Errorf(
 			resource.Conflict,
 			"server %s advertises the address %s of server %s, which does not respond there: remove that "+
-				"one first if it is gone (dgate-cli cluster remove %s), or set advertise", joiner.ID,
-			joiner.Address,
-			other.ID, other.ID,
+				"one first if it is gone (dgate-cli cluster remove %s), or set advertise",
+			joiner.ID, joiner.Address, other.ID, other.ID,
 		)
-	case responder.ID != joiner.ID:
+	}
+	if responder.ID != joiner.ID {
 		return resource.Errorf(
 			resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise",
 			joiner.ID, joiner.Address, responder.ID,
 		)
-	case a.lastKnownAddress(other) != joiner.Address: // other has moved, but raft still lists its old address
+	}
+	if a.lastKnownAddress(other) != joiner.Address { // other has moved, but raft still lists its old address
 		return a.moveServer(string(other.ID), a.lastKnownAddress(other))
 	}
 

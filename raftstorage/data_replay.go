@@ -62,28 +62,18 @@ func (d *data) replayCommitted() error {
 		return err
 	}
 
-	recordedCommit, hasRecordedCommit := d.commitIndex.Get()
-	if recordedCommit > lastIndex { // the log or a snapshot has lost entries
-		recordedCommit = 0
-		hasRecordedCommit = false
-		if err := d.commitIndex.Reset(); err != nil {
-			return err
-		}
+	recordedCommit, hasRecordedCommit, err := d.usableCommitIndex(lastIndex)
+	if err != nil {
+		return err
 	}
-
 	// The state is being rebuilt, but it is unknown how much of the log it must include.
 	if !hasRecordedCommit && soleVoterIndex < lastIndex && d.hasMarker(rebuildingFile) {
-		d.log().Error(
-			"the commit index is missing or does not match the log; serving nothing until this node has caught up with a leader",
-			zap.String("file", d.cfg.path(disk.CommitFile)),
-		)
-		return errors.Join(
-			os.Rename(d.cfg.path(rebuildingFile), d.cfg.path(catchingUpFile)), atomicfile.SyncDir(d.cfg.Dir),
-		)
+		return d.markCatchingUpAfterRebuild()
 	}
 
 	committed := max(soleVoterIndex, recordedCommit)
-	if err = d.applyLog(committed, applyBatchSize); state.IsDiskFull(err) {
+	err = d.applyLog(committed, applyBatchSize)
+	if state.IsDiskFull(err) {
 		// A full disk has only the space that the discarded state took. A transaction needs room for a copy of each
 		// page that it changes, so smaller ones may still fit.
 		err = d.applyLog(committed, 1)
@@ -101,6 +91,26 @@ func (d *data) replayCommitted() error {
 		return err
 	}
 	return atomicfile.Remove(d.cfg.path(rebuildingFile))
+}
+
+// usableCommitIndex returns the recorded commit index, and whether there is one. An index beyond lastIndex means that
+// the log or a snapshot has lost entries, so it is reset and counts as none.
+func (d *data) usableCommitIndex(lastIndex uint64) (index uint64, ok bool, err error) {
+	index, ok = d.commitIndex.Get()
+	if index > lastIndex {
+		return 0, false, d.commitIndex.Reset()
+	}
+	return index, ok, nil
+}
+
+// markCatchingUpAfterRebuild replaces the marker rebuildingFile with catchingUpFile, and logs why.
+func (d *data) markCatchingUpAfterRebuild() error {
+	d.log().Error(
+		"the commit index is missing or does not match the log; serving nothing until this node has caught up with a leader",
+		zap.String("file", d.cfg.path(disk.CommitFile)),
+	)
+	renameErr := os.Rename(d.cfg.path(rebuildingFile), d.cfg.path(catchingUpFile))
+	return errors.Join(renameErr, atomicfile.SyncDir(d.cfg.Dir))
 }
 
 // lastAsSoleVoter returns the highest log index, at most last, at which this server was the only voter. It returns 0 if

@@ -130,35 +130,42 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 		return info, nil
 	}
 
-	found := name == "" // the root always exists
-	err = s.view(func(r *state.Reader) error {
-		if rec, ok, err := r.Get(fileKey(name)); name != "" && (ok || err != nil) {
-			found = ok
-			info.IsTerminal = true
-			info.Modified = rec.UpdatedAt
-			if value, decodeErr := s.decode(rec); decodeErr == nil {
-				info.Size = int64(len(value))
-			}
-			return err
-		}
-
-		// There is no such value, so name can only be a directory.
-		for rec, err := range r.ListFromOffset(context.Background(), state.File, noNamespace, dirPrefix(name), noOffset) {
-			if err != nil {
-				return err
-			}
-			found = true
-			if rec.UpdatedAt.After(info.Modified) {
-				info.Modified = rec.UpdatedAt
-			}
-		}
-		return nil
+	var found bool
+	err = s.view(func(r *state.Reader) (err error) {
+		info, found, err = s.statStored(r, name)
+		return err
 	})
+	info.Key = key
 	if err != nil {
 		return info, fmt.Errorf("stat %s: %w", name, err)
 	}
-	if !found {
+	if !found && name != "" { // the root always exists
 		return info, notExist("stat", name)
 	}
 	return info, nil
+}
+
+// statStored describes the value or the directory with a name, and reports whether it exists. It leaves Key empty.
+func (s *Storage) statStored(r *state.Reader, name string) (info certmagic.KeyInfo, found bool, err error) {
+	rec, isValue, err := r.Get(fileKey(name))
+	if name != "" && (isValue || err != nil) {
+		info.IsTerminal = true
+		info.Modified = rec.UpdatedAt
+		if value, decodeErr := s.decode(rec); decodeErr == nil {
+			info.Size = int64(len(value))
+		}
+		return info, isValue, err
+	}
+
+	// There is no such value, so name can only be a directory.
+	for rec, err := range r.ListFromOffset(context.Background(), state.File, noNamespace, dirPrefix(name), noOffset) {
+		if err != nil {
+			return info, found, err
+		}
+		found = true
+		if rec.UpdatedAt.After(info.Modified) {
+			info.Modified = rec.UpdatedAt
+		}
+	}
+	return info, found, nil
 }

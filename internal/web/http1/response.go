@@ -47,8 +47,15 @@ func readUsualResponse(r *bufio.Reader, req *http.Request) *http.Response {
 
 	r.Discard(end + len(headerEnd)) //nolint:errcheck // it is there
 	res := &http.Response{
-		Status: status, StatusCode: code, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: header, ContentLength: length, Body: http.NoBody, Request: req,
+		Status:        status,
+		StatusCode:    code,
+		Proto:         "HTTP/1.1",
+		ProtoMajor:    1,
+		ProtoMinor:    1,
+		Header:        header,
+		ContentLength: length,
+		Body:          http.NoBody,
+		Request:       req,
 	}
 	if length > 0 {
 		res.Body = &fixedLengthBody{r: r, remaining: length}

@@ -61,30 +61,35 @@ const (
 func (b *Bootstrapper) RunRound(ctx context.Context, survey Survey) (string, error) {
 	promised := b.pledge.Promises().Promised // the proposal that this server has promised to join, or nil
 	self, _ := b.host.Self()
-	isOwnProposal := promised != nil && promised.Proposer == self.ID
 	switch {
 	case promised == nil && survey.ExistingCluster != "":
 		return "", nil // the caller joins that cluster
-	case isOwnProposal && survey.ExistingCluster != "" && survey.ExistingCluster != promised.Cluster:
+	case promised == nil:
+		return b.proposeIfLowest(ctx, self.ID, survey)
+	case promised.Proposer != self.ID:
+		return b.pollProposer(ctx, *promised, survey.WaitingServers)
+	case survey.ExistingCluster != "" && survey.ExistingCluster != promised.Cluster:
 		// This server's proposal is too late, because another cluster exists.
 		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", survey.ExistingCluster)
 		return why, b.withdraw(ctx, *promised)
-	case promised == nil: // propose a cluster, if it is this server's turn
-		chosen, why := b.chooseServers(survey)
-		if why != "" {
-			return why, nil
-		}
-
-		proposal, err := b.pledge.propose(self.ID, chosen)
-		if err != nil {
-			return "", err
-		}
-		b.failedRounds = 0
-		return b.collectPromises(ctx, proposal)
-	case isOwnProposal: // this server's proposal is pending
-		return b.collectPromises(ctx, *promised)
 	}
-	return b.pollProposer(ctx, *promised, survey.WaitingServers) // another server's proposal is pending
+	return b.collectPromises(ctx, *promised) // this server's proposal is pending
+}
+
+// proposeIfLowest proposes a new cluster, if [Bootstrapper.chooseServers] allows this server to. Its results are those
+// of [Bootstrapper.RunRound].
+func (b *Bootstrapper) proposeIfLowest(ctx context.Context, selfID string, survey Survey) (string, error) {
+	chosen, why := b.chooseServers(survey)
+	if why != "" {
+		return why, nil
+	}
+
+	proposal, err := b.pledge.propose(selfID, chosen)
+	if err != nil {
+		return "", err
+	}
+	b.failedRounds = 0
+	return b.collectPromises(ctx, proposal)
 }
 
 // chooseServers picks the members of a new cluster: the reachable servers with the lowest IDs. Only the server with the
