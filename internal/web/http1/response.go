@@ -116,6 +116,7 @@ func parseFields(lines string) (_ http.Header, length int64) {
 			header[name] = append(earlier, value)
 		} else {
 			values = append(values, value)
+			// The slice has no spare capacity, so that appending to this field cannot overwrite the next.
 			header[name] = values[len(values)-1 : len(values) : len(values)]
 		}
 	}
