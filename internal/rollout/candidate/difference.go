@@ -3,6 +3,7 @@ package candidate
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -107,18 +108,19 @@ type Finding struct {
 
 // addExamples keeps up to maxExamples distinct examples. Only the first that has a body keeps it.
 func (f *Finding) addExamples(examples ...Example) {
+	hasBody := func(e Example) bool { return e.Body != (BodyDiff{}) }
 	for _, e := range examples {
-		known := false
-		for _, existing := range f.Examples {
-			sameRequest := existing.Method == e.Method && existing.URL == e.URL && existing.Detail == e.Detail
-			known = known || sameRequest
-			if existing.Body != (BodyDiff{}) {
-				e.Body = BodyDiff{}
-			}
+		sameRequest := func(other Example) bool {
+			return other.Method == e.Method && other.URL == e.URL && other.Detail == e.Detail
 		}
-		if len(f.Examples) < maxExamples && !known {
-			f.Examples = append(f.Examples, e)
+		if len(f.Examples) >= maxExamples || slices.ContainsFunc(f.Examples, sameRequest) {
+			continue
 		}
+
+		if slices.ContainsFunc(f.Examples, hasBody) {
+			e.Body = BodyDiff{}
+		}
+		f.Examples = append(f.Examples, e)
 	}
 }
 

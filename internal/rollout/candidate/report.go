@@ -145,17 +145,26 @@ func NewReport(rec *Record, now time.Time) *Report {
 // removes the counts that only nodes exchange.
 func (r *Report) Conclude(rec *Record, now time.Time) {
 	if r.Mode == Canary {
-		if r.Stopped != "" && r.State == Running { // a node has stopped it, for this reason
-			r.State = Aborted
-			r.Reason = r.Stopped
-		}
-		if IsInconclusive(r.Reason) {
-			r.Verdict = Inconclusive
-		}
-		r.Awaiting = rec.stillAwaited(r.Calls)
-		return
+		r.concludeCanary(rec)
+	} else {
+		r.concludeRehearsal(rec)
 	}
+}
 
+// concludeCanary marks a canary that a node has stopped as aborted, and lists what the canary has yet to try.
+func (r *Report) concludeCanary(rec *Record) {
+	if r.Stopped != "" && r.State == Running {
+		r.State = Aborted
+		r.Reason = r.Stopped
+	}
+	if IsInconclusive(r.Reason) {
+		r.Verdict = Inconclusive
+	}
+	r.Awaiting = rec.stillAwaited(r.Calls)
+}
+
+// concludeRehearsal sets the verdict of a rehearsal, with its impact and reasons.
+func (r *Report) concludeRehearsal(rec *Record) {
 	untestedReason := r.recordUntested(rec.AcceptUntested)
 	// Only nodes need these counts.
 	r.Exercised = nil

@@ -25,28 +25,31 @@ func (t *Timeline) add(g Groups, share float64, now time.Time) {
 		t.Points = []Point{{Time: now.UTC().Truncate(time.Second)}}
 	}
 
-	for last := t.last(); now.Sub(last.Time) >= t.Step; last = t.last() {
-		if len(t.Points) < maxPoints {
-			t.Points = append(t.Points, Point{Time: last.Time.Add(t.Step), Share: last.Share})
+	for now.Sub(t.last().Time) >= t.Step {
+		if len(t.Points) >= maxPoints {
+			t.halveResolution()
 			continue
 		}
-
-		// The timeline is full, so merge each two points into one.
-		for i := range maxPoints / 2 {
-			merged := t.Points[2*i]
-			next := t.Points[2*i+1]
-			merged.add(next.Groups)
-			merged.Share = next.Share
-			t.Points[i] = merged
-		}
-		t.Step *= 2
-		t.Points = t.Points[:maxPoints/2]
+		last := t.last()
+		t.Points = append(t.Points, Point{Time: last.Time.Add(t.Step), Share: last.Share})
 	}
 
 	t.last().add(g.withoutInternalCounts())
 	t.last().Share = share
 }
 
+// halveResolution merges each two points of a full timeline into one, and doubles the step.
+func (t *Timeline) halveResolution() {
+	for i := range maxPoints / 2 {
+		merged := t.Points[2*i]
+		next := t.Points[2*i+1]
+		merged.add(next.Groups)
+		merged.Share = next.Share
+		t.Points[i] = merged
+	}
+	t.Step *= 2
+	t.Points = t.Points[:maxPoints/2]
+}
 func (t *Timeline) last() *Point { return &t.Points[len(t.Points)-1] }
 
 // withoutInternalCounts returns the counts without those that only nodes exchange.

@@ -179,28 +179,9 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 			return "", nil, err
 		}
 
-		// Find the newest key that this node can decrypt. undecryptable collects the names of the newer ones.
-		var decryptErr error
-		var undecryptable []string
-		for _, rec := range slices.Backward(records) {
-			dk, err := k.decryptCached(db, rec)
-			if err == nil && time.Since(rec.CreatedAt) < maxDataKeyAge {
-				return rec.Key.Name, dk, nil
-			}
-			if err == nil {
-				undecryptable = nil
-				break // too old, but this node shares a KEK with the cluster, so it may create the next key
-			}
-			decryptErr = err
-			undecryptable = append(undecryptable, rec.Key.Name)
-		}
-
-		// A new key would hide that this node lacks the cluster's KEK, so create one only if no value uses the keys
-		// that it cannot decrypt.
-		if len(undecryptable) > 0 {
-			if err := checkUnused(db, undecryptable, decryptErr); err != nil {
-				return "", nil, err
-			}
+		name, dk, err := k.findCurrentDataKey(db, records)
+		if err != nil || dk != nil {
+			return name, dk, err
 		}
 
 		err = k.createDataKey(ctx, db, nextName(records))
@@ -209,6 +190,32 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 			return "", nil, err
 		}
 	}
+}
+
+// findCurrentDataKey returns the newest of the data keys in records that this node can decrypt, and its name. The key
+// is nil if a new one should be created: if that one is too old, or there is none. In the latter case it fails if a
+// value uses any of the keys, because a new key would hide that this node lacks the cluster's KEK.
+func (k *Keyring) findCurrentDataKey(db *state.DB, records []state.Record) (string, *dataKey, error) {
+	var undecryptable []string
+	var decryptErr error
+	for _, rec := range slices.Backward(records) {
+		dk, err := k.decryptCached(db, rec)
+		if err != nil {
+			undecryptable = append(undecryptable, rec.Key.Name)
+			decryptErr = err
+			continue
+		}
+
+		if time.Since(rec.CreatedAt) >= maxDataKeyAge {
+			return "", nil, nil // this node shares a KEK with the cluster, so it may create the next key
+		}
+		return rec.Key.Name, dk, nil
+	}
+
+	if len(undecryptable) == 0 {
+		return "", nil, nil
+	}
+	return "", nil, checkUnused(db, undecryptable, decryptErr)
 }
 
 // checkUnused returns an error if any stored value is encrypted with one of the undecryptable data keys. decryptErr is
@@ -240,16 +247,20 @@ func unreadableError(user resource.Key, decryptErr error) error {
 
 // createDataKey generates and stores a data key. It fails with the code precondition_failed if the name is taken.
 func (k *Keyring) createDataKey(ctx context.Context, db *state.DB, name string) error {
-	k.keyFileMu.Lock()
-	keks, err := k.source.listKEKs(generateKeyFile)
-	k.keyFileMu.Unlock()
+	keks, err := k.listOrGenerateKEKs()
 	if err != nil {
 		return err
 	}
 	var noStoredForm []byte
-	return k.storeDataKey(
-		ctx, db, name, randomBytes(keySize), noStoredForm, keks[0], state.Condition{Mode: state.Absent},
-	)
+	ifAbsent := state.Condition{Mode: state.Absent}
+	return k.storeDataKey(ctx, db, name, randomBytes(keySize), noStoredForm, keks[0], ifAbsent)
+}
+
+// listOrGenerateKEKs returns the KEKs of the source, after generating the key file if it is needed.
+func (k *Keyring) listOrGenerateKEKs() ([]*KEK, error) {
+	k.keyFileMu.Lock()
+	defer k.keyFileMu.Unlock()
+	return k.source.listKEKs(generateKeyFile)
 }
 
 // storeDataKey encrypts a data key with kek and stores it. before is its current stored form, or nil for a new key.
@@ -262,18 +273,24 @@ func (k *Keyring) storeDataKey(
 	}
 
 	data, err := json.Marshal(dk.stored)
-	if err == nil && before != nil && k.ApproveRewrap != nil {
-		err = k.ApproveRewrap(ctx, Rewrap{Name: name, Before: before, After: data})
-	}
 	if err != nil {
 		return err
 	}
+	if before != nil && k.ApproveRewrap != nil {
+		if err := k.ApproveRewrap(ctx, Rewrap{Name: name, Before: before, After: data}); err != nil {
+			return err
+		}
+	}
 
 	outcome, err := k.store.Propose(ctx, state.Op{Key: dataKeyRecordKey(name), Data: data, If: cond})
-	if err = cmp.Or(err, outcome.Err); err == nil {
-		k.cacheDataKey(data, dk)
+	if err != nil {
+		return err
 	}
-	return err
+	if outcome.Err != nil {
+		return outcome.Err
+	}
+	k.cacheDataKey(data, dk)
+	return nil
 }
 
 // Unlock decrypts all data keys, so that later calls find them in memory. It re-encrypts those that use an older KEK
@@ -337,9 +354,7 @@ func (k *Keyring) unlock(
 	}
 
 	// The key file may have to be generated: after a change of the configuration, the data key may be in memory only.
-	k.keyFileMu.Lock()
-	keks, err := k.source.listKEKs(generateKeyFile)
-	k.keyFileMu.Unlock()
+	keks, err := k.listOrGenerateKEKs()
 	if err != nil {
 		return false, err
 	}
@@ -348,9 +363,8 @@ func (k *Keyring) unlock(
 		return false, nil
 	}
 
-	err = k.storeDataKey(ctx, db, rec.Key.Name, dk.key, rec.Data, keks[0], state.Condition{
-		Mode: state.AtVersion, Version: rec.Version,
-	})
+	ifUnchanged := state.Condition{Mode: state.AtVersion, Version: rec.Version}
+	err = k.storeDataKey(ctx, db, rec.Key.Name, dk.key, rec.Data, keks[0], ifUnchanged)
 	if err != nil && resource.CodeOf(err) == resource.PreconditionFailed { // another node has re-encrypted it first
 		return false, nil
 	}

@@ -38,7 +38,10 @@ const (
 
 	leafBucket = 0x01 // the flag of a leaf element whose value is a bucket
 	maxDepth   = 64
-	maxPage    = 1 << 30
+	maxPage    = 1 << 30 // the size of a page with its overflow
+
+	minPageSize = 512
+	maxPageSize = 1 << 20
 )
 
 type page struct {
@@ -99,63 +102,79 @@ func check(r io.ReaderAt, size int64) (Report, error) {
 	return Report{Size: size, Used: c.used}, nil
 }
 
+// metaPage is what the check needs of a meta page.
+type metaPage struct {
+	pageSize              int64
+	root, highWater, txID uint64
+}
+
 // readMeta reads the newer of the valid meta pages. It sets c.pageSize and c.highWater, and returns the root page's ID.
 func (c *checker) readMeta() (root uint64, err error) {
-	var newestTxID uint64
-	found := false
+	var newest *metaPage
 	// The second meta page starts at an offset equal to the page size, which only the meta pages record. The first one
 	// may be damaged, so try every possible page size.
 	for _, offset := range c.metaOffsets() {
-		const metaSize = 64
-		buf := make([]byte, headerSize+metaSize)
-		if _, err := c.r.ReadAt(buf, offset); err != nil {
+		meta := c.readMetaAt(offset)
+		if meta == nil {
 			continue
 		}
-
-		// The offsets of the fields in a meta page, after its header. The checksum covers the bytes before it.
-		const (
-			magicAt     = 0
-			versionAt   = 4
-			pageSizeAt  = 8
-			rootAt      = 16
-			highWaterAt = 40
-			txIDAt      = 48
-			checksumAt  = 56
-		)
-		meta := buf[headerSize:]
-		sum := fnv.New64a()
-		sum.Write(meta[:checksumAt])
-		knownFormat := byteOrder.Uint32(meta[magicAt:]) == magic && byteOrder.Uint32(meta[versionAt:]) == version
-		if !knownFormat || byteOrder.Uint64(meta[checksumAt:]) != sum.Sum64() {
-			continue
+		if newest == nil || (meta.pageSize == newest.pageSize && meta.txID >= newest.txID) {
+			newest = meta
 		}
-
-		pageSize := int64(byteOrder.Uint32(meta[pageSizeAt:]))
-		txid := byteOrder.Uint64(meta[txIDAt:])
-		plausibleSize := pageSize >= 512 && pageSize <= 1<<20
-		wellPlaced := offset == 0 || offset == pageSize
-		losesToFirst := found && (pageSize != c.pageSize || txid < newestTxID) // a valid meta page was found before
-		if !plausibleSize || !wellPlaced || losesToFirst {
-			continue
-		}
-
-		found = true
-		newestTxID = txid
-		c.pageSize = pageSize
-		root = byteOrder.Uint64(meta[rootAt:])
-		c.highWater = byteOrder.Uint64(meta[highWaterAt:])
 	}
-
-	if !found {
+	if newest == nil {
 		return 0, errors.New("it is not a database, or both of its meta pages are damaged")
 	}
-	return root, nil
+
+	c.pageSize = newest.pageSize
+	c.highWater = newest.highWater
+	return newest.root, nil
+}
+
+// readMetaAt returns the meta page at an offset, or nil if no valid one can be read there.
+func (c *checker) readMetaAt(offset int64) *metaPage {
+	// The offsets of the fields in a meta page, after its header. The checksum covers the bytes before it.
+	const (
+		magicAt     = 0
+		versionAt   = 4
+		pageSizeAt  = 8
+		rootAt      = 16
+		highWaterAt = 40
+		txIDAt      = 48
+		checksumAt  = 56
+		metaSize    = 64
+	)
+	buf := make([]byte, headerSize+metaSize)
+	if _, err := c.r.ReadAt(buf, offset); err != nil {
+		return nil
+	}
+
+	data := buf[headerSize:]
+	sum := fnv.New64a()
+	sum.Write(data[:checksumAt])
+	knownFormat := byteOrder.Uint32(data[magicAt:]) == magic && byteOrder.Uint32(data[versionAt:]) == version
+	if !knownFormat || byteOrder.Uint64(data[checksumAt:]) != sum.Sum64() {
+		return nil
+	}
+
+	pageSize := int64(byteOrder.Uint32(data[pageSizeAt:]))
+	plausibleSize := pageSize >= minPageSize && pageSize <= maxPageSize
+	wellPlaced := offset == 0 || offset == pageSize
+	if !plausibleSize || !wellPlaced {
+		return nil
+	}
+	return &metaPage{
+		pageSize:  pageSize,
+		root:      byteOrder.Uint64(data[rootAt:]),
+		highWater: byteOrder.Uint64(data[highWaterAt:]),
+		txID:      byteOrder.Uint64(data[txIDAt:]),
+	}
 }
 
 // metaOffsets returns the possible offsets of meta pages: page 0, and page 1 for every page size.
 func (c *checker) metaOffsets() []int64 {
 	offsets := []int64{0}
-	for size := int64(512); size <= 1<<20 && size < c.size; size *= 2 {
+	for size := int64(minPageSize); size <= maxPageSize && size < c.size; size *= 2 {
 		offsets = append(offsets, size)
 	}
 	return offsets
@@ -189,11 +208,8 @@ func (c *checker) readPage(id uint64) (*page, error) {
 		return nil, fmt.Errorf("page %d reaches beyond the file", id)
 	}
 
-	for i := id; i <= id+p.overflow; i++ {
-		if c.seen[i/64]&(1<<(i%64)) != 0 {
-			return nil, fmt.Errorf("page %d is used twice", i)
-		}
-		c.seen[i/64] |= 1 << (i % 64)
+	if err := c.markSeen(id, id+p.overflow); err != nil {
+		return nil, err
 	}
 
 	size := (int64(p.overflow) + 1) * c.pageSize
@@ -210,6 +226,18 @@ func (c *checker) readPage(id uint64) (*page, error) {
 		return nil, fmt.Errorf("page %d has too many elements", id)
 	}
 	return p, nil
+}
+
+// markSeen adds the pages from first to last, inclusive, to c.seen. It fails if one of them is there already.
+func (c *checker) markSeen(first, last uint64) error {
+	for id := first; id <= last; id++ {
+		word, bit := id/64, uint64(1)<<(id%64)
+		if c.seen[word]&bit != 0 {
+			return fmt.Errorf("page %d is used twice", id)
+		}
+		c.seen[word] |= bit
+	}
+	return nil
 }
 
 // checkTree verifies the subtree rooted at page id. Its keys must be sorted and lie in the range [low, high), where nil
