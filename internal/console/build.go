@@ -23,17 +23,19 @@ func compileSources() (map[string][]byte, error) {
 
 	files := map[string][]byte{IndexPage: page}
 	result := api.Build(api.BuildOptions{
-		EntryPoints:      []string{"app.ts", "app.css"},
-		Plugins:          []api.Plugin{{Name: "embedded", Setup: setUpEmbeddedSources}},
-		Bundle:           true,
-		Format:           api.FormatESModule,
-		Target:           api.ES2022,
-		MinifyWhitespace: true, MinifySyntax: true, MinifyIdentifiers: true,
-		LegalComments: api.LegalCommentsNone,
-		LogLevel:      api.LogLevelSilent,
-		Charset:       api.CharsetUTF8,
-		TsconfigRaw:   "{}",
-		Outdir:        "out", // required, but the output stays in memory
+		EntryPoints:       []string{"app.ts", "app.css"},
+		Plugins:           []api.Plugin{{Name: "embedded", Setup: setUpEmbeddedSources}},
+		Bundle:            true,
+		Format:            api.FormatESModule,
+		Target:            api.ES2022,
+		MinifyWhitespace:  true,
+		MinifySyntax:      true,
+		MinifyIdentifiers: true,
+		LegalComments:     api.LegalCommentsNone,
+		LogLevel:          api.LogLevelSilent,
+		Charset:           api.CharsetUTF8,
+		TsconfigRaw:       "{}",
+		Outdir:            "out", // required, but the output stays in memory
 	})
 
 	var errs []error
@@ -58,30 +60,31 @@ var generated = map[string]func() ([]byte, error){
 
 // setUpEmbeddedSources makes esbuild read the sources from the binary. Their imports must include the file extension.
 func setUpEmbeddedSources(build api.PluginBuild) {
-	build.OnResolve(api.OnResolveOptions{Filter: ".*"}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
-		if generated[args.Path] != nil {
-			return api.OnResolveResult{Path: args.Path, Namespace: "generated"}, nil
-		}
-		return api.OnResolveResult{Path: path.Join(path.Dir(args.Importer), args.Path), Namespace: "app"}, nil
-	})
+	build.OnResolve(api.OnResolveOptions{Filter: ".*"}, resolveImport)
+	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: "generated"}, loadGenerated)
+	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: "app"}, loadEmbedded)
+}
 
-	build.OnLoad(api.OnLoadOptions{
-		Filter: ".*", Namespace: "generated",
-	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
-		data, err := generated[args.Path]()
-		text := string(data)
-		return api.OnLoadResult{Contents: &text, Loader: api.LoaderJSON}, err
-	})
+// resolveImport assigns an import to the esbuild namespace whose loader provides it.
+func resolveImport(args api.OnResolveArgs) (api.OnResolveResult, error) {
+	if generated[args.Path] != nil {
+		return api.OnResolveResult{Path: args.Path, Namespace: "generated"}, nil
+	}
+	return api.OnResolveResult{Path: path.Join(path.Dir(args.Importer), args.Path), Namespace: "app"}, nil
+}
 
-	build.OnLoad(api.OnLoadOptions{
-		Filter: ".*", Namespace: "app",
-	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
-		data, err := sources.ReadFile(path.Join("app", args.Path))
-		text := string(data)
-		loader := api.LoaderTS
-		if path.Ext(args.Path) == ".css" {
-			loader = api.LoaderCSS
-		}
-		return api.OnLoadResult{Contents: &text, Loader: loader}, err
-	})
+func loadGenerated(args api.OnLoadArgs) (api.OnLoadResult, error) {
+	data, err := generated[args.Path]()
+	text := string(data)
+	return api.OnLoadResult{Contents: &text, Loader: api.LoaderJSON}, err
+}
+
+func loadEmbedded(args api.OnLoadArgs) (api.OnLoadResult, error) {
+	data, err := sources.ReadFile(path.Join("app", args.Path))
+	text := string(data)
+	loader := api.LoaderTS
+	if path.Ext(args.Path) == ".css" {
+		loader = api.LoaderCSS
+	}
+	return api.OnLoadResult{Contents: &text, Loader: loader}, err
 }

@@ -110,21 +110,7 @@ func (l *Log) Failing() (events []Event) {
 // ForgetResolved forgets what is over: expired warnings, tasks that have worked for settleTime since they recovered,
 // and tasks whose subject no longer exists. Their events remain.
 func (l *Log) ForgetResolved() {
-	toForget := map[Subject]task{}
-
-	l.mu.Lock()
-	maps.DeleteFunc(
-		l.recentWarnings,
-		func(_ warningKey, recent []warning) bool { return recent[len(recent)-1].isExpired() },
-	)
-	for s, t := range l.tasks {
-		if !t.isFailing() && time.Since(t.recovered) >= settleTime {
-			delete(l.tasks, s)
-		} else if t.stillExists != nil {
-			toForget[s] = *t
-		}
-	}
-	l.mu.Unlock()
+	toForget := l.forgetExpired()
 
 	// Keep the tasks whose subjects still exist. The stillExists callbacks run without l.mu, because they take locks
 	// that their owners hold while they call RecordResult.
@@ -138,4 +124,24 @@ func (l *Log) ForgetResolved() {
 			delete(l.tasks, s)
 		}
 	}
+}
+
+// forgetExpired forgets expired warnings, and tasks that have worked for settleTime since they recovered. It returns
+// copies of the remaining tasks that have a stillExists callback.
+func (l *Log) forgetExpired() map[Subject]task {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	allExpired := func(_ warningKey, recent []warning) bool { return recent[len(recent)-1].isExpired() }
+	maps.DeleteFunc(l.recentWarnings, allExpired)
+
+	checkable := map[Subject]task{}
+	for s, t := range l.tasks {
+		if !t.isFailing() && time.Since(t.recovered) >= settleTime {
+			delete(l.tasks, s)
+		} else if t.stillExists != nil {
+			checkable[s] = *t
+		}
+	}
+	return checkable
 }

@@ -29,11 +29,15 @@ func (s *commands) abortCandidatesOfProject(ctx context.Context, client *admincl
 		if !isActive(&r) || r.Project != project {
 			continue
 		}
-		if _, err := client.AbortCandidate(ctx, r.ID); err == nil {
-			fmt.Fprintf(s.Stderr, "aborted the earlier %s of project %s\n", display.SafeLine(r.Mode), project)
-		} else if resource.CodeOf(err) != resource.NotFound { // a candidate that is gone needs no abort
+
+		_, err := client.AbortCandidate(ctx, r.ID)
+		if resource.CodeOf(err) == resource.NotFound { // a candidate that is gone needs no abort
+			continue
+		}
+		if err != nil {
 			return fmt.Errorf("abort the earlier %s: %w", r.Mode, err)
 		}
+		fmt.Fprintf(s.Stderr, "aborted the earlier %s of project %s\n", display.SafeLine(r.Mode), project)
 	}
 	return nil
 }

@@ -27,19 +27,7 @@ func Explain(g *gateway.Gateway, siteNamespace string, r *http.Request) (*gatewa
 	r.URL.RawPath = urlpath.EscapeInvalidChars(r.URL.RawPath) // as the handler does
 	table := g.Table()
 	host := resource.CanonicalHost(r.Host)
-
-	scheme := "http"
-	if r.TLS != nil {
-		scheme = "https"
-	}
-	answer := &explain.Answer{
-		Method:    r.Method,
-		URL:       scheme + "://" + r.Host + r.URL.RequestURI(),
-		Steps:     []explain.Step{},
-		Upstreams: []string{},
-		Notes:     []string{},
-		Others:    []explain.Other{},
-	}
+	answer := newAnswer(r)
 
 	withDefault := !g.Options().NoDefaultNamespace
 	namespace := explainNamespace(table, siteNamespace, host, gateway.PortOf(siteNamespace, r), withDefault, answer)
@@ -70,6 +58,23 @@ func Explain(g *gateway.Gateway, siteNamespace string, r *http.Request) (*gatewa
 	return &m, answer
 }
 
+// newAnswer returns an answer that only describes the request. Its lists are empty, and not nil, so that JSON has
+// arrays for them.
+func newAnswer(r *http.Request) *explain.Answer {
+	scheme := "http"
+	if r.TLS != nil {
+		scheme = "https"
+	}
+	return &explain.Answer{
+		Method:    r.Method,
+		URL:       scheme + "://" + r.Host + r.URL.RequestURI(),
+		Steps:     []explain.Step{},
+		Upstreams: []string{},
+		Notes:     []string{},
+		Others:    []explain.Other{},
+	}
+}
+
 // explainNamespace returns the namespace of a request, or nil, and adds the reason to answer. ns is the namespace that
 // the site has selected, or "" or [gateway.NamespaceByPort] to let the domains decide. port is 0 unless domains are
 // chosen by port, and withDefault lets the default namespace serve the hosts that no domain matches.
@@ -97,7 +102,8 @@ func explainNamespace(
 	}
 
 	answer.Namespace = n.Resource.Name
-	switch d := t.Domains.OnPort(port).Find(host); {
+	d := t.Domains.OnPort(port).Find(host)
+	switch {
 	case d != nil:
 		answer.Domain = &explain.Domain{
 			Namespace: d.Resource.Namespace,
@@ -145,28 +151,7 @@ func ExplainSplit(
 		shareAnswer := &explain.Answer{Steps: []explain.Step{}, Upstreams: []string{}}
 		explainProcessing(share, r, shareAnswer)
 		finish(share, shareAnswer)
-
-		common := 0 // the number of steps that all shares have in common
-		if share.Chain() != nil {
-			common = share.Chain().NumCommonSteps
-		}
-		answer.Steps = shareAnswer.Steps[:common]
-		answer.Module = shareAnswer.Module
-		answer.Hooks = shareAnswer.Hooks
-		answer.Split = append(answer.Split, explain.Share{
-			Percent:   share.Route.Share.Percent,
-			Status:    shareAnswer.Status,
-			Error:     shareAnswer.Error,
-			Steps:     shareAnswer.Steps[common:],
-			Service:   share.Names().Service,
-			Upstreams: shareAnswer.Upstreams,
-		})
-
-		for _, note := range shareAnswer.Notes {
-			if !slices.Contains(answer.Notes, note) {
-				answer.Notes = append(answer.Notes, note)
-			}
-		}
+		addShare(share, shareAnswer, answer)
 	}
 
 	// If every share is rejected, so is the request. Only a rejected share has a Status.
@@ -176,33 +161,38 @@ func ExplainSplit(
 	}
 }
 
+// addShare merges the finished answer for one share of a split into answer. What all shares have in common goes into
+// answer itself, and the rest into a new element of answer.Split.
+func addShare(share gateway.Match, shareAnswer, answer *explain.Answer) {
+	common := 0 // the number of steps that all shares have in common
+	if share.Chain() != nil {
+		common = share.Chain().NumCommonSteps
+	}
+
+	answer.Steps = shareAnswer.Steps[:common]
+	answer.Module = shareAnswer.Module
+	answer.Hooks = shareAnswer.Hooks
+	for _, note := range shareAnswer.Notes {
+		if !slices.Contains(answer.Notes, note) {
+			answer.Notes = append(answer.Notes, note)
+		}
+	}
+
+	answer.Split = append(answer.Split, explain.Share{
+		Percent:   share.Route.Share.Percent,
+		Status:    shareAnswer.Status,
+		Error:     shareAnswer.Error,
+		Steps:     shareAnswer.Steps[common:],
+		Service:   share.Names().Service,
+		Upstreams: shareAnswer.Upstreams,
+	})
+}
+
 // explainProcessing adds the steps, hooks and upstreams of a match to answer.
 func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer) {
 	route := m.Route
 	if route.Chain != nil {
-		for i, step := range route.Chain.Steps {
-			explained := explain.Step{
-				Of:     route.Chain.StepOwners[i].String(), // the resource that declares the step
-				Policy: step.Policy,
-				Module: step.Module,
-				When:   step.When,
-				State:  explain.Runs,
-			}
-			if script := route.Chain.Scripts[i]; script != nil {
-				explained.Policy = "module"
-				explained.Hooks = hookNamesOrNote(r.Context(), script.Bundle, answer)
-			}
-
-			var modules []string
-			for _, script := range route.Chain.Authenticators[i] {
-				hookNamesOrNote(r.Context(), script.Bundle, answer) // called only for the note that it may add
-				modules = append(modules, script.Names.Module)
-			}
-			if modules != nil {
-				explained.Module = strings.Join(modules, ", ")
-			}
-			answer.Steps = append(answer.Steps, explained)
-		}
+		explainSteps(r.Context(), route.Chain, answer)
 	}
 	if m.Routing.Rejection != nil {
 		return
@@ -225,6 +215,34 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 	}
 	if json.Unmarshal(route.Service.Resource.Proxy, &proxy) == nil && proxy.Rewrite != nil {
 		answer.Notes = append(answer.Notes, "the service's proxy.rewrite changes the URL")
+	}
+}
+
+// explainSteps adds the steps of a chain to answer, all marked as running, and a note for each of their modules that
+// does not load.
+func explainSteps(ctx context.Context, chain *gateway.Chain, answer *explain.Answer) {
+	for i, step := range chain.Steps {
+		explained := explain.Step{
+			Of:     chain.StepOwners[i].String(), // the resource that declares the step
+			Policy: step.Policy,
+			Module: step.Module,
+			When:   step.When,
+			State:  explain.Runs,
+		}
+		if module := chain.Scripts[i]; module != nil {
+			explained.Policy = "module"
+			explained.Hooks = hookNamesOrNote(ctx, module.Bundle, answer)
+		}
+
+		var modules []string
+		for _, authenticator := range chain.Authenticators[i] {
+			hookNamesOrNote(ctx, authenticator.Bundle, answer) // called only for the note that it may add
+			modules = append(modules, authenticator.Names.Module)
+		}
+		if modules != nil {
+			explained.Module = strings.Join(modules, ", ")
+		}
+		answer.Steps = append(answer.Steps, explained)
 	}
 }
 

@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -52,27 +53,37 @@ func (m *hostMove) movedHostsMatching(key router.HostKey, budget *overlap.Budget
 		}
 
 		// Both patterns match many names, and the example host may have routes of its own. So the other names are added
-		// too, as the narrowest wildcard among the key and the two patterns. If these have no name in common, that is
-		// noHost.
-		wildcard := key
-		for _, p := range [...]resource.HostPattern{moved.from, moved.to} {
-			if p.Form != resource.HostSuffix || p.Text[0] != '.' {
-				continue
-			}
-			if suffix := router.HostKey(p.Text); wildcard.Covers(suffix) {
-				wildcard = suffix
-			} else if !suffix.Covers(wildcard) {
-				wildcard = noHost
-			}
-		}
-
-		if wildcard != noHost &&
-			!isShadowed(m.before, hostClaim{namespace: m.from, pattern: moved.from}, wildcard) &&
-			!isShadowed(m.after(), hostClaim{namespace: m.to, pattern: moved.to}, wildcard) {
+		// too.
+		wildcard := narrowestWildcard(key, moved.from, moved.to)
+		if wildcard != noHost && m.movesWildcard(moved, wildcard) {
 			found = append(found, wildcard)
 		}
 	}
 	return found
+}
+
+// narrowestWildcard returns the narrowest among key and those patterns that have the form "*.example.com". If they have
+// no name in common, it returns noHost.
+func narrowestWildcard(key router.HostKey, patterns ...resource.HostPattern) router.HostKey {
+	for _, p := range patterns {
+		if p.Form != resource.HostSuffix || p.Text[0] != '.' {
+			continue
+		}
+		if suffix := router.HostKey(p.Text); key.Covers(suffix) {
+			key = suffix
+		} else if !suffix.Covers(key) {
+			key = noHost
+		}
+	}
+	return key
+}
+
+// movesWildcard reports whether names of a wildcard can pass between the claims of moved, because no other namespace
+// takes all of them before or after the change.
+func (m *hostMove) movesWildcard(moved movedHosts, wildcard router.HostKey) bool {
+	from := hostClaim{namespace: m.from, pattern: moved.from}
+	to := hostClaim{namespace: m.to, pattern: moved.to}
+	return !isShadowed(m.before, from, wildcard) && !isShadowed(m.after(), to, wildcard)
 }
 
 // isShadowed reports whether the domain of another namespace takes all names of a wildcard from a claim.
@@ -124,34 +135,32 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 		return nil
 	}
 
-	ports := []int{0} // 0 stands for the domains without ports
-	for _, d := range changedDomains {
+	for _, port := range e.portsToCompare(changedDomains) {
+		moves = append(moves, e.hostMovesOn(port, changedDomains, withDefault)...)
+	}
+	return moves
+}
+
+// portsToCompare returns, sorted, the ports that have domains before or after the change. The list includes 0, which
+// stands for the domains without ports.
+func (e *exposure) portsToCompare(changed map[resource.Key]*router.Domain) []int {
+	ports := []int{0}
+	for _, d := range changed {
 		if d != nil {
 			ports = append(ports, d.Resource.Ports...)
 		}
 	}
 	ports = slices.AppendSeq(ports, maps.Keys(e.before.Domains.Ports))
 	slices.Sort(ports)
-
-	for _, port := range slices.Compact(ports) {
-		moves = append(moves, e.hostMovesOn(port, changedDomains, withDefault)...)
-	}
-	return moves
+	return slices.Compact(ports)
 }
 
 // hostMovesOn returns the moves among the domains of a port, or for port 0 among those without ports. changed has the
 // new version of each changed domain, or nil for a deleted one.
 func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain, withDefault bool) []*hostMove {
 	before := e.before.Domains.OnPort(port)
-	changedOnPort := maps.Clone(changed)
-	for key, d := range changedOnPort {
-		// On this port, a domain that does not list it counts as deleted. PortsOrZero returns [0] if it lists none.
-		if d != nil && !slices.Contains(d.Resource.PortsOrZero(), port) {
-			changedOnPort[key] = nil
-		}
-	}
+	removed, kept, added := partitionDomains(before, changesOnPort(changed, port))
 
-	removed, kept, added := partitionDomains(before, changedOnPort)
 	// The fallback namespace gets the hosts that no domain matches. Ports have none.
 	var oldFallback, newFallback string
 	if port == 0 {
@@ -160,30 +169,51 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 		)
 		newFallback = e.fallbackAfter(changed, withDefault)
 	}
-
 	if removed == nil && added == nil && oldFallback == newFallback {
 		return nil
 	}
 
-	pairs, contendersAfter := e.pairClaims(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
-	allAfter := sync.OnceValue(func() *router.Domains { return router.RankDomains(slices.Concat(kept, added)) })
+	pairs, contenders := e.pairClaims(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
+	after := sync.OnceValue(func() *router.Domains { return router.RankDomains(slices.Concat(kept, added)) })
+	transition := domainTransition{
+		before:      before,
+		after:       after,
+		contenders:  contenders,
+		oldFallback: oldFallback,
+		newFallback: newFallback,
+	}
+	return transition.confirmMoves(pairs, &e.searchBudget)
+}
 
+// changesOnPort returns a copy of changed in which the domains that do not serve a port count as deleted.
+func changesOnPort(changed map[resource.Key]*router.Domain, port int) map[resource.Key]*router.Domain {
+	onPort := maps.Clone(changed)
+	for key, d := range onPort {
+		// PortsOrZero returns [0] for a domain that lists no ports.
+		if d != nil && !slices.Contains(d.Resource.PortsOrZero(), port) {
+			onPort[key] = nil
+		}
+	}
+	return onPort
+}
+
+// domainTransition describes how the hosts of one port are assigned to namespaces before and after a change.
+type domainTransition struct {
+	before     *router.Domains
+	after      func() *router.Domains // ranked on first use
+	contenders *router.Domains        // the part of after that can compete for the hosts of the changed claims
+
+	oldFallback, newFallback string // the namespaces that get the hosts without a domain, or ""
+}
+
+// confirmMoves looks for a host that passes from the first claim of each pair to the second. It groups the hosts that
+// it finds into one move for each pair of namespaces.
+func (t domainTransition) confirmMoves(pairs [][2]hostClaim, budget *overlap.Budget) []*hostMove {
 	var moves []*hostMove
 	byNamespaces := map[[2]string]*hostMove{}
 	for _, pair := range pairs {
-		from := pair[0]
-		to := pair[1]
-		// Search for a host that matches both patterns, went to the namespace of from, and now goes to that of to. For
-		// any other host, hostsToExclude returns a set of hosts that the search then skips.
-		hostsToExclude := func(host string) *overlap.Set {
-			return cmp.Or(
-				from.hostsGoingElsewhere(before, oldFallback, host),
-				to.hostsGoingElsewhere(contendersAfter, newFallback, host),
-			)
-		}
-		host, ok := overlap.FindExample(
-			overlap.Host(from.pattern), overlap.Host(to.pattern), &e.searchBudget, hostsToExclude,
-		)
+		from, to := pair[0], pair[1]
+		host, ok := t.findMovedHost(from, to, budget)
 		if !ok {
 			continue
 		}
@@ -191,24 +221,34 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 		namespaces := [2]string{from.namespace, to.namespace}
 		move := byNamespaces[namespaces]
 		if move == nil {
-			move = &hostMove{
-				from:   from.namespace,
-				to:     to.namespace,
-				before: before,
-				after:  allAfter,
-				// hostsGoingElsewhere uses only the namespaces of the claims, so this holds for the later pairs of the
-				// move too.
-				movesHost: func(host string) bool {
-					return from.hostsGoingElsewhere(before, oldFallback, host) == nil &&
-						to.hostsGoingElsewhere(allAfter(), newFallback, host) == nil
-				},
-			}
+			move = t.newMove(from, to)
 			byNamespaces[namespaces] = move
 			moves = append(moves, move)
 		}
 		move.examples = append(move.examples, movedHosts{host: host, from: from.pattern, to: to.pattern})
 	}
 	return moves
+}
+
+// findMovedHost searches for a host that matches both claims, went to the namespace of from, and now goes to that of
+// to.
+func (t domainTransition) findMovedHost(from, to hostClaim, budget *overlap.Budget) (host string, ok bool) {
+	// For any other host, this returns a set of hosts that the search then skips.
+	hostsToExclude := func(host string) *overlap.Set {
+		wentElsewhere := from.hostsGoingElsewhere(t.before, t.oldFallback, host)
+		goElsewhere := to.hostsGoingElsewhere(t.contenders, t.newFallback, host)
+		return cmp.Or(wentElsewhere, goElsewhere)
+	}
+	return overlap.FindExample(overlap.Host(from.pattern), overlap.Host(to.pattern), budget, hostsToExclude)
+}
+
+// newMove returns a move, without examples, between the namespaces of two claims. It does not depend on their patterns.
+func (t domainTransition) newMove(from, to hostClaim) *hostMove {
+	movesHost := func(host string) bool {
+		return from.hostsGoingElsewhere(t.before, t.oldFallback, host) == nil &&
+			to.hostsGoingElsewhere(t.after(), t.newFallback, host) == nil
+	}
+	return &hostMove{from: from.namespace, to: to.namespace, movesHost: movesHost, before: t.before, after: t.after}
 }
 
 // partitionDomains groups the domains in d and changed by what happens to their claims. changed has the new version of
@@ -229,9 +269,8 @@ func partitionDomains(
 	}
 
 	maps.DeleteFunc(changed, func(_ resource.Key, d *router.Domain) bool { return d == nil })
-	return removed, kept, slices.SortedFunc(maps.Values(changed), func(a, b *router.Domain) int {
-		return router.CompareDomains(a.Resource, b.Resource)
-	})
+	byRank := func(a, b *router.Domain) int { return router.CompareDomains(a.Resource, b.Resource) }
+	return removed, kept, slices.SortedFunc(maps.Values(changed), byRank)
 }
 
 func sameClaims(a, b *resource.Domain) bool {
@@ -251,51 +290,67 @@ func (e *exposure) pairClaims(
 		}
 	}
 
-	// eachClaim sets currentKey to the key under which an [overlap.Index] files the claim that it visits. Each claim
-	// also enlarges the search budget, so that it grows with the size of the configuration.
-	var currentKey overlap.Key
-	eachClaim := func(all []*router.Domain, visit func(*router.Domain, hostClaim)) {
-		for _, d := range all {
-			for _, p := range d.Patterns {
-				e.searchBudget.Grant(4 * patternBudget)
-				currentKey = overlap.HostKey(currentKey, p)
-				visit(d, hostClaim{namespace: d.Resource.Namespace, pattern: p})
-			}
+	var removedClaims, addedClaims overlap.Index[hostClaim]
+	contenders := map[resource.Key]*router.Domain{} // the domains of the result after
+
+	// An added claim may take hosts from the old fallback.
+	for c := range e.claimsOf(added) {
+		contenders[c.domain.Resource.Key()] = c.domain
+		addedClaims.Add(c.indexKey, c.claim)
+		addPair(oldFallback, c.claim)
+	}
+
+	// A removed claim may lose hosts to an added one, or to the new fallback.
+	for c := range e.claimsOf(removed) {
+		removedClaims.Add(c.indexKey, c.claim)
+		for _, to := range addedClaims.Overlapping(nil, c.indexKey, &e.searchBudget) {
+			addPair(c.claim, to)
+		}
+		addPair(c.claim, newFallback)
+	}
+
+	// A kept claim may gain hosts from a removed one, or lose hosts to an added one.
+	for c := range e.claimsOf(kept) {
+		gainsFrom := removedClaims.Overlapping(nil, c.indexKey, &e.searchBudget)
+		for _, from := range gainsFrom {
+			addPair(from, c.claim)
+		}
+		losesTo := addedClaims.Overlapping(nil, c.indexKey, &e.searchBudget)
+		for _, to := range losesTo {
+			addPair(c.claim, to)
+		}
+		if len(gainsFrom) > 0 || len(losesTo) > 0 || oldFallback != newFallback {
+			contenders[c.domain.Resource.Key()] = c.domain
 		}
 	}
 
-	var removedClaims, addedClaims overlap.Index[hostClaim]
-	contenders := map[resource.Key]*router.Domain{} // the domains of the result after
-	// An added claim may take hosts from the old fallback.
-	eachClaim(added, func(d *router.Domain, c hostClaim) {
-		contenders[d.Resource.Key()] = d
-		addedClaims.Add(currentKey, c)
-		addPair(oldFallback, c)
-	})
-	// A removed claim may lose hosts to an added one, or to the new fallback.
-	eachClaim(removed, func(_ *router.Domain, c hostClaim) {
-		removedClaims.Add(currentKey, c)
-		for _, to := range append(addedClaims.Overlapping(nil, currentKey, &e.searchBudget), newFallback) {
-			addPair(c, to)
-		}
-	})
-	// A kept claim may gain hosts from a removed one, or lose hosts to an added one.
-	eachClaim(kept, func(d *router.Domain, c hostClaim) {
-		if oldFallback != newFallback {
-			contenders[d.Resource.Key()] = d
-		}
-		for _, from := range removedClaims.Overlapping(nil, currentKey, &e.searchBudget) {
-			contenders[d.Resource.Key()] = d
-			addPair(from, c)
-		}
-		for _, to := range addedClaims.Overlapping(nil, currentKey, &e.searchBudget) {
-			contenders[d.Resource.Key()] = d
-			addPair(c, to)
-		}
-	})
-
 	addPair(oldFallback, newFallback)
 	return pairs, router.RankDomains(slices.Collect(maps.Values(contenders)))
+}
+
+// domainClaim is a claim together with its domain and its key in an [overlap.Index].
+type domainClaim struct {
+	claim    hostClaim
+	domain   *router.Domain
+	indexKey overlap.Key
+}
+
+// claimsOf yields the claims of some domains. An indexKey is valid only until the next claim. Each claim also enlarges
+// the search budget, so that it grows with the size of the configuration.
+func (e *exposure) claimsOf(domains []*router.Domain) iter.Seq[domainClaim] {
+	return func(yield func(domainClaim) bool) {
+		var key overlap.Key
+		for _, d := range domains {
+			for _, p := range d.Patterns {
+				e.searchBudget.Grant(4 * patternBudget)
+				key = overlap.HostKey(key, p)
+				claim := hostClaim{namespace: d.Resource.Namespace, pattern: p}
+				if !yield(domainClaim{claim: claim, domain: d, indexKey: key}) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // hostsGoingElsewhere returns nil if a host goes to the namespace of the claim. Otherwise it returns a set of hosts,

@@ -37,37 +37,19 @@ func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, e
 func (u *usageCheck) checkSharePrices(
 	route *resource.Route, shareSteps []resource.Step,
 ) (culprit resource.Key, _ error) {
-	culprit = route.Key()
-
-	// stepsOf returns the steps of a namespace or service. The error must name a changed resource, so as long as
-	// culprit is not one, stepsOf also makes this resource the culprit.
-	stepsOf := func(kind, namespace, name string) []resource.Step {
-		holder := u.holder(resource.Key{Kind: kind, Namespace: namespace, Name: name})
-		if holder == nil {
-			return nil
-		}
-		if u.changed[culprit] == nil {
-			culprit = holder.Key()
-		}
-		return holder.Steps()
-	}
-
 	routeSteps := slices.Concat(route.Steps(), shareSteps)
-	namespaceSteps := stepsOf("namespace", "", route.Namespace)
+	namespace := u.holder(resource.Key{Kind: "namespace", Name: route.Namespace})
+	service := u.holder(resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service})
+	namespaceSteps := stepsOrNil(namespace)
+	culprit = u.firstChanged(route.Key(), namespace, service)
 
-	// Only the first llm step that applies runs, so one whose condition an earlier step covers is skipped.
-	seenConditions := map[string]bool{}
-	serviceSteps := stepsOf("service", route.Namespace, route.Service)
-	for _, step := range slices.Concat(routeSteps, serviceSteps, namespaceSteps) {
-		if step.Policy != "llm" || seenConditions[""] || seenConditions[step.When] { // "" is a step without a condition
-			continue
-		}
-		seenConditions[step.When] = true
-		// service is "" for the route's own service.
-		for service, fix := range unpricedEntries(step) {
-			stepsOnPath := slices.Concat(
-				routeSteps, namespaceSteps, stepsOf("service", route.Namespace, cmp.Or(service, route.Service)),
-			)
+	for _, step := range reachableLLMSteps(slices.Concat(routeSteps, stepsOrNil(service), namespaceSteps)) {
+		for serviceName, fix := range unpricedEntries(step) {
+			key := resource.Key{Kind: "service", Namespace: route.Namespace, Name: cmp.Or(serviceName, route.Service)}
+			entryService := u.holder(key)
+			culprit = u.firstChanged(culprit, entryService)
+
+			stepsOnPath := slices.Concat(routeSteps, namespaceSteps, stepsOrNil(entryService))
 			if u.changed[culprit] != nil && limitsCost(stepsOnPath, step.When) {
 				return culprit, resource.Invalid("use", "",
 					"leaves route %s with a cost budget, but a model without a price: %s, such as "+
@@ -76,6 +58,38 @@ func (u *usageCheck) checkSharePrices(
 		}
 	}
 	return culprit, nil
+}
+
+// firstChanged returns the first changed resource among key and the holders, or else the last of them. It skips nil
+// holders.
+func (u *usageCheck) firstChanged(key resource.Key, holders ...resource.PolicyHolder) resource.Key {
+	for _, holder := range holders {
+		if holder != nil && u.changed[key] == nil {
+			key = holder.Key()
+		}
+	}
+	return key
+}
+
+// stepsOrNil returns the steps of a resource, or nil if there is no resource.
+func stepsOrNil(holder resource.PolicyHolder) []resource.Step {
+	if holder == nil {
+		return nil
+	}
+	return holder.Steps()
+}
+
+// reachableLLMSteps returns the llm steps that can run. Only the first one that applies to a request runs, so a step is
+// left out if an earlier one has the same condition, or none.
+func reachableLLMSteps(steps []resource.Step) []resource.Step {
+	var reachable []resource.Step
+	for _, step := range steps {
+		covers := func(earlier resource.Step) bool { return earlier.When == "" || earlier.When == step.When }
+		if step.Policy == "llm" && !slices.ContainsFunc(reachable, covers) {
+			reachable = append(reachable, step)
+		}
+	}
+	return reachable
 }
 
 // unpricedEntries yields the service of each entry of an llm step that has no price, and advice on adding one.

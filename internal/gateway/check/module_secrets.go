@@ -45,19 +45,21 @@ func (c *checker) newSecretWarnings() {
 	}
 
 	for _, namespace := range slices.Sorted(maps.Keys(created)) {
-		names := created[namespace]
-		isNew := func(name string) bool { return slices.Contains(names, name) }
-		for _, m := range c.modulesMentioning(namespace, names) {
-			if changedModules[m.Key()] {
-				continue
+		for _, m := range c.modulesMentioning(namespace, created[namespace]) {
+			if !changedModules[m.Key()] {
+				c.warnOfTopLevelSecrets(m, created[namespace])
 			}
-
-			// Errors are ignored, because whatever else is wrong with the module is no reason to reject the secret.
-			findings, _ := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), isNew)
-			findings = slices.DeleteFunc(findings, func(f lint.Finding) bool { return f.Rule != lint.TopLevelSecret })
-			c.warn(findings.UnderField("payload", "").AttributedTo(m.Key())...) // "": no prefix for the messages
 		}
 	}
+}
+
+// warnOfTopLevelSecrets reports the secrets among names that the top-level code of a module reads.
+func (c *checker) warnOfTopLevelSecrets(m *resource.Module, names []string) {
+	isNew := func(name string) bool { return slices.Contains(names, name) }
+	// Errors are ignored, because whatever else is wrong with the module is no reason to reject the secret.
+	findings, _ := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), isNew)
+	findings = slices.DeleteFunc(findings, func(f lint.Finding) bool { return f.Rule != lint.TopLevelSecret })
+	c.warn(findings.UnderField("payload", "").AttributedTo(m.Key())...) // "": no prefix for the messages
 }
 
 // modulesMentioning returns the stored modules whose source contains "process", as in process.env, and one of the
