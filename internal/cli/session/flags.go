@@ -45,7 +45,7 @@ var Formats = []string{FormatJSON, FormatYAML, FormatTable, FormatSource, Format
 // Register adds the global flags. The address and the credentials in the environment are not used as defaults, because
 // help would print them.
 func (f *Flags) Register(flags *pflag.FlagSet, getenv func(string) string) {
-	follow, _ := strconv.ParseBool(getenv("DGATE_FOLLOW_REDIRECTS"))
+	follow, _ := strconv.ParseBool(getenv("DGATE_FOLLOW_REDIRECTS")) // false if unset or invalid
 	flags.StringVar(
 		&f.admin, "admin", adminclient.DefaultAddress,
 		"Caddy's admin `address`: a URL, or unix//path (env DGATE_ADMIN_API)",

@@ -92,7 +92,8 @@ func reachableLLMSteps(steps []resource.Step) []resource.Step {
 	return reachable
 }
 
-// unpricedEntries yields the service of each entry of an llm step that has no price, and advice on adding one.
+// unpricedEntries yields the service of each entry of an llm step that has no price, and advice on adding one. The
+// service is "" for the route's own.
 func unpricedEntries(llm resource.Step) iter.Seq2[string, string] {
 	var options struct {
 		Models map[string][]struct {
