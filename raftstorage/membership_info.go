@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
+	"github.com/hashicorp/raft"
 )
 
 // nodeInfo is the status that a server reports to its peers.
@@ -105,25 +106,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 	info.Servers = len(servers)
 
 	if rn := ms.currentRaftNode(); rn != nil && rn.raft != nil {
-		r := rn.raft
-		address, leader := rn.knownLeader()
-		info.Last = r.LastIndex()
-		info.Leader = string(leader)
-		info.LeaderAddress = string(address)
-		info.AppliedEntry = rn.appliedEntry()
-		info.LastEntry = rn.entryAt(info.Last)
-		info.TermStarts = rn.logView().termStarts(info.AppliedEntry)
-
-		// Raft's address for the leader is only a fallback: the last known one replaces it, or this server's own.
-		if server, ok := findServer(servers, info.Leader); ok {
-			info.LeaderAddress = ms.lastKnownAddress(server)
-		}
-		if leader == ms.id() {
-			info.LeaderAddress = info.Address
-			info.Contact = 0
-		} else if at := r.LastContact(); !at.IsZero() {
-			info.Contact = time.Since(at).Milliseconds()
-		}
+		ms.addRaftStatus(&info, rn, servers)
 	}
 
 	if info.Leader == info.ID {
@@ -135,6 +118,30 @@ func (ms *membership) nodeInfo() nodeInfo {
 	info.Replaced = ms.replacedReason
 	info.Removed = ms.removed
 	return info
+}
+
+// addRaftStatus fills in the fields of info that describe the log and the leader. rn must have a running raft, and
+// info.Address must be set.
+func (ms *membership) addRaftStatus(info *nodeInfo, rn *raftNode, servers []raft.Server) {
+	r := rn.raft
+	address, leader := rn.knownLeader()
+	info.Last = r.LastIndex()
+	info.Leader = string(leader)
+	info.LeaderAddress = string(address)
+	info.AppliedEntry = rn.appliedEntry()
+	info.LastEntry = rn.entryAt(info.Last)
+	info.TermStarts = rn.logView().termStarts(info.AppliedEntry)
+
+	// Raft's address for the leader is only a fallback: the last known one replaces it, or this server's own.
+	if server, ok := findServer(servers, info.Leader); ok {
+		info.LeaderAddress = ms.lastKnownAddress(server)
+	}
+	if leader == ms.id() {
+		info.LeaderAddress = info.Address
+		info.Contact = 0
+	} else if at := r.LastContact(); !at.IsZero() {
+		info.Contact = time.Since(at).Milliseconds()
+	}
 }
 
 // queryServer fetches the status of the server at address. It also records that server's feature level and clock, and

@@ -216,17 +216,16 @@ func (c *Cluster) checkAdvertise() error {
 		return nil
 	}
 
-	host, _, err := splitAddress(c.Advertise)
-	if net.ParseIP(c.Advertise) != nil { // an IPv6 address needs brackets only before a port
-		host = c.Advertise
-		err = nil
-	}
-	if err != nil {
-		return fmt.Errorf(
-			"cluster: advertise %q must be the host, or host:port, where other nodes reach this one: %w",
-			c.Advertise,
-			err,
-		)
+	host := c.Advertise
+	if net.ParseIP(host) == nil { // a bare IP address is not split: IPv6 needs brackets only before a port
+		var err error
+		if host, _, err = splitAddress(c.Advertise); err != nil {
+			return fmt.Errorf(
+				"cluster: advertise %q must be the host, or host:port, where other nodes reach this one: %w",
+				c.Advertise,
+				err,
+			)
+		}
 	}
 
 	listenHost, _, listenErr := net.SplitHostPort(c.Listen)

@@ -202,21 +202,24 @@ func (m *Manager) tryAcquireOnce(ctx context.Context, s *session, name string) (
 		return nil, false, err
 	}
 
-	if found {
-		h := holderOf(rec)
-		// The holder is another node, or a caller on this node that is still using the lock.
-		if h.Session != s.key.Name || s.isInUse(h.Attempt) {
-			return nil, true, nil
-		}
-		// This node holds the lock, but no caller is using it: an earlier Acquire or Unlock did not complete. Release
-		// it.
-		_, err := m.group.CommitOps(ctx, deleteOp(rec))
-		if err != nil && !isStaleStateError(err) {
-			return nil, false, err
-		}
-		return nil, false, nil
+	if !found {
+		return m.tryCreateLock(ctx, s, name)
 	}
 
+	// The holder may be another node, or a caller on this node that is still using the lock.
+	if h := holderOf(rec); h.Session != s.key.Name || s.isInUse(h.Attempt) {
+		return nil, true, nil
+	}
+
+	// This node holds the lock, but no caller is using it: an earlier Acquire or Unlock did not complete. Release it.
+	if _, err := m.group.CommitOps(ctx, deleteOp(rec)); err != nil && !isStaleStateError(err) {
+		return nil, false, err
+	}
+	return nil, false, nil
+}
+
+// tryCreateLock is [Manager.tryAcquireOnce] for a lock that has no record in the local state.
+func (m *Manager) tryCreateLock(ctx context.Context, s *session, name string) (lock *Lock, held bool, err error) {
 	h := holder{Session: s.key.Name, Attempt: rand.Text()}
 	data, err := json.Marshal(h)
 	if err != nil {
