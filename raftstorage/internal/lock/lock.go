@@ -269,7 +269,7 @@ func (m *Manager) proposeLockRecord(
 		}
 		select {
 		case results <- result{outcome, err}:
-		case <-abandoned: // nobody will use the lock
+		case <-abandoned: // the caller has left, so the lock is not needed
 			if err == nil {
 				s.markPossiblyOrphaned(attemptID, op.Key.Name)
 				s.unmarkInUse(attemptID)
