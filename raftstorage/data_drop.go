@@ -72,23 +72,8 @@ func (d *data) finishDrop() error {
 		return err
 	}
 
-	if d.cfg.Memory {
-		d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
-	} else {
-		if err := os.RemoveAll(d.cfg.path(disk.SnapshotDir)); err != nil {
-			return fmt.Errorf("snapshot directory: %w", err)
-		}
-		if d.snaps, err = disk.OpenSnapshots(d.cfg.dir(), newLogger(d.cfg.Logger)); err != nil {
-			return err
-		}
-
-		// The empty joiningFile marks a node that has no log and waits to be admitted.
-		const withSync = true
-		if err := errors.Join(
-			atomicfile.Remove(d.cfg.path(clusterIDFile)), atomicfile.Write(d.cfg.path(joiningFile), nil, withSync),
-		); err != nil {
-			return fmt.Errorf("data directory: %w", err)
-		}
+	if err := d.dropSnapshotsAndClusterID(); err != nil {
+		return err
 	}
 
 	if last > 0 {
@@ -106,7 +91,35 @@ func (d *data) finishDrop() error {
 
 	d.snapshotStats.snapshotIndex.Store(0)
 	d.snapshotStats.snapshotTime.Store(0)
-	return d.clusterPledge.Change(func(v *form.Promises) error { v.Dropping = false; return nil })
+	return d.clusterPledge.Change(func(v *form.Promises) error {
+		v.Dropping = false
+		return nil
+	})
+}
+
+// dropSnapshotsAndClusterID replaces d.snaps with an empty store. Unless the node runs in memory, it also replaces the
+// cluster-id file with the empty joiningFile, which marks a node that has no log and waits to be admitted.
+func (d *data) dropSnapshotsAndClusterID() error {
+	if d.cfg.Memory {
+		d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
+		return nil
+	}
+
+	if err := os.RemoveAll(d.cfg.path(disk.SnapshotDir)); err != nil {
+		return fmt.Errorf("snapshot directory: %w", err)
+	}
+	var err error
+	if d.snaps, err = disk.OpenSnapshots(d.cfg.dir(), newLogger(d.cfg.Logger)); err != nil {
+		return err
+	}
+
+	const withSync = true
+	removeErr := atomicfile.Remove(d.cfg.path(clusterIDFile))
+	writeErr := atomicfile.Write(d.cfg.path(joiningFile), nil, withSync)
+	if err := errors.Join(removeErr, writeErr); err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	return nil
 }
 
 // resumeDropCluster completes an interrupted [data.dropCluster]. It deletes state.db, so it must run before that file

@@ -66,15 +66,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 		return
 	}
 
-	zapLevel := zapcore.WarnLevel
-	switch {
-	// A missing log entry is routine too: it was compacted, and raft sends a snapshot instead.
-	case slices.Contains(routineMessages, msg),
-		msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound):
-		zapLevel = zapcore.DebugLevel
-	case level >= hclog.Error:
-		zapLevel = zapcore.ErrorLevel
-	}
+	zapLevel := zapLevelOf(level, msg, args)
 	entry := l.target().Check(zapLevel, msg)
 	if entry == nil {
 		return // the level is disabled
@@ -91,6 +83,20 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 
 	entry.LoggerName += nameSuffix(entry.LoggerName, l.name)
 	entry.Write(zapFields(args)...)
+}
+
+// zapLevelOf returns the level at which to log one of raft's warnings or errors.
+func zapLevelOf(level hclog.Level, msg string, args []any) zapcore.Level {
+	// A missing log entry is routine too: it was compacted, and raft sends a snapshot instead.
+	wasCompacted := msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound)
+	switch {
+	case wasCompacted || slices.Contains(routineMessages, msg):
+		return zapcore.DebugLevel
+	case level >= hclog.Error:
+		return zapcore.ErrorLevel
+	default:
+		return zapcore.WarnLevel
+	}
 }
 
 // errorIn returns the first error among a log message's arguments, or nil.
@@ -148,7 +154,10 @@ func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args..
 // With implements hclog.Logger.
 func (l *logger) With(args ...any) hclog.Logger {
 	return &logger{
-		Logger: l.Logger, target: l.target, name: l.name, args: append(slices.Clip(l.args), args...),
+		Logger:  l.Logger,
+		target:  l.target,
+		name:    l.name,
+		args:    append(slices.Clip(l.args), args...),
 		limiter: l.limiter,
 	}
 }

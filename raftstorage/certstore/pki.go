@@ -64,9 +64,8 @@ func (s *Storage) lockMissingCA(ctx context.Context, name string) (created bool,
 		return err
 	})
 	if err != nil {
-		return false, withContextErr(ctx, fmt.Errorf(
-			"%s may have been created by another node, which is unreachable: %w", dir, err,
-		))
+		err = fmt.Errorf("%s may have been created by another node, which is unreachable: %w", dir, err)
+		return false, withContextErr(ctx, err)
 	}
 
 	// Keep the lock only if Caddy is about to create the CA. A missing key alone does not make it do that.

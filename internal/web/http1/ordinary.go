@@ -33,9 +33,11 @@ func (t *Transport) canSendItself(req *http.Request) bool {
 	if !isPlainHeader(req.Header) || (!t.settings.DisableCompression && wouldRequestGzip(req)) {
 		return false
 	}
-	if needsUploadGoroutine(req) &&
-		!canWriteHeaderVerbatim(req, u.RequestURI(), httptrace.ContextClientTrace(req.Context())) {
-		return false
+	if needsUploadGoroutine(req) {
+		trace := httptrace.ContextClientTrace(req.Context())
+		if !canWriteHeaderVerbatim(req, u.RequestURI(), trace) {
+			return false
+		}
 	}
 
 	if t.settings.Proxy == nil {

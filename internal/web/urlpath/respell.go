@@ -53,8 +53,12 @@ func EscapeKeepingSpelling(u *url.URL, path string) string {
 			spans = append(spans, s)
 		}
 	}
+	return escapeAround(path, spans)
+}
 
-	// Those segments keep their spelling, and the text between them is escaped in the default way.
+// escapeAround escapes a decoded path in the default way, except for the spans, which have their own spelling. It sorts
+// the spans, which must not overlap.
+func escapeAround(path string, spans []span) string {
 	slices.SortFunc(spans, func(a, b span) int { return a.start - b.start })
 	var b strings.Builder
 	written := 0 // how much of path has been written
