@@ -39,7 +39,7 @@ func errorAtNode(node *yaml.Node, format string, args ...any) error {
 
 // mappingEntries returns the entries of a mapping. Those that it merges with << follow its own, which take precedence.
 func (c *converter) mappingEntries(node *yaml.Node) ([]entry, error) {
-	leave := c.descendInto(&node)
+	node, leave := c.descendInto(node)
 	defer leave()
 	if c.depth > maxDepth {
 		return nil, errorAtNode(node, "this is nested deeper than %d", maxDepth)
@@ -48,8 +48,35 @@ func (c *converter) mappingEntries(node *yaml.Node) ([]entry, error) {
 		return nil, errorAtNode(node, "only mappings can be merged with <<")
 	}
 
-	var entries []entry
-	var merged []*yaml.Node
+	entries, merged, err := ownEntries(node)
+	if err != nil {
+		return nil, err
+	}
+	defined := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		defined[e.name] = true
+	}
+	for _, m := range merged {
+		mergedEntries, err := c.mappingEntries(m)
+		if err != nil {
+			return nil, err
+		}
+		if err := c.addAliasedSize(m, len(mergedEntries)); err != nil {
+			return nil, err
+		}
+		for _, e := range mergedEntries {
+			if !defined[e.name] {
+				defined[e.name] = true
+				entries = append(entries, e)
+			}
+		}
+	}
+	return entries, nil
+}
+
+// ownEntries returns the entries that a mapping defines itself, and the nodes that it merges with <<. It rejects a
+// duplicate key.
+func ownEntries(node *yaml.Node) (entries []entry, merged []*yaml.Node, _ error) {
 	keyByName := make(map[string]*yaml.Node, len(node.Content)/2)
 	for i := 0; i+1 < len(node.Content); i += 2 { // keys and values alternate
 		key := node.Content[i]
@@ -66,31 +93,15 @@ func (c *converter) mappingEntries(node *yaml.Node) ([]entry, error) {
 
 		name, err := jsonKey(key)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if first := keyByName[name]; first != nil {
-			return nil, errorAtNode(key, "duplicate key %s; first defined at line %d", describeKey(name), first.Line)
+			return nil, nil, errorAtNode(key, "duplicate key %s; first defined at line %d", describeKey(name), first.Line)
 		}
 		keyByName[name] = key
 		entries = append(entries, entry{name: name, key: key, value: value})
 	}
-
-	for _, m := range merged {
-		mergedEntries, err := c.mappingEntries(m)
-		if err != nil {
-			return nil, err
-		}
-		if err := c.addAliasedSize(m, len(mergedEntries)); err != nil {
-			return nil, err
-		}
-		for _, e := range mergedEntries {
-			if keyByName[e.name] == nil {
-				keyByName[e.name] = e.key
-				entries = append(entries, e)
-			}
-		}
-	}
-	return entries, nil
+	return entries, merged, nil
 }
 
 // resolveAlias returns the node that an alias refers to, or node itself if it is no alias.
@@ -101,18 +112,17 @@ func resolveAlias(node *yaml.Node) *yaml.Node {
 	return node
 }
 
-// descendInto records that the converter descends into a node, and replaces an alias with the node that it refers to.
-// The caller must call leave afterwards.
-func (c *converter) descendInto(node **yaml.Node) (leave func()) {
+// descendInto records that the converter descends into a node. It returns that node, or the one that it refers to if it
+// is an alias. The caller must call leave afterwards.
+func (c *converter) descendInto(node *yaml.Node) (resolved *yaml.Node, leave func()) {
 	aliases := 0
-	if (*node).Kind == yaml.AliasNode {
-		*node = resolveAlias(*node)
+	if node.Kind == yaml.AliasNode {
 		aliases = 1
 	}
 
 	c.depth++
 	c.aliasDepth += aliases
-	return func() {
+	return resolveAlias(node), func() {
 		c.depth--
 		c.aliasDepth -= aliases
 	}
@@ -146,24 +156,23 @@ func describeKey(name string) string {
 
 // toJSON converts a node of any kind.
 func (c *converter) toJSON(node *yaml.Node) (json.RawMessage, error) {
-	leave := c.descendInto(&node)
+	node, leave := c.descendInto(node)
 	defer leave()
-
-	var out []byte
-	var err error
-	switch {
-	case c.depth > maxDepth:
+	if c.depth > maxDepth {
 		return nil, errorAtNode(node, "this is nested deeper than %d", maxDepth)
-	case node.Kind == yaml.MappingNode:
-		out, err = c.mappingToJSON(node)
-	case node.Kind == yaml.SequenceNode:
-		if err = c.addAliasedSize(node, len(node.Content)); err == nil {
-			out, err = c.sequenceToJSON(node, c.toJSON)
-		}
-	default:
-		out, err = scalarJSON(node)
 	}
 
+	switch node.Kind {
+	case yaml.MappingNode:
+		return c.mappingToJSON(node)
+	case yaml.SequenceNode:
+		if err := c.addAliasedSize(node, len(node.Content)); err != nil {
+			return nil, err
+		}
+		return c.sequenceToJSON(node, c.toJSON)
+	}
+
+	out, err := scalarJSON(node)
 	if err == nil && node.Kind == yaml.ScalarNode {
 		err = c.addAliasedSize(node, len(out))
 	}
@@ -248,7 +257,8 @@ func checkTag(node *yaml.Node, known ...string) error {
 // fieldToJSON converts the value of a field of a resource. A string field is taken as it is written, whatever type YAML
 // would give it: a name may be 2024, and a tag 1.10.
 func (c *converter) fieldToJSON(f *resource.Field, node *yaml.Node) (json.RawMessage, error) {
-	switch value := resolveAlias(node); {
+	value := resolveAlias(node)
+	switch {
 	case f.Type == "strings" && value.Kind == yaml.SequenceNode:
 		return c.sequenceToJSON(value, c.stringOrVariableToJSON)
 	case acceptsSecretPlaceholders(f):

@@ -79,16 +79,7 @@ func (f Files) CheckNoGuardsLost(destination func() (*resource.Namespace, error)
 		return nil
 	}
 
-	from := f.routesWrittenFor.Object.(*resource.Namespace)
-	lostGuards := guardsOf(from)
-	hasConditional := slices.ContainsFunc(lostGuards, func(guard string) bool {
-		return strings.HasSuffix(guard, conditionSuffix)
-	})
-	// Settings such as strictPaths keep requests from avoiding a guard, so losing them matters only if there is a guard
-	// to avoid: one on a moved resource, or a conditional one of the namespace.
-	if f.movesRestrictedResource || hasConditional {
-		lostGuards = append(guardSettingsOf(from), lostGuards...)
-	}
+	lostGuards := f.guardsAtStake(f.routesWrittenFor.Object.(*resource.Namespace))
 	if len(lostGuards) == 0 {
 		return nil
 	}
@@ -102,16 +93,7 @@ func (f Files) CheckNoGuardsLost(destination func() (*resource.Namespace, error)
 		to, _ = required.WithSafeDefaults(*to)
 	}
 
-	// Remove what the destination has too. A guard without a condition also replaces one with a condition.
-	for _, guard := range append(guardSettingsOf(to), guardsOf(to)...) {
-		i := slices.Index(lostGuards, guard)
-		if i < 0 {
-			i = slices.Index(lostGuards, guard+conditionSuffix)
-		}
-		if i >= 0 {
-			lostGuards = slices.Delete(lostGuards, i, i+1)
-		}
-	}
+	lostGuards = withoutGuardsOf(to, lostGuards)
 	if len(lostGuards) == 0 {
 		return nil
 	}
@@ -122,6 +104,35 @@ func (f Files) CheckNoGuardsLost(destination func() (*resource.Namespace, error)
 			`remove "name: %[2]s", so that the entry describes the namespace of -n`,
 		to.Name, f.routesWrittenFor.Key().Name, strings.Join(lostGuards, ", "),
 	)}
+}
+
+// guardsAtStake names the guards and settings of a namespace that protect the routes that move out of it.
+func (f Files) guardsAtStake(from *resource.Namespace) []string {
+	guards := guardsOf(from)
+	hasConditional := slices.ContainsFunc(guards, func(guard string) bool {
+		return strings.HasSuffix(guard, conditionSuffix)
+	})
+	// Settings such as strictPaths keep requests from avoiding a guard, so losing them matters only if there is a guard
+	// to avoid: one on a moved resource, or a conditional one of the namespace.
+	if f.movesRestrictedResource || hasConditional {
+		return append(guardSettingsOf(from), guards...)
+	}
+	return guards
+}
+
+// withoutGuardsOf removes from guards, in place, one entry for each guard and setting that a namespace has too. A guard
+// without a condition also replaces one with a condition.
+func withoutGuardsOf(n *resource.Namespace, guards []string) []string {
+	for _, guard := range append(guardSettingsOf(n), guardsOf(n)...) {
+		i := slices.Index(guards, guard)
+		if i < 0 {
+			i = slices.Index(guards, guard+conditionSuffix)
+		}
+		if i >= 0 {
+			guards = slices.Delete(guards, i, i+1)
+		}
+	}
+	return guards
 }
 
 // conditionSuffix ends the name of a guard that has a condition.

@@ -197,20 +197,16 @@ func (e *Encoder) fieldsToWrite(kind *resource.Kind, obj resource.Object) ([]mem
 	keyFields := kind.KeyFields()
 	var fields []member
 	needsLiteral := false // a value looks like a variable, and must not be expanded when it is read
-	omitName := e.writer.Portable && obj.Key() == resource.Key{Kind: "namespace", Name: e.writer.Namespace}
 	for _, f := range kind.Fields {
 		m := member{name: f.Name, value: values[f.Name]}
 		// An explicit false of a toggle differs from no value, although both have the same JSON.
 		isAlwaysWritten := f.Required || slices.Contains(keyFields, f.Name) || f.Value(obj) == resource.ToggleOff
-		if m.value == nil || (!isAlwaysWritten && bytes.Equal(m.value, e.defaults[f.Name])) {
+		isDefault := !isAlwaysWritten && bytes.Equal(m.value, e.defaults[f.Name])
+		if m.value == nil || isDefault || e.writer.omitsKeyField(f.Name, obj.Key()) {
 			continue
 		}
 
 		switch {
-		case f.Name == "namespace" && obj.Key().Namespace == e.writer.Namespace:
-			continue
-		case f.Name == "name" && omitName:
-			continue
 		case f.Type == "duration":
 			err = formatDuration(&m)
 		case f.Type == "bytes" && e.writer.File != nil:
@@ -229,6 +225,17 @@ func (e *Encoder) fieldsToWrite(kind *resource.Kind, obj resource.Object) ([]mem
 		fields = append(fields, member{name: literalKey, value: mustMarshalJSON(true)})
 	}
 	return fields, nil
+}
+
+// omitsKeyField reports whether a field of the resource with this key is left out because it names w.Namespace.
+func (w Writer) omitsKeyField(field string, key resource.Key) bool {
+	switch field {
+	case "namespace":
+		return key.Namespace == w.Namespace
+	case "name":
+		return w.Portable && key == resource.Key{Kind: "namespace", Name: w.Namespace}
+	}
+	return false
 }
 
 // fieldValues returns the JSON members of a resource as clients see them.

@@ -37,16 +37,7 @@ func (l *Limiter) saveTotals(path string) error {
 // loadTotals merges the usage totals from their file, if there is one. It fails only if the file cannot be read. A
 // damaged file is renamed and logged, because the next save would replace it.
 func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) error {
-	// The checksum is at the end, so a first pass verifies it. That avoids holding the whole file in memory.
-	err := scanTotals(path, func([]byte) error { return nil })
-	if err == nil {
-		err = scanTotals(path, func(message []byte) error {
-			if _, err := l.mergeMessage(message, 0, 0); err != nil { // the time and skew matter only to counters
-				return errDamagedFile
-			}
-			return nil
-		})
-	}
+	err := l.verifyAndMergeTotals(path)
 	l.totals.nextSealAt.Store(0) // no more parts follow, so sealing is due at once
 
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
@@ -63,6 +54,20 @@ func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) error {
 		zap.String("file", renamedPath), zap.Error(err),
 	)
 	return nil
+}
+
+// verifyAndMergeTotals merges the messages of the file if its checksum is correct.
+func (l *Limiter) verifyAndMergeTotals(path string) error {
+	// The checksum is at the end, so a first pass verifies it. That avoids holding the whole file in memory.
+	if err := scanTotals(path, func([]byte) error { return nil }); err != nil {
+		return err
+	}
+	return scanTotals(path, func(message []byte) error {
+		if _, err := l.mergeMessage(message, 0, 0); err != nil { // the time and skew matter only to counters
+			return errDamagedFile
+		}
+		return nil
+	})
 }
 
 // scanTotals calls handle with each message of the file.

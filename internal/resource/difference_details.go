@@ -66,17 +66,7 @@ func maskedValueDifferences(
 	var oldMembers, newMembers map[string]json.RawMessage
 	bothObjects := json.Unmarshal(before, &oldMembers) == nil && json.Unmarshal(after, &newMembers) == nil
 	if bothObjects && oldMembers != nil && newMembers != nil {
-		names := maps.Clone(oldMembers)
-		maps.Copy(names, newMembers)
-		for _, name := range sortedKeys(names) {
-			label := shownPath + memberSelector(maskCredentialsIn(name))
-			if isCredentialPath(memberNames) { // the member names themselves may be keys
-				label = shownPath + memberSelector(Redacted)
-			}
-			childNames := append(slices.Clip(memberNames), name)
-			diffs = append(diffs, maskedValueDifferences(label, childNames, oldMembers[name], newMembers[name])...)
-		}
-		return diffs
+		return maskedMemberDifferences(shownPath, memberNames, oldMembers, newMembers)
 	}
 
 	oldItems, wasList := objectList(before)
@@ -92,6 +82,23 @@ func maskedValueDifferences(
 
 	// Scalars and other lists are compared as a whole.
 	return []Difference{maskedDifference(shownPath, memberNames, before, after)}
+}
+
+// maskedMemberDifferences is [maskedValueDifferences] for the members of two objects.
+func maskedMemberDifferences(
+	shownPath string, memberNames []string, before, after map[string]json.RawMessage,
+) (diffs []Difference) {
+	names := maps.Clone(before)
+	maps.Copy(names, after)
+	for _, name := range sortedKeys(names) {
+		label := shownPath + memberSelector(maskCredentialsIn(name))
+		if isCredentialPath(memberNames) { // the member names themselves may be keys
+			label = shownPath + memberSelector(Redacted)
+		}
+		childNames := append(slices.Clip(memberNames), name)
+		diffs = append(diffs, maskedValueDifferences(label, childNames, before[name], after[name])...)
+	}
+	return diffs
 }
 
 // objectList decodes null, or a list that has only objects.

@@ -58,24 +58,7 @@ func (k *Keeper) RunJobs(ctx context.Context) {
 	cancels := map[Job]context.CancelFunc{}
 	for {
 		jobs, changed := k.Jobs()
-
-		// Start the jobs that are new, and stop those that are gone.
-		gone := cancels
-		cancels = make(map[Job]context.CancelFunc, len(jobs))
-		for _, job := range jobs {
-			if cancel := gone[job]; cancel != nil {
-				cancels[job] = cancel
-				delete(gone, job)
-				continue
-			}
-			whileScheduled, cancel := context.WithCancel(ctx)
-			cancels[job] = cancel
-			running.Go(func() { k.runOnSchedule(ctx, whileScheduled, job) })
-		}
-
-		for _, cancel := range gone {
-			cancel()
-		}
+		cancels = k.updateJobs(ctx, &running, cancels, jobs)
 
 		select {
 		case <-changed:
@@ -86,6 +69,29 @@ func (k *Keeper) RunJobs(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// updateJobs starts the jobs that are new, in running, and stops those that are gone. previous has the functions that
+// stop the jobs so far, and must not be used again. It returns those of the current jobs.
+func (k *Keeper) updateJobs(
+	ctx context.Context, running *sync.WaitGroup, previous map[Job]context.CancelFunc, jobs []Job,
+) map[Job]context.CancelFunc {
+	current := make(map[Job]context.CancelFunc, len(jobs))
+	for _, job := range jobs {
+		if cancel := previous[job]; cancel != nil {
+			current[job] = cancel
+			delete(previous, job)
+			continue
+		}
+		whileScheduled, cancel := context.WithCancel(ctx)
+		current[job] = cancel
+		running.Go(func() { k.runOnSchedule(ctx, whileScheduled, job) })
+	}
+
+	for _, cancel := range previous {
+		cancel()
+	}
+	return current
 }
 
 // runOnSchedule runs a job at its times until the context whileScheduled ends, as it does when the job is removed. A
