@@ -19,17 +19,11 @@ func (ms *membership) joinNowThrough(ctx context.Context, entries []string) erro
 	problems := []error{resolveErr}
 	ownCluster := ms.db.ClusterID()
 	for i, info := range infos {
-		switch {
-		case errs[i] != nil:
-			problems = append(problems, fmt.Errorf("%s: %w", addresses[i], errs[i]))
+		if problem := ms.checkJoinTarget(addresses[i], info, errs[i]); problem != nil {
+			problems = append(problems, problem)
 			continue
-		case info.ID == string(ms.id()):
-			problems = append(problems, fmt.Errorf("%s: that is this node", addresses[i]))
-			continue
-		case info.Cluster == "" || !info.Member:
-			problems = append(problems, fmt.Errorf("%s: it has no cluster either", addresses[i]))
-			continue
-		case info.Cluster == ownCluster && !ms.isRemoved():
+		}
+		if info.Cluster == ownCluster && !ms.isRemoved() {
 			return resource.Errorf(resource.Conflict, "this node is in cluster %s already", ownCluster)
 		}
 
@@ -55,6 +49,20 @@ func (ms *membership) joinNowThrough(ctx context.Context, entries []string) erro
 	return &resource.Error{
 		Code: resource.NoLeader, Message: errorOnOneLine(errors.Join(problems...)), Err: errors.Join(problems...),
 	}
+}
+
+// checkJoinTarget returns an error unless the server at address is another node that is a member of a cluster. info and
+// queryErr are the results of querying it.
+func (ms *membership) checkJoinTarget(address string, info nodeInfo, queryErr error) error {
+	switch {
+	case queryErr != nil:
+		return fmt.Errorf("%s: %w", address, queryErr)
+	case info.ID == string(ms.id()):
+		return fmt.Errorf("%s: that is this node", address)
+	case info.Cluster == "" || !info.Member:
+		return fmt.Errorf("%s: it has no cluster either", address)
+	}
+	return nil
 }
 
 // waitUntilMember waits up to 10 s until the leader has made this server part of its cluster. It then clears

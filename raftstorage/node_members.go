@@ -36,38 +36,44 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	defer cancel()
 	infos, errs := s.membership.queryMembers(queryCtx, servers)
 
-	// Find the leader's own report. It stays zero if no leader has responded.
-	var leaderInfo nodeInfo
-	for i, info := range infos {
-		if errs[i] == nil && info.ID != "" && info.ID == info.Leader {
-			leaderInfo = info
-		}
-	}
-
+	leaderInfo := leaderReport(infos, errs)
 	members := make([]Member, len(servers))
 	for i, server := range servers {
-		members[i] = describeMember(server, records[string(server.ID)], infos[i], errs[i], leaderInfo)
-		members[i].Self = server.ID == s.id()
+		m := describeMember(server, records[string(server.ID)], infos[i], errs[i], leaderInfo)
+		m.Self = server.ID == s.id()
 
-		if skew := s.describeClockSkew(server.ID); skew != "" && errs[i] == nil {
-			members[i].Problem = strings.TrimSuffix(skew+"; "+members[i].Problem, "; ")
+		responded := errs[i] == nil
+		if skew := s.describeClockSkew(server.ID); skew != "" && responded {
+			m.Problem = strings.TrimSuffix(skew+"; "+m.Problem, "; ")
 		}
 
 		// If neither this node nor any leader's report shows a leader, but this member follows a working one, say so.
 		localLeader, _ := s.leadership.get()
 		seesNoLeader := !localLeader.known() && leaderInfo.ID == ""
-		if seesNoLeader && errs[i] == nil && infos[i].hasLiveLeader() {
-			members[i].Problem = adminapi.OtherLeaderProblem(infos[i].Leader)
+		if seesNoLeader && responded && infos[i].hasLiveLeader() {
+			m.Problem = adminapi.OtherLeaderProblem(infos[i].Leader)
 		}
 
-		members[i].Address = s.membership.lastKnownAddress(server)
-		if server.ID == s.id() {
-			members[i].Address = s.membership.advertisedAddress()
+		m.Address = s.membership.lastKnownAddress(server)
+		if m.Self {
+			m.Address = s.membership.advertisedAddress()
 		}
+		members[i] = m
 	}
 
 	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	return members, nil
+}
+
+// leaderReport returns the leader's own report among the results of querying the members, or the zero value if no
+// leader has responded.
+func leaderReport(infos []nodeInfo, errs []error) nodeInfo {
+	for i, info := range slices.Backward(infos) {
+		if errs[i] == nil && info.ID != "" && info.ID == info.Leader {
+			return info
+		}
+	}
+	return nodeInfo{}
 }
 
 // Roles counts the cluster's members by role, using only local state.

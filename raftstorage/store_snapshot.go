@@ -69,35 +69,39 @@ func (st *snapshotStats) trailingLogs() uint64 {
 // maintainLog takes a snapshot whenever the log has grown enough (see Config.SnapshotBytes), and keeps raft's settings
 // up to date with [raftNode.updateRaftSettings]. It runs until ctx is done.
 func (rn *raftNode) maintainLog(ctx context.Context) {
-	s := rn.store
 	var retry <-chan time.Time
 	for {
 		select {
-		case <-s.snapshotStats.wake:
+		case <-rn.store.snapshotStats.wake:
 		case <-retry:
 		case <-ctx.Done():
 			return
 		}
 
-		retry = nil
 		rn.updateRaftSettings()
-		// A snapshot rewrites the whole state, so the log must also have grown by the size of the state.
-		if s.snapshotStats.bytesSinceSnapshot.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
-			continue
-		}
-
-		lastSnapshot := time.Unix(0, s.snapshotStats.snapshotTime.Load())
-		// Wait if the last snapshot is too recent.
-		if wait := time.Until(lastSnapshot.Add(s.cfg.timing.minSnapshotInterval)); wait > 0 {
-			retry = time.After(wait)
-			continue
-		}
-
-		if err := rn.snapshot(); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
-			s.log().Error("snapshot failed", zap.Error(err))
-			retry = time.After(s.cfg.timing.minSnapshotInterval)
-		}
+		retry = rn.snapshotIfDue()
 	}
+}
+
+// snapshotIfDue takes a snapshot if the log has grown enough. If the last one is too recent, or this one fails, it
+// returns a channel that signals when to try again. Otherwise it returns nil.
+func (rn *raftNode) snapshotIfDue() (retry <-chan time.Time) {
+	s := rn.store
+	// A snapshot rewrites the whole state, so the log must also have grown by the size of the state.
+	if s.snapshotStats.bytesSinceSnapshot.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
+		return nil
+	}
+
+	lastSnapshot := time.Unix(0, s.snapshotStats.snapshotTime.Load())
+	if wait := time.Until(lastSnapshot.Add(s.cfg.timing.minSnapshotInterval)); wait > 0 {
+		return time.After(wait)
+	}
+
+	if err := rn.snapshot(); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
+		s.log().Error("snapshot failed", zap.Error(err))
+		return time.After(s.cfg.timing.minSnapshotInterval)
+	}
+	return nil
 }
 
 // updateRaftSettings updates how many log entries raft keeps after a snapshot. Once this node has been leader, it also

@@ -92,8 +92,25 @@ func (c *Credentials) reloadFiles(now time.Time) {
 	}
 
 	newTrust, leaf, err := c.files.paths.load(c.cluster, now)
-	// Log each distinct error only once.
-	if err != nil && (c.reloadErr == nil || c.reloadErr.Error() != err.Error()) {
+	if err != nil {
+		c.recordReloadError(err)
+		return
+	}
+	c.reloadErr = nil
+
+	rootsChanged := !maps.Equal(c.trust.roots, newTrust.roots)
+	c.trust = newTrust
+	c.leaf = leaf
+	c.files.stamps = stamps
+	if rootsChanged {
+		c.dropUntrustedPeers(newTrust)
+	}
+}
+
+// recordReloadError sets c.reloadErr, and logs err unless the last reload has failed with the same message. The caller
+// holds c.mu.
+func (c *Credentials) recordReloadError(err error) {
+	if c.reloadErr == nil || c.reloadErr.Error() != err.Error() {
 		for port := range c.ports {
 			port.startGoroutine(func() {
 				port.logRejection(nil, &refusal{
@@ -104,19 +121,7 @@ func (c *Credentials) reloadFiles(now time.Time) {
 			})
 		}
 	}
-
 	c.reloadErr = err
-	if err != nil {
-		return
-	}
-
-	rootsChanged := !maps.Equal(c.trust.roots, newTrust.roots)
-	c.trust = newTrust
-	c.leaf = leaf
-	c.files.stamps = stamps
-	if rootsChanged {
-		c.dropUntrustedPeers(newTrust)
-	}
 }
 
 // stamps returns the stamps of the CA, certificate and key files. That of an unreadable file is zero.
@@ -132,43 +137,60 @@ func (f Files) stamps() (stamps [3]fileStamp) {
 // Read reads the certificates of the authorities, and the certificate and key of this node. An error names the file at
 // fault.
 func (f Files) Read() (authorities []*x509.Certificate, own tls.Certificate, err error) {
-	ca, err := readPEM(f.CA)
-	if err != nil {
-		return nil, own, fmt.Errorf("cluster CA: %w", err)
+	if authorities, err = f.readAuthorities(); err != nil {
+		return nil, tls.Certificate{}, err
 	}
-	for i, block := range ca {
+	if own, err = f.readKeyPair(); err != nil {
+		return nil, tls.Certificate{}, err
+	}
+	return authorities, own, nil
+}
+
+// readAuthorities returns the certificates in f.CA, of which there must be at least one.
+func (f Files) readAuthorities() ([]*x509.Certificate, error) {
+	blocks, err := readPEM(f.CA)
+	if err != nil {
+		return nil, fmt.Errorf("cluster CA: %w", err)
+	}
+
+	var authorities []*x509.Certificate
+	for i, block := range blocks {
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, own, fmt.Errorf("cluster CA: %s: block %d: %w", f.CA, i+1, err)
+			return nil, fmt.Errorf("cluster CA: %s: block %d: %w", f.CA, i+1, err)
 		}
 		authorities = append(authorities, cert)
 	}
 	if len(authorities) == 0 {
-		return nil, own, fmt.Errorf("cluster CA: %s contains no PEM certificate", f.CA)
+		return nil, fmt.Errorf("cluster CA: %s contains no PEM certificate", f.CA)
 	}
+	return authorities, nil
+}
 
+// readKeyPair returns this node's certificate chain with its private key.
+func (f Files) readKeyPair() (tls.Certificate, error) {
 	certs, err := readPEM(f.Cert)
 	if err != nil {
-		return nil, own, fmt.Errorf("certificate of this node: %w", err)
+		return tls.Certificate{}, fmt.Errorf("certificate of this node: %w", err)
 	}
 	keys, err := readPEM(f.Key)
 	if err != nil {
-		return nil, own, fmt.Errorf("key of this node: %w", err)
+		return tls.Certificate{}, fmt.Errorf("key of this node: %w", err)
 	}
 	key, err := pemfile.PrivateKey(keys)
 	if err != nil {
-		return nil, own, fmt.Errorf("key of this node: %s %w", f.Key, err)
+		return tls.Certificate{}, fmt.Errorf("key of this node: %s %w", f.Key, err)
 	}
 
 	var chain []byte
 	for _, block := range certs {
 		chain = append(chain, pem.EncodeToMemory(block)...)
 	}
-	own, err = tls.X509KeyPair(chain, pem.EncodeToMemory(key))
+	pair, err := tls.X509KeyPair(chain, pem.EncodeToMemory(key))
 	if err != nil {
-		return nil, own, fmt.Errorf("certificate %s and key %s: %w", f.Cert, f.Key, err)
+		return tls.Certificate{}, fmt.Errorf("certificate %s and key %s: %w", f.Cert, f.Key, err)
 	}
-	return authorities, own, nil
+	return pair, nil
 }
 
 // readPEM returns the PEM blocks of a file.
