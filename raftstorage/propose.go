@@ -117,29 +117,12 @@ func (s *store) checkWritable() error {
 // outcome is safe, because a command ID is applied at most once.
 func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (state.Outcome, error) {
 	var uncertainErr error // the error of an attempt that may have been applied, or nil
-
-	giveUp := func(err error) (state.Outcome, error) {
-		switch {
-		case uncertainErr != nil:
-			return state.Outcome{}, unknownOutcome(uncertainErr)
-		case s.stopped():
-			return state.Outcome{}, closedError()
-		case ctx.Err() != nil:
-			return state.Outcome{}, &resource.Error{
-				Code:    resource.NoLeader,
-				Message: "the change was canceled before it was proposed",
-				Err:     context.Cause(ctx),
-			}
-		}
-		return state.Outcome{}, s.rpc.noLeaderError(err)
-	}
-
 	waitCtx, cancel := s.withLeaderTimeout(ctx)
 	defer func() { cancel() }() // cancel is reassigned below
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 		currentLeader, err := s.leadership.wait(waitCtx)
 		if err != nil {
-			return giveUp(err)
+			return state.Outcome{}, s.giveUpError(ctx, err, uncertainErr)
 		}
 
 		outcome, err := s.proposeOnce(ctx, currentLeader, cmd, data)
@@ -174,16 +157,34 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		}
 
 		if ctx.Err() != nil || s.stopped() {
-			return giveUp(err)
+			return state.Outcome{}, s.giveUpError(ctx, err, uncertainErr)
 		}
 
 		// Pause with ctx rather than with waitCtx. After an unknown outcome, retries can continue past waitCtx's
 		// deadline, and an expired context would skip the pause.
 		s.leadership.waitForChange(ctx, currentLeader, pause)
 		if uncertainErr == nil && waitCtx.Err() != nil {
-			return giveUp(err)
+			return state.Outcome{}, s.giveUpError(ctx, err, uncertainErr)
 		}
 	}
+}
+
+// giveUpError returns the error of a command that is not retried any more. lastErr is the most recent failure, and
+// uncertainErr is that of an attempt that may have been applied, or nil.
+func (s *store) giveUpError(ctx context.Context, lastErr, uncertainErr error) error {
+	switch {
+	case uncertainErr != nil:
+		return unknownOutcome(uncertainErr)
+	case s.stopped():
+		return closedError()
+	case ctx.Err() != nil:
+		return &resource.Error{
+			Code:    resource.NoLeader,
+			Message: "the change was canceled before it was proposed",
+			Err:     context.Cause(ctx),
+		}
+	}
+	return s.rpc.noLeaderError(lastErr)
 }
 
 // withLeaderTimeout returns a child of ctx that expires after the leaderWait timeout.
@@ -211,21 +212,34 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 	}
 
 	var res commitResponse
-	err := s.rpc.callPeer(leaderCtx, s.rpc.leaderAddress(l), "propose", data, &res)
-	switch leaderErr := new(resource.Error); {
-	case err == nil:
-	case errors.Is(err, state.ErrForgotten):
-		return state.Outcome{Err: err}, nil
-	case !errors.As(err, &leaderErr), leaderErr.Code == resource.NoLeader, leaderErr.Code == resource.Overloaded,
-		leaderErr.Code == resource.OutcomeUnknown, leaderErr.Code == resource.Internal:
-		// The call itself failed, or the leader could not process it, so the caller may retry.
+	if err := s.rpc.callPeer(leaderCtx, s.rpc.leaderAddress(l), "propose", data, &res); err != nil {
+		if isCommandRejection(err) {
+			return state.Outcome{Err: err}, nil
+		}
 		return state.Outcome{}, err
-	default: // the command itself was rejected
-		return state.Outcome{Err: err}, nil
 	}
 
 	// The command is committed. res.Counted has the new contents of the documents that it has incremented.
 	return s.awaitOutcome(ctx, cmd.WithIncrementResults(res.Counted), res.Index)
+}
+
+// isCommandRejection reports whether the error of forwarding a command rejects the command itself. Otherwise the call
+// has failed, or the leader could not process it, so it may be retried.
+func isCommandRejection(err error) bool {
+	if errors.Is(err, state.ErrForgotten) {
+		return true
+	}
+	leaderErr, ok := errors.AsType[*resource.Error](err)
+	if !ok {
+		return false
+	}
+
+	switch leaderErr.Code {
+	case resource.NoLeader, resource.Overloaded, resource.OutcomeUnknown, resource.Internal:
+		return false
+	default:
+		return true
+	}
 }
 
 // awaitOutcome waits until the command at index is applied here and returns its result.
@@ -351,9 +365,8 @@ func (s *store) proposeFirstCommand(ctx context.Context) error {
 		ops = append(ops, levelOp)
 	}
 
-	if _, err := s.propose(ctx, state.Command{
-		ClusterID: cmp.Or(s.membership.boundClusterID(), form.NewID()), Ops: ops,
-	}); err != nil {
+	cmd := state.Command{ClusterID: cmp.Or(s.membership.boundClusterID(), form.NewID()), Ops: ops}
+	if _, err := s.propose(ctx, cmd); err != nil {
 		return fmt.Errorf("first command: %w", err)
 	}
 	return nil

@@ -70,23 +70,7 @@ func (rn *raftNode) shutdown() error {
 	rn.cancel()
 
 	done := make(chan error, 1)
-	go func() {
-		var err error
-		if rn.raft != nil {
-			shutdownFuture := rn.raft.Shutdown()
-			if t, ok := rn.transport.(raft.WithClose); ok {
-				err = t.Close() // unblocks raft's network calls
-			}
-			err = errors.Join(err, shutdownFuture.Error())
-		} else if t, ok := rn.transport.(raft.WithClose); ok { // raft never started
-			err = t.Close()
-		}
-
-		rn.stopOnce.Do(func() { close(rn.raftExited) })
-		rn.wg.Wait()
-		rn.endOnce.Do(func() { close(rn.ended) })
-		done <- err
-	}()
+	go func() { done <- rn.stopAndWait() }()
 
 	timer := time.NewTimer(rn.store.cfg.timing.shutdownTimeout)
 	defer timer.Stop()
@@ -96,4 +80,26 @@ func (rn *raftNode) shutdown() error {
 	case <-timer.C:
 		return errors.New("failed to stop raft")
 	}
+}
+
+// stopAndWait stops raft, if it has started, and closes the transport. It then waits for rn's goroutines, without a
+// timeout.
+func (rn *raftNode) stopAndWait() error {
+	var raftStopped raft.Future
+	if rn.raft != nil {
+		raftStopped = rn.raft.Shutdown()
+	}
+
+	var err error
+	if t, ok := rn.transport.(raft.WithClose); ok {
+		err = t.Close() // unblocks raft's network calls
+	}
+	if raftStopped != nil {
+		err = errors.Join(err, raftStopped.Error())
+	}
+
+	rn.stopOnce.Do(func() { close(rn.raftExited) })
+	rn.wg.Wait()
+	rn.endOnce.Do(func() { close(rn.ended) })
+	return err
 }

@@ -105,6 +105,12 @@ func (s *store) stepDown(ctx context.Context) error {
 // close shuts down the store, which may be only partly open. It gives up its locks and leadership, waits briefly for
 // pending writes, stops raft and closes the files. It is called once.
 func (s *store) close() error {
+	s.windDown()
+	return s.stopAndCloseFiles()
+}
+
+// windDown gives up the node's locks and leadership, and waits briefly for pending writes.
+func (s *store) windDown() {
 	currentLeader, _ := s.leadership.get()
 	drainWait := s.cfg.timing.drainTimeout
 	if currentLeader.known() {
@@ -124,7 +130,10 @@ func (s *store) close() error {
 		s.log().Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 	}
 	s.inFlight.drain(drainWait)
+}
 
+// stopAndCloseFiles stops raft and the store's goroutines, and closes the port and the files.
+func (s *store) stopAndCloseFiles() error {
 	var errs []error
 	raftStopped := true
 	s.stopOnce.Do(func() { close(s.stop) })
