@@ -102,8 +102,7 @@ func (s *store) stepDown(ctx context.Context) error {
 	return nil
 }
 
-// close shuts down the store, which may be only partly open. It gives up its locks and leadership, waits briefly for
-// pending writes, stops raft and closes the files. It is called once.
+// close shuts down the store, which may be only partly open. It is called once.
 func (s *store) close() error {
 	s.windDown()
 	return s.stopAndCloseFiles()
