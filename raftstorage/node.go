@@ -58,23 +58,10 @@ func (n *Node) Open(ctx context.Context) error {
 		return err
 	}
 
-	n.mu.Lock()
-	switch {
-	case n.closing:
-		n.mu.Unlock()
-		return closedError()
-	case n.store != nil:
-		n.mu.Unlock()
-		return nil
+	attempt, err := n.startOrJoinOpen()
+	if err != nil || attempt == nil {
+		return err
 	}
-
-	attempt := n.pendingOpen
-	if attempt == nil {
-		attempt = &openAttempt{done: make(chan struct{})}
-		n.pendingOpen = attempt
-		go n.open(attempt)
-	}
-	n.mu.Unlock()
 
 	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.timing.openTimeout, errors.New("timed out"))
 	defer cancel()
@@ -84,6 +71,25 @@ func (n *Node) Open(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("open store: %w", context.Cause(ctx))
 	}
+}
+
+// startOrJoinOpen returns the attempt to open the store that is under way, after starting one if necessary. It returns
+// nil if the store is open already.
+func (n *Node) startOrJoinOpen() (*openAttempt, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.closing {
+		return nil, closedError()
+	}
+	if n.store != nil {
+		return nil, nil
+	}
+
+	if n.pendingOpen == nil {
+		n.pendingOpen = &openAttempt{done: make(chan struct{})}
+		go n.open(n.pendingOpen)
+	}
+	return n.pendingOpen, nil
 }
 
 // open makes one attempt to open the store and reports the result in a. It runs in its own goroutine.

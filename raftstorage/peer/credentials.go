@@ -58,18 +58,9 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 		return errors.New("the cluster has no secret (option secret of the cluster block)")
 	}
 
-	newTrust := &trust{cluster: c.cluster, rootPool: x509.NewCertPool(), roots: map[string]bool{}}
-	var signer *authority
-	for i, secret := range append([]*Secret{current}, previous...) {
-		ca, err := newAuthority(secret, c.cluster)
-		if err != nil {
-			return fmt.Errorf("cluster secret: %w", err)
-		}
-		newTrust.rootPool.AddCert(ca.cert)
-		newTrust.roots[string(ca.cert.Raw)] = true
-		if i == 0 { // the current secret
-			signer = ca
-		}
+	newTrust, signer, err := trustOfSecrets(c.cluster, current, previous)
+	if err != nil {
+		return fmt.Errorf("cluster secret: %w", err)
 	}
 
 	issuedAt := c.now()
@@ -86,9 +77,7 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 		leaf = c.leaf
 		issuedAt = c.issuedAt
 	}
-	if !sameSigner || !maps.Equal(c.trust.roots, newTrust.roots) {
-		defer c.dropUntrustedPeers(newTrust) // runs after the assignments below, while c.mu is still held
-	}
+	trustChanged := !sameSigner || !maps.Equal(c.trust.roots, newTrust.roots)
 
 	c.trust = newTrust
 	c.leaf = leaf
@@ -96,7 +85,27 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	c.signer = signer
 	c.files = nil
 	c.reloadErr = nil
+	if trustChanged {
+		c.dropUntrustedPeers(newTrust)
+	}
 	return nil
+}
+
+// trustOfSecrets derives a CA from each secret of a cluster. It returns the rules that trust all of them, and the CA of
+// the current secret.
+func trustOfSecrets(cluster string, current *Secret, previous []*Secret) (*trust, *authority, error) {
+	t := &trust{cluster: cluster, rootPool: x509.NewCertPool(), roots: map[string]bool{}}
+	var authorities []*authority
+	for _, secret := range append([]*Secret{current}, previous...) {
+		ca, err := newAuthority(secret, cluster)
+		if err != nil {
+			return nil, nil, err
+		}
+		t.rootPool.AddCert(ca.cert)
+		t.roots[string(ca.cert.Raw)] = true
+		authorities = append(authorities, ca)
+	}
+	return t, authorities[0], nil
 }
 
 // setPortInUse adds p to the ports that are notified when the credentials change, or removes p if inUse is false.
