@@ -47,25 +47,28 @@ func objectShape(members map[string]shape) shape {
 		properties[name] = member.schema
 	}
 	schema := jsonSchema{"type": "object", "properties": properties, "additionalProperties": false}
+	check := func(at string, v any) []error { return checkObjectMembers(members, at, v) }
+	return shape{schema: schema, check: check}
+}
 
-	return shape{schema: schema, check: func(at string, v any) []error {
-		m, ok := v.(map[string]any)
-		if !ok {
-			return errorListAt(at, "must be an object")
-		}
+// checkObjectMembers is the check of [objectShape].
+func checkObjectMembers(members map[string]shape, at string, v any) []error {
+	m, ok := v.(map[string]any)
+	if !ok {
+		return errorListAt(at, "must be an object")
+	}
 
-		var errs []error
-		for _, name := range sortedKeys(m) {
-			path := at + memberSelector(name)
-			if check := members[name].check; check != nil {
-				errs = append(errs, check(path, m[name])...)
-			} else {
-				hint := SuggestionSuffix(name, "available:", sortedKeys(members))
-				errs = append(errs, Invalid(path, "", "is not a field of %s%s", at, hint))
-			}
+	var errs []error
+	for _, name := range sortedKeys(m) {
+		path := at + memberSelector(name)
+		if check := members[name].check; check != nil {
+			errs = append(errs, check(path, m[name])...)
+		} else {
+			hint := SuggestionSuffix(name, "available:", sortedKeys(members))
+			errs = append(errs, Invalid(path, "", "is not a field of %s%s", at, hint))
 		}
-		return errs
-	}}
+	}
+	return errs
 }
 
 // taggedUnionShape returns the shape of an object whose member named tag selects one of the variants, which defines the
@@ -78,27 +81,30 @@ func taggedUnionShape(tag string, variants map[string]shape) shape {
 	schema := jsonSchema{
 		"type": "object", "properties": properties, "additionalProperties": false, "required": []string{tag},
 	}
+	check := func(at string, v any) []error { return checkTaggedUnion(tag, variants, at, v) }
+	return shape{schema: schema, check: check}
+}
 
-	return shape{schema: schema, check: func(at string, v any) []error {
-		m, ok := v.(map[string]any)
-		if !ok {
-			return errorListAt(at, "must be an object")
+// checkTaggedUnion is the check of [taggedUnionShape].
+func checkTaggedUnion(tag string, variants map[string]shape, at string, v any) []error {
+	m, ok := v.(map[string]any)
+	if !ok {
+		return errorListAt(at, "must be an object")
+	}
+
+	variantName, hasTag := m[tag].(string)
+	variant := variants[variantName]
+	if variant.check == nil { // the tag is missing or unknown
+		if !hasTag {
+			return errorListAt(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(variants), ", "))
 		}
+		hint := SuggestionSuffix(variantName, "available:", sortedKeys(variants))
+		return []error{Invalid(at+"."+tag, variantName, "is not supported here%s", hint)}
+	}
 
-		variantName, hasTag := m[tag].(string)
-		variant := variants[variantName]
-		if variant.check == nil { // the tag is missing or unknown
-			if !hasTag {
-				return errorListAt(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(variants), ", "))
-			}
-			hint := SuggestionSuffix(variantName, "available:", sortedKeys(variants))
-			return []error{Invalid(at+"."+tag, variantName, "is not supported here%s", hint)}
-		}
-
-		rest := maps.Clone(m)
-		delete(rest, tag)
-		return variant.check(at, rest)
-	}}
+	rest := maps.Clone(m)
+	delete(rest, tag)
+	return variant.check(at, rest)
 }
 
 // sortedKeys returns the keys of a map in ascending order.

@@ -44,20 +44,31 @@ func (k *Kind) LevelOf(data []byte) int {
 		level = max(level, levelKeysRole)
 	}
 
-	// Fast path: a field with a level is omitted from the JSON when it is unset, so most resources need no decoding. A
-	// scheme for health checks and a Unix socket are new values of a service's old fields, so search for those too.
-	mayHaveNewValue := k.Name == "service" &&
-		(bytes.Contains(data, []byte(`"scheme"`)) || bytes.Contains(data, []byte(`"unix:`)))
-	mayHaveNewField := func(f Field) bool { return f.Level > 0 && bytes.Contains(data, []byte(`"`+f.Name+`"`)) }
-	if !mayHaveNewValue && !slices.ContainsFunc(k.Fields, mayHaveNewField) {
+	if !k.mayUseNewFeatures(data) { // most resources need no decoding
 		return level
 	}
-
 	obj, err := DecodeStored(k, data)
 	if err != nil {
 		return level // the store rejects it with a better error than a missing level
 	}
+	return max(level, k.levelOfContent(obj))
+}
 
+// mayUseNewFeatures reports whether an encoded resource may have a field or a value that needs a feature level. A field
+// with a level is omitted from the JSON when it is unset. A scheme for health checks and a Unix socket are new values
+// of a service's old fields.
+func (k *Kind) mayUseNewFeatures(data []byte) bool {
+	if k.Name == "service" && (bytes.Contains(data, []byte(`"scheme"`)) || bytes.Contains(data, []byte(`"unix:`))) {
+		return true
+	}
+	return slices.ContainsFunc(k.Fields, func(f Field) bool {
+		return f.Level > 0 && bytes.Contains(data, []byte(`"`+f.Name+`"`))
+	})
+}
+
+// levelOfContent returns the highest feature level among a resource's fields, values and steps, or 0.
+func (k *Kind) levelOfContent(obj Object) int {
+	level := 0
 	fields := reflect.ValueOf(obj).Elem()
 	for _, f := range k.Fields {
 		if f.Level > level && !fields.FieldByIndex(f.index).IsZero() {

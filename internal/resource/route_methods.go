@@ -22,26 +22,21 @@ var Methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNECT
 // expect this exact text.
 func (r *Route) checkMethods() []error {
 	if len(r.Methods) == 0 {
-		return []error{
-			&FieldError{
-				Field:    "methods",
-				Problem:  "must not be empty; omit the field for all methods",
-				Sentence: "route must have at least one method",
-			},
-		}
+		return []error{&FieldError{
+			Field:    "methods",
+			Problem:  "must not be empty; omit the field for all methods",
+			Sentence: "route must have at least one method",
+		}}
 	}
-
-	if slices.Contains(r.Methods, "*") {
-		if len(r.Methods) > 1 {
-			return []error{
-				&FieldError{
-					Field:    "methods",
-					Problem:  "must not combine * with other methods",
-					Sentence: "route methods cannot have other methods with *",
-				},
-			}
-		}
+	if r.AnyMethod() {
 		return nil
+	}
+	if slices.Contains(r.Methods, "*") {
+		return []error{&FieldError{
+			Field:    "methods",
+			Problem:  "must not combine * with other methods",
+			Sentence: "route methods cannot have other methods with *",
+		}}
 	}
 
 	var errs []error

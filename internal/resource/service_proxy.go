@@ -63,25 +63,30 @@ func respellDurations(proxy []byte) []byte {
 
 // checkProxyCombinations rejects members of `proxy` that would silently do nothing, given its other members and the
 // service's fields.
-func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
-	// memberAt returns the value at a path of member names in proxy, or nil.
-	memberAt := func(path ...string) (v any) {
-		v = proxy
-		for _, name := range path {
-			m, _ := v.(map[string]any)
-			v = m[name]
-		}
-		return v
-	}
+func (s *Service) checkProxyCombinations(proxy map[string]any) []error {
+	return slices.Concat(checkHealthCheckCombinations(proxy), s.checkProxyWeights(proxy), s.checkProxyTransport(proxy))
+}
 
-	active, hasActive := memberAt("health_checks", "active").(map[string]any)
+// memberAt returns the value at a path of member names in a decoded JSON object, or nil.
+func memberAt(object map[string]any, path ...string) any {
+	var v any = object
+	for _, name := range path {
+		m, _ := v.(map[string]any)
+		v = m[name]
+	}
+	return v
+}
+
+// checkHealthCheckCombinations rejects health checks that lack the members that turn them on.
+func checkHealthCheckCombinations(proxy map[string]any) (errs []error) {
+	active, hasActive := memberAt(proxy, "health_checks", "active").(map[string]any)
 	if hasActive && active["uri"] == nil && active["port"] == nil {
 		errs = append(errs, Invalid(
 			"proxy.health_checks.active", "", "must have uri or port: nothing is checked otherwise",
 		))
 	}
 
-	passive, hasPassive := memberAt("health_checks", "passive").(map[string]any)
+	passive, hasPassive := memberAt(proxy, "health_checks", "passive").(map[string]any)
 	if hasPassive && passive["fail_duration"] == nil && passive["unhealthy_request_count"] == nil {
 		errs = append(errs, Invalid(
 			"proxy.health_checks.passive",
@@ -89,8 +94,12 @@ func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 			"must have fail_duration or unhealthy_request_count: failures are not tracked otherwise",
 		))
 	}
+	return errs
+}
 
-	weights := memberAt("load_balancing", "selection_policy", "weights")
+// checkProxyWeights rejects weights that do not correspond to the service's upstreams.
+func (s *Service) checkProxyWeights(proxy map[string]any) (errs []error) {
+	weights := memberAt(proxy, "load_balancing", "selection_policy", "weights")
 	if list, ok := weights.([]any); ok && len(list) != len(s.URLs) {
 		errs = append(errs, Invalid(
 			"proxy.load_balancing.selection_policy.weights", "", "must have as many entries as urls: %d, not %d",
@@ -104,17 +113,20 @@ func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 			"cannot be used with discovery or instances, which change the number of upstreams",
 		))
 	}
+	return errs
+}
 
-	for _, option := range [...]string{
-		"health_checks.active.port", "transport.read_timeout", "transport.write_timeout",
-	} {
-		if s.hasSocket() && memberAt(strings.Split(option, ".")...) != nil {
+// checkProxyTransport rejects options that do not apply to the way in which the service's URLs are reached.
+func (s *Service) checkProxyTransport(proxy map[string]any) (errs []error) {
+	tcpOnlyOptions := [...]string{"health_checks.active.port", "transport.read_timeout", "transport.write_timeout"}
+	for _, option := range tcpOnlyOptions {
+		if s.hasSocket() && memberAt(proxy, strings.Split(option, ".")...) != nil {
 			errs = append(errs, Invalid("proxy."+option, "", "does not work with a Unix socket: remove it"))
 		}
 	}
 
-	if memberAt("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, usesTLS) &&
-		s.activeCheckScheme() != "https" {
+	hasTLSOptions := memberAt(proxy, "transport", "tls") != nil
+	if hasTLSOptions && !slices.ContainsFunc(s.URLs, usesTLS) && s.activeCheckScheme() != "https" {
 		errs = append(errs, Invalid("proxy.transport.tls", "", "has no effect: none of urls begins with https or wss"))
 	}
 	return errs

@@ -47,14 +47,7 @@ func CheckIgnore(entry string) error {
 
 	name, target, hasTarget := strings.Cut(entry, ":")
 	if _, isRule := docsByRule[Rule(name)]; !isRule && !strings.HasPrefix(name, pluginRulePrefix) {
-		var names []string
-		for _, doc := range Docs() {
-			names = append(names, string(doc.Rule))
-		}
-		if near := resource.ClosestMatch(name, names); near != "" {
-			return fmt.Errorf("%q is not a rule; did you mean %s?", name, near) //nolint:staticcheck // it is a question
-		}
-		return fmt.Errorf("%q is not a rule of this release; a warning ends with the name of its rule", name)
+		return unknownRuleError(name)
 	}
 
 	kindName, path, _ := strings.Cut(target, "/")
@@ -66,6 +59,18 @@ func CheckIgnore(entry string) error {
 		)
 	}
 	return nil
+}
+
+// unknownRuleError returns the error for a name that is not a rule. It suggests a similar one, if there is any.
+func unknownRuleError(name string) error {
+	var names []string
+	for _, doc := range Docs() {
+		names = append(names, string(doc.Rule))
+	}
+	if near := resource.ClosestMatch(name, names); near != "" {
+		return fmt.Errorf("%q is not a rule; did you mean %s?", name, near) //nolint:staticcheck // it is a question
+	}
+	return fmt.Errorf("%q is not a rule of this release; a warning ends with the name of its rule", name)
 }
 
 // Accepts reports whether the user has accepted a finding. An entry that names a resource without a namespace covers
