@@ -121,20 +121,24 @@ func (r *Rehearser) replayRoute(route *Route) *Route {
 	if route.FinalModule != nil {
 		copied.FinalModule = route.FinalModule.WithBundles(r.bundles)
 	}
-
 	if route.Chain != nil {
-		chain := *route.Chain
-		chain.Scripts = slices.Clone(chain.Scripts)
-		chain.Authenticators = nil
-		for i, step := range chain.Scripts {
-			if step != nil { // nil for a step that is not a module
-				chain.Scripts[i] = step.WithBundles(r.bundles)
-			}
-			for _, authenticator := range route.Chain.Authenticators[i] {
-				chain.addAuthenticator(i, authenticator.WithBundles(r.bundles))
-			}
+		copied.Chain = r.replayChain(route.Chain)
+	}
+	return &copied
+}
+
+// replayChain returns a copy of a chain whose modules run in the rehearser's bundles. The caller holds r.mu.
+func (r *Rehearser) replayChain(chain *Chain) *Chain {
+	copied := *chain
+	copied.Scripts = slices.Clone(chain.Scripts)
+	copied.Authenticators = nil
+	for i, step := range chain.Scripts {
+		if step != nil { // nil for a step that is not a module
+			copied.Scripts[i] = step.WithBundles(r.bundles)
 		}
-		copied.Chain = &chain
+		for _, authenticator := range chain.Authenticators[i] {
+			copied.addAuthenticator(i, authenticator.WithBundles(r.bundles))
+		}
 	}
 	return &copied
 }

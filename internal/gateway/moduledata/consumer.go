@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
@@ -60,26 +61,27 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 	}
 
 	now := clock.Now()
-	if owner.expiresAt.HasPassed(now) {
-		return nil, &RejectedKeyError{
-			Owner: &owner.Consumer,
-			Err:   resource.Errorf(resource.Unauthorized, "the key %s has expired", owner.Key),
-		}
-	}
-	if owner.suspended {
-		return nil, &RejectedKeyError{
-			Owner: &owner.Consumer,
-			Err: &resource.Error{
-				Code: resource.Unauthorized, Message: "consumer " + owner.Name + " is suspended", Err: ErrSuspended,
-			},
-		}
+	if reason := owner.rejectionAt(now); reason != nil {
+		return nil, &RejectedKeyError{Owner: &owner.Consumer, Err: reason}
 	}
 
-	// A key's use is recorded at most once a second.
+	// A key's use is recorded at most once a second. The load spares most requests a write to shared memory.
 	if second := now.Unix(); owner.usedAt.Load() != second && owner.usedAt.Swap(second) != second {
 		d.Traffic.RecordKeyUse(owner.useID, second)
 	}
 	return &owner.Consumer, nil
+}
+
+// rejectionAt returns why the key is not accepted at a time, or nil if it is.
+func (c *keyOwner) rejectionAt(now time.Time) error {
+	switch {
+	case c.expiresAt.HasPassed(now):
+		return resource.Errorf(resource.Unauthorized, "the key %s has expired", c.Key)
+	case c.suspended:
+		message := "consumer " + c.Name + " is suspended"
+		return &resource.Error{Code: resource.Unauthorized, Message: message, Err: ErrSuspended}
+	}
+	return nil
 }
 
 // keyID identifies an API key in the cache. The hash need not be compared in constant time: finding a text whose hash
@@ -108,16 +110,8 @@ func noteCandidateUse(view *overlay.View, id keyID, storedOwner *keyOwner) bool 
 // readKey returns the API key with a hash, or nil. view may be nil, and otherwise adds the changes of a candidate.
 func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, error) {
 	hash := hex.EncodeToString(id.hash[:])
-	rec, ok, err := r.ClaimOwner("key", id.namespace, hash) // the key with this hash
-	if view != nil && err == nil {
-		if key, inCandidate := view.APIKeyByHash(id.namespace, hash); inCandidate {
-			rec, ok, err = view.Get(r, key)
-		} else if ok { // the candidate may change or delete the stored key
-			rec, ok, err = view.Get(r, rec.Key)
-		}
-	}
-
-	if !ok || err != nil {
+	rec, found, err := readKeyRecord(r, view, id.namespace, hash)
+	if !found || err != nil {
 		return nil, err
 	}
 
@@ -128,25 +122,30 @@ func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, e
 	return key, nil
 }
 
+// readKeyRecord finds the key that has a hash in the candidate, or else in the store, and returns its record as view
+// sees it. view may be nil.
+func readKeyRecord(r *state.Reader, view *overlay.View, namespace, hash string) (state.Record, bool, error) {
+	stored, found, err := r.ClaimOwner("key", namespace, hash)
+	if view == nil || err != nil {
+		return stored, found, err
+	}
+
+	if key, inCandidate := view.APIKeyByHash(namespace, hash); inCandidate {
+		return view.Get(r, key)
+	}
+	if !found {
+		return state.Record{}, false, nil
+	}
+	return view.Get(r, stored.Key) // the candidate may change or delete it
+}
+
 // readConsumer reads a key and its consumer. If either is missing, the error has the code unauthorized. view is as for
 // readKey.
-func readConsumer(db *state.DB, view *overlay.View, id keyID) (owner *keyOwner, err error) {
+func readConsumer(db *state.DB, view *overlay.View, id keyID) (*keyOwner, error) {
+	var key *resource.APIKey
 	var consumerRecord state.Record
-	err = db.View(func(r *state.Reader) error {
-		key, err := readKey(r, view, id)
-		ok := key != nil
-		if ok {
-			owner = &keyOwner{
-				Consumer:  identity.Consumer{Key: key.Name},
-				expiresAt: key.ExpiresAt,
-				useID:     traffic.KeyID(id.namespace, key.Hash),
-				usedAt:    new(atomic.Int64),
-			}
-			consumerRecord, ok, err = view.Get(r, resource.MustKind("consumer").KeyOf(key.Namespace, key.Consumer))
-		}
-		if err == nil && !ok {
-			err = resource.Errorf(resource.Unauthorized, "the key is unknown in the namespace %s", id.namespace)
-		}
+	err := db.View(func(r *state.Reader) (err error) {
+		key, consumerRecord, err = readKeyAndConsumer(r, view, id)
 		return err
 	})
 	if err != nil {
@@ -157,13 +156,36 @@ func readConsumer(db *state.DB, view *overlay.View, id keyID) (owner *keyOwner, 
 	if err != nil {
 		return nil, err
 	}
+	return &keyOwner{
+		Consumer: identity.Consumer{
+			Key:  key.Name,
+			Name: consumer.Name,
+			Plan: consumer.Plan,
+			Tags: consumer.Tags,
+			JSON: consumerRecord.Data,
+		},
+		suspended: consumer.Suspended,
+		expiresAt: key.ExpiresAt,
+		useID:     traffic.KeyID(id.namespace, key.Hash),
+		usedAt:    new(atomic.Int64),
+	}, nil
+}
 
-	owner.Name = consumer.Name
-	owner.Plan = consumer.Plan
-	owner.Tags = consumer.Tags
-	owner.JSON = consumerRecord.Data
-	owner.suspended = consumer.Suspended
-	return owner, nil
+// readKeyAndConsumer is the part of [readConsumer] that needs a transaction.
+func readKeyAndConsumer(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, state.Record, error) {
+	key, err := readKey(r, view, id)
+	if err != nil {
+		return nil, state.Record{}, err
+	}
+
+	if key != nil {
+		consumer, found, err := view.Get(r, resource.MustKind("consumer").KeyOf(key.Namespace, key.Consumer))
+		if found || err != nil {
+			return key, consumer, err
+		}
+	}
+	err = resource.Errorf(resource.Unauthorized, "the key is unknown in the namespace %s", id.namespace)
+	return nil, state.Record{}, err
 }
 
 // maxCacheBytes limits the size of a consumerCache.

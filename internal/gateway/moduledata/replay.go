@@ -85,35 +85,48 @@ func (d *Data) simulateChanges(
 // simulateChange returns the record of a document after a change, or nil if the change deletes it.
 func (r reader) simulateChange(c change.Change) (*state.Record, error) {
 	before, found, err := r.get(c.Key)
-	switch {
-	case err != nil:
-		return nil, err
-	case c.If.Mode == state.Absent && found, c.If.Mode == state.AtVersion && (!found || before.Version != c.If.Version):
-		return nil, resource.Errorf(
-			resource.PreconditionFailed, "document %s is at version %d, not %d", c.Key.Name, before.Version,
-			c.If.Version,
-		)
-	case c.Object == nil && !found:
-		return nil, resource.Errorf(resource.NotFound, "document not found: %s", c.Key.Name)
-	case c.Object == nil:
-		return nil, nil
-	}
-
-	doc := c.Object.(*resource.Document)
-	if err := doc.Validate(); err != nil {
-		return nil, resource.ValidationError(err)
-	}
-
-	// The time and the version derive from the moment at which the replayed request began.
-	now := r.run.StartState.Time.UTC()
-	rec := &state.Record{
-		Key: c.Key, CreatedAt: now, UpdatedAt: now, Version: max(before.Version, r.run.StartState.Index) + 1,
-	}
-	rec.Data, err = resource.Encode(doc)
 	if err != nil {
 		return nil, err
 	}
 
+	existsUnexpectedly := c.If.Mode == state.Absent && found
+	hasOtherVersion := c.If.Mode == state.AtVersion && (!found || before.Version != c.If.Version)
+	if existsUnexpectedly || hasOtherVersion {
+		return nil, resource.Errorf(
+			resource.PreconditionFailed,
+			"document %s is at version %d, not %d", c.Key.Name, before.Version, c.If.Version,
+		)
+	}
+
+	if c.Object != nil {
+		return r.simulatePut(c, before, found)
+	}
+	if !found {
+		return nil, resource.Errorf(resource.NotFound, "document not found: %s", c.Key.Name)
+	}
+	return nil, nil
+}
+
+// simulatePut returns the record of a document after a change that stores or increments it. before is its record so
+// far, if found is true.
+func (r reader) simulatePut(c change.Change, before state.Record, found bool) (*state.Record, error) {
+	doc := c.Object.(*resource.Document)
+	if err := doc.Validate(); err != nil {
+		return nil, resource.ValidationError(err)
+	}
+	data, err := resource.Encode(doc)
+	if err != nil {
+		return nil, err
+	}
+	// The time and the version derive from the moment at which the replayed request began.
+	now := r.run.StartState.Time.UTC()
+	rec := &state.Record{
+		Key:       c.Key,
+		Data:      data,
+		CreatedAt: now,
+		UpdatedAt: now,
+		Version:   max(before.Version, r.run.StartState.Index) + 1,
+	}
 	if found {
 		rec.CreatedAt = before.CreatedAt
 	}

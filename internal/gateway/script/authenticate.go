@@ -24,16 +24,16 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 		return err
 	})
 
-	if err == nil && !result.Responded {
-		runner.recordDecisions(hostBeforeHook) // tells the proxy what the hook has changed in the request
-	}
-	if err == nil || result.Responded {
-		runner.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)
-		return result, nil
+	if err != nil && !result.Responded {
+		runner.discardScriptHeaders()
+		statusErr := statusErrorOf(r.Context(), err)
+		statusErr.AlreadyLogged = runner.logFailures(zapcore.ErrorLevel, msgHookFailed)
+		return result, statusErr
 	}
 
-	runner.discardScriptHeaders()
-	statusErr := statusErrorOf(r.Context(), err)
-	statusErr.AlreadyLogged = runner.logFailures(zapcore.ErrorLevel, msgHookFailed)
-	return result, statusErr
+	if !result.Responded {
+		runner.recordDecisions(hostBeforeHook) // lets the proxy know what the hook has changed in the request
+	}
+	runner.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)
+	return result, nil
 }

@@ -37,19 +37,24 @@ func FillOptions(prog *js.Program, options json.RawMessage) (json.RawMessage, er
 		return nil, SchemaError{errors.New("schema must be an object")}
 	}
 
+	filled, err := withDefaults(schema, options)
+	if err != nil {
+		return nil, err
+	}
+	return filled, collection.CheckDocument(&resource.Document{Data: filled})
+}
+
+// withDefaults is [addDefaults] for JSON text.
+func withDefaults(schema, options []byte) ([]byte, error) {
 	var schemaValue, data any
 	schemaErr := unmarshalKeepingNumbers(schema, &schemaValue)
 	optionsErr := unmarshalKeepingNumbers(options, &data)
 	if err := errors.Join(schemaErr, optionsErr); err != nil {
 		return nil, err
 	}
-	addDefaults(schemaValue, data)
 
-	filled, err := json.Marshal(data)
-	if err != nil {
-		return nil, err
-	}
-	return filled, collection.CheckDocument(&resource.Document{Data: filled})
+	addDefaults(schemaValue, data)
+	return json.Marshal(data)
 }
 
 // unmarshalKeepingNumbers parses JSON and keeps its numbers as they are written.

@@ -31,13 +31,18 @@ func (rn *Runner) warnIfRestrictionReplaced(header string) {
 	// dropped are those of the upstream that it loses.
 	previousCallback := rn.state.Decisions().OnHeaderReplaced
 	rn.state.EditDecisions().OnHeaderReplaced = func(name string, kept, dropped []string) {
-		switch {
-		case name != header && previousCallback != nil:
-			previousCallback(name, kept, dropped)
-		case name == header && !warned.Load():
-			if loss := describeLoss(kept, dropped); loss != "" && !warned.Swap(true) {
-				rn.warnOfLoss(loss)
+		if name != header {
+			if previousCallback != nil {
+				previousCallback(name, kept, dropped)
 			}
+			return
+		}
+
+		if warned.Load() {
+			return
+		}
+		if loss := describeLoss(kept, dropped); loss != "" && warned.CompareAndSwap(false, true) {
+			rn.warnOfLoss(loss)
 		}
 	}
 }
