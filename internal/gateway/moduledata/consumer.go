@@ -91,8 +91,8 @@ type keyID struct {
 	hash      [32]byte
 }
 
-// noteCandidateUse tells the view that the request depends on a key and its consumer, and reports whether the candidate
-// changes either. storedOwner is nil if the store lacks the key.
+// noteCandidateUse records in the view that the request depends on a key and its consumer, and reports whether the
+// candidate changes either. storedOwner is nil if the store lacks the key.
 func noteCandidateUse(view *overlay.View, id keyID, storedOwner *keyOwner) bool {
 	var keys []resource.Key
 	if key, ok := view.APIKeyByHash(id.namespace, hex.EncodeToString(id.hash[:])); ok {

@@ -35,7 +35,7 @@ var errReplay = errors.New("a rehearsal does not change collections")
 func rejectInReplay(ctx context.Context, collection resource.Key) error {
 	overlay.ViewOf(ctx).RecordUse(collection)
 	if run := rehearsal.RunOf(ctx); run != nil {
-		run.MarkUndecided("a module changes a collection") // the replay cannot be judged
+		run.MarkUndecided("a module changes a collection") // the replay is inconclusive
 		return errReplay
 	}
 	return nil
