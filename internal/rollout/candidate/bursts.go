@@ -61,45 +61,19 @@ func (f *burstFilter) add(requestsByGroup samplePair, second int) {
 		return
 	}
 
-	// The cost of this second at each level.
-	var costs [len(errorLevels)]float64
-	weighted := both.scaledBy(min(1, maxWeight/both.requests))
-	for i, c := range levelCosts() {
-		successCost, failureCost := c[0], c[1]
-		costs[i] = (weighted.requests-weighted.failed)*successCost + weighted.failed*failureCost
-	}
-
+	costs := costsByLevel(both)
 	elapsed := second - f.lastSecond
-	lowestCost := math.Inf(1)
 	f.lastSecond = second
 
+	lowestCost := math.Inf(1)
 	for usualLevel := range errorLevels {
+		// For a high usual level, no level may be left for bursts.
 		burstLevelCosts := costs[min(firstBurstLevel(usualLevel), len(errorLevels)):]
 		if f.hypotheses[usualLevel] == nil {
 			f.hypotheses[usualLevel] = make([]hypothesis, 1+len(burstLevelCosts))
 		}
 		states := f.hypotheses[usualLevel]
-
-		// states[0] ends outside a burst, and states[1+i] in a burst of the i-th possible level. Each state either
-		// continues, or is entered from the cheapest one.
-		cheapestSoFar := cheapest(states)
-		states[0] = hypothesis{
-			cost:          cheapestSoFar.cost + costs[usualLevel],
-			outsideBursts: cheapestSoFar.outsideBursts.plus(requestsByGroup),
-		}
-		for i, cost := range burstLevelCosts {
-			state := &states[1+i]
-			state.cost += burstSecondCost * float64(elapsed)
-			if state.seconds == 0 || state.cost > cheapestSoFar.cost+burstCost { // entering is cheaper
-				*state = cheapestSoFar // a burst that only changes its level continues
-				state.cost += burstCost
-				state.seconds++
-			} else {
-				state.seconds += elapsed
-			}
-			state.cost += cost
-			state.burst = state.burst.plus(requestsByGroup)
-		}
+		advanceHypotheses(states, costs[usualLevel], burstLevelCosts, requestsByGroup, elapsed)
 
 		for i := range states {
 			if cost := states[i].cost - hysteresis(states[i].seconds); cost < lowestCost {
@@ -107,6 +81,45 @@ func (f *burstFilter) add(requestsByGroup samplePair, second int) {
 				lowestCost = cost
 			}
 		}
+	}
+}
+
+// costsByLevel returns the cost of one second's requests at each error level. They count as at most maxWeight
+// requests.
+func costsByLevel(s sample) (costs [len(errorLevels)]float64) {
+	weighted := s.scaledBy(min(1, maxWeight/s.requests))
+	for i, c := range levelCosts() {
+		successCost, failureCost := c[0], c[1]
+		costs[i] = (weighted.requests-weighted.failed)*successCost + weighted.failed*failureCost
+	}
+	return costs
+}
+
+// advanceHypotheses is one step of the Viterbi algorithm. It extends the hypotheses for one usual level by the requests
+// of a second that comes elapsed seconds after the last one. states[0] ends outside a burst, where the requests cost
+// usualCost, and states[1+i] in a burst, where they cost burstLevelCosts[i]. Each state either continues, or is entered
+// from the cheapest one.
+func advanceHypotheses(
+	states []hypothesis, usualCost float64, burstLevelCosts []float64, requests samplePair, elapsed int,
+) {
+	cheapestSoFar := cheapest(states)
+	states[0] = hypothesis{
+		cost:          cheapestSoFar.cost + usualCost,
+		outsideBursts: cheapestSoFar.outsideBursts.plus(requests),
+	}
+
+	for i, cost := range burstLevelCosts {
+		state := &states[1+i]
+		state.cost += burstSecondCost * float64(elapsed)
+		if state.seconds == 0 || state.cost > cheapestSoFar.cost+burstCost { // entering is cheaper
+			*state = cheapestSoFar // a burst that only changes its level continues
+			state.cost += burstCost
+			state.seconds++
+		} else {
+			state.seconds += elapsed
+		}
+		state.cost += cost
+		state.burst = state.burst.plus(requests)
 	}
 }
 

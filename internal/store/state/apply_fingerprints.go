@@ -18,7 +18,14 @@ import (
 // checkFingerprints enforces the two fingerprint rules above for the effect of the command on one resource. It adds
 // violations to the plan's failures. The error is only for a failure of the database.
 func (p *plan) checkFingerprints(e *effect) error {
-	// First rule: what e was validated against must not have changed since.
+	if err := p.checkValidatedRefs(e); err != nil {
+		return err
+	}
+	return p.checkFingerprintChange(e)
+}
+
+// checkValidatedRefs enforces the first rule: what e was validated against must not have changed since.
+func (p *plan) checkValidatedRefs(e *effect) error {
 	for _, r := range e.validatedRefs {
 		if r.Fingerprint == "" {
 			continue
@@ -27,33 +34,37 @@ func (p *plan) checkFingerprints(e *effect) error {
 		if err != nil {
 			return err
 		}
-		if target != nil && target.fingerprint != r.Fingerprint { // a missing target is already reported
-			p.addFailure(e.opIndex, e.key, &resource.Error{
-				Code: resource.Conflict, Err: ErrDependencyChanged,
-				Message: fmt.Sprintf(
-					"%s %s has changed since the %s was checked; try again", r.Target.Kind, r.Target.Name, e.key.Kind,
-				),
-			})
+		if target == nil || target.fingerprint == r.Fingerprint { // a missing target is already reported
+			continue
 		}
-	}
 
-	// Second rule: e's own fingerprint may change only if nothing that was validated against the old one remains.
+		message := fmt.Sprintf(
+			"%s %s has changed since the %s was checked; try again", r.Target.Kind, r.Target.Name, e.key.Kind,
+		)
+		p.addFailure(e.opIndex, e.key, &resource.Error{Code: resource.Conflict, Err: ErrDependencyChanged, Message: message})
+	}
+	return nil
+}
+
+// checkFingerprintChange enforces the second rule: e's own fingerprint may change only if nothing that was validated
+// against the old one remains.
+func (p *plan) checkFingerprintChange(e *effect) error {
 	if e.old == nil || e.old.fingerprint == e.new.fingerprint || e.revalidated {
 		return nil
 	}
 	isStale := func(referrer *effect) bool { return !referrer.validatedAgainst(e) }
 	kinds, err := p.remainingReferrerKinds(e, isStale)
-	if err == nil && len(kinds) > 0 {
-		p.addFailure(e.opIndex, e.key, &resource.Error{
-			// The proposer has not seen those resources, or the fingerprint.
-			Code: resource.InUse, Err: ErrDependencyChanged,
-			Message: fmt.Sprintf(
-				"%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name, fingerprintedPart(e.key.Kind),
-				plural(kindToReport(kinds)),
-			),
-		})
+	if err != nil || len(kinds) == 0 {
+		return err
 	}
-	return err
+
+	message := fmt.Sprintf(
+		"%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name, fingerprintedPart(e.key.Kind),
+		plural(kindToReport(kinds)),
+	)
+	// The cause is ErrDependencyChanged, because the proposer has not seen those resources, or the fingerprint.
+	p.addFailure(e.opIndex, e.key, &resource.Error{Code: resource.InUse, Err: ErrDependencyChanged, Message: message})
+	return nil
 }
 
 // valueAfterCommand returns a resource as it will be after the command, or nil if it will not exist.

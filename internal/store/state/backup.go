@@ -49,8 +49,11 @@ func (db *DB) BackupWith(
 		if err := s.writeResources(out, isUserData); err != nil {
 			return err
 		}
-		if err := s.writeHistory(out); err != nil || !withUsage {
+		if err := s.writeHistory(out); err != nil {
 			return err
+		}
+		if !withUsage {
+			return nil
 		}
 		return writeUsage(func(record []byte) error {
 			key := indexKey(out.count) // the record's sequence number
@@ -108,10 +111,10 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	return header, counts, nil
 }
 
-// ScanBackup calls visit for each resource of a backup whose kind is wanted.
+// ScanBackup calls visit for each resource of a backup whose kind is wanted. It returns the backup's header, with
+// HasUsage set.
 func ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) error) (SnapshotHeader, error) {
-	hasUsage := false
-	m, err := readBackup(r, func(key resource.Key, value []byte) error {
+	visitResource := func(key resource.Key, value []byte) error {
 		if !wanted(key.Kind) {
 			return nil
 		}
@@ -120,10 +123,14 @@ func ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) e
 			return err
 		}
 		return visit(s.record(key))
-	}, func(s section, _, _ []byte) error {
+	}
+	hasUsage := false
+	noteUsage := func(s section, _, _ []byte) error {
 		hasUsage = hasUsage || s == sectionUsage
 		return nil
-	})
+	}
+
+	m, err := readBackup(r, visitResource, noteUsage)
 	if err != nil {
 		return SnapshotHeader{}, fmt.Errorf("read backup: %w", err)
 	}

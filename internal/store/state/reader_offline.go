@@ -30,27 +30,36 @@ func StoredNames(dir, kind string) (names []string, err error) {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
 
-	err = db.View(func(tx *bolt.Tx) error {
-		resources := tx.Bucket(bucketResources)
-		if resources == nil {
-			return nil
-		}
-		bucket := resources.Bucket([]byte(kind))
-		if bucket == nil {
-			return nil
-		}
-		return bucket.ForEach(func(k, _ []byte) error {
-			key, ok := splitItemKey(kind, k)
-			if !ok {
-				return errMalformed
-			}
-			names = append(names, key.Name)
-			return nil
-		})
+	err = db.View(func(tx *bolt.Tx) (err error) {
+		names, err = namesOfKind(tx, kind)
+		return err
 	})
 
 	if closeErr := db.Close(); err == nil {
 		err = closeErr
 	}
+	return names, err
+}
+
+// namesOfKind returns the names of the resources of a kind. The buckets need not exist.
+func namesOfKind(tx *bolt.Tx, kind string) ([]string, error) {
+	resources := tx.Bucket(bucketResources)
+	if resources == nil {
+		return nil, nil
+	}
+	bucket := resources.Bucket([]byte(kind))
+	if bucket == nil {
+		return nil, nil
+	}
+
+	var names []string
+	err := bucket.ForEach(func(k, _ []byte) error {
+		key, ok := splitItemKey(kind, k)
+		if !ok {
+			return errMalformed
+		}
+		names = append(names, key.Name)
+		return nil
+	})
 	return names, err
 }

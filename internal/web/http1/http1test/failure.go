@@ -106,24 +106,13 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 		upstream := &failingUpstream{Failure: f, allWarm: make(chan struct{})}
 		stop := upstream.start(listener)
 		connect(listener.Addr().String())
-
-		errs := make([]error, f.Idle)
-		var clients sync.WaitGroup
-		for i := range errs {
-			clients.Go(func() {
-				errs[i] = warm()
-				if errs[i] != nil {
-					upstream.closeAllWarm.Do(func() { close(upstream.allWarm) }) // releases the other warm-up requests
-				}
-			})
-		}
-		clients.Wait()
-
+		warmErr := upstream.warmUp(warm)
 		upstream.failing.Store(true)
 		response := send()
 		stop()
-		if err := errors.Join(errs...); err != nil || f.Idle == 0 || upstream.sawReusedConn.Load() {
-			return Result{Attempts: int(upstream.attempts.Load()), Response: response}, err
+
+		if warmErr != nil || f.Idle == 0 || upstream.sawReusedConn.Load() {
+			return Result{Attempts: int(upstream.attempts.Load()), Response: response}, warmErr
 		}
 	}
 	return Result{}, errors.New("no connection is reused")
@@ -140,6 +129,25 @@ type failingUpstream struct {
 	sawReusedConn atomic.Bool
 }
 
+// warmUp calls warm concurrently, once for each idle connection, and returns the errors, joined.
+func (u *failingUpstream) warmUp(warm func() error) error {
+	errs := make([]error, u.Idle)
+	var clients sync.WaitGroup
+	for i := range errs {
+		clients.Go(func() {
+			errs[i] = warm()
+			if errs[i] != nil {
+				u.releaseWarmRequests()
+			}
+		})
+	}
+	clients.Wait()
+	return errors.Join(errs...)
+}
+
+// releaseWarmRequests lets the warm-up requests get their responses.
+func (u *failingUpstream) releaseWarmRequests() { u.closeAllWarm.Do(func() { close(u.allWarm) }) }
+
 // start serves connections until stop is called, which closes them and waits for their goroutines.
 func (u *failingUpstream) start(l net.Listener) (stop func()) {
 	var (
@@ -147,7 +155,11 @@ func (u *failingUpstream) start(l net.Listener) (stop func()) {
 		conns              []net.Conn
 	)
 	accepting.Go(func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
 			conns = append(conns, c)
 			serving.Go(func() { u.serve(c.(*net.TCPConn)) })
 		}
@@ -173,7 +185,7 @@ func (u *failingUpstream) serve(c *net.TCPConn) {
 			return
 		}
 		if int(u.warmRequests.Add(1)) == u.Idle {
-			u.closeAllWarm.Do(func() { close(u.allWarm) })
+			u.releaseWarmRequests()
 		}
 		<-u.allWarm
 		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
