@@ -75,11 +75,12 @@ func (a *autopilot) checkRemovable(ctx context.Context, servers []raft.Server, s
 	infos, errs := a.queryMembers(ctx, voters)
 	var faulty []string
 	for i, voter := range voters {
-		switch {
-		case voter.ID == server.ID: // will be gone
-		case errs[i] == nil && infos[i].canStoreEntries():
+		if voter.ID == server.ID {
+			continue
+		}
+		if errs[i] == nil && infos[i].canStoreEntries() {
 			healthy++
-		default:
+		} else {
 			faulty = append(faulty, string(voter.ID))
 		}
 	}
@@ -111,22 +112,25 @@ func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
 		return notLeader()
 	}
 
-	var future raft.Future
 	if to == "" {
-		future = node.transferToAny(ctx)
-	} else {
-		server, err := a.findMember(a.servers(), to)
-		switch {
-		case err != nil:
-			return err
-		case server.ID == a.id():
-			return nil // already the leader
-		case server.Suffrage != raft.Voter:
-			return resource.Errorf(resource.Conflict, "server %s is not a voter and cannot become leader", server.ID)
-		}
-		future = node.raft.LeadershipTransferToServer(server.ID, server.Address)
+		return a.awaitTransfer(node, node.transferToAny(ctx))
 	}
 
+	server, err := a.findMember(a.servers(), to)
+	if err != nil {
+		return err
+	}
+	if server.ID == a.id() {
+		return nil // already the leader
+	}
+	if server.Suffrage != raft.Voter {
+		return resource.Errorf(resource.Conflict, "server %s is not a voter and cannot become leader", server.ID)
+	}
+	return a.awaitTransfer(node, node.raft.LeadershipTransferToServer(server.ID, server.Address))
+}
+
+// awaitTransfer waits until a transfer of leadership completes, fails or times out.
+func (a *autopilot) awaitTransfer(node *raftNode, future raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- node.awaitFuture(future) }()
 	select {

@@ -42,11 +42,9 @@ func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header 
 	header, err = s.db.BackupWith(&stoppableWriter{cancelableWriter(ctx, f), s.stop}, now, s.cfg.BackupUsage)
 	if err != nil {
 		err = errors.Join(err, f.discard())
-	}
-	if state.IsDiskFull(err) {
-		return s.db.BackupWith(w, now, s.cfg.BackupUsage)
-	}
-	if err != nil {
+		if state.IsDiskFull(err) {
+			return s.db.BackupWith(w, now, s.cfg.BackupUsage)
+		}
 		return header, err
 	}
 

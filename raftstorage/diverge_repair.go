@@ -85,14 +85,8 @@ func (s *store) rejoin(ctx context.Context, report nodeInfo) error {
 
 	// Leave first. The leader refuses if its quorum needs this server, which can never vote again without its files.
 	if report.Cluster == s.db.ClusterID() {
-		err := s.callPeer(ctx, report.LeaderAddress, "remove", serverRequest{ID: string(s.id())}, nil)
-		if err != nil && resource.CodeOf(err) != resource.NotFound {
-			return fmt.Errorf("leave the cluster: %w", err)
-		}
-		// The empty marker file lets resumeRepair continue after a restart.
-		syncToDisk := !s.cfg.Memory
-		if err := atomicfile.Write(s.cfg.path(repairingFile), nil, syncToDisk); err != nil {
-			return fmt.Errorf("data directory: %w", err)
+		if err := s.leaveForRepair(ctx, report); err != nil {
+			return err
 		}
 	}
 
@@ -117,6 +111,21 @@ func (s *store) rejoin(ctx context.Context, report nodeInfo) error {
 		s.membership.rejoinThrough(peers)
 		return nil
 	})
+}
+
+// leaveForRepair asks the leader that report names to remove this server, and then records that a repair is under way.
+func (s *store) leaveForRepair(ctx context.Context, report nodeInfo) error {
+	err := s.callPeer(ctx, report.LeaderAddress, "remove", serverRequest{ID: string(s.id())}, nil)
+	if err != nil && resource.CodeOf(err) != resource.NotFound {
+		return fmt.Errorf("leave the cluster: %w", err)
+	}
+
+	// The empty marker file lets resumeRepair continue after a restart.
+	syncToDisk := !s.cfg.Memory
+	if err := atomicfile.Write(s.cfg.path(repairingFile), nil, syncToDisk); err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	return nil
 }
 
 // abandonRepair takes this node out of service until it is restarted. It returns err, which is the reason.

@@ -176,18 +176,7 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 		return nil, notExist("load", name)
 	}
 
-	isACMEChallenge := isChallenge(name)
-	// For an ACME challenge, catch up with the leader before reading, because this node may hold an outdated token.
-	if isACMEChallenge {
-		s.freshness.catchUpIfNeeded(ctx, name)
-	}
-
-	rec, found, err := s.get(name)
-	// Soon after a local write, other nodes may be writing too. catchUpIfNeeded then catches up, and returns true.
-	mayBeBehind := err == nil && !found && !isACMEChallenge
-	if mayBeBehind && s.freshness.catchUpIfNeeded(ctx, name) {
-		rec, found, err = s.get(name)
-	}
+	rec, found, err := s.getFresh(ctx, name)
 	if err != nil {
 		return nil, fmt.Errorf("load %s: %w", name, err)
 	}
@@ -200,6 +189,22 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 		return nil, fmt.Errorf("load %s: %w", name, err)
 	}
 	return value, nil
+}
+
+// getFresh is like get, but catches up with the leader where this node's copy may be outdated.
+func (s *Storage) getFresh(ctx context.Context, name string) (rec state.Record, found bool, err error) {
+	// For an ACME challenge, catch up before reading, because this node may hold an outdated token.
+	if isChallenge(name) {
+		s.freshness.catchUpIfNeeded(ctx, name)
+		return s.get(name)
+	}
+
+	rec, found, err = s.get(name)
+	// Soon after a local write, other nodes may be writing too. catchUpIfNeeded then catches up, and returns true.
+	if err == nil && !found && s.freshness.catchUpIfNeeded(ctx, name) {
+		return s.get(name)
+	}
+	return rec, found, err
 }
 
 // Delete implements [certmagic.Storage]. Deleting a directory deletes everything below it. The root cannot be deleted.
@@ -224,7 +229,8 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 		}
 
 		s.freshness.recordWrite()
-		if _, err = s.node.Propose(ctx, ops...); resource.CodeOf(err) == resource.PreconditionFailed {
+		_, err = s.node.Propose(ctx, ops...)
+		if resource.CodeOf(err) == resource.PreconditionFailed {
 			// Another caller deleted one of the values first. Catch up, so that the next batch leaves that value out.
 			err = s.node.Barrier(ctx)
 		}
@@ -246,25 +252,36 @@ func withContextErr(ctx context.Context, err error) error {
 // nextDeleteBatch returns the next batch of operations that delete name or the values below it. Each operation fails if
 // its value is already gone.
 func (s *Storage) nextDeleteBatch(ctx context.Context, name string) (ops []state.Op, err error) {
-	present := state.Condition{Mode: state.Present}
-	err = s.view(func(r *state.Reader) error {
-		if _, found, err := r.Get(fileKey(name)); err != nil || found { // name is a value, not a directory
-			ops = append(ops, state.Delete(fileKey(name), present))
-			return err
-		}
-		const namespace, offset = "", 0
-		for rec, err := range r.ListFromOffset(ctx, state.File, namespace, name+"/", offset) {
-			if err != nil {
-				return err
-			}
-			ops = append(ops, state.Delete(rec.Key, present))
-			if len(ops) == deleteBatchSize {
-				break
-			}
-		}
-		return nil
+	err = s.view(func(r *state.Reader) (err error) {
+		ops, err = deleteBatchIn(ctx, r, name)
+		return err
 	})
 	return ops, err
+}
+
+// deleteBatchIn is [Storage.nextDeleteBatch] for the state that r reads.
+func deleteBatchIn(ctx context.Context, r *state.Reader, name string) ([]state.Op, error) {
+	present := state.Condition{Mode: state.Present}
+	_, isValue, err := r.Get(fileKey(name))
+	if err != nil {
+		return nil, err
+	}
+	if isValue { // and not a directory
+		return []state.Op{state.Delete(fileKey(name), present)}, nil
+	}
+
+	var ops []state.Op
+	const namespace, offset = "", 0
+	for rec, err := range r.ListFromOffset(ctx, state.File, namespace, name+"/", offset) {
+		if err != nil {
+			return nil, err
+		}
+		ops = append(ops, state.Delete(rec.Key, present))
+		if len(ops) == deleteBatchSize {
+			break
+		}
+	}
+	return ops, nil
 }
 
 // view reads the state of this node.

@@ -11,43 +11,55 @@ import (
 // other nodes need not wait for them to expire. It ends the stored sessions to which those locks belong. Call it before
 // this node takes any lock.
 func (m *Manager) ReleaseFromBeforeRestart() {
-	oldSessions := map[string]bool{}
-	server := m.serverID()
-	// This call only collects the names of this server's sessions, so it selects none.
-	_, err := m.opsToEndSessions(func(rec state.Record, data sessionData) bool {
-		if data.Server == server {
-			oldSessions[rec.Key.Name] = true
-		}
-		return false
-	})
+	oldSessions, err := m.sessionNamesOf(m.serverID())
 	if err != nil || len(oldSessions) == 0 {
 		return // the leader expires any remaining sessions later
 	}
+	m.startGoroutine(func() { m.endSessionsWithRetries(oldSessions) })
+}
 
-	m.startGoroutine(func() {
-		for {
-			ops, err := m.opsToEndSessions(
-				func(rec state.Record, _ sessionData) bool { return oldSessions[rec.Key.Name] },
-			)
-			if err != nil || len(ops) == 0 {
-				return
+// sessionNamesOf returns the names of a server's stored sessions. It skips those that cannot be decoded.
+func (m *Manager) sessionNamesOf(server string) (map[string]bool, error) {
+	names := map[string]bool{}
+	err := m.group.Database().View(func(r *state.Reader) error {
+		for rec, err := range r.List(state.Session, "") {
+			if err != nil {
+				return err
 			}
-
-			_, err = m.group.CommitOps(m.ctx, ops...)
-			if err == nil {
-				return
-			}
-			if isStaleStateError(err) && m.group.CatchUp(m.ctx) == nil {
-				continue // the local state has caught up, so try again at once
-			}
-
-			select {
-			case <-time.After(m.timing.Tick):
-			case <-m.ctx.Done():
-				return
+			var data sessionData
+			if json.Unmarshal(rec.Data, &data) == nil && data.Server == server {
+				names[rec.Key.Name] = true
 			}
 		}
+		return nil
 	})
+	return names, err
+}
+
+// endSessionsWithRetries ends the named sessions and deletes their locks. It tries until that is committed, the
+// sessions are gone or cannot be read, or the manager stops.
+func (m *Manager) endSessionsWithRetries(names map[string]bool) {
+	isNamed := func(rec state.Record, _ sessionData) bool { return names[rec.Key.Name] }
+	for {
+		ops, err := m.opsToEndSessions(isNamed)
+		if err != nil || len(ops) == 0 {
+			return
+		}
+
+		_, err = m.group.CommitOps(m.ctx, ops...)
+		if err == nil {
+			return
+		}
+		if isStaleStateError(err) && m.group.CatchUp(m.ctx) == nil {
+			continue // the local state has caught up, so try again at once
+		}
+
+		select {
+		case <-time.After(m.timing.Tick):
+		case <-m.ctx.Done():
+			return
+		}
+	}
 }
 
 // opsToEndSessionsOf returns the operations that end all stored sessions of a server.

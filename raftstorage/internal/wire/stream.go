@@ -60,20 +60,24 @@ func (l *checkedLayer) Dial(address raft.ServerAddress, timeout time.Duration) (
 		return nil, errors.Join(errors.New("the id of the cluster or of a server is too long"), conn.Close())
 	}
 
-	err = conn.SetWriteDeadline(time.Now().Add(timeout))
-	if err == nil {
-		preamble := append([]byte{byte(len(clusterID))}, clusterID...)
-		preamble = append(preamble, byte(len(serverID)))
-		preamble = append(preamble, serverID...)
-		_, err = conn.Write(preamble)
-	}
-	if err == nil {
-		err = conn.SetWriteDeadline(time.Time{})
-	}
-	if err != nil {
+	preamble := append([]byte{byte(len(clusterID))}, clusterID...)
+	preamble = append(preamble, byte(len(serverID)))
+	preamble = append(preamble, serverID...)
+	if err := writeWithin(conn, preamble, timeout); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
 	return conn, nil
+}
+
+// writeWithin writes data within a timeout, and then clears the connection's write deadline.
+func writeWithin(conn net.Conn, data []byte, timeout time.Duration) error {
+	if err := conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
+		return err
+	}
+	if _, err := conn.Write(data); err != nil {
+		return err
+	}
+	return conn.SetWriteDeadline(time.Time{})
 }
 
 // Accept implements net.Listener.
