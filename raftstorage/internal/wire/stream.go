@@ -43,7 +43,7 @@ type checkedLayer struct {
 	raft.StreamLayer
 	clusterID func() string // returns this server's cluster ID, or "" if it has none yet
 	self      func() raft.ServerID
-	onForeign func(error) // is told of each connection from another cluster
+	onForeign func(error) // is called for each connection from another cluster
 }
 
 // Dial implements raft.StreamLayer. address is of the form "id@address". Dial sends the two IDs that begin a
