@@ -34,35 +34,39 @@ func addGoNames(set nameSet) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
-
-		for _, name := range pkg.Scope().Names() {
-			if object := pkg.Scope().Lookup(name); object.Exported() {
-				name = pkg.Name() + "." + name
-				set.add("go", name)
-				if _, ok := object.(*types.TypeName); ok {
-					addMemberNames(set, name, object.Type())
-				}
-			}
-		}
+		addPackageNames(set, pkg)
 	}
 	return nil
 }
 
+// addPackageNames adds the exported names of one package, with the fields and methods of its types.
+func addPackageNames(set nameSet, pkg *types.Package) {
+	for _, name := range pkg.Scope().Names() {
+		object := pkg.Scope().Lookup(name)
+		if !object.Exported() {
+			continue
+		}
+
+		qualified := pkg.Name() + "." + name
+		set.add("go", qualified)
+		if _, ok := object.(*types.TypeName); ok {
+			addMemberNames(set, qualified, object.Type())
+		}
+	}
+}
+
 // addMemberNames adds the exported fields and methods of a type. The methods include those of embedded fields.
 func addMemberNames(set nameSet, name string, t types.Type) {
-	if _, ok := t.Underlying().(*types.Interface); !ok {
-		t = types.NewPointer(t)
+	receiver := t
+	if _, isInterface := t.Underlying().(*types.Interface); !isInterface {
+		receiver = types.NewPointer(t) // its method set includes that of t
 	}
-
-	for method := range types.NewMethodSet(t).Methods() {
+	for method := range types.NewMethodSet(receiver).Methods() {
 		if method.Obj().Exported() {
 			set.add("go", name+"."+method.Obj().Name())
 		}
 	}
 
-	if pointer, ok := t.(*types.Pointer); ok {
-		t = pointer.Elem()
-	}
 	if s, ok := t.Underlying().(*types.Struct); ok {
 		for field := range s.Fields() {
 			if field.Exported() {

@@ -36,15 +36,7 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		if responded || native.IsNullish(result) {
 			return nil
 		}
-
-		if list, ok := result.(*goja.Object); ok && jsjson.ClassName(list) == "Array" {
-			target.Preferred, err = f.preferredAddresses(list)
-			return err
-		}
-		target.Service = fetch.ServiceName(result)
-		if target.Service == "" {
-			target.URL, err = targetURL(result)
-		}
+		target, err = f.parseTarget(result)
 		return err
 	})
 	if err != nil {
@@ -59,12 +51,25 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 	return target, nil
 }
 
+// parseTarget converts the value that fetchUpstream has returned: a list of addresses, a service or a URL.
+func (f *frame) parseTarget(result goja.Value) (Target, error) {
+	if list, ok := result.(*goja.Object); ok && jsjson.ClassName(list) == "Array" {
+		addresses, err := f.preferredAddresses(list)
+		return Target{Preferred: addresses}, err
+	}
+	if name := fetch.ServiceName(result); name != "" {
+		return Target{Service: name}, nil
+	}
+	u, err := targetURL(result)
+	return Target{URL: u}, err
+}
+
 // urlText returns the text of a string or a URL object.
 func urlText(v goja.Value) (string, bool) {
-	switch obj, ok := v.(*goja.Object); {
-	case goja.IsString(v):
+	if goja.IsString(v) {
 		return v.String(), true
-	case ok && obj.Get("href") != nil:
+	}
+	if obj, ok := v.(*goja.Object); ok && obj.Get("href") != nil {
 		return obj.Get("href").String(), true
 	}
 	return "", false

@@ -120,20 +120,21 @@ func (p *queryParams) set(name string, values ...string) {
 		return
 	}
 
+	first := positions[0]
+	if len(values) == 1 { // no position moves, so the index can be kept
+		p.list[first] = queryParam{name: name, value: values[0]}
+		if p.index != nil {
+			p.index[name] = positions[:1]
+		}
+		return
+	}
+
 	added := make([]queryParam, len(values))
 	for i, v := range values {
 		added[i] = queryParam{name: name, value: v}
 	}
-
-	if len(added) > 1 {
-		p.list = slices.Replace(p.list, positions[0], positions[0]+1, added...)
-		p.index = nil // the later positions have moved
-	} else {
-		p.list[positions[0]] = added[0]
-		if p.index != nil {
-			p.index[name] = positions[:1]
-		}
-	}
+	p.list = slices.Replace(p.list, first, first+1, added...)
+	p.index = nil // the later positions have moved
 }
 
 func (p *queryParams) add(name, value string) {

@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"math"
 	"net/http"
 	"strings"
 	"time"
@@ -120,14 +121,7 @@ func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 		cookie.Path = cleanCookieAttribute(v.String())
 	}
 	if v := options.Get("maxAge"); !native.IsNullish(v) {
-		seconds := v.ToNumber().ToFloat()
-		if seconds != seconds || seconds > 1<<31 || seconds < -(1<<31) { // only NaN differs from itself
-			f.vm.ThrowType("response.cookie: maxAge is %s, expected seconds", v.String())
-		}
-		cookie.MaxAge = int(seconds)
-		if cookie.MaxAge <= 0 { // http.Cookie represents Max-Age=0 as a negative value
-			cookie.MaxAge = -1
-		}
+		cookie.MaxAge = f.cookieMaxAge(v)
 	}
 	if v := options.Get("expires"); !native.IsNullish(v) {
 		cookie.Expires = f.cookieTime(v)
@@ -137,18 +131,37 @@ func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 	cookie.HttpOnly = native.Truthy(options.Get("httpOnly"))
 	cookie.Partitioned = native.Truthy(options.Get("partitioned"))
 	if v := options.Get("sameSite"); !native.IsNullish(v) {
-		switch strings.ToLower(v.String()) {
-		case "lax":
-			cookie.SameSite = http.SameSiteLaxMode
-		case "strict", "true":
-			cookie.SameSite = http.SameSiteStrictMode
-		case "none":
-			cookie.SameSite = http.SameSiteNoneMode
-		case "", "default", "false": // no attribute
-		default:
-			f.vm.ThrowType(`response.cookie: sameSite is %q, expected "lax", "strict" or "none"`, v.String())
-		}
+		cookie.SameSite = f.cookieSameSite(v)
 	}
+}
+
+// cookieMaxAge converts a number of seconds to [http.Cookie.MaxAge].
+func (f *frame) cookieMaxAge(v goja.Value) int {
+	const maxSeconds = 1 << 31
+	seconds := v.ToNumber().ToFloat()
+	if math.IsNaN(seconds) || math.Abs(seconds) > maxSeconds {
+		f.vm.ThrowType("response.cookie: maxAge is %s, expected seconds", v.String())
+	}
+	if int(seconds) <= 0 {
+		return -1 // http.Cookie represents Max-Age=0 as a negative value
+	}
+	return int(seconds)
+}
+
+// cookieSameSite converts the option sameSite. It returns 0 if the cookie gets no such attribute.
+func (f *frame) cookieSameSite(v goja.Value) http.SameSite {
+	switch strings.ToLower(v.String()) {
+	case "lax":
+		return http.SameSiteLaxMode
+	case "strict", "true":
+		return http.SameSiteStrictMode
+	case "none":
+		return http.SameSiteNoneMode
+	case "", "default", "false":
+		return 0
+	}
+	f.vm.ThrowType(`response.cookie: sameSite is %q, expected "lax", "strict" or "none"`, v.String())
+	return 0
 }
 
 // cookieTime converts a Date, a date string, or milliseconds since the Unix epoch.

@@ -128,12 +128,18 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 		}
 
 		for _, response := range cluster.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
-			for i, at := range response.KeysUsed {
-				if i < len(batch) && at != 0 && unixTime(at).After(batch[i].LastUsed) {
-					batch[i].LastUsed = unixTime(at)
-				}
-			}
+			advanceLastUsed(batch, response.KeysUsed)
 		}
 	}
-	return KeyUses{Keys: append([]KeyUse{}, keys...), Missing: cluster.missingNodes}, nil
+	return KeyUses{Keys: append([]KeyUse{}, keys...), Missing: cluster.missingNodes}, nil // an empty list is not nil
+}
+
+// advanceLastUsed merges the times that one node reports into keys. usedAt has the Unix time of the last use of each
+// key, or 0 if the node knows of none.
+func advanceLastUsed(keys []KeyUse, usedAt []int64) {
+	for i, at := range usedAt {
+		if i < len(keys) && at != 0 && unixTime(at).After(keys[i].LastUsed) {
+			keys[i].LastUsed = unixTime(at)
+		}
+	}
 }

@@ -139,13 +139,22 @@ func (k lookupKey) resolve(ctx context.Context, previous []endpoint) (endpoints 
 		}
 	}
 
-	// Each address is kept once, with its best priority.
+	endpoints = normalizeEndpoints(endpoints)
+	if len(endpoints) > resource.MaxURLs {
+		err = fmt.Errorf("%s has %d addresses, of which only %d are used", k.host, len(endpoints), resource.MaxURLs)
+		endpoints = endpoints[:resource.MaxURLs]
+	}
+	return endpoints, err
+}
+
+// normalizeEndpoints sorts endpoints by address, keeps each address once with its best priority, and shifts the
+// priorities so that the best is 0. It works in place.
+func normalizeEndpoints(endpoints []endpoint) []endpoint {
 	slices.SortFunc(endpoints, func(a, b endpoint) int {
 		return cmp.Or(a.address.Compare(b.address), a.priority-b.priority, cmp.Compare(a.name, b.name))
 	})
 	endpoints = slices.CompactFunc(endpoints, func(a, b endpoint) bool { return a.address == b.address })
 
-	// Priorities are shifted so that the best is 0.
 	best := math.MaxInt
 	for _, e := range endpoints {
 		best = min(best, e.priority)
@@ -153,13 +162,7 @@ func (k lookupKey) resolve(ctx context.Context, previous []endpoint) (endpoints 
 	for i := range endpoints {
 		endpoints[i].priority -= best
 	}
-
-	if len(endpoints) > resource.MaxURLs {
-		return endpoints[:resource.MaxURLs], fmt.Errorf(
-			"%s has %d addresses, of which only %d are used", k.host, len(endpoints), resource.MaxURLs,
-		)
-	}
-	return endpoints, err
+	return endpoints
 }
 
 // query asks one DNS server for the endpoints. If server is "", it asks the system's DNS servers. previous is the
@@ -169,14 +172,7 @@ func (k lookupKey) query(ctx context.Context, server string, previous []endpoint
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	resolver := resolverFor(server)
-
-	// Without SRV, the host and port of the URL stand in for the only record.
-	port, _ := strconv.ParseUint(k.port, 10, 16) // it was validated with the URL
-	records := []*net.SRV{{Target: k.host, Port: uint16(port)}}
-	if k.srv {
-		_, records, err = resolver.LookupSRV(ctx, "", "", k.host)
-	}
-
+	records, err := k.records(ctx, resolver) // an error may come with the valid records
 	anyResolved := false
 	for _, record := range records {
 		ips, recordErr := resolver.LookupNetIP(ctx, "ip", record.Target)
@@ -193,13 +189,7 @@ func (k lookupKey) query(ctx context.Context, server string, previous []endpoint
 		}
 
 		err = cmp.Or(err, recordErr)
-		for _, ip := range ips {
-			endpoints = append(endpoints, endpoint{
-				address:  netip.AddrPortFrom(ip.Unmap(), record.Port),
-				priority: int(record.Priority),
-				name:     record.Target,
-			})
-		}
+		endpoints = appendEndpoints(endpoints, record, ips)
 	}
 
 	if !anyResolved {
@@ -207,6 +197,28 @@ func (k lookupKey) query(ctx context.Context, server string, previous []endpoint
 		err = cmp.Or(err, fmt.Errorf("%s has no records", k.host))
 	}
 	return endpoints, withActualServer(err, server)
+}
+
+// records looks up the SRV records of the name. Without SRV, the host and port of the URL stand in for the only record.
+func (k lookupKey) records(ctx context.Context, resolver *net.Resolver) ([]*net.SRV, error) {
+	if k.srv {
+		_, records, err := resolver.LookupSRV(ctx, "", "", k.host)
+		return records, err
+	}
+	port, _ := strconv.ParseUint(k.port, 10, 16) // it was validated with the URL
+	return []*net.SRV{{Target: k.host, Port: uint16(port)}}, nil
+}
+
+// appendEndpoints appends an endpoint for each IP address of a record's target.
+func appendEndpoints(endpoints []endpoint, record *net.SRV, ips []netip.Addr) []endpoint {
+	for _, ip := range ips {
+		endpoints = append(endpoints, endpoint{
+			address:  netip.AddrPortFrom(ip.Unmap(), record.Port),
+			priority: int(record.Priority),
+			name:     record.Target,
+		})
+	}
+	return endpoints
 }
 
 // recheckMissingFamilies queries each IP family (IPv4 or IPv6) in which name has addresses in previous, but none in

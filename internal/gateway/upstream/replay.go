@@ -158,20 +158,38 @@ func (x *Exchange) resourceToCompare() resource.Service {
 // are non-nil, even with an error.
 func splitSettings(service *resource.Service) (sending, delivery map[string]string, err error) {
 	// Give each field of the service its own key in sending. The fields of its proxy object start out in delivery.
-	data, err := resource.Encode(service)
+	data, encodeErr := resource.Encode(service)
 	sending = map[string]string{"service": string(data)}
 	delivery = map[string]string{}
-	err = cmp.Or(
-		err, flattenObject(sending, "service", sending), flattenObject(sending, "service proxy", delivery),
-		flattenObject(delivery, "service proxy headers", delivery),
-	)
+	serviceErr := flattenObject(sending, "service", sending)
+	proxyErr := flattenObject(sending, "service proxy", delivery)
+	headersErr := flattenObject(delivery, "service proxy headers", delivery)
 
-	// The objects transport, health_checks and load_balancing move to sending below. Some settings within them also get
-	// a key in delivery, because they can fail requests to a working upstream.
+	nestedErr := addNestedDeliverySettings(delivery)
+
+	// The parts of the proxy object that affect the request move to sending.
+	for _, part := range [...]string{
+		"load_balancing", "health_checks", "transport", "headers request", "stream_close_delay",
+	} {
+		if name := "service proxy " + part; delivery[name] != "" {
+			sending[name] = delivery[name]
+			delete(delivery, name)
+		}
+	}
+	return sending, delivery, cmp.Or(encodeErr, serviceErr, proxyErr, headersErr, nestedErr)
+}
+
+// addNestedDeliverySettings gives some settings within the proxy's objects transport, health_checks and load_balancing
+// their own keys in delivery. Those objects mainly affect sending, but these settings can fail requests to a working
+// upstream, or set a cookie.
+func addNestedDeliverySettings(delivery map[string]string) error {
+	var err error
 	nested := maps.Clone(delivery)
 	for _, name := range [...]string{"transport", "health_checks", "load_balancing"} {
-		err = cmp.Or(err, flattenObject(nested, "service proxy "+name, nested))
+		flattenErr := flattenObject(nested, "service proxy "+name, nested)
+		err = cmp.Or(err, flattenErr)
 	}
+
 	for _, name := range [...]string{
 		"transport read_timeout",
 		"transport write_timeout",
@@ -180,22 +198,10 @@ func splitSettings(service *resource.Service) (sending, delivery map[string]stri
 	} {
 		delivery["service proxy "+name] = nested["service proxy "+name]
 	}
-
 	if policy := nested["service proxy load_balancing selection_policy"]; strings.Contains(policy, `"cookie"`) {
 		delivery["the cookie for sticky sessions"] = policy
 	}
-
-	// The parts of the proxy object that affect the request move to sending.
-	for _, name := range [...]string{
-		"load_balancing", "health_checks", "transport", "headers request", "stream_close_delay",
-	} {
-		name = "service proxy " + name
-		if delivery[name] != "" {
-			sending[name] = delivery[name]
-			delete(delivery, name)
-		}
-	}
-	return sending, delivery, err
+	return err
 }
 
 // flattenObject removes the JSON object from[name], and stores each of its fields in to, under "name field".

@@ -2,7 +2,6 @@ package upstream
 
 import (
 	"crypto/rand"
-	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -55,18 +54,25 @@ func (t *tunnel) sendCloseFrames(deadline time.Time) {
 	const (
 		finClose   = 0x88
 		masked     = 0x80
+		statusLen  = 2
 		statusHigh = 1001 >> 8
 		statusLow  = 1001 & 0xff
 	)
 	mask := make([]byte, 4)
-	_, _ = rand.Read(mask)
-	write := func(to io.Writer, frame ...byte) { _, _ = to.Write(frame) } // whether it arrives does not matter
+	_, _ = rand.Read(mask) // it never fails
 
+	toClient := []byte{finClose, statusLen, statusHigh, statusLow}
+	toUpstream := []byte{
+		finClose, masked | statusLen,
+		mask[0], mask[1], mask[2], mask[3],
+		statusHigh ^ mask[0], statusLow ^ mask[1],
+	}
+
+	// Errors are ignored, because the tunnel is closed whether the frames arrive or not.
 	_ = t.client.SetWriteDeadline(deadline)
-	write(t.client, finClose, 2, statusHigh, statusLow)
-
+	_, _ = t.client.Write(toClient)
 	if t.x.Conn != nil {
 		_ = t.x.Conn.SetWriteDeadline(deadline)
 	}
-	write(t.upstream, finClose, masked|2, mask[0], mask[1], mask[2], mask[3], statusHigh^mask[0], statusLow^mask[1])
+	_, _ = t.upstream.Write(toUpstream)
 }
