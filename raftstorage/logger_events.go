@@ -58,34 +58,46 @@ func (rn *raftNode) logLeader(current leader) {
 // of the last queries to the members, by ID.
 func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error) {
 	for _, server := range servers {
-		var wentDown, cameBack bool
+		var changed, unreachable bool
 		a.contacts.edit(string(server.ID), func(c *contact) {
-			wentDown = !c.loggedUnreachable && !c.silentSince.IsZero() &&
-				time.Since(c.silentSince) >= a.timing.logUnreachableAfter
-			cameBack = c.loggedUnreachable && c.silentSince.IsZero()
-			c.loggedUnreachable = (c.loggedUnreachable || wentDown) && !cameBack
+			unreachable = a.countsAsUnreachable(c)
+			changed = unreachable != c.loggedUnreachable
+			c.loggedUnreachable = unreachable
 		})
-		if !wentDown && !cameBack { // the common case; avoids reading names from the store
-			continue
-		}
-
-		fields := a.serverFields(server.ID, a.lastKnownAddress(server))
-		name := fields[0].String // the field "node"
-
-		// This field makes the log entry set the member's state in the node's events. A failing state also ends once
-		// stillUnreachable returns false, as when the member is removed or this node stops leading.
-		stillUnreachable := func() bool { return a.contacts.get(string(server.ID)).loggedUnreachable }
-		fields = append(fields, event.SubjectStateField(event.Subject{Task: "member", Name: name}, stillUnreachable))
-
-		if wentDown {
-			a.log().Warn(
-				"a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove",
-				append(fields, zap.Error(errs[string(server.ID)]))...,
-			)
-		} else {
-			a.log().Info("a node is reachable again", fields...)
+		if changed {
+			a.logReachabilityChange(server, unreachable, errs[string(server.ID)])
 		}
 	}
+}
+
+// countsAsUnreachable reports whether a member is silent, and has either been so for long enough to log it, or is
+// already logged as unreachable.
+func (a *autopilot) countsAsUnreachable(c *contact) bool {
+	if c.silentSince.IsZero() {
+		return false
+	}
+	return c.loggedUnreachable || time.Since(c.silentSince) >= a.timing.logUnreachableAfter
+}
+
+// logReachabilityChange logs that a member has become unreachable, with the error of the last query, or reachable
+// again.
+func (a *autopilot) logReachabilityChange(server raft.Server, unreachable bool, err error) {
+	fields := a.serverFields(server.ID, a.lastKnownAddress(server))
+	name := fields[0].String // the field "node"
+
+	// This field makes the log entry set the member's state in the node's events. A failing state also ends once
+	// stillUnreachable returns false, as when the member is removed or this node stops leading.
+	stillUnreachable := func() bool { return a.contacts.get(string(server.ID)).loggedUnreachable }
+	fields = append(fields, event.SubjectStateField(event.Subject{Task: "member", Name: name}, stillUnreachable))
+
+	if !unreachable {
+		a.log().Info("a node is reachable again", fields...)
+		return
+	}
+	a.log().Warn(
+		"a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove",
+		append(fields, zap.Error(err))...,
+	)
 }
 
 // serverFields returns the log fields that identify a server.

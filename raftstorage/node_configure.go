@@ -180,16 +180,9 @@ func (s *store) switchOnSamePort(c, old *Cluster, oldEndpoint endpoint) error {
 		return err
 	}
 
-	var newEndpoint endpoint
-	err := oldEndpoint.port.Close()
+	err := s.startOnFreedPort(c, oldEndpoint)
 	if err == nil {
-		newEndpoint, err = s.openEndpoint(c, nil, endpoint{}) // nothing to reuse
-	}
-	if err == nil {
-		if err = s.startRaft(c, newEndpoint); err == nil {
-			return nil
-		}
-		err = errors.Join(err, newEndpoint.closeUnlessReused(oldEndpoint))
+		return nil
 	}
 
 	// The switch has failed, so go back to the previous configuration.
@@ -199,6 +192,21 @@ func (s *store) switchOnSamePort(c, old *Cluster, oldEndpoint endpoint) error {
 		return errors.Join(err, fmt.Errorf("and reopening the previous port failed: %w", reopenErr))
 	}
 	return errors.Join(err, s.startRaft(old, reopened))
+}
+
+// startOnFreedPort closes the old port, opens that of c, and starts raft on it. After an error, the new port is closed.
+func (s *store) startOnFreedPort(c *Cluster, oldEndpoint endpoint) error {
+	if err := oldEndpoint.port.Close(); err != nil {
+		return err
+	}
+	newEndpoint, err := s.openEndpoint(c, nil, endpoint{}) // nothing to reuse
+	if err != nil {
+		return err
+	}
+	if err := s.startRaft(c, newEndpoint); err != nil {
+		return errors.Join(err, newEndpoint.closeUnlessReused(oldEndpoint))
+	}
+	return nil
 }
 
 // closeOldEndpoint closes old.port unless next reuses it. An error is only logged.

@@ -54,19 +54,36 @@ type raftNode struct {
 
 // startRaftNode starts raft and its background loops on ep's port. If c is nil, the node is standalone and uses an
 // in-memory transport.
-func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) {
-	members, err := s.configuration()
-	if err == nil {
-		s.cancelInterruptedRecovery(members.Servers)
-	}
-	// A new node forms a cluster of its own, unless it has a cluster to join, or has promised to join one.
-	if err == nil && len(members.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundClusterID() == "" {
-		members, err = s.bootstrapAlone(cmp.Or(ep.address, string(standaloneAddress)))
-	}
+func (s *store) startRaftNode(c *Cluster, ep endpoint) (*raftNode, error) {
+	members, err := s.startingMembers(c, ep)
 	if err != nil {
 		return nil, err
 	}
 
+	rn := s.newRaftNode(c, ep)
+	if err := rn.start(c, members); err != nil {
+		return nil, errors.Join(err, rn.shutdown())
+	}
+	return rn, nil
+}
+
+// startingMembers returns the raft configuration with which the node starts, and cancels an interrupted recovery. A new
+// node forms a cluster of its own, unless it has a cluster to join, or has promised to join one.
+func (s *store) startingMembers(c *Cluster, ep endpoint) (raft.Configuration, error) {
+	members, err := s.configuration()
+	if err != nil {
+		return raft.Configuration{}, err
+	}
+	s.cancelInterruptedRecovery(members.Servers)
+
+	if len(members.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundClusterID() == "" {
+		return s.bootstrapAlone(cmp.Or(ep.address, string(standaloneAddress)))
+	}
+	return members, nil
+}
+
+// newRaftNode returns a node with its log and transport, but without raft. The caller must shut it down.
+func (s *store) newRaftNode(c *Cluster, ep endpoint) *raftNode {
 	rn := &raftNode{
 		store:          s,
 		logFile:        s.logFile,
@@ -89,37 +106,37 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	} else {
 		rn.transport = rn.newClusterTransport()
 	}
+	return rn
+}
 
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, rn.shutdown())
-		}
-	}()
-
+// start starts raft, makes rn the store's current node, and starts its background loops.
+func (rn *raftNode) start(c *Cluster, members raft.Configuration) error {
 	notify := make(chan bool, 16)
-	observations := make(chan raft.Observation, 16)
 	settings := rn.raftConfig(c, members)
 	settings.NotifyCh = notify
-	r, err := newRaft(settings, &fsm{rn}, rn.logs, rn.retryingLog, s.snaps, rn.transport)
+	r, err := newRaft(settings, &fsm{rn}, rn.logs, rn.retryingLog, rn.store.snaps, rn.transport)
 	if err != nil {
-		return nil, fmt.Errorf("start raft: %w", err)
+		return fmt.Errorf("start raft: %w", err)
 	}
 	rn.raft = r
 	if err := rn.checkLogIsOwn(); err != nil {
-		return nil, err
+		return err
 	}
 
+	observations := make(chan raft.Observation, 16)
 	const blocking = false // drop observations if the channel is full
-	r.RegisterObserver(raft.NewObserver(observations, blocking, func(o *raft.Observation) bool {
-		_, isLeaderChange := o.Data.(raft.LeaderObservation)
-		_, isStateChange := o.Data.(raft.RaftState)
-		return isLeaderChange || isStateChange
-	}))
-	s.raftNode.Store(rn)
+	r.RegisterObserver(raft.NewObserver(observations, blocking, isLeaderOrStateChange))
+	rn.store.raftNode.Store(rn)
 
 	rn.wg.Go(func() { rn.followLeadership(notify, observations) })
 	rn.startLoops()
-	return rn, nil
+	return nil
+}
+
+func isLeaderOrStateChange(o *raft.Observation) bool {
+	_, isLeaderChange := o.Data.(raft.LeaderObservation)
+	_, isStateChange := o.Data.(raft.RaftState)
+	return isLeaderChange || isStateChange
 }
 
 // newClusterTransport returns the transport through which raft reaches other nodes, on the node's cluster port.

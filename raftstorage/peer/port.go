@@ -50,20 +50,20 @@ func (o Options) withDefaults() Options {
 		o.Logger = func() *zap.Logger { return nop }
 	}
 
-	limitDefaults := map[*int]int{&o.MaxRaft: 64, &o.MaxRPC: 512, &o.MaxPerIP: 32, &o.maxHandshakes: 256}
-	for field, defaultValue := range limitDefaults {
-		if *field <= 0 {
-			*field = defaultValue
-		}
-	}
-
-	if o.HandshakeTimeout <= 0 {
-		o.HandshakeTimeout = 5 * time.Second
-	}
-	if o.StallTimeout <= 0 {
-		o.StallTimeout = 30 * time.Second
-	}
+	o.MaxRaft = positiveOr(o.MaxRaft, 64)
+	o.MaxRPC = positiveOr(o.MaxRPC, 512)
+	o.MaxPerIP = positiveOr(o.MaxPerIP, 32)
+	o.maxHandshakes = positiveOr(o.maxHandshakes, 256)
+	o.HandshakeTimeout = positiveOr(o.HandshakeTimeout, 5*time.Second)
+	o.StallTimeout = positiveOr(o.StallTimeout, 30*time.Second)
 	return o
+}
+
+func positiveOr[T int | time.Duration](value, fallback T) T {
+	if value > 0 {
+		return value
+	}
+	return fallback
 }
 
 const (
@@ -112,9 +112,14 @@ func Listen(address string, cred *Credentials, o Options) (*Port, error) {
 	}
 
 	p := &Port{
-		credentials: cred, options: o.withDefaults(), listener: listener,
-		ctx: ctx, cancel: cancel,
-		conns: map[*conn]struct{}{}, perIP: map[netip.Addr]int{}, accepted: map[string]int{},
+		credentials: cred,
+		options:     o.withDefaults(),
+		listener:    listener,
+		ctx:         ctx,
+		cancel:      cancel,
+		conns:       map[*conn]struct{}{},
+		perIP:       map[netip.Addr]int{},
+		accepted:    map[string]int{},
 	}
 	p.server = newServer(p)
 	p.client = newClient(p)
@@ -163,19 +168,28 @@ func (p *Port) Close() error {
 	all := func(*conn) bool { return true }
 	p.closeConns(all)
 
+	if !p.awaitHandlers() {
+		return errors.Join(err, fmt.Errorf("cluster port: handlers are still running %v after it was closed", closeWait))
+	}
+	return err
+}
+
+// awaitHandlers waits up to closeWait for the port's goroutines, and reports whether they have all ended.
+func (p *Port) awaitHandlers() bool {
 	done := make(chan struct{})
 	go func() { // exits when the last handler returns
 		p.wg.Wait()
 		close(done)
 	}()
+
 	timer := time.NewTimer(closeWait)
 	defer timer.Stop()
 	select {
 	case <-done:
+		return true
 	case <-timer.C:
-		err = errors.Join(err, fmt.Errorf("cluster port: handlers are still running %v after it was closed", closeWait))
+		return false
 	}
-	return err
 }
 
 // dropUntrustedConns closes the connections of peers that t no longer trusts. It also makes future RPCs dial new
