@@ -86,22 +86,7 @@ type authMethod struct {
 // the option anonymous to accept a request, and takes the consumer from the last. If all have the option, the first
 // that accepts the request counts.
 func (ch *chain) convertAuthentication() {
-	var required, optional []*plugin
-	var anonymous *consumer
-	hasRoutePlugin := false
-	for _, name := range []string{"jwt", "key-auth", "basic-auth", "acl"} {
-		p := ch.pluginsForAllConsumers[name]
-		hasRoutePlugin = hasRoutePlugin || (p != nil && p.route != nil)
-		switch {
-		case p == nil || name == "acl": // acl counts only for hasRoutePlugin
-		case p.config.text("anonymous") == "":
-			required = append(required, p)
-		default:
-			anonymous, _ = resolveRefField[*consumer](p.config, "anonymous", "consumer")
-			optional = append(optional, p)
-		}
-	}
-
+	required, optional, anonymous := ch.authPlugins()
 	ch.authenticates = required != nil || optional != nil
 	rules := ch.readACL()
 
@@ -112,14 +97,7 @@ func (ch *chain) convertAuthentication() {
 		for _, p := range optional {
 			ch.blockers = append(ch.blockers, p.blockingFindings...)
 		}
-		ch.skipsAuthOnPreflight = true
-		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentityDirectives})
-		// Only the last plugin identifies the consumer, so acl applies only to that.
-		const isLast = true
-		for _, p := range required[:len(required)-1] {
-			ch.requireMethod(p, acl{}, !isLast)
-		}
-		ch.requireMethod(required[len(required)-1], rules, isLast)
+		ch.requireAllMethods(required, rules)
 	case optional != nil && anonymous != nil:
 		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentityDirectives})
 		ch.convertWithAnonymous(optional, rules, anonymous)
@@ -131,12 +109,53 @@ func (ch *chain) convertAuthentication() {
 		)
 		ch.steps = append(ch.steps, guardStep("error 401"))
 	}
-
 	ch.addConsumerHeaderSteps(rules)
+
 	// The steps of a route's own plugins do not move to its service.
+	staysOnRoute := ch.routeHasOwnPlugin("jwt", "key-auth", "basic-auth", "acl")
 	for i := firstAuthStep; i < len(ch.steps); i++ {
-		ch.steps[i].staysOnRoute = hasRoutePlugin
+		ch.steps[i].staysOnRoute = staysOnRoute
 	}
+}
+
+// authPlugins returns the authentication plugins without and with the option anonymous. anonymous is the consumer that
+// the last of the optional ones names, or nil.
+func (ch *chain) authPlugins() (required, optional []*plugin, anonymous *consumer) {
+	for _, name := range []string{"jwt", "key-auth", "basic-auth"} {
+		p := ch.pluginsForAllConsumers[name]
+		if p == nil {
+			continue
+		}
+		if p.config.text("anonymous") == "" {
+			required = append(required, p)
+			continue
+		}
+		optional = append(optional, p)
+		anonymous, _ = resolveRefField[*consumer](p.config, "anonymous", "consumer")
+	}
+	return required, optional, anonymous
+}
+
+// routeHasOwnPlugin reports whether one of the named plugins is configured on the route itself.
+func (ch *chain) routeHasOwnPlugin(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		p := ch.pluginsForAllConsumers[name]
+		return p != nil && p.route != nil
+	})
+}
+
+// requireAllMethods adds the steps of plugins that must all accept a request. Only the last identifies the consumer, so
+// rules apply only to that.
+func (ch *chain) requireAllMethods(plugins []*plugin, rules acl) {
+	ch.skipsAuthOnPreflight = true // until a plugin runs on preflights
+	ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentityDirectives})
+
+	const isLast = true
+	last := len(plugins) - 1
+	for _, p := range plugins[:last] {
+		ch.requireMethod(p, acl{}, !isLast)
+	}
+	ch.requireMethod(plugins[last], rules, isLast)
 }
 
 // clearIdentityDirectives removes the headers that Kong overwrites, which an upstream may trust.
@@ -200,12 +219,7 @@ func (ch *chain) requireMethod(p *plugin, rules acl, isLast bool) {
 	steps := append([]step{anyOf(m.verifySteps, optional)}, m.afterSteps...)
 	if isLast && m.verifySteps != nil {
 		steps = append(steps, m.identifySteps...)
-		ch.identity = identity{consumerNamePlaceholder: identityHeaderPlaceholder}
-		if p.name == "key-auth" {
-			ch.identity.consumerNamePlaceholder = userPlaceholder
-		} else if m.lacksIdentityHeader {
-			ch.identity = identity{lacksPlaceholder: true}
-		}
+		ch.identity = identityAfter(p, m)
 	}
 
 	condition := ""
@@ -217,6 +231,17 @@ func (ch *chain) requireMethod(p *plugin, rules acl, isLast bool) {
 	ch.skipsAuthOnPreflight = ch.skipsAuthOnPreflight && condition != ""
 	const staysOnRoute = false
 	ch.addSteps(steps, condition, staysOnRoute)
+}
+
+// identityAfter returns how later steps find the consumer that a plugin, converted to m, has identified.
+func identityAfter(p *plugin, m authMethod) identity {
+	switch {
+	case p.name == "key-auth":
+		return identity{consumerNamePlaceholder: userPlaceholder}
+	case m.lacksIdentityHeader:
+		return identity{lacksPlaceholder: true}
+	}
+	return identity{consumerNamePlaceholder: identityHeaderPlaceholder}
 }
 
 // anyOf returns one step that accepts what any of some key-auth and jwt steps accepts. If it is optional, requests
@@ -362,17 +387,19 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 
 	// key-auth has only an allow list of tags, so a deny list becomes a step of its own.
 	if rules.deny != nil {
-		denied := make([]string, len(rules.deny))
-		for i, tag := range rules.deny {
-			denied[i] = literalRegexp(tag)
-		}
-		m.afterSteps = []step{
-			caddyStep("error 403").onlyIf(
-				"{http.auth.user.tags}.matches(" + quote("(^| )("+strings.Join(denied, "|")+")( |$)") + ")",
-			),
-		}
+		m.afterSteps = []step{denyTagsStep(rules.deny)}
 	}
 	return m
+}
+
+// denyTagsStep returns a step that rejects the consumers with one of the tags.
+func denyTagsStep(tags []string) step {
+	alternatives := make([]string, len(tags))
+	for i, tag := range tags {
+		alternatives[i] = literalRegexp(tag)
+	}
+	hasTag := "(^| )(" + strings.Join(alternatives, "|") + ")( |$)"
+	return caddyStep("error 403").onlyIf("{http.auth.user.tags}.matches(" + quote(hasTag) + ")")
 }
 
 // login is a credential that identifies a consumer by a user name or an issuer.

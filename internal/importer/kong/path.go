@@ -87,37 +87,30 @@ var leadingLiteral = regexp.MustCompile(`^(?:/[\w-]+)*/`)
 // and the rule is a prefix that matches at least the same paths.
 func regexpRule(expr string) (rule pathRule, ok bool) {
 	expr = strings.TrimPrefix(expr, "^")
-	anchoredExpr := "^" + expr
-	if strings.Contains(expr, "|") {
-		anchoredExpr = "^(?:" + expr + ")"
-	}
-	if strings.Contains(strings.ReplaceAll(expr, `\.`, ""), ".") {
-		anchoredExpr = "(?s)" + anchoredExpr // the decoded path can have a line feed
-	}
-	anchoredExpr = widenClassesForDelimiters(anchoredExpr)
+	anchoredExpr := widenClassesForDelimiters(anchorAtStart(expr))
 
 	// Braces would be taken for placeholders in a condition.
 	braceFreeExpr, ok := withoutRegexpBraces(anchoredExpr)
 	if !ok || percentEscape.MatchString(expr) { // a condition sees the decoded path
-		prefix := leadingLiteral.FindString(expr)
-		if strings.Contains(expr, "|") || strings.IndexAny(expr[len(prefix):], "?*{") == 0 {
-			prefix = "" // an alternative, or an optional slash
-		}
-		return prefixRule(cmp.Or(prefix, "/")), false
+		return prefixRule(certainPrefix(expr)), false
 	}
 
-	re, _ := syntax.Parse(anchoredExpr, syntax.Perl) // it has been parsed above
-	parts := re.Sub[min(1, len(re.Sub)):]            // after the anchor
+	re := parseChecked(anchoredExpr)
+	var parts []*syntax.Regexp // what follows the anchor
+	if len(re.Sub) > 0 {
+		parts = re.Sub[1:]
+	}
+
 	rule = prefixRule("/")
-	if len(parts) > 0 && isLiteral(parts[0]) && parts[0].Rune[0] == '/' {
+	if len(parts) > 0 && startsWithSlash(parts[0]) {
 		rule = prefixRule(string(parts[0].Rune))
 	}
 	rule.regexp = braceFreeExpr
 	rule.condition = "{path}.matches(" + quote(braceFreeExpr) + ")"
 	rule.needsCondition = !rule.setPatternIfPossible(parts)
 
-	// Note which of the characters that are reserved in URLs the expression matches only when they are encoded.
-	for _, r := range "/!*'();:@&=+$,[]" {
+	const reservedInURLs = "/!*'();:@&=+$,[]"
+	for _, r := range reservedInURLs {
 		if matchesOnlyEncoded(re, r) != nil {
 			rule.encodedOnlyChars += string(r)
 		}
@@ -125,45 +118,73 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	return rule, true
 }
 
+// anchorAtStart makes an expression match only at the start of a decoded path.
+func anchorAtStart(expr string) string {
+	anchored := "^" + expr
+	if strings.Contains(expr, "|") {
+		anchored = "^(?:" + expr + ")"
+	}
+	if strings.Contains(strings.ReplaceAll(expr, `\.`, ""), ".") {
+		anchored = "(?s)" + anchored // the decoded path can have a line feed
+	}
+	return anchored
+}
+
+// certainPrefix returns a prefix of every path that an expression matches, without parsing it.
+func certainPrefix(expr string) string {
+	prefix := leadingLiteral.FindString(expr)
+	slashIsOptional := strings.IndexAny(expr[len(prefix):], "?*{") == 0
+	if prefix == "" || slashIsOptional || strings.Contains(expr, "|") {
+		return "/"
+	}
+	return prefix
+}
+
+// parseChecked parses an expression that is known to be valid.
+func parseChecked(expr string) *syntax.Regexp {
+	re, _ := syntax.Parse(expr, syntax.Perl)
+	return re
+}
+
 // encodedCondition returns a condition that the regular expression matches the percent-encoded path. Only {uri} has
 // that path, followed by the query, so the expression must stop at the query. ok is false if the result is too long or
 // needs braces.
 func (p pathRule) encodedCondition() (condition string, ok bool) {
-	parse := func(expr string) *syntax.Regexp {
-		re, _ := syntax.Parse(expr, syntax.Perl) // regexpRule has checked it
-		return re
-	}
-
-	// confine keeps an expression from matching a question mark, and lets $ match before one.
-	var confine func(re *syntax.Regexp)
-	confine = func(re *syntax.Regexp) {
-		for _, sub := range re.Sub {
-			confine(sub)
-		}
-		switch re.Op {
-		case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
-			*re = *parse(`[^?]`)
-		case syntax.OpEndText:
-			*re = *parse(`\?|$`)
-		case syntax.OpCharClass: // re.Rune has the first and last character of each range
-			var ranges []rune
-			for bounds := range slices.Chunk(re.Rune, 2) {
-				lo, hi := bounds[0], bounds[1]
-				if lo < '?' {
-					ranges = append(ranges, lo, min(hi, '?'-1))
-				}
-				if hi > '?' {
-					ranges = append(ranges, max(lo, '?'+1), hi)
-				}
-			}
-			re.Rune = ranges
-		}
-	}
-
-	re := parse(p.regexp)
-	confine(re)
+	re := parseChecked(p.regexp) // by regexpRule
+	stopAtQuery(re)
 	expr, ok := withoutRegexpBraces(re.String())
 	return "{uri}.matches(" + quote(expr) + ")", ok
+}
+
+// stopAtQuery edits an expression so that its wildcards and classes match no question mark, and $ matches before one.
+func stopAtQuery(re *syntax.Regexp) {
+	for _, sub := range re.Sub {
+		stopAtQuery(sub)
+	}
+
+	switch re.Op {
+	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		*re = *parseChecked(`[^?]`)
+	case syntax.OpEndText:
+		*re = *parseChecked(`\?|$`)
+	case syntax.OpCharClass:
+		re.Rune = rangesWithout(re.Rune, '?')
+	}
+}
+
+// rangesWithout removes r from a character class, which lists the first and last character of each range.
+func rangesWithout(class []rune, r rune) []rune {
+	var ranges []rune
+	for bounds := range slices.Chunk(class, 2) {
+		lo, hi := bounds[0], bounds[1]
+		if lo < r {
+			ranges = append(ranges, lo, min(hi, r-1))
+		}
+		if hi > r {
+			ranges = append(ranges, max(lo, r+1), hi)
+		}
+	}
+	return ranges
 }
 
 // matchesOnlyEncoded returns the character classes that match percent-escapes, but not a character itself.
@@ -211,6 +232,9 @@ func isLiteral(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0
 }
 
+// startsWithSlash reports whether an expression is a literal that begins with a slash.
+func startsWithSlash(re *syntax.Regexp) bool { return isLiteral(re) && re.Rune[0] == '/' }
+
 // setPatternIfPossible sets the pattern from the parts of a regular expression, and reports whether it could. That
 // requires each variable part to be a whole segment, or the rest of the path.
 func (p *pathRule) setPatternIfPossible(parts []*syntax.Regexp) bool {
@@ -223,7 +247,11 @@ func (p *pathRule) setPatternIfPossible(parts []*syntax.Regexp) bool {
 	}
 
 	for i, part := range parts {
-		isLast := i == len(parts)-1
+		if isLiteral(part) {
+			pattern += patternEscaper.Replace(string(part.Rune))
+			continue
+		}
+
 		inner := part
 		name := "p" + strconv.Itoa(i)
 		if part.Op == syntax.OpCapture {
@@ -231,29 +259,16 @@ func (p *pathRule) setPatternIfPossible(parts []*syntax.Regexp) bool {
 			name = cmp.Or(part.Name, name)
 		}
 
-		// A variable part is a whole segment if it comes after a slash, and before a slash or the anchored end.
-		followsSlash := strings.HasSuffix(pattern, "/")
-		endsSegment := anchoredAtEnd
-		if !isLast {
-			endsSegment = isLiteral(parts[i+1]) && parts[i+1].Rune[0] == '/'
-		}
-
+		isLast := i == len(parts)-1
+		endsSegment := (isLast && anchoredAtEnd) || (!isLast && startsWithSlash(parts[i+1]))
 		switch {
-		case isLiteral(part):
-			pattern += patternEscaper.Replace(string(part.Rune))
-			continue
 		case isLast && inner.Op == syntax.OpStar && inner.Sub[0].Op == syntax.OpAnyChar: // a final .*
 			name = "*"
-			anchoredAtEnd = false
 			coversRest = true
-		case !followsSlash || !isSegment(inner) || !endsSegment:
-			return false
-		case inner.String() == `[^/]+`:
-			pattern += "{" + name + "}"
-		case inner.Op == syntax.OpAlternate:
-			pattern += "{" + name + ":(" + inner.String() + ")}"
+		case strings.HasSuffix(pattern, "/") && isSegment(inner) && endsSegment:
+			pattern += segmentParameter(name, inner)
 		default:
-			pattern += "{" + name + ":" + inner.String() + "}"
+			return false
 		}
 
 		if part.Op == syntax.OpCapture {
@@ -262,13 +277,10 @@ func (p *pathRule) setPatternIfPossible(parts []*syntax.Regexp) bool {
 		}
 	}
 
-	if !anchoredAtEnd {
+	if coversRest || !anchoredAtEnd {
 		pattern += "*"
 	}
-
-	// Validating a route with the pattern shows whether DGate accepts it.
-	probe := resource.Route{Name: "probe", Namespace: resource.DefaultNamespace, Paths: []string{pattern}}
-	if probe.Validate() != nil {
+	if !isValidPattern(pattern) {
 		return false
 	}
 
@@ -278,21 +290,39 @@ func (p *pathRule) setPatternIfPossible(parts []*syntax.Regexp) bool {
 	return true
 }
 
+// segmentParameter returns the parameter of a pattern for a path segment that matches re.
+func segmentParameter(name string, re *syntax.Regexp) string {
+	switch {
+	case re.String() == `[^/]+`:
+		return "{" + name + "}"
+	case re.Op == syntax.OpAlternate:
+		return "{" + name + ":(" + re.String() + ")}"
+	}
+	return "{" + name + ":" + re.String() + "}"
+}
+
+// isValidPattern reports whether DGate accepts a route with the pattern.
+func isValidPattern(pattern string) bool {
+	probe := resource.Route{Name: "probe", Namespace: resource.DefaultNamespace, Paths: []string{pattern}}
+	return probe.Validate() == nil
+}
+
 // isSegment reports whether an expression matches only non-empty strings without a slash.
 func isSegment(re *syntax.Regexp) bool {
-	var inSegment func(re *syntax.Regexp) bool
-	inSegment = func(re *syntax.Regexp) bool {
-		switch re.Op {
-		case syntax.OpLiteral:
-			return !slices.Contains(re.Rune, '/')
-		case syntax.OpCharClass:
-			return !inClass(re, '/')
-		case syntax.OpConcat, syntax.OpAlternate, syntax.OpCapture, syntax.OpStar, syntax.OpPlus, syntax.OpQuest,
-			syntax.OpRepeat, syntax.OpEmptyMatch:
-			return !slices.ContainsFunc(re.Sub, func(sub *syntax.Regexp) bool { return !inSegment(sub) })
-		}
-		return false
-	}
 	compiled, err := regexp.Compile("^(?:" + re.String() + ")$")
-	return err == nil && inSegment(re) && !compiled.MatchString("")
+	return err == nil && !mayLeaveSegment(re) && !compiled.MatchString("")
+}
+
+// mayLeaveSegment reports whether an expression may match a slash, or has an assertion such as $.
+func mayLeaveSegment(re *syntax.Regexp) bool {
+	switch re.Op {
+	case syntax.OpLiteral:
+		return slices.Contains(re.Rune, '/')
+	case syntax.OpCharClass:
+		return inClass(re, '/')
+	case syntax.OpConcat, syntax.OpAlternate, syntax.OpCapture, syntax.OpStar, syntax.OpPlus, syntax.OpQuest,
+		syntax.OpRepeat, syntax.OpEmptyMatch:
+		return slices.ContainsFunc(re.Sub, mayLeaveSegment)
+	}
+	return true
 }

@@ -19,83 +19,18 @@ type step = map[string]json.RawMessage
 // authentication unless the user has edited it. The resources for which followsDescription is true can also lose their
 // authentication, or get another service. Merge reports whether any route exists already.
 func (f *Result) Merge(existing []*resource.Route, followsDescription func(resource.Key) bool) (anyExists bool) {
-	// A claim stands for the requests that one pattern of a route matches. Routes for the same requests have claims
-	// with equal tokens.
-	byClaim := map[string]*resource.Route{}
-	takenNames := nameSet{}
-	byName := map[string]*resource.Route{}
-	byPath := map[string]*resource.Route{} // by the first method and the first path
-	for _, route := range existing {
-		takenNames[route.Name] = 1 // 1: taken, without a number appended so far
-		byName[route.Name] = route
-		byPath[route.Methods[0]+route.Paths[0]] = route
-		for _, claim := range route.Claims() {
-			byClaim[claim.Token] = route
-		}
-	}
-
-	nameInUse := map[string]bool{}        // the imported names that a stored route has
-	matched := map[*resource.Route]bool{} // the stored routes that have the requests of an imported one
-	for _, route := range f.Routes {
-		matched[byClaim[route.Claims()[0].Token]] = true
-		nameInUse[route.Name] = takenNames[route.Name] > 0
-		takenNames[route.Name] = 1
-	}
-
+	m := newRouteMatcher(existing, f.Routes)
 	for i, route := range f.Routes {
-		claims := route.Claims()
 		place := "paths." + route.Paths[0]
-		old := byClaim[claims[0].Token]
-		sameName := byName[route.Name]
-		bothUnmatched := old == nil && sameName != nil && !matched[sameName]
-		if bothUnmatched && slices.Equal(sameName.Paths, route.Paths) && slices.Equal(sameName.Methods, route.Methods) {
-			// The user has added hosts or a condition since the import. A second route would lack those and its guards.
-			old = sameName
-		}
-		oldFollowsDescription := old != nil && followsDescription(old.Key())
-
-		// A variant is an operation that differs from another only by its query string, and so has a condition. A new
-		// variant must not bypass the steps of the route that now gets its requests, so it starts as a copy of that
-		// route.
-		if old == nil && route.When != "" {
-			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
-			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
-				old = copyForVariant(base, route)
-				oldFollowsDescription = followsDescription(base.Key())
-				if nameInUse[route.Name] {
-					old.Name = takenNames.reserveUnique(route.Name)
-				}
-			}
-		}
+		old, origin := m.counterpart(route)
+		oldFollowsDescription := old != nil && followsDescription(origin.Key())
 
 		switch {
 		case old == nil:
-			// A new route. A tag records its imported guards, so that a later import can tell whether the user has
-			// edited them.
-			route.Tags = withDigestTag(route.Tags, guardsOf(route.Use))
-			if nameInUse[route.Name] {
-				namesake := byName[route.Name]
-				route.Name = takenNames.reserveUnique(route.Name)
-				if namesake.Service == route.Service {
-					f.Warnings = append(f.Warnings, Warning{
-						Rule: lint.ImportChangesAccess, Place: place, Resource: route.Key(),
-						Problem: "gets the new route " + route.Name + ", without the steps of " + namesake.Name +
-							", which keeps its old path",
-					})
-				}
-			}
-			// An imported route may have a second, fallback pattern. Drop it if a stored route already has it.
-			if len(claims) > 1 && byClaim[claims[1].Token] != nil {
-				route.Paths = route.Paths[:1]
-			}
-		case len(old.Methods) > 1 || old.AnyMethod() || (len(old.Paths) > 1 && !slices.Equal(old.Paths, route.Paths)):
-			f.Warnings = append(f.Warnings, Warning{
-				Rule: lint.ImportConflict, Place: place, Resource: old.Key(),
-				Problem: "is skipped, because the route " + old.Name + " also covers other paths or methods",
-			})
+			f.prepareNewRoute(place, route, m)
+		case coversMoreThan(old, route):
+			f.recordConflict(place, route, old)
 			f.Routes[i] = nil // removed below
-			f.IsIncomplete = f.IsIncomplete || guardsOf(route.Use) != nil
-			f.UnchangedRoutes = append(f.UnchangedRoutes, old.Key())
 		default:
 			merged := *old
 			oldService := resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}
@@ -109,6 +44,133 @@ func (f *Result) Merge(existing []*resource.Route, followsDescription func(resou
 
 	f.Routes = slices.DeleteFunc(f.Routes, func(r *resource.Route) bool { return r == nil })
 	return anyExists
+}
+
+// routeMatcher finds the existing routes that correspond to imported ones. A claim stands for the requests that one
+// pattern of a route matches. Routes for the same requests have claims with equal tokens.
+type routeMatcher struct {
+	byClaim map[string]*resource.Route
+	byName  map[string]*resource.Route
+	byPath  map[string]*resource.Route // by the first method and the first path
+	matched map[*resource.Route]bool   // the existing routes that have the requests of an imported one
+
+	takenNames nameSet         // the names of existing and imported routes
+	nameInUse  map[string]bool // the imported names that an existing route has
+}
+
+// newRouteMatcher indexes the existing routes, and reserves their names and those of the imported ones.
+func newRouteMatcher(existing, imported []*resource.Route) *routeMatcher {
+	m := &routeMatcher{
+		byClaim:    map[string]*resource.Route{},
+		byName:     map[string]*resource.Route{},
+		byPath:     map[string]*resource.Route{},
+		matched:    map[*resource.Route]bool{},
+		takenNames: nameSet{},
+		nameInUse:  map[string]bool{},
+	}
+	const taken = 1 // without a number appended so far
+
+	for _, route := range existing {
+		m.takenNames[route.Name] = taken
+		m.byName[route.Name] = route
+		m.byPath[route.Methods[0]+route.Paths[0]] = route
+		for _, claim := range route.Claims() {
+			m.byClaim[claim.Token] = route
+		}
+	}
+
+	for _, route := range imported {
+		m.matched[m.byClaim[route.Claims()[0].Token]] = true
+		m.nameInUse[route.Name] = m.takenNames[route.Name] > 0
+		m.takenNames[route.Name] = taken
+	}
+	return m
+}
+
+// counterpart returns the route into which an imported one is merged, or nil if there is none. That is the existing
+// route origin or, for a new variant, a copy of it under a name that is then reserved.
+func (m *routeMatcher) counterpart(imported *resource.Route) (old, origin *resource.Route) {
+	if route := m.existingVersion(imported); route != nil {
+		return route, route
+	}
+	if imported.When == "" {
+		return nil, nil
+	}
+
+	// A variant is an operation that differs from another only by its query string, and so has a condition. A new
+	// variant must not bypass the steps of the route that now gets its requests, so it starts as a copy of that route.
+	plain := resource.Route{Paths: imported.Paths, Methods: imported.Methods}
+	base := cmp.Or(m.byClaim[plain.Claims()[0].Token], m.byPath[imported.Methods[0]+imported.Paths[0]])
+	if base == nil {
+		return nil, nil
+	}
+	variant := copyForVariant(base, imported)
+	if m.nameInUse[imported.Name] {
+		variant.Name = m.takenNames.reserveUnique(imported.Name)
+	}
+	return variant, base
+}
+
+// existingVersion returns the existing route for the requests of an imported one, or nil.
+func (m *routeMatcher) existingVersion(imported *resource.Route) *resource.Route {
+	if route := m.byClaim[imported.Claims()[0].Token]; route != nil {
+		return route
+	}
+
+	// The user may have added hosts or a condition since the import. A second route would lack those and its guards.
+	route := m.byName[imported.Name]
+	if route == nil || m.matched[route] {
+		return nil
+	}
+	if slices.Equal(route.Paths, imported.Paths) && slices.Equal(route.Methods, imported.Methods) {
+		return route
+	}
+	return nil
+}
+
+// prepareNewRoute edits an imported route without a counterpart so that it can be stored beside the existing ones.
+// place is as for [Result.updatedRoute].
+func (f *Result) prepareNewRoute(place string, route *resource.Route, m *routeMatcher) {
+	claims := route.Claims()
+	// A tag records the imported guards, so that a later import can tell whether the user has edited them.
+	route.Tags = withDigestTag(route.Tags, guardsOf(route.Use))
+
+	if m.nameInUse[route.Name] {
+		namesake := m.byName[route.Name]
+		route.Name = m.takenNames.reserveUnique(route.Name)
+		if namesake.Service == route.Service {
+			f.Warnings = append(f.Warnings, Warning{
+				Rule:     lint.ImportChangesAccess,
+				Place:    place,
+				Resource: route.Key(),
+				Problem: "gets the new route " + route.Name + ", without the steps of " + namesake.Name +
+					", which keeps its old path",
+			})
+		}
+	}
+
+	// An imported route may have a second, fallback pattern. Drop it if a stored route already has it.
+	if len(claims) > 1 && m.byClaim[claims[1].Token] != nil {
+		route.Paths = route.Paths[:1]
+	}
+}
+
+// coversMoreThan reports whether an existing route has methods or paths besides those of an imported one.
+func coversMoreThan(old, imported *resource.Route) bool {
+	hasOtherPaths := len(old.Paths) > 1 && !slices.Equal(old.Paths, imported.Paths)
+	return len(old.Methods) > 1 || old.AnyMethod() || hasOtherPaths
+}
+
+// recordConflict records that an imported route is skipped, and that the wider route old stays as it is.
+func (f *Result) recordConflict(place string, imported, old *resource.Route) {
+	f.Warnings = append(f.Warnings, Warning{
+		Rule:     lint.ImportConflict,
+		Place:    place,
+		Resource: old.Key(),
+		Problem:  "is skipped, because the route " + old.Name + " also covers other paths or methods",
+	})
+	f.IsIncomplete = f.IsIncomplete || guardsOf(imported.Use) != nil
+	f.UnchangedRoutes = append(f.UnchangedRoutes, old.Key())
 }
 
 // copyForVariant returns a copy of the existing route base, with the name and the condition of an imported variant. A
@@ -137,7 +199,9 @@ func (f *Result) SkipForeignOperations(existing []*resource.Route, foreign func(
 			return false
 		}
 		f.Warnings = append(f.Warnings, Warning{
-			Rule: lint.ImportConflict, Place: "paths." + route.Paths[0], Resource: old.Key(),
+			Rule:     lint.ImportConflict,
+			Place:    "paths." + route.Paths[0],
+			Resource: old.Key(),
 			Problem: "is skipped, because another import has a route for it; " +
 				"use another namespace or, if this is the same API, pass --service " + old.Service,
 		})
@@ -156,10 +220,8 @@ func (f *Result) updatedRoute(
 	place string, route resource.Route, imported *resource.Route, mayLoseGuards bool,
 ) *resource.Route {
 	// A step by which an earlier import has closed the route for denyByDefault is removed. It is added again if needed.
-	route.Use = replaceValidateStep(
-		encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefaultDirective))),
-		withParameterNames(imported, route.Paths[0]),
-	)
+	keptSteps := slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefaultDirective))
+	route.Use = replaceValidateStep(encode(keptSteps), withParameterNames(imported, route.Paths[0]))
 
 	// A condition that the user has written is kept.
 	if route.When == "" || (variantCondition.MatchString(route.When) && f.hasQueryInTemplate[imported]) {
@@ -168,8 +230,10 @@ func (f *Result) updatedRoute(
 	// f.Service is the description's main server. An operation with another service has a server of its own.
 	if route.Service != imported.Service && imported.Service != f.Service.Name {
 		f.Warnings = append(f.Warnings, Warning{
-			Rule: lint.ImportKeepsEdit, Place: place, Resource: route.Key(),
-			Problem: "has its own server, but its route keeps the service " + route.Service,
+			Rule:     lint.ImportKeepsEdit,
+			Place:    place,
+			Resource: route.Key(),
+			Problem:  "has its own server, but its route keeps the service " + route.Service,
 		})
 	}
 
@@ -196,41 +260,51 @@ func withParameterNames(imported *resource.Route, pattern string) json.RawMessag
 		return imported.Use
 	}
 
-	renamed := func(name string) string {
-		if i := slices.Index(importedNames, name); i >= 0 {
-			return existingNames[i]
-		}
-		return name
-	}
-	renameKeys := func(data json.RawMessage, prefix string) json.RawMessage {
-		members := step{}
-		for key, value := range optionsOf(data) {
-			if name, ok := strings.CutPrefix(key, prefix); ok {
-				key = prefix + renamed(name)
-			}
-			members[key] = value
-		}
-		return encode(members)
-	}
-
+	renaming := parameterRenaming{from: importedNames, to: existingNames}
 	options := optionsOf(steps[index]["validate"])
 	if schema := optionsOf(options["path"]); schema["properties"] != nil {
-		var required []string
-		if json.Unmarshal(schema["required"], &required) == nil {
-			for i, name := range required {
-				required[i] = renamed(name)
-			}
-			schema["required"] = encode(required)
-		}
-		schema["properties"] = renameKeys(schema["properties"], "")
+		renaming.applyToSchema(schema)
 		options["path"] = encode(schema)
 	}
-
 	if options["styles"] != nil {
-		options["styles"] = renameKeys(options["styles"], "path.")
+		options["styles"] = renaming.applyToKeys(options["styles"], "path.")
 	}
 	steps[index]["validate"] = encode(options)
 	return encode(steps)
+}
+
+// parameterRenaming replaces each name in from by the one at the same position in to.
+type parameterRenaming struct{ from, to []string }
+
+func (r parameterRenaming) apply(name string) string {
+	if i := slices.Index(r.from, name); i >= 0 {
+		return r.to[i]
+	}
+	return name
+}
+
+// applyToSchema renames the properties of an object's schema, in place.
+func (r parameterRenaming) applyToSchema(schema map[string]json.RawMessage) {
+	var required []string
+	if json.Unmarshal(schema["required"], &required) == nil {
+		for i, name := range required {
+			required[i] = r.apply(name)
+		}
+		schema["required"] = encode(required)
+	}
+	schema["properties"] = r.applyToKeys(schema["properties"], "")
+}
+
+// applyToKeys renames the members of a JSON object whose keys consist of prefix and a name.
+func (r parameterRenaming) applyToKeys(object json.RawMessage, prefix string) json.RawMessage {
+	members := map[string]json.RawMessage{}
+	for key, value := range optionsOf(object) {
+		if name, ok := strings.CutPrefix(key, prefix); ok {
+			key = prefix + r.apply(name)
+		}
+		members[key] = value
+	}
+	return encode(members)
 }
 
 // parameterName matches the beginning of a parameter in a pattern, but not a repetition such as {2} in its expression.
