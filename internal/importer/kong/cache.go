@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// cacheRuleHeader is the response header that tells the "cache" policy what to store, in place of Cache-Control.
+// cacheRuleHeader is the response header from which the "cache" policy learns what to store, in place of Cache-Control.
 const cacheRuleHeader = "CDN-Cache-Control"
 
 var mediaRange = regexp.MustCompile(`^(?:(?:\*|[\w.+-]+)/\*|[\w.+-]+/[\w.+-]+(?: ?; ?[\w-]+=[\w.-]+)*)$`)
