@@ -136,13 +136,13 @@ func (vm *VM) installBuiltinLimits() error {
 	stringProto := vm.rt.ToValue("").ToObject(vm.rt).Prototype()
 	arrayProto := vm.rt.NewArray().Prototype()
 	objectProto := vm.rt.NewObject().Prototype()
+	functionProto := vm.rt.ToValue(vm.flat).(*goja.Object).Prototype() // vm.flat is an arbitrary function
 	errorProto, _ := vm.builtin("Error").Get("prototype").(*goja.Object)
 
 	errs := []error{
 		vm.installLimitsLazily(stringProto, builtinLimits["String.prototype"]),
 		vm.installLimitsLazily(arrayProto, builtinLimits["Array.prototype"]),
-		// Any function has Function.prototype as its prototype; vm.flat is an arbitrary one.
-		vm.installLimitsLazily(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
+		vm.installLimitsLazily(functionProto, builtinLimits["Function.prototype"]),
 		vm.installLimitsLazily(errorProto, builtinLimits["Error.prototype"]),
 		// This limit cannot be installed lazily, which would need to replace the immutable prototype of
 		// Object.prototype.

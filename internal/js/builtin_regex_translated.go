@@ -126,37 +126,47 @@ func (vm *VM) installOriginalGetters() {
 
 	proto := vm.regexPrototype()
 	describe := jsval.NativeFunc(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
-	// overrideGetter makes a getter call get for translated expressions. It returns goja's getter, or one that yields
-	// false if goja has none.
-	overrideGetter := func(name string, get func(regex.OriginalPattern) goja.Value) func(goja.FunctionCall) goja.Value {
+	// override returns goja's getter, or one that yields false if goja has none.
+	override := func(name string, get patternGetter) func(goja.FunctionCall) goja.Value {
 		original := func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(false) }
 		descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue(name)}})
 		if d, ok := descriptor.(*goja.Object); ok {
 			original = jsval.NativeFunc(d.Get("get"))
 		}
-
-		fn := vm.NewFunction("get "+name, 0, func(call goja.FunctionCall) goja.Value {
-			if obj, ok := call.This.(*goja.Object); ok && isRegExp(obj) {
-				if w, ok := regex.RecoverOriginal(vm.translation.source(call).String()); ok {
-					return get(w)
-				}
-			}
-			return original(call)
-		})
-		_ = proto.DefineAccessorProperty(name, fn, nil, goja.FLAG_TRUE, goja.FLAG_FALSE)
+		vm.definePatternGetter(proto, name, get, original)
 		return original
 	}
 
-	vm.translation.source = overrideGetter("source", func(w regex.OriginalPattern) goja.Value {
-		return vm.rt.ToValue(w.Escaped())
+	vm.translation.source = override("source", func(p regex.OriginalPattern) goja.Value {
+		return vm.rt.ToValue(p.Escaped())
 	})
-	overrideGetter("flags", func(w regex.OriginalPattern) goja.Value {
-		flags := []byte(w.Flags)
+	override("flags", func(p regex.OriginalPattern) goja.Value {
+		flags := []byte(p.Flags)
 		slices.Sort(flags)
 		return vm.rt.ToValue(string(flags))
 	})
-	overrideGetter("hasIndices", func(w regex.OriginalPattern) goja.Value { return vm.rt.ToValue(w.HasFlag('d')) })
-	overrideGetter("unicodeSets", func(w regex.OriginalPattern) goja.Value { return vm.rt.ToValue(w.HasFlag('v')) })
+	override("hasIndices", func(p regex.OriginalPattern) goja.Value { return vm.rt.ToValue(p.HasFlag('d')) })
+	override("unicodeSets", func(p regex.OriginalPattern) goja.Value { return vm.rt.ToValue(p.HasFlag('v')) })
+}
+
+// patternGetter computes a property of a translated regular expression from its original form.
+type patternGetter func(regex.OriginalPattern) goja.Value
+
+// definePatternGetter defines a getter on proto that calls get for translated expressions, and fallback for all other
+// values.
+func (vm *VM) definePatternGetter(
+	proto *goja.Object, name string, get patternGetter, fallback func(goja.FunctionCall) goja.Value,
+) {
+	fn := vm.NewFunction("get "+name, 0, func(call goja.FunctionCall) goja.Value {
+		if obj, ok := call.This.(*goja.Object); ok && isRegExp(obj) {
+			if pattern, ok := regex.RecoverOriginal(vm.translation.source(call).String()); ok {
+				return get(pattern)
+			}
+		}
+		return fallback(call)
+	})
+	const configurable, enumerable = goja.FLAG_TRUE, goja.FLAG_FALSE
+	_ = proto.DefineAccessorProperty(name, fn, nil, configurable, enumerable)
 }
 
 // translatedMatcherOf returns the cached regexMatcher for re, creating it if necessary. It returns nil unless re is a
@@ -228,33 +238,40 @@ func (vm *VM) setGroup(groups *goja.Object, name string, v goja.Value) {
 func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) goja.Value {
 	// The matcher counts characters, but JavaScript counts code units.
 	var characters []rune
-	var offsets []int // code unit offset of each character
-	start := 0        // matchStart, as an index into characters
-	for i := 0; i < text.Length(); i++ {
-		if i == matchStart {
-			start = len(characters)
-		}
-		offsets = append(offsets, i)
-		c := rune(text.CharAt(i))
-		if m.unicode && i+1 < text.Length() {
-			if r := utf16.DecodeRune(c, rune(text.CharAt(i+1))); r != '\ufffd' { // a surrogate pair
-				c = r
-				i++
-			}
-		}
+	var offsets []int // code unit offset of each character, and of the end
+	for i := 0; i < text.Length(); {
+		c, units := characterAt(text, i, m.unicode)
 		characters = append(characters, c)
+		offsets = append(offsets, i)
+		i += units
 	}
-
 	offsets = append(offsets, text.Length())
-	if matchStart == text.Length() {
-		start = len(characters)
-	}
 
+	start := slices.Index(offsets, matchStart)
+	if start < 0 { // it is not the offset of a character
+		start = 0
+	}
 	groups, err := m.Groups(characters, start)
 	if err != nil { // the match has timed out
 		vm.stopForMatchLimit(matchTimeLimit())
 	}
+	return vm.indicesArray(groups, offsets)
+}
 
+// characterAt returns the character at a code unit offset, and its length in code units. Only with unicode is a
+// surrogate pair one character.
+func characterAt(text goja.String, offset int, unicode bool) (c rune, units int) {
+	c = rune(text.CharAt(offset))
+	if unicode && offset+1 < text.Length() {
+		if pair := utf16.DecodeRune(c, rune(text.CharAt(offset+1))); pair != '\ufffd' {
+			return pair, 2
+		}
+	}
+	return c, 1
+}
+
+// indicesArray converts the groups of a match to the indices array. offsets maps their positions to code units.
+func (vm *VM) indicesArray(groups []regex.Group, offsets []int) goja.Value {
 	var indices []any
 	var named *goja.Object
 	for _, g := range groups {

@@ -75,28 +75,15 @@ func decode(data json.RawMessage) (root any, err error) {
 // identity. from is the file that has the reference, and "" stands for the main file.
 func (r *reader) resolveRef(from, ref string) (node, target, error) {
 	name, pointer, _ := strings.Cut(ref, "#")
-	for _, part := range []*string{&name, &pointer} {
-		if plain, err := url.PathUnescape(*part); err == nil {
-			*part = plain
-		}
-	}
+	pointer = unescapeIfValid(pointer)
 	fail := func(err error) (node, target, error) {
 		return node{}, target{}, fmt.Errorf("refers to %s, which %w", ref, err)
 	}
 
-	name = strings.ReplaceAll(name, `\`, "/")
-	switch {
-	case strings.Contains(name, ":") || path.IsAbs(name):
-		return fail(errRemote)
-	case name == "":
-		name = from
-	default:
-		name = path.Join(path.Dir(from), name)
-		if name == r.options.Name { // the main file, referred to by its name
-			name = ""
-		}
+	name, err := r.resolveFileName(from, unescapeIfValid(name))
+	if err != nil {
+		return fail(err)
 	}
-
 	f := r.loadFile(name)
 	if f.err != nil {
 		return fail(fmt.Errorf("cannot be read: %w", f.err))
@@ -111,6 +98,32 @@ func (r *reader) resolveRef(from, ref string) (node, target, error) {
 		place = strings.TrimSuffix(name+"#"+place, "#")
 	}
 	return node{value: value, file: name, place: place}, target{file: name, pointer: pointer}, nil
+}
+
+// resolveFileName converts a file name that is relative to the file from to the form of [node.file]. It returns
+// errRemote for a URL or an absolute path.
+func (r *reader) resolveFileName(from, name string) (string, error) {
+	name = strings.ReplaceAll(name, `\`, "/")
+	if strings.Contains(name, ":") || path.IsAbs(name) {
+		return "", errRemote
+	}
+	if name == "" {
+		return from, nil
+	}
+
+	name = path.Join(path.Dir(from), name)
+	if name == r.options.Name { // the main file, referred to by its name
+		return "", nil
+	}
+	return name, nil
+}
+
+// unescapeIfValid decodes the percent-escapes of text, or returns it unchanged if one is malformed.
+func unescapeIfValid(text string) string {
+	if plain, err := url.PathUnescape(text); err == nil {
+		return plain
+	}
+	return text
 }
 
 // loadFile returns a file of the description. It loads each file only once.
@@ -165,11 +178,11 @@ const (
 func (r *reader) followReferences(n node, tolerateRemote bool) node {
 	place := n.place
 	for range maxReferences {
-		ref, isRef := n.object()["$ref"].(string)
 		if n.object() == nil {
 			r.addError(place, "must be an object")
 			return node{}
 		}
+		ref, isRef := n.object()["$ref"].(string)
 		if !isRef {
 			return n
 		}

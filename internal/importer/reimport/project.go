@@ -43,9 +43,8 @@ func copyKeySettings(stored, imported []resource.Object) (warnings lint.Findings
 			k.ExpiresAt = old.ExpiresAt
 		}
 		if k.ExpiresAt.HasPassed(time.Now()) {
-			warnings = append(
-				warnings, lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpiredMessage),
-			)
+			warning := lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpiredMessage)
+			warnings = append(warnings, warning)
 		}
 	}
 	return warnings

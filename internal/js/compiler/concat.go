@@ -33,50 +33,66 @@ const shortLiteral = 64
 // untagged template literals with calls of templateParam. It reports whether it changed any expression. If so, it adds
 // those two parameters to outer, the bundle's outermost function.
 func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guarded bool) {
-	needsNoCheck := map[ast.Expression]bool{}
-	// exemptSums is for operands whose sum is not stored, or is checked as part of a larger sum. The walk visits a
-	// parent before its operands.
-	exemptSums := func(operands ...ast.Expression) {
-		for _, e := range operands {
-			if sum, ok := e.(*ast.BinaryExpression); ok && sum.Operator == jstoken.PLUS {
-				needsNoCheck[e] = true
-			}
-		}
+	guard := concatGuard{needsNoCheck: map[ast.Expression]bool{}}
+	walk(program, guard.visit)
+	if !guard.changed {
+		return false
 	}
 
-	walk(program, func(node any) {
-		switch node := node.(type) {
-		case *ast.BinaryExpression:
-			if !isLogical(node.Operator) { // in nested sums, only the outermost result is checked
-				exemptSums(node.Left, node.Right)
-			}
-		case *ast.BracketExpression:
-			exemptSums(node.Member)
-		case *ast.AssignExpression:
-			if node.Operator == jstoken.PLUS {
-				exemptSums(node.Right)
-			}
-		case *ast.Expression: // a place that holds an expression, which can be replaced
-			e := *node
-			if t, ok := e.(*ast.TemplateLiteral); ok && t.Tag == nil && len(t.Expressions) > 0 {
-				*node = templateCall(t)
-				guarded = true
-			} else if isSum(e) && !needsNoCheck[e] && countLongOperands(e) > 1 {
-				needsNoCheck[e] = true // the walk meets e again, inside the call
-				guarded = true
-				*node = callOfBundleParam(concatParam, e.Idx0(), e)
-			}
-		}
-	})
+	outer.ParameterList.List = append(
+		outer.ParameterList.List,
+		&ast.Binding{Target: &ast.Identifier{Name: concatParam}},
+		&ast.Binding{Target: &ast.Identifier{Name: templateParam}},
+	)
+	return true
+}
 
-	if guarded {
-		outer.ParameterList.List = append(
-			outer.ParameterList.List,
-			&ast.Binding{Target: &ast.Identifier{Name: concatParam}},
-			&ast.Binding{Target: &ast.Identifier{Name: templateParam}},
-		)
+// concatGuard is the visitor of [guardConcatenation].
+type concatGuard struct {
+	needsNoCheck map[ast.Expression]bool
+	changed      bool // whether it has replaced an expression
+}
+
+// visit relies on the walk to visit a parent before its operands.
+func (g *concatGuard) visit(node any) {
+	switch node := node.(type) {
+	case *ast.BinaryExpression:
+		if !isLogical(node.Operator) { // in nested sums, only the outermost result is checked
+			g.exemptSums(node.Left, node.Right)
+		}
+	case *ast.BracketExpression:
+		g.exemptSums(node.Member)
+	case *ast.AssignExpression:
+		if node.Operator == jstoken.PLUS {
+			g.exemptSums(node.Right)
+		}
+	case *ast.Expression: // a place that holds an expression
+		if replacement := g.replacementFor(*node); replacement != nil {
+			*node = replacement
+			g.changed = true
+		}
 	}
-	return guarded
+}
+
+// exemptSums is for operands whose sum is not stored, or is checked as part of a larger sum.
+func (g *concatGuard) exemptSums(operands ...ast.Expression) {
+	for _, e := range operands {
+		if sum, ok := e.(*ast.BinaryExpression); ok && sum.Operator == jstoken.PLUS {
+			g.needsNoCheck[e] = true
+		}
+	}
+}
+
+// replacementFor returns the guarded form of e, or nil if it needs none.
+func (g *concatGuard) replacementFor(e ast.Expression) ast.Expression {
+	if t, ok := e.(*ast.TemplateLiteral); ok && t.Tag == nil && len(t.Expressions) > 0 {
+		return templateCall(t)
+	}
+	if isSum(e) && !g.needsNoCheck[e] && countLongOperands(e) > 1 {
+		g.needsNoCheck[e] = true // the walk meets e again, inside the call
+		return callOfBundleParam(concatParam, e.Idx0(), e)
+	}
+	return nil
 }
 
 // templateCall turns `a${x}b${y}` into template("a", template(x), "b", y). The inner call converts x before y is

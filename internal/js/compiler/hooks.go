@@ -72,43 +72,48 @@ func (s *Script) findHooks(t *tree, hooks []string) {
 // describeUnexported returns information about the unexported variable that has the given hook name. ok is false if the
 // bundle passes no such variable to the runtime.
 func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool) {
-	// The bundle passes the variable to the runtime in one of two ways. Find the expression that stands for it.
-	var value ast.Expression
-	if test, ok := f.declared[name].(*ast.ConditionalExpression); ok { // typeof x === "undefined" ? undefined : x
-		value = test.Alternate
-	}
 	// If the entry module was bundled earlier, that bundler has added an export for the variable.
 	if id, ok := f.exported[name].(*ast.Identifier); ok && slices.Contains(f.originalFiles.unexported, name) {
-		value = id
-		result.ExportedByBundler = true
+		const exportedByBundler = true
+		return f.describeVariable(id, name, exportedByBundler), true
 	}
 
-	id, ok := value.(*ast.Identifier)
-	if !ok { // an import from a CommonJS module, or a constant
-		if dot, ok := value.(*ast.DotExpression); ok {
-			result.InOtherFile = true
-			// A variable that was imported under a name other than a hook's has no recorded uses, and counts as used.
-			result.UsedByOtherCode = len(f.commonJSImportUses[string(dot.Identifier.Name)]) > 0 ||
-				!f.isHookName(dot.Identifier.Name)
-		}
-		return result, value != nil
+	// Otherwise, the bundle passes it as: typeof x === "undefined" ? undefined : x
+	test, ok := f.declared[name].(*ast.ConditionalExpression)
+	if !ok {
+		return Unexported{}, false
 	}
+	switch value := test.Alternate.(type) {
+	case *ast.Identifier:
+		const exportedByBundler = false
+		return f.describeVariable(value, name, exportedByBundler), true
+	case *ast.DotExpression: // an import from a CommonJS module
+		// A variable that was imported under a name other than a hook's has no recorded uses, and counts as used.
+		imported := value.Identifier.Name
+		isUsed := len(f.commonJSImportUses[string(imported)]) > 0 || !f.isHookName(imported)
+		return Unexported{InOtherFile: true, UsedByOtherCode: isUsed}, true
+	default: // a constant
+		return Unexported{}, value != nil
+	}
+}
 
-	// Look for a definition in the entry file. Without one, the variable comes from an import, or is a global.
+// describeVariable describes the variable that the bundle passes to the runtime for a hook.
+func (f *hookFinder) describeVariable(id *ast.Identifier, hookName string, exportedByBundler bool) Unexported {
 	definitions := f.definitions[string(id.Name)]
-	definitionIndex := slices.IndexFunc(
-		definitions,
-		func(s span) bool { return result.ExportedByBundler || f.isInEntryFile(s.from) },
-	)
-	if definitionIndex < 0 {
-		result.InOtherFile = len(definitions) > 0
-		result.UsedByOtherCode = len(f.uses[string(id.Name)]) > 0
-		return result, true
+	i := slices.IndexFunc(definitions, func(s span) bool { return exportedByBundler || f.isInEntryFile(s.from) })
+	if i < 0 { // the variable comes from an import, or is a global
+		return Unexported{
+			InOtherFile:       len(definitions) > 0,
+			UsedByOtherCode:   len(f.uses[string(id.Name)]) > 0,
+			ExportedByBundler: exportedByBundler,
+		}
 	}
 
-	result.Position = f.editablePosition(definitions[definitionIndex].from)
-	result.UsedByOtherCode = f.isExportedUnderOtherName(id, name) || f.isReadElsewhere(id, result.ExportedByBundler)
-	return result, true
+	return Unexported{
+		Position:          f.editablePosition(definitions[i].from),
+		UsedByOtherCode:   f.isExportedUnderOtherName(id, hookName) || f.isReadElsewhere(id, exportedByBundler),
+		ExportedByBundler: exportedByBundler,
+	}
 }
 
 // isExportedUnderOtherName reports whether the bundle exports a variable under a name other than hookName.
@@ -157,8 +162,10 @@ func (f *hookFinder) isInEntryFile(at file.Idx) bool {
 func (f *hookFinder) describeHelper(name string) (h Helper, ok bool) {
 	reads := slices.Sorted(slices.Values(f.selfReads[name]))
 	for _, owner := range f.ownersByMember[name] {
-		switch i, _ := slices.BinarySearch(reads, owner.from); {
-		case i < len(reads) && owner.contains(reads[i]): // the owner calls it
+		next, _ := slices.BinarySearch(reads, owner.from)
+		ownerCallsIt := next < len(reads) && owner.contains(reads[next])
+		switch {
+		case ownerCallsIt:
 			h.Position = cmp.Or(f.editablePosition(owner.from), h.Position)
 		case f.isObjectLiteral[owner]:
 			h.AlsoInOtherLiteral = true

@@ -13,39 +13,49 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
 )
 
-// translateRegexes rewrites regular expression literals to the syntax that goja supports.
-func (s *Script) translateRegexes(program *ast.Program) (err error) {
+// translateRegexes rewrites regular expression literals to the syntax that goja supports. It returns the error of the
+// first literal that cannot be translated.
+func (s *Script) translateRegexes(program *ast.Program) error {
+	var err error
 	walk(program, func(node any) {
-		if stmt, ok := node.(*ast.ExpressionStatement); ok {
-			// goja does not validate a literal whose value is unused. Wrap the literal in an array to force validation.
-			if _, ok := stmt.Expression.(*ast.RegExpLiteral); ok {
-				stmt.Expression = &ast.ArrayLiteral{
-					LeftBracket: stmt.Idx0(), RightBracket: stmt.Idx1(), Value: []ast.Expression{stmt.Expression},
-				}
+		switch node := node.(type) {
+		case *ast.ExpressionStatement:
+			wrapUnusedRegex(node)
+		case *ast.RegExpLiteral:
+			if err == nil {
+				err = s.translateRegex(program, node)
 			}
-		}
-
-		literal, ok := node.(*ast.RegExpLiteral)
-		if !ok || err != nil {
-			return
-		}
-
-		s.UsesRegex = true
-		source, flags, translateErr := regex.Translate(
-			regex.OriginalPattern{Source: literal.Pattern, Flags: literal.Flags},
-		)
-		if translateErr != nil {
-			err = errorAt(program, literal.Idx, "regular expression: "+translateErr.Error())
-			return
-		}
-
-		if source != literal.Pattern {
-			literal.Pattern = source
-			literal.Flags = flags
-			s.UsesTranslatedRegex = true
 		}
 	})
 	return err
+}
+
+// wrapUnusedRegex puts a regular expression that is a statement of its own into an array, because goja does not
+// validate a literal whose value is unused.
+func wrapUnusedRegex(stmt *ast.ExpressionStatement) {
+	if _, ok := stmt.Expression.(*ast.RegExpLiteral); ok {
+		stmt.Expression = &ast.ArrayLiteral{
+			LeftBracket:  stmt.Idx0(),
+			RightBracket: stmt.Idx1(),
+			Value:        []ast.Expression{stmt.Expression},
+		}
+	}
+}
+
+// translateRegex rewrites one literal of program, and records in s what the script uses.
+func (s *Script) translateRegex(program *ast.Program, literal *ast.RegExpLiteral) error {
+	s.UsesRegex = true
+	source, flags, err := regex.Translate(regex.OriginalPattern{Source: literal.Pattern, Flags: literal.Flags})
+	if err != nil {
+		return errorAt(program, literal.Idx, "regular expression: "+err.Error())
+	}
+
+	if source != literal.Pattern {
+		literal.Pattern = source
+		literal.Flags = flags
+		s.UsesTranslatedRegex = true
+	}
+	return nil
 }
 
 // errorAt returns an error in the format of goja's compiler.
@@ -99,7 +109,9 @@ func (s *Script) checkedShiftCount(left, right ast.Expression) ast.Expression {
 	s.NeedsShiftCheck = true
 	at := right.Idx0()
 	call := &ast.CallExpression{
-		Callee: runtimeMember("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right},
+		Callee:           runtimeMember("shift"),
+		LeftParenthesis:  at,
+		ArgumentList:     []ast.Expression{right},
 		RightParenthesis: at,
 	}
 
