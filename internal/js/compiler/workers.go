@@ -15,28 +15,43 @@ import (
 func ineffectiveFeatureWarning(node any) string {
 	switch n := node.(type) {
 	case *ast.DotExpression:
-		switch name := n.Identifier.Name; {
-		// "raw" covers c.req.raw.cf in the Hono framework
-		case name == "cf" && (hasNamePrefix(n.Left, "req") || hasNamePrefix(n.Left, "raw")):
-			return "request.cf is undefined; use ctx.request().remoteAddress and ctx.request().tls"
-		case name == "webSocket" && hasNamePrefix(n.Left, "res"):
-			return "response.webSocket is undefined; return the response to pass the WebSocket on, or use new WebSocket(url)"
-		}
+		return ineffectiveMemberWarning(n)
 	case *ast.PropertyKeyed:
-		if _, object := n.Value.(*ast.ObjectLiteral); object && keyName(n.Key) == "cf" {
-			return "the option cf of fetch is ignored; to cache responses, use the policy cache"
-		}
-		if fn, ok := n.Value.(*ast.FunctionLiteral); ok && keyName(n.Key) == "fetch" &&
-			slices.ContainsFunc(fn.Body.List, discardsTimerID) {
-			return "fetch sets a timer that it cannot clear; after the response it runs only when the VM is used again: clear it, or pass a promise for it to ctx.waitUntil"
-		}
-		return brotliWarning(n.Key, n.Value)
+		return ineffectivePropertyWarning(n)
 	case *ast.CallExpression:
 		if len(n.ArgumentList) == 2 { // possibly headers.set(name, value)
 			return brotliWarning(n.ArgumentList[0], n.ArgumentList[1])
 		}
 	}
 	return ""
+}
+
+// ineffectiveMemberWarning is ineffectiveFeatureWarning for an access such as request.cf.
+func ineffectiveMemberWarning(n *ast.DotExpression) string {
+	name := n.Identifier.Name
+	// "raw" covers c.req.raw.cf in the Hono framework.
+	if name == "cf" && (hasNamePrefix(n.Left, "req") || hasNamePrefix(n.Left, "raw")) {
+		return "request.cf is undefined; use ctx.request().remoteAddress and ctx.request().tls"
+	}
+	if name == "webSocket" && hasNamePrefix(n.Left, "res") {
+		return "response.webSocket is undefined; return the response to pass the WebSocket on, or use new WebSocket(url)"
+	}
+	return ""
+}
+
+// ineffectivePropertyWarning is ineffectiveFeatureWarning for a property of an object literal.
+func ineffectivePropertyWarning(n *ast.PropertyKeyed) string {
+	switch value := n.Value.(type) {
+	case *ast.ObjectLiteral:
+		if keyName(n.Key) == "cf" {
+			return "the option cf of fetch is ignored; to cache responses, use the policy cache"
+		}
+	case *ast.FunctionLiteral:
+		if keyName(n.Key) == "fetch" && slices.ContainsFunc(value.Body.List, discardsTimerID) {
+			return "fetch sets a timer that it cannot clear; after the response it runs only when the VM is used again: clear it, or pass a promise for it to ctx.waitUntil"
+		}
+	}
+	return brotliWarning(n.Key, n.Value)
 }
 
 // workerChecker finds code in a Cloudflare Worker (a module that exports an object with a fetch method) that is valid
@@ -53,30 +68,39 @@ type workerChecker struct {
 func newWorkerChecker(t *tree) workerChecker {
 	w := workerChecker{tree: t}
 	walk(t.Program, func(node any) {
-		block, ok := node.(*ast.BlockStatement)
-		if !ok || w.variables != nil {
-			return
-		}
-
-		names := map[unistring.String]bool{}
-		for _, statement := range block.List {
-			declaration, ok := statement.(*ast.VariableStatement) // esbuild declares module variables with var
-			if !ok {
-				continue
-			}
-			for _, b := range declaration.List {
-				eachBoundIdentifier(b.Target, func(id *ast.Identifier) { names[id.Name] = true })
-				// Code in a third-party package has no editable position.
-				if objectMembers(b.Initializer)["fetch"] != nil && t.editablePosition(b.Idx0()) != "" {
-					w.variables = names // the map also gets the variables that are declared later
-					w.fetchObject = spanOf(b.Initializer)
-				}
-			}
+		if block, ok := node.(*ast.BlockStatement); ok && w.variables == nil {
+			w.variables, w.fetchObject = workerVariables(t, block)
 		}
 	})
 
 	w.setsGzipHeader = w.variables != nil && !strings.Contains(t.text, "encodeBody") && gzipHeader.MatchString(t.text)
 	return w
+}
+
+// workerVariables returns the variables that a block declares, and the last object literal with a fetch member that the
+// author's code assigns to one of them. names is nil if there is no such literal.
+func workerVariables(t *tree, block *ast.BlockStatement) (names map[unistring.String]bool, fetchObject span) {
+	names = map[unistring.String]bool{}
+	found := false
+	for _, statement := range block.List {
+		declaration, ok := statement.(*ast.VariableStatement) // esbuild declares module variables with var
+		if !ok {
+			continue
+		}
+		for _, b := range declaration.List {
+			eachBoundIdentifier(b.Target, func(id *ast.Identifier) { names[id.Name] = true })
+			// Code in a third-party package has no editable position.
+			if objectMembers(b.Initializer)["fetch"] != nil && t.editablePosition(b.Idx0()) != "" {
+				fetchObject = spanOf(b.Initializer)
+				found = true
+			}
+		}
+	}
+
+	if !found {
+		return nil, span{}
+	}
+	return names, fetchObject
 }
 
 // These patterns are matched against esbuild's output, so they can rely on its formatting. requestBodyRead finds a call

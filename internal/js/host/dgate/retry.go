@@ -45,8 +45,9 @@ func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
 // run returns Go's nil if the last attempt threw, and JavaScript's null otherwise.
 func (r *retrier) run() goja.Value {
 	for r.next < r.attempts {
+		attempt := r.next
 		r.next++
-		if v := r.try(r.next - 1); native.Truthy(v) {
+		if v := r.try(attempt); native.Truthy(v) {
 			return v
 		}
 	}

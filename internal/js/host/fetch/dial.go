@@ -150,23 +150,25 @@ func reachesListener(listenIP, targetIP netip.Addr) bool {
 		return false
 	case listenIP == targetIP:
 		return true
-	case targetIP.IsUnspecified(): // dialing 0.0.0.0 or :: connects to this machine's loopback address
-		return listenIP.IsLoopback() || listenIP.IsUnspecified()
-	case listenIP.IsLoopback() && targetIP.IsLoopback():
-		return true // a listener on "localhost" may be bound to any loopback address
-	case !listenIP.IsUnspecified(): // the listener is bound to another specific address
-		return false
-	case targetIP.IsLoopback():
-		return true
+	case listenIP.IsUnspecified(): // the listener is bound to all interfaces
+		return targetIP.IsUnspecified() || targetIP.IsLoopback() || mayBeOwnAddress(targetIP)
+	case listenIP.IsLoopback():
+		// Dialing 0.0.0.0 or :: connects to the loopback address, and a listener on "localhost" may be bound to any
+		// loopback address.
+		return targetIP.IsUnspecified() || targetIP.IsLoopback()
 	}
+	return false
+}
 
-	// The listener is bound to all interfaces, so any address of this machine reaches it.
+// mayBeOwnAddress reports whether ip belongs to an interface of this machine, or whether that cannot be determined.
+func mayBeOwnAddress(ip netip.Addr) bool {
 	addrs, err := net.InterfaceAddrs()
+	// The listener is bound to all interfaces, so any address of this machine reaches it.
 	if err != nil {
 		return true // the local addresses are unknown, so fail closed
 	}
 	for _, a := range addrs {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Unmap() == targetIP {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Unmap() == ip {
 			return true
 		}
 	}

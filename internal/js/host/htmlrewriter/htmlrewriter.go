@@ -64,21 +64,40 @@ type rule struct {
 // newRule implements rule(handlers, selector) for htmlrewriter.js. selector is undefined if the handlers were passed to
 // HTMLRewriter.onDocument.
 func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
-	apiName := "HTMLRewriter.onDocument"
-	handlerNames := map[markup.Kind]string{markup.Text: "text", markup.Comment: "comments"}
 	r := &rule{this: call.Argument(0), handlers: map[markup.Kind]goja.Callable{}}
-	if selector := call.Argument(1); goja.IsUndefined(selector) {
-		handlerNames[markup.Doctype] = "doctype"
-		handlerNames[markup.DocumentEnd] = "end"
-	} else {
-		apiName = "HTMLRewriter.on"
-		handlerNames[markup.Element] = "element"
-		var err error
-		if r.Selector, err = markup.ParseSelector(selector.String()); err != nil {
-			vm.ThrowType("%s: %v", apiName, err)
-		}
+	selector := call.Argument(1)
+	if goja.IsUndefined(selector) {
+		r.loadHandlers(vm, "HTMLRewriter.onDocument", documentHandlerNames)
+		return vm.Runtime().NewDynamicObject(r)
 	}
 
+	const apiName = "HTMLRewriter.on"
+	var err error
+	if r.Selector, err = markup.ParseSelector(selector.String()); err != nil {
+		vm.ThrowType("%s: %v", apiName, err)
+	}
+	r.loadHandlers(vm, apiName, elementHandlerNames)
+	return vm.Runtime().NewDynamicObject(r)
+}
+
+// The names of the handlers that HTMLRewriter.on and HTMLRewriter.onDocument accept, by the kind of document part.
+var (
+	elementHandlerNames = map[markup.Kind]string{
+		markup.Element: "element",
+		markup.Text:    "text",
+		markup.Comment: "comments",
+	}
+	documentHandlerNames = map[markup.Kind]string{
+		markup.Text:        "text",
+		markup.Comment:     "comments",
+		markup.Doctype:     "doctype",
+		markup.DocumentEnd: "end",
+	}
+)
+
+// loadHandlers sets r.handlers and r.Kinds from the named methods of r.this. It throws, naming apiName, unless that is
+// an object whose handlers are functions.
+func (r *rule) loadHandlers(vm *js.VM, apiName string, names map[markup.Kind]string) {
 	obj, ok := r.this.(*goja.Object)
 	if _, isFunction := goja.AssertFunction(r.this); !ok || isFunction {
 		vm.ThrowType(
@@ -88,10 +107,10 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 		)
 	}
 
-	// Look up the handler for each kind of document part. The kinds are bit flags from Element to DocumentEnd.
+	// The kinds are bit flags from Element to DocumentEnd.
 	for kind := markup.Element; kind <= markup.DocumentEnd; kind <<= 1 {
-		name := handlerNames[kind]
-		if name == "" { // this method has no handler for the kind
+		name, accepted := names[kind]
+		if !accepted {
 			continue
 		}
 		if v := obj.Get(name); !native.IsNullish(v) {
@@ -99,7 +118,6 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 			r.Kinds |= kind
 		}
 	}
-	return vm.Runtime().NewDynamicObject(r)
 }
 
 // session holds the state for rewriting one document.
