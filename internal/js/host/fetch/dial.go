@@ -163,7 +163,6 @@ func reachesListener(listenIP, targetIP netip.Addr) bool {
 // mayBeOwnAddress reports whether ip belongs to an interface of this machine, or whether that cannot be determined.
 func mayBeOwnAddress(ip netip.Addr) bool {
 	addrs, err := net.InterfaceAddrs()
-	// The listener is bound to all interfaces, so any address of this machine reaches it.
 	if err != nil {
 		return true // the local addresses are unknown, so fail closed
 	}
