@@ -73,51 +73,67 @@ func formatVerbs(vm VM, b *strings.Builder, format string, args []goja.Value) []
 func formatVerb(vm VM, verb byte, v goja.Value) string {
 	switch verb {
 	case 's':
-		obj, ok := v.(*goja.Object)
-		if !ok {
-			return v.String()
-		}
-
-		// A plain object with its own toString method is printed with that. Other objects are inspected.
-		if jsjson.ClassName(obj) == "Object" {
-			var text string
-			ex := vm.Runtime().Try(func() { text = obj.String() })
-			if ex == nil && !strings.HasPrefix(text, "[object ") {
-				return text
-			}
-		}
+		return formatString(vm, v)
 	case 'd', 'i', 'f':
-		if _, ok := v.(*goja.Object); ok {
-			return "NaN"
-		}
-		if _, ok := v.(*goja.Symbol); ok {
-			return "NaN"
-		}
-
-		switch {
-		case verb == 'f':
-			return jsval.NativeFunc(vm.Builtin("parseFloat")).Call(v).String()
-		case goja.IsBigInt(v):
-			return v.String() + "n"
-		case verb == 'i':
-			return jsval.NativeFunc(vm.Builtin("parseInt")).Call(v).String()
-		}
-		return v.ToNumber().String()
+		return formatNumber(vm, verb, v)
 	case 'j':
-		data, err := vm.Stringify(v)
-		switch ex, failed := errors.AsType[*goja.Exception](err); {
-		case failed: // Node.js throws unless the value is circular, but logging should not fail a request
-			reason, _, _ := strings.Cut(Value(vm, ex.Value()), "\n")
-			if strings.HasSuffix(reason, jsjson.CircularMessage) {
-				reason = "Circular"
-			}
-			return "[" + reason + "]"
-		case data == nil:
-			return "undefined"
-		}
-		return string(data)
+		return formatJSON(vm, v)
 	case 'c': // browsers apply the argument as CSS; it is ignored here
 		return ""
 	}
 	return Value(vm, v)
+}
+
+// formatString implements %s. A plain object with its own toString method is printed with that. Other objects are
+// inspected.
+func formatString(vm VM, v goja.Value) string {
+	obj, ok := v.(*goja.Object)
+	if !ok {
+		return v.String()
+	}
+
+	if jsjson.ClassName(obj) == "Object" {
+		var text string
+		ex := vm.Runtime().Try(func() { text = obj.String() })
+		if ex == nil && !strings.HasPrefix(text, "[object ") {
+			return text
+		}
+	}
+	return Value(vm, v)
+}
+
+// formatNumber implements %d, %i and %f.
+func formatNumber(vm VM, verb byte, v goja.Value) string {
+	switch v.(type) {
+	case *goja.Object, *goja.Symbol:
+		return "NaN"
+	}
+
+	switch {
+	case verb == 'f':
+		return jsval.NativeFunc(vm.Builtin("parseFloat")).Call(v).String()
+	case goja.IsBigInt(v):
+		return v.String() + "n"
+	case verb == 'i':
+		return jsval.NativeFunc(vm.Builtin("parseInt")).Call(v).String()
+	}
+	return v.ToNumber().String()
+}
+
+// formatJSON implements %j. If v cannot be converted, the result has the reason in brackets. Node.js throws unless the
+// value is circular, but logging should not fail a request.
+func formatJSON(vm VM, v goja.Value) string {
+	data, err := vm.Stringify(v)
+	if ex, failed := errors.AsType[*goja.Exception](err); failed {
+		reason, _, _ := strings.Cut(Value(vm, ex.Value()), "\n")
+		if strings.HasSuffix(reason, jsjson.CircularMessage) {
+			reason = "Circular"
+		}
+		return "[" + reason + "]"
+	}
+
+	if data == nil {
+		return "undefined"
+	}
+	return string(data)
 }

@@ -166,10 +166,15 @@ func (c *Codec) reflector() *reflector {
 	c.reflectionLookedUp = true
 	r := new(reflector)
 	builtin := c.host.Builtin("Reflect")
-	for name, f := range map[string]*jsval.Func{
-		"get": &r.get, "has": &r.has, "set": &r.set, "defineProperty": &r.defineProperty, "ownKeys": &r.ownKeys,
+	byName := map[string]*jsval.Func{
+		"get":               &r.get,
+		"has":               &r.has,
+		"set":               &r.set,
+		"defineProperty":    &r.defineProperty,
+		"ownKeys":           &r.ownKeys,
 		"preventExtensions": &r.preventExtensions,
-	} {
+	}
+	for name, f := range byName {
 		fn, ok := jsval.OrUndefined(builtin.Get(name)).Export().(func(goja.FunctionCall) goja.Value)
 		if !ok {
 			return nil

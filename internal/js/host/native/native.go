@@ -146,14 +146,10 @@ func ForEachEntry(vm *js.VM, obj *goja.Object, fn func(name, v goja.Value)) {
 // the resulting array.
 func Iterable(vm *js.VM, entries func(goja.FunctionCall) goja.Value) *goja.Object {
 	proto := vm.Runtime().NewObject()
-	vm.Must(
-		proto.SetSymbol(
-			goja.SymIterator,
-			vm.NewFunction("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
-				return Iterate(vm, entries(call).ToObject(vm.Runtime()))
-			}),
-		),
-	)
+	iterator := vm.NewFunction("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
+		return Iterate(vm, entries(call).ToObject(vm.Runtime()))
+	})
+	vm.Must(proto.SetSymbol(goja.SymIterator, iterator))
 	return proto
 }
 

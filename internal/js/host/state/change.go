@@ -53,18 +53,23 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 		return a.vm.Runtime().NewArray()
 	}
 
-	return startWrite(a, func(ctx context.Context) ([]*resource.Document, error) {
-		return m.store.ChangeDocuments(ctx, changes)
-	}, func(vm *js.VM, docs []*resource.Document) goja.Value {
-		values := make([]any, len(docs))
-		for i, doc := range docs {
-			values[i] = goja.Null()
-			if !changes[i].Delete {
-				values[i] = documentObject(vm, doc)
-			}
-		}
-		return vm.Runtime().NewArray(values...)
+	write := func(ctx context.Context) ([]*resource.Document, error) { return m.store.ChangeDocuments(ctx, changes) }
+	return startWrite(a, write, func(vm *js.VM, docs []*resource.Document) goja.Value {
+		return changedDocumentsArray(vm, changes, docs)
 	})
+}
+
+// changedDocumentsArray converts the results of changes to an array that has null for each deleted document.
+func changedDocumentsArray(vm *js.VM, changes []Change, docs []*resource.Document) goja.Value {
+	values := make([]any, len(docs))
+	for i, doc := range docs {
+		if changes[i].Delete {
+			values[i] = goja.Null()
+		} else {
+			values[i] = documentObject(vm, doc)
+		}
+	}
+	return vm.Runtime().NewArray(values...)
 }
 
 // parseChange parses one element of the argument of changeDocuments.
@@ -117,18 +122,26 @@ func (p properties) increment() map[string]int64 {
 		return nil
 	}
 
-	var parsed map[string]*int64 // with pointers, so that null can be rejected
-	invalid := json.Unmarshal(p.json("increment"), &parsed) != nil || len(parsed) == 0
-	increments := make(map[string]int64, len(parsed))
-	for name, n := range parsed {
-		invalid = invalid || n == nil
-		if !invalid {
-			increments[name] = *n
-		}
-	}
-
-	if invalid {
+	increments, ok := parseIncrements(p.json("increment"))
+	if !ok {
 		p.vm.ThrowType("%s: expected increment to be an object of integers, such as { hits: 1 }", p.what)
 	}
 	return increments
+}
+
+// parseIncrements parses a JSON object of integers. It reports false for anything else, and for an empty object.
+func parseIncrements(data []byte) (map[string]int64, bool) {
+	var parsed map[string]*int64 // with pointers, so that null can be rejected
+	if json.Unmarshal(data, &parsed) != nil || len(parsed) == 0 {
+		return nil, false
+	}
+
+	increments := make(map[string]int64, len(parsed))
+	for name, n := range parsed {
+		if n == nil {
+			return nil, false
+		}
+		increments[name] = *n
+	}
+	return increments, true
 }

@@ -68,22 +68,40 @@ func readNodeSigning(vm *js.VM, method string, call goja.FunctionCall) signing {
 			vm.ThrowType("%s: an Ed25519 key takes no hash: call crypto.%[1]s with the algorithm null", method)
 		}
 	case "EC":
-		if encoding := options.get("dsaEncoding"); native.IsNullish(encoding) || encoding.String() == "der" {
+		if wantsDER(options) {
 			signingKey.scheme = &scheme{sign: signASN1, verify: verifyASN1}
-		} else if encoding.String() != "ieee-p1363" {
-			options.throwUnsupported("dsaEncoding", encoding.String(), []string{"der", "ieee-p1363"})
 		}
 	case "RSA":
-		if padding := options.get("padding"); padding.ToInteger() == paddingPSS {
+		if wantsPSS(options) {
 			signingKey.scheme = schemeNamed("RSA-PSS")
 			s.saltLength = nodeSalt(options)
-		} else if !native.IsNullish(padding) && padding.ToInteger() != paddingPKCS1 {
-			options.throwUnsupported(
-				"padding", padding.String(), []string{"RSA_PKCS1_PADDING", "RSA_PKCS1_PSS_PADDING"},
-			)
 		}
 	}
 	return s
+}
+
+// wantsDER reports whether the option dsaEncoding selects DER, which is the default. It throws for an unknown encoding.
+func wantsDER(options params) bool {
+	encoding := options.get("dsaEncoding")
+	if native.IsNullish(encoding) || encoding.String() == "der" {
+		return true
+	}
+	if encoding.String() != "ieee-p1363" {
+		options.throwUnsupported("dsaEncoding", encoding.String(), []string{"der", "ieee-p1363"})
+	}
+	return false
+}
+
+// wantsPSS reports whether the option padding selects PSS instead of PKCS #1. It throws for any other padding.
+func wantsPSS(options params) bool {
+	padding := options.get("padding")
+	if padding.ToInteger() == paddingPSS {
+		return true
+	}
+	if !native.IsNullish(padding) && padding.ToInteger() != paddingPKCS1 {
+		options.throwUnsupported("padding", padding.String(), []string{"RSA_PKCS1_PADDING", "RSA_PKCS1_PSS_PADDING"})
+	}
+	return false
 }
 
 // nodeHash returns the hash for a name of OpenSSL's, such as sha256 or RSA-SHA256.
