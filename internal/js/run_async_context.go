@@ -129,8 +129,11 @@ func (t *asyncTracker) Resumed(token any) {
 		t.pendingReactions--
 	}
 
-	switch c := t.asyncContext; {
-	case c == nil: // no async context is in use
+	c := t.asyncContext
+	if c == nil {
+		return
+	}
+	switch {
 	case !ok || t.inEarlierCall:
 		c.enter(nil)
 	case origin.marker:

@@ -108,35 +108,42 @@ func (b *bundleObject) findExport(name string) (v goja.Value, this *goja.Object)
 	return presentProperty(objectAt(objectAt(b.obj, "declared"), "exports"), name), nil
 }
 
-// warnIfWorkerHelper reports whether the default export's method with this name only happens to be named like a hook,
-// and warns if so. That is the case if the export is a Worker (an object with a fetch method) that calls the method
-// itself, as a Hono application calls its errorHandler.
+// warnIfWorkerHelper is [bundleObject.isWorkerHelper] with a warning that the gateway will not call the method, because
+// its author may rely on it for access control.
 func (b *bundleObject) warnIfWorkerHelper(name string) bool {
-	declaration, isHelper := b.vm.prog.Helpers[name]
-	for _, h := range b.vm.engine.hooks {
-		// A hook in Options.LenientHooks, such as "scheduled", remains a hook even if the Worker also calls it itself.
-		isHelper = isHelper && !(h.name == name && h.lenient)
-	}
-	isHelper = isHelper && b.isWorker()
-
-	// Some other object literal may also define a method of this name. That literal might be the default export, and
-	// its method the real hook. In that case, treat the member as a helper only if the default export is a class
-	// instance, which cannot be that literal.
-	if isHelper && declaration.AlsoInOtherLiteral {
-		proto := b.defaultExport().Prototype()
-		isHelper = proto != nil && proto.Prototype() != nil // that of a literal is Object.prototype, which has none
+	if !b.isWorkerHelper(name) {
+		return false
 	}
 
-	// Warn that the gateway will not call the method, because its author may rely on it for access control. Do not warn
-	// about an errorHandler from a third-party package, for which declaration.Position is empty.
-	if isHelper && (declaration.Position != "" || name != "errorHandler") {
+	position := b.vm.prog.Helpers[name].Position // empty in a third-party package
+	if position != "" || name != "errorHandler" {
 		b.warnAmbiguousHook(
-			declaration.Position,
+			position,
 			"the member %s is not a hook, because the Worker calls it itself; rename it, or make it a named export",
 			name,
 		)
 	}
-	return isHelper
+	return true
+}
+
+// isWorkerHelper reports whether the default export's method with this name only happens to be named like a hook. That
+// is the case if the export is a Worker (an object with a fetch method) that calls the method itself, as a Hono
+// application calls its errorHandler.
+func (b *bundleObject) isWorkerHelper(name string) bool {
+	declaration, isCalledByOwner := b.vm.prog.Helpers[name]
+	// A hook in Options.LenientHooks, such as "scheduled", remains a hook even if the Worker also calls it itself.
+	isLenient := slices.ContainsFunc(b.vm.engine.hooks, func(h hookName) bool { return h.name == name && h.lenient })
+	if !isCalledByOwner || isLenient || !b.isWorker() {
+		return false
+	}
+	if !declaration.AlsoInOtherLiteral {
+		return true
+	}
+
+	// Some other object literal also defines a method of this name. That literal might be the default export, and its
+	// method the real hook, unless the default export is a class instance.
+	proto := b.defaultExport().Prototype()
+	return proto != nil && proto.Prototype() != nil // that of a literal is Object.prototype, which has none
 }
 
 // findUnexported returns the unexported variable that serves as the named hook, or nil if there is none. It warns if
@@ -153,7 +160,8 @@ func (b *bundleObject) findUnexported(name string) goja.Value {
 	}
 
 	_, isFunc := goja.AssertFunction(v)
-	switch exportsHook := b.exportsHook(); {
+	exportsHook := b.exportsHook()
+	switch {
 	case decl.InOtherFile:
 		if isFunc && !decl.UsedByOtherCode {
 			b.warnAmbiguousHook(

@@ -116,7 +116,9 @@ func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 		if memberStart > firstMemberStart {
 			w.buf = append(w.buf, ',')
 		}
-		w.buf = append(append(append(w.buf, '"'), key...), '"', ':')
+		w.buf = append(w.buf, '"')
+		w.buf = append(w.buf, key...)
+		w.buf = append(w.buf, '"', ':')
 
 		// The toJSON method of an earlier value may have changed the record or the prototypes.
 		isInSourceText := slot >= 0 && w.canCopySourceText() && r.shape == shape
@@ -219,9 +221,15 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 // (quirkNumbers). Without these quirks, the loop does not run.
 func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 	rewriteNumbers := quirks&quirkNumbers != 0 && !w.keepNumberText
+	if !rewriteNumbers && quirks&quirkSpelling == 0 {
+		w.buf = append(w.buf, p.text[p.pos:end]...)
+		p.pos = end
+		return
+	}
+
 	text := p.text
 	from := p.pos // text[from:] has not been written yet
-	for i := from; i < end && (rewriteNumbers || quirks&quirkSpelling != 0); {
+	for i := from; i < end; {
 		switch c := text[i]; {
 		case c <= ' ': // white space
 			w.buf = append(w.buf, text[from:i]...)
@@ -245,7 +253,8 @@ func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 		case rewriteNumbers && (c == '-' || isDigit(c)):
 			p.pos = i
 			if literal, isCanonical := p.numberLiteral(); !isCanonical {
-				w.buf = appendShortest(append(w.buf, text[from:i]...), literal)
+				w.buf = append(w.buf, text[from:i]...)
+				w.buf = appendShortest(w.buf, literal)
 				from = p.pos
 			}
 			i = p.pos

@@ -47,68 +47,113 @@ func linearSource(pattern OriginalPattern) string {
 		out.WriteString("(?i)")
 	}
 
-	hasChoice := []bool{false}         // for each open group, whether it has a quantifier or alternatives
-	mayBacktrackExponentially := false // a repeated group has a quantifier or alternatives
-	inClass := false
-
+	t := linearTranslator{pattern: pattern}
 	for rest := pattern.Source; rest != ""; {
-		c := rest[0]
-		consumed := 1
-		piece := rest[:1] // the translation of the consumed bytes
-		switch {
-		case c == '\\' || c >= utf8.RuneSelf:
-			piece, consumed = linearCharacter(rest, inClass, pattern.HasFlag('i'))
-			if consumed == 0 {
-				return ""
-			}
-			beforeHyphen := strings.HasPrefix(rest[consumed:], "-") && !strings.HasPrefix(rest[consumed:], "-]")
-			looksLikeRange := beforeHyphen || strings.HasSuffix(out.String(), "-")
-			if inClass && isClassEscape(rest) && looksLikeRange {
-				return "" // in JavaScript, a hyphen next to a class escape does not form a range
-			}
-		case inClass:
-			inClass = c != ']'
-			if c == '[' {
-				piece = `\[`
-			}
-		case c == '[':
-			inClass = true
-			if strings.HasPrefix(rest, "[]") || strings.HasPrefix(rest, "[^]") {
-				return "" // Go has no empty classes
-			}
-		case c == '(':
-			hasChoice = append(hasChoice, false)
-			piece = "(?:"
-			consumed = groupOpeningLength(rest)
-			if consumed == 0 {
-				return ""
-			}
-		case c == ')' && len(hasChoice) > 1:
-			groupHasChoice := hasChoice[len(hasChoice)-1]
-			hasChoice = hasChoice[:len(hasChoice)-1]
-			hasChoice[len(hasChoice)-1] = hasChoice[len(hasChoice)-1] || groupHasChoice
-			isRepeated := len(rest) > 1 && strings.IndexByte("*+{", rest[1]) >= 0
-			mayBacktrackExponentially = mayBacktrackExponentially || (groupHasChoice && isRepeated)
-		case c == '.' && pattern.HasFlag('s'):
-			piece = "(?s:.)"
-		case c == '.':
-			piece = `[^\n\r\x{2028}\x{2029}]`
-		case (c == '^' || c == '$') && pattern.HasFlag('m'):
-			return "" // Go has other line terminators
-		case c == '{' && leadingZero.MatchString(rest):
-			return "" // Go would take the count for a literal
-		case strings.IndexByte("*+?|", c) >= 0, c == '{' && strings.Contains(rest[:quantifierLength(rest)], ","):
-			hasChoice[len(hasChoice)-1] = true
+		piece, n := t.translateToken(rest, out.String())
+		if n == 0 {
+			return ""
 		}
-
 		out.WriteString(piece)
-		rest = rest[consumed:]
+		rest = rest[n:]
 	}
 
-	if !mayBacktrackExponentially {
+	if !t.repeatsChoice {
 		return ""
 	}
 	return out.String()
+}
+
+// linearTranslator holds the state of [linearSource]. A choice is a quantifier or an alternation.
+type linearTranslator struct {
+	pattern       OriginalPattern
+	inClass       bool
+	hasChoice     []bool // for each open group, whether it contains a choice
+	repeatsChoice bool   // whether a repeated group contains a choice
+}
+
+// translateToken translates the token at the start of s. before is the output so far. n is the number of bytes
+// consumed, or 0 if there is no translation.
+func (t *linearTranslator) translateToken(s, before string) (piece string, n int) {
+	c := s[0]
+	switch {
+	case c == '\\' || c >= utf8.RuneSelf:
+		piece, n = linearCharacter(s, t.inClass, t.pattern.HasFlag('i'))
+		if t.inClass && n > 0 && isClassEscape(s) && looksLikeRange(before, s[n:]) {
+			return "", 0 // in JavaScript, a hyphen next to a class escape does not form a range
+		}
+		return piece, n
+	case !t.inClass:
+		return t.translateOutsideClass(s)
+	case c == '[':
+		return `\[`, 1
+	case c == ']':
+		t.inClass = false
+	}
+	return s[:1], 1
+}
+
+// looksLikeRange reports whether Go would take a member of a class for the end or the start of a range, given the text
+// around it.
+func looksLikeRange(before, after string) bool {
+	return strings.HasSuffix(before, "-") || (strings.HasPrefix(after, "-") && !strings.HasPrefix(after, "-]"))
+}
+
+// translateOutsideClass is translateToken for an unescaped ASCII character that is not in a class.
+func (t *linearTranslator) translateOutsideClass(s string) (piece string, n int) {
+	switch s[0] {
+	case '[':
+		if strings.HasPrefix(s, "[]") || strings.HasPrefix(s, "[^]") {
+			return "", 0 // Go has no empty classes
+		}
+		t.inClass = true
+	case '(':
+		t.hasChoice = append(t.hasChoice, false)
+		return "(?:", groupOpeningLength(s)
+	case ')':
+		isRepeated := len(s) > 1 && strings.IndexByte("*+{", s[1]) >= 0
+		t.closeGroup(isRepeated)
+	case '.':
+		if t.pattern.HasFlag('s') {
+			return "(?s:.)", 1
+		}
+		return `[^\n\r\x{2028}\x{2029}]`, 1
+	case '^', '$':
+		if t.pattern.HasFlag('m') {
+			return "", 0 // Go has other line terminators
+		}
+	case '{':
+		if leadingZero.MatchString(s) {
+			return "", 0 // Go would take the count for a literal
+		}
+		if strings.Contains(s[:quantifierLength(s)], ",") {
+			t.noteChoice()
+		}
+	case '*', '+', '?', '|':
+		t.noteChoice()
+	}
+	return s[:1], 1
+}
+
+// noteChoice records a choice in the innermost open group, if there is one.
+func (t *linearTranslator) noteChoice() {
+	if len(t.hasChoice) > 0 {
+		t.hasChoice[len(t.hasChoice)-1] = true
+	}
+}
+
+// closeGroup ends the innermost open group, if there is one. Its choices also count for the group around it.
+func (t *linearTranslator) closeGroup(isRepeated bool) {
+	if len(t.hasChoice) == 0 {
+		return
+	}
+
+	last := len(t.hasChoice) - 1
+	hadChoice := t.hasChoice[last]
+	t.hasChoice = t.hasChoice[:last]
+	if hadChoice {
+		t.noteChoice()
+		t.repeatsChoice = t.repeatsChoice || isRepeated
+	}
 }
 
 var (
@@ -130,41 +175,53 @@ func groupOpeningLength(s string) int {
 // linearCharacter translates the escape or non-ASCII character at the start of s to Go's syntax. n is the number of
 // bytes consumed, or 0 if there is no translation.
 func linearCharacter(s string, inClass, ignoreCase bool) (piece string, n int) {
-	r, n := utf8.DecodeRuneInString(s)
-	if r == '\\' {
-		if len(s) < 2 {
-			return "", 0
-		}
-		switch c := s[1]; {
-		case c == 's' || c == 'S':
-			members := map[byte]string{'s': spaces, 'S': notSpaces}[c]
-			if !inClass {
-				members = "[" + members + "]"
-			}
-			return members, 2
-		case strings.IndexByte("dDwWfnrtv", c) >= 0, !inClass && (c == 'b' || c == 'B'):
-			return s[:2], 2
-		case c == 'x' || c == 'u':
-			n = map[byte]int{'x': 4, 'u': 6}[c] // the length of the escape
-			code, err := strconv.ParseUint(s[2:min(n, len(s))], 16, 16)
-			if err != nil || len(s) < n {
-				return "", 0
-			}
-			r = rune(code)
-		case c < utf8.RuneSelf && !isAlphanumeric(c):
-			r = rune(c)
-			n = 2
-		default:
-			return "", 0
-		}
+	if s[0] != '\\' {
+		r, size := utf8.DecodeRuneInString(s)
+		return linearLiteral(r, size, ignoreCase)
+	}
+	if len(s) < 2 {
+		return "", 0
 	}
 
+	switch c := s[1]; {
+	case c == 's' || c == 'S':
+		members := map[byte]string{'s': spaces, 'S': notSpaces}[c]
+		if !inClass {
+			members = "[" + members + "]"
+		}
+		return members, 2
+	case strings.IndexByte("dDwWfnrtv", c) >= 0, !inClass && (c == 'b' || c == 'B'):
+		return s[:2], 2
+	case c == 'x':
+		return linearHexEscape(s, len(`\xFF`), ignoreCase)
+	case c == 'u':
+		return linearHexEscape(s, len(`\uFFFF`), ignoreCase)
+	case c < utf8.RuneSelf && !isAlphanumeric(c):
+		return linearLiteral(rune(c), 2, ignoreCase)
+	}
+	return "", 0
+}
+
+// linearHexEscape is [linearCharacter] for a hexadecimal escape of the given size in bytes.
+func linearHexEscape(s string, size int, ignoreCase bool) (piece string, n int) {
+	if len(s) < size {
+		return "", 0
+	}
+	code, err := strconv.ParseUint(s[2:size], 16, 16)
+	if err != nil {
+		return "", 0
+	}
+	return linearLiteral(rune(code), size, ignoreCase)
+}
+
+// linearLiteral is [linearCharacter] for the character r, which takes size bytes in the pattern.
+func linearLiteral(r rune, size int, ignoreCase bool) (piece string, n int) {
 	needsSurrogates := r > 0xffff || !utf8.ValidRune(r)
 	needsUnicodeFolding := ignoreCase && r >= utf8.RuneSelf
 	if needsSurrogates || needsUnicodeFolding {
 		return "", 0
 	}
-	return fmt.Sprintf(`\x{%x}`, r), n
+	return fmt.Sprintf(`\x{%x}`, r), size
 }
 
 // isAlphanumeric reports whether c is an ASCII digit or letter. c|0x20 is the lower case of a letter.

@@ -35,13 +35,9 @@ func Load(files []string, set func(name, value string) error) (warnings []string
 			return warnings, fmt.Errorf("--envfile: %w", err)
 		}
 
-		p := parser{
-			file: file, lines: strings.Split(strings.TrimSuffix(content, "\n"), "\n"), values: map[string]string{},
-		}
-		for p.hasMoreLines() {
-			if err := p.parseAssignment(); err != nil {
-				return warnings, err
-			}
+		p, err := parse(file, content)
+		if err != nil {
+			return warnings, err
 		}
 
 		warnings = append(warnings, p.warnings...)
@@ -52,6 +48,18 @@ func Load(files []string, set func(name, value string) error) (warnings []string
 		}
 	}
 	return warnings, nil
+}
+
+// parse parses the content of a file, and returns the parser, which holds the values and warnings.
+func parse(file, content string) (*parser, error) {
+	lines := strings.Split(strings.TrimSuffix(content, "\n"), "\n")
+	p := &parser{file: file, lines: lines, values: map[string]string{}}
+	for p.hasMoreLines() {
+		if err := p.parseAssignment(); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
 }
 
 func readFile(file string) (string, error) {
@@ -160,12 +168,12 @@ func (p *parser) readValue(name, value, line, place string) string {
 // lines. ended is false if the file ends first.
 func (p *parser) readQuotedValue(value, line string) (_ string, ended bool) {
 	quote := value[:1]
-	escaped := `\` + quote
 	parts := []string{value}
-	for ended = endsWithQuote(line, quote); !ended && p.hasMoreLines(); ended = endsWithQuote(line, quote) {
-		line = strings.ReplaceAll(p.readLine(), escaped, quote)
+	for !endsWithQuote(line, quote) && p.hasMoreLines() {
+		line = unescapeQuotes(p.readLine(), quote, 1)
 		parts = append(parts, line)
 	}
+	ended = endsWithQuote(line, quote)
 
 	// Caddy unescapes everything so far each time it looks for another line, so earlier lines are unescaped more often.
 	for i := range parts {
@@ -173,11 +181,20 @@ func (p *parser) readQuotedValue(value, line string) (_ string, ended bool) {
 		if ended {
 			rounds--
 		}
-		for ; rounds > 0 && strings.Contains(parts[i], escaped); rounds-- {
-			parts[i] = strings.ReplaceAll(parts[i], escaped, quote)
-		}
+		parts[i] = unescapeQuotes(parts[i], quote, rounds)
 	}
-	return strings.TrimSuffix(strings.TrimPrefix(strings.Join(parts, "\n"), quote), quote), ended
+
+	joined := strings.Join(parts, "\n")
+	return strings.TrimSuffix(strings.TrimPrefix(joined, quote), quote), ended
+}
+
+// unescapeQuotes removes up to n backslashes before each quote in s.
+func unescapeQuotes(s, quote string, n int) string {
+	escaped := `\` + quote
+	for ; n > 0 && strings.Contains(s, escaped); n-- {
+		s = strings.ReplaceAll(s, escaped, quote)
+	}
+	return s
 }
 
 // endsWithQuote reports whether a line ends with a quote that is not escaped.
