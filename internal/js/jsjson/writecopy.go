@@ -218,7 +218,7 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 
 // copyTokens writes the input up to end, normalized as JSON.stringify would write it. It copies runs of text unchanged,
 // and interrupts them only to drop white space or to rewrite a string (quirkSpelling), or to rewrite a number
-// (quirkNumbers). Without these quirks, the loop does not run.
+// (quirkNumbers).
 func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 	rewriteNumbers := quirks&quirkNumbers != 0 && !w.keepNumberText
 	if !rewriteNumbers && quirks&quirkSpelling == 0 {
