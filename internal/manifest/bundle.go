@@ -43,27 +43,34 @@ func (l *loader) bundleModules() {
 
 		// If nothing in these files uses the module, its routes are elsewhere, and "./name" may be any stored module.
 		if routeModuleLists, used := importable[m.Key()]; used || m.Imports != nil {
-			// An import that names one of the modules which m can import is not a file to bundle.
-			file.IsDGateModule = func(path string) bool {
-				name, isSibling := strings.CutPrefix(trimScriptExtension(path), "./")
-				isOtherModule := func(listed string) bool {
-					return listed != m.Name && trimScriptExtension(listed) == name
-				}
-				candidates := slices.Concat(slices.Concat(routeModuleLists...), m.Imports)
-				return isSibling && slices.ContainsFunc(candidates, isOtherModule)
-			}
+			file.IsDGateModule = func(path string) bool { return namesOtherModule(path, m, routeModuleLists) }
 		}
 
-		switch code, bundled, err := file.Bundle(); {
-		case err != nil:
-			l.errs = append(l.errs, &Error{
-				File: src.file, Line: src.line, Err: fmt.Errorf("module: %s: %w", src.field, err),
-			})
-		case bundled:
+		code, bundled, err := file.Bundle()
+		if err != nil {
+			err = fmt.Errorf("module: %s: %w", src.field, err)
+			l.errs = append(l.errs, &Error{File: src.file, Line: src.line, Err: err})
+			continue
+		}
+		if bundled {
 			m.Payload = code
 			m.Type = resource.JavaScript
 		}
 	}
+}
+
+// namesOtherModule reports whether an import path in m names a module, and so is no file to bundle. That module must be
+// among the imports of m, or in one of routeModuleLists.
+func namesOtherModule(path string, m *resource.Module, routeModuleLists [][]string) bool {
+	name, isSibling := strings.CutPrefix(trimScriptExtension(path), "./")
+	if !isSibling {
+		return false
+	}
+
+	candidates := append(slices.Concat(routeModuleLists...), m.Imports...)
+	return slices.ContainsFunc(candidates, func(listed string) bool {
+		return listed != m.Name && trimScriptExtension(listed) == name
+	})
 }
 
 // importableModules returns, for each module that the resources use or import, the lists of modules that it can import
@@ -110,11 +117,14 @@ func (r Resource) findBundledSource(sourceName, message string) string {
 		return ""
 	}
 
-	// Those names are relative to the directory of the payloadFile, but have lost any leading "../". So look in that
-	// directory, and then in each of its parents.
-	dir := filepath.Dir(r.File)
+	// Those names are relative to the directory of the payloadFile, but have lost any leading "../".
+	return findUpwards(filepath.Dir(r.File), filepath.FromSlash(sourceName))
+}
+
+// findUpwards returns the path of name in dir or in the nearest of its parents that has it, or "".
+func findUpwards(dir, name string) string {
 	for {
-		path := filepath.Join(dir, filepath.FromSlash(sourceName))
+		path := filepath.Join(dir, name)
 		if _, err := os.Stat(path); err == nil {
 			return path
 		}

@@ -86,12 +86,7 @@ func (l *loader) loadFile(f inputFile) {
 	}
 
 	documents, err := parse(data)
-	belongsToOtherProgram := hasOnlyForeignKeys(documents) ||
-		(foreignFileName.MatchString(filepath.Base(f.name)) && !hasOnlyLists(documents))
-	if err != nil { // the file cannot be parsed, so judge by its text
-		belongsToOtherProgram = !kindKeyPattern.Match(data)
-	}
-	if f.fromDirectory && belongsToOtherProgram {
+	if f.fromDirectory && belongsToOtherProgram(f.name, data, documents, err) {
 		l.nonResourceFiles[f.name] = true
 		if !slices.Contains(toolFiles[:], filepath.Base(f.name)) {
 			l.skipped = append(l.skipped, f.name)
@@ -102,7 +97,21 @@ func (l *loader) loadFile(f inputFile) {
 		l.addError(wholeFile, "", err)
 		return
 	}
+	l.loadDocuments(documents)
+}
 
+// belongsToOtherProgram reports whether a file is no resource file. It decides by the documents that data was parsed
+// into or, after parseErr, by the text.
+func belongsToOtherProgram(file string, data []byte, documents []*yaml.Node, parseErr error) bool {
+	if parseErr != nil {
+		return !kindKeyPattern.Match(data)
+	}
+	hasForeignName := foreignFileName.MatchString(filepath.Base(file))
+	return hasOnlyForeignKeys(documents) || (hasForeignName && !hasOnlyLists(documents))
+}
+
+// loadDocuments reads the YAML documents of the current file.
+func (l *loader) loadDocuments(documents []*yaml.Node) {
 	l.converter = new(converter)
 	l.itemCount = 0
 	errorsBefore := len(l.errs)
@@ -145,33 +154,38 @@ func (l *loader) loadDocument(node *yaml.Node) {
 		return
 	}
 
-	for i := 0; i+1 < len(node.Content); i += 2 {
-		key := node.Content[i]
-		list := resolveAlias(node.Content[i+1])
-		kind, ok := resource.KindByName(key.Value)
-		switch {
-		case key.Value == projectKey:
-			l.declareProject(key.Line, list)
-			continue
-		case key.Value == editionKey:
-			continue // readEdition has read it
-		case !ok || key.Value != kind.Plural: // only a kind's plural name is a key
-			l.recordErrorAt(
-				key.Line, "%q is not a kind of resource%s", key.Value,
-				resource.SuggestionSuffix(key.Value, "the kinds are", kindPlurals()),
-			)
-			continue
-		case isNull(list): // an empty list
-		case list.Kind != yaml.SequenceNode:
-			l.recordErrorAt(list.Line, "%s must be a list", key.Value)
+	for i := 0; i+1 < len(node.Content); i += 2 { // keys and values alternate
+		key, value := node.Content[i], resolveAlias(node.Content[i+1])
+		switch key.Value {
+		case projectKey:
+			l.declareProject(key.Line, value)
+		case editionKey: // readEdition has read it
 		default:
-			for _, item := range list.Content {
-				l.loadResource(kind, item)
-				l.itemCount++
-			}
+			l.loadList(key, value)
 		}
-		l.kinds[kind.Name] = true
 	}
+}
+
+// loadList reads the resources in list, whose key must be the plural name of their kind.
+func (l *loader) loadList(key, list *yaml.Node) {
+	kind, ok := resource.KindByName(key.Value)
+	if !ok || key.Value != kind.Plural {
+		suggestion := resource.SuggestionSuffix(key.Value, "the kinds are", kindPlurals())
+		l.recordErrorAt(key.Line, "%q is not a kind of resource%s", key.Value, suggestion)
+		return
+	}
+
+	switch {
+	case isNull(list): // an empty list
+	case list.Kind != yaml.SequenceNode:
+		l.recordErrorAt(list.Line, "%s must be a list", key.Value)
+	default:
+		for _, item := range list.Content {
+			l.loadResource(kind, item)
+			l.itemCount++
+		}
+	}
+	l.kinds[kind.Name] = true
 }
 
 // fileSuffix ends the name of a key that gives a field's content as the path of a file.
@@ -214,16 +228,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 		fields, undecoded = withoutVariables(kind, fields)
 	}
 
-	obj, err := resource.Decode(kind, encodeObject(fields), resource.StrictInFile)
-	if err == nil {
-		if m, ok := obj.(*resource.Module); ok && payload.path != "" {
-			m.Payload = payload.code
-		}
-		l.assignNamespace(kind, obj, fields)
-		if l.reader.LookupEnv != nil {
-			err = obj.Validate()
-		}
-	}
+	obj, err := l.decodeResource(kind, fields, payload)
 	if err != nil {
 		l.reportInvalid(kind, node, err)
 		// A variable that stayed as text may be the cause, so report those too.
@@ -232,15 +237,39 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 		}
 		return
 	}
+	l.addResource(obj, node.Line, payload, undecoded)
+}
 
-	place := fmt.Sprintf("%s:%d", l.file, node.Line)
-	mayShare := l.reader.AllowSeveralProjects && kind.Name == "namespace" // see [loader.dedupeSharedNamespaces]
-	if first, ok := l.firstPlaceByKey[obj.Key()]; ok && !mayShare {
-		l.recordErrorAt(node.Line, "%s is already defined at %s", obj.Key(), first)
+// decodeResource turns fields into a resource with its namespace and the code of payload, if there is such a file. It
+// validates the resource unless variables stay unexpanded.
+func (l *loader) decodeResource(kind *resource.Kind, fields []member, payload payloadFile) (resource.Object, error) {
+	obj, err := resource.Decode(kind, encodeObject(fields), resource.StrictInFile)
+	if err != nil {
+		return nil, err
+	}
+	if m, ok := obj.(*resource.Module); ok && payload.path != "" {
+		m.Payload = payload.code
+	}
+	l.assignNamespace(kind, obj, fields)
+
+	if l.reader.LookupEnv == nil {
+		return obj, nil
+	}
+	return obj, obj.Validate()
+}
+
+// addResource adds the current resource, which begins at line, to the results, unless it is defined already. undecoded
+// has the fields that were set aside.
+func (l *loader) addResource(obj resource.Object, line int, payload payloadFile, undecoded []byte) {
+	key := obj.Key()
+	mayShare := l.reader.AllowSeveralProjects && key.Kind == "namespace" // see [loader.dedupeSharedNamespaces]
+	if first, ok := l.firstPlaceByKey[key]; ok && !mayShare {
+		l.recordErrorAt(line, "%s is already defined at %s", key, first)
 		return
 	}
 
-	l.firstPlaceByKey[obj.Key()] = place
+	place := fmt.Sprintf("%s:%d", l.file, line)
+	l.firstPlaceByKey[key] = place
 	l.resources = append(l.resources, Resource{
 		Object:          obj,
 		Place:           place,
@@ -251,7 +280,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 		edition:         l.edition,
 	})
 
-	l.warnings = append(l.warnings, l.unexpanded.Unique().AttributedTo(obj.Key())...)
+	l.warnings = append(l.warnings, l.unexpanded.Unique().AttributedTo(key)...)
 	if m, ok := obj.(*resource.Module); ok && payload.path != "" {
 		payload.module = m
 		l.payloadFiles = append(l.payloadFiles, payload)
@@ -269,43 +298,47 @@ func (l *loader) readPayloadFile(
 		if i < 0 || f.Type != "bytes" {
 			continue
 		}
-
 		m := &fields[i]
-		keyName := fields[i].name
-		path, isString := m.stringValue()
+		name, isString := m.stringValue()
 		if !isString {
 			continue
 		}
 
+		line := lineOfKey(node, m.name)
 		if memberOf(fields, f.Name) != nil {
-			l.recordErrorAt(
-				lineOfKey(node, keyName), "%s: %s and %s are given; one is enough", kind.Name, f.Name, keyName,
-			)
+			l.recordErrorAt(line, "%s: %s and %s are given; one is enough", kind.Name, f.Name, m.name)
 			return nil, src, false
 		}
-		if l.reader.isUpload {
-			l.recordErrorAt(lineOfKey(node, keyName), "%s: %s: %w", kind.Name, keyName, errUploaded)
-			return nil, src, false
-		}
-
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(l.dir, path)
-		}
-		if l.reader.OnDependency != nil {
-			l.reader.OnDependency(path)
-		}
-		data, err := readText(path, kind.MaxBody)
+		path, data, err := l.readDependency(name, kind.MaxBody)
 		if err != nil {
-			l.recordErrorAt(lineOfKey(node, keyName), "%s: %s: %w", kind.Name, keyName, err)
+			l.recordErrorAt(line, "%s: %s: %w", kind.Name, m.name, err)
 			return nil, src, false
 		}
 
-		src = payloadFile{path: path, code: data, field: keyName, file: l.file, line: lineOfKey(node, keyName)}
-		// The field gets only the first byte. loadResource sets the whole code, which is slow to pass through JSON.
+		src = payloadFile{path: path, code: data, field: m.name, file: l.file, line: line}
+		// The field gets only the first byte. decodeResource sets the whole code, which is slow to pass through JSON.
 		m.name = f.Name
 		m.value = mustMarshalJSON(data[:min(len(data), 1)])
 	}
 	return fields, src, true
+}
+
+// readDependency reads a file of at most limit bytes that the current file names, and passes its path to
+// [Reader.OnDependency]. An uploaded file cannot name others.
+func (l *loader) readDependency(name string, limit int64) (path string, data []byte, err error) {
+	if l.reader.isUpload {
+		return "", nil, errUploaded
+	}
+
+	path = name
+	if !filepath.IsAbs(name) {
+		path = filepath.Join(l.dir, name)
+	}
+	if l.reader.OnDependency != nil {
+		l.reader.OnDependency(path)
+	}
+	data, err = readText(path, limit)
+	return path, data, err
 }
 
 // withMember sets a member, in place of any with the same name.

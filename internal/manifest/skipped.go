@@ -19,7 +19,7 @@ const (
 
 // UnreadFileWarnings warns about the resource files that a directory, or a pattern such as dir/*.yaml, seems to include
 // but does not: those in subdirectories, and those with another extension.
-func UnreadFileWarnings(patterns []string) (warnings lint.Findings) {
+func UnreadFileWarnings(patterns []string) lint.Findings {
 	seen := realPaths{}
 	for _, pattern := range patterns {
 		files, _ := matchPattern(pattern) // Read reports the error
@@ -28,36 +28,55 @@ func UnreadFileWarnings(patterns []string) (warnings lint.Findings) {
 		}
 	}
 
-	maxSeen := len(seen) + maxVisited
-	rootDirs := slices.DeleteFunc(directoriesOf(patterns), func(dir string) bool { return !seen.addIfNew(dir) })
+	search := unreadSearch{seen: seen, maxSeen: len(seen) + maxVisited}
+	dirs := slices.DeleteFunc(directoriesOf(patterns), func(dir string) bool { return !seen.addIfNew(dir) })
 
 	// The search is breadth-first, so that a large tree of sources does not hide its siblings.
-	for i, dirs := 0, rootDirs; i < len(dirs); i++ {
-		reason := "subdirectories are not read"
-		if i < len(rootDirs) {
-			reason = "no pattern matches its extension"
-		}
+	dirs = search.scanLevel(dirs, "no pattern matches its extension")
+	for len(dirs) > 0 {
+		dirs = search.scanLevel(dirs, "subdirectories are not read")
+	}
+	return search.warnings.LimitPerRule()
+}
 
-		entries, _ := os.ReadDir(dirs[i]) // an unreadable directory cannot be applied either
-		for _, e := range entries {
-			irrelevant := e.Name()[0] == '.' || e.Name() == "node_modules"
-			if irrelevant || (e.Type().IsRegular() && !IsResourceFileName(e.Name())) {
+// unreadSearch is the state of [UnreadFileWarnings].
+type unreadSearch struct {
+	seen     realPaths // what is read anyway, or has been visited
+	maxSeen  int       // the size of seen beyond which the search ends
+	warnings lint.Findings
+}
+
+// scanLevel warns, with reason, about the resource files in dirs that it has not seen. It returns the subdirectories
+// that it has not seen, or nil if the search must end.
+func (s *unreadSearch) scanLevel(dirs []string, reason string) (subdirs []string) {
+	for _, dir := range dirs {
+		entries, _ := os.ReadDir(dir) // an unreadable directory cannot be applied either
+		for _, e := range slices.DeleteFunc(entries, isIrrelevantEntry) {
+			if len(s.seen) > s.maxSeen {
+				return nil
+			}
+
+			name := filepath.Join(dir, e.Name())
+			info, err := os.Stat(name) // follows links, of which a ConfigMap consists
+			if err != nil || !s.seen.addIfNew(name) {
 				continue
 			}
 
-			name := filepath.Join(dirs[i], e.Name())
-			switch info, err := os.Stat(name); { // follows links, of which a ConfigMap consists
-			case len(seen) > maxSeen:
-				return warnings.LimitPerRule()
-			case err != nil || !seen.addIfNew(name): // it is unreadable, or was seen before
-			case info.IsDir():
-				dirs = append(dirs, name)
-			case info.Mode().IsRegular() && IsResourceFileName(e.Name()) && listsResources(name):
-				warnings.Add(lint.SkippedFile, "", "%s lists resources, but %s", name, reason)
+			if info.IsDir() {
+				subdirs = append(subdirs, name)
+			} else if info.Mode().IsRegular() && IsResourceFileName(e.Name()) && listsResources(name) {
+				s.warnings.Add(lint.SkippedFile, "", "%s lists resources, but %s", name, reason)
 			}
 		}
 	}
-	return warnings.LimitPerRule()
+	return subdirs
+}
+
+// isIrrelevantEntry reports whether an entry of a directory is hidden, is node_modules, or is a file whose name rules
+// out resources.
+func isIrrelevantEntry(e os.DirEntry) bool {
+	name := e.Name()
+	return name[0] == '.' || name == "node_modules" || (e.Type().IsRegular() && !IsResourceFileName(name))
 }
 
 // directoriesOf returns the directories that patterns name, or of which they take all files with one extension.

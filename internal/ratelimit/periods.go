@@ -40,10 +40,13 @@ func (l *Limiter) Used(key Key, p Period) int64 {
 // has ended. Files and messages do not say whether the period is a day, a week or a month, so it assumes the longest
 // one that can begin on the date at which the counter's period ends.
 func (c *counter) retention(now int64) time.Duration {
-	const day = 24 * time.Hour
-	switch date := clock.Now().Add(time.Duration(c.expires-now) - lastZoneDelay).Round(day).UTC(); {
-	case c.pool != UserPool:
+	if c.pool != UserPool {
 		return 0
+	}
+
+	const day = 24 * time.Hour
+	date := clock.Now().Add(time.Duration(c.expires-now) - lastZoneDelay).Round(day).UTC()
+	switch {
 	case date.Day() == 1:
 		return MaxWindow
 	case date.Weekday() == time.Monday:

@@ -105,26 +105,30 @@ func (s sender) sendUpdates() {
 			waiting = coalesce(waiting, <-s.updates)
 		}
 
-		// The bundler packs messages into bundles, so that one request carries them all. Older releases need several
-		// requests, which are sent concurrently to save round trips.
-		var sends errgroup.Group
-		bundler := s.limiter.newBundler(s.cluster, func(message []byte) error {
-			sends.Go(func() error { return s.send(message) })
-			return nil
-		})
-
-		for _, message := range waiting {
-			_ = bundler.add(message) // only the callback can fail
-		}
-		_ = bundler.flushUnlessFailed(nil)
-
-		if sends.Wait() != nil {
+		if s.sendBundled(waiting) != nil {
 			for len(s.updates) > 0 { // by now they are too old for the token buckets
 				<-s.updates
 			}
 			s.requestSnapshot()
 		}
 	}
+}
+
+// sendBundled packs messages into bundles, so that one request carries them all, and returns the first error. Older
+// releases need several requests, which are sent concurrently to save round trips.
+func (s sender) sendBundled(messages [][]byte) error {
+	var sends errgroup.Group
+	bundler := s.limiter.newBundler(s.cluster, func(message []byte) error {
+		sends.Go(func() error { return s.send(message) })
+		return nil
+	})
+
+	// The bundler fails only if its callback does.
+	for _, message := range messages {
+		_ = bundler.add(message)
+	}
+	_ = bundler.flushUnlessFailed(nil)
+	return sends.Wait()
 }
 
 // sendSnapshots sends a full snapshot at first and after each lost message, and relays the counts of other processes.

@@ -116,15 +116,20 @@ func hasHugeNumber(data []byte) bool {
 			if end := bytes.IndexAny(number, ",]} \t\r\n"); end >= 0 {
 				number = number[:end]
 			}
-
-			exponentStart := bytes.IndexAny(number, "eE")
-			hugeExponent := exponentStart >= 0 &&
-				len(bytes.TrimLeft(number[exponentStart+1:], "+-0")) > maxExponentDigits
-			if len(number) > maxNumberLength || hugeExponent {
+			if isHugeNumber(number) {
 				return true
 			}
 			i += len(number) - 1
 		}
 	}
 	return false
+}
+
+// isHugeNumber reports whether a JSON number exceeds maxNumberLength or maxExponentDigits.
+func isHugeNumber(number []byte) bool {
+	if len(number) > maxNumberLength {
+		return true
+	}
+	e := bytes.IndexAny(number, "eE")
+	return e >= 0 && len(bytes.TrimLeft(number[e+1:], "+-0")) > maxExponentDigits
 }
