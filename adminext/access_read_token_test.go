@@ -83,17 +83,15 @@ func TestReadTokenCannotGuess(t *testing.T) {
 			}
 		}
 
-		if got := send(
-			"readall", "?dryRun=true", tt.kind, tt.fields, guesses[1],
-		); !strings.Contains(version.ReplaceAllString(got.body, ""), tt.want) {
+		got := send("readall", "?dryRun=true", tt.kind, tt.fields, guesses[1])
+		if !strings.Contains(version.ReplaceAllString(got.body, ""), tt.want) {
 			t.Errorf("%s: %s, want %s", name, got.body, tt.want)
 		}
 	}
 
 	// A write token compares, and may list its domain with the private key.
-	if got := send(
-		"writer", "?dryRun=true", "secret", secret, wrong,
-	); !strings.Contains(got.body, `"action":"changed"`) || strings.Contains(got.body, "readOnly") {
+	got := send("writer", "?dryRun=true", "secret", secret, wrong)
+	if !strings.Contains(got.body, `"action":"changed"`) || strings.Contains(got.body, "readOnly") {
 		t.Error(got.body)
 	}
 	if got := send(
@@ -103,9 +101,8 @@ func TestReadTokenCannotGuess(t *testing.T) {
 	}
 
 	for _, cert := range []string{cert, otherCert} {
-		if got := send(
-			"writer", "", "domain", fmt.Sprintf(domain, cert), otherKey,
-		); got.status != http.StatusForbidden {
+		got := send("writer", "", "domain", fmt.Sprintf(domain, cert), otherKey)
+		if got.status != http.StatusForbidden {
 			t.Error(got.status, got.body)
 		}
 	}

@@ -38,9 +38,8 @@ func TestImportFormats(t *testing.T) {
 			stored := func() bool {
 				return s.send(t, "GET", "/dgate/api/v1/route/default/tea", "").status == http.StatusOK
 			}
-			if got := s.send(
-				t, "POST", importPath+"?dryRun=true", tt.body,
-			); !strings.Contains(got.body, `"format":"`+tt.format+`"`) || stored() {
+			got := s.send(t, "POST", importPath+"?dryRun=true", tt.body)
+			if !strings.Contains(got.body, `"format":"`+tt.format+`"`) || stored() {
 				t.Fatalf("dry run: %s; stored: %t", got.body, stored())
 			}
 			if got := s.send(t, "POST", importPath, tt.body); !stored() {
@@ -105,9 +104,8 @@ func TestImportErrors(t *testing.T) {
 	}
 
 	var services struct{ Count int }
-	if err := json.Unmarshal(
-		[]byte(s.send(t, "GET", "/dgate/api/v1/service", "").body), &services,
-	); err != nil || services.Count != 0 {
+	err := json.Unmarshal([]byte(s.send(t, "GET", "/dgate/api/v1/service", "").body), &services)
+	if err != nil || services.Count != 0 {
 		t.Errorf("%d services were stored: %v", services.Count, err)
 	}
 }

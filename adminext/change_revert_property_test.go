@@ -128,10 +128,11 @@ func (m *revertMachine) start(t *rapid.T) {
 			Object: &resource.Service{Name: "a", Namespace: "default", URLs: []string{"http://" + m.file}},
 		},
 	}
-	if _, err := m.app.Writer().LoadFiles(
+	_, err := m.app.Writer().LoadFiles(
 		state.WithOrigin(m.ctx, state.Origin{Source: "file"}), node.Status().ID, change.Files{Listed: listed},
 		change.LoadEdits,
-	); err != nil {
+	)
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -267,9 +268,8 @@ func (m *revertMachine) restore(t *rapid.T) {
 	}
 
 	index := m.must(t, "POST", "cluster/restore", b.data).Header().Get("X-DGate-Index")
-	if w := m.send(
-		http.MethodPost, "history/"+index+"/revert", "",
-	); !strings.Contains(w.Body.String(), "restored a backup") {
+	w := m.send(http.MethodPost, "history/"+index+"/revert", "")
+	if !strings.Contains(w.Body.String(), "restored a backup") {
 		t.Fatalf("index %s is not that of the restore: %d %s", index, w.Code, w.Body)
 	}
 

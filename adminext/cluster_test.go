@@ -212,9 +212,8 @@ func TestTokenIsNotForStrangers(t *testing.T) {
 	}
 
 	for method, path := range map[string]string{"GET": "backup", "POST": "restore"} {
-		if got := s.send(
-			t, method, "/dgate/cluster/"+path, "", "X-Forwarded-For", "203.0.113.7",
-		); got.status != 403 || len(s.Others.Calls) != 0 {
+		got := s.send(t, method, "/dgate/cluster/"+path, "", "X-Forwarded-For", "203.0.113.7")
+		if got.status != 403 || len(s.Others.Calls) != 0 {
 			t.Errorf("%s through a proxy: %d %s", path, got.status, got.body)
 		}
 	}

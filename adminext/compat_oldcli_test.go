@@ -24,7 +24,7 @@ func TestOldCLIAndProjects(t *testing.T) {
 
 	for name, want := range map[string]int{"member": http.StatusBadRequest, "free": http.StatusOK} {
 		body := operations(`{"kind":"consumer","delete":{"name":"` + name + `"}}`)
-		if got := s.send(
+		got := s.send(
 			t,
 			"POST",
 			applyPath,
@@ -33,7 +33,8 @@ func TestOldCLIAndProjects(t *testing.T) {
 			oldCLI,
 			"X-DGate-Source",
 			"file",
-		); got.status != want {
+		)
+		if got.status != want {
 			t.Errorf("pruning %s: got %v, want %d", name, got, want)
 		}
 	}

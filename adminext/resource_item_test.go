@@ -226,9 +226,8 @@ func TestV1Preconditions(t *testing.T) {
 	}
 
 	tag := s.send(t, "GET", "/dgate/api/v1/route/r1?namespace=ns1", "").header.Get("ETag")
-	if got := s.send(
-		t, "GET", "/dgate/api/v1/route/r1?namespace=ns1", "", "If-None-Match", tag,
-	); tag == "" || got.status != 304 {
+	got := s.send(t, "GET", "/dgate/api/v1/route/r1?namespace=ns1", "", "If-None-Match", tag)
+	if tag == "" || got.status != 304 {
 		t.Errorf("v1 GET with its own tag %q: %d", tag, got.status)
 	}
 }

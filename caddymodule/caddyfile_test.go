@@ -92,9 +92,10 @@ func TestReplacedOptions(t *testing.T) {
 		ResourcesDigest: "b",
 		Limits:          &Limits{},
 	}
-	if diff := cmp.Diff(
+	diff := cmp.Diff(
 		[]string{"data_dir"}, replacedOptions(caddyconfig.JSON(&before, nil), caddyconfig.JSON(&after, nil)),
-	); diff != "" {
+	)
+	if diff != "" {
 		t.Error(diff)
 	}
 }

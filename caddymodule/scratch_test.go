@@ -163,9 +163,8 @@ func TestRefused(t *testing.T) {
 	if _, err := run("", "ftp://a"); resource.CodeOf(err) != resource.BadRequest {
 		t.Error(err)
 	}
-	if a, err := run(
-		"export const requestHandler = (ctx) => { ctx.response().send('a'); nothing() }", "/price/7",
-	); err != nil || !a.Broken ||
+	a, err := run("export const requestHandler = (ctx) => { ctx.response().send('a'); nothing() }", "/price/7")
+	if err != nil || !a.Broken ||
 		!strings.Contains(a.Reason+a.Lines[0].Text, "price.ts:1:68: requestHandler: ReferenceError") {
 		t.Errorf("%+v, %v", a, err)
 	}

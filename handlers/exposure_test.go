@@ -25,9 +25,8 @@ func TestLoosenedDefaults(t *testing.T) {
 		{"oidc", entra + `,"tenants":["a","b"]`, entra + `,"tenants":"a"`, ""},
 	} {
 		before, after := "{"+tt.before+"}", "{"+tt.after+"}"
-		if got := strings.Join(
-			policyinfo.TraitsOf(tt.policy, []byte(after)).Access.Loosened(before, after), " ",
-		); got != tt.want {
+		got := strings.Join(policyinfo.TraitsOf(tt.policy, []byte(after)).Access.Loosened(before, after), " ")
+		if got != tt.want {
 			t.Errorf("%s from %s to %s: got %q, want %q", tt.policy, before, after, got, tt.want)
 		}
 	}

@@ -148,9 +148,8 @@ func TestRateLimitEncoding(t *testing.T) {
 		`"window":60`:                    `rate-limit.window needs a unit: write "60s"`,
 		`"window":"day","timezon":"UTC"`: "rate-limit.timezon is an unknown option",
 	} {
-		if err := testPolicies(t).Try(
-			"use", stepOf(`rate-limit {"limit":5,`+options+`}`),
-		); !strings.Contains(fmt.Sprint(err), want) {
+		err := testPolicies(t).Try("use", stepOf(`rate-limit {"limit":5,`+options+`}`))
+		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", options, err, want)
 		}
 	}
@@ -175,9 +174,8 @@ func TestRateLimitFormerPositions(t *testing.T) {
 	moved := compileLimits(t, store, nil, []byte("["+pace+","+reads+","+writes+"]"), nil)
 	for post, left := range map[bool]int{false: 2, true: 1} {
 		for i := range left + 1 {
-			if wait := sendLimited(
-				t, p, moved, modelRequest{route: "a", id: "1", post: post},
-			); (wait == 0) != (i < left) {
+			wait := sendLimited(t, p, moved, modelRequest{route: "a", id: "1", post: post})
+			if (wait == 0) != (i < left) {
 				t.Errorf("POST %t: request %d waits %s, and %d were left", post, i, wait, left)
 			}
 		}

@@ -245,9 +245,10 @@ func TestStepDown(t *testing.T) {
 		wg.Go(func() {
 			for j := 0; ctx.Err() == nil; j++ {
 				began := time.Now()
-				if _, err := c.nodes[(l+1)%3].Propose(
+				_, err := c.nodes[(l+1)%3].Propose(
 					context.Background(), service(numbered("s", i), "http://a"+strconv.Itoa(j)),
-				); err != nil {
+				)
+				if err != nil {
 					t.Error(err)
 				}
 				mu.Lock()

@@ -67,9 +67,8 @@ func (c *cluster) repaired(i int, id string) {
 		st := c.nodes[i].Status()
 		return st.ID != id && st.Diverged == "" && strings.Contains(st.Rebuilt, "rejoined")
 	})
-	if kept, _ := filepath.Glob(
-		c.cfgs[i].path(damagedDirPrefix + "*/" + disk.LogFile),
-	); kept == nil &&
+	kept, _ := filepath.Glob(c.cfgs[i].path(damagedDirPrefix + "*/" + disk.LogFile))
+	if kept == nil &&
 		!c.cfgs[i].Memory {
 		c.t.Error("the old log was not kept")
 	}

@@ -96,9 +96,8 @@ func TestLocksOfALeaderThatIsCutOff(t *testing.T) {
 	if k.Context().Err() != nil {
 		t.Errorf("a change of leaders took the lock: %v", context.Cause(k.Context()))
 	}
-	if _, err := c.nodes[b].Propose(
-		t.Context(), lost.Fence(), service("s", "http://lost"),
-	); resource.CodeOf(err) != resource.PreconditionFailed {
+	_, err := c.nodes[b].Propose(t.Context(), lost.Fence(), service("s", "http://lost"))
+	if resource.CodeOf(err) != resource.PreconditionFailed {
 		t.Errorf("work under a lock that was lost: %v", err)
 	}
 

@@ -146,9 +146,8 @@ func TestPromiseIsAskedForAgain(t *testing.T) {
 		t.Errorf("the same cluster: %v", err)
 	}
 	p.Cluster = "another"
-	if err := leader.rpc.callPeer(
-		t.Context(), other.membership.advertisedAddress(), "promise", p, nil,
-	); resource.CodeOf(err) != resource.Conflict {
+	err := leader.rpc.callPeer(t.Context(), other.membership.advertisedAddress(), "promise", p, nil)
+	if resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("another cluster: %v", err)
 	}
 }

@@ -165,9 +165,8 @@ func TestRemovingAndLeaving(t *testing.T) {
 	if got := names(t, c.nodes[leader], "namespace"); len(got) != 1 {
 		t.Errorf("a node that was removed serves %v", got)
 	}
-	if _, err := c.nodes[leader].Propose(
-		t.Context(), service("x", "http://a"),
-	); resource.CodeOf(err) != resource.NoLeader {
+	_, err := c.nodes[leader].Propose(t.Context(), service("x", "http://a"))
+	if resource.CodeOf(err) != resource.NoLeader {
 		t.Errorf("a node that was removed writes: %v", err)
 	}
 	if err := c.nodes[leader].Leave(t.Context()); err != nil {

@@ -31,9 +31,8 @@ func TestConfigure(t *testing.T) {
 	for i := range 4 {
 		wg.Go(func() {
 			for j := 0; ctx.Err() == nil; j++ {
-				if _, err := n.Propose(
-					context.Background(), service(numbered("s"+strconv.Itoa(i), j), "http://a"),
-				); err != nil {
+				_, err := n.Propose(context.Background(), service(numbered("s"+strconv.Itoa(i), j), "http://a"))
+				if err != nil {
 					t.Error(err)
 					return
 				}
@@ -180,9 +179,8 @@ func TestRotation(t *testing.T) {
 	for i, n := range c.nodes {
 		wg.Go(func() {
 			for j := 0; ctx.Err() == nil; j++ {
-				if _, err := n.Propose(
-					context.Background(), service("s"+strconv.Itoa(i), "http://a"+strconv.Itoa(j)),
-				); err != nil {
+				_, err := n.Propose(context.Background(), service("s"+strconv.Itoa(i), "http://a"+strconv.Itoa(j)))
+				if err != nil {
 					t.Error(err)
 				}
 			}

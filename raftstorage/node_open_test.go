@@ -243,9 +243,8 @@ func TestOpenRemovesLeftovers(t *testing.T) {
 // The word "timeout" in a path does not make an error a lock conflict.
 func TestOpenErrorIgnoresPath(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "timeout")
-	if err := errors.Join(
-		os.Mkdir(dir, 0o700), os.Symlink("missing/log", filepath.Join(dir, disk.LogFile)),
-	); err != nil {
+	err := errors.Join(os.Mkdir(dir, 0o700), os.Symlink("missing/log", filepath.Join(dir, disk.LogFile)))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := disk.OpenLog(disk.Dir{Path: dir}); !errors.Is(err, fs.ErrNotExist) {

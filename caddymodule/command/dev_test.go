@@ -22,9 +22,8 @@ func TestDevWatchesOnlyItsInputs(t *testing.T) {
 	write("m.ts", `export * from "./lib";`)
 	write("lib.ts", `export const requestHandler = () => {};`)
 	write("key", "secret")
-	if _, err := (manifest.Reader{LookupEnv: os.LookupEnv, OnDependency: d.imported.Add}).Read(
-		[]string{d.dir},
-	); err != nil {
+	_, err := (manifest.Reader{LookupEnv: os.LookupEnv, OnDependency: d.imported.Add}).Read([]string{d.dir})
+	if err != nil {
 		t.Fatal(err)
 	}
 

@@ -45,9 +45,8 @@ func TestManyFindings(t *testing.T) {
 	}
 	var out strings.Builder
 	writeFindings(&out, styleOf(&out), all)
-	if messages, excerpts := strings.Count(out.String(), ": odd\n"), strings.Count(
-		out.String(), "routes: []",
-	); messages != len(all) || excerpts != maxExcerpts {
+	messages, excerpts := strings.Count(out.String(), ": odd\n"), strings.Count(out.String(), "routes: []")
+	if messages != len(all) || excerpts != maxExcerpts {
 		t.Errorf("%d messages and %d excerpts", messages, excerpts)
 	}
 }

@@ -14,9 +14,8 @@ import (
 
 func TestWarnsOfWhatIsOver(t *testing.T) {
 	w := change.Writer{Trusted: true, Store: changetest.New(t)}
-	if _, err := w.Put(
-		t.Context(), &resource.Consumer{Name: "ada", Namespace: "default"}, state.Condition{},
-	); err != nil {
+	_, err := w.Put(t.Context(), &resource.Consumer{Name: "ada", Namespace: "default"}, state.Condition{})
+	if err != nil {
 		t.Fatal(err)
 	}
 

@@ -313,9 +313,10 @@ func TestFileWarnings(t *testing.T) {
 	f := newFleet(t, state.LevelRollouts)
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1", "s2=1")
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1")
-	if _, err := f.Plan(
+	_, err := f.Plan(
 		change.WithStrictness(f.admin(), lint.Options{Strictness: lint.Strict}), fleetChanges([]string{"k"})...,
-	); err == nil || !strings.Contains(err.Error(), "f.yaml") {
+	)
+	if err == nil || !strings.Contains(err.Error(), "f.yaml") {
 		t.Errorf("a strict plan returns %v", err)
 	}
 

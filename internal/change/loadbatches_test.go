@@ -63,12 +63,13 @@ func TestLoadAfterInterruption(t *testing.T) {
 		f.Limits.Operations = 1
 		f.load("A", change.LoadEdits, "s=1", "r=1")
 		f.Code = &interruptingCode{stop: func() bool { return f.stored() == "s=2 r=1" }}
-		if _, err := f.LoadFiles(
+		_, err := f.LoadFiles(
 			t.Context(),
 			"A",
 			change.Files{Listed: []change.Listed{{Object: fleetObject("s=2")}, {Object: fleetObject("r=2")}}},
 			change.LoadEdits,
-		); err == nil {
+		)
+		if err == nil {
 			t.Fatal("the load was not interrupted")
 		}
 

@@ -94,9 +94,10 @@ func TestConsoleOfNobody(t *testing.T) {
 	}))
 	defer admin.Close()
 	var out strings.Builder
-	if code := (Program{}).Run(
+	code := (Program{}).Run(
 		t.Context(), []string{"console", "--admin", admin.URL}, strings.NewReader(""), &out, io.Discard,
-	); code != 1 || out.Len() > 0 {
+	)
+	if code != 1 || out.Len() > 0 {
 		t.Errorf("it ends with %d, after %q", code, &out)
 	}
 }

@@ -34,11 +34,12 @@ func TestProjectMatchesLastVersion(t *testing.T) {
 		sh := newShell(t, nil)
 		sh.limit = limit
 		for _, obj := range changetest.Outsiders() {
-			if _, err := (&change.Writer{Trusted: true, Store: sh.store}).Put(
+			_, err := (&change.Writer{Trusted: true, Store: sh.store}).Put(
 				t.Context(),
 				obj,
 				state.Condition{},
-			); err != nil {
+			)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -10,9 +10,8 @@ import (
 // TestTypes sees to it that the declarations are printed whole, without a server.
 func TestTypes(t *testing.T) {
 	var out, errs strings.Builder
-	if code := Run(
-		t.Context(), []string{"types", "--admin", "http://127.0.0.1:1"}, nil, &out, &errs,
-	); code != 0 || errs.String() != "" {
+	code := Run(t.Context(), []string{"types", "--admin", "http://127.0.0.1:1"}, nil, &out, &errs)
+	if code != 0 || errs.String() != "" {
 		t.Fatalf("exit code %d, %s", code, errs.String())
 	}
 	if out.String() != types.Declarations {

@@ -74,9 +74,8 @@ func TestTrial(t *testing.T) {
 	}
 
 	restarted := newGateway()
-	if _, err := restarted.CompileStored(
-		w.Store.DB(),
-	); err != nil ||
+	_, err := restarted.CompileStored(w.Store.DB())
+	if err != nil ||
 		restarted.Table().Candidate(c.ID).TableError == nil {
 		t.Errorf("after a restart: %+v, %v", restarted.Table().Candidate(c.ID), err)
 	}

@@ -242,11 +242,12 @@ func TestRequestHandler(t *testing.T) {
 			}
 
 			for name, want := range tt.header {
-				if diff := cmp.Diff(
+				diff := cmp.Diff(
 					want,
 					w.Header()[name],
 					cmp.Transformer("nil", func(s []string) []string { return append([]string{}, s...) }),
-				); diff != "" {
+				)
+				if diff != "" {
 					t.Errorf("header %s (-want +got):\n%s", name, diff)
 				}
 			}

@@ -73,9 +73,8 @@ func TestQueryAgainstSearchParams(t *testing.T) {
 	s.send(String(model))`
 
 	r := get()
-	if w, err := serve(
-		t, newPool(t, handlerModule(code), js.Limits{}), r,
-	); err != nil || r.URL.RawQuery != w.Body.String() {
+	w, err := serve(t, newPool(t, handlerModule(code), js.Limits{}), r)
+	if err != nil || r.URL.RawQuery != w.Body.String() {
 		t.Errorf("got %s, error %v, want %s", r.URL.RawQuery, err, w.Body)
 	}
 }

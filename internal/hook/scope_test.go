@@ -165,9 +165,8 @@ func TestHooksTable(t *testing.T) {
 	if diff := cmp.Diff(want, hook.Names()); diff != "" {
 		t.Errorf("names (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(
-		map[string]string{"fetchUpstream": "fetchUpstreamUrl"}, hook.WithHookNames(js.Options{}).Aliases,
-	); diff != "" {
+	diff := cmp.Diff(map[string]string{"fetchUpstream": "fetchUpstreamUrl"}, hook.WithHookNames(js.Options{}).Aliases)
+	if diff != "" {
 		t.Errorf("aliases (-want +got):\n%s", diff)
 	}
 

@@ -140,9 +140,8 @@ func TestUnknownLanguage(t *testing.T) {
 		t, newTestEngine(), unhurried,
 		ts(`export const requestHandler = () => ["tlh", "xx", "tlh"].map((l) => (1234.5).toLocaleString(l)).join()`),
 	)
-	if diff := cmp.Diff(
-		[]string{`warn: Intl has no data for the locale "tlh"; falling back to English`}, res.logs,
-	); diff != "" || res.value != "1,234.5,1,234.5,1,234.5" {
+	diff := cmp.Diff([]string{`warn: Intl has no data for the locale "tlh"; falling back to English`}, res.logs)
+	if diff != "" || res.value != "1,234.5,1,234.5,1,234.5" {
 		t.Errorf("got %q, logs (-want +got):\n%s", res.value, diff)
 	}
 }

@@ -88,9 +88,8 @@ func TestMatchOutOfTimeCannotBeCaught(t *testing.T) {
 func TestMatchOfLongInput(t *testing.T) {
 	regexp2.DefaultMatchTimeout = time.Hour // the subject is the stack, and a slow machine would run out of time first
 	t.Cleanup(func() { regexp2.DefaultMatchTimeout = matchLimit })
-	if got := eval(
-		t, `export const requestHandler = () => /^(?:([a-z])|\d-)*$/.test("a".repeat(30000))`,
-	); got != "true" {
+	got := eval(t, `export const requestHandler = () => /^(?:([a-z])|\d-)*$/.test("a".repeat(30000))`)
+	if got != "true" {
 		t.Errorf("got %s", got)
 	}
 }
@@ -139,9 +138,8 @@ func TestGuardsAreTheSameForAll(t *testing.T) {
 	for name, other := range map[string]string{
 		"alone": "", "exec": `/b/.exec("b")`, "computed": `"b"["sp" + "lit"]("c")`, "call": `[].slice.call([])`,
 	} {
-		if got := eval(
-			t, "export const requestHandler = () => { "+other+"; return "+value+" }",
-		); got != `[["a","b"],["1","2","3"]]` {
+		got := eval(t, "export const requestHandler = () => { "+other+"; return "+value+" }")
+		if got != `[["a","b"],["1","2","3"]]` {
 			t.Errorf("%s: got %s", name, got)
 		}
 	}

@@ -129,9 +129,10 @@ func TestRegularExpressionErrors(t *testing.T) {
 		"/[ab--c]/v":                           `main.ts:1:1: regular expression: -- takes one character, class or property on each side: write [[…]--[…]]`,
 		"/(?i)a/":                              `main.ts:1:1: regular expression: invalid group at "(?i)a": modifiers are written (?i:…)`,
 	} {
-		if _, err := newTestEngine().Compile(
+		_, err := newTestEngine().Compile(
 			t.Context(), []Source{ts("export const x = () => { " + code + " }; globalThis.y = x")}, Limits{},
-		); err == nil || strings.ReplaceAll(err.Error(), "1:26", "1:1") != want {
+		)
+		if err == nil || strings.ReplaceAll(err.Error(), "1:26", "1:1") != want {
 			t.Errorf("%s:\ngot  %v\nwant %s", code, err, want)
 		}
 	}

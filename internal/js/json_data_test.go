@@ -43,9 +43,10 @@ func readWriteEngine(text string, out *[]byte) *Engine {
 func changed(t *testing.T, lim Limits, text, code string) string {
 	t.Helper()
 	var out []byte
-	if res := call(
+	res := call(
 		t, readWriteEngine(text, &out), lim, ts(`export function requestHandler() { const b = read(); `+code+` }`),
-	); res.err != nil {
+	)
+	if res.err != nil {
 		t.Fatal(res.err)
 	}
 	return string(out)
@@ -331,16 +332,14 @@ func TestLazyValuesDoNotReferToTheData(t *testing.T) {
 func TestLazyValuesAndPrototypes(t *testing.T) {
 	text := `{"pad":"` + strings.Repeat("x", lazySize) + `"}`
 	for _, code := range []string{`b.__proto__ = Object.create(b)`, `Object.setPrototypeOf(b, Object.create(b))`} {
-		if got := changed(
-			t, unhurried, text, `try { `+code+` } catch (e) { write([e.name, b.missing]) }`,
-		); got != `["TypeError",null]` {
+		got := changed(t, unhurried, text, `try { `+code+` } catch (e) { write([e.name, b.missing]) }`)
+		if got != `["TypeError",null]` {
 			t.Errorf("%s: got %s", code, got)
 		}
 	}
 
-	if got := changed(
-		t, unhurried, `{"__proto__":`+text+`}`, `write(Object.assign({}, b).pad.length)`,
-	); got != strconv.Itoa(lazySize) {
+	got := changed(t, unhurried, `{"__proto__":`+text+`}`, `write(Object.assign({}, b).pad.length)`)
+	if got != strconv.Itoa(lazySize) {
 		t.Errorf("got %s", got)
 	}
 }

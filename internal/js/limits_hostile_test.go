@@ -172,9 +172,10 @@ func TestHostileSources(t *testing.T) {
 		})
 	}
 
-	if _, err := newTestEngine().Check(
+	_, err := newTestEngine().Check(
 		t.Context(), Source{Name: "big", Code: make([]byte, compiler.MaxSource+1)}, Limits{},
-	); KindOf(err) != TooLarge {
+	)
+	if KindOf(err) != TooLarge {
 		t.Errorf("got %v, want kind too_large", err)
 	}
 }

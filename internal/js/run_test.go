@@ -332,9 +332,8 @@ func TestAsync(t *testing.T) {
 				return Async(vm, func(context.Context) (int, error) { panic("in work") }, nil)
 			})
 		}}}})
-		if got := call(
-			t, e, unhurried, ts(`export const requestHandler = () => f().catch(e => e.message)`),
-		); got.value != "panic: in work" {
+		got := call(t, e, unhurried, ts(`export const requestHandler = () => f().catch(e => e.message)`))
+		if got.value != "panic: in work" {
 			t.Errorf("got %q, %v", got.value, got.err)
 		}
 	})
@@ -349,9 +348,8 @@ func TestAsync(t *testing.T) {
 			})
 		}}}})
 
-		if got := call(
-			t, e, unhurried, ts(`export const requestHandler = () => f().catch(e => e.name + e.message)`),
-		); got.value != "TypeErrorbad 1" {
+		got := call(t, e, unhurried, ts(`export const requestHandler = () => f().catch(e => e.name + e.message)`))
+		if got.value != "TypeErrorbad 1" {
 			t.Errorf("got %q, %v", got.value, got.err)
 		}
 	})

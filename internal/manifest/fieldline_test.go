@@ -34,9 +34,8 @@ export const b = 1;
 		{"default", "both", "payload", file + ":4: "},
 		{"other", "both", "payload", file + ":5: "},
 	} {
-		if got := placeOf(
-			resources, resource.Key{Kind: "module", Namespace: tt.namespace, Name: tt.name}, tt.field,
-		); got != tt.want {
+		got := placeOf(resources, resource.Key{Kind: "module", Namespace: tt.namespace, Name: tt.name}, tt.field)
+		if got != tt.want {
 			t.Errorf("%v: got %q", tt, got)
 		}
 	}
@@ -67,9 +66,8 @@ services: [{name: a, retries: 1, urls: [http://a]}, {name: b,
 		}
 
 		for service, want := range map[string]string{"a": ":1: ", "b": ":2: "} {
-			if got := placeOf(
-				resources, resource.Key{Kind: "service", Namespace: "default", Name: service}, "retries",
-			); got != file+want {
+			got := placeOf(resources, resource.Key{Kind: "service", Namespace: "default", Name: service}, "retries")
+			if got != file+want {
 				t.Errorf("got %s, want %s", got, file+want)
 			}
 		}

@@ -406,7 +406,7 @@ func TestRead(t *testing.T) {
 	if diff := cmp.Diff([]string{dir + "/no*.yaml"}, files.UnmatchedPatterns); diff != "" {
 		t.Errorf("unmatched (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(
+	diff := cmp.Diff(
 		map[string]bool{
 			"route":     true,
 			"service":   true,
@@ -415,7 +415,8 @@ func TestRead(t *testing.T) {
 			"module":    true,
 		},
 		files.ListedKinds,
-	); diff != "" {
+	)
+	if diff != "" {
 		t.Errorf("kinds (-want +got):\n%s", diff)
 	}
 

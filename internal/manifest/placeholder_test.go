@@ -87,9 +87,8 @@ domains:
 		}
 	}
 
-	if diff := cmp.Diff(
-		[]string{"", "", cert, resource.Redacted, resource.Redacted, resource.Redacted, "hunter2"}, values,
-	); diff != "" {
+	diff := cmp.Diff([]string{"", "", cert, resource.Redacted, resource.Redacted, resource.Redacted, "hunter2"}, values)
+	if diff != "" {
 		t.Errorf("values (-want +got):\n%s", diff)
 	}
 	if hashes[0] == hashes[1] || hashes[0] != hashes[2] {
@@ -105,9 +104,8 @@ domains:
 		`domains: [{name: d, patterns: [a.test], cert: "{env.CERT}"}]`: "key is required with cert",
 		`secrets: [{name: s, data: "${UNSET}"}]`:                       "unsupported placeholder",
 	} {
-		if _, err := readString(
-			Reader{AllowMissingSecrets: true, UnrestrictedEnvNames: []string{"HOST"}}, file,
-		); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := readString(Reader{AllowMissingSecrets: true, UnrestrictedEnvNames: []string{"HOST"}}, file)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", file, err, want)
 		}
 	}

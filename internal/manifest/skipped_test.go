@@ -47,9 +47,8 @@ routes: []
 		"/*.yaml":        "routes.yaml lists resources, but subdirectories",
 		"/teams/a/*.yml": "routes.yaml lists resources, but no pattern matches its extension",
 	} {
-		if found := UnreadFileWarnings(
-			[]string{dir + pattern},
-		); len(found) != 1 ||
+		found := UnreadFileWarnings([]string{dir + pattern})
+		if len(found) != 1 ||
 			!strings.Contains(found[0].Message, want) {
 			t.Errorf("%q: %v, want %q", pattern, found, want)
 		}

@@ -164,10 +164,11 @@ func TestUnreadableFileIsKept(t *testing.T) {
 		key, rule := NewKey("a"), NewRule(10, 0, 2*time.Hour)
 		earlier := New()
 		earlier.Take(key, rule)
-		if err := errors.Join(
+		err := errors.Join(
 			earlier.saveAll(path+".real"),
 			os.Symlink("limits", path),
-		); err != nil { // a link to itself
+		)
+		if err != nil { // a link to itself
 			t.Fatal(err)
 		}
 

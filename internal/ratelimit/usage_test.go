@@ -108,9 +108,8 @@ func TestPreviousPeriod(t *testing.T) {
 			next := calendar.Period(calendar.Period(time.Now(), false).End, false)
 			for _, at := range []time.Time{next.Start, next.End.Add(-time.Second)} {
 				restartAt(at)
-				if last, now := l.Used(key, calendar.Period(at, true)), l.Used(
-					key, calendar.Period(at, false),
-				); last != 7 || now != 0 {
+				last, now := l.Used(key, calendar.Period(at, true)), l.Used(key, calendar.Period(at, false))
+				if last != 7 || now != 0 {
 					t.Errorf("%s at %s: the counts are %d and %d", calendar.unit, at, last, now)
 				}
 				if got := l.UsageIn(Months().Period(at, true), "a", "ada", l.Models("a")); calendar == Months() &&

@@ -28,9 +28,8 @@ func TestStoredMethods(t *testing.T) {
 			if err := json.Unmarshal(data, &stored); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(
-				[][]string{tt.stored, tt.all}, [][]string{stored.Methods, stored.AllMethods},
-			); diff != "" {
+			diff := cmp.Diff([][]string{tt.stored, tt.all}, [][]string{stored.Methods, stored.AllMethods})
+			if diff != "" {
 				t.Errorf("stored (-want +got):\n%s", diff)
 			}
 

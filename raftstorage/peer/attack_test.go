@@ -73,9 +73,8 @@ func TestAttacks(t *testing.T) {
 	request := &raft.RequestVoteRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Term: v.term + 1000, LeadershipTransfer: true,
 	}
-	if err := transport.RequestVote(
-		"", v.address, request, &raft.RequestVoteResponse{},
-	); err != nil || v.raft.CurrentTerm() < v.term+1000 {
+	err := transport.RequestVote("", v.address, request, &raft.RequestVoteResponse{})
+	if err != nil || v.raft.CurrentTerm() < v.term+1000 {
 		t.Errorf("a member cannot do it either: the term is %d, %v", v.raft.CurrentTerm(), err)
 	}
 }
@@ -85,11 +84,12 @@ func attack(t *testing.T, layer raft.StreamLayer, address raft.ServerAddress) er
 	transport := transportOver(t, layer)
 	header := raft.RPCHeader{ProtocolVersion: 3, ID: []byte("evil"), Addr: []byte("evil:1")}
 	term := uint64(math.MaxUint64)
-	if err := transport.RequestVote(
+	err := transport.RequestVote(
 		"", address,
 		&raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Term: term, LeadershipTransfer: true},
 		&raft.RequestVoteResponse{},
-	); err == nil {
+	)
+	if err == nil {
 		return fmt.Errorf("RequestVote was answered")
 	}
 

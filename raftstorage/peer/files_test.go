@@ -250,9 +250,8 @@ func TestOwnPKIChanges(t *testing.T) {
 	if err := problemOf(cred); err == nil || !strings.Contains(err.Error(), "key.pem") {
 		t.Errorf("problem is %v", err)
 	}
-	if _, err := call(
-		t, listen(t, withFiles(t, "a", own.files(t, t.TempDir(), leaf{})), Options{}), b, "",
-	); err != nil {
+	_, err := call(t, listen(t, withFiles(t, "a", own.files(t, t.TempDir(), leaf{})), Options{}), b, "")
+	if err != nil {
 		t.Error(err)
 	}
 

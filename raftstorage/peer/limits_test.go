@@ -138,9 +138,8 @@ func TestFloods(t *testing.T) {
 		}
 
 		for i := range 3 {
-			if _, err := call(
-				t, listen(t, credentials(t, fmt.Sprint(i), secret), Options{}), b, "",
-			); (err != nil) != (i == 2) {
+			_, err := call(t, listen(t, credentials(t, fmt.Sprint(i), secret), Options{}), b, "")
+			if (err != nil) != (i == 2) {
 				t.Errorf("RPC connection %d: %v", i+1, err)
 			}
 		}

@@ -167,9 +167,8 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".preview label", "Resource file")
 
 	file := filepath.Join(t.TempDir(), "shop.yaml")
-	if err := os.WriteFile(
-		file, []byte(p.run(`document.querySelector(".preview-body").textContent`)), 0o600,
-	); err != nil {
+	err := os.WriteFile(file, []byte(p.run(`document.querySelector(".preview-body").textContent`)), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -427,9 +426,8 @@ func consoleReader(t *testing.T, c *harness.Caddy, p page) {
 	p.do(chromedp.SendKeys("#token", token+kb.Enter))
 	p.see(".who", "read-only access")
 	p.see("nav a", "Keys")
-	if got := p.run(
-		`[...document.querySelectorAll("nav a")].map((a) => a.textContent).join()`,
-	); strings.Contains(got, "Tokens") {
+	got := p.run(`[...document.querySelectorAll("nav a")].map((a) => a.textContent).join()`)
+	if strings.Contains(got, "Tokens") {
 		t.Errorf("a reader is led to %s", got)
 	}
 

@@ -86,9 +86,8 @@ func consoleModuleTest(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".answer .console", evil)
 	p.see(".answer .steps", "tried-out requestHandler")
 	p.press(".answer .place", "4:3requestHandler: ReferenceError: nothing is not defined")
-	if got := p.run(
-		`document.activeElement.value.slice(document.activeElement.selectionStart)`,
-	); got != "nothing();\n}" {
+	got := p.run(`document.activeElement.value.slice(document.activeElement.selectionStart)`)
+	if got != "nothing();\n}" {
 		t.Errorf("the cursor is before %q", got)
 	}
 

@@ -36,9 +36,8 @@ func TestFirstSteps(t *testing.T) {
 			if err != nil || !strings.Contains(string(out), `"path": "`+path+`"`) {
 				p.t.Fatalf("%s: %v\n%s", command, err, out)
 			}
-			if got := p.run(
-				`document.querySelector(".outcome").textContent`,
-			); !strings.Contains(got, "proxied the request") {
+			got := p.run(`document.querySelector(".outcome").textContent`)
+			if !strings.Contains(got, "proxied the request") {
 				return fmt.Errorf("the page says %q", got)
 			}
 			return nil

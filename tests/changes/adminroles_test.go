@@ -48,11 +48,12 @@ func TestAdminRolesByClaim(t *testing.T) {
 		provider.Claims = map[string]any{"realm": map[string]any{"groups": groups}}
 		jar, _ := cookiejar.New(nil)
 		page := http.Header{"Accept": {"text/html"}}
-		if status, _, err := fixture.ClientKinds["a request"](
+		status, _, err := fixture.ClientKinds["a request"](
 			&http.Client{Jar: jar},
 			g.Site+"/dgate/",
 			page,
-		); status != 200 {
+		)
+		if status != 200 {
 			t.Fatal("login: ", status, err)
 		}
 

@@ -368,18 +368,18 @@ func TestImportKongBehindProxy(t *testing.T) {
 			t,
 			harness.Replace(fixture.Caddyfile, "{", "{\nservers {\ntrusted_proxies static "+proxies+"\n}"),
 		)
-		if code, out := importKong(
+		code, out := importKong(
 			g, `{_format_version: "3.0", services: [{url: "`+up.URL+
 				`", routes: [{paths: [/a]}, {paths: [/tls], protocols: [https]}]}]}`,
-		); code != 0 {
+		)
+		if code != 0 {
 			t.Fatal(out)
 		}
 
 		for _, scheme := range []string{"http", "https"} {
 			header := http.Header{"X-Forwarded-Proto": {scheme}, "X-Forwarded-Port": {"443"}}
-			if response := g.Do(
-				harness.Request{URL: "/tls", Header: header},
-			); (response.Status == http.StatusOK) != (trusted && scheme == "https") {
+			response := g.Do(harness.Request{URL: "/tls", Header: header})
+			if (response.Status == http.StatusOK) != (trusted && scheme == "https") {
 				t.Errorf("%s, trusted %t:\n%s", scheme, trusted, response)
 			}
 			if response := g.Do(
@@ -396,13 +396,14 @@ func TestImportKongKeepsOwnRoute(t *testing.T) {
 	t.Parallel()
 	up, g := harness.NewUpstream(t, "up", harness.HTTP), fixture.Start(t, fixture.Caddyfile)
 	for _, version := range []string{"1", "2"} {
-		if code, out := importKong(
+		code, out := importKong(
 			g,
 			`{_format_version: "3.0", consumers: [{username: a, basicauth_credentials: [{username: a, password: b}]}],
   services: [{name: s, url: "`+up.URL+
 				`", routes: [{paths: [/a]}], plugins: [{name: basic-auth, config: {hide_credentials: true}},
     {name: request-transformer, config: {remove: {headers: [authorization, X-V`+version+`]}}}]}]}`,
-		); code != 0 {
+		)
+		if code != 0 {
 			t.Fatal(out)
 		}
 		if version == "1" {

@@ -19,9 +19,8 @@ import (
 func (n *node) volatileDisk(t testing.TB) error {
 	t.Helper()
 	n.DataDir = filepath.Join(t.TempDir(), "disk")
-	if err := errors.Join(
-		run("truncate", "-s", "512M", n.image()), run("mkfs.ext4", "-q", n.image()), n.mount(),
-	); err != nil {
+	err := errors.Join(run("truncate", "-s", "512M", n.image()), run("mkfs.ext4", "-q", n.image()), n.mount())
+	if err != nil {
 		return err
 	}
 
@@ -77,10 +76,11 @@ func (n *node) dropUnsynced() error {
 	}
 
 	// A copy gets a new loop device, even if the old one has not been released yet.
-	if err := errors.Join(
+	err := errors.Join(
 		n.unmount(), run("cp", "--sparse=always", n.image(), n.image()+".new"), os.Rename(n.image()+".new", n.image()),
 		n.mount(),
-	); err != nil {
+	)
+	if err != nil {
 		return err
 	}
 	if data, _ := os.ReadFile(unsynced); string(data) == "lost" {

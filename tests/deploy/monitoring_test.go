@@ -112,9 +112,8 @@ func TestMonitoring(t *testing.T) {
 	k.hide("dgate-0", "dgate-1", "dgate-2") // or the new pods reach dgate-0; Prometheus keeps its connection
 	k.replace("pods/dgate-1", "pods/dgate-2")
 	eventually(t, "the alerts of a lost quorum", func() error {
-		if got := query(
-			t, `count by (alertname) (ALERTS{alertname=~"DGate(NodeDown|MemberMissing|NoLeader)"})`,
-		); len(got) != 3 {
+		got := query(t, `count by (alertname) (ALERTS{alertname=~"DGate(NodeDown|MemberMissing|NoLeader)"})`)
+		if len(got) != 3 {
 			return fmt.Errorf("got %v", got)
 		}
 		return nil

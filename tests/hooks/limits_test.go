@@ -91,9 +91,8 @@ func TestLimits(t *testing.T) {
 				t.Errorf("got %s, want %d", answer, tt.want)
 			}
 			if tt.log != "" {
-				if err := g.AwaitLog(
-					`"msg":"` + url[1:] + tt.at + `: requestHandler: .*` + regexp.QuoteMeta(tt.log),
-				); err != nil {
+				err := g.AwaitLog(`"msg":"` + url[1:] + tt.at + `: requestHandler: .*` + regexp.QuoteMeta(tt.log))
+				if err != nil {
 					t.Error(err)
 				}
 			}

@@ -58,9 +58,8 @@ func TestSiteBeforeGateway(t *testing.T) {
 		})
 	}
 
-	if err := g.AwaitLog(
-		`"dgate":\s*\{"namespace":"default","route":"r","service":"up","upstream":`,
-	); err != nil {
+	err := g.AwaitLog(`"dgate":\s*\{"namespace":"default","route":"r","service":"up","upstream":`)
+	if err != nil {
 		t.Error(err)
 	}
 

@@ -448,9 +448,8 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 func (m *upstreamModel) knownLimit(v visitor, w wire, got, plain reply) string {
 	for _, s := range m.sites {
 		var served siteRoute // it has no pattern after fallthrough
-		if number, err := strconv.Atoi(
-			strings.TrimPrefix(got.header.Get("X-Route"), "r"),
-		); err == nil && number < len(s.routes) {
+		number, err := strconv.Atoi(strings.TrimPrefix(got.header.Get("X-Route"), "r"))
+		if err == nil && number < len(s.routes) {
 			served = s.routes[number]
 		} else if err == nil {
 			continue

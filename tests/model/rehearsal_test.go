@@ -192,9 +192,8 @@ func (c *testCase) ledgers(t *rapid.T) map[string]int {
 			}
 		}
 
-		if err := json.Unmarshal(
-			[]byte(c.admin(t, http.MethodGet, "/document/"+namespace+"/ledger", "")), &list,
-		); err != nil {
+		err := json.Unmarshal([]byte(c.admin(t, http.MethodGet, "/document/"+namespace+"/ledger", "")), &list)
+		if err != nil {
 			t.Fatal(err)
 		}
 

@@ -155,10 +155,11 @@ func TestStrictGuardsModel(t *testing.T) {
 // accessOf returns what audit says of a route in the namespace default.
 func (s *system) accessOf(t reporter, route string) string {
 	var response struct{ Data audit.Report }
-	if err := json.Unmarshal(
+	err := json.Unmarshal(
 		[]byte(s.admin(t, http.MethodGet, "/audit?namespace=default", "")),
 		&response,
-	); err != nil {
+	)
+	if err != nil {
 		t.Fatalf("%v", err)
 	}
 	all := response.Data.Endpoints

@@ -121,9 +121,8 @@ func (c *nodes) configure(issuer string) {
 			cluster += "}\n"
 		}
 
-		if err := h.Write(
-			strings.NewReplacer("{$ACME_OPTIONS}", issuer, "{$CLUSTER}", cluster).Replace(acmeCaddyfile),
-		); err != nil {
+		err := h.Write(strings.NewReplacer("{$ACME_OPTIONS}", issuer, "{$CLUSTER}", cluster).Replace(acmeCaddyfile))
+		if err != nil {
 			c.t.Fatal(err)
 		}
 	}

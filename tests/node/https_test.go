@@ -209,9 +209,8 @@ func TestHTTPSStatus(t *testing.T) {
 		}
 	}
 
-	if diff := gocmp.Diff(
-		[]string{"a.test issued", "own.test own", "none.test none", "x.each.test issued"}, names,
-	); diff != "" {
+	diff := gocmp.Diff([]string{"a.test issued", "own.test own", "none.test none", "x.each.test issued"}, names)
+	if diff != "" {
 		t.Errorf("names (-want +got):\n%s", diff)
 	}
 

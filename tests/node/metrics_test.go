@@ -139,9 +139,8 @@ func TestSiteMetrics(t *testing.T) {
 
 	g.Do(harness.Request{URL: "/"})
 	g.Shows(t, "/dgate/metrics", counted(1))
-	if err := g.Write(
-		harness.Replace(fixture.SiteOptions, "grace_period 5s", "grace_period 6s") + "\tdgate_js hi.js\n}\n",
-	); err != nil {
+	err := g.Write(harness.Replace(fixture.SiteOptions, "grace_period 5s", "grace_period 6s") + "\tdgate_js hi.js\n}\n")
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Reload(); err != nil {

@@ -21,9 +21,8 @@ func TestMemberWithoutJoinIsReported(t *testing.T) {
 	awaitBody(first, "cluster/status", http.StatusOK, `"check":"join"`)
 	awaitBody(second, "cluster/status", http.StatusOK, first.Raft+"): its cluster block has no join")
 	first.CLI("cluster", "ready") // a rolling upgrade goes on
-	if err := errors.Join(
-		first.Write(probedCaddyfile("", probedCluster("join "+second.Raft))), first.Reload(),
-	); err != nil {
+	err := errors.Join(first.Write(probedCaddyfile("", probedCluster("join "+second.Raft))), first.Reload())
+	if err != nil {
 		t.Fatal(err)
 	}
 

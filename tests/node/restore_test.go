@@ -36,10 +36,11 @@ func TestRestoreOnNewMachines(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "backup")
 	voter.CLI("backup", "-o", file)
 
-	if err := errors.Join(
+	err := errors.Join(
 		voter.Kill(), os.RemoveAll(filepath.Join(voter.Dir, "store")), voter.Write(config("", "old.test, new.test")),
 		voter.Start(),
-	); err != nil {
+	)
+	if err != nil {
 		t.Fatal(err)
 	}
 

@@ -90,9 +90,8 @@ func TestIncompleteStateIsNotServed(t *testing.T) {
 	t.Parallel()
 	const token = "a-token-that-was-deleted"
 	first := fixture.Start(t, probedCaddyfile("", probedCluster("")))
-	if err := harness.Put(
-		first.Admin+"/dgate/api/v1/token/old", `{"role": "admin", "value": "`+token+`"}`,
-	); err != nil {
+	err := harness.Put(first.Admin+"/dgate/api/v1/token/old", `{"role": "admin", "value": "`+token+`"}`)
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -211,9 +210,8 @@ func TestKeysChangeNodeByNode(t *testing.T) {
 	nodes, older, newer := []*fixture.Gateway{first, second}, strings.Repeat("a1", 32), strings.Repeat("b2", 32)
 	for _, keys := range []string{older, newer + " " + older} {
 		for i, g := range nodes {
-			if err := errors.Join(
-				g.Write(probedCaddyfile("", "encryption_key "+keys+"\n"+blocks[i])), g.Reload(),
-			); err != nil {
+			err := errors.Join(g.Write(probedCaddyfile("", "encryption_key "+keys+"\n"+blocks[i])), g.Reload())
+			if err != nil {
 				t.Fatal(err)
 			}
 			for _, n := range nodes {

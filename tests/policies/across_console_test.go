@@ -32,9 +32,10 @@ func newConsoleWriter(t *testing.T) consoleWriter {
 	}
 
 	vm := goja.New()
-	if _, err := vm.RunString(
+	_, err := vm.RunString(
 		"var Intl = { DateTimeFormat: Object }, require = Object;" + string(built.OutputFiles[0].Contents),
-	); err != nil {
+	)
+	if err != nil {
 		t.Fatal(err)
 	}
 

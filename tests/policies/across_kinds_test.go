@@ -170,9 +170,10 @@ func (c *crossing) same(t *testing.T, after string) {
 func (c *crossing) run(t *testing.T, args ...string) (stdout string) {
 	t.Helper()
 	var out, errs strings.Builder
-	if code := cli.Run(
+	code := cli.Run(
 		t.Context(), append([]string{"--admin", c.Admin + "/dgate"}, args...), strings.NewReader(""), &out, &errs,
-	); code != 0 {
+	)
+	if code != 0 {
 		t.Fatalf("dgate-cli %s: exit code %d\n%s%s", strings.Join(args, " "), code, out.String(), errs.String())
 	}
 	return out.String()

@@ -54,11 +54,12 @@ func (a *across) holds(t *testing.T, p crossed, client *http.Client, url string,
 		if p.refuse == nil {
 			continue
 		}
-		if status, _, err = fixture.ClientKinds[way](
+		status, _, err = fixture.ClientKinds[way](
 			client,
 			url,
 			a.header(a.clients, p.refuse),
-		); err != nil ||
+		)
+		if err != nil ||
 			status != p.status ||
 			a.up.Requests() != before+1 {
 			t.Errorf(

@@ -116,9 +116,8 @@ func TestKeysInLogs(t *testing.T) {
 
 			// The proxy logs its own warning for a truncated response. The client gets an error.
 			_, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/up?abort&key=" + key, Header: header})
-			if err := errors.Join(
-				g.AwaitLog(`aborting with incomplete response.*abort&key=`), g.AwaitLog(tt.logged),
-			); err != nil {
+			err := errors.Join(g.AwaitLog(`aborting with incomplete response.*abort&key=`), g.AwaitLog(tt.logged))
+			if err != nil {
 				t.Fatal(err)
 			}
 

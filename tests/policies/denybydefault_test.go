@@ -112,9 +112,8 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 		200 GET /cached key
 		403 GET /cached`)
 
-	if err := g.AwaitLog(
-		`"reason":"[^"]*denyByDefault: no guard has accepted the request, and route open is not public`,
-	); err != nil {
+	err := g.AwaitLog(`"reason":"[^"]*denyByDefault: no guard has accepted the request, and route open is not public`)
+	if err != nil {
 		t.Error(err)
 	}
 

@@ -203,9 +203,8 @@ func TestLLMEndpoints(t *testing.T) {
 			"use":     []fields{fixture.With("llm", fields{})},
 		})
 
-		if got := post(
-			"ada", "/ask", `"stream":true,"`+input+`":[]`, "",
-		); strings.Contains(got, "include_usage") != (input == "prompt") {
+		got := post("ada", "/ask", `"stream":true,"`+input+`":[]`, "")
+		if strings.Contains(got, "include_usage") != (input == "prompt") {
 			t.Errorf("rewritten to %s: %s", path, got)
 		}
 	}

@@ -93,9 +93,8 @@ func TestLLMIsolation(t *testing.T) {
 		"service main: set retryOn",
 	)
 
-	if got := g.CLI(
-		"route", "create", "narrow", "paths=/narrow/messages", "service=spare", use,
-	); strings.Contains(got, "lets through") || strings.Contains(got, "retryOn") {
+	got := g.CLI("route", "create", "narrow", "paths=/narrow/messages", "service=spare", use)
+	if strings.Contains(got, "lets through") || strings.Contains(got, "retryOn") {
 		t.Error(got)
 	}
 }

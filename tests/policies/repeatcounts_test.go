@@ -26,11 +26,12 @@ func TestRepeatCountsInDirectives(t *testing.T) {
 	}
 
 	for _, directive := range []string{"rewrite * /new/{1}", "uri path_regexp ^/[a-z]{2}/ /{env.HOME}"} {
-		if err := g.TryPut(
+		err := g.TryPut(
 			"route",
 			"r",
 			route(directive),
-		); err == nil ||
+		)
+		if err == nil ||
 			!strings.Contains(err.Error(), "placeholder") {
 			t.Errorf("%s: got %v, want an error about the placeholder", directive, err)
 		}

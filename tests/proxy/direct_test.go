@@ -301,9 +301,8 @@ func TestRequestsAreCounted(t *testing.T) {
 	var clients sync.WaitGroup
 	for range 2 {
 		clients.Go(func() {
-			if got, err := harness.Do(
-				context.Background(), harness.Request{URL: g.Site + "/slow"},
-			); err != nil || got.Body != "hi" {
+			got, err := harness.Do(context.Background(), harness.Request{URL: g.Site + "/slow"})
+			if err != nil || got.Body != "hi" {
 				t.Error(got, err)
 			}
 		})
@@ -311,9 +310,8 @@ func TestRequestsAreCounted(t *testing.T) {
 	}
 
 	count := func() string { return g.Do(harness.Request{URL: g.Admin + "/reverse_proxy/upstreams"}).Body }
-	if got, want := count(), fmt.Sprintf(
-		`[{"address":%q,"num_requests":2,"fails":0}]`, dial,
-	); strings.TrimSpace(got) != want {
+	got, want := count(), fmt.Sprintf(`[{"address":%q,"num_requests":2,"fails":0}]`, dial)
+	if strings.TrimSpace(got) != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 

@@ -206,9 +206,8 @@ func TestPathOfRequests(t *testing.T) {
 	}
 	upload("plain")
 	upload("buffered")
-	if fast, slow := goroutinesIn(g, "(*fastPath).forward"), goroutinesIn(
-		g, "reverseproxy.(*Handler).ServeHTTP",
-	); fast != 11 || slow != 1 {
+	fast, slow := goroutinesIn(g, "(*fastPath).forward"), goroutinesIn(g, "reverseproxy.(*Handler).ServeHTTP")
+	if fast != 11 || slow != 1 {
 		t.Errorf("%d requests are on the fast path and %d in a reverse proxy, want 11 and 1", fast, slow)
 	}
 }

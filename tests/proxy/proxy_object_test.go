@@ -346,9 +346,8 @@ func TestProxyChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := g.Write(
-		harness.Replace(fixture.Caddyfile, "dgate\n}", "header X-Reloaded yes\n\tdgate\n}"),
-	); err != nil {
+	err := g.Write(harness.Replace(fixture.Caddyfile, "dgate\n}", "header X-Reloaded yes\n\tdgate\n}"))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Reload(); err != nil {

@@ -160,9 +160,8 @@ func TestServiceClientCertificate(t *testing.T) {
 	mixed := fixture.ClientCertificate(t, ca, caKey, "mixed")
 	mixed.PrivateKey = otherKey
 	const problem = "clientCertificate: the secret client must have the private key of its first certificate"
-	if out := g.CLI(
-		"secret", "set", "client", "data="+pemOfPair(t, mixed),
-	); !strings.Contains(out, "service s-plain: "+problem) {
+	out := g.CLI("secret", "set", "client", "data="+pemOfPair(t, mixed))
+	if !strings.Contains(out, "service s-plain: "+problem) {
 		t.Error(out)
 	}
 	if out := g.CLI("cluster", "status"); !strings.Contains(out, "service default/s-plain: "+problem) ||
@@ -232,9 +231,8 @@ func TestMirrorToService(t *testing.T) {
 	}); err == nil || !strings.Contains(err.Error(), "nowhere") {
 		t.Error(err)
 	}
-	if out := g.CLI(
-		"service", "set", "live", `use:=[{"mirror": {"service": "nowhere"}}]`,
-	); !strings.Contains(out, "use[0].mirror.service: service nowhere does not exist") {
+	out := g.CLI("service", "set", "live", `use:=[{"mirror": {"service": "nowhere"}}]`)
+	if !strings.Contains(out, "use[0].mirror.service: service nowhere does not exist") {
 		t.Error(out)
 	}
 }

@@ -171,9 +171,8 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 					for _, sized := range []bool{true, false} {
 						check := func(path string, data []byte, overtaken bool, want string) {
 							t.Helper()
-							if got := fixture.Post(
-								t.Context(), client, g.Site+"/"+name+path, data, sized, overtaken,
-							); got != want {
+							got := fixture.Post(t.Context(), client, g.Site+"/"+name+path, data, sized, overtaken)
+							if got != want {
 								t.Errorf(
 									"%s, %d bytes, sized: %t, HTTP/2: %t: got %s, want %s", path, len(data), sized,
 									peer == s.peerHTTP2, got, want,
@@ -241,9 +240,8 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 			all.Go(func() {
 				data := randomBytes([]int{8 << 10, 200 << 10}[i%2])
 				for range 40 {
-					if got := fixture.Post(
-						t.Context(), clients[s.peer], g.Site+"/nginx2-plain/sum", data, i < 4, false,
-					); got != "200 "+fixture.Checksum([]byte(fixture.Checksum(data))) {
+					got := fixture.Post(t.Context(), clients[s.peer], g.Site+"/nginx2-plain/sum", data, i < 4, false)
+					if got != "200 "+fixture.Checksum([]byte(fixture.Checksum(data))) {
 						t.Errorf("%d bytes: %s", len(data), got)
 					}
 				}

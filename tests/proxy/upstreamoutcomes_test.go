@@ -93,9 +93,8 @@ func testOutcomes(t *testing.T) {
 		}
 
 		e := g.AwaitFailures("route="+tt.route, before+1)[0]
-		if got := fmt.Sprint(
-			e.Status, " ", e.Outcome, " ", e.Reason,
-		); !regexp.MustCompile("^" + tt.want).MatchString(got) {
+		got := fmt.Sprint(e.Status, " ", e.Outcome, " ", e.Reason)
+		if !regexp.MustCompile("^" + tt.want).MatchString(got) {
 			t.Errorf("%s: got %q, want %q", tt.route, got, tt.want)
 		}
 		if err := g.AwaitLog(fmt.Sprintf(`"route":%q.*"outcome":%q`, tt.route, e.Outcome)); err != nil {
@@ -149,9 +148,8 @@ func TestPassiveChecksAreSeparate(t *testing.T) {
 
 	err := json.Unmarshal([]byte(g.Do(harness.Request{URL: g.Admin + "/reverse_proxy/upstreams"}).Body), &list)
 	address := strings.TrimPrefix(other.URL, "http://")
-	if want := fmt.Sprintf(
-		"[{%s 2} {%s 1}]", strings.TrimPrefix(up.URL, "http://"), address,
-	); err != nil || fmt.Sprint(list) != want {
+	want := fmt.Sprintf("[{%s 2} {%s 1}]", strings.TrimPrefix(up.URL, "http://"), address)
+	if err != nil || fmt.Sprint(list) != want {
 		t.Errorf("got %v, %v, want %s", list, err, want)
 	}
 

@@ -78,10 +78,11 @@ func TestAddressesOfIngress(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			manifests := render.Manifests{Namespace: "edge", Objects: object.Map{}}
-			if err := manifests.Read(
+			err := manifests.Read(
 				name,
 				strings.NewReader(fmt.Sprintf(classWithAddresses, tt.annotation)),
-			); err != nil {
+			)
+			if err != nil {
 				t.Fatal(err)
 			}
 

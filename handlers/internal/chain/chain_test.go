@@ -247,14 +247,15 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 			r := caddyhttp.PrepareRequest(
 				httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil), caddy.NewReplacer(), w, nil,
 			)
-			if err := s.Serve(
+			err := s.Serve(
 				gateway.Match{Route: &gateway.Route{Route: new(router.Route), Chain: chain}}, w, r,
 				caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
 					upstream++
 					_, err := w.Write([]byte("hello"))
 					return err
 				}),
-			); err != nil {
+			)
+			if err != nil {
 				w.Code = request.StatusOf(err)
 			}
 

@@ -152,9 +152,8 @@ func TestInvalidJWTOptions(t *testing.T) {
 		`"ca": "x", "jwks": "http://a.test"`: "ca requires an https URL",
 		`"claim": {}`:                        "did you mean claims?",
 	} {
-		if _, err := provisionJWT(
-			t, testEnv(), `{"issuer": "https://a.test", `+options+`}`,
-		); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := provisionJWT(t, testEnv(), `{"issuer": "https://a.test", `+options+`}`)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", options, err, want)
 		}
 	}
@@ -179,9 +178,8 @@ func TestFeatureLevels(t *testing.T) {
 
 func TestClaimsEncoding(t *testing.T) {
 	var j JWT
-	if err := j.UnmarshalCaddyfile(
-		caddyfile.NewTestDispenser("dgate_jwt {\nclaim role a b\nclaim scope read write\n}"),
-	); err != nil {
+	err := j.UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_jwt {\nclaim role a b\nclaim scope read write\n}"))
+	if err != nil {
 		t.Fatal(err)
 	}
 

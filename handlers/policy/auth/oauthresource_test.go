@@ -57,9 +57,8 @@ func TestProtectedResource(t *testing.T) {
 			})); err != nil {
 				w.Code = request.StatusOf(err)
 			}
-			if got := w.Body.String() + strings.Join(
-				w.Header().Values("WWW-Authenticate"), "\n",
-			); w.Code != tt.status || !strings.Contains(got, tt.want) {
+			got := w.Body.String() + strings.Join(w.Header().Values("WWW-Authenticate"), "\n")
+			if w.Code != tt.status || !strings.Contains(got, tt.want) {
 				t.Errorf(
 					"%T, %s %s with %s: %d %s; want %d %s", handler, tt.method, tt.path, tt.claims, w.Code, got,
 					tt.status, tt.want,

@@ -55,9 +55,8 @@ func TestRenewedSessionIsSentAndNotCached(t *testing.T) {
 			t.Fatal(err)
 		}
 		res.Body.Close()
-		if got := fmt.Sprint(
-			len(res.Cookies()), res.Header["Cache-Control"], res.Header["Cdn-Cache-Control"],
-		); got != want {
+		got := fmt.Sprint(len(res.Cookies()), res.Header["Cache-Control"], res.Header["Cdn-Cache-Control"])
+		if got != want {
 			t.Errorf("cookies and cache headers: got %s, want %s", got, want)
 		}
 	}

@@ -68,9 +68,8 @@ func TestCacheKeys(t *testing.T) {
 			text := lasting(t, tt.key, algorithm)
 			rules := Rules{Keys: tt.own, Cache: &Cache{newTokenStore(maxCacheSize)}}
 			first := wantVerify(t, &rules, text, "")
-			if again := wantVerify(
-				t, &rules, text, "",
-			); reflect.ValueOf(first).Pointer() != reflect.ValueOf(again).Pointer() {
+			again := wantVerify(t, &rules, text, "")
+			if reflect.ValueOf(first).Pointer() != reflect.ValueOf(again).Pointer() {
 				t.Error("the signature is checked again")
 			}
 

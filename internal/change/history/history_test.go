@@ -260,10 +260,11 @@ func TestCredentialsStay(t *testing.T) {
 	if err := w.undo(u, err); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(
+	diff := cmp.Diff(
 		[]string{"secret default/s stays deleted, because credentials are kept"},
 		u.Warnings.Messages(),
-	); diff != "" {
+	)
+	if diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 

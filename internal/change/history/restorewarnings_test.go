@@ -81,9 +81,8 @@ func TestRevived(t *testing.T) {
 		!strings.Contains(got[0].Message, "has no resources") {
 		t.Errorf("an empty backup: %q, %v", got, err)
 	}
-	if _, err := history.RestoreWarnings(
-		w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9]), false,
-	); resource.CodeOf(err) != resource.ValidationFailed {
+	_, err := history.RestoreWarnings(w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9]), false)
+	if resource.CodeOf(err) != resource.ValidationFailed {
 		t.Errorf("a truncated backup: %v", err)
 	}
 }

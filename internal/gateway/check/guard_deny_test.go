@@ -250,11 +250,12 @@ func TestAuditClassification(t *testing.T) {
 func TestChangeThatOpensACanary(t *testing.T) {
 	_, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("route api * /api/*; route own GET /own login")...)
-	if _, err := w.StartCandidate(
+	_, err := w.StartCandidate(
 		t.Context(),
 		&candidate.Record{Mode: candidate.Canary, Share: 1},
 		gatewaytest.ParseChanges("route orders GET /api/orders; route own GET /own")...,
-	); err != nil {
+	)
+	if err != nil {
 		t.Fatal(err)
 	}
 

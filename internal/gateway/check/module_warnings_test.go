@@ -53,9 +53,8 @@ func TestWarnsOfHooksThatDoNotRun(t *testing.T) {
 		"entry middle lib": "",
 		"auth lib":         "",
 	} {
-		if diff := cmp.Diff(
-			want, strings.Join(checkWarnings(t, g, w, testRoute("/r", "GET", modules)), "\n"),
-		); diff != "" {
+		diff := cmp.Diff(want, strings.Join(checkWarnings(t, g, w, testRoute("/r", "GET", modules)), "\n"))
+		if diff != "" {
 			t.Errorf("%s (-want +got):\n%s", modules, diff)
 		}
 	}

@@ -94,9 +94,10 @@ func withFakeTime(t *testing.T, code string, test func(*testing.T, askFunc, *obs
 			defer hangUp()
 			defer time.AfterFunc(patience, hangUp).Stop()
 			w := httptest.NewRecorder()
-			if err := site.Serve(
+			err := site.Serve(
 				w, httptest.NewRequestWithContext(ctx, http.MethodGet, path, nil), "192.0.2.1", new(script.Record), nil,
-			); err != nil {
+			)
+			if err != nil {
 				return err.Error()
 			}
 			return w.Body.String()

@@ -39,16 +39,14 @@ func TestScriptReason(t *testing.T) {
 
 		"Error: read the upstream's body: " + errEventStream.Error(): "Error: " + errEventStream.Error(),
 	} {
-		if got := SafeReason(
-			&js.Error{Kind: js.Throw, File: "m.ts", Line: 1, Column: 2, Message: message}, modules,
-		); got != "m.ts:1:2: "+want {
+		got := SafeReason(&js.Error{Kind: js.Throw, File: "m.ts", Line: 1, Column: 2, Message: message}, modules)
+		if got != "m.ts:1:2: "+want {
 			t.Errorf("%s: got %s, want %s", message, got, want)
 		}
 	}
 
-	if got := SafeReason(
-		&js.Error{Kind: js.CPU, Message: "exceeded the CPU limit"}, modules,
-	); got != "exceeded the CPU limit" {
+	got := SafeReason(&js.Error{Kind: js.CPU, Message: "exceeded the CPU limit"}, modules)
+	if got != "exceeded the CPU limit" {
 		t.Error(got)
 	}
 }

@@ -678,9 +678,10 @@ func TestSiteReplace(t *testing.T) {
 	}
 
 	for i := range 20 {
-		if err := site.Replace(
+		err := site.Replace(
 			t.Context(), answering(fmt.Sprintf(`export const requestHandler = (ctx) => ctx.response().send("%d")`, i)),
-		); err != nil {
+		)
+		if err != nil {
 			t.Error(err)
 		}
 		if err := site.Replace(t.Context(), answering("export {")); err == nil {

@@ -94,9 +94,8 @@ func TestDefaultsAreConverted(t *testing.T) {
 			"{http_failures: 0, http_statuses: [429, 404, 500, 501, 502, 503, 504, 505]}",
 		},
 	} {
-		if result, err := Convert(
-			withField(c[0], c[1], c[2]), Options{Namespace: "default"},
-		); err != nil || result.CountUnconverted() > 0 {
+		result, err := Convert(withField(c[0], c[1], c[2]), Options{Namespace: "default"})
+		if err != nil || result.CountUnconverted() > 0 {
 			t.Errorf("%s: %v, %v", c, result, err)
 		}
 	}

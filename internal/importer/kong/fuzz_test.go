@@ -55,9 +55,8 @@ func TestUnknownPluginBlocksItsRoutes(t *testing.T) {
 		for _, obj := range result.Objects {
 			if r, ok := obj.(*resource.Route); ok {
 				first := append(steps(result, r.Name), "")[0]
-				if blocked := first == fmt.Sprintf(
-					`caddy error "not converted from kong.yml, line %d" 501`, line,
-				); blocked != slices.Contains(applies[chosen], int(r.Name[1]-'0')) {
+				blocked := first == fmt.Sprintf(`caddy error "not converted from kong.yml, line %d" 501`, line)
+				if blocked != slices.Contains(applies[chosen], int(r.Name[1]-'0')) {
 					t.Fatalf("seed %d: route %s begins with %q\n%s", seed, r.Name, first, text)
 				}
 			}

@@ -625,9 +625,8 @@ func TestDroppedHeaders(t *testing.T) {
 		"plugins: [{name: request-termination, config: {trigger: x_v}}]",
 		"plugins: [{name: request-transformer, config: {rename: {headers: ['x_v:v']}}}]",
 	} {
-		if got := findings(
-			convert(t, withRoutes("{paths: [/], "+field+"}")),
-		); !strings.Contains(got, "a header that Caddy drops") {
+		got := findings(convert(t, withRoutes("{paths: [/], "+field+"}")))
+		if !strings.Contains(got, "a header that Caddy drops") {
 			t.Errorf("%s: findings %q", field, got)
 		}
 	}

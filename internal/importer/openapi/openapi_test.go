@@ -351,9 +351,8 @@ func TestFiles(t *testing.T) {
 	for _, ref := range []string{
 		"https://a.test/a", "//a.test/a", `\\a.test\a`, "%2F%2Fa.test/a", "file:///a", "/a.yaml",
 	} {
-		if _, err := Read(
-			jsonOf(t, `{openapi: 3.1.0, paths: {/a: {$ref: '`+ref+`'}}}`), options,
-		); err == nil || !strings.Contains(err.Error(), "is not a relative path") {
+		_, err := Read(jsonOf(t, `{openapi: 3.1.0, paths: {/a: {$ref: '`+ref+`'}}}`), options)
+		if err == nil || !strings.Contains(err.Error(), "is not a relative path") {
 			t.Errorf("%s: %v", ref, err)
 		}
 	}

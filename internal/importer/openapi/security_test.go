@@ -42,9 +42,8 @@ func TestSecurity(t *testing.T) {
 		"their route enforces both",
 	)
 	for scheme, want := range map[string]string{"oauth": "pass --issuer", "typo": "not defined"} {
-		if _, err := Read(
-			jsonOf(t, head+"{security: [{"+scheme+": []}]}}}}"), options,
-		); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := Read(jsonOf(t, head+"{security: [{"+scheme+": []}]}}}}"), options)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", scheme, err)
 		}
 	}

@@ -147,9 +147,10 @@ func FuzzStructuredClone(f *testing.F) {
 func BenchmarkStructuredClone(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := cloneHost.Eval(
+		_, err := cloneHost.Eval(
 			b, `const list = Array.from({ length: 1000 }, (_, i) => ({ id: i, tags: ["a", "b"] })); c(list)`,
-		); err != nil {
+		)
+		if err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -157,9 +157,8 @@ func TestPositionWithTSConfig(t *testing.T) {
 	}
 	code, m := sourcemap.SplitInline(bundle)
 	before, _, _ := strings.Cut(string(code), "here)")
-	if name, line, column, _ := m.Find(
-		strings.Count(before, "\n")+1, len(before)-strings.LastIndex(before, "\n"),
-	); name != "main.tsx" || line != 4 || column != 20 {
+	name, line, column, _ := m.Find(strings.Count(before, "\n")+1, len(before)-strings.LastIndex(before, "\n"))
+	if name != "main.tsx" || line != 4 || column != 20 {
 		t.Errorf("got %s:%d:%d, want main.tsx:4:20", name, line, column)
 	}
 }

@@ -213,9 +213,8 @@ func TestFaultsPromoteNoBrokenCanary(t *testing.T) {
 
 func TestCountsOfOlderNode(t *testing.T) {
 	r := newRun(1, 0, 1)
-	if d := r.judge.Observe(
-		r.rec, Sum(r.nodes[0].Counts(), Counts{Canary: Served{20, 20}}), 2, r.now,
-	); d.AbortReason == "" {
+	d := r.judge.Observe(r.rec, Sum(r.nodes[0].Counts(), Counts{Canary: Served{20, 20}}), 2, r.now)
+	if d.AbortReason == "" {
 		t.Error("its failures are ignored")
 	}
 }

@@ -160,9 +160,8 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 	if o := to.apply(del("service", "moved")); resource.CodeOf(o.Err) != resource.InUse {
 		t.Errorf("delete of what a restored route needs: %v", o.Err)
 	}
-	if o := to.apply(
-		put(t, route("again", "both", nil, get, "/r")),
-	); resource.CodeOf(o.Err) != resource.ValidationFailed {
+	o := to.apply(put(t, route("again", "both", nil, get, "/r")))
+	if resource.CodeOf(o.Err) != resource.ValidationFailed {
 		t.Errorf("a path that a restored route has: %v", o.Err)
 	}
 

@@ -58,11 +58,12 @@ func TestLevelFromRegistry(t *testing.T) {
 			}
 
 			record, _ := json.Marshal(candidate.Record{Command: entry})
-			if got, want := levelOfData(
+			got, want := levelOfData(
 				resource.Key{Kind: Candidate}, record,
 			), max(
 				tt.want, LevelCandidates,
-			); got != want {
+			)
+			if got != want {
 				t.Errorf("as a candidate: level %d, want %d", got, want)
 			}
 		})

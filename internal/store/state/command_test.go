@@ -31,10 +31,11 @@ func TestEncode(t *testing.T) {
 	}
 
 	got.changes = nil
-	if diff := cmp.Diff(
+	diff := cmp.Diff(
 		&cmd, got, cmp.AllowUnexported(Command{}),
 		cmp.FilterPath(func(p cmp.Path) bool { return p.Last().String() == ".changes" }, cmp.Ignore()),
-	); diff != "" {
+	)
+	if diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

@@ -42,9 +42,10 @@ func TestSubscription(t *testing.T) {
 		t.Errorf("resync %v, changes (-want +got):\n%s", resync, diff)
 	}
 	got, _ = next(t, fromStart)
-	if diff := cmp.Diff(
+	diff := cmp.Diff(
 		append([]Change{{1, []resource.Key{{Kind: "namespace", Name: "default"}}, []bool{false}}}, want...), got,
-	); diff != "" {
+	)
+	if diff != "" {
 		t.Errorf("from the start (-want +got):\n%s", diff)
 	}
 

@@ -190,9 +190,8 @@ func TestUnaskedAnswerInTLS(t *testing.T) {
 
 	rt := newTransport(t, nil)
 	for range 3 {
-		if got, err := ask(
-			rt, request(t, "POST", strings.Replace(url, "http:", "https:", 1), ""),
-		); got != "hi" || err != nil {
+		got, err := ask(rt, request(t, "POST", strings.Replace(url, "http:", "https:", 1), ""))
+		if got != "hi" || err != nil {
 			t.Errorf("%q, %v", got, err)
 		}
 	}

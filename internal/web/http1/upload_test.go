@@ -80,9 +80,8 @@ func TestUploadBytes(t *testing.T) {
 				_, _ = io.ReadFull(c, got)
 				_, _ = io.WriteString(c, hi)
 			})
-			if _, err := ask(
-				rt, prepare(pausing{strings.NewReader(string(body)), random}),
-			); err != nil || string(got) != want.String() {
+			_, err := ask(rt, prepare(pausing{strings.NewReader(string(body)), random}))
+			if err != nil || string(got) != want.String() {
 				t.Fatalf("a header of %d bytes and a body of %d differ; error %v", len(padding), len(body), err)
 			}
 		}
@@ -221,9 +220,8 @@ func TestUploadEchoed(t *testing.T) {
 		})
 
 		const size = 16 << 20 // more than the sockets buffer
-		if got, err := ask(
-			newTransport(t, nil), post(t, url, io.LimitReader(endless{}, size), size),
-		); len(got) != size || err != nil {
+		got, err := ask(newTransport(t, nil), post(t, url, io.LimitReader(endless{}, size), size))
+		if len(got) != size || err != nil {
 			t.Errorf("%s: got %d bytes, %v", scheme, len(got), err)
 		}
 	}

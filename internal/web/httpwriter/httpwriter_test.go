@@ -44,10 +44,11 @@ func TestInterceptor(t *testing.T) {
 			w.WriteHeader(http.StatusEarlyHints)
 			write(w)
 			w.Header().Set("X-Hook", "too late")
-			if got := fmt.Sprintf(
+			got := fmt.Sprintf(
 				"hook %v, client %d %q %q, diverted %q", seen, client.Status, client.SentHeader.Get("X-Hook"), &body,
 				&diverted,
-			); got != want {
+			)
+			if got != want {
 				t.Errorf("%s, %s:\ngot  %s\nwant %s", name, mode, got, want)
 			}
 		}

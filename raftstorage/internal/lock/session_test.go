@@ -93,9 +93,8 @@ func TestLockOfEndedSession(t *testing.T) {
 		a, _ := g.node("a")
 		k := mustLock(t, a, "x")
 		s := k.session
-		if _, err := g.apply(
-			state.Delete(Key("x"), state.Condition{}), state.Delete(s.key, state.Condition{}),
-		); err != nil {
+		_, err := g.apply(state.Delete(Key("x"), state.Condition{}), state.Delete(s.key, state.Condition{}))
+		if err != nil {
 			t.Fatal(err)
 		}
 
