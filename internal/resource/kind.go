@@ -276,33 +276,43 @@ func fieldsFromStructTags(t reflect.Type) []Field {
 		f.Aliases = legacyAliases(name, f.Type)
 		f.IsToggle = structField.Type == reflect.TypeFor[Toggle]()
 		for opt := range strings.SplitSeq(structField.Tag.Get("dgate"), ",") {
-			switch key, value, _ := strings.Cut(opt, "="); key {
-			case "": // the struct field has no options
-			case "required":
-				f.Required = true
-			case "quiet":
-				f.IsLargeOrSecret = true
-			case "secret":
-				f.IsLargeOrSecret = true
-				f.Secret = true
-			case "default":
-				f.Default = value
-			case "choices":
-				f.Choices = strings.Split(value, "|")
-			case "level":
-				var err error
-				if f.Level, err = strconv.Atoi(value); err != nil {
-					panic(fmt.Sprintf("resource: %s.%s: level: %v", t, structField.Name, err))
-				}
-			case "alias":
-				f.Aliases = append(f.Aliases, value)
-			default:
-				panic(fmt.Sprintf("resource: %s.%s: unknown option %q", t, structField.Name, key))
+			if err := f.applyTagOption(opt); err != nil {
+				panic(fmt.Sprintf("resource: %s.%s: %v", t, structField.Name, err))
 			}
 		}
 		fields = append(fields, f)
 	}
 	return fields
+}
+
+// applyTagOption applies one option of the struct tag dgate, such as required or level=3.
+func (f *Field) applyTagOption(option string) error {
+	key, value, _ := strings.Cut(option, "=")
+	switch key {
+	case "": // the struct field has no options
+	case "required":
+		f.Required = true
+	case "quiet":
+		f.IsLargeOrSecret = true
+	case "secret":
+		f.IsLargeOrSecret = true
+		f.Secret = true
+	case "default":
+		f.Default = value
+	case "choices":
+		f.Choices = strings.Split(value, "|")
+	case "level":
+		level, err := strconv.Atoi(value)
+		if err != nil {
+			return fmt.Errorf("level: %w", err)
+		}
+		f.Level = level
+	case "alias":
+		f.Aliases = append(f.Aliases, value)
+	default:
+		return fmt.Errorf("unknown option %q", key)
+	}
+	return nil
 }
 
 // fieldTypeName returns the [Field.Type] for a Go type.

@@ -71,8 +71,26 @@ func (s *Service) SetKey(k Key) { s.Namespace, s.Name = k.Namespace, k.Name }
 func (s *Service) Validate() error {
 	s.URLs = withoutDuplicates(s.URLs)
 	s.Tags = withoutDuplicates(s.Tags)
-	errs := checkNameNamespaceAndTags(s.Name, s.Namespace, s.Tags)
 
+	var noRoute *Route // the steps are not those of a route
+	errs := slices.Concat(
+		checkNameNamespaceAndTags(s.Name, s.Namespace, s.Tags),
+		s.checkURLs(),
+		s.checkRetriesAndTimeouts(),
+		normalizeSteps(&s.Use, noRoute),
+		s.checkAltNames(),
+		s.checkIdentityHeaders(),
+		[]error{s.checkInstances(), s.checkSockets()},
+		s.normalizeProxy(),
+		s.normalizeRetryOn(),
+		s.checkAuth(),
+		s.checkDiscovery(),
+	)
+	return errors.Join(errs...)
+}
+
+// checkURLs validates `urls`.
+func (s *Service) checkURLs() (errs []error) {
 	switch {
 	case len(s.URLs) == 0:
 		errs = append(errs, Invalid("urls", "", "are required"))
@@ -84,11 +102,16 @@ func (s *Service) Validate() error {
 			errs = append(errs, Invalid(indexPath("urls", i), raw, "%s", problem))
 		}
 	}
+	return errs
+}
 
+// checkRetriesAndTimeouts validates `retries` and the durations.
+func (s *Service) checkRetriesAndTimeouts() (errs []error) {
 	if s.Retries < 0 || s.Retries > MaxRetries {
 		errs = append(errs, Invalid("retries", "", "must be from 0 to %d", MaxRetries))
 	}
-	for _, f := range []struct {
+
+	durations := []struct {
 		name  string
 		value Duration
 	}{
@@ -96,19 +119,13 @@ func (s *Service) Validate() error {
 		{"connectTimeout", s.ConnectTimeout},
 		{"requestTimeout", s.RequestTimeout},
 		{"totalTimeout", s.TotalTimeout},
-	} {
-		if f.value < 0 {
-			errs = append(errs, Invalid(f.name, f.value.String(), "must not be negative"))
+	}
+	for _, d := range durations {
+		if d.value < 0 {
+			errs = append(errs, Invalid(d.name, d.value.String(), "must not be negative"))
 		}
 	}
-
-	var noRoute *Route // the steps are not those of a route
-	errs = append(errs, normalizeSteps(&s.Use, noRoute)...)
-	errs = append(errs, s.checkAltNames()...)
-	errs = append(errs, s.checkIdentityHeaders()...)
-	errs = append(errs, s.checkInstances(), s.checkSockets())
-	return errors.Join(
-		slices.Concat(errs, s.normalizeProxy(), s.normalizeRetryOn(), s.checkAuth(), s.checkDiscovery())...)
+	return errs
 }
 
 // normalizeRetryOn validates `retryOn`, and sorts it if it is valid.
@@ -139,7 +156,8 @@ func urlProblem(raw string) string {
 	}
 
 	switch strings.ToLower(u.Scheme) {
-	case "http", "https", "h2c", "ws", "wss": // checked below
+	case "http", "https", "h2c", "ws", "wss":
+		return networkURLProblem(u)
 	case "unix":
 		if SocketPathOf(raw) == "" {
 			return "must have only the absolute path of a socket, as in unix:/run/app.sock"
@@ -158,7 +176,10 @@ func urlProblem(raw string) string {
 		}
 		return "must have the scheme http, https, h2c, ws or wss"
 	}
+}
 
+// networkURLProblem is [urlProblem] for a URL with a supported scheme other than unix.
+func networkURLProblem(u *url.URL) string {
 	switch {
 	case u.Hostname() == "":
 		return "must name a host"

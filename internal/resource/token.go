@@ -7,9 +7,14 @@ import (
 )
 
 var tokenKind = Kind{
-	Name: "token", Plural: "tokens", Scope: Global, IsCredential: true, Level: 7, MaxBody: defaultMaxBody,
-	Help: "A bearer token for the admin API, with a role (RBAC). Only its hash is stored.",
-	New:  func() Object { return &Token{Namespaces: []string{AllNamespaces}} },
+	Name:         "token",
+	Plural:       "tokens",
+	Scope:        Global,
+	IsCredential: true,
+	Level:        7,
+	MaxBody:      defaultMaxBody,
+	Help:         "A bearer token for the admin API, with a role (RBAC). Only its hash is stored.",
+	New:          func() Object { return &Token{Namespaces: []string{AllNamespaces}} },
 	Examples: map[string][]string{
 		"create": {"ci role=write namespaces=shop expiresAt=2030-12-31", "ada role=admin"},
 		"set":    {"ci expiresAt=2030-12-31"},

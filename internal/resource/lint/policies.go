@@ -38,17 +38,24 @@ func (p IP) Findings() (f Findings) {
 		isDenied[prefix] = true
 	}
 	for i, prefix := range p.Allowed {
-		// Try each prefix length up to that of the allowed range, which gives all ranges that contain it.
-		for bits := range prefix.Bits() + 1 {
-			if outer, _ := prefix.Addr().Prefix(bits); isDenied[outer] {
-				f.Add(allowedButDenied, "allow",
-					"rejects %s, because deny has %s and takes precedence: allow alone rejects all other addresses",
-					p.Allow[i], outer)
-				return f // one warning is enough
-			}
+		if outer, ok := widestRangeAround(prefix, isDenied); ok {
+			f.Add(allowedButDenied, "allow",
+				"rejects %s, because deny has %s and takes precedence: allow alone rejects all other addresses",
+				p.Allow[i], outer)
+			break // one warning is enough
 		}
 	}
 	return f
+}
+
+// widestRangeAround returns the widest of some ranges that contains all of prefix, or false if none does.
+func widestRangeAround(prefix netip.Prefix, ranges map[netip.Prefix]bool) (netip.Prefix, bool) {
+	for bits := range prefix.Bits() + 1 {
+		if outer, _ := prefix.Addr().Prefix(bits); ranges[outer] { // bits is valid for the address
+			return outer, true
+		}
+	}
+	return netip.Prefix{}, false
 }
 
 // CacheFindings returns the warnings about the policy cache, given its options purge and size. entrySize is how many

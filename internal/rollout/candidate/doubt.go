@@ -18,25 +18,10 @@ func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 	}
 
 	for route, signal := range j.comparisons {
-		limit := j.limits[signal]
-		if isLatency(signal) {
-			// A request that may be too slow counts as a failure here.
-			slowRate := route.Canary.Slow[signal].FailureRate()
-			if slowRate > limit.harmlessRate+limit.margin {
-				return route.describeSlow(signal)
-			}
-			continue
-		}
-
-		baseline := route.Live.sample(signal)
-		if baseline.requests < EnoughRequests { // too small a baseline: add the requests from before the canary
-			baseline = baseline.plus(route.bySignal[signal].beforeCanary)
-		}
-		if route.Canary.sample(signal).rate() > baseline.rate()+limit.margin {
-			return route.describe(signal)
+		if reason := route.describeExcess(signal, j.limits[signal]); reason != "" {
+			return reason
 		}
 	}
-
 	if len(j.routes) == 0 {
 		return ""
 	}
@@ -48,7 +33,27 @@ func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 	return ""
 }
 
-// describeSlow describes a doubt about the latency of a route.
+// describeExcess describes how the canary's rate of a signal on a route exceeds its limit, or returns "".
+func (r *judgedRoute) describeExcess(signal int, l limits) string {
+	if isLatency(signal) {
+		// A request that may be too slow counts as a failure here.
+		if r.Canary.Slow[signal].FailureRate() > l.harmlessRate+l.margin {
+			return r.describeSlow(signal)
+		}
+		return ""
+	}
+
+	baseline := r.Live.sample(signal)
+	if baseline.requests < EnoughRequests { // too small a baseline: add the requests from before the canary
+		baseline = baseline.plus(r.bySignal[signal].beforeCanary)
+	}
+	if r.Canary.sample(signal).rate() > baseline.rate()+l.margin {
+		return r.describe(signal)
+	}
+	return ""
+}
+
+// describeSlow describes why the latency of a route is not known to be within its limit.
 func (r *judgedRoute) describeSlow(signal int) string {
 	slow := r.Canary.Slow[signal]
 	name := percentiles[signal].name
