@@ -7,8 +7,8 @@ import (
 
 // describeDoubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a
 // canary, it takes the rates as they are, without leaving out the worst clients or bursts of failures. hasEvidence is
-// used only for an unattended canary (one of the command deploy), which is doubted only if there is evidence against
-// it.
+// used only for an unattended canary (one of the command deploy), for which a limit counts as kept unless there is
+// evidence against that.
 //
 // A signal is a rate that is compared: of failures, 4xx statuses, redirects or slow responses. Canary is the traffic
 // with the changes, and Live the baseline without them.
