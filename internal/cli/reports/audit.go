@@ -152,8 +152,14 @@ func routeNotes(endpoints []audit.Endpoint) (notes []string) {
 
 // denialNotes returns notes that say, for each namespace, what denyByDefault rejects or would reject.
 func denialNotes(report audit.Report) (notes []string) {
+	endpointsByNamespace := map[string][]audit.Endpoint{}
+	for _, e := range report.Endpoints {
+		endpointsByNamespace[e.Namespace] = append(endpointsByNamespace[e.Namespace], e)
+	}
+
 	for _, n := range report.Namespaces {
-		denied, hasRoutes := deniedRoutes(report.Endpoints, n.Name)
+		endpoints := endpointsByNamespace[n.Name]
+		denied := deniedRoutes(endpoints)
 		switch {
 		case n.DenyByDefault:
 			notes = append(notes, "namespace "+n.Name+" has denyByDefault")
@@ -170,19 +176,18 @@ func denialNotes(report audit.Report) (notes []string) {
 			notes = append(notes, fmt.Sprintf(
 				"denyByDefault on namespace %s would reject: %s", n.Name, strings.Join(routes, ", "),
 			))
-		case hasRoutes:
+		case len(endpoints) > 0:
 			notes = append(notes, "denyByDefault on namespace "+n.Name+" would reject nothing")
 		}
 	}
 	return notes
 }
 
-// deniedRoutes returns the first endpoint of each route of a namespace, if it has a denial. It also reports whether the
-// namespace has any routes.
-func deniedRoutes(endpoints []audit.Endpoint, namespace string) (denied []audit.Endpoint, hasRoutes bool) {
+// deniedRoutes returns the first endpoint of each route, if it has a denial. endpoints are those of one namespace.
+func deniedRoutes(endpoints []audit.Endpoint) (denied []audit.Endpoint) {
 	seen := map[string]bool{}
 	for _, e := range endpoints {
-		if e.Namespace != namespace || seen[e.Route] {
+		if seen[e.Route] {
 			continue
 		}
 		seen[e.Route] = true
@@ -190,7 +195,7 @@ func deniedRoutes(endpoints []audit.Endpoint, namespace string) (denied []audit.
 			denied = append(denied, e)
 		}
 	}
-	return denied, len(seen) > 0
+	return denied
 }
 
 // deniedRouteName names the route of an endpoint that has a denial. The denial may concern only some requests: it can
