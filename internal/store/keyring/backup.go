@@ -19,7 +19,37 @@ const maxNamed = 100
 // CheckSecrets returns a warning for each data key of a backup that this node cannot decrypt, with the resources that
 // need it. Data keys encrypt the secret values, and are themselves encrypted with a key-encryption key (KEK).
 func (k *Keyring) CheckSecrets(backup io.Reader) (warnings lint.Findings, err error) {
-	// Collect the backup's data keys, and the records that use each of them.
+	contents, err := scanDataKeys(backup)
+	if err != nil {
+		return nil, err
+	}
+
+	keks, keysErr := k.source.listKEKs(existingKeysOnly)
+	for _, name := range slices.Sorted(maps.Keys(contents.recordsByDataKey)) {
+		dataKey := contents.dataKeys[name]
+		// This node may hold the decrypted key although it no longer has its KEK, as after a rotation without a
+		// restart.
+		k.mu.RLock()
+		alreadyDecrypted := k.decryptedDataKeys[string(dataKey)] != nil
+		k.mu.RUnlock()
+
+		_, err := decryptDataKey(dataKey, keks, contents.header.SealID, name)
+		if err != nil && !alreadyDecrypted {
+			warnings = append(warnings, unreadableWarning(contents.recordsByDataKey[name], cmp.Or(keysErr, err)))
+		}
+	}
+	return warnings, nil
+}
+
+// backupKeys describes how the values in a backup are encrypted.
+type backupKeys struct {
+	header           state.SnapshotHeader
+	dataKeys         map[string][]byte   // still encrypted, by name
+	recordsByDataKey map[string][]string // the records that use each data key
+}
+
+// scanDataKeys reads the data keys of a backup, and finds the records that use them.
+func scanDataKeys(backup io.Reader) (backupKeys, error) {
 	dataKeys := map[string][]byte{}
 	recordsByDataKey := map[string][]string{}
 	selectsKind := func(kind string) bool { return kind == state.DataKey || mayBeSealed(kind) }
@@ -34,29 +64,16 @@ func (k *Keyring) CheckSecrets(backup io.Reader) (warnings lint.Findings, err er
 		}
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
+	return backupKeys{header: header, dataKeys: dataKeys, recordsByDataKey: recordsByDataKey}, err
+}
 
-	keks, keysErr := k.source.listKEKs(existingKeysOnly)
-	for _, name := range slices.Sorted(maps.Keys(recordsByDataKey)) {
-		// This node may hold the decrypted key although it no longer has its KEK, as after a rotation without a
-		// restart.
-		k.mu.RLock()
-		alreadyDecrypted := k.decryptedDataKeys[string(dataKeys[name])] != nil
-		k.mu.RUnlock()
-		if _, err := decryptDataKey(dataKeys[name], keks, header.SealID, name); err != nil && !alreadyDecrypted {
-			named := recordsByDataKey[name]
-			slices.Reverse(named) // secrets before the files of the certificate storage
-			if more := len(named) - maxNamed; more > 0 {
-				named = append(named[:maxNamed], fmt.Sprintf("and %d more", more))
-			}
-			warnings = append(warnings, lint.UnreadableBackup.New(
-				"this node cannot decrypt %s in the backup: %v", strings.Join(named, ", "), cmp.Or(keysErr, err),
-			))
-		}
+// unreadableWarning returns the warning that some records of a backup cannot be decrypted. It modifies records.
+func unreadableWarning(records []string, cause error) lint.Finding {
+	slices.Reverse(records) // secrets before the files of the certificate storage
+	if more := len(records) - maxNamed; more > 0 {
+		records = append(records[:maxNamed], fmt.Sprintf("and %d more", more))
 	}
-	return warnings, nil
+	return lint.UnreadableBackup.New("this node cannot decrypt %s in the backup: %v", strings.Join(records, ", "), cause)
 }
 
 // mayBeSealed reports whether the records of a kind can have encrypted values.
@@ -67,24 +84,25 @@ func mayBeSealed(name string) bool {
 }
 
 // dataKeysOf names the data keys that encrypt the values of a record.
-func dataKeysOf(rec state.Record) (names []string, err error) {
-	add := func(text string) {
-		if s, ok := parseSealed(text); ok {
-			names = append(names, s.dataKey)
+func dataKeysOf(rec state.Record) ([]string, error) {
+	var values []string
+	if rec.Key.Kind == state.File {
+		values = []string{string(rec.Data[min(1, len(rec.Data)):])} // the first byte is the format
+	} else {
+		obj, err := rec.Object()
+		if err != nil {
+			return nil, err
+		}
+		for _, field := range resource.SecretFields(obj) {
+			values = append(values, *field.Value)
 		}
 	}
 
-	if rec.Key.Kind == state.File {
-		add(string(rec.Data[min(1, len(rec.Data)):])) // the first byte is the format
-		return names, nil
-	}
-
-	obj, err := rec.Object()
-	if err != nil {
-		return nil, err
-	}
-	for _, field := range resource.SecretFields(obj) {
-		add(*field.Value)
+	var names []string
+	for _, value := range values {
+		if s, ok := parseSealed(value); ok {
+			names = append(names, s.dataKey)
+		}
 	}
 	return names, nil
 }

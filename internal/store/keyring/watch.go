@@ -54,12 +54,10 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 			continue // the wait has timed out, and there is nothing to retry
 		}
 
-		pause = pollInterval
 		if k.needsRetry.Load() {
-			pause = backoff
-			backoff = min(2*backoff, retryLater)
+			pause, backoff = backoff, min(2*backoff, retryLater)
 		} else {
-			backoff = retrySoon
+			pause, backoff = pollInterval, retrySoon
 		}
 
 		if renewed > 0 || errorText(err) != lastReportedError {
@@ -198,20 +196,28 @@ func findKeyUsers(db *state.DB) (map[string]resource.Key, error) {
 
 	err := db.View(func(r *state.Reader) error {
 		for _, kind := range append(kinds, state.File) {
-			for rec, err := range r.List(kind, "") {
-				if err != nil {
-					return err
-				}
-				names, err := dataKeysOf(rec)
-				if err != nil {
-					return err
-				}
-				for _, name := range names {
-					resourceByDataKey[name] = rec.Key
-				}
+			if err := addKeyUsers(resourceByDataKey, r, kind); err != nil {
+				return err
 			}
 		}
 		return nil
 	})
 	return resourceByDataKey, err
+}
+
+// addKeyUsers is the part of [findKeyUsers] for the records of one kind, in all namespaces.
+func addKeyUsers(resourceByDataKey map[string]resource.Key, r *state.Reader, kind string) error {
+	for rec, err := range r.List(kind, "") {
+		if err != nil {
+			return err
+		}
+		names, err := dataKeysOf(rec)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			resourceByDataKey[name] = rec.Key
+		}
+	}
+	return nil
 }

@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -66,29 +65,32 @@ func (c *Command) decodedRestore() *Restore {
 // isRestoreEntry reports whether a log entry restores a backup. It checks the type of the entry's first change before
 // decoding the rest, so the call is cheap for ordinary entries.
 func isRestoreEntry(entry []byte) bool {
-	if len(entry) == 0 || entry[0] != formatPlain {
+	if len(entry) == 0 || entry[0] != formatPlain || firstChangeType(entry[1:]) != restoreBackup {
 		return false
 	}
+	env, err := decodeEnvelope(entry)
+	return err == nil && env.command.decodedRestore() != nil
+}
 
-	// Read only the first field of the first change, which is its type. errStop ends both iterations.
+// firstChangeType returns the type of the first change in the message of an envelope, or 0 if it cannot find one. It
+// reads no further than the first field of that change, which is its type.
+func firstChangeType(message []byte) changeType {
 	var typ uint64
 	errStop := errors.New("that is enough")
 	readType := func(f field) error {
 		typ = f.value
 		return errStop
 	}
-	err := eachField(entry[1:], func(f field) error { // entry[0] is the format
+
+	// After any error but errStop, typ is still 0.
+	_ = eachField(message, func(f field) error {
 		if f.number != envChange {
 			return nil
 		}
-		return cmp.Or(eachField(f.data, readType), errStop)
+		_ = eachField(f.data, readType)
+		return errStop
 	})
-	if !errors.Is(err, errStop) || changeType(typ) != restoreBackup {
-		return false
-	}
-
-	env, err := decodeEnvelope(entry)
-	return err == nil && env.command.decodedRestore() != nil
+	return changeType(typ)
 }
 
 // partReader reads an uploaded backup as one stream, by concatenating the [Part] resources that hold it.

@@ -165,83 +165,97 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 		return nil, err
 	}
 
-	env := &envelope{}
-	cmd := &env.command
-	auxiliaryOps := 0   // how many changes count toward maxAuxiliaryOps instead of MaxOps
-	message := body[1:] // without the format byte
-
 	// Check the feature level first, because a newer level may change the meaning of other fields.
+	message := body[1:] // without the format byte
 	if err := checkLevel(message); err != nil {
 		return nil, err
 	}
 
-	err = eachField(message, func(f field) error {
-		switch f.number {
-		case envID:
-			id, err := f.bytes()
-			if err != nil || len(id) != len(cmd.ID) {
-				return errMalformed
-			}
-			copy(cmd.ID[:], id)
-		case envTime:
-			ns, err := f.varint()
-			cmd.Time = time.Unix(0, int64(ns)).UTC()
-			return err
-		case envMinVersion: // checkLevel has handled it
-		case envSince:
-			var err error
-			cmd.Since, err = f.varint()
-			return err
-		case envAnew:
-			v, err := f.varint()
-			cmd.Anew = v != 0
-			return err
-		case envKeepInstances:
-			v, err := f.varint()
-			cmd.KeepInstances = v != 0
-			return err
-		case envOrigin:
-			msg, err := f.bytes()
-			if err != nil {
-				return err
-			}
-			cmd.Origin, err = decodeOrigin(msg)
-			return err
-		case envProposer:
-			p, err := f.bytes()
-			cmd.Proposer = string(p)
-			return err
-		case envChange:
-			if len(cmd.changes)-auxiliaryOps > MaxOps || auxiliaryOps > maxAuxiliaryOps {
-				return fmt.Errorf("more than %d operations", MaxOps)
-			}
-			msg, err := f.bytes()
-			if err != nil {
-				return err
-			}
-			ch, err := decodeChange(msg)
-			cmd.changes = append(cmd.changes, ch)
-			if isAuxiliaryKind(ch.key.Kind) {
-				auxiliaryOps++
-			}
-			return err
-		case envChunk:
-			var err error
-			env.chunk, err = f.bytes()
-			return err
-		case envLarge:
-			msg, err := f.bytes()
-			if err != nil {
-				return err
-			}
-			env.chunkedCommand, err = decodeLarge(msg)
-			return err
-		default:
-			return unknownFieldError("the command", f)
+	d := envelopeDecoder{env: &envelope{}}
+	err = eachField(message, d.decodeField)
+	return d.env, err
+}
+
+// envelopeDecoder fills an envelope field by field.
+type envelopeDecoder struct {
+	env          *envelope
+	auxiliaryOps int // how many changes count toward maxAuxiliaryOps instead of MaxOps
+}
+
+// decodeField stores one field of the Envelope message.
+func (d *envelopeDecoder) decodeField(f field) error {
+	cmd := &d.env.command
+	switch f.number {
+	case envID:
+		id, err := f.bytes()
+		if err != nil || len(id) != len(cmd.ID) {
+			return errMalformed
 		}
+		copy(cmd.ID[:], id)
 		return nil
-	})
-	return env, err
+	case envTime:
+		ns, err := f.varint()
+		cmd.Time = time.Unix(0, int64(ns)).UTC()
+		return err
+	case envMinVersion: // checkLevel has handled it
+		return nil
+	case envSince:
+		since, err := f.varint()
+		cmd.Since = since
+		return err
+	case envAnew:
+		v, err := f.varint()
+		cmd.Anew = v != 0
+		return err
+	case envKeepInstances:
+		v, err := f.varint()
+		cmd.KeepInstances = v != 0
+		return err
+	case envOrigin:
+		msg, err := f.bytes()
+		if err != nil {
+			return err
+		}
+		cmd.Origin, err = decodeOrigin(msg)
+		return err
+	case envProposer:
+		proposer, err := f.string()
+		cmd.Proposer = proposer
+		return err
+	case envChange:
+		return d.addChange(f)
+	case envChunk:
+		chunk, err := f.bytes()
+		d.env.chunk = chunk
+		return err
+	case envLarge:
+		msg, err := f.bytes()
+		if err != nil {
+			return err
+		}
+		d.env.chunkedCommand, err = decodeLarge(msg)
+		return err
+	}
+	return unknownFieldError("the command", f)
+}
+
+// addChange appends the change in f to the command, unless that already has too many.
+func (d *envelopeDecoder) addChange(f field) error {
+	cmd := &d.env.command
+	if len(cmd.changes)-d.auxiliaryOps > MaxOps || d.auxiliaryOps > maxAuxiliaryOps {
+		return fmt.Errorf("more than %d operations", MaxOps)
+	}
+	msg, err := f.bytes()
+	if err != nil {
+		return err
+	}
+
+	ch, err := decodeChange(msg)
+	cmd.changes = append(cmd.changes, ch)
+	if isAuxiliaryKind(ch.key.Kind) {
+		d.auxiliaryOps++
+	}
+	return err
 }
 
 // checkLevel rejects a command that needs a level above [FeatureLevel].
@@ -288,58 +302,63 @@ func (c change) encode() []byte {
 // decodeChange is the inverse of [change.encode].
 func decodeChange(msg []byte) (change, error) {
 	var c change
-	err := eachField(msg, func(f field) (err error) {
-		var v uint64
-		switch f.number {
-		case changeTypeField:
-			v, err = f.varint()
-			c.typ = changeType(v)
-		case changeKind:
-			c.key.Kind, err = f.string()
-		case changeNamespace:
-			c.key.Namespace, err = f.string()
-		case changeName:
-			c.key.Name, err = f.string()
-		case changeData:
-			c.data, err = f.bytes()
-		case changeMode:
-			v, err = f.varint()
-			c.cond.Mode = Mode(v)
-			if v > uint64(AtVersion) {
-				return newerFormatErrorf("the command has the unknown condition %d", v)
-			}
-		case changeVersion:
-			c.cond.Version, err = f.varint()
-		case changeRef:
-			return decodeRef(f, &c.refs)
-		case changeClaim:
-			return decodeClaim(f, &c.claims)
-		case changeClusterID:
-			c.clusterID, err = f.string()
-		case changeFingerprint:
-			c.fingerprint, err = f.string()
-		case changeExpires:
-			v, err = f.varint()
-			c.expires = int64(v)
-		case changeIncrement:
-			return c.decodeIncrement(f)
-		case changeRevalidated:
-			v, err = f.varint()
-			c.revalidated = v != 0
-		case changePending:
-			c.pending.Version, err = f.varint()
-		case changeViolated:
-			v, err = f.varint()
-			c.pending.Violated = v != 0
-		default:
-			return unknownFieldError("an operation", f)
-		}
-		return err
-	})
-	if err == nil && (c.typ == 0 || c.typ > lastKnownChange) {
-		err = newerFormatErrorf("the command has the unknown operation %d", c.typ)
+	if err := eachField(msg, c.decodeField); err != nil {
+		return c, err
 	}
-	return c, err
+	if c.typ == 0 || c.typ > lastKnownChange {
+		return c, newerFormatErrorf("the command has the unknown operation %d", c.typ)
+	}
+	return c, nil
+}
+
+// decodeField stores one field of the Change message in c.
+func (c *change) decodeField(f field) (err error) {
+	var v uint64
+	switch f.number {
+	case changeTypeField:
+		v, err = f.varint()
+		c.typ = changeType(v)
+	case changeKind:
+		c.key.Kind, err = f.string()
+	case changeNamespace:
+		c.key.Namespace, err = f.string()
+	case changeName:
+		c.key.Name, err = f.string()
+	case changeData:
+		c.data, err = f.bytes()
+	case changeMode:
+		v, err = f.varint()
+		c.cond.Mode = Mode(v)
+		if v > uint64(AtVersion) {
+			return newerFormatErrorf("the command has the unknown condition %d", v)
+		}
+	case changeVersion:
+		c.cond.Version, err = f.varint()
+	case changeRef:
+		return decodeRef(f, &c.refs)
+	case changeClaim:
+		return decodeClaim(f, &c.claims)
+	case changeClusterID:
+		c.clusterID, err = f.string()
+	case changeFingerprint:
+		c.fingerprint, err = f.string()
+	case changeExpires:
+		v, err = f.varint()
+		c.expires = int64(v)
+	case changeIncrement:
+		return c.decodeIncrement(f)
+	case changeRevalidated:
+		v, err = f.varint()
+		c.revalidated = v != 0
+	case changePending:
+		c.pending.Version, err = f.varint()
+	case changeViolated:
+		v, err = f.varint()
+		c.pending.Violated = v != 0
+	default:
+		return unknownFieldError("an operation", f)
+	}
+	return err
 }
 
 // decodeIncrement adds the name and amount in f to c.increment.
@@ -406,9 +425,8 @@ func decodeRef(f field, refs *[]resource.Reference) error {
 		return err
 	}
 	var r resource.Reference
-	*refs, err = decodeStrings(
-		*refs, &r, msg, "a reference", &r.Field, &r.Target.Kind, &r.Target.Namespace, &r.Target.Name, &r.Fingerprint,
-	)
+	err = decodeStrings(msg, "a reference", &r.Field, &r.Target.Kind, &r.Target.Namespace, &r.Target.Name, &r.Fingerprint)
+	*refs = append(*refs, r)
 	return err
 }
 
@@ -419,19 +437,19 @@ func decodeClaim(f field, claims *[]resource.Claim) error {
 		return err
 	}
 	var c resource.Claim
-	*claims, err = decodeStrings(*claims, &c, msg, "a claim", &c.Field, &c.Token, &c.Text)
+	err = decodeStrings(msg, "a claim", &c.Field, &c.Token, &c.Text)
+	*claims = append(*claims, c)
 	return err
 }
 
-// decodeStrings decodes a message of string fields into item, and appends item to list. Field n of the message is
-// stored in *dst[n-1], so dst must point to the fields of item.
-func decodeStrings[T any](list []T, item *T, msg []byte, name string, dst ...*string) ([]T, error) {
-	err := eachField(msg, func(f field) (err error) {
+// decodeStrings decodes a message of string fields, and stores field n in *dst[n-1]. name is what errors call the
+// message.
+func decodeStrings(msg []byte, name string, dst ...*string) error {
+	return eachField(msg, func(f field) (err error) {
 		if int(f.number) > len(dst) {
 			return unknownFieldError(name, f)
 		}
 		*dst[f.number-1], err = f.string()
 		return err
 	})
-	return append(list, *item), err
 }

@@ -102,7 +102,8 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 
 	trace := httptrace.ContextClientTrace(req.Context())
-	for mayReuse := true; ; mayReuse = false {
+	mayReuse := true
+	for {
 		c, err := t.getConn(req, trace, mayReuse)
 		if err == errHTTP2 { //nolint:errorlint // ours
 			t.http2Hosts.Store(req.URL.Host, true)
@@ -125,6 +126,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if !c.hasServedRequest || !lost.resendable(req) {
 			return nil, lost.error
 		}
+		mayReuse = false // a new connection has served no request, so this is the last attempt
 	}
 }
 
@@ -177,34 +179,51 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, may
 	}
 	var c *conn
 	if mayReuse {
-		c = pool.take(req.URL.Host)
+		c = takeIdleConn(pool, req)
 	}
-	// A request that could not be resent avoids a connection that the upstream may be closing.
-	if c != nil && needsRecentConn(req) && c.mayCloseUnannounced() {
-		c.close() // the new one takes its place, or the pool would grow with each such request
-		c = nil
-	}
-
 	if c == nil {
-		netConn, err := t.settings.DialContext(ctx, "tcp", addr)
-		if err != nil {
-			if ctx.Err() != nil {
-				err = context.Cause(ctx)
-			}
+		var err error
+		if c, err = t.dial(req, addr, pool, trace); err != nil {
 			return nil, err
-		}
-		c = newConn(t, req.URL.Host, netConn)
-		c.pool = pool
-		if pool == &t.idleHTTPS {
-			if err := c.startTLS(ctx, addr, trace); err != nil {
-				netConn.Close() //nolint:errcheck // nothing was sent
-				return nil, err
-			}
 		}
 	}
 
 	if trace != nil && trace.GotConn != nil {
 		trace.GotConn(httptrace.GotConnInfo{Conn: c.netConn, Reused: c.hasServedRequest, WasIdle: c.hasServedRequest})
+	}
+	return c, nil
+}
+
+// takeIdleConn returns a connection of pool for req, or nil. A request that could not be resent avoids a connection
+// that the upstream may be closing.
+func takeIdleConn(pool *idlePool, req *http.Request) *conn {
+	c := pool.take(req.URL.Host)
+	if c != nil && needsRecentConn(req) && c.mayCloseUnannounced() {
+		c.close() // the new one takes its place, or the pool would grow with each such request
+		return nil
+	}
+	return c
+}
+
+// dial opens a connection to addr for req, with TLS for an https URL. The connection returns to pool when it is idle.
+// trace may be nil.
+func (t *Transport) dial(req *http.Request, addr string, pool *idlePool, trace *httptrace.ClientTrace) (*conn, error) {
+	ctx := req.Context()
+	netConn, err := t.settings.DialContext(ctx, "tcp", addr)
+	if err != nil {
+		if ctx.Err() != nil {
+			err = context.Cause(ctx)
+		}
+		return nil, err
+	}
+
+	c := newConn(t, req.URL.Host, netConn)
+	c.pool = pool
+	if req.URL.Scheme == "https" {
+		if err := c.startTLS(ctx, addr, trace); err != nil {
+			netConn.Close() //nolint:errcheck // nothing was sent
+			return nil, err
+		}
 	}
 	return c, nil
 }
