@@ -64,29 +64,32 @@ func (a *autopilot) followsWithoutPulse(server raft.Server) bool {
 // qualify, and this leader wins a tie.
 func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) raft.Server {
 	reaches := a.probeLinks(ctx, servers)
-	connectivityOf := func(voter raft.ServerID) (c connectivity) {
-		for _, other := range servers {
-			isMutual := reaches[link{from: voter, to: other.ID}] && reaches[link{from: other.ID, to: voter}]
-			if other.ID == voter || isMutual {
-				c.members++
-				if other.Suffrage == raft.Voter {
-					c.voters++
-				}
-			}
-		}
-		return c
-	}
-
 	best := raft.Server{ID: a.id()}
 	voters := votersOf(servers)
 	for _, voter := range voters {
-		c := connectivityOf(voter.ID)
-		if c.voters >= quorum(len(voters)) && c.exceeds(connectivityOf(best.ID)) &&
-			a.contacts.get(string(voter.ID)).report.Storage == "" { // it reports no storage error
+		c := connectivityOf(voter.ID, servers, reaches)
+		isBetter := c.voters >= quorum(len(voters)) && c.exceeds(connectivityOf(best.ID, servers, reaches))
+		if isBetter && a.contacts.get(string(voter.ID)).report.Storage == "" { // it reports no storage error
 			best = voter
 		}
 	}
 	return best
+}
+
+// connectivityOf counts a server and those with which it has working links in both directions.
+func connectivityOf(id raft.ServerID, servers []raft.Server, reaches map[link]bool) connectivity {
+	var c connectivity
+	for _, other := range servers {
+		isMutual := reaches[link{from: id, to: other.ID}] && reaches[link{from: other.ID, to: id}]
+		if other.ID != id && !isMutual {
+			continue
+		}
+		c.members++
+		if other.Suffrage == raft.Voter {
+			c.voters++
+		}
+	}
+	return c
 }
 
 // link is a directed connection from one server to another.

@@ -59,16 +59,10 @@ func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 
 // restoreFrom copies the backup in r to the temporary file f, verifies it, and restores it.
 func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader) error {
-	sum := sha256.New()
-	toFile := &stoppableWriter{w: cancelableWriter(ctx, f), stop: s.stop} // fails once ctx is done or the store stops
-	size, err := io.Copy(io.MultiWriter(toFile, sum), io.LimitReader(r, maxBackup+1))
-	switch {
-	case err != nil:
-		return fmt.Errorf("restore: %w", err)
-	case size > maxBackup:
-		return resource.Errorf(resource.TooLarge, "a backup must not be larger than %d bytes", maxBackup)
+	size, sum, err := spoolBackup(ctx, s, f, r)
+	if err != nil {
+		return err
 	}
-
 	header, counts, err := verifyBackup(f)
 	if err != nil {
 		return err
@@ -83,45 +77,22 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		return fmt.Errorf("restore: %w", err)
 	}
 
-	id := randomHex(8)
-	restore := &state.Restore{ID: id}
-	sum.Sum(restore.Sum[:0]) // writes the digest into restore.Sum
-
-	// Catch up with the leader before taking the restore lock.
-	if err := n.Barrier(ctx); err != nil {
-		return fmt.Errorf("restore: %w", err)
-	}
-
-	heldLock, err := n.TryLock(ctx, restoreLock)
+	restore := &state.Restore{ID: randomHex(8), Sum: sum}
+	heldLock, err := n.lockRestore(ctx)
 	if err != nil {
-		return fmt.Errorf("restore: %w", err)
-	}
-	if heldLock == nil { // someone else holds it
-		return resource.Errorf(resource.Conflict, "another backup is being restored; try again when it has finished")
+		return err
 	}
 	defer s.restorer.unlockRestore(heldLock)
 
-	if err := s.restorer.deleteAllParts(ctx); err != nil {
+	if err := n.uploadAndCommit(ctx, s, heldLock, restore, f); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-
-	// Uploading stops if the lock is lost.
-	uploadCtx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stopWatchingLock := context.AfterFunc(heldLock.Context(), func() { cancel(context.Cause(heldLock.Context())) })
-	defer stopWatchingLock()
-	err = s.restorer.sendParts(uploadCtx, restore, f)
-	if err == nil {
-		err = n.commitRestore(ctx, s, restore)
-	}
-	if err != nil {
-		s.restorer.deleteFailedRestoreParts(id)
-		return fmt.Errorf("restore: %w", err)
-	}
-
 	s.log().Warn("a backup was restored",
-		zap.String("cluster", header.ClusterID), zap.Uint64("index", header.Index), zap.Time("taken", header.Taken),
-		zap.Any("resources", counts))
+		zap.String("cluster", header.ClusterID),
+		zap.Uint64("index", header.Index),
+		zap.Time("taken", header.Taken),
+		zap.Any("resources", counts),
+	)
 
 	// Usage counters are in the backup, but are not part of the replicated state, so this node loads them itself.
 	if s.cfg.RestoreUsage != nil {
@@ -130,6 +101,64 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		}
 	}
 	return nil
+}
+
+// spoolBackup copies the backup in r to f, and returns its size and its SHA-256. It fails once ctx is done or the store
+// stops, or if the backup exceeds maxBackup.
+func spoolBackup(ctx context.Context, s *store, f *spool, r io.Reader) (size int64, sum [sha256.Size]byte, err error) {
+	digest := sha256.New()
+	toFile := &stoppableWriter{w: cancelableWriter(ctx, f), stop: s.stop}
+	size, err = io.Copy(io.MultiWriter(toFile, digest), io.LimitReader(r, maxBackup+1))
+	if err != nil {
+		return 0, sum, fmt.Errorf("restore: %w", err)
+	}
+	if size > maxBackup {
+		return 0, sum, resource.Errorf(resource.TooLarge, "a backup must not be larger than %d bytes", maxBackup)
+	}
+	return size, [sha256.Size]byte(digest.Sum(nil)), nil
+}
+
+// lockRestore catches up with the leader and takes the restore lock. It fails with the code conflict if the lock is
+// held.
+func (n *Node) lockRestore(ctx context.Context) (*Lock, error) {
+	if err := n.Barrier(ctx); err != nil {
+		return nil, fmt.Errorf("restore: %w", err)
+	}
+
+	heldLock, err := n.TryLock(ctx, restoreLock)
+	if err != nil {
+		return nil, fmt.Errorf("restore: %w", err)
+	}
+	if heldLock == nil {
+		return nil, resource.Errorf(
+			resource.Conflict, "another backup is being restored; try again when it has finished",
+		)
+	}
+	return heldLock, nil
+}
+
+// uploadAndCommit replaces any chunks of earlier restores with those of backup, and applies them. The upload stops if
+// heldLock, the restore lock, is lost. If the upload or the commit fails, it deletes its chunks.
+func (n *Node) uploadAndCommit(
+	ctx context.Context, s *store, heldLock *Lock, restore *state.Restore, backup io.Reader,
+) error {
+	if err := s.restorer.deleteAllParts(ctx); err != nil {
+		return err
+	}
+
+	uploadCtx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stopWatchingLock := context.AfterFunc(heldLock.Context(), func() { cancel(context.Cause(heldLock.Context())) })
+	defer stopWatchingLock()
+
+	err := s.restorer.sendParts(uploadCtx, restore, backup)
+	if err == nil {
+		err = n.commitRestore(ctx, s, restore)
+	}
+	if err != nil {
+		s.restorer.deleteFailedRestoreParts(restore.ID)
+	}
+	return err
 }
 
 // restorer uploads a backup to the raft log in chunks, which are stored as [state.Part] records. It also deletes the
@@ -200,11 +229,7 @@ func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup
 			slots <- struct{}{} // blocks while partsInFlight uploads are running
 			wg.Go(func() {
 				defer func() { <-slots }()
-				err := r.retryTransient(ctx, func(ctx context.Context) error {
-					_, err := r.propose(ctx, state.Command{Ops: []state.Op{restore.PutPart(number, part[:n])}})
-					return err
-				})
-				if err != nil {
+				if err := r.sendPart(ctx, restore.PutPart(number, part[:n])); err != nil {
 					cancel(err)
 				}
 			})
@@ -220,6 +245,14 @@ func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup
 
 	wg.Wait()
 	return context.Cause(ctx)
+}
+
+// sendPart proposes the operation that stores one chunk, and retries it on transient errors.
+func (r *restorer) sendPart(ctx context.Context, put state.Op) error {
+	return r.retryTransient(ctx, func(ctx context.Context) error {
+		_, err := r.propose(ctx, state.Command{Ops: []state.Op{put}})
+		return err
+	})
 }
 
 // retryTransient retries an idempotent operation on transient errors, for up to restoreRetryTimeout.
@@ -249,9 +282,11 @@ func (r *restorer) retryTransient(ctx context.Context, do func(context.Context) 
 func (n *Node) commitRestore(ctx context.Context, s *store, restore *state.Restore) error {
 	origin := state.OriginOf(ctx).ForFeatureLevel(s.db.EnabledFeatureLevel())
 	return s.restorer.retryTransient(ctx, func(ctx context.Context) error {
-		// Anew makes resource versions jump past all earlier ones, so that no version is reused for other contents.
 		_, err := s.propose(ctx, state.Command{
-			Restore: restore, Anew: s.membership.allSupportLevel(state.LevelAnew), Origin: &origin,
+			Restore: restore,
+			// Resource versions jump past all earlier ones, so that no version is reused for other contents.
+			Anew:          s.membership.allSupportLevel(state.LevelAnew),
+			Origin:        &origin,
 			KeepInstances: state.KeepsInstances(ctx),
 		})
 		if err == nil || resource.CodeOf(err) == resource.ValidationFailed {

@@ -150,38 +150,40 @@ func moveFilesAside(cfg Config, now time.Time) (dir string, err error) {
 		return "", fmt.Errorf("set damaged files aside: %w", err)
 	}
 
-	moveAndSync := func(names ...string) error {
-		for _, name := range names {
-			err := os.Rename(cfg.path(name), filepath.Join(dir, name))
-			if err != nil && !errors.Is(err, os.ErrNotExist) {
-				return fmt.Errorf("set damaged files aside: %w", err)
-			}
-		}
-		return atomicfile.SyncDir(cfg.Dir)
+	if err := moveAndSync(cfg, dir, serverIDFile); err != nil { // first, so that the old ID is gone before the log is
+		return dir, err
 	}
-
-	if err := moveAndSync(serverIDFile); err != nil { // first, so that the old ID is gone before the log is
+	if err := pledgeToRejoin(cfg, strings.TrimSpace(string(clusterID))); err != nil { // before that file is moved
 		return dir, err
 	}
 
-	// Record the cluster to rejoin in the pledge, the file of this node's promises, before the cluster-id file is
-	// moved.
+	dataFiles := []string{disk.LogFile, disk.SnapshotDir, disk.CommitFile, rebuildingFile, repairingFile}
+	dataFiles = append(dataFiles, state.FileNames()...)
+	if err := moveAndSync(cfg, dir, dataFiles...); err != nil {
+		return dir, err
+	}
+	return dir, moveAndSync(cfg, dir, clusterIDFile)
+}
+
+// moveAndSync moves those of the named files that exist from the data directory to dir, and syncs the data directory.
+func moveAndSync(cfg Config, dir string, names ...string) error {
+	for _, name := range names {
+		err := os.Rename(cfg.path(name), filepath.Join(dir, name))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("set damaged files aside: %w", err)
+		}
+	}
+	return atomicfile.SyncDir(cfg.Dir)
+}
+
+// pledgeToRejoin replaces the pledge, the file of this node's promises, with the promise to join a cluster.
+func pledgeToRejoin(cfg Config, clusterID string) error {
 	pledge, err := form.Open(cfg.path(form.File))
 	if err != nil {
-		return dir, err
+		return err
 	}
-	if err := pledge.Change(func(v *form.Promises) error {
-		*v = form.Promises{Joining: strings.TrimSpace(string(clusterID))}
+	return pledge.Change(func(v *form.Promises) error {
+		*v = form.Promises{Joining: clusterID}
 		return nil
-	}); err != nil {
-		return dir, err
-	}
-
-	dataFiles := append(
-		[]string{disk.LogFile, disk.SnapshotDir, disk.CommitFile, rebuildingFile, repairingFile}, state.FileNames()...,
-	)
-	if err := moveAndSync(dataFiles...); err != nil {
-		return dir, err
-	}
-	return dir, moveAndSync(clusterIDFile)
+	})
 }

@@ -129,8 +129,14 @@ type membership struct {
 
 func (s *store) newMembership() *membership {
 	ms := &membership{
-		host: s, db: s.db, leadership: &s.leadership, addresses: &s.addresses, pledge: s.clusterPledge,
-		nonce: randomHex(8), supportedLevel: cmp.Or(s.cfg.level, state.FeatureLevel), timing: s.cfg.timing.members,
+		host:            s,
+		db:              s.db,
+		leadership:      &s.leadership,
+		addresses:       &s.addresses,
+		pledge:          s.clusterPledge,
+		nonce:           randomHex(8),
+		supportedLevel:  cmp.Or(s.cfg.level, state.FeatureLevel),
+		timing:          s.cfg.timing.members,
 		resolver:        net.DefaultResolver,
 		started:         time.Now(),
 		wakeMaintenance: make(chan struct{}, 1),

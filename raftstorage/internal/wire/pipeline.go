@@ -39,23 +39,30 @@ func (p *pipeline) forward() {
 	for {
 		select {
 		case future := <-p.AppendPipeline.Consumer():
-			err := future.Error()
-			failed := err != nil || !future.Response().Success
-			p.t.sizeLimits.adjustAfterRequest(p.id, payloadSize(future.Request()), err)
-
-			select {
-			case p.responses <- future:
-			case <-p.closed:
-				return
-			}
-			if failed {
-				_ = p.AppendPipeline.Close() // Close never fails, and raft calls it again later
+			if !p.forwardResponse(future) {
 				return
 			}
 		case <-p.closed:
 			return
 		}
 	}
+}
+
+// forwardResponse passes one response on to raft, and reports whether the pipeline is still open.
+func (p *pipeline) forwardResponse(future raft.AppendFuture) bool {
+	err := future.Error()
+	failed := err != nil || !future.Response().Success
+	p.t.sizeLimits.adjustAfterRequest(p.id, payloadSize(future.Request()), err)
+
+	select {
+	case p.responses <- future:
+	case <-p.closed:
+		return false
+	}
+	if failed {
+		_ = p.AppendPipeline.Close() // Close never fails, and raft calls it again later
+	}
+	return !failed
 }
 
 // payloadSize returns the total size of the data and extensions of a request's entries, in bytes.
