@@ -153,7 +153,7 @@ func moveFilesAside(cfg Config, now time.Time) (dir string, err error) {
 	if err := moveAndSync(cfg, dir, serverIDFile); err != nil { // first, so that the old ID is gone before the log is
 		return dir, err
 	}
-	if err := pledgeToRejoin(cfg, strings.TrimSpace(string(clusterID))); err != nil { // before that file is moved
+	if err := pledgeToRejoin(cfg, strings.TrimSpace(string(clusterID))); err != nil { // while clusterIDFile is there
 		return dir, err
 	}
 
