@@ -57,10 +57,15 @@ func (ms *membership) sendPulses(ctx context.Context) {
 	case leader.isSelf && len(ms.servers()) > 1:
 		return // the leader receives pulses and sends none
 	case leader.known() && !leader.isSelf:
-		ms.sendPulseTo(ctx, []string{string(ms.addresses.LatestOr(leader.id, raft.ServerAddress(leader.address)))})
-		return
+		leaderAddress := ms.addresses.LatestOr(leader.id, raft.ServerAddress(leader.address))
+		ms.sendPulseTo(ctx, []string{string(leaderAddress)})
+	default:
+		ms.sendPulsesToAll(ctx)
 	}
+}
 
+// sendPulsesToAll sends this server's status once to each address at which a member may be.
+func (ms *membership) sendPulsesToAll(ctx context.Context) {
 	// skip has the addresses that belong to no peer, or have been tried.
 	skip := []string{"", ms.advertisedAddress(), string(standaloneAddress)}
 	var joinAddresses []string
@@ -71,9 +76,8 @@ func (ms *membership) sendPulses(ctx context.Context) {
 	// Each round's responses may reveal more addresses.
 	const maxRounds = 3
 	for range maxRounds {
-		addresses := slices.DeleteFunc(
-			ms.memberAddresses(joinAddresses), func(a string) bool { return slices.Contains(skip, a) },
-		)
+		addresses := ms.memberAddresses(joinAddresses)
+		addresses = slices.DeleteFunc(addresses, func(a string) bool { return slices.Contains(skip, a) })
 		if len(addresses) == 0 {
 			return
 		}
@@ -144,33 +148,14 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 
 	ms.recordPeerCluster(res.nodeInfo)
 	if res.Cluster != ms.db.ClusterID() {
-		ms.notifyIfStrayCluster(ctx, res.nodeInfo)
-		ms.joinOtherClusterIfEmpty(res.nodeInfo)
-		// The responder's cluster succeeds ours: it was recovered from it, or restored from its backup.
-		if res.Recovered || (res.Restored && ms.joinListIncludes(ctx, res.dialed)) {
-			ms.moveEdgeToRecoveredCluster(ctx, res.nodeInfo)
-		}
+		ms.handleOtherCluster(ctx, res)
 		return
 	}
 
 	ms.recordProblemFromLeader(res.nodeInfo)
 	ms.leadership.recordLeaderApplied(res.nodeInfo)
-
-	// Record what the peer knows about itself and the other servers.
 	now := time.Now()
-	for id, known := range res.Known {
-		ms.contacts.recordAddress(id, known.Address, now.Add(-time.Duration(known.Age)*time.Millisecond))
-		// Remember each server's applied index. If this node becomes leader, it needs the index to detect a server that
-		// restarts on a stale data directory; see [appliedByProcess].
-		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.withProcess(known.Nonce, known.Applied) })
-	}
-
-	// Only a leader sends JobTime, the clock by which scheduled jobs run.
-	if !res.JobTime.IsZero() {
-		ms.contacts.edit(res.ID, func(c *contact) { c.jobTime = clockReading{reported: res.JobTime, arrived: now} })
-	}
-	ms.contacts.recordReport(res.nodeInfo)
-	ms.contacts.recordAddress(res.ID, res.Address, now)
+	ms.recordContacts(res, now)
 
 	// The rest applies only if the peer could decide on this server's membership. A repair, which replaces this
 	// server's data with the leader's, takes precedence.
@@ -186,44 +171,81 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 	}
 }
 
+// handleOtherCluster processes the response to a pulse from a server of another cluster.
+func (ms *membership) handleOtherCluster(ctx context.Context, res pulseResponse) {
+	ms.notifyIfStrayCluster(ctx, res.nodeInfo)
+	ms.joinOtherClusterIfEmpty(res.nodeInfo)
+	// The responder's cluster succeeds ours: it was recovered from it, or restored from its backup.
+	if res.Recovered || (res.Restored && ms.joinListIncludes(ctx, res.dialed)) {
+		ms.moveEdgeToRecoveredCluster(ctx, res.nodeInfo)
+	}
+}
+
+// recordContacts records what a response, received at now, says about the responder and the other servers.
+func (ms *membership) recordContacts(res pulseResponse, now time.Time) {
+	for id, known := range res.Known {
+		age := time.Duration(known.Age) * time.Millisecond
+		ms.contacts.recordAddress(id, known.Address, now.Add(-age))
+		// Remember each server's applied index. If this node becomes leader, it needs the index to detect a server that
+		// restarts on a stale data directory; see [appliedByProcess].
+		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.withProcess(known.Nonce, known.Applied) })
+	}
+
+	// Only a leader sends JobTime, the clock by which scheduled jobs run.
+	if !res.JobTime.IsZero() {
+		ms.contacts.edit(res.ID, func(c *contact) { c.jobTime = clockReading{reported: res.JobTime, arrived: now} })
+	}
+	ms.contacts.recordReport(res.nodeInfo)
+	ms.contacts.recordAddress(res.ID, res.Address, now)
+}
+
 // applyMembershipDecision acts on what a pulse response, received at now, says about this server: whether it is still a
 // member, and whether this process may go on using its server ID.
 func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) {
 	config := ms.clusterConfig()
-	ms.mu.Lock()
-	// An edge (a node that does not vote) that was cut off for long may have been removed as dead, so its membership
-	// counts as unconfirmed, and it rejoins as after a restart. Round(0) selects the wall clock, which also counts the
-	// time that a machine was suspended.
-	if config != nil && config.Edge && !ms.removed &&
-		now.Round(0).Sub(ms.decidedAt) > ms.timing.removeEphemeralAfter/2 {
-		ms.confirmed = false
-	}
-
-	ms.decidedAt = now
-	wasRemoved := ms.removed
-	wasMember := ms.confirmed
-	ms.removed = res.Gone
-	ms.confirmed = ms.confirmed || !res.Gone
-	isFirstReplacedBy := res.ReplacedBy != "" && !ms.sawReplacedBy
-	ms.sawReplacedBy = res.ReplacedBy != ""
-	ms.mu.Unlock()
+	before := ms.recordDecision(res, now, config != nil && config.Edge)
 
 	switch {
-	case res.Gone && !wasMember && config != nil && config.LeaveOnExit:
+	case res.Gone && !before.confirmed && config != nil && config.LeaveOnExit:
 		// No leader has confirmed this process yet, so the server left at its last shutdown, or was removed as dead.
 		ms.rejoinAfterLeave(res.nodeInfo)
-	case res.Gone && !wasRemoved:
+	case res.Gone && !before.removed:
 		ms.log().Warn(
 			"this server was removed from its cluster; serving its last known state",
 			zap.String("cluster", res.Cluster),
 		)
-	case isFirstReplacedBy:
+	case res.ReplacedBy != "" && !before.sawReplacedBy:
 		// This is the first response to say that this process must give up its server ID. Ask again before stopping
 		// raft, because a leader that runs DGate 0.1.0 sometimes sets ReplacedBy wrongly.
 		wake(ms.wakeMaintenance)
 	case res.ReplacedBy != "":
 		ms.giveUpServerID(res.ReplacedBy)
 	}
+}
+
+// memberStanding is a copy of the fields of [membership] that a leader's decision updates.
+type memberStanding struct{ removed, confirmed, sawReplacedBy bool }
+
+// recordDecision stores the decision in a pulse response that was received at now, and returns this server's standing
+// before it. isEdge says that this server is configured not to vote.
+func (ms *membership) recordDecision(res pulseResponse, now time.Time, isEdge bool) memberStanding {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+
+	// An edge that was cut off for long may have been removed as dead, so its membership counts as unconfirmed, and it
+	// rejoins as after a restart. Round(0) selects the wall clock, which also counts the time that a machine was
+	// suspended.
+	sinceLastDecision := now.Round(0).Sub(ms.decidedAt)
+	if isEdge && !ms.removed && sinceLastDecision > ms.timing.removeEphemeralAfter/2 {
+		ms.confirmed = false
+	}
+
+	before := memberStanding{removed: ms.removed, confirmed: ms.confirmed, sawReplacedBy: ms.sawReplacedBy}
+	ms.decidedAt = now
+	ms.removed = res.Gone
+	ms.confirmed = ms.confirmed || !res.Gone
+	ms.sawReplacedBy = res.ReplacedBy != ""
+	return before
 }
 
 // rejoinAfterLeave rejoins the cluster that this server left at its last shutdown, or that removed it as dead.
@@ -276,15 +298,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return res, nil
 	}
 
-	res.Known = ms.contacts.knownAddresses()
-	// Leave out former members that have long been silent. Otherwise, each leader would pass on to the next all the
-	// servers that an autoscaler has ever started.
-	servers := ms.servers()
-	maps.DeleteFunc(res.Known, func(id string, known lastKnownAddress) bool {
-		_, member := findServer(servers, id)
-		return !member && known.Age > ms.timing.removeEphemeralAfter.Milliseconds()
-	})
-
+	res.Known = ms.addressesToShare()
 	records, _, err := ms.readMemberRecords()
 	if err != nil {
 		return nil, err
@@ -307,6 +321,18 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	}
 
 	return ms.decideAsLeader(ctx, res, caller, records[caller.ID]), nil
+}
+
+// addressesToShare returns the last known addresses of other servers. It leaves out former members that have long been
+// silent. Otherwise, each leader would pass on to the next all the servers that an autoscaler has ever started.
+func (ms *membership) addressesToShare() map[string]lastKnownAddress {
+	addresses := ms.contacts.knownAddresses()
+	servers := ms.servers()
+	maps.DeleteFunc(addresses, func(id string, known lastKnownAddress) bool {
+		_, member := findServer(servers, id)
+		return !member && known.Age > ms.timing.removeEphemeralAfter.Milliseconds()
+	})
+	return addresses
 }
 
 // decideAsLeader completes res, the response to the pulse of caller, with the leader's decision: whether the caller is

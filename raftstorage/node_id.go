@@ -19,15 +19,11 @@ import (
 func loadOrCreateServerID(cfg Config, hasNoLog bool) (string, error) {
 	path := cfg.path(serverIDFile)
 	data, err := os.ReadFile(path)
-
-	if err == nil {
-		if id := strings.TrimSpace(string(data)); id != "" {
-			return id, nil
-		}
-		err = os.ErrNotExist // an empty file counts as missing
-	}
-	if !errors.Is(err, os.ErrNotExist) {
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return "", fmt.Errorf("data directory: %w", err)
+	}
+	if id := strings.TrimSpace(string(data)); id != "" { // an empty file counts as missing
+		return id, nil
 	}
 
 	if !hasNoLog {

@@ -3,8 +3,6 @@ package raftstorage
 import (
 	"cmp"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // Status is what a node knows about itself and its cluster.
@@ -119,20 +117,13 @@ func (n *Node) Status() Status {
 // fillMembership fills in the fields of st that describe the cluster's members, and this node's place among them.
 // st.LastIndex must be set.
 func (rn *raftNode) fillMembership(st *Status) {
-	voters := 0
-	isMember := false
-	isVoter := false
 	servers := rn.servers()
-	for _, server := range servers {
-		if server.Suffrage == raft.Voter {
-			voters++
-			isVoter = isVoter || server.ID == rn.store.id()
-		}
-		isMember = isMember || server.ID == rn.store.id()
-	}
+	voters := votersOf(servers)
+	_, isMember := findServer(servers, string(rn.store.id()))
+	_, isVoter := findServer(voters, string(rn.store.id()))
 
 	st.Members = len(servers)
-	st.FaultTolerance = max(voters-1, 0) / 2
+	st.FaultTolerance = max(len(voters)-1, 0) / 2
 	st.Superseded = rn.store.membership.gaveUpServerID()
 	st.Diverged = rn.store.divergenceReason()
 

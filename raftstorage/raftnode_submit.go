@@ -36,17 +36,9 @@ func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome,
 		futures[i] = rn.raft.Apply(e, max(time.Until(deadline), time.Millisecond)) // a timeout of 0 would wait forever
 	}
 
-	// The command's outcome is the response to its last entry.
 	go func() {
-		var res result
-		for _, f := range futures {
-			res.err = rn.awaitFuture(f)
-			if res.err != nil {
-				break
-			}
-			res.outcome, _ = f.Response().(state.Outcome)
-		}
-		done <- res
+		outcome, err := rn.awaitOutcome(futures)
+		done <- result{outcome: outcome, err: err}
 	}()
 
 	select {
@@ -58,6 +50,19 @@ func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome,
 	case <-ctx.Done():
 		return state.Outcome{}, context.Cause(ctx)
 	}
+}
+
+// awaitOutcome waits for the entries of a command in order. The command's outcome is the response to its last entry. It
+// stops at the first error, and returns that with the last response so far.
+func (rn *raftNode) awaitOutcome(futures []raft.ApplyFuture) (state.Outcome, error) {
+	var outcome state.Outcome
+	for _, f := range futures {
+		if err := rn.awaitFuture(f); err != nil {
+			return outcome, err
+		}
+		outcome, _ = f.Response().(state.Outcome)
+	}
+	return outcome, nil
 }
 
 // restartIfTransferStuck is called with the result of each proposal. A leadership transfer can hang forever, so it
