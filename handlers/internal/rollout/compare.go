@@ -129,8 +129,8 @@ func (c *comparison) newRun() *rehearsal.Run {
 	return run
 }
 
-// judge returns the difference between two replays. undecided is "" if that is conclusive, and otherwise says why it is
-// not.
+// compareOutcomes returns the difference between two replays. undecided is "" if that is conclusive, and otherwise says
+// why it is not.
 func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecided string) {
 	candCallsNoUpstream := cand.undecided == "" && cand.upstream == ""
 	if live.undecided != "" && candCallsNoUpstream && cand.status != c.clientStatus {
@@ -152,7 +152,7 @@ func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecid
 }
 
 // discountVaryingParts narrows the difference d between two replays to what the candidate has caused, by leaving out
-// the parts that differ even between identical requests. Its results are those of [comparison.judge].
+// the parts that differ even between identical requests. Its results are those of [comparison.compareOutcomes].
 func (c *comparison) discountVaryingParts(
 	d candidate.Difference, live, cand *outcome,
 ) (_ candidate.Difference, undecided string) {
