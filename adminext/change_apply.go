@@ -26,7 +26,7 @@ func apply(c *call) (*reply, error) {
 
 	body, warnings, err := c.applyOrPlan(changes, dryRun)
 	if err != nil {
-		return nil, batch.AddOperationIndexes(err, changes)
+		return nil, newTransactionError(err, changes)
 	}
 	return c.replyWithWarnings(http.StatusOK, body, warnings), nil
 }

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/batch"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
@@ -44,12 +47,25 @@ func errorWithStatus(status int, code resource.Code, format string, args ...any)
 	return &statusError{status, resource.Errorf(code, format, args...)}
 }
 
+// transactionError is the rejection of a list of operations. Only its response lists the problems, because the
+// endpoints for single resources respond like the original DGate.
+type transactionError struct{ err error }
+
+// newTransactionError returns the error for rejected changes, with field paths that begin with their operations.
+func newTransactionError(err error, changes []change.Change) error {
+	return &transactionError{batch.AddOperationIndexes(err, changes)}
+}
+
+func (e *transactionError) Error() string { return e.err.Error() }
+func (e *transactionError) Unwrap() error { return e.err }
+
 type errorBody struct {
-	Error  string                 `json:"error"`
-	Status int                    `json:"status"`
-	Code   resource.Code          `json:"code"`
-	Cause  resource.Cause         `json:"cause,omitempty"`
-	Fields []*resource.FieldError `json:"fields,omitempty"`
+	Error    string                 `json:"error"`
+	Status   int                    `json:"status"`
+	Code     resource.Code          `json:"code"`
+	Cause    resource.Cause         `json:"cause,omitempty"`
+	Fields   []*resource.FieldError `json:"fields,omitempty"`
+	Problems []adminapi.Problem     `json:"problems,omitempty"`
 }
 
 // errorReply converts err to a JSON error response. It is the only place where errors are mapped to HTTP statuses. If
@@ -66,6 +82,9 @@ func errorReply(err error) (rep *reply, internal bool) {
 	if coded, ok := errors.AsType[*resource.Error](err); ok {
 		body.Cause = coded.Cause
 	}
+	if _, ok := errors.AsType[*transactionError](err); ok {
+		body.Problems = adminapi.ProblemsOf(err)
+	}
 	if body.Status == 0 { // the code is not in statusByCode
 		body.Status = http.StatusInternalServerError
 		body.Code = resource.Internal
@@ -77,6 +96,7 @@ func errorReply(err error) (rep *reply, internal bool) {
 		internal = true
 		body.Error = "internal error; see the server log"
 		body.Fields = nil
+		body.Problems = nil
 	}
 
 	rep = jsonReply(body.Status, body)

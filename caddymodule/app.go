@@ -428,4 +428,7 @@ var (
 	_ storage.App            = (*App)(nil)
 	_ dgateapp.GatewayHolder = (*App)(nil)
 	_ dgateapp.StoreHolder   = (*App)(nil)
+
+	_ dgateapp.CertConfigHolder[*certs.Config]    = (*App)(nil)
+	_ dgateapp.ConsumerHolder[handlers.Consumers] = (*App)(nil)
 )

@@ -10,11 +10,12 @@ import (
 
 // wireError is the JSON form of an RPC error.
 type wireError struct {
-	Code    resource.Code    `json:"code"`
-	Message string           `json:"message"`
-	Fields  []wireFieldError `json:"fields,omitempty"`
-	Op      *wireOp          `json:"op,omitempty"` // the first failed operation
-	Cause   string           `json:"cause,omitempty"`
+	Code     resource.Code      `json:"code"`
+	Message  string             `json:"message"`
+	Fields   []wireFieldError   `json:"fields,omitempty"`
+	Problems []resource.Problem `json:"problems,omitempty"`
+	Op       *wireOp            `json:"op,omitempty"` // the first failed operation
+	Cause    string             `json:"cause,omitempty"`
 }
 
 // wireFieldError is the RPC form of a [resource.FieldError]. It adds Sentence and Of, which are omitted from the JSON
@@ -43,7 +44,7 @@ var wireCauses = map[string]error{
 
 // toWire converts an error to the form in which it is sent to the caller of an RPC.
 func toWire(err error) wireError {
-	w := wireError{Code: resource.CodeOf(err), Message: err.Error()}
+	w := wireError{Code: resource.CodeOf(err), Message: err.Error(), Problems: resource.ProblemsOf(err)}
 	for _, f := range resource.FieldErrors(err) {
 		w.Fields = append(w.Fields, wireFieldError{FieldError: *f, Sentence: f.Sentence, Of: f.Of})
 	}
@@ -63,7 +64,7 @@ func toWire(err error) wireError {
 
 // toError rebuilds the original error.
 func (w wireError) toError() error {
-	e := &resource.Error{Code: cmp.Or(w.Code, resource.Internal), Message: w.Message}
+	e := &resource.Error{Code: cmp.Or(w.Code, resource.Internal), Message: w.Message, Problems: w.Problems}
 	for _, f := range w.Fields {
 		field := f.FieldError
 		field.Sentence = f.Sentence

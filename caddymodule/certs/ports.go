@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/localaddr"
 )
 
@@ -23,7 +24,7 @@ type getCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 // configuredApp is an [App] that supports by_port.
 type configuredApp interface {
 	App
-	CertConfig() *Config
+	dgateapp.CertConfigHolder[*Config]
 }
 
 // SeparatePorts limits the handshakes of a server to the domains of their port. ctx is the provisioning context of one

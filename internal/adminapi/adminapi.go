@@ -1,8 +1,8 @@
 // Package adminapi has the response bodies that the admin API writes and its clients read.
 //
 // The results of an apply and the members of a cluster are in adminapi.go, the messages about nodes that clients
-// recognize in clustertext.go, a node's self-check in selfcheck.go, and the columns of the usage report in usage.go.
-// The endpoints themselves are in package adminext.
+// recognize in clustertext.go, the parts of a rejection in problem.go, a node's self-check in selfcheck.go, and the
+// columns of the usage report in usage.go. The endpoints themselves are in package adminext.
 package adminapi
 
 import (

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"hash/maphash"
 	"slices"
 	"time"
@@ -246,7 +245,7 @@ func (l *loader) readItems() error {
 	l.listed = make(map[resource.Key]bool, len(l.files.Listed))
 	for _, listed := range l.files.Listed {
 		if err := listed.Object.Validate(); err != nil { // also normalizes the object
-			return fmt.Errorf("%s: %w", listed.Object.Key(), resource.ValidationError(err))
+			return resource.ErrorAbout(listed.Object.Key(), resource.ValidationError(err))
 		}
 		l.listed[listed.Object.Key()] = true
 	}

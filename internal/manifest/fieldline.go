@@ -14,7 +14,13 @@ import (
 type fieldLines map[string][]*yaml.Node // by file, the resources that it lists, in order
 
 // placeOfProblem returns the place of the field that a message about a resource names, or else that of the resource.
-func (l fieldLines) placeOfProblem(r Resource, problem string) (file string, line int) {
+// If the problem is a reference to a missing resource, missing is its key, and the place is that of the reference.
+func (l fieldLines) placeOfProblem(r Resource, problem string, missing resource.Key) (file string, line int) {
+	for _, ref := range r.References() {
+		if ref.Target.Kind == missing.Kind && ref.Target.Name == missing.Name {
+			return l.placeOfField(r, ref.Field)
+		}
+	}
 	return l.placeOfField(r, fieldNamedIn(r, problem))
 }
 
@@ -58,23 +64,16 @@ func readResourceNodes(file string) (items []*yaml.Node) {
 	return items
 }
 
-// fieldNamedIn returns the path of the field that a message about a resource names, or "".
+// fieldNamedIn returns the path of the field with which a message about a resource begins, or "".
 func fieldNamedIn(r Resource, problem string) string {
-	// The message may have prefixes, such as the status of a server, so try again after each colon. It names a field
-	// either by beginning with its path, or by reporting a missing resource to which the field refers.
-	for more := true; more; _, problem, more = strings.Cut(problem, ": ") {
-		if missingKind, missingName, ok := resource.ParseMissing(problem); ok {
-			for _, ref := range r.References() {
-				if ref.Target.Kind == missingKind && ref.Target.Name == missingName {
-					return ref.Field
-				}
-			}
-		}
+	kind := resource.MustKind(r.Key().Kind)
 
-		path, _, _ := strings.Cut(problem, " ")
+	// The message may have prefixes, such as the status of a server, so look after each colon too.
+	for part := range strings.SplitSeq(problem, ": ") {
+		path, _, _ := strings.Cut(part, " ")
 		path = strings.TrimSuffix(path, ":")
 		name, _ := cutPath(path)
-		if _, ok := resource.MustKind(r.Key().Kind).FieldByName(name); ok {
+		if _, ok := kind.FieldByName(name); ok {
 			return path
 		}
 	}

@@ -22,78 +22,119 @@ func (rs Resources) AddPlacesTo(err error) error {
 		return err
 	}
 
-	byKey := map[string]Resource{}
-	for _, r := range rs {
-		byKey[r.Key().String()] = r
+	listed := rs.byKey()
+	prefix, problems := problemsInFiles(err, listed)
+	if len(rs) == 1 && len(problems) == 0 { // the error about a single resource does not name its key
+		return rs[0].addPlaceTo(err)
 	}
-
-	prefix, problems := resource.SplitProblems(err.Error(), func(key string) bool {
-		_, listed := byKey[key]
-		return listed
-	})
 
 	lines := fieldLines{}
-	var errs []*Error
-	for _, p := range problems {
-		file, line := lines.placeOfProblem(byKey[p.Key], p.Text)
-		resourceErr := &resourceError{key: p.Key, problem: p.Text + rs.missingReferenceHint(p.Key, p.Text) + p.Rest}
-		errs = append(errs, &Error{File: file, Line: line, Err: resourceErr})
+	errs := make([]*Error, len(problems))
+	for i, p := range problems {
+		// Advice and the problems of unlisted resources may follow the statement of what is wrong.
+		statement, _, _ := strings.Cut(p.Text, resource.ProblemSeparator)
+		text := statement + rs.missingReferenceHint(p) + p.Text[len(statement):]
+
+		file, line := lines.placeOfProblem(listed[p.Resource], statement, p.Missing)
+		errs[i] = &Error{File: file, Line: line, Err: &resourceError{key: p.Resource, problem: text}}
 	}
 
-	text := prefix
 	grouped := groupErrors(errs, func(e *Error) string {
 		return e.Err.(*resourceError).problem //nolint:errorlint,forcetypeassert // it was made above
 	})
+	texts := make([]string, len(grouped))
 	for i, groupErr := range grouped {
-		if i > 0 {
-			text += "; "
-		}
-		text += groupErr.Error()
+		texts[i] = groupErr.Error()
+	}
+	return &locatedError{text: prefix + strings.Join(texts, resource.ProblemSeparator), parts: grouped, cause: err}
+}
+
+func (rs Resources) byKey() map[resource.Key]Resource {
+	byKey := make(map[resource.Key]Resource, len(rs))
+	for _, r := range rs {
+		byKey[r.Key()] = r
+	}
+	return byKey
+}
+
+// problemsInFiles splits the message of an error into the problems of the listed resources, and the text before the
+// first of them. Any other text is appended to the problem that it follows.
+func problemsInFiles(err error, listed map[resource.Key]Resource) (prefix string, inFiles []resource.Problem) {
+	problems := resource.ProblemsOf(err)
+
+	// Errors that wrap the rejection add text around it, such as the status of a response.
+	prefix, suffix, found := strings.Cut(err.Error(), resource.JoinProblems(problems))
+	if len(problems) == 0 || !found {
+		return problemsInMessage(err.Error(), listed)
 	}
 
-	// The error about a single resource does not name its key.
-	if len(rs) == 1 && len(errs) == 0 {
-		file, line := lines.placeOfProblem(rs[0], text)
-		single := &Error{File: file, Line: line, Err: errors.New(text)}
-		text = single.Error()
-		grouped = []error{single}
+	for _, p := range problems {
+		_, isListed := listed[p.Resource]
+		switch {
+		case isListed:
+			inFiles = append(inFiles, p)
+		case len(inFiles) == 0:
+			prefix += p.String() + resource.ProblemSeparator
+		default:
+			inFiles[len(inFiles)-1].Text += resource.ProblemSeparator + p.String()
+		}
 	}
-	return &locatedError{text: text, parts: grouped, cause: err}
+
+	if len(inFiles) == 0 {
+		return err.Error(), nil
+	}
+	inFiles[len(inFiles)-1].Text += suffix
+	return prefix, inFiles
+}
+
+// addPlaceTo puts a place in front of an error that is about this resource as a whole, or about one of its fields.
+func (r Resource) addPlaceTo(err error) error {
+	var missing resource.Key
+	switch problems := resource.ProblemsOf(err); len(problems) {
+	case 0:
+		missing = missingInMessage(err.Error())
+	case 1:
+		missing = problems[0].Missing
+	}
+
+	file, line := fieldLines{}.placeOfProblem(r, err.Error(), missing)
+	located := &Error{File: file, Line: line, Err: errors.New(err.Error())}
+	return &locatedError{text: located.Error(), parts: []error{located}, cause: err}
 }
 
 // missingReferenceHint returns the end of a message about a reference to a missing resource, which names a similar one
-// in the files. It returns "" for other problems. key is that of the referring resource, as in "route default/orders".
-func (rs Resources) missingReferenceHint(key, problem string) string {
-	missingKind, missingName, ok := resource.ParseMissing(problem)
-	if !ok {
+// in the files. It returns "" for other problems.
+func (rs Resources) missingReferenceHint(p resource.Problem) string {
+	if p.Missing.Kind == "" {
 		return ""
 	}
 
-	_, name, _ := strings.Cut(key, " ")
-	namespace, _, _ := strings.Cut(name, "/")
 	var names []string
 	for _, r := range rs {
-		if k := r.Key(); k.Kind == missingKind && k.Namespace == namespace {
+		if k := r.Key(); k.Kind == p.Missing.Kind && k.Namespace == p.Resource.Namespace {
 			names = append(names, k.Name)
 		}
 	}
 
-	if near := resource.ClosestMatch(missingName, names); near != "" {
+	if near := resource.ClosestMatch(p.Missing.Name, names); near != "" {
 		return "; did you mean " + near + "?"
 	}
 	return ""
 }
 
 // resourceError is a problem of one resource.
-type resourceError struct{ key, problem string }
+type resourceError struct {
+	key     resource.Key
+	problem string
+}
 
-func (k *resourceError) Error() string { return k.key + ": " + k.problem }
+func (k *resourceError) Error() string { return resource.PrefixWithKey(k.key, k.problem) }
 
 // splitPlace splits a [Resource.Place] into its file and line.
 func splitPlace(place string) (file string, line int) {
 	i := strings.LastIndexByte(place, ':')
 	line, err := strconv.Atoi(place[i+1:])
-	if err != nil {
+	if i < 0 || err != nil {
 		return place, 0
 	}
 	return place[:i], line
@@ -177,7 +218,7 @@ func (p Places) OfNamedResource(text string) (file string, line int) {
 	if len(named) != 1 {
 		return "", 0
 	}
-	return p.lines.placeOfProblem(named[0], problem)
+	return p.lines.placeOfProblem(named[0], problem, missingInMessage(problem))
 }
 
 // OfFinding finds the place that a warning is about: in the code of a module, if it says so, or else that of its field

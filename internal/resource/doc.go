@@ -57,7 +57,7 @@
 //   - difference_mask: hiding values that look like credentials there
 //   - difference_mask_template: hiding values that came from variables
 //   - transaction: entries of the history
-//   - errors: error codes; errors_text: the messages that clients parse
+//   - errors: error codes; problem: the parts of a rejection; errors_text: the messages that clients parse
 //   - errors_suggest: "did you mean" for a typo; errors_field_hint: for a misplaced field, or another gateway's name
 //
 // Warnings about valid resources are in package lint, the parser of conditions is in package when, and the schemas for

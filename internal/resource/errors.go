@@ -40,6 +40,8 @@ type Error struct {
 	Code    Code
 	Message string
 	Fields  []*FieldError
+	// Problems are the parts of Message, if the error rejects a change. A leader up to 0.7.0 does not send them.
+	Problems []Problem
 	// Cause is empty for most errors. It is sent to clients, but not to other nodes.
 	Cause Cause
 	// Err is the underlying error, if there is one worth keeping. It is not shown to clients.
@@ -58,6 +60,9 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // ErrorCode implements [Coder].
 func (e *Error) ErrorCode() Code { return e.Code }
+
+// ListProblems implements [ProblemLister].
+func (e *Error) ListProblems() []Problem { return e.Problems }
 
 // Coder is an error with a code: [Error], [FieldError], and some errors of the admin API and its client. [CodeOf]
 // treats all others as [Internal].
@@ -95,6 +100,8 @@ type FieldError struct {
 	Sentence string `json:"-"`
 	// Of is the resource that has the field. It is set in errors about several resources.
 	Of Key `json:"-"`
+	// Missing is set if the field refers to a resource that does not exist. It is known only within a process.
+	Missing Key `json:"-"`
 	// WrongType is set if the value cannot be decoded as the type of the field. It is known only within a process.
 	WrongType bool `json:"-"`
 }
@@ -179,10 +186,12 @@ func ValidationError(err error) error {
 	for i, f := range fields {
 		messages[i] = f.Error()
 	}
-	return &Error{Code: ValidationFailed, Message: JoinProblems(messages), Fields: fields}
+	return &Error{Code: ValidationFailed, Message: strings.Join(messages, ProblemSeparator), Fields: fields}
 }
 
 var (
 	_ Coder = (*Error)(nil)
 	_ Coder = (*FieldError)(nil)
+
+	_ ProblemLister = (*Error)(nil)
 )

@@ -352,4 +352,8 @@ var (
 	_ policy.TraitsAdjuster           = (*Auth)(nil)
 	_ policy.Linter                   = (*Auth)(nil)
 	_ lint.Linter[policy.LintContext] = (*Auth)(nil)
+
+	_ method = (*JWT)(nil)
+	_ method = (*KeyAuth)(nil)
+	_ method = (*authenticate)(nil)
 )

@@ -20,6 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -100,13 +101,6 @@ func (*KeyAuth) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_key_auth", New: func() caddy.Module { return new(KeyAuth) }}
 }
 
-// consumerApp is the part of the dgate app that key-auth requires in a site. This package and the app's do not import
-// each other, so the compiler cannot check that the app implements it. If it does not, Provision panics.
-type consumerApp interface {
-	Consumers() policy.Consumers
-	RequireStore() error
-}
-
 // Provision implements [caddy.Provisioner]. It validates the options, and derives the challenge from the headers that
 // can carry a key. The handler is either a step of a route or, if k.env.Site is set, a directive in a Caddyfile site.
 func (k *KeyAuth) Provision(ctx caddy.Context) error {
@@ -167,7 +161,7 @@ func (k *KeyAuth) provisionForSite(ctx caddy.Context) error {
 	if err != nil {
 		return fmt.Errorf("dgate app: %w", err)
 	}
-	store := app.(consumerApp)
+	store := app.(dgateapp.ConsumerHolder[policy.Consumers])
 	k.env.Consumers = store.Consumers()
 
 	var traits policy.Traits

@@ -71,3 +71,15 @@ type StoreHolder interface {
 	State(ctx context.Context) (*state.DB, error)
 	Writer() *change.Writer
 }
+
+// ConsumerHolder is the part of the app that key-auth requires in a site. Consumers is always policy.Consumers, whose
+// package this one does not import.
+type ConsumerHolder[Consumers any] interface {
+	Consumers() Consumers
+	RequireStore() error
+}
+
+// CertConfigHolder is an app that supports by_port. Config is always *certs.Config, whose package imports this one.
+type CertConfigHolder[Config any] interface {
+	CertConfig() Config
+}

@@ -261,5 +261,11 @@ func AddOperationIndexes(err error, changes []change.Change) error {
 		}
 		located[i] = &nested
 	}
-	return &resource.Error{Code: resource.CodeOf(err), Message: err.Error(), Fields: located, Err: err}
+	return &resource.Error{
+		Code:     resource.CodeOf(err),
+		Message:  err.Error(),
+		Fields:   located,
+		Problems: resource.ProblemsOf(err),
+		Err:      err,
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -30,7 +31,8 @@ type Error struct {
 	// Fields are the validation errors.
 	Fields []*resource.FieldError
 
-	hint string // advice that the client adds, if any
+	problems []resource.Problem // the parts of Message, if the server lists them
+	hint     string             // advice that the client adds, if any
 }
 
 // Error implements error, with the wording of the original CLI.
@@ -48,6 +50,9 @@ func (e *Error) Error() string {
 // ErrorCode implements the interface that [resource.CodeOf] looks for.
 func (e *Error) ErrorCode() resource.Code { return e.Code }
 
+// ListProblems implements [resource.ProblemLister].
+func (e *Error) ListProblems() []resource.Problem { return e.problems }
+
 // CauseOf returns the cause of an error response, or "" if err has none.
 func CauseOf(err error) resource.Cause {
 	if response, ok := errors.AsType[*Error](err); ok {
@@ -62,6 +67,7 @@ func (e *Error) markNotDGate(target *url.URL) {
 	e.Code = ""
 	e.Cause = ""
 	e.Fields = nil
+	e.problems = nil
 	if e.Status == http.StatusNotFound || e.Status == http.StatusMethodNotAllowed {
 		e.hint = notDGateMessage(target)
 	}
@@ -81,11 +87,12 @@ const maxPlainError = 200
 // parseError converts a response with an error status to an [Error]. The body may be JSON or plain text.
 func parseError(status int, contentType string, body []byte) *Error {
 	var decoded struct {
-		Error  string                 `json:"error"`
-		Errors []string               `json:"errors"`
-		Code   resource.Code          `json:"code"`
-		Cause  resource.Cause         `json:"cause"`
-		Fields []*resource.FieldError `json:"fields"`
+		Error    string                 `json:"error"`
+		Errors   []string               `json:"errors"`
+		Code     resource.Code          `json:"code"`
+		Cause    resource.Cause         `json:"cause"`
+		Fields   []*resource.FieldError `json:"fields"`
+		Problems []adminapi.Problem     `json:"problems"`
 	}
 
 	if json.Unmarshal(body, &decoded) != nil {
@@ -107,12 +114,29 @@ func parseError(status int, contentType string, body []byte) *Error {
 		decoded.Cause = causeFromMessage(decoded.Code, decoded.Error)
 	}
 	return &Error{
-		Status:  status,
-		Code:    decoded.Code,
-		Cause:   decoded.Cause,
-		Message: text.Printable(decoded.Error),
-		Fields:  decoded.Fields,
+		Status:   status,
+		Code:     decoded.Code,
+		Cause:    decoded.Cause,
+		Message:  text.Printable(decoded.Error),
+		Fields:   decoded.Fields,
+		problems: printableProblems(decoded.Problems),
 	}
 }
 
-var _ resource.Coder = (*Error)(nil)
+// printableProblems converts the problems in a response, and makes their texts safe for a terminal.
+func printableProblems(sent []adminapi.Problem) []resource.Problem {
+	var problems []resource.Problem
+	for _, p := range sent {
+		problems = append(problems, resource.Problem{
+			Resource: resource.Key(p.Resource),
+			Text:     text.Printable(p.Text),
+			Missing:  resource.Key(p.Missing),
+		})
+	}
+	return problems
+}
+
+var (
+	_ resource.Coder         = (*Error)(nil)
+	_ resource.ProblemLister = (*Error)(nil)
+)

@@ -25,7 +25,7 @@ func causeFromMessage(code resource.Code, message string) resource.Cause {
 func causesFromReason(r *candidate.Report) []candidate.Cause {
 	var causes []candidate.Cause
 	if strings.HasPrefix(r.Reason, "inconclusive: ") {
-		causes = append(causes, candidate.CauseDoubt)
+		causes = append(causes, candidate.CauseInconclusive)
 	}
 	if strings.Contains(cmp.Or(r.Reason, r.Waiting), "got a 4xx status") {
 		causes = append(causes, candidate.CauseRejections)

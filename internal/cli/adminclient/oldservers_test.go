@@ -36,6 +36,22 @@ func TestCauseOfResponse(t *testing.T) {
 	}
 }
 
+func TestProblemsOfResponse(t *testing.T) {
+	const body = `{"error":"route shop/r: no \u001b service","code":"validation_failed","problems":[{
+		"resource":{"kind":"route","namespace":"shop","name":"r"},
+		"text":"no \u001b service",
+		"missing":{"kind":"service","namespace":"shop","name":"s"}}]}`
+	err := parseError(http.StatusBadRequest, "application/json", []byte(body))
+
+	problems := resource.ProblemsOf(fmt.Errorf("apply: %w", err))
+	if got := resource.JoinProblems(problems); got != err.Message {
+		t.Fatalf("the problems say %q, but the message is %q", got, err.Message)
+	}
+	if want := (resource.Key{Kind: "service", Namespace: "shop", Name: "s"}); problems[0].Missing != want {
+		t.Errorf("missing: got %v, want %v", problems[0].Missing, want)
+	}
+}
+
 func TestCausesOfReport(t *testing.T) {
 	const oldReason = "9 of 20 requests got a 4xx status with the changes"
 
@@ -47,7 +63,7 @@ func TestCausesOfReport(t *testing.T) {
 		{"reworded", `{"reason":"refused","causes":["rejections"]}`, []candidate.Cause{candidate.CauseRejections}},
 		{"old server", `{"reason":"` + oldReason + `"}`, []candidate.Cause{candidate.CauseRejections}},
 		{"old server, waiting", `{"waiting":"` + oldReason + `"}`, []candidate.Cause{candidate.CauseRejections}},
-		{"old server, in doubt", `{"reason":"inconclusive: too few"}`, []candidate.Cause{candidate.CauseDoubt}},
+		{"old server, in doubt", `{"reason":"inconclusive: too few"}`, []candidate.Cause{candidate.CauseInconclusive}},
 		{"the field wins", `{"reason":"` + oldReason + `","causes":["other"]}`, []candidate.Cause{"other"}},
 		{"another reason", `{"reason":"9 of 20 requests have failed with the changes"}`, nil},
 	} {

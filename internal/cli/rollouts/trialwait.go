@@ -284,7 +284,7 @@ func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	if err := w.printReport(w.cmd, r); err != nil || r.State == candidate.Promoted {
 		return err
 	}
-	if r.HasCause(candidate.CauseDoubt) { // aborted for lack of evidence, not for harm
+	if r.HasCause(candidate.CauseInconclusive) { // aborted for lack of evidence, not for harm
 		return session.Exit(exitInconclusive, "")
 	}
 	return session.Exit(exitAborted, "")

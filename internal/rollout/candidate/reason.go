@@ -11,8 +11,8 @@ type Cause string
 
 // The causes in a [Report].
 const (
-	// CauseDoubt means that the canary was aborted for doubt, rather than for evidence of harm.
-	CauseDoubt Cause = "doubt"
+	// CauseInconclusive means that the canary was aborted for lack of evidence, rather than for harm.
+	CauseInconclusive Cause = Inconclusive
 	// CauseRejections means that the canary has more 4xx responses than the baseline.
 	CauseRejections Cause = "rejections"
 	// CauseRedirects means that the canary's upstream redirects more often than the baseline's.
@@ -28,14 +28,14 @@ const (
 	redirectedVerb     = "were redirected by the upstream"
 )
 
-// IsInconclusive reports whether a canary with this reason was aborted for doubt, rather than for evidence of harm.
+// IsInconclusive reports whether a canary with this reason was aborted for lack of evidence, rather than for harm.
 func IsInconclusive(reason string) bool { return strings.HasPrefix(reason, inconclusivePrefix) }
 
 // SetCauses fills in r.Causes from the reason for which a canary has ended, or else the one for which it is waiting.
 func (r *Report) SetCauses() {
 	r.Causes = nil
 	if IsInconclusive(r.Reason) {
-		r.Causes = append(r.Causes, CauseDoubt)
+		r.Causes = append(r.Causes, CauseInconclusive)
 	}
 
 	switch reason := cmp.Or(r.Reason, r.Waiting); {

@@ -20,7 +20,7 @@ func TestSetCauses(t *testing.T) {
 		{"failures", Report{Reason: route.describe(sigFailures)}, nil},
 		{"rejections", Report{Reason: rejections}, []Cause{CauseRejections}},
 		{"redirects", Report{Reason: redirects}, []Cause{CauseRedirects}},
-		{"in doubt", Report{Reason: inconclusivePrefix + rejections}, []Cause{CauseDoubt, CauseRejections}},
+		{"in doubt", Report{Reason: inconclusivePrefix + rejections}, []Cause{CauseInconclusive, CauseRejections}},
 		{"waiting", Report{Waiting: redirects}, []Cause{CauseRedirects}},
 		{"the reason wins", Report{Reason: rejections, Waiting: redirects}, []Cause{CauseRejections}},
 	} {

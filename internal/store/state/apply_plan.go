@@ -225,7 +225,7 @@ func (p *plan) checkLinks(e *effect) error {
 		if t := p.effectByKey[r.Target]; !exists && (t == nil || t.old == nil) {
 			text := resource.MissingText(r.Target)
 			p.addFailure(e.opIndex, e.key, &resource.FieldError{
-				Field: r.Field, Problem: text, Value: r.Target.Name, Sentence: text,
+				Field: r.Field, Problem: text, Value: r.Target.Name, Sentence: text, Missing: r.Target,
 			})
 		}
 	}

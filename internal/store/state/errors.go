@@ -75,31 +75,31 @@ func (p *plan) joinFailures(firstOp, opCount int) error {
 	}
 
 	joined := &resource.Error{Code: resource.CodeOf(p.failures[0].err)}
-	var texts []string
 	var causes []error
 	for i, failed := range p.failures {
 		if i == maxReported {
-			texts = append(texts, fmt.Sprintf("and %d more", len(p.failures)-i))
+			omitted := resource.Problem{Text: fmt.Sprintf("and %d more", len(p.failures)-i)}
+			joined.Problems = append(joined.Problems, omitted)
 			break
 		}
 
-		text := failed.err.Error()
+		problem := resource.NewProblem(resource.Key{}, failed.err)
 		fields := resource.FieldErrors(failed.err)
 		if opCount > 1 { // say which resource is meant
-			text = resource.PrefixWithKey(failed.key, text)
+			problem.Resource = failed.key
 			for j, f := range fields {
 				fields[j] = f.WithResource(failed.key)
 			}
 		}
 
-		if !slices.Contains(texts, text) {
-			texts = append(texts, text)
+		if !slices.Contains(joined.Problems, problem) {
+			joined.Problems = append(joined.Problems, problem)
 		}
 		joined.Fields = append(joined.Fields, fields...)
 		causes = append(causes, &OpError{Op: failed.op - firstOp, Key: failed.key, Err: failed.err})
 	}
 
-	joined.Message = resource.JoinProblems(texts)
+	joined.Message = resource.JoinProblems(joined.Problems)
 	joined.Err = errors.Join(causes...)
 	return joined
 }
