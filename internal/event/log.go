@@ -43,8 +43,7 @@ func (l *Log) Add(at time.Time, t Type, s Subject, message string) {
 	l.logEvent(e)
 }
 
-// appendEvent appends an event. A full log drops the oldest event of the subject that has the most, so that one
-// flapping task does not displace the others. The caller holds mu.
+// appendEvent appends an event, and drops an older one if the log is full. The caller holds mu.
 func (l *Log) appendEvent(e Event) {
 	if l.counts == nil {
 		l.counts = map[Subject]int{}
@@ -53,10 +52,14 @@ func (l *Log) appendEvent(e Event) {
 	l.events = append(l.events, e)
 	l.counts[e.Subject]++
 	l.version++
-	if len(l.events) <= MaxEvents {
-		return
+	if len(l.events) > MaxEvents {
+		l.dropOneEvent()
 	}
+}
 
+// dropOneEvent drops the oldest event of the subject that has the most, so that one flapping task does not displace the
+// others. The caller holds mu.
+func (l *Log) dropOneEvent() {
 	drop := 0
 	highestCount := 0
 	for i := range l.events {
@@ -68,7 +71,7 @@ func (l *Log) appendEvent(e Event) {
 
 	subject := l.events[drop].Subject
 	l.counts[subject]--
-	if highestCount == 1 {
+	if l.counts[subject] == 0 {
 		delete(l.counts, subject)
 	}
 	l.events = slices.Delete(l.events, drop, drop+1)

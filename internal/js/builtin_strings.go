@@ -122,11 +122,11 @@ func (vm *VM) pad(method string, call goja.FunctionCall, atStart bool) goja.Valu
 		return s
 	}
 
-	filler := vm.rt.ToValue(" ").(goja.String)
+	padding := vm.rt.ToValue(" ").(goja.String)
 	if v := call.Argument(1); !goja.IsUndefined(v) {
-		filler = vm.toString(v)
+		padding = vm.toString(v)
 	}
-	if filler.Length() == 0 {
+	if padding.Length() == 0 {
 		return s
 	}
 
@@ -135,7 +135,7 @@ func (vm *VM) pad(method string, call goja.FunctionCall, atStart bool) goja.Valu
 	}
 
 	n := int(length) - s.Length()
-	fill := vm.repeated(filler, n/filler.Length()+1).Substring(0, n)
+	fill := vm.repeated(padding, n/padding.Length()+1).Substring(0, n)
 	if atStart {
 		return fill.Concat(s)
 	}
@@ -215,22 +215,30 @@ func (vm *VM) measureReplacedLength(
 ) float64 {
 	bound := float64(s.Length())
 	lastIndex := pattern.Get("lastIndex")
-	jsval.Must(replace(s, pattern, vm.rt.ToValue(func(match goja.FunctionCall) goja.Value {
-		longest := 0 // a group in a lookahead can be longer than the match
-		for _, v := range match.Arguments {
-			if group, ok := v.(goja.String); ok {
-				longest = max(longest, group.Length())
-			} else if goja.IsNumber(v) { // the match offset, which comes after the last capture group
-				break
-			}
-		}
-		bound += perMatch + groupRefs*float64(longest)
+	addReplacement := func(match goja.FunctionCall) goja.Value {
+		bound += perMatch + groupRefs*float64(longestGroup(match))
 		return vm.rt.ToValue("")
-	})))
+	}
+	jsval.Must(replace(s, pattern, vm.rt.ToValue(addReplacement)))
 	if lastIndex != nil {
 		vm.Must(pattern.Set("lastIndex", lastIndex)) // undo the change that matching makes to a sticky pattern
 	}
 	return bound
+}
+
+// longestGroup returns the length of the longest text among the match and the capture groups that a replacer function
+// gets. A group in a lookahead can be longer than the match.
+func longestGroup(match goja.FunctionCall) int {
+	longest := 0
+	for _, v := range match.Arguments {
+		if goja.IsNumber(v) { // the match offset, which comes after the last capture group
+			break
+		}
+		if group, ok := v.(goja.String); ok {
+			longest = max(longest, group.Length())
+		}
+	}
+	return longest
 }
 
 // coerceThis converts the receiver of a string method to a string in place and returns it. It returns nil for null and

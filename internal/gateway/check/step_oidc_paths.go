@@ -82,44 +82,43 @@ func (l loginRouting) pathsOf(step resource.Step) loginStep {
 		return loginStep{}
 	}
 
-	if s, known := l.steps[string(step.Options)]; known {
-		return s
+	s, known := l.steps[string(step.Options)]
+	if !known {
+		s = parseLoginStep(step.Options)
+		l.steps[string(step.Options)] = s
 	}
+	return s
+}
 
+// parseLoginStep returns the login paths that the options of an oidc step define.
+func parseLoginStep(data []byte) loginStep {
 	var options struct {
 		Issuer, Cookie, Callback, Logout string
 
 		ClientID  string `json:"client_id"`
 		LoggedOut string `json:"logged_out"`
 	}
-	_ = json.Unmarshal(step.Options, &options) // validatePolicies reports errors
+	_ = json.Unmarshal(data, &options) // validatePolicies reports errors
 
-	paths := []loginPath{
-		{
-			option:   "callback",
-			path:     cmp.Or(options.Callback, "/oauth2/callback"),
-			issuer:   options.Issuer,
-			clientID: options.ClientID,
-			cookie:   options.Cookie,
-		},
-		{
-			option:   "logout",
-			path:     cmp.Or(options.Logout, "/oauth2/logout"),
-			issuer:   options.Issuer,
-			clientID: options.ClientID,
-			cookie:   options.Cookie,
-		},
+	callback := loginPath{
+		option:   "callback",
+		path:     cmp.Or(options.Callback, "/oauth2/callback"),
+		issuer:   options.Issuer,
+		clientID: options.ClientID,
+		cookie:   options.Cookie,
 	}
-	s := loginStep{served: paths, needed: paths}
+	logout := callback
+	logout.option = "logout"
+	logout.path = cmp.Or(options.Logout, "/oauth2/logout")
+
+	both := []loginPath{callback, logout}
 	if options.Logout == "" && options.LoggedOut == "" {
-		s.needed = paths[:1] // only the callback
+		return loginStep{served: both, needed: []loginPath{callback}}
 	}
-
-	l.steps[string(step.Options)] = s
-	return s
+	return loginStep{served: both, needed: both}
 }
 
-// misroutedTo returns the route that gets a login path of route but does not serve it, or nil. It ignores a mistake
+// misroutedTo returns the route that gets a login path of route but does not serve it, or nil. It ignores a problem
 // that the change does not touch.
 func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.Route {
 	for _, host := range route.HostKeys() {
@@ -132,7 +131,7 @@ func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.R
 		if l.affects(route) || l.affects(found.Route) {
 			return found.Route
 		}
-		// Neither route changes, but the mistake is new if the path used to go to a changed route, or to none.
+		// Neither route changes, but the problem is new if the path used to go to a changed route, or to none.
 		if before := l.before.Router.Find(probe, http.MethodGet, want.path); before == nil || l.affects(before.Route) {
 			return found.Route
 		}

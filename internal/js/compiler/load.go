@@ -16,7 +16,8 @@ import (
 // This works because esbuild uses only the last such comment, and ignores URLs with an unknown scheme.
 const noSourceMap = "\n//# sourceMappingURL=none:"
 
-// loadUser returns a user module's code for esbuild, with generated code appended, and selects its loader.
+// loadUser returns a user module's code for esbuild, with generated code appended, and selects its loader. It records
+// the module in b.loadedSources and, unless it is the entry, in b.importedModules.
 func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	src := &loadedSource{Source: b.byName[args.Path]}
 	src.codeWithoutMap, src.inlineSourceMap = sourcemap.SplitInline(src.Code)
@@ -45,15 +46,19 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		code += b.declaredHooksCode(src)
 	}
 	code += sourceMapComment
+	return api.OnLoadResult{Contents: &code, Loader: b.loaderFor(src, code)}, nil
+}
 
-	loader := api.LoaderTS
+// loaderFor returns the loader for a script, whose complete code for esbuild is code.
+func (b *bundler) loaderFor(src *loadedSource, code string) api.Loader {
 	switch {
 	case src.Lang == JavaScript:
-		loader = api.LoaderJSX
+		return api.LoaderJSX
 	case b.parseAsTSX || strings.EqualFold(path.Ext(src.Name), ".tsx") || strings.Contains(code, "@jsx"):
-		loader = api.LoaderTSX
+		return api.LoaderTSX
+	default:
+		return api.LoaderTS
 	}
-	return api.OnLoadResult{Contents: &code, Loader: loader}, nil
 }
 
 // loadHost generates an ES module that wraps a module provided by the runtime. Each export is a call marked as pure,

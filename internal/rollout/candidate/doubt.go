@@ -7,8 +7,8 @@ import (
 
 // describeDoubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a
 // canary, it takes the rates as they are, without leaving out the worst clients or bursts of failures. hasEvidence is
-// used only for an unattended canary (one of the command deploy), which is doubted only if there is evidence against
-// it.
+// used only for an unattended canary (one of the command deploy), for which a limit counts as kept unless there is
+// evidence against that.
 //
 // A signal is a rate that is compared: of failures, 4xx statuses, redirects or slow responses. Canary is the traffic
 // with the changes, and Live the baseline without them.
@@ -18,25 +18,10 @@ func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 	}
 
 	for route, signal := range j.comparisons {
-		limit := j.limits[signal]
-		if isLatency(signal) {
-			// A request that may be too slow counts as a failure here.
-			slowRate := route.Canary.Slow[signal].FailureRate()
-			if slowRate > limit.harmlessRate+limit.margin {
-				return route.describeSlow(signal)
-			}
-			continue
-		}
-
-		baseline := route.Live.sample(signal)
-		if baseline.requests < EnoughRequests { // too small a baseline: add the requests from before the canary
-			baseline = baseline.plus(route.bySignal[signal].beforeCanary)
-		}
-		if route.Canary.sample(signal).rate() > baseline.rate()+limit.margin {
-			return route.describe(signal)
+		if reason := route.describeExcess(signal, j.limits[signal]); reason != "" {
+			return reason
 		}
 	}
-
 	if len(j.routes) == 0 {
 		return ""
 	}
@@ -48,7 +33,27 @@ func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 	return ""
 }
 
-// describeSlow describes a doubt about the latency of a route.
+// describeExcess describes how the canary's rate of a signal on a route exceeds its limit, or returns "".
+func (r *judgedRoute) describeExcess(signal int, l limits) string {
+	if isLatency(signal) {
+		// A request that may be too slow counts as a failure here.
+		if r.Canary.Slow[signal].FailureRate() > l.harmlessRate+l.margin {
+			return r.describeSlow(signal)
+		}
+		return ""
+	}
+
+	baseline := r.Live.sample(signal)
+	if baseline.requests < EnoughRequests { // too small a baseline: add the requests from before the canary
+		baseline = baseline.plus(r.bySignal[signal].beforeCanary)
+	}
+	if r.Canary.sample(signal).rate() > baseline.rate()+l.margin {
+		return r.describe(signal)
+	}
+	return ""
+}
+
+// describeSlow describes why the latency of a route is not known to be within its limit.
 func (r *judgedRoute) describeSlow(signal int) string {
 	slow := r.Canary.Slow[signal]
 	name := percentiles[signal].name

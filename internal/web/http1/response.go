@@ -47,8 +47,15 @@ func readUsualResponse(r *bufio.Reader, req *http.Request) *http.Response {
 
 	r.Discard(end + len(headerEnd)) //nolint:errcheck // it is there
 	res := &http.Response{
-		Status: status, StatusCode: code, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: header, ContentLength: length, Body: http.NoBody, Request: req,
+		Status:        status,
+		StatusCode:    code,
+		Proto:         "HTTP/1.1",
+		ProtoMajor:    1,
+		ProtoMinor:    1,
+		Header:        header,
+		ContentLength: length,
+		Body:          http.NoBody,
+		Request:       req,
 	}
 	if length > 0 {
 		res.Body = &fixedLengthBody{r: r, remaining: length}
@@ -109,6 +116,7 @@ func parseFields(lines string) (_ http.Header, length int64) {
 			header[name] = append(earlier, value)
 		} else {
 			values = append(values, value)
+			// The slice has no spare capacity, so that appending to this field cannot overwrite the next.
 			header[name] = values[len(values)-1 : len(values) : len(values)]
 		}
 	}
