@@ -175,18 +175,22 @@ func missingLeaderAdvice(s Status, tally memberTally) []string {
 	}
 
 	if quorum := tally.voters/2 + 1; tally.reachableVoters < quorum {
-		return []string{fmt.Sprintf(
-			"no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes",
+		return []string{
+			fmt.Sprintf(
+				"no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes",
+				tally.reachableVoters,
+				tally.voters,
+				quorum,
+			),
+		}
+	}
+	return []string{
+		fmt.Sprintf(
+			"there is no leader, though %d of %d voters are reachable: one should be elected within seconds; if not, check that the voters can reach each other",
 			tally.reachableVoters,
 			tally.voters,
-			quorum,
-		)}
+		),
 	}
-	return []string{fmt.Sprintf(
-		"there is no leader, though %d of %d voters are reachable: one should be elected within seconds; if not, check that the voters can reach each other",
-		tally.reachableVoters,
-		tally.voters,
-	)}
 }
 
 // failureToleranceAdvice suggests adding voters to a cluster that has too few to survive the loss of one.

@@ -141,7 +141,11 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 // index of c as they become known.
 func (h *Handler) admit(c *call) (endpoint, error) {
 	if err := h.crossOrigin.Check(c.r); err != nil {
-		return endpoint{}, errorWithStatus(http.StatusForbidden, resource.Unauthorized, "cross-origin writes are not allowed")
+		return endpoint{}, errorWithStatus(
+			http.StatusForbidden,
+			resource.Unauthorized,
+			"cross-origin writes are not allowed",
+		)
 	}
 
 	// A request with an unverified bearer token learns of a routing error only after the token has been checked. Any

@@ -50,7 +50,10 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	for _, m := range raftMembers {
 		check := selfChecks[m.ID]
 		if leaderless { // every member then fails this check, and the cluster status reports that once
-			check.Failed = slices.DeleteFunc(check.Failed, func(name string) bool { return name == adminapi.CheckLeader })
+			check.Failed = slices.DeleteFunc(
+				check.Failed,
+				func(name string) bool { return name == adminapi.CheckLeader },
+			)
 		}
 
 		member := describeMember(m, check)

@@ -71,7 +71,12 @@ func warnOfLateRules(server *caddyhttp.Server, logger *zap.Logger) {
 			}
 
 			rule := place.LaterRules[i]
-			message := fmt.Sprintf("%s runs before %s, which does not protect it: %s", directive, rule.Name, rule.Advice(directive))
+			message := fmt.Sprintf(
+				"%s runs before %s, which does not protect it: %s",
+				directive,
+				rule.Name,
+				rule.Advice(directive),
+			)
 			logger.Warn(
 				message,
 				zap.Strings("listen", server.Listen),

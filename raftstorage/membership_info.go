@@ -7,10 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
-	"github.com/hashicorp/raft"
 )
 
 // nodeInfo is the status that a server reports to its peers.

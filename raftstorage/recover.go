@@ -40,7 +40,8 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 
 	newClusterID := form.NewID()
 	s.log().Warn("this node becomes the only voter of a new cluster; its entire log is treated as committed",
-		zap.String("before", s.db.ClusterID()), zap.String("now", newClusterID), zap.Uint64("index", rn.raft.LastIndex()))
+		zap.String("before", s.db.ClusterID()),
+		zap.String("now", newClusterID), zap.Uint64("index", rn.raft.LastIndex()))
 	if err := s.restartRaft(func() error { return s.appendRecovery(newClusterID, s.endpoint.address) }); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}

@@ -191,7 +191,9 @@ func applyJoinToken(cluster *raftstorage.Cluster, given credentials) (secret str
 		return "", fmt.Errorf("cluster: %w", err)
 	}
 	if given.secret != "" || cluster.Name != "" {
-		return "", errors.New("cluster: token already contains a name and a secret; set either token, or name and secret")
+		return "", errors.New(
+			"cluster: token already contains a name and a secret; set either token, or name and secret",
+		)
 	}
 
 	cluster.Name = token.Cluster

@@ -83,7 +83,10 @@ func runInGateway(
 	network := offline.NewNetwork(mock)
 	defer network.End()
 
-	gateway, err := offline.New(ctx, offline.Options{Network: network, Namespace: test.Module.Namespace, Logger: logger})
+	gateway, err := offline.New(
+		ctx,
+		offline.Options{Network: network, Namespace: test.Module.Namespace, Logger: logger},
+	)
 	if err != nil {
 		return nil, err
 	}

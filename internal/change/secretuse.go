@@ -160,7 +160,10 @@ func storedSecretUsers(
 
 	err = db.View(func(r *state.Reader) error {
 		for _, namespace := range slices.Sorted(maps.Keys(secretNamesByNamespace)) {
-			found, err := secretUsersAmong(possibleSecretUsers(r, namespace, secretNamesByNamespace[namespace]), changed)
+			found, err := secretUsersAmong(
+				possibleSecretUsers(r, namespace, secretNamesByNamespace[namespace]),
+				changed,
+			)
 			users = append(users, found...)
 			if err != nil {
 				return err

@@ -82,7 +82,10 @@ func (s *commands) editInstances(
 	ctx context.Context, client *adminclient.Client, verb, listName string, addresses []string,
 ) error {
 	body := map[string][]string{verb: addresses}
-	data, err := client.FetchData(ctx, adminclient.Post(body, "api", "v1", "instances", s.instanceNamespace(), listName))
+	data, err := client.FetchData(
+		ctx,
+		adminclient.Post(body, "api", "v1", "instances", s.instanceNamespace(), listName),
+	)
 	if err != nil {
 		return err
 	}

@@ -85,6 +85,7 @@ func reuseOrNewCandidate(known []*storedCandidate, record *candidate.Record) (*s
 	}
 	return newStoredCandidate(record)
 }
+
 func newStoredCandidate(record *candidate.Record) (cand *storedCandidate, err error) {
 	cand = &storedCandidate{tally: candidate.NewTally()}
 	if cand.ops, err = change.CandidateOps(record); err == nil {

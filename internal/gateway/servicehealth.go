@@ -107,7 +107,12 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 
 			h := s.Health()
 			if h.Discovery != "" { // the error of the last lookup
-				problem := fmt.Sprintf("%sdiscovery: %s; %d addresses are in use", prefix, h.Discovery, len(h.Upstreams))
+				problem := fmt.Sprintf(
+					"%sdiscovery: %s; %d addresses are in use",
+					prefix,
+					h.Discovery,
+					len(h.Upstreams),
+				)
 				lookups = append(lookups, problem)
 			}
 			for _, up := range h.Upstreams {

@@ -117,7 +117,12 @@ func (t *Table) NamespaceOf(host string, withDefault bool) *Namespace {
 		return t.Namespaces[d.Resource.Namespace]
 	}
 	domains := t.Domains
-	name := router.FallbackNamespace(t.Namespaces, domains.NamespacesWithDomains, domains.NamespacesWithPorts, withDefault)
+	name := router.FallbackNamespace(
+		t.Namespaces,
+		domains.NamespacesWithDomains,
+		domains.NamespacesWithPorts,
+		withDefault,
+	)
 	return t.Namespaces[name]
 }
 

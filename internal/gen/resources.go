@@ -48,7 +48,13 @@ func resourcesPage() ([]byte, error) {
 func writeKindSection(b *bytes.Buffer, kind *resource.Kind) {
 	aliases := strings.Join(append(kind.Aliases, kind.Plural), "`, `")
 	fmt.Fprintf(b, "\n## %s\n\n%s\n\n", kind.Name, kind.Help)
-	fmt.Fprintf(b, "CLI alias: `%s`. One %s is limited to %s of JSON.\n\n", aliases, kind.Name, formatSize(kind.MaxBody))
+	fmt.Fprintf(
+		b,
+		"CLI alias: `%s`. One %s is limited to %s of JSON.\n\n",
+		aliases,
+		kind.Name,
+		formatSize(kind.MaxBody),
+	)
 
 	b.WriteString("| field | type | default | meaning |\n| --- | --- | --- | --- |\n")
 	for _, f := range kind.Fields {

@@ -96,7 +96,12 @@ func ownEntries(node *yaml.Node) (entries []entry, merged []*yaml.Node, _ error)
 			return nil, nil, err
 		}
 		if first := keyByName[name]; first != nil {
-			return nil, nil, errorAtNode(key, "duplicate key %s; first defined at line %d", describeKey(name), first.Line)
+			return nil, nil, errorAtNode(
+				key,
+				"duplicate key %s; first defined at line %d",
+				describeKey(name),
+				first.Line,
+			)
 		}
 		keyByName[name] = key
 		entries = append(entries, entry{name: name, key: key, value: value})

@@ -42,7 +42,12 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 
 // expandFields does the work of expandPlaceholders, and modifies fields. With isLiteral, it expands only secrets, keys
 // and certificates.
-func (l *loader) expandFields(kind *resource.Kind, node *yaml.Node, fields []member, isLiteral bool) (_ []member, ok bool) {
+func (l *loader) expandFields(
+	kind *resource.Kind,
+	node *yaml.Node,
+	fields []member,
+	isLiteral bool,
+) (_ []member, ok bool) {
 	ok = true
 	var fieldsWithoutValue []*resource.Field
 	for i := range fields {

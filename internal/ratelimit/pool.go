@@ -180,6 +180,7 @@ func (s *shard) sweep(l *lruList, now int64) {
 	l.sizeAfterSweep = l.size
 	l.sweptAt = now
 }
+
 func (s *shard) remove(c *counter) {
 	s.highestRemovedTotal = max(s.highestRemovedTotal, c.ownTally.total)
 	s.pools[c.pool].unlink(c)

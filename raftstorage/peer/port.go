@@ -169,7 +169,10 @@ func (p *Port) Close() error {
 	p.closeConns(all)
 
 	if !p.awaitHandlers() {
-		return errors.Join(err, fmt.Errorf("cluster port: handlers are still running %v after it was closed", closeWait))
+		return errors.Join(
+			err,
+			fmt.Errorf("cluster port: handlers are still running %v after it was closed", closeWait),
+		)
 	}
 	return err
 }

@@ -36,10 +36,10 @@ type project struct {
 type member struct {
 	version uint64
 	// digest is zero unless the controller has written this version itself.
-	digest   translate.Digest
-	source   object.Ref // the Kubernetes object that it was translated from
-	isFiller bool       // it is a placeholder for a real route, and only responds with 404 or 500
-	wanted   bool       // whether the latest translation has it
+	digest translate.Digest
+	source object.Ref // the Kubernetes object that it was translated from
+	isStub bool       // it stands in for a real route, and only responds with 404 or 500
+	wanted bool       // whether the latest translation has it
 	// payload is set only for [translate.LastValidModule], the module that records a Gateway's last valid Middleware.
 	payload []byte
 	// inUse is set if something outside the project prevents its deletion.
@@ -127,7 +127,7 @@ func (p *project) refreshedMember(key translate.Key, stored storedResource) *mem
 	if known := p.storedResources[key]; known != nil && known.version == stored.Version {
 		m.digest = known.digest
 		m.source = known.source
-		m.isFiller = known.isFiller
+		m.isStub = known.isStub
 	}
 	if key == lastValidModuleKey() {
 		m.payload = stored.Payload
@@ -230,7 +230,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 
 // writtenMember returns the member for a resource that the controller has just stored.
 func writtenMember(r *translate.Resource, version uint64) *member {
-	m := &member{version: version, digest: r.Digest, source: r.Source, isFiller: r.IsFiller, wanted: true}
+	m := &member{version: version, digest: r.Digest, source: r.Source, isStub: r.IsStub, wanted: true}
 	var record storedResource
 	if r.Key == lastValidModuleKey() && json.Unmarshal(r.Body, &record) == nil {
 		m.payload = record.Payload
@@ -241,20 +241,20 @@ func writtenMember(r *translate.Resource, version uint64) *member {
 // dropPlaceholderFindings removes, in place, the warnings that come from replacing a placeholder. A placeholder has a
 // step that responds with 404 or 500, which DGate takes for a guard.
 func (p *project) dropPlaceholderFindings(findings []finding) []finding {
-	isPlaceholder := func(key translate.Key) bool {
+	isStub := func(key translate.Key) bool {
 		m := p.storedResources[key]
-		return m != nil && m.isFiller
+		return m != nil && m.isStub
 	}
 	namespace := translate.Key{Kind: "namespace", Name: p.namespace}
 	return slices.DeleteFunc(findings, func(f finding) bool {
-		return f.Rule == "guard-removed" && (isPlaceholder(namespace) || isPlaceholder(f.Resource))
+		return f.Rule == "guard-removed" && (isStub(namespace) || isStub(f.Resource))
 	})
 }
 
 // addWarnings passes each finding on to the Kubernetes object that its resource was translated from, if there is one.
 func (p *project) addWarnings(findings []finding) {
 	for _, f := range findings {
-		if m := p.storedResources[f.Resource]; m != nil && m.source.Kind != "" && !m.isFiller {
+		if m := p.storedResources[f.Resource]; m != nil && m.source.Kind != "" && !m.isStub {
 			message := f.messageForManifests() + " [" + f.Rule + "]"
 			p.warnings = append(p.warnings, Warning{Object: m.source, Message: message})
 		}

@@ -200,7 +200,11 @@ func (s *Syncer) confirmAndCleanUp(ctx context.Context, out *Outcome, failures m
 		if err == nil {
 			err = s.cleanUp(ctx, p)
 		} else {
-			out.Pending[g.Ref] = Pending{Err: err, Committed: committed, ChangedObjects: maps.Clone(p.unconfirmedObjects)}
+			out.Pending[g.Ref] = Pending{
+				Err:            err,
+				Committed:      committed,
+				ChangedObjects: maps.Clone(p.unconfirmedObjects),
+			}
 		}
 
 		out.Err = cmp.Or(out.Err, err)

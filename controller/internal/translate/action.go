@@ -30,7 +30,7 @@ type action struct {
 	neededResources []*Resource // the resources that the route refers to
 	revision        string      // changes with the settings, modules and secrets that the action depends on
 	middlewareNames []string    // the names of the Middleware objects that the rule uses
-	isFiller        bool        // it only responds with an error, in place of a real route
+	isStub          bool        // it only responds with an error, in place of a real route
 	// An invalid action cannot be used. With an unresolved backend, only that backend's share of requests gets 500.
 	invalid, unresolved *problem
 	// referenceProblem is set if the action is invalid because of another object, such as a Middleware.
@@ -46,7 +46,7 @@ type share struct {
 
 // errorAction returns an action that only responds with a status. It reveals nothing, so it is declared public.
 func errorAction(status int) *action {
-	return &action{Use: []fields{errorStep(status)}, Public: true, isFiller: true}
+	return &action{Use: []fields{errorStep(status)}, Public: true, isStub: true}
 }
 
 // newAction translates the filters and backends of rule r, which belongs to the object route. scopes are the hosts and
@@ -75,7 +75,7 @@ func (g *gateway) newAction(route object.Ref, r rule, scopes []scope) *action {
 	forwardsNothing := a.Service == "" && a.Split == nil
 	if forwardsNothing {
 		a.pathRewrite = nil
-		a.isFiller = !hasMiddleware && a.redirect == nil
+		a.isStub = !hasMiddleware && a.redirect == nil
 	}
 
 	// Public declares that the route needs no access check. That holds for a rule without a Middleware that is only a

@@ -32,7 +32,9 @@ func (t *translation) ingresses() (routes []*route) {
 		g := t.gatewaysByParent[parent]
 		if g == nil {
 			noParent := problemf(
-				"NoMatchingParent", "the parameters of IngressClass %s must name a Gateway of this controller", class.Name,
+				"NoMatchingParent",
+				"the parameters of IngressClass %s must name a Gateway of this controller",
+				class.Name,
 			)
 			t.ensureStatus("Ingress", ingress).Conditions = []Condition{newCondition("Accepted", noParent)}
 			continue

@@ -51,7 +51,8 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 	n.nginxValues = annotations.values
 	r.invalid = cmp.Or(annotations.problem(), checkForwardedFor(class))
 	for _, name := range annotations.unknown {
-		g.ensureStatus("Ingress", n.Ingress).addWarning("the annotation %s is ignored, as it was by ingress-nginx", name)
+		g.ensureStatus("Ingress", n.Ingress).
+			addWarning("the annotation %s is ignored, as it was by ingress-nginx", name)
 	}
 
 	listeners := g.attach(r, r.parents[0]).listeners

@@ -63,7 +63,7 @@ func (g *gateway) addClosedNamespace() {
 	g.settings.SafeDefaults = false
 	steps := []fields{errorStep(http.StatusInternalServerError)}
 	namespace := g.namespaceResource(steps, problemTags(g.whyAllRequestsFail)...)
-	namespace.IsFiller = true // it only responds with an error
+	namespace.IsStub = true // it only responds with an error
 	g.addResources(namespace)
 }
 

@@ -119,7 +119,7 @@ func (g *gateway) addDGateRoute(draft *routeDraft, hosts, patterns []string) {
 	tags := append(revisionTags(draft.action.revision), problemTags(draft.fault)...)
 	resource := newResource(g.Namespace, Key{Kind: "route", Name: name}, draft.route.ref, body, tags...)
 	resource.RejectionKey = draft.rejectionKey
-	resource.IsFiller = draft.action.isFiller // a filler only responds with 404 or 500
+	resource.IsStub = draft.action.isStub // a stub only responds with 404 or 500
 
 	g.addResources(draft.action.neededResources...)
 	g.addResources(resource)

@@ -36,9 +36,9 @@ type Resource struct {
 	// match of a rule share a key.
 	RejectionKey Digest
 	Source       object.Ref
-	// IsFiller marks a route or namespace that only responds with 404 or 500. DGate mistakes its step for a possible
+	// IsStub marks a route or namespace that only responds with 404 or 500. DGate mistakes its step for a possible
 	// guard, and warns whenever a real route replaces it.
-	IsFiller bool
+	IsStub bool
 
 	backend Backend // of a service
 }

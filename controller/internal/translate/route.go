@@ -129,6 +129,7 @@ func grpcRule(from gatewayv1.GRPCRouteRule) gatewayv1.HTTPRouteRule {
 	}
 	return to
 }
+
 func grpcFilters(from []gatewayv1.GRPCRouteFilter) (to []gatewayv1.HTTPRouteFilter) {
 	for _, f := range from {
 		to = append(to, gatewayv1.HTTPRouteFilter{

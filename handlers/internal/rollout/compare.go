@@ -119,7 +119,7 @@ func (c *comparison) countDifference(result pairResult) {
 func (c *comparison) replayBoth() (result pairResult) {
 	result.live = c.replayLive()
 	result.cand = c.replayCandidate(result.live)
-	result.Difference, result.undecided = c.judge(result.live, result.cand)
+	result.Difference, result.undecided = c.compareOutcomes(result.live, result.cand)
 	return result
 }
 
@@ -131,7 +131,7 @@ func (c *comparison) newRun() *rehearsal.Run {
 
 // compareOutcomes returns the difference between two replays. undecided is "" if that is conclusive, and otherwise says
 // why it is not.
-func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecided string) {
+func (c *comparison) compareOutcomes(live, cand *outcome) (d candidate.Difference, undecided string) {
 	candCallsNoUpstream := cand.undecided == "" && cand.upstream == ""
 	if live.undecided != "" && candCallsNoUpstream && cand.status != c.clientStatus {
 		// The live replay is inconclusive, but the candidate itself responds with another status than the client got.

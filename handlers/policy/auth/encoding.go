@@ -129,7 +129,11 @@ func claimOption(
 }
 
 // parseClaim reads the arguments of one claim option into the maps of [claimOption], which it creates if necessary.
-func parseClaim(d *caddyfile.Dispenser, stringClaims *map[string]string, otherClaims *map[string]json.RawMessage) error {
+func parseClaim(
+	d *caddyfile.Dispenser,
+	stringClaims *map[string]string,
+	otherClaims *map[string]json.RawMessage,
+) error {
 	args := d.RemainingArgs()
 	if len(args) < 2 {
 		return d.ArgErr()

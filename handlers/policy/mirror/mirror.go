@@ -257,7 +257,12 @@ func (m *Mirror) recordBody(r, mirrored *http.Request, transport http.RoundTripp
 
 		if !m.takeSlot() {
 			const noDetail = ""
-			m.events.Warn(r.Context(), m.eventSubject(r), "copies are dropped because concurrency is exhausted", noDetail)
+			m.events.Warn(
+				r.Context(),
+				m.eventSubject(r),
+				"copies are dropped because concurrency is exhausted",
+				noDetail,
+			)
 			countDroppedCopy(reqState)
 			return
 		}

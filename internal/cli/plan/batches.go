@@ -93,7 +93,12 @@ func (p *Plan) allOpIndexes() []int {
 
 // planInParts makes each batch a part of p.Transactions, has the server plan it, and completes p.Effects. changed has
 // the indexes of the operations that are known to have an effect.
-func (p *Plan) planInParts(ctx context.Context, client *adminclient.Client, batches []divide.Batch, changed []int) error {
+func (p *Plan) planInParts(
+	ctx context.Context,
+	client *adminclient.Client,
+	batches []divide.Batch,
+	changed []int,
+) error {
 	for i, batch := range batches {
 		p.statusLine.Set("planning batch %d of %d", i+1, len(batches))
 		p.Transactions = append(p.Transactions, batch.OpIndexes)

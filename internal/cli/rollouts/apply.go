@@ -67,7 +67,8 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 	flags.input.AddFlags(s.Session, cmd)
 	cmd.Flags().BoolVarP(&flags.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "show the plan without applying it")
-	cmd.Flags().BoolVar(&flags.replace, "replace", false, "first abort a running rehearsal or canary of the same project")
+	cmd.Flags().
+		BoolVar(&flags.replace, "replace", false, "first abort a running rehearsal or canary of the same project")
 	cmd.MarkFlagsMutuallyExclusive("replace", "dry-run")
 	flags.trial.addFlags(s, cmd)
 	return cmd

@@ -18,7 +18,7 @@ import (
 // leftToCanary are the differences that a rehearsal (a replay of live requests against a change) does not count as
 // effects on clients, because they matter only if requests are rejected or fail. A rehearsal reports a rejection as a
 // new status, and only a canary, which serves the change to a share of the real requests, can show failures.
-var judgedByCanary = []string{
+var leftToCanary = []string{
 	"the counter of a rate limit", "dgate/limit calls",
 	"response header Ratelimit", "response header Ratelimit-Policy", "response header Retry-After",
 	"service proxy health_checks active", "service proxy transport read_timeout",
@@ -46,7 +46,7 @@ func clientEffectsOf(diff candidate.Difference) (effects []string) {
 		if part == "response header Content-Length" { // which is all that HEAD shows of a new body
 			part = "response body"
 		}
-		if part != "" && !slices.Contains(judgedByCanary, part) {
+		if part != "" && !slices.Contains(leftToCanary, part) {
 			slug := strings.NewReplacer(" ", "-", "/", "-").Replace(strings.TrimPrefix(part, "response "))
 			effects = append(effects, url.QueryEscape(slug))
 		}

@@ -148,7 +148,11 @@ func (c *checker) routesAfterChanges() []hostedRoute {
 
 // domainTakingHost returns the domain among after that leads an exact host of a route to another namespace. It returns
 // nil if there is none, or if the route loses nothing by it.
-func (c *checker) domainTakingHost(after *router.Domains, route hostedRoute, host resource.HostPattern) *resource.Domain {
+func (c *checker) domainTakingHost(
+	after *router.Domains,
+	route hostedRoute,
+	host resource.HostPattern,
+) *resource.Domain {
 	domain := after.Find(host.Text)
 	if host.Form != resource.HostExact || domain == nil || domain.Resource.Namespace == route.Namespace {
 		return nil

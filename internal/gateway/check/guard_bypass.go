@@ -152,7 +152,8 @@ func (n *neighborhood) newBypasses(
 			}
 			for i, path := range route.Resource.Paths {
 				found := find(n.router, route, i)
-				if found == nil || !prefixesOverlap(n.prefix, strings.ToLower(found.Path)) || existedBefore(route, path) {
+				if found == nil || !prefixesOverlap(n.prefix, strings.ToLower(found.Path)) ||
+					existedBefore(route, path) {
 					continue
 				}
 				if !yield(routePath{route, path}, found) {

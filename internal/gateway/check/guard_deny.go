@@ -90,7 +90,8 @@ func (c traitCache) surveyGuards(route *router.Route, program programOf) guardSu
 			found.hasConditionalGuard = true
 			continue
 		}
-		if traits.Guard != policyinfo.UnknownGuard || step.Public { // it certainly is no guard, or is meant for everyone
+		if traits.Guard != policyinfo.UnknownGuard ||
+			step.Public { // it certainly is no guard, or is meant for everyone
 			continue
 		}
 

@@ -59,7 +59,7 @@ func (x *Exchange) Replay(
 		return nil, err
 	}
 
-	x.setOutcome(x.judgeStatus(res.StatusCode))
+	x.setOutcome(x.classifyStatus(res.StatusCode))
 	return res, x.runResponseHooks(res)
 }
 

@@ -20,7 +20,7 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 	x.timeouts.upload.removeStallLimit()
 
 	if x.awaitsResult {
-		result := x.judgeStatus(res.StatusCode)
+		result := x.classifyStatus(res.StatusCode)
 		if x.tracker != nil && result.healthEvidence == healthy {
 			x.tracker.recordResponseHeader(x.began)
 		}

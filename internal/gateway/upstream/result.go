@@ -81,14 +81,15 @@ const (
 //	an idle connection had just been closed          Upstream  inconclusive, unless that keeps happening
 //	the client's upload failed                       Client    inconclusive
 //	the client left within longWait                  Client    inconclusive
-//	the client left later, still without a response  Upstream  inconclusive, but see judgeClientLeft
+//	the client left later, still without a response  Upstream  inconclusive, but see classifyClientLeft
 //
 // A timeout, or a failure after longWait, is inconclusive instead of suspect if the upstream has completed other
 // requests meanwhile: one slow endpoint does not make it unhealthy. Whatever the evidence, a response is
 // markedUnhealthy if unhealthy_status or unhealthy_latency applies to it, and then counts for passive checks.
 //
-// The exchange records one result for each attempt, as soon as it is final: when the attempt fails (judgeFailure), when
-// the response header settles the matter (judgeStatus), or else when the response has ended (judgeBody).
+// The exchange records one result for each attempt, as soon as it is final: when the attempt fails (classifyFailure),
+// when
+// the response header settles the matter (classifyStatus), or else when the response has ended (classifyBody).
 type attemptResult struct {
 	outcome         tail.Outcome
 	status          int  // for statistics
@@ -98,16 +99,17 @@ type attemptResult struct {
 	fault           *Fault // nil unless the upstream has failed
 }
 
-// judgeFailure returns the result of an attempt that failed with err before it got a response, and the error to report
+// classifyFailure returns the result of an attempt that failed with err before it got a response, and the error to
+// report
 // for the request. The table at [attemptResult] lists the usual cases.
-func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, error) {
+func (x *Exchange) classifyFailure(ctx context.Context, err error) (attemptResult, error) {
 	upload := x.timeouts.upload.progressAfterPendingRead(ctx)
-	if result, ok := judgeUpload(ctx, upload); ok {
+	if result, ok := classifyUpload(ctx, upload); ok {
 		return result, upload.err
 	}
 
 	if ctx.Err() != nil {
-		return x.judgeClientLeft(upload), x.withAddress(fmt.Errorf(
+		return x.classifyClientLeft(upload), x.withAddress(fmt.Errorf(
 			"the client left after %s without a response: %w", x.headerWait.Round(time.Millisecond), err,
 		))
 	}
@@ -180,8 +182,8 @@ func failedIn(err error, operation string) bool {
 	return ok && op.Op == operation
 }
 
-// judgeUpload returns the result of an attempt whose request body has failed, or false if it has not failed.
-func judgeUpload(ctx context.Context, upload uploadProgress) (attemptResult, bool) {
+// classifyUpload returns the result of an attempt whose request body has failed, or false if it has not failed.
+func classifyUpload(ctx context.Context, upload uploadProgress) (attemptResult, bool) {
 	statusErr, ok := errors.AsType[*httpmsg.StatusError](upload.err)
 	switch {
 	case !ok:
@@ -194,10 +196,11 @@ func judgeUpload(ctx context.Context, upload uploadProgress) (attemptResult, boo
 	return attemptResult{outcome: tail.Client, status: statusErr.Status, overridesStatus: true}, true
 }
 
-// judgeClientLeft returns the result of an attempt whose client has left before the response. If the upstream has kept
+// classifyClientLeft returns the result of an attempt whose client has left before the response. If the upstream has
+// kept
 // the client waiting, the result has a fault that names the upstream. The upstream's health suffers only if it has not
 // even accepted the connection.
-func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
+func (x *Exchange) classifyClientLeft(upload uploadProgress) attemptResult {
 	result := attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed}
 	if x.headerWait < longWait || upload.isWaitingForClient { // the client left early, or was still sending its body
 		return result
@@ -232,7 +235,7 @@ func (x *Exchange) suspectUnlessOthersServed(tookLong bool) evidence {
 }
 
 // classifyStatus returns the result of an attempt, going only by the status of its response and the wait for it.
-func (x *Exchange) judgeStatus(status int) attemptResult {
+func (x *Exchange) classifyStatus(status int) attemptResult {
 	result := attemptResult{outcome: tail.Success, status: status, healthEvidence: healthy}
 	if status >= http.StatusBadRequest {
 		result.outcome = tail.Client
@@ -260,17 +263,18 @@ func (x *Exchange) judgeStatus(status int) attemptResult {
 	return result
 }
 
-// judgeBody returns the result of an attempt whose response header was acceptable, by how the response body has ended.
-func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResult {
-	result := x.judgeStatus(body.status)
+// classifyBody returns the result of an attempt whose response header was acceptable, by how the response body has
+// ended.
+func (x *Exchange) classifyBody(ctx context.Context, body bodyProgress) attemptResult {
+	result := x.classifyStatus(body.status)
 	upload := x.timeouts.upload.progressAfterPendingRead(ctx)
 	switch {
 	case body.grpcFailure != nil: // a gRPC call has failed
-		result = x.judgeGRPC(body.grpcFailure)
+		result = x.classifyGRPC(body.grpcFailure)
 	case body.complete:
 		// The result of the status stands.
 	case upload.err != nil:
-		result, _ = judgeUpload(ctx, upload)
+		result, _ = classifyUpload(ctx, upload)
 	case ctx.Err() != nil && body.hasLength && result.outcome == tail.Success:
 		// The client has abandoned a download. A body without a length may be a stream, which normally ends that way.
 		result.outcome = tail.Client
@@ -289,8 +293,8 @@ func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResu
 	return result
 }
 
-// judgeGRPC returns the result of a gRPC call that has failed.
-func (x *Exchange) judgeGRPC(code *grpcCode) attemptResult {
+// classifyGRPC returns the result of a gRPC call that has failed.
+func (x *Exchange) classifyGRPC(code *grpcCode) attemptResult {
 	result := attemptResult{outcome: tail.Client, status: code.status, overridesStatus: true, healthEvidence: healthy}
 	if code.status >= http.StatusInternalServerError {
 		result.outcome = tail.Upstream

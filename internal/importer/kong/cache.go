@@ -27,7 +27,11 @@ func convertCache(p *plugin, result *conversion) {
 
 	if slices.ContainsFunc(types, func(media string) bool { return !mediaRange.MatchString(media) }) {
 		p.converter.report(
-			Omitted, config.line("content_type"), "%s: content_type has an unsupported entry; %s", p.label, nothingCached,
+			Omitted,
+			config.line("content_type"),
+			"%s: content_type has an unsupported entry; %s",
+			p.label,
+			nothingCached,
 		)
 		return
 	}
@@ -78,7 +82,10 @@ func cacheRules(storeAction string, statuses []int, types []string) []string {
 	if exactTypes != nil {
 		rules = append(rules, responseHeaderRule(storeAction, statuses, "Content-Type", exactTypes...))
 	}
-	rules = append(rules, responseHeaderRule(skipAction, statuses, "Cache-Control", "*private*", "*no-store*", "*no-cache*"))
+	rules = append(
+		rules,
+		responseHeaderRule(skipAction, statuses, "Cache-Control", "*private*", "*no-store*", "*no-cache*"),
+	)
 
 	slices.Reverse(rules) // deferred directives run from last to first
 	return rules

@@ -51,7 +51,11 @@ func (ch *chain) addConsumerHeaderSteps(rules acl) {
 	if c.consumerHeaderSteps == nil {
 		username := c.restoreUsernames()
 		id := c.mapHeader("X-Consumer-ID", "id", func(u *consumer) string { return u.text("id") })
-		customID := c.mapHeader("X-Consumer-Custom-ID", "custom_id", func(u *consumer) string { return u.text("custom_id") })
+		customID := c.mapHeader(
+			"X-Consumer-Custom-ID",
+			"custom_id",
+			func(u *consumer) string { return u.text("custom_id") },
+		)
 		c.consumerHeaderSteps = &consumerHeaders{username: username, ids: slices.Concat(id, customID)}
 	}
 

@@ -94,6 +94,7 @@ func mustLoseTo(m, winner *match) bool {
 	}
 	return !servesAlike(winner, m) || samePattern(winner, m)
 }
+
 func boolToInt(b bool) int {
 	if b {
 		return 1

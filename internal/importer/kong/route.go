@@ -141,7 +141,10 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 
 	const blockingStepBytes = 1024 // room for the step that closes the route
 	if len(out.steps) >= resource.MaxSteps || len(toJSON(out.steps)) > resource.MaxUseSize-blockingStepBytes {
-		blockers = append(blockers, c.report(Blocked, r.startLine, "%s needs more steps than a route can have", r.label))
+		blockers = append(
+			blockers,
+			c.report(Blocked, r.startLine, "%s needs more steps than a route can have", r.label),
+		)
 		out.steps = nil
 	}
 	if blockers != nil {

@@ -108,7 +108,12 @@ func (s *service) readURL() (protocol string, ok bool) {
 	}
 
 	if u.User != nil || u.RawQuery != "" {
-		s.converter.report(Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.label)
+		s.converter.report(
+			Differs,
+			s.line("url"),
+			"%s: the user and the query of url are left out, as in Kong",
+			s.label,
+		)
 	}
 	s.host = u.Hostname()
 	s.path = u.EscapedPath()

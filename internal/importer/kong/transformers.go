@@ -199,7 +199,8 @@ func requestHeaderDirective(edits []edit, i int) (directive, condition string) {
 			return set, ""
 		}
 		replacesWithSameValue := func(other edit) bool {
-			return other.action == "replace" && strings.EqualFold(other.name, e.name) && other.value.text == e.value.text
+			return other.action == "replace" && strings.EqualFold(other.name, e.name) &&
+				other.value.text == e.value.text
 		}
 		if i == firstAdd && slices.ContainsFunc(edits, replacesWithSameValue) {
 			return "", "" // the replace has already set the header

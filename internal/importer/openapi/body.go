@@ -60,7 +60,11 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 	}
 	if schema := c.content[multipartForm]; schema != nil && schema != true {
 		c.otherOptions["max_body"] = maxUpload
-		r.warn(lint.OpenAPIUnchecked, place, "accepts uploads of at most "+maxUpload+" unless its route has another max_body")
+		r.warn(
+			lint.OpenAPIUnchecked,
+			place,
+			"accepts uploads of at most "+maxUpload+" unless its route has another max_body",
+		)
 	}
 
 	c.moveJSONSchemaToBody()

@@ -181,7 +181,11 @@ func (f *Result) mergeGuards(place string, route *resource.Route, imported []ste
 		return slices.Insert(steps, 0, step{"caddy": encode(closedByKongDirective)}), true
 	case !includesAllSteps(steps, imported):
 		// The route lacks one of the imported guards, but has others.
-		f.warnOfKeptEdit(place, route, "keeps the authentication of its existing route, which differs from the document")
+		f.warnOfKeptEdit(
+			place,
+			route,
+			"keeps the authentication of its existing route, which differs from the document",
+		)
 		if descriptionChanged && recorded != "" {
 			f.IsIncomplete = true
 		}

@@ -125,7 +125,9 @@ func (r *reader) securityOutline(root node) (security any, schemes object) {
 	if !r.options.ImportSecurity {
 		if len(schemesNode.object()) > 0 || len(root.member("security").items()) > 0 {
 			r.warn(
-				lint.OpenAPISecurity, "security", "is not imported; pass --security, or use a policy such as jwt or oidc",
+				lint.OpenAPISecurity,
+				"security",
+				"is not imported; pass --security, or use a policy such as jwt or oidc",
 			)
 		}
 		return nil, schemes
@@ -301,6 +303,7 @@ func (r *reader) whyUncheckable(parameter node) string {
 	}
 	return ""
 }
+
 func (r *reader) requestBodyOutline(n node) object {
 	body := r.pickFields(n, object{"required": false})
 	if content := n.member("content"); content.object() == nil {

@@ -220,7 +220,11 @@ func (r *reader) convertKeyword(n node, keyword string, definedAt *target, conve
 		inherits := keyword == "allOf" && definedAt != nil && hasSeveralParts
 		converted[keyword] = r.convertList(value, inherits)
 	case keyword == "properties" && value.member("$ref").text() != "":
-		r.warn(lint.OpenAPIUnchecked, value.place, "is not checked: a reference must stand for a schema, not for several")
+		r.warn(
+			lint.OpenAPIUnchecked,
+			value.place,
+			"is not checked: a reference must stand for a schema, not for several",
+		)
 		converted[lossyKeyword] = true
 	case slices.Contains(schemaMapKeywords, keyword) && value.object() != nil:
 		converted[keyword] = r.convertMap(value, keyword, converted)

@@ -61,7 +61,10 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 
 	im.findShared(imported)
 	// Members of a project belong to no import, although one that was exported may still have an import's mark.
-	unowned := slices.DeleteFunc(slices.Clone(stored), func(o resource.Object) bool { return o.Metadata().Project != "" })
+	unowned := slices.DeleteFunc(
+		slices.Clone(stored),
+		func(o resource.Object) bool { return o.Metadata().Project != "" },
+	)
 	byImportName := groupBy(unowned, importNameOf)
 
 	// Give this import a name that no earlier one has. It keeps that name unless it turns out to repeat an earlier

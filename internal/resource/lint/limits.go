@@ -91,8 +91,11 @@ func (l RateLimit) keyFindings() Findings {
 			ephemeralPlaceholders[i])
 	}
 	if l.HasCalendarWindow && keyReads("http.auth.user.id") && keyReads("http.auth.user.plan") {
-		f.Add(unstableLimitKey, "by",
-			"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
+		f.Add(
+			unstableLimitKey,
+			"by",
+			"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans",
+		)
 	}
 	return f
 }

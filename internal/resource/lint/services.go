@@ -112,8 +112,12 @@ func (fs *Findings) checkSelectionPolicies(s *resource.Service, first *selection
 		}
 		if policy != first && policy.Weights != nil { // validation checks those of the first policy
 			mismatched := len(policy.Weights) != len(s.URLs) || s.Discovery != "" || s.Instances != ""
-			fs.addIf(mismatched, fallbackWeights, field+".weights",
-				"the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery")
+			fs.addIf(
+				mismatched,
+				fallbackWeights,
+				field+".weights",
+				"the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery",
+			)
 		}
 		field += ".fallback"
 	}

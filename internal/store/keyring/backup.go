@@ -73,7 +73,11 @@ func unreadableWarning(records []string, cause error) lint.Finding {
 	if more := len(records) - maxNamed; more > 0 {
 		records = append(records[:maxNamed], fmt.Sprintf("and %d more", more))
 	}
-	return lint.UnreadableBackup.New("this node cannot decrypt %s in the backup: %v", strings.Join(records, ", "), cause)
+	return lint.UnreadableBackup.New(
+		"this node cannot decrypt %s in the backup: %v",
+		strings.Join(records, ", "),
+		cause,
+	)
 }
 
 // mayBeSealed reports whether the records of a kind can have encrypted values.

@@ -71,7 +71,13 @@ func ParseKEK(key string) (*KEK, error) {
 	if bareKEK, err := parseLiteralKEK(bareKey); err == nil && bareKey != key {
 		kek.spellingVariants = append(kek.spellingVariants, bareKEK)
 	}
-	forms := [...]string{`"` + bareKey + `"`, "'" + bareKey + "'", "\ufeff" + bareKey, bareKey + ",", fromPowerShell(bareKey)}
+	forms := [...]string{
+		`"` + bareKey + `"`,
+		"'" + bareKey + "'",
+		"\ufeff" + bareKey,
+		bareKey + ",",
+		fromPowerShell(bareKey),
+	}
 	for _, form := range forms {
 		if form != key {
 			kek.spellingVariants = append(kek.spellingVariants, &KEK{passphrase: []byte(form)})

@@ -41,7 +41,11 @@ func (p *plan) checkValidatedRefs(e *effect) error {
 		message := fmt.Sprintf(
 			"%s %s has changed since the %s was checked; try again", r.Target.Kind, r.Target.Name, e.key.Kind,
 		)
-		p.addFailure(e.opIndex, e.key, &resource.Error{Code: resource.Conflict, Err: ErrDependencyChanged, Message: message})
+		p.addFailure(
+			e.opIndex,
+			e.key,
+			&resource.Error{Code: resource.Conflict, Err: ErrDependencyChanged, Message: message},
+		)
 	}
 	return nil
 }

@@ -94,7 +94,11 @@ func (p *plan) addChange(i int, c change, currentClusterID string) error {
 
 	// A cluster-wide change is not an Op, so it has no result.
 	if c.typ == setClusterID && currentClusterID != "" && currentClusterID != c.clusterID {
-		p.addFailure(i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", currentClusterID))
+		p.addFailure(
+			i,
+			c.key,
+			resource.Errorf(resource.Conflict, "the cluster already has an id: %s", currentClusterID),
+		)
 	}
 	p.clusterID = c.clusterID
 	return nil

@@ -425,7 +425,15 @@ func decodeRef(f field, refs *[]resource.Reference) error {
 		return err
 	}
 	var r resource.Reference
-	err = decodeStrings(msg, "a reference", &r.Field, &r.Target.Kind, &r.Target.Namespace, &r.Target.Name, &r.Fingerprint)
+	err = decodeStrings(
+		msg,
+		"a reference",
+		&r.Field,
+		&r.Target.Kind,
+		&r.Target.Namespace,
+		&r.Target.Name,
+		&r.Fingerprint,
+	)
 	*refs = append(*refs, r)
 	return err
 }

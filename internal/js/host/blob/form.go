@@ -120,7 +120,13 @@ func readPart(vm *js.VM, part *multipart.Part) (name string, value goja.Value) {
 	value = toValue(native.DecodeUTF8(content))
 	if fileName, ok := disposition["filename"]; ok {
 		mediaType := toValue(part.Header.Get("Content-Type"))
-		value = blobScript.Call(vm, "file", native.Uint8Array(vm, content), toValue(unescape.Replace(fileName)), mediaType)
+		value = blobScript.Call(
+			vm,
+			"file",
+			native.Uint8Array(vm, content),
+			toValue(unescape.Replace(fileName)),
+			mediaType,
+		)
 	}
 	return unescape.Replace(name), value
 }

@@ -83,7 +83,7 @@ func decode(blockType, content string) (*pem.Block, error) {
 	var digits strings.Builder
 	for line := range strings.Lines(content) {
 		if !strings.Contains(line, ":") { // a line with a colon is a header
-			digits.WriteString(strings.Map(dropNonDigitFiller, line))
+			digits.WriteString(strings.Map(dropSeparator, line))
 		}
 	}
 
@@ -101,9 +101,9 @@ func decode(blockType, content string) (*pem.Block, error) {
 	return &pem.Block{Type: blockType, Bytes: data}, nil
 }
 
-// dropNonDigitFiller is a mapping for [strings.Map] that removes what may stand between the digits of base64: white
+// dropSeparator is a mapping for [strings.Map] that removes what may stand between the digits of base64: white
 // space, quotes, backslashes and invisible characters.
-func dropNonDigitFiller(r rune) rune {
+func dropSeparator(r rune) rune {
 	if unicode.IsSpace(r) || unicode.In(r, unicode.Cf) || strings.ContainsRune("\"'\\", r) {
 		return -1
 	}

@@ -244,6 +244,7 @@ func (s *Server) page(documents []Resource, limit, offset int) []Resource {
 	}
 	return rest[:min(count, len(rest))]
 }
+
 func queryInt(r *http.Request, name string, fallback int) int {
 	if n, err := strconv.Atoi(r.URL.Query().Get(name)); err == nil {
 		return n
