@@ -54,7 +54,7 @@ func (c *call) summarizeProjects(onlyNamespace string) ([]projectSummary, error)
 			byName[project] = summary
 		}
 		summary.Members++
-		if namespace != "" && !slices.Contains(summary.Namespaces, namespace) {
+		if namespace != "" {
 			summary.Namespaces = append(summary.Namespaces, namespace)
 		}
 	})
@@ -63,6 +63,7 @@ func (c *call) summarizeProjects(onlyNamespace string) ([]projectSummary, error)
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		summary := byName[name]
 		slices.Sort(summary.Namespaces)
+		summary.Namespaces = slices.Compact(summary.Namespaces)
 		list = append(list, *summary)
 	}
 	return list, err
