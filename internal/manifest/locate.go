@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"errors"
 	"path"
 	"regexp"
@@ -109,9 +110,11 @@ func (rs Resources) missingReferenceHint(p resource.Problem) string {
 		return ""
 	}
 
+	// The key of a namespace has only a name, and its steps refer to its own modules.
+	namespace := cmp.Or(p.Resource.Namespace, p.Resource.Name)
 	var names []string
 	for _, r := range rs {
-		if k := r.Key(); k.Kind == p.Missing.Kind && k.Namespace == p.Resource.Namespace {
+		if k := r.Key(); k.Kind == p.Missing.Kind && k.Namespace == namespace {
 			names = append(names, k.Name)
 		}
 	}
