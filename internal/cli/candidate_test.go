@@ -154,6 +154,25 @@ func TestWaitForFinalCounts(t *testing.T) {
 	}
 }
 
+// The CLI itself aborts a canary at the deadline, so the server knows no cause.
+func TestCauseOfAbortAtDeadline(t *testing.T) {
+	sh := newShell(t, map[string]string{"s.yaml": "services: [{name: s, urls: [http://a]}]"})
+
+	got := sh.run(t, "apply -f FILES/s.yaml --canary 5% --wait --deadline 1s -o json")
+
+	var plan json.RawMessage
+	var report candidate.Report
+	output := json.NewDecoder(strings.NewReader(got.Stdout))
+	for _, value := range []any{&plan, &report} {
+		if err := output.Decode(value); err != nil {
+			t.Fatalf("%v in %+v", err, got)
+		}
+	}
+	if !report.HasCause(candidate.CauseInconclusive) {
+		t.Errorf("the report lacks the cause: %s", got.Stdout)
+	}
+}
+
 // TestRehearse: what a rehearsal has found is printed at its end, and an interrupt ends it on the server, too.
 func TestRehearse(t *testing.T) {
 	ended := time.Now()

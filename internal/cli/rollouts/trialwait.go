@@ -257,8 +257,12 @@ func (w *waiter) abortCanary(ctx context.Context) error {
 	defer cancel()
 	r, err := w.client.AbortCandidate(ctx, w.report.ID)
 	if resource.CodeOf(err) == resource.NotFound { // it has ended by itself meanwhile
-		w.report, err = w.client.Candidate(ctx, w.report.ID)
-		return err
+		ended, err := w.client.Candidate(ctx, w.report.ID)
+		if err != nil {
+			return err
+		}
+		w.report = ended
+		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("the canary may still be running; stop it with %s candidate abort: %w", w.ProgramName, err)
@@ -268,6 +272,7 @@ func (w *waiter) abortCanary(ctx context.Context) error {
 	r.State = candidate.Aborted
 	// Unless the server gives a reason, use the local one, followed by what the canary was waiting for.
 	r.Reason = cmp.Or(r.Reason, strings.TrimSuffix(reason+"; "+r.Waiting, "; "))
+	r.SetCauses()
 	if err := w.printReport(w.cmd, r); err != nil {
 		return err
 	}
