@@ -88,11 +88,12 @@ func (c *call) planChanges(changes []change.Change) (body adminapi.Applied, warn
 	return c.planBody(changes, plan), plan.Warnings, err
 }
 
-// planBody builds the response body for changes that were not applied.
+// planBody builds the response body for changes that were not applied. It also raises the index in the response's
+// header to that of the state which the plan has seen.
 func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Applied {
 	c.responseIndex = max(c.responseIndex, plan.Index)
 	body := adminapi.Applied{
-		Index:    c.db.VersionOfEntry(plan.Index),
+		Index:    c.db.VersionOfEntry(plan.Index), // clients know versions, not positions in the Raft log
 		Results:  []adminapi.Effect{},
 		ReadOnly: c.isDryRunByReader,
 	}

@@ -23,7 +23,7 @@ func TestTransactionListsProblems(t *testing.T) {
 	}
 	invalid := adminapi.Problem{
 		Resource: lint.Resource{Kind: "service", Namespace: "default", Name: "s"},
-		Text:     "urls is required",
+		Text:     "urls are required",
 	}
 
 	tests := map[string]struct {

@@ -124,7 +124,7 @@ func openAPI(c *call) (*reply, error) {
 	}), nil
 }
 
-// describePaths returns the OpenAPI Paths Object for all endpoints, and adds the schemas that it refers to to d.
+// describePaths returns the OpenAPI Paths Object for all endpoints, and adds the referenced schemas to d.
 func (d schemaDescriber) describePaths() (map[string]object, error) {
 	operations := d.nodeOperations()
 	for _, kind := range resource.AllKinds {

@@ -164,7 +164,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		// deadline, and an expired context would skip the pause.
 		s.leadership.waitForChange(ctx, currentLeader, pause)
 		if uncertainErr == nil && waitCtx.Err() != nil {
-			return state.Outcome{}, s.giveUpError(ctx, err, uncertainErr)
+			return state.Outcome{}, s.giveUpError(ctx, err, nil) // no attempt can have been applied
 		}
 	}
 }

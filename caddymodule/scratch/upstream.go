@@ -48,7 +48,8 @@ func (u *mockUpstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if json.Valid(response) {
 		w.Header().Set("Content-Type", "application/json")
 	}
-	_, _ = w.Write(response) // the client may have disconnected
+	// The error is ignored, because the client may have disconnected.
+	_, _ = w.Write(response) //nolint:gosec // it is plain text or JSON
 }
 
 // record adds a request to u.seen, unless that is full.

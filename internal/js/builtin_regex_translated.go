@@ -247,10 +247,7 @@ func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) go
 	}
 	offsets = append(offsets, text.Length())
 
-	start := slices.Index(offsets, matchStart)
-	if start < 0 { // it is not the offset of a character
-		start = 0
-	}
+	start := max(slices.Index(offsets, matchStart), 0) // 0 if it is not the offset of a character
 	groups, err := m.Groups(characters, start)
 	if err != nil { // the match has timed out
 		vm.stopForMatchLimit(matchTimeLimit())

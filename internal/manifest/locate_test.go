@@ -100,6 +100,33 @@ func TestPlacesDoNotDependOnWording(t *testing.T) {
 	}
 }
 
+func TestHintForStepOfNamespace(t *testing.T) {
+	file := filepath.Join(unpack(t, `-- f.yaml --
+namespaces:
+  - name: shop
+    use: [{module: login2}]
+modules:
+  - {name: login, namespace: shop, payloadFile: login.ts}
+-- login.ts --
+export {};
+`), "f.yaml")
+	resources, err := Load([]string{file}, environment)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	missing := resource.Key{Kind: "module", Namespace: "shop", Name: "login2"}
+	rejection := resource.ErrorAbout(
+		resource.Key{Kind: "namespace", Name: "shop"},
+		&resource.FieldError{Sentence: resource.MissingText(missing), Missing: missing},
+	)
+
+	want := file + ":3: namespace shop: module not found: login2; did you mean login?"
+	if got := resources.AddPlacesTo(rejection).Error(); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
 // A place may have no line, and the name of an imported file may be a number.
 func TestSplitPlaceWithoutLine(t *testing.T) {
 	if file, line := splitPlace("2024"); file != "2024" || line != 0 {

@@ -9,6 +9,8 @@ import (
 
 // Servers and leaders up to 0.7.0 do not list the problems of a rejected change, so the functions in this file recover
 // them from the message. Their texts are those of released versions, and must not follow a rewording in the server.
+// They also place the two other texts that come without such a list: warnings that --strict has turned into an error,
+// and the lines of a log.
 
 const (
 	oldProblemSeparator = "; "

@@ -20,7 +20,7 @@
 //   - route_pattern: the syntax of paths, and which patterns are equivalent
 //   - route_hosts, route_methods, route_rewrite, route_split: the field of that name, with its limits
 //   - route_preserve_host: telling a route that sets preserveHost from one that inherits it
-//   - service_proxy: which options of Caddy's reverse_proxy a service may set
+//   - service_proxy: which options of Caddy's reverse_proxy a service may set, and the sticky cookie's name
 //   - service_auth: the credential and the client certificate that a service presents to its upstream
 //   - service_identity: the field identityHeaders
 //   - service_altnames: the field subjectAltNames

@@ -186,7 +186,8 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, settings f
 	switch {
 	case tlsPolicy != nil:
 		scheme = "https"
-		if dependencies, invalid = g.applyBackendTLS(&body, tlsPolicy); invalid != nil {
+		dependencies, invalid = g.applyBackendTLS(&body, tlsPolicy)
+		if invalid != nil {
 			return nil, invalid
 		}
 	case strings.HasSuffix(settings.protocol, "S"): // HTTPS or GRPCS

@@ -9,7 +9,7 @@
 //   - connections.go: connection pools and their limits, HTTP versions, TLS settings and the egress filter
 //   - altnames.go: verifying an upstream's certificate against other names than its host
 //   - selection.go: running a load-balancing policy. weighted.go: weighted round robin
-//   - sticky.go: sticky sessions by cookie, header or query, and the name of the cookie
+//   - sticky.go: sticky sessions by cookie, header or query; package resource has the cookie's default name
 //   - placeholders.go: {http.reverse_proxy.*}
 //   - scripted.go: the requests of scripts and health checks
 //   - refcount.go: closing a retired proxy after its last request. openproxies.go: closing its WebSockets at shutdown

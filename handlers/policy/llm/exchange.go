@@ -320,9 +320,7 @@ func (x *exchange) modelIn(body []byte) string {
 func (x *exchange) chargeCall(r *http.Request) {
 	providerMeter := x.provider.end() // the meter of the provider's response, or nil if there was none
 	x.client.end()
-	if user := x.objectOwnerOf(r).name; providerMeter != nil && user != "" && rehearsal.RunOf(r.Context()) == nil {
-		x.env.Limiter.AddOwner(x.state.Namespace, user, providerMeter.counts.stored.all())
-	}
+	x.recordObjectOwner(r, providerMeter)
 
 	counts := &cmp.Or(providerMeter, x.client).counts
 	usages := counts.usageByModel(x.call)
@@ -333,11 +331,22 @@ func (x *exchange) chargeCall(r *http.Request) {
 		return
 	}
 
-	// Without a list of models, clients may name any, and no provider has confirmed this name.
+	// Without a list of models, clients may name any. No provider has confirmed this name, so the call is charged to
+	// a catch-all model, and cannot add a name to the metrics and totals.
 	if providerMeter == nil && usages[0].Estimated && x.Models == nil {
 		x.model = policy.OtherLabel
 	}
 	x.chargeUsages(r, usages, counts)
+}
+
+// recordObjectOwner records that the request's user owns the objects that the provider has stored, such as files.
+// providerMeter is nil if no provider has responded.
+func (x *exchange) recordObjectOwner(r *http.Request, providerMeter *meter) {
+	user := x.objectOwnerOf(r).name
+	if providerMeter == nil || user == "" || rehearsal.RunOf(r.Context()) != nil {
+		return
+	}
+	x.env.Limiter.AddOwner(x.state.Namespace, user, providerMeter.counts.stored.all())
 }
 
 // isChargeable reports whether the tokens of a call that has ended are charged. providerMeter is nil if no provider has

@@ -21,7 +21,7 @@ var publicKeyAlgorithms = []jose.SignatureAlgorithm{
 }
 
 // rsaAlgorithms are the algorithms RS* and PS*.
-var rsaAlgorithms = publicKeyAlgorithms[:6]
+var rsaAlgorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512}
 
 // MinSecret is how long a secret must be for HS256, in bytes: RFC 7518, 3.2.
 const MinSecret = 32

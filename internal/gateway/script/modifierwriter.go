@@ -180,7 +180,7 @@ func (sw *modifierWriter) startHook(status int) {
 	runner := sw.runner
 	header := sw.w.Header()
 	sw.status = status
-	sw.res = sw.newResponse(status, header)
+	sw.res = sw.newResponse(status, header) //nolint:bodyclose // its body holds no connection
 	sw.framing = framingOf(header)
 
 	if err := runner.borrowVM(); err != nil {

@@ -312,11 +312,11 @@ func (c *checks) encode(a *assembly) *encodedOptions {
 	return e
 }
 
-// addSchemas encodes each schema in from, and adds it to to and to e.schemas. It reports whether they have all fit.
-func (e *encodedOptions) addSchemas(to, from object, a *assembly) bool {
+// addSchemas encodes each schema in from, and adds it to encoded and e.schemas. It reports whether they have all fit.
+func (e *encodedOptions) addSchemas(encoded, from object, a *assembly) bool {
 	for _, key := range slices.Sorted(maps.Keys(from)) {
 		if from[key] == sameAsBody {
-			to[key] = from[key]
+			encoded[key] = from[key]
 			continue
 		}
 
@@ -325,7 +325,7 @@ func (e *encodedOptions) addSchemas(to, from object, a *assembly) bool {
 			return false
 		}
 		data := encode(selfContained)
-		to[key] = data
+		encoded[key] = data
 		e.schemas = append(e.schemas, data)
 	}
 	return true
