@@ -37,7 +37,8 @@ func allEndpoints() map[string]endpoint {
 			continue // the path does not exist for this kind
 		}
 		for method, e := range byMethod {
-			all[method+" /"+pathPrefix+"/"+strings.Join(path, "/")] = e
+			segments := append([]string{pathPrefix}, path...) // the path of the root is empty
+			all[method+" /"+strings.Join(segments, "/")] = e
 		}
 	}
 	return all
