@@ -139,5 +139,8 @@ func (w *Writer) commitOps(ctx context.Context, ops ...state.Op) (index uint64, 
 	if err != nil || w.Code == nil {
 		return outcome.Index, err
 	}
-	return outcome.Index, w.Code.WaitUntilLive(ctx, outcome.Index)
+
+	// The gateway never hears of an entry that has changed nothing, so wait for the entry of the newest record.
+	newestEntry := w.Store.DB().EntryOfVersion(latestVersion(outcome))
+	return outcome.Index, w.Code.WaitUntilLive(ctx, newestEntry)
 }

@@ -73,6 +73,18 @@ func TestCanaryInDoubt(t *testing.T) {
 	}
 }
 
+// A retried job stores the same canary again, which changes nothing.
+func TestRepeatedJobReturns(t *testing.T) {
+	t.Parallel()
+	g := startPriceProject(t)
+
+	for _, run := range []string{"the first run", "the second run"} {
+		_, wait := deployJob(g, "--canary 100%")
+		g.WantText(run, wait(), "are served by these changes", "exit 0")
+		wantBody(g, run, "/r", "new")
+	}
+}
+
 func TestCanceledJobEndsCandidate(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
