@@ -87,6 +87,8 @@ type refusal struct {
 	Status int
 	Code   string
 	Fields []struct{ Field, Problem, Value string }
+
+	Problems []json.RawMessage // only for a transaction
 }
 
 func readError(t *testing.T, got answer) (r refusal) {
