@@ -150,8 +150,7 @@ func (a app) project(t *testing.T, upstream, route string) *harness.Caddy {
 	}
 
 	c.Caddyfile = filepath.Join(dir, "Caddyfile")
-	edit(t, c.Caddyfile, "{\n", globalOptions)
-	edit(t, c.Caddyfile, "servers {\n", servers)
+	edit(t, c.Caddyfile, "{\n", globalOptions+servers+"}\n")
 	edit(t, c.Caddyfile, ":8080", ":{$SITE_PORT}")
 	edit(t, c.Caddyfile, "dgate {\n", "dgate {\nlimits {\ncpu 1s\n}\n") // for overloaded machines
 	resources := filepath.Join(dir, "resources.yaml")
