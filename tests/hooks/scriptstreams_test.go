@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httptrace"
 	"strings"
 	"testing"
 
@@ -21,16 +23,31 @@ func TestResponseBeforeFirstRead(t *testing.T) {
 
 func testResponseBeforeFirstRead(t *testing.T) {
 	t.Parallel()
+
+	// A hook's output is sent when the hook has to wait, and a short timer may be due before that. So the script waits
+	// for a server that responds only after the client has seen the response begin.
+	responseBegun := make(chan struct{}, 1)
+	gate := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		select {
+		case <-responseBegun:
+		case <-r.Context().Done():
+		}
+	}))
+	t.Cleanup(gate.Close)
+	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
+		GotFirstResponseByte: func() { responseBegun <- struct{}{} },
+	})
+
 	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
 	g.Route("early", "", `export const requestHandler = async (ctx) => {
 		ctx.write("x".repeat(Number(ctx.request().query.get("size"))))
-		await new Promise((resolve) => setTimeout(resolve, 1))
+		await fetch("`+gate.URL+`")
 		ctx.write(String(ctx.request().readBody().byteLength))
 	}`, nil)
 
 	for _, size := range []int{1, 10_000} {
 		got := fixture.Post(
-			t.Context(), fixture.NewClient(t, false), fmt.Sprint(g.Site, "/early/?size=", size),
+			ctx, fixture.NewClient(t, false), fmt.Sprint(g.Site, "/early/?size=", size),
 			[]byte(strings.Repeat("y", 8192)), true, true,
 		)
 		if want := "200 " + fixture.Checksum([]byte(strings.Repeat("x", size)+"8192")); got != want {

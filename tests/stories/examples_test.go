@@ -92,7 +92,7 @@ func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 		out, err := c.Command(ctx, "sh", "-c", step.command).Output()
 		cancel()
 		if err != nil {
-			t.Errorf("%s: %v", step.command, err)
+			t.Errorf("%s: %v\n%s", step.command, err, out)
 		} else if !step.matches(string(out)) {
 			t.Errorf("$ %s\n%s\nREADME shows\n%s", step.command, out, step.output)
 		}
