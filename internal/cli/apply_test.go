@@ -138,6 +138,18 @@ func TestApply(t *testing.T) {
 				stays("secret default/key") + stays("collection default/c"),
 			},
 		},
+		"documents after those of a new collection": {
+			before: apply,
+			line:   "diff --prune -f -",
+			stdin: "collections: [{name: b}, {name: c}]\n" +
+				"documents: [{id: new, collection: b, data: 1}, {id: other, collection: c, data: 1}]",
+			want: result{
+				2,
+				"+ collection default/b\n+ document default/b/new\n+ document default/c/other\n" +
+					"- document default/c/d/1 x\n3 to create, 0 to change, 1 to delete; 1 resource is as listed\n",
+				stays("secret default/key"),
+			},
+		},
 		"a namespace by its flag": {
 			before: apply,
 			line:   "diff --prune -f - -n default",

@@ -257,6 +257,7 @@ func consoleOrder(t *testing.T, c *harness.Caddy, p page) {
 	p.checked() // the preview of the change must not appear during the drag
 	p.do(chromedp.DragAndDrop(".policies li:nth-child(1) .handle", ".policies li:nth-child(3) .handle"))
 	order("cache,cors,ip")
+	p.run(`String(dispatchEvent(new PointerEvent("pointercancel")))`) // as when a finger scrolls; it must move nothing
 	p.checked()
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
