@@ -26,7 +26,7 @@ func (sc scopes) add(namespace, collection string) {
 }
 
 // listUnowned lists the resources of a kind in these scopes that belong to no project. It returns none for a global
-// kind. A namespace or collection that does not exist is no error, but ends the search in that namespace.
+// kind. A namespace or collection that does not exist is no error: the files may be about to create it.
 func (sc scopes) listUnowned(
 	ctx context.Context, client *adminclient.Client, kind *resource.Kind,
 ) ([]resource.Key, error) {
@@ -54,7 +54,7 @@ func (sc scopes) listUnowned(
 }
 
 // eachInNamespace calls visit for each resource of a kind in a namespace, until the first error. For documents, it
-// covers only the collections in sc.
+// covers only the collections in sc that exist.
 func (sc scopes) eachInNamespace(
 	ctx context.Context,
 	client *adminclient.Client,
@@ -66,7 +66,8 @@ func (sc scopes) eachInNamespace(
 		return EachResource(ctx, client, kind, namespace, visit)
 	}
 	for _, collection := range slices.Sorted(maps.Keys(sc[namespace])) {
-		if err := EachDocument(ctx, client, namespace, collection, visit); err != nil {
+		err := EachDocument(ctx, client, namespace, collection, visit)
+		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return err
 		}
 	}
