@@ -52,14 +52,15 @@ export function sortable(list: HTMLElement, moved: (from: number, to: number) =>
       if (to !== indexOf(element)) moveTo(element, to);
     };
 
+    const listeners = new AbortController();
     const drop = () => {
-      removeEventListener("pointermove", drag);
+      listeners.abort();
       element.classList.remove("dragged");
       if (indexOf(element) !== from) moved(from, indexOf(element));
     };
 
-    addEventListener("pointermove", drag);
-    addEventListener("pointerup", drop, { once: true });
-    addEventListener("pointercancel", drop, { once: true });
+    addEventListener("pointermove", drag, { signal: listeners.signal });
+    addEventListener("pointerup", drop, { signal: listeners.signal });
+    addEventListener("pointercancel", drop, { signal: listeners.signal });
   });
 }
