@@ -15,6 +15,7 @@ import (
 func TestReportSurvivesFailedReadAfterAbort(t *testing.T) {
 	// The canary has ended by itself, and then the token is revoked.
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-DGate-Index", "1")
 		if r.Method == http.MethodDelete {
 			http.Error(w, `{"error": "there is no candidate", "code": "not_found"}`, http.StatusNotFound)
 			return
