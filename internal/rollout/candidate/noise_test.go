@@ -1,6 +1,7 @@
 package candidate
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -115,7 +116,7 @@ func TestUnattendedRollouts(t *testing.T) {
 // for long.
 func TestManyRoutes(t *testing.T) {
 	mark.Bulky(t)
-	runs := mark.Sample(t, 4, 20)
+	runs := mark.Sample(t, 4, max(20, *rollouts))
 	t.Parallel()
 
 	const (
@@ -140,26 +141,32 @@ func TestManyRoutes(t *testing.T) {
 		{"one broken route", noisyRollout{noise: noise, route: alike, added: mix{failing: 1}, only: "1"}, Aborted},
 	} {
 		for _, rate := range []int{1, 5} {
-			random, wrong, slow := seedtest.Rand(uint64(300+i), uint64(rate)), 0, 0
-			for range runs {
-				state, reason, seconds := tt.rollout.play(random, float64(rate))
-				if state != tt.want {
-					wrong++
-					t.Log(state, reason)
+			t.Run(fmt.Sprint(tt.name, " at ", rate), func(t *testing.T) {
+				random, wrong, slow := seedtest.Rand(uint64(300+i), uint64(rate)), 0, 0
+				for range runs {
+					state, reason, seconds := tt.rollout.play(random, float64(rate))
+					if state != tt.want {
+						wrong++
+						t.Log(state, reason)
+					}
+					if state == Promoted && seconds > patience {
+						slow++
+					}
 				}
-				if state == Promoted && seconds > patience {
-					slow++
-				}
-			}
+				t.Logf("of %d, %d were not %s, and %d were slow", runs, wrong, tt.want, slow)
 
-			t.Logf("%s, %d/s: of %d, %d were not %s, and %d were slow", tt.name, rate, runs, wrong, tt.want, slow)
-			allowed := 1
-			if !seedtest.Default() {
-				allowed += 2
-			}
-			if wrong > allowed || slow > allowed+runs/4 {
-				t.Errorf("%s, %d/s: too many wrong or slow decisions", tt.name, rate)
-			}
+				allowed := 1
+				if !seedtest.Default() {
+					allowed += 2
+					// A single route then has only a few failures, which chance sometimes explains.
+					if tt.rollout.only != "" && rate == 1 {
+						allowed += runs / 4
+					}
+				}
+				if wrong > allowed || slow > allowed+runs/4 {
+					t.Error("too many wrong or slow decisions")
+				}
+			})
 		}
 	}
 }
