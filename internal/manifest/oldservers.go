@@ -50,9 +50,8 @@ func problemsInMessage(message string, listed map[resource.Key]Resource) (prefix
 const maxKeyTextLength = 1000
 
 // findKey finds the first key in text that starts the text or follows ": ", and is followed by ": ". It also returns
-// the
-// text before and after that. A key can itself contain ": ", as the ID of a document can. keys are the known ones, by
-// their texts. The result is the zero key if text has none of them.
+// the text before and after that. A key can itself contain ": ", as the ID of a document can. keys are the known ones,
+// by their texts. The result is the zero key if text has none of them.
 func findKey(text string, keys map[string]resource.Key) (before string, key resource.Key, after string) {
 	// Try each possible start, and for each of them every later separator as the end.
 	for start := 0; ; {

@@ -90,9 +90,8 @@ func (c traitCache) surveyGuards(route *router.Route, program programOf) guardSu
 			found.hasConditionalGuard = true
 			continue
 		}
-		if traits.Guard != policyinfo.UnknownGuard ||
-			step.Public { // it certainly is no guard, or is meant for everyone
-			continue
+		if traits.Guard != policyinfo.UnknownGuard || step.Public {
+			continue // it certainly is no guard, or is meant for everyone
 		}
 
 		isExposed := !found.hasConditionalGuard && !found.byEarlyResponder.rejectsAll

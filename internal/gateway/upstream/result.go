@@ -88,8 +88,7 @@ const (
 // markedUnhealthy if unhealthy_status or unhealthy_latency applies to it, and then counts for passive checks.
 //
 // The exchange records one result for each attempt, as soon as it is final: when the attempt fails (classifyFailure),
-// when
-// the response header settles the matter (classifyStatus), or else when the response has ended (classifyBody).
+// when the response header settles the matter (classifyStatus), or else when the response has ended (classifyBody).
 type attemptResult struct {
 	outcome         tail.Outcome
 	status          int  // for statistics
@@ -100,8 +99,7 @@ type attemptResult struct {
 }
 
 // classifyFailure returns the result of an attempt that failed with err before it got a response, and the error to
-// report
-// for the request. The table at [attemptResult] lists the usual cases.
+// report for the request. The table at [attemptResult] lists the usual cases.
 func (x *Exchange) classifyFailure(ctx context.Context, err error) (attemptResult, error) {
 	upload := x.timeouts.upload.progressAfterPendingRead(ctx)
 	if result, ok := classifyUpload(ctx, upload); ok {
@@ -197,9 +195,8 @@ func classifyUpload(ctx context.Context, upload uploadProgress) (attemptResult, 
 }
 
 // classifyClientLeft returns the result of an attempt whose client has left before the response. If the upstream has
-// kept
-// the client waiting, the result has a fault that names the upstream. The upstream's health suffers only if it has not
-// even accepted the connection.
+// kept the client waiting, the result has a fault that names the upstream. The upstream's health suffers only if it has
+// not even accepted the connection.
 func (x *Exchange) classifyClientLeft(upload uploadProgress) attemptResult {
 	result := attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed}
 	if x.headerWait < longWait || upload.isWaitingForClient { // the client left early, or was still sending its body
