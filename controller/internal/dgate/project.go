@@ -209,7 +209,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	}
 
 	p.unconfirmedIndex = response.index
-	findings := p.dropPlaceholderFindings(response.Findings) // needs the members from before the transaction
+	findings := p.dropStubFindings(response.Findings) // needs the members from before the transaction
 
 	// There is one result for each operation, in the same order.
 	for i, result := range applied.Results {
@@ -238,9 +238,9 @@ func writtenMember(r *translate.Resource, version uint64) *member {
 	return m
 }
 
-// dropPlaceholderFindings removes, in place, the warnings that come from replacing a placeholder. A placeholder has a
-// step that responds with 404 or 500, which DGate takes for a guard.
-func (p *project) dropPlaceholderFindings(findings []finding) []finding {
+// dropStubFindings removes, in place, the warnings that come from replacing a stub. A stub has a step that responds
+// with 404 or 500, which DGate takes for a guard.
+func (p *project) dropStubFindings(findings []finding) []finding {
 	isStub := func(key translate.Key) bool {
 		m := p.storedResources[key]
 		return m != nil && m.isStub
