@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
@@ -37,8 +39,11 @@ func startPriceProject(t *testing.T) *fixture.Gateway {
 // deployJob applies new.yaml in the background. wait returns its output and exit code.
 func deployJob(g *fixture.Gateway, flags string) (_ *os.Process, wait func() string) {
 	g.T.Helper()
+	ctx, cancel := context.WithTimeout(g.T.Context(), harness.Patience)
+	g.T.Cleanup(cancel)
+
 	var out strings.Builder
-	cmd := g.Command(g.T.Context(), "dgate-cli", strings.Fields("apply -f new.yaml "+flags)...)
+	cmd := g.Command(ctx, "dgate-cli", strings.Fields("apply -f new.yaml "+flags)...)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {
 		g.T.Fatal(err)

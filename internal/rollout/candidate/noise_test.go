@@ -159,7 +159,7 @@ func TestManyRoutes(t *testing.T) {
 				if !seedtest.Default() {
 					allowed += 2
 					// A single route then has only a few failures, which chance sometimes explains.
-					if tt.rollout.only != "" && rate == 1 {
+					if tt.rollout.only != "" && tt.rollout.added == harm && rate == 1 {
 						allowed += runs / 4
 					}
 				}
