@@ -42,11 +42,12 @@ type upload struct {
 
 // conversion holds the resources read from an upload.
 type conversion struct {
-	format             string
-	objects            []resource.Object
-	requiredNamespaces required.Namespaces // the namespaces that must have the safe defaults
-	warnings           lint.Findings
-	kong               *kong.Result // nil for other formats
+	format                string
+	objects               []resource.Object
+	requiredNamespaces    required.Namespaces // the namespaces that must have the safe defaults
+	namespacesWithEdition []required.Listed
+	warnings              lint.Findings
+	kong                  *kong.Result // nil for other formats
 }
 
 type importResult struct {
@@ -90,7 +91,19 @@ func importFile(c *call) (*reply, error) {
 		return nil, err
 	}
 
+	// These warnings name routes too.
+	for _, listed := range conv.namespacesWithEdition {
+		if err := c.rights.checkNamespace(listed.Namespace.Name); err != nil {
+			return nil, err
+		}
+	}
+	editionWarnings, err := change.EditionWarnings(c.db, conv.namespacesWithEdition, changes)
+	if err != nil {
+		return nil, err
+	}
+
 	conv.warnings = append(conv.warnings, namespaceWarnings...)
+	conv.warnings = append(conv.warnings, editionWarnings...)
 	if err := change.RejectWarningsIfStrict(c.r.Context(), conv.warnings); err != nil {
 		return nil, err
 	}
@@ -320,9 +333,10 @@ func (u upload) fromResourceFile() (conversion, error) {
 	}
 
 	conv := conversion{
-		format:             "resources",
-		requiredNamespaces: listed.Resources.RequiredNamespaces(),
-		warnings:           listed.Warnings,
+		format:                "resources",
+		requiredNamespaces:    listed.Resources.RequiredNamespaces(),
+		namespacesWithEdition: listed.Resources.NamespacesWithEdition(),
+		warnings:              listed.Warnings,
 	}
 	for _, r := range listed.Resources {
 		conv.objects = append(conv.objects, r.Object)

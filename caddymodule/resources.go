@@ -72,9 +72,10 @@ func (a *App) provisionResources() error {
 	a.projectFiles = files.Projects
 
 	a.files = change.Files{
-		Projects:           slices.Sorted(maps.Keys(files.Projects)),
-		MayBeIncomplete:    files.MayBeIncomplete,
-		RequiredNamespaces: files.Resources.RequiredNamespaces(), // those that must have the safe defaults
+		Projects:              slices.Sorted(maps.Keys(files.Projects)),
+		MayBeIncomplete:       files.MayBeIncomplete,
+		RequiredNamespaces:    files.Resources.RequiredNamespaces(), // those that must have the safe defaults
+		NamespacesWithEdition: files.Resources.NamespacesWithEdition(),
 	}
 	a.logFileWarnings(files.Warnings)
 	return err

@@ -246,6 +246,8 @@ func validateFiles(
 	}
 
 	warnings, err = app.CheckResources(cmd.Context(), resources)
+	warnings = withoutRenderedPlaceholders(warnings, files.Resources)
+	warnings = append(warnings, namedMatcherWarnings(files.Resources)...)
 	warnings = append(warnings, files.Warnings...)
 	for _, pattern := range files.UnmatchedPatterns {
 		warnings = append(warnings, lint.NoFileMatches.New("no file matches %s", pattern))

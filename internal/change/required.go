@@ -41,6 +41,29 @@ func WithRequiredNamespaces(
 	return append(all, changes...), warnings, nil
 }
 
+// EditionWarnings warns about the listed namespaces that changes store, if their edition affects the routes of others.
+func EditionWarnings(db *state.DB, namespaces []required.Listed, changes []Change) (warnings lint.Findings, _ error) {
+	for _, listed := range namespaces {
+		key := listed.Namespace.Key()
+		if !slices.ContainsFunc(changes, func(c Change) bool { return c.TargetKey() == key }) {
+			continue
+		}
+
+		stored, _, err := state.Load[*resource.Namespace](db, key)
+		if err != nil {
+			return nil, err
+		}
+
+		owners := func() (map[string]string, error) { return routeOwners(db, key.Name, changes) }
+		found, err := listed.Warnings(stored, owners)
+		if err != nil {
+			return nil, err
+		}
+		warnings = append(warnings, found...)
+	}
+	return warnings, nil
+}
+
 // routeOwners implements [required.RouteOwnersFunc]. It returns the project of each route in a namespace, except for
 // the routes that changes delete.
 func routeOwners(db *state.DB, namespace string, changes []Change) (map[string]string, error) {

@@ -24,6 +24,7 @@
 //   - skipped: warnings about files that are not read, such as those in subdirectories
 //   - parse: telling JSON from YAML, and explaining JSON syntax errors; yamlerrors: explaining those of YAML
 //   - convert: YAML to JSON, with aliases, << and their limits; scalar: numbers and tags; yaml: JSON to YAML
+//   - exclamation: the warning about a leading ! that YAML drops
 //   - placeholder: expanding {env.NAME} and {file.PATH}, which fields accept them, missing values, and the key literal
 //   - variables: which variables are allowed outside secrets, and lists such as {env.ORIGINS...}
 //   - expandjson: variables within JSON fields such as use, and the type that an unquoted one gets

@@ -60,8 +60,8 @@ func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
 }
 
 // addDefaults adds the defaults of the fields that are not written in any of their spellings. A null counts as written,
-// which is the only way to leave preserveHost unset.
-func (e edition) addDefaults(kind *resource.Kind, fields []member) []member {
+// which is the only way to leave preserveHost unset. It also returns the names of the added fields.
+func (e edition) addDefaults(kind *resource.Kind, fields []member) (_ []member, added []string) {
 	for _, defaultField := range editions[e.name][kind.Name] {
 		written := slices.ContainsFunc(fields, func(m member) bool {
 			f, known := kind.FieldByName(m.name)
@@ -69,9 +69,10 @@ func (e edition) addDefaults(kind *resource.Kind, fields []member) []member {
 		})
 		if !written {
 			fields = append(fields, defaultField)
+			added = append(added, defaultField.name)
 		}
 	}
-	return fields
+	return fields, added
 }
 
 // checkEditions compares the files with each other, once their projects are known. It warns if only some files of a
@@ -186,6 +187,38 @@ func (rs Resources) RequiredNamespaces() (all required.Namespaces) {
 		i, found := indexByName[r.Key().Namespace]
 		if found && r.Key().Kind == "route" && slices.Contains(all[i].Projects, r.Metadata().Project) {
 			all[i].ListedRoutes[r.Key().Name] = true
+		}
+	}
+	return all
+}
+
+// NamespacesWithEdition returns the listed namespaces that get some of their settings from the edition of their file.
+func (rs Resources) NamespacesWithEdition() (all []required.Listed) {
+	byName := map[string]required.Namespace{}
+	for _, r := range rs {
+		if r.Key().Kind != "namespace" || len(r.fromEdition) == 0 {
+			continue
+		}
+
+		namespace := required.Namespace{
+			Name:         r.Key().Name,
+			Place:        r.editionPlace(),
+			Projects:     []string{r.Metadata().Project},
+			ListedRoutes: map[string]bool{},
+		}
+		byName[namespace.Name] = namespace
+		all = append(all, required.Listed{Namespace: namespace, FromEdition: r.fromEdition})
+	}
+
+	for _, r := range rs {
+		namespace, found := byName[r.Key().Namespace]
+		if !found || r.Key().Kind != "route" {
+			continue
+		}
+
+		// Another project's route expects the same settings if its own file has the edition.
+		if r.edition.name != "" || slices.Contains(namespace.Projects, r.Metadata().Project) {
+			namespace.ListedRoutes[r.Key().Name] = true
 		}
 	}
 	return all

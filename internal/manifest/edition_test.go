@@ -94,3 +94,52 @@ func TestEditionMistakes(t *testing.T) {
 		}
 	}
 }
+
+func TestListedNamespaceWarnsOnlyIfEditionChangesOthers(t *testing.T) {
+	unset := &resource.Namespace{Name: "default"}
+	hostOff := resource.SafeNamespace("default")
+	hostOff.PreserveHost = resource.ToggleOff
+	const allButErrors = "denyByDefault: true, strictPaths: true, strictGuards: false, preserveHost: null"
+
+	for name, tt := range map[string]struct {
+		written string
+		stored  *resource.Namespace
+		route   string // the stored one
+		owned   bool
+		want    string // the end of the warning
+	}{
+		"one setting is left":  {written: allButErrors, stored: unset, route: "old", want: "write {errors: null}"},
+		"false is replaced":    {stored: hostOff, route: "old", want: "write {preserveHost: false}"},
+		"all are written":      {written: allButErrors + ", errors: json", stored: unset, route: "old"},
+		"nothing changes":      {stored: resource.SafeNamespace("default"), route: "old"},
+		"the route is listed":  {stored: unset, route: "listed"},
+		"the route is owned":   {stored: unset, route: "old", owned: true},
+		"the namespace is new": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const head = "project: shop\nedition: 2027\nroutes: [{name: listed, paths: [/]}]\n"
+			dir := unpack(t, "-- f.yaml --\n"+head+"namespaces: [{"+tt.written+"}]\n")
+			files, err := Reader{LookupEnv: environment}.Read([]string{dir})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			owners := map[string]string{tt.route: ""}
+			if tt.owned {
+				owners[tt.route] = files.Project
+			}
+
+			got := ""
+			for _, listed := range files.Resources.NamespacesWithEdition() {
+				found, err := listed.Warnings(tt.stored, func() (map[string]string, error) { return owners, nil })
+				if err != nil {
+					t.Fatal(err)
+				}
+				got += strings.Join(found.Messages(), "\n")
+			}
+			if (got == "") != (tt.want == "") || !strings.HasSuffix(got, tt.want) {
+				t.Errorf("listing {%s}: got the warning %q, want the ending %q", tt.written, got, tt.want)
+			}
+		})
+	}
+}

@@ -31,8 +31,9 @@ type loader struct {
 	itemCount int     // how many resources it has listed so far
 
 	// These describe the resource that is being read.
-	unexpanded lint.Findings       // warnings about variables that stay as text
-	templates  []resource.Template // its fields before their variables were expanded
+	unexpanded  lint.Findings       // warnings about variables that stay as text
+	templates   []resource.Template // its fields before their variables were expanded
+	fromEdition []string            // the names of the fields that the edition has supplied
 
 	// These collect the results of all files.
 	resources                Resources
@@ -221,7 +222,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 		return
 	}
 
-	fields = l.edition.addDefaults(kind, fields)
+	fields, l.fromEdition = l.edition.addDefaults(kind, fields)
 	// Without LookupEnv, variables stay unexpanded. The fields that have them may not decode, so they are set aside.
 	var undecoded []byte
 	if l.reader.LookupEnv == nil {
@@ -238,6 +239,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 		return
 	}
 	l.addResource(obj, node.Line, payload, undecoded)
+	l.warnOfDroppedMarks(obj.Key(), node)
 }
 
 // decodeResource turns fields into a resource with its namespace and the code of payload, if there is such a file. It
@@ -278,6 +280,7 @@ func (l *loader) addResource(obj resource.Object, line int, payload payloadFile,
 		itemIndex:       l.itemCount,
 		undecodedFields: undecoded,
 		edition:         l.edition,
+		fromEdition:     l.fromEdition,
 	})
 
 	l.warnings = append(l.warnings, l.unexpanded.Unique().AttributedTo(key)...)

@@ -163,10 +163,11 @@ type Resource struct {
 	// Templates are the fields whose variables a plan must not show.
 	Templates []resource.Template
 
-	itemIndex         int     // its position among the resources of its file, from 0
-	undecodedFields   []byte  // the fields that need [Reader.LookupEnv], if there is none
-	edition           edition // of its file
-	requiresNamespace bool    // see [Resources.RequiredNamespaces]
+	itemIndex         int      // its position among the resources of its file, from 0
+	undecodedFields   []byte   // the fields that need [Reader.LookupEnv], if there is none
+	edition           edition  // of its file
+	fromEdition       []string // the names of the fields that the edition has supplied
+	requiresNamespace bool     // see [Resources.RequiredNamespaces]
 }
 
 // Resources are the listed resources, in dependency order.

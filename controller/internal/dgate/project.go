@@ -254,6 +254,10 @@ func (p *project) dropStubFindings(findings []finding) []finding {
 // addWarnings passes each finding on to the Kubernetes object that its resource was translated from, if there is one.
 func (p *project) addWarnings(findings []finding) {
 	for _, f := range findings {
+		if f.Rule == "placeholder-as-text" {
+			continue // header values are literal in the Gateway API, and manifests have no caddy step to use instead
+		}
+
 		if m := p.storedResources[f.Resource]; m != nil && m.source.Kind != "" && !m.isStub {
 			message := f.messageForManifests() + " [" + f.Rule + "]"
 			p.warnings = append(p.warnings, Warning{Object: m.source, Message: message})

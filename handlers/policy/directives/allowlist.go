@@ -50,6 +50,13 @@ func isDirective(name string) bool {
 	return err == nil || !strings.Contains(err.Error(), "unrecognized directive")
 }
 
+// NamedMatchers returns the request matchers, such as @assets, that the text of a step defines. Only an [Allowlist]
+// with "*" accepts them.
+func NamedMatchers(text string) []string {
+	used, _ := Allowlist{"*"}.checkText(text) // Provision reports the error
+	return slices.DeleteFunc(used, func(name string) bool { return !strings.HasPrefix(name, "@") })
+}
+
 // checkDirective returns an error if a directive is unknown or not allowed.
 func (a Allowlist) checkDirective(name string) error {
 	allowsAll := slices.Contains(a, "*")

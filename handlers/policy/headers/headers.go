@@ -12,6 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
@@ -72,6 +73,16 @@ func (h *Headers) AdjustTraits(t *policy.Traits) {
 // HasLiteralOptions tells the gateway that braces in the options are not placeholders.
 func (*Headers) HasLiteralOptions() {}
 
+// Findings returns the warnings about values that have a placeholder.
+func (h *Headers) Findings(policy.LintContext) lint.Findings {
+	return slices.Concat(
+		lint.HeaderValueFindings("request_set", "request_header", h.RequestSet),
+		lint.HeaderValueFindings("request_add", "request_header", h.RequestAdd),
+		lint.HeaderValueFindings("response_set", "header", h.ResponseSet),
+		lint.HeaderValueFindings("response_add", "header", h.ResponseAdd),
+	)
+}
+
 // RemovedHeaders returns the request headers whose values a client cannot get past the step.
 func (h *Headers) RemovedHeaders() []string {
 	return append(slices.Sorted(maps.Keys(h.RequestSet)), h.RequestRemove...)
@@ -118,8 +129,9 @@ func (w *responseWriter) BeforeHeader(status int) {
 }
 
 var (
-	_ policy.TraitsAdjuster     = (*Headers)(nil)
-	_ policyinfo.HeaderRemover  = (*Headers)(nil)
-	_ policyinfo.HeaderSetter   = (*Headers)(nil)
-	_ policyinfo.LiteralHandler = (*Headers)(nil)
+	_ policy.TraitsAdjuster           = (*Headers)(nil)
+	_ lint.Linter[policy.LintContext] = (*Headers)(nil)
+	_ policyinfo.HeaderRemover        = (*Headers)(nil)
+	_ policyinfo.HeaderSetter         = (*Headers)(nil)
+	_ policyinfo.LiteralHandler       = (*Headers)(nil)
 )

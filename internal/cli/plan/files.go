@@ -206,6 +206,9 @@ func (in *Input) Plan(
 		}
 	}
 
+	if err := printEditionWarnings(ctx, s, client, files, removals); err != nil {
+		return nil, err
+	}
 	if err := in.printPlanWarnings(ctx, s, client, p); err != nil {
 		return nil, err
 	}

@@ -87,6 +87,33 @@ func planRequiredNamespaces(
 	return ops, nil
 }
 
+// printEditionWarnings warns about the listed namespaces whose edition affects the routes of others. The server cannot,
+// because it does not know which settings the user has written.
+func printEditionWarnings(
+	ctx context.Context,
+	s *session.Session,
+	client *adminclient.Client,
+	files manifest.Files,
+	removals []adminclient.Operation,
+) error {
+	addPlaceInFile := files.Resources.Places().WithPlace
+	for _, listed := range files.Resources.NamespacesWithEdition() {
+		key := listed.Namespace.Key()
+		stored, err := fetchStoredNamespace(ctx, client, key)
+		if err != nil {
+			return fmt.Errorf("read %s: %w", key, err)
+		}
+
+		owners := func() (map[string]string, error) { return routeOwners(ctx, client, key.Name, removals) }
+		found, err := listed.Warnings(stored, owners)
+		if err != nil {
+			return err
+		}
+		s.WarnAt(found, addPlaceInFile)
+	}
+	return nil
+}
+
 // routeOwners implements [required.RouteOwnersFunc]: it returns the project of each route in a namespace, except for
 // the routes that are being removed.
 func routeOwners(

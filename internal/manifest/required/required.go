@@ -3,6 +3,8 @@
 //
 // Such a namespace must have the safe defaults; see [WithSafeDefaults]. It is not a member of the files' project,
 // because several projects may share it, and because pruning a member would turn the settings off.
+//
+// For a namespace that the files do list, see [Listed].
 package required
 
 import (
@@ -99,24 +101,9 @@ func (n Namespace) UpdateToMeet(stored *resource.Namespace, routeOwners RouteOwn
 func (n Namespace) checkNoForeignRoutes(
 	stored *resource.Namespace, missing []string, routeOwners RouteOwnersFunc,
 ) error {
-	owners, err := routeOwners()
-	if err != nil {
+	example, err := n.firstForeignRoute(routeOwners)
+	if err != nil || example == "" {
 		return err
-	}
-
-	var foreignRoutes []string
-	for name, owner := range owners {
-		if !n.ListedRoutes[name] && !n.RequiredBy(owner) {
-			foreignRoutes = append(foreignRoutes, name)
-		}
-	}
-	if len(foreignRoutes) == 0 {
-		return nil
-	}
-
-	example := slices.Min(foreignRoutes)
-	if owner := owners[example]; owner != "" {
-		example += " of project " + owner
 	}
 
 	settings := strings.Join(missing, ", ")
@@ -130,6 +117,30 @@ func (n Namespace) checkNoForeignRoutes(
 			"such as %s; if those are ready, %s; otherwise, use another namespace, or list this one with {%s}",
 		n.Place, n.Key(), example, fix, settingsTurnedOff.Replace(settings),
 	)
+}
+
+// firstForeignRoute describes a route that the requiring projects neither list nor own, or returns "" if there is none.
+func (n Namespace) firstForeignRoute(routeOwners RouteOwnersFunc) (string, error) {
+	owners, err := routeOwners()
+	if err != nil {
+		return "", err
+	}
+
+	var foreignRoutes []string
+	for name, owner := range owners {
+		if !n.ListedRoutes[name] && !n.RequiredBy(owner) {
+			foreignRoutes = append(foreignRoutes, name)
+		}
+	}
+	if len(foreignRoutes) == 0 {
+		return "", nil
+	}
+
+	example := slices.Min(foreignRoutes)
+	if owner := owners[example]; owner != "" {
+		example += " of project " + owner
+	}
+	return example, nil
 }
 
 // These rewrite a list of settings in YAML as arguments of a command, and as the values that turn them off.

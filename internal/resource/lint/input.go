@@ -35,6 +35,12 @@ var (
 		"Check the nodes with `dgate-cli status`, ask for single consumers, or choose another period.")
 )
 
+// DroppedExclamationMark is reported by the reader of resource files, because a server never sees the mark.
+var DroppedExclamationMark = define("dropped-exclamation-mark",
+	"YAML reads an unquoted `!` before a space as a tag, and drops it. `when: ! method('GET')` then means its "+
+		"opposite, so a guard checks the wrong requests.",
+	"Put quotes around the whole value: `when: \"!method('GET')\"`. If you mean the tag, write `!!str`.")
+
 var unknownField = define("unknown-field",
 	"A JSON body has a field that the endpoint ignores. If it is a misspelled `use`, the route has no guard.",
 	"Correct or remove the field.")

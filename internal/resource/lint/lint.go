@@ -16,7 +16,7 @@
 //   - options.go: values in any policy's options, such as units, empty lists and address ranges
 //   - policies.go: addresses that are both allowed and denied, and matchers of redirects
 //   - limits.go: the keys of limits, quotas and plans
-//   - headers.go: request headers that Caddy drops
+//   - headers.go: request headers that Caddy drops, and placeholders in literal values
 //   - sites.go: the Caddyfile's sites around DGate
 //   - changes.go: edits of a node's files, rehearsals, canaries, undos, backups and upgrades
 //   - drift.go: manual changes to resources that come from files

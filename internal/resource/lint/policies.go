@@ -20,6 +20,12 @@ var (
 		"Write `redir * /new 301`.")
 )
 
+// NamedMatcher is reported only by caddy dgate check. A server knows whether it allows named matchers.
+var NamedMatcher = define("named-matcher",
+	"A `caddy` step defines a matcher such as `@assets`, which a server refuses unless it has `directives *`. "+
+		"Only `caddy dgate check` reports this, for resource files.",
+	"Use the step's `when`, or a path as the matcher. Ignore this warning if your server has `directives *`.")
+
 // IP has the options of the policy ip.
 type IP struct {
 	Allow, Deny     []string

@@ -7,6 +7,11 @@ var (
 			"module changes its behavior when you move it between them.",
 		"Add the [edition](../resource-files.md#the-edition) to each file, and review the plan. Ignore this warning "+
 			"for files that an import generates.")
+	EditionChangesOthers = define("edition-changes-others",
+		"A file with an edition lists a namespace, which turns on the safe defaults for other people's routes too. "+
+			"Those may then reject requests, or send another `Host`.",
+		"Write the settings in the namespace's entry: the new values if those routes are ready, or else the current "+
+			"ones. The message has both.")
 	StillInEffect = define("still-in-effect",
 		"A resource was removed from its files, but not from the gateway. A removed key or route keeps working.",
 		"Declare a [project](../resource-files.md#projects) and apply it with `--prune`, or delete the resource.")

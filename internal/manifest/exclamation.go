@@ -1,0 +1,54 @@
+package manifest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// maxDroppedMarks is how many dropped exclamation marks are reported for one resource.
+const maxDroppedMarks = 10
+
+// warnOfDroppedMarks warns about the values of a resource that begin with "! ". YAML reads that as its non-specific
+// tag, so an unquoted condition loses its negation. The warning omits the value, which may be a password.
+func (l *loader) warnOfDroppedMarks(key resource.Key, node *yaml.Node) {
+	var found lint.Findings
+	for _, path := range pathsWithDroppedMark(node) {
+		field := strings.TrimPrefix(path, ".")
+		found.Add(lint.DroppedExclamationMark, field,
+			"%s loses its leading !, which YAML reads as a tag: put quotes around the whole value", field)
+	}
+	l.warnings = append(l.warnings, found.AttributedTo(key)...)
+}
+
+// pathsWithDroppedMark returns the paths from node to the scalars with the tag "!", such as .use[0].when. It follows
+// no alias, because the place to correct is the anchor.
+func pathsWithDroppedMark(node *yaml.Node) (paths []string) {
+	switch node.Kind {
+	case yaml.ScalarNode:
+		if node.Tag == "!" { // the parser sets no TaggedStyle for this tag
+			return []string{""}
+		}
+
+	case yaml.SequenceNode:
+		for i, item := range node.Content {
+			for _, rest := range pathsWithDroppedMark(item) {
+				paths = append(paths, fmt.Sprintf("[%d]%s", i, rest))
+			}
+		}
+
+	case yaml.MappingNode:
+		for pair := range slices.Chunk(node.Content, 2) {
+			key, value := pair[0], pair[1]
+			for _, rest := range pathsWithDroppedMark(value) {
+				paths = append(paths, fmt.Sprintf(".%.64s%s", key.Value, rest))
+			}
+		}
+	}
+	return paths[:min(len(paths), maxDroppedMarks)]
+}
