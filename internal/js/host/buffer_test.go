@@ -387,6 +387,11 @@ func TestBufferDefaultEncoding(t *testing.T) {
 
 func TestBufferAllocWithNew(t *testing.T) {
 	bufferHost.Run(t, map[string]hosttest.Case{
+		"from":            {Code: `return [new Buffer.from("746561", "hex").toString("base64")]`, Want: `["dGVh"]`},
+		"alloc":           {Code: `return [new Buffer.alloc(4, "tea").toString()]`, Want: `["teat"]`},
+		"allocUnsafe":     {Code: `return Buffer.isBuffer(new Buffer.allocUnsafe(1))`, Want: `true`},
+		"concat":          {Code: `return [...new Buffer.concat([Buffer.from([1]), Buffer.from([2])])]`, Want: `[1,2]`},
+		"name and length": {Code: `return [Buffer.from.name, Buffer.from.length]`, Want: `["from",3]`},
 		"allocUnsafeSlow": {
 			Code: `const f = Buffer.allocUnsafeSlow; return [new f(1), f(2)].map(x => x.toString("hex"))`,
 			Want: `["00","0000"]`,

@@ -73,12 +73,6 @@ func newClass(vm *js.VM) *class {
 	// The property is not writable, configurable or enumerable.
 	c.vm.Must(c.ctor.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
 
-	// allocUnsafeSlow is defined as a constructor, because packages such as cbor-x call it with "new".
-	allocUnsafeSlow := func(call goja.ConstructorCall) *goja.Object {
-		return alloc("Buffer.allocUnsafeSlow")(c, goja.FunctionCall{Arguments: call.Arguments}).ToObject(rt)
-	}
-	native.DefineMember(vm, c.ctor, "allocUnsafeSlow", rt.ToValue(allocUnsafeSlow))
-
 	c.vm.Must(instanceMethods.SetPrototype(uint8Array.Get("prototype").(*goja.Object)))
 	c.vm.Must(staticMethods.SetPrototype(uint8Array))
 	c.vm.Must(c.ctor.SetPrototype(staticMethods))

@@ -11,12 +11,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 )
 
+// statics has the methods of Buffer itself. Packages such as JSONata and cbor-x call those that create one with new.
 var statics = map[string]native.Method[*class]{
-	"from":        {Arity: 3, Call: (*class).from},
-	"alloc":       {Arity: 3, Call: alloc("Buffer.alloc")},
-	"allocUnsafe": {Arity: 1, Call: alloc("Buffer.allocUnsafe")},
-	"concat":      {Arity: 2, Call: (*class).concat},
-	"byteLength":  {Arity: 2, Call: (*class).byteLength},
+	"from":            {Arity: 3, Call: (*class).from, AllowsNew: true},
+	"alloc":           {Arity: 3, Call: alloc("Buffer.alloc"), AllowsNew: true},
+	"allocUnsafe":     {Arity: 1, Call: alloc("Buffer.allocUnsafe"), AllowsNew: true},
+	"allocUnsafeSlow": {Arity: 1, Call: alloc("Buffer.allocUnsafeSlow"), AllowsNew: true},
+	"concat":          {Arity: 2, Call: (*class).concat, AllowsNew: true},
+	"byteLength":      {Arity: 2, Call: (*class).byteLength},
 	"compare": {Arity: 2, Call: func(c *class, call goja.FunctionCall) goja.Value {
 		a := c.bytesOf("Buffer.compare", call.Argument(0))
 		b := c.bytesOf("Buffer.compare", call.Argument(1))

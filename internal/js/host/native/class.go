@@ -46,8 +46,7 @@ func (class *Class[C]) Make(vm *js.VM, state C) *VMClass {
 	DefineMember(vm, ctor, "name", rt.ToValue(class.Name))
 	DefineMember(vm, ctor, "length", rt.ToValue(class.Arity))
 	for name, m := range class.Static {
-		fn := vm.NewFunction(name, m.Arity, func(call goja.FunctionCall) goja.Value { return m.Call(state, call) })
-		DefineMember(vm, ctor, name, fn)
+		DefineMember(vm, ctor, name, m.newFunction(vm, state, name))
 	}
 
 	methods := LazyMethods(vm, state, class.Methods)

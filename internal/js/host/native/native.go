@@ -31,6 +31,24 @@ type Method[C any] struct {
 	Arity int
 	// Call implements the method. Like goja's native functions, it throws by panicking.
 	Call func(c C, call goja.FunctionCall) goja.Value
+	// AllowsNew lets scripts also call the method with new, like a function that is declared in JavaScript. Call must
+	// then return an object.
+	AllowsNew bool
+}
+
+// newFunction creates the method's JavaScript function.
+func (m Method[C]) newFunction(vm *js.VM, c C, name string) *goja.Object {
+	if !m.AllowsNew {
+		return vm.NewFunction(name, m.Arity, func(call goja.FunctionCall) goja.Value { return m.Call(c, call) })
+	}
+
+	rt := vm.Runtime()
+	fn := rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
+		return m.Call(c, goja.FunctionCall{This: call.This, Arguments: call.Arguments}).ToObject(rt)
+	}).(*goja.Object)
+	DefineMember(vm, fn, "name", rt.ToValue(name))
+	DefineMember(vm, fn, "length", rt.ToValue(m.Arity))
+	return fn
 }
 
 // Members creates the JavaScript functions for a table of methods on first use, and caches them for one VM.
@@ -57,7 +75,7 @@ func (m *Members[C]) Get(vm *js.VM, c C, name string) goja.Value {
 		return nil
 	}
 
-	fn := vm.NewFunction(name, def.Arity, func(call goja.FunctionCall) goja.Value { return def.Call(c, call) })
+	fn := def.newFunction(vm, c, name)
 	if m.created == nil {
 		m.created = make(map[string]*goja.Object, 4)
 	}
