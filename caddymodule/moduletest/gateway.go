@@ -34,6 +34,7 @@ var gatewayScript = native.NewScript("gateway", gatewayScriptSource, nil) //noli
 type gateway struct {
 	log         *zap.Logger
 	env         map[string]string
+	scripts     *js.ScriptCache
 	creatorCall uint64 // identifies the test that created the gateway; 0 if it was created outside a test
 	fakes       *fakes
 	upstreamNet *offline.Network // carries the gateway's requests to the fake upstreams
@@ -48,7 +49,7 @@ type gateway struct {
 // newGateway implements the JavaScript function gateway(resources, options) of the "dgate/test" module. The option
 // upstreams is an object of functions that act as fake upstreams, and env adds environment variables.
 func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
-	g := &gateway{log: f.log, env: map[string]string{}, creatorCall: vm.CallNumber()}
+	g := &gateway{log: f.log, env: map[string]string{}, scripts: f.scripts, creatorCall: vm.CallNumber()}
 	maps.Copy(g.env, f.env)
 	if vm.Scope() == nil { // the call is at the top level of the file, outside any test
 		g.creatorCall = 0
@@ -159,6 +160,7 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 		Network:    g.upstreamNet,
 		Env:        g.env,
 		Logger:     g.log,
+		Scripts:    g.scripts,
 		Directives: []string{"*"}, // only the server knows which directives it enables
 		Isolated:   true,          // steps with those directives fail, because they would bypass Network
 	})

@@ -26,6 +26,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -49,6 +50,8 @@ type Options struct {
 	Directives handlers.Directives
 	// Isolated makes a step with one of those Directives fail its requests, because they would bypass Network.
 	Isolated bool
+	// Scripts lets several gateways share the compiled code of their modules. Default: the gateway compiles its own.
+	Scripts *js.ScriptCache
 }
 
 // Gateway is an in-memory gateway with its own store. The caller must call Close.
@@ -100,6 +103,9 @@ func New(ctx context.Context, o Options) (_ *Gateway, err error) {
 // start provisions the policies and the proxy in caddyCtx, and starts the node.
 func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Options) (err error) {
 	settings := nodeSettings(opts)
+	if opts.Scripts != nil {
+		g.node.Gateway.Scripts.Engine.UseScriptCache(opts.Scripts)
+	}
 
 	g.node.Fetch.Configure(fetch.Options{FakeNetwork: settings.Network}) // must happen before any transport is created
 	secrets, consumers := g.node.Data, g.node.Data

@@ -49,6 +49,19 @@ func (c *weakCache[T]) put(key [32]byte, v *T) {
 	})
 }
 
+// ScriptCache holds compiled code for several engines. That code is immutable, so they share no state: each engine runs
+// the top level itself, with its own environment.
+type ScriptCache struct {
+	scripts *weakCache[compiler.Script]
+}
+
+// NewScriptCache returns an empty cache.
+func NewScriptCache() *ScriptCache { return &ScriptCache{scripts: newWeakCache[compiler.Script]()} }
+
+// UseScriptCache replaces the engine's own cache of compiled code. It must precede any other use of the engine. All
+// engines of a cache must have the same names for their hooks, data exports, host modules and globals.
+func (e *Engine) UseScriptCache(cache *ScriptCache) { e.scripts = cache.scripts }
+
 // compileCached compiles sources, of which the first is the entry module, or returns a cached result. With stubMissing,
 // imports that cannot be resolved become stubs. If the entry module imports only host modules, which the runtime
 // provides, the other sources cannot affect the result and are left out of the cache key.
