@@ -19,6 +19,7 @@
 //
 //   - hooks.go: the table of hooks, with their names and aliases
 //   - hooks_run.go: requestModifier, requestHandler and errorHandler, and the status if a hook writes nothing
+//   - hooks_error_value.go: the error that errorHandler gets
 //   - hooks_response_run.go: running responseModifier, before or after the body arrives
 //   - hooks_authenticate.go, hooks_fetch_upstream.go: what these hooks may return
 //   - hooks_fetch_upstream_targets.go: ctx.service().targets(), and a list of addresses as the result of fetchUpstream

@@ -96,7 +96,7 @@ export function errorHandler(ctx, e) { ctx.response().status(500).json([e === th
 		want           string
 	}{
 		"requestHandler, same VM":     {false, true, `[true,"Custom: boom",1,true]`},
-		"requestHandler, another VM":  {false, false, `[false,"Error: Custom: boom",null,true]`},
+		"requestHandler, another VM":  {false, false, `[false,"Custom: boom",null,true]`},
 		"responseModifier, same VM":   {true, true, `[true,"text",null,null]`},
 		"responseModifier, other VMs": {true, false, `[false,"Error: text",null,null]`},
 	}

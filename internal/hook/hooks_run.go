@@ -2,9 +2,7 @@ package hook
 
 import (
 	"errors"
-	"net"
 	"net/http"
-	"strings"
 
 	"github.com/dop251/goja"
 
@@ -177,58 +175,4 @@ func (f *frame) endHook(r *js.Run, err error) error {
 	r.End()
 	headers.ForgetLastView(f.vm) // so that the idle VM does not keep the request in memory
 	return err
-}
-
-// StatusCause is an error that knows the status that the client would receive for it. Package script implements it for
-// the causes that it passes to errorHandler. The value of any other Go error has no status property.
-type StatusCause interface {
-	error
-	HTTPStatus() int
-}
-
-// causeValue converts cause to the JavaScript value that errorHandler gets as its second argument. If cause is a Go
-// error with an HTTPStatus method, the value has a status property with the status that the client would receive.
-func (f *frame) causeValue(cause error) goja.Value {
-	var scriptErr *js.Error
-	if !errors.As(cause, &scriptErr) {
-		obj := f.vm.Error(errors.New(causeText(cause)))
-		if statusErr, ok := errors.AsType[StatusCause](cause); ok {
-			_ = obj.Set("status", statusErr.HTTPStatus()) // cannot fail on a built-in Error
-		}
-		return obj
-	}
-
-	// A thrown value is valid only on its own VM.
-	if scriptErr.Value != nil && scriptErr == f.scope.lastHookErr && f.vm == f.scope.lastHookErrVM {
-		return scriptErr.Value
-	}
-	return f.rebuildError(scriptErr.Message)
-}
-
-// rebuildError returns an Error for the text of a thrown one, such as "TypeError: …", with the name that it begins
-// with.
-func (f *frame) rebuildError(text string) goja.Value {
-	name, message, named := strings.Cut(text, ": ")
-	if !named || !strings.HasSuffix(name, "Error") || strings.ContainsAny(name, " \t") {
-		name = "Error"
-		message = text
-	}
-
-	obj := f.vm.Error(errors.New(message))
-	if name != "Error" {
-		_ = obj.Set("name", name) // cannot fail on a built-in Error
-	}
-	return obj
-}
-
-// causeText returns the message of an error that does not come from a script. If cause wraps a [net.OpError], it
-// returns only that error's message, which is what existing scripts expect.
-func causeText(cause error) string {
-	if op, ok := errors.AsType[*net.OpError](cause); ok {
-		return op.Error()
-	}
-	if cause == nil {
-		return "unknown error"
-	}
-	return cause.Error()
 }

@@ -72,6 +72,8 @@ type Error struct {
 	// causedByStubImport is true if the script used a placeholder for an unresolved import. Engine.Check ignores such
 	// an error.
 	causedByStubImport bool
+	// properties is unexported so that no encoder logs it: the errors of SDKs can have credentials.
+	properties []Property
 }
 
 // Error returns position, hook and message: "auth.ts:3:7: requestHandler: TypeError: x is not a function".

@@ -48,7 +48,11 @@ func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Er
 		}
 	}
 
-	if err := vm.runRecovering(func() { appendCauses(vm, result) }); err != nil {
+	readDetails := func() {
+		result.properties = vm.primitiveProperties(v)
+		appendCauses(vm, result)
+	}
+	if err := vm.runRecovering(readDetails); err != nil {
 		if _, ok := errors.AsType[*goja.Exception](err); !ok { // a limit or a Go panic
 			return vm.convertError(err, kind)
 		}
