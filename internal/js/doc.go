@@ -58,7 +58,7 @@
 //   - compile: building programs; compile_cache: how long they are cached; compile_lint: warnings about their code
 //   - pool: lending VMs, waiting for one, and discarding idle ones; pool_share: how many VMs a route may borrow
 //   - vm: when a [VM] is reused; vm_load: running top-level code, and its CPU limit
-//   - vm_hooks: which function of a module counts as a hook
+//   - vm_hooks: which function of a module counts as a hook; vm_hooks_misspelled: the warning for a typo in its name
 //   - vm_globals: the engine's own globals, such as process and queueMicrotask
 //   - vm_env: the warning for a secret that top-level code looks for in process.env
 //   - vm_replay: the fixed clock and random numbers of a rehearsal
@@ -70,7 +70,7 @@
 //   - run_async: promises for Go work, and how many may be pending; run_async_context: the basis of AsyncLocalStorage
 //   - run_leftover: what happens to timers, fetches and bodies that a hook leaves unfinished
 //   - errors: the kinds of failure; errors_failure: which ones make a VM unusable; errors_position: stacks and
-//     positions
+//     positions; errors_properties: what other VMs can see of a thrown object
 //   - console: the methods of console, and how much a call may log; console_inspect: formatting, with package inspect
 //
 // Limits:

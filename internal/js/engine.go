@@ -194,6 +194,12 @@ func (e *Engine) addHook(name string, options *Options) {
 	}
 	e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, name)
 	e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, h.aliases...)
+
+	// Lenient and explicit hooks are named by ordinary words, and so are helpers, such as schedule beside scheduled.
+	if !h.lenient {
+		e.compilerOptions.SpellCheckedHooks = append(e.compilerOptions.SpellCheckedHooks, name)
+		e.compilerOptions.SpellCheckedHooks = append(e.compilerOptions.SpellCheckedHooks, h.aliases...)
+	}
 }
 
 // addModule makes a host module known to the engine and its compiler.

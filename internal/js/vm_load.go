@@ -67,6 +67,9 @@ func (vm *VM) load(ctx context.Context) error {
 	if r.err == nil && vm.prog.inTrialRun {
 		bundle.serializeDataExports(r)
 	}
+	if r.err == nil && vm.prog.inTrialRun {
+		bundle.warnOfMisspelledHooks(r)
+	}
 
 	if r.err != nil {
 		r.err.causedByStubImport = bundle.usedStub()

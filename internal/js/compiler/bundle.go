@@ -30,6 +30,7 @@ type bundler struct {
 	Options
 	byName         map[string]Source
 	entry          Source
+	misspellings   []Misspelling
 	async          bool // a module uses top-level await
 	keepAllExports bool // keep all exports of the entry module
 	allowAbsent    bool // resolve missing import() and require() targets to modules that throw; see notFound
@@ -176,6 +177,9 @@ func (b *bundler) entryCode() string {
 	fmt.Fprintf(&s, "import * as entry from %q;\n%s.exported = {", "entry", runtimeParam)
 	for _, name := range slices.Concat(b.Hooks, b.DataExports) {
 		fmt.Fprintf(&s, "%s: entry.%[1]s, ", name)
+	}
+	for _, m := range b.misspellings {
+		fmt.Fprintf(&s, "%s: entry.%[1]s, ", m.Word)
 	}
 
 	if b.keepAllExports {

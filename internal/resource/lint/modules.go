@@ -13,6 +13,10 @@ var (
 		"A function has the name of a hook, but is not exported as one. It may run when it should not, or a guard in "+
 			"it may never run.",
 		"Export the function if it is a hook, and rename it otherwise.")
+	MisspelledHook = define("misspelled-hook",
+		"A module exports a function whose name differs from that of a hook only by case or one letter, such as "+
+			"`responseModifer`. The gateway runs the module's other hooks, but never this function.",
+		"Correct the name. If the function is a helper, rename it, or do not export it.")
 	UndefinedGlobal = define("undefined-global",
 		"The code uses a global that modules do not have, and throws when it gets there.",
 		"Use the alternative in the message, import the name, or test for it with `typeof`.")
