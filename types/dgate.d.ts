@@ -711,8 +711,10 @@ declare namespace DGate {
 	interface FetchBody {
 		/** The body as JSON, like readJson. */
 		json<T = any>(): Promise<T>;
-		/** The body as text. */
+		/** The body as text. It is decoded as UTF-8, whatever its charset. */
 		text(): Promise<string>;
+		/** The fields and files of a multipart or URL-encoded form. Rejects with a TypeError for any other body. */
+		formData(): Promise<FormData>;
 		/** The whole body, like readBody. */
 		arrayBuffer(): Promise<ArrayBuffer>;
 	}
@@ -750,8 +752,8 @@ declare namespace DGate {
 		readBody(): ArrayBuffer;
 		/** The body as JSON. Numbers that the script does not change, such as 64-bit ids, keep their digits when they are written again. */
 		readJson(): any;
-		/** Replaces the body. */
-		writeBody(body: Bytes): void;
+		/** Replaces the body. A form also sets Content-Type: FormData is multipart, and URLSearchParams is URL-encoded. */
+		writeBody(body: Bytes | FormData | URLSearchParams): void;
 		/** Replaces the body with JSON and sets Content-Type. */
 		writeJson(value: any): void;
 	}
@@ -843,8 +845,8 @@ declare namespace DGate {
 		readBody(): Promise<ArrayBuffer>;
 		/** The body as JSON; {} if there is no body, as in a 204. Numbers that the script does not change, such as 64-bit ids, keep their digits when they are written again. */
 		readJson(): Promise<any>;
-		/** Replaces the body. */
-		writeBody(body: Bytes): this;
+		/** Replaces the body. A form also sets Content-Type: FormData is multipart, and URLSearchParams is URL-encoded. */
+		writeBody(body: Bytes | FormData | URLSearchParams): this;
 		/** Replaces the body with JSON and sets Content-Type. */
 		writeJson(value: any): this;
 		/** With edition 2027, the status, which can be set. Otherwise a method that changes it; read statusCode. */

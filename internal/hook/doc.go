@@ -47,6 +47,7 @@
 //   - request_resend.go: service(name).fetch(ctx.request()), which sends the request as its route would
 //   - request_peer.go: whether a script may have copied the client's X-Forwarded-* headers
 //   - request_set_headers.go: recording which headers modules and steps have set, so that logs can hide a module's
+//   - request_body_headers.go: the headers that describe the body which a script reads or passes to fetch
 //
 // The response:
 //
@@ -64,7 +65,10 @@
 //   - upstream_partial.go: what a hook sees for HEAD, ranges and conditional requests, and when they are repeated
 //   - upstream_repeat.go: sending such a request again for the whole body
 //
-// For both directions, body_encoding.go decompresses bodies, and view_fetch_api.go has json, text and arrayBuffer.
+// For both directions:
+//
+//   - view_fetch_api.go: json, text, formData and arrayBuffer; body_form.go: reading and writing forms
+//   - body_encoding.go: decompressing bodies; body_text.go: the warning for text that is not UTF-8
 //
 // Globals and the modules that scripts import, such as fetch and dgate/storage, are in internal/js/host.
 package hook

@@ -90,6 +90,7 @@ func (v *requestView) getClientSpecific(key string) goja.Value {
 		return f.tls()
 	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
 		data := f.scope.body.readOrThrow(f)
+		f.scope.body.noteTextRead(data)
 		return f.cache.rt.ToValue(string(data))
 	}
 
@@ -264,9 +265,7 @@ var requestMethods = withFetchBodyMethods(map[string]method{
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		v, err := c.parseJSON(f.scope.body.readOrThrow(f))
-		c.vm.Must(err)
-		return v
+		return f.scope.body.readJSON(f)
 	}},
 	"writeBody": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
@@ -276,15 +275,11 @@ var requestMethods = withFetchBodyMethods(map[string]method{
 	"writeJson": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
 		data := f.stringify("writeJson", call.Argument(0))
-		f.scope.body.replace(f.scope.r, data)
+		f.scope.body.replace(f, data)
 		f.scope.r.Header["Content-Type"] = []string{"application/json"}
 		return goja.Undefined()
 	}},
-}, func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
-	v, err := convert(f.scope.body.readOrThrow(f))
-	f.vm.Must(err)
-	return v
-}, (*vmCache).parseJSON)
+}, func(f *frame) readableBody { return &f.scope.body })
 
 // bodyAllowed reports whether a response with this status may have a body.
 func bodyAllowed(status int) bool {

@@ -32,6 +32,7 @@ type State struct {
 
 	hostWasRead   bool         // a script of the request may have read its host
 	forwardedRead forwardedSet // the X-Forwarded-* headers that its scripts have read
+	bodyVersion   uint16       // changes whenever a script replaces its body
 
 	// IsTailed is true if a client of /dgate/tail is watching the request. Only then are steps recorded.
 	IsTailed bool

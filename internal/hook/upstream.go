@@ -83,7 +83,9 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "transferEncoding":
 		return native.Strings(cache.vm, resp.TransferEncoding)
 	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
-		return cache.rt.ToValue(string(up.readSync(f)))
+		data := up.readSync(f)
+		up.noteTextRead(data)
+		return cache.rt.ToValue(string(data))
 	}
 	return cache.upstream.Get(f.vm, cache, key) // one of upstreamMethods, or nil
 }
@@ -100,7 +102,8 @@ func (v *upstreamView) Set(key string, val goja.Value) bool {
 	case key == "status" && f.vm.Program().StandardObjects():
 		up.setStatus(f.statusArg("upstream.status", val))
 	case key == "body":
-		up.write(f.bytesArg("upstream.body", val))
+		data, contentType := f.bodyArg("upstream.body", val)
+		up.write(f, data, contentType)
 	default:
 		f.vm.ThrowType("upstream.%s cannot be set; statusCode and body can, and headers.set(name, value)", key)
 	}
@@ -139,35 +142,50 @@ func (up *upstreamResponse) redirect(f *frame, target string, status int) {
 	up.replaceBody(nil)
 }
 
-// parseUpstreamJSON reads an empty body, as with status 204 or 304, as {}, so that hooks need no special case.
-func (c *vmCache) parseUpstreamJSON(data []byte) (goja.Value, error) {
-	if len(data) == 0 {
-		return c.rt.NewObject(), nil
-	}
-	return c.parseJSON(data)
+// readJSON reads an empty body, as with status 204 or 304, as {}, so that hooks need no special case.
+func (up *upstreamResponse) readJSON(f *frame) goja.Value {
+	return up.read(f, func(data []byte) (goja.Value, error) {
+		if len(data) == 0 {
+			return f.cache.rt.NewObject(), nil
+		}
+
+		up.noteTextRead(data)
+		return f.cache.parseJSON(data)
+	})
+}
+
+func (up *upstreamResponse) readForm(f *frame) goja.Value {
+	// The header is read now, because the hook may have ended when the body arrives.
+	up.beforeRead(f)
+	up.partialResponse.fetchMissingHeaders()
+	contentType := up.resp.Header.Get("Content-Type")
+
+	return up.read(f, func(data []byte) (goja.Value, error) {
+		return f.cache.parseForm(data, contentType, &up.textReads)
+	})
 }
 
 //nolint:gochecknoglobals // a table
 var upstreamMethods = withFetchBodyMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		return f.mustUpstream().
-			readAsync(f, func(data []byte) (goja.Value, error) { return f.toArrayBuffer(data), nil })
+		return readArrayBuffer(f.mustUpstream(), f)
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		return f.mustUpstream().readAsync(f, c.parseUpstreamJSON)
+		return f.mustUpstream().readJSON(f)
 	}},
 	"writeBody": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		f.mustUpstream().write(f.bytesArg("writeBody", call.Argument(0)))
+		up := f.mustUpstream()
+		data, contentType := f.bodyArg("writeBody", call.Argument(0))
+		up.write(f, data, contentType)
 		return f.upstream()
 	}},
 	"writeJson": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
 		up := f.mustUpstream()
-		up.write(f.stringify("writeJson", call.Argument(0)))
-		up.resp.Header["Content-Type"] = []string{"application/json"}
+		up.write(f, f.stringify("writeJson", call.Argument(0)), "application/json")
 		return f.upstream()
 	}},
 	"status": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
@@ -205,6 +223,4 @@ var upstreamMethods = withFetchBodyMethods(map[string]method{
 	"cookie": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		return c.cookieArray(setCookiesOf(c.currentFrame().mustUpstream().resp.Header))
 	}},
-}, func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
-	return f.mustUpstream().readAsync(f, convert)
-}, (*vmCache).parseUpstreamJSON)
+}, func(f *frame) readableBody { return f.mustUpstream() })

@@ -42,6 +42,7 @@ type upstreamResponse struct {
 	bodyReplaced      bool          // the script has replaced the body
 
 	statusReads statusReads
+	textReads
 }
 
 // bodyLoad is the result of reading a whole response body into memory. raw and err are valid once done is closed.
@@ -145,8 +146,8 @@ func (up *upstreamResponse) beforeRead(f *frame) {
 	}
 }
 
-// readAsync returns a promise that resolves to the result of calling convert on the decoded response body.
-func (up *upstreamResponse) readAsync(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
+// read returns a promise that resolves to the result of calling convert on the decoded response body.
+func (up *upstreamResponse) read(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
 	up.beforeRead(f)
 	promise, resolve, reject := f.vm.NewPromise()
 
@@ -204,7 +205,7 @@ func (up *upstreamResponse) wakeWaiters() {
 	}
 }
 
-// readSync is the synchronous form of readAsync: it blocks the script until the response body has arrived, and returns
+// readSync is the synchronous form of read: it blocks the script until the response body has arrived, and returns
 // the decoded body. It throws on failure.
 func (up *upstreamResponse) readSync(f *frame) []byte {
 	up.beforeRead(f)
@@ -281,10 +282,16 @@ func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err erro
 	return data, nil
 }
 
-// write replaces the body for a script, and keeps the other headers of the whole response.
-func (up *upstreamResponse) write(data []byte) {
+// write replaces the body for a script, and the Content-Type unless contentType is "". It keeps the other headers of
+// the whole response.
+func (up *upstreamResponse) write(f *frame, data []byte, contentType string) {
+	up.warnIfLossy(f.vm)
+
 	up.partialResponse.fetchMissingHeaders()
 	up.replaceBody(data)
+	if contentType != "" {
+		up.resp.Header.Set("Content-Type", contentType)
+	}
 }
 
 // replaceBody makes data the response body, and updates the headers. If the final status allows no body,

@@ -44,9 +44,23 @@ func (b *bodyHeaders) dropStale(h http.Header) {
 	}
 }
 
-// deleteEncodingHeaders removes the request headers that apply only to the body as the client encoded it.
+// encodingHeaderNames lists the request headers that apply only to the body as the client encoded it.
+var encodingHeaderNames = [...]string{"Content-Encoding", "Content-Md5", "Digest", "Content-Digest", "Repr-Digest"}
+
+// encodingHeadersOf returns a copy of the headers in encodingHeaderNames.
+func encodingHeadersOf(h http.Header) http.Header {
+	found := http.Header{}
+	for _, name := range encodingHeaderNames {
+		if values := h[name]; values != nil {
+			found[name] = slices.Clone(values)
+		}
+	}
+	return found
+}
+
+// deleteEncodingHeaders removes the headers in encodingHeaderNames.
 func deleteEncodingHeaders(h http.Header) {
-	for _, name := range [...]string{"Content-Encoding", "Content-Md5", "Digest", "Content-Digest", "Repr-Digest"} {
+	for _, name := range encodingHeaderNames {
 		delete(h, name)
 	}
 }

@@ -12,15 +12,22 @@ import (
 // The request and the upstream response are not a Request and a Response, but scripts treat them as such. This file has
 // the methods that they share with those classes, and the warnings for what they cannot share.
 
-// withFetchBodyMethods adds the body methods of the Fetch API (json, text and arrayBuffer) to table, and returns it.
-// read reads the body, and returns the result of convert or a promise of it. parse is the conversion for json.
-func withFetchBodyMethods(
-	table map[string]method,
-	read func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value,
-	parse func(c *vmCache, data []byte) (goja.Value, error),
-) map[string]method {
+// readableBody is the body of the request or of the upstream response.
+type readableBody interface {
+	// read reads the body, and returns the result of convert or a promise of it.
+	read(f *frame, convert func([]byte) (goja.Value, error)) goja.Value
+	// readJSON is read with the conversion for JSON.
+	readJSON(f *frame) goja.Value
+	// readForm is read with the conversion for a form.
+	readForm(f *frame) goja.Value
+	// noteTextRead is that of [textReads].
+	noteTextRead(data []byte)
+}
+
+// withFetchBodyMethods adds the body methods of the Fetch API to table, and returns it.
+func withFetchBodyMethods(table map[string]method, bodyOf func(*frame) readableBody) map[string]method {
 	// writeMethod is the method that an error suggests to a script that tries to replace the body.
-	add := func(name, writeMethod string, convert func(*vmCache, []byte) (goja.Value, error)) {
+	add := func(name, writeMethod string, read func(readableBody, *frame) goja.Value) {
 		table[name] = method{Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 			f := c.currentFrame()
 			if len(call.Arguments) > 0 { // as with ctx.response().json(value)
@@ -29,27 +36,33 @@ func withFetchBodyMethods(
 					name,
 				)
 			}
-			return native.ResultAsPromise(c.vm, func() goja.Value {
-				return read(f, func(data []byte) (goja.Value, error) { return convert(c, data) })
-			})
+			return native.ResultAsPromise(c.vm, func() goja.Value { return read(bodyOf(f), f) })
 		}}
 	}
 
-	add("json", "writeJson", parse)
-	add("text", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
-		// A byte order mark is dropped.
-		return c.stringValue(native.DecodeUTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil
-	})
-	add("arrayBuffer", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
-		return c.vm.ArrayBuffer(bytes.Clone(data)), nil
-	})
+	add("json", "writeJson", readableBody.readJSON)
+	add("formData", "writeBody", readableBody.readForm)
+	add("text", "writeBody", readText)
+	add("arrayBuffer", "writeBody", readArrayBuffer)
 	return table
+}
+
+func readText(body readableBody, f *frame) goja.Value {
+	return body.read(f, func(data []byte) (goja.Value, error) {
+		body.noteTextRead(data)
+		// A byte order mark is dropped.
+		return f.cache.stringValue(native.DecodeUTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil
+	})
+}
+
+func readArrayBuffer(body readableBody, f *frame) goja.Value {
+	return body.read(f, func(data []byte) (goja.Value, error) { return f.toArrayBuffer(data), nil })
 }
 
 // isOverridable reports whether a member of the request gives way to a script's own property of that name. Modules may
 // have used these names before the request had them.
 func isOverridable(key string) bool {
-	return key == "url" || key == "json" || key == "text" || key == "arrayBuffer"
+	return key == "url" || key == "json" || key == "text" || key == "arrayBuffer" || key == "formData"
 }
 
 // statusReads detects a script that mistakes the method upstream.status for a number. Such a script reads the property

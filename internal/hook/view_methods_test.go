@@ -44,6 +44,7 @@ func TestEveryMethod(t *testing.T) {
 			"json":        {`return q.json().then((v) => v.b)`, `1`},
 			"text":        {`return q.text().then((v) => v.length)`, `7`},
 			"arrayBuffer": {`return q.arrayBuffer().then((v) => v.byteLength)`, `7`},
+			"formData":    {`q.body = new URLSearchParams("a=1"); return [...await q.formData()]`, `[["a","1"]]`},
 			"writeBody":   {`q.writeBody("x"); return [q.body, q.contentLength]`, `["x",1]`},
 			"writeJson": {
 				`q.writeJson([1]); return [q.body, q.headers.get("content-type")]`, `["[1]","application/json"]`,
@@ -73,6 +74,7 @@ func TestEveryMethod(t *testing.T) {
 			"json":              {`return u.json().then((v) => v.up)`, `1`},
 			"text":              {`return u.text().then((v) => v.length)`, `8`},
 			"arrayBuffer":       {`return u.arrayBuffer().then((v) => v.byteLength)`, `8`},
+			"formData":          {`u.body = new URLSearchParams("a=1"); return [...await u.formData()]`, `[["a","1"]]`},
 			"writeBody":         {`return u.writeBody("x").contentLength`, `1`},
 			"writeJson":         {`return u.writeJson([1]).headers.get("content-type")`, `"application/json"`},
 			"status":            {`return u.status(404).statusText`, `"404 Not Found"`},

@@ -20,7 +20,7 @@ var bodyNames = regexp.MustCompile(`\b(?:\w*Body|\w*Json|body|Response|HTMLRewri
 var upstreamNames = regexp.MustCompile(`\bresponseModifier\b[^(;]*\([^,()]*,\s*(\w+)|(\w+)\s*=\s*\w+\.upstream\(\)`)
 
 // fetchReads finds calls such as x.json(). They count only for the upstream response, because any Response has them.
-var fetchReads = regexp.MustCompile(`(\w+)(?:\(\))?[?!]?\s*\.(?:json|text|arrayBuffer)\b`)
+var fetchReads = regexp.MustCompile(`(\w+)(?:\(\))?[?!]?\s*\.(?:json|text|arrayBuffer|formData)\b`)
 
 // readsLikeFetch reports whether source calls a body method of the Fetch API on the upstream response.
 func readsLikeFetch(source []byte) bool {

@@ -67,18 +67,14 @@ func bytesOrNil(vm *js.VM, v goja.Value) []byte {
 	return data
 }
 
-// EncodeAsBody returns the content and the default Content-Type of a Blob or FormData that is used as a body. ok is
+// EncodeAsBody returns the content and the default Content-Type of a Blob or a form that is used as a body. ok is
 // false if v is neither.
 func EncodeAsBody(vm *js.VM, v goja.Value) (data []byte, contentType string, ok bool) {
-	switch {
-	case blobScript.Is(vm, "isBlob", v):
+	if blobScript.Is(vm, "isBlob", v) {
 		obj, _ := v.(*goja.Object)
 		return bytes.Clone(bytesOrNil(vm, blobScript.Call(vm, "data", v))), obj.Get("type").String(), true
-	case blobScript.Is(vm, "isForm", v):
-		data, contentType = encodeMultipart(vm, v)
-		return data, contentType, true
 	}
-	return nil, "", false
+	return EncodeForm(vm, v)
 }
 
 // New returns a Blob with the given content and media type. The Blob takes ownership of data.

@@ -10,6 +10,7 @@ import (
 	"net/textproto"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/dop251/goja"
 
@@ -22,6 +23,18 @@ var escape = strings.NewReplacer("\r\n", "%0D%0A", "\r", "%0D", "\n", "%0A", `"`
 
 // unescape reverses escape.
 var unescape = strings.NewReplacer("%0D", "\r", "%0A", "\n", "%22", `"`)
+
+// EncodeForm returns the content and the Content-Type of a FormData or URLSearchParams. ok is false if v is neither.
+func EncodeForm(vm *js.VM, v goja.Value) (data []byte, contentType string, ok bool) {
+	switch {
+	case native.TypeName(v) == "URLSearchParams":
+		return []byte(v.String()), "application/x-www-form-urlencoded;charset=UTF-8", true
+	case blobScript.Is(vm, "isForm", v):
+		data, contentType = encodeMultipart(vm, v)
+		return data, contentType, true
+	}
+	return nil, "", false
+}
 
 // encodeMultipart serializes a FormData as multipart/form-data. contentType includes the boundary.
 func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType string) {
@@ -59,10 +72,22 @@ var bareBoundary = regexp.MustCompile(`(?i)(;\s*boundary=)([^";\s]+)`)
 // Form parses a body into a FormData, according to its Content-Type: URL-encoded or multipart. It throws a TypeError
 // for any other type and for a malformed multipart body.
 func Form(vm *js.VM, data []byte, contentType string) goja.Value {
-	form := native.Rethrow(vm.Runtime().New(blobScript.Object(vm).Get("FormData")))
+	form, _ := ParseForm(vm, data, contentType)
+	return form
+}
+
+// ParseForm is like [Form], and also reports whether a name or a text field has U+FFFD, which stands for invalid UTF-8.
+func ParseForm(vm *js.VM, data []byte, contentType string) (form *goja.Object, lossy bool) {
+	form = native.Rethrow(vm.Runtime().New(blobScript.Object(vm).Get("FormData")))
 	appendMethod := native.RequireFunction(vm, "append", form.Get("append"))
 	toValue := vm.Runtime().ToValue
-	appendEntry := func(name string, value goja.Value) { native.Invoke(appendMethod, form, toValue(name), value) }
+	appendEntry := func(name string, value goja.Value) {
+		lossyValue := goja.IsString(value) && strings.ContainsRune(value.String(), utf8.RuneError)
+		if lossyValue || strings.ContainsRune(name, utf8.RuneError) {
+			lossy = true
+		}
+		native.Invoke(appendMethod, form, toValue(name), value)
+	}
 
 	media, params, err := mime.ParseMediaType(bareBoundary.ReplaceAllString(contentType, `$1"$2"`))
 	switch {
@@ -80,7 +105,7 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 	default:
 		readMultipart(vm, data, params["boundary"], appendEntry)
 	}
-	return form
+	return form, lossy
 }
 
 // readMultipart calls appendEntry for each part of a multipart body, with a string or a File as the value. It throws a

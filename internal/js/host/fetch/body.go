@@ -58,9 +58,6 @@ func (c *classes) bodyOf(caller string, v goja.Value) (b *body, contentType stri
 		return b, ""
 	}
 
-	if native.TypeName(v) == "URLSearchParams" {
-		return &body{data: []byte(v.String())}, "application/x-www-form-urlencoded;charset=UTF-8"
-	}
 	if data, ok := c.vm.BytesOf(v); ok {
 		if goja.IsString(v) {
 			return &body{data: data}, "text/plain;charset=UTF-8"

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dop251/goja"
-
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
@@ -48,18 +46,6 @@ func NewPeer(r *http.Request, routeReplacesPrefix bool) *Peer {
 func (p *Peer) hasSentValue(h http.Header, name string) bool {
 	sent, value := p.sent[name], strings.Join(h[name], ", ")
 	return len(sent) > 0 && len(h[name]) > 0 && (value == strings.Join(sent, ", ") || slices.Contains(sent, value))
-}
-
-// RequestScope is the scope of a hook, which recognizes its ctx.request(). Package hook implements it. In other scopes,
-// no value stands for the incoming request.
-type RequestScope interface {
-	IsRequest(goja.Value) bool
-}
-
-// isIncomingRequest reports whether v is ctx.request(), which stands for the incoming request without being a Request.
-func isIncomingRequest(vm *js.VM, v goja.Value) bool {
-	scope, ok := vm.Scope().(RequestScope)
-	return ok && scope.IsRequest(v)
 }
 
 // PeerScope is the scope of a script that serves a request. Package hook implements it. In other scopes, there is no

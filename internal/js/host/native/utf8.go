@@ -8,6 +8,8 @@ import (
 
 	"github.com/dop251/goja"
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
 // DecodeUTF8 decodes b as the Encoding standard specifies: each maximal invalid subsequence becomes one U+FFFD.
@@ -17,6 +19,12 @@ func DecodeUTF8(b []byte) string {
 	}
 	text, _ := unicode.UTF8.NewDecoder().Bytes(b) // cannot fail: invalid bytes become U+FFFD
 	return string(text)
+}
+
+// WarnOfLossyEdit warns, once, that a script replaces a body that it has read as text, although it is not UTF-8.
+func WarnOfLossyEdit(vm *js.VM) {
+	js.WarnOnce(vm, "a body that is not valid UTF-8 was read as text and then replaced, so characters may be lost: "+
+		"to keep another charset, edit the bytes of arrayBuffer(), or use HTMLRewriter")
 }
 
 // WellFormed reports whether a string has no lone surrogates.

@@ -4,6 +4,7 @@ package util
 
 import (
 	"strings"
+	"unicode/utf8"
 
 	"github.com/dop251/goja"
 
@@ -33,6 +34,9 @@ const source = `(function (text, check) {
 var script = native.NewScript("dgate/util", source, func(vm *js.VM) []goja.Value {
 	text := vm.NewFunction("text", 1, func(call goja.FunctionCall) goja.Value {
 		data, _ := vm.BytesOf(call.Argument(0))
+		if !utf8.Valid(data) {
+			native.WarnOfLossyEdit(vm)
+		}
 		return vm.Runtime().ToValue(strings.ToValidUTF8(string(data), "\ufffd"))
 	})
 	check := vm.NewFunction("check", 2, func(call goja.FunctionCall) goja.Value {
