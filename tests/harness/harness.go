@@ -20,6 +20,7 @@ package harness
 import (
 	"context"
 	"flag"
+	"fmt"
 	"maps"
 	"os"
 	"testing"
@@ -68,6 +69,10 @@ func (u unlessShort) Run() int {
 		_ = flag.Set("test.skip", ".") // package testing defines the flag, and it takes any string
 	}
 	if dir := os.Getenv("DGATE_PROGRAMS"); dir != "" {
+		if _, err := os.Stat(dir); err != nil { // the tests would pass with their own programs
+			fmt.Fprintln(os.Stderr, "DGATE_PROGRAMS:", err)
+			return 1
+		}
 		_ = os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH")) // the name is valid
 	}
 	return u.m.Run()

@@ -128,6 +128,7 @@ func testFormat(t *testing.T, dir, source string) {
 	// The YAML files say what each format adds.
 	hasPolicies, hasUsage, hasDeny, hasProject := format >= 2, format >= 3, format >= 4, format >= 5
 	hasSteps, hasDeclared := format >= 6, format >= 7
+	hasLimits := format >= 8
 
 	if source == "backup" {
 		if hasProject {
@@ -194,6 +195,12 @@ func testFormat(t *testing.T, dir, source string) {
 		s.checkCost()
 		if source != "backup" {
 			s.checkCanaryUnattended()
+		}
+	}
+	if hasLimits {
+		s.checkLimits()
+		if source != "backup" {
+			s.checkCanaryRules()
 		}
 	}
 
@@ -263,6 +270,7 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "project.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "steps.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "declared.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "limits.yaml"))
 
 	// A deployment records that its files agree with a manual change.
 	s.run(cli, "route", "set", "wiki", "tags=manual")
@@ -307,6 +315,8 @@ func writeFormats(t *testing.T, dir string) {
 	s.spend()
 	s.checkCost()
 	s.checkCanaryUnattended()
+	s.checkLimits()
+	s.checkCanaryRules()
 	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
 
 	text, err := json.MarshalIndent(s.answers(), "", "\t")
