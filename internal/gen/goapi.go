@@ -1,42 +1,54 @@
 package main
 
 import (
-	"context"
-	"fmt"
-	"go/importer"
-	"go/token"
+	"errors"
 	"go/types"
-	"io"
-	"os"
-	"os/exec"
+	"slices"
 	"strings"
+
+	"golang.org/x/tools/go/packages"
 )
 
-// goPackages are those whose exported names other programs may use.
-var goPackages = []string{
-	"", "adminext", "caddymodule", "handlers", "handlers/policy", "handlers/policy/policytest", "raftstorage", "types",
-}
+const modulePath = "github.com/dgate-io/caddy-dgate"
 
-// addGoNames adds the exported names of goPackages, with the fields and methods of their types.
-func addGoNames(set nameSet) error {
-	exportFileByPath, err := exportFiles()
+// addGoSource adds what only the Go source shows: the exported names, and the texts of warnings.
+func addGoSource(set nameSet) error {
+	product, err := loadProduct()
 	if err != nil {
 		return err
 	}
 
-	packageImporter := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
-		return os.Open(exportFileByPath[path]) //nolint:gosec // by go list
-	})
-
-	for _, dir := range goPackages {
-		path := strings.TrimSuffix("github.com/dgate-io/caddy-dgate/"+dir, "/")
-		pkg, err := packageImporter.Import(path)
-		if err != nil {
-			return fmt.Errorf("%s: %w", path, err)
+	for _, pkg := range product {
+		if isImportable(pkg) {
+			set.add("package", pkg.PkgPath)
+			addPackageNames(set, pkg.Types)
 		}
-		addPackageNames(set, pkg)
 	}
-	return nil
+	return addWarningTexts(set, product)
+}
+
+// loadProduct parses and type-checks the packages of this module, except those that only serve its tests.
+func loadProduct() ([]*packages.Package, error) {
+	all, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax}, "./...")
+	if err != nil {
+		return nil, err
+	}
+	if packages.PrintErrors(all) > 0 {
+		return nil, errors.New("the packages above do not compile")
+	}
+
+	return slices.DeleteFunc(all, func(pkg *packages.Package) bool {
+		return hasPathElement(pkg, "tests") || hasPathElement(pkg, "node_modules")
+	}), nil
+}
+
+// isImportable reports whether another module can import a package.
+func isImportable(pkg *packages.Package) bool {
+	return pkg.Name != "main" && !hasPathElement(pkg, "internal")
+}
+
+func hasPathElement(pkg *packages.Package, element string) bool {
+	return slices.Contains(strings.Split(pkg.PkgPath, "/"), element)
 }
 
 // addPackageNames adds the exported names of one package, with the fields and methods of its types.
@@ -74,20 +86,4 @@ func addMemberNames(set nameSet, name string, t types.Type) {
 			}
 		}
 	}
-}
-
-// exportFiles builds the packages, and returns the file with each one's export data, by import path.
-func exportFiles() (map[string]string, error) {
-	cmd := exec.CommandContext(
-		context.Background(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./...",
-	)
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
-
-	files := map[string]string{}
-	for line := range strings.Lines(string(out)) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		files[path] = file
-	}
-	return files, err
 }

@@ -26,6 +26,9 @@
 //   - input.go: flags, parameters and fields that have no effect
 //
 // To add a rule, call define in the file of its family and run go generate. It then fails only --strict=all.
+//
+// Never reword a released message, or a phrase that is inserted into one: the values of deploy --accept end with its
+// digest. docs/reference/api.txt lists these texts. The explanations that define takes are free to change.
 package lint
 
 import (
