@@ -12,7 +12,7 @@ import (
 
 // textFlow finds the string constants that can end up in a variable. It is a graph of variables, which include fields,
 // parameters and results. It ignores the order of statements, and treats a field as one variable for all values of its
-// struct, so it may find too much. It does not follow calls through an interface.
+// struct, so it may find too much. It follows neither interfaces nor iterators.
 type textFlow struct {
 	assigned map[*types.Var][]textSource // by assignments, literals and return statements
 	passed   map[*types.Var][]textSource // to a parameter, by all calls
