@@ -38,7 +38,7 @@ func (a *App) hasRoutes() bool {
 }
 
 // finishFileLoad is called when the resource files have been stored, skipped or rejected, and Caddy keeps running.
-// It stops holding back requests, and checks the sites against the new routes.
+// It stops holding back requests, and checks the sites against the new routes and domains.
 func (a *App) finishFileLoad(ctx context.Context) {
 	// If another node has stored the same files, this one has written nothing, and so has not waited for its table.
 	if db := a.node.Store.DB(); db != nil {
@@ -53,6 +53,7 @@ func (a *App) finishFileLoad(ctx context.Context) {
 
 	a.node.FirstLoad.End()
 	handlers.WarnOfOpenSites(a.ctx, a.logger)
+	a.warnOfMissingOnDemand()
 }
 
 var _ handlers.FileLoader = (*App)(nil)

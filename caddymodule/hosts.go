@@ -3,6 +3,7 @@ package caddymodule
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
@@ -70,4 +71,22 @@ func (a *App) unmarshalDefaultNamespace(d *caddyfile.Dispenser) error {
 	}
 	a.UseDefault = &on
 	return nil
+}
+
+// warnOfMissingOnDemand logs the stored domains for which this configuration's sites can obtain no certificate. They
+// may have been stored under another configuration, without a warning.
+func (a *App) warnOfMissingOnDemand() {
+	table := a.node.Gateway.Table()
+	if table == nil {
+		return
+	}
+
+	var warnings lint.Findings
+	for _, domain := range slices.Concat(table.Domains.Ranked, table.Domains.WithPorts) {
+		warnings = append(warnings, a.config.Certs.OnDemandFindings(domain.Resource)...)
+	}
+
+	for _, warning := range warnings.LimitPerRule() {
+		a.logger.Warn(warning.Message, ruleField(warning.Rule))
+	}
 }

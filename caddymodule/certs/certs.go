@@ -9,6 +9,7 @@
 //
 //   - certs.go: the keeper, and waiting for the stored domains
 //   - config.go: what Caddy's own configuration provides for a name: its certificates and issuers
+//   - ondemand.go: the warning for a domain whose site cannot obtain certificates
 //   - options.go: the certificates option, with the default limits on issuance. domaintls/limiter.go counts the orders.
 //   - permission.go: whether a name may get an automatic certificate now, given its domain, the limits and the backoff
 //   - manager.go: serving the custom certificate of a domain

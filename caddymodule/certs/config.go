@@ -29,12 +29,15 @@ type Config struct {
 	pendingPolicies map[*caddytls.ConnectionPolicy]*caddyhttp.Server // not intercepted yet
 }
 
-// Begin must be called when the configuration starts. It caches the TLS and PKI apps, because looking them up through
-// c.ctx later would race with Caddy's writes to the configuration.
+// Begin must be called when the configuration starts. It caches the apps that it needs, because looking them up
+// through c.ctx later would race with Caddy's writes to the configuration.
 func (c *Config) Begin() {
 	apps := &startedApps{tls: c.tls()}
 	if app, err := c.ctx.AppIfConfigured("pki"); err == nil {
 		apps.pki = app.(*caddypki.PKI)
+	}
+	if app, err := c.ctx.AppIfConfigured("http"); err == nil {
+		apps.sites = summarizeSites(app.(*caddyhttp.App))
 	}
 	c.apps.Store(apps)
 }
@@ -43,6 +46,8 @@ func (c *Config) Begin() {
 type startedApps struct {
 	tls *caddytls.TLS
 	pki *caddypki.PKI
+
+	sites *siteSummary // of the HTTP app
 }
 
 // tls returns Caddy's TLS app, or nil if there is none. Call it only after the TLS app has been provisioned.

@@ -222,7 +222,7 @@ func (n *Node) Writer() *change.Writer {
 	return &change.Writer{
 		Trusted:             true,
 		Store:               n.measuredStore(),
-		Code:                check.Changes{Gateway: n.Gateway},
+		Code:                changeChecks{Changes: check.Changes{Gateway: n.Gateway}, node: n},
 		Sealer:              n.Keys,
 		DescribeSecretNeeds: handlers.SecretNeeds,
 		ReadFiles:           n.settings.Load().Files,

@@ -43,11 +43,13 @@ func (c *checker) checkChainDates(d *resource.Domain) {
 	case stored != nil && stored.Cert == d.Cert:
 		c.warn(lint.CertificateDates.At(d.Key(), "cert", "domain %s: its certificate %s", d.Name, expiry))
 	default:
-		fieldErr := &resource.FieldError{Field: "cert", Problem: expiry}
-		if len(c.changes) > 1 {
-			fieldErr = fieldErr.WithResource(d.Key())
-		}
-		c.errs = append(c.errs, fieldErr)
+		// The domain is named even if it is the only change: a file can get this error without having been edited.
+		c.errs = append(c.errs, &resource.FieldError{
+			Field:    "cert",
+			Problem:  expiry,
+			Sentence: resource.PrefixWithKey(d.Key(), "cert "+expiry),
+			Of:       d.Key(),
+		})
 	}
 }
 

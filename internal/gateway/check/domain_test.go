@@ -121,7 +121,7 @@ func TestDatesOfCertificates(t *testing.T) {
 		"domain d: its certificate is not valid before "+leaf.NotBefore.Format(time.RFC3339), "",
 	)
 
-	check("an expired one", later, "", "cert "+expired)
+	check("an expired one", later, "", "domain default/d: cert "+expired)
 	op, err := state.Put(d, state.Condition{}) // the key as it is: nothing reads it here
 	if err != nil {
 		t.Fatal(err)

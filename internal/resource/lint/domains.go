@@ -30,6 +30,11 @@ var (
 		"No certificate is obtained or served for a host of the domain.",
 		"Write wildcards as `*.example.com`. For a host with an underscore, store a certificate, or set `tls: off`. "+
 			"If a stored certificate cannot be loaded, store it again with its key.")
+	MissingOnDemand = define("missing-on-demand",
+		"An HTTPS site with `dgate` accepts a host of the domain, but has no certificate for it and cannot obtain "+
+			"one, so handshakes fail. Only a running server reports this.",
+		"Add `tls { on_demand }` to the site, and `on_demand_tls { permission dgate }` to the global options. "+
+			"If the domain needs no certificate, set `tls: off`.")
 )
 
 // DomainFindings reports the patterns of a domain that will not work as intended. takenBy names another namespace that
