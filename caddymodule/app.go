@@ -56,8 +56,9 @@ type App struct {
 	AllowedDomains []string `json:"allowed_domains,omitempty"`
 
 	// Resource files, YAML or JSON; wildcards and placeholders such as `{env.DIR}/*.yaml` are allowed.
-	// A start applies new and edited resources, and a reload also restores changed ones; nothing is deleted. An invalid
-	// or missing file fails the whole configuration; a wildcard that matches nothing logs a warning.
+	// A start applies new and edited resources, and a reload also restores changed ones. Both delete the resources
+	// that a project's files no longer list. With a JSON configuration, `caddy reload` needs `--force` to notice edited
+	// files. An invalid or missing file fails the whole configuration; a wildcard that matches nothing logs a warning.
 	Resources []string `json:"resources,omitempty"`
 
 	// Digest of the resource files, so that a reload detects edits. The Caddyfile adapter sets it; nothing

@@ -227,8 +227,8 @@ var proxyShape = objectShape(map[string]shape{
 	})}),
 	"headers": objectShape(map[string]shape{
 		"request": objectShape(map[string]shape{
-			"add":     headerValuesShape,
-			"set":     headerValuesShape,
+			"add":     requestHeaderValuesShape,
+			"set":     requestHeaderValuesShape,
 			"delete":  listShape(stringShape(httpTokenProblem)),
 			"replace": headerReplacementsShape,
 		}),
@@ -288,6 +288,8 @@ var (
 	statusCodeShape   = intRangeShape(1, 599) // 1 to 5 stand for whole classes
 	headerValuesShape = mapShape(httpTokenProblem, listShape(stringShape(literalProblem)))
 
+	requestHeaderValuesShape = mapShape(httpTokenProblem, listShape(stringShape(requestHeaderValueProblem)))
+
 	headerReplacementsShape = mapShape(httpTokenProblem, listShape(objectShape(map[string]shape{
 		"search":        stringShape(literalProblem),
 		"search_regexp": stringShape(func(s string) string { return cmp.Or(literalProblem(s), regexpProblem(s)) }),
@@ -305,6 +307,15 @@ func literalProblem(s string) string {
 		return "must not have control characters"
 	}
 	return ""
+}
+
+// requestHeaderValueProblem is [literalProblem] with advice for users who have copied a header_up from a Caddyfile.
+func requestHeaderValueProblem(s string) string {
+	problem := literalProblem(s)
+	if strings.ContainsAny(s, "{}") {
+		problem += ": use request_header on the site in the Caddyfile instead"
+	}
+	return problem
 }
 
 // httpTokenProblem accepts an HTTP token: a method, or the name of a header, which may contain stars as wildcards.

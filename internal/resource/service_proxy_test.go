@@ -75,7 +75,7 @@ func TestProxy(t *testing.T) {
 			`{"headers":{"request":{"set":{"X-A":["{env.SECRET}"],"{env.B}":["x"]},"replace":{"A":[{"search_regexp":"{env.C}"}]}}},"health_checks":{"active":{"uri":"/{env.D}"}}}`,
 			[]string{
 				"proxy.headers.request.replace.A[0].search_regexp must not have placeholders or braces",
-				"proxy.headers.request.set.X-A[0] must not have placeholders or braces",
+				"proxy.headers.request.set.X-A[0] must not have placeholders or braces: use request_header on the site in the Caddyfile instead",
 				`proxy.headers.request.set["{env.B}"] must have only letters, digits and hyphens`,
 				"proxy.health_checks.active.uri must not have placeholders or braces",
 			},

@@ -51,6 +51,15 @@ func Faults(t *testing.T) {
 	skipIfAsked(t, "Faults")
 }
 
+// Counterpart marks a test that runs a real program from npm. It is skipped without DGATE_COUNTERPARTS, which the step
+// counterparts sets once it has installed the packages in tests/testdata/counterparts.
+func Counterpart(t *testing.T) {
+	t.Helper()
+	if os.Getenv("DGATE_COUNTERPARTS") == "" {
+		t.Skip("DGATE_COUNTERPARTS is not set: run bash .ci/run counterparts")
+	}
+}
+
 // Long marks a slow test whose subject quicker tests cover too. It is skipped unless -run selects it.
 func Long(t *testing.T) {
 	t.Helper()
