@@ -10,7 +10,7 @@ import (
 // FeatureLevel is the highest feature level that this release supports. The level increases whenever commands gain
 // something that older releases cannot apply correctly. Each command declares the level that it needs, and this node
 // stops applying the log at a command that needs more than FeatureLevel.
-const FeatureLevel = 18
+const FeatureLevel = 19
 
 // level returns the [FeatureLevel] that a change type needs. A new type gets the next level, so that it is not
 // proposed until all members understand it.
@@ -110,6 +110,17 @@ const (
 	LevelGatewayErrors = 18
 	// LevelConcurrency adds the concurrency policy.
 	LevelConcurrency = 18
+	// LevelLogins adds the oidc options "token_headers", "internal_url" and "cookie_domain", and "close_on_expiry" to
+	// jwt, oidc and authenticate.
+	LevelLogins = 19
+	// LevelAttempts adds candidates that are judged by their attempts at upstreams.
+	LevelAttempts = 19
+	// LevelWebSocket adds the websocket policy.
+	LevelWebSocket = 19
+	// LevelGRPC adds the grpc-web policy, and gRPC health checks.
+	LevelGRPC = 19
+	// LevelClientCertificates adds "clientCA" and "clientAuth" to domains.
+	LevelClientCertificates = 19
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that
