@@ -80,6 +80,7 @@ func TestErrorHandlerGetsPropertiesOfErrors(t *testing.T) {
 	check("sorry.ts for an SDK's 401", page, fixture.Use(sorry, sdk))
 	check("sorry.ts for an SDK's 401 in a guard", page, fixture.Use(sorry, guard))
 	check("sorry.ts for a missing key", "401", fixture.Use(sorry, fixture.With("key-auth", fields{})))
+	check("sorry.ts for a directive's 404", "404", fixture.Use(sorry, fields{"caddy": "error 404"}))
 }
 
 // errorPageOfGuide returns the code of sorry.ts in the guide to hooks.
