@@ -16,5 +16,6 @@
 //   - path.go, value.go: keys, and which values are encrypted
 //   - freshness.go: catching up with the leader before a read, so that any node can answer an ACME challenge
 //   - pki.go: making sure that only one node creates a CA
+//   - intermediate.go: storing a CA's intermediate certificate and its key in one transaction
 //   - serve.go, client.go, socket.go: access from other processes, over a Unix socket
 package certstore

@@ -36,14 +36,14 @@ func authorityOf(name string) (dir string, ok bool) {
 // isCACertificate reports whether name is a CA certificate. If Caddy does not find such a certificate, it creates one.
 func isCACertificate(name string) bool {
 	base := path.Base(name)
-	return base == "root.crt" || base == "intermediate.crt"
+	return base == "root.crt" || base == intermediateCert
 }
 
 // isCAKey reports whether name is a CA key. Caddy expects the key as soon as the certificate exists, but stores the key
 // slightly after the certificate.
 func isCAKey(name string) bool {
 	base := path.Base(name)
-	return base == "root.key" || base == "intermediate.key"
+	return base == "root.key" || base == intermediateKey
 }
 
 // lockMissingCA is called when Load does not find name. If name is a CA certificate or key, it acquires the CA's lock
@@ -103,7 +103,7 @@ func (a *authorities) hold(dir string, lock *raftstorage.Lock) {
 // unlockIfCAComplete releases a CA's lock if name is the intermediate key, the last CA file that Caddy writes.
 func (a *authorities) unlockIfCAComplete(name string) {
 	dir, ok := authorityOf(name)
-	if !ok || path.Base(name) != "intermediate.key" {
+	if !ok || path.Base(name) != intermediateKey {
 		return
 	}
 

@@ -63,6 +63,7 @@ type Storage struct {
 	freshness   freshness
 	locks       heldLocks
 	authorities authorities
+	pending     pendingCertificates
 }
 
 // New makes a storage on an open node.
@@ -77,6 +78,8 @@ func (s *Storage) String() string { return "dgate" }
 
 // Store implements [certmagic.Storage]. It waits up to 5 s for a leader, or a minute when storing a certificate, and
 // then fails with the code no_leader. If encryption fails, Store returns the keyring's error.
+//
+// A CA's new intermediate certificate is written only together with its key, when that is stored.
 func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	name, err := cleanKey(key)
 	if err != nil {
@@ -118,9 +121,18 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 		return pathError("store", name, errIsDirectory)
 	}
 
+	write := state.Op{Key: fileKey(name), Data: data}
+	if deferred := s.deferUntilKey(ctx, name, value, write); deferred {
+		return nil
+	}
+
+	ops := []state.Op{write}
+	if certificate, found := s.pending.writeForKey(name, value); found {
+		ops = append(ops, certificate)
+	}
+
 	s.freshness.recordWrite()
 	// The write is conditional: no parent of name may be a value itself.
-	ops := []state.Op{{Key: fileKey(name), Data: data}}
 	for _, parent := range parents(name) {
 		ops = append(ops, state.Require(fileKey(parent), state.Condition{Mode: state.Absent}))
 	}
