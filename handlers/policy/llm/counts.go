@@ -34,10 +34,9 @@ type responseCounts struct {
 	stored     storedRefs // the IDs of objects that the provider has stored
 
 	// Only the cost depends on the fields after hasPrices, so they are read only if it is set.
-	hasPrices     bool
-	tier          tier        // the provider's service tier, which affects the price
-	images        tokenCounts // the tokens that the response reports for the tool image_generation
-	startedImages int         // how many pictures a stream has announced
+	hasPrices bool
+	tier      tier // the provider's service tier, which affects the price
+	images    imageCounts
 
 	hasFinalUsage      bool // whether the token counts cover all text so far
 	reportsZeroInput   bool // whether the response says that there was no input
@@ -64,7 +63,7 @@ func (c *responseCounts) updateFrom(doc gjson.Result) {
 	}
 	if c.hasPrices {
 		c.tier.read(doc)
-		c.readImageTool(doc)
+		c.images.read(doc)
 	}
 
 	// Use the reader of the first API whose characteristic members the document has.

@@ -38,6 +38,7 @@ type exchange struct {
 
 	entry              Entry  // the entry of the last attempt
 	model              string // the model that the attempt has sent
+	tier               tier   // the tier that it has asked for
 	imageModel         string // the model that it has named for the tool image_generation, or ""
 	reachedProxy       bool   // whether the attempt has reached the proxy
 	isLastAvailable    bool   // whether only skipped entries are left, so that any response beats moving on
@@ -168,6 +169,7 @@ func (x *exchange) sendToEntry(
 ) (failed bool, err error) {
 	x.entry = entry
 	x.model = entry.Model
+	x.tier = x.restrictTierHeader(out.Header)
 	x.reachedProxy = false
 	x.state.EnsureExtra().Service = entry.Service
 
@@ -227,7 +229,7 @@ func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 	if timedOut && x.call.kind != llmapi.UsuallyFree {
 		x.reachedProxy = false // so that it is not charged again if the client has left too
 		input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.inputEstimate, Estimated: true}
-		x.charge(r, usage{Usage: input}, x.priceOf(x.model).tierFactor(x.call.tier, tier{}))
+		x.charge(r, usage{Usage: input}, x.priceOf(x.model).tierFactor(x.tier, tier{}))
 	}
 }
 
@@ -247,7 +249,7 @@ func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next c
 		Output: tokens - x.call.inputEstimate,
 	}}
 	price := x.priceOf(x.model)
-	cost := price.cost(worstCase) * price.tierFactor(x.call.tier, tier{}) // no response names a tier yet
+	cost := price.cost(worstCase) * price.tierFactor(x.tier, tier{}) // no response names a tier yet
 	if x.releaseReservation, err = x.state.Reserve(r.Context(), tokens, cost); err != nil {
 		return err
 	}
@@ -373,7 +375,7 @@ func (x *exchange) chargeUsages(r *http.Request, usages []usage, counts *respons
 	primary := usages[0]
 	tools := usages[1:]
 	primary.Model = cmp.Or(x.model, counts.model, defaultModel)
-	x.charge(r, primary, x.priceOf(primary.Model).tierFactor(x.call.tier, counts.tier))
+	x.charge(r, primary, x.priceOf(primary.Model).tierFactor(x.tier, counts.tier))
 	for _, u := range tools {
 		x.charge(r, u, 1) // no tier factor
 	}

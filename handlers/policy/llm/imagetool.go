@@ -40,26 +40,72 @@ func imageToolModel(body []byte) string {
 	return strings.Clone(models[0]) // a copy does not keep the whole body in memory
 }
 
-// readImageTool takes the tool's tokens from a response or an event, and counts the images that the tool has started.
-func (c *responseCounts) readImageTool(doc gjson.Result) {
-	u := firstOf(doc, "tool_usage.image_gen", "response.tool_usage.image_gen")
-	c.images.input = max(c.images.input, highestCount(u, "input_tokens"))
-	c.images.output = max(
-		c.images.output, highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.images.input,
-	)
+// imageCounts is what a response shows of the tool's work.
+type imageCounts struct {
+	tokens     tokenCounts
+	isReported bool // whether the response's usage comes with that of the tool
 
-	if doc.Get("type").Str == "response.output_item.added" && doc.Get("item.type").Str == "image_generation_call" {
-		c.startedImages++
+	// A stream announces each image in an event, and usually lists it again in the output of its last event.
+	announced, listed imageCalls
+}
+
+// imageCalls counts calls of the tool.
+type imageCalls struct{ total, failed int }
+
+func isImageCall(item gjson.Result) bool { return item.Get("type").Str == "image_generation_call" }
+
+func isFailedImageCall(item gjson.Result) bool {
+	return isImageCall(item) && item.Get("status").Str == "failed"
+}
+
+// addItems counts the calls among the items of a response's output.
+func (c *imageCalls) addItems(items gjson.Result) {
+	for _, item := range items.Array() {
+		if isImageCall(item) {
+			c.total++
+		}
+		if isFailedImageCall(item) {
+			c.failed++
+		}
 	}
 }
 
-// imageTokens returns the tool's tokens. A stream reports them only in its last event, so they are estimated if the
-// client has left before that, perhaps after receiving the image.
-func (c *responseCounts) imageTokens() tokenCounts {
-	if c.hasFinalUsage || c.images != (tokenCounts{}) {
-		return c.images
+// read takes the tool's tokens from a response or an event, and counts the calls in an event. Those in a response
+// without events are counted by [objectReader].
+func (c *imageCounts) read(doc gjson.Result) {
+	u := firstOf(doc, "tool_usage.image_gen", "response.tool_usage.image_gen")
+	c.tokens.input = max(c.tokens.input, highestCount(u, "input_tokens"))
+	c.tokens.output = max(
+		c.tokens.output, highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.tokens.input,
+	)
+	if firstOf(doc, "usage", "response.usage").IsObject() {
+		c.isReported = u.IsObject()
 	}
-	return tokenCounts{output: c.startedImages * tokensPerImage}
+
+	switch event := doc.Get("type").Str; {
+	case event == "response.output_item.added" && isImageCall(doc.Get("item")):
+		c.announced.total++
+	case event == "response.output_item.done" && isFailedImageCall(doc.Get("item")):
+		c.announced.failed++
+	}
+
+	if output := doc.Get("response.output"); output.IsArray() {
+		c.listed = imageCalls{} // each such event has the whole output so far
+		c.listed.addItems(output)
+	}
+}
+
+// imageTokens returns the tool's tokens, or an estimate. Not every provider reports them, and a stream does so only in
+// its last event, before which the client may leave with its image.
+func (c *responseCounts) imageTokens() tokenCounts {
+	images := &c.images
+	if (c.hasFinalUsage && images.isReported) || images.tokens != (tokenCounts{}) {
+		return images.tokens
+	}
+
+	total := max(images.announced.total, images.listed.total)
+	failed := max(images.announced.failed, images.listed.failed)
+	return tokenCounts{output: max(total-failed, 0) * tokensPerImage}
 }
 
 // imageCost returns the cost of the tool's tokens, in millionths of the currency unit. If the tool's model has no known

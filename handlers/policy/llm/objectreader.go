@@ -11,6 +11,13 @@ import (
 // maxMemberSize is the size at which a member is truncated. Collecting also stops once the collected members reach it.
 const maxMemberSize = 64 << 10
 
+const (
+	// itemDepth is the nesting depth of the members of an item in "output".
+	itemDepth = 3
+	// maxItemString is the size of the longest string that is kept of such a member.
+	maxItemString = 4 << 10
+)
+
 // objectReader reads a JSON object in constant memory, because a response with embeddings can have hundreds of
 // megabytes. It keeps only the members named in reportMembers, which report usage and stored objects.
 type objectReader struct {
@@ -19,6 +26,7 @@ type objectReader struct {
 
 	depth             int
 	inString, escaped bool
+	stringStart       int // where in member the text of the last string at itemDepth begins
 
 	member    []byte // the start of the current member of the outer object
 	collected []byte // the earlier reportMembers, each followed by a comma
@@ -36,8 +44,17 @@ func (o *objectReader) Write(p []byte) (int, error) {
 		case o.inString:
 			o.inString = c != '"'
 			o.escaped = c == '\\'
+			if !o.inString && o.depth == itemDepth {
+				o.endItemString(p[unconsumed:i])
+				unconsumed = i
+			}
 		case c == '"':
 			o.inString = true
+			if o.depth == itemDepth {
+				o.appendToMember(p[unconsumed : i+1])
+				unconsumed = i + 1
+				o.stringStart = len(o.member)
+			}
 		case c == '{' || c == '[':
 			o.depth++
 			if o.depth == 1 {
@@ -58,7 +75,7 @@ func (o *objectReader) Write(p []byte) (int, error) {
 			// as an image, would push the later ones beyond maxMemberSize.
 			o.appendToMember(p[unconsumed:i])
 			unconsumed = i
-			if bytes.HasPrefix(o.member, []byte(`"output"`)) {
+			if o.isOutput() {
 				o.endMember(nil)
 				o.member = append(o.member, `"output":[`...)
 				unconsumed = i + 1
@@ -68,6 +85,18 @@ func (o *objectReader) Write(p []byte) (int, error) {
 
 	o.appendToMember(p[unconsumed:])
 	return len(p), nil
+}
+
+// isOutput reports whether the current member is "output".
+func (o *objectReader) isOutput() bool { return bytes.HasPrefix(o.member, []byte(`"output"`)) }
+
+// endItemString completes the text of a string at itemDepth with p. In "output", it empties a long one, such as an
+// image, which would push the item's type and status beyond maxMemberSize.
+func (o *objectReader) endItemString(p []byte) {
+	o.appendToMember(p)
+	if o.isOutput() && len(o.member)-o.stringStart > maxItemString {
+		o.member = o.member[:o.stringStart]
+	}
 }
 
 // maxNameSize is more than the size of any name in reportMembers.
@@ -93,11 +122,15 @@ func (o *objectReader) appendToMember(p []byte) {
 }
 
 // endMember completes the current member with p, and collects it if it is one of reportMembers. Of the member "output",
-// it records only the IDs of the items.
+// it records only the IDs of the items, and the number of images.
 func (o *objectReader) endMember(p []byte) {
 	o.appendToMember(p)
-	if bytes.HasPrefix(o.member, []byte(`"output"`)) { // not collected: it may be truncated, and would displace usage
-		o.counts.stored.collectItemIDs(gjson.Get("{"+string(o.member), "output"))
+	if o.isOutput() { // not collected: it may be truncated, and would displace usage
+		items := gjson.Get("{"+string(o.member), "output")
+		o.counts.stored.collectItemIDs(items)
+		if o.counts.hasPrices {
+			o.counts.images.listed.addItems(items)
+		}
 	} else if o.isReportMember() && len(o.collected) < maxMemberSize {
 		o.collected = append(append(o.collected, o.member...), ',')
 	}

@@ -39,6 +39,7 @@ type call struct {
 	inputEstimate    int  // estimated number of input tokens
 	tokenReservation int  // the most tokens that the call may use
 	hasPrices        bool // whether an entry of the step has a price
+	hasTiers         bool // whether a price of the model declares tiers
 	tier             tier // the provider's service tier that the client asks for; read only if a price declares tiers
 
 	// These belong to the current attempt.

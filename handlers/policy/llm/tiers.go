@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -114,7 +115,8 @@ func (p *price) factorOf(requested, served string) float64 {
 // Otherwise a price without tiers allows only the default, so that a client cannot get a more expensive tier from a
 // fallback.
 func (l *LLM) entriesAllowingTier(c *call, entries []Entry) ([]Entry, error) {
-	if !slices.ContainsFunc(entries, Entry.hasTiers) {
+	c.hasTiers = slices.ContainsFunc(entries, Entry.hasTiers)
+	if !c.hasTiers {
 		return entries, nil
 	}
 
@@ -135,3 +137,39 @@ func (l *LLM) entriesAllowingTier(c *call, entries []Entry) ([]Entry, error) {
 }
 
 func (e Entry) hasTiers() bool { return e.price != nil && e.price.tiers != nil }
+
+// tierHeader selects the tier at Azure, where it overrides the body.
+const tierHeader = "X-Ms-Service-Tier"
+
+// restrictTierHeader removes from an attempt's header the tiers that the client has chosen, but that the entry's price
+// does not list. It returns the tier that the attempt then asks for.
+func (x *exchange) restrictTierHeader(header http.Header) tier {
+	requested := x.call.tier
+	if !x.call.hasTiers || x.entry.price == nil {
+		return requested
+	}
+
+	factors := x.entry.price.tiers
+	names := header[tierHeader]
+	delete(header, tierHeader)
+	for _, name := range names {
+		// The other defaultTiers are not safe here: in this header, auto means priority.
+		factor, listed := factors[name]
+		if !listed && name != "default" && x.isClientsTier(name) {
+			continue
+		}
+		header.Add(tierHeader, name)
+
+		// Other providers ignore the header, so it cannot lower the price of the body's tier.
+		if factor > factors[requested.service] {
+			requested.service = name
+		}
+	}
+	return requested
+}
+
+// isClientsTier reports whether a value of tierHeader comes from the client, and not from an earlier step.
+func (x *exchange) isClientsTier(name string) bool {
+	sent := x.state.EnsureExtra().ClientHeader[tierHeader]
+	return slices.Contains(sent, name) && !x.state.Script.HasSetHeader(tierHeader, name)
+}
