@@ -19,7 +19,7 @@ const (
 )
 
 // verifyPassword implements verifyPassword(password, hash), for the hashes that htpasswd writes by default and with -B.
-func verifyPassword(vm *js.VM, call goja.FunctionCall) goja.Value {
+func (c *passwordCache) verifyPassword(vm *js.VM, call goja.FunctionCall) goja.Value {
 	// The script could change its buffer while the comparison runs.
 	password := bytes.Clone(bytesArg(vm, "verifyPassword", call.Argument(0)))
 	hash := string(bytesArg(vm, "verifyPassword", call.Argument(1)))
@@ -34,6 +34,11 @@ func verifyPassword(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("verifyPassword: the hash must be $apr1$, or bcrypt with a cost of at most %d", maxBcryptCost)
 	}
 
-	matches := func(context.Context) (bool, error) { return len(password) <= maxPassword && compare() == nil, nil }
+	matches := func(ctx context.Context) (bool, error) {
+		if len(password) > maxPassword {
+			return false, nil
+		}
+		return c.matches(ctx, hash, password, compare)
+	}
 	return js.Async(vm, matches, func(vm *js.VM, ok bool) goja.Value { return vm.Runtime().ToValue(ok) })
 }
