@@ -93,7 +93,14 @@ type optionalState struct {
 
 	removedCredential *RemovedCredential
 	timeSaved         time.Duration
+	isRefresh         bool
 }
+
+// MarkAsRefresh notes that the request is a cache's background refresh, for which no client waits.
+func (s *State) MarkAsRefresh() { s.ensureOptional().isRefresh = true }
+
+// IsRefresh reports whether [State.MarkAsRefresh] has been called.
+func (s *State) IsRefresh() bool { return s.optional != nil && s.optional.isRefresh }
 
 // SetTimeSaved notes how long a cache once took to fetch the response that it now serves.
 func (s *State) SetTimeSaved(saved time.Duration) { s.ensureOptional().timeSaved = saved }
@@ -110,7 +117,7 @@ func (f *optionalState) clone() *optionalState {
 	if f == nil {
 		return nil
 	}
-	out := &optionalState{removedCredential: f.removedCredential}
+	out := &optionalState{removedCredential: f.removedCredential, isRefresh: f.isRefresh}
 	out.logFields = append(out.inlineFields[:0], f.logFields...)
 	return out
 }

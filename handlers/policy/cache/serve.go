@@ -210,6 +210,7 @@ func (c *Cache) revalidateInBackground(
 	revalidation.Method = http.MethodGet
 	revalidation.Body = http.NoBody
 	revalidation.ContentLength = 0
+	request.StateOf(revalidation).MarkAsRefresh()
 
 	refresh := fetch{
 		cache:      c,

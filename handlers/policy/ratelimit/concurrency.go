@@ -133,6 +133,11 @@ func (c *Concurrency) Findings(where policy.LintContext) lint.Findings {
 // rejects the request if none is free.
 func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	state := request.StateOf(r)
+	// A cache's refresh is no request of the client that has caused it, but it does load the upstream.
+	if state.IsRefresh() && c.tellsClientsApart() {
+		return next.ServeHTTP(w, r)
+	}
+
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	countsUsers := c.By == ""
 	requester := clientOf(r, repl, c.By, countsUsers)
@@ -159,6 +164,9 @@ func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next cad
 	state.CountedLimits = countedBefore
 	return err
 }
+
+// tellsClientsApart reports false if By is a constant, such as "all".
+func (c *Concurrency) tellsClientsApart() bool { return c.By == "" || strings.Contains(c.By, "{") }
 
 // counterKey identifies the count of a client at the running step. The key never leaves the process, so it needs no
 // SHA-256 as in [ratelimit.NewKey], which would take a third of the step's time.

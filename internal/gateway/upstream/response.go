@@ -51,6 +51,8 @@ func (x *Exchange) runResponseHooks(res *http.Response) error {
 	x.rewriteLocation(res.Header)
 	if x.tunnel != nil {
 		x.tunnel.takeUpgradedConn(res)
+	} else {
+		limitHalfClosedWebSocket(res)
 	}
 	x.preferHookHeaders(res.Header)
 

@@ -24,6 +24,7 @@ type tunnel struct {
 	upstream  io.ReadWriteCloser
 	begun     atomic.Bool // the handshake is over, and the tunnel owns both connections
 	websocket bool
+	idle      idleTimer // runs once the client of a WebSocket has stopped sending
 }
 
 // errTunnel makes the forwarder return.
@@ -96,6 +97,7 @@ func (t *tunnel) takeUpgradedConn(res *http.Response) {
 // relay copies in both directions, until both have ended or one has failed.
 func (t *tunnel) relay(ctx context.Context) {
 	defer t.close()
+	defer t.idle.stop()
 	defer t.x.pools.tunnels.add(t)() // registers the tunnel now, and removes it at the end
 	defer context.AfterFunc(ctx, t.close)()
 
@@ -106,7 +108,11 @@ func (t *tunnel) relay(ctx context.Context) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		t.endDirection(t.upstream, copyUntilEOF(t.upstream, t.client))
+		err := copyUntilEOF(t.upstream, t.client)
+		if t.websocket {
+			t.idle.start(t.close)
+		}
+		t.endDirection(t.upstream, err)
 	}()
 	t.endDirection(t.client, t.copyToClient())
 	<-done
@@ -115,9 +121,10 @@ func (t *tunnel) relay(ctx context.Context) {
 // copyToClient copies from the upstream to the client. If the upstream's connection is plain TCP, it switches to
 // reading that directly, which needs no buffer while the connection is idle.
 func (t *tunnel) copyToClient() error {
+	client := &activityWriter{to: t.client, idle: &t.idle}
 	conn, ok := t.x.Conn.(*net.TCPConn)
 	if !ok {
-		return copyWithSmallBuffer(t.client, t.upstream)
+		return copyWithSmallBuffer(client, t.upstream)
 	}
 
 	// First drain the bytes that the transport has buffered with the response headers. A deadline in the past stops the
@@ -125,14 +132,14 @@ func (t *tunnel) copyToClient() error {
 	if err := conn.SetReadDeadline(time.Unix(1, 0)); err != nil {
 		return err
 	}
-	if err := copyWithSmallBuffer(t.client, t.upstream); !errors.Is(err, os.ErrDeadlineExceeded) {
+	if err := copyWithSmallBuffer(client, t.upstream); !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
 
 	if err := conn.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
-	return copyUntilEOF(t.client, conn)
+	return copyUntilEOF(client, conn)
 }
 
 // endDirection half-closes one side after the other has finished sending. It closes both sides if copying has failed
