@@ -5,8 +5,6 @@ import (
 	"context"
 	"net/http"
 
-	oteltrace "go.opentelemetry.io/otel/trace"
-
 	"github.com/dgate-io/caddy-dgate/internal/auth/admission"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
@@ -42,7 +40,7 @@ type ServiceSteps interface {
 func (g *Gateway) Serve(
 	w http.ResponseWriter, r *http.Request, m Match, clientIP string, trace *Trace, forwarder upstream.Forwarder,
 	steps ServiceSteps,
-) (err error) {
+) error {
 	route := m.Route
 	decisions := trace.Script.Decisions()
 	trace.Script.Admission.MarkChecksPassed() // all steps have let the request continue
@@ -63,13 +61,6 @@ func (g *Gateway) Serve(
 		forwarder: forwarder,
 		steps:     steps,
 		traced:    telemetry.Traced(r.Context()),
-	}
-	if dest.traced && !decisions.FinalModuleHasRun { // otherwise, the first call has started the span
-		ctx, span := telemetry.StartSpan(
-			r.Context(), "dgate.route", oteltrace.SpanKindInternal, route.Names.Attributes()...,
-		)
-		defer func() { telemetry.EndSpan(span, err) }()
-		r = r.WithContext(ctx)
 	}
 
 	// The setting strictGuards reserves some headers for steps. If the route has a chain, that chain has dropped the

@@ -32,7 +32,7 @@ type backgroundWork struct {
 // beginHook prepares f, the state of a request on one VM, for a hook. It returns the context to run the hook in. If
 // detachable is true, the context can outlive the request.
 func (f *frame) beginHook(detachable bool) context.Context {
-	requestCtx := f.scope.r.Context()
+	requestCtx := f.scope.takeHookContext()
 	f.background = nil
 	f.claimsObj = nil // the JavaScript objects are built anew for each hook
 	f.consumerObj = nil

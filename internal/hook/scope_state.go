@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"go.opentelemetry.io/otel/trace"
+
 	"github.com/dgate-io/caddy-dgate/internal/auth/admission"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
@@ -83,6 +85,7 @@ type stateExtras struct {
 	hostSet    bool                      // a script of the request has set its host
 	background func() (failed bool)      // see State.BackgroundWaiter
 	lookups    []string                  // see frame.NoteLookup
+	hookSpan   trace.Span                // see Scope.SetNextHookSpan
 
 	tracksSetHeaders bool
 	setHeaders       []headerField // see State.NoteSetHeader

@@ -2,6 +2,9 @@ package proxy
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,8 +26,55 @@ type span struct {
 	Status struct{ Code, Description string }
 }
 
-// TestTracing: route, hooks and upstream are spans below the one of Caddy's directive tracing, with
-// names of resources and nothing else.
+// attribute returns the value of an attribute, or "".
+func (s span) attribute(key string) string {
+	for _, a := range s.Attributes {
+		if a.Key == key {
+			return fmt.Sprint(a.Value.Value)
+		}
+	}
+	return ""
+}
+
+// describe returns the name, the attributes except for the port, and the status of a span.
+func (s span) describe() string {
+	line := s.Name
+	for _, a := range s.Attributes {
+		if a.Key != "server.port" {
+			line += fmt.Sprintf(" %s=%v", strings.TrimPrefix(a.Key, "dgate."), a.Value.Value)
+		}
+	}
+	if s.Status.Code == "Error" {
+		line += " failed" + s.Status.Description
+	}
+	return line
+}
+
+// loggedSpans returns the spans in a log by their IDs.
+func loggedSpans(log string) map[string]span {
+	byID := map[string]span{}
+	for line := range strings.Lines(log) {
+		var s span
+		if err := json.Unmarshal([]byte(line), &s); err == nil && s.SpanContext.SpanID != "" {
+			byID[s.SpanContext.SpanID] = s
+		}
+	}
+	return byID
+}
+
+// describeTrace lists DGate's spans of one trace in alphabetical order, each after the name of its parent.
+func describeTrace(spans map[string]span, traceID string) []string {
+	var lines []string
+	for _, s := range spans {
+		if s.SpanContext.TraceID == traceID && strings.HasPrefix(s.Name, "dgate.") {
+			lines = append(lines, spans[s.Parent.SpanID].Name+" > "+s.describe())
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// Every routed request has one span around its steps, hooks and attempts, and no span has a client's data.
 func TestTracing(t *testing.T) {
 	t.Parallel()
 	fixture.InBothForms(t, testTracing)
@@ -46,71 +96,89 @@ func testTracing(t *testing.T) {
 	g.Route("ok", "up", `export const requestModifier = (ctx) => {}, responseModifier = async (ctx) => {}`, nil)
 	g.Route("down", "down", "", nil)
 	g.Route("throws", "", `export const requestHandler = () => { throw new Error("planted") }`, nil)
+	g.Route("responds", "", `export const requestHandler = () => new Response("planted")`, nil)
+	g.Route("refused", "up", "", fixture.Use(fixture.With("key-auth", fields{})))
+	g.Route("cached", "up", "", fixture.Use(fixture.With("cache", fields{})))
+	g.Route("plain", "up", "", nil)
+	g.Route("chooses", "up", `export const fetchUpstream = () => "`+up.URL+`"`, nil)
+	g.Route("calls", "up", `import { service } from "dgate";
+		export const requestModifier = async () => { await (await service("up").fetch("/")).text() }`, nil)
+	g.Route("later", "", `import { service } from "dgate";
+		export const requestHandler = (ctx) => {
+			ctx.waitUntil(new Promise((resolve) => setTimeout(resolve, 20)).then(() => service("up").fetch("/")));
+			return new Response("");
+		}`, nil)
 
-	echo := g.Echo(harness.Request{URL: "/ok/planted?planted=1"})
-	for path, want := range map[string]int{"/down": 502, "/throws": 500} {
-		if answer := g.Do(harness.Request{URL: path}); answer.Status != want {
-			t.Fatalf("%s: %s", path, answer)
+	const (
+		route     = "handler > dgate.route namespace=default route="
+		hook      = "dgate.route > dgate.hook hook="
+		attempt   = "dgate.route > dgate.upstream namespace=default service="
+		call      = "dgate.hook > dgate.upstream namespace=default service="
+		upWith    = "up server.address=127.0.0.1 http.response.status_code="
+		cachedURL = "/cached?header=Cache-Control:max-age=3600"
+	)
+	module := func(name string) string { // a route does not name the modules among its steps
+		if g.InModules() {
+			return " module=" + name
 		}
+		return ""
 	}
 
-	if err := c.Stop(); err != nil {
-		t.Fatal(err)
+	tests := map[string][]string{
+		"/ok/planted?planted=1": {
+			route + "ok service=up" + module("ok"),
+			hook + "requestModifier module=ok",
+			attempt + upWith + "200",
+			hook + "responseModifier module=ok",
+		},
+		"/down":             {route + "down service=down failed", attempt + "down server.address=127.0.0.1 failed"},
+		"/plain?status=503": {route + "plain service=up failed", attempt + upWith + "503 failed"},
+		"/plain?status=404": {route + "plain service=up", attempt + upWith + "404"},
+		"/throws": {
+			route + "throws" + module("throws") + " failed",
+			hook + "requestHandler module=throws failed",
+		},
+		"/responds": {route + "responds" + module("responds"), hook + "requestHandler module=responds"},
+		"/refused":  {route + "refused service=up"},
+		cachedURL:   {route + "cached service=up"},
+		"/chooses": {
+			route + "chooses service=up" + module("chooses"),
+			hook + "fetchUpstream module=chooses",
+			attempt + "up http.response.status_code=200",
+		},
+		"/calls": {
+			route + "calls service=up" + module("calls"),
+			hook + "requestModifier module=calls",
+			call + upWith + "200",
+			attempt + upWith + "200",
+		},
+		"/later": {route + "later" + module("later"), hook + "requestHandler module=later", call + upWith + "200"},
 	}
 
-	byID := map[string]span{}
-	for line := range strings.Lines(c.Log()) {
-		var s span
-		if json.Unmarshal([]byte(line), &s) == nil && s.SpanContext.SpanID != "" {
-			byID[s.SpanContext.SpanID] = s
-		}
-	}
+	echo := g.Echo(harness.Request{URL: cachedURL}) // also fills the cache
+	sent := 0
+	for url, want := range tests {
+		sent++
+		traceID := fmt.Sprintf("%032x", sent)
+		g.Do(harness.Request{URL: url, Header: http.Header{"Traceparent": {"00-" + traceID + "-00000000000000aa-01"}}})
 
-	got := map[string]bool{}
-	for _, s := range byID {
-		if !strings.HasPrefix(s.Name, "dgate.") {
-			continue
-		}
-		line := byID[s.Parent.SpanID].Name + " > " + s.Name
-		for _, a := range s.Attributes {
-			line += " " + strings.TrimPrefix(a.Key, "dgate.") + "=" + a.Value.Value.(string)
-		}
-		if s.Status.Code == "Error" {
-			line += " failed" + s.Status.Description
-		}
-
-		got[line] = true
-		if s.Name == "dgate.upstream" && s.Status.Code != "Error" {
-			want := "00-" + s.SpanContext.TraceID + "-" + s.SpanContext.SpanID + "-01"
-			if trace := echo.Headers["Traceparent"]; trace != want {
-				t.Errorf("the upstream is told %q, want %q", trace, want)
+		slices.Sort(want)
+		g.Eventually(func() error {
+			if diff := cmp.Diff(want, describeTrace(loggedSpans(c.Log()), traceID)); diff != "" {
+				return fmt.Errorf("spans of %s (-want +got):\n%s", url, diff)
 			}
-		}
+			return nil
+		})
 	}
 
-	want := map[string]bool{
-		"handler > dgate.route namespace=default route=ok service=up module=ok":     true,
-		"dgate.route > dgate.hook hook=requestModifier module=ok":                   true,
-		"dgate.route > dgate.upstream namespace=default service=up":                 true,
-		"dgate.route > dgate.hook hook=responseModifier module=ok":                  true,
-		"handler > dgate.route namespace=default route=down service=down failed":    true,
-		"dgate.route > dgate.upstream namespace=default service=down failed":        true,
-		"handler > dgate.route namespace=default route=throws module=throws failed": true,
-		"dgate.route > dgate.hook hook=requestHandler module=throws failed":         true,
-	}
-	if !g.InModules() { // the span of the route begins after its steps
-		want = map[string]bool{
-			"handler > dgate.hook hook=requestModifier module=ok":                    true,
-			"handler > dgate.hook hook=responseModifier module=ok":                   true,
-			"handler > dgate.hook hook=requestHandler module=throws failed":          true,
-			"handler > dgate.route namespace=default route=ok service=up":            true,
-			"handler > dgate.route namespace=default route=down service=down failed": true,
-			"dgate.route > dgate.upstream namespace=default service=up":              true,
-			"dgate.route > dgate.upstream namespace=default service=down failed":     true,
-		}
-	}
-
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("spans (-want +got):\n%s", diff)
+	parentID := strings.Split(echo.Headers["Traceparent"], "-")[2]
+	parent := loggedSpans(c.Log())[parentID]
+	if got := "http://" + parent.attribute("server.address") + ":" + parent.attribute("server.port"); got != up.URL {
+		t.Errorf(
+			"the upstream's traceparent names the span %q for %s, want the attempt at %s",
+			parent.Name,
+			got,
+			up.URL,
+		)
 	}
 }

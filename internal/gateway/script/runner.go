@@ -90,6 +90,7 @@ func (rn *Runner) beginHook(index int) {
 	if rn.traced {
 		_, rn.span = telemetry.StartSpan(rn.req.Context(), "dgate.hook", trace.SpanKindInternal,
 			attribute.String("dgate.hook", hook.Hooks[index].Name), attribute.String("dgate.module", rn.names.Module))
+		rn.scope.SetNextHookSpan(rn.span)
 	}
 }
 

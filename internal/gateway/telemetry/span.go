@@ -16,6 +16,12 @@ import (
 // cost of tracing, so callers keep the result.
 func Traced(ctx context.Context) bool { return trace.SpanFromContext(ctx).IsRecording() }
 
+// TracedInBackground is like [Traced], for work that may begin after the span in ctx has ended.
+func TracedInBackground(ctx context.Context) bool {
+	parent := trace.SpanContextFromContext(ctx)
+	return parent.IsSampled() && !parent.IsRemote()
+}
+
 // StartSpan starts a child of the span in ctx, which is [Traced]. Like the labels of metrics, attributes name
 // resources, and never hold data of a client or a script.
 func StartSpan(
@@ -31,6 +37,14 @@ func EndSpan(span trace.Span, err error) {
 		return
 	}
 	if err != nil {
+		span.SetStatus(codes.Error, "")
+	}
+	span.End()
+}
+
+// EndSpanWithStatus ends the span of a request or an attempt. Only a 5xx status marks it as failed.
+func EndSpanWithStatus(span trace.Span, status int) {
+	if status >= http.StatusInternalServerError {
 		span.SetStatus(codes.Error, "")
 	}
 	span.End()

@@ -87,7 +87,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	exchange := c.pools.NewExchange(r.Context(), c.request)
 	forwarder := c.pools.options.Load().InternalForwarder
 	exchange.Attempts = new(Attempts)
-	exchange.Traced = telemetry.Traced(r.Context())
+	exchange.Traced = telemetry.TracedInBackground(r.Context()) // ctx.waitUntil outlives the span of its hook
 	if err := exchange.UseScriptURL(c.scriptURL); err != nil {
 		return nil, err
 	}

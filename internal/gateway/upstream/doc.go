@@ -33,7 +33,9 @@
 // The response:
 //   - response.go: passing it to the hooks and the client, and reading its gRPC status
 //   - location.go: rewriting redirects for forwardPrefix, and warning of redirects to private addresses
+//   - attempt_span.go: the span of an attempt in a trace
 //   - tunnel.go: WebSockets and other upgraded connections. tunnel_copy*.go: their buffers
+//   - tunnel_idle.go: ending a WebSocket whose client has left
 //   - tunnel_shutdown.go: closing them at shutdown
 //
 // Health:
