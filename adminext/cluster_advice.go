@@ -13,7 +13,7 @@ import (
 const maxUnreportedLag = 1000
 
 // maxListedProblems is the maximum number of service problems that operatorAdvice lists. The same limit applies
-// separately to modules that fail to load.
+// separately to modules that fail to load, and to certificates.
 const maxListedProblems = 10
 
 // operatorAdvice returns suggested actions for the operator, most important first.
@@ -22,6 +22,7 @@ func operatorAdvice(s Status) []string {
 	advice = append(advice, membershipAdvice(s)...)
 	advice = append(advice, nodeAdvice(s)...)
 	advice = append(advice, selfCheckAdvice(s)...)
+	advice = append(advice, certificateAdvice(s.Certificates)...)
 	if warning := s.Backup.failureWarning(); warning != "" {
 		advice = append(advice, warning)
 	}
@@ -118,6 +119,16 @@ func serviceAdvice(problems []string) []string {
 	}
 	listed := slices.Clone(problems[:maxListedProblems])
 	return append(listed, fmt.Sprintf("services have %d more problems: see the field services", more))
+}
+
+// certificateAdvice lists the first expiring certificates, and says how many more there are.
+func certificateAdvice(notices []string) []string {
+	more := len(notices) - maxListedProblems
+	if more <= 0 {
+		return notices
+	}
+	listed := slices.Clone(notices[:maxListedProblems])
+	return append(listed, fmt.Sprintf("%d more certificates must be replaced: see the field certificates", more))
 }
 
 // memberAdvice returns the suggested actions that concern the members of the cluster.

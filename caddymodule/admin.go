@@ -103,6 +103,7 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 
 	status.SelfCheck = append(adminapi.Faults{}, a.node.SelfCheck()...)
 	status.Services = a.node.Gateway.ServiceProblems(ctx)
+	status.Certificates = a.node.ExpiryNotices(ctx)
 	return status, nil
 }
 

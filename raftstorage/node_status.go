@@ -2,6 +2,7 @@ package raftstorage
 
 import (
 	"cmp"
+	"crypto/x509"
 	"time"
 )
 
@@ -112,6 +113,21 @@ func (n *Node) Status() Status {
 		st.Halted = err.Error()
 	}
 	return st
+}
+
+// CertificateChain returns the chain from this node's certificate to its CA, or nil unless the cluster has a custom
+// PKI.
+func (n *Node) CertificateChain() []*x509.Certificate {
+	s, err := n.currentStore()
+	if err != nil {
+		return nil
+	}
+
+	rn := s.raftNode.Load()
+	if rn == nil || rn.port == nil {
+		return nil
+	}
+	return rn.port.CertificateChain()
 }
 
 // fillMembership fills in the fields of st that describe the cluster's members, and this node's place among them.

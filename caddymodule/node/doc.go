@@ -23,6 +23,7 @@
 //   - firstload.go: holding requests back while an empty node loads its resource files
 //   - selfcheck.go: comparing this node's faults with its peers', and whether its data is outdated
 //   - health.go: asking all nodes for the health of a service's upstreams
+//   - expiry.go: reporting the expiry of the cluster certificate and of services' client certificates
 //
 // Rehearsals and canaries, whose verdicts come from internal/rollout/candidate:
 //

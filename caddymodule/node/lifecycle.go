@@ -117,6 +117,7 @@ func (n *Node) startBackground(
 	n.background.Go(func() { followCachePurges(ctx) })
 	n.startSchedules(ctx)
 	n.background.Go(func() { n.Backups.Run(ctx) })
+	n.background.Go(func() { n.watchExpiry(ctx) })
 	n.background.Go(func() { n.followCandidates(ctx) })
 	go n.emitChanges(ctx, n.Store.DB().Subscribe(n.Gateway.Table().Index))
 	n.Certs.Start(ctx)

@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -24,6 +25,7 @@ type metrics struct {
 	store          storeMetrics
 	canaries       canaryMetrics
 	backups        backupMetrics
+	expiry         expiryMetrics
 	scriptFailures *prometheus.CounterVec
 
 	requests, requestDuration                  *prometheus.Desc
@@ -67,6 +69,7 @@ func newMetrics(n *Node) *metrics {
 	m.store = newStoreMetrics(&m.descs)
 	m.canaries = newCanaryMetrics(&m.descs)
 	m.backups = newBackupMetrics(&m.descs)
+	m.expiry = newExpiryMetrics(&m.descs)
 
 	m.registry.MustRegister(m)
 	return m
@@ -196,7 +199,14 @@ func (m *metrics) collectRoutes(out chan<- prometheus.Metric) {
 			out <- counter(m.policyResponses, count, name.Namespace, name.Route, response.Policy, status)
 		}
 
-		hasSamples := collectDurations(out, m.requestDuration, &stats.Durations, name.Namespace, name.Route)
+		hasSamples := collectDurations(
+			out,
+			m.requestDuration,
+			&stats.Durations,
+			maxRequestBucket,
+			name.Namespace,
+			name.Route,
+		)
 		if running := stats.InFlight.Load(); name.Route != "" && (hasSamples || running > 0) {
 			out <- gauge(m.inFlight, float64(running), name.Namespace, name.Route)
 		}
@@ -212,7 +222,14 @@ func (m *metrics) collectRoutes(out chan<- prometheus.Metric) {
 func (m *metrics) collectServices(out chan<- prometheus.Metric) {
 	g := m.node.Gateway
 	for name, s := range g.Services() {
-		if collectDurations(out, m.upstreamDuration, &s.AttemptDurations, name.Namespace, name.Service) {
+		if collectDurations(
+			out,
+			m.upstreamDuration,
+			&s.AttemptDurations,
+			maxRequestBucket,
+			name.Namespace,
+			name.Service,
+		) {
 			out <- counter(m.upstreamFailures, s.Failures.Load(), name.Namespace, name.Service)
 		}
 	}
@@ -228,8 +245,9 @@ func (m *metrics) collectServices(out chan<- prometheus.Metric) {
 func (m *metrics) collectScripts(out chan<- prometheus.Metric) {
 	g := m.node.Gateway
 	for name, s := range g.Scripts.Hooks() {
-		if collectDurations(out, m.hookDuration, &s.CallDurations, name.Namespace, name.Module, name.Hook) {
-			out <- counter(m.hookFailures, s.Failures.Load(), name.Namespace, name.Module, name.Hook)
+		labels := []string{name.Namespace, name.Module, name.Hook}
+		if collectDurations(out, m.hookDuration, &s.CallDurations, maxInternalBucket, labels...) {
+			out <- counter(m.hookFailures, s.Failures.Load(), labels...)
 		}
 	}
 
@@ -245,7 +263,7 @@ func (m *metrics) collectOpenNode(out chan<- prometheus.Metric) {
 	g := m.node.Gateway
 	index, compileErr := g.LastCompileResult()
 	out <- gauge(m.tableIndex, float64(index))
-	collectDurations(out, m.buildDuration, g.BuildDurations())
+	collectDurations(out, m.buildDuration, g.BuildDurations(), maxInternalBucket)
 	out <- gauge(m.buildSuccessful, boolToFloat(compileErr == nil))
 
 	failedChecks := m.node.SelfCheck().FailedChecks()
@@ -255,14 +273,22 @@ func (m *metrics) collectOpenNode(out chan<- prometheus.Metric) {
 	out <- gauge(m.usageSaved, boolToFloat(m.node.Limiter.FileError() == nil))
 
 	m.node.Certs.Collect(out)
+	m.expiry.collect(out, m.node)
 	m.backups.collect(out, m.node.Backups.Status())
 	m.store.collect(out, m.node.Store)
 	m.canaries.collect(out, g.Table())
 }
 
+// These are the highest buckets of histograms. Each bucket is a time series, so only requests get the long ones.
+const (
+	maxRequestBucket  = 5 * time.Minute
+	maxInternalBucket = 10 * time.Second
+)
+
 // collectDurations sends durations to out as a histogram. If there are no samples, it sends nothing and returns false.
 func collectDurations(
-	out chan<- prometheus.Metric, d *prometheus.Desc, durations *telemetry.Durations, labels ...string,
+	out chan<- prometheus.Metric, d *prometheus.Desc, durations *telemetry.Durations, maxBucket time.Duration,
+	labels ...string,
 ) bool {
 	cumulativeCounts, count, sum := durations.Read()
 	if count == 0 {
@@ -271,7 +297,9 @@ func collectDurations(
 
 	buckets := make(map[float64]uint64, len(cumulativeCounts))
 	for i, n := range cumulativeCounts {
-		buckets[telemetry.DurationBounds[i].Seconds()] = n
+		if bound := telemetry.DurationBounds[i]; bound <= maxBucket {
+			buckets[bound.Seconds()] = n
+		}
 	}
 	out <- prometheus.MustNewConstHistogram(d, count, sum.Seconds(), buckets, labels...)
 	return true

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
@@ -26,8 +26,8 @@ type storeMetrics struct {
 
 // newStoreMetrics creates the metrics, and adds to descs those that are read at scrape time.
 func newStoreMetrics(descs *descList) storeMetrics {
-	bounds := make([]float64, len(telemetry.DurationBounds))
-	for i, bound := range telemetry.DurationBounds {
+	bounds := make([]float64, len(traffic.Bounds))
+	for i, bound := range traffic.Bounds {
 		bounds[i] = bound.Seconds()
 	}
 

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"iter"
 	"slices"
@@ -128,6 +129,23 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 	slices.Sort(lookups)
 	slices.Sort(upstreams)
 	return slices.Concat(secrets, lookups, upstreams)
+}
+
+// ClientCertificates yields the certificate chain of each service that has a usable clientCertificate.
+func (g *Gateway) ClientCertificates(ctx context.Context) iter.Seq2[telemetry.Names, []*x509.Certificate] {
+	return func(yield func(telemetry.Names, []*x509.Certificate) bool) {
+		for _, n := range g.namespaces() {
+			for name, s := range n.Services {
+				chain := s.ClientCertificateChain(ctx)
+				if chain == nil {
+					continue
+				}
+				if !yield(telemetry.Names{Namespace: n.Resource.Name, Service: name}, chain) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // UnhealthyUpstreams yields the unhealthy upstreams and the failures of discovery in the selected namespaces, also

@@ -249,5 +249,12 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 			)
 		}
 	}
+
+	own := state.PeerCertificates
+	chains, err := newTrust.verifyChain(own[0], own[1:], usageServerAuth, now)
+	if err != nil {
+		return nil, nil, fmt.Errorf("certificate %s: %w", f.Cert, err)
+	}
+	newTrust.ownChain = longestLasting(chains)
 	return newTrust, &pair, nil
 }

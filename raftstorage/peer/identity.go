@@ -46,6 +46,9 @@ type trust struct {
 	roots        map[string]bool // the DER encodings of the CA certificates in rootPool
 	customPKI    bool            // true for a custom PKI, whose certificates need not contain the cluster name
 	requiredName string          // custom PKI only: the DNS name or URI that certificates must have
+
+	// ownChain leads from this node's certificate to a root. It is set only for a custom PKI.
+	ownChain []*x509.Certificate
 }
 
 // The key usages required of the server and client sides of a connection.

@@ -78,6 +78,9 @@ func TestMonitoring(t *testing.T) {
 		if rule.Alert == "DGateControllerStalled" {
 			continue // this release has no controller; TestKubernetesSecondDay reads its metric
 		}
+		if rule.Alert == "DGateClusterCertificateExpiring" || rule.Alert == "DGateClientCertificateExpiring" {
+			continue // it has no such certificates either; TestExpiringCertificatesAreReported reads their metrics
+		}
 		selectors = append(selectors, submatches(`\b((?:dgate_\w+|up\b)(?:\{[^}]*\})?)`, rule.Expr)...)
 	}
 

@@ -124,6 +124,14 @@ groups:
           summary: "{{ $labels.instance }} has written no backup for two intervals."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatebackupoverdue
 
+      - alert: DGateClusterCertificateExpiring
+        expr: dgate_cluster_certificate_expiring == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster certificate of {{ $labels.instance }} expires soon or has expired."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclustercertificateexpiring
+
   - name: dgate-traffic
     rules:
       - alert: DGateRoutingTableOutdated
@@ -170,6 +178,18 @@ groups:
           summary: "{{ $labels.url }} of service {{ $labels.namespace }}/{{ $labels.service }} is unhealthy."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateupstreamunhealthy
 
+      # A hung upstream causes no 5xx if its clients give up first.
+      - alert: DGateUpstreamFailing
+        expr: |
+          sum by (job, namespace, service) (rate(dgate_upstream_failures_total[5m]))
+          / sum by (job, namespace, service) (rate(dgate_upstream_duration_seconds_count[5m])) > 0.05
+          and sum by (job, namespace, service) (increase(dgate_upstream_duration_seconds_count[5m])) >= 10
+        for: 7m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the attempts at service {{ $labels.namespace }}/{{ $labels.service }} get no response."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateupstreamfailing
+
       - alert: DGateHookFailures
         expr: sum by (job, namespace, module, hook) (rate(dgate_hook_failures_total[5m])) > 0
         for: 15m
@@ -193,6 +213,14 @@ groups:
         annotations:
           summary: "A custom certificate of domain {{ $labels.namespace }}/{{ $labels.domain }} expires within 14 days or has expired."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecertificateexpiring
+
+      - alert: DGateClientCertificateExpiring
+        expr: max by (job, namespace, service) (dgate_service_certificate_expiring) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The client certificate of service {{ $labels.namespace }}/{{ $labels.service }} expires soon or has expired."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclientcertificateexpiring
 
       - alert: DGateCertificateFailing
         expr: max by (job, namespace, domain) (dgate_domain_certificate_failing) > 0

@@ -1,15 +1,24 @@
 package telemetry
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 )
 
+// longBounds continue [traffic.Bounds] for slow responses, such as those of language models. Statistics cannot have
+// them, because nodes of different releases exchange their buckets.
+var longBounds = [...]time.Duration{20 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute}
+
 // DurationBounds are the upper bounds of the buckets that durations are counted in. They cover a wide range, because
 // hooks take microseconds and event streams hours.
-var DurationBounds = traffic.Bounds //nolint:gochecknoglobals // it never changes
+//
+//nolint:gochecknoglobals // it never changes
+var DurationBounds = [len(traffic.Bounds) + len(longBounds)]time.Duration(
+	slices.Concat(traffic.Bounds[:], longBounds[:]),
+)
 
 // Durations is a histogram of durations. It is a fifth of the size of a Prometheus histogram, which matters because
 // every route, service and hook has its own. It is safe for concurrent use.

@@ -3,6 +3,7 @@ package upstream
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -169,6 +170,27 @@ func (s *Service) SecretsProblem(ctx context.Context) string {
 		}
 	}
 	return ""
+}
+
+// ClientCertificateChain returns the service's client certificate, followed by its CAs. It is nil if there is none, or
+// if the secrets are unusable, which [Service.SecretsProblem] reports.
+func (s *Service) ClientCertificateChain(ctx context.Context) []*x509.Certificate {
+	if s.Resource.ClientCertificate == "" {
+		return nil
+	}
+
+	c, err := s.auth.currentCredentials(ctx)
+	if err != nil {
+		return nil
+	}
+
+	var chain []*x509.Certificate
+	for _, der := range c.certificate.Certificate {
+		if cert, err := x509.ParseCertificate(der); err == nil { // upstreams may accept a CA that Go cannot parse
+			chain = append(chain, cert)
+		}
+	}
+	return chain
 }
 
 // AssignToCandidate assigns the service to a candidate, a change under test, so that it has its own health and reads

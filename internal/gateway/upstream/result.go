@@ -346,7 +346,8 @@ func (x *Exchange) failedToServe(result attemptResult) bool {
 		return false
 	}
 	isBroken := result.status == http.StatusBadGateway && result.fault.Err != nil
-	return x.retriesOn(result.fault.Status) || isBroken
+	outlastedClient := result.status == httpmsg.StatusClientClosed && result.outcome == tail.Upstream
+	return x.retriesOn(result.fault.Status) || isBroken || outlastedClient
 }
 
 // recordHealth applies a result to the upstream's tracker. However often a request is retried, it counts at most once

@@ -293,7 +293,7 @@ func (s *Service) nextTurn(p *pool) int {
 type Stats struct {
 	// AttemptDurations is the time until the response headers or the failure.
 	AttemptDurations telemetry.Durations
-	// Failures counts attempts without a response, unless the client has left.
+	// Failures counts attempts without a response, unless the client is to blame.
 	Failures atomic.Uint64
 
 	used  atomic.Bool   // an attempt has begun

@@ -405,3 +405,54 @@ tests:
             exp_annotations:
               summary: The Kubernetes controller no longer updates routes and endpoints.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecontrollerstalled
+
+  - name: DGateUpstreamFailing for one hung replica of three, but not for a restart, rare failures or little traffic
+    interval: 1m
+    input_series:
+      - { series: 'dgate_upstream_failures_total{job="dgate", namespace="shop", service="hung"}', values: 0+20x20 }
+      - { series: 'dgate_upstream_duration_seconds_count{job="dgate", namespace="shop", service="hung"}', values: 0+60x20 }
+      - { series: 'dgate_upstream_failures_total{job="dgate", namespace="shop", service="restarted"}', values: 0x3 60x17 }
+      - { series: 'dgate_upstream_duration_seconds_count{job="dgate", namespace="shop", service="restarted"}', values: 0+60x20 }
+      - { series: 'dgate_upstream_failures_total{job="dgate", namespace="shop", service="flaky"}', values: 0+1x20 }
+      - { series: 'dgate_upstream_duration_seconds_count{job="dgate", namespace="shop", service="flaky"}', values: 0+60x20 }
+      - { series: 'dgate_upstream_failures_total{job="dgate", namespace="shop", service="quiet"}', values: 0+1x20 }
+      - { series: 'dgate_upstream_duration_seconds_count{job="dgate", namespace="shop", service="quiet"}', values: 0+1x20 }
+    alert_rule_test:
+      - { alertname: DGateUpstreamFailing, eval_time: 7m }
+      - alertname: DGateUpstreamFailing
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, service: hung }
+            exp_annotations:
+              summary: 33.33% of the attempts at service shop/hung get no response.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateupstreamfailing
+
+  - name: DGateClusterCertificateExpiring, but not after a renewal
+    interval: 1m
+    input_series:
+      - { series: 'dgate_cluster_certificate_expiring{job="dgate", instance="a"}', values: 0 1x20 }
+      - { series: 'dgate_cluster_certificate_expiring{job="dgate", instance="b"}', values: 1x3 0x17 }
+    alert_rule_test:
+      - { alertname: DGateClusterCertificateExpiring, eval_time: 4m }
+      - alertname: DGateClusterCertificateExpiring
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, instance: a }
+            exp_annotations:
+              summary: The cluster certificate of a expires soon or has expired.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclustercertificateexpiring
+
+  - name: DGateClientCertificateExpiring, but not after a renewal
+    interval: 1m
+    input_series:
+      - { series: 'dgate_service_certificate_expiring{job="dgate", namespace="shop", service="bank"}', values: 0 1x20 }
+      - { series: 'dgate_service_certificate_expiring{job="dgate", namespace="shop", service="renewed"}', values: 1x3 0x17 }
+    alert_rule_test:
+      - { alertname: DGateClientCertificateExpiring, eval_time: 4m }
+      - alertname: DGateClientCertificateExpiring
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, service: bank }
+            exp_annotations:
+              summary: The client certificate of service shop/bank expires soon or has expired.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclientcertificateexpiring
