@@ -28,6 +28,7 @@ var dependentParams = [...]struct{ name, requires string }{
 	{"minRequests", "step"},
 	{"conclusive", "step"},
 	{"await", "step"},
+	{"byAttempts", "rules"},
 	{"maxUndecided", "rehearse"},
 	{"canaryBy", "canary"},
 	{"maxLatency", "canary"},
@@ -73,7 +74,7 @@ func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 		}
 		record.Rules = candidate.Rules2
 	}
-	return record, nil
+	return record, parseAttemptParams(query, record)
 }
 
 func parseRehearsalQuery(query url.Values) (*candidate.Record, error) {
@@ -98,7 +99,7 @@ func ignoredParameterWarnings(query url.Values) (warnings lint.Findings) {
 		switch name {
 		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
 			"ignore", "canaryBy", "maxLatency", "acceptUntested", "conclusive", "expect", "rules", "await",
-			"consistency", "index", "dryRun":
+			"byAttempts", "awaitUrl", "consistency", "index", "dryRun":
 		case "maxErrors":
 			if query.Get("canary") == "" {
 				warnings.Add(lint.UnknownParameter, "", "maxErrors has no effect without canary")

@@ -32,6 +32,8 @@ var parameters = map[string]struct{ typ, help string }{
 	"after":          {"string", "Continue after the document with this id."},
 	"author":         {"string", "Only changes by this author."},
 	"await":          {"string", "A changed service or secret that a canary must try, as KIND/NAMESPACE/NAME."},
+	"awaitUrl":       {"string", "A URL that a canary must try, as service/NAMESPACE/NAME:POSITION, counted from 0."},
+	"byAttempts":     {"boolean", "Judge the awaited changes by what their upstreams respond."},
 	"before":         {"integer", "Only transactions before this index."},
 	"canary":         {"string", "Ascending percentages of the traffic, such as 5,25,100."},
 	"canaryBy":       {"string", "What a canary assigns to its share: address (default) or request."},

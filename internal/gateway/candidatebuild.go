@@ -83,7 +83,14 @@ func reuseOrNewCandidate(known []*storedCandidate, record *candidate.Record) (*s
 			return cand, nil
 		}
 	}
-	return newStoredCandidate(record)
+
+	cand, err := newStoredCandidate(record)
+	for _, earlier := range known {
+		if record.ByAttempts && earlier.record.IsRehearsalOf(record) {
+			cand.tally.InheritBaseline(earlier.tally)
+		}
+	}
+	return cand, err
 }
 
 func newStoredCandidate(record *candidate.Record) (cand *storedCandidate, err error) {

@@ -19,6 +19,7 @@ func (g *Gateway) swap(next *Table) {
 		options := g.options.Load()
 		options.retainChains(prev, next)
 		next.supersede(prev)
+		g.pools.EnableWitnesses(slices.ContainsFunc(next.Candidates(), (*Candidate).GetsRequests))
 		g.table.Store(next)
 		options.retainChains(next)
 	}

@@ -23,7 +23,9 @@ type commit struct {
 	copied  string // edits that are deployed after the command
 	edit    string
 	busy    string // the paths with traffic. Default: /items
+	rare    string // a path with one request in the rehearsal, and one whenever the command looks at its canary
 	flags   string
+	failed  string // resources whose failures are named, and for which no value skips the test
 	// want is a part of the output, which ends with the values to accept, apart from those of quiet routes.
 	// Default: viaCanary.
 	want string
@@ -43,6 +45,13 @@ const (
 	revokeKey  = "- {name: acme, consumer → # "
 	firstStep  = "&traced [ → &traced ["
 	dropHook   = "- {name: webhook, paths → # "
+
+	busyTimeout = "10m → 20m\n"
+	addDocs     = `services: → services: + {name: docs, urls: [$TLS/strict], tlsSkipVerify: true}
+		routes: → routes: + {name: docs, paths: [/docs/*], public: true, service: docs}`
+	addHours = `services: → services: + {name: hours, urls: [$UP/hours]}
+		modules: → modules: + {name: hours, payloadFile: hours.ts}
+		routes: → routes: + {name: hours, paths: [/hours], public: true, use: [module: hours]}`
 )
 
 var harmlessCommits = []commit{
@@ -126,6 +135,22 @@ var harmlessCommits = []commit{
 	},
 	{name: "move a rare service", edit: "$UP/rare → $REPLICA/rare"},
 	{name: "an upstream with 304s", edit: "$UP/app → $UP/unmodified"},
+
+	{name: "a rare replica", edit: busyTimeout + "$UP/rare → $UP/rare, $REPLICA/rare"},
+	{name: "move a service behind a fallback", before: addHours, edit: "$UP/hours → $REPLICA/hours", busy: "/hours"},
+	{
+		name: "move a service that has only 404s", before: addHours + "\n$UP/hours → $UP/missing",
+		edit: "$UP/missing → $REPLICA/missing", busy: "/hours",
+	},
+	{
+		name: "move a rare service that only redirects", before: "$UP/stock → $UP/loop",
+		edit: busyTimeout + "$UP/loop → $REPLICA/loop", rare: "/stock",
+	},
+	{
+		name: "a standby", before: "10m → 10m, proxy: {load_balancing: {selection_policy: {policy: first}}}",
+		edit: "$UP/app → $UP/app, $REPLICA/app", want: "a canary cannot test it\n",
+	},
+	{name: "rename a quiet route", edit: "name: export → name: dump", want: "/export is renamed to dump"},
 }
 
 var harmfulCommits = []commit{
@@ -148,6 +173,34 @@ var harmfulCommits = []commit{
 	{name: "no instances", edit: "10m → 10m, instances: app", want: "[no-instances:service/app:"},
 	{name: "delete the webhook", edit: dropHook, want: "[deleted:route/webhook]"},
 	{name: "a wrong price", edit: `"7" → "0"`, busy: "/price", want: "[response:route/price:body]"},
+	{
+		name: "a wrong second address", edit: busyTimeout + "$UP/rare → $UP/rare, $UP/missing",
+		want: aborted, failed: "service/rare",
+	},
+	{
+		name: "a dead second address behind retries", edit: "$UP/app → $UP/app, $REPLICA/dead",
+		want: aborted, failed: "service/app",
+	},
+	{
+		name: "a dead address behind a fallback", before: addHours, edit: "$UP/hours → $UP/dead", busy: "/hours",
+		want: aborted, failed: "service/hours",
+	},
+	{
+		name: "a wrong path behind a fallback", before: addHours + "\n$UP/hours → $UP", busy: "/hours",
+		edit: `fetch("/") → fetch("/missing")`, want: aborted, failed: "module/hours",
+	},
+	{
+		name: "verify a self-signed certificate", before: addDocs, edit: busyTimeout + ", tlsSkipVerify: true →",
+		rare: "/docs/a", want: aborted, failed: "service/docs",
+	},
+	{
+		name: "a wrong stripPath", before: addDocs, edit: busyTimeout + "[/docs/*] → [/docs/*], stripPath: true",
+		rare: "/docs/a", want: aborted, failed: "route/docs",
+	},
+	{
+		name: "a wrong address and nothing busy", before: addDocs, edit: "$TLS/strict → $TLS/dead",
+		rare: "/docs/a", want: aborted, failed: "service/docs route/docs",
+	},
 	// The busy route tests the service, and nothing shows that the rare one needs longer.
 	{name: "a timeout too short for the export", edit: "10m → 5m", want: viaCanary},
 }
@@ -218,9 +271,14 @@ var printedAcceptance = regexp.MustCompile(`--accept \S+`)
 // play deploys a commit. If a harmless one stops, it must pass with what the command has printed.
 func (c commit) play(s *shopCopy, harmless bool) {
 	s.busy = strings.Fields(cmp.Or(c.busy, "/items"))
+	if c.rare != "" {
+		s.quiet = func(string) []string { return []string{c.rare} }
+	}
+	c.flags += " --await-upstreams"
+
 	s.edit(c.before)
 	s.mustRun("apply -f $NS")
-	s.send(1, slices.Concat(s.busy, quietPaths, []string{"/hooks/pay", "/export"})...)
+	s.send(1, slices.Concat(s.busy, quietPaths, strings.Fields(c.rare), []string{"/hooks/pay", "/export"})...)
 	if c.command != "" {
 		s.mustRun(c.command)
 	}
@@ -242,6 +300,9 @@ func (c commit) play(s *shopCopy, harmless bool) {
 	}
 	if code != wantCode || !strings.Contains(out, want) {
 		s.T.Fatalf("exit code %d, want %d and %q:\n%s", code, wantCode, want, out)
+	}
+	for name := range strings.FieldsSeq(c.failed) {
+		s.wantFailureWithoutValue(out, name)
 	}
 	if harmless && code != 0 {
 		out, code = s.deploy(accept)

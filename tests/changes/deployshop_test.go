@@ -70,6 +70,12 @@ export const requestModifier = (ctx) => { ctx.request().headers.set("X-Request-I
 export const requestHandler = () => new Response("7");
 == webhook.ts
 export const requestHandler = () => new Response("thanks");
+== hours.ts
+import { service } from "dgate";
+export const requestHandler = async () => {
+  const response = await service("hours").fetch("/").catch(() => null);
+  return new Response(response?.ok ? "open" : "unknown");
+};
 == token.ts
 import { getSecret } from "dgate/secret";
 import { getOrSetCache } from "dgate/storage";
@@ -106,6 +112,7 @@ func someQuietPaths(random *rand.Rand) func(mode string) []string {
 type shopCopy struct {
 	*fixture.Gateway
 	namespace, upstream, files string
+	selfSigned                 string   // the URL of the same upstream with TLS
 	busy                       []string // the paths that get requests during a deployment
 
 	// quiet returns further paths, of which each gets one request in a rehearsal or canary.
@@ -114,7 +121,7 @@ type shopCopy struct {
 
 func newShop(t *testing.T, g *fixture.Gateway, namespace string) *shopCopy {
 	var flaky atomic.Int64
-	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch service, _, _ := strings.Cut(r.URL.Path[1:], "/"); {
 		case service == "paid" && !strings.HasSuffix(r.Header.Get("Authorization"), "-credential"):
 			w.WriteHeader(http.StatusUnauthorized)
@@ -124,6 +131,8 @@ func newShop(t *testing.T, g *fixture.Gateway, namespace string) *shopCopy {
 			w.Header().Set("Location", "https://"+r.Host+r.URL.Path)
 			w.WriteHeader(http.StatusPermanentRedirect)
 
+		case service == "missing" || (service == "strict" && r.URL.Path != "/strict/docs/a"):
+			w.WriteHeader(http.StatusNotFound)
 		case service == "unmodified":
 			w.WriteHeader(http.StatusNotModified)
 		case service == "dead":
@@ -133,11 +142,18 @@ func newShop(t *testing.T, g *fixture.Gateway, namespace string) *shopCopy {
 		}
 
 		fmt.Fprint(w, "ok")
-	}))
+	})
+	upstream := httptest.NewServer(handler)
 	t.Cleanup(upstream.Close)
+
+	selfSigned := httptest.NewUnstartedServer(handler)
+	selfSigned.Config.ErrorLog = log.New(io.Discard, "", 0)
+	selfSigned.StartTLS()
+	t.Cleanup(selfSigned.Close)
+
 	return &shopCopy{
 		Gateway: &fixture.Gateway{Caddy: g.Caddy, T: t}, namespace: namespace, upstream: upstream.URL, files: shopFiles,
-		quiet: func(string) []string { return nil },
+		quiet: func(string) []string { return nil }, selfSigned: selfSigned.URL,
 	}
 }
 
@@ -146,6 +162,7 @@ func (s *shopCopy) expand(text string) string {
 	other := strings.Replace(s.upstream, "127.0.0.1", "localhost", 1)
 	return strings.NewReplacer(
 		"$NS", s.namespace, "$UP", s.upstream, "$ADDR", address, "$REPLICA", other, "$QUIET", quietRoutes(),
+		"$TLS", s.selfSigned,
 	).Replace(text)
 }
 

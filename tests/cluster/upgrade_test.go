@@ -240,6 +240,13 @@ var leveledFeatures = []feature{
 		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
 		`"canary"`,
 	},
+	{
+		state.LevelAttempts,
+		"/candidate?canary=5&step=1h&rules=2&byAttempts=true" +
+			"&await=service/default/tried&awaitUrl=service/default/tried:0",
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"byAttempts":true`,
+	},
 	{1, "/api/v1/module/default/page", `{"payload": "ZXhwb3J0IGNvbnN0IGVycm9ySGFuZGxlciA9ICgpID0+IHt9"}`, `"page"`},
 	{
 		state.LevelDeclared,

@@ -2,9 +2,10 @@
 // with the change, and a rehearsal replays requests without side effects and compares the results.
 //
 // rollout.go follows a live request: it assigns the client to the canary or its control group, and counts the result.
-// upstreamcalls.go counts what only a canary can show. For a rehearsal, recording.go records the request, queue.go
-// schedules its replays, and replay.go and replayproxy.go run them. compare.go compares their parts (parts.go), with
-// these special cases:
+// upstreamcalls.go counts what only a canary can show, and trials.go what upstreams respond to each change.
+//
+// For a rehearsal, recording.go records the request, queue.go schedules its replays, and replay.go and replayproxy.go
+// run them. compare.go compares their parts (parts.go), with these special cases:
 //   - expiredstorage.go: replays as if dgate/storage had expired
 //   - undecided.go: why equal replays may prove nothing
 //   - responseform.go: requests for ranges or other encodings
@@ -57,6 +58,7 @@ type Request struct {
 	tallyEntry candidate.OpenRequest // the request's entry in the tally
 	upgrade    bool                  // it is an upgrade or a CONNECT, which cannot be replayed
 	recording  *recording            // nil outside a rehearsal, and if the queue was full
+	attempts   *attemptLog           // nil unless the candidate is judged by attempts
 }
 
 // Begin matches a request in the candidate's table. It returns the match to serve, which is the candidate's for the
@@ -89,6 +91,8 @@ func Begin(
 	} else {
 		ctx = req.beginInRehearsal(r, state)
 	}
+	ctx = req.watchAttempts(ctx)
+
 	// From here on, the view records which of the candidate's changes the request uses.
 	*r = *r.WithContext(req.view.AttachTo(ctx)) // in place, as the replacer has a pointer to r
 
@@ -198,20 +202,32 @@ func (req *Request) isExpected(status int, state *request.State) bool {
 		return false
 	}
 
-	var usedResources []string
+	// Once a request is proxied, only a timeout or a hook replaces the status of the upstream.
+	isUpstreamStatus := state.CalledService() != "" && status != http.StatusGatewayTimeout && !req.hasHooks()
+	return record.Expects(req.usedResourceNames(), status, isUpstreamStatus)
+}
+
+func (req *Request) hasHooks() bool {
+	return req.candidateMatch.Match.Route != nil && req.candidateMatch.Match.RunsScripts()
+}
+
+// routeNames names the request's route in both tables, as [candidate.Change.Name] does.
+func (req *Request) routeNames() (names []string) {
 	for _, m := range [...]gateway.Match{req.live.Match, req.candidateMatch.Match} {
 		if m.Route != nil {
-			usedResources = append(usedResources, "route/"+m.Names().Namespace+"/"+m.Names().Route)
+			names = append(names, "route/"+m.Names().Namespace+"/"+m.Names().Route)
 		}
 	}
-	for _, i := range req.view.UsedChangePositions() {
-		usedResources = append(usedResources, record.Changes[i].Name())
-	}
+	return names
+}
 
-	// Once a request is proxied, only a timeout or a hook replaces the status of the upstream.
-	hasHooks := req.candidateMatch.Match.Route != nil && req.candidateMatch.Match.RunsScripts()
-	isUpstreamStatus := state.CalledService() != "" && status != http.StatusGatewayTimeout && !hasHooks
-	return record.Expects(usedResources, status, isUpstreamStatus)
+// usedResourceNames names the request's routes, and the changes that it has read so far.
+func (req *Request) usedResourceNames() []string {
+	names := req.routeNames()
+	for _, i := range req.view.UsedChangePositions() {
+		names = append(names, req.candidate.Record.Changes[i].Name())
+	}
+	return names
 }
 
 // FinalHeaderCallback returns the function to call when the response header is written, or nil.
@@ -284,6 +300,7 @@ func (req *Request) End(sentStatus, status int, state *request.State) {
 	if req.candidate.Record.Mode == candidate.Canary {
 		req.endInCanary(status, state)
 	} else {
+		req.countTrials(status, state)
 		req.endInRehearsal(sentStatus, state)
 	}
 }
@@ -300,6 +317,7 @@ func (req *Request) endInCanary(status int, state *request.State) {
 	failed := isFailure(state.FinalOutcome, status)
 	succeeded := !failed && status < http.StatusBadRequest && !req.tallyEntry.Redirected
 	req.countAwaitedChanges(state, succeeded || req.tallyEntry.HasExpectedResponse)
+	req.countTrials(status, state)
 
 	// Tasks of ctx.waitUntil may still fail, so the request is counted when they have ended.
 	if waitForTasks := state.Script.BackgroundWaiter(); waitForTasks != nil && !failed {

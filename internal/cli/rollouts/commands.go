@@ -16,6 +16,9 @@
 //   - deployaccept.go: comparing the reasons to stop with --accept, and printing the others
 //   - deploycanary.go: running the canary, and giving up on one with too little traffic
 //   - deployupstreams.go: new upstream addresses and credentials, which only a canary can test
+//   - deploynoticed.go: all else that an upstream may notice, for --await-upstreams
+//   - deployurls.go: added URLs, and standbys; deployrevisions.go: the live versions of resources, and renamings
+//   - deployfailures.go: naming what has failed in the canary, instead of offering to skip its test
 //   - deployquiet.go: the further values of --accept for routes with few requests
 //
 // Package plan reads the files and makes the plan, and package session asks for confirmation.

@@ -39,7 +39,7 @@ type deployment struct {
 	*commands
 	cmd *cobra.Command
 
-	dryRun, skipTrafficTests, stopIfQuiet                  bool
+	dryRun, skipTrafficTests, stopIfQuiet, awaitUpstreams  bool
 	rehearsalDuration, stageDuration, deadline, maxLatency time.Duration
 	canaryBy                                               string
 	acceptedValues                                         []string // of --accept
@@ -49,6 +49,8 @@ type deployment struct {
 	stopReasons []stopReason // including the accepted ones
 	// rehearsal is the final report of the rehearsal, or nil.
 	rehearsal *candidate.Report
+	// revisions is set after the rehearsal.
+	revisions revisions
 	// overtaken is set if someone else has ended this deployment, or has begun another.
 	overtaken bool
 	// outcomeUnknown is set while the changes may be in effect, so that an error makes no claim about what is live.
@@ -98,6 +100,10 @@ func (d *deployment) addFlags() {
 	flags.BoolVar(
 		&d.stopIfQuiet, "stop-if-quiet", false,
 		"stop as soon as the canary's traffic seems too thin to pass before the deadline",
+	)
+	flags.BoolVar(
+		&d.awaitUpstreams, "await-upstreams", false,
+		"promote a change that an upstream may notice only after a request with it has succeeded there",
 	)
 	flags.StringArrayVar(
 		&d.acceptedValues, "accept", nil,

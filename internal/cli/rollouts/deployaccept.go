@@ -21,6 +21,7 @@ type stopReason struct {
 	text         string
 	acceptValue  string   // the value for --accept that is printed
 	alternatives []string // other values that accept it
+	caveat       string   // the failures to know of before accepting it, or ""
 
 	// isPrecaution is set if the reason stops nothing now, but may at the next attempt. For example, a quiet route, one
 	// with very few requests, gets a request in a rehearsal (a replay of live requests against the change) only by
@@ -78,10 +79,14 @@ func listReasons(reasons []stopReason) string {
 		if !listed[r.text] {
 			fmt.Fprintf(&texts, "\n  %s", display.SafeLine(r.text))
 		}
+		if r.caveat != "" && !listed[r.caveat] {
+			fmt.Fprintf(&texts, "\n    %s", display.SafeLine(r.caveat))
+		}
 		if !listed[r.acceptValue] {
 			fmt.Fprintf(&values, "\n      --accept %s", r.acceptValue)
 		}
 		listed[r.text] = true
+		listed[r.caveat] = true
 		listed[r.acceptValue] = true
 	}
 	return texts.String() + values.String()

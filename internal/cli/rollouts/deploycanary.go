@@ -2,6 +2,7 @@ package rollouts
 
 import (
 	"context"
+	"fmt"
 	"net/url"
 	"slices"
 	"strconv"
@@ -70,12 +71,18 @@ func (d *deployment) stopAfterAbortedCanary(report *candidate.Report) error {
 	d.overtaken = report.Began.IsZero() || report.State == candidate.Broken
 
 	// A precaution suggests accepting a change untested, which would be wrong for one that has just failed.
-	d.dropPrecautionsOfFailedChanges(report)
+	if !report.ByAttempts {
+		d.dropPrecautionsOfFailedChanges(report)
+	}
 	if report.Waiting != "" { // the canary was still waiting for requests when it ended
 		d.stopReasons = append(d.stopReasons, d.reasonsForWaiting(report)...)
 	}
 	d.addReasonsForAbortingStatuses(report)
-	return session.Exit(exitStopped, d.describeUnacceptedStopReasons())
+
+	failures := d.failuresIn(report)
+	d.stopReasons = applyFailures(d.stopReasons, failures)
+	text := describeEstablished(failures) + "\n" + d.describeUnacceptedStopReasons()
+	return session.Exit(exitStopped, strings.TrimSpace(text))
 }
 
 // canaryQuery returns the options with which the server starts the canary.
@@ -99,9 +106,19 @@ func (d *deployment) canaryQuery() url.Values {
 	// makes the canary wait for a request that uses a change. Ask for that if the change gives requests another
 	// upstream address or credential.
 	query.Set("rules", strconv.Itoa(candidate.Rules2))
+	if d.rehearsal.ByAttempts {
+		query.Set("byAttempts", "true")
+	}
+
 	for _, i := range d.reachedAndUnaccepted() {
-		if d.changesUpstream(i) {
-			query.Add("await", d.rehearsal.Changes[i].Name())
+		if !d.changesUpstream(i) {
+			continue
+		}
+
+		c := d.rehearsal.Changes[i]
+		query.Add("await", c.Name())
+		for _, u := range d.addedURLs(keyOfChange(c)) {
+			query.Add("awaitUrl", fmt.Sprintf("%s:%d", c.Name(), u.position))
 		}
 	}
 	return query
@@ -144,10 +161,17 @@ func (d *deployment) reasonsForWaiting(r *candidate.Report) (reasons []stopReaso
 
 		untested := d.untestedReason(keyOfChange(c), c.Action)
 		// The change did get requests, so the canary is waiting for a successful one.
-		if r.Calls[c.Name()].Requests > 0 {
+		if !r.ByAttempts && r.Calls[c.Name()].Requests > 0 {
 			untested.text = keyOfChange(c).String() + " has had only errors or redirects with the change"
 		}
 		reasons = append(reasons, untested)
+
+		for _, u := range d.untriedURLs(c, r) {
+			if r.Trials[c.Name()].URLs[u.position].Total() == 0 {
+				untested.text = fmt.Sprintf("%s has sent no request to its new URL %s", keyOfChange(c), u)
+				reasons = append(reasons, untested)
+			}
+		}
 	}
 	return reasons
 }
@@ -167,8 +191,13 @@ func (d *deployment) thinTrafficObserver(giveUp context.CancelCauseFunc) func(*c
 			giveUp(errTooQuiet)
 			return
 		}
+
+		reasons := applyFailures(d.reasonsForWaiting(r), d.failuresIn(r))
+		if len(reasons) == 0 { // all have failed, which the verdict will say
+			return
+		}
 		notice := errTooQuiet.Error() + "; still waiting, but you can cancel this job and accept them:"
-		for line := range strings.Lines(notice + listReasons(d.reasonsForWaiting(r))) {
+		for line := range strings.Lines(notice + listReasons(reasons)) {
 			d.notef("%s", strings.TrimSuffix(line, "\n"))
 		}
 	}
@@ -199,9 +228,8 @@ func (d *deployment) isTrafficTooThin(r *candidate.Report, elapsed time.Duration
 	const minExpectedRequests = 2 // with so many expected requests, there is a chance of 86% for at least one
 	// Each change that the canary still awaits must be likely to get a request.
 	for i, c := range d.rehearsal.Changes {
-		seen := d.rehearsal.Coverage.Requests[i] + r.Calls[c.Name()].Requests
 		if slices.Contains(r.Awaiting, c.Name()) &&
-			predictRequests(seen, d.rehearsalDuration+elapsed) < minExpectedRequests {
+			predictRequests(d.requestsSeenFor(i, r), d.rehearsalDuration+elapsed) < minExpectedRequests {
 			return true
 		}
 	}

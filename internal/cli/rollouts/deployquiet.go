@@ -85,7 +85,9 @@ func (d *deployment) addPrecautionsForChange(position int) {
 
 	// The resource was in use before the rehearsal, or a request of the rehearsal has exercised the change.
 	hasRequests := slices.Contains(coverage.InUse, position) || slices.Contains(coverage.Reached, position)
-	if !hasRequests {
+	// A new service has no requests of its own yet, but is awaited as soon as a rehearsal reaches it.
+	isNewService := d.awaitsAllNoticed() && change.Kind == "service" && change.Action == adminapi.Created
+	if !hasRequests && !isNewService {
 		return
 	}
 	// Existing requests cannot test a change that only adds something.
@@ -105,7 +107,8 @@ func (d *deployment) addPrecaution(acceptValue, text string) {
 }
 
 // dropPrecautionsOfFailedChanges removes the precautions for changes whose requests have all failed in the canary, so
-// that a stopped deployment does not suggest skipping the test of a change that has just failed it.
+// that a stopped deployment does not suggest skipping the test of a change that has just failed it. It stands in
+// for [applyFailures] while a node has release 0.8.0.
 func (d *deployment) dropPrecautionsOfFailedChanges(canary *candidate.Report) {
 	for _, c := range d.rehearsal.Changes {
 		if calls := canary.Calls[c.Name()]; calls.Requests == 0 || calls.Succeeded > 0 {

@@ -186,10 +186,11 @@ func (d *deployment) addUntested(key resource.Key, action string) {
 // untestedReason is the reason to stop for a change that has had too few requests.
 func (d *deployment) untestedReason(key resource.Key, action string) stopReason {
 	if action == adminapi.Deleted {
-		return stopReason{
-			text:        key.String() + " is in use, and would be deleted",
-			acceptValue: "deleted:" + d.nameForAccept(key),
+		text := key.String() + " is in use, and would be deleted"
+		if name := d.newNameOf(key); name != "" {
+			text = fmt.Sprintf("%s is renamed to %s, but too few requests have tested that", key, name)
 		}
+		return stopReason{text: text, acceptValue: "deleted:" + d.nameForAccept(key)}
 	}
 
 	reason := stopReason{

@@ -36,10 +36,15 @@ func (d *deployment) rollOut() error {
 	}
 
 	d.rehearsal = report
+	if err := d.loadRevisions(ctx); err != nil {
+		return err
+	}
+
 	d.removeBodyExcerpts(report)
 	fmt.Fprint(d.NotesWriter(d.cmd), d.rehearsalLines(report), missingNodesLine(report))
 	d.addReasonsForChangedResponses(report)
 	d.addReasonsForUntestedChanges(report)
+	d.addReasonsForStandbys()
 	d.addPrecautionaryReasons()
 	if err := d.stopUnlessAccepted(); err != nil {
 		return err // the report remains available to candidate status
@@ -58,8 +63,9 @@ func (d *deployment) rollOut() error {
 // it sets d.overtaken.
 func (d *deployment) rehearse(ctx context.Context) (*candidate.Report, error) {
 	query := url.Values{
-		"rehearse": {d.rehearsalDuration.String()},
-		"rules":    {strconv.Itoa(candidate.Rules2)}, // the checks of a deployment in releases after 0.7.0
+		"rehearse":   {d.rehearsalDuration.String()},
+		"rules":      {strconv.Itoa(candidate.Rules2)}, // the checks of a deployment in releases after 0.7.0
+		"byAttempts": {"true"},                         // and those after 0.8.0
 	}
 	const noOwnRehearsal = ""
 	rehearsal, err := d.startAfterOtherCandidates(ctx, noOwnRehearsal, query)
@@ -69,6 +75,12 @@ func (d *deployment) rehearse(ctx context.Context) (*candidate.Report, error) {
 
 	if rehearsal.report.Rules < candidate.Rules2 {
 		d.notef("a node has release 0.7.0, so its rules apply: new addresses and redirects may pass untested")
+	} else if !rehearsal.report.ByAttempts {
+		d.notef("a node has release 0.8.0, so its rules apply: " +
+			"an added URL may pass untested, and a change that fails may be called untested")
+	}
+	if d.awaitUpstreams && !rehearsal.report.ByAttempts {
+		d.notef("--await-upstreams has no effect until all nodes are upgraded")
 	}
 	if d.describeUnacceptedStopReasons() != "" {
 		d.notef("the new warnings will stop this deployment; the rehearsal may find more reasons")

@@ -13,11 +13,14 @@ import (
 var upstreamFields = []string{"urls", "discovery", "instances", "credential", "clientCertificate"}
 
 // changesUpstream reports whether the change with the given index in the rehearsal's report gives requests another
-// upstream address or credential. A rehearsal cannot test that, because it replays requests without sending them.
+// upstream address or credential. A rehearsal cannot test that, because it replays requests without sending them. With
+// --await-upstreams, any change counts that an upstream may notice.
 func (d *deployment) changesUpstream(index int) bool {
 	change := d.rehearsal.Changes[index]
 	key := keyOfChange(change)
 	switch {
+	case d.awaitsAllNoticed():
+		return d.mayBeNoticed(change)
 	case change.Kind == "service" && change.Action == adminapi.Changed:
 		return slices.ContainsFunc(effectOn(d.plan, key).Fields, func(diff resource.Difference) bool {
 			isWithin := func(field string) bool { return strings.HasPrefix(diff.Field, field) }

@@ -47,6 +47,8 @@ type Pools struct {
 	tunnels  openTunnels
 	buffered atomic.Int64 // bytes of request bodies that are kept for retries
 
+	hasWitnesses atomic.Bool // see EnableWitnesses
+
 	mu              sync.Mutex
 	services        []*Service // those in use
 	health          map[trackerKey]*tracker

@@ -18,8 +18,13 @@ func (c Calls) plus(other Calls) Calls {
 func (c Calls) areSufficient() bool { return c.Succeeded > 0 || c.Requests >= minFinalTestFailures }
 
 // stillAwaited returns the awaited changes that do not have sufficient calls yet.
-func (r *Record) stillAwaited(calls map[string]Calls) []string {
-	return slices.DeleteFunc(slices.Clone(r.Awaited), func(name string) bool { return calls[name].areSufficient() })
+func (r *Record) stillAwaited(counts *Counts) []string {
+	return slices.DeleteFunc(slices.Clone(r.Awaited), func(name string) bool {
+		if r.ByAttempts {
+			return r.isTried(name, counts.Trials[name])
+		}
+		return counts.Calls[name].areSufficient()
+	})
 }
 
 // CountUpstreamCall counts a request of the canary for each of the named changes.

@@ -51,6 +51,7 @@ type Decision struct {
 //     elevated for up to 4 more step durations, and a burst in progress for the sum of both. The last step also waits,
 //     without a time limit, for [Schedule.MinRequests], for [Record.Awaited], and for [EnoughRequests] requests if its
 //     rate is elevated. Earlier steps advance even without any request, because a small share may have no clients.
+//     With [Record.ByAttempts], the last step is aborted instead if a change only fails; see [Evidence.ShowsFailure].
 //  4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
 //     also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
 //     it needs less evidence, and 3 failures can be enough. With [Record.Conclusive], doubt is enough, once it has
@@ -133,7 +134,10 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 		j.due = rec.Schedule.Due
 		j.heldSince = now
 	}
-	j.holdingReason = j.holdReason(rec, rec.stillAwaited(sum.Calls), now)
+	if reason := j.describeFailedTrial(rec, sum.Trials); reason != "" {
+		return Decision{AbortReason: reason}
+	}
+	j.holdingReason = j.holdReason(rec, rec.stillAwaited(&sum), now)
 	if j.holdingReason != "" {
 		return Decision{}
 	}

@@ -9,6 +9,7 @@
 //   - routes.go: the failures of each route, and the clients that are left out. latency.go: latency, and what is slow
 //   - open.go: requests that have no response yet
 //   - awaited.go: how many upstream calls it takes to test a new address or credential
+//   - trials.go: the responses and attempts of each change. evidence.go: whether they show that it works
 //
 // Judging a canary:
 //   - judge.go: whether it is aborted, held, widened or promoted
@@ -96,6 +97,10 @@ type Record struct {
 	Rules int `json:"rules,omitempty"`
 	// Awaited names changes, as [Change.Name] does, that a canary must have tried on an upstream before its promotion.
 	Awaited []string `json:"awaited,omitempty"`
+	// ByAttempts counts [Counts.Trials], and lets the attempts at upstreams decide whether a change has been tried.
+	ByAttempts bool `json:"byAttempts,omitempty"`
+	// AwaitedURLs has, for services in Awaited, the positions of the URLs that each need an attempt of their own.
+	AwaitedURLs map[string][]int `json:"awaitedUrls,omitempty"`
 	// Expected are the responses that do not count against a canary.
 	Expected []Expectation `json:"expected,omitempty"`
 
@@ -162,9 +167,11 @@ func (r *Record) InheritUnsetLimits(running *Record) {
 	r.Conclusive = r.Conclusive || running.Conclusive
 	r.Unattended = r.Unattended || running.Unattended
 	r.Rules = max(r.Rules, running.Rules)
+	r.ByAttempts = r.ByAttempts || running.ByAttempts
 
 	if r.Awaited == nil {
 		r.Awaited = running.Awaited
+		r.AwaitedURLs = running.AwaitedURLs
 	}
 	if r.Expected == nil {
 		r.Expected = running.Expected

@@ -58,12 +58,13 @@ type Report struct {
 	MaxErrors float64    `json:"maxErrors,omitempty"`
 	Max4xx    *float64   `json:"max4xx,omitempty"`
 
-	// By, MaxLatency, Conclusive, Unattended, Rules and Project are those of the [Record].
+	// By, MaxLatency, Conclusive, Unattended, Rules, ByAttempts and Project are those of the [Record].
 	By         string        `json:"by,omitempty"`
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
 	Conclusive bool          `json:"conclusive,omitempty"`
 	Unattended bool          `json:"unattended,omitempty"`
 	Rules      int           `json:"rules,omitempty"`
+	ByAttempts bool          `json:"byAttempts,omitempty"`
 	Project    string        `json:"project,omitempty"`
 
 	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a canary is not known to keep.
@@ -125,6 +126,7 @@ func NewReport(rec *Record, now time.Time) *Report {
 		Counts:     Sum(), // the sum of no counts has empty lists and maps
 		Unattended: rec.Unattended,
 		Rules:      rec.Rules,
+		ByAttempts: rec.ByAttempts,
 	}
 
 	if !rec.Ends.IsZero() {
@@ -160,7 +162,7 @@ func (r *Report) concludeCanary(rec *Record) {
 	if IsInconclusive(r.Reason) {
 		r.Verdict = Inconclusive
 	}
-	r.Awaiting = rec.stillAwaited(r.Calls)
+	r.Awaiting = rec.stillAwaited(&r.Counts)
 }
 
 // concludeRehearsal sets the verdict of a rehearsal, with its impact and reasons.

@@ -68,6 +68,8 @@ type Counts struct {
 	Coverage *Coverage `json:"coverage,omitempty"`
 	// Calls has the requests for each of [Record.Awaited].
 	Calls map[string]Calls `json:"calls,omitempty"`
+	// Trials has the results of each change and each affected route, by KIND/NAMESPACE/NAME.
+	Trials map[string]Trial `json:"trials,omitempty"`
 	// Restarted is set if a node has started after the candidate.
 	Restarted bool `json:"restarted,omitempty"`
 }
@@ -108,6 +110,7 @@ type Tally struct {
 	reached   map[int]bool
 	coverage  *Coverage
 	calls     map[string]Calls
+	trials    trials
 
 	changeRequests map[int]uint64    // see [Coverage.Requests]
 	routeRequests  map[string]uint64 // see [Coverage.Routes]
@@ -124,6 +127,7 @@ func NewTally() *Tally {
 		exercised: map[int]bool{},
 		reached:   map[int]bool{},
 		calls:     map[string]Calls{},
+		trials:    trials{},
 
 		changeRequests: map[int]uint64{},
 		routeRequests:  map[string]uint64{},
@@ -259,6 +263,7 @@ func (t *Tally) Counts() Counts {
 	}
 
 	counts.Calls = maps.Clone(t.calls)
+	counts.Trials = withTrials(nil, t.trials)
 	counts.Decided = t.decided + t.untouched.Load()
 	counts.Changed = t.changed
 	counts.Undecided = maps.Clone(t.undecided)
@@ -299,6 +304,7 @@ func Sum(all ...Counts) Counts {
 		sum.Exercised = append(sum.Exercised, c.Exercised...)
 		sum.InUse = append(sum.InUse, c.InUse...)
 		sum.Coverage = sum.Coverage.union(c.Coverage)
+		sum.Trials = withTrials(sum.Trials, c.Trials)
 
 		for name, calls := range c.Calls {
 			sum.Calls[name] = sum.Calls[name].plus(calls)

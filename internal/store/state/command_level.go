@@ -161,6 +161,8 @@ func levelOfCandidate(data []byte) int {
 	// levels name the fields that each has added.
 	level := LevelCandidates
 	switch {
+	case record.ByAttempts || record.AwaitedURLs != nil:
+		level = LevelAttempts
 	case record.Rules != 0 || record.Awaited != nil:
 		level = LevelRules
 	case record.Unattended || record.Expected != nil:

@@ -1,0 +1,77 @@
+package upstream
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Reply is what has come of one attempt.
+type Reply struct {
+	Service *resource.Service
+	// URL is the position in the service's urls. It is -1 if no upstream was available, or a script has chosen another.
+	URL int
+	// Status is that of the response, or its equivalent for a gRPC status. It is 502 if there is no response.
+	Status int
+}
+
+// A Witness learns of every attempt that a request causes, including those of its modules and mirrors. It may be called
+// concurrently, and after the request has ended.
+type Witness func(Reply)
+
+type witnessKey struct{}
+
+// WithWitness returns a context whose attempts are reported to w, while [Pools.EnableWitnesses] allows that.
+func WithWitness(ctx context.Context, w Witness) context.Context {
+	return context.WithValue(ctx, witnessKey{}, w)
+}
+
+// EnableWitnesses says whether requests may have a [Witness]. If not, no attempt searches its context for one.
+func (ps *Pools) EnableWitnesses(enabled bool) { ps.hasWitnesses.Store(enabled) }
+
+// witnessAttempt reports the current attempt, whose response may be nil. It does not wait for the body, which a module
+// may never read, and which may be an endless stream.
+func (x *Exchange) witnessAttempt(res *http.Response) {
+	if !x.pools.hasWitnesses.Load() {
+		return
+	}
+
+	switch {
+	case res == nil && x.timeouts.upload.progress().err != nil: // the client's fault
+	case res == nil:
+		x.tellWitness(http.StatusBadGateway)
+	case res.StatusCode == http.StatusOK && isGRPC(res.Header):
+		x.witnessAwaitsTrailer = true
+	default:
+		x.tellWitness(res.StatusCode)
+	}
+}
+
+// witnessEnd reports what only the end of an exchange shows: a gRPC status, or that no attempt could be made.
+func (x *Exchange) witnessEnd() {
+	if !x.pools.hasWitnesses.Load() {
+		return
+	}
+
+	switch {
+	case x.witnessAwaitsTrailer:
+		x.tellWitness(x.classifyBody(x.clientCtx, x.response.currentProgress()).status)
+	case x.target == nil && x.Attempts.LastFault != nil:
+		x.tellWitness(http.StatusBadGateway)
+	}
+}
+
+func (x *Exchange) tellWitness(status int) {
+	witness, ok := x.clientCtx.Value(witnessKey{}).(Witness)
+	if !ok {
+		return
+	}
+
+	reply := Reply{Service: x.Service.Resource, URL: -1, Status: status}
+	if x.target != nil {
+		reply.URL = slices.Index(reply.Service.URLs, x.target.url)
+	}
+	witness(reply)
+}
