@@ -52,6 +52,21 @@ func (n *Node) Ask(ctx context.Context, id, subject string, question, result any
 	return n.callMember(ctx, id, methodAsk+subject, question, result)
 }
 
+// AskLeader is like [Node.Ask] for the leader, which may be this node. It does not wait for an election.
+func (n *Node) AskLeader(ctx context.Context, subject string, question, result any) error {
+	s, err := n.currentStore()
+	if err != nil {
+		return err
+	}
+
+	current, _ := s.leadership.get()
+	if !current.known() {
+		return s.rpc.noLeaderError(nil)
+	}
+	_, err = s.rpc.callLeaderOnce(ctx, current, methodAsk+subject, question, result)
+	return err
+}
+
 // NameOf returns the name of a member, or its id if it has none.
 func (n *Node) NameOf(id string) string {
 	s, err := n.currentStore()

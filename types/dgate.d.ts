@@ -288,6 +288,8 @@ declare namespace DGate {
 			trust_unverified_email?: boolean;
 			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. */
 			headers?: Record<string, string>;
+			/** End WebSockets, event streams and gRPC calls at the `exp` that the hook returns, if any, in seconds since 1970. Other responses finish. Default: false. */
+			close_on_expiry?: boolean;
 		};
 		/** Stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control, CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses. */
 		"cache": {
@@ -382,6 +384,8 @@ declare namespace DGate {
 			cookie?: string;
 			/** Allowed clock skew. Default: 1m. */
 			leeway?: string | number;
+			/** End WebSockets, event streams and gRPC calls when their token expires, at `exp` plus leeway. Other responses finish. Default: false. */
+			close_on_expiry?: boolean;
 		};
 		/** Admits requests that have the API key of a consumer; keys and consumers are resources of the dgate app. A request with no key, with different keys, or with an unknown or expired key gets the same 401. A consumer without the required plan or tag gets 403. Open streams and WebSockets end when their key is no longer accepted. Beside a key, a bearer token that is not a key is forwarded to the upstream. */
 		"key-auth": {
@@ -428,6 +432,8 @@ declare namespace DGate {
 		"oidc": {
 			/** The provider's issuer URL, without `/.well-known/openid-configuration`. */
 			issuer: string;
+			/** Where DGate reaches the provider, such as `http://keycloak:8080`. It replaces the issuer's scheme, host and port in DGate's own calls, but not for browsers. Default: the issuer. */
+			internal_url?: string;
 			/** Accepted tenant IDs (`tid`). A multi-tenant Microsoft Entra ID issuer, such as `https://login.microsoftonline.com/organizations/v2.0`, admits nobody without them. */
 			tenants?: string | string[];
 			/** PEM certificates of the CAs to trust when connecting to the issuer. On a site, `{file./etc/ca.pem}` reads them from a file. Default: the system's CAs. */
@@ -442,12 +448,14 @@ declare namespace DGate {
 			params?: Record<string, string>;
 			/** Which of `max_age` and `acr_values` to send without enforcing them, for a provider whose ID token does not confirm them. Users can then avoid them. Default: none. */
 			hints?: string | string[];
-			/** Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words must be granted. Dots select nested claims, as in `realm_access.roles`. */
+			/** Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal the whole claim, or an element if the claim is a list. Dots select nested claims, as in `realm_access.roles`. ID tokens usually have no `scope`: check that with token_headers and a `jwt` step. */
 			claims?: Record<string, unknown>;
 			/** Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default: false. */
 			trust_unverified_email?: boolean;
 			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. On routes, prefer `identityHeaders` of the service, which covers all its routes. */
 			headers?: Record<string, string>;
+			/** Request headers to set to the user's `access` or `id` token, such as `Authorization: access`. Only Authorization gets the prefix `Bearer`. The client's own values are replaced. Default: none. */
+			token_headers?: Record<string, string>;
 			/** Path of the redirect URL that is registered with the provider. It must be routed to this policy. Default: `/oauth2/callback`. */
 			callback?: string;
 			/** Path that ends the session, here and at the provider. It must be routed to this policy. Default: `/oauth2/logout`. */
@@ -456,8 +464,12 @@ declare namespace DGate {
 			logged_out?: string;
 			/** Do not revoke the refresh token at logout. Set it for a provider that would also end the user's other sessions, such as Google. A copy of the cookie can then still be renewed. Default: false. */
 			skip_revocation?: boolean;
-			/** Name of the session cookie. Default: derived from issuer and client_id. */
+			/** Name of the session cookie. Default: derived from issuer, client_id and cookie_domain. */
 			cookie?: string;
+			/** Domain whose hosts share the session and its logout, such as `example.com`. Every subdomain receives the cookie, and can act as the user. Default: only the requested host. */
+			cookie_domain?: string;
+			/** End WebSockets, event streams and gRPC calls when the access token with which they began expires. Other responses finish. Default: false. */
+			close_on_expiry?: boolean;
 		};
 		/** Limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The `RateLimit-Policy`, `RateLimit` and `Retry-After` headers report the quota and when it resets. */
 		"rate-limit": {

@@ -14,6 +14,7 @@ const (
 	statsSubject     = "stats"
 	selfCheckSubject = "self-check"
 	rewrapSubject    = "rewrap"
+	leaseSubject     = "lease"
 )
 
 // messenger exchanges messages on one subject with the other nodes of the cluster.
@@ -40,4 +41,9 @@ func (m messenger) NameOf(id string) string { return m.store.NameOf(id) }
 func (m messenger) Ask(ctx context.Context, id string, request []byte) (response []byte, err error) {
 	err = m.store.Ask(ctx, id, m.subject, request, &response)
 	return response, err
+}
+
+// askLeader sends a request to the leader and decodes its response.
+func (m messenger) askLeader(ctx context.Context, request, response any) error {
+	return m.store.AskLeader(ctx, m.subject, request, response)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
 	"github.com/dgate-io/caddy-dgate/handlers"
+	"github.com/dgate-io/caddy-dgate/internal/auth/lease"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
@@ -53,6 +54,8 @@ type Node struct {
 	Limiter *ratelimit.Limiter
 	// PolicyValues holds policy state that survives reloads, such as the keys of identity providers.
 	PolicyValues sync.Map
+	// Leases lets the nodes take turns at renewing a login session.
+	Leases lease.Client
 	// Stats reports the statistics of all nodes.
 	Stats *traffic.Reporter
 	// Backups writes the scheduled backups.
@@ -108,6 +111,8 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.metrics = newMetrics(n)
 
 	n.Store = n.newStore()
+	n.Leases = messenger{n.Store, leaseSubject}.askLeader
+	n.PolicyValues.Store(lease.ClientKey{}, n.Leases)
 	n.initDataAccess()
 	n.initGateway()
 	n.Stats = &traffic.Reporter{
@@ -199,6 +204,7 @@ func (n *Node) newStore() *raftstorage.Node {
 			selfCheckSubject: n.serveSelfCheck,
 			rewrapSubject:    n.serveRewrap,
 			totalsSubject:    n.serveTotals,
+			leaseSubject:     lease.NewTable().Serve,
 		},
 		// Backups of the store include the usage that the limiter has counted.
 		BackupUsage:  n.Limiter.Backup,

@@ -22,7 +22,7 @@ type tab struct {
 }
 
 // newBrowser starts a browser that knows nothing yet, and returns its first tab. It ends with the test.
-func newBrowser(t *testing.T) tab {
+func newBrowser(t *testing.T, more ...chromedp.ExecAllocatorOption) tab {
 	t.Helper()
 	var path string
 	for _, name := range programs {
@@ -41,6 +41,7 @@ func newBrowser(t *testing.T) tab {
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), // it connects to nobody else
 	)
+	options = append(options, more...)
 
 	ctx, end := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
 	t.Cleanup(end)

@@ -19,6 +19,9 @@ var harmlessFields = map[string]string{
 	"service.namespace": "another value is another service",
 	"service.name":      "another value is another service; see route.service",
 
+	"jwt.close_on_expiry":          "it ends only open streams, and a rehearsal has none",
+	"authenticate.close_on_expiry": "it ends only open streams, and a rehearsal has none",
+
 	"rate-limit.skip_gateway_errors": "it changes only what is counted after a failure, and a rehearsal has none",
 }
 
@@ -144,6 +147,10 @@ var fieldEdits = map[string]fieldEdit{
 	"jwt.leeway":   {anIssuer, "1d", "|Authorization: Bearer $EXPIRED", fixture.SeenByClient},
 
 	"jwt.trust_unverified_email":  {anIssuer + ", headers: {X-User: email}", "true", withToken, fixture.SeenUpstream},
+	"oidc.close_on_expiry":        {aLogin, "true", "", fixture.NotDecided},
+	"oidc.cookie_domain":          {aLogin, "a.test", "", fixture.NotDecided},
+	"oidc.internal_url":           {aLogin, "'$UP'", "", fixture.NotDecided},
+	"oidc.token_headers":          {aLogin, "{X-Token: id}", "", fixture.NotDecided},
 	"oidc.skip_revocation":        {aLogin, "true", "", fixture.NotDecided},
 	"oidc.trust_unverified_email": {aLogin, "true", "", fixture.NotDecided},
 

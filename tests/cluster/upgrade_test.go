@@ -312,6 +312,19 @@ var leveledFeatures = []feature{
 			"skip_revocation": true}}]}`,
 		`"skip_revocation":true`,
 	},
+	{
+		state.LevelLogins,
+		"/api/v1/namespace/subdomains",
+		`{"use": [{"oidc": {"issuer": "https://127.0.0.1:1", "client_id": "a", "secret": "k",
+			"cookie_domain": "a.test"}}]}`,
+		`"cookie_domain":"a.test"`,
+	},
+	{
+		state.LevelLogins,
+		"/api/v1/namespace/expiring",
+		`{"use": [{"jwt": {"issuer": "https://127.0.0.1:1", "close_on_expiry": true}}]}`,
+		`"close_on_expiry":true`,
+	},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
 		state.LevelRoutes,

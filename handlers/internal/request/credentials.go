@@ -59,6 +59,7 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	}
 
 	r.Header = r.Header.Clone()
+	StateOf(r).WithholdSessionTokens(r.Header)
 	e.withholdCookies(r.Header, service)
 	e.withholdHeaders(r, filter)
 	if e.ClientQuery != "" {

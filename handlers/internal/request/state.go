@@ -92,6 +92,7 @@ type optionalState struct {
 	extra        *Extra   // not cloned: it belongs to the client's request
 
 	removedCredential *RemovedCredential
+	sessionTokens     []string
 	timeSaved         time.Duration
 	isRefresh         bool
 }
@@ -117,7 +118,11 @@ func (f *optionalState) clone() *optionalState {
 	if f == nil {
 		return nil
 	}
-	out := &optionalState{removedCredential: f.removedCredential, isRefresh: f.isRefresh}
+	out := &optionalState{
+		removedCredential: f.removedCredential,
+		sessionTokens:     f.sessionTokens,
+		isRefresh:         f.isRefresh,
+	}
 	out.logFields = append(out.inlineFields[:0], f.logFields...)
 	return out
 }

@@ -334,10 +334,7 @@ func (j *JWT) hasCredentials(r *http.Request, _ error) bool {
 // verify implements [method].
 func (j *JWT) verify(_ http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error) {
 	claims, err := j.verifyToken(r)
-	return func(w http.ResponseWriter, r *http.Request) error {
-		j.setIdentity(r, claims)
-		return next.ServeHTTP(w, r)
-	}, err
+	return func(w http.ResponseWriter, r *http.Request) error { return j.admit(w, r, next, claims) }, err
 }
 
 // hasCredentials implements [method].

@@ -47,6 +47,10 @@ type authenticate struct {
 	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
 	Headers map[string]string `json:"headers,omitempty"`
 
+	// End WebSockets, event streams and gRPC calls at the `exp` that the hook returns, if any, in seconds since 1970.
+	// Other responses finish. Default: false.
+	CloseOnExpiry *bool `json:"close_on_expiry,omitempty"`
+
 	env            *policy.Env
 	requiredClaims claimRules
 	identityMethod identity.Method
@@ -60,7 +64,7 @@ func AuthenticateSpec() policy.Spec {
 		New: func(env *policy.Env) policy.Handler { return &authenticate{env: env} },
 		Traits: policy.Traits{
 			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, Rehearsal: policy.Run,
-			Access: policy.Access{Allow: []string{"claims", "plans"}, Neutral: []string{"headers"}},
+			Access: policy.Access{Allow: []string{"claims", "plans"}, Neutral: []string{"headers", "close_on_expiry"}},
 			Level:  state.LevelFindings,
 		},
 	}
@@ -89,6 +93,10 @@ func (a *authenticate) Provision(caddy.Context) (err error) {
 // AdjustTraits implements [policy.TraitsAdjuster]. The policy auth also calls it with its own traits.
 func (a *authenticate) AdjustTraits(t *policy.Traits) {
 	t.Level = max(t.Level, state.LevelFindings)
+	if a.CloseOnExpiry != nil { // an older node rejects the option even if it is false
+		t.Level = max(t.Level, state.LevelLogins)
+	}
+
 	t.KeepsRequest = false // the hook can change the request
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(a.Headers))
 }
@@ -143,6 +151,10 @@ func (a *authenticate) verify(
 		user.Method = &a.identityMethod
 		request.SetIdentity(r, a, user)
 		setClaimHeaders(r, claims, a.Headers)
+
+		if a.CloseOnExpiry != nil && *a.CloseOnExpiry {
+			return serveUntilExpClaim(w, r, next, claims, 0) // no leeway
+		}
 		return next.ServeHTTP(w, r)
 	}, nil
 }

@@ -14,13 +14,17 @@
 //   - oidc.go: the options of oidc, its default paths, and the checks of each request
 //   - oidclogin.go: whether a session is still valid, what a request without one gets, the callback and logout
 //   - oidcpending.go: the cookies of unfinished logins, and the limits on them
-//   - oidcprovider.go: discovery, redeeming the code, a session's default lifetime, and its renewal and revocation
+//   - oidcprovider.go: discovery, redeeming the code, a session's default lifetime, and the other calls to the provider
+//   - oidctransport.go: reaching the provider at its internal URL
+//   - oidcrenewal.go: renewing and revoking a session once for all requests and nodes
+//   - oidctokens.go: passing tokens to the upstream. oidcdomain.go: which cookie domains are valid
 //   - oidcsession.go: which claims a session keeps. oidccookies.go: the names, encryption and size of its cookies
 //   - oidcassurance.go: requiring a recent or strong login
 //
 // Other methods, and what several share:
 //   - auth.go: accepting any of several methods, and anonymous access
 //   - authenticate.go: authentication by a module's hook
+//   - expiry.go: ending streams when their token or session expires
 //   - claimrules.go: required claims and scopes. claims.go: headers from claims, and ignoring an unverified email
 //   - credentials.go: reading bearer tokens, and reading and removing cookies
 //   - issuers.go: sharing an issuer's cached state, private CAs, and placeholders in the options of a site

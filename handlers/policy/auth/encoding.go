@@ -79,9 +79,17 @@ func requiredFeatureLevel(data []byte, nonStringClaims map[string]json.RawMessag
 		Tenants, CA, Hints json.RawMessage
 		TrustEmail         json.RawMessage `json:"trust_unverified_email"`
 		SkipRevocation     json.RawMessage `json:"skip_revocation"`
+		TokenHeaders       json.RawMessage `json:"token_headers"`
+		InternalURL        json.RawMessage `json:"internal_url"`
+		CookieDomain       json.RawMessage `json:"cookie_domain"`
+		CloseOnExpiry      json.RawMessage `json:"close_on_expiry"`
 	}
 	_ = json.Unmarshal(data, &present) // the caller reports invalid JSON
 
+	hasLoginOption := present.TokenHeaders != nil || present.InternalURL != nil || present.CookieDomain != nil
+	if hasLoginOption || present.CloseOnExpiry != nil {
+		return state.LevelLogins
+	}
 	if present.SkipRevocation != nil {
 		return state.LevelDeclared
 	}

@@ -22,7 +22,7 @@ import (
 
 // issuerKey identifies the cached state of an issuer. Handlers with equal keys share it, also across reloads, so it
 // remains available while the issuer is down.
-type issuerKey struct{ jwks, issuer, clientID, ca string }
+type issuerKey struct{ jwks, issuer, internalURL, clientID, ca string }
 
 // issuerState is kept until the last handler that uses it is cleaned up.
 type issuerState struct {
@@ -47,7 +47,7 @@ type issuerRef struct {
 func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, err error) {
 	var roots *x509.CertPool
 	if key.ca != "" {
-		if !strings.HasPrefix(strings.ToLower(cmp.Or(key.jwks, key.issuer)), "https:") {
+		if !strings.HasPrefix(strings.ToLower(cmp.Or(key.jwks, key.internalURL, key.issuer)), "https:") {
 			return nil, errors.New("ca requires an https URL")
 		}
 		if key.ca, err = expandIfOnSite(env, key.ca); err != nil {
@@ -75,10 +75,11 @@ func newIssuerState(key issuerKey, transport *http.Transport, roots *x509.CertPo
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
 
-	client := jwt.NewIssuerClient(transport)
+	toInternal := newOriginMap(key.issuer, key.internalURL)
+	client := jwt.NewIssuerClient(internalTransport{next: transport, toInternal: toInternal})
 	s := &issuerState{transport: transport, keys: jwt.NewRemoteKeySet(key.jwks, key.issuer, client)}
 	if key.clientID != "" {
-		s.provider = newProvider(key.issuer, client, s.keys)
+		s.provider = newProvider(key, client, s.keys)
 	}
 	return s
 }

@@ -94,6 +94,10 @@ type JWT struct {
 	// Allowed clock skew. Default: 1m.
 	Leeway caddy.Duration `json:"leeway,omitempty"`
 
+	// End WebSockets, event streams and gRPC calls when their token expires, at `exp` plus leeway.
+	// Other responses finish. Default: false.
+	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
+
 	env             *policy.Env
 	requiredClaims  claimRules
 	minFeatureLevel int // what a node must support to load these options: see requiredFeatureLevel
@@ -119,7 +123,7 @@ func JWTSpec() policy.Spec {
 			KeepsRequest: true,
 			Access: policy.Access{
 				Allow:   []string{"audience", "claims", "tenants"},
-				Neutral: []string{"headers", "cookie", "scopes"},
+				Neutral: []string{"headers", "cookie", "scopes", "close_on_expiry"},
 			},
 		},
 	}
@@ -198,7 +202,15 @@ func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	if err != nil {
 		return j.reject(w, err)
 	}
+	return j.admit(w, r, next, claims)
+}
+
+// admit sets the identity of a request whose token was verified, and passes it on.
+func (j *JWT) admit(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, claims map[string]any) error {
 	j.setIdentity(r, claims)
+	if j.CloseOnExpiry {
+		return serveUntilExpClaim(w, r, next, claims, time.Duration(j.Leeway))
+	}
 	return next.ServeHTTP(w, r)
 }
 
@@ -367,6 +379,7 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 //	    cookie        <name>
 //	    leeway        <duration>
 //	    trust_unverified_email
+//	    close_on_expiry
 //	}
 //
 // claim and header can be repeated. A claim must have one of its values; scope and scp must have all.
@@ -391,6 +404,7 @@ func (j *JWT) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		},
 
 		"trust_unverified_email": options.Flag(&j.TrustUnverifiedEmail),
+		"close_on_expiry":        options.Flag(&j.CloseOnExpiry),
 	}, "claim", "header") // these may be repeated
 }
 

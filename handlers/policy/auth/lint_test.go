@@ -47,6 +47,7 @@ func TestTokenPolicyWarnings(t *testing.T) {
 		{"oidc", `{"params": {"client_secret": "x"}}`, "every browser"},
 		{"oidc", `{"params": {"scopes": "x"}}`, "use the option scopes"},
 		{"oidc", `{"params": {"login_hint": "{query.user}"}}`, "does not replace"},
+		{"oidc", `{"claims": {"scope": "orders"}}`, "which ID tokens usually lack"},
 		{"oidc", `{"scopes": []}`, "write [openid]"},
 		{"oidc", `{"scopes": ["email,groups"]}`, "as one scope"},
 		{"oidc", `{"issuer": "https://accounts.google.com", "scopes": "offline_access"}`, "does not support"},

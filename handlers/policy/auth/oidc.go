@@ -9,16 +9,19 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/auth/lease"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
@@ -34,6 +37,10 @@ func init() { caddy.RegisterModule(new(OIDC)) }
 type OIDC struct {
 	// The provider's issuer URL, without `/.well-known/openid-configuration`. Required.
 	Issuer string `json:"issuer,omitempty"`
+
+	// Where DGate reaches the provider, such as `http://keycloak:8080`. It replaces the issuer's scheme, host and port in
+	// DGate's own calls, but not for browsers. Default: the issuer.
+	InternalURL string `json:"internal_url,omitempty"`
 
 	// Accepted tenant IDs (`tid`). A multi-tenant Microsoft Entra ID issuer, such as
 	// `https://login.microsoftonline.com/organizations/v2.0`, admits nobody without them.
@@ -67,8 +74,8 @@ type OIDC struct {
 	Hints policy.StringList `json:"hints,omitempty"`
 
 	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must
-	// equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words
-	// must be granted. Dots select nested claims, as in `realm_access.roles`.
+	// equal the whole claim, or an element if the claim is a list. Dots select nested claims, as in
+	// `realm_access.roles`. ID tokens usually have no `scope`: check that with token_headers and a `jwt` step.
 	ClaimValues map[string]json.RawMessage `json:"claims,omitempty"`
 
 	// Claims holds the required claims whose value is a single string. In JSON they are members of `claims`.
@@ -81,6 +88,10 @@ type OIDC struct {
 	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
 	// On routes, prefer `identityHeaders` of the service, which covers all its routes.
 	Headers map[string]string `json:"headers,omitempty"`
+
+	// Request headers to set to the user's `access` or `id` token, such as `Authorization: access`. Only Authorization
+	// gets the prefix `Bearer`. The client's own values are replaced. Default: none.
+	TokenHeaders map[string]string `json:"token_headers,omitempty"`
 
 	// Path of the redirect URL that is registered with the provider. It must be routed to this policy. Default:
 	// `/oauth2/callback`.
@@ -98,8 +109,16 @@ type OIDC struct {
 	// such as Google. A copy of the cookie can then still be renewed. Default: false.
 	SkipRevocation bool `json:"skip_revocation,omitempty"`
 
-	// Name of the session cookie. Default: derived from issuer and client_id.
+	// Name of the session cookie. Default: derived from issuer, client_id and cookie_domain.
 	Cookie string `json:"cookie,omitempty"`
+
+	// Domain whose hosts share the session and its logout, such as `example.com`. Every subdomain receives the cookie,
+	// and can act as the user. Default: only the requested host.
+	CookieDomain string `json:"cookie_domain,omitempty"`
+
+	// End WebSockets, event streams and gRPC calls when the access token with which they began expires.
+	// Other responses finish. Default: false.
+	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
 
 	env             *policy.Env
 	requiredClaims  claimRules
@@ -107,6 +126,9 @@ type OIDC struct {
 	issuerRef       issuerRef
 	provider        *provider
 	assurance       assurance // how recent and how strong a login must be
+	tokens          tokenDemand
+	hasCustomCookie bool
+	leases          func() lease.Client
 }
 
 // minClientSecret is the minimum length of a client secret. A shorter one could be brute-forced from a cookie.
@@ -129,6 +151,7 @@ func OIDCSpec() policy.Spec {
 				Allow: []string{"claims", "tenants"},
 				Neutral: []string{
 					"secret", "scopes", "headers", "callback", "logout", "logged_out", "skip_revocation", "cookie",
+					"token_headers", "cookie_domain", "close_on_expiry",
 				},
 			},
 		},
@@ -149,6 +172,9 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	if err := checkURL("issuer", o.Issuer); err != nil {
 		return err
 	}
+	if err := o.checkInternalURL(); err != nil {
+		return err
+	}
 	if o.ClientID == "" {
 		return errors.New("client_id is required")
 	}
@@ -167,6 +193,9 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 	o.assurance = assuranceOf(o.Params, o.Hints)
+	if err := o.provisionTokenHeaders(); err != nil {
+		return err
+	}
 
 	if len(o.Scopes) == 0 {
 		o.Scopes = policy.StringList{"profile", "email"}
@@ -178,7 +207,8 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 
-	sharedIssuer, err := o.issuerRef.acquire(o.env, issuerKey{issuer: o.Issuer, clientID: o.ClientID, ca: o.CA})
+	key := issuerKey{issuer: o.Issuer, internalURL: o.InternalURL, clientID: o.ClientID, ca: o.CA}
+	sharedIssuer, err := o.issuerRef.acquire(o.env, key)
 	if err != nil {
 		return err
 	}
@@ -186,7 +216,21 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	o.provider = sharedIssuer.provider
 	o.provider.logger.Store(ctx.Logger())
 	o.provider.events.Store(request.NewEventReporter(ctx, o.env.Site, o.env.Values))
-	return nil
+	// The lookup waits for the first renewal, because a later handler may be what loads the app.
+	o.leases = sync.OnceValue(func() lease.Client { return findLeases(ctx, o.env) })
+	return o.redactSiteLogs(ctx)
+}
+
+// redactSiteLogs keeps tokens out of the logs of a site, as the gateway does for a route's step.
+func (o *OIDC) redactSiteLogs(ctx caddy.Context) error {
+	if !o.env.Site || ctx.Context == nil {
+		return nil
+	}
+
+	var traits policy.Traits
+	o.AdjustTraits(&traits)
+	redact.AddCredentialNames(traits.CredentialHeaders, traits.CredentialParams)
+	return redact.WrapServerLoggers(ctx)
 }
 
 // checkParams validates Params and Hints.
@@ -204,10 +248,15 @@ func (o *OIDC) checkParams() error {
 	return nil
 }
 
-// provisionCookie fills in the default of Cookie, and validates it.
+// provisionCookie fills in the default of Cookie, and validates it and CookieDomain.
 func (o *OIDC) provisionCookie() error {
-	if o.Cookie == "" {
-		o.Cookie = defaultCookieName(o.Issuer, o.ClientID)
+	if err := o.provisionCookieDomain(); err != nil {
+		return err
+	}
+
+	o.hasCustomCookie = o.Cookie != ""
+	if !o.hasCustomCookie {
+		o.Cookie = defaultCookieName(o.Issuer, o.ClientID, o.CookieDomain)
 	}
 	if err := (&http.Cookie{Name: o.Cookie}).Valid(); err != nil {
 		return fmt.Errorf("cookie: %q is not a valid cookie name", o.Cookie)
@@ -297,9 +346,15 @@ func (o *OIDC) newClient(r *http.Request) (*oauthClient, error) {
 		return nil, err
 	}
 	return &oauthClient{
-		OIDC:    o,
-		secret:  secret,
-		cookies: clientCookies{name: o.Cookie, cipher: cipher, secure: strings.HasPrefix(requestedOrigin(r), "https:")},
+		OIDC:   o,
+		secret: secret,
+		cookies: clientCookies{
+			name:          o.Cookie,
+			cipher:        cipher,
+			secure:        strings.HasPrefix(requestedOrigin(r), "https:"),
+			domain:        o.CookieDomain,
+			hasCustomName: o.hasCustomCookie,
+		},
 	}, nil
 }
 
@@ -327,10 +382,9 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		return client.logOut(w, r)
 	}
 
-	// sessionClaims may renew the session. The cookies that it then adds must reach the browser whatever later handlers
-	// do.
+	// The cookies that a renewal adds must reach the browser whatever later handlers do.
 	cookiesBefore := len(w.Header()["Set-Cookie"])
-	claims, err := client.sessionClaims(w, r)
+	s, claims, err := client.sessionAndClaims(w, r)
 	if renewed := w.Header()["Set-Cookie"][cookiesBefore:]; len(renewed) > 0 {
 		w = newRenewalWriter(w, renewed)
 	}
@@ -360,6 +414,11 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	caddyhttp.SetVar(r.Context(), "dgate.logout", &o.Logout) // for the console; a pointer needs no allocation
 	request.SetIdentity(r, o, identity.OfUser(claims))
 	setClaimHeaders(r, claims, o.Headers)
+	o.setTokenHeaders(r, s)
+
+	if o.CloseOnExpiry {
+		return serveUntilExpiry(w, r, next, s.End)
+	}
 	return next.ServeHTTP(w, r)
 }
 
@@ -367,6 +426,10 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 func (o *OIDC) AdjustTraits(t *policy.Traits) {
 	t.Level = max(t.Level, o.minFeatureLevel)
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(o.Headers))
+	// Token headers are no identity headers: if the step is skipped, a client may send a token of its own.
+	t.CredentialHeaders = slices.AppendSeq(t.CredentialHeaders, maps.Keys(o.TokenHeaders))
+	t.CredentialParams = append(t.CredentialParams, paramIDTokenHint)
+
 	if jwt.IsMultiTenant(o.Issuer) {
 		t.Access = policyinfo.WithDefault(t.Access, "tenants")
 	}
@@ -376,6 +439,7 @@ func (o *OIDC) AdjustTraits(t *policy.Traits) {
 //
 //	dgate_oidc [<matcher>] {
 //	    issuer        <url>
+//	    internal_url  <url>
 //	    tenants       <ids...>
 //	    ca            <pem>
 //	    client_id     <id>
@@ -385,15 +449,19 @@ func (o *OIDC) AdjustTraits(t *policy.Traits) {
 //	    hints         <names...>
 //	    claim         <name> <values...>
 //	    header        <name> <claim>
+//	    token_header  <name> access|id
 //	    callback      <path>
 //	    logout        <path>
 //	    logged_out    <path|url>
 //	    cookie        <name>
+//	    cookie_domain <domain>
 //	    trust_unverified_email
+//	    close_on_expiry
 //	    skip_revocation
 //	}
 //
-// param, claim and header can be repeated. A claim must have one of its values; scope and scp must have all.
+// param, claim, header and token_header can be repeated. A claim must have one of its values; scope and scp must have
+// all.
 func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
 		"tenants":       options.Strings(d, &o.Tenants),
@@ -410,10 +478,14 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"logout":        options.String(d, &o.Logout),
 		"logged_out":    options.String(d, &o.LoggedOut),
 		"cookie":        options.String(d, &o.Cookie),
+		"cookie_domain": options.String(d, &o.CookieDomain),
+		"internal_url":  options.String(d, &o.InternalURL),
+		"token_header":  options.Pair(d, &o.TokenHeaders),
 
 		"trust_unverified_email": options.Flag(&o.TrustUnverifiedEmail),
+		"close_on_expiry":        options.Flag(&o.CloseOnExpiry),
 		"skip_revocation":        options.Flag(&o.SkipRevocation),
-	}, "param", "claim", "header") // these options may be repeated
+	}, "param", "claim", "header", "token_header") // these options may be repeated
 }
 
 var (

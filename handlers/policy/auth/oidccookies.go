@@ -89,18 +89,27 @@ func compress(plain []byte) []byte {
 	return compressed.Bytes()
 }
 
-// defaultCookieName returns a name that differs between OIDC clients, so that several can share a host.
-func defaultCookieName(issuer, clientID string) string {
-	sum := sha256.Sum256([]byte(issuer + "\x00" + clientID))
+// defaultCookieName returns a name that differs between OIDC clients and cookie domains, so that several can share a
+// host.
+func defaultCookieName(issuer, clientID, domain string) string {
+	text := issuer + "\x00" + clientID
+	if domain != "" {
+		text += "\x00" + domain
+	}
+
+	sum := sha256.Sum256([]byte(text))
 	return "oidc_" + hex.EncodeToString(sum[:4])
 }
 
-// clientCookies reads and writes the cookies of one OIDC client: name, name.1 and so on for the session, and those of
-// pending logins.
+// clientCookies reads and writes the cookies of one OIDC client: name, name.1 and so on for the session, the logout
+// marker, and those of pending logins.
 type clientCookies struct {
 	name   string
 	cipher cookieCipher
 	secure bool
+
+	domain        string // of the session and the logout marker; "" for only the requested host
+	hasCustomName bool   // a cookie from before domain was set may have the same name
 }
 
 // partName returns the name of the i-th session cookie.
@@ -111,9 +120,29 @@ func (c clientCookies) partName(i int) string {
 	return c.name + "." + strconv.Itoa(i)
 }
 
-// set adds a cookie to the response. maxAge is in seconds: 0 lasts until the browser closes, and -1 deletes the cookie.
+// qualify appends the domain, if there is one, so that a name or a purpose differs from that for other domains.
+func (c clientCookies) qualify(name string) string {
+	if c.domain == "" {
+		return name
+	}
+	return name + "." + c.domain
+}
+
+// set adds a cookie for the requested host to the response. maxAge is in seconds: 0 lasts until the browser closes, and
+// -1 deletes the cookie.
 func (c clientCookies) set(w http.ResponseWriter, name, path, value string, maxAge int) {
-	http.SetCookie(w, &http.Cookie{
+	http.SetCookie(w, c.newCookie(name, path, value, maxAge))
+}
+
+// setForDomain is like set, for all paths and hosts that share the session.
+func (c clientCookies) setForDomain(w http.ResponseWriter, name, value string, maxAge int) {
+	cookie := c.newCookie(name, "/", value, maxAge)
+	cookie.Domain = c.domain
+	http.SetCookie(w, cookie)
+}
+
+func (c clientCookies) newCookie(name, path, value string, maxAge int) *http.Cookie {
+	return &http.Cookie{
 		Name:     name,
 		Path:     path,
 		Value:    value,
@@ -121,22 +150,64 @@ func (c clientCookies) set(w http.ResponseWriter, name, path, value string, maxA
 		Secure:   c.secure,
 		HttpOnly: true,
 		SameSite: http.SameSiteLaxMode,
-	})
+	}
 }
 
-// readSession returns the session of a request, or nil.
+func (c clientCookies) logoutMarkerName() string { return c.qualify(c.name) + ".out" }
+
+// markLogout gives the browser's logout marker a new value, which ends all sessions that began under another one.
+// Deleting their cookies is not enough, because a response that is still in flight may set them again. s is the current
+// session, or nil.
+func (c clientCookies) markLogout(w http.ResponseWriter, s *session) {
+	value := rand.Text()
+	if s != nil {
+		value = s.ID // also identifies a session of an older release, which has no LastLogout
+	}
+	c.setForDomain(w, c.logoutMarkerName(), value, 0) // lasts as long as a session cookie
+}
+
+// lastLogout returns the value of the logout marker, or "".
+func (c clientCookies) lastLogout(r *http.Request) string {
+	marker, err := r.Cookie(c.logoutMarkerName())
+	if err != nil {
+		return ""
+	}
+	return marker.Value
+}
+
+// readSession returns the session of a request. It returns nil if there is none, or the browser has logged out since.
 func (c clientCookies) readSession(r *http.Request) *session {
-	var text strings.Builder
-	for i := range maxSessionCookies {
-		part, err := r.Cookie(c.partName(i))
-		if err != nil {
-			break
+	s := c.openParts(r, 0, "")
+	if s == nil {
+		return nil
+	}
+
+	lastLogout := c.lastLogout(r)
+	if s.ID == "" { // an older release has written it
+		s.ID = s.deriveID()
+		s.LastLogout = lastLogout
+	}
+
+	if lastLogout != "" && (lastLogout == s.ID || lastLogout != s.LastLogout) {
+		return nil
+	}
+	return s
+}
+
+// openParts decrypts the session that begins with text, and may continue in the i-th cookie. It returns nil if there is
+// none. After a change of cookie_domain, a browser can have two cookies of one name, so it tries both.
+func (c clientCookies) openParts(r *http.Request, i int, text string) *session {
+	if i < maxSessionCookies && len(text) == i*maxCookieValue { // only a full cookie has a successor
+		parts := r.CookiesNamed(c.partName(i))
+		for _, part := range parts[:min(len(parts), 2)] {
+			if s := c.openParts(r, i+1, text+part.Value); s != nil {
+				return s
+			}
 		}
-		text.WriteString(part.Value)
 	}
 
 	s := new(session)
-	if text.Len() == 0 || !c.cipher.open("session", text.String(), s) {
+	if ok := c.cipher.open(c.qualify("session"), text, s); !ok {
 		return nil
 	}
 	return s
@@ -144,7 +215,7 @@ func (c clientCookies) readSession(r *http.Request) *session {
 
 // setSession stores s in the browser. It fails if s does not fit into the session cookies.
 func (c clientCookies) setSession(w http.ResponseWriter, r *http.Request, s *session) error {
-	text := c.cipher.seal("session", s)
+	text := c.cipher.seal(c.qualify("session"), s)
 	if limit := maxSessionCookies * maxCookieValue; len(text) > limit {
 		return fmt.Errorf(
 			"the session needs %d bytes of cookies, but the limit is %d: configure the provider to omit claims, such as groups",
@@ -164,10 +235,16 @@ func (c clientCookies) setParts(w http.ResponseWriter, r *http.Request, text str
 		part := text[:min(len(text), maxCookieValue)]
 		text = text[len(part):]
 
+		name := c.partName(i)
+		wasSent := len(r.CookiesNamed(name)) > 0
+		if wasSent && c.domain != "" && c.hasCustomName {
+			c.set(w, name, "/", "", -1) // delete the host's own cookie
+		}
+
 		if part != "" {
-			c.set(w, c.partName(i), "/", part, 0) // until the browser closes
-		} else if _, err := r.Cookie(c.partName(i)); err == nil {
-			c.set(w, c.partName(i), "/", "", -1) // delete it
+			c.setForDomain(w, name, part, 0) // until the browser closes
+		} else if wasSent {
+			c.setForDomain(w, name, "", -1) // delete it
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"github.com/coreos/go-oidc/v3/oidc"
+	"go.uber.org/zap"
 	"golang.org/x/oauth2"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
@@ -35,6 +36,9 @@ const (
 
 	// maxIDTokenHint is the maximum length of id_token_hint. Many servers reject a URL of 8 KiB.
 	maxIDTokenHint = 4000
+
+	// paramIDTokenHint carries the ID token in the URL of a logout.
+	paramIDTokenHint = "id_token_hint"
 )
 
 // oauthClient serves one request with the current client secret.
@@ -44,55 +48,71 @@ type oauthClient struct {
 	cookies clientCookies
 }
 
-// sessionClaims returns the claims of a request's session, or nil if there is no session.
+// sessionLookup gives a later step the session that an earlier one has found, and its claims.
+type sessionLookup func(laterStep *oauthClient) (*session, map[string]any)
+
+// sessionAndClaims returns a request's session and its claims, or nil if there is no session.
 //
-// The session cookie is later removed from the request, so the first call leaves the claims in a request variable for
-// later steps. The variable holds a function, so that {http.vars.*} cannot print the claims. The function gives them
-// only to a step with the same issuer, client ID and secret.
-func (c *oauthClient) sessionClaims(w http.ResponseWriter, r *http.Request) (map[string]any, error) {
-	varName := "dgate.oidc." + c.Cookie
-	if claimsFor, ok := caddyhttp.GetVar(r.Context(), varName).(func(*oauthClient) map[string]any); ok {
-		return claimsFor(c), nil
+// The session cookie is later removed from the request, so the first call leaves the session in a request variable for
+// later steps. The variable holds a function, so that {http.vars.*} cannot print it. The function gives it only to a
+// step with the same issuer, client ID and secret.
+func (c *oauthClient) sessionAndClaims(
+	w http.ResponseWriter, r *http.Request,
+) (s *session, claims map[string]any, err error) {
+	varName := "dgate.oidc." + c.cookies.qualify(c.Cookie)
+	if lookup, ok := caddyhttp.GetVar(r.Context(), varName).(sessionLookup); ok {
+		s, claims = lookup(c)
+		if s == nil || c.tokens.isMetBy(s) {
+			return s, claims, nil
+		}
+	} else {
+		s = c.cookies.readSession(r)
 	}
 
-	s, err := c.currentSession(w, r)
+	s, err = c.updateSession(w, r, s)
 	if s == nil || err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
-	claims, err := s.claims()
-	caddyhttp.SetVar(r.Context(), varName, func(laterStep *oauthClient) map[string]any {
+	claims, err = s.claims()
+	caddyhttp.SetVar(r.Context(), varName, sessionLookup(func(laterStep *oauthClient) (*session, map[string]any) {
 		if laterStep.Issuer != c.Issuer || laterStep.ClientID != c.ClientID ||
 			!constantTimeEqual(laterStep.secret, c.secret) {
-			return nil
+			return nil, nil
 		}
-		return claims
-	})
-	return claims, err
+		return s, claims
+	}))
+	return s, claims, err
 }
 
-// currentSession returns the session of a request, or nil if it has none or it has ended. If the session is due for
-// renewal, it renews it at the provider and sets the new cookies.
-func (c *oauthClient) currentSession(w http.ResponseWriter, r *http.Request) (*session, error) {
-	s := c.cookies.readSession(r)
-	now := time.Now()
+// updateSession returns the current state of a request's session s, or nil if s is nil or has ended. If the session is
+// due for renewal, or lacks a token that the step forwards, it renews it at the provider and sets the new cookies.
+func (c *oauthClient) updateSession(w http.ResponseWriter, r *http.Request, s *session) (*session, error) {
 	switch {
-	case s == nil || now.Before(s.Renew): // no session, or its renewal is not due
+	case s == nil:
+		return nil, nil
+	case time.Now().Before(s.Renew) && c.tokens.isMetBy(s):
 		return s, nil
-	case s.Refresh == "" && now.Before(s.End): // without a refresh token, a session lasts until its end
+	case s.Refresh == "" && c.canUse(s): // without a refresh token, a session lasts until its end
 		return s, nil
 	case s.Refresh == "":
 		return nil, nil
 	}
 
-	renewed, err := c.provider.renew(r.Context(), c.oauthConfig(""), s) // a renewal needs no redirect URL
+	renewed, err := c.renew(r.Context(), s)
 	if isRefreshRejected(err) {
 		return nil, nil
 	}
-	if err == nil && renewed != s {
-		err = c.cookies.setSession(w, r, renewed)
+	if renewed == nil || renewed == s {
+		return renewed, err
 	}
-	return renewed, err
+
+	if err := c.cookies.setSession(w, r, renewed); err != nil {
+		c.provider.logger.Load().Warn("ended a session that has outgrown its cookies", zap.Error(err))
+		c.cookies.endSession(w, r)
+		return nil, nil
+	}
+	return renewed, nil
 }
 
 // isRefreshRejected reports whether the provider has rejected a refresh token, as opposed to being unavailable.
@@ -125,6 +145,9 @@ func (c *oauthClient) beginLogin(w http.ResponseWriter, r *http.Request, reason 
 	if r.Method != http.MethodGet || !strings.Contains(r.Header.Get("Accept"), "text/html") {
 		return caddyhttp.Error(http.StatusUnauthorized, reason)
 	}
+	if err := c.checkCookieHost(r); err != nil {
+		return caddyhttp.Error(http.StatusServiceUnavailable, err)
+	}
 
 	config := c.oauthConfig(requestedOrigin(r) + c.Callback)
 	meta, err := c.provider.discoverEndpoints(r.Context(), config)
@@ -141,6 +164,7 @@ func (c *oauthClient) beginLogin(w http.ResponseWriter, r *http.Request, reason 
 		Return:   originalURL(r).RequestURI(), // the page to return to after the login
 		End:      time.Now().Add(loginTimeout),
 		Demands:  c.assurance, // how recent and how strong the login must be
+		Tokens:   c.tokens,
 	}
 	if !strings.HasPrefix(pending.Return, "/") || len(pending.Return) > maxReturnURL {
 		pending.Return = "/"
@@ -171,6 +195,7 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 		return err
 	}
 
+	s.LastLogout = c.cookies.lastLogout(r)
 	if len(pending.Return) <= maxSessionReturnURL {
 		s.Page = pending.Return
 	}
@@ -185,7 +210,7 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 // handleUnknownLogin handles a callback without a pending login. The Back button repeats a finished callback, and
 // another tab may have logged in meanwhile, so a user with a session goes to the page to which its login led.
 func (c *oauthClient) handleUnknownLogin(w http.ResponseWriter, r *http.Request) error {
-	s, _ := c.currentSession(w, r) // only whether there is a session matters
+	s, _ := c.updateSession(w, r, c.cookies.readSession(r)) // only whether there is a session matters
 	if s == nil {
 		return rejectUnknownLogin(w, r)
 	}
@@ -254,9 +279,10 @@ func (c *oauthClient) isIssuer(issuer string) bool {
 // one.
 func (c *oauthClient) logOut(w http.ResponseWriter, r *http.Request) error {
 	s := c.cookies.readSession(r)
+	c.cookies.markLogout(w, s)
 	c.cookies.endSession(w, r)
 	if s != nil && s.Refresh != "" && !c.SkipRevocation {
-		c.provider.revoke(r.Context(), c.oauthConfig(""), s) // a revocation needs no redirect URL
+		c.revoke(r.Context(), s)
 	}
 
 	if destination := c.logoutDestination(r, s); destination != "" {
@@ -283,7 +309,7 @@ func (c *oauthClient) logoutDestination(r *http.Request, s *session) string {
 	query := logoutURL.Query()
 	query.Set("client_id", c.ClientID)
 	if s != nil && len(s.IDToken) <= maxIDTokenHint { // without it, the provider may ask for confirmation
-		query.Set("id_token_hint", s.IDToken)
+		query.Set(paramIDTokenHint, s.IDToken)
 	}
 	if page != "" {
 		query.Set("post_logout_redirect_uri", page)

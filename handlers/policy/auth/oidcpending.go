@@ -22,8 +22,9 @@ type login struct {
 	Verifier, Nonce string
 	Return          string // path and query of the page that was opened
 	End             time.Time
-	// Demands are the requirements of the step that began the login. Another step may serve the callback.
-	Demands assurance `json:",omitzero"`
+	// Demands and Tokens are the requirements of the step that began the login. Another step may serve the callback.
+	Demands assurance   `json:",omitzero"`
+	Tokens  tokenDemand `json:",omitzero"`
 }
 
 // loginMarker is a small cookie for the whole site that describes the cookie of a login. It lets other requests, which
@@ -43,7 +44,7 @@ func (c clientCookies) markerCookieName(state string) string { return c.name + "
 
 // loginCookiePath returns the path of a login cookie. Browsers accept a __Host- cookie only for the whole site.
 func (c clientCookies) loginCookiePath(callback string) string {
-	if strings.HasPrefix(strings.ToLower(c.name), "__host-") {
+	if isHostCookie(c.name) {
 		return "/"
 	}
 	return (&url.URL{Path: callback}).EscapedPath()

@@ -2,7 +2,7 @@ package auth
 
 import (
 	"context"
-	"crypto/sha256"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +18,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"go.uber.org/zap"
 	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
@@ -30,7 +31,7 @@ const (
 	// metadataTTL is how long the discovery document is cached.
 	metadataTTL = 10 * time.Minute
 
-	// maxRenewals is how many refresh tokens are remembered for requests that still have an old one.
+	// maxRenewals is how many sessions a node remembers for requests that still have an old cookie.
 	maxRenewals = 1000
 
 	// userInfoRetry is how soon a session is renewed again after it has lost the claims of UserInfo.
@@ -46,10 +47,12 @@ type provider struct {
 	client *http.Client
 	keys   *jwt.Remote // verifies the ID tokens of a multi-tenant issuer
 
+	toPublic originMap // from the internal URL to the issuer, for the endpoints that browsers open
+
 	logger atomic.Pointer[zap.Logger]       // from the newest configuration
 	events atomic.Pointer[request.Reporter] // from the newest configuration
 
-	renewals *lru.Cache[[sha256.Size]byte, *renewal] // by the hash of a refresh token, old or new
+	renewals *lru.Cache[string, *renewal] // by their key
 
 	mu          sync.Mutex // held during discovery
 	meta        *metadata
@@ -70,18 +73,15 @@ type metadata struct {
 
 func (m *metadata) isMultiTenant() bool { return strings.Contains(m.Issuer, jwt.TenantPlaceholder) }
 
-// renewal is the latest state of a session, shared by its requests. They must not renew it separately, because a
-// refresh token may work only once.
-type renewal struct {
-	mu          sync.Mutex // held during the token request
-	session     *session   // the latest
-	lastAttempt time.Time  // time of the last token request
-	lastErr     error      // error of the last token request
-}
-
-func newProvider(issuer string, client *http.Client, keys *jwt.Remote) *provider {
-	renewals, _ := lru.New[[sha256.Size]byte, *renewal](maxRenewals) // fails only if the size is not positive
-	return &provider{issuer: issuer, client: client, keys: keys, renewals: renewals}
+func newProvider(key issuerKey, client *http.Client, keys *jwt.Remote) *provider {
+	renewals, _ := lru.New[string, *renewal](maxRenewals) // fails only if the size is not positive
+	return &provider{
+		issuer:   key.issuer,
+		client:   client,
+		keys:     keys,
+		toPublic: newOriginMap(key.internalURL, key.issuer),
+		renewals: renewals,
+	}
 }
 
 // discover returns the cached metadata, refreshed if it is due. It keeps the old metadata if the provider is down.
@@ -121,8 +121,11 @@ func (p *provider) reportAttempt(ctx context.Context, task string, err error) {
 
 // fetchMetadata downloads the discovery document, and checks its issuer.
 func (p *provider) fetchMetadata(ctx context.Context) (*metadata, error) {
+	// The library keeps this client to fetch the keys.
+	ctx = oidc.ClientContext(ctx, withResponseFilter(p.client, dropCertificates))
+
 	// The library's check of the issuer is disabled, because CheckDiscoveredIssuer replaces it.
-	discovered, err := oidc.NewProvider(oidc.InsecureIssuerURLContext(p.clientContext(ctx), p.issuer), p.issuer)
+	discovered, err := oidc.NewProvider(oidc.InsecureIssuerURLContext(ctx, p.issuer), p.issuer)
 	if err != nil {
 		return nil, err
 	}
@@ -147,6 +150,7 @@ func (p *provider) discoverEndpoints(ctx context.Context, config *oauth2.Config)
 	}
 
 	config.Endpoint = meta.Endpoint()
+	config.Endpoint.AuthURL = p.toPublic.applyToText(config.Endpoint.AuthURL)
 	config.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
 	if len(meta.AuthMethods) > 0 && !slices.Contains(meta.AuthMethods, "client_secret_basic") {
 		config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
@@ -163,7 +167,12 @@ func (p *provider) exchangeCode(
 	if err != nil {
 		return nil, err
 	}
-	token, err := config.Exchange(p.clientContext(ctx), code, oauth2.VerifierOption(pending.Verifier))
+
+	params := []oauth2.AuthCodeOption{oauth2.VerifierOption(pending.Verifier)}
+	if pending.Tokens.Resource != "" {
+		params = append(params, oauth2.SetAuthURLParam(paramResource, pending.Tokens.Resource))
+	}
+	token, err := config.Exchange(p.clientContext(ctx), code, params...)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +193,10 @@ func (p *provider) exchangeCode(
 			zap.String("issuer", p.issuer),
 		)
 	}
-	info := p.fetchUserInfo(ctx, meta, token, idToken.Subject)
+
+	loggedIn.ID = rand.Text()
+	loggedIn.keepAccessToken(token.AccessToken, pending.Tokens)
+	info, _ := p.fetchUserInfo(ctx, meta, token, idToken.Subject, loggedIn.Resource)
 	return loggedIn, loggedIn.storeExtraClaims(info, nil) // a new login has no old claims
 }
 
@@ -216,65 +228,37 @@ func (p *provider) newSession(
 	return s, idToken, err
 }
 
-// renew returns the latest state of a session, with one token request for all concurrent callers. A session that
-// cannot be renewed stays valid until it expires at s.End.
-func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session) (*session, error) {
-	// All requests of a session find the same renewal by the hash of their refresh token.
-	shared := &renewal{session: s}
-	if existing, ok, _ := p.renewals.PeekOrAdd(s.refreshHash(), shared); ok {
-		shared = existing
+// postRefreshToken makes the token request of a renewal. resource may be empty.
+func (p *provider) postRefreshToken(
+	ctx context.Context, config *oauth2.Config, token, resource string,
+) (*oauth2.Token, error) {
+	params := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {token}}
+	if resource != "" {
+		params.Set(paramResource, resource)
 	}
 
-	if !shared.mu.TryLock() {
-		if time.Now().Before(s.End) { // a valid session need not wait for a slow provider
-			return s, nil
-		}
-		shared.mu.Lock()
+	// Unlike config.TokenSource, this package can add parameters. It allows other grant types than its own.
+	refresh := clientcredentials.Config{
+		ClientID:       config.ClientID,
+		ClientSecret:   config.ClientSecret,
+		TokenURL:       config.Endpoint.TokenURL,
+		AuthStyle:      config.Endpoint.AuthStyle,
+		EndpointParams: params,
 	}
-	defer shared.mu.Unlock()
-
-	if s.End.After(shared.session.End) { // another node has renewed it
-		shared.session = s
-	}
-
-	// Ask the provider if the session's time to renew has passed, but at most once in the retry interval.
-	if time.Now().After(shared.session.Renew) && time.Since(shared.lastAttempt) >= jwt.RetryInterval {
-		p.attemptRenewal(ctx, config, shared)
-	}
-
-	if shared.lastErr != nil && time.Now().After(shared.session.End) {
-		return nil, shared.lastErr
-	}
-	return shared.session, nil
+	return refresh.Token(p.clientContext(ctx))
 }
-
-// attemptRenewal makes one token request, and stores its result in shared. The caller holds shared.mu.
-func (p *provider) attemptRenewal(ctx context.Context, config *oauth2.Config, shared *renewal) {
-	next, err := p.redeemRefreshToken(context.WithoutCancel(ctx), config, shared.session)
-	// invalid_grant is the normal end of one user's session, and says nothing about the provider.
-	if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); !ok || rejected.ErrorCode != "invalid_grant" {
-		p.reportAttempt(ctx, "OIDC refresh", err)
-	}
-
-	shared.lastAttempt = time.Now()
-	shared.lastErr = err
-	if next != nil {
-		shared.session = next
-		p.renewals.Add(next.refreshHash(), shared)
-	}
-}
-
-func (s *session) refreshHash() [sha256.Size]byte { return sha256.Sum256([]byte(s.Refresh)) }
 
 // redeemRefreshToken exchanges the refresh token of old for a renewed session. If the new ID token cannot be verified,
 // as when the keys are unavailable, it returns both an error and a copy of old with the new refresh token, because the
 // old refresh token may be spent.
-func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config, old *session) (*session, error) {
+func (p *provider) redeemRefreshToken(
+	ctx context.Context, config *oauth2.Config, old *session, demand tokenDemand,
+) (*session, error) {
 	meta, err := p.discoverEndpoints(ctx, config)
 	if err != nil {
 		return nil, err
 	}
-	token, err := config.TokenSource(p.clientContext(ctx), &oauth2.Token{RefreshToken: old.Refresh}).Token()
+	token, err := p.postRefreshToken(ctx, config, old.Refresh, demand.Resource)
 	if err != nil {
 		return nil, err
 	}
@@ -301,13 +285,15 @@ func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config
 
 	renewed.Page = old.Page           // the page that the login led to
 	renewed.Renewable = old.Renewable // the names of the claims that have come from UserInfo
-	info := p.fetchUserInfo(ctx, meta, token, oldClaims["sub"])
+	renewed.keepAccessToken(token.AccessToken, demand)
+
+	info, refused := p.fetchUserInfo(ctx, meta, token, oldClaims["sub"], renewed.Resource)
 	if err := renewed.storeExtraClaims(info, oldClaims); err != nil {
 		return nil, err
 	}
 
 	// If UserInfo has failed, the claims that came from it earlier may be missing now, so renew again soon.
-	lostUserInfo := info == nil && len(renewed.Renewable) > 0
+	lostUserInfo := info == nil && !refused && len(renewed.Renewable) > 0
 	if retryAt := time.Now().Add(userInfoRetry); lostUserInfo && retryAt.Before(renewed.Renew) {
 		renewed.Renew = retryAt
 	}
@@ -315,15 +301,24 @@ func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config
 }
 
 // fetchUserInfo returns the claims of the UserInfo endpoint, or nil. A failure is not fatal, because the access token
-// may be restricted to another API.
+// may be restricted to another API. If it was requested for a resource, that is expected, and only sets refused.
 func (p *provider) fetchUserInfo(
-	ctx context.Context, meta *metadata, token *oauth2.Token, subject any,
-) (claims map[string]json.RawMessage) {
+	ctx context.Context, meta *metadata, token *oauth2.Token, subject any, resource string,
+) (claims map[string]json.RawMessage, refused bool) {
 	if meta.UserInfoEndpoint() == "" {
-		return nil
+		return nil, false
 	}
 
-	info, err := meta.UserInfo(p.clientContext(ctx), oauth2.StaticTokenSource(token))
+	var status int
+	client := withResponseFilter(p.client, func(res *http.Response) error {
+		status = res.StatusCode
+		return nil
+	})
+	info, err := meta.UserInfo(oidc.ClientContext(ctx, client), oauth2.StaticTokenSource(token))
+	if resource != "" && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
+		return nil, true
+	}
+
 	if err == nil && info.Subject != subject {
 		err = errors.New("UserInfo has another subject")
 	}
@@ -336,29 +331,9 @@ func (p *provider) fetchUserInfo(
 		p.logger.Load().Warn(
 			"cannot fetch UserInfo; claims may be missing", zap.String("issuer", p.issuer), zap.Error(err),
 		)
-		return nil
+		return nil, false
 	}
-	return claims
-}
-
-// revoke invalidates the refresh token of a session, so that a copy of its cookie cannot be renewed (RFC 7009). A
-// failure is only reported, because the user must be able to log out while the provider is down.
-func (p *provider) revoke(ctx context.Context, config *oauth2.Config, s *session) {
-	meta, err := p.discoverEndpoints(ctx, config)
-	if err != nil || meta.Revocation == "" {
-		return
-	}
-
-	if shared, ok := p.renewals.Peek(s.refreshHash()); ok { // another request may have replaced the token
-		shared.mu.Lock()
-		if !s.End.After(shared.session.End) {
-			s = shared.session
-		}
-		shared.mu.Unlock()
-	}
-
-	ctx = context.WithoutCancel(ctx) // the user may close the page at once
-	p.reportAttempt(ctx, "OIDC revocation", p.postRevocation(ctx, config, meta.Revocation, s.Refresh))
+	return claims, false
 }
 
 // postRevocation asks the endpoint to revoke a refresh token. It authenticates the client as a token request does.
@@ -400,7 +375,7 @@ func (p *provider) endSessionURL(ctx context.Context) *url.URL {
 	if err != nil || meta.EndSession == "" {
 		return nil
 	}
-	end, err := url.Parse(meta.EndSession)
+	end, err := url.Parse(p.toPublic.applyToText(meta.EndSession))
 	if err != nil {
 		return nil
 	}

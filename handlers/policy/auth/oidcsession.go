@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -26,6 +27,31 @@ type session struct {
 	// Renewable names the claims that the UserInfo endpoint has sent so far. Their values in an outdated ID token are
 	// ignored, because a provider may omit a list such as groups once it is empty.
 	Renewable []string `json:",omitempty"`
+
+	// Releases up to 0.8.0 ignore the remaining fields, and drop them at a renewal.
+
+	// ID stays the same from the login to the logout, and Renewals counts the renewals between them.
+	ID       string `json:",omitempty"`
+	Renewals int    `json:",omitempty"`
+	// LastLogout is the value that the browser's logout marker had at the login. See [clientCookies.markLogout].
+	LastLogout string `json:",omitempty"`
+	// Access is the access token, if a step forwards it. Resource is the API for which it was requested, if any.
+	Access   string `json:",omitempty"`
+	Resource string `json:",omitempty"`
+}
+
+// deriveID returns an ID for a session that has none. All nodes derive the same.
+func (s *session) deriveID() string {
+	sum := sha256.Sum256([]byte(s.IDToken + "\x00" + s.Refresh))
+	return base64.RawURLEncoding.EncodeToString(sum[:16])
+}
+
+// isNewerThan compares two states of one session.
+func (s *session) isNewerThan(other *session) bool {
+	if s.Renewals != other.Renewals {
+		return s.Renewals > other.Renewals
+	}
+	return s.End.After(other.End)
 }
 
 var (

@@ -111,7 +111,7 @@ func TestOIDCRenewal(t *testing.T) {
 			if got := id.Renewed(); got != n+1 {
 				t.Errorf("the session was renewed %d times, not %d", got, n+1)
 			}
-			r, _ := s.policy.provider.renewals.Peek(first.refreshHash())
+			r := s.policy.provider.renewals.Values()[0]
 			r.lastAttempt, r.session.Renew, r.session.End = time.Time{}, time.Time{}, time.Time{}
 
 			s.change(b, func(s *session) {
@@ -123,9 +123,9 @@ func TestOIDCRenewal(t *testing.T) {
 		}
 
 		// The provider refuses: the session goes on to its end.
-		s.change(b, func(s *session) { s.Refresh, s.End = "revoked", time.Now().Add(time.Hour) })
+		s.change(b, func(s *session) { s.ID, s.Refresh, s.End = "second", "revoked", time.Now().Add(time.Hour) })
 		b.want(data, s.URL, 200, "ada")
-		s.change(b, func(s *session) { s.Refresh, s.End = "revoked as well", time.Time{} })
+		s.change(b, func(s *session) { s.ID, s.Refresh, s.End = "third", "revoked as well", time.Time{} })
 		b.want(data, s.URL, 401, "")
 		b.want(html, s.URL, 303, id.URL+"/login")
 	}

@@ -186,12 +186,12 @@ func TestBusyProviderKeepsSession(t *testing.T) {
 func TestValidSessionDoesNotWaitForRenewal(t *testing.T) {
 	s, b := newShop(t, openid.New(t).URL, ""), newBrowser(t)
 	b.want(html, b.back(s.URL), 303, "")
-	running := new(renewal)
-	running.mu.Lock()
-	defer running.mu.Unlock()
+	client := &oauthClient{OIDC: s.policy, secret: openid.ClientSecret}
 	s.change(b, func(due *session) {
-		due.Renew, running.session = time.Time{}, due
-		s.policy.provider.renewals.Add(due.refreshHash(), running)
+		due.Renew = time.Time{}
+		running := client.renewalOf(due)
+		running.mu.Lock()
+		t.Cleanup(running.mu.Unlock)
 	})
 	b.Timeout = time.Minute
 	b.want(data, s.URL, 200, "ada")

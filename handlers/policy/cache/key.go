@@ -143,10 +143,15 @@ func userOf(r *http.Request, state *request.State) user {
 		// Earlier code may have examined the client without naming a user.
 		mayBeSeveralUsers: state.Script.ClientExamined,
 	}
-	if r.Header["Authorization"] != nil && u != (user{}) {
+	if hasAuthorization(r, state) && u != (user{}) {
 		u.mayBeSeveralUsers = true // even a verified token may be that of a backend that acts for many customers
 	}
 	return u
+}
+
+// hasAuthorization reports whether a request has Authorization, or a token of its session in another header.
+func hasAuthorization(r *http.Request, state *request.State) bool {
+	return r.Header["Authorization"] != nil || state.HasSessionToken()
 }
 
 // allUsersKey returns the key under which the user of k shares responses with others. ok is false unless the options

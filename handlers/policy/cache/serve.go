@@ -164,7 +164,7 @@ func (f *fetch) runCollapsed(
 // isUncollapsible reports whether the response to a request is unlikely to serve other clients, so that they should not
 // wait for it.
 func isUncollapsible(r *http.Request, staleEntry *entry) bool {
-	if r.Method != http.MethodGet || r.Header["Authorization"] != nil || r.Header["Range"] != nil {
+	if r.Method != http.MethodGet || hasAuthorization(r, request.StateOf(r)) || r.Header["Range"] != nil {
 		return true
 	}
 	// Unless the cache replaces the client's validators with its own, the response may be a 304 for this client alone.

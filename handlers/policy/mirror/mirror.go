@@ -239,6 +239,7 @@ func (m *Mirror) copyForService(transportFor gateway.Copier, r *http.Request) (d
 	mirrored.TransferEncoding = nil
 	mirrored.Trailer = nil
 	mirrored.Header.Del("Expect")
+	request.StateOf(r).WithholdSessionTokens(mirrored.Header)
 	mirrored.Header.Set(mirrorHeader, "true")
 	return m.recordBody(r, mirrored, transport)
 }
@@ -324,6 +325,7 @@ func (m *Mirror) copyForURL(r *http.Request) *http.Request {
 	}
 	mirrored.URL.RawQuery = r.URL.RawQuery
 
+	request.StateOf(r).WithholdSessionTokens(mirrored.Header)
 	mirrored.Header.Set(mirrorHeader, "true")
 	mirrored.Header.Set("X-Forwarded-Host", r.Host)
 	if user := m.to.User; user != nil && mirrored.Header["Authorization"] == nil {

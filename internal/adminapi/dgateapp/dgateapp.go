@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/auth/lease"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -77,6 +78,11 @@ type StoreHolder interface {
 type ConsumerHolder[Consumers any] interface {
 	Consumers() Consumers
 	RequireStore() error
+}
+
+// LeaseHolder is an app whose cluster coordinates the renewals of oidc in a site. With other apps, a node renews alone.
+type LeaseHolder interface {
+	Leases() lease.Client
 }
 
 // CertConfigHolder is an app that supports by_port. Config is always *certs.Config, whose package imports this one.

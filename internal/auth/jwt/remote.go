@@ -209,7 +209,7 @@ func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 	keys := []publishedKey{}
 	for _, data := range raw.Keys {
 		var key jose.JSONWebKey
-		if json.Unmarshal(data, &key) == nil { // skip unsupported key types
+		if json.Unmarshal(withoutCertificate(data), &key) == nil { // skip unsupported key types
 			var entraMembers struct{ Issuer string }
 			_ = json.Unmarshal(data, &entraMembers) // "issuer" is nonstandard, so ignore other types
 			keys = append(keys, publishedKey{JSONWebKey: key, issuer: entraMembers.Issuer})

@@ -13,12 +13,18 @@ import (
 )
 
 // loginPath is a path that an oidc step serves itself. Steps with an equal loginPath can serve it for each other.
-type loginPath struct{ option, path, issuer, clientID, cookie string }
+type loginPath struct {
+	option, path string
+	session      loginSession
+}
 
-// loginStep has the paths of an oidc step.
+// loginStep has the paths of an oidc step, and what it shares with other steps.
 type loginStep struct {
 	served []loginPath
 	needed []loginPath // omits the logout path unless the options mention logging out
+
+	session loginSession
+	grant   string // see describeGrant
 }
 
 // loginRouting finds out where the login paths lead in a draft, which is a namespace as a change would leave it. Many
@@ -31,6 +37,7 @@ type loginRouting struct {
 
 // loginPathWarnings reports the callback and logout paths of oidc steps that are routed to a route without the same
 // oidc client. The policy itself reports those paths that have no route at all.
+// It also reports steps that share a session, but not their scopes.
 func (c *checker) loginPathWarnings() {
 	if len(c.errs) > 0 {
 		return
@@ -45,6 +52,7 @@ func (c *checker) loginPathWarnings() {
 
 		routing := loginRouting{namespaceDraft: d, steps: map[string]loginStep{}, routers: map[string]*router.Router{}}
 		c.warn(routing.findMisrouted()...)
+		c.warn(routing.findMixedScopes()...)
 	}
 }
 
@@ -95,27 +103,27 @@ func parseLoginStep(data []byte) loginStep {
 	var options struct {
 		Issuer, Cookie, Callback, Logout string
 
-		ClientID  string `json:"client_id"`
-		LoggedOut string `json:"logged_out"`
+		ClientID     string `json:"client_id"`
+		LoggedOut    string `json:"logged_out"`
+		CookieDomain string `json:"cookie_domain"`
 	}
 	_ = json.Unmarshal(data, &options) // validatePolicies reports errors
 
-	callback := loginPath{
-		option:   "callback",
-		path:     cmp.Or(options.Callback, "/oauth2/callback"),
-		issuer:   options.Issuer,
-		clientID: options.ClientID,
-		cookie:   options.Cookie,
+	session := loginSession{
+		issuer:       options.Issuer,
+		clientID:     options.ClientID,
+		cookie:       options.Cookie,
+		cookieDomain: strings.ToLower(strings.TrimPrefix(options.CookieDomain, ".")),
 	}
-	logout := callback
-	logout.option = "logout"
-	logout.path = cmp.Or(options.Logout, "/oauth2/logout")
+	callback := loginPath{option: "callback", path: cmp.Or(options.Callback, "/oauth2/callback"), session: session}
+	logout := loginPath{option: "logout", path: cmp.Or(options.Logout, "/oauth2/logout"), session: session}
 
 	both := []loginPath{callback, logout}
+	step := loginStep{served: both, needed: both, session: session, grant: describeGrant(data)}
 	if options.Logout == "" && options.LoggedOut == "" {
-		return loginStep{served: both, needed: []loginPath{callback}}
+		step.needed = []loginPath{callback}
 	}
-	return loginStep{served: both, needed: both}
+	return step
 }
 
 // misroutedTo returns the route that gets a login path of route but does not serve it, or nil. It ignores a problem

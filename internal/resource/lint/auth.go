@@ -30,6 +30,15 @@ var (
 		"The `callback` or `logout` path of `oidc` goes to a route without that step, or to the step of another "+
 			"client. Users cannot log in, or cannot log out.",
 		"Add the path to a route with the step. Give each client its own `callback` and `logout`.")
+	// MixedSessionScopes compares routes, so package check reports it.
+	MixedSessionScopes = define("mixed-session-scopes",
+		"Steps of `oidc` share a session, but differ in `scopes`, or in `audience` or `resource` of `params`. "+
+			"A user's claims and tokens then depend on the page at which the login began.",
+		"Ask for the same in all of them, or give one its own `cookie`, `callback` and `logout`.")
+	loginScopeClaim = define("login-scope-claim",
+		"`oidc` requires the claim `scope` or `scp`. Most providers put it only into access tokens, so every user "+
+			"gets 403.",
+		"Set `token_headers: { Authorization: access }`, and require the scope in a following `jwt` step.")
 	ineffectiveScope = define("ineffective-scope",
 		"Scopes are not requested or not required as the options suggest.",
 		"Write the provider's own names in `scopes`. To require a scope in `jwt`, add `scope` or `scp` to `claims`.")
@@ -207,6 +216,16 @@ func (o OIDC) Findings() Findings {
 		"does not request params.scopes: use the option scopes")
 	f.addIf(o.MalformedMaxAge, malformedMaxAge, "params.max_age",
 		"cannot enforce params.max_age %q: write a number of seconds, such as 300", o.Params["max_age"])
+
+	for _, name := range []string{"scope", "scp"} {
+		f.addIf(
+			o.Claims[name] != "" || len(o.ClaimValues[name]) > 0,
+			loginScopeClaim,
+			"claims."+name,
+			"requires the claim %s, which ID tokens usually lack: pass the access token to a jwt step with token_headers",
+			name,
+		)
+	}
 
 	isCognito := strings.HasPrefix(o.Issuer, "https://cognito-idp.")
 	f.addIf(isCognito && o.LoggedOut == "", brokenLogout, "logged_out",

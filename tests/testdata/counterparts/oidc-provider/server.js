@@ -1,0 +1,44 @@
+// An OpenID provider that rotates refresh tokens, and revokes the grant if one is used twice. Its login page accepts any
+// name. The arguments are its issuer, the client's secret and the origin of the client's site.
+import { setTimeout } from "node:timers/promises";
+import Provider from "oidc-provider";
+
+const [issuer, secret, site] = process.argv.slice(2);
+
+const provider = new Provider(issuer, {
+  clients: [
+    {
+      client_id: "shop",
+      client_secret: secret,
+      grant_types: ["authorization_code", "refresh_token"],
+      redirect_uris: [`${site}/oauth2/callback`],
+    },
+  ],
+  features: {
+    revocation: { enabled: true },
+    resourceIndicators: {
+      getResourceServerInfo: () => ({ scope: "orders", accessTokenFormat: "jwt" }),
+    },
+  },
+  issueRefreshToken: () => true,
+  rotateRefreshToken: true,
+  ttl: { AccessToken: 3 },
+});
+
+const counts = { granted: 0, refused: 0 };
+provider.on("grant.success", () => counts.granted++);
+provider.on("grant.error", () => counts.refused++);
+
+provider.use(async (ctx, next) => {
+  if (ctx.path === "/counts") {
+    ctx.body = counts;
+    return;
+  }
+
+  await next();
+  if (ctx.path === "/token") {
+    await setTimeout(200); // lets parallel requests arrive during a renewal
+  }
+});
+
+provider.listen(Number(process.env.PORT), "127.0.0.1");
