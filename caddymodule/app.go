@@ -392,7 +392,15 @@ func (a *App) Cleanup() error {
 // PrepareServer implements [handlers.App].
 func (a *App) PrepareServer(ctx caddy.Context) {
 	a.config.Certs.PrepareServer(ctx)
-	if h, ok := ctx.Module().(*handlers.Gateway); ok && h.ByPort {
+
+	h, ok := ctx.Module().(*handlers.Gateway)
+	if !ok {
+		return
+	}
+	if h.ClientCertificates {
+		a.config.AsksForClientCertificates = true
+	}
+	if h.ByPort {
 		a.config.Certs.SeparatePorts(ctx)
 	}
 }

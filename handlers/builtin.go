@@ -9,6 +9,7 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/grpcweb"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/auth"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/cache"
@@ -38,6 +39,7 @@ func init() {
 		cache.Spec(),
 		cors.Spec(),
 		directives.Spec(),
+		grpcweb.Spec(),
 		headers.Spec(),
 		ip.Spec(),
 		llmSpec,

@@ -28,6 +28,7 @@ func parseGateway(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
 //	dgate [<matcher>] {
 //	    namespace   <name>
 //	    by_port
+//	    client_certificates
 //	    fallthrough
 //	}
 func (h *Gateway) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
@@ -52,13 +53,21 @@ func (h *Gateway) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 				return d.ArgErr()
 			}
 			h.ByPort = true
+		case "client_certificates":
+			if d.NextArg() {
+				return d.ArgErr()
+			}
+			h.ClientCertificates = true
 		case "fallthrough":
 			if d.NextArg() {
 				return d.ArgErr()
 			}
 			h.Fallthrough = true
 		default:
-			return d.Errf("unrecognized dgate option %q; expected by_port, namespace or fallthrough", d.Val())
+			return d.Errf(
+				"unrecognized dgate option %q; expected by_port, client_certificates, namespace or fallthrough",
+				d.Val(),
+			)
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
@@ -21,7 +22,7 @@ import (
 
 // Explain reports how a request would be routed. It sends nothing and runs no script.
 func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answer, error) {
-	r, err := query.ToHTTPRequest(ctx)
+	r, err := query.ToHTTPRequest(clientcert.Assume(ctx, new(clientcert.Client)))
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,7 @@
 //
 //   - The directive dgate: gateway.go has its options. serve.go routes a request, falls through, answers errors and
 //     records the outcome. lifecycle.go holds requests until the routes are loaded, and ends event streams on exit.
-//     byport.go finds the local port for by_port.
+//     byport.go finds the local port for by_port. clientcerts.go makes handshakes ask for client certificates.
 //   - The directive dgate_js: script.go runs and reloads the modules, files.go reads them, and limits.go bounds them.
 //   - caddyfile.go parses both directives, and upstreams.go provides services to Caddy's reverse_proxy.
 //   - builtin.go registers the policies, and policies.go runs them. Each policy is a package below policy.
@@ -90,6 +90,10 @@ type Gateway struct {
 	// Other hosts get 404. Default: false, which ignores domains with `ports`.
 	ByPort bool `json:"by_port,omitempty"`
 
+	// Ask for a client certificate in the TLS handshakes for domains with `clientCA`. Default: false, so that a domain
+	// that requires a certificate refuses all clients.
+	ClientCertificates bool `json:"client_certificates,omitempty"`
+
 	// Pass a request to the next handler if no namespace or route matches, or if its host is outside allowed_domains. A
 	// wrong method or a failure still gets an error response. Default: false.
 	Fallthrough bool `json:"fallthrough,omitempty"`
@@ -138,6 +142,11 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	request.PrepareBodyIdleTimeout(ctx)
 	if h.ByPort {
 		recordSocketAddrs(ctx)
+	}
+	if h.ClientCertificates {
+		if err := h.addTwinPolicies(ctx); err != nil {
+			return fmt.Errorf("client_certificates: %w", err)
+		}
 	}
 	return errors.Join(redact.WrapServerLoggers(ctx), h.app.RequireStore())
 }

@@ -165,6 +165,10 @@ declare namespace DGate {
 		tls?: string;
 		/** Obtain certificates for exact names as soon as the domain is stored, instead of at the first TLS handshake. */
 		prefetch?: boolean;
+		/** Certificates of the CAs that issue client certificates: PEM or base64-encoded PEM. The site needs the option client_certificates. */
+		clientCA?: string;
+		/** Needs clientCA. required (the default): admit only clients with a valid certificate; optional: also those without one; insecure: also those with an invalid one. */
+		clientAuth?: string;
 		/** Free-form labels, visible to modules. */
 		tags?: string[];
 	}
@@ -332,6 +336,8 @@ declare namespace DGate {
 			/** How long a browser may cache a preflight response. Default: the browser's, usually 5 s. */
 			max_age?: string | number;
 		};
+		/** Lets browsers call a gRPC service. It translates gRPC-Web calls, in binary or text, and passes other requests unchanged. The service needs an h2c:// or https:// URL. */
+		"grpc-web": string;
 		/** Removes, sets and adds headers of requests and responses, in that order. Values are literal: placeholders are not expanded. */
 		"headers": {
 			/** Request headers to set, replacing the client's values. */
@@ -2590,8 +2596,9 @@ declare module "dgate/test" {
 		/**
 		 * Sends a client request to a path, or to a URL whose host matches a domain. Redirects are not followed.
 		 * The X-Forwarded-For header sets the client's address.
+		 * A domain with clientCA takes clientCertificate for verified. It needs an https:// URL.
 		 */
-		fetch(input: string | URL | Request, init?: RequestInit): Promise<Response>;
+		fetch(input: string | URL | Request, init?: RequestInit & { clientCertificate?: { subject: string; sans?: string[] } }): Promise<Response>;
 		/** The fake upstreams from the options. A test can change them. */
 		upstreams: Upstreams;
 		/** The gateway's document store, with the API of dgate/state. */

@@ -85,7 +85,7 @@ func (c *Config) interceptPortPolicies(app App) {
 // custom certificate of the port's domains, the one that CertMagic has or obtains, and the port's default certificate.
 func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
 	name := handshakeName(hello)
-	port := acceptingPort(hello.Conn)
+	port := localaddr.Port(hello.Conn)
 	if err := awaitDomains(hello.Context(), app, name); err != nil {
 		return nil, err
 	}
@@ -106,17 +106,6 @@ func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next get
 		return cert, nil
 	}
 	return nil, fmt.Errorf("no certificate for %s on port %d: %w", name, port, refusal)
-}
-
-// acceptingPort returns the port that accepted the connection of a handshake, or -1, which no domain lists.
-func acceptingPort(conn net.Conn) int {
-	if port := localaddr.Of(conn).Port; port != 0 {
-		return port
-	}
-	if addr, ok := conn.LocalAddr().(*net.UDPAddr); ok && addr.Port != 0 {
-		return addr.Port // QUIC has only a stand-in for the connection
-	}
-	return -1
 }
 
 // certificateWithoutByPort returns the certificate for a handshake on a server without by_port. If only domains with

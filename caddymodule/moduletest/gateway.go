@@ -222,6 +222,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	if offline.ConnOf(r).Secure {
 		r.TLS = &tls.ConnectionState{Version: tls.VersionTLS13, HandshakeComplete: true, ServerName: r.Host}
+		r = withClientCertificate(r)
 	}
 	inner.ServeHTTP(w, r)
 }

@@ -1,5 +1,18 @@
 // What a test sees of a gateway.
 (function () {
+	// withCertificate adds the option clientCertificate to a request, in the header that clientcert.go reads.
+	const withCertificate = (request, { subject, sans = [], ...unknown }) => {
+		if (typeof subject !== "string" || !Array.isArray(sans) || Object.keys(unknown).length > 0) {
+			throw new TypeError("fetch: clientCertificate must be { subject: string, sans?: string[] }");
+		}
+		if (!request.url.startsWith("https:")) {
+			throw new TypeError("fetch: clientCertificate needs a URL that begins with https://");
+		}
+		const fields = new URLSearchParams([["subject", subject], ...sans.map((name) => ["san", name])]);
+		request.headers.set("Dgate-Test-Client-Certificate", fields.toString());
+		return request;
+	};
+
 	const make = ({ open, send, failure, apply, runScheduled, state, upstreams, fake, underWay }) => {
 		// waited waits for what the gateway does. What goes wrong is thrown at the place where the test waits, but
 		// for what the test itself has thrown in a fake upstream.
@@ -39,7 +52,9 @@
 				}
 				await open();
 				const url = typeof input === "string" && input.startsWith("/") ? "http://localhost" + input : input;
-				return send(url, { redirect: "manual", ...init });
+				const { clientCertificate, ...options } = { redirect: "manual", ...init };
+				if (clientCertificate) return send(withCertificate(new Request(url, options), clientCertificate));
+				return send(url, options);
 			}),
 		};
 	};

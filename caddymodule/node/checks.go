@@ -30,6 +30,14 @@ func (c changeChecks) Check(ctx context.Context, db *state.DB, changes []change.
 	for _, ch := range changes {
 		if domain, ok := ch.Object.(*resource.Domain); ok {
 			warnings = append(warnings, newest.Certs.OnDemandFindings(domain)...)
+			if domain.ClientCA != "" && !newest.AsksForClientCertificates {
+				warnings = append(warnings, lint.ClientCertificatesOff.At(
+					domain.Key(),
+					"clientCA",
+					"domain %s has clientCA, but no site asks for certificates: add client_certificates to the directive dgate",
+					domain.Name,
+				))
+			}
 		}
 	}
 	return warnings, err

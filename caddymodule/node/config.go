@@ -70,6 +70,9 @@ type Config struct {
 
 	startup    context.Context // ends when all apps have started, or when the configuration is unloaded
 	endStartup context.CancelFunc
+
+	// AsksForClientCertificates is set during provisioning if a site has the option client_certificates.
+	AsksForClientCertificates bool
 }
 
 // NewConfig returns the Config for ctx and registers its metrics and event handlers. It does not change the node's

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
@@ -20,6 +21,7 @@ import (
 type Match struct {
 	Route   *Route // nil with an error
 	Routing router.Match
+	Client  *clientcert.Client // nil unless the domain has verified a client certificate
 
 	namespace *Namespace // nil if the request has none
 	splitTurn uint64     // selects the share of a traffic split; see [Match.PickSplitShare]
@@ -43,7 +45,7 @@ func PortOf(ns string, r *http.Request) int {
 // [NamespaceByPort]. The error is a *StatusError: 400 for a malformed host, 404 without a namespace, 403 if the host is
 // not allowed, 421 for a TLS request whose certificate existed only for a domain that is gone, or that of the router.
 // With an error, the match still has its namespace, if any. For a route that splits its traffic into shares, the match
-// has the first until [Match.PickSplitShare] is called.
+// has the first until [Match.PickSplitShare] is called. For client certificates, see [ErrClientRefused].
 func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 	return g.MatchWithEvaluator(t, ns, r, g.options.Load())
 }
@@ -64,9 +66,15 @@ func (g *Gateway) MatchWithEvaluator(t *Table, ns string, r *http.Request, condi
 	}
 
 	var err error
-	if m.namespace, err = g.selectNamespace(t, ns, m.port, r); err != nil {
+	m.namespace, err = g.selectNamespace(t, ns, m.port, r)
+	// A refusal takes precedence, because a request with another error may fall through to Caddy's next handler.
+	if refusal := m.admitClient(t.Domains, r); refusal != nil {
+		return m, refusal
+	}
+	if err != nil {
 		return m, err
 	}
+
 	if m.Routing, err = m.namespace.Router.Match(r, conditions); err != nil {
 		return m, err
 	}

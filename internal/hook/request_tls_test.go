@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
 )
 
 func TestViewTLS(t *testing.T) {
@@ -35,7 +37,7 @@ func TestViewTLS(t *testing.T) {
 		t.Errorf("a certificate that nobody has verified (-want +got):\n%s", diff)
 	}
 	state.VerifiedChains = [][]*x509.Certificate{{cert}}
-	want.Client = &clientView{
+	want.Client = &clientcert.Client{
 		Subject: "CN=alice,O=example", Issuer: "CN=ca", SANs: []string{"a.test", "a@b.test", "::1", "spiffe://a/b"},
 		Fingerprint: hex.EncodeToString(fingerprint[:]), Serial: "abc",
 	}

@@ -140,7 +140,17 @@ const conditionSuffix = " with a condition"
 
 // neverGuards are the policies that admit any client. Their traits say so too, but dgate-cli does not link the
 // policies.
-var neverGuards = []string{"cache", "concurrency", "cors", "headers", "llm", "mirror", "rate-limit", "validate"}
+var neverGuards = []string{
+	"cache",
+	"concurrency",
+	"cors",
+	"grpc-web",
+	"headers",
+	"llm",
+	"mirror",
+	"rate-limit",
+	"validate",
+}
 
 // restrictsAccess reports whether obj is a route that is not public, or has a guard among its steps. A public route can
 // have a guard too, for example on some of its paths.

@@ -54,6 +54,8 @@ type Domain struct {
 	DefaultCert bool     `json:"defaultCert,omitempty" dgate:"level=16" label:"Default certificate" help:"Also serve cert in handshakes without a server name, or with one that gets no other certificate. Among several such domains, priority decides."`
 	TLS         string   `json:"tls" dgate:"default=auto,choices=auto|each|off" help:"On-demand certificates. auto: for exact names; each: also one per name under a wildcard such as *.example.com; off: none."`
 	Prefetch    bool     `json:"prefetch,omitempty" help:"Obtain certificates for exact names as soon as the domain is stored, instead of at the first TLS handshake."`
+	ClientCA    string   `json:"clientCA,omitempty" dgate:"quiet,level=19" label:"Client CAs" help:"Certificates of the CAs that issue client certificates: PEM or base64-encoded PEM. The site needs the option client_certificates."`
+	ClientAuth  string   `json:"clientAuth,omitempty" dgate:"level=19,choices=required|optional|insecure" label:"Client certificates" help:"Needs clientCA. required (the default): admit only clients with a valid certificate; optional: also those without one; insecure: also those with an invalid one."`
 	Tags        []string `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Meta        `json:"-"`
 }
@@ -74,6 +76,7 @@ func (d *Domain) Validate() error {
 	errs = append(errs, patternErrs...)
 	errs = append(errs, normalizeEnum("tls", &d.TLS, "must be auto, each or off", TLSAuto, TLSEach, TLSOff))
 	errs = append(errs, d.checkPorts()...)
+	errs = append(errs, d.normalizeClientCA(), d.checkClientAuth())
 	if d.DefaultCert && d.Cert == "" {
 		errs = append(errs, Invalid("defaultCert", "", "needs cert and key"))
 	}

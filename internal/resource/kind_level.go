@@ -29,6 +29,9 @@ const levelServesRefused = 17
 // levelNeverGuards introduced guard: never in steps.
 const levelNeverGuards = 18
 
+// levelGRPCCheck introduced grpc in active health checks.
+const levelGRPCCheck = 19
+
 // RepeatCount matches a count in a regular expression, such as {2} or {1,3}.
 var RepeatCount = regexp.MustCompile(`\{\d+(,\d*)?\}`)
 
@@ -55,10 +58,11 @@ func (k *Kind) LevelOf(data []byte) int {
 }
 
 // mayUseNewFeatures reports whether an encoded resource may have a field or a value that needs a feature level. A field
-// with a level is omitted from the JSON when it is unset. A scheme for health checks and a Unix socket are new values
-// of a service's old fields.
+// with a level is omitted from the JSON when it is unset. The health check options scheme and grpc, and a Unix socket,
+// are new values of a service's old fields.
 func (k *Kind) mayUseNewFeatures(data []byte) bool {
-	if k.Name == "service" && (bytes.Contains(data, []byte(`"scheme"`)) || bytes.Contains(data, []byte(`"unix:`))) {
+	has := func(text string) bool { return bytes.Contains(data, []byte(text)) }
+	if k.Name == "service" && (has(`"scheme"`) || has(`"grpc"`) || has(`"unix:`)) {
 		return true
 	}
 	return slices.ContainsFunc(k.Fields, func(f Field) bool {
@@ -102,6 +106,9 @@ func (k *Kind) levelOfContent(obj Object) int {
 func (s *Service) levelOfValues() (level int) {
 	if s.activeCheckScheme() != "" {
 		level = levelCheckScheme
+	}
+	if s.hasGRPCCheck() {
+		level = max(level, levelGRPCCheck)
 	}
 	if s.hasSocket() {
 		level = max(level, levelSockets)

@@ -80,7 +80,9 @@ func memberAt(object map[string]any, path ...string) any {
 // checkHealthCheckCombinations rejects health checks that lack the members that turn them on.
 func checkHealthCheckCombinations(proxy map[string]any) (errs []error) {
 	active, hasActive := memberAt(proxy, "health_checks", "active").(map[string]any)
-	if hasActive && active["uri"] == nil && active["port"] == nil {
+	if active["grpc"] != nil {
+		errs = checkGRPCCheck(active)
+	} else if hasActive && active["uri"] == nil && active["port"] == nil {
 		errs = append(errs, Invalid(
 			"proxy.health_checks.active", "", "must have uri or port: nothing is checked otherwise",
 		))
@@ -93,6 +95,22 @@ func checkHealthCheckCombinations(proxy map[string]any) (errs []error) {
 			"",
 			"must have fail_duration or unhealthy_request_count: failures are not tracked otherwise",
 		))
+	}
+	return errs
+}
+
+// checkGRPCCheck rejects the members of an active health check that contradict its member grpc.
+func checkGRPCCheck(active map[string]any) (errs []error) {
+	const prefix = "proxy.health_checks.active."
+	httpOnly := [...]string{"uri", "method", "body", "follow_redirects", "max_size", "expect_status", "expect_body"}
+	for _, name := range httpOnly {
+		if active[name] != nil {
+			errs = append(errs, Invalid(prefix+name, "", "cannot be used with grpc: remove it"))
+		}
+	}
+
+	if active["scheme"] == "http" {
+		errs = append(errs, Invalid(prefix+"scheme", "http", "must be h2c or https with grpc, which needs HTTP/2"))
 	}
 	return errs
 }
@@ -149,6 +167,13 @@ func (s *Service) activeCheckScheme() string {
 	return proxy.Checks.Active.Scheme
 }
 
+// hasGRPCCheck reports whether proxy.health_checks.active.grpc is set.
+func (s *Service) hasGRPCCheck() bool {
+	var proxy map[string]any
+	_ = json.Unmarshal(s.Proxy, &proxy) // there may be none
+	return memberAt(proxy, "health_checks", "active", "grpc") != nil
+}
+
 func usesTLS(raw string) bool {
 	scheme, _, _ := strings.Cut(strings.ToLower(raw), ":")
 	return scheme == "https" || scheme == "wss"
@@ -182,6 +207,7 @@ var proxyShape = objectShape(map[string]shape{
 			"max_size":         intRangeShape(0, maxBuffer),
 			"expect_status":    statusCodeShape,
 			"expect_body":      stringShape(regexpProblem),
+			"grpc":             objectShape(map[string]shape{"service": stringShape(literalProblem)}),
 		}),
 		"passive": objectShape(map[string]shape{
 			"fail_duration":           durationShape(0),

@@ -356,6 +356,29 @@ var leveledFeatures = []feature{
 		`{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "0 */24 * * *"}`,
 		`"schedule":"0 */24 * * *"`,
 	},
+	{state.LevelGRPC, "/api/v1/namespace/browsers", `{"use": [{"grpc-web": {}}]}`, `"grpc-web"`},
+	{
+		state.LevelGRPC,
+		"/api/v1/service/default/rpc",
+		`{"urls": ["h2c://127.0.0.1:1"], "proxy": {"health_checks": {"active": {"grpc": {}}}}}`,
+		`"grpc":{}`,
+	},
+	{
+		state.LevelClientCertificates,
+		"/api/v1/domain/browsers/partners",
+		`{"patterns": ["partners.test"], "tls": "off", "clientCA": "` +
+			`-----BEGIN CERTIFICATE-----\n` +
+			`MIIBLjCB4aADAgECAhQQQOcyKB2iVdbfm7IuiF3ucnwbuDAFBgMrZXAwDDEKMAgG\n` +
+			`A1UEAwwBYTAgFw0yNzAxMDIxMjQ4MzZaGA8yMTI2MTIwOTEyNDgzNlowDDEKMAgG\n` +
+			`A1UEAwwBYTAqMAUGAytlcAMhAOuocXge6+3fPAFDynRxJ3w7AcF78J5LzKJNHY/Y\n` +
+			`OmbRo1MwUTAdBgNVHQ4EFgQUssfwYmBgnFjXPpan4lMhRkEv/+swHwYDVR0jBBgw\n` +
+			`FoAUssfwYmBgnFjXPpan4lMhRkEv/+swDwYDVR0TAQH/BAUwAwEB/zAFBgMrZXAD\n` +
+			`QQDEbChEbYQlGWqbGjl/0oHWnQ14QysPj4Fj/sngqVV7BgP8TUWHoKCBjujZYnyi\n` +
+			`u94vheDQqPPgDkW6Vvf0pZMH\n` +
+			`-----END CERTIFICATE-----\n` +
+			`"}`,
+		`"clientCA":`,
+	},
 	// Newer spellings of durations are stored in a form that every release reads.
 	{
 		1,

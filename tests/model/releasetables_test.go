@@ -73,6 +73,7 @@ var surroundings = map[string]surrounding{
 	"key":       {steps: []object{useKey}},
 	"probe":     {steps: []object{{"caddy": "respond ok", "when": "{header.X-API-Key} == ''"}, useKey}},
 	"limit":     {steps: []object{{"rate-limit": object{"limit": 4, "window": "month"}}}},
+	"grpc-web":  {steps: []object{{"grpc-web": object{}}}},
 	"in-flight": {steps: []object{{"concurrency": object{"limit": 100}}}},
 	"cache":     {steps: []object{useCache}},
 	"jwt-cache": {steps: []object{useJWT, useCache}},

@@ -188,6 +188,7 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 	"concurrency": func(generator, *rapid.T) step {
 		return step{options: object{"limit": 1000}, undecided: skipStep}
 	},
+	"grpc-web": func(generator, *rapid.T) step { return step{options: object{}} },
 	"headers": func(generator, *rapid.T) step {
 		return step{options: object{"response_set": object{"X-Frame-Options": "DENY"}}}
 	},

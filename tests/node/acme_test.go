@@ -54,7 +54,9 @@ https:// {
 			{$ACME_OPTIONS}
 		}
 	}
-	dgate
+	dgate {
+		client_certificates
+	}
 }
 `
 

@@ -52,6 +52,10 @@ var crossedPolicies = map[string]crossed{
 		other: `[{"headers": {"response_set": {"X-Literal": "b"}}}]`, changed: "X-Literal: b",
 		found: "route headers, differs in response header X-Literal",
 	},
+	"grpc-web": {
+		use: `[{"grpc-web": {}}]`, other: `[{"grpc-web": {}, "when": "method('POST')"}]`, changed: "200",
+		logged: `"upstream":"[^"]+"}`, metric: `dgate_requests_total{code="200",namespace="default",`,
+	},
 	"ip": {
 		use: `[{"ip": {"deny": "192.0.2.1"}}]`, site: `dgate_ip { deny 192.0.2.1 }`,
 		pass:   map[string]string{"X-Forwarded-For": "192.0.2.2"},

@@ -82,6 +82,10 @@ func WriteProblem(w http.ResponseWriter, r *http.Request, status int) {
 		h.Set("Content-Type", protocol)
 		h.Set("Grpc-Status", strconv.Itoa(cmp.Or(problem.grpc, grpcUnknown)))
 		h.Set("Grpc-Message", message)
+		if protocol != "application/grpc" && HasCORS(h) {
+			// A browser would hide them from a page of another origin.
+			h.Add("Access-Control-Expose-Headers", "Grpc-Status, Grpc-Message")
+		}
 		w.WriteHeader(http.StatusOK)
 		return
 	}

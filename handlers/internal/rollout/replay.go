@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -106,6 +107,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		// The view lets the replay read the candidate's resources in place of the stored ones.
 		result.view = rp.candidate.Overlay.View(overlay.InReplay)
 	}
+	ctx = clientcert.NewContext(ctx, matched.Match.Client)
 	r := rec.replayRequest(result.view.AttachTo(ctx), run, recorder)
 
 	if matched.Err != nil {

@@ -12,6 +12,7 @@
 //   - site.go: the sites and their samples. follow.go: the handlers that a sample meets. match.go: whether it matches
 //   - role.go: which handlers authenticate, reject or proxy. accessrule.go: the strictest rule on the way to a handler
 //   - hidden.go: access rules and proxies that a dgate handler hides
+//   - host.go: the handlers that a host can reach
 package site
 
 import (

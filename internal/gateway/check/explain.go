@@ -43,6 +43,13 @@ func Explain(g *gateway.Gateway, siteNamespace string, r *http.Request) (*gatewa
 		answer.Error = statusErr.Err.Error()
 	}
 
+	if m.Client != nil {
+		answer.Notes = append(answer.Notes, "the domain has clientCA; this assumes a valid client certificate")
+	}
+	if errors.Is(err, gateway.ErrClientRefused) {
+		return nil, answer
+	}
+
 	if m.Route == nil {
 		if namespace != nil {
 			// The last argument is nil, because no route has matched.

@@ -156,6 +156,7 @@ func (c *checker) exposureWarnings() {
 	hostsLosingStrictPaths := c.examineHostMoves()
 	c.warn(e.openingWarnings()...)
 	c.lostStrictPathsWarning(losingStrictPaths, hostsLosingStrictPaths)
+	c.clientCertificateWarnings()
 
 	if e.searchBudget.Exhausted() && hasGuards(c.table) {
 		c.warn(lint.ExposureUnchecked.New(

@@ -34,6 +34,17 @@ func Of(conn net.Conn) *net.TCPAddr {
 	return new(net.TCPAddr)
 }
 
+// Port returns the port that accepted the connection of a handshake, or -1, which no domain lists.
+func Port(conn net.Conn) int {
+	if port := Of(conn).Port; port != 0 {
+		return port
+	}
+	if addr, ok := conn.LocalAddr().(*net.UDPAddr); ok && addr.Port != 0 {
+		return addr.Port // QUIC has only a stand-in for the connection
+	}
+	return -1
+}
+
 // embeddedConn returns the field Conn of a wrapper, or nil. Caddy's own wrappers have no accessor for it.
 func embeddedConn(conn net.Conn) net.Conn {
 	wrapper := reflect.Indirect(reflect.ValueOf(conn))

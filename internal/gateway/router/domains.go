@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/hosts"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -16,6 +17,7 @@ import (
 type Domain struct {
 	Resource *resource.Domain
 	Patterns []resource.HostPattern
+	verifier *clientcert.Verifier // nil without clientCA
 	// err says why Patterns is empty. Only another release can have stored such a domain.
 	err error
 }
@@ -29,7 +31,17 @@ func ParseDomain(res *resource.Domain) *Domain {
 			return &Domain{Resource: res, err: fmt.Errorf("%s: patterns[%d] %w", res.Key(), i, err)}
 		}
 	}
+
+	d.verifier = clientcert.NewVerifier(res)
 	return d
+}
+
+// Verifier returns the verifier for client certificates, or nil if d is nil or has no clientCA.
+func (d *Domain) Verifier() *clientcert.Verifier {
+	if d == nil {
+		return nil
+	}
+	return d.verifier
 }
 
 // Domains finds the domain that matches a host, among either the domains without ports or those of one port. It is
@@ -40,9 +52,10 @@ type Domains struct {
 	NamespacesWithDomains map[string]bool // those that have a domain in Ranked
 
 	// Only the result of [NewDomains] has these.
-	WithPorts           []*Domain        // the domains with ports
-	NamespacesWithPorts map[string]bool  // those that have a domain with ports
-	Ports               map[int]*Domains // the same domains, by port
+	WithPorts              []*Domain        // the domains with ports
+	NamespacesWithPorts    map[string]bool  // those that have a domain with ports
+	Ports                  map[int]*Domains // the same domains, by port
+	NamespacesWithClientCA map[string]bool  // those that have a domain with clientCA, with or without ports
 }
 
 // NewDomains ranks the domains without ports, and those of each port. The error lists the domains whose patterns cannot
@@ -50,6 +63,7 @@ type Domains struct {
 func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	byPort := map[int][]*Domain{}
 	namespacesWithPorts := map[string]bool{}
+	namespacesWithClientCA := map[string]bool{}
 	var withPorts []*Domain
 	var errs []error
 
@@ -61,6 +75,9 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 			withPorts = append(withPorts, domain)
 			namespacesWithPorts[domain.Resource.Namespace] = true
 		}
+		if domain.Resource.ClientCA != "" {
+			namespacesWithClientCA[domain.Resource.Namespace] = true
+		}
 		errs = append(errs, domain.err)
 	}
 
@@ -69,6 +86,7 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	delete(byPort, 0)
 	d.WithPorts = withPorts
 	d.NamespacesWithPorts = namespacesWithPorts
+	d.NamespacesWithClientCA = namespacesWithClientCA
 	d.Ports = map[int]*Domains{}
 	for port, listed := range byPort {
 		d.Ports[port] = RankDomains(listed)

@@ -40,6 +40,7 @@ type activeCheck struct {
 	MaxSize         int64             `json:"max_size"`
 	ExpectStatus    int               `json:"expect_status"`
 	ExpectBody      *regexp.Regexp    `json:"expect_body"`
+	GRPC            *grpcCheck        `json:"grpc"`
 }
 
 // Prober is a [Forwarder] that can send active health checks.
@@ -120,6 +121,10 @@ func (c *checker) check(ctx context.Context, p *probe) (result string, passed bo
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(c.Timeout), checkTimeout))
 	defer cancel()
 	p.target = p.target.withScheme(c.Scheme)
+	if c.GRPC != nil {
+		p.target = p.target.withHTTP2()
+		return c.send(ctx, p)
+	}
 	result, passed = c.send(ctx, p)
 
 	// Without TLS, no HTTP version is negotiated. A gRPC server's separate port for checks often speaks only HTTP/1.1,
@@ -171,6 +176,10 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 		return urlErr.Err.Error(), false
 	}
 	defer res.Body.Close() //nolint:errcheck // it has been read
+
+	if c.GRPC != nil {
+		return evaluateGRPC(res)
+	}
 	return c.evaluate(res)
 }
 
@@ -190,6 +199,10 @@ func (c *checker) newRequest(ctx context.Context, p *probe) (*http.Request, erro
 	}
 	req.Host = cmp.Or(req.Header.Get("Host"), p.target.Host)
 	req.Header.Del("Host")
+
+	if c.GRPC != nil {
+		c.GRPC.makeCall(req)
+	}
 	return req, nil
 }
 

@@ -35,6 +35,17 @@ var (
 			"one, so handshakes fail. Only a running server reports this.",
 		"Add `tls { on_demand }` to the site, and `on_demand_tls { permission dgate }` to the global options. "+
 			"If the domain needs no certificate, set `tls: off`.")
+	ClientCertificatesOff = define("client-certificates-off",
+		"A domain has `clientCA`, but no site asks clients for a certificate. With `clientAuth: required`, all of "+
+			"them are refused. Only a running server reports this.",
+		"Write `dgate { client_certificates }` in the HTTPS site, on every node that serves the domain.")
+	ClientCertificateRemoved = define("client-certificate-removed",
+		"A host admits more clients, because its domain loses `clientCA`, gets a weaker `clientAuth`, is deleted, "+
+			"or loses the host to another domain.",
+		"Keep the fields on the domain that gets the host. If the change is intended, ignore this warning once.")
+	ClientCertificateBypass = define("client-certificate-bypass",
+		"One domain requires client certificates, but another leads to the same routes without them.",
+		"Give the domain that requires certificates its own namespace, or list `hosts` on each route.")
 )
 
 // DomainFindings reports the patterns of a domain that will not work as intended. takenBy names another namespace that

@@ -29,6 +29,7 @@ const policies = new Map([
   ["caddy", "policies.md#caddy"],
   ["concurrency", "rate-limits.md#limit-requests-in-flight"],
   ["cors", "policies.md#cors"],
+  ["grpc-web", "applications.md#call-grpc-from-a-browser"],
   ["headers", "reference/steps.md#headers"],
   ["ip", "policies.md#ip"],
   ["jwt", "authentication.md#jwt"],

@@ -55,8 +55,9 @@ declare module "dgate/test" {
 		/**
 		 * Sends a client request to a path, or to a URL whose host matches a domain. Redirects are not followed.
 		 * The X-Forwarded-For header sets the client's address.
+		 * A domain with clientCA takes clientCertificate for verified. It needs an https:// URL.
 		 */
-		fetch(input: string | URL | Request, init?: RequestInit): Promise<Response>;
+		fetch(input: string | URL | Request, init?: RequestInit & { clientCertificate?: { subject: string; sans?: string[] } }): Promise<Response>;
 		/** The fake upstreams from the options. A test can change them. */
 		upstreams: Upstreams;
 		/** The gateway's document store, with the API of dgate/state. */

@@ -1,0 +1,152 @@
+package proxy
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/grpctest"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// grpcHello is a frame with the StringValue "hi".
+const grpcHello = "\x00\x00\x00\x00\x04\n\x02hi"
+
+func TestGRPC(t *testing.T) {
+	t.Parallel()
+	server := grpctest.Start(t)
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "grace_period 5s", "servers {\nprotocols h1 h2 h2c\n}"))
+	g.SetNamespace(`"errors": "json"`)
+	g.Service("orders", nil, server.URL)
+	g.Service("flushed", fields{"proxy": fields{"flush_interval": -1}}, server.URL)
+	g.Module("hook", `export const responseModifier = (ctx, upstream) => { upstream.headers.set("X-Hook", "1") }`)
+
+	cors, web := fixture.With("cors", fields{"origins": "*"}), fixture.With("grpc-web", fields{})
+	hook := fields{"module": "hook"}
+	g.Route("plain", "orders", "", fixture.Use(web))
+	g.Route("flushed", "flushed", "", fixture.Use(web))
+	g.Route("hook-first", "orders", "", fixture.Use(hook, web))
+	g.Route("hook-last", "orders", "", fixture.Use(web, hook))
+	g.Route("guarded", "orders", "", fixture.Use(cors, web, fixture.With("key-auth", fields{})))
+
+	for name, test := range map[string]func(*testing.T, *fixture.Gateway){
+		"gRPC-Web is translated":              testGRPCWebTranslation,
+		"pages can read the gateway's errors": testGRPCWebErrors,
+		"native calls keep their status":      testNativeGRPCStatus,
+		"only SERVING is healthy":             func(t *testing.T, g *fixture.Gateway) { testGRPCHealth(t, g, server) },
+	} {
+		t.Run(name, func(t *testing.T) { test(t, &fixture.Gateway{Caddy: g.Caddy, T: t}) })
+	}
+}
+
+func callGRPCWeb(g *fixture.Gateway, path, contentType, body string) *harness.Answer {
+	return g.Do(harness.Request{
+		Method: http.MethodPost,
+		URL:    path,
+		Header: http.Header{"Content-Type": {contentType}, "Origin": {"https://shop.test"}},
+		Body:   strings.NewReader(body),
+	})
+}
+
+func testGRPCWebTranslation(t *testing.T, g *fixture.Gateway) {
+	trailers := func(lines string) string { return fmt.Sprintf("\x80\x00\x00\x00%c%s", len(lines), lines) }
+	encode := func(data string) string { return base64.StdEncoding.EncodeToString([]byte(data)) }
+
+	for _, route := range []string{"plain", "flushed", "hook-first", "hook-last"} {
+		for method, want := range map[string]string{
+			"Echo":     grpcHello + trailers("grpc-message: \r\ngrpc-status: 0\r\nx-cost: 7\r\n"),
+			"Fail":     trailers("grpc-message: no such order\r\ngrpc-status: 5\r\n"),
+			"FailLate": grpcHello + trailers("grpc-message: too late\r\ngrpc-status: 10\r\n"),
+		} {
+			path := "/" + route + "/shop.Orders/" + method
+			got := callGRPCWeb(g, path, "application/grpc-web+proto", grpcHello)
+			if got.Body != want || len(got.Trailer) > 0 {
+				t.Errorf("%s in binary: got %q, want only the body %q", path, got, want)
+			}
+
+			// Both bodies have padding in the middle.
+			got = callGRPCWeb(g, path, "application/grpc-web-text", encode(grpcHello[:5])+encode(grpcHello[5:]))
+			var decoded []byte
+			for quantum := range slices.Chunk([]byte(got.Body), 4) {
+				decoded, _ = base64.StdEncoding.AppendDecode(decoded, quantum)
+			}
+			if string(decoded) != want {
+				t.Errorf("%s in text: got %q, want base64 of %q", path, got, want)
+			}
+		}
+	}
+}
+
+func testGRPCWebErrors(_ *testing.T, g *fixture.Gateway) {
+	got := callGRPCWeb(g, "/guarded/shop.Orders/Echo", "application/grpc-web", grpcHello)
+	g.WantText(
+		"a call without a key", got.String(),
+		"Content-Type: application/grpc-web\n", "Grpc-Status: 16", "Expose-Headers: Grpc-Status, Grpc-Message",
+	)
+
+	for _, body := range []string{"not base64", "AAAAA"} {
+		got = callGRPCWeb(g, "/plain/shop.Orders/Echo", "application/grpc-web-text", body)
+		g.WantText("the text "+body, got.String(), "Grpc-Status: 3")
+	}
+}
+
+func testNativeGRPCStatus(t *testing.T, g *fixture.Gateway) {
+	address := strings.TrimPrefix(g.Site, "http://")
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+
+	for i := range 100 { // the timer of flush_interval would race with the end of the response
+		err := conn.Invoke(t.Context(), "/flushed/shop.Orders/Fail", wrapperspb.String(""), wrapperspb.String(""))
+		if status.Code(err) != codes.NotFound {
+			t.Fatalf("call %d: got %v, want NotFound", i, err)
+		}
+	}
+}
+
+func testGRPCHealth(t *testing.T, g *fixture.Gateway, server *grpctest.Server) {
+	service := func(active fields) fields {
+		active["interval"] = "100ms"
+		return fields{"urls": []string{server.URL}, "proxy": fields{"health_checks": fields{"active": active}}}
+	}
+	await := func(what string, healthy bool) {
+		t.Helper()
+		g.Eventually(func() error {
+			got := g.Do(harness.Request{URL: g.Admin + "/dgate/api/v1/service/default/checked/health"}).Body
+			if !strings.Contains(got, fmt.Sprint(`"healthy":`, healthy)) {
+				return fmt.Errorf("%s: got %s, want healthy=%t", what, got, healthy)
+			}
+			return nil
+		})
+	}
+	set := func(name string, state grpc_health_v1.HealthCheckResponse_ServingStatus) {
+		t.Helper()
+		server.Health.SetServingStatus(name, state)
+		await(fmt.Sprintf("service %q is %s", name, state), state == grpc_health_v1.HealthCheckResponse_SERVING)
+	}
+
+	g.Put("service", "checked", service(fields{"grpc": fields{}}))
+	set("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
+	set("", grpc_health_v1.HealthCheckResponse_SERVING)
+
+	g.Put("service", "checked", service(fields{"grpc": fields{"service": "shop.Orders"}}))
+	await("a service that the server lacks", false)
+	set("shop.Orders", grpc_health_v1.HealthCheckResponse_SERVING)
+	set("shop.Orders", grpc_health_v1.HealthCheckResponse_UNKNOWN)
+
+	err := g.TryPut("service", "checked", service(fields{"grpc": fields{}, "uri": "/health"}))
+	g.WantText("grpc with uri", fmt.Sprint(err), "uri cannot be used with grpc")
+}
