@@ -55,6 +55,7 @@ https://:11000 https://:11001 https://:11002 {
 	}
 	dgate {
 		by_port
+		client_certificates
 	}
 }
 http://:12000 {
@@ -75,15 +76,16 @@ const (
 // fixture is a DGate node with the Gateway edge/main, and the Services shop/a, shop/b and web/site.
 type fixture struct {
 	*testing.T
-	ip        string
-	dialer    net.Dialer
-	nodes     []string
-	objects   object.Map
-	endpoints map[object.Ref][]*discoveryv1.EndpointSlice
-	clock     int64
-	instances *dgate.Instances
-	syncer    *dgate.Syncer
-	out       dgate.Outcome
+	ip                 string
+	dialer             net.Dialer
+	clientCertificates []tls.Certificate
+	nodes              []string
+	objects            object.Map
+	endpoints          map[object.Ref][]*discoveryv1.EndpointSlice
+	clock              int64
+	instances          *dgate.Instances
+	syncer             *dgate.Syncer
+	out                dgate.Outcome
 }
 
 func caddyPath(t *testing.T) string {
@@ -238,7 +240,13 @@ func using(middleware string) string {
 }
 
 func (f *fixture) attempt(audit bool) {
-	in := translate.Input{Objects: f.objects, Controller: "dgate.io/test", SparePorts: 3, Ports: f.out.Ports}
+	in := translate.Input{
+		Objects:            f.objects,
+		Controller:         "dgate.io/test",
+		SparePorts:         3,
+		Ports:              f.out.Ports,
+		ClientCertificates: true,
+	}
 	f.out = f.syncer.Sync(f.Context(), in, audit)
 }
 
@@ -272,7 +280,8 @@ func (f *fixture) send(line string, headers ...string) (string, *http.Response) 
 
 	req.Host = req.Header.Get("Host")
 	transport := http.Transport{
-		DialContext: f.dial, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+		DialContext: f.dial, DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true, Certificates: f.clientCertificates},
 	}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {

@@ -75,6 +75,11 @@ shutdownDelaySeconds: 5
 https:
   enabled: false
 
+# Whether the HTTPS sites ask for client certificates, for domains with clientCA and Gateways with tls.frontend.
+# The image must be newer than 0.8.0. A change restarts the pods.
+clientCertificates:
+  enabled: false
+
 # The volume of each pod. Kubernetes does not allow changing these after installation.
 storage:
   size: 10Gi

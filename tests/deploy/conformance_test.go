@@ -17,7 +17,7 @@ func TestKubernetesConformance(t *testing.T) {
 		return
 	}
 	k := newGatewayCluster(t)
-	k.install("replicas=3")
+	k.install("replicas=3", "clientCertificates.enabled=true")
 	awaitCluster(t, k.container, podNames(3)...)
 
 	report, more := artifact(t, "report.yaml"), os.Getenv("DGATE_SUITE_FLAGS")
@@ -93,8 +93,8 @@ func checkReport(t *testing.T, text string) {
 		if got := p.Core.Statistics["Passed"]; got != coreTests[p.Name] {
 			t.Errorf("%s: %d core tests have passed, want %d", p.Name, got, coreTests[p.Name])
 		}
-		if p.Name == "GATEWAY-HTTP" && len(p.Extended.Features) < 31 {
-			t.Errorf("want at least 31 extended HTTP features, got %q", p.Extended.Features)
+		if p.Name == "GATEWAY-HTTP" && len(p.Extended.Features) < 33 {
+			t.Errorf("want at least 33 extended HTTP features, got %q", p.Extended.Features)
 		}
 	}
 }

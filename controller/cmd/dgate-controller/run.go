@@ -74,6 +74,10 @@ func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, 
 	flags.IntVar(
 		&opts.SparePorts, "ports", 16, "how many ports the nodes have from 10000 (HTTP), and from 11000 (HTTPS)",
 	)
+	flags.BoolVar(
+		&opts.ClientCertificates, "client-certificates", false,
+		"support tls.frontend; the HTTPS sites of the nodes need the option client_certificates",
+	)
 	serviceType := flags.String("service-type", "LoadBalancer", "type of the Gateways' Services")
 	serviceJSON := flags.String(
 		"service", "{}", "annotations and fields of the spec of the Gateways' Services, as JSON",

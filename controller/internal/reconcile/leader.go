@@ -134,7 +134,13 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	}
 
 	objects := newSnapshot(l.cluster)
-	input := translate.Input{Objects: objects, Controller: l.ControllerName, SparePorts: l.SparePorts, Ports: l.ports}
+	input := translate.Input{
+		Objects:            objects,
+		Controller:         l.ControllerName,
+		SparePorts:         l.SparePorts,
+		Ports:              l.ports,
+		ClientCertificates: l.ClientCertificates,
+	}
 	outcome := l.syncer.Sync(ctx, input, isAudit)
 	if ctx.Err() != nil {
 		return ctx.Err() // an interrupted attempt says nothing about the objects

@@ -46,11 +46,13 @@ type Options struct {
 	AdminService object.Ref
 	AdminToken   string
 	// AdminSecret names a Secret in the namespace of AdminService. Its key admin-token has later values of AdminToken.
-	AdminSecret     string
-	SparePorts      int
-	ServiceType     corev1.ServiceType
-	ServiceSettings ServiceSettings
-	Log             *slog.Logger
+	AdminSecret string
+	SparePorts  int
+	// ClientCertificates is [translate.Input.ClientCertificates].
+	ClientCertificates bool
+	ServiceType        corev1.ServiceType
+	ServiceSettings    ServiceSettings
+	Log                *slog.Logger
 }
 
 // Controller is one replica. All replicas keep their caches current, so that any can take over at once.

@@ -29,7 +29,9 @@ var (
 		"GatewayClass", "Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute", "BackendTLSPolicy", "Ingress",
 	}
 	// ownConditions are removed when they no longer apply. Other types belong to other programs.
-	ownConditions = []string{"Accepted", "ResolvedRefs", "Programmed", "PartiallyInvalid", "Conflicted"}
+	ownConditions = []string{
+		"Accepted", "ResolvedRefs", "Programmed", "PartiallyInvalid", "Conflicted", "InsecureFrontendValidationMode",
+	}
 )
 
 func hasStatus(kind string) bool { return slices.Contains(statusKinds, kind) }
@@ -148,7 +150,7 @@ func truncateMessage(message string) string {
 
 func (b statusBuilder) classStatus(current gatewayv1.GatewayClassStatus) (next gatewayv1.GatewayClassStatus) {
 	next.Conditions = b.mergeConditions(current.Conditions, b.Conditions, object.Ref{}) // a class depends on no Gateway
-	for _, name := range translate.Features {
+	for _, name := range b.Features {
 		next.SupportedFeatures = append(
 			next.SupportedFeatures,
 			gatewayv1.SupportedFeature{Name: gatewayv1.FeatureName(name)},

@@ -57,13 +57,15 @@ func (c Command) Run(paths ...string) (err error) {
 }
 
 // render translates the objects and writes the resource file to out. If any object has a problem, it returns all
-// problems instead. It reads no Secrets, and assumes that the nodes have as many spare ports for listeners as possible.
+// problems instead. It reads no Secrets, and assumes that the nodes have as many spare ports for listeners as possible,
+// and ask for client certificates.
 func render(objects object.Map, class string, out, warnings io.Writer) error {
 	result := translate.Translate(translate.Input{
-		Objects:        objects,
-		Controller:     addImplicitObjects(objects, class),
-		SparePorts:     translate.MaxSparePorts,
-		WithoutSecrets: true,
+		Objects:            objects,
+		Controller:         addImplicitObjects(objects, class),
+		SparePorts:         translate.MaxSparePorts,
+		WithoutSecrets:     true,
+		ClientCertificates: true,
 	})
 	if len(result.Gateways) == 0 {
 		return fmt.Errorf("the manifests have no Gateway of the class %s: add it, or pass --class", class)

@@ -79,7 +79,7 @@ func (k *keyPair) isValidFor(host string) bool {
 // problems in the listener.
 func (g *gateway) prepareTLS(l *listener) {
 	config := ptr.Deref(l.TLS, gatewayv1.ListenerTLSConfig{})
-	l.refusal = cmp.Or(checkTLSOptions(config), g.checkClientValidation(l))
+	l.refusal = cmp.Or(checkTLSOptions(config), g.prepareClientValidation(l))
 	if l.refusal != nil {
 		return
 	}
@@ -141,28 +141,9 @@ func checkTLSOptions(config gatewayv1.ListenerTLSConfig) *problem {
 	return nil
 }
 
-// checkClientValidation refuses a listener that would otherwise serve clients without the required certificate.
-func (g *gateway) checkClientValidation(l *listener) *problem {
-	config := g.Object.Spec.TLS
-	if config == nil || config.Frontend == nil {
-		return nil
-	}
-
-	validation := config.Frontend.Default.Validation
-	for _, port := range config.Frontend.PerPort {
-		if port.Port == l.Port {
-			validation = port.TLS.Validation
-		}
-	}
-	if validation != nil {
-		return unsupportedf("the controller cannot verify client certificates: remove tls.frontend")
-	}
-	return nil
-}
-
 // listenerDomain returns the domain that serves the certificate at index in a listener's references.
 func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resource {
-	body := domainBody(hostOnPort{l.host, l.port}, pair)
+	body := g.domainBody(hostOnPort{l.host, l.port}, pair)
 	body["priority"] = len(strings.TrimPrefix(l.host, "*")) + 1 // the most specific listener wins
 	if !pair.isValidFor(l.host) {
 		// DGate would reject the pattern. The Gateway API allows it, as for a CDN that does not verify its origin.
@@ -188,14 +169,23 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 }
 
 // domainBody returns a domain with a certificate. Without a pair, DGate obtains one at the first handshake.
-func domainBody(target hostOnPort, pair *keyPair) fields {
+func (g *gateway) domainBody(target hostOnPort, pair *keyPair) fields {
 	body := fields{"patterns": []string{cmp.Or(target.host, "*")}, "ports": []int32{target.port.Target}}
+	// Only the best domain for a host counts, so each domain of the port needs these.
+	maps.Copy(body, g.clientValidation[target.port])
 	if pair != nil {
 		body["cert"] = pair.cert
 		body["key"] = pair.key
 		body["tls"] = "off"
 	}
 	return body
+}
+
+// portDomain returns the domain through which the Gateway's namespace gets all hosts of a port.
+func (g *gateway) portDomain(port Port) *Resource {
+	body := g.domainBody(hostOnPort{port: port}, nil)
+	body["tls"] = "off"
+	return g.buildResource("domain", fmt.Sprint("port-", port.Number), g.Ref, body)
 }
 
 // assignCertificate gives a host a certificate: that of the pair, or an automatic one if pair is nil. owner is the
@@ -230,7 +220,7 @@ func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *k
 	if pair != nil {
 		name = "ingress-" + name // DGate prefers it to an automatic one
 	}
-	domain := g.buildResource("domain", name, owner, domainBody(target, pair))
+	domain := g.buildResource("domain", name, owner, g.domainBody(target, pair))
 	if rejected := g.earlierRejection(domain); rejected != nil {
 		return rejected
 	}

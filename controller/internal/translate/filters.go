@@ -217,16 +217,15 @@ func corsOptions(filter *gatewayv1.HTTPCORSFilter) fields {
 		"max_age":     fmt.Sprint(cmp.Or(filter.MaxAge, 5), "s"), // 5 seconds is the default of the Gateway API
 	}
 
-	// If a list in the filter has "*", the option is left out, because DGate's default means the same. An empty list
-	// allows only what browsers allow without asking.
+	// An empty list allows only what browsers allow without asking.
 	if len(filter.AllowMethods) == 0 {
 		options["methods"] = []string{"GET", "HEAD", "POST"}
-	} else if !slices.Contains(filter.AllowMethods, "*") {
+	} else {
 		options["methods"] = filter.AllowMethods
 	}
 	if len(filter.AllowHeaders) == 0 {
 		options["headers"] = []string{"Accept"}
-	} else if !slices.Contains(filter.AllowHeaders, "*") {
+	} else if !slices.Contains(filter.AllowHeaders, "*") { // DGate's default allows all headers
 		options["headers"] = filter.AllowHeaders
 	}
 	if len(filter.ExposeHeaders) > 0 {

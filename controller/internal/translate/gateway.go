@@ -2,7 +2,6 @@ package translate
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -29,6 +28,7 @@ type gateway struct {
 
 	clientCertificate        *Resource
 	clientCertificateProblem *problem
+	clientValidation         map[Port]fields // clientCA and clientAuth, for the domains of a port
 
 	added              map[Key]bool // the keys of Resources
 	middlewares        map[object.Ref]*middleware
@@ -57,6 +57,7 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 		identityHeaders:    map[object.Ref][]string{},
 		nginxHosts:         map[string]*nginxHost{},
 		certificateSources: map[hostOnPort]certificateSource{},
+		clientValidation:   map[Port]fields{},
 	}
 
 	for i := range o.Spec.Listeners {
@@ -103,10 +104,8 @@ func (g *gateway) finish() *Gateway {
 
 	// Domains come last: if a new Gateway needs several transactions, it must not serve only some of its routes.
 	g.addResources(g.domains...)
-	// On each of its ports, the Gateway's namespace gets the requests for all hosts.
 	for _, port := range g.Ports {
-		body := fields{"patterns": []string{"*"}, "tls": "off", "ports": []int32{port.Target}}
-		g.addResources(g.buildResource("domain", fmt.Sprint("port-", port.Number), g.Ref, body))
+		g.addResources(g.portDomain(port))
 	}
 
 	g.writeStatus()
@@ -146,6 +145,7 @@ func (g *gateway) writeStatus() {
 		newCondition("Programmed", invalid, unusableAddress),
 		newCondition("ResolvedRefs", g.badParameters, g.clientCertificateProblem, firstUnresolved),
 	}
+	status.Conditions = append(status.Conditions, g.insecureModeConditions()...)
 	for _, set := range g.listenerSets {
 		g.writeListenerSetStatus(set, accepted.True)
 	}
@@ -159,7 +159,7 @@ func (g *gateway) firstListenerProblems() (refused, unresolved *problem) {
 			refused = l.refusal.withPlace(l.place()).withReason("ListenersNotValid")
 		}
 		if unresolved == nil {
-			badReference := cmp.Or(l.badCertificate, l.badRouteKinds)
+			badReference := cmp.Or(l.badCertificate, l.badClientCA, l.badRouteKinds)
 			unresolved = badReference.withPlace(l.place()).withReason("ListenersNotResolved")
 		}
 	}

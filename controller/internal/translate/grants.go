@@ -16,7 +16,7 @@ func (t *translation) indexGrants() {
 	}
 }
 
-// checkReferenceGrant returns a problem if the object from may not refer to the object to, a Secret or Service. Call it
+// checkReferenceGrant returns a problem if the object from may not refer to the object to, of the core group. Call it
 // before looking for the target, so that a status does not reveal what another namespace has.
 func (t *translation) checkReferenceGrant(from, to object.Ref) *problem {
 	if from.Namespace == to.Namespace {

@@ -29,8 +29,8 @@ type listener struct {
 
 	// A listener with one of these problems serves no routes.
 	refusal, noCertificate *problem
-	// These problems concern only one of its certificates or route kinds.
-	badCertificate, badRouteKinds *problem
+	// These problems concern only one of its certificates, client CAs or route kinds.
+	badCertificate, badClientCA, badRouteKinds *problem
 }
 
 var routeKinds = []string{"HTTPRoute", "GRPCRoute"}
@@ -75,7 +75,7 @@ func (l *listener) isUsable() bool { return l.refusal == nil && l.noCertificate 
 // status returns the listener's status. gatewayProblem is the problem that closes its whole Gateway, or nil.
 func (l *listener) status(gatewayProblem *problem) ListenerStatus {
 	refused := l.refusal.withPlace(l.place())
-	badCertificate := l.badCertificate.withPlace(l.place())
+	badCertificate := cmp.Or(l.badCertificate, l.badClientCA).withPlace(l.place())
 	hasConflict := refused != nil && strings.HasSuffix(refused.reason, "Conflict")
 	// The listener is not programmed if it is refused, has no certificate, or its Gateway is closed.
 	notServed := cmp.Or(refused, l.noCertificate.withPlace(l.place()), gatewayProblem).withReason("Invalid")

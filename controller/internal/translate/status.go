@@ -19,6 +19,8 @@ type Status struct {
 	// Conditions are those of a GatewayClass, a Gateway or a ListenerSet.
 	Conditions []Condition
 	Listeners  []ListenerStatus
+	// Features are those that a GatewayClass supports.
+	Features []string
 	// AttachedSets counts the accepted ListenerSets of a Gateway, and Gateway is the parent of a ListenerSet.
 	AttachedSets int32
 	Gateway      object.Ref
@@ -137,6 +139,8 @@ var Features = []string{
 	"Gateway",
 	"GatewayAddressEmpty",
 	"GatewayBackendClientCertificate",
+	featureClientValidation,
+	featureInsecureFallback,
 	"GatewayHTTPListenerIsolation",
 	"GatewayHTTPSListenerDetectMisdirectedRequests",
 	"GatewayPort8080",

@@ -16,6 +16,8 @@ type Input struct {
 	Controller string
 	// SparePorts is how many ports the nodes have for listeners, for each of HTTP and HTTPS.
 	SparePorts int
+	// ClientCertificates says that the sites of the HTTPS ports have the option client_certificates.
+	ClientCertificates bool
 	// Ports is [Result.Ports] of the previous translation.
 	Ports Ports
 	// Rejected has DGate's reasons for rejecting resources, by [Resource.RejectionKey].
@@ -129,7 +131,9 @@ func (t *translation) acceptClasses() map[string]bool {
 				"InvalidParameters", "parametersRef has no effect: use infrastructure.parametersRef of each Gateway",
 			)
 		}
-		t.ensureStatus("GatewayClass", class).Conditions = []Condition{newCondition("Accepted", invalid)}
+		status := t.ensureStatus("GatewayClass", class)
+		status.Features = t.supportedFeatures()
+		status.Conditions = []Condition{newCondition("Accepted", invalid)}
 	}
 	return isOurs
 }

@@ -115,14 +115,16 @@ func TestConditions(t *testing.T) {
 }
 
 func TestResources(t *testing.T) {
+	const anyMethod = "allowOrigins: ['https://a.test'], allowMethods: ['*']"
 	const grpc = "GRPCRoute g parentRefs: [{name: g}], rules: [{" + toA + ", matches: [{method: "
 	for line, want := range map[string]string{
-		grpc + "{service: .pkg.Shop, method: Buy}}]}]":                     `"paths":["/pkg.Shop/Buy"]`,
-		grpc + "{method: Buy}}]}]":                                         `^(?:/(?:[^/]+)/(?:Buy))$`,
-		grpc + "{service: Shop}}]}]":                                       `"http2Only":true`,
-		route + "rules: [{" + toA + ", timeouts: {request: 2s}}]":          `"totalTimeout":"2s"`,
-		route + "rules: [{backendRefs: [{name: a, port: 80}, {name: b}]}]": `{"weight":1,"use":[{"caddy":"error 500"}]}`,
-		policy + "{hostname: a.test, wellKnownCACertificates: System}":     `"tls":{"server_name":"a.test"}`,
+		grpc + "{service: .pkg.Shop, method: Buy}}]}]":                          `"paths":["/pkg.Shop/Buy"]`,
+		grpc + "{method: Buy}}]}]":                                              `^(?:/(?:[^/]+)/(?:Buy))$`,
+		grpc + "{service: Shop}}]}]":                                            `"http2Only":true`,
+		route + "rules: [{" + toA + ", timeouts: {request: 2s}}]":               `"totalTimeout":"2s"`,
+		route + "rules: [{backendRefs: [{name: a, port: 80}, {name: b}]}]":      `{"weight":1,"use":[{"caddy":"error 500"}]}`,
+		route + "rules: [{filters: [{type: CORS, cors: {" + anyMethod + "}}]}]": `"methods":["*"]`,
+		policy + "{hostname: a.test, wellKnownCACertificates: System}":          `"tls":{"server_name":"a.test"}`,
 	} {
 		var all strings.Builder
 		for _, r := range translate.Translate(input(t, line)).Gateways[0].Resources {

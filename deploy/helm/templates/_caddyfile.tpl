@@ -123,7 +123,13 @@ http://:8080 {
 {{- end }}
 	{{- include "dgate.lines" (list 1 $extra.site) }}
 	dgate_probes
+	{{- if and $.Values.https.enabled ($.Values.clientCertificates).enabled }}
+	dgate {
+		client_certificates
+	}
+	{{- else }}
 	dgate
+	{{- end }}
 }
 {{- if $spare }}
 
@@ -148,6 +154,9 @@ http://:8080 {
 	{{- include "dgate.lines" (list 1 $extra.site) }}
 	dgate {
 		by_port
+		{{- if ($.Values.clientCertificates).enabled }}
+		client_certificates
+		{{- end }}
 	}
 }
 {{- end }}

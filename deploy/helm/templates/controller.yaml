@@ -39,6 +39,9 @@ spec:
             - --controller-name={{ include "dgate.controllerName" $ }}
             - --admin-service={{ $.Release.Namespace }}/{{ $name }}-admin
             - --ports={{ $controller.ports }}
+            {{- if ($.Values.clientCertificates).enabled }}
+            - --client-certificates
+            {{- end }}
             - --service-type={{ $controller.serviceType }}
             {{- with $controller.service }}
             - {{ print "--service=" (toJson .) | quote }}
