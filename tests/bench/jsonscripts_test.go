@@ -180,7 +180,7 @@ func BenchmarkJSONScripts(b *testing.B) {
 	}
 	events := strings.Repeat(`data: {"model":"theirs","choices":[{"delta":{"content":"word"}}]}`+"\n\n", 100)
 	bodies := map[string]string{
-		"1": bookPage(1), "2": bookPage(2), "10": bookPage(10), "200": bookPage(200), "events": events,
+		"1": bookPage(1), "2": bookPage(2), "10": bookPage(10), "200": bookPage(200), "events": events, "paced": events,
 	}
 
 	works := []productionWork{
@@ -191,6 +191,10 @@ func BenchmarkJSONScripts(b *testing.B) {
 		{name: "is a Worker in front of a service", path: "/front/1"},
 		{
 			name: "transforms 100 server-sent events", path: "/events/events", own: true,
+			modified: strings.ReplaceAll(events, "theirs", "ours"),
+		},
+		{
+			name: "transforms 100 server-sent events, 10 ms apart", path: "/events/paced", own: true,
 			modified: strings.ReplaceAll(events, "theirs", "ours"),
 		},
 	}

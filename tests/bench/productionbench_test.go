@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"crypto/rsa"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -25,10 +26,10 @@ import (
 
 const (
 	productionClients = 32
-	productionWarmUp  = 200 * time.Millisecond
-	productionRun     = time.Second
 	productionOrigin  = "https://shop.example"
 )
+
+var productionRun = flag.Duration("turn", time.Second, "how long a server is measured for each row in a round")
 
 // productionWork is a row of BenchmarkProduction.
 type productionWork struct {
@@ -150,6 +151,11 @@ func newProductionLoad(b *testing.B, responses map[string]string) *productionLoa
 			l.served[i].Add(1)
 			received, _ := io.Copy(io.Discard, r.Body)
 			body := responses[r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]]
+			if strings.HasSuffix(r.URL.Path, "/paced") {
+				sendPaced(w, body)
+				return
+			}
+
 			w.Header().Set("Content-Type", "application/json")
 			w.Header().Set("Content-Length", fmt.Sprint(len(body)))
 			w.Header().Set("X-Received", fmt.Sprint(received, " ", r.Header.Get("X-User")))
@@ -161,6 +167,19 @@ func newProductionLoad(b *testing.B, responses map[string]string) *productionLoa
 	}
 
 	return l
+}
+
+// sendPaced sends server-sent events 10 ms apart, as a language model does.
+func sendPaced(w http.ResponseWriter, events string) {
+	pace := time.NewTicker(10 * time.Millisecond)
+	defer pace.Stop()
+
+	w.Header().Set("Content-Type", "text/event-stream")
+	for event := range strings.SplitAfterSeq(events, "\n\n") {
+		<-pace.C
+		_, _ = io.WriteString(w, event)
+		_ = http.NewResponseController(w).Flush()
+	}
 }
 
 func (l *productionLoad) signTokens(b *testing.B, key *rsa.PrivateKey) {
@@ -220,9 +239,9 @@ func (l *productionLoad) measure(b *testing.B, s productionServer, work producti
 	if s.dgate { // every token has been seen, as after the first minutes in production
 		warmUp = int64(work.tokens)
 	}
-	run(productionWarmUp, warmUp)
+	run(*productionRun/5, warmUp)
 	requests, second, cpu := sent.Load(), l.served[1].Load(), processCPU(b, s.pid)
-	run(productionRun, 0)
+	run(*productionRun, 0)
 
 	requests, second, cpu = sent.Load()-requests, l.served[1].Load()-second, processCPU(b, s.pid)-cpu
 	if strings.HasPrefix(work.path, "/balanced/") && (second == 0 || second == requests) {
