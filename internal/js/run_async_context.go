@@ -20,9 +20,14 @@ type asyncContext struct {
 	enqueue func()     // registers a reaction that does nothing
 }
 
-// newAsyncContext returns an asyncContext that queues its markers by calling then on a promise that is already
-// resolved.
 func newAsyncContext(vm *VM) *asyncContext {
+	noop := vm.rt.ToValue(func(goja.FunctionCall) goja.Value { return goja.Undefined() })
+	return &asyncContext{enqueue: vm.newReactionEnqueuer(noop)}
+}
+
+// newReactionEnqueuer returns a function that queues a call of handler, by calling then on a promise that is already
+// resolved.
+func (vm *VM) newReactionEnqueuer(handler goja.Value) func() {
 	resolved, resolve, _ := vm.NewPromise()
 	resolve(goja.Undefined())
 	promise := resolved.ToObject(vm.rt)
@@ -40,9 +45,8 @@ func newAsyncContext(vm *VM) *asyncContext {
 		vm.ThrowType("Promise.prototype.then is not a function")
 	}
 
-	noop := vm.rt.ToValue(func(goja.FunctionCall) goja.Value { return goja.Undefined() })
-	call := goja.FunctionCall{This: promise, Arguments: []goja.Value{noop}}
-	return &asyncContext{enqueue: func() { then(call) }}
+	call := goja.FunctionCall{This: promise, Arguments: []goja.Value{handler}}
+	return func() { then(call) }
 }
 
 // enter makes v the async context of the running script, and of the promise jobs that are queued from now on.
@@ -96,9 +100,18 @@ type callToken struct {
 	marker  bool
 }
 
-// Grab is called by goja when a promise reaction is registered. It returns the *callToken that goja later passes to
-// Resumed.
+// Grab is called by goja when a promise reaction is registered. It returns the token that goja later passes to Resumed.
 func (t *asyncTracker) Grab() any {
+	if t.jobs != nil && t.jobs.scheduling {
+		return jobReaction{}
+	}
+
+	ExpectReactions((*VM)(t))
+	return t.register()
+}
+
+// register counts a new reaction or [Job], and returns its token.
+func (t *asyncTracker) register() *callToken {
 	t.pendingReactions++
 	var value goja.Value
 	if c := t.asyncContext; c != nil {
@@ -120,9 +133,17 @@ func (t *asyncTracker) Grab() any {
 	return t.callToken
 }
 
-// Resumed is called before a reaction runs. It sets t.inEarlierCall if an earlier call registered the reaction.
-// Otherwise it restores the async context value that the token recorded.
+// Resumed is called before a reaction runs.
 func (t *asyncTracker) Resumed(token any) {
+	if _, isJob := token.(jobReaction); !isJob {
+		ExpectReactions((*VM)(t))
+		t.restore(token)
+	}
+}
+
+// restore sets t.inEarlierCall if an earlier call registered a reaction or [Job]. Otherwise it restores the async
+// context value that the token recorded.
+func (t *asyncTracker) restore(token any) {
 	origin, ok := token.(*callToken)
 	t.inEarlierCall = ok && origin.call != t.callNumber
 	if ok && !t.inEarlierCall {
