@@ -1,13 +1,12 @@
 package hook
 
 import (
-	"crypto/rand"
-	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -25,13 +24,10 @@ func (f *frame) MayUpgrade() bool {
 // handshakeHeader converts the headers of an HTTP/2 or HTTP/3 WebSocket handshake (extended CONNECT) to those of an
 // HTTP/1.1 Upgrade request. It does not modify h.
 func handshakeHeader(h http.Header) http.Header {
-	key := make([]byte, 16)
-	_, _ = rand.Read(key) // it never fails
-
 	h = h.Clone()
 	delete(h, ":protocol")
 	h.Set("Upgrade", "websocket")
-	h.Set("Sec-WebSocket-Key", base64.StdEncoding.EncodeToString(key))
+	h.Set("Sec-WebSocket-Key", fetch.NewWebSocketKey())
 	return h
 }
 
