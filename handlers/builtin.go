@@ -10,6 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/grpcweb"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/websocket"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/auth"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/cache"
@@ -48,6 +49,7 @@ func init() {
 		ratelimit.ConcurrencySpec(),
 		redirect.Spec(),
 		validate.Spec(),
+		websocket.Spec(),
 	}
 
 	// Caddy's directives are ordered as they are registered, so the policies are sorted by phase first.

@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"raftstorage/internal/form"},
 	{"handlers/internal"},
 	{"handlers/policy"},
-	{"handlers/internal/chain", "handlers/internal/grpcweb", "handlers/internal/proxy"},
+	{"handlers/internal/chain", "handlers/internal/grpcweb", "handlers/internal/proxy", "handlers/internal/websocket"},
 	{"handlers/internal/rollout"},
 	{"handlers", "adminext", "raftstorage"},
 	{"caddymodule"},

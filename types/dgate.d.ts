@@ -536,6 +536,19 @@ declare namespace DGate {
 			/** Maximum size of a body that is checked; larger requests get 413. Default: 1 MiB. */
 			max_body?: string | number;
 		};
+		/** Limits the messages of a WebSocket, and passes them to the hooks `clientMessage` and `upstreamMessage` of a module. Other requests get 426. The connection is not compressed. */
+		"websocket": {
+			/** Name of a module that exports `clientMessage`, `upstreamMessage` or both. Its other hooks do not run. Default: none. */
+			module?: string;
+			/** Options that the module reads in `ctx.options`. */
+			options?: Record<string, unknown>;
+			/** Largest message that a client may send. A larger one closes the connection with 1009. Default: 1MiB. */
+			max_message?: string | number;
+			/** Close the connection with 1008 this long after the handshake, unless a hook sets another deadline with `closeAt`. Default: no deadline. */
+			close_after?: string | number;
+			/** Let ordinary HTTP requests pass. No message hook sees them, so a fallback such as long polling bypasses the hooks. Default: false. */
+			allow_http?: boolean;
+		};
 	}
 
 	/** An element of `use`: a policy, or a module whose hooks run. */
@@ -569,6 +582,12 @@ declare namespace DGate {
 
 	/** Returns the user of the request, for the policy authenticate. Any other result rejects the request. */
 	type Authenticate = (ctx: Context) => MaybePromise<Identity | false | null | void | Response | OutgoingResponse>;
+
+	/** Reads, changes or drops a WebSocket message from the client, for the policy websocket. */
+	type ClientMessage = MessageHook;
+
+	/** Reads, changes or drops a WebSocket message from the upstream, for the policy websocket. */
+	type UpstreamMessage = MessageHook;
 
 	type MaybePromise<T> = T | Promise<T>;
 }
@@ -976,6 +995,42 @@ declare namespace DGate {
 		/** "lax", "strict", "none" or "". */
 		sameSite: string;
 		expires: Date | null;
+	}
+
+	/** The type of clientMessage and upstreamMessage. Returning a value is an error. */
+	type MessageHook = (ctx: MessageContext, message: Message) => MaybePromise<void>;
+
+	/** The ctx of a message hook. Its request is the handshake, and is read-only. set and get last for the connection. */
+	interface MessageContext extends Omit<Context, "socket" | "response" | "status" | "setStatus" | "json" | "send" | "write" | "redirect" | "setHeader"> {
+		/** The connection to the client. */
+		socket(): Socket;
+		/** Null, because the response has been sent. */
+		response(): null;
+	}
+
+	/** A whole WebSocket message. It is forwarded as the hook leaves it. */
+	interface Message {
+		/** A string for a text message, and an ArrayBuffer for a binary one. */
+		get data(): string | ArrayBuffer;
+		set data(value: string | ArrayBuffer | ArrayBufferView);
+		/** Parses the data. Unless the hook catches the error, invalid JSON from a client closes the connection with 1007. */
+		readJson<T = any>(): T;
+		/** Replaces the data with JSON. The message stays text or binary. */
+		writeJson(value: unknown): void;
+		/** Keeps the message from being forwarded. */
+		drop(): void;
+	}
+
+	/** The client's WebSocket. Its methods take effect when the hook has ended without an error. */
+	interface Socket {
+		/** The subprotocol that the upstream has selected, or "". */
+		readonly protocol: string;
+		/** Sends a message to the client. */
+		send(data: string | ArrayBuffer | ArrayBufferView): void;
+		/** Drops the message and closes the connection. The default code is 1000, and the reason has at most 123 bytes. */
+		close(code?: number, reason?: string): void;
+		/** Closes the connection with 1008 at that time. It replaces the step's earlier deadline, such as close_after. */
+		closeAt(date: Date): void;
 	}
 }
 
@@ -2599,6 +2654,11 @@ declare module "dgate/test" {
 		 * A domain with clientCA takes clientCertificate for verified. It needs an https:// URL.
 		 */
 		fetch(input: string | URL | Request, init?: RequestInit & { clientCertificate?: { subject: string; sans?: string[] } }): Promise<Response>;
+		/**
+		 * Opens a WebSocket to a path or URL, and returns both of its ends until the test is over. The upstream needs no fake,
+		 * and selects the first of the protocols. Rejects with the status if the handshake is refused.
+		 */
+		connect(input: string | URL, init?: { headers?: RequestInit["headers"]; protocols?: string | string[] }): Promise<{ client: SocketEnd; upstream: SocketEnd }>;
 		/** The fake upstreams from the options. A test can change them. */
 		upstreams: Upstreams;
 		/** The gateway's document store, with the API of dgate/state. */
@@ -2607,6 +2667,18 @@ declare module "dgate/test" {
 		apply(resources: Resources | Resources[]): Promise<void>;
 		/** Runs a module's `scheduled` hook, and rejects if it fails. */
 		runScheduled(module: string): Promise<void>;
+	}
+
+	/** The client or the upstream of a WebSocket. */
+	export interface SocketEnd {
+		/** Sends a text or binary message. */
+		send(data: string | ArrayBuffer | ArrayBufferView): void;
+		/** Waits for the next message. Rejects if the connection closes first. */
+		receive(): Promise<string | ArrayBuffer>;
+		/** Closes the connection, by default with 1000. */
+		close(code?: number, reason?: string): void;
+		/** The close frame that this end receives. The code is 1006 if there is none. */
+		readonly closed: Promise<{ code: number; reason: string }>;
 	}
 
 	/** The clock used by modules and for the expiry of tokens, keys, caches and rate limits. Reset to real time for each test. */

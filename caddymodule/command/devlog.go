@@ -10,6 +10,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/codeframe"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -74,6 +75,11 @@ type entry struct {
 		Upstream string `json:"upstream"`
 		Policy   string `json:"policy"`
 		Reason   string `json:"reason"`
+
+		ClientMessages   int64 `json:"client_messages"`
+		UpstreamMessages int64 `json:"upstream_messages"`
+		DroppedMessages  int64 `json:"dropped_messages"`
+		CloseCode        int   `json:"close_code"`
 	} `json:"dgate"`
 }
 
@@ -197,6 +203,15 @@ func (e entry) routing() string {
 	}
 	if e.DGate.Policy != "" {
 		routing += ", handled by " + e.DGate.Policy
+	}
+	if e.DGate.CloseCode != 0 {
+		socket := tail.WebSocket{
+			ClientMessages:   e.DGate.ClientMessages,
+			UpstreamMessages: e.DGate.UpstreamMessages,
+			Dropped:          e.DGate.DroppedMessages,
+			CloseCode:        e.DGate.CloseCode,
+		}
+		routing += ", " + socket.String()
 	}
 	if e.DGate.Reason != "" {
 		routing += ": " + text.Printable(e.DGate.Reason)

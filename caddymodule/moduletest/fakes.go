@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dop251/goja"
 
@@ -32,6 +33,8 @@ type fakes struct {
 	inbox           *inbox        // runs functions on vm, which other goroutines must not access
 	functionsByName *goja.Object  // the test's fake functions, by service name or host
 	failures        []fakeFailure // accessed only on the VM's event loop
+
+	acceptSocket atomic.Pointer[http.HandlerFunc] // set while gateway.connect waits for its handshake
 
 	mu       sync.Mutex
 	services map[string][]string // service names, by upstream address
@@ -132,6 +135,11 @@ type fakeResponse struct {
 
 // ServeHTTP implements [http.Handler].
 func (f *fakes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if accept := f.takeSocketHandler(r); accept != nil {
+		accept.ServeHTTP(w, r)
+		return
+	}
+
 	res, err := f.awaitResponse(r)
 	if err != nil {
 		panic(http.ErrAbortHandler) // abort the connection

@@ -41,6 +41,8 @@ type gateway struct {
 	clientNet   *offline.Network // carries the test's requests to the gateway
 	initial     resourceArgs     // the resources given to gateway(…)
 
+	connecting sync.Mutex // held during the handshake of a WebSocket
+
 	mu    sync.Mutex
 	inner *offline.Gateway
 	err   error // set if the gateway failed to open or was closed
@@ -98,6 +100,7 @@ func (f *file) gatewayExports(g *gateway, upstreams *goja.Object) []js.Export {
 		native.Function("failure", 0, failure),
 		native.Function("open", 0, g.jsOpen),
 		native.Function("runScheduled", 1, g.jsRunScheduled),
+		native.Function("connect", 3, g.jsConnect),
 		native.Function("apply", 1, apply),
 	}
 }

@@ -13,7 +13,7 @@
 		return request;
 	};
 
-	const make = ({ open, send, failure, apply, runScheduled, state, upstreams, fake, underWay }) => {
+	const make = ({ open, send, connect, failure, apply, runScheduled, state, upstreams, fake, underWay }) => {
 		// waited waits for what the gateway does. What goes wrong is thrown at the place where the test waits, but
 		// for what the test itself has thrown in a fake upstream.
 		const waited = async (what) => {
@@ -37,8 +37,20 @@
 			if (failed || error) fail(failed?.error ?? error);
 			return result;
 		};
+		const socketEnd = (end) => ({
+			send: end.send,
+			receive: () => waited(end.receive),
+			close: (code = 1000, reason = "") => end.close(code, reason),
+			get closed() { return waited(end.closed); },
+		});
 		return {
 			state,
+			connect: (input, { headers, protocols = [] } = {}) => waited(async () => {
+				await open();
+				const url = new URL(input, "ws://localhost").href;
+				const { client, upstream } = await connect(url, [...new Headers(headers)], [protocols].flat());
+				return { client: socketEnd(client), upstream: socketEnd(upstream) };
+			}),
 			get upstreams() { return upstreams; },
 			set upstreams(functions) {
 				fake(functions);

@@ -29,7 +29,7 @@ type metrics struct {
 	scriptFailures *prometheus.CounterVec
 
 	requests, requestDuration                  *prometheus.Desc
-	policyResponses                            *prometheus.Desc
+	policyResponses, messages                  *prometheus.Desc
 	policyCounters                             map[string]*prometheus.Desc // declared by policies
 	upstreamDuration, upstreamFailures         *prometheus.Desc
 	upstreamHealthy, addressFailures           *prometheus.Desc
@@ -88,6 +88,10 @@ func (m *metrics) declareTrafficMetrics() {
 	m.policyResponses = descs.add(
 		"policy_answers_total", "Responses sent by a policy, such as rejections.", "namespace", "route", "policy",
 		"code",
+	)
+	m.messages = descs.add(
+		"websocket_messages_total", "Messages that the policy websocket has seen.",
+		"namespace", "route", "direction", "result",
 	)
 
 	m.policyCounters = map[string]*prometheus.Desc{}
@@ -209,6 +213,10 @@ func (m *metrics) collectRoutes(out chan<- prometheus.Metric) {
 		)
 		if running := stats.InFlight.Load(); name.Route != "" && (hasSamples || running > 0) {
 			out <- gauge(m.inFlight, float64(running), name.Namespace, name.Route)
+		}
+
+		for class, count := range stats.Messages.All {
+			out <- counter(m.messages, count, name.Namespace, name.Route, class.Direction, class.Result)
 		}
 
 		for series, count := range stats.PolicyCounters() {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestPluginKeepsItsName(t *testing.T) {
-	for _, name := range []string{policyinfo.Authenticate, "concurrency", "grpc-web", "headers", "redirect"} {
+	for _, name := range []string{policyinfo.Authenticate, "concurrency", "grpc-web", "headers", "redirect", "websocket"} {
 		t.Run(name, func(t *testing.T) { pluginKeeps(t, name) })
 	}
 }

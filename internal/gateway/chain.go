@@ -58,6 +58,8 @@ type Chain struct {
 	Scripts []*script.Step
 	// Authenticators are the modules whose hook authenticate a step calls, by the index of the step.
 	Authenticators map[int][]*script.Step
+	// MessageModules are the modules of the policy websocket, by the index of the step. No replay runs them.
+	MessageModules map[int]*script.Step
 
 	modelServices []*resource.Service // the other services in the models of llm
 	runsModules   bool                // whether any step runs a module
@@ -148,7 +150,7 @@ func (c *Chain) computeKey(captureCondition string) [sha256.Size]byte {
 	return sha256.Sum256(data)
 }
 
-// addModules fills in c.Scripts, c.Authenticators and c.runsModules from the modules that the steps name.
+// addModules fills in c.Scripts, c.Authenticators, c.MessageModules and c.runsModules from the steps.
 func (c *Chain) addModules(objs *namespaceObjects, route *resource.Route, bundles script.Bundles) error {
 	for i, step := range c.Steps {
 		for _, m := range step.Modules() {
@@ -162,9 +164,12 @@ func (c *Chain) addModules(objs *namespaceObjects, route *resource.Route, bundle
 				Namespace: route.Namespace, Route: route.Name, Service: route.Service, Module: m.Name,
 			}
 			moduleStep := bundles.NewStep(modules, names, m.Options)
-			if m.IsAuthenticator {
+			switch {
+			case m.IsAuthenticator:
 				c.addAuthenticator(i, moduleStep)
-			} else {
+			case m.HandlesMessages:
+				c.setMessageModule(i, moduleStep)
+			default:
 				c.Scripts[i] = moduleStep
 			}
 		}
@@ -177,6 +182,13 @@ func (c *Chain) addAuthenticator(step int, s *script.Step) {
 		c.Authenticators = map[int][]*script.Step{}
 	}
 	c.Authenticators[step] = append(c.Authenticators[step], s)
+}
+
+func (c *Chain) setMessageModule(step int, s *script.Step) {
+	if c.MessageModules == nil {
+		c.MessageModules = map[int]*script.Step{}
+	}
+	c.MessageModules[step] = s
 }
 
 // corsChain returns a chain with the CORS steps of a namespace, for error responses that no route's chain has seen. It
@@ -229,6 +241,9 @@ func (c *Chain) ScriptSteps() (all []*script.Step) {
 			all = append(all, s)
 		}
 		all = append(all, c.Authenticators[i]...)
+		if module := c.MessageModules[i]; module != nil {
+			all = append(all, module)
+		}
 	}
 	return all
 }

@@ -19,6 +19,8 @@ type RouteStats struct {
 	Durations telemetry.Durations
 	// InFlight counts the requests that have not ended.
 	InFlight atomic.Int64
+	// Messages counts the messages that the policy websocket has seen.
+	Messages telemetry.Counters[MessageClass]
 
 	splitTurns          atomic.Uint64 // see [Match.PickSplitShare]
 	responses, policies telemetry.Counters[Response]
@@ -32,6 +34,9 @@ type Response struct {
 	Policy string
 	Status int
 }
+
+// MessageClass is a class of WebSocket messages: the end that sent them, and what became of them.
+type MessageClass struct{ Direction, Result string }
 
 // Series is a counter that a policy has declared, with the value of its label.
 type Series struct{ Counter, Label string }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
@@ -25,6 +26,7 @@ type variants struct {
 	bundles        script.Bundles
 	objs           *namespaceObjects        // without routes
 	serviceForURLs func() *upstream.Service // stands in for a service if a hook chooses a URL on a route without one
+	currentTable   *atomic.Pointer[Table]   // that of the gateway, for [LiveStep]
 
 	mu     sync.RWMutex
 	routes map[variantKey]*Route
@@ -42,9 +44,10 @@ func (b *builder) compileWithVariants(objs *namespaceObjects, prev *Namespace) (
 
 	name := objs.namespace.Name
 	n.variants = &variants{
-		building: &b.gateway.building,
-		bundles:  b.bundles,
-		routes:   map[variantKey]*Route{},
+		building:     &b.gateway.building,
+		bundles:      b.bundles,
+		currentTable: &b.gateway.table,
+		routes:       map[variantKey]*Route{},
 		objs: &namespaceObjects{
 			namespace: objs.namespace, services: maps.Clone(objs.services), modules: maps.Clone(objs.modules),
 		},

@@ -95,6 +95,11 @@ var fieldTypes = map[string]string{
 func declareHooks(b *bytes.Buffer) {
 	b.WriteString("\ndeclare namespace DGate {\n")
 	for i, h := range hook.Hooks {
+		if i == hook.ClientMessage || i == hook.UpstreamMessage {
+			fmt.Fprintf(b, "\t/** %s */\n\ttype %s = MessageHook;\n\n", h.Doc, capitalize(h.Name))
+			continue
+		}
+
 		var params []string
 		for _, p := range h.Params {
 			params = append(params, p+": "+paramTypes[p])

@@ -17,7 +17,7 @@ import (
 
 // loadPolicies describes the policies that resources can use, from the comments of their option structs.
 func loadPolicies() ([]policyinfo.Policy, error) {
-	structs, err := loadStructs("handlers/policy/*/", "handlers/internal/grpcweb")
+	structs, err := loadStructs("handlers/policy/*/", "handlers/internal/grpcweb", "handlers/internal/websocket")
 	if err != nil {
 		return nil, err
 	}

@@ -35,6 +35,10 @@ func (v *ctxView) Get(key string) goja.Value {
 		return f.pathParams()
 	case "consumer":
 		return f.consumer()
+	case "socket":
+		if f.handlesMessage() { // in other hooks, the name is free for scripts
+			return f.cache.socketFunction()
+		}
 	case "options":
 		if !f.hasCustomProperty(key) {
 			return f.options()
@@ -94,6 +98,9 @@ func (v *ctxView) Set(key string, val goja.Value) bool {
 func (v *ctxView) Has(key string) bool {
 	f := (*frame)(v)
 	f.CheckAccess()
+	if key == "socket" && f.handlesMessage() {
+		return true
+	}
 	return isBuiltinProperty(key) || f.cache.ctx.Has(key) || f.hasCustomProperty(key)
 }
 
@@ -213,7 +220,7 @@ var ctxMethods = map[string]method{
 		return goja.Undefined()
 	}},
 	"response": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		if f := c.currentFrame(); f.hook != ResponseModifier {
+		if f := c.currentFrame(); f.hook != ResponseModifier && !f.handlesMessage() {
 			return f.response()
 		}
 		return goja.Null()
@@ -280,9 +287,12 @@ func delegateToResponse(name string) func(*vmCache, goja.FunctionCall) goja.Valu
 }
 
 // checkCanRespond throws if the running hook is responseModifier, which must change the upstream's response instead of
-// writing its own.
+// writing its own, or a message hook.
 func (f *frame) checkCanRespond(what string) {
 	if f.hook == ResponseModifier {
 		f.vm.ThrowType("%s is not available in responseModifier: change ctx.upstream() instead", what)
+	}
+	if f.handlesMessage() {
+		f.vm.ThrowType("%s is not available in a message hook: use ctx.socket().send or close", what)
 	}
 }

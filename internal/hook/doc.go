@@ -23,6 +23,7 @@
 //   - hooks_response_run.go: running responseModifier, before or after the body arrives
 //   - hooks_authenticate.go, hooks_fetch_upstream.go: what these hooks may return
 //   - hooks_fetch_upstream_targets.go: ctx.service().targets(), and a list of addresses as the result of fetchUpstream
+//   - hooks_message.go: the hooks for WebSocket messages; message.go: their argument; message_socket.go: ctx.socket()
 //   - hooks_scheduled.go: scheduled, and strictSchedule
 //   - hooks_worker.go: the fetch handler of a Worker, and the argument env
 //

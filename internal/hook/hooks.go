@@ -12,6 +12,8 @@ const (
 	RequestHandler
 	Scheduled
 	Authenticate
+	ClientMessage
+	UpstreamMessage
 )
 
 // Hook describes one of the functions that the gateway looks for in a module.
@@ -65,6 +67,14 @@ var Hooks = [...]Hook{
 	Authenticate: {
 		Name: "authenticate", Params: []string{"ctx"}, RunsOnlyByPolicy: true,
 		Doc: "Returns the user of the request, for the policy authenticate. Any other result rejects the request.",
+	},
+	ClientMessage: {
+		Name: "clientMessage", Params: []string{"ctx", "message"}, RunsOnlyByPolicy: true,
+		Doc: "Reads, changes or drops a WebSocket message from the client, for the policy websocket.",
+	},
+	UpstreamMessage: {
+		Name: "upstreamMessage", Params: []string{"ctx", "message"}, RunsOnlyByPolicy: true,
+		Doc: "Reads, changes or drops a WebSocket message from the upstream, for the policy websocket.",
 	},
 }
 

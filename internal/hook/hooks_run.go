@@ -109,7 +109,7 @@ func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) e
 func (f *frame) handleResult(r *js.Run, result goja.Value, onResult func(*frame, goja.Value) error) error {
 	obj, _ := result.(*goja.Object)
 	returnedPrimitive := obj == nil && result != nil && !goja.IsUndefined(result)
-	isDecision := returnedPrimitive && f.decidesAdmission()
+	isDecision := returnedPrimitive && (f.decidesAdmission() || f.handlesMessage())
 	mayBeResponse := obj != nil && obj != f.responseObj
 	mustReturnValue := f.hook == FetchUpstream || f.vm.IsMemberHook(f.hook) // IsMemberHook: a Worker's fetch method
 	callsOnResult := onResult != nil && (mayBeResponse || isDecision || mustReturnValue)

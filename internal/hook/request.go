@@ -106,6 +106,8 @@ func (v *requestView) getClientSpecific(key string) goja.Value {
 func (v *requestView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
 	f.CheckAccess()
+	f.checkRequestIsWritable()
+
 	s := f.scope
 	switch key {
 	case "method":

@@ -16,6 +16,7 @@ func (v *requestView) Host() string {
 
 // SetHost sets request.host, and throws if the value is invalid.
 func (v *requestView) SetHost(host string) {
+	(*frame)(v).checkRequestIsWritable()
 	if u, err := url.Parse("http://" + host); err != nil || host == "" || u.Host != host {
 		v.vm.ThrowType("request.host: %q is not a host or host:port", host)
 	}

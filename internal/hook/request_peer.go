@@ -67,6 +67,7 @@ func (*requestView) BeforeRead() {}
 
 // BeforeWrite implements headers.Watcher.
 func (v *requestView) BeforeWrite(name string) {
+	(*frame)(v).checkRequestIsWritable()
 	if strings.HasPrefix(name, "X-Forwarded-") {
 		(*frame)(v).Peer() // records the client's values before they change
 	}

@@ -86,6 +86,7 @@ type stateExtras struct {
 	background func() (failed bool)      // see State.BackgroundWaiter
 	lookups    []string                  // see frame.NoteLookup
 	hookSpan   trace.Span                // see Scope.SetNextHookSpan
+	message    *MessageCall              // set while a message hook runs
 
 	tracksSetHeaders bool
 	setHeaders       []headerField // see State.NoteSetHeader

@@ -400,4 +400,40 @@ declare namespace DGate {
 		sameSite: string;
 		expires: Date | null;
 	}
+
+	/** The type of clientMessage and upstreamMessage. Returning a value is an error. */
+	type MessageHook = (ctx: MessageContext, message: Message) => MaybePromise<void>;
+
+	/** The ctx of a message hook. Its request is the handshake, and is read-only. set and get last for the connection. */
+	interface MessageContext extends Omit<Context, "socket" | "response" | "status" | "setStatus" | "json" | "send" | "write" | "redirect" | "setHeader"> {
+		/** The connection to the client. */
+		socket(): Socket;
+		/** Null, because the response has been sent. */
+		response(): null;
+	}
+
+	/** A whole WebSocket message. It is forwarded as the hook leaves it. */
+	interface Message {
+		/** A string for a text message, and an ArrayBuffer for a binary one. */
+		get data(): string | ArrayBuffer;
+		set data(value: string | ArrayBuffer | ArrayBufferView);
+		/** Parses the data. Unless the hook catches the error, invalid JSON from a client closes the connection with 1007. */
+		readJson<T = any>(): T;
+		/** Replaces the data with JSON. The message stays text or binary. */
+		writeJson(value: unknown): void;
+		/** Keeps the message from being forwarded. */
+		drop(): void;
+	}
+
+	/** The client's WebSocket. Its methods take effect when the hook has ended without an error. */
+	interface Socket {
+		/** The subprotocol that the upstream has selected, or "". */
+		readonly protocol: string;
+		/** Sends a message to the client. */
+		send(data: string | ArrayBuffer | ArrayBufferView): void;
+		/** Drops the message and closes the connection. The default code is 1000, and the reason has at most 123 bytes. */
+		close(code?: number, reason?: string): void;
+		/** Closes the connection with 1008 at that time. It replaces the step's earlier deadline, such as close_after. */
+		closeAt(date: Date): void;
+	}
 }

@@ -18,7 +18,7 @@ type vmCache struct {
 	vm *js.VM
 	rt *goja.Runtime
 
-	ctx, request, response, upstream, query, record members
+	ctx, request, response, upstream, query, record, message, socket members
 
 	leftoverCalls      int  // the value of js.CallsWithLeftoverWork when this cache was created
 	frames             int  // how many frames (one for each request on the VM) have used this cache
@@ -27,6 +27,7 @@ type vmCache struct {
 	empty           goja.Value
 	queryProto      *goja.Object // adds Symbol.iterator, which dynamic objects cannot have themselves
 	callableRequest *goja.Object
+	socketGetter    *goja.Object
 }
 
 type vmCacheKey struct{}
@@ -55,6 +56,8 @@ func newVMCache(vm *js.VM) *vmCache {
 		upstream:      members{Table: upstreamMethods},
 		query:         members{Table: queryMethods},
 		record:        members{Table: recordMethods},
+		message:       members{Table: messageMethods},
+		socket:        members{Table: socketMethods},
 		empty:         rt.ToValue(""),
 	}
 }

@@ -150,6 +150,7 @@ var neverGuards = []string{
 	"mirror",
 	"rate-limit",
 	"validate",
+	"websocket",
 }
 
 // restrictsAccess reports whether obj is a route that is not public, or has a guard among its steps. A public route can

@@ -19,35 +19,45 @@ type StepModule struct {
 	Path string
 	// IsAuthenticator is true if the step calls the hook authenticate, and no other.
 	IsAuthenticator bool
+	// HandlesMessages is true if the step calls the hooks for WebSocket messages, and no others.
+	HandlesMessages bool
 }
 
-// Modules returns the modules that a step runs, in order: its own module, that of the policy authenticate, or those of
-// the authenticate methods in the policy auth.
+// RunsByPolicy reports whether a policy calls its own hooks of the module, in place of the ordinary ones.
+func (m StepModule) RunsByPolicy() bool { return m.IsAuthenticator || m.HandlesMessages }
+
+// Modules returns the modules that a step runs, in order: its own module, that of the policy authenticate or websocket,
+// or those of the authenticate methods in the policy auth.
 func (s Step) Modules() (modules []StepModule) {
 	switch {
 	case s.Module != "":
 		return []StepModule{{Name: s.Module, Options: s.Options}}
-	case s.Policy == policyinfo.Authenticate && !policyinfo.IsReplacedByPlugin(s.Policy):
-		return s.authenticateModule("") // no path, because it is the step itself
+	case (s.Policy == policyinfo.Authenticate || s.Policy == policyinfo.WebSocket) &&
+		!policyinfo.IsReplacedByPlugin(s.Policy):
+		return s.policyModule("") // no path, because it is the step itself
 	case s.Policy == "auth":
 		var options struct{ Any json.RawMessage }
 		_ = json.Unmarshal(s.Options, &options) // the policy reports invalid options
 		for i, method := range stepsOf(options.Any) {
 			if method.Policy == policyinfo.Authenticate {
-				modules = append(modules, method.authenticateModule(indexPath(".auth.any", i))...)
+				modules = append(modules, method.policyModule(indexPath(".auth.any", i))...)
 			}
 		}
 	}
 	return modules
 }
 
-// authenticateModule returns the module of an authenticate step, if it names one. path leads to the step. Invalid
+// policyModule returns the module of a policy's step, if it names one. path leads to the step. Invalid
 // options are ignored here, because the policy reports them.
-func (s Step) authenticateModule(path string) []StepModule {
+func (s Step) policyModule(path string) []StepModule {
 	var given struct{ Module, Options json.RawMessage }
 	_ = json.Unmarshal(s.Options, &given)
 
-	m := StepModule{Path: path + "." + s.Policy, IsAuthenticator: true}
+	m := StepModule{
+		Path:            path + "." + s.Policy,
+		IsAuthenticator: s.Policy == policyinfo.Authenticate,
+		HandlesMessages: s.Policy == policyinfo.WebSocket,
+	}
 	if json.Unmarshal(given.Module, &m.Name) != nil {
 		m.Name = string(given.Module) // policies accept a number as a string
 	}

@@ -213,6 +213,12 @@ var fieldEdits = map[string]fieldEdit{
 	"redirect.prefix": {"host: a.test", "/a", "", fixture.SeenByClient},
 	"redirect.status": {"host: a.test", "301", "", fixture.SeenByClient},
 
+	"websocket.module":      {"max_message: 1KiB", "login", "", fixture.NotDecided},
+	"websocket.options":     {"module: login", "{a: 1}", "", fixture.NotDecided},
+	"websocket.max_message": {"module: login", "1KiB", "", fixture.NotDecided},
+	"websocket.close_after": {"module: login", "5s", "", fixture.NotDecided},
+	"websocket.allow_http":  {"module: login", "true", "", fixture.NotDecided},
+
 	"validate.body": {"body: {}", "{required: [b]}", withJSON, fixture.SeenByClient},
 	"validate.content": {
 		"body: {}",
@@ -300,7 +306,8 @@ func TestRehearsalSeesEveryField(t *testing.T) {
 	e.Route("guarded", "up", "", fields{"stripPath": false, "use": []any{fixture.With("key-auth", fields{})}})
 	e.Module(
 		"login",
-		`export const authenticate = (ctx) => ({ sub: "a", email: "a", email_verified: false, ...ctx.options })`,
+		`export const authenticate = (ctx) => ({ sub: "a", email: "a", email_verified: false, ...ctx.options });
+		export const clientMessage = () => {}`,
 	)
 
 	e.Module("nobody", `export const authenticate = () => false`)

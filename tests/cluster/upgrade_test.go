@@ -273,6 +273,7 @@ var leveledFeatures = []feature{
 		`"foreignRedirects":true`,
 	},
 	{state.LevelConcurrency, "/api/v1/namespace/narrow", `{"use": [{"concurrency": {"limit": 1}}]}`, `"concurrency"`},
+	{state.LevelWebSocket, "/api/v1/namespace/sockets", `{"use": [{"websocket": {}}]}`, `"websocket"`},
 	{
 		state.LevelTiers,
 		"/api/v1/namespace/tiered",

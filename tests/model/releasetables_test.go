@@ -74,6 +74,7 @@ var surroundings = map[string]surrounding{
 	"probe":     {steps: []object{{"caddy": "respond ok", "when": "{header.X-API-Key} == ''"}, useKey}},
 	"limit":     {steps: []object{{"rate-limit": object{"limit": 4, "window": "month"}}}},
 	"grpc-web":  {steps: []object{{"grpc-web": object{}}}},
+	"messages":  {steps: []object{{"websocket": object{"allow_http": true}}}},
 	"in-flight": {steps: []object{{"concurrency": object{"limit": 100}}}},
 	"cache":     {steps: []object{useCache}},
 	"jwt-cache": {steps: []object{useJWT, useCache}},

@@ -189,6 +189,9 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 		return step{options: object{"limit": 1000}, undecided: skipStep}
 	},
 	"grpc-web": func(generator, *rapid.T) step { return step{options: object{}} },
+	"websocket": func(generator, *rapid.T) step {
+		return step{options: object{"allow_http": true}, undecided: runStep}
+	},
 	"headers": func(generator, *rapid.T) step {
 		return step{options: object{"response_set": object{"X-Frame-Options": "DENY"}}}
 	},

@@ -122,6 +122,13 @@ var crossedPolicies = map[string]crossed{
 		other: `[{"concurrency": {"limit": 50}}]`, changed: "200",
 		found: "route concurrency, differs in the policy concurrency",
 	},
+	"websocket": {
+		use:    `[{"websocket": {"module": "guard", "allow_http": true}}]`,
+		logged: `"upstream":"[^"]+","client_messages":1,`,
+		metric: `dgate_websocket_messages_total{direction="client",namespace="default",result="forwarded",`,
+		other:  `[{"websocket": {"module": "guard", "allow_http": true, "max_message": "1KiB"}}]`, changed: "200",
+		found: "the policy websocket may have side effects",
+	},
 	"validate": {
 		use:     `[{"validate": {"headers": {"required": ["x-a"]}, "body": {"type": "object", "nullable": true}, "openapi": true, "content": {"image/*": true}}}]`,
 		site:    "dgate_validate { openapi; content image/*; headers `{\"required\": [\"x-a\"]}`; body `{\"type\": \"object\"}` }",
@@ -172,6 +179,8 @@ const (
 	if (method !== "GET" || body.byteLength || proto === "websocket" && !headers.has("Upgrade")) return new Response("what?", { status: 500 });
 	if (ctx.request().headers.has("X-B")) return new Response("no", { status: 402 });
 };
+export const clientMessage = () => {};
+export const upstreamMessage = () => {};
 export const authenticate = (ctx) => ({ sub: ctx.request().headers.get("X-Session") });
 export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Module", ctx.options?.tag ?? "a"); };`
 	// A cache stores nothing behind a hook that has read the identity.

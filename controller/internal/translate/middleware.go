@@ -138,6 +138,10 @@ func (m *middleware) bindStep(step fields) *problem {
 		return m.bindModule(step)
 	case "authenticate":
 		return m.bindModule(options).withPlace(policy)
+	case "websocket":
+		if options["module"] != nil {
+			return m.bindModule(options).withPlace(policy)
+		}
 	case "rate-limit":
 		m.nameCounters(options, step["when"])
 	}
@@ -232,7 +236,7 @@ func (m *middleware) parseKeyReference(
 	return ref, parts[1], ref.Namespace + "_" + ref.Name + "_" + parts[1], nil
 }
 
-// bindModule replaces the "module" member of a step, or of the options of the "authenticate" policy, with the name of a
+// bindModule replaces the "module" member of a step, or of the options of a policy that runs one, with the name of a
 // DGate module that has the code from a ConfigMap. It also binds the secret in the "options" member.
 func (m *middleware) bindModule(stepOrOptions fields) *problem {
 	ref, key, moduleName, invalid := m.parseKeyReference("ConfigMap", stepOrOptions["module"])

@@ -38,6 +38,7 @@ func (s *State) CompleteEvent(e *tail.Event, r *http.Request, err error) (query 
 	e.Reason = s.failureReason(err)
 	e.Client = ClientIP(r)
 	e.Usage = s.PeekExtra().usage()
+	e.WebSocket = s.PeekExtra().webSocket()
 	e.Outcome = s.FinalOutcome.String()
 
 	if s.LastFault != nil {

@@ -26,6 +26,9 @@ type Extra struct {
 	// Billed lists the request quotas to whose totals an attempt has added.
 	Billed *Counted
 
+	// WebSocket is set when a connection of the policy websocket has ended.
+	WebSocket *tail.WebSocket
+
 	// BeforeProxy runs between the last step and the route's last module. It may be nil.
 	BeforeProxy func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
 

@@ -5,6 +5,7 @@
 //   - state.go: the [State], with its placeholders and access log fields. extra.go: tokens and cost in that log
 //   - chain.go: the running step. reporter.go: the events of policies
 //   - outcome.go: who is to blame for a finished request. event.go: its description for tail, without secrets
+//   - websocket.go: what logs and canaries learn of a WebSocket's messages
 //   - budgets.go: reserving and charging token and cost budgets. account.go: the account that is charged
 //
 // Who the client is:
@@ -250,6 +251,7 @@ func (s *State) MarshalLogObject(enc zapcore.ObjectEncoder) error {
 		enc.AddString(f.name, f.value)
 	}
 	s.PeekExtra().logUsage(enc)
+	s.PeekExtra().logWebSocket(enc)
 	if s.Reason != "" { // not a placeholder: it can say more than a client may know
 		enc.AddString("reason", s.Reason)
 	}

@@ -88,6 +88,9 @@ func Begin(
 	var ctx context.Context
 	if candidateTable.Record.Mode == candidate.Canary {
 		ctx = req.beginInCanary(r.Context(), state)
+		if r.Header["Upgrade"] != nil {
+			ctx = request.WithSocketObserver(ctx, req)
+		}
 	} else {
 		ctx = req.beginInRehearsal(r, state)
 	}

@@ -242,6 +242,9 @@ func formatEvent(e tail.Event) string {
 	for _, step := range e.Steps {
 		parts = append(parts, "· "+step.Name+" "+shortDuration(step.Took))
 	}
+	if e.WebSocket != nil {
+		parts = append(parts, "· "+e.WebSocket.String())
+	}
 	if u := e.Usage; u != nil {
 		parts = append(parts, fmt.Sprintf("· %s %d + %d tokens", u.Model, u.Input, u.Output))
 		if u.Estimated {

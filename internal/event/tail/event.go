@@ -50,6 +50,8 @@ type Event struct {
 	Canary string `json:"canary,omitempty"`
 	// Usage is set for requests to language models.
 	Usage *Usage `json:"usage,omitempty"`
+	// WebSocket is set for connections that have passed the policy websocket.
+	WebSocket *WebSocket `json:"websocket,omitempty"`
 
 	// Level and Message are those of a line.
 	Level   string `json:"level,omitempty"`

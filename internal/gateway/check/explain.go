@@ -240,6 +240,11 @@ func explainSteps(ctx context.Context, chain *gateway.Chain, answer *explain.Ans
 			explained.Policy = "module"
 			explained.Hooks = hookNamesOrNote(ctx, module.Bundle, answer)
 		}
+		if module := chain.MessageModules[i]; module != nil {
+			hookNamesOrNote(ctx, module.Bundle, answer) // called only for the note that it may add
+			explained.Module = module.Names.Module
+			explained.Hooks = messageHookNames(ctx, module.Bundle)
+		}
 
 		var modules []string
 		for _, authenticator := range chain.Authenticators[i] {
@@ -251,6 +256,16 @@ func explainSteps(ctx context.Context, chain *gateway.Chain, answer *explain.Ans
 		}
 		answer.Steps = append(answer.Steps, explained)
 	}
+}
+
+// messageHookNames names the hooks of a bundle that the policy websocket runs.
+func messageHookNames(ctx context.Context, bundle *script.Bundle) (names []string) {
+	for _, index := range []int{hook.ClientMessage, hook.UpstreamMessage} {
+		if bundle.HasHook(ctx, index) {
+			names = append(names, hook.Hooks[index].Name)
+		}
+	}
+	return names
 }
 
 // ExplainFetchUpstream adds to answer a note for each fetchUpstream hook that may run. If such a hook may choose

@@ -157,7 +157,7 @@ func (c traitCache) servesContent(route *router.Route, step resource.Step, progr
 // moduleServesContent is servesContent for the module m of a step. prog is its program, or nil.
 func moduleServesContent(step resource.Step, m resource.StepModule, prog *js.Program) bool {
 	switch {
-	case prog == nil:
+	case prog == nil, m.HandlesMessages:
 		return false
 	case m.IsAuthenticator:
 		return slices.Contains(prog.Findings.HooksServingContent, "authenticate")

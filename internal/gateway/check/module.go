@@ -34,7 +34,7 @@ func (u moduleUse) field(name string) string {
 // checkHooks checks the hooks of a module that runs around later steps, or in front of the service.
 func (u moduleUse) checkHooks(prog *js.Program) error {
 	switch {
-	case u.IsAuthenticator:
+	case u.RunsByPolicy():
 		return nil
 	case u.step.Origin: // a Cloudflare-style Worker, whose origin is the service
 		return script.CheckRunsInFront(prog)
@@ -212,7 +212,7 @@ func (c *checker) changedModuleOrHolder(holder resource.Key, modules []*resource
 func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, prog *js.Program) {
 	// Older versions of DGate would not run this hook in a step, so the changes require a feature level that they lack.
 	// It is enough to mark one change.
-	if !use.IsAuthenticator && prog.HasHook(hook.FetchUpstream) {
+	if !use.RunsByPolicy() && prog.HasHook(hook.FetchUpstream) {
 		c.changes[0].Level = state.LevelSteps
 	}
 
@@ -237,7 +237,11 @@ func (u moduleUse) missingHooks(prog *js.Program) []stepProblem {
 		text := "needs the hook authenticate: export a function of that name from module " + u.Name
 		problems = append(problems, stepProblem{"module", text})
 	}
-	if !u.IsAuthenticator && u.step.Guard && !canIntercept(prog, asRouterGuard(u.step)) {
+	if u.HandlesMessages && !script.HasMessageHook(prog) {
+		text := "needs the hook clientMessage or upstreamMessage: export one of them from module " + u.Name
+		problems = append(problems, stepProblem{"module", text})
+	}
+	if !u.RunsByPolicy() && u.step.Guard && !canIntercept(prog, asRouterGuard(u.step)) {
 		fix := "export requestModifier from module " + u.Name + ", or remove guard"
 		if prog.HasHook(hook.Authenticate) {
 			fix = "remove guard, and " + authenticateAdvice(u.Name)

@@ -12,19 +12,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// A module runs in one of two ways: the policy authenticate calls only the module's hook authenticate, and a module
-// step calls all its other hooks. The author of a module with both kinds of hook may expect either way to run them all.
+// A module runs in one of three ways: the policies authenticate and websocket call only their own hooks, and a module
+// step calls all others. The author of a module with several kinds of hook may expect one way to run them all.
 
 // moduleRun is a module, and the way in which a route runs it.
 type moduleRun struct {
-	name          string
-	authenticates bool // through the policy authenticate, not as a module step
+	name            string
+	authenticates   bool // through the policy authenticate, not as a module step
+	handlesMessages bool // through the policy websocket
 }
 
 func moduleRuns(route *router.Route) (runs []moduleRun) {
 	for _, step := range route.Steps {
 		for _, m := range step.Modules() {
-			runs = append(runs, moduleRun{name: m.Name, authenticates: m.IsAuthenticator})
+			runs = append(
+				runs,
+				moduleRun{name: m.Name, authenticates: m.IsAuthenticator, handlesMessages: m.HandlesMessages},
+			)
 		}
 	}
 	if last := route.Resource.FinalModuleStep().Module; last != "" {
@@ -39,18 +43,19 @@ type skippedHook struct {
 	hook   int // an index into hook.Hooks
 }
 
-// skippedHooks returns the hooks that a route does not call because it runs their module in only one of the two ways.
+// skippedHooks returns the hooks that a route does not call because it runs their module only in other ways.
 func skippedHooks(route *router.Route, program programOf) (skipped []skippedHook) {
 	runs := moduleRuns(route)
 	for _, run := range runs {
-		if slices.Contains(runs, moduleRun{name: run.name, authenticates: !run.authenticates}) {
-			continue
-		}
-
 		prog := program(route, run.name)
 		for index := range hook.Hooks {
-			called := (index == hook.Authenticate) == run.authenticates
-			if !called && index != hook.Scheduled && hasHook(prog, index) {
+			// Message hooks are left out too, because older modules may use their names for something else.
+			if index == hook.Scheduled || index == hook.ClientMessage || index == hook.UpstreamMessage {
+				continue
+			}
+
+			called := slices.Contains(runs, moduleRun{name: run.name, authenticates: index == hook.Authenticate})
+			if !called && hasHook(prog, index) {
 				skipped = append(skipped, skippedHook{module: run.name, hook: index})
 			}
 		}
@@ -129,18 +134,23 @@ func (c *checker) skippedHookWarning(d *namespaceDraft, route *router.Route) (li
 		isAuthenticate := skipped.hook == hook.Authenticate
 		decidesAdmission := skipped.hook == hook.RequestModifier || (isAuthenticate && !route.Resource.Public)
 		if decidesAdmission || !d.runsAnywhere(moduleRun{name: skipped.module, authenticates: isAuthenticate}) {
-			return skipped.warning(route.Resource.Key()), true
+			return skipped.warning(route.Resource.Key(), moduleRuns(route)), true
 		}
 	}
 	return lint.Finding{}, false
 }
 
 // warning says that route skips the hook, and how to make it run.
-func (s skippedHook) warning(route resource.Key) lint.Finding {
+func (s skippedHook) warning(route resource.Key, runs []moduleRun) lint.Finding {
 	if s.hook == hook.Authenticate {
 		return lint.UnusedAuthenticate.At(route, "use",
 			"route %s: no step runs the hook authenticate of module %s: %s",
 			route.Name, s.module, authenticateAdvice(s.module))
+	}
+	if !slices.Contains(runs, moduleRun{name: s.module, authenticates: true}) {
+		return lint.SkippedHook.At(route, "use",
+			"route %s: the policy websocket does not run %s of module %s: add module: %[3]s to use, after it",
+			route.Name, hook.Hooks[s.hook].Name, s.module)
 	}
 	return lint.SkippedHook.At(route, "use",
 		"route %s: the policy authenticate does not run %s of module %s: add module: %[3]s to use, after it",

@@ -51,7 +51,7 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 // workerWarnings reports a Worker (a module in the style of Cloudflare Workers) in a step of a changed route, if it
 // does not work with the route's service or cache.
 func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.Program) {
-	isWorker := !use.IsAuthenticator && script.CanRunBeforeService(prog)
+	isWorker := !use.RunsByPolicy() && script.CanRunBeforeService(prog)
 	if isWorker && c.changed[route.Key()] && route.HasUpstream() {
 		isCached := use.step.Origin && c.hasCache(route) // only a Worker in front of the service affects the cache
 		c.warn(lint.WorkerStep(route, use.stepField, use.step, isCached)...)

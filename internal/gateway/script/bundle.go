@@ -77,6 +77,7 @@ type program struct {
 	env           string
 	stats         *moduleStats
 	bodies        hook.BodyTypes
+	messageBudget js.MessageBudget
 	usesWaitUntil bool // there may be work left after the hooks
 
 	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
@@ -159,6 +160,7 @@ func (b *Bundle) newProgram(prog *js.Program, limits js.Limits, env string) *pro
 		env:           env,
 		stats:         b.stats,
 		bodies:        bodyTypes(prog, b.Modules),
+		messageBudget: b.runtime.Engine.MessageBudget(limits),
 		usesWaitUntil: mentionsWaitUntil(b.Modules),
 		pools:         newPools(newPool),
 	}

@@ -115,6 +115,8 @@ func CheckRunsAroundHandler(prog *js.Program) error {
 		return unfitError(
 			prog, "has only the hook authenticate, which needs the step authenticate: { module: NAME } in use",
 		)
+	case !HasHooks(prog) && HasMessageHook(prog):
+		return unfitError(prog, "has only message hooks, which need the step websocket: { module: NAME } in use")
 	case !HasHooks(prog):
 		return unfitError(
 			prog,

@@ -70,7 +70,12 @@ func (t *tunnel) sendCloseFrames(deadline time.Time) {
 
 	// Errors are ignored, because the tunnel is closed whether the frames arrive or not.
 	_ = t.client.SetWriteDeadline(deadline)
-	_, _ = t.client.Write(toClient)
+	if filtered, ok := t.client.(interface{ GoAway() }); ok { // the policy websocket knows where frames end
+		filtered.GoAway()
+	} else {
+		_, _ = t.client.Write(toClient)
+	}
+
 	if t.x.Conn != nil {
 		_ = t.x.Conn.SetWriteDeadline(deadline)
 	}

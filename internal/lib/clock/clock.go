@@ -17,7 +17,10 @@ func Now() time.Time { return time.Now().Add(Ahead()) }
 func Ahead() time.Duration { return time.Duration(ahead.Load()) }
 
 // Set sets the clock for the whole process. It keeps running from that time.
-func Set(now time.Time) { ahead.Store(int64(time.Until(now))) }
+func Set(now time.Time) {
+	ahead.Store(int64(time.Until(now)))
+	adjustAlarms()
+}
 
 // Reset returns the clock to the machine's time.
 func Reset() { ahead.Store(0) }

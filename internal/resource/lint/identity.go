@@ -46,7 +46,9 @@ var (
 			"the policy `authenticate`, and not with `guard: true`.",
 		"Add `authenticate: { module: NAME }` to `use`. If only other routes need the login, set `public: true`. "+
 			"If the module calls the function itself, do not export it.")
-	SkippedHook = define("skipped-hook",
-		"The policy `authenticate` runs no other hook of its module, such as a `requestModifier` that checks roles.",
-		"Add the step `module: NAME` after the policy, or move the other hooks to a module of their own.")
+	SkippedHook = define(
+		"skipped-hook",
+		"The policy `authenticate` or `websocket` runs no other hook of its module, such as a `requestModifier` that checks roles.",
+		"Add the step `module: NAME` after the policy, or move the other hooks to a module of their own.",
+	)
 )

@@ -34,6 +34,9 @@ type Entry struct {
 // Authenticate is the name of the policy that runs a module's hook authenticate.
 const Authenticate = "authenticate"
 
+// WebSocket is the name of the policy that runs a module's hooks clientMessage and upstreamMessage.
+const WebSocket = "websocket"
+
 // IsReplacedByPlugin reports whether a plugin takes the place of a built-in policy.
 func IsReplacedByPlugin(name string) bool { return registry[name].ReplacesBuiltin }
 

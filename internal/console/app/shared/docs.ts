@@ -41,6 +41,7 @@ const policies = new Map([
   ["rate-limit", "rate-limits.md"],
   ["redirect", "reference/steps.md#redirect"],
   ["validate", "policies.md#validate"],
+  ["websocket", "websockets.md"],
 ]);
 
 /** A link to the manual for a view or a kind of resource. */

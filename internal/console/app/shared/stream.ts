@@ -27,6 +27,7 @@ export interface Seen {
   user?: string;
   client?: string;
   canary?: string;
+  websocket?: { clientMessages: number; upstreamMessages: number; dropped: number; closeCode: number };
   usage?: { model: string; input: number; cached: number; output: number; estimated?: boolean };
   policy?: string;
   reason?: string;

@@ -57,9 +57,9 @@ export function policyOf(step: Step): string {
   return keys.find((key) => key !== "guard" && key !== "public") ?? keys[0] ?? "";
 }
 
-/** The modules that a step runs: its own, or those of `authenticate`, also as a method of `auth`. */
+/** The modules that a step runs: its own, or that of `websocket`, or those of `authenticate`, also as a method of `auth`. */
 export function modulesOf(step: Step): string[] {
-  const name = step.module ?? (step.authenticate as Step | undefined)?.module;
+  const name = step.module ?? ((step.authenticate ?? step.websocket) as Step | undefined)?.module;
   const methods = (step.auth as { any?: Step[] } | undefined)?.any ?? [];
   return name ? [name] : methods.flatMap(modulesOf);
 }

@@ -58,6 +58,11 @@ declare module "dgate/test" {
 		 * A domain with clientCA takes clientCertificate for verified. It needs an https:// URL.
 		 */
 		fetch(input: string | URL | Request, init?: RequestInit & { clientCertificate?: { subject: string; sans?: string[] } }): Promise<Response>;
+		/**
+		 * Opens a WebSocket to a path or URL, and returns both of its ends until the test is over. The upstream needs no fake,
+		 * and selects the first of the protocols. Rejects with the status if the handshake is refused.
+		 */
+		connect(input: string | URL, init?: { headers?: RequestInit["headers"]; protocols?: string | string[] }): Promise<{ client: SocketEnd; upstream: SocketEnd }>;
 		/** The fake upstreams from the options. A test can change them. */
 		upstreams: Upstreams;
 		/** The gateway's document store, with the API of dgate/state. */
@@ -66,6 +71,18 @@ declare module "dgate/test" {
 		apply(resources: Resources | Resources[]): Promise<void>;
 		/** Runs a module's `scheduled` hook, and rejects if it fails. */
 		runScheduled(module: string): Promise<void>;
+	}
+
+	/** The client or the upstream of a WebSocket. */
+	export interface SocketEnd {
+		/** Sends a text or binary message. */
+		send(data: string | ArrayBuffer | ArrayBufferView): void;
+		/** Waits for the next message. Rejects if the connection closes first. */
+		receive(): Promise<string | ArrayBuffer>;
+		/** Closes the connection, by default with 1000. */
+		close(code?: number, reason?: string): void;
+		/** The close frame that this end receives. The code is 1006 if there is none. */
+		readonly closed: Promise<{ code: number; reason: string }>;
 	}
 
 	/** The clock used by modules and for the expiry of tokens, keys, caches and rate limits. Reset to real time for each test. */

@@ -1,0 +1,90 @@
+package websocket
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/web/wsfilter"
+)
+
+// connection is what the websocket steps of one request share.
+type connection struct {
+	first, last *session // the steps next to the client and to the upstream
+	stats       *gateway.RouteStats
+	canary      request.SocketObserver // may be nil
+
+	hookMu    sync.Mutex // held while a hook runs
+	hookState hook.State
+
+	messages [2]atomic.Int64 // by sender
+	dropped  atomic.Int64
+	failure  atomic.Pointer[error] // the first one of a hook
+}
+
+type connectionKey struct{}
+
+// joinConnection adds a step to the connection of a request. It returns the context for the later steps.
+func joinConnection(ctx context.Context, s *session) (*connection, context.Context) {
+	c, ok := ctx.Value(connectionKey{}).(*connection)
+	if !ok {
+		c = &connection{first: s, stats: s.state.Stats, canary: request.SocketObserverOf(ctx)}
+		ctx = context.WithValue(ctx, connectionKey{}, c)
+	}
+
+	c.last = s
+	return c, ctx
+}
+
+// open is called once, after the handshake.
+func (c *connection) open(state *request.State) {
+	c.hookState = state.Script.Clone() // hooks run on the relay's goroutines
+	if c.canary != nil {
+		c.canary.SocketOpened(state)
+	}
+}
+
+// count counts a message once, at the step where its way ends.
+func (c *connection) count(s *session, sender wsfilter.Sender, result wsfilter.Result) {
+	exit := c.last
+	if sender == wsfilter.Upstream {
+		exit = c.first
+	}
+	if result == wsfilter.Forwarded && s != exit {
+		return
+	}
+
+	c.stats.Messages.Increment(gateway.MessageClass{Direction: sender.String(), Result: string(result)})
+	c.messages[sender].Add(1)
+	if result != wsfilter.Forwarded {
+		c.dropped.Add(1)
+	}
+}
+
+// noteFailure records that a hook has failed.
+func (c *connection) noteFailure(err error) {
+	isFirst := c.failure.CompareAndSwap(nil, &err)
+	if isFirst && c.canary != nil {
+		c.canary.SocketHookFailed()
+	}
+}
+
+// report describes the ended connection for tail and the access log. Each step calls it, the first one last.
+func (c *connection) report(state *request.State, ending wsfilter.Close) {
+	state.EnsureExtra().WebSocket = &tail.WebSocket{
+		ClientMessages:   c.messages[wsfilter.Client].Load(),
+		UpstreamMessages: c.messages[wsfilter.Upstream].Load(),
+		Dropped:          c.dropped.Load(),
+		CloseCode:        int(ending.Code),
+	}
+
+	if failure := c.failure.Load(); failure != nil {
+		state.Script.FirstHookError = *failure
+	} else if state.Reason == "" {
+		state.Reason = ending.Reason
+	}
+}
