@@ -35,8 +35,8 @@ func addWarningTexts(set nameSet, product []*packages.Package) error {
 // node's files or decrypting a backup has failed. Nearly any error can get there, and deploy sees no such warning.
 var wholeOperations = []string{"caddymodule", "internal/change", "internal/store/keyring"}
 
-// isNotWording reports whether a variable holds users' data, or an arbitrary error. The constants that it gets elsewhere
-// in the program are no part of a warning's wording, and stay free to change.
+// isNotWording reports whether a variable holds users' data, or an arbitrary error. The constants that it gets
+// elsewhere in the program are no part of a warning's wording, and stay free to change.
 func isNotWording(v *types.Var) bool {
 	if v.Pkg() == nil {
 		return true
