@@ -86,3 +86,24 @@ func TestChunksAreFlushedBeforeTheScriptContinues(t *testing.T) {
 		})
 	}
 }
+
+// A stream that never waits runs as soon as the hook returns it, before anything awaits its end.
+func TestLimitAbortsAStreamThatHasNotWaited(t *testing.T) {
+	vm := borrow(t, newPool(t, `
+		let rows = 0
+		const recurse = () => 1 + recurse()
+		const pull = (c) => c.enqueue(String(rows < 2 ? ++rows : recurse()))
+		export const requestHandler = () => new Response(new ReadableStream({ pull }, { highWaterMark: 0 }))`,
+		js.Limits{Stack: 100}))
+
+	w := httptest.NewRecorder()
+	scope := newScope(w, get())
+	hookErr := scope.RequestHandler(vm)
+
+	if got := w.Body.String(); got != "12" {
+		t.Fatalf("the hook sent %q and returned %v, want the body 12", got, hookErr)
+	}
+	if err := scope.SendPendingResponse(); js.KindOf(err) != js.Stack {
+		t.Errorf("ending the response returned %v, want the stack limit's error, which aborts it", err)
+	}
+}
