@@ -26,6 +26,7 @@
 //   - convert: YAML to JSON, with aliases, << and their limits; scalar: numbers and tags; yaml: JSON to YAML
 //   - exclamation: the warning about a leading ! that YAML drops
 //   - placeholder: expanding {env.NAME} and {file.PATH}, which fields accept them, missing values, and the key literal
+//   - standinca: the certificate that replaces a missing clientCA in checks and tests
 //   - variables: which variables are allowed outside secrets, and lists such as {env.ORIGINS...}
 //   - expandjson: variables within JSON fields such as use, and the type that an unquoted one gets
 //   - templates: keeping the values of variables out of plans

@@ -80,8 +80,8 @@ type Files struct {
 	// files of npm and TypeScript.
 	SkippedFiles []string
 	// UnresolvedPlaceholders are the placeholders that [Reader.AllowMissingSecrets] has accepted, sorted. Their secrets
-	// and private keys are [resource.Redacted], their certificates are left out, and their keys and tokens have made-up
-	// values.
+	// and private keys are [resource.Redacted], their certificates are left out, and their keys, tokens and client CAs
+	// have made-up values.
 	UnresolvedPlaceholders []string
 	// MayBeIncomplete is set if one of the patterns yields no resource file, as when a volume is not mounted.
 	MayBeIncomplete bool

@@ -87,7 +87,7 @@ func acceptsSecretPlaceholders(f *resource.Field) bool {
 }
 
 // replaceMissingValues makes a resource valid although some of its fields have placeholders without a value. It redacts
-// such a secret, and drops such a certificate together with its key.
+// such a secret, drops such a certificate together with its key, and makes up such a client CA.
 func replaceMissingValues(kind *resource.Kind, fields []member, fieldsWithoutValue []*resource.Field) []member {
 	if _, hashed := kind.FieldByName("hash"); hashed {
 		return fields // a stand-in is a valid key or token
@@ -99,6 +99,8 @@ func replaceMissingValues(kind *resource.Kind, fields []member, fieldsWithoutVal
 			fields = withMember(fields, member{name: f.Name, value: mustMarshalJSON(resource.Redacted)})
 		case f.Name == "cert" && memberOf(fields, "key") != nil: // without a key it is an error either way
 			fields = withoutMember(withoutMember(fields, "cert"), "key")
+		case f.Name == "clientCA":
+			fields = withMember(fields, member{name: f.Name, value: mustMarshalJSON(standInCA())})
 		}
 	}
 	return fields
@@ -150,7 +152,7 @@ func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 		)
 	}
 
-	neededCertificate := f.Name == "cert" && l.reader.RequireCertificates
+	neededCertificate := (f.Name == "cert" || f.Name == "clientCA") && l.reader.RequireCertificates
 	optional := f.IsLargeOrSecret && l.reader.AllowMissingSecrets && !neededCertificate
 
 	var firstErr error

@@ -111,6 +111,23 @@ domains:
 	}
 }
 
+func TestMissingClientCAKeepsDomainProtected(t *testing.T) {
+	const file = `domains: [{name: d, patterns: [a.test], clientCA: "{env.UNSET}"}]`
+
+	files, err := readString(Reader{AllowMissingSecrets: true}, file)
+	if err != nil {
+		t.Fatalf("reading for a check: got %v, want no error", err)
+	}
+	if got := files.Resources[0].Object.(*resource.Domain).ClientAuthMode(); got != resource.ClientAuthRequired {
+		t.Errorf("reading for a check: got the mode %q, want required", got)
+	}
+
+	_, err = readString(Reader{AllowMissingSecrets: true, RequireCertificates: true}, file)
+	if !errors.Is(err, errUnset) {
+		t.Errorf("reading for a plan: got %v, want an error for the unset variable", err)
+	}
+}
+
 // Code stays in the resource file if a file of its own would not be read back unchanged.
 func TestWriteKeepsCodeInline(t *testing.T) {
 	dir := unpack(
