@@ -43,6 +43,13 @@ func fieldJSON(field *resource.Field, p keyValuePair, readFile func(string) ([]b
 // fromFile converts the content of a file. Source code becomes base64, text and JSON stay as they are, and anything
 // else is converted as if it had been typed. A secret loses its final line break.
 func fromFile(field *resource.Field, p keyValuePair, content []byte) (json.RawMessage, error) {
+	// A failed download leaves an empty file, which would open the domain to all clients.
+	if field.Name == "clientCA" && len(content) == 0 {
+		return nil, fmt.Errorf(
+			"input error: %s@=%s is empty; to admit clients without a certificate, write %[1]s=", p.key, p.value,
+		)
+	}
+
 	switch field.Type {
 	case "bytes":
 		return display.JSONString(base64.StdEncoding.EncodeToString(content)), nil

@@ -191,6 +191,13 @@ func TestDomainsRequireClientCertificates(t *testing.T) {
 		}
 	})
 
+	t.Run("an empty file does not remove the CAs", func(t *testing.T) {
+		g := &fixture.Gateway{Caddy: h.Caddy, T: t}
+		fixture.WriteFile(t, h.Caddy, "empty.pem", "")
+		g.ExpectCLIError("empty.pem is empty", "domain", "set", "d", "-n", "partners", "clientCA@=empty.pem")
+		newTLSClient(t, h, "h2", partnerHost, none).want("no certificate", partnerHost, noHandshake)
+	})
+
 	t.Run("a candidate cannot change the CAs", func(t *testing.T) {
 		g := &fixture.Gateway{Caddy: h.Caddy, T: t}
 		fixture.WriteFile(t, h.Caddy, "d.json", string(encode(fields{"domains": []fields{domain(zetaCA, "")}})))
@@ -227,6 +234,26 @@ func TestClientCAFailsClosedWithoutTheSitesOption(t *testing.T) {
 	output := g.CLI("domain", "create", "d", "patterns="+partnerHost, "clientCA="+ca, "--admin", g.Admin)
 	g.WantText("storing the domain", output, "add client_certificates")
 	newTLSClient(t, h, "h2", partnerHost, cert).want("a client that is not asked", partnerHost, "421")
+}
+
+func TestClientCertificatesBesideClientAuthNeedStrictSNI(t *testing.T) {
+	t.Parallel()
+	const staffSite = `
+https://staff.test {
+	tls internal {
+		client_auth {
+			mode require
+		}
+	}
+}
+`
+	options := harness.Replace(httpsOptions, "grace_period 2s", "servers {\nstrict_sni_host insecure_off\n}")
+	c := harness.New(t, options+clientCertificateSites+staffSite)
+
+	out, err := c.Command(t.Context(), "caddy", "validate", "--config", c.Caddyfile).CombinedOutput()
+	if want := "remove strict_sni_host insecure_off"; err == nil || !strings.Contains(string(out), want) {
+		t.Errorf("caddy validate: got %v and %s, want an error with %q", err, out, want)
+	}
 }
 
 func TestACMEWorksWithClientCertificates(t *testing.T) {
