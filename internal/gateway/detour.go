@@ -29,6 +29,7 @@ func (m Match) RetryOn() []int {
 func (g *Gateway) Service(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, _ error) {
 	s, err := g.callableService(ctx, namespace, name)
 	if err != nil {
+		upstream.WitnessMissingService(ctx, namespace, name)
 		return nil, nil, err
 	}
 	base, to = g.pools.Caller(s, canaryOf(ctx))

@@ -47,6 +47,7 @@ const (
 	dropHook   = "- {name: webhook, paths → # "
 
 	busyTimeout = "10m → 20m\n"
+	useGRPC     = "$UP/app] → $TLS/grpc-0], tlsSkipVerify: true"
 	addDocs     = `services: → services: + {name: docs, urls: [$TLS/strict], tlsSkipVerify: true}
 		routes: → routes: + {name: docs, paths: [/docs/*], public: true, service: docs}`
 	addHours = `services: → services: + {name: hours, urls: [$UP/hours]}
@@ -264,6 +265,29 @@ var otherCommits = []commit{
 	{name: "an old warning", before: "[/unused] → [/unused/:id]", edit: "10m → 20m"},
 	{name: "a new warning", edit: "[/unused] → [/unused/:id]", flags: "--now", want: "[path-syntax:route/unused:"},
 	{name: "a lost hotfix", command: hotfix, flags: "--now", want: "[overwritten-edit:service/app:"},
+	{
+		name: "a fallback beside requests that need no upstream", before: addHours + "\n$UP/hours → $UP",
+		edit: `fetch("/") → fetch("/missing")`, busy: "/hours /hours?ping", want: aborted, failed: "module/hours",
+	},
+	{
+		name: "a fallback for a misspelled service", before: addHours, busy: "/hours",
+		edit: `service("hours") → service("hour")`, want: aborted, failed: "module/hours",
+	},
+	{
+		name: "a renaming with a wrong stripPath", before: addDocs, rare: "/docs/a",
+		edit: "name: docs, paths → name: manual, stripPath: true, paths",
+		want: aborted, failed: "route/docs route/manual",
+	},
+	{name: "a gRPC replica", before: useGRPC, edit: "$TLS/grpc-0 → $TLS/grpc-0, $TLS/grpc-0/replica"},
+	{
+		name: "a gRPC replica that lacks the method", before: useGRPC, edit: "$TLS/grpc-0 → $TLS/grpc-0, $TLS/grpc-12",
+		want: "/grpc-12: 0 of ", failed: "service/app",
+	},
+	{
+		name: "a standby without weight", want: "its weight is 0, so a canary cannot test it",
+		edit: "$UP/app] → $UP/app, $REPLICA/app], " +
+			"proxy: {load_balancing: {selection_policy: {policy: weighted_round_robin, weights: [1, 0]}}}",
+	},
 }
 
 var printedAcceptance = regexp.MustCompile(`--accept \S+`)

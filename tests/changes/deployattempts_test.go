@@ -18,7 +18,7 @@ func (s *shopCopy) wantFailureWithoutValue(output, resource string) {
 	_, verdict, _ := strings.Cut(output, aborted)
 	s.WantText("the verdict", verdict, "have failed in the canary", kind+" "+s.namespace+"/"+name+", ")
 
-	for _, value := range []string{"untested:" + resource, "quiet:" + resource} {
+	for _, value := range []string{"untested:" + resource, "quiet:" + resource, "deleted:" + resource} {
 		if strings.Contains(verdict, "--accept "+value+"\n") {
 			s.T.Errorf("deploy offers %s, want no such value for what has failed:\n%s", value, output)
 		}

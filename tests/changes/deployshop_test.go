@@ -72,7 +72,8 @@ export const requestHandler = () => new Response("7");
 export const requestHandler = () => new Response("thanks");
 == hours.ts
 import { service } from "dgate";
-export const requestHandler = async () => {
+export const requestHandler = async (ctx) => {
+  if (ctx.request().url.endsWith("?ping")) return new Response("pong");
   const response = await service("hours").fetch("/").catch(() => null);
   return new Response(response?.ok ? "open" : "unknown");
 };
@@ -133,6 +134,9 @@ func newShop(t *testing.T, g *fixture.Gateway, namespace string) *shopCopy {
 
 		case service == "missing" || (service == "strict" && r.URL.Path != "/strict/docs/a"):
 			w.WriteHeader(http.StatusNotFound)
+		case strings.HasPrefix(service, "grpc-"): // the rest is the status
+			w.Header().Set("Content-Type", "application/grpc")
+			w.Header().Set(http.TrailerPrefix+"Grpc-Status", strings.TrimPrefix(service, "grpc-"))
 		case service == "unmodified":
 			w.WriteHeader(http.StatusNotModified)
 		case service == "dead":
@@ -148,6 +152,7 @@ func newShop(t *testing.T, g *fixture.Gateway, namespace string) *shopCopy {
 
 	selfSigned := httptest.NewUnstartedServer(handler)
 	selfSigned.Config.ErrorLog = log.New(io.Discard, "", 0)
+	selfSigned.EnableHTTP2 = true
 	selfSigned.StartTLS()
 	t.Cleanup(selfSigned.Close)
 

@@ -114,7 +114,11 @@ func (req *Request) countTrials(status int, state *request.State) {
 		}
 
 		trial := candidate.Trial{Responses: req.evidenceOf(status)}
-		if attempt != 0 {
+		switch {
+		case attempt == 0 || req.tallyEntry.CacheHit: // no test
+		case len(log.lastStatus) == 0:
+			trial.Local = req.evidenceOf(attempt)
+		default:
 			trial.Attempts = req.evidenceOf(attempt)
 		}
 		req.candidate.Tally.CountTrial(name, trial)

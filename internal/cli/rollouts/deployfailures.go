@@ -57,11 +57,22 @@ func (d *deployment) failuresIn(canary *candidate.Report) (failures []failure) {
 
 		failures = append(failures, failure{
 			text:          all[i].describe(key),
-			skipValues:    []string{"untested:" + d.nameForAccept(key), d.quietAcceptValue(key)},
+			skipValues:    d.valuesThatSkip(key),
 			isEstablished: establishes(all[i]),
 		})
 	}
 	return failures
+}
+
+// valuesThatSkip returns the values of --accept that skip the test of a resource.
+func (d *deployment) valuesThatSkip(key resource.Key) []string {
+	values := []string{"untested:" + d.nameForAccept(key), d.quietAcceptValue(key)}
+
+	// Accepting the deletion of a route's old name also excuses the 4xx responses under its new name.
+	if _, isRenamed := d.revisions.renamedTo[key]; isRenamed {
+		values = append(values, "deleted:"+d.nameForAccept(key))
+	}
+	return values
 }
 
 // observationsOf returns the evidence about a resource, the most specific first.

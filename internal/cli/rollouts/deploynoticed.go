@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
@@ -105,6 +106,13 @@ func (d *deployment) mayAlterRequests(key resource.Key) bool {
 	if slices.ContainsFunc(d.rehearsal.Untested, func(c candidate.Change) bool { return keyOfChange(c) == key }) {
 		// A namespace may have no upstream to wait for.
 		return key.Kind != "namespace" || d.rehearsal.Trials["namespace/"+key.Name].Attempts.Live.Total() > 0
+	}
+
+	// A replay ends where a module calls a service, so only the requests without such a call may have been compared.
+	trial := d.rehearsal.Trials[lint.Resource(key).String()]
+	sometimesCallsService := trial.Local.Live.Total() > 0 && trial.Attempts.Live.Total() > 0
+	if sometimesCallsService && len(d.rehearsal.Undecided) > 0 {
+		return true
 	}
 
 	return slices.ContainsFunc(d.rehearsal.Findings, func(f candidate.Finding) bool {

@@ -31,6 +31,15 @@ func WithWitness(ctx context.Context, w Witness) context.Context {
 // EnableWitnesses says whether requests may have a [Witness]. If not, no attempt searches its context for one.
 func (ps *Pools) EnableWitnesses(enabled bool) { ps.hasWitnesses.Store(enabled) }
 
+// WitnessMissingService reports a call to a service that does not exist as a failed attempt, because the module may
+// catch the error.
+func WitnessMissingService(ctx context.Context, namespace, name string) {
+	if witness, ok := ctx.Value(witnessKey{}).(Witness); ok {
+		service := &resource.Service{Namespace: namespace, Name: name}
+		witness(Reply{Service: service, URL: -1, Status: http.StatusBadGateway})
+	}
+}
+
 // witnessAttempt reports the current attempt, whose response may be nil. It does not wait for the body, which a module
 // may never read, and which may be an endless stream.
 func (x *Exchange) witnessAttempt(res *http.Response) {

@@ -14,6 +14,17 @@ type Trial struct {
 	Attempts Evidence `json:"attempts,omitzero"`
 	// URLs has the canary's attempts at a service, by the position in its urls.
 	URLs map[int]ResultCounts `json:"urls,omitempty"`
+	// Local are the responses that modules have made without calling a service.
+	Local Evidence `json:"local,omitzero"`
+}
+
+// decisive returns the evidence that decides whether a change has been tried. Once it has caused an attempt, the
+// requests that need no upstream cannot make up for that attempt's failure.
+func (t Trial) decisive() Evidence {
+	if t.Attempts.Canary.Total() > 0 {
+		return t.Attempts
+	}
+	return t.Local
 }
 
 // AtURL compares the attempts at one URL of a service with the baseline of the whole service.
@@ -29,6 +40,7 @@ func (all trials) add(name string, more Trial) {
 	sum := all[name]
 	sum.Responses = sum.Responses.plus(more.Responses)
 	sum.Attempts = sum.Attempts.plus(more.Attempts)
+	sum.Local = sum.Local.plus(more.Local)
 
 	if sum.URLs == nil && more.URLs != nil {
 		sum.URLs = map[int]ResultCounts{}
@@ -74,15 +86,15 @@ func (r *Record) IsRehearsalOf(next *Record) bool {
 // isTried reports whether an awaited change, and each of its awaited URLs, has had sufficient attempts.
 func (r *Record) isTried(name string, trial Trial) bool {
 	isUntried := func(position int) bool { return !trial.AtURL(position).IsSufficient() }
-	return trial.Attempts.IsSufficient() && !slices.ContainsFunc(r.AwaitedURLs[name], isUntried)
+	return trial.decisive().IsSufficient() && !slices.ContainsFunc(r.AwaitedURLs[name], isUntried)
 }
 
 // describeFailedAttempts describes the first awaited change or URL whose attempts show a failure, or returns "".
 func (r *Record) describeFailedAttempts(all trials) string {
 	for _, name := range r.Awaited {
 		trial := all[name]
-		if trial.Attempts.ShowsFailure() {
-			return fmt.Sprintf("%s fails at the upstream: %s", name, trial.Attempts.Canary)
+		if evidence := trial.decisive(); evidence.ShowsFailure() {
+			return fmt.Sprintf("%s fails at the upstream: %s", name, evidence.Canary)
 		}
 
 		for _, position := range r.AwaitedURLs[name] {
