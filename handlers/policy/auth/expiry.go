@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -52,7 +53,7 @@ func serveUntilExpiry(w http.ResponseWriter, r *http.Request, next caddyhttp.Han
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 
-	writer := &expiryWriter{ctx: ctx, cancel: cancel, expiry: expiry}
+	writer := &expiryWriter{ctx: ctx, cancel: cancel, body: bodyToInterrupt(r), expiry: expiry}
 	writer.ResponseWriter = w
 	writer.HeaderHook = writer
 	if opensStream(r) {
@@ -82,6 +83,16 @@ func opensStream(r *http.Request) bool {
 	return (upgrade != "" && upgrade != "h2c") || httpmsg.IsWebSocketConnect(r) || hasType(r.Header, "application/grpc")
 }
 
+// bodyToInterrupt returns what to close after canceling a request. Go's HTTP/2 transport does not notice a cancellation
+// while it waits for more of the request body, so the quiet client of a bidirectional stream would keep receiving.
+func bodyToInterrupt(r *http.Request) io.Closer {
+	// In HTTP/1, Close would wait for the pending read. A tunnel closes itself, perhaps after a close frame.
+	if r.ProtoMajor < 2 || r.Method == http.MethodConnect || r.Body == nil {
+		return http.NoBody
+	}
+	return r.Body
+}
+
 // hasType reports whether Content-Type begins with a lower-case prefix.
 func hasType(header http.Header, prefix string) bool {
 	return strings.HasPrefix(strings.ToLower(header.Get("Content-Type")), prefix)
@@ -92,6 +103,7 @@ type expiryWriter struct {
 	httpwriter.Interceptor
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+	body   io.Closer // see bodyToInterrupt
 	expiry time.Time
 	timer  *time.Timer // nil until the request is known to be a stream
 }
@@ -114,8 +126,13 @@ func (w *expiryWriter) WriteHeader(status int) {
 
 func (w *expiryWriter) startTimer() {
 	if w.timer == nil {
-		w.timer = time.AfterFunc(w.expiry.Sub(clock.Now()), func() { w.cancel(errExpired) })
+		w.timer = time.AfterFunc(w.expiry.Sub(clock.Now()), w.expire)
 	}
+}
+
+func (w *expiryWriter) expire() {
+	w.cancel(errExpired)
+	_ = w.body.Close() // the request has failed already
 }
 
 func (w *expiryWriter) hasExpired() bool { return errors.Is(context.Cause(w.ctx), errExpired) }

@@ -3,6 +3,7 @@ package auth
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -46,4 +47,28 @@ func TestOnlyStreamsEndAtExpiry(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestExpiryInterruptsWaitForQuietClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		body, client := io.Pipe()
+		hangUp := time.AfterFunc(time.Hour, func() { client.Close() })
+		defer hangUp.Stop()
+
+		r := httptest.NewRequest(http.MethodPost, "/", body)
+		r.ProtoMajor = 2
+		r.Header.Set("Content-Type", "application/grpc")
+
+		// Like the HTTP/2 transport, it ignores the context during a read.
+		next := caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
+			_, err := io.Copy(io.Discard, r.Body)
+			return err
+		})
+
+		began := time.Now()
+		err := serveUntilExpiry(httptest.NewRecorder(), r, next, began.Add(time.Minute))
+		if got := time.Since(began); got != time.Minute || err == nil {
+			t.Errorf("a bidirectional call ended after %s with the error %v, want a minute and an error", got, err)
+		}
+	})
 }

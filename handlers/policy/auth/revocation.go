@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"io"
 	"math"
 	"net/http"
 	"sync/atomic"
@@ -24,6 +25,7 @@ type keyWatch struct {
 	fired  atomic.Bool // whether the timer has run; such a watch is not reused
 	ctx    context.Context
 	cancel context.CancelFunc
+	body   io.Closer // see bodyToInterrupt
 	writer *revocationWriter
 
 	namespace, key, consumer string
@@ -40,6 +42,7 @@ func (k *KeyAuth) serveUntilRevoked(
 	watch.consumer = consumer
 
 	watch.ctx, watch.cancel = context.WithCancel(r.Context())
+	watch.body = bodyToInterrupt(r)
 	watch.writer = &revocationWriter{
 		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w},
 		policy:                k,
@@ -102,6 +105,7 @@ func (k *KeyAuth) recheckKey(watch *keyWatch) {
 	case err != nil:
 		watch.writer.revocation.Store(&err)
 		watch.cancel()
+		_ = watch.body.Close() // the request has failed already
 	default:
 		watch.timer.Reset(recheckInterval)
 	}
