@@ -3,6 +3,7 @@ package console
 import (
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -23,6 +24,7 @@ type declarations struct {
 
 type declaredType struct {
 	Extends []string   `json:"extends,omitempty"`
+	Omits   []string   `json:"omits,omitempty"` // the members that it does not inherit
 	Members []declared `json:"members"`
 }
 
@@ -37,15 +39,19 @@ var (
 	interfaceLine = regexp.MustCompile(`^(?:export )?interface (\w+)(?:<.*?>)?(?: extends (.*?))? \{(\})?$`)
 	moduleLine    = regexp.MustCompile(`^declare module "(.+)" \{$`)
 	hookLine      = regexp.MustCompile(`^type (\w+) = (\((?:ctx|event): .*);$`)
+	aliasLine     = regexp.MustCompile(`^type (\w+) = (\w+);$`)
 	exportLine    = regexp.MustCompile(`^export (?:function|const) ([\w$]+)(.*);$`)
 	globalLine    = regexp.MustCompile(`^declare (?:function|var) ([\w$]+)(.*?);?$`)
 	memberLine    = regexp.MustCompile(`^(?:readonly )?([A-Za-z_$][\w$]*)(\??(?:[:(<]).*);$`)
+	getterLine    = regexp.MustCompile(`^get (\w+)\(\)`)
+	quotedNames   = regexp.MustCompile(`"(\w+)"`)
 	typeNames     = regexp.MustCompile(`\b[A-Z]\w*`)
 )
 
 // declarationReader reads declarations line by line. The indentation shows what a line belongs to.
 type declarationReader struct {
 	all         declarations
+	aliases     []declared    // each has the name of another type as its text
 	module      string        // the module that the line is in, or ""
 	iface       *declaredType // the interface that the line is in, or nil
 	memberDepth int           // the indentation of that interface's members
@@ -65,7 +71,27 @@ func declarationsJSON() ([]byte, error) {
 		r.readLine(text, indentation)
 		r.comment = nil
 	}
+
+	r.resolveHookAliases()
 	return json.Marshal(r.all)
+}
+
+// resolveHookAliases replaces a type that several hooks share, such as MessageHook, with those hooks.
+func (r *declarationReader) resolveHookAliases() {
+	isShared := map[string]bool{}
+	for _, alias := range r.aliases {
+		target := hookName(alias.Text)
+		i := slices.IndexFunc(r.all.Hooks, func(hook declared) bool { return hook.Name == target })
+		if i < 0 {
+			continue
+		}
+
+		isShared[target] = true
+		hook := declared{Name: hookName(alias.Name), Text: r.all.Hooks[i].Text, Help: alias.Help}
+		r.all.Hooks = append(r.all.Hooks, hook)
+	}
+
+	r.all.Hooks = slices.DeleteFunc(r.all.Hooks, func(hook declared) bool { return isShared[hook.Name] })
 }
 
 // readLine records what one line of the TypeScript declarations declares. text is the trimmed line, and depth is its
@@ -89,6 +115,8 @@ func (r *declarationReader) readLine(text string, depth int) {
 		return
 	}
 
+	text = getterLine.ReplaceAllString(text, "$1") // it is used like a property
+
 	// Each of these patterns captures a name, and then the rest of its declaration.
 	if m := memberLine.FindStringSubmatch(text); m != nil && r.iface != nil && depth == r.memberDepth {
 		r.iface.Members = r.appendDeclared(r.iface.Members, m[1], m[2])
@@ -98,6 +126,8 @@ func (r *declarationReader) readLine(text string, depth int) {
 		r.all.Globals = r.appendDeclared(r.all.Globals, m[1], m[2])
 	} else if m := hookLine.FindStringSubmatch(text); m != nil {
 		r.all.Hooks = r.appendDeclared(r.all.Hooks, hookName(m[1]), m[2])
+	} else if m := aliasLine.FindStringSubmatch(text); m != nil {
+		r.aliases = r.appendDeclared(r.aliases, m[1], m[2])
 	}
 }
 
@@ -110,6 +140,12 @@ func (r *declarationReader) beginInterface(name, extends string, depth int) {
 		r.all.Types[name] = r.iface
 	}
 	r.iface.Extends = append(r.iface.Extends, typeNames.FindAllString(extends, -1)...)
+
+	if strings.HasPrefix(extends, "Omit<") {
+		for _, m := range quotedNames.FindAllStringSubmatch(extends, -1) {
+			r.iface.Omits = append(r.iface.Omits, m[1])
+		}
+	}
 }
 
 // hookName returns the name of a hook, which is that of its type in lower camel case.

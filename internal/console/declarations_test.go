@@ -38,6 +38,11 @@ func TestDeclarations(t *testing.T) {
 	)
 
 	has(all.Hooks, "requestHandler", "(ctx: Context) => MaybePromise<void | Response | OutgoingResponse>")
+	has(all.Hooks, "upstreamMessage", "(ctx: MessageContext, message: Message) => MaybePromise<void>")
+	if slices.ContainsFunc(all.Hooks, func(d declared) bool { return d.Name == "messageHook" }) {
+		t.Error("the hooks include messageHook, want only names that a module can export")
+	}
+
 	if got := all.Types["IncomingRequest"].Extends; !slices.Contains(got, "FetchRequest") || len(all.Globals) == 0 {
 		t.Errorf("%v, %d globals", got, len(all.Globals))
 	}

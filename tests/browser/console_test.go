@@ -77,6 +77,7 @@ func TestConsole(t *testing.T) {
 		{"module", c.Site, consoleModule},
 		{"module test", c.Site, consoleModuleTest},
 		{"module completion", c.Site, consoleModuleCompletion},
+		{"message hooks", c.Site, consoleMessageHooks},
 		{"module bundle", c.Site, consoleModuleBundle},
 		{"conflict", c.Site, consoleConflict},
 		{"drafts", c.Site, consoleDrafts},

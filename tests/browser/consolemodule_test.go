@@ -136,6 +136,40 @@ func consoleModuleCompletion(t *testing.T, c *harness.Caddy, p page) {
 	p.do(chromedp.KeyEvent("1")) // so that leaving the page loses no edit
 }
 
+// The editor suggests the message hooks and the members of their parameters, and a new step asks for their module.
+func consoleMessageHooks(t *testing.T, c *harness.Caddy, p page) {
+	const code = "export function clientMessage() {}"
+	putModule(t, c, p, "messages", code)
+	retype := func(text string) {
+		p.do(chromedp.Focus(".source-text"))
+		p.run(`(document.activeElement.select(), "")`)
+		p.do(chromedp.KeyEvent(text))
+	}
+
+	const hook = "export const clientMessage: DGate.MessageHook = (ctx, msg) => "
+	for _, tt := range []struct{ typed, want string }{
+		{"export const cl", "clientMessage"},
+		{hook + "msg.", "data|readJson|writeJson|drop"},
+		{hook + "ctx.socket().c", "close|closeAt"},
+		{hook + "ctx.res", "response"},
+	} {
+		retype(tt.typed)
+		p.texts(".completion li b", tt.want)
+	}
+	retype(code) // so that leaving the page loses no edit
+
+	put(t, c, "route/default/messages", `{"paths": ["/messages"]}`)
+	p.show("#/route/default/messages")
+	p.choose("select.add", "websocket")
+	p.texts(".policies .field:not([hidden]) .name", "Module")
+	p.replace("websocket.module", "messages")
+	p.save()
+	want(t, get(t, c, "route/default/messages"), `"use":[{"websocket":{"module":"messages"}}]`)
+
+	p.show("#/route")
+	remove(t, c, "route/default/messages")
+}
+
 // A bundle opens as its source, and saving other fields leaves it as it is.
 func consoleModuleBundle(t *testing.T, c *harness.Caddy, p page) {
 	const source = "import { word } from \"words\";\nexport const requestHandler = (ctx: DGate.ModuleContext) => ctx.response().send(word);\n"

@@ -50,8 +50,8 @@ function matching(typed: string, all: Suggestion[]): Suggestion[] {
 }
 
 /**
- * The members of a variable: of a module that is imported as a whole, of a variable with a declared type, of `ctx`, or
- * of a global.
+ * The members of a variable: of a module that is imported as a whole, of a variable with a declared type, of a hook's
+ * parameter, of `ctx`, or of a global.
  */
 function membersOf(name: string, before: string): Suggestion[] {
   const importPattern = new RegExp(`import\\s+(?:\\*\\s+as\\s+)?${escapeRegExp(name)}\\s+from\\s*["']([^"']+)["']`);
@@ -61,8 +61,21 @@ function membersOf(name: string, before: string): Suggestion[] {
   const typeName = new RegExp(`[\\s(,]${escapeRegExp(name)}\\??\\s*:\\s*(?:DGate\\.)?(\\w+)`).exec(before)?.[1];
   if (typeName && types[typeName]) return membersOfType(typeName);
 
+  const parameterType = hookParameterType(name, before);
+  if (parameterType) return membersOfType(parameterType);
+
   if (name === "ctx") return membersOfType("Context");
   return follow(globals, name);
+}
+
+/** The type of a parameter of the last export before the cursor, if that is a hook. */
+function hookParameterType(name: string, before: string): string | undefined {
+  const exports = before.matchAll(/^export\s+(?:const|(?:async\s+)?function)\s+(\w+)[^(>\n]*(?:\(([^()]*)\))?/gm);
+  const [, exported, parameters = ""] = [...exports].at(-1) ?? [];
+  const position = parameters.split(",").findIndex((parameter) => parameter.trim() === name);
+
+  const signature = hooks.find((hook) => hook.name === exported)?.text ?? "";
+  return [...signature.matchAll(/: (\w+)/g)][position]?.[1];
 }
 
 function escapeRegExp(name: string): string {
@@ -88,5 +101,8 @@ function follow(list: Suggestion[], part: string): Suggestion[] {
 /** The members of a type, and of those that it extends. */
 function membersOfType(type: string): Suggestion[] {
   const found = types[type];
-  return found ? [...found.members, ...(found.extends ?? []).flatMap(membersOfType)] : [];
+  if (!found) return [];
+
+  const inherited = (found.extends ?? []).flatMap(membersOfType);
+  return [...found.members, ...inherited.filter((member) => !found.omits?.includes(member.name))];
 }

@@ -15,7 +15,7 @@ import { flow } from "./yaml.ts";
 /** Options that an empty step shows although they are optional, because most uses need them. */
 const commonOptions = [
   "cache.ttl", "headers.request_set", "headers.response_set", "ip.allow", "jwt.issuer", "jwt.audience", "mirror.to",
-  "oidc.secret", "redirect.host", "redirect.path", "validate.body",
+  "oidc.secret", "redirect.host", "redirect.path", "validate.body", "websocket.module",
 ];
 
 /** The policies that `auth` can list. */

@@ -16,7 +16,7 @@ declare module "declarations.json" {
     help?: string;
   }
   const declarations: {
-    types: Record<string, { extends?: string[]; members: Declared[] }>;
+    types: Record<string, { extends?: string[]; omits?: string[]; members: Declared[] }>;
     modules: Record<string, Declared[]>;
     globals: Declared[];
     hooks: Declared[];
