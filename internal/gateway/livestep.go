@@ -120,11 +120,18 @@ func (c *Chain) successorOf(old *Chain, index int) int {
 		}
 	}
 
-	// An edited step is known only by its position, which means nothing if others have come or gone.
+	// An edited step is known only by its position, which means nothing if others have come, gone or moved there.
 	if len(before) != len(after) {
 		return -1
 	}
-	return after[slices.Index(before, index)]
+
+	successor := after[slices.Index(before, index)]
+	for _, i := range before {
+		if old.Steps[i].Digest() == c.Steps[successor].Digest() {
+			return -1
+		}
+	}
+	return successor
 }
 
 // indexesOf returns the positions of the steps with a policy that a resource lists.

@@ -54,6 +54,7 @@ func TestWebSocketPolicy(t *testing.T) {
 	t.Run("other requests and responses are refused", g.refusesOtherTraffic)
 	t.Run("revocation closes with 1008", g.closesAtRevocation)
 	t.Run("connections follow changes", g.followsChanges)
+	t.Run("a moved step does not stand in for an edited one", g.tellsStepsApart)
 	t.Run("canaries count open connections", g.followsCanaries)
 	t.Run("messages are reported once", g.reportsMessages)
 	t.Run("shutdown closes within a buffered frame", g.closesAtShutdown)
@@ -162,6 +163,17 @@ func (g *socketGateway) followsChanges(t *testing.T) {
 	expectTag("option")
 
 	g.Route("edited", "up", "", fixture.Use(socketStep("tag", fields{})))
+	client.send("unseen")
+	client.expect("close 1012")
+	upstream.expect("close 1001")
+}
+
+func (g *socketGateway) tellsStepsApart(t *testing.T) {
+	moved := socketStep("tag", fields{"tag": "moved"})
+	g.Route("swapped", "up", "", fixture.Use(socketStep("tag", fields{"tag": "old"}), moved))
+	client, upstream := g.open(t, "/swapped")
+
+	g.Route("swapped", "up", "", fixture.Use(moved, socketStep("tag", fields{"tag": "new"})))
 	client.send("unseen")
 	client.expect("close 1012")
 	upstream.expect("close 1001")
