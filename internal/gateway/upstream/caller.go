@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -248,11 +249,26 @@ func (rp *responsePipe) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	rp.res.StatusCode = http.StatusSwitchingProtocols
 	rp.res.Status = statusLine(http.StatusSwitchingProtocols)
 	rp.res.Header = http.Header{}
-	rp.res.Body = callerEnd
+	rp.res.Body = lingeringPipe{Conn: callerEnd}
 	for name, values := range rp.header { // the proxy spells them as RFC 6455 does
 		rp.res.Header[http.CanonicalHeaderKey(name)] = values
 	}
 
 	close(rp.headerWritten)
 	return handlerEnd, bufio.NewReadWriter(bufio.NewReader(handlerEnd), bufio.NewWriter(handlerEnd)), nil
+}
+
+// lingerTime is how long closing a lingeringPipe waits for an upstream that does not read.
+const lingerTime = time.Second
+
+// lingeringPipe is the caller's end of an upgraded connection. After Close, the caller cancels its request, which would
+// make the relay discard what it has read but not yet sent, such as a close frame.
+type lingeringPipe struct{ net.Conn }
+
+// Close waits until the relay has passed the last write on.
+func (p lingeringPipe) Close() error {
+	if err := p.SetWriteDeadline(time.Now().Add(lingerTime)); err == nil {
+		_, _ = p.Write(nil) // it returns when the relay reads again, or has ended
+	}
+	return p.Conn.Close()
 }
