@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
+//nolint:dupword // the handler prints two properties, and both can be undefined
 func TestErrorHandlerGetsPropertiesOfErrors(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, harness.DefaultCaddyfile)

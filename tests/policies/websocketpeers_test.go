@@ -126,6 +126,7 @@ func (g *socketGateway) openHTTP2(t *testing.T, path string, early ...ws.Frame) 
 		return net.Dial(network, address)
 	}
 
+	//nolint:staticcheck // http.Transport refuses the pseudo-header :protocol
 	res, err := (&http2.Transport{AllowHTTP: true, DialTLSContext: dial}).RoundTrip(req)
 	if err != nil || res.StatusCode != http.StatusOK {
 		t.Fatalf("CONNECT for %s: got %v, %v, want 200", path, res, err)
@@ -169,7 +170,7 @@ func (p *socketPeer) send(texts ...string) {
 func (p *socketPeer) expect(wanted ...string) {
 	p.t.Helper()
 	for _, want := range wanted {
-		frame, err := ws.ReadFrame(p.in)
+		frame, err := ws.ReadFrame(p.in) //nolint:staticcheck // the test chooses the sizes
 		frame = ws.UnmaskFrameInPlace(frame)
 
 		got := string(frame.Payload)

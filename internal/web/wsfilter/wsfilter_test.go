@@ -75,7 +75,7 @@ func upstreamFrame(op ws.OpCode, fin bool, payload string) []byte {
 func parse(t *testing.T, data []byte, side ws.State) (payloads []string, code ws.StatusCode) {
 	t.Helper()
 	for reader := bytes.NewReader(data); reader.Len() > 0; {
-		frame, err := ws.ReadFrame(reader)
+		frame, err := ws.ReadFrame(reader) //nolint:staticcheck // the test chooses the sizes
 		if err == nil {
 			err = ws.CheckHeader(frame.Header, side)
 		}
