@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -69,7 +70,8 @@ func (f *firstAttempt) Forward(_ http.ResponseWriter, r *http.Request) error {
 func upstreamURI(t *testing.T, n *Namespace, target string) string {
 	t.Helper()
 	g, r, sent := newGateway(), gatewaytest.Request(t, "GET", target), new(firstAttempt)
-	m, err := g.MatchIn(&Table{Namespaces: map[string]*Namespace{"default": n}}, "default", r)
+	table := &Table{Namespaces: map[string]*Namespace{"default": n}, Domains: router.NoDomains()}
+	m, err := g.MatchIn(table, "default", r)
 	if err == nil {
 		err = g.Serve(httptest.NewRecorder(), r, m, "", new(Trace), sent, nil)
 	}
