@@ -366,7 +366,7 @@ var leveledFeatures = []feature{
 	},
 	{
 		state.LevelClientCertificates,
-		"/api/v1/domain/browsers/partners",
+		"/api/v1/domain/strict/partners",
 		`{"patterns": ["partners.test"], "tls": "off", "clientCA": "` +
 			`-----BEGIN CERTIFICATE-----\n` +
 			`MIIBLjCB4aADAgECAhQQQOcyKB2iVdbfm7IuiF3ucnwbuDAFBgMrZXAwDDEKMAgG\n` +
