@@ -1,8 +1,11 @@
 package policies
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"testing"
 
@@ -72,15 +75,36 @@ func statusWithKey(g *fixture.Gateway, url, key string) int {
 	return g.Do(harness.Request{URL: url, Header: http.Header{"X-Api-Key": {key}}}).Status
 }
 
-// awaitSlot waits until a request of a client is admitted.
+// awaitSlot waits until a request of a client is admitted, and has freed its own slot.
 func awaitSlot(g *fixture.Gateway, url, key string) {
 	g.T.Helper()
-	g.Eventually(func() error {
-		if status := statusWithKey(g, url, key); status != http.StatusOK {
-			return fmt.Errorf("%s responds with %d", url, status)
-		}
-		return nil
-	})
+	g.Eventually(func() error { return getUntilClosed(url, key) })
+}
+
+// getUntilClosed expects 200, and reads until the gateway closes the connection. A flushed response can be complete
+// before its handler has returned.
+func getUntilClosed(url, key string) error {
+	req, err := http.NewRequest(http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	req.Header.Set("X-Api-Key", key)
+	req.Close = true
+
+	conn, err := net.Dial("tcp", req.URL.Host)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	if err := req.Write(conn); err != nil {
+		return err
+	}
+	response, err := io.ReadAll(conn)
+	if !bytes.HasPrefix(response, []byte("HTTP/1.1 200 ")) {
+		return fmt.Errorf("%s responds with %.40q, want 200", url, response)
+	}
+	return err
 }
 
 // A slot is freed however the request ends, on both proxy paths, behind a module and in a directive.
