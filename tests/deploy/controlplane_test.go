@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	apiServer = "https://127.0.0.1:6443"
+	apiPort   = "16443" // a Gateway of the conformance suite listens on the usual 6443
+	apiServer = "https://127.0.0.1:" + apiPort
 	namespace = "edge"
 	core      = "/api/v1/namespaces/" + namespace
 	apps      = "/apis/apps/v1/namespaces/" + namespace
@@ -57,7 +58,7 @@ func newKubernetes(t *testing.T, gates ...string) *kubernetes {
 	certificates := t.TempDir()
 	k.withoutAPIServer = daemon(t, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--cert-dir", certificates,
 		"--advertise-address", testAddress, "--service-cluster-ip-range=10.2.0.0/16", "--authorization-mode=RBAC",
-		"--token-auth-file", tempFile(t, k.token+",test,test,system:masters"),
+		"--secure-port", apiPort, "--token-auth-file", tempFile(t, k.token+",test,test,system:masters"),
 		"--service-account-issuer", apiServer, "--service-account-key-file", key, "--service-account-signing-key-file",
 		key)
 

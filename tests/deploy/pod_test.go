@@ -101,7 +101,7 @@ func (k *kubelet) configure(p pod, spec containerSpec, volumes map[string]string
 		return c, err
 	}
 
-	c.Env = append(slices.Clone(c.Env), "KUBERNETES_SERVICE_HOST="+testAddress, "KUBERNETES_SERVICE_PORT=6443")
+	c.Env = append(slices.Clone(c.Env), "KUBERNETES_SERVICE_HOST="+testAddress, "KUBERNETES_SERVICE_PORT="+apiPort)
 	c.Mounts = slices.Clone(c.Mounts)
 	c.Address, c.Hostname, c.ReadOnly = p.address, p.Metadata.Name, spec.SecurityContext.ReadOnlyRootFilesystem
 	c.UID, c.GID = cmp.Or(p.Spec.SecurityContext.RunAsUser, c.UID), cmp.Or(p.Spec.SecurityContext.RunAsGroup, c.GID)
