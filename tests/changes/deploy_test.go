@@ -53,6 +53,7 @@ const (
 	addHours = `services: → services: + {name: hours, urls: [$UP/hours]}
 		modules: → modules: + {name: hours, payloadFile: hours.ts}
 		routes: → routes: + {name: hours, paths: [/hours], public: true, use: [module: hours]}`
+	renameHours = "name: hours, urls → name: times, urls\n"
 )
 
 var harmlessCommits = []commit{
@@ -152,6 +153,14 @@ var harmlessCommits = []commit{
 		edit: "$UP/app → $UP/app, $REPLICA/app", want: "a canary cannot test it\n",
 	},
 	{name: "rename a quiet route", edit: "name: export → name: dump", want: "/export is renamed to dump"},
+	{
+		name: "rename a service and its call", before: addHours, busy: "/hours",
+		edit: renameHours + `service("hours") → service("times")`,
+	},
+	{
+		name: "delete a service and its call", before: addHours, busy: "/hours",
+		edit: "- {name: hours, urls → #\n" + `service("hours").fetch("/") → Promise.resolve({ ok: true })`,
+	},
 }
 
 var harmfulCommits = []commit{
@@ -201,6 +210,15 @@ var harmfulCommits = []commit{
 	{
 		name: "a wrong address and nothing busy", before: addDocs, edit: "$TLS/strict → $TLS/dead",
 		rare: "/docs/a", want: aborted, failed: "service/docs route/docs",
+	},
+	{
+		name: "rename a service behind a fallback", before: addHours, edit: renameHours, busy: "/hours",
+		want: "is deleted, but a module still calls it", failed: "service/hours",
+	},
+	{
+		name: "delete a rare service behind a fallback", before: addHours, rare: "/hours",
+		edit: busyTimeout + "- {name: hours, urls → #",
+		want: "is deleted, but a module still calls it", failed: "service/hours",
 	},
 	// The busy route tests the service, and nothing shows that the rare one needs longer.
 	{name: "a timeout too short for the export", edit: "10m → 5m", want: viaCanary},

@@ -77,6 +77,31 @@ func TestDeployAwaitsWhatUpstreamsNotice(t *testing.T) {
 	running.Wait()
 }
 
+// A busy route that follows the renaming of a service does not test the module of a quiet route, which does not.
+func TestDeployAwaitsCallersOfRenamedService(t *testing.T) {
+	mark.Long(t)
+	t.Parallel()
+	s := newShop(t, fixture.Start(t, fixture.WithLimits("cpu 10s")), "shop")
+	s.edit(addHours + "\nservice: app} → service: hours}")
+	s.mustRun("apply -f $NS")
+
+	s.busy = []string{"/items"}
+	s.quiet = func(mode string) []string {
+		if mode == candidate.Rehearsal {
+			return []string{"/hours"}
+		}
+		return nil
+	}
+	s.edit(renameHours + "service: hours} → service: times}")
+
+	const accept = "--accept deleted:service/hours"
+	out, _ := s.deployWithShortDeadline("--await-upstreams --stop-if-quiet")
+	s.WantText("the first attempt", out, aborted, "route/shop/hours has called service shop/hours", accept)
+
+	out, _ = s.deploy("--await-upstreams " + accept)
+	s.WantText("the second attempt", out, viaCanary)
+}
+
 // shopWithRehearsedDocs applies the files with the route docs, which gets a request in each rehearsal.
 func shopWithRehearsedDocs(s *shopCopy) *shopCopy {
 	s.edit(addDocs)

@@ -218,11 +218,13 @@ func (req *Request) hasHooks() bool {
 func (req *Request) routeNames() (names []string) {
 	for _, m := range [...]gateway.Match{req.live.Match, req.candidateMatch.Match} {
 		if m.Route != nil {
-			names = append(names, "route/"+m.Names().Namespace+"/"+m.Names().Route)
+			names = append(names, routeName(m))
 		}
 	}
 	return names
 }
+
+func routeName(m gateway.Match) string { return "route/" + m.Names().Namespace + "/" + m.Names().Route }
 
 // usedResourceNames names the request's routes, and the changes that it has read so far.
 func (req *Request) usedResourceNames() []string {

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
@@ -52,10 +53,23 @@ func (req *Request) countAttempt(reply upstream.Reply) {
 		if change.Kind == "service" && req.tallyEntry.InCanary && reply.URL >= 0 {
 			trial.URLs = map[int]candidate.ResultCounts{reply.URL: trial.Attempts.Canary}
 		}
+		if change.Kind == "service" && change.Action == adminapi.Deleted && reply.CalledByName {
+			trial.Callers = req.rehearsedRoute()
+		}
 
 		req.candidate.Tally.CountTrial(change.Name(), trial)
 		req.attempts.counted[change.Name()] = true
 	}
+}
+
+// rehearsedRoute returns the route that would serve a rehearsed request, for [candidate.Trial.Callers]. A canary adds
+// none, because the routes that it awaits would then grow while it waits.
+func (req *Request) rehearsedRoute() map[string]bool {
+	match := req.candidateMatch.Match
+	if req.candidate.Record.Mode != candidate.Rehearsal || match.Route == nil {
+		return nil
+	}
+	return map[string]bool{routeName(match): true}
 }
 
 // expectsFromUpstream is [Request.isExpected] for the status of an attempt.

@@ -168,9 +168,14 @@ func (d *deployment) reasonsForWaiting(r *candidate.Report) (reasons []stopReaso
 
 		for _, u := range d.untriedURLs(c, r) {
 			if r.Trials[c.Name()].URLs[u.position].Total() == 0 {
-				untested.text = fmt.Sprintf("%s has sent no request to its new URL %s", keyOfChange(c), u)
+				untested.text = u.describeLackOfRequests()
 				reasons = append(reasons, untested)
 			}
+		}
+
+		for _, route := range r.UntriedCallers(c.Name()) {
+			untested.text = fmt.Sprintf("%s has called %s, and has not been tried without it", route, keyOfChange(c))
+			reasons = append(reasons, untested)
 		}
 	}
 	return reasons

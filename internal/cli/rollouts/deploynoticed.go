@@ -31,7 +31,8 @@ func (d *deployment) mayBeNoticed(c candidate.Change) bool {
 	key := keyOfChange(c)
 	switch {
 	case c.Action == adminapi.Deleted:
-		return false
+		// A module that still calls a deleted service may hide the error behind a fallback.
+		return len(d.rehearsal.Trials[c.Name()].Callers) > 0
 	case c.Kind == "secret":
 		return c.Action == adminapi.Changed && !onlyAdds(effectOn(d.plan, key))
 	case c.Kind == "route" && d.movesRequests(key):

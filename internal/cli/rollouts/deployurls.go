@@ -70,6 +70,22 @@ func (u addedURL) standbyCause() string {
 	return ""
 }
 
+// describeLackOfRequests says that a canary has made no attempt at the URL, and names a likely cause.
+func (u addedURL) describeLackOfRequests() string {
+	var proxy struct {
+		HealthChecks struct {
+			Active *struct{} `json:"active"`
+		} `json:"health_checks"`
+	}
+	_ = json.Unmarshal(u.service.Proxy, &proxy) // it is absent, or the server has validated it
+
+	text := fmt.Sprintf("%s has sent no request to its new URL %s", u.service.Key(), u)
+	if proxy.HealthChecks.Active != nil {
+		text += "; it gets none while it fails the active health check, so check the address before you accept it"
+	}
+	return text
+}
+
 // addReasonsForStandbys adds a reason to stop for each added URL for which a canary would wait in vain.
 func (d *deployment) addReasonsForStandbys() {
 	for _, i := range d.rehearsal.Coverage.Reached {
@@ -104,6 +120,10 @@ func (d *deployment) requestsSeenFor(position int, canary *candidate.Report) uin
 		if trial.Attempts.Canary.Total() >= candidate.EnoughRequests*uint64(len(u.service.URLs)) {
 			seen = min(seen, trial.URLs[u.position].Total())
 		}
+	}
+
+	for _, route := range canary.UntriedCallers(c.Name()) {
+		seen = min(seen, canary.Trials[route].Responses.Live.Total())
 	}
 	return seen
 }

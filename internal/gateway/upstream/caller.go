@@ -27,7 +27,12 @@ import (
 func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, transport http.RoundTripper) {
 	base = &url.URL{Scheme: s.targets[0].Scheme, Host: s.targets[0].Host}
 	urlpath.SetEscaped(base, strings.TrimSuffix(s.targets[0].path, "/"))
-	request := Request{Service: s, Canary: canary, RoutePreserveHost: resource.ToggleOff} // there is no client
+	request := Request{
+		Service:           s,
+		Canary:            canary,
+		RoutePreserveHost: resource.ToggleOff, // there is no client
+		calledByName:      true,
+	}
 	return base, &caller{pools: ps, request: request, pathFromRequest: true}
 }
 
@@ -46,6 +51,7 @@ func WithRouteSettings(transport http.RoundTripper, req Request, host string) ht
 
 	req.Service = c.request.Service
 	req.Canary = c.request.Canary
+	req.calledByName = c.request.calledByName
 	return &caller{pools: c.pools, request: req, pathFromRequest: true, host: host}
 }
 

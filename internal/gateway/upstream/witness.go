@@ -15,6 +15,8 @@ type Reply struct {
 	URL int
 	// Status is that of the response, or its equivalent for a gRPC status. It is 502 if there is no response.
 	Status int
+	// CalledByName is set if a script has named the service. Unlike a reference, that does not prevent its deletion.
+	CalledByName bool
 }
 
 // A Witness learns of every attempt that a request causes, including those of its modules and mirrors. It may be called
@@ -36,7 +38,7 @@ func (ps *Pools) EnableWitnesses(enabled bool) { ps.hasWitnesses.Store(enabled) 
 func WitnessMissingService(ctx context.Context, namespace, name string) {
 	if witness, ok := ctx.Value(witnessKey{}).(Witness); ok {
 		service := &resource.Service{Namespace: namespace, Name: name}
-		witness(Reply{Service: service, URL: -1, Status: http.StatusBadGateway})
+		witness(Reply{Service: service, URL: -1, Status: http.StatusBadGateway, CalledByName: true})
 	}
 }
 
@@ -78,7 +80,7 @@ func (x *Exchange) tellWitness(status int) {
 		return
 	}
 
-	reply := Reply{Service: x.Service.Resource, URL: -1, Status: status}
+	reply := Reply{Service: x.Service.Resource, URL: -1, Status: status, CalledByName: x.calledByName}
 	if x.target != nil {
 		reply.URL = slices.Index(reply.Service.URLs, x.target.url)
 	}

@@ -21,7 +21,7 @@ func (c Calls) areSufficient() bool { return c.Succeeded > 0 || c.Requests >= mi
 func (r *Record) stillAwaited(counts *Counts) []string {
 	return slices.DeleteFunc(slices.Clone(r.Awaited), func(name string) bool {
 		if r.ByAttempts {
-			return r.isTried(name, counts.Trials[name])
+			return r.isTried(name, counts)
 		}
 		return counts.Calls[name].areSufficient()
 	})

@@ -3,6 +3,7 @@ package candidate
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -16,6 +17,9 @@ type Trial struct {
 	URLs map[int]ResultCounts `json:"urls,omitempty"`
 	// Local are the responses that modules have made without calling a service.
 	Local Evidence `json:"local,omitzero"`
+	// Callers are the routes whose modules have called a deleted service in the rehearsal, by the names of their
+	// trials.
+	Callers map[string]bool `json:"callers,omitempty"`
 }
 
 // decisive returns the evidence that decides whether a change has been tried. Once it has caused an attempt, the
@@ -35,7 +39,7 @@ func (t Trial) AtURL(position int) Evidence {
 // trials has the trials by the names of their resources, which are those of [Change.Name].
 type trials map[string]Trial
 
-// add adds to the trial of a resource. It keeps no reference to more.URLs.
+// add adds to the trial of a resource. It keeps no reference to the maps of more.
 func (all trials) add(name string, more Trial) {
 	sum := all[name]
 	sum.Responses = sum.Responses.plus(more.Responses)
@@ -48,7 +52,20 @@ func (all trials) add(name string, more Trial) {
 	for position, counts := range more.URLs {
 		sum.URLs[position] = sum.URLs[position].plus(counts)
 	}
+
+	if sum.Callers == nil && more.Callers != nil {
+		sum.Callers = map[string]bool{}
+	}
+	maps.Copy(sum.Callers, more.Callers)
+
 	all[name] = sum
+}
+
+// UntriedCallers returns those of a deleted service's [Trial.Callers] that the canary has not yet tried without it.
+func (c *Counts) UntriedCallers(service string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.Trials[service].Callers)), func(route string) bool {
+		return c.Trials[route].decisive().Canary.Total() > 0
+	})
 }
 
 // withTrials adds more to sum, which it allocates if necessary, and returns that.
@@ -84,7 +101,14 @@ func (r *Record) IsRehearsalOf(next *Record) bool {
 }
 
 // isTried reports whether an awaited change, and each of its awaited URLs, has had sufficient attempts.
-func (r *Record) isTried(name string, trial Trial) bool {
+func (r *Record) isTried(name string, counts *Counts) bool {
+	trial := counts.Trials[name]
+
+	// No attempt at a deleted service can succeed. It is tried once the routes that called it have done without it.
+	if len(trial.Callers) > 0 && trial.Attempts.Canary.Total() == 0 {
+		return len(counts.UntriedCallers(name)) == 0
+	}
+
 	isUntried := func(position int) bool { return !trial.AtURL(position).IsSufficient() }
 	return trial.decisive().IsSufficient() && !slices.ContainsFunc(r.AwaitedURLs[name], isUntried)
 }
@@ -94,6 +118,9 @@ func (r *Record) describeFailedAttempts(all trials) string {
 	for _, name := range r.Awaited {
 		trial := all[name]
 		if evidence := trial.decisive(); evidence.ShowsFailure() {
+			if len(trial.Callers) > 0 {
+				return fmt.Sprintf("%s is deleted, but a module still calls it: %s", name, evidence.Canary)
+			}
 			return fmt.Sprintf("%s fails at the upstream: %s", name, evidence.Canary)
 		}
 
