@@ -28,11 +28,11 @@ func init() { caddy.RegisterModule(new(Site)) }
 // Without authentication, anyone who reaches it can change every resource and read every document.
 // Require tokens, or authenticate in front of it with `dgate_oidc`, `basic_auth`, `forward_auth` or client
 // certificates; a remotely reachable server with none of these logs a warning. Cross-origin writes
-// from browsers are rejected. Without authentication, so are browser requests for any host other than
-// `localhost` or an IP address, to prevent DNS rebinding.
+// from browsers are rejected. To prevent DNS rebinding, a site without authentication accepts browser requests only for
+// `localhost` or an IP address.
 //
 // A request with a stored token (a `token` resource) is limited to that token's role and namespaces.
-// With `roles`, so is a user who has logged in. Any other accepted request has full access.
+// With `roles`, logged-in users are limited in the same way. Any other accepted request has full access.
 type Site struct {
 	// Static tokens. Requests must send one of these, or a stored token, as `Authorization: Bearer
 	// <token>`. Placeholders such as `{env.DGATE_ADMIN_TOKEN}` are replaced when the configuration is

@@ -56,9 +56,10 @@ type App struct {
 	AllowedDomains []string `json:"allowed_domains,omitempty"`
 
 	// Resource files, YAML or JSON; wildcards and placeholders such as `{env.DIR}/*.yaml` are allowed.
-	// A start applies new and edited resources, and a reload also restores changed ones. Both delete the resources
-	// that a project's files no longer list. With a JSON configuration, `caddy reload` needs `--force` to notice edited
-	// files. An invalid or missing file fails the whole configuration; a wildcard that matches nothing logs a warning.
+	// At startup, Caddy applies the entries that are new or were edited. A reload also undoes changes that were made to
+	// the listed resources in other ways. Both delete the resources that a project's files no longer list. With a JSON
+	// configuration, `caddy reload` needs `--force` to notice edited files. An invalid or missing file fails the whole
+	// configuration; a wildcard that matches nothing logs a warning.
 	Resources []string `json:"resources,omitempty"`
 
 	// Digest of the resource files, so that a reload detects edits. The Caddyfile adapter sets it; nothing
@@ -94,9 +95,8 @@ type App struct {
 
 	// Key that encrypts secrets at rest: 32 bytes as hex or base64, or a passphrase of at least 16
 	// characters; usually a placeholder such as `{env.DGATE_ENCRYPTION_KEY}`. For key rotation, list old
-	// keys after the new one until Caddy has started once with it. Default: a key generated on first use
-	// in `encryption.key` in data_dir, which protects backups and copies of the data, but not a stolen
-	// disk.
+	// keys after the new one until Caddy has started once with the new key. Default: a key generated on first use in
+	// `encryption.key` in data_dir, which protects backups and copies of the data, but not a stolen disk.
 	EncryptionKey []string `json:"encryption_key,omitempty"`
 
 	// Replicates resources, documents and secrets across several Caddy nodes. Default: standalone, with no

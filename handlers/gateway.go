@@ -64,8 +64,8 @@ type App interface {
 
 // Gateway routes requests with the resources of the dgate app. The host's domain selects the namespace, and host,
 // method, path and conditions select a route in it. The route's policies and modules run, and the request is proxied to
-// its service. The status is 404 if no route matches, 405 if only the method does not, and 403 for a host outside
-// allowed_domains. Over TLS it is 421 for a host whose certificate belongs to a deleted domain.
+// its service. The status is 404 if no route matches, 405 if a route matches except for the method, and 403 for a host
+// outside allowed_domains. Over TLS it is 421 for a host whose certificate belongs to a deleted domain.
 //
 // Placeholders that later handlers and logs can use:
 //
@@ -76,22 +76,23 @@ type App interface {
 // `{http.dgate.service}` | Name of its service
 // `{http.dgate.module}` | Name of its entry module
 // `{http.dgate.upstream}` | Address of the upstream that responded, or was tried last
-// `{http.dgate.policy}` | Name of the policy that responded instead of the service, as by rejecting the request
+// `{http.dgate.policy}` | Name of the policy that responded instead of the service, such as with a rejection
 // `{http.dgate.cache}` | Cache status: `hit`, `stale`, `miss` or `bypass`
 //
 // The access log has the same fields in its `dgate` object.
 type Gateway struct {
 	// Use the routes of this namespace for every host; allowed_domains then does not apply. Default: the namespace of
-	// the matching domain with the highest priority. Other hosts use `default`, if it has no domain and
-	// default_namespace is not off, or the only namespace, if there are no domains.
+	// the matching domain with the highest priority. A host that matches no domain uses `default`, if that has no
+	// domain and default_namespace is not off. If there is only one namespace and no domain, all hosts use that
+	// namespace.
 	Namespace string `json:"namespace,omitempty"`
 
 	// Select the namespace and the certificate only among the domains whose `ports` list the connection's local port.
 	// Other hosts get 404. Default: false, which ignores domains with `ports`.
 	ByPort bool `json:"by_port,omitempty"`
 
-	// Ask for a client certificate in the TLS handshakes for domains with `clientCA`. Default: false, so that a domain
-	// that requires a certificate refuses all clients.
+	// Ask for a client certificate in the TLS handshakes for domains with `clientCA`. Without this option, a domain
+	// that requires a certificate rejects all clients. Default: false.
 	ClientCertificates bool `json:"client_certificates,omitempty"`
 
 	// Pass a request to the next handler if no namespace or route matches, or if its host is outside allowed_domains. A

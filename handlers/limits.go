@@ -17,20 +17,21 @@ import (
 
 // Limits are the resource limits of modules.
 type Limits struct {
-	// Maximum time that a script may run without yielding. JSON parsing, hashing, ciphers and TextDecoder are not
-	// counted for inputs of 32 KiB or more (JSON: up to eight times `body` between waits). Default: 100ms.
+	// Maximum time that a script may run without yielding. Time spent on JSON parsing, hashing, ciphers and TextDecoder
+	// is not counted for inputs of 32 KiB or more. For JSON, this covers up to eight times the `body` limit until the
+	// script next yields. Default: 100ms.
 	CPU caddy.Duration `json:"cpu,omitempty"`
 
 	// Maximum duration of one hook, including waits. It restarts with each chunk of the response that the script sends.
 	// Default: 30s.
 	Timeout caddy.Duration `json:"timeout,omitempty"`
 
-	// Maximum memory that one hook call may add to the heap, in bytes. The large bodies that all hooks hold share a
-	// budget of the same size. Default: 256 MiB.
+	// Maximum memory that one hook call may add to the heap, in bytes. The same limit applies to the total size of the
+	// large bodies that all hooks hold. Default: 256 MiB.
 	Heap uint64 `json:"heap,omitempty"`
 
-	// Maximum number of concurrent virtual machines for one route or handler. All routes together use about four
-	// times as many. Default: 1024.
+	// Maximum number of concurrent virtual machines for one route or handler. The limit for all routes together is
+	// about four times this number. Default: 1024.
 	VMs int `json:"vms,omitempty"`
 
 	// Maximum size of a body that a script reads, in bytes. Default: 10 MiB.

@@ -125,7 +125,10 @@ func (c *Config) certificateWithoutByPort(hello *tls.ClientHelloInfo, next getCe
 
 	// CertMagic would now ask the on-demand permission module. If that is DGate's, it would refuse the name.
 	if private.HasPermission(c.tls()) && private.PermissionIs[*Permission](c.tls()) {
-		return nil, fmt.Errorf("no certificate for %s: only a domain with ports allows one", name)
+		return nil, fmt.Errorf(
+			"no certificate for %s: its domain applies only to sites with by_port on the ports that it lists",
+			name,
+		)
 	}
 	return next(hello)
 }

@@ -49,7 +49,7 @@ type Domain struct {
 	Patterns    []string `json:"patterns" dgate:"required" label:"Hosts" help:"Hosts: example.com, *.example.com, api.*, *shop*, * or /regular expression/. Case-insensitive."`
 	Ports       []int    `json:"ports,omitempty" dgate:"level=16" help:"Local ports of the server. If set, the domain applies only to sites with by_port on these ports."`
 	Priority    int      `json:"priority" help:"If several domains match a host, the highest priority wins; ties go to the name that sorts last."`
-	Cert        string   `json:"cert" dgate:"quiet" label:"Certificate" help:"Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. Matching names that it covers use it instead of an automatic certificate."`
+	Cert        string   `json:"cert" dgate:"quiet" label:"Certificate" help:"Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. It replaces automatic certificates for the domain's hosts that it covers."`
 	PrivateKey  string   `json:"key" dgate:"secret" label:"Private key" help:"Private key: PEM or base64-encoded PEM. Returned as **redacted**; sending that back keeps the stored key."`
 	DefaultCert bool     `json:"defaultCert,omitempty" dgate:"level=16" label:"Default certificate" help:"Also serve cert in handshakes without a server name, or with one that gets no other certificate. Among several such domains, priority decides."`
 	TLS         string   `json:"tls" dgate:"default=auto,choices=auto|each|off" help:"On-demand certificates. auto: for exact names; each: also one per name under a wildcard such as *.example.com; off: none."`

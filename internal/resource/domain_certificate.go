@@ -71,7 +71,11 @@ func (d *Domain) checkCoverage(leaf *x509.Certificate, patterns []HostPattern) e
 	}
 
 	list := truncateMessage(strings.Join(uncovered, ", "))
-	return Invalid("cert", "", "does not cover %s, only %s", list, listCertificateNames(leaf))
+	names := listCertificateNames(leaf)
+	if names == "" {
+		return Invalid("cert", "", "does not cover %s: it lists no names", list)
+	}
+	return Invalid("cert", "", "does not cover %s, only %s", list, names)
 }
 
 // normalizeAndMatchKey normalizes d.PrivateKey, and checks that it belongs to the certificate in d.Cert. If leaf is
@@ -135,7 +139,7 @@ func checkIssuers(chain []*x509.Certificate) error {
 			return Invalid(
 				"cert",
 				"",
-				"must start with the leaf certificate, followed by its issuers in order: number %d is %s, but number %d was signed by %s",
+				"must start with the leaf certificate, followed by its issuers in order: certificate %d is %s, but certificate %d was signed by %s",
 				issuerNumber,
 				truncateMessage(issuer.Subject.String()),
 				issuedNumber,
@@ -144,9 +148,12 @@ func checkIssuers(chain []*x509.Certificate) error {
 		}
 		if err := issued.CheckSignatureFrom(issuer); err != nil && !isObsoleteAlgorithm(err) {
 			return Invalid(
-				"cert", "",
-				"must have each certificate signed by the next one: number %d, of %s, has not signed number %d: %s",
-				issuerNumber, truncateMessage(issuer.Subject.String()), issuedNumber,
+				"cert",
+				"",
+				"must have each certificate signed by the next one: certificate %d (%s) did not sign certificate %d: %s",
+				issuerNumber,
+				truncateMessage(issuer.Subject.String()),
+				issuedNumber,
 				strings.TrimPrefix(err.Error(), "x509: "),
 			)
 		}
@@ -220,7 +227,7 @@ func decodePEM(field, text string, limit int) ([]*pem.Block, error) {
 	if !pemfile.Has(text) {
 		plain, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text)) // skips line breaks
 		if err != nil || !pemfile.Has(string(plain)) {
-			return nil, Invalid(field, "", "must be PEM, which begins with -----BEGIN, or base64 of PEM")
+			return nil, Invalid(field, "", "must be PEM, which begins with -----BEGIN, or base64-encoded PEM")
 		}
 		text = string(plain)
 	}
@@ -266,9 +273,6 @@ func listCertificateNames(cert *x509.Certificate) string {
 	all := append([]string(nil), cert.DNSNames...)
 	for _, ip := range cert.IPAddresses {
 		all = append(all, ip.String())
-	}
-	if len(all) == 0 {
-		return "nothing"
 	}
 	return truncateMessage(strings.Join(all, ", "))
 }

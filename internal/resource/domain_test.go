@@ -71,20 +71,20 @@ func TestDomain(t *testing.T) {
 			[]string{"cert does not cover b.com, x.y.b.com, *.y.b.com, *.a.com, only a.com, *.b.com, 127.0.0.1, ::1"},
 		},
 		"for no name": {
-			domain(none, noneKey, "a.com"), []string{"cert does not cover a.com, only nothing"},
+			domain(none, noneKey, "a.com"), []string{"cert does not cover a.com: it lists no names"},
 		},
 		"a chain":                  {domain(strings.Join(chain, ""), chainKey, "a.com"), nil},
 		"a chain without its root": {domain(chain[0]+chain[1], chainKey, "a.com"), nil},
 		"a chain with a gap": {
 			domain(chain[0]+chain[2], chainKey, "a.com"),
 			[]string{
-				"cert must start with the leaf certificate, followed by its issuers in order: number 2 is CN=root, but number 1 was signed by CN=intermediate",
+				"cert must start with the leaf certificate, followed by its issuers in order: certificate 2 is CN=root, but certificate 1 was signed by CN=intermediate",
 			},
 		},
 		"a chain the wrong way round": {
 			domain(chain[2]+chain[1]+chain[0], chainKey, "a.com"),
 			[]string{
-				"cert must start with the leaf certificate, followed by its issuers in order: number 2 is CN=intermediate, but number 1 was signed by CN=root",
+				"cert must start with the leaf certificate, followed by its issuers in order: certificate 2 is CN=intermediate, but certificate 1 was signed by CN=root",
 			},
 		},
 		"ten megabytes of PEM": {
@@ -101,8 +101,8 @@ func TestDomain(t *testing.T) {
 		"no PEM": {
 			domain("secret", "c2VjcmV0", "a.com"),
 			[]string{
-				"cert must be PEM, which begins with -----BEGIN, or base64 of PEM",
-				"key must be PEM, which begins with -----BEGIN, or base64 of PEM",
+				"cert must be PEM, which begins with -----BEGIN, or base64-encoded PEM",
+				"key must be PEM, which begins with -----BEGIN, or base64-encoded PEM",
 			},
 		},
 		"switched": {
@@ -131,8 +131,8 @@ func TestDomain(t *testing.T) {
 		"no block": {
 			domain("-----BEGIN ", "-----BEGIN ", "a.com"),
 			[]string{
-				"cert must be PEM, which begins with -----BEGIN, or base64 of PEM",
-				"key must be PEM, which begins with -----BEGIN, or base64 of PEM",
+				"cert must be PEM, which begins with -----BEGIN, or base64-encoded PEM",
+				"key must be PEM, which begins with -----BEGIN, or base64-encoded PEM",
 			},
 		},
 		"a chain that was cut off": {
@@ -242,7 +242,7 @@ func TestUnusableCertificates(t *testing.T) {
 		if len(got) != 1 ||
 			!strings.HasPrefix(
 				got[0],
-				"cert must have each certificate signed by the next one: number 2, of CN=intermediate, has not signed number 1: ",
+				"cert must have each certificate signed by the next one: certificate 2 (CN=intermediate) did not sign certificate 1: ",
 			) {
 			t.Errorf("mistakes: %q", got)
 		}

@@ -40,15 +40,15 @@ type authenticate struct {
 	// The claim `plan` must be one of these. Default: any plan, or none.
 	Plans policy.StringList `json:"plans,omitempty"`
 
-	// Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default:
+	// Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default:
 	// false.
 	TrustUnverifiedEmail bool `json:"trust_unverified_email,omitempty"`
 
 	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
 	Headers map[string]string `json:"headers,omitempty"`
 
-	// End WebSockets, event streams and gRPC calls at the `exp` that the hook returns, if any, in seconds since 1970.
-	// Other responses finish. Default: false.
+	// End WebSockets, event streams and gRPC calls at the time in the claim `exp` (seconds since 1970), if the hook
+	// returns one. Other responses are not interrupted. Default: false.
 	CloseOnExpiry *bool `json:"close_on_expiry,omitempty"`
 
 	env            *policy.Env

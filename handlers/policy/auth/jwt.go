@@ -34,7 +34,8 @@ func init() { caddy.RegisterModule(new(JWT)) }
 // Later handlers can use the placeholders `{http.auth.user.id}` (the subject) and `{http.auth.user.<claim>}`. The
 // access log records the subject as `user_id`.
 type JWT struct {
-	// The required issuer (`iss`). Unless jwks, key or a secret is set, its keys are found by OpenID Connect discovery.
+	// The required issuer (`iss`). Unless `jwks`, `key` or a secret is set, its keys are found by OpenID Connect
+	// discovery.
 	Issuer string `json:"issuer,omitempty"`
 
 	// Accepted tenant IDs (`tid`). A multi-tenant Microsoft Entra ID issuer, such as
@@ -53,8 +54,8 @@ type JWT struct {
 	// `WWW-Authenticate`.
 	Resource string `json:"resource,omitempty"`
 
-	// Scopes that clients should request for resource, such as `api://shop/tools` with Microsoft Entra ID. They are
-	// only advertised; claims says what a token needs. Default: the required `scope` or `scp`.
+	// Scopes that clients should request for `resource`, such as `api://shop/tools` with Microsoft Entra ID. They are
+	// only advertised. To require a scope, use `claims`. Default: the required `scope` or `scp`.
 	Scopes policy.StringList `json:"scopes,omitempty"`
 
 	// URL of the JSON Web Key Set. It is cached for ten minutes. A token with an unknown key triggers a refresh, at
@@ -79,7 +80,7 @@ type JWT struct {
 	// Claims holds the required claims whose value is a single string. In JSON they are members of `claims`.
 	Claims map[string]string `json:"-"`
 
-	// Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default:
+	// Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default:
 	// false.
 	TrustUnverifiedEmail bool `json:"trust_unverified_email,omitempty"`
 
@@ -95,7 +96,7 @@ type JWT struct {
 	Leeway caddy.Duration `json:"leeway,omitempty"`
 
 	// End WebSockets, event streams and gRPC calls when their token expires, at `exp` plus leeway.
-	// Other responses finish. Default: false.
+	// Other responses are not interrupted. Default: false.
 	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
 
 	env             *policy.Env

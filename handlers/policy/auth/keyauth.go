@@ -30,28 +30,28 @@ import (
 func init() { caddy.RegisterModule(new(KeyAuth)) }
 
 // KeyAuth admits requests that have the API key of a consumer; keys and consumers are resources of the dgate app.
-// A request with no key, with different keys, or with an unknown or expired key gets the same 401. A consumer
+// A request with no key, with several different keys, or with an unknown or expired key gets the same 401. A consumer
 // without the required plan or tag gets 403. Open streams and WebSockets end when their key is no longer accepted.
-// Beside a key, a bearer token that is not a key is forwarded to the upstream.
+// If a request has both a key and an unrelated bearer token, the token is forwarded to the upstream.
 //
 // Later handlers and logs have the placeholders `{http.auth.user.id}` (the consumer's name),
 // `{http.auth.user.plan}`, `{http.auth.user.tags}` and `{http.auth.user.key}` (the key's name); modules
 // have `ctx.consumer`. The access log has the consumer as `user_id`, and `plan` and `key` in the object `dgate`.
 type KeyAuth struct {
-	// Request headers that can carry the key. Authorization takes `Bearer <key>` and, if it is listed here,
-	// also the key alone. Default: X-API-Key and Authorization.
+	// Request headers that can carry the key. Authorization takes `Bearer <key>`. If you list it explicitly, it also
+	// takes the key without `Bearer`. Default: X-API-Key and Authorization.
 	KeyHeader policy.StringList `json:"key_header,omitempty"`
 
-	// Query parameter that can carry the key, for clients that cannot set a header. Browser histories and the logs
-	// of other servers keep URLs. Default: none.
+	// Query parameter that can carry the key, for clients that cannot set a header. A key in a URL can end up in
+	// browser histories and in the logs of other servers. Default: none.
 	KeyQuery string `json:"key_query,omitempty"`
 
 	// Cookie that can carry the key. Default: none.
 	KeyCookie string `json:"key_cookie,omitempty"`
 
-	// Headers to send to the upstream, each with one of `id`, `plan`, `tags` and `key`, as in the placeholders.
-	// The client's own headers of these names are removed.
-	// On routes, prefer `identityHeaders` of the service, which covers all its routes.
+	// Headers to send to the upstream, such as `X-Consumer: id`. Each value is `id` (the consumer's name), `plan`,
+	// `tags` or `key` (the key's name). The client's own headers of these names are removed. On routes, prefer
+	// `identityHeaders` of the service, which covers all its routes.
 	Headers map[string]string `json:"headers,omitempty"`
 
 	// The consumer must have one of these plans. Default: any plan, or none.

@@ -53,8 +53,8 @@ type OIDC struct {
 	// The OAuth client ID. Required.
 	ClientID string `json:"client_id,omitempty"`
 
-	// Name of the DGate secret that holds the client secret, of at least 16 characters. Only for resources, which
-	// require it. Changes to the secret apply immediately.
+	// Name of the DGate secret that holds the client secret, of at least 16 characters. Required in resources, and not
+	// available on sites. Changes to the secret apply immediately.
 	Secret string `json:"secret,omitempty"`
 
 	// The client secret, such as `{env.CLIENT_SECRET}`. Only for sites. It needs at least 16 characters, because the
@@ -69,8 +69,8 @@ type OIDC struct {
 	// `max_age` or `acr_values` needs a new login.
 	Params map[string]string `json:"params,omitempty"`
 
-	// Which of `max_age` and `acr_values` to send without enforcing them, for a provider whose ID token does not
-	// confirm them. Users can then avoid them. Default: none.
+	// Parameters to send without enforcing them: `max_age`, `acr_values` or both. Use it if the provider's ID token
+	// does not confirm them. Users can then bypass these requirements. Default: none.
 	Hints policy.StringList `json:"hints,omitempty"`
 
 	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must
@@ -81,7 +81,7 @@ type OIDC struct {
 	// Claims holds the required claims whose value is a single string. In JSON they are members of `claims`.
 	Claims map[string]string `json:"-"`
 
-	// Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default:
+	// Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default:
 	// false.
 	TrustUnverifiedEmail bool `json:"trust_unverified_email,omitempty"`
 
@@ -117,7 +117,7 @@ type OIDC struct {
 	CookieDomain string `json:"cookie_domain,omitempty"`
 
 	// End WebSockets, event streams and gRPC calls when the access token with which they began expires.
-	// Other responses finish. Default: false.
+	// Other responses are not interrupted. Default: false.
 	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
 
 	env             *policy.Env

@@ -43,8 +43,9 @@ type Cache struct {
 	// The largest body that is stored. Default: 4 MiB, and at most a quarter of the size.
 	MaxBody policy.Size `json:"max_body,omitempty"`
 
-	// IP addresses and CIDR ranges that may send PURGE requests: for a path, a prefix ending in *, or the tags in a
-	// Cache-Tag or Surrogate-Key header. For resources, a purge reaches all nodes. Default: none.
+	// IP addresses and CIDR ranges that may send PURGE requests. A purge selects a path, a prefix ending in *, or the
+	// tags in a Cache-Tag or Surrogate-Key header. If the cache is a step of a resource, a purge reaches all nodes.
+	// Default: none.
 	Purge policy.StringList `json:"purge,omitempty"`
 
 	// Let all authenticated users of a route share the responses that have `public` or `s-maxage`. Such a response must

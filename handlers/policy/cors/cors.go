@@ -41,7 +41,7 @@ type CORS struct {
 	// Response headers that pages may read, in addition to the safelisted ones.
 	ExposeHeaders policy.StringList `json:"expose_headers,omitempty"`
 
-	// Allow cookies and client certificates. Not with the origin *. Default: false.
+	// Allow cookies and client certificates. Cannot be combined with the origin `*`. Default: false.
 	Credentials bool `json:"credentials,omitempty"`
 
 	// How long a browser may cache a preflight response. Default: the browser's, usually 5 s.

@@ -45,8 +45,8 @@ import (
 )
 
 // LLM counts the tokens of requests to OpenAI's Chat Completions, Responses and embeddings APIs, Anthropic's Messages
-// API, and compatible servers. The counts go to limits with `count: tokens`, the access log, metrics and tail. The
-// route's rejections get the provider's error format.
+// API, and compatible servers. The counts go to limits with `count: tokens`, the access log, metrics and
+// `dgate-cli tail`. When the route rejects a request, it uses the provider's error format.
 type LLM struct {
 	// The models that clients can name; others get 404. Each has a list of entries such as
 	// `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and
@@ -57,12 +57,12 @@ type LLM struct {
 	// The largest request body. Default: 32 MiB.
 	MaxBody policy.Size `json:"max_body,omitempty"`
 
-	// Whether providers accept `stream_options`, with which streams of Chat Completions report their usage. With false,
-	// it is removed from requests. An entry of models can override it. Default: true.
+	// Whether providers accept `stream_options`, the field that makes a Chat Completions stream report its usage. If
+	// false, the field is removed from requests. An entry of `models` can override it. Default: true.
 	StreamOptions *bool `json:"stream_options,omitempty"`
 
-	// Lets clients list, read, continue and delete the completions and responses that the provider has stored, also
-	// those of other clients. Default: clients can read, continue and delete only their own responses.
+	// Lets clients list, read, continue and delete the completions and responses that the provider has stored,
+	// including those of other clients. Default: clients can read, continue and delete only their own responses.
 	AllowStored *bool `json:"allow_stored,omitempty"`
 
 	env                 *policy.Env

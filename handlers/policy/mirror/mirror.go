@@ -35,8 +35,8 @@ func init() { caddy.RegisterModule(new(Mirror)) }
 // Mirror sends a copy of each completed request to another server, and ignores the response. The copy has all
 // request headers and `X-DGate-Mirror: true`; requests with that header are not mirrored again.
 type Mirror struct {
-	// URL of the server, such as http://staging:8080. The path and query of the request are added. Either this or
-	// service is required.
+	// URL of the server, such as http://staging:8080. The path and query of the request are added. Either `to` or
+	// `service` is required.
 	To string `json:"to,omitempty"`
 
 	// Name of a service in the same namespace. It gets each proxied request as the route would send it there: after

@@ -31,12 +31,12 @@ type Concurrency struct {
 	// Number of requests that a client may have in flight on each node. Required.
 	Limit int `json:"limit,omitempty"`
 
-	// What tells clients apart: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or `all` for
-	// one shared count. If it expands to nothing, that is the client IP address. Default: `{http.auth.user.id}`, the
-	// user or consumer.
+	// The key that identifies a client: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or
+	// `all` for one shared count. If it expands to nothing, the key is the client IP address. Default:
+	// `{http.auth.user.id}`, the user or consumer.
 	By string `json:"by,omitempty"`
 
-	// Limits by plan name, as in `{http.auth.user.plan}`.
+	// A different limit for each named plan. The client's plan is read from `{http.auth.user.plan}`.
 	Plans map[string]int `json:"plans,omitempty"`
 
 	env       *policy.Env

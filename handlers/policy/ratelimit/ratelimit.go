@@ -61,19 +61,19 @@ type RateLimit struct {
 	// the limit.
 	Burst int `json:"burst,omitempty"`
 
-	// Limits by plan name, as in `{http.auth.user.plan}`.
+	// A different limit for each named plan. The client's plan is read from `{http.auth.user.plan}`.
 	Plans map[string]int `json:"plans,omitempty"`
 
-	// Limits of a namespace with the same name and window share their counters. Without a name, the counters belong to
-	// the resource, `window`, `by` and `when`.
+	// Name of the counters. Within a namespace, limits with the same name and window share them. Without a name,
+	// renaming the resource or changing `window`, `by` or `when` starts new counters.
 	Name string `json:"name,omitempty"`
 
 	// What to count: `requests`, the `tokens` that the policy llm reports, or their `cost` at the prices in its
 	// `models`. Default: requests.
 	Count string `json:"count,omitempty"`
 
-	// Leaves out of a calendar quota the requests that the gateway itself fails with 502, 503 or 504, as when the
-	// upstream is down. An upstream's own error responses count. Default: they all count.
+	// Do not count a request against a calendar quota if the gateway itself responds with 502, 503 or 504, for example
+	// because the upstream is down. An upstream's own error responses still count. Default: they all count.
 	SkipGatewayErrors bool `json:"skip_gateway_errors,omitempty"`
 
 	// UnmarshalJSON sets these.

@@ -40,8 +40,8 @@ type Validate struct {
 	// OPTIONS and DELETE must have a body.
 	Body json.RawMessage `json:"body,omitempty"`
 
-	// Accepted media types, such as `multipart/form-data` or `image/*`. The value is a schema for JSON and forms,
-	// `body` for the schema of that option, or `true` to pass the body unread. Default: only JSON.
+	// Accepted media types, such as `multipart/form-data` or `image/*`. Each maps to a schema (for JSON and forms), to
+	// `body` to reuse the schema of the `body` option, or to `true` to pass the body unchecked. Default: only JSON.
 	Content map[string]json.RawMessage `json:"content,omitempty"`
 
 	// Let requests without a body pass as well. Default: false.
@@ -51,14 +51,13 @@ type Validate struct {
 	// parameter is a list.
 	Query json.RawMessage `json:"query,omitempty"`
 
-	// Schema of the headers, an object whose property names are case-insensitive. Their values have types as in the
-	// query.
+	// Schema of the headers, an object whose property names are case-insensitive. Values are converted as for `query`.
 	Headers json.RawMessage `json:"headers,omitempty"`
 
-	// Schema of the cookies, an object. Their values have types as in the query.
+	// Schema of the cookies, an object. Values are converted as for `query`.
 	Cookies json.RawMessage `json:"cookies,omitempty"`
 
-	// Schema of the route's path parameters, an object. Their values have types as in the query. Not for sites.
+	// Schema of the route's path parameters, an object. Values are converted as for `query`. Only for resources.
 	Path json.RawMessage `json:"path,omitempty"`
 
 	// How lists and objects are serialized, by field, such as `{"query.ids": {"explode": false}}`. Each has `style` and

@@ -13,28 +13,28 @@ import (
 
 var (
 	anyAudience = define("any-audience",
-		"`jwt` accepts tokens that the issuer has made for other applications.",
+		"`jwt` accepts tokens that were issued for other applications.",
 		"Set `audience`.")
 	unusableIssuer = define("unusable-issuer",
 		"No token can be verified with this `issuer` or `jwks`, so all requests are rejected.",
 		"Write the issuer as in the claim `iss`, and `jwks` as the `jwks_uri` of its discovery document. For a "+
 			"multi-tenant issuer, list `tenants`.")
 	unusedKey = define("unused-key",
-		"`key` has several public keys, but only the first is used.",
+		"The `key` option of `jwt` has several public keys, but only the first is used.",
 		"Use `jwks`, or the policy `auth` with one method for each key.")
 	unroutedPath = define("unrouted-path",
 		"`jwt` or `oidc` serves a path of its own, such as the login callback, but no route matches that path.",
 		"Add the path to the route.")
 	// MisroutedLogin needs the routing table, so package check reports it.
 	MisroutedLogin = define("misrouted-login",
-		"The `callback` or `logout` path of `oidc` goes to a route without that step, or to the step of another "+
+		"The `callback` or `logout` path of `oidc` goes to a route without that step, or to the step of another OAuth "+
 			"client. Users cannot log in, or cannot log out.",
 		"Add the path to a route with the step. Give each client its own `callback` and `logout`.")
 	// MixedSessionScopes compares routes, so package check reports it.
 	MixedSessionScopes = define("mixed-session-scopes",
-		"Steps of `oidc` share a session, but differ in `scopes`, or in `audience` or `resource` of `params`. "+
-			"A user's claims and tokens then depend on the page at which the login began.",
-		"Ask for the same in all of them, or give one its own `cookie`, `callback` and `logout`.")
+		"Several `oidc` steps share a session, but differ in `scopes`, `params.audience` or `params.resource`. A "+
+			"user's claims and tokens then depend on the page at which the login began.",
+		"Use the same values in all these steps, or give one its own `cookie`, `callback` and `logout`.")
 	loginScopeClaim = define("login-scope-claim",
 		"`oidc` requires the claim `scope` or `scp`. Most providers put it only into access tokens, so every user "+
 			"gets 403.",
@@ -43,7 +43,7 @@ var (
 		"Scopes are not requested or not required as the options suggest.",
 		"Write the provider's own names in `scopes`. To require a scope in `jwt`, add `scope` or `scp` to `claims`.")
 	brokenLogout = define("broken-logout",
-		"With these paths, `oidc` cannot log users out, or cannot show a page afterwards.",
+		"The paths of an `oidc` step are set so that it cannot log users out, or cannot show a page afterwards.",
 		"Use different paths for `callback` and `logout`, and a public page for `logged_out`.")
 	publicClientSecret = define("public-client-secret",
 		"`params` of `oidc` are part of the login URL, so every browser sees the client secret.",
@@ -55,7 +55,7 @@ var (
 		"A required claim is empty, or is a number that is too large for JSON tools to keep exact.",
 		"Give the claim a value, and put a large number in quotes.")
 	claimHeader = define("claim-header",
-		"An entry of `headers` does not give the upstream the claim that was meant.",
+		"An entry in the `headers` of an authentication step does not send the intended claim to the upstream.",
 		"Write the header first and the claim second, as in `X-User: sub`. `Host` cannot be set.")
 )
 

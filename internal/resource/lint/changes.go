@@ -13,10 +13,11 @@ var (
 		"Add the missing resource to the files, or check against the server with `dgate-cli diff`.")
 
 	RehearsedOwnFiles = define("rehearsed-own-files",
-		"Caddy itself loads the rehearsed files, so its next start or reload applies them, whatever the verdict.",
+		"Caddy itself loads the rehearsed files, so its next start or reload applies them, even if the rehearsal "+
+			"fails.",
 		"Rehearse a copy of the files, or remove `resources` from the Caddyfile.")
 	StaleRehearsal = define("stale-rehearsal",
-		"Resources have changed since the rehearsal began, so its verdict may no longer hold.",
+		"Resources have changed since the rehearsal began, so its result may be out of date.",
 		"Rehearse again.")
 	CanaryNewCollection = define("canary-new-collection",
 		"A collection that a canary creates does not exist until the promotion, so writes to it fail.",
@@ -25,11 +26,12 @@ var (
 		"A canary was promoted although a rate was above its limit, or a limit could not be judged.",
 		"Pass `--conclusive`, which aborts such a canary.")
 	CanaryStillRunning = define("canary-still-running",
-		"The files no longer have a change that a running canary still serves, and may promote.",
+		"A change was removed from the files, but a running canary still serves it and may promote it.",
 		"Run `dgate-cli candidate abort`.")
 
 	CredentialNotReverted = define("credential-not-reverted",
-		"`revert --credentials keep` leaves a secret, key or token as it is, so the old resources get its new value.",
+		"`revert --credentials keep` leaves a secret, key or token as it is, so the reverted resources use its "+
+			"current value.",
 		"Use `--credentials restore` if the old value is safe.")
 	NothingToUndo = define("nothing-to-undo",
 		"Everything is already as it was before the change.",
@@ -44,6 +46,7 @@ var (
 		"This release handles some routes in the backup differently than the release that wrote it.",
 		"Read [Upgrading](../upgrading.md), and test those routes.")
 	UpgradeAffectsRoute = define("upgrade-affects-route",
-		"Like `changed-behavior`, for the differences that do not fail plain `--strict`.",
+		"This release handles some routes in the backup differently than the release that wrote it, as with "+
+			"[`changed-behavior`](#changed-behavior).",
 		"Find the remedy in [Upgrading](../upgrading.md), and test those routes.")
 )

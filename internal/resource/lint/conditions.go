@@ -10,24 +10,25 @@ import (
 
 var (
 	unknownPlaceholder = define("unknown-placeholder",
-		"No request sets a placeholder, so it is always empty. A guard that depends on it never runs, and a limit "+
-			"counts all clients together.",
+		"A placeholder is unknown, so it is always empty. A guard that depends on it never runs, and a limit counts "+
+			"all clients together.",
 		"Correct its spelling. If a plugin sets it, ignore this warning.")
 	deadComparison = define("dead-comparison",
 		"No ordinary request satisfies a part of a condition, such as `path('admin/*')`. A guard that depends on it "+
 			"never runs.",
-		"Begin paths with `/` or `*`, write hosts without scheme and port and methods in upper case, and read the "+
+		"Begin paths with `/` or `*`. Write methods in upper case. Write hosts without scheme or port, and read the "+
 			"host from `{host}`.")
 	conditionTooEarly = define("condition-too-early",
 		"A condition reads the user or the route before they are known, so it finds them empty.",
 		"Put the condition on a step that comes after authentication. If the site authenticates, ignore this warning.")
 	encodedInput = define("encoded-input",
-		"The condition of a guard reads the URI, the query or the `Cookie` header as the client spelled it. Another "+
-			"spelling of the same request skips the guard.",
+		"The condition of a guard reads the URI, the query or the `Cookie` header without decoding it. A client can "+
+			"skip the guard by encoding the same request differently.",
 		"Read `{path}`, `{query.name}` or `{cookie.name}`, which are decoded.")
 	listAsString = define("list-as-string",
-		"A condition compares a list of groups, roles, scopes or tags with one string, so a second item changes its "+
-			"result. Only a step that can reject requests also runs if one item matches.",
+		"A condition compares a list of groups, roles, scopes or tags with one string, so it stops matching when the "+
+			"list has a second item. Steps that can reject requests are the exception: they also run if any one item "+
+			"matches.",
 		"Write `'admin' in {http.auth.user.groups}`.")
 )
 

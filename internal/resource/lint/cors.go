@@ -8,8 +8,8 @@ import (
 )
 
 var corsWildcard = define("cors-wildcard",
-	"A `*` in `cors` is not where it works. In an origin it can match other owners' domains, and elsewhere browsers "+
-		"take it literally.",
+	"A `cors` step has a misplaced `*`. In an origin, it can match domains that you do not own. In other options, "+
+		"browsers take it literally.",
 	"Use it only alone, or as in `https://*.example.com`. With `credentials`, list the exposed headers by name.")
 
 // CORS has the options of the policy cors.

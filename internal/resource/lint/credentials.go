@@ -23,18 +23,20 @@ var (
 		"Store a value as the message describes.")
 	RevivedCredential = define("revived-credential",
 		"A restore or a resource file brings back a key, token or secret that was deleted, replaced or restricted, "+
-			"perhaps because it had leaked. Or a file, or a PUT that omits `suspended`, lifts a suspension.",
-		"Make the same change in the files, or state `suspended` in the PUT. "+
-			"If the credential is already back, revoke it again.")
+			"perhaps because it had leaked. The warning also appears if a consumer's suspension is lifted by a file, "+
+			"or by a PUT that omits `suspended`.",
+		"Delete, replace or restrict it in the files too. To keep a suspension, set `suspended` in the file or the "+
+			"PUT. If the credential is already back, revoke it again.")
 	LiftedSuspension = define("lifted-suspension",
 		"A consumer is suspended now, but not in the backup. After the restore, its keys work again. If the backup "+
 			"lacks the consumer, it can sign up again.",
 		"Suspend it again after the restore.")
 	AdoptedConsumer = define("adopted-consumer",
-		"A project's files take over a consumer that no project owns, and change its plan or tags. Keys that the "+
-			"files do not list get those too. A customer may have chosen the same name. Files without `project` get "+
-			"no such warning.",
-		"Give your consumer another name. If it is meant, adopt it unchanged first, or accept the warning once.")
+		"A project's files take over a consumer that no project owns, and change its plan or tags. That also affects "+
+			"keys that the files do not list, which may belong to a customer who chose the same name. Files without "+
+			"`project` get no such warning.",
+		"Give your consumer another name. If you mean the existing consumer, adopt it unchanged first, or accept the "+
+			"warning once.")
 )
 
 var alreadyExpired = define("already-expired",

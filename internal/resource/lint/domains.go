@@ -11,21 +11,22 @@ import (
 // These rules are about which namespace a host leads to, and about certificates.
 var (
 	HostSyntax = define("host-syntax",
-		"A host pattern matches no host, as with a port or with `*` in the middle.",
+		"A host pattern matches no host, for example because it has a port, or `*` in the middle.",
 		"Write a host without its port, `*.example.com`, or a regular expression between slashes.")
 	HostInOtherNamespace = define("host-in-other-namespace",
-		"The domains lead a host to another namespace, or to none, so this route or certificate is not used for it.",
+		"Requests for a host go to another namespace, or to none, so this route or certificate is not used for them.",
 		"Add a domain for the host to this namespace, or raise the `priority` of its domain.")
 	HostTaken = define("host-taken",
-		"After a change of domains, a host that a route lists leads to another namespace, so the route does not get "+
-			"its requests.",
+		"A change to the domains sends a host's requests to another namespace, so a route that lists the host no "+
+			"longer gets them.",
 		"Give the domain other hosts. To hand the host over, remove it from the route, or delete the route.")
 	FirstDomain = define("first-domain",
-		"A namespace without domains serves all hosts. With its first domain, other hosts get 404.",
+		"A namespace without domains serves all hosts. Once it has a domain, hosts that do not match get 404.",
 		"List all its hosts, or add a domain with the pattern `*` and a lower `priority`.")
 	CertificateDates = define("certificate-dates",
-		"The certificate of a domain has expired, expires soon or is not valid yet, so clients reject it.",
-		"Store a current one, or remove `cert` and `key` to have one obtained.")
+		"The certificate of a domain has expired, expires soon or is not valid yet. Clients reject it outside its "+
+			"validity period.",
+		"Store a current certificate, or remove `cert` and `key` so that Caddy obtains one.")
 	NoCertificate = define("no-certificate",
 		"No certificate is obtained or served for a host of the domain.",
 		"Write wildcards as `*.example.com`. For a host with an underscore, store a certificate, or set `tls: off`. "+
@@ -36,13 +37,14 @@ var (
 		"Add `tls { on_demand }` to the site, and `on_demand_tls { permission dgate }` to the global options. "+
 			"If the domain needs no certificate, set `tls: off`.")
 	ClientCertificatesOff = define("client-certificates-off",
-		"A domain has `clientCA`, but no site asks clients for a certificate. With `clientAuth: required`, all of "+
-			"them are refused. Only a running server reports this.",
+		"A domain has `clientCA`, but no site asks clients for a certificate. With `clientAuth: required`, all "+
+			"clients are rejected. Only a running server reports this.",
 		"Write `dgate { client_certificates }` in the HTTPS site, on every node that serves the domain.")
 	ClientCertificateRemoved = define("client-certificate-removed",
 		"A host admits more clients, because its domain loses `clientCA`, gets a weaker `clientAuth`, is deleted, "+
 			"or loses the host to another domain.",
-		"Keep the fields on the domain that gets the host. If the change is intended, ignore this warning once.")
+		"Keep `clientCA` and `clientAuth` on the domain that serves the host. If the change is intended, ignore this "+
+			"warning once.")
 	ClientCertificateBypass = define("client-certificate-bypass",
 		"One domain requires client certificates, but another leads to the same routes without them.",
 		"Give the domain that requires certificates its own namespace, or list `hosts` on each route.")

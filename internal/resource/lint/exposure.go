@@ -13,24 +13,24 @@ var (
 	)
 	GuardWeakened = define("guard-weakened",
 		"A guard stays, but may admit more clients, because its options, its condition or the steps before it have "+
-			"changed. The same goes for a route's condition on the client.",
+			"changed. A change to a route's `when` that restricts clients gets this warning too.",
 		"Review the change. If it is intended, ignore this warning for that route, in this one deployment. "+
 			guardNeverAdvice)
 	OpaqueCondition = define("opaque-condition",
-		"A condition reads a placeholder such as `{vars.x}`, which may stand for anything. So a change to a route's "+
-			"condition, or to what a guard's condition could depend on, may admit more clients.",
-		"Review the change. Where you can, write the condition on what it is about, such as `client_ip('10.0.0.0/8')`.")
+		"A condition reads a placeholder such as `{vars.x}`, whose value DGate cannot predict. The change affects a "+
+			"route's condition, or something that a guard's condition may depend on, so it may admit more clients.",
+		"Review the change. Where you can, test the request directly, as in `client_ip('10.0.0.0/8')`.")
 	GuardBypass = define("guard-bypass",
 		"Another spelling of a guarded path, such as `/Admin` or `//admin`, can reach the upstream without the guard.",
 		"Set `strictPaths` on the namespace. Set `literalPaths` only on services that do not normalize paths. For "+
 			"a constant path, use the route's field `rewrite` instead of a `caddy` step.")
 	UnguardedSubtree = define("unguarded-subtree",
-		"A guarded route has a path such as `/admin`, which is not a prefix. A wider route such as `/*` sends "+
-			"`/admin/users` to the same upstream without the guard.",
+		"A guarded route has a path such as `/admin`, which does not match the paths below it. A less specific route "+
+			"such as `/*` sends `/admin/users` to the same upstream without the guard.",
 		"Add `/admin/*` to the guarded route. If those paths are public, list `/admin/*` on the public route.")
 	GuardDetour = define("guard-detour",
 		"A step such as `mirror` or `llm` sends requests to a service without that service's guards or token limits.",
-		"List those steps beside the step that names the service.")
+		"Add those guards or limits to the `use` list that has the `mirror` or `llm` step.")
 	AvoidableGuard = define("avoidable-guard",
 		"The guards of a route's service do not run if `fetchUpstream` chooses another service, which may lack them.",
 		"Move the guard to the route or the namespace. If each service has its own guards on purpose, ignore this "+
@@ -39,14 +39,14 @@ var (
 		"Without `denyByDefault`, routes that have no guard are served even if they are not public.",
 		"Keep the option, and set `public: true` on the routes that need no guard.")
 	StrictGuardsTurnedOff = define("strict-guards-turned-off",
-		"Without `strictGuards`, a step can respond before a guard, and a service gets a client's value of the "+
-			"headers that only other services list in `identityHeaders`.",
+		"Without `strictGuards`, a step can respond before a guard. Clients can also send a service the headers that "+
+			"only other services list in `identityHeaders`.",
 		"Keep the option, and set `public: true` on the steps that may respond to anyone.")
 	DeniedByDefault = define("denied-by-default",
 		"`denyByDefault` responds with 403 to requests of a route, or skips a step that comes before its first guard.",
 		"Add a guard without `when`, put it first, or set `public: true`.")
 	ExposureUnchecked = define("exposure-unchecked",
-		"The change is too large or its patterns are too complex to be compared completely, so it may open a route "+
-			"without another warning.",
-		"Make it in smaller steps, or run `dgate-cli audit` afterwards.")
+		"DGate cannot fully check whom the change admits, because it is too large or its patterns are too complex. It "+
+			"may open a route without any other warning.",
+		"Split it into smaller changes, or run `dgate-cli audit` afterwards.")
 )

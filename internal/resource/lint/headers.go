@@ -20,7 +20,8 @@ var DroppedHeaderOption = define("dropped-header-option",
 
 var droppedHeader = define("dropped-header",
 	"A condition, a placeholder or a selection policy reads a header with an underscore or a dot in its name. Caddy "+
-		"drops such headers, so it is empty unless a step sets it: a guard is skipped, or all clients share one limit.",
+		"drops such headers, so it is empty unless a step sets it. A guard may then be skipped, or all clients may "+
+		"share one limit.",
 	droppedFix)
 
 // droppedHeaderFindings reports the headers that Caddy removes from requests before DGate sees them.

@@ -6,8 +6,8 @@ var (
 	ForgeableIdentity = define("forgeable-identity",
 		"An upstream trusts a header to name the user, but a route to that upstream lets clients send that header.",
 		"Add the header to `identityHeaders` of the service, and set `strictGuards` if the upstream has several "+
-			"services. If `forward_auth` sets it, add the step "+
-			"`caddy: request_header -X-User` to the other routes instead.")
+			"services. If `forward_auth` sets the header, add the step `caddy: request_header -X-User` to the other "+
+			"routes instead.")
 	RemovedHeader = define("removed-header",
 		"A step's condition or options read a request header that `strictGuards` removes, because a service of the "+
 			"namespace lists it in `identityHeaders`. The step never sees a value.",
@@ -15,7 +15,8 @@ var (
 	ReplacedIdentity = define("replaced-identity",
 		"A step such as `forward_auth` sets a header that is in `identityHeaders` of the service, so the upstream "+
 			"never gets the step's value.",
-		"Remove the header from one of them, or verify the user with the policy `authenticate`.")
+		"Remove the header from the step or from `identityHeaders`, or verify the user with the policy "+
+			"`authenticate`.")
 )
 
 // These rules need the compiled modules of a route: see internal/gateway/check.
@@ -32,8 +33,9 @@ var (
 			"turns that response into 403.",
 		"If anyone may get the response, set `public: true` on the step. Otherwise, move the step after the guard.")
 	ModuleBeforeGuard = define("module-before-guard",
-		"A route's module runs before its service authenticates the client. The module does not see that user, so a "+
-			"check of the plan passes everyone, and its redirects reach clients whom the guard would reject.",
+		"A route's module runs before its service authenticates the client. The module does not see the user, so a "+
+			"check of the user's plan can let everyone through. Its redirects also reach clients whom the guard would "+
+			"reject.",
 		"Move the guard to the namespace, or to the route before the module. If the module has to run first, as when "+
 			"it prepares credentials, set `public: true` on its step.")
 	QuotaBeforeAuthentication = define("quota-before-authentication",
@@ -42,13 +44,14 @@ var (
 		"Put the guard before the limit, on the namespace or the route. "+
 			"To count by address, set `by: \"{client_ip}\"`.")
 	UnusedAuthenticate = define("unused-authenticate",
-		"A route runs a module that exports `authenticate`, but not that hook. Unlike other hooks, it runs only in "+
-			"the policy `authenticate`, and not with `guard: true`.",
+		"A route runs a module that exports `authenticate`, but that hook is never called. Only the policy "+
+			"`authenticate` calls it; a module step does not, even with `guard: true`.",
 		"Add `authenticate: { module: NAME }` to `use`. If only other routes need the login, set `public: true`. "+
 			"If the module calls the function itself, do not export it.")
 	SkippedHook = define(
 		"skipped-hook",
-		"The policy `authenticate` or `websocket` runs no other hook of its module, such as a `requestModifier` that checks roles.",
+		"The policies `authenticate` and `websocket` run only their own hooks. The module's other hooks, such as a "+
+			"`requestModifier` that checks roles, do not run.",
 		"Add the step `module: NAME` after the policy, or move the other hooks to a module of their own.",
 	)
 )

@@ -25,14 +25,14 @@ var (
 		"A pattern matches no file, so the resources that it was meant for are missing.",
 		"Correct the pattern.")
 	EnvFileSyntax = define("env-file-syntax",
-		"A line of an environment file is not read as it appears to be, so a variable has the wrong value.",
+		"A line of an environment file does not mean what it seems to, so a variable has the wrong value.",
 		"Change the line as the message says.")
 	ExportTooLarge = define("export-too-large",
 		"The export is larger than `apply` can read from one file.",
 		"Export one namespace at a time.")
 	IncompleteReport = define("incomplete-report",
-		"A report lacks the data of some nodes or consumers, or covers no single, finished month.",
-		"Check the nodes with `dgate-cli status`, ask for single consumers, or choose another period.")
+		"A report lacks the data of some nodes or consumers, or its period is not one completed month.",
+		"Check the nodes with `dgate-cli status`, request one consumer at a time, or choose another period.")
 )
 
 // DroppedExclamationMark is reported by the reader of resource files, because a server never sees the mark.

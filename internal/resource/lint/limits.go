@@ -12,23 +12,26 @@ import (
 
 // BackupWithoutUsage is the rule for a restore that cannot bring back what was billed.
 var BackupWithoutUsage = define("backup-without-usage",
-	"The backup has calendar quotas or `llm` steps, but no counts. Either nothing was counted, or a node ran 0.4.0 "+
-		"or earlier. On new nodes, quotas and the usage report start at zero.",
-	"Bill the time before the restore from an exported report, the access log or the provider's figures.")
+	"The backup has calendar quotas or `llm` steps, but no usage data. Either nothing was counted, or a node ran "+
+		"0.4.0 or earlier. On new nodes, quotas and the usage report start at zero.",
+	"To bill for the time before the restore, use an exported report, the access log or the provider's figures.")
 
 var (
 	constantLimitKey = define("constant-limit-key",
-		"`by` of `rate-limit` or `concurrency` has no placeholder, so one client can use up the limit of all.",
-		"Write a placeholder with its braces, such as `{client_ip}`. If one limit for all is meant, write `all`.")
+		"The `by` option of `rate-limit` or `concurrency` has no placeholder, so all clients share one limit, and one "+
+			"of them can use it up.",
+		"Write a placeholder with its braces, such as `{client_ip}`. If you want one shared limit, write `all`.")
 	unstableLimitKey = define("unstable-limit-key",
-		"`by` of a rate limit changes although the client stays the same, so the client starts again at zero.",
+		"The value of a rate limit's `by` can change between requests of the same client, whose count then starts "+
+			"again at zero.",
 		"Count by `{client_ip}` or `{http.auth.user.id}`, and give plans their limits with `plans`.")
 	unnamedQuota = define("unnamed-quota",
-		"A rate limit with a calendar period has no `name`. Renaming its resource or editing its `when` gives all "+
-			"clients a new allowance, and starts a new row in the usage report.",
-		"Set `name`. That also starts a new allowance, so for a limit in use, do it when a period begins.")
+		"A rate limit with a calendar period has no `name`. Renaming its resource or editing its `when` resets the "+
+			"quota of all clients, and starts a new row in the usage report.",
+		"Set `name`. That also resets the quota, so if the limit is in use, do it when a period begins.")
 	misspelledPlan = define("misspelled-plan",
-		"A consumer's plan is almost one that a rate limit lists, so the consumer gets the default limit.",
+		"A consumer's plan looks like a misspelling of one that a rate limit lists, so the consumer gets the default "+
+			"limit.",
 		"Correct the plan.")
 )
 

@@ -15,23 +15,23 @@ import (
 
 var (
 	llmUnknownEndpoint = define("llm-unknown-endpoint",
-		"A route with `llm` also forwards endpoints that the policy does not know, such as files. There, all clients "+
-			"share what the provider stores under your key.",
+		"A route with `llm` also forwards endpoints that the policy does not know, such as `/v1/files`. On those "+
+			"endpoints, all clients share what the provider stores under your key.",
 		"List the paths that clients need, such as `/v1/chat/completions` and `/v1/models`.")
 	unchargedBudget = define("uncharged-budget",
-		"Every `llm` step of a route has a condition, but a limit of tokens also applies to other requests. "+
-			"Their tokens are neither limited nor billed.",
+		"Every `llm` step of a route has a condition, but a token limit also applies to requests that match none of "+
+			"them. Their tokens are neither limited nor billed.",
 		"Add an `llm` step without `when` after the others, or give the limit the same `when`.")
 	llmNoFailover = define("llm-no-failover",
-		"A model has several entries, but an error response from one does not lead to the next.",
+		"A model has several entries, but the next one is not tried after an error response.",
 		"Set `retryOn` on the service, such as `[429, 503]`.")
 )
 
 // UnpricedCalls is the rule for code that can call a model past a cost budget.
 var UnpricedCalls = define("unpriced-calls",
-	"A Worker or `requestHandler` runs after `llm` under a cost budget. The gateway does not see what it sends, and "+
-		"charges the `usage` of its response at the price of the client's model. Another model or a second call is "+
-		"charged wrongly, or not at all.",
+	"A Worker or `requestHandler` runs after `llm` under a cost budget. The gateway does not see the module's own "+
+		"requests. It charges for the `usage` in the module's response, at the price of the model that the client "+
+		"requested. A call to another model, or a second call, is charged wrongly, or not at all.",
 	"Change the request in a `requestModifier`, which is charged correctly. Ignore this warning if the module only "+
 		"forwards the client's request, once.")
 

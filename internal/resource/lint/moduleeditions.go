@@ -8,13 +8,13 @@ import (
 
 var (
 	editionChanged = define("module-edition-changed",
-		"A stored module gets another edition, which changes what its code means. A test for `\"\"` or for null may "+
-			"stop rejecting requests without a header or a query parameter.",
-		"Review each use of `get`, of header names and of `upstream.status`. `!value` works in both editions. "+
-			"To put that off, state the earlier `edition` on the module.")
+		"The `edition` of a stored module changes, and with it what its code means. A test for `\"\"` or for null may "+
+			"stop rejecting requests that lack a header or a query parameter.",
+		"Review each use of `get`, of header names and of `upstream.status`. `!value` works in both editions. To "+
+			"postpone the review, set the earlier `edition` on the module.")
 	importedEdition = define("import-across-editions",
-		"A module imports a stored module of another edition. The step's module decides for all that it imports, so "+
-			"a test for `\"\"` or for null in the imported code may stop rejecting requests.",
+		"A module imports a stored module of another edition. Imported code runs with the edition of the module that "+
+			"the step names, so a test for `\"\"` or null in that code may stop rejecting requests.",
 		"Review the imported code, and give both modules the same `edition`.")
 )
 

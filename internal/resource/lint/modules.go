@@ -18,7 +18,7 @@ var (
 			"`responseModifer`. The gateway runs the module's other hooks, but never this function.",
 		"Correct the name. If the function is a helper, rename it, or do not export it.")
 	UndefinedGlobal = define("undefined-global",
-		"The code uses a global that modules do not have, and throws when it gets there.",
+		"The code uses a global that modules do not have, so it throws when that line runs.",
 		"Use the alternative in the message, import the name, or test for it with `typeof`.")
 	RegexpSyntax = define("regexp-syntax",
 		"A regular expression is not valid JavaScript, or does not mean what it does in Go.",
@@ -30,31 +30,34 @@ var (
 		"The export `bodies` is not a list of media types, so it has no effect.",
 		"Write it as in `export const bodies = [\"text/html\"]`, or rename it.")
 	ConstantTest = define("constant-test",
-		"A hook has a test that works with other APIs, but has the same result for every request here. "+
-			"`getCookie` returns an object. Without `edition: 2027`, `upstream.status` is a method, `get` returns "+
-			"`\"\"` in place of null, and header names are capitalized.",
-		"Use `upstream.statusCode` or `upstream.ok`, `has` or `||`, `name.toLowerCase()`, and the `value` of a cookie.")
+		"A condition in a hook has the same result for every request, because DGate's API differs from what the code "+
+			"expects. `getCookie` returns an object, not a string. Without `edition: 2027`, `upstream.status` is a "+
+			"method, `get` returns `\"\"` in place of null, and header names are capitalized.",
+		"Read a cookie's `value`, and the status from `upstream.statusCode` or `upstream.ok`. Test for a missing "+
+			"value with `has` or `||`. Compare header names after `toLowerCase()`.")
 	TopLevelWork = define("top-level-work",
 		"Top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded.",
 		"Move it into a hook.")
 	TopLevelSecret = define("top-level-secret",
-		"Top-level code reads a name from `process.env` that belongs to a secret. It gets `undefined`, and may go on "+
-			"with a default such as a development key.",
-		"Call `getSecret` in a hook, or read `env` in a Worker's `fetch`. A variable can keep the value from there.")
+		"Top-level code tries to read a secret from `process.env`. It gets `undefined`, and may go on with a default "+
+			"such as a development key.",
+		"Call `getSecret` in a hook, or read `env` in a Worker's `fetch`. You can then keep the value in a variable.")
 )
 
 var (
 	noHooks = define("no-hooks",
-		"The entry module of a route exports no hook, so it does nothing.",
+		"The first module in a route's `modules` exports no hook, so it does nothing.",
 		"Export a hook such as `requestModifier`, and check its spelling.")
 	hookNotCalled = define("hook-not-called",
 		"A route lists a module with a hook that never runs.",
-		"Remove `service` if `requestHandler` is to respond. To run the hooks of several modules, list them in `use`.")
+		"Remove `service` if `requestHandler` should respond. To run the hooks of several modules, list them in "+
+			"`use`.")
 	workerNotCached = define("worker-not-cached",
 		"A Worker in front of a service must see every request, so the route's `cache` stores nothing.",
 		"Remove `cache`, or replace the Worker with a `responseModifier`.")
 	workerWithoutOrigin = define("worker-without-origin",
-		"A Worker responds to every request of a route that has a service, which its `fetch` does not reach.",
+		"A route has both a Worker and a service. The Worker responds to every request, and its `fetch` calls do not "+
+			"go to that service.",
 		"Set `origin: true` on the Worker's step, or remove `service`.")
 )
 

@@ -28,7 +28,7 @@ var (
 		"Write a list of exact values, or a single name where the option takes only one.")
 	addressRange = define("address-range",
 		"A range such as `10.1.2.3/8` covers far more than the address that it names.",
-		"Write the start of the range, or the address without a length.")
+		"Write the start of the range, as in `10.0.0.0/8`, or one address without the slash, as in `10.1.2.3`.")
 )
 
 // isExplicitlyEmpty reports whether an option was given as a list without items.

@@ -13,10 +13,10 @@ import (
 
 var (
 	allowedButDenied = define("allowed-but-denied",
-		"An address in `allow` of `ip` is also covered by `deny`, which takes precedence.",
+		"An `ip` step lists an address in `allow` that `deny` also covers. The address is rejected.",
 		"Remove the range from `deny`: `allow` alone rejects all other addresses.")
 	redirectMatcher = define("redirect-matcher",
-		"In `redir /new 301`, Caddy reads the path as a matcher and the status as the target.",
+		"In `redir /new 301`, Caddy reads the path as a matcher and the status as the redirect's target.",
 		"Write `redir * /new 301`.")
 )
 

@@ -17,16 +17,16 @@ var (
 		"Set `service`, or list a module that exports `requestHandler`.")
 	pathSyntax = define("path-syntax",
 		"A path is valid, but does not match what it appears to, often because it has the syntax of another router. "+
-			"Requests then go to a wider route, without the guards of this one.",
+			"Requests then go to a less specific route, without the guards of this one.",
 		"Write `{id}` for a segment, `*` for the rest of a path, and each path as its own item of `paths`.")
 	unknownMethod = define("unknown-method",
-		"A method looks like a misspelled one, so the route does not get the requests that it was meant for.",
+		"A method looks misspelled, so the route does not get the requests that it was meant for.",
 		"List each method by its name, or write `*` for all.")
 	rewriteSyntax = define("rewrite-syntax",
 		"`rewrite` has a reference such as `$1` or `:id`, which the upstream gets literally.",
 		"Write a parameter as `{id}`, and the wildcard as `{*}`.")
 	missingParameter = define("missing-parameter",
-		"A placeholder such as `{path.id}` is empty on paths without that parameter. A condition then does not hold, "+
+		"A placeholder such as `{path.id}` is empty on paths without that parameter. A condition then does not match, "+
 			"and a limit counts all clients together.",
 		"Give all paths the parameter, or move the step to the routes that have it.")
 	shadowedParameter = define("shadowed-parameter",

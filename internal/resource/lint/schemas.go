@@ -11,11 +11,11 @@ import (
 
 var (
 	ignoredKeyword = define("ignored-keyword",
-		"A keyword in a schema of `validate` has no effect, so requests pass that it was meant to reject.",
+		"A keyword in a schema of `validate` has no effect, so invalid requests can pass.",
 		"Correct its spelling, put fields under `properties`, and give numbers their `type`. Write patterns for "+
 			"header names in lower case.")
 	bodyWithoutSchema = define("body-without-schema",
-		"`max_body` and `optional_body` of `validate` apply only with a schema for the body.",
+		"A `validate` step has no schema for the body, so `max_body` and `optional_body` have no effect.",
 		"Add a schema, or limit the size with `request_body` in a `caddy` step.")
 )
 

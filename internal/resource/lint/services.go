@@ -28,14 +28,16 @@ var MissingService = define("missing-service",
 // These rules are about the addresses that requests reach.
 var (
 	NoInstances = define("no-instances",
-		"A change leaves a service that had addresses with an empty list of instances, so its requests get 503.",
+		"A service had addresses, but after this change its list of instances is empty, so its requests get 503.",
 		"Fill the list with `dgate-cli instance add` first, or correct its name.")
 	RestoredInstances = define("restored-instances",
-		"A restore resets a list of instances to that of the backup, whose addresses another application may have now.",
+		"A restore resets a list of instances to the addresses in the backup. Those may now belong to another "+
+			"application.",
 		"Pass `--keep-instances`, or update the list right after the restore.")
 	SplitAffinity = define("split-affinity",
-		"A split draws a service for each request, so a service's cookie does not keep a client on one instance.",
-		"Use a canary, which keeps each client on one side, or choose the service with the conditions of two routes.")
+		"A `split` chooses a service anew for each request, so a service's cookie does not keep a client on one "+
+			"instance.",
+		"Use a canary, which keeps each client on one version, or give each service its own route with a `when`.")
 )
 
 var (

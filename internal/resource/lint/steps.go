@@ -9,9 +9,9 @@ import (
 
 var (
 	cacheBypassed = define("cache-bypassed",
-		"A `cache` step stores nothing, because a step or hook after it may treat clients differently, and a hit "+
-			"would skip that.",
-		"Put `cache` after that step. List such a module in `use`, before `cache`.")
+		"A `cache` step stores nothing, because a step or hook after it may treat clients differently, and a cache "+
+			"hit would skip it.",
+		"Put `cache` after that step. For a hook, list its module in `use`, before `cache`.")
 	stepBeforeAuthentication = define(
 		"step-before-authentication",
 		"A step that needs the user comes before authentication. A rate limit then counts by address, and ignores plans.",
@@ -22,7 +22,8 @@ var (
 			"call the route.",
 		"Put `cors` first.")
 	repeatedStep = define("repeated-step",
-		"Only one step of this policy runs for a request, and an earlier one applies to all requests.",
+		"A step never runs. Only one step of its policy runs for each request, and an earlier one matches all "+
+			"requests.",
 		"Merge the steps, or give the first a `when`.")
 )
 

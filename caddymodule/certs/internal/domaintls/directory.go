@@ -138,10 +138,10 @@ func certificateWithoutKey(res *resource.Domain) *tls.Certificate {
 // Reasons why a name gets no certificate. Errors from [Directory.Allow] wrap one of these.
 var (
 	// ErrNoDomain means that no domain matches the name.
-	ErrNoDomain = errors.New("no domain names it")
+	ErrNoDomain = errors.New("no domain matches it")
 	// ErrUnderWildcard means that the name matches only a wildcard, and the domain allows certificates only for exact
 	// names.
-	ErrUnderWildcard = errors.New("it is under a wildcard")
+	ErrUnderWildcard = errors.New("it matches only a wildcard")
 	// ErrTLSOff means that the name's domain disables issuance.
 	ErrTLSOff = errors.New("its domain has tls off")
 	// ErrUnderscore means that the name contains an underscore, which CAs and Caddy reject.
@@ -194,10 +194,13 @@ func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 	case resource.TLSEach:
 		// "tls each" asks for a certificate for each name under a wildcard, but does not cover a pattern such as
 		// *example.com.
-		return resource.Key{}, fmt.Errorf("%w of %s that has no dot after its *", ErrUnderWildcard, domain.Key())
+		return resource.Key{}, fmt.Errorf(
+			"%w: %s has a pattern like *example.com, but tls: each needs *.example.com", ErrUnderWildcard, domain.Key(),
+		)
 	default:
 		return resource.Key{}, fmt.Errorf(
-			"%w of %s, whose tls is %s, not each", ErrUnderWildcard, domain.Key(), domain.TLS,
+			"%w: %s has tls: %s, but names under a wildcard need tls: each",
+			ErrUnderWildcard, domain.Key(), domain.TLS,
 		)
 	}
 }
