@@ -90,6 +90,9 @@ func TestManualUsesTheSafeDefaults(t *testing.T) {
 
 		for _, namespace := range namespaces {
 			for field, value := range want {
+				if field == "errors" && strings.Contains(namedBlocks(text)["Caddyfile"], "handle_errors") {
+					continue // the page has its own error format, which needs errors: null
+				}
 				if namespace[field] != value {
 					t.Errorf("%s: a namespace lacks %s: %v", page, field, value)
 				}
