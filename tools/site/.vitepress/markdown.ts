@@ -30,6 +30,13 @@ function escapeBraces(md: MarkdownRenderer): void {
   md.renderer.render = (...args) => render(...args).replace(/\{(?=\{)/g, "&#123;");
 }
 
+/** Hides a comment below a page's title, as GitHub does. With HTML turned off, it would be shown as text. */
+function hideLeadingComment(md: MarkdownRenderer): void {
+  md.core.ruler.after("normalize", "leading_comment", (state) => {
+    state.src = state.src.replace(/^(# .+\n\n)?<!--.*-->\n/, "$1");
+  });
+}
+
 /** The README begins with commands, for those who have a clone. A visitor of the site first asks what DGate offers. */
 function leadWithFeatures(md: MarkdownRenderer): void {
   md.core.ruler.after("normalize", "features_first", (state) => {
@@ -57,5 +64,12 @@ export const markdown: MarkdownOptions = {
       ],
     },
   ],
-  config: (md) => md.use(leadWithFeatures).use(resolveLinks).use(captionFences).use(markLongCells).use(escapeBraces),
+  config: (md) =>
+    md
+      .use(hideLeadingComment)
+      .use(leadWithFeatures)
+      .use(resolveLinks)
+      .use(captionFences)
+      .use(markLongCells)
+      .use(escapeBraces),
 };
