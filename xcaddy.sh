@@ -3,9 +3,11 @@
 #
 #   ./xcaddy.sh               build
 #   ./xcaddy.sh run [args…]   build if something has changed, then run; without args: run --config Caddyfile.example
+#   ./xcaddy.sh install DIR   build, then put caddy and dgate-cli into DIR; only with --force does this replace a Caddy
+#                             that lacks DGate or has other plugins
 #   ./xcaddy.sh release       build for other machines: static, smaller, and without the paths of this one
 #
-# The first two forms compile with Go's default flags, so that `go test` finds Caddy in the build cache.
+# The first three forms compile with Go's default flags, so that `go test` finds Caddy in the build cache.
 #
 # xcaddy itself is pinned by the `tool` line of go.mod. CADDY_VERSION chooses another Caddy than
 # the one of go.mod; XCADDY_*, GOPROXY, GOOS, GOARCH and the other variables of go and xcaddy pass
@@ -19,17 +21,93 @@ module=github.com/dgate-io/caddy-dgate
 root=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
 start=$PWD
 tags=
+destination=
+force=
+old_modules=
+
+usage() {
+	echo "usage: $0 [build | release | install [--force] DIRECTORY | run [arguments of caddy run]]" >&2
+	exit 2
+}
+
+fail() {
+	echo "xcaddy.sh: $*" >&2
+	exit 1
+}
+
+# parse_install sets destination and force from the arguments of install.
+parse_install() {
+	local arg
+	for arg; do
+		case $arg in
+		--force) force=yes ;;
+		-*) usage ;;
+		*)
+			[ -z "$destination" ] || usage
+			destination=$arg
+			;;
+		esac
+	done
+	[ -n "$destination" ] || usage
+}
+
+# plugin_modules prints the sorted IDs of the modules that plugins add to a Caddy. The summary lines have spaces.
+plugin_modules() {
+	"$1" list-modules --skip-standard | awk 'NF == 1 { print $1 }' | sort
+}
+
+# check_destination runs before the build, which takes minutes. It sets old_modules for the Caddy that is there.
+check_destination() {
+	if ! mkdir -p -- "$destination" || [ ! -w "$destination" ]; then
+		fail "cannot write to $destination; name a directory of your own, and copy the programs from there with sudo"
+	fi
+	destination=$(CDPATH='' cd -- "$destination" && pwd)
+
+	local old=$destination/caddy$exe
+	[ ! -d "$old" ] || fail "$old is a directory; install elsewhere"
+	if [ -e "$old" ] && [ -z "$force" ]; then
+		old_modules=$(plugin_modules "$old" 2>/dev/null) || old_modules=
+		grep -qxF http.handlers.dgate <<<"$old_modules" ||
+			fail "$old is not a Caddy with DGate; name another directory, or add --force to replace it"
+	fi
+}
+
+# install_programs puts the new Caddy and dgate-cli into the destination.
+install_programs() {
+	local lost program
+	if [ -n "$old_modules" ]; then
+		lost=$(plugin_modules "$caddy" | comm -13 - <(echo "$old_modules") | paste -sd ' ' -)
+		[ -z "$lost" ] || fail "$destination/caddy$exe has modules that this build lacks: $lost;" \
+			"list their plugins in XCADDY_WITH, or add --force to replace it"
+	fi
+
+	# A failed build must replace neither program. Renaming also works while the old one runs.
+	staging=$(mktemp -d "$destination/.dgate.XXXXXX")
+	trap 'rm -rf -- "$staging"' EXIT
+	go build -o "$staging/dgate-cli$exe" ./cmd/dgate-cli
+	cp -- "$caddy" "$staging/caddy$exe"
+	mv -f -- "$staging"/* "$destination"
+	echo "xcaddy.sh: installed caddy and dgate-cli in $destination" >&2
+
+	for program in "caddy$exe" "dgate-cli$exe"; do
+		if [ ! "$(command -v "$program")" -ef "$destination/$program" ]; then
+			echo "xcaddy.sh: your PATH does not lead to this $program; run: export PATH=$(printf %q "$destination"):\"\$PATH\"" >&2
+			break
+		fi
+	done
+}
 
 case ${1:-build} in
 build | run | release) ;;
-*)
-	echo "usage: $0 [build | release | run [arguments of caddy run]]" >&2
-	exit 2
-	;;
+install) parse_install "${@:2}" ;;
+*) usage ;;
 esac
 
+exe=$(go env GOEXE)
+[ -z "$destination" ] || check_destination
+
 cd -- "$root"
-caddy=$root/caddy$(go env GOEXE)
+caddy=$root/caddy$exe
 case ${XCADDY_OUTPUT:-} in
 "") ;;
 /*) caddy=$XCADDY_OUTPUT ;;
@@ -100,6 +178,8 @@ if [ "${1:-build}" != run ] || ! current; then
 	TMPDIR=$root/bin "$xcaddy" "${args[@]}"
 	printf '%s' "$how" >"$made"
 fi
+
+[ -z "$destination" ] || install_programs
 
 if [ "${1:-build}" = run ]; then
 	shift

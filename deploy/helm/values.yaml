@@ -39,6 +39,7 @@ controller:
 # helm upgrade fails if it would restart a pod while another is not ready, unless that one is listed here.
 ignoreUnreadyPods: []
 
+# When you install the chart from a clone, name the image that you built and pushed. See docs/production.md.
 image:
   repository: ghcr.io/dgate-io/caddy-dgate
   # The default is the version of the chart.

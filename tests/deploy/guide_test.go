@@ -31,7 +31,9 @@ func TestKubernetesGuide(t *testing.T) {
 	local, err := filepath.Abs(chart)
 	check(t, err)
 	page := strings.ReplaceAll(readFile(t, repository+"docs/kubernetes.md"),
-		"oci://ghcr.io/dgate-io/charts/dgate", local+" --timeout="+patience.String()+" "+flag)
+		`"$CHART"`, local+" --timeout="+patience.String()+" "+flag)
+	// The kubelet stands in for the image that the sh block builds, and .ci/programs has copied the CRDs.
+	page = regexp.MustCompile("(?ms)^```sh\n.*?^```").ReplaceAllString(page, "")
 	installation, rest, _ := strings.Cut(page, "\n## Expose")
 	followGuide(t, installation)
 

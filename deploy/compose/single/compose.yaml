@@ -1,5 +1,7 @@
 # One DGate node on port 8080. See docs/production.md.
 #
+#   docker build -t dgate:build-1 ../../..
+#   echo DGATE_IMAGE=dgate:build-1 > .env
 #   docker compose up --detach --wait
 #   export DGATE_ADMIN_API=http://localhost:8081
 #   export DGATE_ADMIN_TOKEN=$(docker compose run --rm secrets cat /run/secrets/dgate/admin-token)
