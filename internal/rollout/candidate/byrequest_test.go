@@ -83,7 +83,7 @@ func rollOutByRequest(t *testing.T, random *rand.Rand, clients int, rate float64
 }
 
 // TestRolloutsByRequest checks that, however traffic is spread among clients, the canary gets its share and at most 1%
-// of the decisions are wrong. It produces the figures in docs/reference/canary-statistics.md.
+// of the decisions are wrong. It produces the figures in SIMULATIONS.md.
 func TestRolloutsByRequest(t *testing.T) {
 	for i, tt := range []struct {
 		name  string

@@ -62,7 +62,7 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 	return state, r.rec.Aborted, seconds
 }
 
-// TestUnattendedRollouts produces the figures in docs/reference/canary-statistics.md.
+// TestUnattendedRollouts produces the figures in SIMULATIONS.md.
 func TestUnattendedRollouts(t *testing.T) {
 	mark.Bulky(t)
 	rates := mark.Sample(t, []int{1}, []int{1, 10, 100})

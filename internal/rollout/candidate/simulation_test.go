@@ -135,7 +135,7 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 	})
 }
 
-// TestRolloutsAtScale produces the figures in docs/reference/canary-statistics.md.
+// TestRolloutsAtScale produces the figures in SIMULATIONS.md.
 func TestRolloutsAtScale(t *testing.T) {
 	mark.Bulky(t)
 	highestRate := mark.Sample(t, 10.0, math.Inf(1))
