@@ -11,10 +11,12 @@
 //   - storedroutes.go: the steps, guards and limits of each route, for upgrade.go; storedcode.go: its modules
 //   - dev.go: starting the development server, choosing its addresses, and watching the files
 //   - devapply.go: what dev stores and deletes when the files change; devlog.go: which log entries it prints, and how
+//   - devurl.go: the URL that dev suggests
 //   - init.go: creating a project from the files in template
 //   - test.go: the flags and exit codes of test; testwatch.go: rerunning tests when files change
 //   - findings.go: printing errors and warnings, with excerpts unless a file may hold secrets
 //   - projectenv.go: finding and reading .env files, and --envfile
+//   - tree.go: the commands, for generating their reference
 //
 // All other commands, and the prompts for confirmation, are in internal/cli and its subpackages. The tests of modules
 // run in caddymodule/moduletest.

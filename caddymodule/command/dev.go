@@ -161,6 +161,8 @@ func (d *dev) run(ctx context.Context) error {
 	if d.admin != devAdmin {
 		d.screen.print("manage it with dgate-cli --admin http://" + d.admin)
 	}
+	// Without --admin, DGATE_ADMIN_API could select another gateway.
+	d.screen.print("for the console, run caddy dgate console --admin http://" + connectAddress(d.admin))
 
 	// Note the state of the files before applying them, so that the watcher notices an edit in between.
 	initialStamps := d.fileStamps()

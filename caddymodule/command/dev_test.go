@@ -38,6 +38,16 @@ func TestDevWatchesOnlyItsInputs(t *testing.T) {
 	}
 }
 
+func TestDevPrintsAddressesThatClientsCanUse(t *testing.T) {
+	for listen, want := range map[string]string{
+		":8080": "localhost:8080", "0.0.0.0:8080": "localhost:8080", "[::1]:8080": "[::1]:8080",
+	} {
+		if got := connectAddress(listen); got != want {
+			t.Errorf("for --listen %s, dev prints %s, want %s", listen, got, want)
+		}
+	}
+}
+
 func TestAddressResolvesPortZero(t *testing.T) {
 	got, err := findFreeAddress("127.0.0.1:0", true)
 	if err != nil || got == "127.0.0.1:0" {

@@ -19,7 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// apply syncs the gateway with the files. It prints the warnings, and then the changes or the errors.
+// apply syncs the gateway with the files. It prints the warnings, and then the changes or the errors. After the
+// first success, it suggests a URL.
 func (d *dev) apply(ctx context.Context) {
 	began := time.Now()
 	files, results, changes, err := d.syncStore(ctx)
@@ -29,7 +30,6 @@ func (d *dev) apply(ctx context.Context) {
 	results.Warnings = append(results.Warnings, manifest.UnreadFileWarnings([]string{d.dir})...)
 
 	d.screen.mu.Lock()
-	defer d.screen.mu.Unlock()
 	if files.Resources != nil {
 		d.screen.resources = files.Resources
 	}
@@ -37,15 +37,17 @@ func (d *dev) apply(ctx context.Context) {
 		f.writeWithExcerpt(d.screen.out, d.screen.style)
 	}
 
-	if err != nil {
-		if d.hasApplied {
-			d.printInColor(codeframe.Gray, "still serving the last working version")
-		}
-		return
+	if err == nil {
+		d.printChanges(changes, results, began)
+	} else if d.hasApplied {
+		d.printInColor(codeframe.Gray, "still serving the last working version")
 	}
+	d.screen.mu.Unlock()
 
-	d.printChanges(changes, results, began)
-	d.hasApplied = true
+	if err == nil && !d.hasApplied {
+		d.hasApplied = true
+		d.suggestURL(ctx, files.Resources)
+	}
 }
 
 // printChanges lists the changes that had an effect, followed by a summary. The first apply lists all of them.

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
 
 // project is a folder that `caddy dgate dev` serves.
@@ -32,7 +33,10 @@ func TestDev(t *testing.T) {
 	}
 
 	stop := p.serve(c)
+	p.await("for the console, run caddy dgate console --admin " + c.Admin + "\n")
 	p.await("+ route hello  GET /hello/{name}")
+	p.await("try " + c.Site + "/hello/example\n")
+	p.get("/hello/example", http.StatusOK, `{"message":"hello example"}`)
 	p.get("/hello/ada", http.StatusOK, `{"message":"hello ada"}`)
 	p.await("200 GET /hello/ada ")
 	if out, err := c.Command(
@@ -84,6 +88,28 @@ func TestDev(t *testing.T) {
 	if text := read(t, p.log); strings.Contains(text, "\x1b") {
 		t.Errorf("a file has colours:\n%q", text)
 	}
+}
+
+func TestDevSuggestsAURLThatResponds(t *testing.T) {
+	t.Parallel()
+	c := harness.New(t, "")
+	p := &project{t: t, dir: t.TempDir(), site: c.Site, log: filepath.Join(c.Dir, "dev.log")}
+	p.save("r.yaml", "routes: [{name: unfinished}]")
+	defer p.serve(c)()
+	p.await("r.yaml:1")
+
+	p.save("r.yaml", `
+edition: 2027
+services: [{name: down, urls: [http://`+ports.Free(t)+`]}]
+routes:
+  - {name: a, paths: [/guarded], use: [key-auth: {}, caddy: respond no]}
+  - {name: b, paths: [/proxied], public: true, service: down}
+  - {name: c, paths: [/post], public: true, methods: [POST], use: [caddy: respond no]}
+  - {name: d, paths: [/host], public: true, hosts: [shop.test], use: [caddy: respond no]}
+  - {name: e, paths: ["/year/{n:[0-9]{4}}", "/files/{user}/*"], public: true, use: [caddy: respond found]}
+`)
+	p.await("try " + c.Site + "/files/example/\n")
+	p.get("/files/example/", http.StatusOK, "found")
 }
 
 func TestDevEnvFile(t *testing.T) {

@@ -2,7 +2,7 @@ import { expect, gateway, test } from "dgate/test";
 
 const gw = gateway("resources.yaml", {
   upstreams: {
-    stable: (request) => new Response(request.headers.get("X-Request-ID"), { headers: { "X-Powered-By": "PHP" } }),
+    backend: (request) => new Response(request.headers.get("X-Request-ID"), { headers: { "X-Powered-By": "PHP" } }),
     beta: () => Response.error(), // a connection failure
   },
 });
@@ -16,5 +16,5 @@ test("changes the request and the response", async () => {
 test("responds while the chosen service is down", async () => {
   const response = await gw.fetch("/proxy?beta");
   expect(response.status).toBe(502);
-  expect(await response.json()).toEqual({ message: "try again later" });
+  expect(await response.json()).toEqual({ message: expect.stringContaining("start the service beta") });
 });

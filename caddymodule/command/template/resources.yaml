@@ -20,13 +20,13 @@ routes:
     public: true
   - name: proxy
     paths: [/proxy]
-    service: stable
+    service: backend
     use:
       - module: proxy
     public: true
 services:
-  - name: backend # a route proxies to it with "service: backend"
+  - name: backend # your application: start it at this URL, or change the URL
     urls: [http://localhost:3000]
     identityHeaders: { X-User: sub } # the caller that a guard has verified; clients cannot set it
-  - { name: stable, urls: [http://stable.example] } # examples for the route proxy
-  - { name: beta, urls: [http://beta.example] }
+  - name: beta # a second version of it, which proxy.ts chooses for /proxy?beta
+    urls: [http://localhost:3001]
