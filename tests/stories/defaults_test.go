@@ -29,7 +29,7 @@ func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 		names = append(names, "../../"+dir+"/resources.yaml")
 	}
 	files := map[string]string{
-		"the tutorial": between(t, read(t, "../../docs/tutorial.md"), "```yaml resources.yaml\n", "```"),
+		"the README": between(t, read(t, "../../README.md"), "```yaml\n", "```"),
 	}
 
 	for _, name := range names {

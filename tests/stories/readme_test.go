@@ -1,7 +1,6 @@
 package stories
 
 import (
-	"context"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -46,25 +45,26 @@ func TestReadme(t *testing.T) {
 		}
 	}
 
-	module := between(t, readme, "<<'TS'\n", "TS\n")
-	write(t, filepath.Join(dir, "hi.ts"), module)
-	write(t, filepath.Join(dir, "hi.yaml"), between(t, readme, "<<'YAML'\n", "YAML\n"))
-	for line := range strings.SplitSeq(readme, "\n") {
-		command, ok := strings.CutPrefix(line, "$ ./caddy ")
-		if !ok {
-			continue
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
-		out, err := g.Command(ctx, "caddy", strings.Fields(command)...).CombinedOutput()
-		cancel()
-		if err != nil {
-			t.Fatalf("%s: %v\n%s", command, err, out)
-		}
+	// The second example needs an identity provider, so it is checked but not run.
+	_, section, _ := strings.Cut(readme, "\n## Combine it with policies\n")
+	write(t, filepath.Join(dir, "chat.ts"), between(t, section, "```ts\n", "```"))
+	write(t, filepath.Join(dir, "chat.yaml"), between(t, section, "```yaml\n", "```"))
+	g.Setenv("CLIENT_SECRET", "made-up-secret-for-the-tests-0123456789")
+	if out, err := shell(t, g, "caddy dgate check -f chat.yaml --strict=all"); err != nil {
+		t.Errorf("the resource file in README fails check --strict=all: %v\n%s", err, out)
 	}
+}
 
-	answer = get(t, g.Site+"/hi/bob")
-	if !strings.Contains(readme, "\n"+answer.Body+"\n") {
-		t.Errorf("README does not show the answer %s", answer.Body)
+// TestTutorial runs these commands.
+func TestTutorialContinuesTheProjectOfTheReadme(t *testing.T) {
+	readme, tutorial := read(t, "../../README.md"), read(t, tutorialPage)
+	for _, command := range []string{"caddy dgate init ~/shop", "cd ~/shop", "caddy dgate dev", "caddy dgate test"} {
+		if !strings.Contains(readme, "\n"+command) {
+			t.Errorf("README lacks the command %q", command)
+		}
+		if !strings.Contains(tutorial, "\n$ "+command+"\n") {
+			t.Errorf("the tutorial lacks the command %q", command)
+		}
 	}
 }
 

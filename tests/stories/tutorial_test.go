@@ -16,7 +16,7 @@ import (
 const tutorialPage = "../../docs/tutorial.md"
 
 // TestTutorial follows the tutorial from top to bottom, on other ports: it saves each file, makes each edit and runs
-// each command at the point where a reader does.
+// each command at the point where a reader does. A block of plain text is output of the development server.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"curl", "node"} {
@@ -25,22 +25,33 @@ func TestTutorial(t *testing.T) {
 		}
 	}
 
-	dir, app := t.TempDir(), ports.Free(t)
+	home, app := t.TempDir(), ports.Free(t)
 	c := harness.New(t, "")
-	c.Caddyfile = filepath.Join(dir, "Caddyfile")
+	c.Setenv("HOME", home)
 	c.Setenv("CADDY_ADMIN", host(c.Admin))
 	_, appPort, _ := net.SplitHostPort(app)
-	text := strings.NewReplacer("3000", appPort, "8443", c.Env()["SITE_PORT"]).Replace(read(t, tutorialPage))
+	r := &tutorialRun{
+		t:       t,
+		caddy:   c,
+		app:     app,
+		project: &project{t: t, dir: filepath.Join(home, "shop"), log: filepath.Join(c.Dir, "dev.log")},
+		freePorts: strings.NewReplacer(
+			"3000", appPort, "8443", c.Env()["SITE_PORT"],
+			"localhost:8080", host(c.Site), "localhost:2019", host(c.Admin),
+		),
+	}
 
-	for _, b := range codeBlocks(text) {
-		switch file := filepath.Join(dir, b.name); {
+	for _, b := range codeBlocks(r.freePorts.Replace(read(t, tutorialPage))) {
+		switch {
 		case b.language == "diff":
-			patch(t, file, b.text)
+			r.project.save(b.name, patched(t, filepath.Join(r.project.dir, b.name), b.text))
 		case b.name != "":
-			write(t, file, b.text)
+			r.project.save(b.name, b.text)
+		case b.language == "text":
+			r.awaitDevOutput(b.text)
 		case b.language == "console":
 			for _, s := range console("```console\n" + b.text) {
-				if err := runTutorialStep(t, c, app, s); err != nil {
+				if err := r.runStep(s); err != nil {
 					t.Fatalf("%s: %v", s.command, err)
 				}
 			}
@@ -53,10 +64,40 @@ func TestTutorial(t *testing.T) {
 	}
 }
 
-// runTutorialStep runs one command. app is the address of the tutorial's application.
-func runTutorialStep(t *testing.T, c *harness.Caddy, app string, s step) error {
+// tutorialRun is the state of a reader who follows the tutorial.
+type tutorialRun struct {
+	t         *testing.T
+	caddy     *harness.Caddy
+	project   *project
+	app       string            // the address of the tutorial's application
+	freePorts *strings.Replacer // replaces the page's ports with the test's
+	stopDev   func()
+}
+
+// awaitDevOutput waits until the development server has printed a text, in which an ellipsis stands for anything.
+func (r *tutorialRun) awaitDevOutput(text string) {
+	for part := range strings.SplitSeq(text, "…") {
+		r.project.await(strings.TrimSpace(part))
+	}
+}
+
+// runStep runs one command.
+func (r *tutorialRun) runStep(s step) error {
+	t, c := r.t, r.caddy
 	switch program, args, _ := strings.Cut(s.command, " "); {
+	case s.command == "cd ~/shop":
+		c.Caddyfile = filepath.Join(r.project.dir, "Caddyfile") // commands run in its directory
+		return nil
+
+	case s.command == "caddy dgate dev":
+		resources := filepath.Join(r.project.dir, "resources.yaml")
+		write(t, resources, r.freePorts.Replace(read(t, resources)))
+		r.stopDev = r.project.serve(c)
+		r.awaitDevOutput(s.output)
+		return nil
+
 	case s.command == "caddy run":
+		r.stopDev()
 		if err := c.Start(); err != nil {
 			return err
 		}
@@ -65,7 +106,7 @@ func runTutorialStep(t *testing.T, c *harness.Caddy, app string, s step) error {
 	case program == "node":
 		runBeside(t, c, s.command)
 		return harness.Await(func() error {
-			_, err := harness.Get("http://" + app)
+			_, err := harness.Get("http://" + r.app)
 			return err
 		})
 
@@ -105,8 +146,8 @@ func shell(t *testing.T, c *harness.Caddy, command string) (string, error) {
 	return string(out), err
 }
 
-// patch applies one hunk of a unified diff, which must match the file in exactly one place.
-func patch(t *testing.T, file, hunk string) {
+// patched returns the text of a file after one hunk of a unified diff, which must match in exactly one place.
+func patched(t *testing.T, file, hunk string) string {
 	t.Helper()
 	var before, after strings.Builder
 	for line := range strings.Lines(hunk) {
@@ -122,5 +163,5 @@ func patch(t *testing.T, file, hunk string) {
 	if n := strings.Count(text, before.String()); n != 1 {
 		t.Fatalf("this edit matches %s in %d places:\n%s", filepath.Base(file), n, hunk)
 	}
-	write(t, file, strings.Replace(text, before.String(), after.String(), 1))
+	return strings.Replace(text, before.String(), after.String(), 1)
 }
