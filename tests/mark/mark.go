@@ -45,7 +45,7 @@ func Huge(t *testing.T) {
 	skipIfAsked(t, "Huge")
 }
 
-// Faults marks a bulky or end-to-end test that does more with DGATE_FAULTS. The step norace runs it in that form.
+// Faults marks a bulky or end-to-end test that does more with DGATE_FAULTS. The step faults_basic runs it in that form.
 func Faults(t *testing.T) {
 	t.Helper()
 	skipIfAsked(t, "Faults")
