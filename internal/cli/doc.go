@@ -21,7 +21,7 @@
 //   - input.go: which keys are allowed, and the name as a positional argument
 //   - convert.go: turning a value or a file into the type of its field
 //   - originalcli.go: what create prints, and fields that follow from a file's extension, as in the original CLI
-//   - help.go: help and examples; complete.go: shell completion; suggest.go: hints for "get routes" and a mistaken -f
+//   - help.go: help and examples; complete.go: shell completion; suggest.go: hints for wrong commands and flags
 //
 // Only some kinds have these:
 //

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -59,6 +60,9 @@ func examplesOf(kind *resource.Kind, v verb) []string {
 // exampleText returns the examples of a verb as whole command lines, for its help.
 func exampleText(program string, kind *resource.Kind, v verb) string {
 	var lines []string
+	if kind.Name == "route" && v.name == "create" {
+		lines = append(lines, session.SafeDefaultsExample(program))
+	}
 	for _, line := range examplesOf(kind, v) {
 		lines = append(lines, "  "+strings.Join([]string{program, kind.Name, v.name, line}, " "))
 	}

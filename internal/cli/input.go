@@ -73,7 +73,7 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []keyValuePair, allowed 
 		readFile := func(name string) ([]byte, error) { return s.readFieldFile(in, field, name) }
 		value, err := fieldJSON(field, p, readFile)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w%s", err, fileHint(field, p))
 		}
 		if given, ok := in.fieldValues[field.Name]; ok && !bytes.Equal(given, value) {
 			return nil, fmt.Errorf("input error: %s is given twice", field.Name)
@@ -97,6 +97,13 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []keyValuePair, allowed 
 func suggestKey(unknownKeys, allowed []string) string {
 	if len(allowed) == 0 {
 		return ""
+	}
+
+	// A resource file has payloadFile, and the original DGate has payload_file.
+	for _, field := range allowed {
+		if unknownKeys[0] == field+"File" || unknownKeys[0] == field+"_file" {
+			return "; to send a file: " + field + "@=<file>"
+		}
 	}
 	return resource.FieldHint(unknownKeys[0], "the keys are", allowed)
 }
@@ -127,7 +134,7 @@ func (in *input) checkOneNamespace() error {
 const maxHintValueLength = 100
 
 // withFileHint adds advice to err if the user seems to have sent a file's name instead of its content, by writing
-// payload=auth.ts for payload@=auth.ts.
+// payload=auth.ts or payload=@auth.ts for payload@=auth.ts.
 func (in *input) withFileHint(err error) error {
 	apiErr, ok := errors.AsType[*adminclient.Error](err)
 	if !ok {
@@ -137,13 +144,32 @@ func (in *input) withFileHint(err error) error {
 	for _, p := range in.pairs {
 		field, ok := in.kind.FieldByName(p.key)
 		isAboutField := func(f *resource.FieldError) bool { return ok && f.Field == field.Name }
-		takesFile := ok && field.Type == "bytes"
-		mayBeFileName := p.op == asText && p.value != "" && len(p.value) <= maxHintValueLength
-		if takesFile && mayBeFileName && slices.ContainsFunc(apiErr.Fields, isAboutField) {
-			return fmt.Errorf("%w; to send a file: %s@=%s", err, p.key, p.value)
+		if !slices.ContainsFunc(apiErr.Fields, isAboutField) {
+			continue
+		}
+		if hint := fileHint(field, p); hint != "" {
+			return fmt.Errorf("%w%s", err, hint)
 		}
 	}
 	return err
+}
+
+// fileHint returns the end of the error for a rejected value that seems to name a file, or "".
+func fileHint(field *resource.Field, p keyValuePair) string {
+	name, hasAtSign := strings.CutPrefix(p.value, "@") // as for curl
+	if p.op == asFile || name == "" || len(name) > maxHintValueLength {
+		return ""
+	}
+
+	isTextForFile := p.op == asText && field.Type == "bytes"
+	if !hasAtSign && !isTextForFile {
+		return ""
+	}
+
+	if field.Secret { // the value may be the secret after all
+		name = "<file>"
+	}
+	return "; to send a file: " + p.key + "@=" + name
 }
 
 // stringValue returns the value of a string field, or "" if it was not given.

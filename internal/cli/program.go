@@ -99,9 +99,9 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 		return exitOK
 	}
 
-	// No subcommand was recognized, perhaps because the words are swapped, as in "get routes".
+	// No subcommand was recognized, perhaps because it is another tool's, or the words are swapped, as in "get routes".
 	if cmd == root {
-		err = cmp.Or(suggestKindBeforeVerb(root, args), err)
+		err = cmp.Or(suggestCommand(root, args), err)
 	}
 	if message := err.Error(); message != "" { // an error may carry only an exit code
 		fmt.Fprintln(stderr, text.Printable(message))
@@ -133,7 +133,8 @@ func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Com
 		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: s.ProgramName},
 		Short:       "Manage the resources of a DGate gateway",
 		Long:        rootHelp,
-		Example: "  " + s.ProgramName + " apply -f resources.yaml\n  " +
+		Example: session.SafeDefaultsExample(s.ProgramName) + "\n  " +
+			s.ProgramName + " apply -f resources.yaml\n  " +
 			s.ProgramName + " service create users urls=http://10.0.0.1:8080\n  " +
 			s.ProgramName + ` route create users 'paths=/users/*' service=users use:='[{"key-auth":{}}]'`,
 		SilenceErrors: true,
@@ -191,9 +192,12 @@ To start a project, run "caddy dgate init <directory>".
 Values are given as key=value; lists are separated by commas, durations are
 written like 50ms. key:=json takes a JSON value, key@=file the content of a file.`
 
+// caddyOnlyNames are the commands that caddy dgate has, and dgate-cli lacks.
+var caddyOnlyNames = []string{"init", "dev", "test", "check"}
+
 // caddyOnlyCommands returns hidden commands that fail with the advice to use caddy dgate.
 func caddyOnlyCommands() (commands []*cobra.Command) {
-	for _, name := range []string{"init", "dev", "test", "check"} {
+	for _, name := range caddyOnlyNames {
 		text := name + " is not part of dgate-cli: run caddy dgate " + name + ", with a Caddy that has the DGate plugin"
 		commands = append(commands, &cobra.Command{
 			Use: name, Long: text, Hidden: true, DisableFlagParsing: true,

@@ -14,11 +14,27 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// suggestKindBeforeVerb returns an error that suggests the right order if args have the verb before the kind, as in
-// "get routes". Otherwise it returns nil.
-func suggestKindBeforeVerb(root *cobra.Command, args []string) error {
+// suggestCommand returns an error that names the command which args probably mean, or nil if it knows of none.
+func suggestCommand(root *cobra.Command, args []string) error {
 	_ = root.ParseFlags(args) // the words before an unknown flag are enough
 	words := root.Flags().Args()
+	if len(words) == 0 {
+		return nil
+	}
+
+	meant, ok := session.CommandSynonyms[words[0]]
+	if !ok {
+		return suggestKindBeforeVerb(root, words)
+	}
+	if slices.Contains(caddyOnlyNames, meant) {
+		meant = "caddy dgate " + meant
+	}
+	return session.Exit(session.ExitFailure, session.UnknownCommandMessage(root, words[0], meant))
+}
+
+// suggestKindBeforeVerb returns an error that suggests the right order if words have the verb before the kind, as in
+// "get routes". Otherwise it returns nil.
+func suggestKindBeforeVerb(root *cobra.Command, words []string) error {
 	if len(words) < 2 {
 		return nil
 	}

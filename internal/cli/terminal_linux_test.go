@@ -27,6 +27,7 @@ func TestTablesOnTerminal(t *testing.T) {
 		{"consumer delete ada --dry-run", "; 0 unchanged", "; 0 resources are as listed"},
 		{"namespace set default tags=a --dry-run", "DGate added this tag", "default → a\n"},
 		{"token set t expiresAt=2999-01-01 --dry-run", "(none) → 2999", "Z → 2999"},
+		{"status -o table", " test (n1)", " n1\n"},
 		{"status", "NAME  ", `"members"`},
 	} {
 		terminal, screen := openTerminal(t)

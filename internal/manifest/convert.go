@@ -265,11 +265,13 @@ func (c *converter) fieldToJSON(f *resource.Field, node *yaml.Node) (json.RawMes
 	value := resolveAlias(node)
 	switch {
 	case f.Type == "strings" && value.Kind == yaml.SequenceNode:
-		return c.sequenceToJSON(value, c.stringOrVariableToJSON)
+		return c.sequenceToJSON(value, func(item *yaml.Node) (json.RawMessage, error) {
+			return c.stringOrVariableToJSON(f, item)
+		})
 	case acceptsSecretPlaceholders(f):
-		return c.stringToJSON(value)
+		return c.stringToJSON(f, value)
 	case f.Type == "strings", f.Type == "string":
-		return c.stringOrVariableToJSON(value)
+		return c.stringOrVariableToJSON(f, value)
 	case f.Type == "int" && value.Kind == yaml.ScalarNode:
 		if number := zeroFraction.ReplaceAllString(value.Value, ""); isJSONNumber(number) { // also "3" and 3.0
 			return json.RawMessage(number), nil
@@ -289,16 +291,28 @@ var yamlBooleans = map[string]bool{"true": true, "yes": true, "on": true, "false
 
 var zeroFraction = regexp.MustCompile(`\.0+$`)
 
-// stringToJSON converts a value that must be a string.
-func (c *converter) stringToJSON(node *yaml.Node) (json.RawMessage, error) {
+// stringToJSON converts a value of the field f that must be a string.
+func (c *converter) stringToJSON(f *resource.Field, node *yaml.Node) (json.RawMessage, error) {
 	node = resolveAlias(node)
 	switch {
-	case node.Kind == yaml.MappingNode && node.Style&yaml.FlowStyle != 0:
-		return nil, errorAtNode(node, "a string was expected%s", bracesHint(node))
+	case node.Kind == yaml.MappingNode && (node.Style&yaml.FlowStyle != 0 || hasKey(node, "name")):
+		return nil, errorAtNode(node, "%s: a string was expected%s", f.Name, mappingHint(f, node))
 	case node.Kind == yaml.ScalarNode && isPlainScalar(node) && node.Tag != "!!null":
 		return mustMarshalJSON(node.Value), nil
 	}
 	return c.toJSON(node)
+}
+
+// mappingHint returns the end of the error for a mapping where the field f takes a string.
+func mappingHint(f *resource.Field, mapping *yaml.Node) string {
+	isPlaceholder := len(mapping.Content) == 2 && isNull(mapping.Content[1]) // YAML reads {id} as {id: null}
+	switch {
+	case isPlaceholder, f.IsLargeOrSecret: // the text of a secret may be JSON
+		return bracesHint(mapping)
+	case hasKey(mapping, "name"): // a reference as Kong and Kubernetes write it
+		return `, not a mapping; write only the name, without "name:"`
+	}
+	return ", not a mapping"
 }
 
 // bracesHint returns the end of an error message about a flow mapping that was meant to be a string, or "" for other

@@ -3,6 +3,7 @@ package manifest
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -52,11 +53,23 @@ func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
 			name, err := l.converter.fieldToJSON(&resource.Field{Type: "int"}, value)
 			found = edition{name: string(name), line: key.Line}
 			if err != nil || editions[found.name] == nil {
-				l.recordErrorAt(found.line, "edition must be %d; a later one needs a newer DGate", resource.Edition2027)
+				l.recordErrorAt(found.line, "edition must be %d%s", resource.Edition2027, editionHint(found.name))
 			}
 		}
 	}
 	return found
+}
+
+// editionHint returns the end of the error for an edition that files cannot have.
+func editionHint(name string) string {
+	year, err := strconv.Atoi(name)
+	switch {
+	case err != nil:
+		return ""
+	case year > resource.Edition2027:
+		return "; a later one needs a newer DGate"
+	}
+	return "; for the older defaults, remove this line"
 }
 
 // addDefaults adds the defaults of the fields that are not written in any of their spellings. A null counts as written,

@@ -139,12 +139,7 @@ func hasKindKey(mapping *yaml.Node) bool {
 
 // isOpenAPI reports whether a mapping is an OpenAPI document.
 func isOpenAPI(tree *yaml.Node) bool {
-	for pair := range slices.Chunk(tree.Content, 2) {
-		if key := pair[0].Value; key == "openapi" || key == "swagger" {
-			return true
-		}
-	}
-	return false
+	return hasKey(tree, "openapi") || hasKey(tree, "swagger")
 }
 
 func isNull(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && node.Tag == "!!null" }

@@ -155,6 +155,11 @@ func (l *loader) loadDocument(node *yaml.Node) {
 		return
 	}
 
+	if format := importableFormat(node); format != "" {
+		l.recordErrorAt(node.Line, `this is %s, not a resource file; convert it with "dgate-cli import"`, format)
+		return
+	}
+
 	for i := 0; i+1 < len(node.Content); i += 2 { // keys and values alternate
 		key, value := node.Content[i], resolveAlias(node.Content[i+1])
 		switch key.Value {
@@ -165,6 +170,26 @@ func (l *loader) loadDocument(node *yaml.Node) {
 			l.loadList(key, value)
 		}
 	}
+}
+
+// importableFormat describes a document that is for the command import, or returns "".
+func importableFormat(mapping *yaml.Node) string {
+	switch {
+	case hasKey(mapping, "_format_version"):
+		return "a Kong configuration"
+	case isOpenAPI(mapping):
+		return "an OpenAPI document"
+	}
+	return ""
+}
+
+func hasKey(mapping *yaml.Node, key string) bool {
+	for pair := range slices.Chunk(mapping.Content, 2) {
+		if pair[0].Value == key {
+			return true
+		}
+	}
+	return false
 }
 
 // loadList reads the resources in list, whose key must be the plural name of their kind.

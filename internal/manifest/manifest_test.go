@@ -303,7 +303,7 @@ func TestMistakes(t *testing.T) {
 		},
 		"braces without quotes": {
 			"secrets:\n  - name: k\n    data: {env.API_KEY}\n",
-			`f.yaml:3: secret: a string was expected; one that begins with { needs quotes, as in "{env.NAME}"`,
+			`f.yaml:3: secret: data: a string was expected; one that begins with { needs quotes, as in "{env.NAME}"`,
 		},
 		"a variable in a domain's key": {
 			"domains:\n  - name: d\n    patterns: [a.example.com]\n    cert: x\n    key: '{env.NOT_SET}'\n",

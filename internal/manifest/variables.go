@@ -29,13 +29,13 @@ func variableName(value []byte) string {
 }
 
 // stringOrVariableToJSON is like [converter.stringToJSON], but also accepts a variable without quotes.
-func (c *converter) stringOrVariableToJSON(node *yaml.Node) (json.RawMessage, error) {
+func (c *converter) stringOrVariableToJSON(f *resource.Field, node *yaml.Node) (json.RawMessage, error) {
 	if resolveAlias(node).Kind == yaml.MappingNode {
 		if data, err := c.toJSON(node); err == nil && variableName(data) != "" {
 			return mustMarshalJSON("{env." + variableName(data) + "}"), nil
 		}
 	}
-	return c.stringToJSON(node)
+	return c.stringToJSON(f, node)
 }
 
 // allowsVariable reports whether a variable is one of [Reader.UnrestrictedEnvNames].

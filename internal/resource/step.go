@@ -279,7 +279,7 @@ func parseSteps(at string, use json.RawMessage) (steps []Step, errs []error) {
 func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil || members == nil {
-		return step, errorListAt(at, `must be an object that names a policy, such as {"cors": {}}`)
+		return step, notAStep(at, data)
 	}
 
 	if errs := step.takeCommonMembers(at, members); errs != nil {
@@ -292,6 +292,17 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		errs = step.readPolicy(at, members)
 	}
 	return step, errs
+}
+
+// notAStep returns the error for a step that is not an object. A bare name, as in "- key-auth", becomes the example.
+func notAStep(at string, data json.RawMessage) []error {
+	var name string
+	if json.Unmarshal(data, &name) != nil || checkName(at, name) != nil {
+		return errorListAt(at, `must be an object that names a policy, such as {"cors": {}}`)
+	}
+	return errorListAt(
+		at, `must be an object that names a policy: write "- %s: {}" in YAML, or {%[1]q: {}} in JSON`, name,
+	)
 }
 
 // takeCommonMembers reads the members that any step may have (when, guard and public), and deletes them from members.

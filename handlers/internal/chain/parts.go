@@ -81,10 +81,7 @@ func (s *Set) newStep(owner *compiled, field string, source resource.Step) (st s
 
 	spec, ok := policy.Lookup(source.Policy)
 	if !ok {
-		return st, resource.Invalid(
-			field, source.Policy, "names an unknown policy%s",
-			resource.SuggestionSuffix(source.Policy, "there are", policy.Names()),
-		)
+		return st, resource.Invalid(field, source.Policy, "names an unknown policy%s", unknownPolicyHint(source.Policy))
 	}
 
 	shared := s.loadPart(owner, partKey{policy: source.Policy, source: source.OptionsText()}, func() *part {

@@ -110,6 +110,9 @@ func (s *commands) printStatus(data json.RawMessage) error {
 		// These are printed separately below. selfCheck is left out, because the advice under "next" covers its faults.
 		return slices.Contains([]string{"members", "candidates", "events", "failing", "next", "selfCheck"}, field.Name)
 	})
+	if s.StdoutIsTerminal { // scripts read the bare ID
+		nameLeader(nodeFields, status.Members)
+	}
 	if err := s.Print(nil, display.ObjectOf(nodeFields)); err != nil {
 		return err
 	}
@@ -124,4 +127,20 @@ func (s *commands) printStatus(data json.RawMessage) error {
 	s.PrintList("Failing", status.Failing)
 	s.PrintList("Next", status.Next)
 	return nil
+}
+
+// nameLeader adds the node's name to the ID in the field leader.
+func nameLeader(fields []display.Member, nodes []adminapi.Member) {
+	i := slices.IndexFunc(fields, func(field display.Member) bool { return field.Name == "leader" })
+	if i < 0 {
+		return
+	}
+
+	var id string
+	_ = json.Unmarshal(fields[i].Value, &id) // any other value matches no node
+	for _, node := range nodes {
+		if node.ID == id && node.Name != "" {
+			fields[i].Value = display.JSONString(node.Name + " (" + id + ")")
+		}
+	}
 }

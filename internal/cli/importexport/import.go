@@ -82,7 +82,8 @@ func (s *commands) importCommand() *cobra.Command {
 		Short:   "Import an OpenAPI document, a Kong file or an original DGate",
 		GroupID: session.GroupFiles,
 		Long:    importHelp + kongHelp,
-		Example: "  " + s.ProgramName + " import openapi.yaml\n" +
+		Example: session.SafeDefaultsExample(s.ProgramName) + "\n" +
+			"  " + s.ProgramName + " import openapi.yaml --security\n" +
 			"  " + s.ProgramName + " import kong.yml --project shop --dir ./dgate\n" +
 			"  " + s.ProgramName + " import --from http://10.0.0.1:9080 --dry-run\n" +
 			"  " + s.ProgramName + " import --from http://10.0.0.1:9080 --from-auth admin --dir ./dgate",

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,6 +23,12 @@ const (
 	GroupHistory   = "history"
 	GroupNode      = "node"
 )
+
+// SafeDefaultsExample returns the lines that precede an example which creates a route. Without the safe defaults, that
+// route would block the user's first resource file, whose edition must not change routes that the file does not own.
+func SafeDefaultsExample(program string) string {
+	return "  # On a new gateway, first turn on the safe defaults.\n  " + program + " namespace set default --safe-defaults"
+}
 
 // HelpCommand returns the subcommand "help [command…]" for parent.
 func HelpCommand(parent *cobra.Command) *cobra.Command {
@@ -75,6 +82,25 @@ var Synonyms = map[string]string{
 	"remove": "delete",
 }
 
+// CommandSynonyms maps the top-level commands of other tools, such as decK, kubectl and wrangler, to ours.
+var CommandSynonyms = map[string]string{
+	"log": "tail", "logs": "tail",
+	"undo": "revert",
+	"sync": "apply", "push": "apply",
+	"publish":  "deploy",
+	"plan":     "diff",
+	"dump":     "export",
+	"convert":  "import",
+	"validate": "check", "lint": "check",
+	"plugin": "policy", "plugins": "policy", "middleware": "policy",
+	"upstream": "service", "upstreams": "service",
+	"workspace": "namespace", "workspaces": "namespace",
+	"ping": "status", "health": "status",
+	"metrics":   "stats",
+	"dashboard": "console", "ui": "console",
+	"rollout": "candidate", "canary": "candidate",
+}
+
 // UnknownSubcommandError returns the error for an unknown subcommand of parent.
 func UnknownSubcommandError(parent *cobra.Command, word string) error {
 	var names []string
@@ -82,7 +108,7 @@ func UnknownSubcommandError(parent *cobra.Command, word string) error {
 		names = append(names, cmd.Name())
 	}
 
-	suggestion := Synonyms[word]
+	suggestion := cmp.Or(Synonyms[word], CommandSynonyms[word])
 	if !slices.Contains(names, suggestion) {
 		suggestion = resource.ClosestMatch(word, names)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -69,9 +70,14 @@ func (b *bundler) convertError(m api.Message) *Error {
 		e.Kind = Import
 		e.Message = strings.ReplaceAll(e.Message, `"`+nsHost+":", `"`) // hide esbuild's namespaces
 		e.Message = strings.ReplaceAll(e.Message, `"`+nsUser+":", `"`)
+		e.Message += b.missingExportHint(m.Text)
 	}
 	if m.Location == nil {
 		return e
+	}
+
+	if strings.HasPrefix(m.Location.LineText, ";"+runtimeParam) { // the line from declaredHooksCode
+		e.Message = atEndOfFile(e.Message)
 	}
 
 	// For an import() or require() that could not be resolved, use the message that the resolver has saved.
@@ -86,6 +92,39 @@ func (b *bundler) convertError(m api.Message) *Error {
 		b.byName[name].applySourceMap(e)
 	}
 	return e
+}
+
+// missingHostExport matches esbuild's error for a name that a host module does not export, and captures the name.
+var missingHostExport = regexp.MustCompile(`^No matching export in "` + nsHost + `:.*" for import "(.*)"$`)
+
+// missingExportHint names the host modules that have the export which esbuild's message misses, or returns "".
+func (b *bundler) missingExportHint(message string) string {
+	match := missingHostExport.FindStringSubmatch(message)
+	if match == nil {
+		return ""
+	}
+
+	var exporters []string
+	for name, module := range b.HostModules {
+		if module.UnavailableReason == "" && slices.Contains(module.Exports, match[1]) {
+			exporters = append(exporters, strconv.Quote(name))
+		}
+	}
+	if len(exporters) == 0 {
+		return ""
+	}
+
+	slices.Sort(exporters)
+	return "; import it from " + strings.Join(exporters, " or ")
+}
+
+// atEndOfFile rewords an error about the generated code that follows an unfinished source. esbuild's message quotes a
+// token that the author has not written.
+func atEndOfFile(message string) string {
+	if expected, ok := strings.CutSuffix(message, ` but found ";"`); ok {
+		return expected + " but found end of file"
+	}
+	return "Unexpected end of file"
 }
 
 // clampPosition returns the 1-based position of l, limited to the end of the named module's source. loadUser appends

@@ -107,7 +107,13 @@ func (n Namespace) checkNoForeignRoutes(
 	}
 
 	settings := strings.Join(missing, ", ")
-	fix := fmt.Sprintf(`run "dgate-cli namespace set %s %s"`, n.Name, settingsToArguments.Replace(settings))
+	arguments := settingsToArguments.Replace(settings)
+	// The flag sets all of them, so it would overwrite a choice such as preserveHost: false.
+	if _, all := WithSafeDefaults(resource.Namespace{}); len(missing) == len(all) {
+		arguments = "--safe-defaults"
+	}
+
+	fix := fmt.Sprintf(`run "dgate-cli namespace set %s %s"`, n.Name, arguments)
 	if stored.Project != "" && !n.RequiredBy(stored.Project) {
 		fix = fmt.Sprintf("add {%s} to its entry in project %s", settings, stored.Project)
 	}
