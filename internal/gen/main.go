@@ -11,6 +11,7 @@
 //   - docs/reference/policies.md and internal/resource/policyinfo/policies.json, the policies and their options, from
 //     the registry in the package handlers and the comments of its structs
 //   - docs/reference/findings.md, the rules of warnings, from the package lint
+//   - docs/reference/cli.md, the commands and their flags, from their help
 //   - the table of roles in docs/reference/admin.md, from what each endpoint of the admin API needs
 //   - docs/reference/api.txt, every name that others can rely on
 //
@@ -38,6 +39,7 @@ var generators = map[string]func() ([]byte, error){
 	"docs/reference/config.md":                   configPage,
 	"docs/reference/policies.md":                 policyPage,
 	"docs/reference/findings.md":                 findingsPage,
+	"docs/reference/cli.md":                      cliPage,
 	"docs/reference/api.txt":                     apiList,
 	"docs/reference/admin.md":                    adminPage,
 	"internal/resource/policyinfo/policies.json": policyList,
