@@ -5,6 +5,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
@@ -164,6 +165,13 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"",
 			d.requestBody(explain.Request{}, "method", "url"),
 			d.okResponses(explain.Answer{}),
+		},
+		"GET /api/v1/module-status": {
+			"listModuleStatuses",
+			"List the modules in use, with their hooks, routes and failures on this node",
+			"",
+			nil,
+			d.okResponses([]gateway.ModuleStatus{}),
 		},
 		"POST /api/v1/module-test": {
 			"testModule",

@@ -74,6 +74,10 @@ var fixedPathEndpoints = []struct {
 		[]string{"api", "v1", "policy"},
 		methods{http.MethodGet: {run: listPolicies, worksWithoutStore: true, requiredPermission: permRead}},
 	},
+	{
+		[]string{"api", "v1", "module-status"},
+		methods{http.MethodGet: {run: listModuleStatuses, requiredPermission: permRead}},
+	},
 	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, requiredPermission: permWrite}}},
 	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: listSchedules, requiredPermission: permRead}}},
 	{
