@@ -134,7 +134,7 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	p.press("summary", "More")
 	p.replace("limits.cpu", "1s")
 	create("module")
-	want(t, get(t, c, "module/fair/starter"), `"limits":{"cpu":"1s"}`)
+	want(t, get(t, c, "module/fair/starter"), `"limits":{"cpu":"1s"}`, `"edition":2027`)
 	p.see(".head .docs[href$='/modules.md']", "Docs")
 	put(t, c, "secret/fair/upstream", `{"data": "0123456789"}`)
 	p.show("#/route/+/fair")

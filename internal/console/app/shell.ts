@@ -27,7 +27,7 @@ const views: Record<string, { title: string; everywhere?: boolean; open: (path: 
   overview: { title: "Overview", open: overview },
   live: { title: "Live", open: live },
   history: { title: "History", open: changes },
-  candidate: { title: "Candidate", open: candidate },
+  candidate: { title: "Rollouts", open: candidate },
   cluster: { title: "Cluster", everywhere: true, open: cluster },
 };
 

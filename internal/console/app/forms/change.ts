@@ -98,7 +98,7 @@ export class Preview {
 
     if (result) {
       const detailed = before ? withDetails(result, before, after) : result;
-      this.difference = h("div", {}, differences(detailed));
+      this.difference = h("div", {}, differences(detailed, { unsaved: true }));
     }
 
     fill(this.warnings, ...warningLines(warnings));

@@ -21,11 +21,14 @@ export interface Result {
 }
 
 /** The differences of a change, field by field. */
-export function differences(result: Result): HTMLElement {
+export function differences(result: Result, { unsaved = false } = {}): HTMLElement {
   if (result.action === "unchanged") return h("p", { class: "muted" }, "Nothing has changed yet.");
 
-  if (!result.fields?.length)
-    return h("p", {}, `${result.kind} ${pathOf(result.kind, result.key).join("/")} is ${result.action}.`);
+  if (!result.fields?.length) {
+    const name = pathOf(result.kind, result.key).join("/");
+    return h("p", {}, unsaved && "When you save, ", `${result.kind} ${name} is ${result.action}.`);
+  }
+
   const placeholder = { created: "added", changed: "changed", deleted: "removed" }[result.action];
 
   return h(

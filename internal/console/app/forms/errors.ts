@@ -66,10 +66,20 @@ function findPlace(places: Place[], path: string): Place | undefined {
 
 function sentence(error: FieldError, place: Element): string {
   if (error.value && error.problem.endsWith(`not found: ${error.value}`)) return title(error.problem);
+  if (error.field === "use" && !error.value) return stepsSentence(error.problem);
+
   const problem = error.problem
     .replace(/^: "" /, "")
     .replace("a number of nanoseconds or a duration", "a duration with a unit,"); // a form sends strings
   return subject(error, place) + (/^[:,]/.test(problem) ? "" : " ") + problem;
+}
+
+/** Words an error about the steps as a whole. It has its own subject, and advice that is meant for resource files. */
+function stepsSentence(problem: string): string {
+  return `Policies: ${problem}.`.replace(
+    /^.* to this route, because it has no guard: add .*?public: true/,
+    "This namespace denies requests by default. Add a guard such as key-auth, or select Public",
+  );
 }
 
 /** What an error is about: the rejected value, a part of a field's JSON, or the field as its label calls it. */

@@ -13,9 +13,9 @@ export const requestHandler: DGate.RequestHandler = (ctx) => {
 };
 `;
 
-/** The initial values of new resources, by kind. The API's own defaults are off and unlimited, for compatibility. */
+/** The initial values of new resources, by kind. The API's own defaults are older ones, for compatibility. */
 export const presets: Record<string, Resource> = {
   namespace: registry.safeNamespace,
   service: { requestTimeout: "15m", retries: 1 }, // the timeout outlasts a ten-minute poll
-  module: { payload: encodeText(starter) },
+  module: { payload: encodeText(starter), edition: 2027 },
 };

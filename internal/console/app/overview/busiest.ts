@@ -92,13 +92,15 @@ export async function busiest(subject: Subject, period: Period, signal: AbortSig
   const missing = [...new Set(consumers.flatMap((c) => c.missing))];
   const completeFrom = new Date(Math.max(Date.parse(consumers[1].completeFrom), Date.now() - retention));
   const inexact = consumers.some((c) => c.undercount > 0);
+  const anyCounted = inexact || consumers.some((c) => c.rows.length > 0);
 
   return [
     table("Consumer", subject.namespace, consumers) || (!inexact && note("No requests of consumers were counted.")),
     table("Route", subject.namespace, routes),
     note(`Now is ${periodText(now)}${now.to > Date.now() ? ", so far" : ""}. Before is ${periodText(before)}.`),
     inexact && note("There are too many consumers to count each exactly."),
-    completeFrom.getTime() > before.from &&
+    anyCounted &&
+      completeFrom.getTime() > before.from &&
       note(`Consumers are fully counted only since ${date(completeFrom.toISOString())}.`),
     missing.length > 0 && h("p", { class: "warn" }, `Missing: the consumers of ${missing.join(", ")}.`),
   ];

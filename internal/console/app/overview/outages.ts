@@ -45,6 +45,18 @@ export interface Outages {
   missing: string[];
 }
 
+/** Returns those of the failed requests that have the most frequent cause. */
+export function ofMainCause(failed: Seen[]): Seen[] {
+  const [events = []] = [...groupBy(failed, causeOf).values()].sort((a, b) => b.length - a.length);
+  return events;
+}
+
+/** The status of a failed request, and its reason. */
+export function failureText(seen: Seen): string {
+  const reason = rejectedByUpstream(seen) ? `from service ${seen.service}` : (seen.reason ?? "").replace(/^\d{3} /, "");
+  return `${seen.status} ${reason}`;
+}
+
 /** Returns the outage of a route, or undefined if it has recovered or its failures are no sign of an outage. */
 async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undefined> {
   const { namespace, name } = row;
@@ -68,7 +80,7 @@ async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undef
   };
   const failures = await stats<Failures>("failures", query, signal);
   const stored = failures.events.filter((e) => (e.namespace ?? "") === namespace && e.status! >= 400);
-  const [events = []] = [...groupBy(stored, causeOf).values()].sort((a, b) => b.length - a.length);
+  const events = ofMainCause(stored);
   const [seen] = events;
   const outage = { ...run, namespace, name, events };
 
@@ -131,8 +143,6 @@ export function outageList(
   const entry = (outage: Outage) => {
     const [seen] = outage.events;
     const filterTerm = term("route", outage.namespace, outage.name || noRoute);
-    const reason =
-      seen && (rejectedByUpstream(seen) ? `from service ${seen.service}` : (seen.reason ?? "").replace(/^\d{3} /, ""));
     const nodes = nodesOf(outage.events);
 
     return h(
@@ -144,7 +154,7 @@ export function outageList(
         h("b", {}, qualified(outage.namespace, outage.name || "(no route)")),
         badge(`${percent(outage.failed, outage.requests)} fail`, "bad"),
       ),
-      seen && h("small", { class: "clamp" }, `${seen.status} ${reason}`),
+      seen && h("small", { class: "clamp" }, failureText(seen)),
       h("small", {}, `Counted since ${clock(new Date(outage.from))}`, nodes && ` · ${nodes}`),
     );
   };

@@ -60,8 +60,8 @@ export function candidate(): View {
 
   void poll();
   return {
-    title: "Candidate",
-    element: h("div", { class: "view candidate" }, head("Candidate"), message, list),
+    title: "Rollouts",
+    element: h("div", { class: "view candidate" }, head("Rollouts"), message, list),
     close() {
       latestPoll = -1;
       clearTimeout(timer);

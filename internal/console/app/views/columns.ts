@@ -1,98 +1,124 @@
 import { cell } from "../forms/values.ts";
 import { ago } from "../shared/format.ts";
-import { type Field, type Kind, labelOf, type Resource } from "../shared/registry.ts";
+import { type Kind, labelOf, type Resource } from "../shared/registry.ts";
 import { policyOf, sharesOf, stepsOf } from "../shared/use.ts";
 
 /** A column of a table of resources. */
 export interface Column {
   label: string;
-  /** Its share of the table's width. */
-  width: number;
+  /** Its share of the table's width, as a number of characters. The default is the length of its longest text. */
+  width?: number;
   /** The least width in pixels, for figures and badges that would mislead if they were cut off. */
   minWidth?: number;
   /** The smallest window size that shows the column. Without one, it is always shown. */
   from?: "medium" | "wide";
+  /** Whether a small window shows it below the name. */
+  subtitle?: boolean;
   numeric?: boolean;
   /** What the filter searches, and what is shown unless there is `render`. */
   text(resource: Resource): string;
   render?(resource: Resource): HTMLElement | undefined;
 }
 
-const maxFields = 5;
-
-/**
- * Chooses the columns of a list: the name, the fields that have informative values, and the namespace if it varies.
- * The columns of `status` follow the first field, and replace the fields in a small window.
- */
-export function columnsOf(kind: Kind, all: Resource[], status: Column[]): Column[] {
-  const name = kind.keys.at(-1)!;
-  const isInformative = (field: Field) =>
-    all.some((resource) => !["", "no", "0", field.default].includes(columnOf(field).text(resource)));
-
-  const suitsTable = (field: Field) =>
-    field.name === "use" || !field.quiet || (field.required && field.type === "json");
-
-  const rank = (field: Field) => {
-    if (field.required) return 0;
-    return field.refers || field.name === "use" || field.default ? 1 : 2;
-  };
-
-  const fields = kind.fields
-    .filter((field) => !kind.keys.includes(field.name) && field.name !== "hash")
-    .filter((field) => suitsTable(field) && (field.required || isInformative(field)))
-    .sort((a, b) => rank(a) - rank(b))
-    .slice(0, maxFields)
-    .map(columnOf);
-
-  const severalNamespaces = all.some((resource) => resource.namespace !== all[0]!.namespace);
-  const namespaceFields = kind.fields.filter((field) => field.name === "namespace" && severalNamespaces);
-  const others = [...fields, ...namespaceFields.map(columnOf)];
-  if (all.some((resource) => resource.project)) {
-    others.push({ label: "Project", width: 1, text: (resource) => resource.project ?? "" });
-  }
-
-  if (1 + others.length + status.length < 5) {
-    others.push({ label: "Changed", width: 0.5, minWidth: 104, text: (resource) => ago(resource.updatedAt!) });
-  }
-
-  others.forEach((column, i) => {
-    if (status.length) column.from = i > 0 && fields.includes(column) ? "wide" : "medium";
-    else if (i > 1) column.from = "medium";
-  });
-
-  const beforeStatus = Math.min(1, fields.length);
-  return [
-    ...kind.fields.filter((field) => field.name === name).map((field) => ({ ...columnOf(field), width: 1.5 })),
-    ...others.slice(0, beforeStatus),
-    ...status,
-    ...others.slice(beforeStatus),
-  ];
+/** The columns of a kind. A string names a field. */
+interface Layout {
+  /** What tells most about a resource. It follows the name. */
+  summary?: Column | string;
+  /** These follow the live status, and are left out if they are empty in all rows. */
+  details: (Column | string)[];
 }
 
-function columnOf(field: Field): Column {
-  const label = labelOf(field);
-  if (field.name === "use")
-    return {
-      label,
-      width: 2,
-      text: (resource) =>
-        stepsOf(resource)
-          .map((step) => step.module ?? policyOf(step))
-          .join(", "),
-    };
+const joined = (list: unknown): string => ((list ?? []) as string[]).join(", ");
 
-  if (field.name === "service")
-    return {
-      label,
-      width: 1,
-      text: (resource) =>
-        sharesOf(resource)
-          .map((share) => `${share.service ?? ""} ${share.percent}`.trim())
-          .join(", "),
-    };
+const policies: Column = {
+  label: "Policies",
+  text: (resource) => {
+    const steps = stepsOf(resource).map((step) => step.module ?? policyOf(step));
+    const entryModule = ((resource.modules ?? []) as string[]).slice(0, 1);
+    return joined([...steps, ...entryModule]);
+  },
+};
 
-  let width = 1;
-  if (field.type === "json") width = 5;
-  else if (field.type === "strings" && field.required) width = 2;
-  return { label, width, text: (resource) => cell(field, resource[field.name]) };
+const matches: Column = {
+  label: "Matches",
+  text: ({ methods, hosts, paths, when }) =>
+    [joined(methods) !== "*" && joined(methods), joined(hosts), joined(paths), when && `when ${when}`]
+      .filter(Boolean)
+      .join(" "),
+};
+
+const services: Column = {
+  label: "Service",
+  text: (route) => joined(sharesOf(route).map((share) => `${share.service ?? ""} ${share.percent}`.trim())),
+};
+
+const protection: Column = {
+  label: "Protection",
+  text: ({ denyByDefault, strictPaths, strictGuards }) => {
+    const enabled = [
+      denyByDefault && "deny by default",
+      strictPaths && "strict paths",
+      strictGuards && "strict guards",
+    ];
+    return joined(enabled.filter(Boolean)) || "none";
+  },
+};
+
+const certificate: Column = { label: "TLS", text: ({ cert, tls }) => (cert ? "own certificate" : `${tls ?? "auto"}`) };
+const schema: Column = { label: "Schema", text: (collection) => (collection.schema ? "yes" : "no") };
+const plan: Column = {
+  label: "Plan",
+  text: ({ plan, suspended }) => `${plan ?? ""}${suspended ? " (suspended)" : ""}`,
+};
+const project: Column = { label: "Project", text: (resource) => resource.project ?? "" };
+const changed: Column = { label: "Changed", text: ({ updatedAt }) => (updatedAt ? ago(updatedAt) : "") };
+
+const layouts: Record<string, Layout> = {
+  namespace: { summary: protection, details: [policies, "tags", changed] },
+  service: { summary: "urls", details: [policies] },
+  module: { details: ["schedule", changed] },
+  route: { summary: matches, details: [services, policies] },
+  domain: { summary: "patterns", details: [certificate, "ports", "priority", "tags", changed] },
+  collection: { summary: "visibility", details: [schema, "tags", changed] },
+  document: { summary: "data", details: ["expiresAt", changed] },
+  secret: { summary: changed, details: ["tags"] },
+  consumer: { summary: plan, details: ["tags", changed] },
+  key: { summary: "consumer", details: ["expiresAt", "tags"] },
+  token: { summary: "role", details: ["namespaces", "expiresAt", "tags", changed] },
+};
+
+/** Longer texts do not widen their column, so that one resource cannot squeeze the other columns. */
+const maxWidth = { summary: 36, other: 24 };
+
+/** The columns of a list: the name, the summary, those of `status`, the details, and where a resource belongs. */
+export function columnsOf(kind: Kind, all: Resource[], status: Column[]): Column[] {
+  const { summary, details } = layouts[kind.name] ?? { details: [changed] };
+  const resolve = (column: Column | string) => (typeof column === "string" ? fieldColumn(kind, column) : column);
+
+  const columns = kind.keys.slice(-1).map(resolve);
+  if (summary) columns.push({ ...resolve(summary), subtitle: true });
+  columns.push(...status);
+
+  for (const column of [...details, project].map(resolve)) {
+    if (all.some(column.text)) columns.push({ ...column, from: status.length ? "wide" : "medium" });
+  }
+
+  const namespaces = new Set(all.map((resource) => resource.namespace));
+  if (namespaces.size > 1) columns.push({ ...resolve("namespace"), from: "medium" });
+
+  return columns.map((column) => ({ ...column, width: column.width ?? widthOf(column, all) }));
+}
+
+function widthOf(column: Column, all: Resource[]): number {
+  const longest = all.reduce((length, resource) => Math.max(length, column.text(resource).length), column.label.length);
+  const slack = 3; // for short texts of wide letters
+  return slack + Math.min(longest, column.subtitle ? maxWidth.summary : maxWidth.other);
+}
+
+function fieldColumn(kind: Kind, name: string): Column {
+  const field = kind.fields.find((field) => field.name === name);
+  if (!field) throw new Error(`${kind.name} has no field ${name}`);
+
+  const isUnset = (value: unknown) => field.type === "int" && !value;
+  return { label: labelOf(field), text: (resource) => (isUnset(resource[name]) ? "" : cell(field, resource[name])) };
 }

@@ -1,9 +1,10 @@
 import { accessBadge, type Endpoint, endpoints, levelOf } from "../relations/access.ts";
 import { isExpired, lastUses } from "../relations/keys.ts";
 import { type Usage, usageOf, usageSummary } from "../relations/usage.ts";
+import { api, data } from "../shared/api.ts";
 import { badge } from "../shared/card.ts";
 import { h } from "../shared/dom.ts";
-import { amount, percent } from "../shared/format.ts";
+import { amount, count, percent } from "../shared/format.ts";
 import { type Counts, errors, type Merged, type Ranking, stats } from "../shared/metrics.ts";
 import type { Kind, Resource } from "../shared/registry.ts";
 import { scope } from "../shared/scope.ts";
@@ -27,6 +28,8 @@ export function feedsOf(kind: Kind): Feed[] {
       return [accessFeed(), trafficFeed("routes", "Requests")];
     case "service":
       return [healthFeed(), trafficFeed("services", "Attempts")];
+    case "module":
+      return [moduleFeed()];
     case "consumer":
       return [usageFeed()];
     case "key":
@@ -108,9 +111,11 @@ function trafficFeed(path: string, label: string): Feed {
     );
   };
 
-  const columns = [unsearchedColumn(label, 0, 64, requests), unsearchedColumn("Errors", 0, 56, failed)];
   return {
-    columns: columns.map((column) => ({ ...column, numeric: true })),
+    columns: [
+      { ...unsearchedColumn(label, 0, 64, requests), numeric: true, from: "medium" },
+      { ...unsearchedColumn("Errors", 0, 56, failed), numeric: true },
+    ],
     note: "Traffic is for the last hour.",
     async load(signal) {
       const query = { since: "1h", sort: "requests", limit: String(maxRanked) };
@@ -162,12 +167,62 @@ function healthFeed(): Feed {
   };
 }
 
+/** See `GET /dgate/api/v1/module-status`. */
+interface ModuleStatus {
+  namespace: string;
+  name: string;
+  hooks: string[];
+  routes: string[];
+  failures: number;
+  loadFailed?: boolean;
+}
+
+const maxNamedRoutes = 4;
+
+function moduleFeed(): Feed {
+  let inUse: Map<string, ModuleStatus> | undefined;
+
+  const routes = (resource: Resource) => {
+    const names = inUse?.get(id(resource))?.routes ?? [];
+    return names.length > maxNamedRoutes ? count(names.length, "route") : names.join(", ");
+  };
+
+  const hooks = (resource: Resource) => {
+    if (!inUse) return "";
+
+    const status = inUse.get(id(resource));
+    if (!status) return "(not in use)";
+    if (status.loadFailed) return "(failed to load)";
+    return status.hooks.join(", ") || "(library)";
+  };
+
+  const failures = (resource: Resource) => {
+    const status = inUse?.get(id(resource));
+    if (!status?.hooks.length) return inUse && muted("–");
+    return h("span", { class: status.failures ? "bad" : "muted" }, compact(status.failures));
+  };
+
+  return {
+    columns: [
+      { label: "Hooks", width: 36, subtitle: true, text: hooks },
+      { label: "Routes", width: 24, text: routes },
+      { ...unsearchedColumn("Failures", 0, 56, failures), numeric: true },
+    ],
+    note: "Failures are counted on this node, since it started.",
+    async load(signal) {
+      const all = await data<ModuleStatus[]>(api("module-status"), { signal });
+      inUse = new Map(all.map((status) => [id(status), status]));
+      return [];
+    },
+  };
+}
+
 function usageFeed(): Feed {
   const known = new WeakMap<Resource, Usage>();
   const summary = (resource: Resource) => (known.has(resource) ? usageSummary(known.get(resource)!) : undefined);
 
   return {
-    columns: [unsearchedColumn("Usage", 2, 160, summary)],
+    columns: [unsearchedColumn("Usage", 18, 160, summary)],
     note: "Usage shows the fullest quota.",
     perRow: true,
     async load(signal, visible) {
@@ -188,10 +243,10 @@ function keyUseFeed(): Feed {
   let lastUse = (_: Resource) => "";
   return {
     columns: [
-      { label: "Last used", width: 0.3, minWidth: 112, text: (resource) => lastUse(resource) },
+      { label: "Last used", width: 0, minWidth: 112, text: (resource) => lastUse(resource) },
       {
         label: "Status",
-        width: 0.3,
+        width: 0,
         minWidth: 80,
         text: (resource) => (isExpired(resource) ? "Expired" : "Valid"),
         render: (resource) => (isExpired(resource) ? badge("Expired", "bad") : badge("Valid", "good")),

@@ -21,7 +21,7 @@ export function resources(kind: Kind, path: string[]): View {
 
   const rows: Rows<Resource> = new Rows<Resource>({
     label: title(kind.plural),
-    height: 36,
+    height: 44,
     row: (resource) => {
       status.scrolled();
       return row(resource);
@@ -42,9 +42,10 @@ export function resources(kind: Kind, path: string[]): View {
 
   const applyFilter = () => {
     const words = search.value.toLowerCase().split(/\s+/);
-    const matching = all.filter((resource) =>
-      words.every((word) => columns.some((column) => column.text(resource).toLowerCase().includes(word))),
-    );
+    const matching = all.filter((resource) => {
+      const text = [...columns.map((column) => column.text(resource)), resource.tags].join(" ").toLowerCase();
+      return words.every((word) => text.includes(word));
+    });
 
     rows.setList(matching);
     const allText = count(all.length, kind.name, kind.plural);
@@ -119,6 +120,7 @@ function grid(columns: Column[], content: (column: Column) => Child, extraClass 
     const child = content(column);
     const tooltip = typeof child === "string" && child;
     const cell = h("span", { class: column.numeric && "number", "data-from": column.from, title: tooltip }, child);
+    cell.classList.toggle("subtitle", column.subtitle === true);
     cell.style.flex = `${column.width} 0 ${column.minWidth ?? 0}px`;
     return cell;
   });

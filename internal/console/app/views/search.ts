@@ -100,7 +100,7 @@ function pages(): SearchEntry[] {
     ["overview", "Overview"],
     ["live", "Live"],
     ["history", "History"],
-    ["candidate", "Candidate"],
+    ["candidate", "Rollouts"],
     ["cluster", "Cluster"],
     ...listed().map((kind) => [kind.name, title(kind.plural)]),
   ].map(([path, name]) => ({ path: [path!], name: name!, what: "page", text: "" }));
