@@ -78,12 +78,20 @@ func (a *across) canary(t *testing.T, name string) {
 		status, header, err := fixture.ClientKinds[way](
 			harness.Client, fmt.Sprintf("%s/%s?n=%d", a.Site, name, client), a.header(client, p.pass),
 		)
-		if err != nil || (!shows(status, header, p.changed) && !(p.silent && way == "WebSocket")) {
-			t.Errorf("%s: status %d, %v, want %s: %v", way, status, err, p.changed, header)
+		switch {
+		case err != nil:
+			t.Errorf("%s to the canary failed with status %d: %v", way, status, err)
+		case p.silent && way == "WebSocket": // the handshake shows nothing of this policy
+		case !shows(status, header, p.changed):
+			t.Errorf("%s to the canary: status %d with %v, want %s", way, status, header, p.changed)
 		}
-		if asked := a.up.Requests() - before; (asked != 1 && status == http.StatusOK) ||
-			(asked != 0 && status != http.StatusOK) {
-			t.Errorf("%s: status %d, and %d requests upstream", way, status, asked)
+
+		asked := a.up.Requests() - before
+		if asked != 1 && status == http.StatusOK {
+			t.Errorf("%s got 200 and made %d upstream requests, want 1", way, asked)
+		}
+		if asked != 0 && status != http.StatusOK {
+			t.Errorf("%s got %d and made %d upstream requests, want none", way, status, asked)
 		}
 
 		a.clients++

@@ -28,7 +28,7 @@ func newConsoleWriter(t *testing.T) consoleWriter {
 		Bundle: true, Target: api.ES2020, External: []string{"registry.json"},
 	})
 	if len(built.Errors) > 0 {
-		t.Fatal(built.Errors)
+		t.Fatalf("bundling the console's forms failed: %v", built.Errors)
 	}
 
 	vm := goja.New()

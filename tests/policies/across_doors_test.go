@@ -98,7 +98,7 @@ func (c *crossing) change(t *testing.T) {
 func (c *crossing) reset(t *testing.T) {
 	t.Helper()
 	if answer := c.store(t, nil); answer.Status/100 != 2 {
-		t.Fatal(answer)
+		t.Fatalf("storing the original %s again: want 2xx, got %s", c.kind.Name, answer)
 	}
 	c.same(t, "PUT")
 }
@@ -123,7 +123,7 @@ func (c *crossing) form(t *testing.T, query string, change fields) (said string)
 		fields{"operations": []any{fields{"kind": c.kind.Name, "put": put, "ifVersion": stored.Data["version"]}}}, nil,
 	)
 	if answer.Status != http.StatusOK {
-		t.Fatal(answer)
+		t.Fatalf("saving the form of the %s with the change %v: want 200, got %s", c.kind.Name, change, answer)
 	}
 
 	return answer.Body
@@ -206,7 +206,7 @@ func (c *crossing) candidate(t *testing.T) {
 		nil,
 	)
 	if answer.Status != http.StatusOK {
-		t.Fatal(answer)
+		t.Fatalf("starting a rehearsal of the changed %s: want 200, got %s", c.kind.Name, answer)
 	}
 
 	c.same(t, "a rehearsal")
@@ -237,10 +237,15 @@ func (c *crossing) rollback(t *testing.T) {
 	c.change(t)
 	said := c.run(t, "history", "show", fmt.Sprint(c.History(1)[0]))
 	for _, f := range c.kind.Fields {
-		if value, _ := c.put[f.Name].(string); (f.Secret && value != "" && strings.Contains(said, value)) ||
-			!strings.Contains(said, c.kind.Name) {
-			t.Errorf("the history shows: %s", said)
+		if !f.Secret {
+			continue
 		}
+		if value, _ := c.put[f.Name].(string); value != "" && strings.Contains(said, value) {
+			t.Errorf("history show reveals the value of the secret field %s:\n%s", f.Name, said)
+		}
+	}
+	if !strings.Contains(said, c.kind.Name) {
+		t.Errorf("history show does not name the changed kind %s:\n%s", c.kind.Name, said)
 	}
 
 	changed := c.now(t)

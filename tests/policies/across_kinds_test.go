@@ -145,8 +145,11 @@ func (c *crossing) now(t *testing.T) map[string]any {
 	var got struct{ Data map[string]any }
 	dec := json.NewDecoder(strings.NewReader(answer.Body))
 	dec.UseNumber()
-	if err := dec.Decode(&got); err != nil || answer.Status != http.StatusOK {
-		t.Fatalf("%v %s", err, answer)
+	if err := dec.Decode(&got); err != nil {
+		t.Fatalf("decoding the response to GET %s: %v\n%s", path, err, answer)
+	}
+	if answer.Status != http.StatusOK {
+		t.Fatalf("GET %s: want 200 or 404, got %s", path, answer)
 	}
 
 	for _, name := range []string{"version", "createdAt", "updatedAt"} {
@@ -251,10 +254,10 @@ func startKinds(t *testing.T) *fixture.Gateway {
 func (c *crossing) cross(t *testing.T, text string) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(text), &c.put); err != nil {
-		t.Fatal(c.kind.Name, err)
+		t.Fatalf("decoding the fields of the %s: %v", c.kind.Name, err)
 	}
 	if answer := c.store(t, nil); answer.Status != http.StatusCreated {
-		t.Fatal(c.kind.Name, answer)
+		t.Fatalf("creating the %s: want 201, got %s", c.kind.Name, answer)
 	}
 
 	c.is = c.now(t)

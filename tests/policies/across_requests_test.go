@@ -40,8 +40,16 @@ func (a *across) holds(t *testing.T, p crossed, client *http.Client, url string,
 		url := fmt.Sprintf("%s?n=%d", url, a.clients)
 		before := a.up.Requests()
 		status, header, err := fixture.ClientKinds[way](client, url, a.header(a.clients, p.pass))
-		if err != nil || status != http.StatusOK || a.up.Requests() != before+1 {
-			t.Errorf("%s that may pass: status %d, %v, %d requests upstream", way, status, err, a.up.Requests()-before)
+		if err != nil {
+			t.Errorf("%s that may pass failed with status %d: %v", way, status, err)
+			continue
+		}
+		if status != http.StatusOK {
+			t.Errorf("%s that may pass: status %d, want 200", way, status)
+			continue
+		}
+		if after := a.up.Requests(); after != before+1 {
+			t.Errorf("%s that may pass made %d upstream requests, want 1", way, after-before)
 			continue
 		}
 		if !shows(status, header, p.shows) && !(p.silent && way == "WebSocket") {
@@ -54,18 +62,17 @@ func (a *across) holds(t *testing.T, p crossed, client *http.Client, url string,
 		if p.refuse == nil {
 			continue
 		}
-		status, _, err = fixture.ClientKinds[way](
-			client,
-			url,
-			a.header(a.clients, p.refuse),
-		)
-		if err != nil ||
-			status != p.status ||
-			a.up.Requests() != before+1 {
-			t.Errorf(
-				"%s that may not pass: status %d, want %d, %v, %d requests upstream", way, status, p.status, err,
-				a.up.Requests()-before-1,
-			)
+
+		status, _, err = fixture.ClientKinds[way](client, url, a.header(a.clients, p.refuse))
+		if err != nil {
+			t.Errorf("%s that may not pass failed with status %d: %v, want a plain %d", way, status, err, p.status)
+			continue
+		}
+		if status != p.status {
+			t.Errorf("%s that may not pass: status %d, want %d", way, status, p.status)
+		}
+		if after := a.up.Requests(); after != before+1 {
+			t.Errorf("%s that may not pass made %d upstream requests, want none", way, after-before-1)
 		}
 	}
 }

@@ -37,8 +37,14 @@ func TestCachePassesAnnouncedTrailers(t *testing.T) {
 		_, err = io.Copy(io.Discard, res.Body)
 		res.Body.Close()
 
-		if got := res.Trailer.Get("X-Trailer"); !announced || got != "sum" || err != nil {
-			t.Errorf("%s: announced: %t, got the trailer %q, %v", service, announced, got, err)
+		if err != nil {
+			t.Errorf("reading the body of /%s: %v", service, err)
+		}
+		if !announced {
+			t.Errorf("GET /%s: the response header does not announce X-Trailer", service)
+		}
+		if got := res.Trailer.Get("X-Trailer"); got != "sum" {
+			t.Errorf("GET /%s: X-Trailer = %q, want sum", service, got)
 		}
 	}
 }

@@ -29,8 +29,16 @@ func TestHeadersPolicy(t *testing.T) {
 			URL:    "/" + name + "?header=X-Set:1&header=X-Add:1&header=X-Gone:1",
 			Header: http.Header{"X-Set": {"0", "1"}, "X-Add": {"1"}, "X-Gone": {"1"}, "Connection": {"X-Set"}},
 		}
-		if h := g.Echo(req).Headers; h["X-Set"] != literal || h["X-Add"] != "1, 2" || h["X-Gone"] != "" {
-			t.Errorf("%s: the upstream got %v", name, h)
+
+		sent := g.Echo(req).Headers
+		if sent["X-Set"] != literal {
+			t.Errorf("%s: the upstream got X-Set: %q, want %q", name, sent["X-Set"], literal)
+		}
+		if sent["X-Add"] != "1, 2" {
+			t.Errorf(`%s: the upstream got X-Add: %q, want "1, 2"`, name, sent["X-Add"])
+		}
+		if sent["X-Gone"] != "" {
+			t.Errorf("%s: the upstream got X-Gone: %q, want it removed", name, sent["X-Gone"])
 		}
 
 		h := g.Do(req).Header
@@ -44,8 +52,14 @@ func TestHeadersPolicy(t *testing.T) {
 
 	g.Route("closed", "up", "", fields{"use": []any{edit, fixture.With("key-auth", fields{})}})
 	got := g.Do(harness.Request{URL: "/closed"})
-	if got.Status != 401 || len(got.Header["X-Add"]) != 1 || got.Header["Server"] != nil {
-		t.Errorf("an error was not edited once: %s", got)
+	if got.Status != 401 {
+		t.Errorf("GET without a key: want 401, got %s", got)
+	}
+	if len(got.Header["X-Add"]) != 1 {
+		t.Errorf("GET without a key: want X-Add added once, got %s", got)
+	}
+	if got.Header["Server"] != nil {
+		t.Errorf("GET without a key: want the Server header removed, got %s", got)
 	}
 	if out := g.CLI("route", "set", "plain", "tags=a"); strings.Contains(out, "ignores {path.id}") {
 		t.Errorf("a literal was taken for a placeholder: %s", out)

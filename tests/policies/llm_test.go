@@ -82,8 +82,11 @@ func TestLLMCounts(t *testing.T) {
 		} {
 			for i, mock := range []string{"", "", "gzip", "gzip", "status=500"} {
 				got := g.Do(g.Call(path, "m", i%2 == 1, mock))
-				if (got.Status != http.StatusOK && mock != "status=500") || strings.Contains(got.Body, `"choices":[]`) {
-					t.Errorf("%s %s with %v: %s", path, mock, route, got)
+				if got.Status != http.StatusOK && mock != "status=500" {
+					t.Errorf("POST %s, mock %q, route %v: want 200, got %s", path, mock, route, got)
+				}
+				if strings.Contains(got.Body, `"choices":[]`) {
+					t.Errorf("POST %s, mock %q, route %v: want no usage-only chunk, got %s", path, mock, route, got)
 				}
 			}
 		}
@@ -195,7 +198,7 @@ func TestLLMUnreadResponses(t *testing.T) {
 	g.Put("route", "llm", route)
 	for what, status := range map[string]int{"canned": 200, "strip": 200, "block": 403, "throw": 500} {
 		if got := g.Do(g.Call(fixture.ChatPath, "m", false, what)); got.Status != status {
-			t.Errorf("%s: %s", what, got)
+			t.Errorf("a call with the hook's action %q: want %d, got %s", what, status, got)
 		}
 	}
 
@@ -209,7 +212,11 @@ func TestLLMUnreadResponses(t *testing.T) {
 	_ = res.Body.Close()
 	g.Eventually(func() error {
 		if n := strings.Count(g.Log(), `"input_tokens"`); n != 4 || g.Main.Reported("m").Input < 4000 {
-			return fmt.Errorf("%d requests were charged", n)
+			return fmt.Errorf(
+				"%d requests were charged and the provider reported %d input tokens, want 4 and at least 4000",
+				n,
+				g.Main.Reported("m").Input,
+			)
 		}
 		return nil
 	})

@@ -53,16 +53,21 @@ func TestLLMFailover(t *testing.T) {
 			"status=429":           "spare says 429",
 		} {
 			got := g.Do(g.Call(fixture.ChatPath, "fast", true, mock))
-			if !strings.Contains(got.Body, want) || len(got.Header["X-Failed"]) > strings.Count(want, "says") ||
-				len(got.Header["Ratelimit"]) != 1 {
-				t.Errorf("%q with the modules %v: want %s in\n%s", mock, modules, want, got)
+			if !strings.Contains(got.Body, want) {
+				t.Errorf("mock %q, modules %v: want %s in the body, got %s", mock, modules, want, got)
+			}
+			if most := strings.Count(want, "says"); len(got.Header["X-Failed"]) > most {
+				t.Errorf("mock %q, modules %v: want at most %d X-Failed headers, got %s", mock, modules, most, got)
+			}
+			if len(got.Header["Ratelimit"]) != 1 {
+				t.Errorf("mock %q, modules %v: want one RateLimit header, got %s", mock, modules, got)
 			}
 		}
 	}
 
 	if sent := g.Spare.Requests()[0]; sent != `{"model":"small","stream":true,"messages":[{"role":"user","content":"`+
 		fixture.LLMPrompt+`"}],"stream_options":{"include_usage":true}}` {
-		t.Errorf("the second provider got %s", sent)
+		t.Errorf("the second provider got %s, want the client's request with the model small and include_usage", sent)
 	}
 	awaitUsage(
 		g.Gateway,
@@ -139,9 +144,11 @@ func TestLLMRejections(t *testing.T) {
 					more,
 				)...,
 			)
-			if strings.Contains(got, "X-Should-Retry") != (status == http.StatusTooManyRequests) ||
-				strings.Contains(got, "127.0.0.1") {
-				t.Errorf("%s: %s", path, got)
+			if strings.Contains(got, "X-Should-Retry") != (status == http.StatusTooManyRequests) {
+				t.Errorf("POST %s: want X-Should-Retry with 429 and with no other status, got %s", path, got)
+			}
+			if strings.Contains(got, "127.0.0.1") {
+				t.Errorf("POST %s: the error reveals an internal address: %s", path, got)
 			}
 		}
 	}
@@ -205,9 +212,12 @@ func TestLLMNeedsUsage(t *testing.T) {
 		{service(), false},
 		{namespace(fixture.Budget(9)), true},
 	} {
-		if (tt.err != nil) != tt.rejected ||
-			(tt.rejected && !strings.Contains(tt.err.Error(), "no step that counts them: add llm")) {
-			t.Errorf("change %d: %v", i, tt.err)
+		if (tt.err != nil) != tt.rejected {
+			t.Errorf("change %d = %v, want it rejected: %t", i, tt.err, tt.rejected)
+			continue
+		}
+		if tt.rejected && !strings.Contains(tt.err.Error(), "no step that counts them: add llm") {
+			t.Errorf("change %d = %v, want an error that says to add llm to count the tokens", i, tt.err)
 		}
 	}
 }

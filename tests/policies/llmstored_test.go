@@ -189,7 +189,7 @@ func TestLLMEndpoints(t *testing.T) {
 
 	for path, want := range map[string]bool{"/v1/v2/chat": false, "/v2/chat": true} {
 		if got := post("ada", path, `"stream":true,"messages":[]`, ""); strings.Contains(got, "include_usage") != want {
-			t.Errorf("%s: %s", path, got)
+			t.Errorf("a stream from %s: want include_usage sent to the provider: %t, got %s", path, want, got)
 		}
 	}
 
@@ -205,7 +205,7 @@ func TestLLMEndpoints(t *testing.T) {
 
 		got := post("ada", "/ask", `"stream":true,"`+input+`":[]`, "")
 		if strings.Contains(got, "include_usage") != (input == "prompt") {
-			t.Errorf("rewritten to %s: %s", path, got)
+			t.Errorf("a stream rewritten to %s: want include_usage sent: %t, got %s", path, input == "prompt", got)
 		}
 	}
 

@@ -64,7 +64,7 @@ func TestLLMIsolation(t *testing.T) {
 		got := send(line, "Cookie", "session=key-of-a-page", "Authorization", "Basic key-of-a-site")
 		g.WantText(line, got, "main-key", "own=1")
 		if strings.Contains(got, "key-of-") {
-			t.Errorf("%s: %s", line, got)
+			t.Errorf("%s: a credential of the client (key-of-) reached the provider: %s", line, got)
 		}
 	}
 
@@ -84,7 +84,7 @@ func TestLLMIsolation(t *testing.T) {
 	g.WantText("the client's own key", send("POST "+fixture.ChatPath, "Api-Key", "own-key"), "own-key")
 	if got := send("POST "+fixture.ChatPath, "Authorization", "Basic YWRhOng="); !strings.Contains(got, "echo ") ||
 		strings.Contains(got, "Basic") {
-		t.Errorf("ada's password: %s", got)
+		t.Errorf("POST with ada's password: want it to reach the provider without Basic credentials, got %s", got)
 	}
 
 	const use = `use:=[{"key-auth": {}}, {"llm": {"models": {"a": [{}, {"service": "main"}]}}}]`
@@ -95,7 +95,7 @@ func TestLLMIsolation(t *testing.T) {
 
 	got := g.CLI("route", "create", "narrow", "paths=/narrow/messages", "service=spare", use)
 	if strings.Contains(got, "lets through") || strings.Contains(got, "retryOn") {
-		t.Error(got)
+		t.Errorf("creating a narrow route: want no warning about its paths or retryOn, got:\n%s", got)
 	}
 }
 
@@ -133,14 +133,14 @@ func TestLLMCredentials(t *testing.T) {
 		r.Header.Set("Referer", "https://example.com/?k="+r.Header.Get("X-Api-Key"))
 		r.Header.Set("Idempotency-Key", "once")
 		if got := g.Do(r); got.Status != http.StatusOK {
-			t.Fatal(got)
+			t.Fatalf("calling the model %s: want 200, got %s", model, got)
 		}
 
 		for range 2 {
 			got := <-seen
 			g.WantText(model, got, "api_key=own", "api-version=1", "once")
 			if strings.Contains(got, "key-of-") {
-				t.Errorf("%s: %s", model, got)
+				t.Errorf("model %s: a credential of the client (key-of-) reached a provider: %s", model, got)
 			}
 		}
 	}

@@ -167,8 +167,12 @@ func TestWarningAboutUnpricedCalls(t *testing.T) {
 		got := g.Do(harness.Request{
 			Method: http.MethodPut, URL: g.Admin + "/dgate/api/v1/route/default/llm", Body: strings.NewReader(route),
 		})
-		if got.Status >= 300 || strings.Contains(got.Body, "unpriced-calls") != tt.warns {
-			t.Errorf("%s: %s", tt.steps, got)
+		if got.Status >= 300 {
+			t.Errorf("storing a route with %s: want success, got %s", tt.steps, got)
+			continue
+		}
+		if strings.Contains(got.Body, "unpriced-calls") != tt.warns {
+			t.Errorf("storing a route with %s: want the warning unpriced-calls: %t, got %s", tt.steps, tt.warns, got)
 		}
 	}
 }

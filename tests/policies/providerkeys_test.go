@@ -31,7 +31,7 @@ func TestProviderKeysSurviveReloads(t *testing.T) {
 		t.Helper()
 		for _, path := range []string{"/site", "/route"} {
 			if got := g.Do(harness.Request{URL: path, Header: header}); got.Status != http.StatusOK {
-				t.Errorf("%s, %s: %s", when, path, got)
+				t.Errorf("GET %s with a valid token %s: want 200, got %s", path, when, got)
 			}
 		}
 	}

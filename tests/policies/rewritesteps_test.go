@@ -20,10 +20,13 @@ func TestRewritesOfSeparateSteps(t *testing.T) {
 	a, err := harness.Do(t.Context(), harness.Request{
 		Method: "PUT", URL: c.Admin + "/dgate/api/v1/route/default/r", Body: strings.NewReader(route),
 	})
-	if err != nil || a.Status != http.StatusCreated {
-		t.Fatal(a, err)
+	if err != nil {
+		t.Fatalf("creating the route: %v", err)
+	}
+	if a.Status != http.StatusCreated {
+		t.Fatalf("creating the route: want 201, got %s", a)
 	}
 	if a, err = harness.Get(c.Site + "/x"); err != nil || a.Body != "/c/c/b/b/a/x" {
-		t.Errorf("got %v, %v; want /c/c/b/b/a/x", a, err)
+		t.Errorf("GET /x = %v, %v; want it rewritten to /c/c/b/b/a/x", a, err)
 	}
 }

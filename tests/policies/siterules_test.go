@@ -162,8 +162,15 @@ func TestWarningOfUnreachableDirective(t *testing.T) {
 		warned := regexp.MustCompile(`"` + name + ` .*unreachable-directive`).MatchString(g.Log())
 		open := g.Send("GET /api/a Host="+name).Status != http.StatusUnauthorized
 		noted := strings.Contains(notes, "default/"+name+": a site responds")
-		if warned != strings.HasPrefix(name, "open-") || noted != open || open != strings.Contains(name, "-") {
-			t.Errorf("%s: warned: %t, noted: %t, open: %t", name, warned, noted, open)
+
+		if want := strings.HasPrefix(name, "open-"); warned != want {
+			t.Errorf("%s: the log warns of unreachable-directive: %t, want %t", name, warned, want)
+		}
+		if noted != open {
+			t.Errorf("%s: audit notes an open route: %t, want %t, as a request showed", name, noted, open)
+		}
+		if want := strings.Contains(name, "-"); open != want {
+			t.Errorf("%s: a request without a key avoids the guard: %t, want %t", name, open, want)
 		}
 	}
 }

@@ -120,9 +120,14 @@ func TestCaddySteps(t *testing.T) {
 		"service": "up",
 		"use":     []any{fixture.With("caddy", "file_server")},
 	})
-	if err == nil || !strings.Contains(err.Error(), "use[0].caddy") ||
-		!strings.Contains(err.Error(), "directives file_server") {
-		t.Errorf("file_server: %v", err)
+	if err == nil {
+		t.Fatal("storing a step with file_server succeeded, want an error")
+	}
+	if !strings.Contains(err.Error(), "use[0].caddy") {
+		t.Errorf("storing a step with file_server = %v, want it to name the field use[0].caddy", err)
+	}
+	if !strings.Contains(err.Error(), "directives file_server") {
+		t.Errorf(`storing a step with file_server = %v, want it to suggest "directives file_server"`, err)
 	}
 }
 

@@ -131,17 +131,17 @@ func TestIdentityHeaderSeparator(t *testing.T) {
 	} {
 		header := http.Header{"X-Claim": {claim}, "X-Groups": {"forged"}}
 		if got := g.Echo(harness.Request{URL: "/a", Header: header}).Headers["X-Groups"]; got != want {
-			t.Errorf("%s: got %q, want %q", claim, got, want)
+			t.Errorf("with the claim %s, the upstream got X-Groups: %q, want %q", claim, got, want)
 		}
 	}
 
 	if out := g.CLI("stats", "events"); strings.Count(out, "omits an item") != 1 {
-		t.Errorf("want one event: %s", out)
+		t.Errorf("stats events: want one event about an omitted item, got:\n%s", out)
 	}
 	for _, entry := range []fields{{"claim": "groups"}, {"claim": "groups", "join": "\n"}, {"claim": "a", "sep": ","}} {
 		err := g.TryPut("service", "up", fields{"urls": []string{up.URL}, "identityHeaders": fields{"X-Groups": entry}})
 		if !strings.Contains(fmt.Sprint(err), "X-Groups") {
-			t.Errorf("%v: %v", entry, err)
+			t.Errorf("storing the invalid identity header %v = %v, want an error that names X-Groups", entry, err)
 		}
 	}
 }

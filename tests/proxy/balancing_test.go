@@ -44,12 +44,12 @@ func TestSelectionPolicies(t *testing.T) {
 		for user := range 20 {
 			got := names("header", 3, harness.Request{Header: http.Header{"X-User": {fmt.Sprint("user", user)}}})
 			if got[0] != got[1] || got[1] != got[2] {
-				t.Fatalf("user %d is sent to %v", user, got)
+				t.Fatalf("user %d is sent to %v, want the same upstream each time", user, got)
 			}
 			both[got[0]] = true
 		}
 		if len(both) != 2 {
-			t.Errorf("all users are sent to %v", both)
+			t.Errorf("all users are sent to %v, want both upstreams used", both)
 		}
 	})
 
@@ -59,8 +59,11 @@ func TestSelectionPolicies(t *testing.T) {
 		first := g.Do(harness.Request{URL: "/cookie?header=X:1"})
 		cookie, _, _ := strings.Cut(first.Header.Get("Set-Cookie"), ";")
 		var e harness.Echo
-		if err := json.Unmarshal([]byte(first.Body), &e); err != nil || !strings.HasPrefix(cookie, "lb=") {
-			t.Fatalf("%v: %s", err, first)
+		if err := json.Unmarshal([]byte(first.Body), &e); err != nil {
+			t.Fatalf("decoding the echo of the first request: %v\n%s", err, first)
+		}
+		if !strings.HasPrefix(cookie, "lb=") {
+			t.Fatalf("the first response sets the cookie %q, want one named lb:\n%s", cookie, first)
 		}
 
 		for _, name := range names("cookie", 6, harness.Request{Header: http.Header{"Cookie": {cookie}}}) {
@@ -79,13 +82,13 @@ func TestSelectionPolicies(t *testing.T) {
 			t.Fatal(err)
 		}
 		if a.Requests()+b.Requests() != before+1 {
-			t.Fatal("there are more requests than the one")
+			t.Fatalf("opening a WebSocket made %d upstream requests, want 1", a.Requests()+b.Requests()-before)
 		}
 
 		free := names("least", 1, harness.Request{})[0]
 		for _, name := range names("least", 6, harness.Request{}) {
 			if name != free {
-				t.Errorf("%s has a connection less than %s", free, name)
+				t.Errorf("a request went to %s, want %s, which has fewer connections", name, free)
 			}
 		}
 
@@ -107,7 +110,7 @@ func TestSelectionPolicies(t *testing.T) {
 
 		for _, name := range names("counted", 6, harness.Request{}) {
 			if name != "d" {
-				t.Errorf("d has a connection less than %s", name)
+				t.Errorf("a request went to %s, want d, which has fewer connections", name)
 			}
 		}
 
@@ -125,7 +128,7 @@ func TestSelectionPolicies(t *testing.T) {
 			counts[name]++
 		}
 		if counts["a"] < 3 || counts["b"] < 3 {
-			t.Errorf("requests are sent to %v", counts)
+			t.Errorf("9 requests are sent to %v, want at least 3 each for a and b", counts)
 		}
 	})
 
@@ -137,7 +140,7 @@ func TestSelectionPolicies(t *testing.T) {
 			counts[name]++
 		}
 		if diff := cmp.Diff(map[string]int{"a": 6, "b": 2}, counts); diff != "" {
-			t.Error(diff)
+			t.Errorf("requests by upstream with the weights 3 and 1 (-want +got):\n%s", diff)
 		}
 	})
 
@@ -145,7 +148,7 @@ func TestSelectionPolicies(t *testing.T) {
 		g.Service("scripted", balance(fields{"policy": "first"}), a.URL, b.URL)
 		g.Route("scripted", "scripted", fmt.Sprintf("export const fetchUpstream = () => %q", b.URL), nil)
 		if got := names("scripted", 1, harness.Request{}); got[0] != "b" {
-			t.Errorf("sent to %v", got)
+			t.Errorf("the request went to %v, want b, which the script chose", got)
 		}
 	})
 }
@@ -212,7 +215,7 @@ func TestActiveHealth(t *testing.T) {
 			err = json.Unmarshal(out, &h)
 		}
 		if err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("reading the output of service health %s: %v\n%s", service, err, out)
 		}
 		return h
 	}
@@ -220,9 +223,17 @@ func TestActiveHealth(t *testing.T) {
 	settled(map[string]bool{"200a": true, "200b": true})
 	downA.Store(true)
 	settled(map[string]bool{"200b": true})
-	if h := health("up"); h.Upstreams[0].URL != urlA || h.Upstreams[0].Healthy || !h.Upstreams[1].Healthy ||
-		h.Checks[0] != "active" {
-		t.Errorf("%+v", h)
+
+	report := health("up")
+	switch {
+	case report.Upstreams[0].URL != urlA:
+		t.Errorf("service health = %+v, want %s listed first", report, urlA)
+	case report.Upstreams[0].Healthy:
+		t.Errorf("service health while a is down = %+v, want a unhealthy", report)
+	case !report.Upstreams[1].Healthy:
+		t.Errorf("service health while only a is down = %+v, want b healthy", report)
+	case report.Checks[0] != "active":
+		t.Errorf("service health lists the checks %q, want active first", report.Checks)
 	}
 
 	downB.Store(true)
@@ -233,12 +244,12 @@ func TestActiveHealth(t *testing.T) {
 	// Another change elsewhere does not make it forget.
 	g.Service("other", nil, urlB)
 	if h := health("other"); len(h.Checks) != 0 || len(h.Upstreams) != 1 {
-		t.Errorf("without checks: %+v", h)
+		t.Errorf("health of a service without checks = %+v, want no checks and one upstream", h)
 	}
 
 	for range 4 {
 		if answer := g.Do(harness.Request{URL: "/up"}); answer.Body != "a" {
-			t.Errorf("a change of another service made it forget: %s", answer)
+			t.Errorf("GET /up after a change of another service: want the body a, as b is still down, got %s", answer)
 		}
 	}
 
@@ -261,7 +272,7 @@ func TestPassiveHealth(t *testing.T) {
 	g.Route("script", "up", `export const responseModifier = () => { throw new Error("ours") }`, nil)
 	for range 3 {
 		if answer := g.Do(harness.Request{URL: "/script"}); answer.Status != http.StatusInternalServerError {
-			t.Fatal(answer)
+			t.Fatalf("GET with a responseModifier that throws: want 500, got %s", answer)
 		}
 	}
 
@@ -272,7 +283,7 @@ func TestPassiveHealth(t *testing.T) {
 	// A script that chooses an upstream of the service has it checked, too.
 	g.Route("chosen", "up", fmt.Sprintf("export const fetchUpstream = () => %q", a.URL), nil)
 	if answer := g.Do(harness.Request{URL: "/chosen?status=503"}); answer.Status != http.StatusServiceUnavailable {
-		t.Fatal(answer)
+		t.Fatalf("GET from the upstream that a script chose: want its 503, got %s", answer)
 	}
 	if e := g.Echo(harness.Request{URL: "/up"}); e.Upstream != "b" {
 		t.Errorf("a failing upstream is still used")
@@ -281,13 +292,13 @@ func TestPassiveHealth(t *testing.T) {
 	before := a.Requests()
 	if answer := g.Do(harness.Request{URL: "/chosen"}); answer.Status != http.StatusServiceUnavailable ||
 		a.Requests() != before {
-		t.Errorf("a script has chosen a failing upstream: %s", answer)
+		t.Errorf("a script chose the unhealthy upstream: want 503 and no request to it, got %s", answer)
 	}
 	if answer := g.Do(harness.Request{URL: "/up?status=503"}); answer.Status != http.StatusServiceUnavailable {
-		t.Fatal(answer)
+		t.Fatalf("GET from the last healthy upstream: want its 503, got %s", answer)
 	}
 	if answer := g.Do(harness.Request{URL: "/up"}); answer.Status != http.StatusServiceUnavailable {
-		t.Errorf("no upstream is left, and the answer is %s", answer)
+		t.Errorf("GET with no healthy upstream left: want 503, got %s", answer)
 	}
 }
 
@@ -330,7 +341,7 @@ func TestHealthMetric(t *testing.T) {
 	if got := g.Do(harness.Request{
 		Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/service/default/checked",
 	}); got.Status >= 300 {
-		t.Fatal(got)
+		t.Fatalf("deleting the service: want success, got %s", got)
 	}
 	if !has(up) {
 		t.Error("the end of a service has taken another upstream away")

@@ -302,8 +302,11 @@ func TestRequestsAreCounted(t *testing.T) {
 	for range 2 {
 		clients.Go(func() {
 			got, err := harness.Do(context.Background(), harness.Request{URL: g.Site + "/slow"})
-			if err != nil || got.Body != "hi" {
-				t.Error(got, err)
+			switch {
+			case err != nil:
+				t.Errorf("GET /slow: %v", err)
+			case got.Body != "hi":
+				t.Errorf("GET /slow: want the body hi, got %s", got)
 			}
 		})
 		<-begun
@@ -312,7 +315,7 @@ func TestRequestsAreCounted(t *testing.T) {
 	count := func() string { return g.Do(harness.Request{URL: g.Admin + "/reverse_proxy/upstreams"}).Body }
 	got, want := count(), fmt.Sprintf(`[{"address":%q,"num_requests":2,"fails":0}]`, dial)
 	if strings.TrimSpace(got) != want {
-		t.Errorf("%s, want %s", got, want)
+		t.Errorf("Caddy's list of upstreams with two open requests = %s, want %s", got, want)
 	}
 
 	close(finish)

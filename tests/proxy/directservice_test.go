@@ -129,7 +129,7 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 							URL: g.Admin + "/dgate/api/v1/service/default/" + name + "/health",
 						})
 						if health.Status != http.StatusOK {
-							t.Fatal(health)
+							t.Fatalf("reading the service's health after request %d: want 200, got %s", n, health)
 						}
 
 						got[i] = append(got[i], fmt.Sprint(

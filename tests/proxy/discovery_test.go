@@ -249,7 +249,7 @@ func TestDiscoveryDetails(t *testing.T) {
 	g.Route("s", "s", "", nil)
 	g.Route("script", "s", `export const fetchUpstream = (ctx) => ctx.service().urls[0]`, nil)
 	if res := g.Do(harness.Request{URL: "/s"}); res.Status != http.StatusServiceUnavailable {
-		t.Errorf("without records: %v", res)
+		t.Errorf("GET without DNS records: want 503, got %v", res)
 	}
 
 	port := replicas[0].addr.Port()
@@ -259,7 +259,7 @@ func TestDiscoveryDetails(t *testing.T) {
 
 	g.Eventually(func() error {
 		if h := serviceHealth(g, "s"); len(h.Upstreams) != 2 || len(h.Problems) > 0 {
-			return fmt.Errorf("%+v", h)
+			return fmt.Errorf("health with two SRV records = %+v, want two upstreams and no problems", h)
 		}
 		return nil
 	})
@@ -267,7 +267,7 @@ func TestDiscoveryDetails(t *testing.T) {
 	for i, r := range slices.Backward(replicas) { // the lower priority is the backup
 		for _, path := range []string{"/s", "/s", "/script", "/script"} {
 			if res := g.Do(harness.Request{URL: path}); res.Body != fmt.Sprintf("%d %s %[2]s", i, "example.com") {
-				t.Errorf("%s: %v", path, res)
+				t.Errorf("GET %s: want replica %d, with example.com as Host and server name, got %v", path, i, res)
 			}
 		}
 		r.kill()

@@ -51,10 +51,10 @@ func TestDynamicUpstreams(t *testing.T) {
 	unavailable := func(path, why string) {
 		t.Helper()
 		if answer := g.Do(harness.Request{URL: path}); answer.Status != http.StatusServiceUnavailable {
-			t.Errorf("%s: %s", path, answer)
+			t.Errorf("GET %s: want 503 (%s), got %s", path, why, answer)
 		}
 		if err := g.AwaitLog(regexp.QuoteMeta(why)); err != nil {
-			t.Errorf("%s: %v", path, err)
+			t.Errorf("waiting for the log to explain the failure of %s: %v", path, err)
 		}
 	}
 
@@ -62,13 +62,13 @@ func TestDynamicUpstreams(t *testing.T) {
 	g.Service("plain", nil, a.URL)
 	for _, path := range []string{"/plain", "/named"} {
 		if got := served(path); !got["a"] || len(got) != 1 {
-			t.Errorf("%s is served by %v", path, got)
+			t.Errorf("%s is served by %v, want only a", path, got)
 		}
 	}
 
 	g.Service("plain", nil, a.URL, b.URL)
 	if got := served("/plain"); len(got) != 2 {
-		t.Errorf("after the change only %v", got)
+		t.Errorf("after adding a URL, /plain is served by %v, want both upstreams", got)
 	}
 	unavailable("/nothing", "service not found: nowhere/nothing")
 
@@ -85,7 +85,7 @@ func TestDynamicUpstreams(t *testing.T) {
 
 	g.Service("more", nil, tls.URL)
 	if got := served("/able"); !got["tls"] {
-		t.Errorf("with a transport of its own it is served by %v", got)
+		t.Errorf("with a transport of its own, /able is served by %v, want the upstream tls", got)
 	}
 
 	// What is wrong already when a configuration is loaded is said then.
@@ -142,14 +142,17 @@ func TestDynamicUpstreamsAreNotTheAdmin(t *testing.T) {
 		g.Service("up", nil, "http://"+net.JoinHostPort(host, port))
 		for _, path := range []string{"/config/", "/own/config/", "/direct/config/", "/php"} {
 			got := g.Do(harness.Request{URL: path, Header: http.Header{"Host": {"127.0.0.1:" + port}}})
-			if (got.Status != http.StatusBadGateway && got.Status != http.StatusServiceUnavailable) || got.Body != "" {
-				t.Errorf("%s by %s: %s", host, path, got)
+			if got.Status != http.StatusBadGateway && got.Status != http.StatusServiceUnavailable {
+				t.Errorf("GET %s with the admin port of %s as upstream: want 502 or 503, got %s", path, host, got)
+			}
+			if got.Body != "" {
+				t.Errorf("GET %s with the admin port of %s as upstream: want no body, got %s", path, host, got)
 			}
 		}
 	}
 
 	if got := strings.Count(g.Log(), "it is an administrative address of this server"); got < 20 {
-		t.Errorf("%d lines in the log", got)
+		t.Errorf("the log has %d refusals of the admin address, want at least 20", got)
 	}
 
 	// Transports that dial for themselves get what the name stands for.
@@ -160,6 +163,6 @@ func TestDynamicUpstreamsAreNotTheAdmin(t *testing.T) {
 
 	g.Service("up", nil, "http://localhost:"+port)
 	if got := g.Do(harness.Request{URL: "/php"}); got.Body != "php says " {
-		t.Error(got)
+		t.Errorf(`GET from a FastCGI server at localhost: want the body "php says ", got %s`, got)
 	}
 }

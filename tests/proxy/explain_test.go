@@ -33,10 +33,23 @@ func TestExplain(t *testing.T) {
 			steps += len(got.Steps)
 		}
 	}
-	if seedtest.Default() &&
-		(seen[http.StatusOK] < 50 || seen[http.StatusNotFound] < 50 || seen[http.StatusMethodNotAllowed] < 10 ||
-			steps < 20) {
-		t.Errorf("the requests test too little: %v, %d steps", seen, steps)
+
+	if !seedtest.Default() {
+		return
+	}
+
+	// With the default seed, the requests must cover each outcome often enough.
+	if n := seen[http.StatusOK]; n < 50 {
+		t.Errorf("%d random requests got 200, want at least 50; all statuses: %v", n, seen)
+	}
+	if n := seen[http.StatusNotFound]; n < 50 {
+		t.Errorf("%d random requests got 404, want at least 50; all statuses: %v", n, seen)
+	}
+	if n := seen[http.StatusMethodNotAllowed]; n < 10 {
+		t.Errorf("%d random requests got 405, want at least 10; all statuses: %v", n, seen)
+	}
+	if steps < 20 {
+		t.Errorf("the random requests ran %d steps, want at least 20", steps)
 	}
 }
 

@@ -220,9 +220,14 @@ func testFailuresAreLogged(t *testing.T) {
 	for name, tt := range tests {
 		g.Route(name, tt.service, tt.code, nil)
 		got := g.Do(harness.Request{URL: "/" + name})
-		if got.Status != tt.status || got.Body != "sorry" ||
-			!strings.Contains(got.Header.Get("X-DGate-Error"), tt.why) {
-			t.Errorf("%s: %s", name, got)
+		if got.Status != tt.status {
+			t.Errorf("GET /%s: want %d, got %s", name, tt.status, got)
+		}
+		if got.Body != "sorry" {
+			t.Errorf("GET /%s: body = %q, want sorry from handle_errors", name, got.Body)
+		}
+		if !strings.Contains(got.Header.Get("X-DGate-Error"), tt.why) {
+			t.Errorf("GET /%s: want %q in X-DGate-Error, got %s", name, tt.why, got)
 		}
 
 		var lines []string
@@ -231,9 +236,15 @@ func testFailuresAreLogged(t *testing.T) {
 				lines = append(lines, line)
 			}
 		}
-		if len(lines) != 1 || !strings.Contains(lines[0], tt.why) ||
-			!strings.Contains(lines[0], `"logger":"`+tt.logger+`"`) {
-			t.Errorf("%s: the log has %q", name, lines)
+		if len(lines) != 1 {
+			t.Errorf("GET /%s logged the errors %q, want exactly one", name, lines)
+			continue
+		}
+		if !strings.Contains(lines[0], tt.why) {
+			t.Errorf("GET /%s logged %q, want the cause %q", name, lines[0], tt.why)
+		}
+		if !strings.Contains(lines[0], `"logger":"`+tt.logger+`"`) {
+			t.Errorf("GET /%s logged %q, want the logger %s", name, lines[0], tt.logger)
 		}
 	}
 }
@@ -416,7 +427,7 @@ func TestOutOfReachAfterFailedReload(t *testing.T) {
 		Body:   strings.NewReader(text),
 		Header: http.Header{"Content-Type": {"text/caddyfile"}},
 	}); got.Status != 400 {
-		t.Fatal(got)
+		t.Fatalf("loading a configuration whose port is in use: want 400, got %s", got)
 	}
 
 	g.Admin = "http://" + moved
@@ -425,7 +436,7 @@ func TestOutOfReachAfterFailedReload(t *testing.T) {
 	g.Route("fetch", "", `export const requestHandler = async (ctx) => { await fetch("`+g.Admin+`/config/") }`, nil)
 	for route, want := range map[string]int{"service": 502, "fetch": 500} {
 		if got := g.Do(harness.Request{URL: "/" + route + "/config/"}); got.Status != want || got.Body != "" {
-			t.Errorf("%s: %d %q, want %d", route, got.Status, got.Body, want)
+			t.Errorf("GET /%s/config/ = %d %q, want %d and no body", route, got.Status, got.Body, want)
 		}
 	}
 }

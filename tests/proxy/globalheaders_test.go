@@ -91,13 +91,13 @@ func testGlobalHeaders(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			answer := g.Do(tt.request)
 			if answer.Status != tt.status {
-				t.Fatal(answer)
+				t.Fatalf("request for %s: want %d, got %s", tt.request.URL, tt.status, answer)
 			}
 			if diff := cmp.Diff(tt.want, answer.Header["X-Served-By"]); diff != "" {
 				t.Errorf("X-Served-By (-want +got):\n%s\n%s", diff, answer)
 			}
 			if port := answer.Header.Get("X-Port"); tt.want != nil && !strings.HasSuffix(g.Site, ":"+port) {
-				t.Errorf("X-Port: %q", port)
+				t.Errorf("X-Port = %q, want the port of %s", port, g.Site)
 			}
 		})
 	}
@@ -123,13 +123,16 @@ func TestDebugHeaders(t *testing.T) {
 
 			g.Route("r", "", "", fields{"modules": []string{"m", "lib"}})
 			ok, failed := g.Do(harness.Request{URL: "/r"}), g.Do(harness.Request{URL: "/r?fail"})
-			if ok.Body != "hi" || failed.Status != 500 {
-				t.Fatal(ok, failed)
+			if ok.Body != "hi" {
+				t.Fatalf("GET /r: want the body hi, got %s", ok)
+			}
+			if failed.Status != 500 {
+				t.Fatalf("GET /r?fail: want 500, got %s", failed)
 			}
 			if !debug {
 				for _, answer := range []*harness.Answer{ok, failed} {
 					if s := answer.String(); strings.Contains(s, "X-Dgate") || strings.Contains(s, "boom") {
-						t.Errorf("without debug:\n%s", s)
+						t.Errorf("without debug: want no X-DGate header and no text of the error, got %s", s)
 					}
 				}
 				return
@@ -137,17 +140,17 @@ func TestDebugHeaders(t *testing.T) {
 
 			before := ok.Header.Get("X-DGate-Module")
 			if !strings.HasPrefix(before, "m@") || !strings.Contains(before, ", lib@") {
-				t.Errorf("X-DGate-Module: %q", before)
+				t.Errorf("X-DGate-Module = %q, want the versions of m and then lib", before)
 			}
 			if failed.Header.Get("X-DGate-Module") != before ||
 				!strings.Contains(failed.Header.Get("X-DGate-Error"), "m.ts:3:") {
-				t.Errorf("a failure:\n%s", failed)
+				t.Errorf("GET /r?fail: want X-DGate-Module %q and m.ts:3 in X-DGate-Error, got %s", before, failed)
 			}
 
 			g.Module("lib", `export const greeting = "hello"`)
 			if after := g.Do(harness.Request{URL: "/r"}); after.Body != "hello" ||
 				after.Header.Get("X-DGate-Module") == before {
-				t.Errorf("after a change:\n%s", after)
+				t.Errorf("after changing lib: want hello and an X-DGate-Module other than %q, got %s", before, after)
 			}
 		})
 	}

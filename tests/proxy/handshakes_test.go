@@ -63,7 +63,7 @@ func TestFailedHandshakes(t *testing.T) {
 				if e := g.Echo(harness.Request{
 					Method: "POST", URL: "/" + route, Body: strings.NewReader("once"),
 				}); e.Body != "once" {
-					t.Errorf("%+v", e)
+					t.Errorf(`POST beside a failing handshake: the working upstream got %+v, want the body "once"`, e)
 				}
 			}
 
@@ -83,7 +83,7 @@ func TestSlowHandshake(t *testing.T) {
 		g.Service(method, fields{"requestTimeout": "50ms", "retries": 2}, "https://"+peer(t, silent))
 		g.Route(method, method, "", nil)
 		if got := g.Do(harness.Request{Method: method, URL: "/" + method}); got.Status != 504 {
-			t.Errorf("%s: %s", method, got)
+			t.Errorf("%s to an upstream that never finishes its handshake: want 504, got %s", method, got)
 		}
 		want := fmt.Sprintf("dgate_upstream_failures_total{namespace=\"default\",service=%q} %d\n", method, attempts)
 		if got := g.Do(harness.Request{URL: g.Admin + "/dgate/metrics"}); !strings.Contains(got.Body, want) {

@@ -28,8 +28,11 @@ func updateOrders(g *fixture.Gateway, method, field string, addresses ...string)
 	got, err := harness.Do(g.T.Context(), harness.Request{
 		Method: method, URL: g.Admin + ordersList, Body: strings.NewReader(string(body)),
 	})
-	if err != nil || got.Status != http.StatusOK {
-		g.T.Errorf("%s: %v, %v", field, got, err)
+	switch {
+	case err != nil:
+		g.T.Errorf("%s of %s to the instance list: %v", method, body, err)
+	case got.Status != http.StatusOK:
+		g.T.Errorf("%s of %s to the instance list: want 200, got %s", method, body, got)
 	}
 }
 
@@ -87,7 +90,7 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 		updates.Go(func() { updateOrders(g, http.MethodPost, []string{"add", "remove"}[i%2], drains) })
 		for _, route := range []string{"/plain", "/checked", "/plain", "/checked"} {
 			if got := g.Do(harness.Request{Method: http.MethodPost, URL: route}); got.Status != http.StatusOK {
-				t.Fatal(route, got)
+				t.Fatalf("POST %s during instance update %d: want 200, got %s", route, i, got)
 			}
 		}
 		updates.Wait()
@@ -96,7 +99,7 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 	for route, want := range map[string]string{"/plain": "stays", "/checked": "stays", "/cached": "drains"} {
 		for range 10 {
 			if got := g.Echo(harness.Request{URL: route}).Upstream; got != want {
-				t.Errorf("%s has the response of %s", route, got)
+				t.Errorf("after the updates, %s has the response of the instance %q, want %q", route, got, want)
 			}
 		}
 	}
@@ -119,7 +122,7 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 
 	promote := harness.Request{Method: http.MethodPost, URL: g.Admin + "/dgate/candidate/promote?id=" + canary.ID}
 	if got := g.Do(promote); got.Status != http.StatusOK {
-		t.Error(got)
+		t.Errorf("promoting the canary after the updates: want 200, got %s", got)
 	}
 }
 
@@ -181,7 +184,7 @@ func TestInstancesOutliveConfiguration(t *testing.T) {
 		"routes: [{name: r, paths: [/a], service: s}]")
 	serves()
 	if out := run("export"); strings.Contains(out, address) || !strings.Contains(out, "instances: orders") {
-		t.Error(out)
+		t.Errorf("export: want the name of the list orders without its address %s, got:\n%s", address, out)
 	}
 
 	apply("")
@@ -217,7 +220,7 @@ func TestInvalidInstances(t *testing.T) {
 	} {
 		got := g.Do(harness.Request{Method: http.MethodPut, URL: g.Admin + ordersList, Body: strings.NewReader(body)})
 		if got.Status != http.StatusBadRequest || !strings.Contains(got.Body, want) {
-			t.Errorf("%s: %s", body, got)
+			t.Errorf("PUT of the instance list %s: want 400 with %q, got %s", body, want, got)
 		}
 	}
 
@@ -231,8 +234,11 @@ func TestInvalidInstances(t *testing.T) {
 func expectWarning(g *fixture.Gateway, rule string, want bool, args ...string) {
 	g.T.Helper()
 	out, err := g.Command(g.T.Context(), "dgate-cli", args...).CombinedOutput()
-	if strings.Contains(string(out), rule) != want || (err != nil && !strings.Contains(string(out), "with --yes")) {
-		g.T.Errorf("%v: want %s: %t; got %v\n%s", args, rule, want, err, out)
+	if err != nil && !strings.Contains(string(out), "with --yes") {
+		g.T.Errorf("dgate-cli %v: %v, want success or a request for --yes:\n%s", args, err, out)
+	}
+	if got := strings.Contains(string(out), rule); got != want {
+		g.T.Errorf("dgate-cli %v warns of %s: %t, want %t:\n%s", args, rule, got, want, out)
 	}
 }
 

@@ -47,7 +47,7 @@ func TestProxyObject(t *testing.T) {
 		})
 		var e harness.Echo
 		if err := json.Unmarshal([]byte(answer.Body), &e); err != nil {
-			t.Fatal(err, answer)
+			t.Fatalf("decoding the upstream's echo: %v\n%s", err, answer)
 		}
 
 		got := []string{
@@ -62,14 +62,14 @@ func TestProxyObject(t *testing.T) {
 		}
 
 		if diff := cmp.Diff([]string{"inner.example", "1", "1, 2", "", "3", "", "bb", "headers"}, got); diff != "" {
-			t.Error(diff)
+			t.Errorf("edited request and response headers (-want +got):\n%s", diff)
 		}
 	})
 
 	t.Run("the path and query of the URL", func(t *testing.T) {
 		serve("path", fields{"proxy": fields{"flush_interval": -1}}, up.URL+"/base?a=b")
 		if e := g.Echo(harness.Request{URL: "/path/x?c=d"}); e.Path != "/base/x" || e.Query != "a=b&c=d" {
-			t.Errorf("%+v", e)
+			t.Errorf("GET /path/x?c=d: the upstream got %+v, want /base/x?a=b&c=d", e)
 		}
 	})
 
@@ -94,10 +94,10 @@ func TestProxyObject(t *testing.T) {
 		)
 
 		if answer := g.Do(harness.Request{URL: "/untrusted"}); answer.Status != http.StatusBadGateway {
-			t.Error(answer)
+			t.Errorf("GET from an upstream with an untrusted certificate: want 502, got %s", answer)
 		}
 		if e := g.Echo(harness.Request{URL: "/trusting"}); e.Proto != "HTTP/1.1" {
-			t.Errorf("%+v", e)
+			t.Errorf("with versions set to 1.1, the upstream got %+v, want HTTP/1.1", e)
 		}
 	})
 
@@ -110,7 +110,7 @@ func TestProxyObject(t *testing.T) {
 
 		serve("patient", slow, up.URL)
 		if answer := g.Do(harness.Request{URL: "/patient?delay=50ms&body=late"}); answer.Body != "late" {
-			t.Error(answer)
+			t.Errorf(`a delay within response_header_timeout: want the body "late", got %s`, answer)
 		}
 		slow["requestTimeout"], slow["proxy"] = "30s", fields{
 			"transport": fields{"protocol": "http", "response_header_timeout": "10ms"},
@@ -118,11 +118,11 @@ func TestProxyObject(t *testing.T) {
 
 		serve("hasty", slow, up.URL)
 		if answer := g.Do(harness.Request{URL: "/hasty?delay=30s"}); answer.Status != http.StatusGatewayTimeout {
-			t.Error(answer)
+			t.Errorf("a delay beyond response_header_timeout: want 504, got %s", answer)
 		}
 		serve("field", fields{"requestTimeout": "10ms", "retries": 0, "proxy": fields{"flush_interval": -1}}, up.URL)
 		if answer := g.Do(harness.Request{URL: "/field?delay=30s"}); answer.Status != http.StatusGatewayTimeout {
-			t.Error(answer)
+			t.Errorf("a delay beyond requestTimeout, with no timeout in proxy: want 504, got %s", answer)
 		}
 	})
 
@@ -141,11 +141,11 @@ func TestProxyObject(t *testing.T) {
 		}}, dead.URL, up.URL)
 
 		if answer := g.Do(harness.Request{URL: "/never"}); answer.Status != http.StatusBadGateway {
-			t.Error(answer)
+			t.Errorf("a dead first upstream with load_balancing.retries 0: want 502, got %s", answer)
 		}
 		for _, route := range []string{"/fields", "/caddy"} {
 			if answer := g.Do(harness.Request{URL: route}); answer.Status != http.StatusOK {
-				t.Errorf("%s: %s", route, answer)
+				t.Errorf("GET %s with a dead first upstream: want 200 from the second, got %s", route, answer)
 			}
 		}
 	})
@@ -157,7 +157,7 @@ func TestProxyObject(t *testing.T) {
 			up.URL,
 		)
 		if e := g.Echo(harness.Request{URL: "/closing"}); e.Headers["Connection"] != "close" {
-			t.Errorf("%+v", e.Headers)
+			t.Errorf("the upstream got the headers %+v, want Connection: close", e.Headers)
 		}
 	})
 
@@ -165,7 +165,7 @@ func TestProxyObject(t *testing.T) {
 		serve("buffered", fields{"proxy": fields{"request_buffers": 1 << 20, "response_buffers": 1 << 20}}, up.URL)
 		e := g.Echo(harness.Request{Method: http.MethodPost, URL: "/buffered", Body: harness.Zeros(100_000)})
 		if e.BodySize != 100_000 || e.Error != "" {
-			t.Errorf("%+v", e)
+			t.Errorf("a buffered POST arrived as %+v, want 100000 bytes and no error", e)
 		}
 	})
 
@@ -176,7 +176,7 @@ func TestProxyObject(t *testing.T) {
 		}
 		defer resp.Body.Close() //nolint:errcheck // it was read
 		if n, err := harness.Events(harness.Client, resp.Body, func(string) {}); n != 3 || err != nil {
-			t.Error(n, err)
+			t.Errorf("reading the stream gave %d events and the error %v, want 3 and none", n, err)
 		}
 	})
 
@@ -184,12 +184,12 @@ func TestProxyObject(t *testing.T) {
 		serve("brief", fields{"proxy": fields{"stream_timeout": "50ms"}}, up.URL)
 		conn := fixture.SocketFlight(g, "/brief")
 		if err := <-conn.Begun; err != nil && !errors.Is(err, io.EOF) { // it may end before it has said something
-			t.Fatal(err)
+			t.Fatalf("opening the WebSocket = %v, want success or EOF", err)
 		}
 		awaitGoroutines(g, "handleUpgradeResponse", 0)
 		close(conn.Land)
 		if err := <-conn.Landed; err == nil {
-			t.Error("it is still open")
+			t.Error("the WebSocket is still open after stream_timeout")
 		}
 	})
 
@@ -205,7 +205,7 @@ func TestProxyObject(t *testing.T) {
 		awaitGoroutines(g, "handleUpgradeResponse", 0)
 		close(conn.Land)
 		if err := <-conn.Landed; err == nil {
-			t.Error("it is still open")
+			t.Error("the WebSocket is still open after the change and its stream_close_delay")
 		}
 	})
 
@@ -222,7 +222,7 @@ func TestProxyObject(t *testing.T) {
 			http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable,
 		} {
 			if answer := g.Do(harness.Request{URL: "/paused?status=500"}); answer.Status != status {
-				t.Errorf("want %d, got %s", status, answer)
+				t.Errorf("GET as the upstreams fail one after the other: want %d, got %s", status, answer)
 			}
 		}
 	})
@@ -254,7 +254,7 @@ func TestProxyObject(t *testing.T) {
 		for name, tt := range tests {
 			err := g.TryPut("service", "refused", fields{"urls": []string{tls.URL}, "proxy": json.RawMessage(tt.proxy)})
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("storing a service with %s = %v, want an error with %s", name, err, tt.want)
 			}
 		}
 	})
@@ -362,7 +362,7 @@ func TestProxyChanges(t *testing.T) {
 		if answer := g.Do(harness.Request{
 			Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/" + path,
 		}); answer.Status != http.StatusNoContent {
-			t.Fatal(answer)
+			t.Fatalf("deleting %s: want 204, got %s", path, answer)
 		}
 	}
 

@@ -30,16 +30,16 @@ func testServiceCredential(t *testing.T) {
 		settings := fields{"credential": fields{"secret": "key", "header": "x-api-key"}}
 		eachKind(g, t, level+"-early", settings, []string{up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
 			if res := g.Do(harness.Request{URL: "/" + name}); res.Status != http.StatusServiceUnavailable {
-				t.Error(res)
+				t.Errorf("GET before the secret exists: want 503, got %s", res)
 			}
 			if res := g.Do(harness.Request{URL: "/call-" + name}); res.Body != "service "+name+
 				": credential.secret: secret key does not exist" {
-				t.Error(res)
+				t.Errorf("fetch before the secret exists: want the error that secret key does not exist, got %s", res)
 			}
 			if out := g.CLI("cluster", "status"); !strings.Contains(
 				out, name+": credential.secret: secret key does not exist",
 			) {
-				t.Error(out)
+				t.Errorf("cluster status does not report the missing secret of service %s:\n%s", name, out)
 			}
 		})
 
@@ -68,7 +68,7 @@ func testServiceCredential(t *testing.T) {
 		})
 
 		if out := g.CLI("secret", "delete", "key"); !strings.Contains(out, "credential.secret of service") {
-			t.Error(out)
+			t.Errorf("secret delete does not warn that a service's credential.secret uses it:\n%s", out)
 		}
 		if strings.Contains(g.Log(), "planted") {
 			t.Errorf("the log has the credential:\n%s", g.Log())
@@ -121,7 +121,7 @@ func TestServiceClientCertificate(t *testing.T) {
 			g.Put("secret", "client", fields{"data": pemOfPair(t, fixture.ClientCertificate(t, ca, caKey, subject))})
 			for _, path := range []string{"/", "/call-"} {
 				if res := g.Do(harness.Request{URL: path + name}); res.Body != subject {
-					t.Errorf("%s: %v", subject, res)
+					t.Errorf("GET %s: want the upstream to see the certificate %q, got %v", path+name, subject, res)
 				}
 			}
 		}
@@ -137,7 +137,7 @@ func TestServiceClientCertificate(t *testing.T) {
 
 	g.Route("bare", "bare", "", nil)
 	if res := g.Do(harness.Request{URL: "/bare"}); res.Status != http.StatusBadGateway {
-		t.Error(res)
+		t.Errorf("GET through a service without the client certificate: want 502, got %s", res)
 	}
 
 	// Health checks fail with a certificate of another authority, and pass with the right one.
@@ -151,7 +151,7 @@ func TestServiceClientCertificate(t *testing.T) {
 		g.Put("secret", "client", fields{"data": pemOfPair(t, cert)})
 		g.Eventually(func() error {
 			if h := serviceHealth(g, "checked"); h.Upstreams[0].Healthy != (i == 1) {
-				return fmt.Errorf("certificate %d: %+v", i, h)
+				return fmt.Errorf("health with certificate %d = %+v, want healthy: %t", i, h, i == 1)
 			}
 			return nil
 		})
@@ -162,15 +162,15 @@ func TestServiceClientCertificate(t *testing.T) {
 	const problem = "clientCertificate: the secret client must have the private key of its first certificate"
 	out := g.CLI("secret", "set", "client", "data="+pemOfPair(t, mixed))
 	if !strings.Contains(out, "service s-plain: "+problem) {
-		t.Error(out)
+		t.Errorf("secret set with a mismatched key: want the warning %q for s-plain, got:\n%s", problem, out)
 	}
 	if out := g.CLI("cluster", "status"); !strings.Contains(out, "service default/s-plain: "+problem) ||
 		strings.Contains(out, "BEGIN") {
-		t.Error(out)
+		t.Errorf("cluster status: want %q for s-plain and no PEM block, got:\n%s", problem, out)
 	}
 
 	if res := g.Do(harness.Request{URL: "/s-plain"}); res.Status != http.StatusServiceUnavailable {
-		t.Error(res)
+		t.Errorf("GET with a mismatched private key: want 503, got %s", res)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestMirrorToService(t *testing.T) {
 			}
 
 			if want, got := send("/direct"), send("/copied"); got != want || !strings.Contains(got, "Bearer staging") {
-				t.Errorf("the copy is\n%s\nand the route sends\n%s", got, want)
+				t.Errorf("the copy is\n%s\nwant Bearer staging, and the same as the route sends:\n%s", got, want)
 			}
 		}
 	})
@@ -229,11 +229,11 @@ func TestMirrorToService(t *testing.T) {
 	if err := g.TryPut("route", "wrong", fields{
 		"paths": []string{"/wrong"}, "methods": []string{"GET"}, "service": "live", "use": missing,
 	}); err == nil || !strings.Contains(err.Error(), "nowhere") {
-		t.Error(err)
+		t.Errorf("storing a route that mirrors to the missing service nowhere = %v, want an error that names it", err)
 	}
 	out := g.CLI("service", "set", "live", `use:=[{"mirror": {"service": "nowhere"}}]`)
 	if !strings.Contains(out, "use[0].mirror.service: service nowhere does not exist") {
-		t.Error(out)
+		t.Errorf("service set does not warn that the mirror's service nowhere is missing:\n%s", out)
 	}
 }
 
@@ -254,9 +254,16 @@ func TestRehearsalOfCredential(t *testing.T) {
 		},
 		"orders",
 	)
-	if report := fmt.Sprintf("%+v", r); len(r.Findings) != 1 || r.Findings[0].Parts != "service credential" ||
-		strings.Contains(report, "planted") {
-		t.Error(report)
+
+	report := fmt.Sprintf("%+v", r)
+	if strings.Contains(report, "planted") {
+		t.Errorf("the rehearsal's report shows a secret's value: %s", report)
+	}
+	if len(r.Findings) != 1 {
+		t.Fatalf("the rehearsal has %d findings, want 1: %s", len(r.Findings), report)
+	}
+	if parts := r.Findings[0].Parts; parts != "service credential" {
+		t.Errorf("the rehearsal found a change of %q, want service credential: %s", parts, report)
 	}
 }
 

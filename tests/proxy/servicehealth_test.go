@@ -40,16 +40,33 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 		a.Echo(harness.Request{URL: "/r"})
 	}
 
-	if h := serviceHealth(a, "s"); !h.Upstreams[0].Healthy || h.Upstreams[1].Healthy || h.Upstreams[1].Fails == 0 {
-		t.Errorf("%+v", h)
+	health := serviceHealth(a, "s")
+	switch {
+	case !health.Upstreams[0].Healthy:
+		t.Errorf("health after 10 requests = %+v, want the working upstream healthy", health)
+	case health.Upstreams[1].Healthy:
+		t.Errorf("health after 10 requests = %+v, want the dead upstream unhealthy", health)
+	case health.Upstreams[1].Fails == 0:
+		t.Errorf("health after 10 requests = %+v, want failures counted for the dead upstream", health)
 	}
 	b.Eventually(func() error {
 		var h adminext.ServiceHealth
 		out := b.CLI("service", "health", "s", "-o", "json")
-		if json.Unmarshal([]byte(out), &h) != nil || len(h.Missing) > 0 || len(h.Problems) != 1 ||
-			h.Problems[0].Node != "n"+a.Env()["SITE_PORT"] ||
-			h.Problems[0].Address != address || !strings.Contains(h.Problems[0].Error, "refused") {
-			return fmt.Errorf("health on another node: %s", out)
+		if err := json.Unmarshal([]byte(out), &h); err != nil {
+			return fmt.Errorf("decoding the health on another node: %w\n%s", err, out)
+		}
+
+		switch {
+		case len(h.Missing) > 0:
+			return fmt.Errorf("health on another node: want no missing node, got %s", out)
+		case len(h.Problems) != 1:
+			return fmt.Errorf("health on another node: want one problem, got %s", out)
+		case h.Problems[0].Node != "n"+a.Env()["SITE_PORT"]:
+			return fmt.Errorf("health on another node: want a problem on node n%s, got %s", a.Env()["SITE_PORT"], out)
+		case h.Problems[0].Address != address:
+			return fmt.Errorf("health on another node: want a problem with %s, got %s", address, out)
+		case !strings.Contains(h.Problems[0].Error, "refused"):
+			return fmt.Errorf("health on another node: want a refused connection as the cause, got %s", out)
 		}
 		return nil
 	})
@@ -57,10 +74,10 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 	if out := a.CLI("cluster", "status"); !strings.Contains(
 		out, "service default/s: upstream "+address+" is unhealthy",
 	) {
-		t.Error(out)
+		t.Errorf("cluster status does not report %s as unhealthy:\n%s", address, out)
 	}
 	if log := a.Log(); strings.Count(log, "upstream is unhealthy") != 1 || strings.Contains(log, "hidden") {
-		t.Error(log)
+		t.Errorf("want the unhealthy upstream logged once, and the key in its URL never, got:\n%s", log)
 	}
 
 	waiting, err := http.NewRequestWithContext(t.Context(), http.MethodGet, a.Site+"/r?events=2", nil)
@@ -100,7 +117,7 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 	}
 	a.Eventually(func() error {
 		if h := serviceHealth(a, "s"); len(h.Missing) != 1 {
-			return fmt.Errorf("with one node killed: %+v", h)
+			return fmt.Errorf("health with one node killed = %+v, want one missing node", h)
 		}
 		return nil
 	})
@@ -169,7 +186,7 @@ func TestEditKeepsHealth(t *testing.T) {
 	g.Service("s", fields{"proxy": proxy, "tags": []string{"a"}, "requestTimeout": "1m"}, up.URL)
 	if h := serviceHealth(g, "s"); len(h.Problems) != 1 ||
 		h.Problems[0].Error != "fails its health checks; recent passive failures: 1" {
-		t.Errorf("%+v", h)
+		t.Errorf("health after an unrelated edit = %+v, want one problem, with the one passive failure from before", h)
 	}
 }
 
@@ -200,11 +217,14 @@ func TestStalledUploadsAreNoUpstreamFailures(t *testing.T) {
 		// an HTTP/1.1 server responds only after its pending read
 		_, _ = io.WriteString(conn, body)
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // with the connection
-		if err != nil || res.StatusCode != http.StatusGatewayTimeout {
-			t.Fatal(res, err)
+		if err != nil {
+			t.Fatalf("reading the response to a stalled upload with %s: %v", framing, err)
+		}
+		if res.StatusCode != http.StatusGatewayTimeout {
+			t.Fatalf("a stalled upload with %s: want 504, got %v", framing, res)
 		}
 		if h := serviceHealth(g, "s"); !h.Upstreams[0].Healthy || h.Upstreams[0].Fails != 0 {
-			t.Errorf("%s: %+v", framing, h)
+			t.Errorf("health after a stalled upload with %s = %+v, want healthy with no failures", framing, h)
 		}
 	}
 }

@@ -95,12 +95,12 @@ func testSubjectAltNames(t *testing.T, protocols ...string) {
 
 		for _, path := range []string{"/", "/call-"} {
 			if res := g.Do(harness.Request{URL: path + c.name}); (res.Body == c.sni+" "+protocols[0]) != c.passes {
-				t.Errorf("%s: %v", path+c.name, res)
+				t.Errorf("GET %s: want the body %q: %t, got %v", path+c.name, c.sni+" "+protocols[0], c.passes, res)
 			}
 		}
 
 		if _, err := harness.Talk(g.Site+"/"+c.name, "hello"); (err == nil) != c.passes {
-			t.Errorf("%s: WebSocket: %v", c.name, err)
+			t.Errorf("WebSocket to %s = %v, want success: %t", c.name, err, c.passes)
 		}
 		active := fields{"uri": "/check-" + c.name, "interval": "100ms", "timeout": "1m"}
 		proxy["health_checks"] = fields{"active": active}
@@ -110,8 +110,15 @@ func testSubjectAltNames(t *testing.T, protocols ...string) {
 			_, copied := reached.Load("/copied-" + c.name)
 			_, checked := reached.Load("/check-" + c.name)
 			h := serviceHealth(g, "check-"+c.name).Upstreams
-			if copied != c.passes || checked != c.passes || len(h) != 1 || h[0].Healthy != c.passes {
-				return fmt.Errorf("%s: copied %t, checked %t, health %+v", c.name, copied, checked, h)
+			switch {
+			case copied != c.passes:
+				return fmt.Errorf("%s: the mirrored request arrived: %t, want %t", c.name, copied, c.passes)
+			case checked != c.passes:
+				return fmt.Errorf("%s: a health check arrived: %t, want %t", c.name, checked, c.passes)
+			case len(h) != 1:
+				return fmt.Errorf("%s: health = %+v, want one upstream", c.name, h)
+			case h[0].Healthy != c.passes:
+				return fmt.Errorf("%s: health = %+v, want healthy: %t", c.name, h, c.passes)
 			}
 			return nil
 		})

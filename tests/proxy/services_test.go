@@ -51,8 +51,11 @@ func serviceHealth(g *fixture.Gateway, name string) adminext.ServiceHealth {
 	g.T.Helper()
 	var reply struct{ Data adminext.ServiceHealth }
 	res := g.Do(harness.Request{URL: g.Admin + "/dgate/api/v1/service/default/" + name + "/health"})
-	if err := json.Unmarshal([]byte(res.Body), &reply); err != nil || res.Status != http.StatusOK {
-		g.T.Fatal(err, res)
+	if err := json.Unmarshal([]byte(res.Body), &reply); err != nil {
+		g.T.Fatalf("decoding the health of service %s: %v\n%s", name, err, res)
+	}
+	if res.Status != http.StatusOK {
+		g.T.Fatalf("reading the health of service %s: want 200, got %s", name, res)
 	}
 	return reply.Data
 }
@@ -103,7 +106,7 @@ func testRetryOn(t *testing.T) {
 		for i, u := range serviceHealth(g, name).Upstreams {
 			// least_conn chooses at random; a 429 may concern one client
 			if kind := strings.TrimPrefix(name, "spare-"); kind != "balanced" && u.Healthy != (i != 1) {
-				t.Errorf("%+v", u)
+				t.Errorf("after the retries, upstream %d is %+v, want healthy: %t", i, u, i != 1)
 			}
 		}
 	})
@@ -111,7 +114,7 @@ func testRetryOn(t *testing.T) {
 	eachKind(g, t, "socket", retry, []string{busy, up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
 		for range 2 {
 			if replies, err := harness.Talk(g.Site+"/"+name, "hello"); err != nil || replies[0] != "hello" {
-				t.Error(replies, err)
+				t.Errorf("WebSocket beside an overloaded upstream = %q, %v, want the echo hello", replies, err)
 			}
 		}
 	})
@@ -120,9 +123,14 @@ func testRetryOn(t *testing.T) {
 		for _, path := range []string{"/", "/", "/call-", "/call-"} {
 			for method, body := range map[string]string{http.MethodGet: "", http.MethodPost: "body"} {
 				res := g.Do(harness.Request{Method: method, URL: path + name, Body: strings.NewReader(body)})
-				if res.Status != http.StatusTooManyRequests || res.Header.Get("Retry-After") != "7" ||
-					res.Body != "slow down\n" {
-					t.Errorf("%s %s: %v", method, path, res)
+				if res.Status != http.StatusTooManyRequests {
+					t.Errorf("%s %s: want the overloaded upstream's 429, got %v", method, path+name, res)
+				}
+				if got := res.Header.Get("Retry-After"); got != "7" {
+					t.Errorf("%s %s: Retry-After = %q, want the upstream's 7", method, path+name, got)
+				}
+				if want := "slow down\n"; res.Body != want {
+					t.Errorf("%s %s: body = %q, want the upstream's %q", method, path+name, res.Body, want)
 				}
 			}
 		}
@@ -138,7 +146,7 @@ func testRetryOn(t *testing.T) {
 	)
 
 	if res := g.Do(harness.Request{URL: "/hooked"}); res.Body != "1 slow down\n" {
-		t.Error(res)
+		t.Errorf(`GET with retries and a responseModifier: want the body modified once, "1 slow down", got %s`, res)
 	}
 	large := strings.Repeat("x", 200<<10)
 	g.Service("large", retry, busy, up.URL)
@@ -151,11 +159,21 @@ func testRetryOn(t *testing.T) {
 				body = io.MultiReader(body)
 			}
 			res := g.Do(harness.Request{Method: http.MethodPost, URL: "/large", Body: body})
+			if res.Status != want {
+				t.Errorf("POST above the body limit, chunked %t: status %d, want %d", chunked, res.Status, want)
+				continue
+			}
+			if want != http.StatusOK {
+				continue
+			}
+
 			var e harness.Echo
-			if res.Status != want ||
-				(want == http.StatusOK &&
-					(json.Unmarshal([]byte(res.Body), &e) != nil || e.BodySize != int64(len(large)))) {
-				t.Errorf("chunked %t: status %d, want %d with the whole body", chunked, res.Status, want)
+			if err := json.Unmarshal([]byte(res.Body), &e); err != nil {
+				t.Errorf("decoding the echo of a large POST, chunked %t: %v", chunked, err)
+				continue
+			}
+			if e.BodySize != int64(len(large)) {
+				t.Errorf("a large POST, chunked %t, arrived with %d bytes, want %d", chunked, e.BodySize, len(large))
 			}
 		}
 	}
@@ -170,14 +188,14 @@ func TestTotalTimeout(t *testing.T) {
 
 	ends := func(t *testing.T, g *fixture.Gateway, name string) {
 		if res := g.Do(harness.Request{URL: "/" + name}); res.Status != http.StatusGatewayTimeout {
-			t.Error(res)
+			t.Errorf("GET beyond totalTimeout: want 504, got %s", res)
 		}
 		if res := g.Do(harness.Request{URL: "/call-" + name}); res.Status != 599 ||
 			!strings.Contains(res.Body, "totalTimeout") {
-			t.Error(res)
+			t.Errorf("fetch beyond totalTimeout: want 599 with an error that names the option, got %s", res)
 		}
 		if _, err := harness.Talk(g.Site + "/" + name); err == nil || !strings.Contains(err.Error(), "504") {
-			t.Error(err)
+			t.Errorf("WebSocket handshake beyond totalTimeout = %v, want an error with 504", err)
 		}
 	}
 
@@ -212,9 +230,14 @@ func TestServiceFetchSendsTraceparent(t *testing.T) {
 					got := g.Echo(harness.Request{
 						URL: "/call-" + name, Header: http.Header{"Traceparent": {sent}},
 					}).Headers["Traceparent"]
-					if !strings.HasPrefix(got, "00-"+trace) || !strings.HasSuffix(got, sampled) ||
-						(got == sent) != (directive == "") {
-						t.Errorf("sent %s, and the upstream got %q", sent, got)
+					if !strings.HasPrefix(got, "00-"+trace) {
+						t.Errorf("sent %s, and the upstream got %q, want the same version and trace ID", sent, got)
+					}
+					if !strings.HasSuffix(got, sampled) {
+						t.Errorf("sent %s, and the upstream got %q, want the same flags", sent, got)
+					}
+					if (got == sent) != (directive == "") {
+						t.Errorf("sent %s, and the upstream got %q, want it unchanged: %t", sent, got, directive == "")
 					}
 				}
 			},

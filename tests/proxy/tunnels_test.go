@@ -183,7 +183,7 @@ func TestWebSocketsEnd(t *testing.T) {
 	}
 	for name, conn := range open {
 		if _, _, err := conn.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusGoingAway {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("reading the WebSocket %s after Caddy stopped = %v, want the close code 1001", name, err)
 		}
 	}
 }

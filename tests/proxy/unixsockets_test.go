@@ -66,7 +66,7 @@ func TestUnixSocketService(t *testing.T) {
 				harness.Request{Method: http.MethodPost, URL: "/" + name + "/a", Body: strings.NewReader("b")},
 			)
 			if got.Host+got.Path != "localhost/a" || got.Body != "b" {
-				t.Errorf("%+v", got)
+				t.Errorf("POST over the socket arrived as %+v, want localhost/a with the body b", got)
 			}
 			if _, err := harness.Talk(strings.Replace(g.Site, "http", "ws", 1)+"/"+name, "hello"); err != nil {
 				t.Error(err)

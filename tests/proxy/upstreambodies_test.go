@@ -191,7 +191,7 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 								false,
 							)
 							if want != "200 "+fixture.Checksum([]byte(fixture.Checksum(data))) {
-								t.Fatalf("through nginx: %s", want)
+								t.Fatalf("POST through nginx = %s, want 200 with the checksum of the body", want)
 							}
 
 							check("/sum", data, false, want)
@@ -226,7 +226,12 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 							strings.TrimPrefix(g.Site, "http://"), "/"+name+"/early", framing, part,
 						), s.abandon(s.peer, "/node/early", framing, part)
 						if got != "broken" || want != "broken" {
-							t.Errorf("abandoned with %s: the upstream saw %q, and %q through nginx", framing, got, want)
+							t.Errorf(
+								"abandoned with %s: the upstream saw %q, and %q through nginx, want broken for both",
+								framing,
+								got,
+								want,
+							)
 						}
 					}
 				}
@@ -242,7 +247,7 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 				for range 40 {
 					got := fixture.Post(t.Context(), clients[s.peer], g.Site+"/nginx2-plain/sum", data, i < 4, false)
 					if got != "200 "+fixture.Checksum([]byte(fixture.Checksum(data))) {
-						t.Errorf("%d bytes: %s", len(data), got)
+						t.Errorf("POST of %d bytes = %s, want 200 with their checksum", len(data), got)
 					}
 				}
 			})
@@ -266,9 +271,14 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 		}
 
 		for _, e := range g.AwaitFailures("route=grpc", 2) {
-			if e.Status != http.StatusServiceUnavailable || e.Outcome != "upstream" ||
-				e.Reason != "gRPC status UNAVAILABLE" {
-				t.Errorf("%+v", e)
+			if e.Status != http.StatusServiceUnavailable {
+				t.Errorf("a failed call is recorded as %+v, want the status 503", e)
+			}
+			if e.Outcome != "upstream" {
+				t.Errorf("a failed call is recorded as %+v, want the outcome upstream", e)
+			}
+			if e.Reason != "gRPC status UNAVAILABLE" {
+				t.Errorf("a failed call is recorded as %+v, want the reason gRPC status UNAVAILABLE", e)
 			}
 		}
 	})

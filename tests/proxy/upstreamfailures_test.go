@@ -151,9 +151,20 @@ func TestFailingUpstream(t *testing.T) {
 				reference := run(f, "/http")
 				for path := range services {
 					got := run(f, path)
-					if got.Response != reference.Response || got.Attempts > reference.Attempts ||
-						got.Attempts != f.Attempts(tt.method, tt.size > 0) {
-						t.Errorf("%s: %s: got %+v; with reverse_proxy %+v", path, f, got, reference)
+					if got.Response != reference.Response {
+						t.Errorf("%s: %s: got %+v, want the response of reverse_proxy: %+v", path, f, got, reference)
+					}
+					if got.Attempts > reference.Attempts {
+						t.Errorf(
+							"%s: %s: got %+v, want no more attempts than reverse_proxy: %+v",
+							path,
+							f,
+							got,
+							reference,
+						)
+					}
+					if want := f.Attempts(tt.method, tt.size > 0); got.Attempts != want {
+						t.Errorf("%s: %s: got %+v, want %d attempts", path, f, got, want)
 					}
 				}
 			}

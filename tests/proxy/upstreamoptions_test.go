@@ -45,7 +45,7 @@ func TestSharesWithoutOneUpstream(t *testing.T) {
 			got[g.Echo(harness.Request{URL: "/" + name}).Upstream]++
 		}
 		if got["last"] < tt.least || got["last"] > tt.most {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: 100 requests went to %v, want %d to %d for last", name, got, tt.least, tt.most)
 		}
 	}
 }
@@ -78,22 +78,22 @@ func TestUnusualResponses(t *testing.T) {
 		for _, prefix := range []string{"/", "/call-", "/cached-", "/cached-"} {
 			if res := g.Do(harness.Request{URL: prefix + name}); res.Header["Content-Type"] != nil ||
 				res.Body != "<html>" {
-				t.Errorf("%s with nosniff: %v", prefix, res)
+				t.Errorf("GET %s with nosniff: want the body <html> and no Content-Type, got %v", prefix+name, res)
 			}
 		}
 
 		_, responses := sendRaw(g, "GET /%s?hints HTTP/1.0\r\nHost: a\r\n\r\n", name)
 		if status, _ := nextResponse(t, responses); status != http.StatusOK {
-			t.Errorf("an HTTP/1.0 client got status %d", status)
+			t.Errorf("an HTTP/1.0 client got status %d, want 200 without early hints", status)
 		}
 		for range 4 {
 			if res := g.Do(harness.Request{URL: "/" + name + "?unchanged"}); res.Status != http.StatusNotModified {
-				t.Error(res)
+				t.Errorf("the upstream responded 304 with a length: want 304, got %s", res)
 			}
 		}
 
 		if h := serviceHealth(g, name).Upstreams[0]; h.Fails != 0 {
-			t.Errorf("after 304 with a length: %+v", h)
+			t.Errorf("health after 304 with a length = %+v, want no failures", h)
 		}
 	})
 }
@@ -240,12 +240,12 @@ func TestActiveCheckWithBody(t *testing.T) {
 
 	g.Eventually(func() error {
 		if n := checks.Load(); n < 3 {
-			return fmt.Errorf("%d checks", n)
+			return fmt.Errorf("%d health checks have arrived, want at least 3", n)
 		}
 		return nil
 	})
 
 	if h := serviceHealth(g, "s").Upstreams[0]; !h.Healthy {
-		t.Errorf("%+v", h)
+		t.Errorf("after three checks with a body, the upstream is %+v, want healthy", h)
 	}
 }

@@ -217,7 +217,7 @@ func TestStalledUploadIsCutOff(t *testing.T) {
 					} {
 						_, response := sendRaw(g, "POST /%s HTTP/1.1\r\nHost: a\r\n%s", route, framing)
 						if all, err := io.ReadAll(response); !strings.HasPrefix(string(all), "HTTP/1.1 504") {
-							t.Errorf("%s, %q: %q, %v", route, framing, all, err)
+							t.Errorf("stalled POST /%s with %q: read %q, %v, want 504", route, framing, all, err)
 						}
 					}
 				}
@@ -256,7 +256,7 @@ func TestUnreadBodiesAndKeepAlive(t *testing.T) {
 			strings.Repeat("x", 9000),
 		)
 		if all, err := io.ReadAll(responses); strings.Count(string(all), "HTTP/1.1 ") != 2 {
-			t.Errorf("%s: %.300q, %v", route, all, err)
+			t.Errorf("POST /%s and a GET on one connection: read %.300q, %v, want two responses", route, all, err)
 		}
 	}
 
@@ -264,13 +264,23 @@ func TestUnreadBodiesAndKeepAlive(t *testing.T) {
 	before := up.Requests()
 	conn, responses := sendRaw(g, "POST /early HTTP/1.1\r\nHost: a\r\nContent-Length: 9000\r\n\r\nx")
 	res, err := http.ReadResponse(responses, nil) //nolint:bodyclose // it has none
-	if err != nil || res.StatusCode != http.StatusNoContent || !res.Close {
-		t.Fatal(res, err)
+	if err != nil {
+		t.Fatalf("reading the early response to an unfinished POST: %v", err)
+	}
+	if res.StatusCode != http.StatusNoContent {
+		t.Fatalf("an unfinished POST: want the upstream's early 204, got %v", res)
+	}
+	if !res.Close {
+		t.Fatalf("an unfinished POST: want Connection: close in the early response, got %v", res)
 	}
 
 	fmt.Fprint(conn, smuggled)
 	if rest, _ := io.ReadAll(responses); len(rest) > 0 || up.Requests() != before {
-		t.Errorf("after the response: %q", rest)
+		t.Errorf(
+			"a GET in the rest of the body got %q and made %d upstream requests, want neither",
+			rest,
+			up.Requests()-before,
+		)
 	}
 }
 
@@ -310,8 +320,10 @@ func TestHTTP2Upstreams(t *testing.T) {
 	} {
 		conn, responses := sendRaw(g, "%s\r\nHost: a\r\n\r\n", request)
 		res, err := http.ReadResponse(responses, nil) //nolint:bodyclose // with the connection
-		if err != nil || http1test.Outcome(res) != "200 ok" {
-			t.Errorf("%q: %v, %v", request, res, err)
+		if err != nil {
+			t.Errorf("reading the response to %q: %v", request, err)
+		} else if got := http1test.Outcome(res); got != "200 ok" {
+			t.Errorf("the response to %q is %q, want 200 ok: %v", request, got, res)
 		}
 		_ = conn.Close()
 	}
@@ -320,10 +332,13 @@ func TestHTTP2Upstreams(t *testing.T) {
 	for name, body := range map[string]string{"empty": "", "full": strings.Repeat("x", 8000)} {
 		g.Service(name, nil, "h2c://"+refusing, working)
 		g.Route(name, name, "", nil)
-		if res := g.Do(harness.Request{
-			Method: http.MethodPost, URL: "/" + name, Body: strings.NewReader(body),
-		}); res.Body != "ok" || serviceHealth(g, name).Upstreams[0].Fails != 1 {
-			t.Errorf("%s: %s, %+v", name, res, serviceHealth(g, name))
+
+		res := g.Do(harness.Request{Method: http.MethodPost, URL: "/" + name, Body: strings.NewReader(body)})
+		if res.Body != "ok" {
+			t.Errorf("POST /%s after a refused stream: want ok from the next upstream, got %s", name, res)
+		}
+		if h := serviceHealth(g, name); h.Upstreams[0].Fails != 1 {
+			t.Errorf("health after POST /%s = %+v, want one failure of the refusing upstream", name, h)
 		}
 	}
 }
@@ -385,6 +400,6 @@ func TestReadTimeoutDuringUpload(t *testing.T) {
 	})
 
 	if h := serviceHealth(g, "s").Upstreams[0]; h.Fails != 0 {
-		t.Errorf("%+v", h)
+		t.Errorf("health after read_timeout ended an upload = %+v, want no failures", h)
 	}
 }
