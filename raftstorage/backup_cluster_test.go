@@ -41,10 +41,13 @@ func TestRestoreInACluster(t *testing.T) {
 		wg.Go(func() {
 			for j := 0; ctx.Err() == nil; j++ {
 				_, err := c.nodes[lead].Propose(ctx, service(fmt.Sprintf("w%d-%d", i, j), "http://a"))
-				code := resource.CodeOf(err)
-				// the machine is busy
-				if err != nil && ctx.Err() == nil && code != resource.NoLeader && code != resource.OutcomeUnknown {
-					t.Errorf("write: %v", err)
+				if err == nil || ctx.Err() != nil {
+					continue
+				}
+
+				// A busy machine can lose its leader.
+				if code := resource.CodeOf(err); code != resource.NoLeader && code != resource.OutcomeUnknown {
+					t.Errorf("Propose during the restore = %v, want success, NoLeader or OutcomeUnknown", err)
 				}
 			}
 		})
@@ -80,13 +83,13 @@ func TestRestoreInACluster(t *testing.T) {
 				t.Errorf("node %d has what was not in the backup", i)
 			}
 			if got := names(t, n, state.Setting); !slices.Contains(got, "own") || !slices.Contains(got, "restored") {
-				t.Errorf("node %d: settings are %v", i, got)
+				t.Errorf("node %d has the settings %v after the restore, want own and restored among them", i, got)
 			}
 			if parts := names(t, n, state.Part); len(parts) > 0 {
-				t.Errorf("node %d has parts: %v", i, parts)
+				t.Errorf("node %d has the parts %v after the restore, want none", i, parts)
 			}
 			if n.Status().ClusterID != id {
-				t.Errorf("node %d is of cluster %s", i, n.Status().ClusterID)
+				t.Errorf("node %d has cluster id %s after the restore, want %s", i, n.Status().ClusterID, id)
 			}
 		}
 	}

@@ -107,8 +107,14 @@ func TestBackupAndRestore(t *testing.T) {
 
 	check(n)
 	after := n.Status()
-	if after.ClusterID != before.ClusterID || after.Term != before.Term || after.Hash == before.Hash {
-		t.Errorf("status: %+v, before %+v", after, before)
+	if after.ClusterID != before.ClusterID {
+		t.Errorf("cluster id after Restore = %s, want it to stay %s", after.ClusterID, before.ClusterID)
+	}
+	if after.Term != before.Term {
+		t.Errorf("term after Restore = %d, want it to stay %d", after.Term, before.Term)
+	}
+	if after.Hash == before.Hash {
+		t.Errorf("the hash is still %s after Restore, want another one", after.Hash)
 	}
 
 	write(t, n, service("d", "http://d"))
@@ -159,20 +165,20 @@ func TestRestoreRefusals(t *testing.T) {
 	} {
 		if err := n.Restore(t.Context(), tt.in); resource.CodeOf(err) != tt.code ||
 			!strings.Contains(err.Error(), tt.text) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Restore = %v, want %s with %q", name, err, tt.code, tt.text)
 		}
 	}
 
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("gone"))
 	if err := n.Restore(ctx, bytes.NewReader(data)); err == nil || !strings.Contains(err.Error(), "gone") {
-		t.Errorf("with a context that is done: %v", err)
+		t.Errorf(`Restore with a canceled context = %v, want its cause, "gone"`, err)
 	}
 	if _, err := n.Backup(ctx, io.Discard); err == nil || !strings.Contains(err.Error(), "gone") {
-		t.Errorf("backup with a context that is done: %v", err)
+		t.Errorf(`Backup with a canceled context = %v, want its cause, "gone"`, err)
 	}
 	if n.Status().Hash != hash {
-		t.Error("something was changed")
+		t.Error("a refused restore changed the state")
 	}
 }
 
@@ -188,15 +194,15 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 	other := &state.Restore{ID: "other"}
 	lock, err := n.TryLock(t.Context(), restoreLock)
 	if lock == nil || err != nil {
-		t.Fatal(err)
+		t.Fatalf("TryLock of the free restore lock = %v, %v, want the lock", lock, err)
 	}
 
 	write(t, n, other.PutPart(0, []byte("x")))
 	if err := n.Restore(t.Context(), bytes.NewReader(data)); resource.CodeOf(err) != resource.Conflict {
-		t.Errorf("beside another: %v", err)
+		t.Errorf("Restore during another restore = %v, want Conflict", err)
 	}
 	if parts := names(t, n, state.Part); len(parts) != 1 {
-		t.Errorf("parts: %v", parts)
+		t.Errorf("parts after the refused restore = %v, want the one of the running restore", parts)
 	}
 
 	s, err := n.currentStore()
@@ -204,12 +210,12 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.restorer.deleteAbandonedParts(t.Context()); err != nil || len(names(t, n, state.Part)) != 1 {
-		t.Errorf("the leader tidies one that goes on: %v", err)
+		t.Errorf("deleteAbandonedParts = %v, want it to succeed and keep the running restore's part", err)
 	}
 
 	s.restorer.deleteFailedRestoreParts("other")
 	if parts := names(t, n, state.Part); len(parts) != 0 {
-		t.Errorf("parts: %v", parts)
+		t.Errorf("parts after deleteFailedRestoreParts = %v, want none", parts)
 	}
 	if err := lock.Unlock(t.Context()); err != nil {
 		t.Fatal(err)
@@ -222,7 +228,7 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 	} {
 		write(t, n, other.PutPart(1, []byte("x")))
 		if err := restore(); err != nil || len(names(t, n, state.Part)) != 0 {
-			t.Errorf("after a part that came late: %v, %v", names(t, n, state.Part), err)
+			t.Errorf("cleaning up a late part left %v with error %v, want neither", names(t, n, state.Part), err)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestServiceHereRouteThere(t *testing.T) {
 				return
 			}
 			if time.Since(began) < 2*time.Second {
-				t.Fatal(err)
+				t.Fatalf("a change right after one on the other node = %v, want success", err)
 			}
 		}
 	}

@@ -25,9 +25,16 @@ func TestForwarding(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if len(o.Results) != 1 || !o.Results[0].Created || o.Results[0].Version != o.Index ||
-					o.Results[0].Key.Name != name {
-					t.Errorf("outcome %+v", o)
+
+				switch {
+				case len(o.Results) != 1:
+					t.Errorf("Propose of %s gave the results %+v, want one", name, o.Results)
+				case !o.Results[0].Created:
+					t.Errorf("Propose of %s gave %+v, want it created", name, o.Results[0])
+				case o.Results[0].Version != o.Index:
+					t.Errorf("Propose of %s gave version %d, want its index %d", name, o.Results[0].Version, o.Index)
+				case o.Results[0].Key.Name != name:
+					t.Errorf("Propose gave the result for %s, want that for %s", o.Results[0].Key.Name, name)
 				}
 
 				if n.DB().AppliedIndex() < o.Index {
@@ -40,7 +47,7 @@ func TestForwarding(t *testing.T) {
 	wg.Wait()
 	c.same()
 	if got := len(names(t, c.nodes[2], "service")); got != 60 {
-		t.Errorf("%d services", got)
+		t.Errorf("%d services after all proposals, want 60", got)
 	}
 }
 
@@ -51,9 +58,14 @@ func TestForwardedRefusals(t *testing.T) {
 	_, err := n.Propose(t.Context(), state.Delete(
 		resource.Key{Kind: "service", Namespace: "default", Name: "x"}, state.Condition{},
 	))
-	if op := new(state.OpError); resource.CodeOf(err) != resource.NotFound || err.Error() != "service not found: x" ||
-		!errors.As(err, &op) || op.Key.Name != "x" {
-		t.Errorf("got %v", err)
+	if resource.CodeOf(err) != resource.NotFound {
+		t.Fatalf("forwarded delete of a missing service = %v, want NotFound", err)
+	}
+	if want := "service not found: x"; err.Error() != want {
+		t.Errorf("forwarded delete of a missing service says %q, want %q", err, want)
+	}
+	if op := new(state.OpError); !errors.As(err, &op) || op.Key.Name != "x" {
+		t.Errorf("forwarded delete of a missing service = %#v, want an OpError for x", err)
 	}
 
 	route, err := state.Put(
@@ -67,9 +79,11 @@ func TestForwardedRefusals(t *testing.T) {
 	}
 
 	_, err = n.Propose(t.Context(), route)
-	if fields := resource.FieldErrors(err); resource.CodeOf(err) != resource.ValidationFailed || len(fields) != 1 ||
-		fields[0].Field != "service" {
-		t.Errorf("got %v, fields %v", err, fields)
+	if resource.CodeOf(err) != resource.ValidationFailed {
+		t.Errorf("forwarded put of a route without its service = %v, want ValidationFailed", err)
+	}
+	if fields := resource.FieldErrors(err); len(fields) != 1 || fields[0].Field != "service" {
+		t.Errorf("the refused route has the field errors %v, want one for service", fields)
 	}
 }
 
@@ -125,15 +139,18 @@ func TestSentThrice(t *testing.T) {
 		}
 
 		wg.Wait()
-		if indexes[0] == 0 || indexes[0] != indexes[1] || indexes[1] != indexes[2] {
-			t.Fatalf("applied at %v", indexes)
+		if indexes[0] == 0 {
+			t.Fatalf("command %d was answered with the indexes %v, want them above 0", i, indexes)
+		}
+		if indexes[0] != indexes[1] || indexes[1] != indexes[2] {
+			t.Fatalf("command %d was answered with the indexes %v, want the same one three times", i, indexes)
 		}
 	}
 
 	c.same()
 	for i, n := range c.nodes {
 		if got := n.DB().Changelog().Count; got != 32 { // with namespace default, and the level
-			t.Errorf("node %d: %d changes", i, got)
+			t.Errorf("node %d has applied %d changes, want 32", i, got)
 		}
 	}
 }
@@ -158,14 +175,14 @@ func TestNoLeader(t *testing.T) {
 		return resource.CodeOf(err) != resource.OutcomeUnknown
 	})
 	if resource.CodeOf(err) != resource.NoLeader {
-		t.Error(err)
+		t.Errorf("Propose on the last of three nodes = %v, want NoLeader", err)
 	}
 	if err := c.nodes[f].Barrier(t.Context()); resource.CodeOf(err) != resource.NoLeader {
-		t.Errorf("barrier: %v", err)
+		t.Errorf("Barrier on the last of three nodes = %v, want NoLeader", err)
 	}
 
 	if names := names(t, c.nodes[f], "namespace"); len(names) != 1 {
-		t.Errorf("what it has is not served: %v", names)
+		t.Errorf("namespaces read without a leader = %v, want one", names)
 	}
 }
 
@@ -177,7 +194,7 @@ func TestUnknownOutcome(t *testing.T) {
 	c.isolate(l, true)
 	_, err := c.nodes[l].Propose(t.Context(), service("lost", "http://a"))
 	if resource.CodeOf(err) != resource.OutcomeUnknown {
-		t.Error(err)
+		t.Errorf("Propose on an isolated leader = %v, want OutcomeUnknown", err)
 	}
 
 	other := (l + 1) % 3
@@ -186,7 +203,7 @@ func TestUnknownOutcome(t *testing.T) {
 	c.settled(l)
 	c.same()
 	if got := names(t, c.nodes[l], "service"); len(got) != 1 || got[0] != "s" {
-		t.Errorf("services %v", got)
+		t.Errorf("services of the reconnected leader = %v, want only s", got)
 	}
 }
 

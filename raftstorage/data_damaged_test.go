@@ -204,12 +204,15 @@ func TestSettingAsideInterrupted(t *testing.T) {
 			t.Errorf("after %s: %v", moves[done], err)
 			continue
 		}
-		if string(s.id())+"\n" == string(id) || s.clusterPledge.Promises().Cluster() != cluster ||
-			s.db.AppliedIndex() != 0 {
-			t.Errorf(
-				"after %s: id %s, bound to %q, at %d", moves[done], s.id(), s.clusterPledge.Promises().Cluster(),
-				s.db.AppliedIndex(),
-			)
+
+		if string(s.id())+"\n" == string(id) {
+			t.Errorf("interrupted after %s: the server id is still %s, want a new one", moves[done], s.id())
+		}
+		if got := s.clusterPledge.Promises().Cluster(); got != cluster {
+			t.Errorf("interrupted after %s: the node is bound to cluster %q, want %q", moves[done], got, cluster)
+		}
+		if got := s.db.AppliedIndex(); got != 0 {
+			t.Errorf("interrupted after %s: applied index = %d, want 0", moves[done], got)
 		}
 
 		must(t, s.closeFiles())

@@ -190,7 +190,7 @@ func TestRecovery(t *testing.T) {
 
 			log, err := os.ReadFile(filepath.Join(dir, disk.LogFile))
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
-				t.Fatal(err)
+				t.Fatalf("reading the log before Open = %v, want success or ErrNotExist", err)
 			}
 			n := New(quiet(Config{Dir: dir}))
 			defer stop(t, n)
@@ -198,11 +198,17 @@ func TestRecovery(t *testing.T) {
 			err = n.Open(t.Context())
 			if tt.want != "" {
 				if err == nil || !strings.Contains(err.Error(), tt.want) {
-					t.Errorf("got %v, want %q", err, tt.want)
+					t.Errorf("Open = %v, want an error with %q", err, tt.want)
 				}
 				after, err := os.ReadFile(filepath.Join(dir, disk.LogFile))
-				if strings.Contains(tt.want, "was left") && (err != nil || !bytes.Equal(log, after)) {
-					t.Error("the damaged log was changed")
+				if !strings.Contains(tt.want, "was left") {
+					return
+				}
+				if err != nil {
+					t.Fatalf("reading the damaged log after Open: %v", err)
+				}
+				if !bytes.Equal(log, after) {
+					t.Error("Open changed the damaged log, want it left as it was")
 				}
 				return
 			}
@@ -211,11 +217,17 @@ func TestRecovery(t *testing.T) {
 				t.Fatal(err)
 			}
 			after := n.Status()
-			if after.Hash != before.Hash || after.ID != before.ID || after.ClusterID != before.ClusterID {
-				t.Errorf("before %+v\nafter  %+v", before, after)
+			if after.Hash != before.Hash {
+				t.Errorf("hash after Open = %s, want %s as before", after.Hash, before.Hash)
+			}
+			if after.ID != before.ID {
+				t.Errorf("server id after Open = %s, want %s as before", after.ID, before.ID)
+			}
+			if after.ClusterID != before.ClusterID {
+				t.Errorf("cluster id after Open = %s, want %s as before", after.ClusterID, before.ClusterID)
 			}
 			if got := len(names(t, n, "service")); got != 30 {
-				t.Errorf("%d services", got)
+				t.Errorf("%d services after Open, want 30", got)
 			}
 
 			write(t, n, service("more", "http://a"))

@@ -219,7 +219,7 @@ func TestConflict(t *testing.T) {
 	} {
 		why := m.findConflict(nodeInfo{AppliedEntry: tt.applied, LastEntry: tt.last}, e.Term)
 		if (why != "") != tt.conflict {
-			t.Errorf("%s: %q", name, why)
+			t.Errorf("%s: findConflict = %q, want a conflict: %t", name, why, tt.conflict)
 		}
 	}
 }
@@ -257,9 +257,16 @@ func TestEdgesFollowRecovery(t *testing.T) {
 		all := true
 		for i := range ids {
 			n := c.nodes[i]
-			if _, err := n.CaughtUp(t.Context()); err != nil || names(t, n, "service") == nil || n.Status().Removed {
-				t.Fatalf("edge %d has stopped serving: %v, %+v", i, err, n.Status())
+			if _, err := n.CaughtUp(t.Context()); err != nil {
+				t.Fatalf("CaughtUp on edge %d after Recover = %v, want success; status %+v", i, err, n.Status())
 			}
+			if names(t, n, "service") == nil {
+				t.Fatalf("edge %d has no services after Recover, want it to keep serving; status %+v", i, n.Status())
+			}
+			if st := n.Status(); st.Removed {
+				t.Fatalf("edge %d counts as removed after Recover, want it to stay; status %+v", i, st)
+			}
+
 			all = all && n.Status().ClusterID == c.nodes[0].Status().ClusterID && n.Status().Members == 3
 		}
 		return all

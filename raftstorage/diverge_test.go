@@ -67,8 +67,11 @@ func TestCompareStates(t *testing.T) {
 		"after what it applied": {comparisonRequest{index + 1000, hash}, false, true},
 	} {
 		compared, diverged := compareStates(n.store.db, test.theirs.Index, test.theirs.Hash)
-		if (diverged != "") != test.diverged || compared == test.unknown {
-			t.Errorf("%s: %v, %q", what, compared, diverged)
+		if (diverged != "") != test.diverged {
+			t.Errorf("%s: compareStates reports the difference %q, want one: %t", what, diverged, test.diverged)
+		}
+		if compared == test.unknown {
+			t.Errorf("%s: compareStates could compare: %t, want %t", what, compared, !test.unknown)
 		}
 	}
 }

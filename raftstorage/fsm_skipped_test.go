@@ -171,10 +171,17 @@ func TestEndingAppliesNothing(t *testing.T) {
 	data, err := cmd.Encode()
 	must(t, err)
 	o, ok := f.Apply(&raft.Log{Index: applied + 10, Term: 1, Data: data}).(state.Outcome)
-	if !ok || !errors.Is(o.Err, state.ErrClosed) || n.store.db.AppliedIndex() != applied {
-		t.Errorf("outcome %+v, applied %d instead of %d", o, n.store.db.AppliedIndex(), applied)
+	if !ok {
+		t.Fatal("Apply on an ending node returned no state.Outcome")
 	}
+	if !errors.Is(o.Err, state.ErrClosed) {
+		t.Errorf("Apply on an ending node = %+v, want ErrClosed", o)
+	}
+	if got := n.store.db.AppliedIndex(); got != applied {
+		t.Errorf("applied index of an ending node = %d, want it to stay %d", got, applied)
+	}
+
 	if _, err := f.Snapshot(); !errors.Is(err, ErrClosed) {
-		t.Errorf("snapshot: %v", err)
+		t.Errorf("Snapshot on an ending node = %v, want ErrClosed", err)
 	}
 }

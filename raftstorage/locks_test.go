@@ -33,9 +33,11 @@ func (c *cluster) lock(i int, name string) *Lock {
 		if err == nil {
 			return k
 		}
-		if code := resource.CodeOf(err); (code != resource.NoLeader && code != resource.OutcomeUnknown) ||
-			ctx.Err() != nil {
-			c.t.Fatalf("node %d: %v", i, err)
+		if code := resource.CodeOf(err); code != resource.NoLeader && code != resource.OutcomeUnknown {
+			c.t.Fatalf("Lock(%q) on node %d = %v, want the lock, NoLeader or OutcomeUnknown", name, i, err)
+		}
+		if ctx.Err() != nil {
+			c.t.Fatalf("Lock(%q) on node %d = %v at the deadline, want the lock", name, i, err)
 		}
 	}
 }
@@ -300,10 +302,10 @@ func TestNodeLocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	if other, err := n.TryLock(t.Context(), "x"); other != nil || err != nil {
-		t.Errorf("%v, %v", other, err)
+		t.Errorf("TryLock of a held lock = %v, %v, want no lock and no error", other, err)
 	}
 	if mine, err := n.Once(t.Context(), "job", "1"); !mine || err != nil {
-		t.Errorf("once: %t, %v", mine, err)
+		t.Errorf("the first Once = %t, %v, want true", mine, err)
 	}
 
 	write(t, n, k.Fence(), service("a", "http://a"))
@@ -314,7 +316,7 @@ func TestNodeLocks(t *testing.T) {
 
 	again := start(t, Config{Dir: dir})
 	if k, err = again.TryLock(t.Context(), "x"); k == nil || err != nil {
-		t.Errorf("after a restart: %v, %v", k, err)
+		t.Errorf("TryLock after a restart = %v, %v, want the lock", k, err)
 	}
 }
 

@@ -26,19 +26,28 @@ func TestLogger(t *testing.T) {
 
 	got := first.TakeAll()
 	if len(got) != 1 {
-		t.Fatalf("%d messages: %+v", len(got), got)
+		t.Fatalf("%d messages were logged at info level or above, want 1: %+v", len(got), got)
 	}
 	want := map[string]any{"peer": "b", "error": "no space", "servers": "1 of 3"}
-	if diff := cmp.Diff(want, got[0].ContextMap()); diff != "" || got[0].LoggerName != "dgate.raft.snapshot" ||
-		got[0].Level != zapcore.ErrorLevel {
-		t.Errorf("%+v\nfields (-want +got):\n%s", got[0].Entry, diff)
+	if diff := cmp.Diff(want, got[0].ContextMap()); diff != "" {
+		t.Errorf("fields of message %q (-want +got):\n%s", got[0].Message, diff)
+	}
+	if got[0].LoggerName != "dgate.raft.snapshot" {
+		t.Errorf("message %q came from logger %s, want dgate.raft.snapshot", got[0].Message, got[0].LoggerName)
+	}
+	if got[0].Level != zapcore.ErrorLevel {
+		t.Errorf("message %q has level %v, want error", got[0].Message, got[0].Level)
 	}
 
 	core, second := observer.New(zapcore.DebugLevel)
 	current = zap.New(core) // the configuration was reloaded, with the option debug
 	l.Warn("failed to contact")
 	if first.Len() != 0 || second.FilterLevelExact(zapcore.DebugLevel).Len() != 1 {
-		t.Errorf("after a reload: %d messages to the old one, %d to the new one", first.Len(), second.Len())
+		t.Errorf(
+			"after a reload the old logger got %v and the new one %v, want nothing and one debug message",
+			first.All(),
+			second.All(),
+		)
 	}
 }
 

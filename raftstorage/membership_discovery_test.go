@@ -107,16 +107,21 @@ func TestJoinEntries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			err := CheckJoin(tt.entry)
-			if err == nil || !strings.Contains(err.Error(), tt.problem) ||
-				!strings.Contains(err.Error(), "join "+tt.entry) {
-				t.Errorf("error %v, want one about %q", err, tt.problem)
+			if err == nil {
+				t.Fatalf("CheckJoin(%q) succeeded, want an error with %q", tt.entry, tt.problem)
+			}
+			if !strings.Contains(err.Error(), tt.problem) {
+				t.Errorf("CheckJoin(%q) = %v, want %q in it", tt.entry, err, tt.problem)
+			}
+			if !strings.Contains(err.Error(), "join "+tt.entry) {
+				t.Errorf("CheckJoin(%q) = %v, want it to name the join entry", tt.entry, err)
 			}
 		})
 	}
 
 	for _, good := range []string{"a:1", "a", "[::1]", "dns://a", "srv://_dgate._tcp.a.b"} {
 		if err := CheckJoin(good); err != nil {
-			t.Errorf("%s: %v", good, err)
+			t.Errorf("CheckJoin(%q) = %v, want success", good, err)
 		}
 	}
 }

@@ -27,11 +27,18 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	c := alone(t)
 	c.grow(3, 3, newer)
 	s := mustStore(t, c.nodes[1])
-	if err := s.membership.requireFeatureLevel(next); s.membership.allSupportLevel(next) ||
-		s.membership.usedFeatureLevel() != state.FeatureLevel || resource.CodeOf(err) != resource.Conflict {
-		t.Errorf("with an older member the cluster uses level %d; %v", s.membership.usedFeatureLevel(), err)
-	} else if want := "yet: upgrade " + c.cfgs[0].Cluster.NodeName + ", which"; !strings.Contains(err.Error(), want) {
-		t.Errorf("error %q, want %q", err, want)
+	err := s.membership.requireFeatureLevel(next)
+	if s.membership.allSupportLevel(next) {
+		t.Errorf("allSupportLevel(%d) with an older member = true, want false", next)
+	}
+	if got := s.membership.usedFeatureLevel(); got != state.FeatureLevel {
+		t.Errorf("with an older member the cluster uses level %d, want %d", got, state.FeatureLevel)
+	}
+	if resource.CodeOf(err) != resource.Conflict {
+		t.Fatalf("requireFeatureLevel(%d) with an older member = %v, want Conflict", next, err)
+	}
+	if want := "yet: upgrade " + c.cfgs[0].Cluster.NodeName + ", which"; !strings.Contains(err.Error(), want) {
+		t.Errorf("requireFeatureLevel(%d) with an older member says %q, want %q in it", next, err, want)
 	}
 
 	// The last one is upgraded.
@@ -55,7 +62,7 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 		) && c.nodes[i].Status().Members == 0
 	})
 	if s.membership.usedFeatureLevel() != next {
-		t.Errorf("level %d", s.membership.usedFeatureLevel())
+		t.Errorf("level after refusing an older server = %d, want %d", s.membership.usedFeatureLevel(), next)
 	}
 }
 
@@ -65,7 +72,7 @@ func TestLevelOfAClosedNode(t *testing.T) {
 	s := mustStore(t, n)
 	stop(t, n)
 	if err := s.membership.requireFeatureLevel(state.FeatureLevel); !errors.Is(err, ErrClosed) {
-		t.Error(err)
+		t.Errorf("requireFeatureLevel on a closed node = %v, want ErrClosed", err)
 	}
 }
 
@@ -84,7 +91,7 @@ func TestLevelOfANewCluster(t *testing.T) {
 		c.eventually("take a change", func() bool {
 			_, err := n.Propose(state.WithOrigin(t.Context(), state.Origin{Author: name}), op)
 			if resource.CodeOf(err) == resource.Conflict {
-				t.Fatal(err)
+				t.Fatalf("Propose on node %d of a new cluster = %v, want no Conflict", i, err)
 			}
 			return err == nil
 		})

@@ -231,7 +231,7 @@ func TestStrangersAreRefused(t *testing.T) {
 			return strings.Contains(why, tt.why)
 		})
 		if st := c.nodes[i].Status(); st.ClusterID != "" || st.Members != 0 {
-			t.Errorf("%s: %+v", name, st)
+			t.Errorf("%s: status of the refused node = %+v, want no cluster id and no members", name, st)
 		}
 
 		stop(t, c.nodes[i])
@@ -241,7 +241,7 @@ func TestStrangersAreRefused(t *testing.T) {
 
 	write(t, c.nodes[0], service("after", "http://a"))
 	if st := c.nodes[0].Status(); st.Members != 3 {
-		t.Errorf("the cluster was harmed: %+v", st)
+		t.Errorf("status after the refused joins = %+v, want 3 members", st)
 	}
 }
 

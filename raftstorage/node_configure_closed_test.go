@@ -27,10 +27,10 @@ func TestConfigureAfterClose(t *testing.T) {
 		select {
 		case err := <-done:
 			if !errors.Is(err, ErrClosed) {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("configuring %s after Close = %v, want ErrClosed", what, err)
 			}
 		case <-time.After(time.Minute):
-			t.Errorf("%s: it hangs", what)
+			t.Errorf("configuring %s after Close hangs, want ErrClosed", what)
 		}
 	}
 }

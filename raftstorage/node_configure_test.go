@@ -22,7 +22,7 @@ func TestConfigure(t *testing.T) {
 	n := start(t, cfg)
 	db := n.DB()
 	if st := n.Status(); st.Address != "" || st.Members != 1 {
-		t.Errorf("alone: %+v", st)
+		t.Errorf("status without a cluster = %+v, want no address and 1 member", st)
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -59,13 +59,18 @@ func TestConfigure(t *testing.T) {
 		st := n.Status()
 		if c == nil {
 			if st.Address != "" {
-				t.Errorf("alone again: %+v", st)
+				t.Errorf("status after Configure(nil) = %+v, want no address", st)
 			}
 			break
 		}
-		if host, _, err := net.SplitHostPort(st.Address); err != nil || (c.Advertise != "" && host != c.Advertise) ||
-			st.Members != 1 {
-			t.Errorf("in a cluster: %+v", st)
+
+		if host, _, err := net.SplitHostPort(st.Address); err != nil {
+			t.Errorf("address after Configure = %q, want a host and a port: %v", st.Address, err)
+		} else if c.Advertise != "" && host != c.Advertise {
+			t.Errorf("host after Configure = %q, want the advertised %q", host, c.Advertise)
+		}
+		if st.Members != 1 {
+			t.Errorf("status after Configure = %+v, want 1 member", st)
 		}
 
 		err := pollUntil(t.Context(), func() bool {
@@ -83,7 +88,7 @@ func TestConfigure(t *testing.T) {
 		t.Error("the state was opened again")
 	}
 	if got := len(names(t, n, "service")); got != int(written.Load()) {
-		t.Errorf("%d of %d services", got, written.Load())
+		t.Errorf("the node has %d services, want the %d that were written", got, written.Load())
 	}
 }
 
@@ -244,7 +249,7 @@ func TestMemberWithoutCluster(t *testing.T) {
 	}
 }
 
-// TestUnknownMember opens the directory of a member that was removed meanwhile.
+// TestRemoved opens the directory of a member that was removed meanwhile.
 func TestRemoved(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -258,10 +263,10 @@ func TestRemoved(t *testing.T) {
 
 	c.change(func(r *raft.Raft) error { return r.RemoveServer(raft.ServerID(id), 0, 0).Error() })
 	if got := c.nodes[c.leads(0, 1)].Status(); got.Members != 2 || got.FaultTolerance != 0 {
-		t.Errorf("%+v", got)
+		t.Errorf("the leader's status after the removal = %+v, want 2 members and fault tolerance 0", got)
 	}
 	if got := names(t, c.nodes[2], "service"); len(got) != 1 {
-		t.Errorf("it serves %v", got)
+		t.Errorf("the removed node has the services %v, want the one from before", got)
 	}
 }
 

@@ -46,8 +46,14 @@ func TestRestart(t *testing.T) {
 	}
 
 	after := n.Status()
-	if after.ID != before.ID || after.ClusterID != before.ClusterID || after.Hash != before.Hash {
-		t.Errorf("before %+v\nafter %+v", before, after)
+	if after.ID != before.ID {
+		t.Errorf("server id after a restart = %s, want %s", after.ID, before.ID)
+	}
+	if after.ClusterID != before.ClusterID {
+		t.Errorf("cluster id after a restart = %s, want %s", after.ClusterID, before.ClusterID)
+	}
+	if after.Hash != before.Hash {
+		t.Errorf("hash after a restart = %s, want %s", after.Hash, before.Hash)
 	}
 }
 

@@ -15,14 +15,14 @@ func TestRecover(t *testing.T) {
 	t.Parallel()
 	c := alone(t)
 	if err := c.nodes[0].Recover(t.Context(), 0); resource.CodeOf(err) != resource.Conflict {
-		t.Errorf("a node that leads recovers: %v", err)
+		t.Errorf("Recover on a leader = %v, want Conflict", err)
 	}
 
 	c.grow(3, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
 	c.same()
 	if err := c.nodes[1].Recover(t.Context(), 0); resource.CodeOf(err) != resource.Conflict {
-		t.Errorf("a cluster with a leader recovers: %v", err)
+		t.Errorf("Recover in a cluster with a leader = %v, want Conflict", err)
 	}
 
 	before := c.nodes[2].Status().ClusterID
@@ -32,14 +32,20 @@ func TestRecover(t *testing.T) {
 	c.eventually("have no leader", func() bool { return n.Status().Leader == "" })
 	if err := n.Recover(t.Context(), n.Status().LastIndex+1); resource.CodeOf(err) != resource.Conflict ||
 		!strings.Contains(err.Error(), "check the status again") {
-		t.Errorf("another log than was seen: %v", err)
+		t.Errorf("Recover with the wrong last index = %v, want a Conflict that says to check the status again", err)
 	}
 
 	must(t, n.Recover(t.Context(), n.Status().LastIndex))
 	write(t, n, service("b", "http://a"))
 	now := n.Status()
-	if now.ClusterID == before || now.Members != 1 || now.FaultTolerance != 0 {
-		t.Errorf("status %+v", now)
+	if now.ClusterID == before {
+		t.Errorf("the cluster id is still %s after Recover, want a new one", before)
+	}
+	if now.Members != 1 {
+		t.Errorf("%d members after Recover, want 1", now.Members)
+	}
+	if now.FaultTolerance != 0 {
+		t.Errorf("fault tolerance after Recover = %d, want 0", now.FaultTolerance)
 	}
 
 	// The others come back. They have a majority among them, and keep out of it.
@@ -49,15 +55,26 @@ func TestRecover(t *testing.T) {
 	write(t, c.nodes[0], service("old", "http://a"))
 	write(t, n, service("c", "http://a"))
 	if st := n.Status(); st.ClusterID != now.ClusterID || st.Term != now.Term {
-		t.Errorf("the old cluster disturbed it: %+v", st)
+		t.Errorf(
+			"status after the old cluster returned = %+v, want cluster %s and term %d",
+			st,
+			now.ClusterID,
+			now.Term,
+		)
 	}
 
 	members, err := c.nodes[0].Members(t.Context())
 	must(t, err)
 	for _, m := range members {
-		if there := m.ID == now.ID; m.Reachable == there || (m.Leader && there) ||
-			there != (m.Cluster == now.ClusterID) {
-			t.Errorf("the old cluster has the member %+v", m)
+		recovered := m.ID == now.ID
+		if m.Reachable == recovered {
+			t.Errorf("the old cluster lists %+v, want it reachable: %t", m, !recovered)
+		}
+		if m.Leader && recovered {
+			t.Errorf("the old cluster lists the recovered node as %+v, want it not to lead", m)
+		}
+		if recovered != (m.Cluster == now.ClusterID) {
+			t.Errorf("the old cluster lists %+v, want it in the new cluster %s: %t", m, now.ClusterID, recovered)
 		}
 	}
 
@@ -82,7 +99,7 @@ func TestRecover(t *testing.T) {
 	c.voters(2)
 	c.same()
 	if got := names(t, c.nodes[0], "service"); len(got) != 4 {
-		t.Errorf("services %v", got)
+		t.Errorf("services of a node that joined the recovered cluster = %v, want 4", got)
 	}
 }
 

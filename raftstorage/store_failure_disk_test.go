@@ -34,10 +34,10 @@ func TestReadsWithoutLeader(t *testing.T) {
 
 	<-disk.failed
 	if _, err := n.Propose(t.Context(), service("s2", "http://a")); resource.CodeOf(err) != resource.NoLeader {
-		t.Errorf("proposal: %v", err)
+		t.Errorf("Propose on a full disk = %v, want NoLeader", err)
 	}
 	if st := n.Status(); !strings.Contains(st.StorageFailed, "no space left") || st.Leader != "" {
-		t.Errorf("%+v", st)
+		t.Errorf(`status on a full disk = %+v, want "no space left" as StorageFailed, and no leader`, st)
 	}
 
 	disk.fail(nil)
@@ -45,8 +45,16 @@ func TestReadsWithoutLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, n, service("s2", "http://a"))
-	if st := n.Status(); st.StorageFailed != "" || st.Role != Leader || st.Leader != st.ID {
-		t.Errorf("afterwards: %+v", st)
+
+	st := n.Status()
+	if st.StorageFailed != "" {
+		t.Errorf("StorageFailed once the disk works = %q, want it empty", st.StorageFailed)
+	}
+	if st.Role != Leader {
+		t.Errorf("role once the disk works = %v, want %v", st.Role, Leader)
+	}
+	if st.Leader != st.ID {
+		t.Errorf("leader once the disk works = %q, want the node itself, %q", st.Leader, st.ID)
 	}
 }
 

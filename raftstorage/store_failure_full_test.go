@@ -59,8 +59,12 @@ func soon(t *testing.T, cfg Config) (*Node, error) {
 	n := New(quiet(cfg))
 	t.Cleanup(func() { stop(t, n) })
 	err := n.Open(t.Context())
-	if err != nil && (strings.Contains(err.Error(), "in time") || strings.Contains(err.Error(), "timed out")) {
-		t.Errorf("it waited: %v", err)
+	if err == nil {
+		return n, nil
+	}
+
+	if strings.Contains(err.Error(), "in time") || strings.Contains(err.Error(), "timed out") {
+		t.Errorf("Open on a failing disk = %v, want it not to wait for a timeout", err)
 	}
 	return n, err
 }
@@ -100,15 +104,21 @@ func TestBehindOnFailingDisk(t *testing.T) {
 			}
 
 			_, err = n.Propose(t.Context(), service("s3", "http://a"))
-			if resource.CodeOf(err) != resource.NoLeader || !strings.Contains(err.Error(), "no space left") ||
-				!strings.Contains(err.Error(), "free space") {
-				t.Errorf("proposal: %v", err)
+			if resource.CodeOf(err) != resource.NoLeader {
+				t.Fatalf("Propose on a full disk = %v, want NoLeader", err)
 			}
+			if !strings.Contains(err.Error(), "no space left") {
+				t.Errorf(`Propose on a full disk = %v, want the cause "no space left" in it`, err)
+			}
+			if !strings.Contains(err.Error(), "free space") {
+				t.Errorf(`Propose on a full disk = %v, want the advice "free space" in it`, err)
+			}
+
 			if st := n.Status(); !strings.Contains(st.StorageFailed, "no space left") {
-				t.Errorf("%+v", st)
+				t.Errorf(`status on a full disk = %+v, want "no space left" as StorageFailed`, st)
 			}
 			if err := n.Snapshot(); resource.CodeOf(err) != resource.NoLeader {
-				t.Errorf("snapshot: %v", err)
+				t.Errorf("Snapshot on a full disk = %v, want NoLeader", err)
 			}
 
 			must(t, n.Rejoined(t.Context())) // no other node could take its traffic
@@ -198,12 +208,12 @@ func TestDirectoryRemoved(t *testing.T) {
 			"raft's snapshot": n.store.raftNode.Load().raft.Snapshot().Error(),
 		} {
 			if err == nil || !strings.Contains(err.Error(), "was removed or replaced") {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf(`%s without the directory = %v, want "was removed or replaced"`, what, err)
 			}
 		}
 
 		if st := n.Status(); !strings.Contains(st.StorageFailed, "was removed or replaced") {
-			t.Errorf("%+v", st)
+			t.Errorf(`status without the directory = %+v, want "was removed or replaced" as StorageFailed`, st)
 		}
 	}
 

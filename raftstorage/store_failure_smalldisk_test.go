@@ -43,7 +43,7 @@ func leaveFree(t *testing.T, dir string, free int64) {
 	t.Helper()
 	path := filepath.Join(dir, "ballast")
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		t.Fatal(err)
+		t.Fatalf("removing the ballast = %v, want success or ErrNotExist", err)
 	}
 
 	var st syscall.Statfs_t
@@ -61,7 +61,7 @@ func leaveFree(t *testing.T, dir string, free int64) {
 	if _, err := io.CopyN(
 		f, strings.NewReader(strings.Repeat("x", int(size))), size,
 	); err != nil && !state.IsDiskFull(err) {
-		t.Fatal(err)
+		t.Fatalf("writing %d bytes of ballast = %v, want success or a full disk", size, err)
 	}
 
 	must(t, f.Close())
@@ -222,7 +222,7 @@ func (d *smallDisks) check() {
 			"applying log entries that were skipped",
 		} {
 			if strings.Contains(e.Message, wrong) {
-				d.t.Fatalf("%s %v", e.Message, e.ContextMap())
+				d.t.Fatalf("the log says %q %v, want the state intact despite the full disk", e.Message, e.ContextMap())
 			}
 		}
 	}

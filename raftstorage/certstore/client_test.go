@@ -89,7 +89,7 @@ func TestClientLocks(t *testing.T) {
 		t.Helper()
 		ok, err := s.TryLock(t.Context(), "x")
 		if ok != want || err != nil {
-			t.Errorf("free %t, %v", ok, err)
+			t.Errorf("TryLock on the server = %t, %v, want %t", ok, err, want)
 		}
 		if ok {
 			if err := s.Unlock(t.Context(), "x"); err != nil {
@@ -103,7 +103,7 @@ func TestClientLocks(t *testing.T) {
 	}
 	free(false)
 	if ok, err := c.TryLock(t.Context(), "x"); ok || err != nil {
-		t.Errorf("try: %t, %v", ok, err)
+		t.Errorf("the client's TryLock of a held lock = %t, %v, want false", ok, err)
 	}
 	if err := c.RenewLockLease(t.Context(), "x", time.Minute); err != nil {
 		t.Error(err)
@@ -122,7 +122,7 @@ func TestClientLocks(t *testing.T) {
 
 	// A process that ends gives back what it has.
 	if ok, err := c.TryLock(t.Context(), "x"); !ok || err != nil {
-		t.Fatalf("%t, %v", ok, err)
+		t.Fatalf("the client's TryLock of a free lock = %t, %v, want true", ok, err)
 	}
 	if err := c.locks["x"][0].body.Close(); err != nil {
 		t.Error(err)

@@ -129,10 +129,10 @@ func TestLostNodes(t *testing.T) {
 	// Without a quorum what is known is served, and what is not fails.
 	shut(t, nodes[2])
 	if got := load(t, storages[1], "certificates/le/a/a.key"); got != "secret" {
-		t.Errorf("%q", got)
+		t.Errorf(`Load without a quorum = %q, want "secret"`, got)
 	}
 	if list, err := storages[1].List(t.Context(), "certificates", true); err != nil || len(list) != 5 {
-		t.Errorf("list: %v, %v", list, err)
+		t.Errorf("List without a quorum = %v, %v, want 5 keys", list, err)
 	}
 
 	steps := map[string]func(s certmagic.Storage) error{
@@ -159,7 +159,11 @@ func TestLostNodes(t *testing.T) {
 			err := step()
 			if patient := errors.Is(err, context.DeadlineExceeded); err == nil ||
 				patient != (name != "what no longer may work") {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf(
+					"%s without a quorum = %v, want DeadlineExceeded from Lock and Store, another error from a renewal",
+					name,
+					err,
+				)
 			}
 		})
 	}

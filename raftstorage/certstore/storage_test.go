@@ -91,21 +91,28 @@ func TestWithoutTheKey(t *testing.T) {
 		Keys: func() []*keyring.KEK { return []*keyring.KEK{keyring.NewKEK()} },
 	}))
 	if got := load(t, locked, "certificates/le/a/a.crt"); got != "public" {
-		t.Errorf("the certificate is %q", got)
+		t.Errorf(`Load of a certificate with the wrong KEK = %q, want "public"`, got)
 	}
 
-	if _, err := locked.Load(t.Context(), "certificates/le/a/a.key"); resource.CodeOf(err) != resource.Conflict ||
-		!keyring.IsMissingKEK(err) || errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the key: %v", err)
+	_, err := locked.Load(t.Context(), "certificates/le/a/a.key")
+	if resource.CodeOf(err) != resource.Conflict {
+		t.Errorf("Load of a private key with the wrong KEK = %v, want Conflict", err)
 	}
+	if !keyring.IsMissingKEK(err) {
+		t.Errorf("Load of a private key with the wrong KEK = %v, want it to report the missing KEK", err)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Load of a private key with the wrong KEK = %v, want an error other than ErrNotExist", err)
+	}
+
 	if !locked.Exists(t.Context(), "certificates/le/a/a.key") {
 		t.Error("the key does not exist")
 	}
 	if info, err := locked.Stat(t.Context(), "certificates/le/a/a.key"); err != nil || !info.IsTerminal {
-		t.Errorf("stat: %+v, %v", info, err)
+		t.Errorf("Stat of a private key with the wrong KEK = %+v, %v, want a terminal key", info, err)
 	}
 	if got := load(t, s, "certificates/le/a/a.key"); got != "secret" {
-		t.Errorf("with the key again: %q", got)
+		t.Errorf(`Load with the right KEK again = %q, want "secret"`, got)
 	}
 }
 
@@ -135,28 +142,40 @@ func TestProbes(t *testing.T) {
 	before := n.proposals.Load()
 	store(t, s, "rw_test_123", "abc")
 	if got := load(t, s, "rw_test_123"); got != "abc" {
-		t.Errorf("loaded %q", got)
+		t.Errorf(`Load of the probe = %q, want "abc"`, got)
 	}
-	if info, err := s.Stat(t.Context(), "rw_test_123"); err != nil || !info.IsTerminal || info.Size != 3 ||
-		!s.Exists(t.Context(), "rw_test_123") {
-		t.Errorf("stat: %+v, %v", info, err)
+
+	info, err := s.Stat(t.Context(), "rw_test_123")
+	if err != nil {
+		t.Fatalf("Stat of the probe: %v", err)
+	}
+	if !info.IsTerminal || info.Size != 3 {
+		t.Errorf("Stat of the probe = %+v, want a terminal key of 3 bytes", info)
+	}
+	if !s.Exists(t.Context(), "rw_test_123") {
+		t.Error("Exists of the stored probe = false, want true")
 	}
 
 	if err := s.Delete(t.Context(), "rw_test_123"); err != nil {
 		t.Error(err)
 	}
 	if _, err := s.Load(t.Context(), "rw_test_123"); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("after it was deleted: %v", err)
+		t.Errorf("Load of the deleted probe = %v, want ErrNotExist", err)
 	}
 
 	for i := range 10 * maxTestValues {
 		store(t, s, fmt.Sprintf("rw_test_%d", i), "abc")
 	}
 	if len(s.testValues.values) > maxTestValues || len(s.testValues.order) > maxTestValues {
-		t.Errorf("%d probes are kept", len(s.testValues.values))
+		t.Errorf(
+			"%d probes are kept and %d queued, want at most %d",
+			len(s.testValues.values),
+			len(s.testValues.order),
+			maxTestValues,
+		)
 	}
 	if n.proposals.Load() != before {
-		t.Error("probes travel")
+		t.Error("probes were proposed to the cluster, want them kept on the node")
 	}
 
 	locked := New(n, keyring.New(n, keyring.Source{
@@ -175,10 +194,10 @@ func TestFreshness(t *testing.T) {
 		t.Helper()
 		before := n.barriers.Load()
 		if _, err := s.Load(t.Context(), key); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: Load(%q) = %v, want ErrNotExist", what, key, err)
 		}
 		if got := n.barriers.Load() > before; got != want {
-			t.Errorf("%s: asked %t", what, got)
+			t.Errorf("%s: Load asked the cluster: %t, want %t", what, got, want)
 		}
 	}
 
@@ -189,7 +208,7 @@ func TestFreshness(t *testing.T) {
 	before := n.barriers.Load()
 	load(t, s, "certificates/le/a/a.crt")
 	if n.barriers.Load() != before {
-		t.Error("asked for what is here")
+		t.Error("Load asked the cluster for a key that the node has")
 	}
 
 	var wg sync.WaitGroup
@@ -198,7 +217,7 @@ func TestFreshness(t *testing.T) {
 	}
 	wg.Wait()
 	if asked := n.barriers.Load() - before; asked > 100 {
-		t.Errorf("200 strangers made us ask %d times", asked)
+		t.Errorf("200 concurrent loads of a missing key asked the cluster %d times, want at most 100", asked)
 	}
 }
 
@@ -221,8 +240,13 @@ func TestLargeDirectory(t *testing.T) {
 	if err := s.Delete(t.Context(), "ocsp"); err != nil {
 		t.Fatal(err)
 	}
-	if list, err := s.List(t.Context(), "", true); err != nil || len(list) != 1 || list[0] != "ocsp-other" {
-		t.Errorf("left: %v, %v", list, err)
+
+	list, err := s.List(t.Context(), "", true)
+	if err != nil {
+		t.Fatalf("List after deleting ocsp: %v", err)
+	}
+	if len(list) != 1 || list[0] != "ocsp-other" {
+		t.Errorf("List after deleting ocsp = %v, want only ocsp-other", list)
 	}
 }
 
@@ -241,7 +265,7 @@ func TestCancelled(t *testing.T) {
 		"pki": func() error { _, err := s.Load(ctx, "pki/authorities/x/root.crt"); return err }(),
 	} {
 		if !errors.Is(err, context.Canceled) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s with a canceled context = %v, want context.Canceled", name, err)
 		}
 	}
 
@@ -421,7 +445,7 @@ func TestAuthorityIsWaitedFor(t *testing.T) {
 	const dir = "pki/authorities/local/"
 	maker, other := New(n, keys), New(n, keys)
 	if _, err := maker.Load(t.Context(), dir+"root.crt"); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatal(err)
+		t.Fatalf("Load of a new authority's root = %v, want ErrNotExist", err)
 	}
 
 	store := func(name string) {
@@ -436,7 +460,7 @@ func TestAuthorityIsWaitedFor(t *testing.T) {
 	found.Go(func() {
 		for _, name := range []string{"root.crt", "root.key", "intermediate.crt", "intermediate.key"} {
 			if value, err := other.Load(t.Context(), dir+name); err != nil || string(value) != name {
-				t.Errorf("%s: %q, %v", name, value, err)
+				t.Errorf("Load of %s while the authority is created = %q, %v, want %q", name, value, err, name)
 			}
 		}
 	})
@@ -447,7 +471,7 @@ func TestAuthorityIsWaitedFor(t *testing.T) {
 	found.Wait()
 	if _, err := other.Load(t.Context(), "pki/authorities/other/root.key"); !errors.Is(err, fs.ErrNotExist) ||
 		other.authorities.isCreating("pki/authorities/other") {
-		t.Errorf("looking for a key without a certificate: %v", err)
+		t.Errorf("Load of a key without a certificate = %v, want ErrNotExist and no authority begun", err)
 	}
 }
 

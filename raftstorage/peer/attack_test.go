@@ -59,12 +59,14 @@ func TestAttacks(t *testing.T) {
 	}
 
 	wg.Wait()
-	if term, applied := v.raft.CurrentTerm(), v.fsm.count(); term != v.term || applied != 0 ||
-		v.raft.State() != raft.Leader {
-		t.Fatalf(
-			"the term is %d, it was %d; %d commands were applied; the node is %v", term, v.term, applied,
-			v.raft.State(),
-		)
+	if term := v.raft.CurrentTerm(); term != v.term {
+		t.Fatalf("term after the strangers' requests = %d, want it to stay %d", term, v.term)
+	}
+	if applied := v.fsm.count(); applied != 0 {
+		t.Fatalf("%d commands of strangers were applied, want none", applied)
+	}
+	if role := v.raft.State(); role != raft.Leader {
+		t.Fatalf("the node is %v after the strangers' requests, want Leader", role)
 	}
 
 	// What was sent is what it takes: a member can do it.
@@ -75,7 +77,7 @@ func TestAttacks(t *testing.T) {
 	}
 	err := transport.RequestVote("", v.address, request, &raft.RequestVoteResponse{})
 	if err != nil || v.raft.CurrentTerm() < v.term+1000 {
-		t.Errorf("a member cannot do it either: the term is %d, %v", v.raft.CurrentTerm(), err)
+		t.Errorf("a member's RequestVote led to term %d, %v, want at least %d", v.raft.CurrentTerm(), err, v.term+1000)
 	}
 }
 

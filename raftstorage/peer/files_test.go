@@ -171,8 +171,10 @@ func TestOwnPKI(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cred := NewCredentials("prod", "a")
 			if err := cred.UseFiles(tt.files); err != nil {
-				if tt.err == "" || !strings.Contains(err.Error(), tt.err) {
-					t.Error(err)
+				if tt.err == "" {
+					t.Errorf("UseFiles = %v, want success", err)
+				} else if !strings.Contains(err.Error(), tt.err) {
+					t.Errorf("UseFiles = %v, want %q in it", err, tt.err)
 				}
 				return
 			}
@@ -180,7 +182,7 @@ func TestOwnPKI(t *testing.T) {
 			answer, err := call(t, listen(t, cred, Options{}), b, "")
 			if tt.err != "" {
 				if !NotSent(err) || !strings.Contains(err.Error(), tt.err) {
-					t.Errorf("error is %v, want %q in it", err, tt.err)
+					t.Errorf("calling the peer = %v, want a NotSent error with %q", err, tt.err)
 				}
 				if tt.log != "" {
 					b.complained(t, tt.log)
@@ -193,7 +195,7 @@ func TestOwnPKI(t *testing.T) {
 				want = "{Cluster:prod ServerID:a "
 			}
 			if err != nil || !strings.HasPrefix(answer, want) {
-				t.Errorf("%q, %v", answer, err)
+				t.Errorf("calling the peer = %q, %v, want an identity that starts with %q", answer, err, want)
 			}
 		})
 	}
@@ -318,9 +320,14 @@ func TestFilesErrors(t *testing.T) {
 				tt.change(&f)
 			}
 			err := NewCredentials("prod", "a").UseFiles(f)
-			if (tt.err == "" && err != nil) ||
-				(tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
-				t.Errorf("error is %v, want %q in it", err, tt.err)
+			if tt.err == "" {
+				if err != nil {
+					t.Errorf("UseFiles = %v, want success", err)
+				}
+				return
+			}
+			if err == nil || !strings.Contains(err.Error(), tt.err) {
+				t.Errorf("UseFiles = %v, want an error with %q", err, tt.err)
 			}
 		})
 	}

@@ -129,18 +129,21 @@ func TestFloods(t *testing.T) {
 		}
 
 		for i := range 3 {
-			if err := dial(); (err != nil) != (i == 2) {
-				t.Errorf("raft connection %d: %v", i+1, err)
-			} else if err != nil &&
-				(!NotSent(err) || !strings.Contains(err.Error(), "it has too many connections for dgate-raft/1")) {
-				t.Errorf("raft connection %d: %v", i+1, err)
+			switch err := dial(); {
+			case (err != nil) != (i == 2):
+				t.Errorf("dialing raft connection %d = %v, want only the third to fail", i+1, err)
+			case err == nil: // within the limit
+			case !NotSent(err):
+				t.Errorf("dialing raft connection %d = %v, want a NotSent error", i+1, err)
+			case !strings.Contains(err.Error(), "it has too many connections for dgate-raft/1"):
+				t.Errorf("dialing raft connection %d = %v, want too many connections for dgate-raft/1", i+1, err)
 			}
 		}
 
 		for i := range 3 {
 			_, err := call(t, listen(t, credentials(t, fmt.Sprint(i), secret), Options{}), b, "")
 			if (err != nil) != (i == 2) {
-				t.Errorf("RPC connection %d: %v", i+1, err)
+				t.Errorf("calling over RPC connection %d = %v, want only the third to fail", i+1, err)
 			}
 		}
 
@@ -228,7 +231,7 @@ func TestDeadPeer(t *testing.T) {
 	<-stay
 	between.cut()
 	if err := <-result; err == nil || NotSent(err) { // it would wait for ever otherwise
-		t.Error(err)
+		t.Errorf("a request whose connection was cut after it arrived = %v, want an error other than NotSent", err)
 	}
 }
 

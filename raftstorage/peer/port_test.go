@@ -131,12 +131,12 @@ func TestRaftLayer(t *testing.T) {
 
 	_, err := from.Dial(address, 5*time.Second)
 	if !NotSent(err) || !strings.Contains(err.Error(), "it accepts no connections for dgate-raft/1") {
-		t.Errorf("raft does not run there: %v", err)
+		t.Errorf("Dial to a port without raft = %v, want a NotSent error that says it accepts no connections", err)
 	}
 
 	first := b.Raft()
 	if got := first.Addr().String(); got != "b.example:7373" {
-		t.Errorf("address is %s", got)
+		t.Errorf("Addr = %s, want the advertised b.example:7373", got)
 	}
 	pair := func(to raft.StreamLayer) (client, server net.Conn) {
 		t.Helper()
@@ -162,12 +162,12 @@ func TestRaftLayer(t *testing.T) {
 	}
 	got := make([]byte, 5)
 	if _, err := io.ReadFull(server, got); err != nil || string(got) != "hello" {
-		t.Fatalf("%q, %v", got, err)
+		t.Fatalf(`the server read %q, %v, want "hello"`, got, err)
 	}
 
 	second := b.Raft()
 	if _, err := first.Accept(); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("the layer before: %v", err)
+		t.Errorf("Accept on a replaced layer = %v, want net.ErrClosed", err)
 	}
 	if _, err := client.Read(got); err == nil {
 		t.Error("a connection of the layer before is still open")
@@ -182,7 +182,7 @@ func TestRaftLayer(t *testing.T) {
 		t.Error("a closed layer's connection can still be written to")
 	}
 	if _, err := from.Dial(address, time.Second); !NotSent(err) {
-		t.Errorf("a closed layer dials: %v", err)
+		t.Errorf("Dial on a closed layer = %v, want a NotSent error", err)
 	}
 }
 
@@ -213,7 +213,7 @@ func TestStall(t *testing.T) {
 		client.Write([]byte("half"))
 		server.Read(buffer)
 		if _, err := server.Read(buffer); !isTimeout(err) {
-			t.Errorf("read: %v", err)
+			t.Errorf("Read after half a request = %v, want a timeout", err)
 		}
 	})
 
@@ -227,7 +227,7 @@ func TestStall(t *testing.T) {
 		}
 		time.AfterFunc(2*stall, func() { client.Write([]byte("late")) })
 		if n, err := server.Read(buffer); err != nil || string(buffer[:n]) != "late" {
-			t.Errorf("%q, %v", buffer[:n], err)
+			t.Errorf(`Read after a pause between requests = %q, %v, want "late"`, buffer[:n], err)
 		}
 	})
 
@@ -239,7 +239,7 @@ func TestStall(t *testing.T) {
 			_, err = client.Write(buffer)
 		}
 		if !isTimeout(err) {
-			t.Errorf("write: %v", err)
+			t.Errorf("Write to a peer that does not read = %v, want a timeout", err)
 		}
 	})
 }

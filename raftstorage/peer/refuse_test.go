@@ -66,9 +66,15 @@ func TestRefusals(t *testing.T) {
 				}
 				return
 			}
-			if !NotSent(err) || !strings.Contains(err.Error(), tt.dials) ||
-				!strings.Contains(err.Error(), b.Addr().String()) {
-				t.Errorf("error is %v, want %q in it", err, tt.dials)
+
+			if !NotSent(err) {
+				t.Fatalf("calling the peer = %v, want a NotSent error with %q", err, tt.dials)
+			}
+			if !strings.Contains(err.Error(), tt.dials) {
+				t.Errorf("calling the peer = %v, want %q in it", err, tt.dials)
+			}
+			if !strings.Contains(err.Error(), b.Addr().String()) {
+				t.Errorf("calling the peer = %v, want its address %s in it", err, b.Addr())
 			}
 
 			b.complained(t, tt.complains)

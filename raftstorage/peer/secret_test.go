@@ -84,7 +84,7 @@ func TestSecretIsRedacted(t *testing.T) {
 	}
 	all := fmt.Sprintf("%v %+v %#v %s %q %v", s, s, s, s, s, struct{ S *Secret }{s}) + string(encoded)
 	if strings.Contains(all, "horse") || strings.Contains(all, fmt.Sprintf("%x", "horse")) {
-		t.Error(all)
+		t.Errorf("printing and marshaling a secret gave %s, want it redacted everywhere", all)
 	}
 }
 
@@ -92,8 +92,15 @@ func TestNewSecret(t *testing.T) {
 	t.Parallel()
 	for range 5000 {
 		s := NewSecret()
-		if again, err := ParseSecret(s.Text()); err != nil || len(s.key) != 32 || !bytes.Equal(again.key, s.key) {
-			t.Fatalf("a new secret is read as another one: %v", err)
+		again, err := ParseSecret(s.Text())
+		if err != nil {
+			t.Fatalf("ParseSecret of a new secret's text: %v", err)
+		}
+		if len(s.key) != 32 {
+			t.Fatalf("NewSecret made a key of %d bytes, want 32", len(s.key))
+		}
+		if !bytes.Equal(again.key, s.key) {
+			t.Fatal("ParseSecret of a new secret's text gave another key, want the same")
 		}
 	}
 }
@@ -190,9 +197,22 @@ func FuzzParseToken(f *testing.F) {
 			return
 		}
 		again, err := ParseToken(token.String())
-		if err != nil || again.Cluster != token.Cluster || again.Secret != token.Secret ||
-			len(again.Addresses) != len(token.Addresses) {
-			t.Errorf("%q is read as %+v, which is written as %q and read as %+v, %v", text, token, token, again, err)
+		if err != nil {
+			t.Fatalf("token %q is written as %q, which does not parse: %v", text, token, err)
+		}
+		if again.Cluster != token.Cluster {
+			t.Errorf("token %q has cluster %q after a round trip, want %q", text, again.Cluster, token.Cluster)
+		}
+		if again.Secret != token.Secret {
+			t.Errorf("token %q has secret %q after a round trip, want %q", text, again.Secret, token.Secret)
+		}
+		if len(again.Addresses) != len(token.Addresses) {
+			t.Errorf(
+				"token %q has addresses %q after a round trip, want %d",
+				text,
+				again.Addresses,
+				len(token.Addresses),
+			)
 		}
 	})
 }
@@ -212,16 +232,25 @@ func FuzzParseSecret(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		secret, err := ParseSecret(text)
 		if err != nil {
-			if trimmed := strings.TrimSpace(text); len(trimmed) > 20 && utf8.ValidString(trimmed) &&
-				strings.Contains(err.Error(), trimmed) {
-				t.Errorf("the error repeats the secret: %v", err)
+			trimmed := strings.TrimSpace(text)
+			if len(trimmed) <= 20 || !utf8.ValidString(trimmed) {
+				return
+			}
+			if strings.Contains(err.Error(), trimmed) {
+				t.Errorf("ParseSecret = %v, want an error that does not repeat the secret", err)
 			}
 			return
 		}
 
 		again, err := ParseSecret(secret.Text())
-		if err != nil || !bytes.Equal(again.key, secret.key) || again.Text() != secret.Text() {
-			t.Errorf("%q has the text %q, which is another secret, %v", text, secret.Text(), err)
+		if err != nil {
+			t.Fatalf("secret %q is written as %q, which does not parse: %v", text, secret.Text(), err)
+		}
+		if !bytes.Equal(again.key, secret.key) {
+			t.Errorf("secret %q has key %x after a round trip, want %x", text, again.key, secret.key)
+		}
+		if again.Text() != secret.Text() {
+			t.Errorf("secret %q has text %q after a round trip, want %q", text, again.Text(), secret.Text())
 		}
 	})
 }

@@ -112,7 +112,12 @@ func TestRestartsAndReloadsKeepTheSchedule(t *testing.T) {
 			s, stop := start(t, source, dir)
 			if got := s.Status().Last; !got.Time.Equal(time.Now().Truncate(time.Hour)) ||
 				got.Size != int64(len(source.data)) {
-				t.Errorf("at %v, the last backup is %+v", time.Now(), got)
+				t.Errorf(
+					"at %v, the last backup is %+v, want %d bytes from the full hour",
+					time.Now(),
+					got,
+					len(source.data),
+				)
 			}
 			pass(7 * time.Minute)
 			s.Configure(s.Status().Options)
@@ -122,9 +127,13 @@ func TestRestartsAndReloadsKeepTheSchedule(t *testing.T) {
 
 		expectFiles(t, dir, at("020000"), at("030000"))
 		for name, want := range map[string]os.FileMode{"": 0o700, at("030000"): 0o600} {
-			if info, err := os.Stat(filepath.Join(dir, name)); err != nil ||
-				(info.Mode().Perm() != want && runtime.GOOS != "windows") {
-				t.Errorf("%q: %v, %v, want mode %v", name, info, err, want)
+			info, err := os.Stat(filepath.Join(dir, name))
+			if err != nil {
+				t.Errorf("Stat of %q in the backup directory: %v", name, err)
+				continue
+			}
+			if info.Mode().Perm() != want && runtime.GOOS != "windows" {
+				t.Errorf("%q in the backup directory has mode %v, want %v", name, info.Mode().Perm(), want)
 			}
 		}
 	})
@@ -163,16 +172,23 @@ func TestFailureLosesNothing(t *testing.T) {
 				source.set(nil, true, err)
 				pass(time.Hour + 2*time.Minute)
 				expectFiles(t, dir, at("000000"), at("010000"))
-				if got := s.Status(); got.Problem == nil || got.Failures != 3 ||
-					filepath.Base(got.Last.Path) != at("010000") {
-					t.Errorf("status: %+v", got)
+
+				failing := s.Status()
+				if failing.Problem == nil {
+					t.Errorf("status while backups fail = %+v, want a problem", failing)
+				}
+				if failing.Failures != 3 {
+					t.Errorf("the status counts %d failed backups, want 3", failing.Failures)
+				}
+				if got := filepath.Base(failing.Last.Path); got != at("010000") {
+					t.Errorf("last backup after the failures = %s, want %s", got, at("010000"))
 				}
 
 				source.set(nil, false, nil)
 				pass(time.Minute)
 				expectFiles(t, dir, at("010000"), at("020300"))
 				if got := s.Status(); got.Problem != nil {
-					t.Errorf("status: %+v", got)
+					t.Errorf("status after a successful backup = %+v, want no problem", got)
 				}
 			})
 		})
@@ -190,8 +206,15 @@ func TestDamagedFileIsReplacedAfterRestart(t *testing.T) {
 
 		source.set(errors.New("joining"), false, nil)
 		s, _ = start(t, source, dir)
-		if got := s.Status(); got.Last != (File{}) || got.Problem == nil || got.Failures != 0 {
-			t.Errorf("status: %+v", got)
+		got := s.Status()
+		if got.Last != (File{}) {
+			t.Errorf("last backup after a restart with a damaged file = %+v, want none", got.Last)
+		}
+		if got.Problem == nil {
+			t.Errorf("status while the source is not ready = %+v, want a problem", got)
+		}
+		if got.Failures != 0 {
+			t.Errorf("the status counts %d failures while the source is not ready, want 0", got.Failures)
 		}
 
 		source.set(nil, false, nil)

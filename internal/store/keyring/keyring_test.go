@@ -219,8 +219,16 @@ func FuzzOpen(f *testing.F) {
 	f.Add("dg1.")
 	f.Add("dg1.AQA")
 	f.Fuzz(func(t *testing.T, text string) {
-		if got, err := k.Open(secret, "data", text); err == nil && (text != good || got != plain) {
-			t.Errorf("%q decrypts to %q", text, got)
+		got, err := k.Open(secret, "data", text)
+		if err != nil {
+			return
+		}
+
+		if text != good {
+			t.Fatalf("Open(%q) = %q, want an error for a text that was not sealed", text, got)
+		}
+		if got != plain {
+			t.Errorf("Open(%q) = %q, want %q", text, got, plain)
 		}
 	})
 }

@@ -15,8 +15,11 @@ import (
 func propose(t *testing.T, store *changetest.Store, ops ...state.Op) {
 	t.Helper()
 	out, err := store.Propose(t.Context(), ops...)
-	if err != nil || out.Err != nil {
-		t.Fatal(err, out.Err)
+	if err != nil {
+		t.Fatalf("Propose: %v", err)
+	}
+	if out.Err != nil {
+		t.Fatalf("Propose was refused with %v, want it applied", out.Err)
 	}
 }
 
@@ -47,17 +50,25 @@ func TestAnotherKEK(t *testing.T) {
 			k := keyring.New(store, source)
 			_, err := k.Open(secret, "data", text)
 			want := "secret default/k cannot be read: it was encrypted with another encryption_key, or cluster secret or name, or its key file is missing: list that key after the new one in encryption_key, or put that secret in the cluster's secret_previous"
-			if err == nil || err.Error() != want || !keyring.IsMissingKEK(err) {
-				t.Errorf("Open: error %v, want %s", err, want)
+			if err == nil || err.Error() != want {
+				t.Errorf("Open = %v, want %s", err, want)
+			}
+			if !keyring.IsMissingKEK(err) {
+				t.Errorf("Open = %v, want it to report a missing KEK", err)
 			}
 			if _, err := k.Unlock(t.Context()); !keyring.IsMissingKEK(err) {
-				t.Errorf("Unlock: error %v", err)
+				t.Errorf("Unlock = %v, want it to report a missing KEK", err)
 			}
 
 			_, err = k.Seal(t.Context(), resource.Key{Kind: "secret", Namespace: "default", Name: "new"}, "data", plain)
-			if resource.CodeOf(err) != resource.Conflict || !keyring.IsMissingKEK(err) ||
-				!strings.Contains(err.Error(), want) {
-				t.Errorf("Seal: error %v", err)
+			if resource.CodeOf(err) != resource.Conflict {
+				t.Fatalf("Seal = %v, want Conflict", err)
+			}
+			if !keyring.IsMissingKEK(err) {
+				t.Errorf("Seal = %v, want it to report a missing KEK", err)
+			}
+			if !strings.Contains(err.Error(), want) {
+				t.Errorf("Seal = %v, want %q in it", err, want)
 			}
 		})
 	}

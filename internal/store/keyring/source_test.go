@@ -56,9 +56,18 @@ func TestParseKEK(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			kek, err := keyring.ParseKEK(tt.text)
-			if (tt.want == "" && (err != nil || kek == nil)) ||
-				(tt.want != "" && (err == nil || err.Error() != tt.want)) {
-				t.Errorf("error %v, want %q", err, tt.want)
+			if tt.want != "" {
+				if err == nil || err.Error() != tt.want {
+					t.Errorf("ParseKEK(%q) = %v, want the error %q", tt.text, err, tt.want)
+				}
+				return
+			}
+
+			if err != nil {
+				t.Fatalf("ParseKEK(%q) = %v, want a key", tt.text, err)
+			}
+			if kek == nil {
+				t.Errorf("ParseKEK(%q) = nil without an error, want a key", tt.text)
 			}
 		})
 	}
@@ -67,7 +76,7 @@ func TestParseKEK(t *testing.T) {
 	a, errA := keyring.ParseKEK(hexKey)
 	b, errB := keyring.ParseKEK(base64Key)
 	if errA != nil || errB != nil {
-		t.Fatal(errA, errB)
+		t.Fatalf("ParseKEK gave the errors %v for hex and %v for base64, want none", errA, errB)
 	}
 
 	opens(t, keyring.New(store, configured(b)), seal(t, keyring.New(store, configured(a)), plain))
@@ -195,14 +204,14 @@ func TestChangeOfKEK(t *testing.T) {
 		k := keyring.New(store, step.with)
 		opens(t, k, text)
 		if renewed, err := k.Unlock(t.Context()); err != nil || renewed != 1 {
-			t.Fatal(step.name, renewed, err)
+			t.Fatalf("%s: Unlock with both KEKs renewed %d data keys, %v, want 1", step.name, renewed, err)
 		}
 
 		stored := dataKeys(t, store)
 		k = keyring.New(store, step.after)
 		opens(t, k, text)
 		if renewed, err := k.Unlock(t.Context()); err != nil || renewed != 0 {
-			t.Fatal(step.name, renewed, err)
+			t.Fatalf("%s: Unlock with only the new KEK renewed %d data keys, %v, want 0", step.name, renewed, err)
 		}
 		if now := dataKeys(t, store); len(now) != 1 || now[0] != stored[0] {
 			t.Errorf("%s: nothing was to do, but data keys changed from %v to %v", step.name, stored, now)

@@ -125,13 +125,19 @@ func TestCountedAgain(t *testing.T) {
 	cmd := Command{ID: [16]byte{3}, Time: testTime, Ops: []Op{count(t, "a")}}
 	first := s.command(cmd)
 	again := s.command(cmd)
-	if first.Err != nil || again.Err != nil || !bytes.Equal(first.Results[0].Data, again.Results[0].Data) {
-		t.Errorf("%s, then %s; %v, %v", first.Results[0].Data, again.Results[0].Data, first.Err, again.Err)
+	if first.Err != nil {
+		t.Fatalf("the first increment: %v", first.Err)
+	}
+	if again.Err != nil {
+		t.Fatalf("the retried increment: %v", again.Err)
+	}
+	if !bytes.Equal(first.Results[0].Data, again.Results[0].Data) {
+		t.Errorf("the retried increment = %s, want %s as at first", again.Results[0].Data, first.Results[0].Data)
 	}
 
 	s.must(count(t, "a"))
 	if o := s.command(cmd); resource.CodeOf(o.Err) != resource.OutcomeUnknown {
-		t.Errorf("after another count: %+v", o)
+		t.Errorf("a retry after another increment = %+v, want OutcomeUnknown", o)
 	}
 }
 

@@ -86,27 +86,38 @@ func TestNotUnderstood(t *testing.T) {
 				t.Errorf("the entry before: %v", outcomes[0].Err)
 			}
 			if tt.want == "" {
-				if outcomes[1].Err != nil || outcomes[2].Err != nil || s.HaltErr() != nil {
-					t.Errorf("outcomes %v, halted %v", outcomes, s.HaltErr())
+				if outcomes[1].Err != nil {
+					t.Errorf("Apply of the entry = %v, want success", outcomes[1].Err)
+				}
+				if outcomes[2].Err != nil {
+					t.Errorf("Apply of the entry after it = %v, want success", outcomes[2].Err)
+				}
+				if err := s.HaltErr(); err != nil {
+					t.Errorf("HaltErr = %v, want no halt", err)
 				}
 				return
 			}
 
 			var halt *HaltError
 			for _, o := range append(outcomes[1:], s.Apply(entries[2:])...) {
-				if !errors.As(o.Err, &halt) || halt.Index != 3 || !strings.Contains(halt.Reason, tt.want) {
-					t.Errorf("entry %d: %v", o.Index, o.Err)
+				switch {
+				case !errors.As(o.Err, &halt):
+					t.Errorf("Apply of entry %d = %v, want a HaltError", o.Index, o.Err)
+				case halt.Index != 3:
+					t.Errorf("Apply of entry %d reports a halt at %d, want 3: %v", o.Index, halt.Index, o.Err)
+				case !strings.Contains(halt.Reason, tt.want):
+					t.Errorf("Apply of entry %d halts with the reason %q, want %q in it", o.Index, halt.Reason, tt.want)
 				}
 			}
 			if s.HaltErr() == nil || s.AppliedIndex() != 2 {
-				t.Errorf("halted %v, applied %d", s.HaltErr(), s.AppliedIndex())
+				t.Errorf("HaltErr = %v with applied index %d, want a halt with 2", s.HaltErr(), s.AppliedIndex())
 			}
 			if _, ok := s.get(key("service", "a")); !ok {
 				t.Error("what was applied cannot be read any more")
 			}
 
 			if _, err := s.BeginSnapshot(); !errors.As(err, &halt) {
-				t.Errorf("snapshot: %v", err)
+				t.Errorf("BeginSnapshot after the halt = %v, want a HaltError", err)
 			}
 		})
 	}
@@ -135,15 +146,20 @@ func TestPanic(t *testing.T) {
 
 	outcomes := s.Apply(entries)
 	if outcomes[0].Err != nil || outcomes[0].Results == nil {
-		t.Errorf("before: %+v", outcomes[0])
+		t.Errorf("Apply of the entry before the panic = %+v, want results and no error", outcomes[0])
 	}
 	for _, o := range outcomes[1:] {
 		var halt *HaltError
-		if !errors.As(o.Err, &halt) || halt.Index != s.index+2 || !strings.Contains(halt.Reason, "panicked") {
-			t.Errorf("entry %d: %v", o.Index, o.Err)
+		switch {
+		case !errors.As(o.Err, &halt):
+			t.Errorf("Apply of entry %d = %v, want a HaltError", o.Index, o.Err)
+		case halt.Index != s.index+2:
+			t.Errorf("Apply of entry %d reports a halt at %d, want %d: %v", o.Index, halt.Index, s.index+2, o.Err)
+		case !strings.Contains(halt.Reason, "panicked"):
+			t.Errorf(`Apply of entry %d halts with the reason %q, want "panicked" in it`, o.Index, halt.Reason)
 		}
 	}
 	if s.AppliedIndex() != s.index+1 {
-		t.Errorf("applied %d", s.AppliedIndex())
+		t.Errorf("applied index after the panic = %d, want %d", s.AppliedIndex(), s.index+1)
 	}
 }

@@ -68,9 +68,10 @@ func TestDeterminism(t *testing.T) {
 			one := run(t, log, func(db *DB, rest []Entry) (int, *DB) {
 				// Whatever was tried again, nothing was applied twice.
 				latest := db.currentMeta()
-				if at, ok := appliedAt[latest.latestCommandID]; ok && at != latest.latestIndex &&
-					latest.latestCommandID != [16]byte{} {
-					t.Errorf("the command of entry %d was applied again at %d", at, latest.latestIndex)
+				if latest.latestCommandID != [16]byte{} {
+					if at, ok := appliedAt[latest.latestCommandID]; ok && at != latest.latestIndex {
+						t.Errorf("the command of entry %d was applied again at %d, want once", at, latest.latestIndex)
+					}
 				}
 
 				appliedAt[latest.latestCommandID] = latest.latestIndex

@@ -181,15 +181,23 @@ func describe(err error) string {
 func TestPutTwice(t *testing.T) {
 	s := open(t)
 	first := s.must(put(t, service("s", "http://a")))
-	if r := first.Results[0]; !r.Created || !r.Changed || r.Version != first.Index {
-		t.Errorf("first put: %+v", r)
+	if r := first.Results[0]; !r.Created || !r.Changed {
+		t.Errorf("first put = %+v, want it created and changed", r)
+	}
+	if got := first.Results[0].Version; got != first.Index {
+		t.Errorf("version after the first put = %d, want its index %d", got, first.Index)
 	}
 
 	hash, log := s.Hash(), s.Changelog()
 	same := s.must(put(t, service("s", "http://a")))
-	if r := same.Results[0]; r.Created || r.Changed || r.Version != first.Index ||
-		!r.UpdatedAt.Equal(first.Results[0].UpdatedAt) {
-		t.Errorf("identical put: %+v", r)
+	if r := same.Results[0]; r.Created || r.Changed {
+		t.Errorf("identical put = %+v, want it neither created nor changed", r)
+	}
+	if got := same.Results[0].Version; got != first.Index {
+		t.Errorf("version after an identical put = %d, want it to stay %d", got, first.Index)
+	}
+	if got, want := same.Results[0].UpdatedAt, first.Results[0].UpdatedAt; !got.Equal(want) {
+		t.Errorf("UpdatedAt after an identical put = %v, want it to stay %v", got, want)
 	}
 
 	log.Index = same.Index // it was applied
@@ -198,14 +206,22 @@ func TestPutTwice(t *testing.T) {
 	}
 	other := s.must(put(t, service("s", "http://b"), Condition{Mode: AtVersion, Version: first.Index}))
 	r := other.Results[0]
-	if r.Created || !r.Changed || r.Version != other.Index || !r.CreatedAt.Equal(first.Results[0].CreatedAt) ||
-		!r.UpdatedAt.After(r.CreatedAt) {
-		t.Errorf("second put: %+v", r)
+	if r.Created || !r.Changed {
+		t.Errorf("update = %+v, want it changed but not created", r)
+	}
+	if r.Version != other.Index {
+		t.Errorf("version after the update = %d, want its index %d", r.Version, other.Index)
+	}
+	if !r.CreatedAt.Equal(first.Results[0].CreatedAt) {
+		t.Errorf("CreatedAt after the update = %v, want it to stay %v", r.CreatedAt, first.Results[0].CreatedAt)
+	}
+	if !r.UpdatedAt.After(r.CreatedAt) {
+		t.Errorf("UpdatedAt after the update = %v, want it later than the creation at %v", r.UpdatedAt, r.CreatedAt)
 	}
 
 	rec, ok := s.get(key("service", "s"))
 	if !ok {
-		t.Fatal("not stored")
+		t.Fatal("the updated service is not stored")
 	}
 	if diff := cmp.Diff(r.Record, rec); diff != "" {
 		t.Errorf("result and record (-result +record):\n%s", diff)
@@ -216,9 +232,9 @@ func TestPutTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 	if svc := obj.(*resource.Service); svc.URLs[0] != "http://b" || svc.Version != other.Index {
-		t.Errorf("object: %+v", svc)
+		t.Errorf("stored service = %+v, want http://b at version %d", svc, other.Index)
 	}
 	if got := s.Changelog(); got.Count != 3 || got.LatestIndex != other.Index {
-		t.Errorf("changelog: %+v", got)
+		t.Errorf("changelog after the update = %+v, want 3 changes, the latest at %d", got, other.Index)
 	}
 }

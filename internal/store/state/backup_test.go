@@ -108,7 +108,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 		for name, want := range map[string]bool{"both": true, "moved": true, "gone": false} {
 			rec, ok := to.get(key("service", name))
 			if ok != want {
-				t.Errorf("service %s exists: %v", name, ok)
+				t.Errorf("service %s exists after the restore: %t, want %t", name, ok, want)
 			}
 			if ok && (rec.Version == to.Changelog().LatestIndex) == (name == "both") { // that is as it was
 				t.Errorf(
@@ -140,38 +140,54 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 			t.Errorf("the token of a lock went from %d to %d", lock.Version, got.Version)
 		}
 		if to.ClusterID() != "new" || to.SealID() != "old" {
-			t.Errorf("the id is %s, bound to %s", to.ClusterID(), to.SealID())
+			t.Errorf("cluster id and seal id after the restore = %s, %s, want new, old", to.ClusterID(), to.SealID())
 		}
 	}
 
 	check(to)
-	if to.Hash() == hash || to.Changelog().Count == changes || to.AppliedIndex() != to.index {
-		t.Errorf("description: %+v at %d", to.Changelog(), to.AppliedIndex())
+	if to.Hash() == hash {
+		t.Errorf("the hash is still %s after the restore, want another one", hash)
+	}
+	if to.Changelog().Count == changes {
+		t.Errorf("the changelog still counts %d changes, want the restore counted", changes)
+	}
+	if to.AppliedIndex() != to.index {
+		t.Errorf("applied index after the restore = %d, want %d", to.AppliedIndex(), to.index)
 	}
 	if _, resync, err := sub.Next(context.Background()); !resync || err != nil {
-		t.Errorf("subscribers are not told: %v %v", resync, err)
+		t.Errorf("Next after the restore asks for a resync: %t, %v, want true", resync, err)
 	}
-	if r, ok, err := to.LastRestore(); !ok || err != nil || r.ID != "r" || r.ClusterID != "old" ||
-		r.Index != from.index || !r.Taken.Equal(testTime) {
-		t.Errorf("last restore: %+v %v %v", r, ok, err)
+
+	last, ok, err := to.LastRestore()
+	if err != nil {
+		t.Fatalf("LastRestore: %v", err)
+	}
+	if !ok {
+		t.Fatal("LastRestore found nothing, want restore r")
+	}
+	if last.ID != "r" || last.ClusterID != "old" {
+		t.Errorf("LastRestore = %+v, want restore r from cluster old", last)
+	}
+	if last.Index != from.index || !last.Taken.Equal(testTime) {
+		t.Errorf("LastRestore = %+v, want the backup of index %d, taken at %v", last, from.index, testTime)
 	}
 
 	// References and claims are those of the backup.
 	if o := to.apply(del("service", "moved")); resource.CodeOf(o.Err) != resource.InUse {
-		t.Errorf("delete of what a restored route needs: %v", o.Err)
+		t.Errorf("delete of a restored route's service = %v, want InUse", o.Err)
 	}
 	o := to.apply(put(t, route("again", "both", nil, get, "/r")))
 	if resource.CodeOf(o.Err) != resource.ValidationFailed {
-		t.Errorf("a path that a restored route has: %v", o.Err)
+		t.Errorf("put of a route with a restored route's path = %v, want ValidationFailed", o.Err)
 	}
 
 	// What was applied before is not applied again, restoring included.
 	hash = to.Hash()
 	if o := to.command(before); o.Err != nil || to.Hash() != hash {
-		t.Errorf("a command from before: %+v", o)
+		t.Errorf("retry of a command from before the restore = %+v, want success and the same hash", o)
 	}
 	if o := to.command(cmds[len(cmds)-1]); o.Err != nil || to.Hash() != hash {
-		t.Errorf("restored again: %+v", o)
+		t.Errorf("retry of the restore = %+v, want success and the same hash", o)
 	}
 
 	to.reopen()
@@ -309,8 +325,14 @@ func TestRefusedBackups(t *testing.T) {
 		if o := s.restore(tt.cmds); resource.CodeOf(o.Err) != tt.code || !strings.Contains(o.Err.Error(), tt.text) {
 			t.Errorf("%s: %v, want %s: …%s…", tt.what, o.Err, tt.code, tt.text)
 		}
-		if _, ok := s.get(key("service", "kept")); !ok || s.AppliedIndex() != s.index || s.HaltErr() != nil {
-			t.Errorf("%s: the state changed: %v %d %v", tt.what, ok, s.AppliedIndex(), s.HaltErr())
+		if _, ok := s.get(key("service", "kept")); !ok {
+			t.Errorf("%s: the refused restore removed a service, want it kept", tt.what)
+		}
+		if s.AppliedIndex() != s.index {
+			t.Errorf("%s: applied index after the refused restore = %d, want %d", tt.what, s.AppliedIndex(), s.index)
+		}
+		if err := s.HaltErr(); err != nil {
+			t.Errorf("%s: HaltErr after the refused restore = %v, want no halt", tt.what, err)
 		}
 		s.must(put(t, service("more", "http://a"))) // and goes on
 	}
@@ -329,10 +351,10 @@ func TestRestoreOfANewerVersion(t *testing.T) {
 	newer[len(backupMagic)] = 9
 	o := s.restore(restoring("r", newer, 100))
 	if halted := new(HaltError); !errors.As(o.Err, &halted) || s.HaltErr() == nil {
-		t.Errorf("%v", o.Err)
+		t.Errorf("restore of a newer format = %v with HaltErr %v, want a halt in both", o.Err, s.HaltErr())
 	}
 	if s.AppliedIndex() != s.index-1 {
-		t.Errorf("applied %d of %d", s.AppliedIndex(), s.index)
+		t.Errorf("applied index after the halt = %d, want %d", s.AppliedIndex(), s.index-1)
 	}
 
 	s.whileHalted(t)
@@ -344,8 +366,16 @@ func (s *store) whileHalted(t *testing.T) {
 	if _, err := s.Backup(&buf, testTime); err != nil {
 		t.Error(err)
 	}
-	if _, counts, err := VerifyBackup(&buf); err != nil || counts["namespace"] != 1 || counts[Part] != 0 {
-		t.Errorf("%v %v", counts, err)
+
+	_, counts, err := VerifyBackup(&buf)
+	if err != nil {
+		t.Fatalf("VerifyBackup of a halted node's backup: %v", err)
+	}
+	if counts["namespace"] != 1 {
+		t.Errorf("a halted node's backup holds %v, want 1 namespace", counts)
+	}
+	if counts[Part] != 0 {
+		t.Errorf("a halted node's backup holds %v, want no parts of the restore", counts)
 	}
 }
 
@@ -373,7 +403,7 @@ func TestRestoreOnAFullDisk(t *testing.T) {
 	batch := []Entry{{Index: s.index, Term: 1, Data: entry}, {Index: s.index + 1, Term: 1, NoOp: true}}
 	for _, o := range s.Apply(batch) {
 		if storage := new(StorageError); !errors.As(o.Err, &storage) {
-			t.Fatalf("%+v", o)
+			t.Fatalf("Apply of a restore that cannot be written = %+v, want a StorageError", o)
 		}
 	}
 

@@ -129,7 +129,7 @@ func BenchmarkDocuments(b *testing.B) {
 		{"last 100", func(r *Reader) error { return page(r, documents-100) }},
 		{"count", func(r *Reader) error {
 			if n := r.Count("document", "default", prefix); n != documents {
-				b.Errorf("%d documents", n)
+				b.Errorf("Count = %d, want %d documents", n, documents)
 			}
 			return nil
 		}},
@@ -149,7 +149,7 @@ func BenchmarkDocuments(b *testing.B) {
 		ops := []Op{del("collection", "c")}
 		for b.Loop() {
 			if err := s.CheckOps(ops); resource.CodeOf(err) != resource.InUse {
-				b.Fatal(err)
+				b.Fatalf("CheckOps for deleting a collection with documents = %v, want InUse", err)
 			}
 		}
 	})

@@ -186,11 +186,18 @@ func TestMistakesAreBounded(t *testing.T) {
 	}
 
 	err := s.apply(ops...).Err
-	if err == nil || len(err.Error()) > 64<<10 || !strings.HasSuffix(err.Error(), "and 900 more") {
-		t.Errorf("%d bytes", len(err.Error()))
+	if err == nil {
+		t.Fatal("deleting 1,000 missing services succeeded, want an error")
 	}
+	if size := len(err.Error()); size > 64<<10 {
+		t.Errorf("the error for 1,000 missing services has %d bytes, want at most 64 KiB", size)
+	}
+	if !strings.HasSuffix(err.Error(), "and 900 more") {
+		t.Errorf(`deleting 1,000 missing services = %v, want it to end in "and 900 more"`, err)
+	}
+
 	var first *OpError
 	if !errors.As(err, &first) || first.Op != 0 {
-		t.Errorf("first: %+v", first)
+		t.Errorf("the first OpError = %+v, want that of operation 0", first)
 	}
 }

@@ -62,29 +62,40 @@ func TestClusterIDs(t *testing.T) {
 	for _, step := range steps {
 		before := s.Hash()
 		o := s.command(step.cmd)
-		if (o.Err == nil) != (step.code == "") || (o.Err != nil && resource.CodeOf(o.Err) != step.code) {
-			t.Errorf("%s: %v", step.what, o.Err)
+		if step.code == "" {
+			if o.Err != nil {
+				t.Errorf("%s: Apply = %v, want success", step.what, o.Err)
+			}
+		} else if o.Err == nil || resource.CodeOf(o.Err) != step.code {
+			t.Errorf("%s: Apply = %v, want %s", step.what, o.Err, step.code)
 		}
 		if len(o.Results) != len(step.cmd.Ops) {
-			t.Errorf("%s: %d results", step.what, len(o.Results))
+			t.Errorf("%s: Apply gave %d results, want %d", step.what, len(o.Results), len(step.cmd.Ops))
 		}
 		if s.ClusterID() != step.id || s.SealID() != step.seal {
-			t.Errorf("%s: the id is %s, bound to %s", step.what, s.ClusterID(), s.SealID())
+			t.Errorf(
+				"%s: cluster and seal id = %s, %s, want %s, %s",
+				step.what,
+				s.ClusterID(),
+				s.SealID(),
+				step.id,
+				step.seal,
+			)
 		}
 
 		if (s.Hash() != before) != step.hashIsAnother {
-			t.Errorf("%s: the hash changed: %v", step.what, s.Hash() != before)
+			t.Errorf("%s: the hash changed: %t, want %t", step.what, s.Hash() != before, step.hashIsAnother)
 		}
 	}
 
 	s.reopen()
 	if s.ClusterID() != "four" || s.SealID() != "one" {
-		t.Errorf("after a restart: the id is %s, bound to %s", s.ClusterID(), s.SealID())
+		t.Errorf("cluster and seal id after a restart = %s, %s, want four, one", s.ClusterID(), s.SealID())
 	}
 	other := copied(t, s.DB)
 	defer func() { _ = other.Close() }()
 	if other.ClusterID() != "four" || other.SealID() != "one" {
-		t.Errorf("in a snapshot: the id is %s, bound to %s", other.ClusterID(), other.SealID())
+		t.Errorf("cluster and seal id in a snapshot = %s, %s, want four, one", other.ClusterID(), other.SealID())
 	}
 }
 
@@ -97,7 +108,7 @@ func TestOutcome(t *testing.T) {
 		Require(key("service", "b"), Condition{Mode: Present}),
 	}}
 	if _, known, err := s.Outcome(&cmd); known || err != nil {
-		t.Errorf("before: %v %v", known, err)
+		t.Errorf("Outcome knows a command before it is applied: %t, %v, want false", known, err)
 	}
 
 	want := s.command(cmd)
@@ -109,21 +120,28 @@ func TestOutcome(t *testing.T) {
 
 	got, known, err := other.Outcome(&cmd)
 	if !known || err != nil {
-		t.Fatal(known, err)
+		t.Fatalf("Outcome on a copy knows the applied command: %t, %v, want true", known, err)
 	}
 	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("-first +remembered:\n%s", diff)
 	}
 
 	cmd.Ops = cmd.Ops[:1]
-	if o, known, err := other.Outcome(&cmd); !known || err != nil || resource.CodeOf(o.Err) != resource.Conflict {
-		t.Errorf("another command with its id: %+v %v %v", o, known, err)
+	got, known, err = other.Outcome(&cmd)
+	if err != nil {
+		t.Fatalf("Outcome of another command with the same id: %v", err)
+	}
+	if !known {
+		t.Error("Outcome of another command with the same id is unknown, want it known")
+	}
+	if resource.CodeOf(got.Err) != resource.Conflict {
+		t.Errorf("Outcome of another command with the same id = %+v, want Conflict", got)
 	}
 	refused := Command{ID: [16]byte{8}, Ops: []Op{del("service", "a")}}
 	s2 := open(t)
 	s2.command(refused)
 	if _, known, err := s2.Outcome(&refused); known || err != nil {
-		t.Errorf("of a refused one: %v %v", known, err)
+		t.Errorf("Outcome knows a refused command: %t, %v, want false", known, err)
 	}
 }
 
@@ -145,7 +163,7 @@ func TestOutcomeIsItsOwn(t *testing.T) {
 		s.must(op)
 		got, known, err := s.Outcome(&cmd)
 		if !known || err != nil {
-			t.Fatal(known, err)
+			t.Fatalf("Outcome knows the command after its service was %s: %t, %v, want true", what, known, err)
 		}
 		got.Results[0].CreatedAt = want.Results[0].CreatedAt // nobody knows it once it is removed
 		if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {

@@ -51,13 +51,20 @@ func TestLocks(t *testing.T) {
 	}
 
 	held := s.must(Require(key, Condition{Mode: AtVersion, Version: token}), work)
-	if r := held.Results[0]; r.Changed || r.Version != token || string(r.Data) != "a" {
-		t.Errorf("a fence answers %+v", r)
+	fence := held.Results[0]
+	if fence.Changed {
+		t.Errorf("the fence's result = %+v, want the lock unchanged", fence)
+	}
+	if fence.Version != token {
+		t.Errorf("the fence's version = %d, want the token %d", fence.Version, token)
+	}
+	if string(fence.Data) != "a" {
+		t.Errorf(`the fence's data = %q, want the holder "a"`, fence.Data)
 	}
 
 	s.must(Delete(key, Condition{Mode: AtVersion, Version: token}), Delete(session("a").Key, Condition{}))
 	if next := s.must(acquire("b")).Results[0].Version; next <= token {
-		t.Errorf("the token went from %d to %d", token, next)
+		t.Errorf("the next holder's token = %d, want more than %d", next, token)
 	}
 }
 
@@ -78,8 +85,17 @@ func TestInternalOpsRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Ops) != 2 || len(got.Ops[0].Needs) != 1 || got.Ops[0].Needs[0].Name != "s" || !got.Ops[1].Only ||
-		got.Ops[1].If.Mode != Present {
-		t.Errorf("decoded %+v", got.Ops)
+
+	if len(got.Ops) != 2 {
+		t.Fatalf("Decode gave the operations %+v, want 2", got.Ops)
+	}
+	if needs := got.Ops[0].Needs; len(needs) != 1 || needs[0].Name != "s" {
+		t.Errorf("the decoded lock needs %v, want only session s", needs)
+	}
+	if !got.Ops[1].Only {
+		t.Errorf("the decoded Require = %+v, want Only set", got.Ops[1])
+	}
+	if got.Ops[1].If.Mode != Present {
+		t.Errorf("the decoded Require has mode %v, want Present", got.Ops[1].If.Mode)
 	}
 }

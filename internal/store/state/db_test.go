@@ -21,8 +21,14 @@ func TestReopen(t *testing.T) {
 	s.must(del("namespace", "default"), del("service", "a"))
 	before := s.Changelog()
 	s.reopen()
-	if s.RebuildReason() != "" || s.Changelog() != before || s.AppliedIndex() != s.index {
-		t.Errorf("rebuilt %q, %+v instead of %+v", s.RebuildReason(), s.Changelog(), before)
+	if s.RebuildReason() != "" {
+		t.Errorf("RebuildReason after reopening = %q, want none", s.RebuildReason())
+	}
+	if s.Changelog() != before {
+		t.Errorf("changelog after reopening = %+v, want %+v", s.Changelog(), before)
+	}
+	if s.AppliedIndex() != s.index {
+		t.Errorf("applied index after reopening = %d, want %d", s.AppliedIndex(), s.index)
 	}
 	if _, ok := s.get(resource.Key{Kind: "namespace", Name: "default"}); ok {
 		t.Error("namespace default came back")

@@ -40,7 +40,7 @@ func fill(t *testing.T, dir string, free int64) {
 	t.Helper()
 	path := filepath.Join(dir, "ballast")
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		t.Fatal(err)
+		t.Fatalf("removing the ballast = %v, want success or ErrNotExist", err)
 	}
 
 	var st syscall.Statfs_t
@@ -157,7 +157,11 @@ func (p *pair) feed(entries []Entry) {
 			}
 			var halted *HaltError
 			if errors.As(o.Err, &halted) || errors.Is(o.Err, ErrClosed) {
-				p.t.Fatal(o.Err)
+				p.t.Fatalf(
+					"Apply of entry %d on the small disk = %v, want neither a halt nor ErrClosed",
+					o.Index,
+					o.Err,
+				)
 			}
 			p.pending = p.pending[1:]
 		}
@@ -243,7 +247,7 @@ func (p *pair) step() {
 		}
 		if err := p.small.Restore(&snap); err != nil {
 			if !IsDiskFull(err) {
-				p.t.Fatal(err)
+				p.t.Fatalf("Restore on the small disk = %v, want success or a full disk", err)
 			}
 			p.failures++
 			break

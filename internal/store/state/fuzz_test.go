@@ -81,7 +81,7 @@ func FuzzEntry(f *testing.F) {
 			outcome := db.Apply([]Entry{{Index: db.AppliedIndex() + 1, Term: 1, Data: entry}})[0]
 			var halt *HaltError
 			if errors.As(outcome.Err, &halt) && strings.Contains(halt.Reason, "panic") {
-				t.Fatalf("%s", halt.Reason)
+				t.Fatalf("Apply halted with the reason %s, want no panic", halt.Reason)
 			}
 			if storage, ok := errors.AsType[*StorageError](outcome.Err); ok {
 				t.Fatalf("the database refused: %v", storage)
@@ -173,8 +173,11 @@ func FuzzOutcome(f *testing.F) {
 			t.Fatal(err)
 		}
 		o, known, err := s.Outcome(&cmd)
-		if known && err == nil && o.Err == nil && len(o.Results) != len(cmd.Ops) {
-			t.Fatalf("%d results", len(o.Results))
+		if err != nil || !known {
+			return
+		}
+		if o.Err == nil && len(o.Results) != len(cmd.Ops) {
+			t.Fatalf("Outcome succeeded with %d results, want %d", len(o.Results), len(cmd.Ops))
 		}
 	})
 }
@@ -217,18 +220,21 @@ func FuzzBackup(f *testing.F) {
 			before := target.Hash()
 			o := target.restore(cmds)
 			if err := target.HaltErr(); err != nil && strings.Contains(err.Error(), "panic") {
-				t.Fatal(err)
+				t.Fatalf("the restore halted with %v, want no panic", err)
 			}
 			if target.HaltErr() != nil { // of a newer version
 				target.haltErr, target.index = nil, target.AppliedIndex()
 				continue
 			}
 
-			if sound == nil && o.Err != nil && resource.CodeOf(o.Err) != resource.ValidationFailed {
-				t.Fatalf("a sound backup: %v", o.Err)
+			if o.Err == nil {
+				continue
 			}
-			if o.Err != nil && len(cmds) == 1 && target.Hash() != before {
-				t.Fatal("what was refused changed the state")
+			if sound == nil && resource.CodeOf(o.Err) != resource.ValidationFailed {
+				t.Fatalf("restore of a verified backup = %v, want success or ValidationFailed", o.Err)
+			}
+			if len(cmds) == 1 && target.Hash() != before {
+				t.Fatalf("a restore that was refused with %v changed the state, want it unchanged", o.Err)
 			}
 		}
 	})

@@ -144,12 +144,16 @@ func TestHistoryIsBounded(t *testing.T) {
 		}
 
 		m := s.currentMeta()
-		if m.historyCount < 5 || m.historyCount > 14 || m.historyBytes > 64<<10 {
-			t.Errorf("%d transactions with %d bytes", m.historyCount, m.historyBytes)
+		if m.historyCount < 5 || m.historyCount > 14 {
+			t.Errorf("the history keeps %d of 18 transactions, want 5 to 14", m.historyCount)
 		}
+		if m.historyBytes > 64<<10 {
+			t.Errorf("the history keeps %d bytes, want at most 64 KiB", m.historyBytes)
+		}
+
 		again := m
 		if err := again.recountHistory(mustBegin(t, s)); err != nil || again != m {
-			t.Errorf("counted %+v, there is %+v; %v", m, again, err)
+			t.Errorf("recountHistory = %+v, %v, want the running counts %+v", again, err, m)
 		}
 	})
 
@@ -176,7 +180,7 @@ func TestHistoryIsBounded(t *testing.T) {
 			s.by("ada", put(t, service("a", fmt.Sprint("http://", i%2)))) // the same contents again and again
 		}
 		if got := s.history(); len(got) != 3 || !strings.HasSuffix(got[2], "http://1 → http://0") {
-			t.Errorf("got %q", got)
+			t.Errorf("history after 7 changes = %q, want 3, the oldest from http://1 to http://0", got)
 		}
 	})
 
@@ -195,7 +199,11 @@ func TestHistoryIsBounded(t *testing.T) {
 		s.by("ada", put(t, service("a", "http://1")))
 		s.by("ada", drop...)
 		if m := s.currentMeta(); m.historyCount != 2 || m.historyBytes > 4<<10 {
-			t.Errorf("%d transactions with %d bytes", m.historyCount, m.historyBytes)
+			t.Errorf(
+				"the history keeps %d transactions in %d bytes, want 2 in at most 4 KiB",
+				m.historyCount,
+				m.historyBytes,
+			)
 		}
 	})
 }

@@ -121,14 +121,14 @@ func TestLockGivesUp(t *testing.T) {
 		for name, l := range map[string]*Manager{"same node": a, "other node": b} {
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 			if _, err := l.Acquire(ctx, "x", true); !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: Acquire of a held lock = %v, want DeadlineExceeded", name, err)
 			}
 			cancel()
 		}
 
 		mustUnlock(t, k)
 		if !tryLock(t, b, "x") || !tryLock(t, a, "x") {
-			t.Error("who has given up is in the way")
+			t.Error("the lock is taken after Unlock, want it free as all waiters gave up")
 		}
 	})
 }
@@ -173,13 +173,13 @@ func TestLockThatComesTooLate(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		if _, err := a.Acquire(ctx, "x", true); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatal(err)
+			t.Fatalf("Acquire with a delayed answer = %v, want DeadlineExceeded", err)
 		}
 
 		close(side.holding)
 		waittest.Until(t, "lock state", func() bool { return tryLock(t, b, "x") })
 		if !tryLock(t, a, "x") {
-			t.Error("not free")
+			t.Error("the node that gave up cannot take the lock, want it free")
 		}
 	})
 }
@@ -226,7 +226,7 @@ func TestLockNames(t *testing.T) {
 			"empty": "", "long": strings.Repeat("x", maxLockName+1), "zero byte": "a\x00b",
 		} {
 			if _, err := l.Acquire(t.Context(), name, true); resource.CodeOf(err) != resource.BadRequest {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("Acquire with a bad name (%s) = %v, want BadRequest", what, err)
 			}
 		}
 
@@ -292,12 +292,12 @@ func TestIndexTimeout(t *testing.T) {
 		mustLock(t, a, "keeps the session open")
 		side.behind.Store(true)
 		if _, err := a.Acquire(t.Context(), "x", true); resource.CodeOf(err) != resource.IndexTimeout {
-			t.Fatal(err)
+			t.Fatalf("Acquire on a node that is behind = %v, want IndexTimeout", err)
 		}
 
 		side.behind.Store(true)
 		if mine, err := a.Once(t.Context(), "job", "1"); !mine || err != nil {
-			t.Errorf("Once: %t, %v", mine, err)
+			t.Errorf("Once on a node that is behind = %t, %v, want true", mine, err)
 		}
 		mustUnlock(t, mustLock(t, b, "x"))
 	})

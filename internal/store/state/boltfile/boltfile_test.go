@@ -66,7 +66,7 @@ func TestSound(t *testing.T) {
 		t.Fatal(err)
 	}
 	if report.Used < 50_000 || report.Used >= report.Size {
-		t.Errorf("%+v", report)
+		t.Errorf("check of a sound file = %+v, want at least 50,000 bytes used, and fewer than its size", report)
 	}
 
 	for name, path := range map[string]string{
@@ -74,7 +74,7 @@ func TestSound(t *testing.T) {
 		"empty":  os.DevNull,
 	} {
 		if _, err := Check(path); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("Check of an %s file = %v, want success", name, err)
 		}
 	}
 }
