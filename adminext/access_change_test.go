@@ -67,9 +67,18 @@ func TestJudgedChanges(t *testing.T) {
 				t, "POST", "/dgate/api/v1/apply?dryRun=true", `{"operations":[`+tt.operations+`]}`, "Authorization",
 				"Bearer "+textOf(tt.who),
 			)
-			if (tt.want == "" && got.status != http.StatusOK) ||
-				(tt.want != "" && (got.status != http.StatusForbidden || !strings.Contains(got.body, tt.want))) {
-				t.Errorf("%d %s, want %q", got.status, got.body, tt.want)
+			if tt.want == "" {
+				if got.status != http.StatusOK {
+					t.Errorf("dry run by %s = %d %s, want 200", tt.who, got.status, got.body)
+				}
+				return
+			}
+
+			if got.status != http.StatusForbidden {
+				t.Errorf("dry run by %s = %d %s, want 403", tt.who, got.status, got.body)
+			}
+			if !strings.Contains(got.body, tt.want) {
+				t.Errorf("dry run by %s = %s, want an error with %q", tt.who, got.body, tt.want)
 			}
 		})
 	}

@@ -98,7 +98,10 @@ func TestKeysRoleByResource(t *testing.T) {
 		got := s.send(t, test.method, "/dgate/api/v1/"+test.path, test.body,
 			"Authorization", "Bearer "+textOf("signup"))
 		if got.status != test.want {
-			t.Errorf("%v: %d %s", test, got.status, got.body)
+			t.Errorf(
+				"%s %s %s with the role keys = %d %s, want %d",
+				test.method, test.path, test.body, got.status, got.body, test.want,
+			)
 		}
 	}
 }
@@ -109,8 +112,11 @@ func TestKeysRoleExpandsNoVariables(t *testing.T) {
 	s := serveKeys(t)
 	body := `{"consumer":"ada","value":"{env.A_LONG_VARIABLE}","tags":["{env.A_LONG_VARIABLE}"]}`
 	got := s.send(t, "PUT", "/dgate/api/v1/key/a/new", body, "Authorization", "Bearer "+textOf("signup"))
-	if got.status != http.StatusCreated || strings.Contains(got.body, "abcdef-1") {
-		t.Errorf("%d %s", got.status, got.body)
+	if got.status != http.StatusCreated {
+		t.Errorf("PUT of a key with a variable = %d %s, want 201", got.status, got.body)
+	}
+	if strings.Contains(got.body, "abcdef-1") {
+		t.Errorf("PUT of a key with a variable = %s, want a response without the variable's value", got.body)
 	}
 }
 

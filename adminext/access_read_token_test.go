@@ -73,37 +73,37 @@ func TestReadTokenCannotGuess(t *testing.T) {
 				), send(who, query, tt.kind, tt.fields, guesses[1])
 				if a.status != b.status || a.body != b.body {
 					t.Errorf(
-						"%s, by %s with %q:\nright: %d %s\nwrong: %d %s", name, who, query, a.status, a.body, b.status,
-						b.body,
+						"%s, by %s with %q: want the same response to both guesses\nright: %d %s\nwrong: %d %s",
+						name, who, query, a.status, a.body, b.status, b.body,
 					)
 				}
 				if !strings.Contains(query, "dryRun=true") && a.status != http.StatusForbidden {
-					t.Errorf("%s, by %s with %q: %d %s", name, who, query, a.status, a.body)
+					t.Errorf("%s: apply by %s with %q = %d %s, want 403", name, who, query, a.status, a.body)
 				}
 			}
 		}
 
 		got := send("readall", "?dryRun=true", tt.kind, tt.fields, guesses[1])
 		if !strings.Contains(version.ReplaceAllString(got.body, ""), tt.want) {
-			t.Errorf("%s: %s, want %s", name, got.body, tt.want)
+			t.Errorf("%s: dry run with a wrong guess = %s, want it to contain %s", name, got.body, tt.want)
 		}
 	}
 
 	// A write token compares, and may list its domain with the private key.
 	got := send("writer", "?dryRun=true", "secret", secret, wrong)
 	if !strings.Contains(got.body, `"action":"changed"`) || strings.Contains(got.body, "readOnly") {
-		t.Error(got.body)
+		t.Errorf("a writer's dry run with another value = %s, want the action changed, without readOnly", got.body)
 	}
 	if got := send(
 		"writer", "", "domain", fmt.Sprintf(domain, cert), key,
 	); !strings.Contains(got.body, `"action":"unchanged"`) {
-		t.Error(got.body)
+		t.Errorf("a writer's apply of the stored domain = %s, want the action unchanged", got.body)
 	}
 
 	for _, cert := range []string{cert, otherCert} {
 		got := send("writer", "", "domain", fmt.Sprintf(domain, cert), otherKey)
 		if got.status != http.StatusForbidden {
-			t.Error(got.status, got.body)
+			t.Errorf("a writer's apply of the domain with another key = %d %s, want 403", got.status, got.body)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func TestReadingShowsNoSecrets(t *testing.T) {
 
 	s := &server{app, site.URL + "/dgate/", site.Client().Transport}
 	if got := s.send(t, "PUT", "api/v1/secret", `{"name":"s","data":"`+plainSecret+`"}`); got.status != 201 {
-		t.Fatal(got)
+		t.Fatalf("PUT of the secret = %d %s, want 201", got.status, got.body)
 	}
 	paths := []string{"api/v1/secret/s", "api/v1/secret/default/s", "raftadmin/Stats"}
 
@@ -41,15 +41,15 @@ func TestReadingShowsNoSecrets(t *testing.T) {
 		}
 	}
 	if len(app.Others.Calls) > 0 {
-		t.Errorf("reading has done this: %v", app.Others.Calls)
+		t.Errorf("GET requests caused the cluster operations %v, want none", app.Others.Calls)
 	}
 
 	for _, path := range []string{"cluster/token", "cluster/backup"} {
 		if got := s.send(t, "GET", path, ""); got.status != 403 || !strings.Contains(got.body, "send POST") {
-			t.Errorf("GET %s: %d %s", path, got.status, got.body)
+			t.Errorf("GET %s = %d %s, want 403 with the advice to send POST", path, got.status, got.body)
 		}
 		if got := s.send(t, "POST", path, ""); got.status != 200 || !strings.Contains(got.body, plainSecret) {
-			t.Errorf("POST %s: %d %s", path, got.status, got.body)
+			t.Errorf("POST %s = %d %s, want 200 with the secret", path, got.status, got.body)
 		}
 	}
 }

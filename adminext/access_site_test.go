@@ -66,11 +66,20 @@ func TestAccess(t *testing.T) {
 				got := s.send(t, "GET", "/dgate/access", "", headers...)
 				if refused := !strings.HasPrefix(want, `"`); !strings.Contains(got.body, want) ||
 					refused != (got.status == http.StatusUnauthorized) {
-					t.Errorf("with %q: %d %s, want %s", token, got.status, got.body, want)
+					t.Errorf(
+						"GET /dgate/access with the token %q = %d %s, want %s (with status 401: %t)",
+						token, got.status, got.body, want, refused,
+					)
 				}
-				if got.status == http.StatusUnauthorized &&
-					(got.header.Get("WWW-Authenticate") == "" || got.header.Get("X-DGate-Index") != "0") {
-					t.Errorf("with %q: %v", token, got.header)
+				if got.status != http.StatusUnauthorized {
+					continue
+				}
+
+				if got.header.Get("WWW-Authenticate") == "" {
+					t.Errorf("the 401 for the token %q has the headers %v, want WWW-Authenticate", token, got.header)
+				}
+				if index := got.header.Get("X-DGate-Index"); index != "0" {
+					t.Errorf("the 401 for the token %q has X-DGate-Index %q, want 0", token, index)
 				}
 			}
 		})

@@ -42,9 +42,14 @@ func TestStarting(t *testing.T) {
 		w := httptest.NewRecorder()
 		mounted(t).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 		got := readError(t, answer{status: w.Code, body: w.Body.String()})
-		if w.Code != 503 || got.Error != "Caddy is still starting (joining a cluster takes a few seconds); try again" ||
-			w.Header().Get("Retry-After") == "" {
-			t.Errorf("%s: %d %s %v", path, w.Code, w.Body, w.Header())
+		if w.Code != 503 {
+			t.Errorf("GET %s while starting = %d %s, want 503", path, w.Code, w.Body)
+		}
+		if want := "Caddy is still starting (joining a cluster takes a few seconds); try again"; got.Error != want {
+			t.Errorf("GET %s while starting has the error %q, want %q", path, got.Error, want)
+		}
+		if w.Header().Get("Retry-After") == "" {
+			t.Errorf("GET %s while starting has the headers %v, want Retry-After", path, w.Header())
 		}
 	}
 }
@@ -86,7 +91,7 @@ func TestMounted(t *testing.T) {
 			mux.ServeHTTP(w, httptest.NewRequest(tt.method, tt.path, nil))
 			got := readError(t, answer{status: w.Code, body: w.Body.String()})
 			if w.Code != tt.status || !strings.Contains(got.Error, tt.text) {
-				t.Errorf("%d %s", w.Code, w.Body)
+				t.Errorf("%s %s = %d %s, want %d with %q", tt.method, tt.path, w.Code, w.Body, tt.status, tt.text)
 			}
 		})
 	}

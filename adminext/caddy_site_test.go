@@ -36,7 +36,7 @@ func validate(t *testing.T, caddyfile string) (logged string, err error) {
 	err = caddy.Validate(cfg)
 	text, readErr := os.ReadFile(file)
 	if readErr != nil && !os.IsNotExist(readErr) {
-		t.Fatal(readErr)
+		t.Fatalf("reading the log of the validation: %v", readErr)
 	}
 
 	return string(text), err

@@ -39,9 +39,13 @@ func actions(t *testing.T, got answer) (all []string) {
 		}
 	}
 
-	if err := json.Unmarshal([]byte(got.body), &body); err != nil || got.status != 200 {
-		t.Fatalf("%d %s", got.status, got.body)
+	if err := json.Unmarshal([]byte(got.body), &body); err != nil {
+		t.Fatalf("decoding the results of a change from %d %s: %v", got.status, got.body, err)
 	}
+	if got.status != 200 {
+		t.Fatalf("response to the change = %d %s, want 200", got.status, got.body)
+	}
+
 	for _, r := range body.Data.Results {
 		text := r.Action + " " + r.Kind + " " + r.Key["namespace"] + "/" + r.Key["collection"] + r.Key["id"] +
 			r.Key["name"]
@@ -249,7 +253,7 @@ func TestApplyMistakes(t *testing.T) {
 					fields = append(fields, f.Field)
 				}
 				if got.Code != tt.code || !strings.Contains(got.Error, tt.text) {
-					t.Errorf("%s %s", got.Code, got.Error)
+					t.Errorf("POST %s failed with %s %q, want %s with %q", path, got.Code, got.Error, tt.code, tt.text)
 				}
 				if diff := cmp.Diff(tt.fields, fields); diff != "" {
 					t.Errorf("fields (-want +got):\n%s\n%s", diff, got.Error)
@@ -257,16 +261,19 @@ func TestApplyMistakes(t *testing.T) {
 			}
 
 			if got := s.send(t, "GET", "/dgate/api/v1/service/default/s", ""); got.status != 404 {
-				t.Errorf("something was stored: %s", got.body)
+				t.Errorf("GET of the service after the failed apply = %d %s, want 404", got.status, got.body)
 			}
 		})
 	}
 
 	if got := s.send(t, "POST", applyPath+"?dryRun=maybe", operations(service)); got.status != 400 {
-		t.Errorf("a dry run, maybe: %d %s", got.status, got.body)
+		t.Errorf("apply with dryRun=maybe = %d %s, want 400", got.status, got.body)
 	}
 	if got := s.send(t, "GET", applyPath, ""); got.status != 405 || got.header.Get("Allow") != "POST" {
-		t.Errorf("read: %d %s", got.status, got.body)
+		t.Errorf(
+			"GET %s = %d %s with Allow %q, want 405 with Allow POST",
+			applyPath, got.status, got.body, got.header.Get("Allow"),
+		)
 	}
 }
 
@@ -292,10 +299,13 @@ func TestApplyRace(t *testing.T) {
 			won = 1
 		}
 		if answers[won].status != 200 || answers[1-won].status != 412 {
-			t.Fatalf("%d %s\n%d %s", answers[0].status, answers[0].body, answers[1].status, answers[1].body)
+			t.Fatalf(
+				"round %d: want one 200 and one 412 for two concurrent applies, got:\n%d %s\n%d %s",
+				round, answers[0].status, answers[0].body, answers[1].status, answers[1].body,
+			)
 		}
 		if got := s.send(t, "GET", fmt.Sprintf("/dgate/api/v1/namespace/%s-%d", name, 1-won), ""); got.status != 404 {
-			t.Errorf("the loser has changed something: %d %s", got.status, got.body)
+			t.Errorf("GET of the namespace of the refused apply = %d %s, want 404", got.status, got.body)
 		}
 	}
 }
@@ -315,10 +325,10 @@ func TestLargeApply(t *testing.T) {
 	}
 
 	if got := s.send(t, "POST", applyPath, operations(ops...)); got.status != 200 {
-		t.Fatalf("%d %.200s", got.status, got.body)
+		t.Fatalf("apply of four large modules = %d %.200s, want 200", got.status, got.body)
 	}
 	if got := s.send(t, "GET", "/dgate/api/v1/module/default/m3", ""); got.status != 200 {
-		t.Errorf("%d %.200s", got.status, got.body)
+		t.Errorf("GET of the last module = %d %.200s, want 200", got.status, got.body)
 	}
 }
 
@@ -357,11 +367,12 @@ func FuzzApply(f *testing.F) {
 		done := post(t, applyPath, body)
 		if plan.Code != done.Code {
 			t.Errorf(
-				"%q: the dry run said %d %s, and it became %d %s", body, plan.Code, plan.Body, done.Code, done.Body,
+				"apply of %q = %d %s, want the status of its dry run, %d %s",
+				body, done.Code, done.Body, plan.Code, plan.Body,
 			)
 		}
 		if done.Code >= http.StatusInternalServerError {
-			t.Errorf("%q: %d %s", body, done.Code, done.Body)
+			t.Errorf("apply of %q = %d %s, want a status below 500", body, done.Code, done.Body)
 		}
 	})
 }

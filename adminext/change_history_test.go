@@ -32,9 +32,13 @@ func pasts(t *testing.T, got answer) (all []past) {
 	if json.Unmarshal([]byte(got.body), &list) == nil && got.status == 200 {
 		return list.Data
 	}
+
 	var one struct{ Data past }
-	if err := json.Unmarshal([]byte(got.body), &one); err != nil || got.status != 200 {
-		t.Fatalf("%d %s", got.status, got.body)
+	if err := json.Unmarshal([]byte(got.body), &one); err != nil {
+		t.Fatalf("decoding a transaction from %d %s: %v", got.status, got.body, err)
+	}
+	if got.status != 200 {
+		t.Fatalf("reading the history = %d %s, want 200", got.status, got.body)
 	}
 	return []past{one.Data}
 }
@@ -72,7 +76,7 @@ func TestHistory(t *testing.T) {
 		`{"kind":"service","delete":{"name":"s"}}`,
 	} {
 		if got := s.send(t, "POST", applyPath, operations(body), "X-DGate-Source", "command"); got.status != 200 {
-			t.Fatal(got)
+			t.Fatalf("apply of %s = %d %s, want 200", body, got.status, got.body)
 		}
 	}
 
@@ -82,7 +86,7 @@ func TestHistory(t *testing.T) {
 		"command changed service s changed secret k",
 		" created collection c", " created secret k", " created module m", " created service s",
 	}, describe(all)); diff != "" {
-		t.Fatalf("(-want +got):\n%s", diff)
+		t.Fatalf("history (-want +got):\n%s", diff)
 	}
 
 	for query, want := range map[string]int{
@@ -90,7 +94,7 @@ func TestHistory(t *testing.T) {
 		"kind=service&name=s&limit=1": 1, "author=eve": 0, "namespace=other": 0,
 	} {
 		if got := pasts(t, s.send(t, "GET", "/dgate/history?"+query, "")); len(got) != want {
-			t.Errorf("%s: %q", query, describe(got))
+			t.Errorf("history?%s lists %q, want %d transactions", query, describe(got), want)
 		}
 	}
 
@@ -103,7 +107,7 @@ func TestHistory(t *testing.T) {
 		3: `command changed service s [urls ["http://a"]>["http://b"]] [retries 3>1] changed secret k [data >]`,
 	} {
 		if diff := cmp.Diff(want, show(i)); diff != "" {
-			t.Errorf("%d (-want +got):\n%s", i, diff)
+			t.Errorf("entry %d of the history (-want +got):\n%s", i, diff)
 		}
 	}
 
@@ -111,24 +115,32 @@ func TestHistory(t *testing.T) {
 		return s.send(t, "POST", fmt.Sprintf("/dgate/history/%d/revert%s", all[i].Index, query), "")
 	}
 	if got := actions(t, revert(0, "?dryRun=true")); !cmp.Equal(got, []string{"created service default/s"}) {
-		t.Errorf("dry run: %q", got)
+		t.Errorf("dry run of reverting the deletion = %q, want only the service default/s created", got)
 	}
 	if got := s.send(t, "GET", api+"service/s", ""); got.status != 404 {
-		t.Errorf("a dry run has changed something: %s", got.body)
+		t.Errorf("GET of the service after the dry run = %d %s, want 404", got.status, got.body)
 	}
 	if got := revert(3, ""); got.status != 400 || readError(t, got).Code != "conflict" {
-		t.Errorf("revert of what has changed since: %d %s", got.status, got.body)
+		t.Errorf("revert of what has changed since = %d %s, want 400 with the code conflict", got.status, got.body)
 	}
 
 	if got := actions(t, revert(0, "")); !cmp.Equal(got, []string{"created service default/s"}) {
-		t.Errorf("revert: %q", got)
+		t.Errorf("revert of the deletion = %q, want only the service default/s created", got)
 	}
-	if got := revert(0, ""); got.status != 200 || !strings.Contains(got.body, `"results":[]`) ||
-		!strings.Contains(got.body, "everything is as it was before") {
-		t.Errorf("again: %d %s", got.status, got.body)
+
+	again := revert(0, "")
+	if again.status != 200 {
+		t.Errorf("second revert = %d %s, want 200", again.status, again.body)
 	}
+	if !strings.Contains(again.body, `"results":[]`) {
+		t.Errorf("second revert = %s, want an empty list of results", again.body)
+	}
+	if want := "everything is as it was before"; !strings.Contains(again.body, want) {
+		t.Errorf("second revert = %s, want it to say %q", again.body, want)
+	}
+
 	if got := pasts(t, s.send(t, "GET", "/dgate/history?limit=1", "")); got[0].Reverts != all[0].Index {
-		t.Errorf("the history does not tell what was reverted: %+v", got)
+		t.Errorf("latest transaction = %+v, want a revert of %d", got, all[0].Index)
 	}
 
 	got := s.send(
@@ -136,7 +148,7 @@ func TestHistory(t *testing.T) {
 		fmt.Sprintf(`{"kind":"service","key":{"name":"s"},"version":%d}`, all[7].Index),
 	)
 	if got := actions(t, got); !cmp.Equal(got, []string{"changed service default/s"}) {
-		t.Errorf("rollback: %q", got)
+		t.Errorf("rollback = %q, want only the service default/s changed", got)
 	}
 
 	for _, wrong := range []string{
@@ -147,7 +159,10 @@ func TestHistory(t *testing.T) {
 	} {
 		parts := strings.SplitN(wrong+" ", " ", 4)
 		if got := s.send(t, parts[0], "/dgate/"+parts[1], parts[3]); fmt.Sprint(got.status) != parts[2] {
-			t.Errorf("%s: %d %s", wrong, got.status, got.body)
+			t.Errorf(
+				"%s %s with the body %q = %d %s, want %s",
+				parts[0], parts[1], parts[3], got.status, got.body, parts[2],
+			)
 		}
 	}
 }
@@ -161,15 +176,18 @@ func TestLargeTransaction(t *testing.T) {
 	}
 
 	if got := s.send(t, "POST", applyPath, operations(ops...)); got.status != 200 {
-		t.Fatal(got)
+		t.Fatalf("apply of 130 consumers = %d %s, want 200", got.status, got.body)
 	}
 	last := pasts(t, s.send(t, "GET", "/dgate/history", ""))[0]
 	if len(last.Changes) != 100 || last.More != 30 {
-		t.Errorf("listed %d changes and %d more", len(last.Changes), last.More)
+		t.Errorf("the list shows %d changes and omits %d, want 100 and 30", len(last.Changes), last.More)
 	}
 
 	whole := pasts(t, s.send(t, "GET", fmt.Sprint("/dgate/history/", last.Index), ""))[0]
 	if len(whole.Changes) != 130 || whole.More != 0 {
-		t.Errorf("shown %d changes and %d more", len(whole.Changes), whole.More)
+		t.Errorf(
+			"the transaction by itself shows %d changes and omits %d, want 130 and 0",
+			len(whole.Changes), whole.More,
+		)
 	}
 }

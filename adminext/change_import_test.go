@@ -40,20 +40,23 @@ func TestImportFormats(t *testing.T) {
 			}
 			got := s.send(t, "POST", importPath+"?dryRun=true", tt.body)
 			if !strings.Contains(got.body, `"format":"`+tt.format+`"`) || stored() {
-				t.Fatalf("dry run: %s; stored: %t", got.body, stored())
+				t.Fatalf(
+					"dry run = %s, route stored: %t; want the format %s and no route",
+					got.body, stored(), tt.format,
+				)
 			}
 			if got := s.send(t, "POST", importPath, tt.body); !stored() {
-				t.Fatal(got.body)
+				t.Fatalf("the import did not store the route tea; it responded with %d %s", got.status, got.body)
 			}
 
 			if got := s.send(
 				t, "GET", "/dgate/api/v1/service/default/shop", "",
 			); !strings.Contains(got.body, `"http://shop`) {
-				t.Errorf("the service: %s", got.body)
+				t.Errorf("imported service = %s, want a URL that begins with http://shop", got.body)
 			}
 			if got := s.send(t, "POST", importPath, tt.body); got.status != http.StatusPreconditionFailed ||
 				!strings.Contains(got.body, "dgate-cli import") {
-				t.Errorf("a second import: %d %s", got.status, got.body)
+				t.Errorf("second import = %d %s, want 412 with a hint at dgate-cli import", got.status, got.body)
 			}
 		})
 	}
@@ -98,15 +101,21 @@ func TestImportErrors(t *testing.T) {
 		{strings.Repeat("#", 4<<20+1), "", "larger than 4 MiB"},
 	} {
 		got := s.send(t, "POST", importPath, uploadOf(tt.content, tt.more))
-		if got.status/100 != 4 || !strings.Contains(got.body, tt.want) || strings.Contains(got.body, secret) {
-			t.Errorf("%.80s: %d %s, want %q", tt.content, got.status, got.body, tt.want)
+		if got.status/100 != 4 {
+			t.Errorf("import of %.80q = %d %s, want a 4xx status", tt.content, got.status, got.body)
+		}
+		if !strings.Contains(got.body, tt.want) {
+			t.Errorf("import of %.80q = %s, want an error with %q", tt.content, got.body, tt.want)
+		}
+		if strings.Contains(got.body, secret) {
+			t.Errorf("import of %.80q = %s, want a response without the server's secret", tt.content, got.body)
 		}
 	}
 
 	var services struct{ Count int }
 	err := json.Unmarshal([]byte(s.send(t, "GET", "/dgate/api/v1/service", "").body), &services)
 	if err != nil || services.Count != 0 {
-		t.Errorf("%d services were stored: %v", services.Count, err)
+		t.Errorf("services after the failed imports = %d (error %v), want 0", services.Count, err)
 	}
 }
 
@@ -144,6 +153,6 @@ func TestImportSecondWorkspace(t *testing.T) {
 		uploadOf("{_format_version: '3.0', _workspace: b, routes: [{paths: [/b]}]}", ""),
 	)
 	if got.status != http.StatusBadRequest || !strings.Contains(got.body, "is from the workspace shop") {
-		t.Errorf("%d %s", got.status, got.body)
+		t.Errorf("import of a second workspace = %d %s, want 400 that names the workspace shop", got.status, got.body)
 	}
 }

@@ -159,7 +159,7 @@ func (m *revertMachine) send(method, path, body string) *httptest.ResponseRecord
 func (m *revertMachine) must(t *rapid.T, method, path, body string) *httptest.ResponseRecorder {
 	w := m.send(method, path, body)
 	if w.Code >= 300 {
-		t.Fatalf("%s %s: %d %s", method, path, w.Code, w.Body)
+		t.Fatalf("%s %s = %d %s, want success", method, path, w.Code, w.Body)
 	}
 	return w
 }

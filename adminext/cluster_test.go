@@ -207,20 +207,29 @@ func refusing(code resource.Code, text string) func(*admintest.App) {
 func TestTokenIsNotForStrangers(t *testing.T) {
 	s := newServer(t, func(a *admintest.App) { a.Others.TokenText = "dgate1:x:a-secret:b" })
 	got := s.send(t, "GET", "/dgate/cluster/token", "", "X-Forwarded-For", "203.0.113.7")
-	if got.status != 403 || strings.Contains(got.body, "a-secret") || len(s.Others.Calls) != 0 {
-		t.Errorf("through a proxy: %d %s", got.status, got.body)
+	if got.status != 403 {
+		t.Errorf("GET of the join token through a proxy = %d %s, want 403", got.status, got.body)
+	}
+	if strings.Contains(got.body, "a-secret") {
+		t.Errorf("GET of the join token through a proxy = %s, want a response without the secret", got.body)
+	}
+	if len(s.Others.Calls) != 0 {
+		t.Errorf("GET of the join token through a proxy caused the operations %v, want none", s.Others.Calls)
 	}
 
 	for method, path := range map[string]string{"GET": "backup", "POST": "restore"} {
 		got := s.send(t, method, "/dgate/cluster/"+path, "", "X-Forwarded-For", "203.0.113.7")
 		if got.status != 403 || len(s.Others.Calls) != 0 {
-			t.Errorf("%s through a proxy: %d %s", path, got.status, got.body)
+			t.Errorf(
+				"%s through a proxy = %d %s with the operations %v, want 403 and none",
+				path, got.status, got.body, s.Others.Calls,
+			)
 		}
 	}
 
 	got = s.send(t, "GET", "/dgate/cluster/token", "")
 	if got.header.Get("Cache-Control") != "no-store" {
-		t.Errorf("headers: %v", got.header)
+		t.Errorf("the join token came with the headers %v, want Cache-Control: no-store", got.header)
 	}
 	shown := 0
 

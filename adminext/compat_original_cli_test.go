@@ -199,9 +199,14 @@ func TestReplay(t *testing.T) {
 		}
 
 		got := s.send(t, method, "/dgate/api/v1"+path, step.body, headers...)
-		if got.status != step.status || !strings.Contains(bare(got.body), step.data) ||
-			(step.data == "" && got.body != "") {
-			t.Errorf("%s: %d %s\nwant %d with %s", step.command, got.status, bare(got.body), step.status, step.data)
+		if got.status != step.status {
+			t.Errorf("response to %s = %d %s, want %d", step.command, got.status, got.body, step.status)
+		}
+		if body := bare(got.body); !strings.Contains(body, step.data) {
+			t.Errorf("response to %s = %s, want it to contain %s", step.command, body, step.data)
+		}
+		if step.data == "" && got.body != "" {
+			t.Errorf("response to %s = %s, want an empty body", step.command, got.body)
 		}
 	}
 }

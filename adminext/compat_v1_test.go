@@ -345,18 +345,21 @@ func TestV1Refusals(t *testing.T) {
 			before := s.Index()
 			got := s.send(t, "PUT", "/dgate/api/v1/"+tt.kind, tt.body)
 			refused := readError(t, got)
-			if got.status != 400 || refused.Status != 400 || refused.Code != tt.code {
-				t.Errorf(
-					"status %d, %d in the body, code %s; want 400 and %s", got.status, refused.Status, refused.Code,
-					tt.code,
-				)
+			if got.status != 400 {
+				t.Errorf("PUT of the %s = %d %s, want 400", tt.kind, got.status, got.body)
+			}
+			if refused.Status != 400 {
+				t.Errorf("status in the body of the error = %d, want 400", refused.Status)
+			}
+			if refused.Code != tt.code {
+				t.Errorf("code of the error = %q, want %q", refused.Code, tt.code)
 			}
 
 			if diff := cmp.Diff(tt.want, refused.Error); diff != "" {
 				t.Errorf("text (-want +got):\n%s", diff)
 			}
 			if after := s.Index(); after != before {
-				t.Errorf("the state changed: %d to %d", before, after)
+				t.Errorf("index after the refused PUT = %d, want %d as before", after, before)
 			}
 		})
 	}
@@ -368,7 +371,7 @@ func TestConflictOfRoutes(t *testing.T) {
 	got := s.send(t, "PUT", "/dgate/api/v1/route", `{"name":"r2","namespace":"ns1","paths":["/r1"],"methods":["*"]}`)
 	if refused := readError(t, got); got.status != 400 ||
 		refused.Error != "paths[0] GET /r1 is already claimed by route r1" {
-		t.Errorf("%d %s", got.status, got.body)
+		t.Errorf("PUT of a second route for /r1 = %d %s, want 400 because r1 claims GET /r1", got.status, got.body)
 	}
 	s.setUp(t, `PUT /dgate/api/v1/route {"name":"r2","paths":["/r1"],"methods":["*"]}`) // in another namespace
 }
@@ -383,7 +386,7 @@ func TestWithoutDefaultNamespace(t *testing.T) {
 	} {
 		got := s.send(t, request[0], "/dgate/api/v1"+request[1], request[2])
 		if refused := readError(t, got); got.status != 400 || refused.Error != "namespace is required" {
-			t.Errorf("%s %s: %d %s", request[0], request[1], got.status, got.body)
+			t.Errorf(`%s %s = %d %s, want 400 "namespace is required"`, request[0], request[1], got.status, got.body)
 		}
 	}
 
@@ -394,7 +397,7 @@ func TestWithoutDefaultNamespace(t *testing.T) {
 	)
 
 	if got := s.send(t, "GET", "/dgate/api/v1/domain", ""); !strings.Contains(got.body, `"count":1`) {
-		t.Errorf("domains are not listed without a namespace: %s", got.body)
+		t.Errorf("list of domains without a namespace = %s, want a count of 1", got.body)
 	}
 }
 

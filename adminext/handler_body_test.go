@@ -32,7 +32,7 @@ func TestBodySizes(t *testing.T) {
 		} {
 			got := s.send(t, "PUT", "/dgate/api/v1/"+kind.Name, tt.body)
 			if refused := readError(t, got); refused.Code != tt.code {
-				t.Errorf("%s, %s: %d %s", kind.Name, name, got.status, got.body)
+				t.Errorf("PUT of a %s %s = %d %s, want the code %s", kind.Name, name, got.status, got.body, tt.code)
 			}
 		}
 	}
@@ -205,18 +205,19 @@ func FuzzBodies(f *testing.F) {
 		name := resource.AllKinds[uint(kind)%uint(len(resource.AllKinds))].Name
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequest("PUT", "/dgate/api/v1/"+name, strings.NewReader(body)))
-		if w.Code != 201 && w.Code != 400 && w.Code != 413 {
-			t.Fatalf("status = %d for %q: %s", w.Code, body, w.Body)
-		}
-		if w.Code != 201 {
+		switch w.Code {
+		case 201: // listed below
+		case 400, 413:
 			readError(t, answer{status: w.Code, body: w.Body.String()})
 			return
+		default:
+			t.Fatalf("PUT of the %s %q = %d %s, want 201, 400 or 413", name, body, w.Code, w.Body)
 		}
 
 		list := httptest.NewRecorder()
 		handler.ServeHTTP(list, httptest.NewRequest("GET", "/dgate/api/v1/"+name+"?namespace=*", nil))
 		if list.Code != 200 {
-			t.Fatalf("accepted %q, but the list is %d", body, list.Code)
+			t.Fatalf("status of the list after the PUT of %q = %d, want 200", body, list.Code)
 		}
 	})
 }

@@ -61,7 +61,7 @@ func TestIndexTimeout(t *testing.T) {
 		handler.ServeHTTP(w, r)
 		got := readError(t, answer{status: w.Code, body: w.Body.String()})
 		if w.Code != http.StatusGatewayTimeout || got.Code != "index_timeout" {
-			t.Errorf("%d %s", w.Code, w.Body)
+			t.Errorf("GET at an index that never comes = %d %s, want 504 with the code index_timeout", w.Code, w.Body)
 		}
 	})
 }

@@ -266,16 +266,22 @@ func TestOurFaults(t *testing.T) {
 			s := newServer(t, func(a *admintest.App) { a.Code = code })
 			got := s.send(t, "PUT", "/dgate/api/v1/namespace/a", `{}`)
 			refused := readError(t, got)
-			if got.status != 500 || refused.Code != "internal" || strings.Contains(got.body, "secret") ||
-				strings.Contains(got.body, "boom") {
-				t.Errorf("%d %s", got.status, got.body)
+			if got.status != 500 {
+				t.Errorf("PUT with a broken check = %d %s, want 500", got.status, got.body)
 			}
+			if refused.Code != "internal" {
+				t.Errorf("code of the error = %q, want internal", refused.Code)
+			}
+			if strings.Contains(got.body, "secret") || strings.Contains(got.body, "boom") {
+				t.Errorf("response = %s, want it without the text of the internal error or panic", got.body)
+			}
+
 			if n := s.Logs.FilterMessage("admin request failed").Len(); n != 1 {
-				t.Errorf("%d lines in the log, want 1", n)
+				t.Errorf("the failure was logged %d times, want once", n)
 			}
 
 			if got := s.send(t, "GET", "/dgate/api/v1/namespace", ""); got.status != 200 {
-				t.Errorf("after it: %d", got.status)
+				t.Errorf("GET after the failure = %d, want 200", got.status)
 			}
 		})
 	}
@@ -314,7 +320,10 @@ func TestNoApp(t *testing.T) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 		if w.Code != status || w.Header().Get("Content-Type") != "application/json" {
-			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+			t.Errorf(
+				"GET %s without an app = %d %s as %q, want %d as application/json",
+				path, w.Code, w.Body, w.Header().Get("Content-Type"), status,
+			)
 		}
 	}
 }

@@ -69,7 +69,7 @@ func (s *server) setUp(t *testing.T, requests ...string) {
 		method, rest, _ := strings.Cut(r, " ")
 		path, body, _ := strings.Cut(rest, " ")
 		if got := s.send(t, method, path, body); got.status >= 300 {
-			t.Fatalf("%s: %d %s", r, got.status, got.body)
+			t.Fatalf("setting up: %s = %d %s, want success", r, got.status, got.body)
 		}
 	}
 }

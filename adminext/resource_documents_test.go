@@ -380,9 +380,13 @@ func TestPages(t *testing.T) {
 	list := func(query string) (ids []string) {
 		var body struct{ Documents []struct{ ID string } }
 		got := s.send(t, "GET", "/dgate/api/v1/document?collection=c"+query, "")
-		if err := json.Unmarshal([]byte(got.body), &body); err != nil || got.status != http.StatusOK {
-			t.Fatalf("%d %s", got.status, got.body)
+		if err := json.Unmarshal([]byte(got.body), &body); err != nil {
+			t.Fatalf("decoding the page %q from %d %s: %v", query, got.status, got.body, err)
 		}
+		if got.status != http.StatusOK {
+			t.Fatalf("GET of the page %q = %d %s, want 200", query, got.status, got.body)
+		}
+
 		for _, d := range body.Documents {
 			ids = append(ids, d.ID)
 		}
@@ -400,7 +404,7 @@ func TestPages(t *testing.T) {
 
 		for i, id := range ids {
 			if id != fmt.Sprintf("%03d", i) {
-				t.Fatalf("limit %d: document %d is %s", limit, i, id)
+				t.Fatalf("limit %d: document %d has the ID %s, want %03d", limit, i, id, i)
 			}
 		}
 		if len(ids) != all {
@@ -410,18 +414,18 @@ func TestPages(t *testing.T) {
 
 	s.setUp(t, "DELETE /dgate/api/v1/document/default/c/007")
 	if got := list("&limit=2&offset=50&after=007"); !slices.Equal(got, []string{"008", "009"}) {
-		t.Errorf("after a document that is gone: %v", got)
+		t.Errorf("page after the deleted document 007 = %v, want [008 009]", got)
 	}
 	if got := list("&after=104"); len(got) != 0 {
-		t.Errorf("after the last one: %v", got)
+		t.Errorf("page after the last document = %v, want it empty", got)
 	}
 
 	s.setUp(t, "DELETE /dgate/api/v1/document?collection=c")
 	if ids := list(""); len(ids) != 0 {
-		t.Errorf("left: %v", ids)
+		t.Errorf("documents after deleting all = %v, want none", ids)
 	}
 	if got := s.send(t, "GET", "/dgate/api/v1/document/default/c2/x", ""); got.status != 200 {
-		t.Errorf("the other collection: %d %s", got.status, got.body)
+		t.Errorf("GET of a document of the other collection = %d %s, want 200", got.status, got.body)
 	}
 }
 
@@ -451,14 +455,17 @@ func TestDocumentPreconditions(t *testing.T) {
 	const path = "/dgate/api/v1/document/ns1/c/d1"
 	tag := s.send(t, "GET", path, "").header.Get("ETag")
 	if got := s.send(t, "GET", path, "", "If-None-Match", tag); got.status != 304 || tag == "" {
-		t.Errorf("read again: %d, tag %q", got.status, tag)
+		t.Errorf("GET with the ETag %q in If-None-Match = %d, want a nonempty ETag and 304", tag, got.status)
 	}
 	if got := s.send(t, "PUT", path, `{"a":"1"}`); got.status != 200 || got.header.Get("ETag") != tag {
-		t.Errorf("an identical put: %d, tag %s, was %s", got.status, got.header.Get("ETag"), tag)
+		t.Errorf("identical PUT = %d with the ETag %s, want 200 with %s", got.status, got.header.Get("ETag"), tag)
 	}
 
 	if got := s.send(t, "PUT", path, `{"a":"2"}`, "If-Match", tag); got.status != 200 || got.header.Get("ETag") == tag {
-		t.Errorf("put: %d %s", got.status, got.body)
+		t.Errorf(
+			"PUT with If-Match %s = %d %s with the ETag %s, want 200 with a new one",
+			tag, got.status, got.body, got.header.Get("ETag"),
+		)
 	}
 	for _, tt := range [][]string{
 		{"PUT", path, `{}`, "If-Match", tag},
@@ -467,12 +474,12 @@ func TestDocumentPreconditions(t *testing.T) {
 		{"PUT", "/dgate/api/v1/document/d1?namespace=ns1&collection=c", `{}`, "If-Match", tag},
 	} {
 		if got := s.send(t, tt[0], tt[1], tt[2], tt[3], tt[4]); got.status != 412 {
-			t.Errorf("%s: %d %s", strings.Join(tt, " "), got.status, got.body)
+			t.Errorf("%s = %d %s, want 412", strings.Join(tt, " "), got.status, got.body)
 		}
 	}
 
 	got := s.send(t, "DELETE", "/dgate/api/v1/document?namespace=ns1&collection=c", "", "If-Match", tag)
 	if refused := readError(t, got); got.status != 400 || refused.Code != "bad_request" {
-		t.Errorf("delete all: %d %s", got.status, got.body)
+		t.Errorf("DELETE of all documents with If-Match = %d %s, want 400 bad_request", got.status, got.body)
 	}
 }

@@ -193,8 +193,14 @@ func TestPreconditions(t *testing.T) {
 					t.Error("a refused change reached the log")
 				}
 			}
-			if tt.status == 304 && (got.body != "" || got.header.Get("ETag") == "") {
-				t.Errorf("304 has body %q and tag %q", got.body, got.header.Get("ETag"))
+
+			if tt.status == 304 {
+				if got.body != "" {
+					t.Errorf("body for an unmodified resource = %q, want none", got.body)
+				}
+				if got.header.Get("ETag") == "" {
+					t.Errorf("headers for an unmodified resource = %v, want an ETag", got.header)
+				}
 			}
 		})
 	}
@@ -204,7 +210,7 @@ func TestBothPreconditions(t *testing.T) {
 	s := newServer(t)
 	got := s.send(t, "PUT", "/dgate/api/v1/namespace/a", `{}`, "If-Match", "*", "If-None-Match", "*")
 	if refused := readError(t, got); got.status != 400 || refused.Code != "bad_request" {
-		t.Errorf("%d %s", got.status, got.body)
+		t.Errorf("PUT with If-Match and If-None-Match = %d %s, want 400 bad_request", got.status, got.body)
 	}
 }
 

@@ -33,16 +33,30 @@ func TestUnknownFields(t *testing.T) {
 	} {
 		path := "/dgate/api/v1/" + tt.path
 		before := s.Index()
-		if got := s.send(t, tt.method, path+"?strict=true", tt.body); got.status != http.StatusBadRequest ||
-			!strings.Contains(got.body, tt.want) || s.Index() != before {
-			t.Errorf("strict %s %s: %d %s", tt.method, tt.path, got.status, got.body)
+		strict := s.send(t, tt.method, path+"?strict=true", tt.body)
+		if strict.status != http.StatusBadRequest {
+			t.Errorf("strict %s %s = %d %s, want 400", tt.method, tt.path, strict.status, strict.body)
+		}
+		if !strings.Contains(strict.body, tt.want) {
+			t.Errorf("strict %s %s = %s, want an error with %q", tt.method, tt.path, strict.body, tt.want)
+		}
+		if after := s.Index(); after != before {
+			t.Errorf("index after strict %s %s = %d, want %d as before", tt.method, tt.path, after, before)
 		}
 
 		got := s.send(t, tt.method, path, tt.body)
 		header := strings.Join(got.header.Values("X-DGate-Warning"), "\n")
-		if got.status >= 300 || !strings.Contains(header, tt.want) || len(header) > 4096 ||
-			(tt.method != "DELETE" && !strings.Contains(got.body, tt.want)) {
-			t.Errorf("%s %s: %d %q %s", tt.method, tt.path, got.status, header, got.body)
+		if got.status >= 300 {
+			t.Errorf("%s %s = %d %s, want success", tt.method, tt.path, got.status, got.body)
+		}
+		if !strings.Contains(header, tt.want) {
+			t.Errorf("%s %s has X-DGate-Warning %q, want it to contain %q", tt.method, tt.path, header, tt.want)
+		}
+		if len(header) > 4096 {
+			t.Errorf("%s %s has %d bytes of X-DGate-Warning, want at most 4096", tt.method, tt.path, len(header))
+		}
+		if tt.method != "DELETE" && !strings.Contains(got.body, tt.want) {
+			t.Errorf("%s %s has the body %s, want a warning with %q", tt.method, tt.path, got.body, tt.want)
 		}
 	}
 
@@ -51,6 +65,6 @@ func TestUnknownFields(t *testing.T) {
 		`{"NAME":"n","strict_paths":true,"version":3,"createdAt":"2020-01-01T00:00:00Z"}`,
 	)
 	if got.status != http.StatusCreated {
-		t.Errorf("aliases and metadata: %d %s", got.status, got.body)
+		t.Errorf("strict PUT with aliases and metadata = %d %s, want 201", got.status, got.body)
 	}
 }

@@ -88,17 +88,26 @@ func TestBanner(t *testing.T) {
 	s := newServer(t)
 	for _, path := range []string{"/dgate", "/dgate/"} {
 		got := s.send(t, "GET", path, "")
-		if got.status != 200 || got.body != "DGate Admin API" ||
-			got.header.Get("Content-Type") != "text/plain; charset=utf-8" {
-			t.Errorf("%s: %d %q %q", path, got.status, got.body, got.header.Get("Content-Type"))
+		if got.status != 200 {
+			t.Errorf("GET %s = %d, want 200", path, got.status)
+		}
+		if want := "DGate Admin API"; got.body != want {
+			t.Errorf("GET %s has the body %q, want %q", path, got.body, want)
+		}
+
+		if want := "text/plain; charset=utf-8"; got.header.Get("Content-Type") != want {
+			t.Errorf("GET %s has Content-Type %q, want %q", path, got.header.Get("Content-Type"), want)
 		}
 		if got.header.Get("X-Dgate-Watchonly") != "false" || got.header.Get("X-Dgate-Raft-State") != "Leader" {
-			t.Errorf("%s: headers %v", path, got.header)
+			t.Errorf(
+				"GET %s has the headers %v, want X-Dgate-Watchonly: false and X-Dgate-Raft-State: Leader",
+				path, got.header,
+			)
 		}
 
 		var hash json.Number
 		if err := json.Unmarshal([]byte(got.header.Get("X-Dgate-Changehash")), &hash); err != nil {
-			t.Errorf("%s: X-DGate-ChangeHash: %v", path, err)
+			t.Errorf("GET %s: reading X-DGate-ChangeHash as a number: %v", path, err)
 		}
 	}
 }
@@ -127,8 +136,14 @@ func TestChangelog(t *testing.T) {
 	before := read()
 	s.setUp(t, `PUT /dgate/api/v1/namespace {"name":"a"}`)
 	after := read()
-	if after.Count != before.Count+1 || after.Hash == before.Hash || after.Latest == before.Latest {
-		t.Errorf("before %+v, after %+v", before, after)
+	if after.Count != before.Count+1 {
+		t.Errorf("count after a PUT = %d, want %d", after.Count, before.Count+1)
+	}
+	if after.Hash == before.Hash {
+		t.Errorf("hash after a PUT is still %q, want a new one", after.Hash)
+	}
+	if after.Latest == before.Latest {
+		t.Errorf("latest change after a PUT is still %q, want a new one", after.Latest)
 	}
 
 	s.setUp(t, `PUT /dgate/api/v1/namespace {"name":"a"}`) // the same: nothing changed
@@ -182,9 +197,18 @@ func TestCluster(t *testing.T) {
 	if err := json.Unmarshal([]byte(s.send(t, "GET", "/dgate/cluster/status", "").body), &status); err != nil {
 		t.Fatal(err)
 	}
-	if status.Code != 200 || status.Data.Role != "leader" || len(status.Data.Members) != 1 ||
-		status.Data.Applied != s.Index() {
-		t.Errorf("status: %+v", status)
+
+	if status.Code != 200 {
+		t.Errorf("cluster status = %+v, want the status code 200", status)
+	}
+	if status.Data.Role != "leader" {
+		t.Errorf("role of the only node = %q, want leader", status.Data.Role)
+	}
+	if len(status.Data.Members) != 1 {
+		t.Errorf("members in the status = %+v, want one", status.Data.Members)
+	}
+	if want := s.Index(); status.Data.Applied != want {
+		t.Errorf("applied index in the status = %d, want %d", status.Data.Applied, want)
 	}
 
 	got := s.send(t, "GET", "/dgate/cluster/members", "")
@@ -193,6 +217,6 @@ func TestCluster(t *testing.T) {
 		t.Errorf("members (-want +got):\n%s", diff)
 	}
 	if got := s.send(t, "POST", "/dgate/cluster/snapshot", ""); got.status != 200 {
-		t.Errorf("snapshot: %d %s", got.status, got.body)
+		t.Errorf("taking a snapshot = %d %s, want 200", got.status, got.body)
 	}
 }

@@ -58,11 +58,11 @@ func TestGuarded(t *testing.T) {
 		"promote": func(ctx context.Context) error { _, _, err := w.Promote(ctx, rec.ID); return err },
 	} {
 		if err := do(ctx); !errors.Is(err, errForbidden) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s of the forbidden service = %v, want the authorizer's error", name, err)
 		}
 	}
 	if !isStored(t, w.Store, resource.Key{Kind: "service", Namespace: "default", Name: "a"}) {
-		t.Error("it was deleted")
+		t.Error("the service is gone after its forbidden deletion, want it kept")
 	}
 }
 

@@ -40,7 +40,7 @@ func BenchmarkPut(b *testing.B) {
 				b.Fatal(err)
 			}
 			if out, err := store.Propose(b.Context(), op); err != nil || out.Err != nil {
-				b.Fatal(err, out.Err)
+				b.Fatalf("proposing a document: error %v, error in the outcome %v; want neither", err, out.Err)
 			}
 		}},
 		{"document", func(b *testing.B, i int) { put(b, document("free", "a", data(i))) }},

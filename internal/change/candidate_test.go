@@ -58,8 +58,11 @@ func TestPromote(t *testing.T) {
 			if _, err := w.StartCandidate(t.Context(), rec, tried...); err != nil {
 				t.Fatal(err)
 			}
-			if len(rec.Changes) != 3 || isStored(t, store, secret("").Key()) {
-				t.Errorf("it would do %v, and has perhaps done something", rec.Changes)
+			if len(rec.Changes) != 3 {
+				t.Errorf("the candidate has the changes %v, want 3", rec.Changes)
+			}
+			if isStored(t, store, secret("").Key()) {
+				t.Error("StartCandidate stored the secret, want it withheld until the promotion")
 			}
 
 			if len(tt.meanwhile) > 0 {
@@ -70,20 +73,29 @@ func TestPromote(t *testing.T) {
 
 			changes, results, err := w.Promote(t.Context(), rec.ID)
 			if tt.want != "" {
-				if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), tt.want) ||
-					isStored(t, store, secret("").Key()) {
-					t.Errorf("error %v, want %s", err, tt.want)
+				wantError(t, err, resource.Conflict, tt.want)
+				if isStored(t, store, secret("").Key()) {
+					t.Error("Promote stored the secret despite the conflict, want nothing stored")
 				}
 				return
 			}
-			if err != nil || len(changes) != 3 || len(results.Each) != 3 ||
-				isStored(t, store, change.CandidateKey("")) {
-				t.Fatalf("%v, results %+v", err, results)
+
+			if err != nil {
+				t.Fatalf("Promote: %v", err)
+			}
+			if len(changes) != 3 {
+				t.Fatalf("Promote returned the changes %+v, want 3", changes)
+			}
+			if len(results.Each) != 3 {
+				t.Fatalf("Promote returned the results %+v, want 3", results)
+			}
+			if isStored(t, store, change.CandidateKey("")) {
+				t.Fatal("the candidate is still stored after Promote, want it removed")
 			}
 
 			s := results.Each[2].Object.(*resource.Secret)
 			if got, err := seal.Open(s.Key(), "data", s.Data); got != "hunter2" {
-				t.Error("the secret is another one:", err)
+				t.Errorf("opening the promoted secret = %q, %v; want hunter2", got, err)
 			}
 		})
 	}
@@ -104,9 +116,16 @@ func TestOneCandidate(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	conflict, ok := errors.AsType[*resource.Error](try(candidate.Record{}, "b"))
-	if !ok || conflict.Code != resource.Conflict || !strings.Contains(conflict.Message, "token/ada") {
-		t.Fatalf("error %v", conflict)
+	err := try(candidate.Record{}, "b")
+	conflict, ok := errors.AsType[*resource.Error](err)
+	if !ok {
+		t.Fatalf("starting a second candidate = %v, want a *resource.Error", err)
+	}
+	if conflict.Code != resource.Conflict {
+		t.Fatalf("starting a second candidate = %v (%s), want Conflict", conflict, conflict.Code)
+	}
+	if !strings.Contains(conflict.Message, "token/ada") {
+		t.Fatalf("the conflict says %q, want it to name token/ada", conflict.Message)
 	}
 	if conflict.Cause != resource.CandidateActive {
 		t.Errorf("the cause is %q, want %q", conflict.Cause, resource.CandidateActive)
@@ -116,22 +135,22 @@ func TestOneCandidate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := w.EndCandidate(t.Context(), rec.ID); resource.CodeOf(err) != resource.NotFound {
-		t.Errorf("error %v", err)
+		t.Errorf("second EndCandidate = %v, want NotFound", err)
 	}
 	if err := try(candidate.Record{Ends: time.Now()}, "b"); err != nil {
 		t.Fatal(err)
 	}
 
 	if err := try(candidate.Record{Mode: candidate.Canary}, "c"); err != nil {
-		t.Errorf("the one that is over stands in the way: %v", err)
+		t.Errorf("starting a candidate after one that has expired: %v", err)
 	}
 	for _, want := range []bool{true, false} {
 		if first, err := w.AbortCandidate(t.Context(), rec.ID, "it fails", false); first != want || err != nil {
-			t.Errorf("aborted: %t, %v", first, err)
+			t.Errorf("AbortCandidate = %t, %v; want %t, nil", first, err, want)
 		}
 	}
 
 	if _, _, err := w.Promote(t.Context(), rec.ID); resource.CodeOf(err) != resource.Conflict {
-		t.Errorf("one that was aborted is promoted: %v", err)
+		t.Errorf("Promote of an aborted candidate = %v, want Conflict", err)
 	}
 }

@@ -172,16 +172,25 @@ func TestDocumentsAreNotRouted(t *testing.T) {
 	}
 
 	first, err := w.Put(t.Context(), document("c", "d", ` {"b": 1.0, "a": [] }`), state.Condition{Mode: state.Absent})
-	if err != nil || !first.Created {
-		t.Fatal(first, err)
+	if err != nil {
+		t.Fatalf("first Put of the document: %v", err)
+	}
+	if !first.Created {
+		t.Fatalf("first Put of the document = %+v, want it created", first)
 	}
 	if got := string(first.Object.(*resource.Document).Data); got != `{"b":1.0,"a":[]}` {
-		t.Errorf("data: %s", got)
+		t.Errorf(`stored data = %s, want {"b":1.0,"a":[]}`, got)
 	}
 
 	again, err := w.Put(t.Context(), document("c", "d", `{"b":1.0,"a":[]}`), state.Condition{})
-	if err != nil || again.Changed || again.Object.Metadata().Version != first.Index {
-		t.Errorf("identical put: %+v, %v", again, err)
+	if err != nil {
+		t.Fatalf("identical Put: %v", err)
+	}
+	if again.Changed {
+		t.Errorf("identical Put = %+v, want no change", again)
+	}
+	if got := again.Object.Metadata().Version; got != first.Index {
+		t.Errorf("version after an identical Put = %d, want %d as before", got, first.Index)
 	}
 }
 
@@ -245,11 +254,11 @@ func TestRacingSchemas(t *testing.T) {
 					_, err = w.Put(t.Context(), collection("c", []string{objects, texts}[n%2]), state.Condition{})
 				}
 				if err != nil && resource.CodeOf(err) == resource.Internal {
-					t.Error(err)
+					t.Errorf("write %d of writer %d = %v, want no internal error", n, i, err)
 				}
 
 				if err := allValid(store.DB()); err != nil {
-					t.Error(err)
+					t.Errorf("validating all documents after write %d of writer %d: %v", n, i, err)
 				}
 			}
 		})
@@ -302,19 +311,23 @@ func TestOtherSpelling(t *testing.T) {
 		t.Fatal(err)
 	}
 	if outcome, err := store.Propose(t.Context(), old); err != nil || outcome.Err != nil {
-		t.Fatal(err, outcome.Err)
+		t.Fatalf("proposing the old spelling: error %v, error in the outcome %v; want neither", err, outcome.Err)
 	}
 
 	for data, want := range map[string]bool{
 		`{"a":"/","b":1}`: false, `{"a":"/","b":1.0}`: true, `{"b":1,"a":"/"}`: true,
 	} {
 		plan, err := w.Plan(t.Context(), change.Change{Object: document("c", "d", data)})
-		if err != nil || plan.Effects[0].Changed != want {
-			t.Errorf("%s: %+v, %v", data, plan, err)
+		if err != nil {
+			t.Errorf("Plan of %s: %v", data, err)
+			continue
+		}
+		if plan.Effects[0].Changed != want {
+			t.Errorf("Plan of %s = %+v, want Changed to be %t", data, plan, want)
 		}
 	}
 
 	if r, err := w.Put(t.Context(), document("c", "d", `{"a":"/","b":1}`), state.Condition{}); err != nil || r.Changed {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Put of the same data in today's spelling = %+v, %v; want success without a change", r, err)
 	}
 }

@@ -230,8 +230,14 @@ func TestLoadReportsSkipped(t *testing.T) {
 func TestLoadDuringUpgrade(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, state.LevelRollouts-1)
-	if f.load("A", change.LoadEdits, "s=1", "k=1").Recorded || f.stored() != "s=1 k=1" || len(f.records()) > 0 {
-		t.Fatalf("the store has %q and the records %s", f.stored(), f.records())
+	if f.load("A", change.LoadEdits, "s=1", "k=1").Recorded {
+		t.Fatal("a load during the upgrade reports that it was recorded, want it unrecorded")
+	}
+	if got := f.stored(); got != "s=1 k=1" {
+		t.Fatalf("after a load during the upgrade, the store has %q, want s=1 k=1", got)
+	}
+	if records := f.records(); len(records) > 0 {
+		t.Fatalf("a load during the upgrade left the records %s, want none", records)
 	}
 
 	f.command("k")
@@ -241,12 +247,12 @@ func TestLoadDuringUpgrade(t *testing.T) {
 	f.load("A", change.LoadEdits, "s=1", "k=1")
 	f.load("B", change.LoadEdits, "s=0", "k=1")
 	if got := f.stored(); got != "s=1" {
-		t.Errorf("the store has %q", got)
+		t.Errorf("after recording and loading the same files, the store has %q, want s=1", got)
 	}
 
 	cmd := state.Command{Ops: []state.Op{{Key: resource.Key{Kind: state.Listed, Name: "a"}}}}
 	if cmd.Level() != state.LevelRollouts {
-		t.Errorf("a record needs level %d", cmd.Level())
+		t.Errorf("a record needs level %d, want %d", cmd.Level(), state.LevelRollouts)
 	}
 }
 

@@ -28,9 +28,20 @@ func TestPackagedDefaultsAreOnlyForNewGateways(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			stored, _, err := state.Load[*resource.Namespace](f.store.DB(), listed.Key())
-			if err != nil || stored.DenyByDefault != isNew || (len(loaded.Warnings) == 0) != isNew {
-				t.Errorf("new gateway: %t; got %+v, %v, %v", isNew, stored, loaded.Warnings, err)
+			if err != nil {
+				t.Errorf("new gateway %t, mode %v: reading the namespace: %v", isNew, mode, err)
+				continue
+			}
+			if stored.DenyByDefault != isNew {
+				t.Errorf("new gateway %t, mode %v: stored %+v, want denyByDefault %t", isNew, mode, stored, isNew)
+			}
+			if (len(loaded.Warnings) == 0) != isNew {
+				t.Errorf(
+					"new gateway %t, mode %v: warnings = %v, want none for a new gateway and some for an old one",
+					isNew, mode, loaded.Warnings,
+				)
 			}
 		}
 	}

@@ -178,9 +178,15 @@ func TestProjectWaitsForUpgrade(t *testing.T) {
 	for _, want := range []string{"", "shop"} {
 		found := f.projectStep("shop", fleetChanges([]string{"s=1"}))
 		stored := changetest.Contents(t, f.store.DB())[key]
-		if stored == "" || resource.ProjectOf([]byte(stored)) != want || (len(found) == 1) != (want == "") {
-			t.Errorf("stored %s with findings %v, want the project %q", stored, found, want)
+		switch {
+		case stored == "":
+			t.Errorf("the service is missing, want it stored with the project %q; findings: %v", want, found)
+		case resource.ProjectOf([]byte(stored)) != want:
+			t.Errorf("stored service = %s, want the project %q; findings: %v", stored, want, found)
+		case (len(found) == 1) != (want == ""):
+			t.Errorf("findings with the project %q = %v, want a single one before the upgrade only", want, found)
 		}
+
 		f.setLevel(state.LevelProjects)
 	}
 }

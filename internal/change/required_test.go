@@ -33,9 +33,13 @@ func TestLoadMeetsRequirements(t *testing.T) {
 				words := strings.Fields(step)
 				mode := map[string]change.LoadMode{"start": change.LoadEdits, "reload": change.LoadAndRestore}[words[1]]
 				f.must(f.LoadFiles(t.Context(), words[0], shopFiles(words[2]), mode))
+
 				got, _, err := state.Load[*resource.Namespace](f.store.DB(), resource.InitialNamespace().Key())
-				if err != nil || got.StrictGuards != (words[3] == "safe") {
-					t.Fatalf("%s: %+v, %v", step, got, err)
+				if err != nil {
+					t.Fatalf("reading the namespace after %q: %v", step, err)
+				}
+				if want := words[3] == "safe"; got.StrictGuards != want {
+					t.Fatalf("namespace after %q = %+v, want strictGuards %t", step, got, want)
 				}
 			}
 		})

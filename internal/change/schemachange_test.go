@@ -50,8 +50,13 @@ func (f *fleet) wantSchema(want string) {
 
 func wantError(t *testing.T, err error, code resource.Code, text string) {
 	t.Helper()
-	if err == nil || resource.CodeOf(err) != code || !strings.Contains(err.Error(), text) {
-		t.Errorf("got %v (%s), want %q (%s)", err, resource.CodeOf(err), text, code)
+	switch {
+	case err == nil:
+		t.Errorf("the change succeeded, want the error %q (%s)", text, code)
+	case resource.CodeOf(err) != code:
+		t.Errorf("the change failed with %q (%s), want the code %s", err, resource.CodeOf(err), code)
+	case !strings.Contains(err.Error(), text):
+		t.Errorf("the change failed with %q, want an error with %q", err, text)
 	}
 }
 

@@ -125,10 +125,13 @@ func TestSecrets(t *testing.T) {
 			results, err := w.Apply(t.Context(), tt.changes...)
 			if tt.want != "" {
 				if planErr == nil || planErr.Error() != tt.want {
-					t.Errorf("error of the plan %v, want %s", planErr, tt.want)
+					t.Errorf("Plan = %v, want the error %q", planErr, tt.want)
 				}
-				if err == nil || err.Error() != tt.want || resource.CodeOf(err) != resource.ValidationFailed {
-					t.Errorf("error %v, want %s", err, tt.want)
+				if err == nil || err.Error() != tt.want {
+					t.Errorf("Apply = %v, want the error %q", err, tt.want)
+				}
+				if resource.CodeOf(err) != resource.ValidationFailed {
+					t.Errorf("code of the error of Apply = %q, want ValidationFailed", resource.CodeOf(err))
 				}
 				if seal.count.Load() != sealed {
 					t.Error("something was encrypted for a change that was refused")
@@ -141,17 +144,21 @@ func TestSecrets(t *testing.T) {
 			}
 
 			// A plan is for changes of different resources.
-			if planErr != nil || (len(tt.changes) == 1 && plan.Effects[0].Changed != tt.changed) {
-				t.Errorf("plan %+v, %v", plan, planErr)
+			switch {
+			case planErr != nil:
+				t.Errorf("Plan of changes that Apply accepts: %v", planErr)
+			case len(tt.changes) == 1 && plan.Effects[0].Changed != tt.changed:
+				t.Errorf("Plan = %+v, want Changed to be %t", plan, tt.changed)
 			}
+
 			last := results.Each[len(results.Each)-1]
 			if last.Changed != tt.changed {
-				t.Errorf("changed: %t", last.Changed)
+				t.Errorf("Changed in the last result of Apply = %t, want %t", last.Changed, tt.changed)
 			}
 
 			stored := last.Object.(*resource.Secret).Data
 			if got, err := seal.Open(secret("").Key(), "data", stored); err != nil || got != tt.value {
-				t.Errorf("stored %q, which is %q, %v", stored, got, err)
+				t.Errorf("opening the stored value %q = %q, %v; want %q", stored, got, err, tt.value)
 			}
 			for _, c := range tt.changes {
 				if s, ok := c.Object.(*resource.Secret); ok && strings.Contains(s.Data, "|") {
@@ -161,7 +168,7 @@ func TestSecrets(t *testing.T) {
 
 			answer, err := resource.Marshal(last.Object)
 			if err != nil || !bytes.Contains(answer, []byte(`"data":"**redacted**"`)) {
-				t.Errorf("answered %s, %v", answer, err)
+				t.Errorf("Marshal of the secret = %s, %v; want its data redacted", answer, err)
 			}
 		})
 	}

@@ -102,20 +102,20 @@ func TestApplyOwnFiles(t *testing.T) {
 	for _, other := range []string{"s=3", "x=3", "x"} {
 		if _, err := f.Plan(ctx, fleetChanges([]string{other})...); err == nil ||
 			!strings.Contains(err.Error(), "change the file too") {
-			t.Errorf("%s: %v", other, err)
+			t.Errorf("strict Plan of %s = %v, want an error that says to change the file too", other, err)
 		}
 	}
 
 	f.must(f.Apply(ctx, fleetChanges([]string{"s=2", "r", "x=2"})...))
 	f.load("B", change.LoadAndRestore, "s=1", "r=1", "x=1")
 	if f.stored() != "s=2 x=2" {
-		t.Errorf("after a reload with the earlier file: %s", f.stored())
+		t.Errorf("after a reload with the earlier file, the store has %q, want s=2 x=2", f.stored())
 	}
 
 	f.command("s=1")
 	f.load("A", change.LoadEdits, "s=2", "x=2")
 	if f.stored() != "s=1 x=2" {
-		t.Errorf("after a revert and a restart: %s", f.stored())
+		t.Errorf("after a revert and a restart, the store has %q, want s=1 x=2", f.stored())
 	}
 }
 
@@ -185,9 +185,11 @@ func TestPromotionChecks(t *testing.T) {
 		f.must(f.Apply(t.Context(), tt.meanwhile))
 		_, err := f.Advance(t.Context(), rec)
 		left, _ := change.StoredCandidates(f.store.DB())
-		if isStored(t, f.store, service.Key()) != (tt.aborted == "") ||
-			(len(left) > 0 && !strings.Contains(left[0].Aborted, tt.aborted)) {
-			t.Errorf("error %v, want an abort for %q", err, tt.aborted)
+		if got, want := isStored(t, f.store, service.Key()), tt.aborted == ""; got != want {
+			t.Errorf("case %q: service stored by Advance = %t, want %t (error: %v)", tt.aborted, got, want, err)
+		}
+		if len(left) > 0 && !strings.Contains(left[0].Aborted, tt.aborted) {
+			t.Errorf("reason for the abort = %q, want %q (error of Advance: %v)", left[0].Aborted, tt.aborted, err)
 		}
 	}
 }
@@ -227,8 +229,15 @@ func TestStartWithDependentEdit(t *testing.T) {
 		change.Files{Listed: []change.Listed{{Object: collection("number")}, {Object: doc}}},
 		change.LoadEdits,
 	)
-	if err != nil || len(loaded.Warnings) != 2 || isStored(t, f.store, doc.Key()) {
-		t.Errorf("error %v, warnings %q", err, loaded.Warnings)
+	if err != nil {
+		t.Fatalf("loading a document that needs the canary's schema: %v", err)
+	}
+
+	if len(loaded.Warnings) != 2 {
+		t.Errorf("LoadFiles gave the warnings %q, want 2", loaded.Warnings)
+	}
+	if isStored(t, f.store, doc.Key()) {
+		t.Error("LoadFiles stored the document, want it withheld with the canary's schema")
 	}
 }
 

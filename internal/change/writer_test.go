@@ -54,24 +54,36 @@ func TestPut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !first.Created || !first.Changed || first.Object.Metadata().Version != first.Index {
-		t.Errorf("first put: %+v", first)
+	if !first.Created || !first.Changed {
+		t.Errorf("first Put = %+v, want Created and Changed", first)
+	}
+	if got := first.Object.Metadata().Version; got != first.Index {
+		t.Errorf("version after the first Put = %d, want its index, %d", got, first.Index)
 	}
 
 	again, err := w.Put(t.Context(), service("a", "http://a"), state.Condition{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again.Created || again.Changed || again.Object.Metadata().Version != first.Index {
-		t.Errorf("identical put: %+v", again)
+	if again.Created || again.Changed {
+		t.Errorf("identical Put = %+v, want neither Created nor Changed", again)
+	}
+	if got := again.Object.Metadata().Version; got != first.Index {
+		t.Errorf("version after an identical Put = %d, want %d as before", got, first.Index)
 	}
 	if diff := cmp.Diff([]uint64{first.Index, first.Index}, waited); diff != "" {
 		t.Errorf("indexes waited for (-want +got):\n%s", diff)
 	}
 
 	gone, err := w.Delete(t.Context(), first.Object.Key(), state.Condition{Mode: state.AtVersion, Version: first.Index})
-	if err != nil || gone.Object != nil || !gone.Changed {
-		t.Errorf("delete: %+v, %v", gone, err)
+	if err != nil {
+		t.Fatalf("Delete at the current version: %v", err)
+	}
+	if gone.Object != nil {
+		t.Errorf("Delete returned the object %+v, want none", gone.Object)
+	}
+	if !gone.Changed {
+		t.Errorf("Delete = %+v, want Changed", gone)
 	}
 }
 
@@ -201,13 +213,19 @@ func TestApplyIsAllOrNothing(t *testing.T) {
 	if diff := cmp.Diff([]string{"service ns1/s", "namespace ns1"}, seen); diff != "" {
 		t.Errorf("changes the code saw (-want +got):\n%s", diff)
 	}
-	if len(results.Each) != 2 || !results.Each[1].Created || results.Warnings[0].Message != "look at this" {
-		t.Errorf("results: %+v", results)
+
+	switch {
+	case len(results.Each) != 2:
+		t.Errorf("Apply = %+v, want 2 results", results)
+	case !results.Each[1].Created:
+		t.Errorf("result for the namespace = %+v, want it created", results.Each[1])
+	case results.Warnings[0].Message != "look at this":
+		t.Errorf(`Apply gave the warnings %+v, want "look at this" first`, results.Warnings)
 	}
 
 	_, err = w.Apply(t.Context(), change.Change{Object: service("t", "http://t")}, change.Change{Key: ns.Key()})
 	if resource.CodeOf(err) != resource.InUse {
-		t.Errorf("deleting a namespace in use: %v", err)
+		t.Errorf("deleting a namespace that has a service = %v, want InUse", err)
 	}
 	_, found := get(t, store, service("t").Key())
 	if found {
@@ -236,16 +254,23 @@ func TestStoredButNotLive(t *testing.T) {
 
 	result, err := w.Put(t.Context(), service("a", "http://a"), state.Condition{})
 	if resource.CodeOf(err) != resource.IndexTimeout || !strings.Contains(err.Error(), "is stored, at index") {
-		t.Errorf("error: %v", err)
+		t.Errorf("Put that never goes live = %v, want an IndexTimeout that says that it is stored", err)
 	}
 	if result.Index == 0 {
-		t.Error("the index is lost")
+		t.Error("Put returned the index 0, want that of the stored change")
 	}
 
 	record, found := get(t, store, service("a").Key())
+	if !found {
+		t.Fatal("the service is missing after the timeout, want it stored")
+	}
+
 	var stored struct{ Retries int }
-	if !found || json.Unmarshal(record.Data, &stored) != nil || stored.Retries != 3 {
-		t.Errorf("stored: %s", record.Data)
+	if err := json.Unmarshal(record.Data, &stored); err != nil {
+		t.Fatalf("decoding the stored service %s: %v", record.Data, err)
+	}
+	if stored.Retries != 3 {
+		t.Errorf("stored service = %s, want the default of 3 retries", record.Data)
 	}
 }
 
@@ -316,11 +341,19 @@ func TestBehind(t *testing.T) {
 			b := &behind{Store: changetest.New(t), leads: tt.leads, pending: []state.Op{op}, err: tt.err}
 			w := change.Writer{Trusted: true, Store: b}
 			_, err := w.Put(t.Context(), tt.obj, tt.cond)
-			if (err == nil) != (tt.want == "") || (err != nil && resource.CodeOf(err) != tt.want) {
-				t.Errorf("got %v", err)
+			switch {
+			case tt.want == "":
+				if err != nil {
+					t.Errorf("Put = %v, want success", err)
+				}
+			case err == nil:
+				t.Errorf("Put succeeded, want an error with the code %s", tt.want)
+			case resource.CodeOf(err) != tt.want:
+				t.Errorf("Put = %v (%s), want the code %s", err, resource.CodeOf(err), tt.want)
 			}
+
 			if b.barriers != tt.barriers {
-				t.Errorf("%d barriers", b.barriers)
+				t.Errorf("Put waited for %d barriers, want %d", b.barriers, tt.barriers)
 			}
 		})
 	}

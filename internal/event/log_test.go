@@ -20,7 +20,7 @@ func expect(t *testing.T, events []Event, want ...string) {
 		got = append(got, e.Summary())
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("summaries of the events (-want +got):\n%s", diff)
 	}
 }
 

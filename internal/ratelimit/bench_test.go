@@ -184,7 +184,7 @@ func BenchmarkValkey(b *testing.B) {
 		for range 2 {
 			line, err := r.ReadString('\n')
 			if err != nil || line[0] != ':' {
-				b.Fatal(line, err)
+				b.Fatalf("reply to INCRBY or EXPIRE = %q, %v; want an integer", line, err)
 			}
 			size += len(line)
 		}

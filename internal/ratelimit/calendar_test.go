@@ -32,8 +32,16 @@ func TestCalendar(t *testing.T) {
 				time.Sleep(time.Until(start) - 1)
 				l.Take(key, rule)
 				time.Sleep(time.Nanosecond)
-				if d := l.Take(key, rule); !d.Pass || d.More != end.Sub(start) || calendar.Length() != d.More {
-					t.Errorf("at the start: %+v, length %s, want %s", d, calendar.Length(), end.Sub(start))
+
+				d := l.Take(key, rule)
+				if !d.Pass {
+					t.Errorf("Take at the start of the period = %+v, want it to pass", d)
+				}
+				if d.More != end.Sub(start) {
+					t.Errorf("Take at the start of the period promises more in %s, want %s", d.More, end.Sub(start))
+				}
+				if length := calendar.Length(); length != d.More {
+					t.Errorf("length of the period = %s, want the %s that Take reports", length, d.More)
 				}
 
 				time.Sleep(time.Until(end) - 1)

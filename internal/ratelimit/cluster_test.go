@@ -237,9 +237,15 @@ func FuzzHear(f *testing.F) {
 	f.Fuzz(func(t *testing.T, message []byte) {
 		l := New()
 		_ = l.Hear("a", message)
-		if d := l.Take(key, rule); d.Left < 0 || d.More > (maxDebtWindows+1)*time.Hour {
-			t.Errorf("%+v", d)
+
+		d := l.Take(key, rule)
+		if d.Left < 0 {
+			t.Errorf("Take after the message = %+v, want 0 or more left", d)
 		}
+		if longest := (maxDebtWindows + 1) * time.Hour; d.More > longest {
+			t.Errorf("Take after the message = %+v, want more within %s", d, longest)
+		}
+
 		_ = l.everything(func(message []byte) error { return New().Hear("a", message) })
 	})
 }

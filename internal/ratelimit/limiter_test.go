@@ -53,24 +53,31 @@ func TestBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, key, rule := New(), NewKey("a"), NewRule(60, 3, time.Minute)
 		for left := 2; left >= 0; left-- {
-			if d := l.Take(key, rule); !d.Pass || d.Left != left || d.More != time.Second {
-				t.Errorf("%+v, want %d left, more in 1s", d, left)
+			d := l.Take(key, rule)
+			if !d.Pass {
+				t.Errorf("Take within the burst = %+v, want it to pass", d)
+			}
+			if d.Left != left {
+				t.Errorf("Take within the burst = %+v, want %d left", d, left)
+			}
+			if d.More != time.Second {
+				t.Errorf("Take within the burst = %+v, want more in 1s", d)
 			}
 		}
 
 		for range 5 {
 			if d := l.Take(key, rule); d.Pass || d.More != time.Second {
-				t.Errorf("%+v, want refused for 1s", d)
+				t.Errorf("Take beyond the burst = %+v, want it refused for 1s", d)
 			}
 			time.Sleep(time.Second)
 			if d := l.Take(key, rule); !d.Pass || d.Left != 0 {
-				t.Errorf("%+v, want the one that there is", d)
+				t.Errorf("Take a second later = %+v, want it to pass with 0 left", d)
 			}
 		}
 
 		time.Sleep(3 * time.Second)
 		if d := l.Take(key, rule); !d.Pass || d.Left != 2 {
-			t.Errorf("%+v, want 2 left", d)
+			t.Errorf("Take after a pause of 3s = %+v, want it to pass with 2 left", d)
 		}
 	})
 }
@@ -83,7 +90,7 @@ func TestNewLimit(t *testing.T) {
 		pass        bool
 	}{{1, 0, true}, {3, 1, true}, {3, 0, true}, {2, 0, false}, {10, 6, true}} {
 		if d := l.Take(key, NewRule(step.limit, 0, time.Hour)); d.Pass != step.pass || d.Left != step.left {
-			t.Errorf("%+v: %+v", step, d)
+			t.Errorf("Take with a limit of %d = %+v, want Pass %t with %d left", step.limit, d, step.pass, step.left)
 		}
 	}
 }

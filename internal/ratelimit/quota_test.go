@@ -189,7 +189,7 @@ func TestBurstAfterRestart(t *testing.T) {
 		sendSnapshot(t, l, joined)
 		for _, l := range []*Limiter{restarted(t, l), joined} {
 			if d := peek(l, q); !d.Pass || d.Used != 600 {
-				t.Errorf("%+v", d)
+				t.Errorf("decision of a node that has just learned the counts = %+v, want a pass with 600 used", d)
 			}
 		}
 	})

@@ -113,10 +113,18 @@ func TestReportGaps(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			rows, gaps := l.Totals("a", now, span)
+			if len(rows) != c.rows {
+				t.Errorf("%+v: Totals has %d rows, want %d", c, len(rows), c.rows)
+			}
+
 			gap := strings.Join(gaps, "; ")
-			if len(rows) != c.rows || !strings.Contains(gap, c.gap) || (gap == "") != (c.gap == "") {
-				t.Errorf("%+v: %d rows, and the gaps %q", c, len(rows), gaps)
+			if !strings.Contains(gap, c.gap) {
+				t.Errorf("%+v: Totals has the gaps %q, want one with %q", c, gaps, c.gap)
+			}
+			if c.gap == "" && gap != "" {
+				t.Errorf("%+v: Totals has the gaps %q, want none", c, gaps)
 			}
 		})
 	}

@@ -240,8 +240,18 @@ func TestSealingKeepsLargeCosts(t *testing.T) {
 		time.Sleep(untilOld)
 		restart()
 		all, _ := l.Totals("a", time.Now(), month)
-		if oldParts(l) > 0 || len(all) != 1 || all[0].Used != want || all[0].Limit != e.Limit {
-			t.Errorf("%d unsealed parts and the report %+v, want a sum of %d", oldParts(l), all, want)
+		if n := oldParts(l); n > 0 {
+			t.Errorf("%d old parts are unsealed after the restart, want none", n)
+		}
+		if len(all) != 1 {
+			t.Fatalf("Totals of the sealed month = %+v, want one row", all)
+		}
+
+		if all[0].Used != want {
+			t.Errorf("cost of the sealed month = %d, want %d", all[0].Used, want)
+		}
+		if all[0].Limit != e.Limit {
+			t.Errorf("limit of the sealed month = %d, want %d", all[0].Limit, e.Limit)
 		}
 	})
 }

@@ -24,22 +24,28 @@ func TestCharge(t *testing.T) {
 
 		decide(ModeCharge, 99)
 		if d := decide(ModePeekBelow, 0); !d.Pass || d.Left != 1 {
-			t.Errorf("below the limit: %+v", d)
+			t.Errorf("decision below the limit = %+v, want a pass with 1 left", d)
 		}
 		decide(ModeCharge, 1)
 		if d := decide(ModePeekBelow, 0); d.Pass {
-			t.Errorf("at the limit: %+v", d)
+			t.Errorf("decision at the limit = %+v, want a refusal", d)
 		}
 
 		decide(ModeCharge, 5000)
 		d := decide(ModePeekBelow, 0)
-		if d.Pass || d.Used != 5100 || d.More > time.Minute+time.Minute/windowParts {
-			t.Errorf("beyond the limit: %+v", d)
+		if d.Pass {
+			t.Errorf("decision beyond the limit = %+v, want a refusal", d)
+		}
+		if d.Used != 5100 {
+			t.Errorf("usage after a charge beyond the limit = %d, want 5100", d.Used)
+		}
+		if longest := time.Minute + time.Minute/windowParts; d.More > longest {
+			t.Errorf("wait after a charge beyond the limit = %s, want at most %s", d.More, longest)
 		}
 
 		time.Sleep(d.More) // virtual time
 		if d := decide(ModePeekBelow, 0); !d.Pass || d.Left != 100 {
-			t.Errorf("after the wait: %+v", d)
+			t.Errorf("decision after the wait = %+v, want a pass with 100 left", d)
 		}
 	})
 }
@@ -145,12 +151,17 @@ func TestOwners(t *testing.T) {
 		}
 		restarted.Keep(path, zap.NewNop)
 		for i, node := range []*Limiter{l, other, restarted} {
-			if !node.OwnedByOther("a", "id", "bob") || node.OwnedByOther("a", "id", "ada") ||
-				node.OwnedByOther("b", "id", "bob") {
-				t.Errorf("node %d has the wrong owner", i)
+			if !node.OwnedByOther("a", "id", "bob") {
+				t.Errorf("node %d: OwnedByOther for bob = false, want true, as ada owns the ID", i)
+			}
+			if node.OwnedByOther("a", "id", "ada") {
+				t.Errorf("node %d: OwnedByOther for ada = true, want false, as she owns the ID", i)
+			}
+			if node.OwnedByOther("b", "id", "bob") {
+				t.Errorf("node %d: OwnedByOther in b = true, want false, as the ID has an owner only in a", i)
 			}
 			if !slices.Equal(node.Stats(), New().Stats()) {
-				t.Errorf("node %d has the counters %v", i, node.Stats())
+				t.Errorf("node %d has the counters %v, want those of an unused limiter", i, node.Stats())
 			}
 		}
 

@@ -34,8 +34,18 @@ func lasting(t testing.TB, key any, algorithm jose.SignatureAlgorithm) string {
 func wantVerify(t *testing.T, rules *Rules, text, problem string) map[string]any {
 	t.Helper()
 	claims, err := rules.Verify(t.Context(), text)
-	if (problem == "" && err != nil) || (problem != "" && (err == nil || !strings.Contains(err.Error(), problem))) {
-		t.Fatalf("got %v, want %q", err, problem)
+	if problem == "" {
+		if err != nil {
+			t.Fatalf("Verify = %v, want the token accepted", err)
+		}
+		return claims
+	}
+
+	if err == nil {
+		t.Fatalf("Verify accepted the token, want an error with %q", problem)
+	}
+	if !strings.Contains(err.Error(), problem) {
+		t.Fatalf("Verify = %v, want an error with %q", err, problem)
 	}
 	return claims
 }

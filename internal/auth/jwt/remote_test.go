@@ -33,8 +33,16 @@ func TestFetchErrorsHideCredentials(t *testing.T) {
 	} {
 		address := "http://secret:secret@" + server.Listener.Addr().String() + path + "?key=secret"
 		_, err := NewRemoteKeySet(address, "", server.Client()).fetch(t.Context())
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: got %v, want %q without credentials", path, err, want)
+		if err == nil {
+			t.Errorf("fetching keys from %s succeeded, want an error with %q", path, want)
+			continue
+		}
+
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("fetching keys from %s = %v, want an error with %q", path, err, want)
+		}
+		if strings.Contains(err.Error(), "secret") {
+			t.Errorf("fetching keys from %s = %v, want an error without the URL's credentials", path, err)
 		}
 	}
 }

@@ -124,8 +124,14 @@ func TestForgedOnce(t *testing.T) {
 	for range 3 {
 		checks := 0
 		found, err := keys.find(t.Context(), "", "ES256", func(any) bool { checks++; return false })
-		if found != nil || err != nil || checks != 1 {
-			t.Errorf("%d checks: %v, %v", checks, found, err)
+		if err != nil {
+			t.Errorf("looking for the key of a forged token: %v", err)
+		}
+		if found != nil {
+			t.Errorf("found the key %v for a forged token, want none", found)
+		}
+		if checks != 1 {
+			t.Errorf("the forged signature was checked %d times, want once", checks)
 		}
 	}
 }

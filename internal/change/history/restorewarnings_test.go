@@ -77,13 +77,19 @@ func TestRevived(t *testing.T) {
 	if _, err := other.db().Backup(&empty, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := history.RestoreWarnings(w.db(), &empty, false); err != nil || len(got) != 1 ||
-		!strings.Contains(got[0].Message, "has no resources") {
-		t.Errorf("an empty backup: %q, %v", got, err)
+
+	switch got, err := history.RestoreWarnings(w.db(), &empty, false); {
+	case err != nil:
+		t.Errorf("RestoreWarnings for an empty backup: %v", err)
+	case len(got) != 1:
+		t.Errorf("RestoreWarnings for an empty backup = %q, want one warning", got)
+	case !strings.Contains(got[0].Message, "has no resources"):
+		t.Errorf("warning for an empty backup = %q, want it to say that it has no resources", got[0].Message)
 	}
+
 	_, err := history.RestoreWarnings(w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9]), false)
 	if resource.CodeOf(err) != resource.ValidationFailed {
-		t.Errorf("a truncated backup: %v", err)
+		t.Errorf("RestoreWarnings for a truncated backup = %v, want ValidationFailed", err)
 	}
 }
 

@@ -120,8 +120,11 @@ func TestSlowReader(t *testing.T) {
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}
-		if events+missed != 2*each || events > 4*maxQueued || events < maxQueued {
-			t.Errorf("%d events and %d missed, of %d", events, missed, 2*each)
+		if events+missed != 2*each {
+			t.Errorf("the slow reader got %d events and missed %d, want %d in all", events, missed, 2*each)
+		}
+		if events > 4*maxQueued || events < maxQueued {
+			t.Errorf("the slow reader got %d events, want %d to %d", events, maxQueued, 4*maxQueued)
 		}
 
 		time.Sleep(leaseDuration)
@@ -137,9 +140,16 @@ func TestClose(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
+
 		all["b"].Close()
-		if all["b"].Watched() || len(all["b"].leases) > 0 || all["b"].Hear("a", ask) == nil {
-			t.Error("it goes on")
+		if all["b"].Watched() {
+			t.Error("Watched after Close = true, want false")
+		}
+		if n := len(all["b"].leases); n > 0 {
+			t.Errorf("the hub has %d leases after Close, want none", n)
+		}
+		if err := all["b"].Hear("a", ask); err == nil {
+			t.Error("the hub accepted a request to watch after Close, want an error")
 		}
 	})
 }

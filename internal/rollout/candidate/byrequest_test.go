@@ -151,8 +151,11 @@ func TestLatencyLimit(t *testing.T) {
 		})
 
 		p95 := r.counts().Latency.Canary.P95
-		if state != tt.want || (state == Promoted && (p95-tt.tried).Abs() > tt.tried/10) {
-			t.Errorf("%s: %s %q with a p95 of %s, want %s", name, state, r.rec.Aborted, p95, tt.want)
+		if state != tt.want {
+			t.Errorf("%s: the canary is %s (%q) with a p95 of %s, want %s", name, state, r.rec.Aborted, p95, tt.want)
+		}
+		if state == Promoted && (p95-tt.tried).Abs() > tt.tried/10 {
+			t.Errorf("%s: p95 of the promoted canary = %s, want within 10%% of %s", name, p95, tt.tried)
 		}
 	}
 }

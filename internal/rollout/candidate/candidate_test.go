@@ -45,14 +45,33 @@ func TestSum(t *testing.T) {
 	b.CountTouched()
 	b.CountDifference(d, Example{Method: "GET", URL: "a/2"})
 	b.CountUndecided("oidc")
+
 	sum := Sum(a.Counts(), b.Counts())
-	if sum.Requests != 4 || sum.Decided != 4 || sum.Changed != 3 || sum.Undecided["oidc"] != 1 ||
-		len(sum.Findings) != 1 {
-		t.Errorf("%+v", sum)
+	if sum.Requests != 4 {
+		t.Errorf("Sum has %d requests, want 4", sum.Requests)
 	}
-	if f := sum.Findings[0]; f.Count != 3 || len(f.Examples) != 2 ||
-		f.Text != "200 → 401, route r, response from the policy jwt" {
-		t.Errorf("%+v", f)
+	if sum.Decided != 4 {
+		t.Errorf("Sum has %d decided requests, want 4", sum.Decided)
+	}
+	if sum.Changed != 3 {
+		t.Errorf("Sum has %d changed requests, want 3", sum.Changed)
+	}
+	if sum.Undecided["oidc"] != 1 {
+		t.Errorf("Sum has the undecided requests %v, want 1 for oidc", sum.Undecided)
+	}
+	if len(sum.Findings) != 1 {
+		t.Fatalf("Sum has the findings %+v, want one", sum.Findings)
+	}
+
+	f := sum.Findings[0]
+	if f.Count != 3 {
+		t.Errorf("the merged finding counts %d requests, want 3", f.Count)
+	}
+	if len(f.Examples) != 2 {
+		t.Errorf("the merged finding has the examples %+v, want 2", f.Examples)
+	}
+	if want := "200 → 401, route r, response from the policy jwt"; f.Text != want {
+		t.Errorf("the merged finding says %q, want %q", f.Text, want)
 	}
 }
 

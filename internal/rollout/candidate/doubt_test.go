@@ -73,8 +73,14 @@ func TestDoubt(t *testing.T) {
 			}
 
 			said := report.Reason + strings.Join(report.Doubts, "")
-			if got != want || !strings.Contains(said, tt.doubt) || (said == "") != (tt.doubt == "") {
-				t.Errorf("%s, conclusive %t: %s %q, want %s %q", name, conclusive, got, said, want, tt.doubt)
+			if got != want {
+				t.Errorf("%s, conclusive %t: state and verdict = %s (%q), want %s", name, conclusive, got, said, want)
+			}
+			if !strings.Contains(said, tt.doubt) {
+				t.Errorf("%s, conclusive %t: the report says %q, want the doubt %q", name, conclusive, said, tt.doubt)
+			}
+			if tt.doubt == "" && said != "" {
+				t.Errorf("%s, conclusive %t: the report says %q, want no reason or doubt", name, conclusive, said)
 			}
 		}
 	}

@@ -151,12 +151,15 @@ func TestJudge(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			state, second := tt.run.play(1000, func(second int) { tt.traffic(tt.run, second) })
-			if reason := tt.run.rec.Aborted; state != tt.state || second < tt.from || second > tt.to ||
-				!strings.Contains(reason, tt.reason) {
-				t.Errorf(
-					"%s after %d s: %q; want %s after %d to %d s: %q", state, second, reason, tt.state, tt.from, tt.to,
-					tt.reason,
-				)
+			reason := tt.run.rec.Aborted
+			if state != tt.state {
+				t.Errorf("the canary is %s after %d s (%q), want %s", state, second, reason, tt.state)
+			}
+			if second < tt.from || second > tt.to {
+				t.Errorf("the canary ran for %d s (%s, %q), want %d to %d s", second, state, reason, tt.from, tt.to)
+			}
+			if !strings.Contains(reason, tt.reason) {
+				t.Errorf("reason for the abort = %q, want it to contain %q", reason, tt.reason)
 			}
 		})
 	}
@@ -230,7 +233,10 @@ func TestReportIsBounded(t *testing.T) {
 	report := NewReport(r.rec, r.now)
 	report.Counts = r.counts()
 	if len(report.Routes) != 1+maxRoutes || report.Live.Requests != maxRoutes {
-		t.Errorf("%d routes and %+v", len(report.Routes), report.Live)
+		t.Errorf(
+			"counted %d routes and the live traffic %+v, want %d routes and %d requests",
+			len(report.Routes), report.Live, 1+maxRoutes, maxRoutes,
+		)
 	}
 
 	r.judge.CompleteReport(report)
@@ -239,9 +245,18 @@ func TestReportIsBounded(t *testing.T) {
 		sum.add(p.Groups)
 	}
 
-	if n := len(report.Timeline.Points); n > maxPoints || sum.Canary.Requests != 1000 ||
-		len(report.Routes) != shownRoutes || report.Routes[0].Name != "worst" {
-		t.Errorf("%d points with %+v, and the routes %+v", n, sum, report.Routes)
+	if n := len(report.Timeline.Points); n > maxPoints {
+		t.Errorf("the timeline has %d points, want at most %d", n, maxPoints)
+	}
+	if sum.Canary.Requests != 1000 {
+		t.Errorf("the timeline adds up to %+v, want 1000 requests to the canary", sum)
+	}
+
+	if len(report.Routes) != shownRoutes {
+		t.Fatalf("the report shows %d routes, want %d: %+v", len(report.Routes), shownRoutes, report.Routes)
+	}
+	if report.Routes[0].Name != "worst" {
+		t.Errorf(`the report shows the routes %+v, want "worst" first`, report.Routes)
 	}
 }
 
