@@ -98,16 +98,20 @@ func TestRequestCodings(t *testing.T) {
 				return
 			}
 			if got := r.Header.Get("X-B"); got != "2" || r.Header.Get("Content-Encoding") != tt.coding {
-				t.Errorf("read %q, header %v", got, r.Header)
+				t.Errorf("requestModifier left the header %v, want X-B 2 and Content-Encoding %q", r.Header, tt.coding)
 			}
 
 			if got := readAll(t, r.Body); got != tt.body {
 				t.Errorf("sent on %q, want %q", got, tt.body)
 			}
 			w, err := serve(t, worker, request())
-			if want := []string{"[2,null,null]", `[2,"` + tt.coding + `",null]`}; err != nil ||
-				(w.Body.String() != want[0] && w.Body.String() != want[1]) {
-				t.Errorf("a Worker has read %s (%v)", w.Body, err)
+			if err != nil {
+				t.Fatalf("reading the body in a Worker: %v", err)
+			}
+
+			want := []string{"[2,null,null]", `[2,"` + tt.coding + `",null]`}
+			if w.Body.String() != want[0] && w.Body.String() != want[1] {
+				t.Errorf("a Worker read %s, want %s or %s", w.Body, want[0], want[1])
 			}
 		})
 	}

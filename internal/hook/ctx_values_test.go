@@ -66,9 +66,13 @@ func TestIgnoredValuesWarn(t *testing.T) {
 		if _, err := serve(t, pool, get()); err != nil {
 			t.Fatal(err)
 		}
-		if got := logs.All(); len(got) != min(len(tt.want), 1) ||
-			(len(got) > 0 && !strings.Contains(got[0].Message, tt.want)) {
-			t.Errorf("%s: logged %v, want %q", tt.code, got, tt.want)
+
+		got := logs.All()
+		if want := min(len(tt.want), 1); len(got) != want {
+			t.Errorf("running %s twice logged %v, want %d warnings", tt.code, got, want)
+		}
+		if len(got) > 0 && !strings.Contains(got[0].Message, tt.want) {
+			t.Errorf("%s logged %q, want a warning containing %q", tt.code, got[0].Message, tt.want)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func balancer(tb testing.TB, n int, result string) func() {
 	return func() {
 		target, err := hook.NewScope(w, r, in).FetchUpstream(vm)
 		if err != nil || len(target.Preferred) == 0 {
-			tb.Fatal(target, err)
+			tb.Fatalf("FetchUpstream = %+v, %v, want preferred addresses", target, err)
 		}
 		pools.NewExchange(r.Context(), proxy.Request{Service: service, PreferredAddresses: target.Preferred})
 	}

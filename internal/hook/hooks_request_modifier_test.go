@@ -303,8 +303,18 @@ func TestFetchUpstreamAnswers(t *testing.T) {
 	w := httptest.NewRecorder()
 	s := newScope(w, get())
 	u, err := s.FetchUpstream(borrow(t, pool))
-	if u.URL != nil || err != nil || !s.HasStartedResponse() || w.Code != 403 {
-		t.Errorf("URL %v, error %v, answered %v, status %d", u, err, s.HasStartedResponse(), w.Code)
+	if err != nil {
+		t.Fatalf("FetchUpstream with a hook that sets a status: %v", err)
+	}
+
+	if u.URL != nil {
+		t.Errorf("FetchUpstream chose the URL %v, want none", u.URL)
+	}
+	if !s.HasStartedResponse() {
+		t.Error("HasStartedResponse after the hook set a status = false, want true")
+	}
+	if w.Code != 403 {
+		t.Errorf("response status = %d, want the hook's 403", w.Code)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestScheduledIsSomethingElse(t *testing.T) {
 		`export const scheduled = ["a"]; export const requestHandler = (ctx) => ctx.response().send(String(scheduled.length))`,
 	} {
 		if w, err := serve(t, newPool(t, code, js.Limits{}), get()); err != nil || w.Body.String() != "1" {
-			t.Errorf("%s: %v, %v", code, w.Body, err)
+			t.Errorf("serving %s = %q, %v, want the body 1", code, w.Body, err)
 		}
 	}
 }

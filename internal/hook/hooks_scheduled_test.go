@@ -52,8 +52,12 @@ func TestScheduledUnfinished(t *testing.T) {
 			if finish != nil {
 				err = errors.Join(err, finish())
 			}
-			if js.KindOf(err) != tt.want || (tt.want == 0 && err != nil) {
-				t.Fatalf("got %v, want kind %v", err, tt.want)
+
+			if js.KindOf(err) != tt.want {
+				t.Fatalf("the scheduled run ended with %v, want kind %v", err, tt.want)
+			}
+			if tt.want == 0 && err != nil {
+				t.Fatalf("the scheduled run ended with %v, want no error", err)
 			}
 			if tt.want == js.Unfinished && !strings.Contains(err.Error(), "await it") {
 				t.Errorf("%v does not name the fix", err)

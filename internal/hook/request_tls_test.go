@@ -42,10 +42,10 @@ func TestViewTLS(t *testing.T) {
 		Fingerprint: hex.EncodeToString(fingerprint[:]), Serial: "abc",
 	}
 	if diff := cmp.Diff(want, viewTLS(&state)); diff != "" {
-		t.Errorf("one that was (-want +got):\n%s", diff)
+		t.Errorf("viewTLS with a verified certificate (-want +got):\n%s", diff)
 	}
 
 	if got := viewTLS(&tls.ConnectionState{Version: tls.VersionTLS12}).Version; got != "tls1.2" {
-		t.Error(got)
+		t.Errorf("viewTLS of a TLS 1.2 connection has the version %q, want tls1.2", got)
 	}
 }

@@ -179,10 +179,14 @@ func TestReturnedResponseFails(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			w, answered, err := hooked(t, "requestHandler", tt.code)
-			if failure(err) != tt.want || answered != (tt.sent != "") || w.Body.String() != tt.sent {
-				t.Errorf(
-					"error %q, want %q; answered %v with %q, want %q", failure(err), tt.want, answered, w.Body, tt.sent,
-				)
+			if failure(err) != tt.want {
+				t.Errorf("requestHandler's error = %q, want %q", failure(err), tt.want)
+			}
+			if answered != (tt.sent != "") {
+				t.Errorf("response started before the failure = %v, want %v", answered, tt.sent != "")
+			}
+			if w.Body.String() != tt.sent {
+				t.Errorf("body sent before the failure = %q, want %q", w.Body, tt.sent)
 			}
 		})
 	}

@@ -53,9 +53,16 @@ func TestStreamsRestartTheTimeout(t *testing.T) {
 					t.Cleanup(pool.Close)
 					began := time.Now()
 					w, err := serve(t, pool, httptest.NewRequest(http.MethodGet, "/?by="+by+"&"+tt.query, nil))
-					if took := time.Since(began); js.KindOf(err) != tt.kind || w.Body.String() != tt.body ||
-						took != tt.took {
-						t.Errorf("got %q and %v after %s", w.Body, err, took)
+					took := time.Since(began)
+
+					if js.KindOf(err) != tt.kind {
+						t.Errorf("the stream ended with %v, want kind %v", err, tt.kind)
+					}
+					if w.Body.String() != tt.body {
+						t.Errorf("the stream sent %q, want %q", w.Body, tt.body)
+					}
+					if took != tt.took {
+						t.Errorf("the stream ended after %s, want %s", took, tt.took)
 					}
 				})
 			})

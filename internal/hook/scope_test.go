@@ -111,10 +111,17 @@ func TestContextID(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if body := w.Body.String(); !strings.HasPrefix(body, `{"id":"`) || !strings.HasSuffix(body, `"}true`) ||
-			len(body) < 20 || seen[body] {
-			t.Errorf("body %s, seen %v", body, seen)
-		} else {
+
+		switch body := w.Body.String(); {
+		case !strings.HasPrefix(body, `{"id":"`):
+			t.Errorf("body = %s, want the JSON of ctx to begin with its id", body)
+		case !strings.HasSuffix(body, `"}true`):
+			t.Errorf("body = %s, want the JSON of ctx to end after its id, then true for a stable id", body)
+		case len(body) < 20:
+			t.Errorf("body = %s, want an id that makes it at least 20 bytes long", body)
+		case seen[body]:
+			t.Errorf("body = %s, want an id that no earlier request had: %v", body, seen)
+		default:
 			seen[body] = true
 		}
 	}
@@ -137,9 +144,13 @@ func TestClientLeaves(t *testing.T) {
 			defer client.Close()
 			r := httptest.NewRequest("POST", "/", body).WithContext(ctx)
 			time.AfterFunc(20*time.Millisecond, cancel)
-			if _, err := serve(t, pool, r); js.KindOf(err) != js.Cancelled &&
-				(err == nil || !strings.Contains(err.Error(), "context canceled")) {
-				t.Errorf("got %v, want that the request was cancelled", err)
+
+			_, err := serve(t, pool, r)
+			if err == nil {
+				t.Fatal("the handler succeeded after the client left, want it cancelled")
+			}
+			if js.KindOf(err) != js.Cancelled && !strings.Contains(err.Error(), "context canceled") {
+				t.Errorf("the handler failed with %v after the client left, want it cancelled", err)
 			}
 		})
 	}

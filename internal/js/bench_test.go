@@ -340,7 +340,7 @@ func BenchmarkCompile(b *testing.B) {
 			defer reportCPU(b)()
 			for b.Loop() {
 				if r := api.Transform(code, api.TransformOptions{Loader: api.LoaderTS}); len(r.Errors) > 0 {
-					b.Fatal(r.Errors)
+					b.Fatalf("esbuild's Transform reported %v, want no errors", r.Errors)
 				}
 			}
 		})

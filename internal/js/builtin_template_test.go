@@ -63,8 +63,12 @@ func TestTemplateErrorPosition(t *testing.T) {
 	} {
 		code := "export function requestHandler(s = Symbol()) { return `" + parts + "` }"
 		res := call(t, newTestEngine(), unhurried, ts(code))
-		if res.err == nil || res.err.Line != 2 || res.err.Column != 5 {
-			t.Errorf("%s: got %v, want an error at 2:5", name, res.err)
+		if res.err == nil {
+			t.Errorf("%s: the template gave %q, want an error at 2:5", name, res.value)
+			continue
+		}
+		if res.err.Line != 2 || res.err.Column != 5 {
+			t.Errorf("%s: the template threw %v, want an error at 2:5", name, res.err)
 		}
 	}
 }

@@ -66,12 +66,12 @@ func TestMissingGlobalsFollowRegistry(t *testing.T) {
 	src := ts("new XMLHttpRequest()")
 	want := []string{"main.ts:1:5: XMLHttpRequest is not defined; use fetch"}
 	if diff := cmp.Diff(want, warningsOf(NewEngine(Options{}), src)); diff != "" {
-		t.Error(diff)
+		t.Errorf("warnings about an unregistered global (-want +got):\n%s", diff)
 	}
 
 	with := NewEngine(Options{Globals: []Global{{"XMLHttpRequest", func(*VM) goja.Value { return goja.Null() }}}})
 	if got := warningsOf(with, src); got != nil {
-		t.Errorf("warnings about a registered global: %q", got)
+		t.Errorf("warnings about a registered global = %q, want none", got)
 	}
 	var many strings.Builder
 	for i := range 100 {
@@ -169,8 +169,11 @@ func TestUnresolvedImports(t *testing.T) {
 			_, err := newTestEngine().Compile(
 				t.Context(), []Source{tt.src, {Name: "lib", Code: []byte("export const n = 7")}}, Limits{},
 			)
-			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
-				t.Errorf("error %v, want %q", err, tt.err)
+			if (err == nil) != (tt.err == "") {
+				t.Fatalf("Compile = %v, want the error %q (none if empty)", err, tt.err)
+			}
+			if err != nil && !strings.Contains(err.Error(), tt.err) {
+				t.Errorf("Compile = %v, want an error containing %q", err, tt.err)
 			}
 		})
 	}

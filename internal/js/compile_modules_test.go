@@ -171,9 +171,16 @@ func TestModuleErrors(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if _, err := newTestEngine().Compile(t.Context(), []Source{ts(tt.code)}, Limits{}); err == nil ||
-				!strings.Contains(err.Error(), tt.want) || KindOf(err) != tt.kind {
-				t.Errorf("got %v: %v, want %v: %s", KindOf(err), err, tt.kind, tt.want)
+			_, err := newTestEngine().Compile(t.Context(), []Source{ts(tt.code)}, Limits{})
+			if err == nil {
+				t.Fatalf("Compile succeeded, want an error containing %q", tt.want)
+			}
+
+			if !strings.Contains(err.Error(), tt.want) {
+				t.Errorf("Compile = %v, want an error containing %q", err, tt.want)
+			}
+			if KindOf(err) != tt.kind {
+				t.Errorf("Compile = %v, of kind %v, want kind %v", err, KindOf(err), tt.kind)
 			}
 		})
 	}

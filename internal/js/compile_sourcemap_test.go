@@ -7,9 +7,14 @@ func TestColumns(t *testing.T) {
 	for _, indent := range []string{"", "  ", "\t", "let a = 1; ", "/* é */ "} {
 		code := "export function requestHandler() {\n" + indent + "throw new Error('x') }"
 		res := call(t, newTestEngine(), unhurried, ts(code))
-		if want := len([]rune(indent)) + len("throw ") + 1; res.err == nil || res.err.Line != 2 ||
-			res.err.Column != want {
-			t.Errorf("after %q: %v, want column %d", indent, res.err, want)
+		if res.err == nil {
+			t.Errorf("a throw after %q returned %q, want an error", indent, res.value)
+			continue
+		}
+
+		want := len([]rune(indent)) + len("throw ") + 1
+		if res.err.Line != 2 || res.err.Column != want {
+			t.Errorf("a throw after %q is reported as %v, want it at 2:%d", indent, res.err, want)
 		}
 	}
 }

@@ -20,9 +20,14 @@ func TestWarningsAboutWorkers(t *testing.T) {
 		`[ctx.cf, { "Content-Encoding": "gzip" }]`:       "",
 	} {
 		got := strings.Join(warningsOf(e, ts("export const requestHandler = (request, response, ctx) =>\n"+code)), "\n")
-		if (got == "") != (want == "") ||
-			(want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want))) {
-			t.Errorf("%s: got %q, want %q in line 2", code, got, want)
+		if want == "" && got != "" {
+			t.Errorf("warnings about %s = %q, want none", code, got)
+		}
+		if want != "" && !strings.HasPrefix(got, "main.ts:2:") {
+			t.Errorf("warnings about %s = %q, want the first in line 2 of main.ts", code, got)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("warnings about %s = %q, want one containing %q", code, got, want)
 		}
 	}
 }
@@ -49,14 +54,20 @@ func TestWarningsAboutWorkerBehavior(t *testing.T) {
 		got := strings.Join(
 			warningsOf(e, ts(globals+"export default { async fetch(request, ctx) {\nreturn "+code+"} }")), "\n",
 		)
-		if (got == "") != (want == "") ||
-			(want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want))) {
-			t.Errorf("%s: got %q, want %q in line 2", code, got, want)
+		if want == "" && got != "" {
+			t.Errorf("warnings about %s in a Worker = %q, want none", code, got)
 		}
+		if want != "" && !strings.HasPrefix(got, "main.ts:2:") {
+			t.Errorf("warnings about %s in a Worker = %q, want the first in line 2 of main.ts", code, got)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("warnings about %s in a Worker = %q, want one containing %q", code, got, want)
+		}
+
 		if got := warningsOf(
 			e, ts(globals+"export const requestHandler = async (request, ctx) => "+code),
 		); len(got) > 0 {
-			t.Errorf("%s outside a Worker: %q", code, got)
+			t.Errorf("warnings about %s outside a Worker = %q, want none", code, got)
 		}
 	}
 }
@@ -101,8 +112,11 @@ func TestWarningsAboutHeaders(t *testing.T) {
 		headers + `for (const [n] of headers) n; for (const n of ["a"]) n == "a"`:      "",
 	} {
 		got := strings.Join(warningsOf(e, ts("export const requestModifier = async (ctx) => { "+code+" }")), "\n")
-		if !strings.Contains(got, want) || (want == "" && got != "") {
-			t.Errorf("%s: got %q, want %q", code, got, want)
+		if !strings.Contains(got, want) {
+			t.Errorf("warnings about %s = %q, want one containing %q", code, got, want)
+		}
+		if want == "" && got != "" {
+			t.Errorf("warnings about %s = %q, want none", code, got)
 		}
 	}
 }

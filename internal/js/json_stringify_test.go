@@ -55,8 +55,11 @@ func TestStringifyArguments(t *testing.T) {
 			}
 			want, wantErr := theirs(goja.Undefined(), list...)
 			got, err := ours(goja.Undefined(), list...)
-			if (err == nil) != (wantErr == nil) || (err == nil && !want.StrictEquals(got)) {
-				t.Errorf("got %v, %v\nwant %v, %v", got, err, want, wantErr)
+			if (err == nil) != (wantErr == nil) {
+				t.Fatalf("JSON.stringify(%s) = %v, %v, want %v, %v as from goja", args, got, err, want, wantErr)
+			}
+			if err == nil && !want.StrictEquals(got) {
+				t.Errorf("JSON.stringify(%s) = %v, want %v as from goja", args, got, want)
 			}
 		})
 	}

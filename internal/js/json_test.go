@@ -222,8 +222,13 @@ func TestStringify(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if goja.IsUndefined(want) != (got == nil) || (got != nil && string(got) != want.String()) {
-			t.Errorf("%s: got %s, want %s", code, got, want)
+
+		if goja.IsUndefined(want) != (got == nil) {
+			t.Errorf("Stringify(%s) = %q, want %s (nil stands for undefined)", code, got, want)
+			continue
+		}
+		if got != nil && string(got) != want.String() {
+			t.Errorf("Stringify(%s) = %s, want %s", code, got, want)
 		}
 	}
 
@@ -235,7 +240,7 @@ func TestStringify(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := vm.Stringify(v); err == nil {
-			t.Errorf("%s: no error", code)
+			t.Errorf("Stringify(%s) succeeded, want an error", code)
 		}
 	}
 }

@@ -142,8 +142,12 @@ func TestBudgetBoundsBodies(t *testing.T) {
 
 		wg.Wait()
 	})
-	if most > int64(lim.Heap) || most < int64(lim.Heap)/4 || mostComputing.Load() > 2 {
-		t.Errorf("calls held up to %d MiB, and %d computed at once", most>>20, mostComputing.Load())
+
+	if most > int64(lim.Heap) || most < int64(lim.Heap)/4 {
+		t.Errorf("calls held %d bytes of bodies at the peak, want %d to %d", most, lim.Heap/4, lim.Heap)
+	}
+	if mostComputing.Load() > 2 {
+		t.Errorf("%d calls computed at once, want at most 2", mostComputing.Load())
 	}
 }
 
@@ -192,9 +196,16 @@ func TestAllowanceForBodies(t *testing.T) {
 			{3 * mib, 1, 192, 3}, {smallBody, 1, 4, 0}, {smallBody + 1, 1, 4, 1}, {4 * mib, 5, 640, 10}, {0, 0, 0, 0},
 		} {
 			err := call(tt.size, tt.times)
-			if err != nil || cpu != time.Duration(1+tt.cpu)*time.Hour ||
-				heap != DefaultHeap+uint64(tt.want)*heapPerByte*mib {
-				t.Errorf("%d bytes, %d times: cpu %s, heap %d MiB, error %v", tt.size, tt.times, cpu, heap>>20, err)
+			if err != nil {
+				t.Errorf("reading %d bytes %d times: %v", tt.size, tt.times, err)
+				continue
+			}
+
+			if want := time.Duration(1+tt.cpu) * time.Hour; cpu != want {
+				t.Errorf("CPU limit after reading %d bytes %d times = %s, want %s", tt.size, tt.times, cpu, want)
+			}
+			if want := DefaultHeap + uint64(tt.want)*heapPerByte*mib; heap != want {
+				t.Errorf("heap limit after reading %d bytes %d times = %d, want %d", tt.size, tt.times, heap, want)
 			}
 		}
 	})

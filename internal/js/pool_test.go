@@ -101,7 +101,7 @@ func borrowAll(t *testing.T, pool *Pool, route string) (vms []*VM) {
 		vm, err := pool.GetFor(t.Context(), route)
 		if err != nil {
 			if KindOf(err) != Busy {
-				t.Fatal(err)
+				t.Fatalf("GetFor(%q) after %d VMs = %v, want a VM or Busy", route, len(vms), err)
 			}
 			return vms
 		}
@@ -178,7 +178,7 @@ func TestPoolBoundsCreation(t *testing.T) {
 						vm, err := pool.Get(t.Context())
 						if err != nil {
 							if KindOf(err) != Busy {
-								t.Error(err)
+								t.Errorf("Get = %v, want a VM or Busy", err)
 							}
 							return
 						}
@@ -189,8 +189,15 @@ func TestPoolBoundsCreation(t *testing.T) {
 				}
 
 				wg.Wait()
-				if n := int(ok.Load()); n < tt.minOK || n > tt.maxOK || e.VMs() > tt.maxVMs || pool.creating != 0 {
-					t.Errorf("%d callers got one of %d VMs, and %d are being created", n, e.VMs(), pool.creating)
+
+				if n := int(ok.Load()); n < tt.minOK || n > tt.maxOK {
+					t.Errorf("%d callers got a VM, want %d to %d", n, tt.minOK, tt.maxOK)
+				}
+				if e.VMs() > tt.maxVMs {
+					t.Errorf("the engine has %d VMs after the burst, want at most %d", e.VMs(), tt.maxVMs)
+				}
+				if pool.creating != 0 {
+					t.Errorf("%d VMs are still being created after the burst, want none", pool.creating)
 				}
 			})
 		})
@@ -304,9 +311,16 @@ func TestPoolReportsFailedLoad(t *testing.T) {
 	p := compiled(t, e, Limits{}, ts(`if (process.env.N !== "1") throw new Error("load " + process.env.N)`))
 	pool := e.NewPool(p, Limits{}, nil)
 	if _, err := pool.Get(t.Context()); KindOf(err) != Throw {
-		t.Errorf("got %v, want kind throw", err)
+		t.Errorf("Get for a module that throws while loading = %v, want kind Throw", err)
 	}
-	if total, _ := pool.Stats(); total != 0 || e.VMs() != 0 || len(e.watchdog.slots) != 0 {
-		t.Error("something is left of the VM that failed")
+
+	if total, _ := pool.Stats(); total != 0 {
+		t.Errorf("the pool counts %d VMs after the failed load, want none", total)
+	}
+	if e.VMs() != 0 {
+		t.Errorf("the engine counts %d VMs after the failed load, want none", e.VMs())
+	}
+	if len(e.watchdog.slots) != 0 {
+		t.Errorf("the watchdog has %d slots after the failed load, want none", len(e.watchdog.slots))
 	}
 }

@@ -202,23 +202,30 @@ func TestForeignContinuation(t *testing.T) {
 	for hook, scope := range []string{"first", "second"} {
 		run := vm.Start(t.Context(), hook, scope)
 		if _, err := run.Wait(); err != nil && KindOf(err) != NeverSettles {
-			t.Fatal(err)
+			t.Fatalf("Wait for the %s call = %v, want success or NeverSettles", scope, err)
 		}
 		run.End()
 	}
 
 	want := []any{"first", uint64(2), nil, uint64(0), "second", uint64(3)}
 	if len(scopes) != len(want) {
-		t.Fatalf("got %v, want %v", scopes, want)
+		t.Fatalf("the script saw the scopes and call numbers %v, want %v", scopes, want)
 	}
 	for i := range want {
 		if scopes[i] != want[i] {
-			t.Errorf("got %v, want %v", scopes, want)
+			t.Errorf("the script saw the scopes and call numbers %v, want %v", scopes, want)
 			break
 		}
 	}
-	if vm.Scope() != nil || vm.CallNumber() != 0 || vm.Context().Err() == nil {
-		t.Error("scope or context are left after the call")
+
+	if vm.Scope() != nil {
+		t.Errorf("Scope after the call = %v, want nil", vm.Scope())
+	}
+	if vm.CallNumber() != 0 {
+		t.Errorf("CallNumber after the call = %d, want 0", vm.CallNumber())
+	}
+	if vm.Context().Err() == nil {
+		t.Error("the VM's context is live after the call, want it done")
 	}
 }
 
@@ -266,18 +273,27 @@ func TestErrors(t *testing.T) {
 				),
 			)
 			if res.err == nil {
-				t.Fatalf("no error, but %s", res.value)
+				t.Fatalf("the call returned %s, want the error %q", res.value, tt.message)
 			}
 
-			if res.err.Kind != tt.kind || res.err.Message != tt.message || res.err.Hook != "requestHandler" ||
-				res.err.Module != "main" {
-				t.Errorf("got %v %q, want %v %q", res.err.Kind, res.err.Message, tt.kind, tt.message)
+			if res.err.Kind != tt.kind {
+				t.Errorf("the call failed with kind %v, want %v", res.err.Kind, tt.kind)
 			}
+			if res.err.Message != tt.message {
+				t.Errorf("the call failed with the message %q, want %q", res.err.Message, tt.message)
+			}
+			if res.err.Hook != "requestHandler" {
+				t.Errorf("the error names the hook %q, want requestHandler", res.err.Hook)
+			}
+			if res.err.Module != "main" {
+				t.Errorf("the error names the module %q, want main", res.err.Module)
+			}
+
 			if want := tt.kind == Panic || tt.kind == Stack; res.vm.unusable != want {
 				t.Errorf("VM given up: %v, want %v", res.vm.unusable, want)
 			}
 			if strings.Contains(name, "from go") && !errors.Is(res.err, errLater) {
-				t.Errorf("cause is %v", res.err.Err)
+				t.Errorf("the error's cause = %v, want %v", res.err.Err, errLater)
 			}
 		})
 	}
@@ -320,8 +336,13 @@ func TestTimerException(t *testing.T) {
 			`export async function requestHandler() { setTimeout(() => { throw new Error("lost") }); await new Promise(r => setTimeout(r, 1)); return "ok" }`,
 		),
 	)
-	if res.value != "ok" || len(res.logs) != 1 || res.logs[0] != "error: uncaught exception in a timer: Error: lost" {
-		t.Errorf("got %q, logs %q", res.value, res.logs)
+	if res.value != "ok" {
+		t.Errorf("a call whose timer throws = %q, %v, want ok", res.value, res.err)
+	}
+
+	const want = "error: uncaught exception in a timer: Error: lost"
+	if len(res.logs) != 1 || res.logs[0] != want {
+		t.Errorf("the call logged %q, want only %q", res.logs, want)
 	}
 }
 

@@ -24,8 +24,13 @@ func TestCheckReportsSecrets(t *testing.T) {
 	} {
 		source := ts(code + "; export const requestHandler = () => globalThis.a; globalThis.a = typeof a")
 		warnings, err := newTestEngine().CheckWithSecrets(t.Context(), source, unhurried, isTestSecret)
-		if err != nil || len(warnings) != want || (want > 0 && warnings[0].Rule != lint.TopLevelSecret) {
-			t.Errorf("%s: got %v, %v, want %d warnings", code, warnings, err, want)
+		switch {
+		case err != nil:
+			t.Errorf("CheckWithSecrets(%s): %v", code, err)
+		case len(warnings) != want:
+			t.Errorf("CheckWithSecrets(%s) = %v, want %d warnings", code, warnings, want)
+		case want > 0 && warnings[0].Rule != lint.TopLevelSecret:
+			t.Errorf("CheckWithSecrets(%s) warns under rule %v, want %v", code, warnings[0].Rule, lint.TopLevelSecret)
 		}
 	}
 }

@@ -175,9 +175,16 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 				}
 
 				// "?" stands for warnings that depend on the form.
-				if got := strings.Join(p.Warnings().Messages(), "\n"); tt.warning != "?" &&
-					(!strings.Contains(got, tt.warning) || (tt.warning == "" && got != "")) {
-					t.Errorf("%s: warnings %q, want %q", form, got, tt.warning)
+				if tt.warning == "?" {
+					continue
+				}
+
+				got := strings.Join(p.Warnings().Messages(), "\n")
+				if !strings.Contains(got, tt.warning) {
+					t.Errorf("%s: compiling gave the warnings %q, want one containing %q", form, got, tt.warning)
+				}
+				if tt.warning == "" && got != "" {
+					t.Errorf("%s: compiling gave the warnings %q, want none", form, got)
 				}
 			}
 		})

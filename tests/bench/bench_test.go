@@ -85,7 +85,7 @@ func BenchmarkRequest(b *testing.B) {
 				w := httptest.NewRecorder()
 				server.ServeHTTP(w, benchmarkRequest("/"+path, content))
 				if w.Code != http.StatusOK {
-					b.Fatal(w.Code, w.Body)
+					b.Fatalf("request for /%s = %d %q, want status 200", path, w.Code, w.Body)
 				}
 			}
 
@@ -110,13 +110,15 @@ func TestAllocations(t *testing.T) {
 				w := httptest.NewRecorder()
 				server.ServeHTTP(w, benchmarkRequest(path, tt.content))
 				if w.Code != http.StatusOK {
-					t.Fatal(w.Code, w.Body)
+					t.Fatalf("request for %s with content %q = %d %q, want status 200",
+						path, tt.content, w.Code, w.Body)
 				}
 			})
 		}
 
 		if plain, ours := allocations("/proxy"), allocations(tt.path); ours > tt.share*plain {
-			t.Errorf("%s, content %q: %v allocations, and %v with reverse_proxy", tt.path, tt.content, ours, plain)
+			t.Errorf("%s, content %q: %v allocations, want at most %v times the %v of reverse_proxy",
+				tt.path, tt.content, ours, tt.share, plain)
 		}
 	}
 }
@@ -196,7 +198,8 @@ http://127.0.0.1:0 {
 		[]byte(text), map[string]any{"filename": dir + "/Caddyfile"},
 	)
 	if err != nil || len(warnings) > 1 { // it is not formatted
-		b.Fatal(err, warnings)
+		b.Fatalf("adapting the Caddyfile: error %v, warnings %v, want at most the warning about formatting",
+			err, warnings)
 	}
 	if err := caddy.Load(dropHost(b, config), true); err != nil {
 		b.Fatal(err)
@@ -276,14 +279,14 @@ func TestAllocationsOfSteps(t *testing.T) {
 			w := httptest.NewRecorder()
 			server.ServeHTTP(w, benchmarkRequest(path, ""))
 			if w.Code != http.StatusOK {
-				t.Fatal(w.Code, w.Body)
+				t.Fatalf("GET %s = %d %q, want status 200", path, w.Code, w.Body)
 			}
 		})
 	}
 
 	for _, path := range []string{"/headers", "/response", "/json", "/answer"} {
 		if step, last := allocations(path), allocations(path+"-modules"); step > 1.15*last {
-			t.Errorf("%s: %v allocations in use, and %v in modules", path, step, last)
+			t.Errorf("%s: %v allocations in use, want at most 1.15 times the %v in modules", path, step, last)
 		}
 	}
 }

@@ -132,7 +132,7 @@ func loaded(g *fixture.Gateway, path string) (l burst) {
 		_, _ = io.Copy(io.Discard, res.Body)
 		_ = res.Body.Close()
 		if res.StatusCode != http.StatusOK {
-			g.T.Errorf("%s: %s", path, res.Status)
+			g.T.Errorf("GET %s under load = %s, want status 200", path, res.Status)
 		}
 	}
 

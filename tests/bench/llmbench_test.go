@@ -35,8 +35,11 @@ func BenchmarkLLMStream(b *testing.B) {
 				before := processCPU(b, g.PID())
 				for range streams {
 					res := g.Open(g.Call(path, "m", true, "words=1000"))
-					if _, err := io.Copy(io.Discard, res.Body); err != nil || res.Body.Close() != nil {
-						b.Fatal(err)
+					if _, err := io.Copy(io.Discard, res.Body); err != nil {
+						b.Fatalf("reading the stream of %s: %v", path, err)
+					}
+					if err := res.Body.Close(); err != nil {
+						b.Fatalf("closing the stream of %s: %v", path, err)
 					}
 				}
 				return float64((processCPU(b, g.PID()) - before).Microseconds()) / streams

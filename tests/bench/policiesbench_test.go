@@ -79,7 +79,7 @@ func BenchmarkPolicies(b *testing.B) {
 				w := httptest.NewRecorder()
 				server.ServeHTTP(w, r.Clone(b.Context()))
 				if w.Code != http.StatusOK {
-					b.Fatal(w.Code, w.Body)
+					b.Fatalf("GET %s = %d %q, want status 200", bench.url, w.Code, w.Body)
 				}
 			}
 
@@ -103,7 +103,7 @@ func login(b *testing.B, server *caddyhttp.Server) string {
 		w := httptest.NewRecorder()
 		server.ServeHTTP(w, r)
 		if w.Code != http.StatusSeeOther {
-			b.Fatal(w.Code, w.Body)
+			b.Fatalf("GET %s during the login = %d %q, want status 303", target, w.Code, w.Body)
 		}
 		return w.Result()
 	}

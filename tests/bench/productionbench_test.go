@@ -244,8 +244,10 @@ func (l *productionLoad) measure(b *testing.B, s productionServer, work producti
 	run(*productionRun, 0)
 
 	requests, second, cpu = sent.Load()-requests, l.served[1].Load()-second, processCPU(b, s.pid)-cpu
-	if strings.HasPrefix(work.path, "/balanced/") && (second == 0 || second == requests) {
-		b.Fatalf("%s uses only one upstream", s.name)
+	if strings.HasPrefix(work.path, "/balanced/") {
+		if second == 0 || second == requests {
+			b.Fatalf("%s sent %d of %d requests to the second upstream, want both used", s.name, second, requests)
+		}
 	}
 	return float64(cpu.Microseconds()) / float64(requests)
 }

@@ -109,7 +109,7 @@ func applyScale(g *fixture.Gateway, upstream string) {
 			Body: strings.NewReader(`{"operations":[` + strings.Join(ops, ",") + `]}`),
 		})
 		if answer.Status != http.StatusOK {
-			g.T.Fatalf("%.2000s", answer)
+			g.T.Fatalf("applying the namespaces from n%d on = %.2000s, want status 200", first, answer)
 		}
 	}
 }
@@ -122,6 +122,6 @@ func scaleRequest(g *fixture.Gateway, b *testing.B, i int) {
 		URL: g.Site + path + "?body=ok", Header: http.Header{"Host": {host}},
 	})
 	if err != nil || answer.Body != "ok" {
-		b.Fatal(err, answer)
+		b.Fatalf("GET %s on host %s = %v, %v, want the body ok", path, host, answer, err)
 	}
 }

@@ -116,7 +116,7 @@ func connect(b *testing.B, address, request string, status int) func() {
 		}
 		res, err := http.ReadResponse(responses, nil)
 		if err != nil || res.StatusCode != status {
-			b.Fatal(res, err)
+			b.Fatalf("response to %q = %v, %v, want status %d", request, res, err, status)
 		}
 		_ = res.Body.Close() // which reads it
 	}

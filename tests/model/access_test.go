@@ -84,13 +84,17 @@ func TestAccessModel(t *testing.T) {
 
 	// The properties must not hold merely because nothing happens.
 	t.Log(seen)
+	if count != caseCount || !seedtest.Default() {
+		return
+	}
+
 	for _, event := range append(
 		stepKinds(), "rejection", "cache hit", "ambiguous path", "502", "opening", "stream", "transparent hit",
 		"206", "304", "412", "416", "revalidation", "background revalidation", "namesakes", "invalidation",
 		"route by host", "route by condition", "rewritten path", "problem details",
 	) {
-		if seen[event] == 0 && count == caseCount && seedtest.Default() && !t.Failed() {
-			t.Errorf("no test case had: %s", event)
+		if seen[event] == 0 && !t.Failed() {
+			t.Errorf("no test case had the event %q, want at least one", event)
 		}
 	}
 }
@@ -250,12 +254,14 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 		c.seen["ambiguous path"]++
 	case exact && (route == nil || rejecting != nil):
 		c.seen["rejection"]++
-		if len(got.arrived) > 0 || (got.status == http.StatusInternalServerError && r.pass != "throw") {
-			t.Fatalf(
-				"got status %d, and the upstream got %v; the model rejects the request at %v", got.status, got.arrived,
-				toJSON(rejecting),
-			)
+		if len(got.arrived) > 0 {
+			t.Fatalf("the upstream got %v (status %d), want nothing: the model rejects the request at %v",
+				got.arrived, got.status, toJSON(rejecting))
 		}
+		if got.status == http.StatusInternalServerError && r.pass != "throw" {
+			t.Fatalf("got status 500 although no module throws, want a rejection at %v", toJSON(rejecting))
+		}
+
 		if strings.HasPrefix(got.header.Get("Location"), "https://moved.test") {
 			c.seen["redirect"]++ // no request passes that step
 		}
@@ -378,14 +384,30 @@ func (c *testCase) checkArrival(t *rapid.T, r, literal request, p page) []string
 func (c *testCase) checkCached(t *rapid.T, r, literal request, p page, exact bool, route *route) {
 	c.seen["cache hit"]++
 	first := c.sent[p.requestID]
-	if (exact && (route == nil || p.route != c.config.hosts[r.host]+"/"+route.name)) || first.host != r.host ||
-		first.path != r.path {
-		t.Fatalf("the response was made by route %s for %s", p.route, first.request)
+	if exact && route == nil {
+		t.Fatalf("got the response that route %s cached for %s, want no route to match", p.route, first.request)
 	}
+	if exact && p.route != c.config.hosts[r.host]+"/"+route.name {
+		t.Fatalf("got the response that route %s cached for %s, want one of route %s/%s",
+			p.route, first.request, c.config.hosts[r.host], route.name)
+	}
+	if first.host != r.host || first.path != r.path {
+		t.Fatalf("got the response that route %s cached for %s, want one for host %s and path %s",
+			p.route, first.request, r.host, r.path)
+	}
+
 	users, _ := c.checkGuards(t, r, literal, p.route)
-	if strings.HasPrefix(r.upstream, "private") ||
-		(!strings.HasPrefix(r.upstream, "public") && exact && first.exact && !slices.Equal(users, first.users)) {
-		t.Fatalf("the response for %q was made for %q: %s", users, first.users, first.request)
+	if strings.HasPrefix(r.upstream, "private") {
+		t.Fatalf("%q got the private response for %q, want it never cached: %s", users, first.users, first.request)
+	}
+	if strings.HasPrefix(r.upstream, "public") {
+		return // users may share it
+	}
+
+	if exact && first.exact {
+		if !slices.Equal(users, first.users) {
+			t.Fatalf("%q got the response cached for %q, want their own: %s", users, first.users, first.request)
+		}
 	}
 }
 

@@ -92,23 +92,30 @@ func TestCacheKeepsUsersApart(t *testing.T) {
 			url := fmt.Sprintf("%s/%s/%d?%s", s.caddy.Site, route, cases, control)
 			got, err := harness.Do(t.Context(), harness.Request{URL: url, Header: client})
 			if err != nil || got.Status >= 500 {
-				t.Fatalf("%v %v", got, err)
+				t.Fatalf("GET %s on host %s = %v, %v, want a status below 500", url, host, got, err)
 			}
 			return got
 		}
 
 		for _, client := range rapid.Permutation(clients).Draw(t, "clients") {
 			got, want := get(cachedHost, "with", client), get(host, "without", client)
-			if got.Status != want.Status || (got.Body != want.Body && !strings.Contains(control, "public")) {
-				t.Fatalf("%v got\n%s\nand without the cache\n%s", client, got, want)
+			if got.Status != want.Status {
+				t.Fatalf("with the cache, %v got\n%s\nwant the same status as without it:\n%s", client, got, want)
+			}
+			if got.Body != want.Body && !strings.Contains(control, "public") {
+				t.Fatalf("with the cache, %v got\n%s\nwant the same body as without it:\n%s", client, got, want)
 			}
 			if isHit(outcome{header: got.Header}) {
 				hits[control]++
 			}
 		}
 	})
-	if len(hits) < 4 && seedtest.Default() && !t.Failed() {
-		t.Errorf("some kinds of responses never had a hit: %v", hits)
+
+	if !seedtest.Default() || t.Failed() {
+		return
+	}
+	if len(hits) < 4 {
+		t.Errorf("cache hits by Cache-Control = %v, want hits for all 4 values", hits)
 	}
 }
 

@@ -137,7 +137,7 @@ func TestIdentityHeadersModel(t *testing.T) {
 			},
 		})
 		if err != nil || got.Status != http.StatusOK {
-			t.Fatalf("%v %v", got, err)
+			t.Fatalf("route %s: a request with valid credentials = %v, %v, want status 200", toJSON(route), got, err)
 		}
 
 		select {

@@ -70,11 +70,15 @@ func TestRehearsalModel(t *testing.T) {
 	})
 
 	t.Log(seen)
+	if count != caseCount || !seedtest.Default() {
+		return
+	}
+
 	for _, event := range []string{
 		candidate.Changed, candidate.Inconclusive, candidate.Unchanged, "unchanged with writes",
 	} {
-		if seen[event] == 0 && count == caseCount && seedtest.Default() && !t.Failed() {
-			t.Errorf("no test case had: %s", event)
+		if seen[event] == 0 && !t.Failed() {
+			t.Errorf("no test case had the outcome %q, want at least one", event)
 		}
 	}
 }
@@ -141,13 +145,19 @@ func (s *system) candidate(t reporter, method, rest, body string) (status int, r
 		Method: method, URL: s.caddy.Admin + "/dgate/candidate" + rest, Body: strings.NewReader(body),
 	})
 	if err != nil {
-		t.Fatalf("%v", err)
+		t.Fatalf("%s candidate%s: %v", method, rest, err)
 	}
 
 	var response struct{ Data *candidate.Report }
-	if err := json.Unmarshal([]byte(got.Body), &response); err != nil ||
-		(response.Data == nil && got.Status != http.StatusNotFound && !strings.Contains(got.Body, "has no changes")) {
-		t.Fatalf("%s candidate%s: %s", method, rest, got)
+	if err := json.Unmarshal([]byte(got.Body), &response); err != nil {
+		t.Fatalf("%s candidate%s = %s, want JSON: %v", method, rest, got, err)
+	}
+	if got.Status == http.StatusNotFound {
+		return got.Status, response.Data
+	}
+
+	if response.Data == nil && !strings.Contains(got.Body, "has no changes") {
+		t.Fatalf(`%s candidate%s = %s, want a report, status 404 or "has no changes"`, method, rest, got)
 	}
 	return got.Status, response.Data
 }

@@ -142,7 +142,7 @@ func tryApply(t *testing.T, c *harness.Caddy, operations ...string) bool {
 		Body: strings.NewReader(`{"operations": [` + strings.Join(operations, ",") + `]}`),
 	})
 	if err != nil || answer.Status >= http.StatusInternalServerError {
-		t.Fatal(answer, err)
+		t.Fatalf("POST /apply on %s = %v, %v, want a status below 500", c.Program, answer, err)
 	}
 	if answer.Status != http.StatusOK {
 		t.Logf("%s refuses: %.200s", c.Program, answer.Body)

@@ -115,7 +115,7 @@ func (p *pipeline) applyProject() {
 
 	p.commonFiles = "-n shop --env STAGE,TIMEOUT,REQUESTS,ORIGIN,OFFICE -f shop.yaml"
 	if got := p.run(apply); got.exitCode != 0 {
-		p.t.Fatal(got.stderr)
+		p.t.Fatalf("%s exited with %d, want 0:\n%s", apply, got.exitCode, got.stderr)
 	}
 
 	if got := p.run(apply + " -f prices.yaml"); got.exitCode != 0 {
@@ -142,7 +142,7 @@ func (p *pipeline) sendRequests() {
 				Body:   strings.NewReader(`{"model": "small"}`),
 			})
 			if err != nil || got.Status != http.StatusOK {
-				p.t.Fatal(path, got, err)
+				p.t.Fatalf("POST %s as %s = %v, %v, want status 200", path, consumer, got, err)
 			}
 		}
 	}
@@ -163,7 +163,7 @@ func (p *pipeline) run(line string) commandResult {
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
 	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
-		p.t.Fatal(err)
+		p.t.Fatalf("could not run %s: %v", line, err)
 	}
 
 	if printed := printedAcceptance.FindAllStringSubmatch(stderr.String(), -1); printed != nil {

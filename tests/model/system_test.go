@@ -198,13 +198,13 @@ func (s *system) admin(t reporter, method, path, body string) string {
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := harness.Client.Do(req)
 	if err != nil {
-		t.Fatalf("%v", err)
+		t.Fatalf("%s %s on the admin API: %v", method, path, err)
 	}
 	defer resp.Body.Close()
 
 	result, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode >= 300 {
-		t.Fatalf("%s %s: %s %s %v", method, path, resp.Status, result, err)
+		t.Fatalf("%s %s on the admin API = %s %s, %v, want a status below 300", method, path, resp.Status, result, err)
 	}
 	return string(result)
 }

@@ -72,9 +72,16 @@ func TestFieldsAreAccountedFor(t *testing.T) {
 
 			all := string(toJSON(result.Objects))
 			closed := strings.Contains(all, `\" 501`) || (!strings.Contains(all, `"hash"`) && path != "ttl")
-			if named != (class >= omitted) || named != (result.CountUnconverted() > 0) ||
-				closed != (class == blocking && kind != "certificate") {
-				t.Errorf("%s: %s: named %v, closed %v: %v", kind, path, named, closed, result.Findings)
+
+			if want := class >= omitted; named != want {
+				t.Errorf("%s: %s: named in a finding = %v, want %v: %v", kind, path, named, want, result.Findings)
+			}
+			if counted := result.CountUnconverted() > 0; named != counted {
+				t.Errorf("%s: %s: counted as unconverted = %v, want %v to agree with the findings: %v",
+					kind, path, counted, named, result.Findings)
+			}
+			if want := class == blocking && kind != "certificate"; closed != want {
+				t.Errorf("%s: %s: access closed = %v, want %v: %v", kind, path, closed, want, result.Findings)
 			}
 		}
 	}
@@ -96,7 +103,7 @@ func TestDefaultsAreConverted(t *testing.T) {
 	} {
 		result, err := Convert(withField(c[0], c[1], c[2]), Options{Namespace: "default"})
 		if err != nil || result.CountUnconverted() > 0 {
-			t.Errorf("%s: %v, %v", c, result, err)
+			t.Errorf("Convert with the default value %s = %v, %v, want nothing unconverted", c, result, err)
 		}
 	}
 }

@@ -139,9 +139,17 @@ func TestInexactMatch(t *testing.T) {
 			"{name: inner, paths: [/a/b]}",
 			"{name: outer, paths: [/]}",
 		))
-		if got := routes(result); !cmp.Equal(got, []string{"r [/a/*] strip", "outer [/*]"}) ||
-			!strings.HasSuffix(steps(result, "r")[0], " 501") || result.CountUnconverted() != 2 {
-			t.Errorf("%s: %q\n%s", match, got, findings(result))
+
+		want := []string{"r [/a/*] strip", "outer [/*]"}
+		if got := routes(result); !cmp.Equal(got, want) {
+			t.Errorf("%s: converted to the routes %q, want %q\n%s", match, got, want, findings(result))
+			continue
+		}
+		if first := steps(result, "r")[0]; !strings.HasSuffix(first, " 501") {
+			t.Errorf("%s: route r begins with %q, want a step that responds 501\n%s", match, first, findings(result))
+		}
+		if n := result.CountUnconverted(); n != 2 {
+			t.Errorf("%s: CountUnconverted = %d, want 2\n%s", match, n, findings(result))
 		}
 	}
 }
@@ -180,7 +188,7 @@ func TestPriority(t *testing.T) {
 		},
 	} {
 		if diff := cmp.Diff(c.want, routes(convert(t, withRoutes(c.routes...)))); diff != "" {
-			t.Errorf("%s:\n%s", name, diff)
+			t.Errorf("%s: converted routes (-want +got):\n%s", name, diff)
 		}
 	}
 }
@@ -259,7 +267,7 @@ func TestNames(t *testing.T) {
 		"6: route \"a~b\" is named a-b here\n",
 	}
 	if diff := cmp.Diff(want, append(routes(result), findings(result))); diff != "" {
-		t.Error(diff)
+		t.Errorf("converted routes and the findings about their names (-want +got):\n%s", diff)
 	}
 }
 
@@ -304,7 +312,7 @@ services:
 	got, _ := json.Marshal(result.Objects)
 	wanted, _ := json.Marshal(want)
 	if diff := cmp.Diff(string(wanted), string(got)); diff != "" {
-		t.Error(diff)
+		t.Errorf("converted services (-want +got):\n%s", diff)
 	}
 }
 
@@ -334,9 +342,16 @@ func TestFindings(t *testing.T) {
 		blocked := strings.HasPrefix(
 			append(steps(result, "r"), "")[0], `caddy error "not converted from kong.yml, line 6" 501`,
 		)
-		if got := findings(result); !strings.HasPrefix(got, "6: ") || !strings.Contains(got, want) ||
-			blocked != strings.Contains(want, "501") {
-			t.Errorf("%s: blocked is %v, with the findings\n%s", plugin, blocked, got)
+
+		got := findings(result)
+		if !strings.HasPrefix(got, "6: ") {
+			t.Errorf("findings for %s = %q, want the first in line 6", plugin, got)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("findings for %s = %q, want one containing %q", plugin, got, want)
+		}
+		if wantBlocked := strings.Contains(want, "501"); blocked != wantBlocked {
+			t.Errorf("%s: route blocked = %v, want %v; findings:\n%s", plugin, blocked, wantBlocked, got)
 		}
 	}
 }
@@ -405,18 +420,25 @@ consumers:
 		"caddy header Content-Type application/json\nrespond * `{\"message\":\"a\\\" #b: [\"}` 503",
 	}
 	if diff := cmp.Diff(want, append(routes(result), steps(result, "r")...)); diff != "" {
-		t.Error(diff)
+		t.Errorf("route and steps with expanded variables (-want +got):\n%s", diff)
 	}
 
 	hash, _ := resource.HashValue(environment["KEY"])
-	if all, _ := json.Marshal(result.Objects); !strings.Contains(string(all), `"http://orders:8080/v1"`) ||
-		strings.Count(string(all), `"hash"`) != 1 || !strings.Contains(string(all), hash) {
-		t.Errorf("%s", all)
+	all, _ := json.Marshal(result.Objects)
+	if !strings.Contains(string(all), `"http://orders:8080/v1"`) {
+		t.Errorf("the converted resources lack the expanded URL http://orders:8080/v1: %s", all)
 	}
+	if n := strings.Count(string(all), `"hash"`); n != 1 {
+		t.Errorf("the converted resources have %d key hashes, want 1: %s", n, all)
+	}
+	if !strings.Contains(string(all), hash) {
+		t.Errorf("the converted resources lack %s, the hash of the variable KEY: %s", hash, all)
+	}
+
 	const wantFinding = "12: not converted: a key of consumer ada is left out, " +
 		"because the environment variable optional is not set\n"
 	if got := findings(result); got != wantFinding {
-		t.Error(got)
+		t.Errorf("findings with an unset variable = %q, want %q", got, wantFinding)
 	}
 }
 
@@ -437,14 +459,22 @@ func TestVariablesWithStructure(t *testing.T) {
 		{"deny: [${A}]", "a,'b'"},
 	} {
 		got, err := kong.Convert(file(head+c[0]+tail), with(c[1]))
-		if err != nil || !cmp.Equal(steps(got, "r"), steps(want, "r")) || findings(got) != findings(want) {
-			t.Errorf("%q: %v, %v", c, got, err)
+		if err != nil {
+			t.Errorf("Convert of %q with the value %q: %v", c[0], c[1], err)
+			continue
+		}
+
+		if !cmp.Equal(steps(got, "r"), steps(want, "r")) {
+			t.Errorf("steps for %q with the value %q = %q, want %q", c[0], c[1], steps(got, "r"), steps(want, "r"))
+		}
+		if findings(got) != findings(want) {
+			t.Errorf("findings for %q with the value %q = %q, want %q", c[0], c[1], findings(got), findings(want))
 		}
 	}
 
 	if _, err := kong.Convert(file(head+"deny: "+deck+tail), with("*hidden")); err == nil ||
 		strings.Contains(err.Error(), "hidden") {
-		t.Errorf("got %v", err)
+		t.Errorf("Convert with invalid YAML in a variable = %v, want an error that does not show the value", err)
 	}
 }
 
@@ -457,7 +487,7 @@ func TestSharedConfigurationIsMergedDeeply(t *testing.T) {
 			"_plugin_configs: {a: {remove: {json: [password]}}}",
 	)
 	if got := findings(result); !strings.HasPrefix(got, "7: not converted: plugin response-transformer: remove.json") {
-		t.Error(got)
+		t.Errorf("findings = %q, want the shared remove.json of line 7 reported first, as not converted", got)
 	}
 }
 
@@ -467,7 +497,8 @@ func TestPublicRouteTakesRequests(t *testing.T) {
 			"{paths: ['"+path+"'], regex_priority: 1}", "{paths: ['~/u/[^/]+$'], plugins: [{name: key-auth}]}",
 		)))
 		if strings.Contains(got, "takes requests") != want {
-			t.Errorf("%s: %s", path, got)
+			t.Errorf("public route %s: reported as taking requests = %v, want %v; findings:\n%s",
+				path, !want, want, got)
 		}
 	}
 }
@@ -558,7 +589,7 @@ func TestFiles(t *testing.T) {
 		want[obj.Key()] = obj
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("resources loaded from the written files (-want +got):\n%s", diff)
 	}
 }
 
@@ -636,6 +667,6 @@ func TestDroppedHashHeader(t *testing.T) {
 	text := withRoutes("{paths: [/]}") +
 		"upstreams: [{name: up, algorithm: consistent-hashing, hash_on: header, hash_on_header: x_v, targets: [{target: a}, {target: b}]}]"
 	if got := findings(convert(t, text)); !strings.Contains(got, "a header that Caddy drops") {
-		t.Error(got)
+		t.Errorf("findings for hashing on x_v = %q, want one about a header that Caddy drops", got)
 	}
 }

@@ -45,10 +45,17 @@ func TestDamagedDescriptions(t *testing.T) {
 			for _, value := range wrong.([]any) {
 				set(value)
 				found, err := Read(encode(root), options)
-				if strings.Contains(path, ".schemas") &&
-					(err != nil || len(found.Routes) != 1 ||
-						!strings.Contains(string(found.Routes[0].Use), `"path.p"`)) {
-					t.Errorf("%s = %v: %v, %+v", path, value, err, found)
+				if !strings.Contains(path, ".schemas") {
+					continue // elsewhere, it is enough that Read does not panic
+				}
+
+				switch {
+				case err != nil:
+					t.Errorf("Read with %s set to %v = %v, want a damaged schema tolerated", path, value, err)
+				case len(found.Routes) != 1:
+					t.Errorf("Read with %s set to %v = %+v, want one route", path, value, found)
+				case !strings.Contains(string(found.Routes[0].Use), `"path.p"`):
+					t.Errorf("steps with %s set to %v = %s, want path.p validated", path, value, found.Routes[0].Use)
 				}
 			}
 		})

@@ -64,8 +64,13 @@ func checkUse(t *testing.T, what string, found *Result, use, warning string) {
 	for _, w := range found.Warnings {
 		listed = append(listed, struct{ place, problem string }{w.Place, w.Problem})
 	}
-	if got := fmt.Sprint(listed); !strings.Contains(got, warning) || (warning == "" && found.Warnings != nil) {
-		t.Errorf("%s: got the warnings %s, want %q", what, got, warning)
+
+	warnings := fmt.Sprint(listed)
+	if !strings.Contains(warnings, warning) {
+		t.Errorf("%s: Read gave the warnings %s, want one containing %q", what, warnings, warning)
+	}
+	if warning == "" && found.Warnings != nil {
+		t.Errorf("%s: Read gave the warnings %s, want none", what, warnings)
 	}
 }
 
@@ -344,7 +349,7 @@ func TestFiles(t *testing.T) {
 	checkUse(t, "files", found, want, "")
 
 	options.Load = func(path string) (json.RawMessage, error) {
-		t.Errorf("loaded %s", path)
+		t.Errorf("Read loaded %s, want nothing loaded for a reference that is not relative", path)
 		return nil, fs.ErrNotExist
 	}
 
@@ -353,7 +358,7 @@ func TestFiles(t *testing.T) {
 	} {
 		_, err := Read(jsonOf(t, `{openapi: 3.1.0, paths: {/a: {$ref: '`+ref+`'}}}`), options)
 		if err == nil || !strings.Contains(err.Error(), "is not a relative path") {
-			t.Errorf("%s: %v", ref, err)
+			t.Errorf("Read with the reference %s = %v, want it rejected as not a relative path", ref, err)
 		}
 	}
 }

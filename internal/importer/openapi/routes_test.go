@@ -32,15 +32,27 @@ func TestServersAndVariants(t *testing.T) {
 		"http://b:81",
 	}
 
-	if diff := cmp.Diff(want, append(got, found.Services()[1].URLs...)); diff != "" || found.Warnings != nil {
-		t.Error(diff, found.Warnings)
+	if diff := cmp.Diff(want, append(got, found.Services()[1].URLs...)); diff != "" {
+		t.Errorf("imported routes and the second service's URLs (-want +got):\n%s", diff)
 	}
+	if found.Warnings != nil {
+		t.Errorf("Read gave the warnings %v, want none", found.Warnings)
+	}
+
 	guarded := *found.Routes[2]
 	guarded.Hosts, guarded.Use = []string{"a.test"}, jsonOf(t, "[{module: login}]")
 	found.Merge([]*resource.Route{&guarded}, never)
-	if variant := found.Routes[4]; variant.When != both || variant.Hosts == nil ||
-		string(variant.Use) != string(guarded.Use) {
-		t.Errorf("a new variant leads around the existing route: %+v", variant)
+
+	variant := found.Routes[4]
+	if variant.When != both {
+		t.Errorf("after Merge, the new variant has the condition %q, want %q", variant.When, both)
+	}
+	if variant.Hosts == nil {
+		t.Errorf("after Merge, the new variant has no hosts, want the existing route's %q", guarded.Hosts)
+	}
+	if string(variant.Use) != string(guarded.Use) {
+		t.Errorf("after Merge, the new variant has the steps %s, want the existing route's %s",
+			variant.Use, guarded.Use)
 	}
 }
 
@@ -84,7 +96,7 @@ func TestTimeAndReservedCharacters(t *testing.T) {
 			).Routes[0].Use,
 		)
 		if !strings.Contains(use, want) || !strings.Contains(use, `"query.t":{"allow_reserved":true}`) {
-			t.Errorf("%s: %s", version, use)
+			t.Errorf("steps from OpenAPI %s = %s, want %s in them, and allow_reserved for query.t", version, use, want)
 		}
 	}
 
@@ -92,7 +104,7 @@ func TestTimeAndReservedCharacters(t *testing.T) {
 		"09:00": true, "09:00:00": true, "23:59:60.5+01:00": true, "24:00:00": false, "noon": false,
 	} {
 		if regexp.MustCompile(timeOfDay).MatchString(text) != valid {
-			t.Errorf("%s: valid should be %v", text, valid)
+			t.Errorf("timeOfDay matches %q = %v, want %v", text, !valid, valid)
 		}
 	}
 }

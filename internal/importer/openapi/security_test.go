@@ -34,7 +34,10 @@ func TestSecurity(t *testing.T) {
 	if found := readWith(
 		t, options, head+"{security: [{basic: [], key: []}]}}}}",
 	); !strings.HasSuffix(string(found.Routes[0].Use), ` 501"}]`) || !found.IsIncomplete {
-		t.Errorf("a requirement that cannot be enforced: %+v", found)
+		t.Errorf(
+			"Read with an unenforceable requirement = %+v, want it incomplete, with a step that responds 501",
+			found,
+		)
 	}
 
 	checkUse(
@@ -44,7 +47,7 @@ func TestSecurity(t *testing.T) {
 	for scheme, want := range map[string]string{"oauth": "pass --issuer", "typo": "not defined"} {
 		_, err := Read(jsonOf(t, head+"{security: [{"+scheme+": []}]}}}}"), options)
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", scheme, err)
+			t.Errorf("Read with the security scheme %s = %v, want an error containing %q", scheme, err, want)
 		}
 	}
 

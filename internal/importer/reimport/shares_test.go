@@ -33,8 +33,14 @@ func TestImportDoesNotOpenSplit(t *testing.T) {
 		}
 
 		got := plan(append([]resource.Object{route}, plan(nil, []byte("["+guard+"]")).Put...), nil)
-		if len(got.Put) != 2 || string(route.Split) != before+","+guard+after || got.BlocksRoute != closes {
-			t.Errorf("%s: split %s after %+v", guard, route.Split, got)
+		if len(got.Put) != 2 {
+			t.Errorf("importing without %s puts %d resources, want 2: %+v", guard, len(got.Put), got)
+		}
+		if want := before + "," + guard + after; string(route.Split) != want {
+			t.Errorf("importing without %s leaves the split %s, want %s", guard, route.Split, want)
+		}
+		if got.BlocksRoute != closes {
+			t.Errorf("importing without %s: BlocksRoute = %v, want %v", guard, got.BlocksRoute, closes)
 		}
 	}
 }

@@ -151,8 +151,12 @@ func TestPrecheckBounds(t *testing.T) {
 			if large != nil && strings.Contains(large.Error(), "Maximum nesting depth exceeded") {
 				small = large // goja's own limit is lower for some shapes
 			}
-			if (large == nil) != (small == nil) || (large != nil && kindOf(large) != Syntax) {
-				t.Errorf("%d repetitions: got %.200v, but 3 give %v", lo, large, small)
+
+			if (large == nil) != (small == nil) {
+				t.Errorf("Compile of %d repetitions = %.200v, want the same outcome as for 3: %v", lo, large, small)
+			}
+			if large != nil && kindOf(large) != Syntax {
+				t.Errorf("Compile of %d repetitions = %.200v, want success or a syntax error", lo, large)
 			}
 		})
 	}

@@ -138,7 +138,7 @@ func FuzzStructuredClone(f *testing.F) {
 				`) } catch { return true }; return JSON.stringify(structuredClone(v)) === JSON.stringify(v)`,
 		)
 		if err != nil || got != "true" {
-			t.Errorf("%s: %s %v", text, got, err)
+			t.Errorf("comparing %s with its structuredClone = %s, %v, want true", text, got, err)
 		}
 	})
 }

@@ -124,7 +124,8 @@ func FuzzTextDecoder(f *testing.F) {
 				return d.decode(data.subarray(0, at), { stream: true }) + d.decode(data.subarray(at)) !== d.decode(data);
 			})`, numbers(data), at))
 		if err != nil || got != "[]" {
-			t.Errorf("%x, %d: %s %v", data, at, got, err)
+			t.Errorf("encodings that decode %x differently when it is split at %d = %s, %v, want []",
+				data, at, got, err)
 		}
 	})
 }

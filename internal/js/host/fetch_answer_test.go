@@ -225,9 +225,14 @@ func TestAnswerOf(t *testing.T) {
 			}
 
 			a.Header.Del("Date")
-			if diff := cmp.Diff(tt.header, a.Header); a.Status != tt.status || a.IsStreamedByScript() != tt.scripted ||
-				diff != "" {
-				t.Errorf("status %d, scripted %v, header (-want +got):\n%s", a.Status, a.IsStreamedByScript(), diff)
+			if diff := cmp.Diff(tt.header, a.Header); diff != "" {
+				t.Errorf("response header (-want +got):\n%s", diff)
+			}
+			if a.Status != tt.status {
+				t.Errorf("response status = %d, want %d", a.Status, tt.status)
+			}
+			if a.IsStreamedByScript() != tt.scripted {
+				t.Errorf("IsStreamedByScript = %v, want %v", a.IsStreamedByScript(), tt.scripted)
 			}
 		})
 	}

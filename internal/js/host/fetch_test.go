@@ -389,8 +389,11 @@ func TestFetchAllowed(t *testing.T) {
 				name, want string
 				err        error
 			}{{"Allowed", tt.allowed, client.Allowed(target)}, {"Forbidden", tt.forbidden, client.Forbidden(target)}} {
-				if (c.want == "") != (c.err == nil) || (c.err != nil && !strings.Contains(c.err.Error(), c.want)) {
-					t.Errorf("%s: error %v, want one about %q", c.name, c.err, c.want)
+				if (c.want == "") != (c.err == nil) {
+					t.Errorf("%s(%s) = %v, want the error %q (none if empty)", c.name, target, c.err, c.want)
+				}
+				if c.err != nil && !strings.Contains(c.err.Error(), c.want) {
+					t.Errorf("%s(%s) = %v, want an error about %q", c.name, target, c.err, c.want)
 				}
 			}
 		})
@@ -449,8 +452,15 @@ func TestFetchConfigure(t *testing.T) {
 				const r = await fetch(B + "/two"); reload();
 				const between = await again(); if (await r.text() !== "ab") return "the answer was cut off";
 				const after = await again(); return between === after ? after : [between, after]`)
-			if err != nil || !strings.HasPrefix(got, `"`) || !strings.Contains(got, tt.want) {
-				t.Errorf("got %s, error %v, want one about %q", got, err, tt.want)
+			if err != nil {
+				t.Fatalf("fetching across a reload: %v", err)
+			}
+
+			if !strings.HasPrefix(got, `"`) {
+				t.Errorf("the two fetches after the reload gave %s, want the same text from both", got)
+			}
+			if !strings.Contains(got, tt.want) {
+				t.Errorf("fetching after the reload gave %s, want it to contain %q", got, tt.want)
 			}
 		})
 	}
@@ -475,7 +485,7 @@ func TestFetchParsePolicy(t *testing.T) {
 		"": fetch.Any, "any": fetch.Any, "public": fetch.Public, "off": fetch.Off,
 	} {
 		if got, err := fetch.ParsePolicy(name); got != want || err != nil {
-			t.Errorf("%q: %v, %v", name, got, err)
+			t.Errorf("ParsePolicy(%q) = %v, %v, want %v", name, got, err, want)
 		}
 	}
 	if _, err := fetch.ParsePolicy("on"); err == nil {

@@ -64,7 +64,7 @@ func BenchmarkGetDocument(b *testing.B) {
 				if _, ok, err := data.Document(b.Context(), "a", hoststate.Key{
 					Namespace: "a", Collection: "shared", ID: id,
 				}); !ok || err != nil {
-					b.Fatal(ok, err)
+					b.Fatalf("reading document %q: found = %v, error %v, want it found", id, ok, err)
 				}
 			}
 		})

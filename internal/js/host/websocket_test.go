@@ -255,8 +255,19 @@ func TestWebSocketNetworkRules(t *testing.T) {
 			client.OverrideTransport = offline{}
 		}
 		got, err := h.Eval(t, `return talk("/?token=secret")`)
-		if err != nil || !strings.Contains(got, want) || strings.Contains(got, "secret") || reached.Load() > 0 {
-			t.Errorf("%s: events = %s, %v; %d requests arrived", want, got, err, reached.Load())
+		if err != nil {
+			t.Errorf("%s: connecting threw %v, want the refusal as an event", want, err)
+			continue
+		}
+
+		if !strings.Contains(got, want) {
+			t.Errorf("events of a refused connection = %s, want them to contain %q", got, want)
+		}
+		if strings.Contains(got, "secret") {
+			t.Errorf("%s: events = %s, want them without the URL's token", want, got)
+		}
+		if reached.Load() > 0 {
+			t.Errorf("%s: %d requests reached the server, want none", want, reached.Load())
 		}
 	}
 }

@@ -277,7 +277,7 @@ func FuzzURL(f *testing.F) {
 			u.searchParams.append("k", "v"); u.searchParams.delete("k"); u.hash = "x";
 			if (new URL(u.href).href !== u.href) throw new Error(u.href + " becomes " + new URL(u.href).href); return "";`)
 		if err != nil || got != `""` {
-			t.Errorf("%q, %q: %s %v", text, base, got, err)
+			t.Errorf("editing and reparsing URL %q with base %q = %s, %v, want a stable href", text, base, got, err)
 		}
 	})
 }

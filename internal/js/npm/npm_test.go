@@ -115,11 +115,16 @@ func TestBundle(t *testing.T) {
 			t.Parallel()
 			file := npm.File{Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(tt.code), MaxBundleSize: tt.limit}
 			code, ok, err := file.Bundle()
-			if problem := text(err); !strings.HasSuffix(problem, tt.problem) || (tt.problem == "" && problem != "") {
-				t.Fatalf("error %q, want %q", problem, tt.problem)
+			problem := text(err)
+			if !strings.HasSuffix(problem, tt.problem) {
+				t.Fatalf("Bundle's error = %q, want it to end in %q", problem, tt.problem)
 			}
+			if tt.problem == "" && problem != "" {
+				t.Fatalf("Bundle's error = %q, want none", problem)
+			}
+
 			if ok != (tt.has != nil) {
-				t.Fatalf("bundled: %v\n%s", ok, code)
+				t.Fatalf("Bundle reports bundled = %v, want %v; code:\n%s", ok, tt.has != nil, code)
 			}
 			if !ok {
 				return
@@ -127,11 +132,11 @@ func TestBundle(t *testing.T) {
 
 			for _, part := range tt.has {
 				if !strings.Contains(string(code), part) {
-					t.Errorf("lacks %s:\n%s", part, code)
+					t.Errorf("the bundle lacks %s:\n%s", part, code)
 				}
 			}
 			if tt.lacks != "" && strings.Contains(string(code), tt.lacks) {
-				t.Errorf("has %s:\n%s", tt.lacks, code)
+				t.Errorf("the bundle contains %s, want it left out:\n%s", tt.lacks, code)
 			}
 
 			file.Code = code
@@ -221,16 +226,21 @@ func TestJSX(t *testing.T) {
 				tt.file = "main.tsx"
 			}
 			code, ok, err := npm.File{Path: filepath.Join(dir, "src", tt.file), Code: []byte(tt.code)}.Bundle()
-			if problem := text(err); !strings.HasSuffix(problem, tt.problem) || (tt.problem == "" && problem != "") {
-				t.Fatalf("error %q, want %q", problem, tt.problem)
+			problem := text(err)
+			if !strings.HasSuffix(problem, tt.problem) {
+				t.Fatalf("Bundle's error = %q, want it to end in %q", problem, tt.problem)
 			}
+			if tt.problem == "" && problem != "" {
+				t.Fatalf("Bundle's error = %q, want none", problem)
+			}
+
 			if ok != (tt.has != nil) {
-				t.Fatalf("bundled: %v\n%s", ok, code)
+				t.Fatalf("Bundle reports bundled = %v, want %v; code:\n%s", ok, tt.has != nil, code)
 			}
 
 			for _, part := range tt.has {
 				if !strings.Contains(string(code), part) {
-					t.Errorf("lacks %s:\n%s", part, code)
+					t.Errorf("the bundle lacks %s:\n%s", part, code)
 				}
 			}
 		})

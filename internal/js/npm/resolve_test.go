@@ -135,9 +135,15 @@ func TestResolve(t *testing.T) {
 				if (err == nil) != (tt.err == "") || !strings.Contains(text(err), tt.err) {
 					t.Fatalf("error %v, want %q", err, tt.err)
 				}
-				if ok != (tt.has != "") || !strings.Contains(string(code), tt.has) ||
-					strings.Contains(string(code), "color: red") {
-					t.Errorf("bundled: %v, want %q in\n%s", ok, tt.has, code)
+
+				if ok != (tt.has != "") {
+					t.Errorf("Bundle reports bundled = %v, want %v; code:\n%s", ok, tt.has != "", code)
+				}
+				if !strings.Contains(string(code), tt.has) {
+					t.Errorf("the bundle lacks %q:\n%s", tt.has, code)
+				}
+				if strings.Contains(string(code), "color: red") {
+					t.Errorf("the bundle contains a style sheet, want it left out:\n%s", code)
 				}
 			})
 		}
@@ -158,8 +164,11 @@ func TestPositionWithTSConfig(t *testing.T) {
 	code, m := sourcemap.SplitInline(bundle)
 	before, _, _ := strings.Cut(string(code), "here)")
 	name, line, column, _ := m.Find(strings.Count(before, "\n")+1, len(before)-strings.LastIndex(before, "\n"))
-	if name != "main.tsx" || line != 4 || column != 20 {
-		t.Errorf("got %s:%d:%d, want main.tsx:4:20", name, line, column)
+	if name != "main.tsx" {
+		t.Errorf("the JSX expression maps to the file %q, want main.tsx", name)
+	}
+	if line != 4 || column != 20 {
+		t.Errorf("the JSX expression maps to %d:%d, want 4:20", line, column)
 	}
 }
 

@@ -107,9 +107,17 @@ func TestSurrogatesAreLikeOtherCodeUnits(t *testing.T) {
 
 			got, _ := translated.FindRunesMatch(units)
 			want, _ := swapped.FindRunesMatch(others)
-			if (got == nil) != (want == nil) ||
-				(got != nil && (got.RuneIndex != want.RuneIndex || got.RuneLength != want.RuneLength)) {
-				t.Errorf("/%s/ on %x: got %v, want %v", pattern, units, got, want)
+			if (got == nil) != (want == nil) {
+				t.Errorf("/%s/ on %x: matched = %v, want %v", pattern, units, got != nil, want != nil)
+				continue
+			}
+			if got == nil {
+				continue
+			}
+
+			if got.RuneIndex != want.RuneIndex || got.RuneLength != want.RuneLength {
+				t.Errorf("/%s/ on %x matched %d units at %d, want %d at %d",
+					pattern, units, got.RuneLength, got.RuneIndex, want.RuneLength, want.RuneIndex)
 			}
 		}
 	}

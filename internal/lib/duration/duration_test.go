@@ -42,13 +42,16 @@ func TestParse(t *testing.T) {
 		"106752d",
 		strings.Repeat("1d", 1000),
 	} {
-		if got, err := Parse(text); err == nil || !strings.HasPrefix(err.Error(), "must be a duration such as") ||
-			Portable(text) != text {
-			t.Errorf("Parse(%.20q) = %v, %v", text, got, err)
+		const want = "must be a duration such as"
+		if got, err := Parse(text); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("Parse(%.20q) = %v, %v, want an error beginning with %q", text, got, err, want)
+		}
+		if got := Portable(text); got != text {
+			t.Errorf("Portable(%.20q) = %.20q, want invalid text unchanged", text, got)
 		}
 	}
 
 	if _, err := Parse("30"); err == nil || err.Error() != `needs a unit: write "30s" if that is meant` {
-		t.Errorf("a number: %v", err)
+		t.Errorf(`Parse("30") = %v, want the error that suggests "30s"`, err)
 	}
 }

@@ -165,11 +165,22 @@ func TestRunsDoNotOverlap(t *testing.T) {
 					t.Errorf("seed %d: the run of %s overlaps another", seed, due.Sub(start))
 					return nil
 				}
-				if !due.After(lastDue) || time.Since(due) > interval || time.Since(lastEnd) > interval+time.Second {
+
+				at := due.Sub(start)
+				if !due.After(lastDue) {
 					t.Errorf(
-						"seed %d: at %s, ran %s after %s, which ended at %s", seed, time.Since(start), due.Sub(start),
-						lastDue.Sub(start), lastEnd.Sub(start),
+						"seed %d: the run of %s follows that of %s, want a later one",
+						seed,
+						at,
+						lastDue.Sub(start),
 					)
+				}
+				if late := time.Since(due); late > interval {
+					t.Errorf("seed %d: the run of %s began %s late, want at most %s", seed, at, late, interval)
+				}
+				if pause := time.Since(lastEnd); pause > interval+time.Second {
+					t.Errorf("seed %d: the run of %s began %s after the last one ended, want at most %s",
+						seed, at, pause, interval+time.Second)
 				}
 
 				sleepUntil(ctx, time.Now().Add(time.Duration(lengths.Int64N(int64(4*interval)))))

@@ -36,7 +36,7 @@ func TestDecode(t *testing.T) {
 		),
 	} {
 		if got, err := DecodeToUTF8([]byte(file)); err != nil || string(got) != sample {
-			t.Errorf("%s: %q, %v", name, got, err)
+			t.Errorf("%s: DecodeToUTF8 = %q, %v, want %q", name, got, err, sample)
 		}
 	}
 
@@ -63,12 +63,12 @@ func TestDecode(t *testing.T) {
 		},
 	} {
 		if got, err := DecodeToUTF8([]byte(tt.file)); err == nil || err.Error() != tt.want {
-			t.Errorf("%s: %q, %v", name, got, err)
+			t.Errorf("%s: DecodeToUTF8 = %q, %v, want the error %q", name, got, err, tt.want)
 		}
 	}
 
 	if got, err := DecodeToUTF8(nil); err != nil || len(got) != 0 {
-		t.Errorf("nothing: %q, %v", got, err)
+		t.Errorf("DecodeToUTF8(nil) = %q, %v, want empty text", got, err)
 	}
 }
 

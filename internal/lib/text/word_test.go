@@ -13,13 +13,13 @@ func TestWord(t *testing.T) {
 		"in UTF-16, as in Windows": "\xff\xfea\x00 \x00b\x00=\x00'\x00c\x00'\x00\r\x00\n\x00",
 	} {
 		if got := CleanCredential(s); got != word {
-			t.Errorf("%s: %q", name, got)
+			t.Errorf("%s: CleanCredential(%q) = %q, want %q", name, s, got, word)
 		}
 	}
 
 	for _, s := range []string{"", `"`, `"a'`, `"a"b`, "\xff"} {
 		if got := CleanCredential(s); got != s {
-			t.Errorf("%q became %q", s, got)
+			t.Errorf("CleanCredential(%q) = %q, want it unchanged", s, got)
 		}
 	}
 }

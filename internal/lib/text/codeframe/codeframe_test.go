@@ -46,7 +46,7 @@ func TestFrames(t *testing.T) {
 			var b strings.Builder
 			tt.style.WriteExcerpt(&b, []byte(tt.text), tt.line, tt.column)
 			if diff := cmp.Diff(tt.want, b.String()); diff != "" {
-				t.Error(diff)
+				t.Errorf("WriteExcerpt at %d:%d (-want +got):\n%s", tt.line, tt.column, diff)
 			}
 		})
 	}

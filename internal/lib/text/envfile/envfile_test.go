@@ -60,12 +60,18 @@ func TestSyntax(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, warnings, err := load(t, tt.file)
 			if diff := cmp.Diff(tt.want, got); err != nil || diff != "" {
-				t.Errorf("%v (-want +got):\n%s", err, diff)
+				t.Errorf("loading %q: error %v, want none; values (-want +got):\n%s", tt.file, err, diff)
 			}
+
 			all := strings.Join(warnings, "\n")
-			if !strings.HasPrefix(all, tt.warning) || (tt.warning == "" && all != "") ||
-				strings.Contains(all, "hunter") {
-				t.Errorf("warnings %q, want %q", all, tt.warning)
+			if !strings.HasPrefix(all, tt.warning) {
+				t.Errorf("loading gave the warnings %q, want them to begin with %q", all, tt.warning)
+			}
+			if tt.warning == "" && all != "" {
+				t.Errorf("loading gave the warnings %q, want none", all)
+			}
+			if strings.Contains(all, "hunter") {
+				t.Errorf("loading gave the warnings %q, want them without the variable's value", all)
 			}
 		})
 	}
@@ -79,9 +85,20 @@ func TestErrors(t *testing.T) {
 		"A= hunter2":                   ".env:1: there is whitespace after =",
 		strings.Repeat("#", maxSize+1): "--envfile: .env is larger than",
 	} {
-		if got, _, err := load(t, file); err == nil || !strings.HasPrefix(err.Error(), want) ||
-			strings.Contains(err.Error(), "hunter") || len(got) > 0 {
-			t.Errorf("%.20q: %v, %v; want %s", file, got, err, want)
+		got, _, err := load(t, file)
+		if err == nil {
+			t.Errorf("loading %.20q = %v, want an error beginning with %q", file, got, want)
+			continue
+		}
+
+		if !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("loading %.20q failed with %q, want an error beginning with %q", file, err, want)
+		}
+		if strings.Contains(err.Error(), "hunter") {
+			t.Errorf("loading %.20q failed with %q, want an error without the variable's value", file, err)
+		}
+		if len(got) > 0 {
+			t.Errorf("loading %.20q failed but gave the variables %v, want none", file, got)
 		}
 	}
 }

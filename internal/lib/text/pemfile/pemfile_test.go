@@ -123,9 +123,18 @@ func TestPrivateKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			key, err := PrivateKey(blocks)
-			if (tt.want == "" && (err != nil || key.Type != "EC PRIVATE KEY")) ||
-				(tt.want != "" && (err == nil || err.Error() != tt.want)) {
-				t.Errorf("got %v and %v, want %q", key, err, tt.want)
+			if tt.want != "" {
+				if err == nil || err.Error() != tt.want {
+					t.Errorf("PrivateKey = %v, %v, want the error %q", key, err, tt.want)
+				}
+				return
+			}
+
+			if err != nil {
+				t.Fatalf("PrivateKey = %v, want the key", err)
+			}
+			if key.Type != "EC PRIVATE KEY" {
+				t.Errorf("PrivateKey chose the block %q, want EC PRIVATE KEY", key.Type)
 			}
 		})
 	}
