@@ -58,16 +58,23 @@ func TestClaimNames(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			options := `"request_header X-Placeholder \"{http.auth.user.` + tt.claim + `}\""`
 			status, got := pass(t, tt.claim, nil, resource.Step{Policy: "caddy", Options: json.RawMessage(options)})
-			if status != 200 || got.Get("X-Claim") != tt.has || got.Get("X-Placeholder") != tt.has {
-				t.Errorf("got %d, %s\nwant %s", status, got, tt.has)
+			if status != 200 {
+				t.Errorf("GET with no required claim = %d, want 200", status)
 			}
+			if value := got.Get("X-Claim"); value != tt.has {
+				t.Errorf("header for the claim %s = %q, want %q", tt.claim, value, tt.has)
+			}
+			if value := got.Get("X-Placeholder"); value != tt.has {
+				t.Errorf("placeholder for the claim %s = %q, want %q", tt.claim, value, tt.has)
+			}
+
 			if status, _ := pass(t, tt.claim, map[string]string{tt.claim: tt.lacks}); status != 403 {
-				t.Errorf("without %s: got %d", tt.lacks, status)
+				t.Errorf("GET that requires the absent value %s = %d, want 403", tt.lacks, status)
 			}
 
 			for has := range strings.FieldsSeq(tt.has) {
 				if status, _ := pass(t, tt.claim, map[string]string{tt.claim: has}); status != 200 {
-					t.Errorf("with %s: got %d", has, status)
+					t.Errorf("GET that requires the present value %s = %d, want 200", has, status)
 				}
 			}
 		})
@@ -116,7 +123,7 @@ func TestClaimNames(t *testing.T) {
 		if status, _ := pass(t, "sub", nil, resource.Step{
 			Policy: "caddy", Options: json.RawMessage(`"error 403"`), When: condition,
 		}); status != want {
-			t.Errorf("when %s: got %d", condition, status)
+			t.Errorf("GET with error 403 when %s = %d, want %d", condition, status, want)
 		}
 	}
 }

@@ -64,20 +64,26 @@ func TestDirectiveSteps(t *testing.T) {
 			} else {
 				got = through(t, httptest.NewRequest("GET", "/a", nil), "", step).Body.String()
 			}
-			if !strings.HasPrefix(got, tt.want) &&
-				(strings.HasPrefix(tt.want, "error") || !strings.Contains(got, tt.want)) {
-				t.Errorf("got %s\nwant %s", got, tt.want)
+
+			if strings.HasPrefix(tt.want, "error") {
+				if !strings.HasPrefix(got, tt.want) {
+					t.Errorf("the step %q gave %q, want the prefix %q", tt.lines, got, tt.want)
+				}
+				return
+			}
+			if !strings.Contains(got, tt.want) {
+				t.Errorf("the step %q gave %q, want it to contain %q", tt.lines, got, tt.want)
 			}
 		})
 	}
 
 	err := testPolicies(t).Try("use[0]", resource.Step{Policy: "caddy", Options: json.RawMessage(`{}`)})
 	if err == nil || err.Error() != "use[0].caddy must be a string, not object" {
-		t.Error(err)
+		t.Errorf("Try of caddy with an object = %v, want an error that it must be a string", err)
 	}
 	err = testPolicies(t).Try("use[0]", resource.Step{Policy: "cors", Options: json.RawMessage(`"*"`)})
 	if err == nil || err.Error() != "use[0].cors must be an object, not string" {
-		t.Error(err)
+		t.Errorf("Try of cors with a string = %v, want an error that it must be an object", err)
 	}
 }
 
@@ -115,15 +121,24 @@ func TestDirectives(t *testing.T) {
 			err := errors.Join(tt.allowed.Check(), p.Try("use[0]", resource.Step{
 				Policy: "caddy", Options: []byte(strconv.Quote(tt.lines)),
 			}))
-			if (tt.want == "" && err != nil) ||
-				(tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
-				t.Errorf("got %v\nwant %s", err, tt.want)
+
+			if tt.want == "" {
+				if err != nil {
+					t.Errorf("Try(%q) with the directives %v = %v, want success", tt.lines, tt.allowed, err)
+				}
+				return
+			}
+			if err == nil || !strings.Contains(err.Error(), tt.want) {
+				t.Errorf(
+					"Try(%q) with the directives %v = %v, want an error with %q",
+					tt.lines, tt.allowed, err, tt.want,
+				)
 			}
 		})
 	}
 
 	if err := (Directives{"encode", "forwardauth", "a b"}).Check(); err == nil ||
 		strings.Count(err.Error(), "an unknown directive") != 2 {
-		t.Error(err)
+		t.Errorf("Check with two unknown directives = %v, want both reported", err)
 	}
 }

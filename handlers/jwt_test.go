@@ -129,12 +129,17 @@ func TestJWT(t *testing.T) {
 			w := through(t, r, "", step)
 			if got := w.Result().Header.Get("WWW-Authenticate"); w.Code != tt.status ||
 				!strings.Contains(got, tt.want) {
-				t.Errorf("got %d, %s", w.Code, got)
+				t.Errorf("GET = %d with the challenge %q, want %d with %q in it", w.Code, got, tt.status, tt.want)
 			}
-			if w.Code == 200 &&
-				(!strings.Contains(w.Body.String(), `"X-User":["ada"]`) ||
-					strings.Contains(w.Body.String(), "forged")) {
-				t.Errorf("the upstream gets %s", w.Body)
+			if w.Code != 200 {
+				return
+			}
+
+			if !strings.Contains(w.Body.String(), `"X-User":["ada"]`) {
+				t.Errorf("the upstream got %s, want X-User: ada", w.Body)
+			}
+			if strings.Contains(w.Body.String(), "forged") {
+				t.Errorf("the upstream got %s, want the forged header removed", w.Body)
 			}
 		})
 	}

@@ -103,8 +103,11 @@ func compileLimits(t *testing.T, store *changetest.Store, namespace, a, b []byte
 
 	g := gateway.New(js.Options{}, gateway.Options{Logger: zap.NewNop()})
 	outcome := store.Apply(state.Command{Ops: ops})
-	if _, err := g.CompileStored(store.DB()); err != nil || outcome.Err != nil {
-		t.Fatal(err, outcome.Err)
+	if outcome.Err != nil {
+		t.Fatalf("storing the limits: %v", outcome.Err)
+	}
+	if _, err := g.CompileStored(store.DB()); err != nil {
+		t.Fatalf("compiling the limits: %v", err)
 	}
 	return g
 }
@@ -431,9 +434,14 @@ func TestReservedBudget(t *testing.T) {
 		p.Limiter = ratelimit.New()
 		var during time.Duration
 		sendLimited(t, p, g, r, func() { during = sendLimited(t, p, g, r) })
-		if after := sendLimited(t, p, g, r); during != time.Second || after != 0 ||
-			time.Since(began) != 10*time.Second {
-			t.Errorf("Retry-After is %s after %s, and then %s", during, time.Since(began), after)
+		if during != time.Second {
+			t.Errorf("Retry-After while the budget is reserved = %s, want 1s", during)
+		}
+		if after := sendLimited(t, p, g, r); after != 0 {
+			t.Errorf("Retry-After once the reservation has ended = %s, want the request admitted", after)
+		}
+		if took := time.Since(began); took != 10*time.Second {
+			t.Errorf("the three requests took %s, want 10s", took)
 		}
 	})
 }

@@ -34,12 +34,22 @@ func TestOptionConversions(t *testing.T) {
 	} {
 		spec, _ := policy.Lookup(stepOf(text).Policy)
 		got, traits, err := spec.Decode(nil, stepOf(text).Options)
+		if err != nil {
+			t.Errorf("decoding %s: %v", text, err)
+			continue
+		}
+
 		want, plainTraits, _ := spec.Decode(nil, []byte(plain))
 		gotJSON, _ := json.Marshal(got)
 		wantJSON, _ := json.Marshal(want)
-		if err != nil || string(gotJSON) != string(wantJSON) || traits.Level != state.LevelAccess ||
-			plainTraits.Level != 0 {
-			t.Errorf("%s: got %+v, levels %d and %d, error %v", text, got, traits.Level, plainTraits.Level, err)
+		if string(gotJSON) != string(wantJSON) {
+			t.Errorf("%s decodes to %s, want %s", text, gotJSON, wantJSON)
+		}
+		if traits.Level != state.LevelAccess {
+			t.Errorf("%s needs feature level %d, want %d", text, traits.Level, state.LevelAccess)
+		}
+		if plainTraits.Level != 0 {
+			t.Errorf("the plain form %s needs feature level %d, want 0", plain, plainTraits.Level)
 		}
 	}
 
@@ -90,14 +100,17 @@ func TestOptionWarnings(t *testing.T) {
 		`validate {"query":{},"max_body":"1MB"}`:                   "ignores max_body",
 	} {
 		got := strings.Join(new(Policies).Warnings([]resource.Step{stepOf(text)}, []string{"step"}, nil), "\n")
-		if !strings.Contains(got, want) || (want == "" && got != "") {
-			t.Errorf("%s: got %q, want %q", text, got, want)
+		if !strings.Contains(got, want) {
+			t.Errorf("warnings for %s = %q, want one with %q", text, got, want)
+		}
+		if want == "" && got != "" {
+			t.Errorf("warnings for %s = %q, want none", text, got)
 		}
 	}
 
 	if got := options.SiteWarnings(&Cache{TTL: 60, Stale: caddy.Duration(time.Second / 2)}); len(got) != 1 ||
 		!strings.Contains(got[0].Message, "ttl as 60ns") {
-		t.Errorf("on a site: %q", got)
+		t.Errorf("warnings for a site's cache = %q, want one that reads ttl as 60ns", got)
 	}
 }
 

@@ -238,16 +238,16 @@ func TestPolicyFailsClosed(t *testing.T) {
 
 	p.Keep([]*gateway.Chain{chain})
 	if w := serve(t, p, chain, httptest.NewRequest("GET", "/", nil), ""); w.Code != http.StatusServiceUnavailable {
-		t.Errorf("got %d", w.Code)
+		t.Errorf("GET through an unknown policy = %d, want 503", w.Code)
 	}
 	if err := p.Problem(); err == nil ||
 		!strings.HasPrefix(err.Error(), "route default/a later 1: use names an unknown policy") {
-		t.Error(err)
+		t.Errorf("Problem = %v, want an error that route default/a names an unknown policy", err)
 	}
 
 	p.Keep(nil)
 	if err := p.Problem(); err != nil {
-		t.Error(err)
+		t.Errorf("Problem after removing the chain = %v, want none", err)
 	}
 }
 

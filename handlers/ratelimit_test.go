@@ -132,11 +132,24 @@ func TestRateLimitEncoding(t *testing.T) {
 		if err := l.UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_rate_limit {\n" + text + "\n}")); err != nil {
 			t.Fatal(err)
 		}
+
 		data, _ := json.Marshal(l)
+		if string(data) != want.json {
+			t.Errorf("%q encodes as %s, want %s", text, data, want.json)
+		}
+
 		decoded, traits, err := limitpolicy.Spec().Decode(new(policy.Env), data)
+		if err != nil {
+			t.Errorf("%q: decoding %s: %v", text, data, err)
+			continue
+		}
+
 		again, _ := json.Marshal(decoded)
-		if err != nil || string(data) != want.json || string(again) != want.json || traits.Level != want.level {
-			t.Errorf("%q: %s, then %s, level %d, error %v", text, data, again, traits.Level, err)
+		if string(again) != want.json {
+			t.Errorf("%q encodes as %s after a round trip, want %s", text, again, want.json)
+		}
+		if traits.Level != want.level {
+			t.Errorf("%q needs feature level %d, want %d", text, traits.Level, want.level)
 		}
 	}
 

@@ -88,9 +88,14 @@ func TestValidate(t *testing.T) {
 	w := through(t, httptest.NewRequest("GET", "/", nil), "", resource.Step{
 		Policy: "validate", Options: json.RawMessage(options),
 	})
-	if w.Code != 400 || w.Header().Get("Content-Type") != "application/problem+json" ||
-		!strings.Contains(w.Body.String(), `"field":"headers`) {
-		t.Errorf("without a header that is required: %d, %s", w.Code, w.Body)
+	if w.Code != 400 {
+		t.Errorf("GET without a required header = %d %s, want 400", w.Code, w.Body)
+	}
+	if got := w.Header().Get("Content-Type"); got != "application/problem+json" {
+		t.Errorf("GET without a required header: Content-Type %q, want application/problem+json", got)
+	}
+	if !strings.Contains(w.Body.String(), `"field":"headers`) {
+		t.Errorf("GET without a required header: body %s, want a problem with the field headers", w.Body)
 	}
 }
 
@@ -99,10 +104,17 @@ func TestValidateKeepsBody(t *testing.T) {
 	r := httptest.NewRequest("POST", "/", strings.NewReader(`{"a": 1}`))
 	r.Header.Set("Content-Type", "application/json")
 	if w := through(t, r, "", resource.Step{Policy: "validate", Options: []byte(`{"body": true}`)}); w.Code != 200 {
-		t.Fatal(w.Code, w.Body)
+		t.Fatalf("POST with a valid body = %d %s, want 200", w.Code, w.Body)
 	}
+
 	var got map[string]int
-	if err := json.NewDecoder(r.Body).Decode(&got); err != nil || got["a"] != 1 || r.ContentLength != 8 {
-		t.Errorf("got %v, %v, length %d", got, err, r.ContentLength)
+	if err := json.NewDecoder(r.Body).Decode(&got); err != nil {
+		t.Fatalf("decoding the body after validation: %v", err)
+	}
+	if got["a"] != 1 {
+		t.Errorf("body after validation = %v, want a: 1", got)
+	}
+	if r.ContentLength != 8 {
+		t.Errorf("ContentLength after validation = %d, want 8", r.ContentLength)
 	}
 }

@@ -174,8 +174,12 @@ func TestRedirToPath(t *testing.T) {
 		if err := p.Try("use[0]", step); err != nil {
 			got = err.Error()
 		}
-		if !strings.Contains(got, want) || (want == "" && got != "") {
-			t.Errorf("%q: got %q, want %q", text, got, want)
+
+		if !strings.Contains(got, want) {
+			t.Errorf("checking %q = %q, want the advice %q", text, got, want)
+		}
+		if want == "" && got != "" {
+			t.Errorf("checking %q = %q, want no warning or error", text, got)
 		}
 	}
 }

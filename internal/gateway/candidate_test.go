@@ -25,7 +25,7 @@ func aRoute(name, path string) change.Change {
 func TestTrial(t *testing.T) {
 	g, w := following(t, 3)
 	if len(g.Table().Candidates()) > 0 {
-		t.Fatal("there is a candidate")
+		t.Fatal("a new gateway has a candidate, want none")
 	}
 
 	c := &candidate.Record{Mode: candidate.Canary}
@@ -46,16 +46,23 @@ func TestTrial(t *testing.T) {
 	}
 	for _, name := range []string{"r0", "r2"} {
 		if live, tried := plans(name); live != tried || live == nil {
-			t.Errorf("%s is not the same", name)
+			t.Errorf("unchanged route %s is %p live and %p in the candidate, want one shared object", name, live, tried)
 		}
 	}
 
-	if live, tried := plans("r1"); live == tried || live.Resource.Paths[0] != "/r1" ||
-		tried.Resource.Paths[0] != "/changed" {
-		t.Errorf("r1: %v and %v", live.Resource, tried.Resource)
+	live, tried := plans("r1")
+	if live == tried {
+		t.Error("the candidate shares the changed route r1 with the live table, want its own")
 	}
+	if got := live.Resource.Paths[0]; got != "/r1" {
+		t.Errorf("live path of r1 = %q, want /r1", got)
+	}
+	if got := tried.Resource.Paths[0]; got != "/changed" {
+		t.Errorf("the candidate's path of r1 = %q, want /changed", got)
+	}
+
 	if live, tried := plans("new"); live != nil || tried == nil {
-		t.Error("the new route is live, or is not tried")
+		t.Errorf("the new route is %p live and %p in the candidate, want it only in the candidate", live, tried)
 	}
 
 	core, logs := observer.New(zap.WarnLevel)
@@ -66,24 +73,28 @@ func TestTrial(t *testing.T) {
 		}
 	}
 	if logs.Len() != 1 {
-		t.Errorf("it is logged %d times: %v", logs.Len(), logs.All())
+		t.Errorf("two live changes of r1 logged %d warnings, want 1: %v", logs.Len(), logs.All())
 	}
-	if trial := g.Table().Candidate(c.ID); trial.GetsRequests() || trial.TableError == nil ||
-		!strings.Contains(trial.TableError.Error(), "r1 has changed") {
-		t.Errorf("it goes on although r1 is another one: %+v", trial)
+
+	trial := g.Table().Candidate(c.ID)
+	if trial.GetsRequests() {
+		t.Errorf("the candidate gets requests after a live change of r1, want it stopped: %+v", trial)
+	}
+	if trial.TableError == nil || !strings.Contains(trial.TableError.Error(), "r1 has changed") {
+		t.Errorf("the candidate's error = %v, want it to say that r1 has changed", trial.TableError)
 	}
 
 	restarted := newGateway()
 	_, err := restarted.CompileStored(w.Store.DB())
 	if err != nil ||
 		restarted.Table().Candidate(c.ID).TableError == nil {
-		t.Errorf("after a restart: %+v, %v", restarted.Table().Candidate(c.ID), err)
+		t.Errorf("after a restart: %+v, %v; want only the candidate to fail", restarted.Table().Candidate(c.ID), err)
 	}
 	if _, err := w.EndCandidate(t.Context(), c.ID); err != nil {
 		t.Fatal(err)
 	}
 	if g.Table().Candidate(c.ID) != nil {
-		t.Error("it is still there")
+		t.Error("the table has the candidate after EndCandidate, want it removed")
 	}
 }
 

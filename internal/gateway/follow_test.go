@@ -80,7 +80,7 @@ func TestDocumentsDoNotCompile(t *testing.T) {
 		)
 	}
 	if policies.kept.Load() != kept {
-		t.Error("all policies were looked at again")
+		t.Error("putting a document passed the policies to Keep again, want no call")
 	}
 
 	result, err := w.Put(
@@ -91,9 +91,14 @@ func TestDocumentsDoNotCompile(t *testing.T) {
 	}
 
 	after = g.Table()
-	if after.Index < result.Index || after.Namespaces["default"] == before ||
-		policies.kept.Load() == kept {
-		t.Error("a service does not change the table")
+	if after.Index < result.Index {
+		t.Errorf("table index after putting a service = %d, want at least %d", after.Index, result.Index)
+	}
+	if after.Namespaces["default"] == before {
+		t.Error("putting a service left its namespace as it was, want it compiled again")
+	}
+	if policies.kept.Load() == kept {
+		t.Error("putting a service did not pass the policies to Keep, want a call")
 	}
 }
 

@@ -46,7 +46,7 @@ func BenchmarkUpdateInstances(b *testing.B) {
 			}
 
 			if h, err := g.Health(b.Context(), "default", "s0"); err != nil || len(h.Upstreams) != size {
-				b.Fatal(len(h.Upstreams), err)
+				b.Fatalf("Health after the updates = %d upstreams, %v; want %d", len(h.Upstreams), err, size)
 			}
 		})
 	}

@@ -93,7 +93,7 @@ func (l layout) store(b testing.TB) *changetest.Store {
 			ops = append(ops, op)
 		}
 		if out, err := store.Propose(b.Context(), ops...); err != nil || out.Err != nil {
-			b.Fatal(err, out.Err)
+			b.Fatalf("storing %d resources: error %v, outcome %v; want success", len(ops), err, out.Err)
 		}
 	}
 

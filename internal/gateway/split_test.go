@@ -44,7 +44,10 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 
 			for _, share := range shares {
 				if math.Abs(recent[share.Index]-share.Percent) >= 2 {
-					t.Fatalf("%s: the 100 requests up to %d went to %v", split, i, recent)
+					t.Fatalf(
+						"%s: the 100 requests up to %d went to %v, want share %d less than 2 from %v",
+						split, i, recent, share.Index, share.Percent,
+					)
 				}
 			}
 
@@ -53,8 +56,11 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 
 		for _, share := range shares {
 			got, want := total[share.Index], share.Percent*requests/100
-			if math.Abs(got-want) > 5 || (want == 0 && got > 0) {
-				t.Errorf("%s: share %d got %v requests, want %v", split, share.Index, got, want)
+			if math.Abs(got-want) > 5 {
+				t.Errorf("%s: share %d got %v requests, want within 5 of %v", split, share.Index, got, want)
+			}
+			if want == 0 && got > 0 {
+				t.Errorf("%s: share %d has no weight but got %v requests, want none", split, share.Index, got)
 			}
 		}
 	}

@@ -287,8 +287,13 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 	}
 
 	traits := policyinfo.TraitsOf("plain", plainStep.Options)
-	if traits.Guard != policyinfo.UnknownGuard || traits.NeverRewritesRequest ||
-		!slices.Equal(traits.Access.Loosened(`{"n":1}`, `{"n":2}`), []string{"n"}) {
-		t.Errorf("exposure warnings see the traits %+v", traits)
+	if traits.Guard != policyinfo.UnknownGuard {
+		t.Errorf("Guard of a policy without traits = %v, want UnknownGuard", traits.Guard)
+	}
+	if traits.NeverRewritesRequest {
+		t.Error("NeverRewritesRequest of a policy without traits = true, want false")
+	}
+	if got := traits.Access.Loosened(`{"n":1}`, `{"n":2}`); !slices.Equal(got, []string{"n"}) {
+		t.Errorf("loosened options after changing n = %v, want [n]", got)
 	}
 }

@@ -42,7 +42,14 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	late.view = late.candidate.Overlay.View(overlay.Baseline)
 	late.candidate.Tally.RegisterRequest(&late.tallyEntry)
 	late.End(http.StatusOK, http.StatusOK, new(request.State))
-	if c := late.candidate.Tally.Counts(); c.Skipped != 1 || !late.candidate.Tally.Idle() || len(queue.states) > 0 {
-		t.Errorf("a late request restarted the rehearsal: %+v", c)
+
+	if c := late.candidate.Tally.Counts(); c.Skipped != 1 {
+		t.Errorf("counts after a late request = %+v, want 1 skipped", c)
+	}
+	if !late.candidate.Tally.Idle() {
+		t.Error("the tally is busy after the late request has ended, want it idle")
+	}
+	if len(queue.states) > 0 {
+		t.Errorf("a late request left %d rehearsal states, want none", len(queue.states))
 	}
 }

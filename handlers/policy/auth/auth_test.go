@@ -244,7 +244,7 @@ func TestKeyIsRechecked(t *testing.T) {
 			return "bob"
 		})
 		if got := outcome(t, a, "X-Api-Key: other"); got != "user=bob" {
-			t.Fatal(got)
+			t.Fatalf("a request before the key changes owners = %q, want user=bob", got)
 		}
 
 		r, _ := preparedRequest()
@@ -261,10 +261,13 @@ func TestKeyIsRechecked(t *testing.T) {
 
 		if took := time.Since(began); took != time.Minute+recheckInterval ||
 			request.StatusOf(err) != http.StatusUnauthorized {
-			t.Errorf("ended after %v with %v", took, err)
+			t.Errorf(
+				"the open request ended after %v with %v, want 401 after %v",
+				took, err, time.Minute+recheckInterval,
+			)
 		}
 		if got := request.StateOf(r).Reason; got != "the key now belongs to another consumer" {
-			t.Errorf("got the reason %q", got)
+			t.Errorf("reason for ending the request = %q, want that the key now belongs to another consumer", got)
 		}
 	})
 }

@@ -61,9 +61,16 @@ func TestTokenPolicyWarnings(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			got := strings.Join(handler.(policy.Linter).Lint(where), "\n")
-			if !strings.Contains(got, tt.want) || (tt.want == "" && got != "") || strings.Contains(got, "%!") {
-				t.Errorf("%s %s: got %q, want %q", spec.Name, tt.options, got, tt.want)
+			if !strings.Contains(got, tt.want) {
+				t.Errorf("warnings for %s %s = %q, want one with %q", spec.Name, tt.options, got, tt.want)
+			}
+			if tt.want == "" && got != "" {
+				t.Errorf("warnings for %s %s = %q, want none", spec.Name, tt.options, got)
+			}
+			if strings.Contains(got, "%!") {
+				t.Errorf("warnings for %s %s = %q, want no formatting error in them", spec.Name, tt.options, got)
 			}
 		}
 	}

@@ -265,9 +265,13 @@ func TestOIDCOptions(t *testing.T) {
 	}
 
 	for name, tt := range site {
-		if err := tt.policy.Provision(caddy.Context{}); err == nil || !strings.Contains(err.Error(), tt.want) ||
-			strings.Contains(err.Error(), openid.ClientSecret) {
-			t.Errorf("%s: got %v, want %s", name, err, tt.want)
+		err := tt.policy.Provision(caddy.Context{})
+		if err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: Provision = %v, want an error with %q", name, err, tt.want)
+			continue
+		}
+		if strings.Contains(err.Error(), openid.ClientSecret) {
+			t.Errorf("%s: Provision = %v, want an error without the client secret", name, err)
 		}
 	}
 }

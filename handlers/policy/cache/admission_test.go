@@ -193,9 +193,16 @@ func TestCacheRevalidatesWithPlaceholdersAndState(t *testing.T) {
 		time.Sleep(time.Minute)
 		ct.request("GET /sent", "Range: bytes=0-0")
 		synctest.Wait()
-		if want := "ada@shop.test capture mapped acme logged /sent /rewritten true false []"; len(seen) != 2 ||
-			seen[0] != want || seen[1] != want {
-			t.Errorf("got %q, want twice %q", seen, want)
+
+		want := "ada@shop.test capture mapped acme logged /sent /rewritten true false []"
+		if len(seen) != 2 {
+			t.Fatalf("the upstream saw %q, want the client's request and one revalidation", seen)
+		}
+		if seen[0] != want {
+			t.Errorf("placeholders and state in the client's request = %q, want %q", seen[0], want)
+		}
+		if seen[1] != want {
+			t.Errorf("placeholders and state in the revalidation = %q, want %q", seen[1], want)
 		}
 	})
 }

@@ -401,7 +401,7 @@ func TestCacheAnswers(t *testing.T) {
 				)
 
 				if got := ct.request("GET /", "").Header().Get("Cache-Status"); got != "dgate; fwd=uri-miss; stored" {
-					t.Error(got)
+					t.Errorf("Cache-Status of the first GET = %q, want dgate; fwd=uri-miss; stored", got)
 				}
 				time.Sleep(10 * time.Second)
 				w := ct.request(tt.what, tt.headers)
@@ -418,7 +418,7 @@ func TestCacheAnswers(t *testing.T) {
 					t.Errorf("got  %s\nwant %s", got, tt.want)
 				}
 				if ct.asked.Load() != 1 {
-					t.Error("the upstream was asked")
+					t.Errorf("the upstream got %d requests, want only the first", ct.asked.Load())
 				}
 			})
 		})

@@ -113,7 +113,7 @@ func TestCacheDoesNotReplayPerRequestHeaders(t *testing.T) {
 			}
 
 			if diff := cmp.Diff([]string{"step0 upstream0", "step1", "step2 upstream2", "step3"}, got); diff != "" {
-				t.Errorf("%s:\n%s", name, diff)
+				t.Errorf("%s in a miss, a hit, a revalidation and a hit (-want +got):\n%s", name, diff)
 			}
 		})
 	}

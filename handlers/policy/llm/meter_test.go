@@ -118,11 +118,17 @@ func TestHiddenUsage(t *testing.T) {
 		for _, r := range []response{r, r.gzipped()} {
 			for at := range r.body {
 				client, got := r.pass(true, r.body[:at], r.body[at:])
-				if got != want || client.Body.String() != strings.Join(visible, "") ||
-					client.Header().Get("Content-Encoding") != "" {
+				if got != want {
 					t.Fatalf(
-						"%q, split after %d: %+v, want %+v; the client got\n%s", r.encoding, at, got, want, client.Body,
+						"%q, split after %d: usage %+v, want %+v; the client got\n%s",
+						r.encoding, at, got, want, client.Body,
 					)
+				}
+				if wantBody := strings.Join(visible, ""); client.Body.String() != wantBody {
+					t.Fatalf("%q, split after %d: the client got\n%s\nwant\n%s", r.encoding, at, client.Body, wantBody)
+				}
+				if encoding := client.Header().Get("Content-Encoding"); encoding != "" {
+					t.Fatalf("%q, split after %d: Content-Encoding = %q, want none", r.encoding, at, encoding)
 				}
 			}
 		}
@@ -137,11 +143,13 @@ func TestHiddenUsage(t *testing.T) {
 			for _, event := range visible {
 				if encoding == "" {
 					_, _ = io.WriteString(m, event)
-				} else if _, err := io.WriteString(z, event); err != nil || z.Flush() != nil {
-					t.Fatal(err)
+				} else if _, err := io.WriteString(z, event); err != nil {
+					t.Fatalf("compressing an event: %v", err)
+				} else if err := z.Flush(); err != nil {
+					t.Fatalf("flushing a compressed event to the meter: %v", err)
 				}
 				if !strings.HasSuffix(client.Body.String(), event) {
-					t.Fatalf("%q: this event waits for the next: %s", encoding, event)
+					t.Fatalf("%q: this event waits for the next, want it sent at once: %s", encoding, event)
 				}
 			}
 
@@ -387,11 +395,21 @@ func FuzzMeter(f *testing.F) {
 
 		whole, want := r.pass(hide, body)
 		split, got := r.pass(hide, body[:at], body[at:])
-		if got != want || got.Input < 0 || got.Output < 0 || whole.Body.String() != split.Body.String() {
-			t.Fatalf("split after %d: %+v and %q, want %+v and %q", at, got, split.Body, want, whole.Body)
+		if got != want {
+			t.Fatalf("split after %d: usage %+v, want %+v as in one piece", at, got, want)
 		}
-		if (!hide || !bytes.Contains(body, []byte(`usage"`))) && !bytes.Equal(whole.Body.Bytes(), body) {
-			t.Fatalf("the client got %q", whole.Body)
+		if got.Input < 0 || got.Output < 0 {
+			t.Fatalf("split after %d: usage %+v, want no negative count", at, got)
+		}
+		if whole.Body.String() != split.Body.String() {
+			t.Fatalf("split after %d: the client got %q, want %q as in one piece", at, split.Body, whole.Body)
+		}
+
+		if hide && bytes.Contains(body, []byte(`usage"`)) {
+			return // the meter may have removed an event
+		}
+		if !bytes.Equal(whole.Body.Bytes(), body) {
+			t.Fatalf("with no usage to hide, the client got %q, want %q", whole.Body, body)
 		}
 	})
 }

@@ -160,15 +160,23 @@ func TestRequests(t *testing.T) {
 			}
 
 			result := policytest.Serve(r, handler)
-			if result.Code != tt.status || (!strings.Contains(result.Reason, tt.want) && tt.status != http.StatusOK) {
-				t.Errorf("%.80s: %d %s; want %d %s", tt.body, result.Code, result.Reason, tt.status, tt.want)
-			} else if tt.status == http.StatusOK {
-				if sent, _ := io.ReadAll(result.Upstream.Body); string(sent) != tt.want ||
-					result.Upstream.ContentLength != int64(len(sent)) {
-					t.Errorf(
-						"%s: the upstream got %s, with the length %d", tt.body, sent, result.Upstream.ContentLength,
-					)
+			if result.Code != tt.status {
+				t.Errorf("POST %.80s = %d %s; want %d %s", tt.body, result.Code, result.Reason, tt.status, tt.want)
+				continue
+			}
+			if tt.status != http.StatusOK {
+				if !strings.Contains(result.Reason, tt.want) {
+					t.Errorf("POST %.80s: reason %q, want it to contain %q", tt.body, result.Reason, tt.want)
 				}
+				continue
+			}
+
+			sent, _ := io.ReadAll(result.Upstream.Body)
+			if string(sent) != tt.want {
+				t.Errorf("POST %s: the upstream got %s, want %s", tt.body, sent, tt.want)
+			}
+			if got := result.Upstream.ContentLength; got != int64(len(sent)) {
+				t.Errorf("POST %s: the upstream got Content-Length %d, want %d", tt.body, got, len(sent))
 			}
 		}
 	}
@@ -261,7 +269,7 @@ func TestHungEntry(t *testing.T) {
 					t.Context(), http.MethodPost, chat, strings.NewReader(`{"model":"a"}`),
 				)
 				if result := policytest.Serve(r, handler, p); result.Code != http.StatusOK {
-					t.Fatal(result.Code, result.Reason)
+					t.Fatalf("round %d: POST = %d %s, want 200 from either entry", i, result.Code, result.Reason)
 				}
 			}
 			if p.asked != tt.want {

@@ -84,7 +84,7 @@ func TestIdentity(t *testing.T) {
 func TestRequiredOption(t *testing.T) {
 	for _, options := range []string{`null`, `{}`, `{"claims": null}`} {
 		if _, err := policytest.Load(t, "login", options, nil); fmt.Sprint(err) != "login.claims is required" {
-			t.Errorf("%s: %v", options, err)
+			t.Errorf("Load with the options %s = %v, want the error that login.claims is required", options, err)
 		}
 	}
 	load(t, "login", `{"Claims": {}}`)
@@ -93,9 +93,13 @@ func TestRequiredOption(t *testing.T) {
 // The console would send a string to a policy without options if it were described like caddy.
 func TestOnlyCaddyTakesString(t *testing.T) {
 	all, err := policyinfo.List()
+	if err != nil {
+		t.Fatalf("listing the policies: %v", err)
+	}
+
 	all = slices.DeleteFunc(all, func(p policyinfo.Policy) bool { return !p.TakesString })
-	if err != nil || len(all) != 1 || all[0].Name != "caddy" {
-		t.Errorf("got %v, %v", all, err)
+	if len(all) != 1 || all[0].Name != "caddy" {
+		t.Errorf("policies that take a string = %v, want only caddy", all)
 	}
 }
 

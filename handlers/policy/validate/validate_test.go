@@ -80,8 +80,11 @@ func send(t *testing.T, v *Validate, method, target, body string, header ...stri
 // expect checks a result of send: want is a part of it, or "" for a request that passes.
 func expect(t *testing.T, what, got, want string) {
 	t.Helper()
-	if !strings.Contains(got, want) || (want == "" && got != "") {
-		t.Errorf("%.200s: got %q, want %q", what, got, want)
+	if !strings.Contains(got, want) {
+		t.Errorf("validating %.200s = %q, want it to contain %q", what, got, want)
+	}
+	if want == "" && got != "" {
+		t.Errorf("validating %.200s = %q, want it to pass", what, got)
 	}
 }
 
@@ -418,8 +421,16 @@ func TestTraits(t *testing.T) {
 		"query: {properties: {a: {}}}, styles: {query.a: {allow_reserved: false}}": state.LevelDeny,
 	} {
 		_, traits, err := load("{body: {}, " + option + "}")
-		if err != nil || traits.Level != want || traits.CacheSafe == (option == "cookies: {}") {
-			t.Errorf("%s: got %+v, %v", option, traits, err)
+		if err != nil {
+			t.Errorf("loading the option %s: %v", option, err)
+			continue
+		}
+
+		if traits.Level != want {
+			t.Errorf("%s needs feature level %d, want %d", option, traits.Level, want)
+		}
+		if traits.CacheSafe == (option == "cookies: {}") {
+			t.Errorf("%s: CacheSafe = %t, want %t", option, traits.CacheSafe, !traits.CacheSafe)
 		}
 	}
 }

@@ -70,9 +70,11 @@ func BenchmarkApplyHosts(b *testing.B) {
 					}
 				}
 
-				if _, err := w.Apply(b.Context(), changes...); err != nil ||
-					len(g.Table().Namespaces["default"].Routes) != count {
-					b.Fatal(err)
+				if _, err := w.Apply(b.Context(), changes...); err != nil {
+					b.Fatalf("applying %d routes: %v", count, err)
+				}
+				if got := len(g.Table().Namespaces["default"].Routes); got != count {
+					b.Fatalf("the table has %d routes after Apply, want %d", got, count)
 				}
 			}
 

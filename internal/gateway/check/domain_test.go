@@ -110,8 +110,11 @@ func TestDatesOfCertificates(t *testing.T) {
 		if text := strings.Join(warnings, "\n"); text != warning {
 			t.Errorf("%s: warnings %q, want %q", when, text, warning)
 		}
-		if (err == nil && problem != "") || (err != nil && err.Error() != problem) {
-			t.Errorf("%s: %v, want %q", when, err, problem)
+		if err == nil && problem != "" {
+			t.Errorf("%s: the certificate was accepted, want the error %q", when, problem)
+		}
+		if err != nil && err.Error() != problem {
+			t.Errorf("%s: error of the date check = %q, want %q", when, err, problem)
 		}
 	}
 
@@ -135,7 +138,7 @@ func TestDatesOfCertificates(t *testing.T) {
 	chained.Cert = resourcetest.Renew(t, key, "a.com") + resourcetest.Expired(t, key)
 	_, err = datesOf(chained, time.Now())
 	if err == nil || !strings.Contains(err.Error(), "cert certificate 2 of the chain, of test, expired at ") {
-		t.Errorf("an expired chain: %v", err)
+		t.Errorf("checking an expired chain = %v, want an error that certificate 2 has expired", err)
 	}
 }
 

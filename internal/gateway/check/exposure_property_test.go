@@ -152,13 +152,19 @@ func compareWithBruteForce(
 		takeover := slices.ContainsFunc(warnings, func(w string) bool {
 			return strings.Contains(w, "takes it") && !strings.HasPrefix(w, "HEAD ")
 		})
-		if (mustWarn && len(warnings) == 0) || (opened == "" && takeover) {
-			t.Fatalf("opened %q, warnings %q, after\n%s", opened, warnings, strings.Join(history, "\n"))
+		if mustWarn && len(warnings) == 0 {
+			t.Fatalf("%q lost a guard silently, want a warning, after\n%s", opened, strings.Join(history, "\n"))
+		}
+		if opened == "" && takeover {
+			t.Fatalf(
+				"warnings = %q, want no takeover, as no request lost a guard, after\n%s",
+				warnings, strings.Join(history, "\n"),
+			)
 		}
 
 		warned += min(1, len(warnings))
 	}
 	if warned < steps/20 {
-		t.Errorf("only %d changes opened something", warned)
+		t.Errorf("%d changes got an exposure warning, want at least %d", warned, steps/20)
 	}
 }

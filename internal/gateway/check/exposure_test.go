@@ -318,9 +318,14 @@ func TestExposureListsKnownGuardsFirst(t *testing.T) {
 	_, w := following(t, 100)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("service s other; route z GET /z login")...)
 	got := plannedExposure(t, w, "service s; route z GET /z")
-	if len(got) != maxListedWarnings+1 || !strings.HasPrefix(got[0], "GET /z ") ||
-		!strings.HasPrefix(got[maxListedWarnings], "and 81 more ") {
-		t.Errorf("%q", got)
+	if len(got) != maxListedWarnings+1 {
+		t.Fatalf("the plan has %d warnings, want %d and a summary: %q", len(got), maxListedWarnings, got)
+	}
+	if !strings.HasPrefix(got[0], "GET /z ") {
+		t.Errorf("first warning = %q, want the one about GET /z", got[0])
+	}
+	if !strings.HasPrefix(got[maxListedWarnings], "and 81 more ") {
+		t.Errorf("last warning = %q, want a summary of 81 more", got[maxListedWarnings])
 	}
 }
 
@@ -386,7 +391,7 @@ func TestExposureWaitsForTable(t *testing.T) {
 
 		w := &change.Writer{Trusted: true, Store: store, Code: Changes{g}}
 		if got := plannedExposure(t, w, "route a GET /a"); len(got) != 1 {
-			t.Errorf("%q", got)
+			t.Errorf("warnings for removing a guard that is not yet compiled = %q, want one", got)
 		}
 	})
 }

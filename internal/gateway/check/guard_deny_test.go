@@ -286,10 +286,22 @@ func TestWarningsOfConfinedChanges(t *testing.T) {
 		for _, confined := range []bool{false, true} {
 			ch.Confined = confined
 			warnings, err := Changes{g}.Check(t.Context(), w.Store.DB(), []change.Change{ch})
+			if err != nil {
+				t.Errorf("checking %s, confined %t: %v", ch.TargetKey(), confined, err)
+				continue
+			}
+
 			all := strings.Join(warnings.Messages(), "\n")
-			if named := strings.Contains(all, "bank") || strings.Contains(all, "portal") ||
-				strings.Contains(all, "vault"); err != nil || all == "" || named == confined {
-				t.Errorf("%s, confined %t: %q, %v", ch.TargetKey(), confined, all, err)
+			if all == "" {
+				t.Errorf("checking %s, confined %t: no warning, want at least one", ch.TargetKey(), confined)
+			}
+
+			named := strings.Contains(all, "bank") || strings.Contains(all, "portal") || strings.Contains(all, "vault")
+			if named == confined {
+				t.Errorf(
+					"checking %s, confined %t: warnings %q, want bank's resources named exactly when not confined",
+					ch.TargetKey(), confined, all,
+				)
 			}
 		}
 	}

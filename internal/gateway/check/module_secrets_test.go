@@ -63,9 +63,16 @@ func TestWarnsOfTopLevelSecret(t *testing.T) {
 				}
 			}
 
+			if !tt.warns {
+				if got != nil {
+					t.Errorf("the plan's warnings about secrets = %q, want none", got)
+				}
+				return
+			}
+
 			const want = "module m: m.js:1:25: process.env.KEY is undefined here"
-			if (tt.warns && (len(got) != 1 || !strings.HasPrefix(got[0], want))) || (!tt.warns && got != nil) {
-				t.Errorf("got %q; a warning is expected: %t", got, tt.warns)
+			if len(got) != 1 || !strings.HasPrefix(got[0], want) {
+				t.Errorf("the plan's warnings about secrets = %q, want one that begins with %q", got, want)
 			}
 		})
 	}

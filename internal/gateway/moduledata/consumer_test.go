@@ -164,7 +164,7 @@ func BenchmarkConsumer(b *testing.B) {
 				}
 
 				if out, err := store.Propose(b.Context(), ops...); err != nil || out.Err != nil {
-					b.Fatal(err, out.Err)
+					b.Fatalf("storing the keys: error %v, outcome %v; want success", err, out.Err)
 				}
 			}
 
@@ -173,7 +173,7 @@ func BenchmarkConsumer(b *testing.B) {
 				b.ReportAllocs()
 				for i := 0; b.Loop(); i++ {
 					if _, err := data.Consumer(b.Context(), "default", key(i)); (err == nil) != found {
-						b.Fatal(err)
+						b.Fatalf("consumer lookup %d: error %v, want found = %t", i, err, found)
 					}
 				}
 			}

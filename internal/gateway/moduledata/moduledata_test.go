@@ -51,15 +51,19 @@ func TestSecret(t *testing.T) {
 		}
 
 		if out, err := store.Propose(t.Context(), ops...); err != nil || out.Err != nil {
-			t.Fatal(err, out.Err)
+			t.Fatalf("storing the secret of %s: error %v, outcome %v; want success", namespace, err, out.Err)
 		}
 	}
 
 	data := moduledata.New(open(&change.Writer{Trusted: true, Store: store}), ring)
 	expect := func(namespace, name, want string) {
 		t.Helper()
-		if got, ok, err := data.Secret(t.Context(), namespace, name); got != want || ok != (want != "") || err != nil {
-			t.Errorf("secret %s/%s is %q, %t, %v, want %q", namespace, name, got, ok, err, want)
+		got, ok, err := data.Secret(t.Context(), namespace, name)
+		if err != nil {
+			t.Errorf("reading secret %s/%s: %v", namespace, name, err)
+		}
+		if got != want || ok != (want != "") {
+			t.Errorf("Secret(%s, %s) = %q, %t; want %q, %t", namespace, name, got, ok, want, want != "")
 		}
 	}
 
@@ -75,9 +79,17 @@ func TestSecret(t *testing.T) {
 
 	locked := moduledata.New(open(&change.Writer{Trusted: true, Store: store}), keys(store))
 	_, ok, err := locked.Secret(t.Context(), "a", "key")
-	if ok || resource.CodeOf(err) != resource.Conflict ||
-		!strings.HasPrefix(err.Error(), "secret a/key cannot be read: ") || strings.Contains(err.Error(), "hunter") {
-		t.Errorf("with another key: %t, %v", ok, err)
+	if resource.CodeOf(err) != resource.Conflict {
+		t.Fatalf("Secret with another key = %v, want Conflict", err)
+	}
+	if ok {
+		t.Error("Secret with another key reports a value, want none")
+	}
+	if !strings.HasPrefix(err.Error(), "secret a/key cannot be read: ") {
+		t.Errorf("Secret with another key = %v, want it to say that secret a/key cannot be read", err)
+	}
+	if strings.Contains(err.Error(), "hunter") {
+		t.Errorf("Secret with another key = %v, want an error without the secret's value", err)
 	}
 }
 

@@ -155,9 +155,13 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 			}
 
 			values, ok := p.Match(path, nil)
-			if ok != (len(splits) > 0) || (ok && !valid(values)) {
-				t.Fatalf("%s on %s: %t %q, want one of %q", text, path, ok, values, splits)
+			if ok != (len(splits) > 0) {
+				t.Fatalf("matching %s on %s = %t, want %t; possible values: %q", text, path, ok, !ok, splits)
 			}
+			if ok && !valid(values) {
+				t.Fatalf("matching %s on %s gave the values %q, want one of %q", text, path, values, splits)
+			}
+
 			before := chi.NewRouteContext()
 
 			// chi also lets a parameter be empty when its regular expression forbids that.
@@ -172,13 +176,16 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 			}
 
 			upper := fold(strings.ToUpper(path))
-			if _, loosely := folded.Match(upper, nil); ok && (!loosely || !slices.Contains(visited(tree, upper), p)) {
-				t.Fatalf("%s on %s: missed by the tree or by the folded pattern (%t)", text, path, loosely)
+			if _, loosely := folded.Match(upper, nil); ok && !loosely {
+				t.Fatalf("%s matches %s, but its folded form misses %s, want a match", text, path, upper)
+			}
+			if ok && !slices.Contains(visited(tree, upper), p) {
+				t.Fatalf("%s matches %s, but the tree skips it for %s, want it visited", text, path, upper)
 			}
 		}
 	}
 	if kept < 10_000 || gained < 1000 {
-		t.Errorf("too few cases: %d that chi matches, %d that it misses", kept, gained)
+		t.Errorf("%d cases that chi matches and %d that it misses, want at least 10000 and 1000", kept, gained)
 	}
 }
 

@@ -81,11 +81,15 @@ func FuzzRouter(f *testing.F) {
 				matcher := pathtree.Compile(p.Resource.Paths[0])
 				_, ok := matcher.Match(path, nil)
 				ok = ok && p.Resource.MatchesMethod(method)
-				if (p == won && !ok) ||
-					(ok && (won == nil || pathtree.Compare(matcher, pathtree.Compile(won.Resource.Paths[0])) < 0)) {
-					t.Errorf(
-						"%s %s: found %q, but the result for %s is %t", method, path, pattern, p.Resource.Paths[0], ok,
-					)
+				if p == won && !ok {
+					t.Errorf("%s %s: found %q, want only a route that matches the request", method, path, pattern)
+				}
+				if !ok {
+					continue
+				}
+
+				if won == nil || pathtree.Compare(matcher, pathtree.Compile(won.Resource.Paths[0])) < 0 {
+					t.Errorf("%s %s: found %q, want %q or a better match", method, path, pattern, p.Resource.Paths[0])
 				}
 			}
 

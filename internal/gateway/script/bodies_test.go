@@ -147,7 +147,7 @@ func TestIndirectBodiesRaiseLimits(t *testing.T) {
 			err = site.Serve(httptest.NewRecorder(), r, "192.0.2.1", new(script.Record), nil)
 		}
 		if err == nil || !strings.Contains(err.Error(), "raised to") {
-			t.Errorf("%s: %v", code, err)
+			t.Errorf("an endless loop after reading JSON = %v, want an error with the raised limit:\n%s", err, code)
 		}
 	}
 }

@@ -103,9 +103,15 @@ func TestConditions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if resp.StatusCode != tt.status || resp.ContentLength != tt.length ||
-				(resp.Header.Get("Etag") != tt.etag && tt.status < 400) {
-				t.Errorf("status %d, length %d, header %v", resp.StatusCode, resp.ContentLength, resp.Header)
+
+			if resp.StatusCode != tt.status {
+				t.Errorf("%s: status %d, want %d; header %v", tt.method, resp.StatusCode, tt.status, resp.Header)
+			}
+			if resp.ContentLength != tt.length {
+				t.Errorf("%s: length %d, want %d; header %v", tt.method, resp.ContentLength, tt.length, resp.Header)
+			}
+			if got := resp.Header.Get("Etag"); got != tt.etag && tt.status < 400 {
+				t.Errorf("%s: ETag %q, want %q", tt.method, got, tt.etag)
 			}
 			if tt.status < 400 && string(body) != tt.body {
 				t.Errorf("body %.80q, want %.80q", body, tt.body)

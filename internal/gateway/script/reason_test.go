@@ -47,6 +47,6 @@ func TestScriptReason(t *testing.T) {
 
 	got := SafeReason(&js.Error{Kind: js.CPU, Message: "exceeded the CPU limit"}, modules)
 	if got != "exceeded the CPU limit" {
-		t.Error(got)
+		t.Errorf("SafeReason of a CPU limit error = %q, want its message unchanged", got)
 	}
 }

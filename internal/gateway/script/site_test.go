@@ -516,8 +516,16 @@ func TestSiteFlushes(t *testing.T) {
 			lines := bufio.NewScanner(resp.Body)
 			lines.Scan()
 			arrived <- struct{}{}
-			if lines.Text() != "a" || !lines.Scan() || lines.Text() != "b" || lines.Scan() {
-				t.Errorf("last line %q", lines.Text())
+			if lines.Text() != "a" {
+				t.Fatalf("flushed line = %q, want a", lines.Text())
+			}
+
+			more := lines.Scan()
+			if !more || lines.Text() != "b" {
+				t.Fatalf("line after the flush = %q, %v; want b", lines.Text(), lines.Err())
+			}
+			if more := lines.Scan(); more {
+				t.Errorf("the body continues with %q, want it to end after b", lines.Text())
 			}
 		})
 	}
@@ -565,7 +573,7 @@ func TestSiteUpgrade(t *testing.T) {
 			defer resp.Body.Close() //nolint:errcheck // it was read
 			line, err := bufio.NewReader(resp.Body).ReadString('\n')
 			if resp.StatusCode != http.StatusSwitchingProtocols || line != "hello\n" {
-				t.Errorf("%s %q %v", resp.Status, line, err)
+				t.Errorf("upgrade = %s, then %q, %v; want 101, then the line hello", resp.Status, line, err)
 			}
 		})
 	}
@@ -598,8 +606,12 @@ func TestSiteEarlyHints(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close() //nolint:errcheck // nobody reads it
-	if len(hints) != 1 || hints[0] != 103 || resp.Header.Get("X-Status") != "200" {
-		t.Errorf("hints %v, header %v", hints, resp.Header)
+
+	if len(hints) != 1 || hints[0] != 103 {
+		t.Errorf("informational responses = %v, want [103]", hints)
+	}
+	if got := resp.Header.Get("X-Status"); got != "200" {
+		t.Errorf("the hook saw the status %q, want 200; header %v", got, resp.Header)
 	}
 }
 
@@ -617,13 +629,13 @@ func TestSitePanic(t *testing.T) {
 
 	for range 3 {
 		if _, err := srv.Client().Get(srv.URL); err == nil { //nolint:bodyclose // there is none
-			t.Error("half an answer looked like a whole one")
+			t.Error("GET succeeded although the handler panicked in the body, want an error")
 		}
 	}
 
 	works.Store(true)
 	if got := get(t, srv, http.MethodGet); got != "200 Content-Length: 4 Content-Type: text/plain|next" {
-		t.Error(got)
+		t.Errorf("GET after the panics = %q, want 200 with the 4 bytes of plain text from the next handler", got)
 	}
 }
 
@@ -671,7 +683,7 @@ func TestSiteReplace(t *testing.T) {
 		traffic.Go(func() {
 			for ctx.Err() == nil {
 				if got := get(t, srv, http.MethodGet); !strings.HasPrefix(got, "200") {
-					t.Error(got)
+					t.Errorf("GET while the modules are replaced = %q, want 200", got)
 				}
 			}
 		})
@@ -685,10 +697,10 @@ func TestSiteReplace(t *testing.T) {
 			t.Error(err)
 		}
 		if err := site.Replace(t.Context(), answering("export {")); err == nil {
-			t.Error("accepted")
+			t.Error("Replace accepted a module with a syntax error, want an error")
 		}
 		if got := get(t, srv, http.MethodGet); !strings.HasSuffix(got, fmt.Sprint("|", i)) {
-			t.Errorf("after %d: %s", i, got)
+			t.Errorf("GET after replacement %d = %q, want the body %d", i, got, i)
 		}
 	}
 
@@ -718,7 +730,7 @@ func TestSiteBadBody(t *testing.T) {
 			}
 			defer resp.Body.Close() //nolint:errcheck // nobody reads it
 			if resp.StatusCode != http.StatusBadRequest {
-				t.Error(resp.Status)
+				t.Errorf("POST with a malformed chunk = %s, want 400", resp.Status)
 			}
 
 			limited := httptest.NewServer(http.MaxBytesHandler(srv.Config.Handler, 3))
@@ -729,7 +741,7 @@ func TestSiteBadBody(t *testing.T) {
 			}
 			defer resp.Body.Close() //nolint:errcheck // nobody reads it
 			if resp.StatusCode != http.StatusRequestEntityTooLarge {
-				t.Error(resp.Status)
+				t.Errorf("POST with a body over the limit = %s, want 413", resp.Status)
 			}
 		})
 	}

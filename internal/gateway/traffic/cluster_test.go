@@ -77,8 +77,14 @@ func TestSeriesOfNodesWithDifferentSteps(t *testing.T) {
 		began := time.Now()
 		got := nodes["a"].Series(t.Context(), Query{Route: "r", From: start.Add(90 * time.Second), To: began})
 		perStep := uint64(got.Step / (tick * time.Second))
-		if perStep == 1 || !slices.Equal(got.Missing, []string{"HUNG", "OLD"}) || time.Since(began) > askTimeout {
-			t.Errorf("step %s, missing %v, after %s", got.Step, got.Missing, time.Since(began))
+		if perStep == 1 {
+			t.Errorf("step of the merged series = %s, want the coarser one of node b", got.Step)
+		}
+		if !slices.Equal(got.Missing, []string{"HUNG", "OLD"}) {
+			t.Errorf("nodes missing from the series = %v, want [HUNG OLD]", got.Missing)
+		}
+		if took := time.Since(began); took > askTimeout {
+			t.Errorf("Series with a hung node took %s, want at most %s", took, askTimeout)
 		}
 
 		for _, p := range got.Points[:len(got.Points)-1] {
@@ -98,8 +104,14 @@ func TestRankingIsExact(t *testing.T) {
 		route(fmt.Sprint(i)).count(nodes["b"].Recorder, 404, 0, 1)
 	}
 	got := nodes["a"].Ranking(t.Context(), Query{Kind: Route, To: time.Now().Add(time.Hour), Limit: 2}).Rows
-	if len(got) != 2 || got[0].Name != "r" || got[0].Requests != 6 || got[1].Name != "0" {
-		t.Errorf("%+v", got)
+	if len(got) != 2 {
+		t.Fatalf("Ranking with a limit of 2 = %+v, want 2 rows", got)
+	}
+	if got[0].Name != "r" || got[0].Requests != 6 {
+		t.Errorf("first row = %+v, want route r with the 6 requests of both nodes", got[0])
+	}
+	if got[1].Name != "0" {
+		t.Errorf("second row = %+v, want route 0", got[1])
 	}
 }
 
@@ -111,9 +123,17 @@ func TestFailuresOfNodes(t *testing.T) {
 		)
 	}
 	got := nodes["a"].Failures(t.Context(), Query{From: unixTime(epoch + 1), To: unixTime(epoch + 5), Limit: 2})
-	if e := got.Events; len(e) != 2 || e[0].Status != 504 || e[0].Node != "b" || e[1].Status != 503 ||
-		e[1].Node != "a" || got.More != 2 {
-		t.Errorf("%+v", got)
+	if len(got.Events) != 2 {
+		t.Fatalf("Failures with a limit of 2 = %+v, want 2 events", got)
+	}
+	if e := got.Events[0]; e.Status != 504 || e.Node != "b" {
+		t.Errorf("first failure = %+v, want the 504 of node b", e)
+	}
+	if e := got.Events[1]; e.Status != 503 || e.Node != "a" {
+		t.Errorf("second failure = %+v, want the 503 of node a", e)
+	}
+	if got.More != 2 {
+		t.Errorf("Failures reports %d more beyond the limit, want 2", got.More)
 	}
 }
 
@@ -126,7 +146,7 @@ func TestUpstreamsOfNodes(t *testing.T) {
 		{Address: "y", Total: 2, Nodes: []string{"B"}},
 	}
 	if diff := cmp.Diff(want, nodes["a"].Upstreams(t.Context(), Query{}).Upstreams); diff != "" {
-		t.Error(diff)
+		t.Errorf("unhealthy upstreams of both nodes (-want +got):\n%s", diff)
 	}
 }
 
@@ -137,7 +157,14 @@ func TestFullestQuotasComeFirst(t *testing.T) {
 	}
 	q.Truncate(3)
 	q.Truncate(2)
-	if len(q.Quotas) != 2 || q.Quotas[0].Used != 12 || q.Quotas[1].Used != 100 || q.More != 2 {
-		t.Errorf("%+v", q)
+
+	if len(q.Quotas) != 2 {
+		t.Fatalf("after Truncate(2): %+v, want 2 quotas", q)
+	}
+	if q.Quotas[0].Used != 12 || q.Quotas[1].Used != 100 {
+		t.Errorf("Truncate kept %+v, want 12 of 10, then 100 of 100", q.Quotas)
+	}
+	if q.More != 2 {
+		t.Errorf("truncating twice counted %d omitted quotas, want 2", q.More)
 	}
 }

@@ -62,9 +62,16 @@ func TestConsumersUndercount(t *testing.T) {
 		}
 
 		got := node.Consumers(t.Context(), Query{From: start, To: time.Now()})
-		if got.Rows[0].Name != "flood" || len(got.Rows) > MaxRows || got.Undercount > 2*requests/listSize {
-			t.Errorf("%d routes: first %v of %d, undercount %d", routes, got.Rows[0], len(got.Rows), got.Undercount)
+		if got.Rows[0].Name != "flood" {
+			t.Errorf("%d routes: the busiest consumer is %v, want flood", routes, got.Rows[0])
 		}
+		if len(got.Rows) > MaxRows {
+			t.Errorf("%d routes: Consumers returned %d rows, want at most %d", routes, len(got.Rows), MaxRows)
+		}
+		if got.Undercount > 2*requests/listSize {
+			t.Errorf("%d routes: undercount = %d, want at most %d", routes, got.Undercount, 2*requests/listSize)
+		}
+
 		for _, row := range got.Rows {
 			uncounted[row.Name] -= row.Requests // wraps around if the count is too high
 		}

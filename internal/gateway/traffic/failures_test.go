@@ -40,8 +40,15 @@ func TestFloodsKeepOtherFailures(t *testing.T) {
 		}
 
 		events, kept := log.list(all), log.list(func(e *tail.Event) bool { return e.Module == "kept" })
-		if len(events) != MaxFailures || len(kept) != want || events[len(events)-1].Time != unixTime(epoch+4999) {
-			t.Errorf("%s: %d failures, with %d of the %d earlier ones", name, len(events), len(kept), want)
+		if len(events) != MaxFailures {
+			t.Errorf("%s: the log has %d failures after the flood, want %d", name, len(events), MaxFailures)
+			continue
+		}
+		if len(kept) != want {
+			t.Errorf("%s: %d earlier failures survived the flood, want all %d", name, len(kept), want)
+		}
+		if got := events[len(events)-1].Time; got != unixTime(epoch+4999) {
+			t.Errorf("%s: the last failure is from %v, want the flood's end, %v", name, got, unixTime(epoch+4999))
 		}
 	}
 }

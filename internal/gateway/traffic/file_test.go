@@ -39,16 +39,28 @@ func TestDamagedFilesAreRejected(t *testing.T) {
 		err = r.decode(bytes.NewReader(data), int64(len(data)))
 		return r.timeline(last(minute, epoch), unixTime(epoch)).requests(), len(r.failures.list(all)), err
 	}
-	if requests, failures, err := load(file); requests != 7 || failures != 1 || err != nil {
-		t.Fatal(requests, failures, err)
+
+	requests, failures, err := load(file)
+	if err != nil {
+		t.Fatalf("loading the intact file: %v", err)
+	}
+	if requests != 7 || failures != 1 {
+		t.Fatalf("the intact file has %d requests and %d failures, want 7 and 1", requests, failures)
 	}
 
 	for i := range file {
 		flipped := slices.Clone(file)
 		flipped[i] ^= 1 << (i % 8)
 		for _, data := range [][]byte{file[:i], flipped} {
-			if requests, failures, err := load(data); requests != 0 || failures != 0 || err == nil {
-				t.Fatal(i, requests, failures, err)
+			requests, failures, err := load(data)
+			if err == nil {
+				t.Fatalf("loading %d bytes, damaged at byte %d, succeeded, want an error", len(data), i)
+			}
+			if requests != 0 || failures != 0 {
+				t.Fatalf(
+					"a file damaged at byte %d (%v) left %d requests and %d failures, want none",
+					i, err, requests, failures,
+				)
 			}
 		}
 	}

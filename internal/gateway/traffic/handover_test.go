@@ -35,7 +35,7 @@ func TestHandOverChangesNoReport(t *testing.T) {
 			q := Query{From: start, To: time.Now(), Limit: 10, Kind: Route}
 			rows, failures := nodes["a"].Ranking(t.Context(), q).Rows, nodes["a"].Failures(t.Context(), q).Events
 			if len(rows) != 2 || len(failures) != 1 {
-				t.Fatal(rows, failures)
+				t.Fatalf("before the handover: rows %v and failures %v, want 2 rows and 1 failure", rows, failures)
 			}
 
 			want := []any{rows, failures, nodes["a"].Series(t.Context(), q).Total, []int64{20, 20}}
@@ -51,7 +51,7 @@ func TestHandOverChangesNoReport(t *testing.T) {
 				nodes["a"].Ranking(t.Context(), q).Rows, nodes["a"].Failures(t.Context(), q).Events,
 				nodes["a"].Series(t.Context(), q).Total, stays.keys.lastUses([]uint64{1, 2}),
 			}); diff != "" {
-				t.Error(diff)
+				t.Errorf("reports after the handover, with coarse steps on node %s (-want +got):\n%s", coarse, diff)
 			}
 		})
 	}

@@ -69,7 +69,10 @@ func TestPointsAreExact(t *testing.T) {
 
 			r.Tick(unixTime(now))
 			if r.detailHistory.size > r.detailHistory.budget {
-				t.Fatalf("seed %d: %d bytes", seed, r.detailHistory.size)
+				t.Fatalf(
+					"seed %d: the history has %d bytes, want at most %d",
+					seed, r.detailHistory.size, r.detailHistory.budget,
+				)
 			}
 		}
 
@@ -86,12 +89,16 @@ func TestPointsAreExact(t *testing.T) {
 						want[i].add(&req.counts)
 					}
 				}
-				if !slices.Equal(got.Points, want) || got.Start > now-seconds ||
-					got.Start+got.Step*int64(len(want)) <= now {
-					t.Fatalf(
-						"seed %d, route %q, last %d s: from %d by %d:\n%v, want\n%v", seed, name, seconds, got.Start,
-						got.Step, got.Points, want,
-					)
+
+				what := fmt.Sprintf("seed %d, route %q, last %d s", seed, name, seconds)
+				if !slices.Equal(got.Points, want) {
+					t.Fatalf("%s: points from %d by %d:\n%v, want\n%v", what, got.Start, got.Step, got.Points, want)
+				}
+				if got.Start > now-seconds {
+					t.Fatalf("%s: the series starts at %d, want %d or earlier", what, got.Start, now-seconds)
+				}
+				if end := got.Start + got.Step*int64(len(want)); end <= now {
+					t.Fatalf("%s: the series ends at %d, want later than %d", what, end, now)
 				}
 			}
 		}
@@ -110,17 +117,23 @@ func TestStepsAndExpiry(t *testing.T) {
 		q := last(seconds, now)
 		q.Route = "busy"
 		if got := r.timeline(q, unixTime(now)); got.Step != want || got.requests() != uint64(seconds/minute) {
-			t.Errorf("last %d s: step %d with %d requests, want step %d", seconds, got.Step, got.requests(), want)
+			t.Errorf(
+				"last %d s: step %d with %d requests, want step %d with %d",
+				seconds, got.Step, got.requests(), want, seconds/minute,
+			)
 		}
 	}
 
 	if _, ok := r.detailHistory.ids[gone.key]; ok || r.detailHistory.frames[0].end() < now-day-minute {
-		t.Error("expired data is still there")
+		t.Error("the history has a route or a frame that is over a day old, want them dropped")
 	}
 	route("new").count(r, 200, 0, 1) // it gets the free ID
-	if rows := r.ranking(&Query{Kind: Route, To: unixTime(now + 1)}, unixTime(now)).Rows; len(rows) != 2 ||
-		rows[1].Key.Name != "new" || rows[1].Counts.requests() != 1 {
-		t.Errorf("%v", rows)
+	rows := r.ranking(&Query{Kind: Route, To: unixTime(now + 1)}, unixTime(now)).Rows
+	if len(rows) != 2 {
+		t.Fatalf("ranking after reusing an expired route's ID = %v, want 2 rows", rows)
+	}
+	if rows[1].Key.Name != "new" || rows[1].Counts.requests() != 1 {
+		t.Errorf("second row = %v, want the route new with 1 request", rows[1])
 	}
 }
 
@@ -151,9 +164,14 @@ func TestTooManyNames(t *testing.T) {
 		route(fmt.Sprint(i)).count(r, 200, 0, 1)
 	}
 	top := r.ranking(&Query{Kind: Route, To: unixTime(epoch + 1)}, unixTime(epoch))
-	if first := top.Rows[0]; first.Key.Name != overflowName || first.Counts.requests() != 5 ||
-		len(top.Rows) != MaxRows || !top.Truncated {
-		t.Errorf("%d rows, first %v", len(top.Rows), first)
+	if first := top.Rows[0]; first.Key.Name != overflowName || first.Counts.requests() != 5 {
+		t.Errorf("first row with 5 routes too many = %v, want %q with 5 requests", first, overflowName)
+	}
+	if len(top.Rows) != MaxRows {
+		t.Errorf("the ranking has %d rows, want %d", len(top.Rows), MaxRows)
+	}
+	if !top.Truncated {
+		t.Error("the ranking claims to be complete, want it marked as truncated")
 	}
 }
 

@@ -91,8 +91,13 @@ func TestMixedClusterMerges(t *testing.T) {
 	nodes["a"].Recorder.Count(Key{Service, "default", "s", "x:80"}, new(Meter), 200, time.Millisecond)
 	nodes["b"].Recorder.Count(Key{Service, "default", "s", "y:80"}, new(Meter), 500, 2*time.Second)
 	got := nodes["a"].Ranking(t.Context(), Query{Kind: Service, To: time.Now().Add(time.Hour), Limit: 5})
-	if len(got.Rows) != 1 || got.Rows[0].Status != (Classes{Successful: 1, ServerError: 1}) ||
-		got.Rows[0].P99 < time.Second {
-		t.Errorf("%+v", got)
+	if len(got.Rows) != 1 {
+		t.Fatalf("Ranking of one service on two releases = %+v, want 1 row", got)
+	}
+	if got.Rows[0].Status != (Classes{Successful: 1, ServerError: 1}) {
+		t.Errorf("merged statuses = %+v, want one success and one server error", got.Rows[0].Status)
+	}
+	if got.Rows[0].P99 < time.Second {
+		t.Errorf("merged P99 = %v, want at least 1s", got.Rows[0].P99)
 	}
 }

@@ -65,7 +65,7 @@ func TestFailoverInvariants(t *testing.T) {
 			}
 		})
 		if problem != "" {
-			rt.Fatal(problem)
+			rt.Fatalf("a request broke a rule of failover at %s", problem)
 		}
 	})
 }
@@ -146,10 +146,15 @@ func TestFailingUpstreamIsSkipped(t *testing.T) {
 				t.Errorf("%s: tried in the seconds %d, want %d", mode, tried, want)
 			}
 			if a, b := served["0"], served["2"]; a+b != 3000 || min(a, b) < 1480 {
-				t.Errorf("%s: responses by upstream: %v", mode, served)
+				t.Errorf("%s: responses by upstream = %v, want 3000 from 0 and 2, at least 1480 each", mode, served)
 			}
-			if up := f.health(1); up.Healthy || up.Error == "" || up.Fails != len(tried) {
-				t.Errorf("%s: %+v", mode, up)
+
+			up := f.health(1)
+			if up.Healthy || up.Error == "" {
+				t.Errorf("%s: the failing upstream is %+v, want it unhealthy with an error", mode, up)
+			}
+			if up.Fails != len(tried) {
+				t.Errorf("%s: the failing upstream has %d fails, want %d, one per attempt", mode, up.Fails, len(tried))
 			}
 
 			f.set(1, responds)
@@ -161,8 +166,11 @@ func TestFailingUpstreamIsSkipped(t *testing.T) {
 
 			if want := []string{
 				"upstream is unhealthy 192.0.2.1:80", "upstream is healthy again 192.0.2.1:80",
-			}; !slices.Equal(lines, want) || served["1"] < 80 {
-				t.Errorf("%s: after its recovery it served %d; log: %q", mode, served["1"], lines)
+			}; !slices.Equal(lines, want) {
+				t.Errorf("%s: log after the recovery = %q, want %q", mode, lines, want)
+			}
+			if served["1"] < 80 {
+				t.Errorf("%s: the recovered upstream served %d requests, want at least 80", mode, served["1"])
 			}
 		})
 	}
@@ -192,11 +200,16 @@ func TestOneProbeAtATime(t *testing.T) {
 			}
 
 			first, skipped := waited(), waited()
+			if first != 10 {
+				t.Errorf("patience %s: %d requests waited for the upstream at first, want 10", patience, first)
+			}
+			if skipped != 0 {
+				t.Errorf("patience %s: %d requests waited for the skipped upstream, want 0", patience, skipped)
+			}
+
 			time.Sleep(initialSkip)
-			if probes := waited(); first != 10 || skipped != 0 || probes != 1 {
-				t.Errorf(
-					"patience %s: %d, %d and %d requests waited, want 10, 0 and 1", patience, first, skipped, probes,
-				)
+			if probes := waited(); probes != 1 {
+				t.Errorf("patience %s: %d requests probed the upstream after the pause, want 1", patience, probes)
 			}
 		})
 	}
@@ -224,9 +237,16 @@ func TestTimeoutsOfUploads(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					c, began := &client{fleet: newFleet(res, tc.mode, tc.mode)}, time.Now()
 					c.upload(t.Context(), "/", sized, nil, tc.pauses...)
-					if fails := c.health(0).Fails; c.status != tc.status || fails != tc.fails ||
-						time.Since(began) != tc.took {
-						t.Errorf("status %d and %d fails after %s, want %+v", c.status, fails, time.Since(began), tc)
+
+					what := fmt.Sprintf("upload with pauses %v (sized: %t, upstream: %s)", tc.pauses, sized, tc.mode)
+					if c.status != tc.status {
+						t.Errorf("%s: status %d, want %d", what, c.status, tc.status)
+					}
+					if fails := c.health(0).Fails; fails != tc.fails {
+						t.Errorf("%s: the upstream has %d fails, want %d", what, fails, tc.fails)
+					}
+					if took := time.Since(began); took != tc.took {
+						t.Errorf("%s took %s, want %s", what, took, tc.took)
 					}
 				})
 			}
@@ -240,7 +260,10 @@ func TestLabelOfScriptedTarget(t *testing.T) {
 		&url.URL{Scheme: "https", User: url.User("s3cret"), Host: "a.test", Path: "/s3cret", RawQuery: "s3cret"},
 		new(pool),
 	)
-	if err != nil || targets[0].label() != "https://a.test:443" {
-		t.Error(targets, err)
+	if err != nil {
+		t.Fatalf("resolving the script's URL: %v", err)
+	}
+	if got := targets[0].label(); got != "https://a.test:443" {
+		t.Errorf("label of a URL with user, path and query = %q, want https://a.test:443", got)
 	}
 }

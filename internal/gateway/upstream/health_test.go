@@ -40,14 +40,23 @@ func TestPassiveChecks(t *testing.T) {
 				counted = append(counted, f.health(0).Counted)
 				time.Sleep(2 * time.Second)
 			}
-			if !slices.Equal(counted, []int{1, 2, 2, 2}) || !f.health(0).Ejected || f.health(1).Counted != 0 {
-				t.Errorf("%s: counted %v, %+v", mode, counted, f.health(0))
+
+			if !slices.Equal(counted, []int{1, 2, 2, 2}) {
+				t.Errorf("%s: failures counted after each request = %v, want [1 2 2 2]", mode, counted)
+			}
+			if up := f.health(0); !up.Ejected {
+				t.Errorf("%s: the upstream after max_fails is %+v, want it ejected", mode, up)
+			}
+			if got := f.health(1).Counted; got != 0 {
+				t.Errorf("%s: %d failures counted against the working upstream, want 0", mode, got)
 			}
 
 			time.Sleep(time.Minute)
-			if up := f.health(0); up.Ejected || up.Counted != 0 ||
-				f.logs.FilterMessageSnippet("its health checks").Len() != 2 {
-				t.Errorf("%s: later: %+v, %v", mode, up, f.logs.All())
+			if up := f.health(0); up.Ejected || up.Counted != 0 {
+				t.Errorf("%s: the upstream after fail_duration is %+v, want it back with no failure counted", mode, up)
+			}
+			if got := f.logs.FilterMessageSnippet("its health checks").Len(); got != 2 {
+				t.Errorf("%s: %d log entries about health checks, want 2: %v", mode, got, f.logs.All())
 			}
 		})
 	}
@@ -60,9 +69,11 @@ func TestSlowRequestIsNoOutage(t *testing.T) {
 		"it fails everywhere": func(t *testing.T) {
 			t.Helper()
 			f := newFleet(withChecks(passive), responds, responds)
-			if c := f.get(t.Context(), report); c.status != http.StatusGatewayTimeout || len(c.visits) != 2 ||
-				!f.health(0).Healthy || !f.health(1).Healthy {
-				t.Errorf("%d after %v: %+v", c.status, c.visits, f.service.Health())
+			if c := f.get(t.Context(), report); c.status != http.StatusGatewayTimeout || len(c.visits) != 2 {
+				t.Errorf("the slow request got %d after %v, want 504 after 2 attempts", c.status, c.visits)
+			}
+			if !f.health(0).Healthy || !f.health(1).Healthy {
+				t.Errorf("health after the slow request = %+v, want both upstreams healthy", f.service.Health())
 			}
 		},
 		"others are served meanwhile": func(t *testing.T) {
@@ -71,7 +82,7 @@ func TestSlowRequestIsNoOutage(t *testing.T) {
 			time.AfterFunc(time.Second, func() { f.get(t.Context(), "/") })
 			new(client{fleet: f}).upload(t.Context(), report, true, nil, 0)
 			if !f.health(0).Healthy {
-				t.Errorf("%+v", f.health(0))
+				t.Errorf("the upstream after a slow and a fast request is %+v, want it healthy", f.health(0))
 			}
 		},
 		"it succeeds beyond unhealthy_latency": func(t *testing.T) {
@@ -81,7 +92,7 @@ func TestSlowRequestIsNoOutage(t *testing.T) {
 			f := newFleet(res, responds)
 			f.get(t.Context(), report)
 			if c := f.get(t.Context(), "/"); c.status != http.StatusOK || !f.health(0).Ejected {
-				t.Errorf("%d, %+v", c.status, f.health(0))
+				t.Errorf("GET after a slow success = %d from %+v, want 200 although ejected", c.status, f.health(0))
 			}
 		},
 		"no other upstream is left": func(t *testing.T) {
@@ -90,7 +101,7 @@ func TestSlowRequestIsNoOutage(t *testing.T) {
 			for range 5 {
 				f.get(t.Context(), report)
 				if c := f.get(t.Context(), "/"); c.status != http.StatusOK || !f.health(0).Ejected {
-					t.Errorf("%d, %+v", c.status, f.health(0))
+					t.Errorf("GET after a timeout = %d from %+v, want 200 although ejected", c.status, f.health(0))
 				}
 			}
 		},
@@ -105,13 +116,21 @@ func TestListedStatusEjects(t *testing.T) {
 		f := newFleet(withChecks(`"passive": {"fail_duration": "30s", "unhealthy_status": [503]}`), responds)
 		f.get(t.Context(), missing)
 		time.Sleep(29 * time.Second)
-		if c := f.get(t.Context(), "/"); c.status != http.StatusServiceUnavailable || c.visits != nil ||
-			c.Outcome != tail.Upstream {
-			t.Errorf("%+v", c)
+
+		c := f.get(t.Context(), "/")
+		if c.status != http.StatusServiceUnavailable {
+			t.Errorf("GET within fail_duration = %d, want 503", c.status)
 		}
+		if c.visits != nil {
+			t.Errorf("GET within fail_duration made the attempts %v, want none", c.visits)
+		}
+		if c.Outcome != tail.Upstream {
+			t.Errorf("GET within fail_duration has the outcome %v, want %v", c.Outcome, tail.Upstream)
+		}
+
 		time.Sleep(2 * time.Second)
 		if c := f.get(t.Context(), "/"); c.status != http.StatusOK {
-			t.Errorf("%+v", c)
+			t.Errorf("GET after fail_duration = %d, want 200: %+v", c.status, c)
 		}
 	})
 }
@@ -190,9 +209,19 @@ func TestOutcomeOfGRPC(t *testing.T) {
 			err := f.pools.NewExchange(t.Context(), Request{Service: f.service, Attempts: got}).Forward(
 				httptest.NewRecorder(), r, grpcUpstream{code, inHeader},
 			)
-			if ejected := f.logs.Len() > 0; err != nil || got.Outcome != want.outcome || got.Status != want.status ||
-				ejected != want.ejected {
-				t.Errorf("status %s: %v, %+v, ejected: %t", code, err, got, ejected)
+			if err != nil {
+				t.Errorf("forwarding gRPC status %s (in header: %t): %v", code, inHeader, err)
+				continue
+			}
+
+			if got.Outcome != want.outcome || got.Status != want.status {
+				t.Errorf(
+					"gRPC status %s (in header: %t) was recorded as %+v, want outcome %v and status %d",
+					code, inHeader, got, want.outcome, want.status,
+				)
+			}
+			if ejected := f.logs.Len() > 0; ejected != want.ejected {
+				t.Errorf("gRPC status %s (in header: %t): ejected = %t, want %t", code, inHeader, ejected, want.ejected)
 			}
 		}
 	}
@@ -237,8 +266,14 @@ func TestUnsafeRequestLeavesStaleUpstream(t *testing.T) {
 		for upstreams, want := range map[int]int{1: http.StatusBadGateway, 2: http.StatusOK} {
 			f := newFleet(resource.Service{Retries: 3}, slices.Repeat([]string{stale}, upstreams)...)
 			status, from, visits := f.send(t.Context(), method, "")
-			if status != want || from == "0" || len(visits) != upstreams {
-				t.Errorf("%s with %d upstreams: %d after %v", method, upstreams, status, visits)
+			if status != want {
+				t.Errorf("%s with %d upstreams = %d after %v, want %d", method, upstreams, status, visits, want)
+			}
+			if from == "0" {
+				t.Errorf("%s with %d upstreams: upstream 0 responded, want no second attempt there", method, upstreams)
+			}
+			if len(visits) != upstreams {
+				t.Errorf("%s with %d upstreams made the attempts %v, want one per upstream", method, upstreams, visits)
 			}
 		}
 	}

@@ -26,6 +26,6 @@ func TestDialsListBackupsLast(t *testing.T) {
 	s := newFleet(resource.Service{}, responds).service
 	s.pool.Store(&pool{targets: []*Target{{Dial: "a:1", priority: 1}, {Dial: "b:1"}, {Dial: "c:1"}}})
 	if got, err := s.DialAddresses(t.Context()); err != nil || !slices.Equal(got, []string{"b:1", "c:1", "a:1"}) {
-		t.Error(got, err)
+		t.Errorf("DialAddresses = %v, %v; want [b:1 c:1 a:1]", got, err)
 	}
 }

@@ -76,10 +76,10 @@ func TestTunnelsHaveNoBuffers(t *testing.T) {
 	go client.Write([]byte("hi")) //nolint:errcheck // the other end says what came
 	got := make([]byte, 2)
 	if _, err := io.ReadFull(upstream, got); err != nil || string(got) != "hi" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("reading from the tunnel = %q, %v; want hi", got, err)
 	}
 	if buffers.Reader.Size()+buffers.Writer.Size() > 0 {
-		t.Errorf("there are buffers of %d and %d bytes", buffers.Reader.Size(), buffers.Writer.Size())
+		t.Errorf("the tunnel keeps buffers of %d and %d bytes, want none", buffers.Reader.Size(), buffers.Writer.Size())
 	}
 
 	client.Close()

@@ -92,13 +92,13 @@ func TestSentAgain(t *testing.T) {
 				atHand(t, req)
 				maps.Copy(req.Header, tt.header)
 				if _, err := ask(rt, req); (err != nil) != tt.fails {
-					t.Errorf("error %v", err)
+					t.Errorf("%s on a connection that closes = %v, want an error: %t", tt.method, err, tt.fails)
 				}
 
 				got.mu.Lock()
 				defer got.mu.Unlock()
 				if diff := cmp.Diff(append([]string{"GET"}, tt.want...), got.list); diff != "" {
-					t.Error(diff)
+					t.Errorf("requests that the upstream read (-want +got):\n%s", diff)
 				}
 			})
 		}
@@ -171,7 +171,7 @@ func TestIdleConnections(t *testing.T) {
 				for range 3 {
 					got, err := ask(rt, request(t, "POST", url, ""))
 					if err != nil || got != "hi" {
-						t.Errorf("%q, %v", got, err)
+						t.Errorf("POST = %q, %v; want hi", got, err)
 					}
 					if !tt.at {
 						done <- struct{}{}
@@ -263,7 +263,7 @@ func TestRequestEnds(t *testing.T) {
 		go func() { <-begun; cancel(gone) }()
 		_, err := ask(newTransport(t, nil), request(t, "GET", upstream(t, serve("")), "").WithContext(ctx))
 		if err != gone { //nolint:errorlint // itself, as from net/http
-			t.Errorf("error %v", err)
+			t.Errorf("GET canceled before the response = %v, want the cause %q itself", err, gone)
 		}
 		<-closed
 	})
@@ -277,8 +277,11 @@ func TestRequestEnds(t *testing.T) {
 				t, "GET", upstream(t, serve("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi")), "",
 			).WithContext(ctx),
 		)
-		if (got != "hi" && got != "") || !errors.Is(err, context.Canceled) {
-			t.Errorf("%q, error %v", got, err)
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("GET canceled during the response = %v, want context.Canceled", err)
+		}
+		if got != "hi" && got != "" {
+			t.Errorf("the canceled GET read %q, want hi or nothing", got)
 		}
 
 		<-closed
@@ -295,7 +298,7 @@ func TestRequestEnds(t *testing.T) {
 		<-begun
 		_ = res.Body.Close()
 		if _, err := res.Body.Read(make([]byte, 1)); err == nil {
-			t.Error("a closed answer can be read")
+			t.Error("reading a closed response body succeeded, want an error")
 		}
 
 		<-closed
@@ -306,9 +309,13 @@ func TestRequestEnds(t *testing.T) {
 		go func() { <-begun }()
 		_, err := ask(rt, request(t, "GET", upstream(t, serve("")), ""))
 		ne, ok := errors.AsType[net.Error](err)
-		if !ok || !ne.Timeout() || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("error %v", err)
+		if !ok || !ne.Timeout() {
+			t.Errorf("GET with a late header = %v, want a net.Error that is a timeout", err)
 		}
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("GET with a late header = %v, want context.DeadlineExceeded", err)
+		}
+
 		<-closed
 	})
 }
@@ -339,6 +346,6 @@ func TestTrace(t *testing.T) {
 	}
 
 	if diff := cmp.Diff([]string{"new", "sent", "answered", "kept", "sent", "answered"}, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("trace of two requests (-want +got):\n%s", diff)
 	}
 }

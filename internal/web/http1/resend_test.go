@@ -46,9 +46,14 @@ func TestFailingUpstream(t *testing.T) {
 						s := settings(new(net.Dialer).DialContext)
 						reference := failWith(t, f, s, prepare(false))
 						got := failWith(t, f, newTransport(t, nil), prepare(b.inMemory))
-						if got.Response != reference.Response || got.Attempts > reference.Attempts ||
-							got.Attempts != f.Attempts(method, b.size > 0) {
-							t.Errorf("%s: got %+v; with net/http %+v", f, got, reference)
+						if got.Response != reference.Response {
+							t.Errorf("%s: got %+v, want the same response as with net/http, %+v", f, got, reference)
+						}
+						if got.Attempts > reference.Attempts {
+							t.Errorf("%s: %d attempts, want at most net/http's %d", f, got.Attempts, reference.Attempts)
+						}
+						if want := f.Attempts(method, b.size > 0); got.Attempts != want {
+							t.Errorf("%s: the upstream saw %d attempts, want %d", f, got.Attempts, want)
 						}
 					}
 				})

@@ -38,10 +38,14 @@ func TestArrived(t *testing.T) {
 			defer res.Body.Close()
 			body := res.Body.(interface{ Arrived() bool })
 			if got := body.Arrived(); got != tt.want {
-				t.Errorf("arrived: %v", got)
+				t.Errorf("Arrived before reading the body = %t, want %t", got, tt.want)
 			}
-			if _, err := io.Copy(io.Discard, res.Body); err == nil && tt.want && !body.Arrived() {
-				t.Error("at its end it has not arrived")
+
+			if _, err := io.Copy(io.Discard, res.Body); err != nil {
+				return // the body is incomplete
+			}
+			if tt.want && !body.Arrived() {
+				t.Error("Arrived after reading the whole body = false, want true")
 			}
 		})
 	}

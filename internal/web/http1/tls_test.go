@@ -148,11 +148,11 @@ func TestHTTP2IsLeftToOthers(t *testing.T) {
 	defer rt.Close()
 	for range 3 {
 		if got, err := ask(rt, request(t, "GET", srv.URL, "")); got != "HTTP/2.0" || err != nil {
-			t.Errorf("%s, %v", got, err)
+			t.Errorf("protocol that the upstream saw = %q, %v; want HTTP/2.0", got, err)
 		}
 	}
 	if dials != 1 {
-		t.Errorf("it was dialled %d times", dials)
+		t.Errorf("the HTTP/1 transport dialed %d times for 3 requests, want once", dials)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestUnaskedAnswerInTLS(t *testing.T) {
 	for range 3 {
 		got, err := ask(rt, request(t, "POST", strings.Replace(url, "http:", "https:", 1), ""))
 		if got != "hi" || err != nil {
-			t.Errorf("%q, %v", got, err)
+			t.Errorf("POST to an upstream that responds twice = %q, %v; want hi", got, err)
 		}
 	}
 }

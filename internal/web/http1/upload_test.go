@@ -158,9 +158,11 @@ func TestUploadBodyErrors(t *testing.T) {
 		"ContentLength=4 with Body length 6": strings.NewReader("abcdef"),
 	} {
 		_, err := ask(newTransport(t, nil), post(t, url, body, 4))
-		if err == nil || !strings.HasSuffix(err.Error(), want) ||
-			errors.Is(err, tooLarge) != (want == tooLarge.Error()) {
-			t.Errorf("got %v, want %s", err, want)
+		if err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("POST with a bad body = %v, want an error that ends with %q", err, want)
+		}
+		if wraps := errors.Is(err, tooLarge); wraps != (want == tooLarge.Error()) {
+			t.Errorf("%s: the error %v wraps the MaxBytesError: %t, want %t", want, err, wraps, !wraps)
 		}
 	}
 }
