@@ -56,7 +56,7 @@ func TestTokenStaysInNamespace(t *testing.T) {
 			if got := g.Do(harness.Request{
 				URL: path, Header: http.Header{"Host": {namespace + ".example"}},
 			}); got.Body != text {
-				t.Fatal(got)
+				t.Fatalf("GET %s in the namespace %s = %s, want the body %q", path, namespace, got, text)
 			}
 		}
 	}
@@ -80,17 +80,26 @@ func TestTokenStaysInNamespace(t *testing.T) {
 		text := fmt.Sprint(req.Method, " ", req.URL, " ", a.body)
 		got := g.Do(req)
 		statuses[got.Status]++
-		if slices.ContainsFunc(secrets, func(s string) bool { return strings.Contains(got.Body, s) }) ||
-			got.Status == http.StatusInternalServerError {
-			t.Errorf("%s: %d %s", text, got.Status, got.Body)
+		if slices.ContainsFunc(secrets, func(s string) bool { return strings.Contains(got.Body, s) }) {
+			t.Errorf("%s = %d %s, want nothing from the other namespace", text, got.Status, got.Body)
+		}
+		if got.Status == http.StatusInternalServerError {
+			t.Errorf("%s = %d %s, want no internal error", text, got.Status, got.Body)
 		}
 	}
 
 	if diff := cmp.Diff(before, everythingOf(g, "other")); diff != "" {
 		t.Errorf("the token changed another namespace (-want +got):\n%s", diff)
 	}
-	if seedtest.Default() && (statuses[200]+statuses[201] < 50 || statuses[403] < 50) {
-		t.Errorf("the attempts are of no use: %v", statuses)
+
+	if !seedtest.Default() {
+		return
+	}
+	if statuses[200]+statuses[201] < 50 {
+		t.Errorf("attempts by status = %v, want at least 50 with 200 or 201 for a meaningful test", statuses)
+	}
+	if statuses[403] < 50 {
+		t.Errorf("attempts by status = %v, want at least 50 with 403 for a meaningful test", statuses)
 	}
 }
 

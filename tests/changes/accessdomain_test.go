@@ -36,8 +36,11 @@ func TestPlanNamesNoOtherNamespace(t *testing.T) {
 			Body:   strings.NewReader(`{"operations":[` + domain + `]}`),
 			Header: http.Header{"Authorization": {"Bearer text-of-the-" + who}},
 		})
-		if got.Status != http.StatusOK || strings.Contains(got.Body, marked) != warned {
-			t.Errorf("%s: %d %s", who, got.Status, got.Body)
+		if got.Status != http.StatusOK {
+			t.Errorf("dry run as the %s = %d %s, want 200", who, got.Status, got.Body)
+		}
+		if named := strings.Contains(got.Body, marked); named != warned {
+			t.Errorf("dry run as the %s names the other namespace: %t, want %t\n%s", who, named, warned, got.Body)
 		}
 	}
 }

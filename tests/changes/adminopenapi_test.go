@@ -36,7 +36,7 @@ func newDescribedAPI(t *testing.T, g *fixture.Gateway) *describedAPI {
 	t.Helper()
 	got := g.Do(harness.Request{URL: g.Admin + "/dgate/schema/openapi"})
 	if got.Status != http.StatusOK {
-		t.Fatal(got)
+		t.Fatalf("GET the OpenAPI description = %s, want 200", got)
 	}
 
 	doc, err := openapi3.NewLoader().LoadFromData([]byte(got.Body))

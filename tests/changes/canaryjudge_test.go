@@ -148,7 +148,7 @@ func TestCandidateValueInVariable(t *testing.T) {
 				return t.Failed() || r.Canary.Requests+r.Counts.Changed >= 3
 			})
 			if r.Touched != 3 || len(r.Routes) > 1 {
-				t.Errorf("%s, %s: %+v", kind, round[0], r)
+				t.Errorf("report on the %s with %s = %+v, want 3 requests touched, at most 1 route", kind, round[0], r)
 			}
 
 			g.CLI("candidate", "abort")

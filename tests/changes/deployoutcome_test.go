@@ -140,7 +140,7 @@ func TestDeployReplacedDuringCanary(t *testing.T) {
 			hotfix.Do(func() {
 				s.edit("20m → 10m\nconsumers: [ → consumers: [{name: new},")
 				if out, code := s.cli("deploy -f shop --now"); code != 0 {
-					t.Error(out)
+					t.Errorf("deploy --now during the canary exited with %d, want 0:\n%s", code, out)
 				}
 			})
 		}

@@ -194,7 +194,7 @@ func (s *shopCopy) cli(args string) (output string, code int) {
 
 func (s *shopCopy) mustRun(args string) {
 	if out, code := s.cli(args); code != 0 {
-		s.T.Fatalf("%s: %s", args, out)
+		s.T.Fatalf("dgate-cli %s exited with %d, want 0:\n%s", args, code, out)
 	}
 }
 

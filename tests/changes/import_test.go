@@ -46,19 +46,19 @@ func TestImport(t *testing.T) {
 	defer cancel()
 	out, err := g.Command(ctx, "dgate-cli", "import", "--from", from.URL()).CombinedOutput()
 	if exit, ok := err.(*exec.ExitError); !ok || exit.ExitCode() != 2 { //nolint:errorlint // it is never wrapped
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("import with a broken module = %v, want exit code 2:\n%s", err, out)
 	}
 	if !strings.Contains(string(out), "  module shop/broken: payload: broken.ts:1:14:") {
-		t.Errorf("the module that does not compile:\n%s", out)
+		t.Errorf("import printed:\n%s\nwant the error of shop/broken at broken.ts:1:14", out)
 	}
 
 	echo := g.Echo(harness.Request{URL: "/users/7", Header: http.Header{"Host": {"shop.example.com"}}})
 	if echo.Path != "/7" || echo.Headers["X-Entry"] != "a-entry" {
-		t.Errorf("%+v", echo)
+		t.Errorf("the imported route forwarded %+v, want the path /7 and the module's X-Entry: a-entry", echo)
 	}
 	if answer := g.Do(harness.Request{
 		URL: "/users/7", Header: http.Header{"Host": {"elsewhere.example.com"}},
 	}); answer.Status != http.StatusNotFound {
-		t.Errorf("another host: %d", answer.Status)
+		t.Errorf("GET of the imported route on another host = %d, want 404", answer.Status)
 	}
 }

@@ -171,17 +171,25 @@ func testImportKong(t *testing.T, deny bool) {
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.CLI("namespace", "create", "default", fmt.Sprint("denyByDefault=", deny))
 	text := strings.NewReplacer("UP", up.URL, "ADDRESS", strings.TrimPrefix(up.URL, "http://")).Replace(kongConfig)
-	if code, out := importKong(g, text); code != 2 || strings.Count(out, "not converted: ") != 2 ||
-		strings.Contains(out, kongSecret) {
-		t.Fatalf("exit code %d\n%s", code, out)
+
+	code, out := importKong(g, text)
+	if code != 2 {
+		t.Fatalf("import exited with %d, want 2:\n%s", code, out)
 	}
+	if n := strings.Count(out, "not converted: "); n != 2 {
+		t.Fatalf("import lists %d items as not converted, want 2:\n%s", n, out)
+	}
+	if strings.Contains(out, kongSecret) {
+		t.Fatalf("import printed a secret, want it hidden:\n%s", out)
+	}
+
 	if _, out := importKong(g, text); !strings.Contains(out, "nothing to change") ||
 		strings.Contains(out, "[forgeable-identity]") {
-		t.Errorf("the second import:\n%s", out)
+		t.Errorf("the second import printed:\n%s\nwant nothing to change, and no warning forgeable-identity", out)
 	}
 
 	if out := g.CLI("audit"); strings.Contains(out, "public: true") != deny {
-		t.Errorf("audit:\n%s", out)
+		t.Errorf("audit with denyByDefault=%t printed:\n%s\nwant public: true exactly if that option is on", deny, out)
 	}
 	basic := func(login string) string {
 		return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(login))
@@ -373,19 +381,19 @@ func TestImportKongBehindProxy(t *testing.T) {
 				`", routes: [{paths: [/a]}, {paths: [/tls], protocols: [https]}]}]}`,
 		)
 		if code != 0 {
-			t.Fatal(out)
+			t.Fatalf("import with the trusted proxies %s exited with %d, want 0:\n%s", proxies, code, out)
 		}
 
 		for _, scheme := range []string{"http", "https"} {
 			header := http.Header{"X-Forwarded-Proto": {scheme}, "X-Forwarded-Port": {"443"}}
 			response := g.Do(harness.Request{URL: "/tls", Header: header})
 			if (response.Status == http.StatusOK) != (trusted && scheme == "https") {
-				t.Errorf("%s, trusted %t:\n%s", scheme, trusted, response)
+				t.Errorf("/tls as %s, trusted %t = %s, want 200 exactly for trusted https", scheme, trusted, response)
 			}
 			if response := g.Do(
 				harness.Request{URL: "/a", Header: header},
 			); strings.Contains(response.Body, `"443"`) != trusted {
-				t.Errorf("the port, trusted %t:\n%s", trusted, response)
+				t.Errorf("/a, trusted %t = %s, want the port 443 forwarded exactly if trusted", trusted, response)
 			}
 		}
 	}
@@ -404,16 +412,24 @@ func TestImportKongKeepsOwnRoute(t *testing.T) {
     {name: request-transformer, config: {remove: {headers: [authorization, X-V`+version+`]}}}]}]}`,
 		)
 		if code != 0 {
-			t.Fatal(out)
+			t.Fatalf("import %s exited with %d, want 0:\n%s", version, code, out)
 		}
 		if version == "1" {
 			g.CLI("route", "create", "mine", "paths=/mine", "service=s")
 		}
 
 		response := g.Do(harness.Request{URL: "/mine", Header: http.Header{"Authorization": {"Basic YTpi"}}})
-		if response.Status != http.StatusOK || strings.Contains(response.Body, "YTpi") ||
-			g.Do(harness.Request{URL: "/mine"}).Status != http.StatusUnauthorized {
-			t.Errorf("import %s:\n%s", version, response)
+		if response.Status != http.StatusOK {
+			t.Errorf("after import %s, GET /mine with a login = %s, want 200", version, response)
+			continue
+		}
+		if strings.Contains(response.Body, "YTpi") {
+			t.Errorf("after import %s, the upstream got %s, want the login removed", version, response.Body)
+			continue
+		}
+
+		if got := g.Do(harness.Request{URL: "/mine"}); got.Status != http.StatusUnauthorized {
+			t.Errorf("after import %s, GET /mine without a login = %s, want 401", version, got)
 		}
 	}
 }
@@ -463,6 +479,6 @@ func TestImportKongReplacesRepeatedHeader(t *testing.T) {
   plugins: [{name: response-transformer, config: {replace: {headers: ["x-a:$1 z", "x-b:z"]}}}]}`)
 	if response := g.Do(harness.Request{URL: "/"}); strings.Join(response.Header["X-A"], ",") != "$1 z" ||
 		response.Header["X-B"] != nil {
-		t.Errorf("%s\n%s", out, response)
+		t.Errorf("GET / = %s, want a single X-A: $1 z and no X-B; import printed:\n%s", response, out)
 	}
 }

@@ -182,10 +182,12 @@ func TestImportKongAgainstModel(t *testing.T) {
 				twin.URL = fmt.Sprintf("%s%%%X", request.URL[:last], request.URL[last])
 				_ = json.Unmarshal([]byte(g.Do(twin).Body), &seen)
 				plain, _ := url.PathUnescape(got)
-				// A repetition may end before the escape, and leave it in the path.
-				if path, _ := url.PathUnescape(seen.Path); path != "" && path != plain &&
-					path != plain+"/"+request.URL[last:] {
-					t.Fatalf("seed %d: %v: got %s, want %s\n%s", seed, twin, path, got, text)
+				path, _ := url.PathUnescape(seen.Path)
+				switch path {
+				case "", plain: // It was not forwarded, or to the same path.
+				case plain + "/" + request.URL[last:]: // A repetition may end before the escape, and leave it there.
+				default:
+					t.Fatalf("seed %d: the encoded %v reached %s, want %s\n%s", seed, twin, path, got, text)
 				}
 			}
 

@@ -550,15 +550,27 @@ func TestRefusals(t *testing.T) {
 			}
 
 			if err := json.Unmarshal([]byte(answer.Body), &got); err != nil {
-				t.Fatalf("%v: %s", err, answer)
+				t.Fatalf("%s %s = %s, want an error in JSON: %v", req.Method, tt.path, answer, err)
 			}
 			want := tt.status
 			if want == 0 {
 				want = http.StatusBadRequest
 			}
-			if answer.Status != want || got.Status != want || got.Code != tt.code ||
-				!strings.Contains(got.Error, tt.says) || got.Error == "" {
-				t.Errorf("%.1000s", answer)
+
+			if answer.Status != want {
+				t.Errorf("%s %s = %.1000s, want status %d", req.Method, tt.path, answer, want)
+			}
+			if got.Status != want {
+				t.Errorf("status in the error's body = %d, want %d", got.Status, want)
+			}
+			if got.Code != tt.code {
+				t.Errorf("error code = %q, want %q:\n%.1000s", got.Code, tt.code, answer)
+			}
+			if !strings.Contains(got.Error, tt.says) {
+				t.Errorf("error message = %.1000q, want %q in it", got.Error, tt.says)
+			}
+			if got.Error == "" {
+				t.Errorf("refusal = %.1000s, want an error message", answer)
 			}
 
 			var wrong []string
@@ -571,14 +583,14 @@ func TestRefusals(t *testing.T) {
 				}
 			}
 			if len(answer.Body) > 4000 {
-				t.Errorf("an answer of %d bytes", len(answer.Body))
+				t.Errorf("the refusal has %d bytes, want at most 4000", len(answer.Body))
 			}
 
 			if after := hash(); after != before {
-				t.Errorf("%s became %s", before, after)
+				t.Errorf("changelog after the refusal = %s, want still %s", after, before)
 			}
 			if a := g.Do(harness.Request{URL: "/r?body=ok"}); a.Body != "ok" || a.Header.Get("X-Module") != "m" {
-				t.Errorf("a request afterwards: %s", a)
+				t.Errorf(`GET /r after the refusal = %s, want "ok" with X-Module: m`, a)
 			}
 
 			g.Service("next", fields{"tags": []string{fmt.Sprint("t", writes)}}, up.URL)

@@ -225,14 +225,14 @@ func testRehearsalOfScripts(t *testing.T) {
 		"orders",
 	)
 	if len(r.Findings) != 1 || r.Findings[0].Parts != "document writes, request header X-Visits" {
-		t.Errorf("findings: %+v", r.Findings)
+		t.Errorf("rehearsal of a write found %+v, want one finding: document writes and X-Visits", r.Findings)
 	}
 
 	asks := fmt.Sprintf(`export const requestModifier = async () => { await fetch(%q); }`, other.URL)
 	r = g.Rehearsed(fixture.Operation{Kind: "module", Put: fields{"name": "price", "payload": []byte(asks)}}, "price")
 	if why := "a module sends a request to " + strings.TrimPrefix(other.URL, "http://"); len(r.Findings) != 0 ||
 		r.Undecided[why] != 50 {
-		t.Errorf("it is not said that %s: %+v", why, r)
+		t.Errorf("rehearsal of a fetch = %+v, want no findings, and 50 requests undecided because %s", r, why)
 	}
 
 	// Neither a check of its health nor a copy of a request may come to an upstream that only the candidate has.
@@ -240,17 +240,24 @@ func testRehearsalOfScripts(t *testing.T) {
 		"name": "price", "paths": []string{"/price/*"}, "methods": []string{"*"}, "service": "up", "stripPath": true,
 		"use": []any{fixture.With("mirror", fields{"to": other.URL}), fixture.With("cache", fields{"ttl": "1m"})},
 	}}, "price")
-	if len(r.Findings) != 1 || r.Findings[0].Parts != "the policy mirror" || r.Unverified != 50 {
-		t.Errorf("findings: %+v", r.Findings)
+	if len(r.Findings) != 1 || r.Findings[0].Parts != "the policy mirror" {
+		t.Errorf("rehearsal of a mirror found %+v, want only the policy mirror", r.Findings)
 	}
-	if other.Requests() != 0 || strings.Contains(g.Log(), "this is a candidate") {
-		t.Error("a script has had an effect")
+	if r.Unverified != 50 {
+		t.Errorf("rehearsal of a mirror left %d requests unverified, want 50", r.Unverified)
+	}
+
+	if other.Requests() != 0 {
+		t.Errorf("the upstream that only candidates use got %d requests, want none", other.Requests())
+	}
+	if strings.Contains(g.Log(), "this is a candidate") {
+		t.Error("the log has the rehearsed module's console.log, want it discarded")
 	}
 
 	if got := g.Do(harness.Request{
 		URL: g.Admin + "/dgate/api/v1/document/default/visits/last",
 	}); got.Status != http.StatusNotFound {
-		t.Errorf("a document was stored: %s", got)
+		t.Errorf("GET of the document that the rehearsed module wrote = %s, want 404", got)
 	}
 }
 
@@ -275,15 +282,21 @@ func TestRehearsalOfCached(t *testing.T) {
 	}
 
 	if r := g.Rehearsed(changed(fixture.With("cache", fields{"ttl": "2h"})), "cached"); r.Changed != 0 {
-		t.Errorf("findings: %+v", r.Findings)
+		t.Errorf("rehearsal of a longer ttl changed %d requests, want none: %+v", r.Changed, r.Findings)
 	}
+
 	asked := up.Requests()
 	r := g.Rehearsed(changed(fixture.With("key-auth", fields{}), fixture.With("cache", fields{"ttl": "1h"})), "cached")
-	if len(r.Findings) != 1 || r.Findings[0].Count != 50 ||
-		r.Findings[0].Text != "200 → 401, route cached, response from the policy key-auth" {
-		t.Errorf("findings: %+v", r.Findings)
+	const want = "200 → 401, route cached, response from the policy key-auth"
+	switch {
+	case len(r.Findings) != 1:
+		t.Errorf("rehearsal of key-auth before the cache found %+v, want one finding", r.Findings)
+	case r.Findings[0].Count != 50:
+		t.Errorf("rehearsal of key-auth before the cache found %+v, want it for 50 requests", r.Findings[0])
+	case r.Findings[0].Text != want:
+		t.Errorf("rehearsal of key-auth before the cache found %q, want %q", r.Findings[0].Text, want)
 	}
 	if up.Requests() != asked {
-		t.Error("the answers were not those of the cache")
+		t.Errorf("the upstream got %d requests during the rehearsal, want all served by the cache", up.Requests()-asked)
 	}
 }

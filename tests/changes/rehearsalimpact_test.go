@@ -98,7 +98,7 @@ func (e *editor) apply(all []fixture.Operation) {
 	if got := e.Do(harness.Request{
 		Method: http.MethodPost, URL: e.Admin + "/dgate/api/v1/apply", Body: strings.NewReader(string(data)),
 	}); got.Status != http.StatusOK {
-		e.T.Fatal(got)
+		e.T.Fatalf("apply of %d operations = %s, want 200", len(all), got)
 	}
 }
 
@@ -140,9 +140,15 @@ func (e *editor) rehearse(t *testing.T, change edit) {
 	}
 	if change.want == fixture.SeenByNobody {
 		e.apply(e.resources(change.kind, change.after))
-		if after := e.send(change.request); after.Status != before.Status || after.Body != before.Body ||
-			len(after.Header) != len(before.Header) {
-			t.Errorf("the client got %s\nand now gets %s", before, after)
+		after := e.send(change.request)
+		if after.Status != before.Status {
+			t.Errorf("response after a change that nobody should see = %s, want status %d", after, before.Status)
+		}
+		if after.Body != before.Body {
+			t.Errorf("body after a change that nobody should see = %q, want still %q", after.Body, before.Body)
+		}
+		if len(after.Header) != len(before.Header) {
+			t.Errorf("headers after the change = %v, want as many as before: %v", after.Header, before.Header)
 		}
 	}
 }

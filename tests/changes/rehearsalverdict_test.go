@@ -221,9 +221,11 @@ func TestCandidateCredentials(t *testing.T) {
 			r := g.AwaitReport(id, func(r *candidate.Report) bool {
 				return r.Decided+r.Canary.Requests+r.Live.Requests+fixture.Undecided(r) == 1
 			})
-			if r.Touched != 1 ||
-				(r.Mode == candidate.Rehearsal && !strings.HasPrefix(fixture.OutcomeOf(r), tt.finding)) {
-				t.Errorf("%s, %s: %+v", name, mode[0], r)
+			if r.Touched != 1 {
+				t.Errorf("%s, %s: report = %+v, want 1 request touched", name, mode[0], r)
+			}
+			if r.Mode == candidate.Rehearsal && !strings.HasPrefix(fixture.OutcomeOf(r), tt.finding) {
+				t.Errorf("%s, %s: report = %+v, want a finding that begins with %q", name, mode[0], r, tt.finding)
 			}
 			g.CLI("candidate", "abort")
 		}
@@ -239,7 +241,7 @@ func TestCandidateCredentials(t *testing.T) {
 	})
 
 	if out := g.CLI("secret", "delete", "spare"); !strings.Contains(out, "service up of the running canary needs it") {
-		t.Errorf("a secret of the canary was deleted: %s", out)
+		t.Errorf("secret delete printed %q, want it to say that the canary's service up needs the secret", out)
 	}
 }
 
@@ -273,7 +275,7 @@ func TestOpenRequests(t *testing.T) {
 	if r := g.AwaitReport(id, func(r *candidate.Report) bool {
 		return r.Waiting != ""
 	}); r.Waiting != "waiting for the responses to 1 requests" {
-		t.Errorf("%+v", r)
+		t.Errorf("report of a canary with an open request = %+v, want it waiting for that 1 response", r)
 	}
 
 	g.CLI("candidate", "abort")
@@ -286,7 +288,7 @@ func TestOpenRequests(t *testing.T) {
 		})
 		if !strings.HasPrefix(fixture.OutcomeOf(r), "undecided: the request was still open") ||
 			r.Verdict != candidate.Inconclusive {
-			return fmt.Errorf("%+v", r)
+			return fmt.Errorf("report of the rehearsal = %+v, want inconclusive because the request was still open", r)
 		}
 		return nil
 	})

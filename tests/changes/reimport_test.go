@@ -158,7 +158,7 @@ func TestImportAgain(t *testing.T) {
 			log += fmt.Sprintf("%s %s\n%s\n", args, text, out)
 			if cmd.ProcessState.ExitCode() == 1 ||
 				strings.Contains(log, "panic") {
-				t.Fatalf("seed %d:\n%s", seed, log)
+				t.Fatalf("seed %d: dgate-cli %s exited with 1 or panicked, want neither:\n%s", seed, args, log)
 			}
 		}
 
@@ -189,10 +189,20 @@ func TestImportAgain(t *testing.T) {
 
 		pruned := load(b, "import", "--prune")
 		for request, want := range onlyB {
-			if pruned[request] != want || (kept[request][0] == '2' && want[0] != '2' && onlyA[request][0] != '2') {
+			if pruned[request] != want {
 				t.Fatalf(
-					"seed %d: %s: A %s, B %s, both %s, pruned %s\n%s", seed, request, onlyA[request], want,
-					kept[request], pruned[request], log,
+					"seed %d: %s after import --prune = %s, want %s as with B alone (A alone: %s, both: %s)\n%s",
+					seed, request, pruned[request], want, onlyA[request], kept[request], log,
+				)
+			}
+
+			if kept[request][0] != '2' {
+				continue
+			}
+			if want[0] != '2' && onlyA[request][0] != '2' {
+				t.Fatalf(
+					"seed %d: %s after both imports = %s, want it refused as by A alone (%s) and B alone (%s)\n%s",
+					seed, request, kept[request], onlyA[request], want, log,
 				)
 			}
 		}

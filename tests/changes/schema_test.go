@@ -162,15 +162,19 @@ func TestSchemaFlagsWrongFields(t *testing.T) {
 		{service + "credential: {@: s}", "secret", "value", "credential.secret is required"},
 	} {
 		if err := validate(strings.Replace(c.file, "@", c.right, 1) + "}]"); err != nil {
-			t.Errorf("%s with %s: %v", c.file, c.right, err)
+			t.Errorf("the schema rejects %s with %s: %v, want it accepted", c.file, c.right, err)
 		}
 		wrong := strings.Replace(c.file, "@", c.wrong, 1) + "}]"
 		if validate(wrong) == nil {
-			t.Errorf("the schema accepts %s", wrong)
+			t.Errorf("the schema accepts %s, want an error", wrong)
 		}
-		if _, err := manifest.ReadUpload("f.yaml", []byte(wrong), ""); c.hint != "" &&
-			(err == nil || !strings.Contains(err.Error(), c.hint)) {
-			t.Errorf("%s: got %v, want %q", wrong, err, c.hint)
+
+		_, err := manifest.ReadUpload("f.yaml", []byte(wrong), "")
+		if c.hint == "" {
+			continue
+		}
+		if err == nil || !strings.Contains(err.Error(), c.hint) {
+			t.Errorf("ReadUpload(%s) = %v, want an error with %q", wrong, err, c.hint)
 		}
 	}
 }

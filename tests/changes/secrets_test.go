@@ -111,12 +111,12 @@ func TestSecretsKeepTheirVersion(t *testing.T) {
 		g.Put("secret", "key", fields{"data": "open-sesame"})
 		answer := g.Do(harness.Request{URL: g.Admin + "/dgate/api/v1/secret/default/key"})
 		if answer.Status != http.StatusOK {
-			t.Fatal(answer)
+			t.Fatalf("GET of the stored secret = %s, want 200", answer)
 		}
 		return answer.Header.Get("ETag")
 	}
 
 	if first, second := tag(), tag(); first != second || first == "" {
-		t.Errorf("the version went from %s to %s", first, second)
+		t.Errorf("ETags after writing one value twice = %q and %q, want them equal and not empty", first, second)
 	}
 }

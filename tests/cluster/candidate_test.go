@@ -67,7 +67,7 @@ func TestCanary(t *testing.T) {
 		a, err := harness.Get(n.Site + "/r0")
 		c.must(err)
 		if a.Status != http.StatusInternalServerError || a.Body != "new" {
-			t.Errorf("%s: %s", n.name, a)
+			t.Errorf(`GET /r0 at %s = %s, want the canary's 500 "new"`, n.name, a)
 		}
 	}
 
@@ -75,11 +75,11 @@ func TestCanary(t *testing.T) {
 		return each(c.nodes, func(n *node) error {
 			if r, err := n.report(); err != nil || r.State != candidate.Aborted ||
 				!strings.Contains(r.Reason, "20 of 20 requests have failed") {
-				return fmt.Errorf("%s: %w %+v", n.name, err, r)
+				return fmt.Errorf("report at %s = %+v, %w; want an abort after 20 of 20 failures", n.name, r, err)
 			}
 			a, err := harness.Get(n.Site + "/r0")
 			if err == nil && a.Body != "old" {
-				err = fmt.Errorf("%s still answers %s", n.name, a)
+				err = fmt.Errorf(`GET /r0 at %s after the abort = %s, want "old"`, n.name, a)
 			}
 			return err
 		})

@@ -178,14 +178,25 @@ func TestCannotJoin(t *testing.T) {
 		}
 
 		if err := n.ready(); err == nil {
-			t.Errorf("%s: it says that it is ready", name)
+			t.Errorf("%s: the node is ready, want it unready while it cannot join", name)
 		}
 	}
 
 	_, err := first.want(http.MethodPut, documentPath("after"), `"written"`)
 	c.must(err)
-	if s, err := first.status(); err != nil || s.Term != term || s.Role != "leader" || len(s.Members) != 1 {
-		t.Errorf("the cluster noticed: %+v, %v, term %d before", s, err, term)
+
+	s, err := first.status()
+	if err != nil {
+		t.Fatalf("status of the first node after the refused joins: %v", err)
+	}
+	if s.Term != term {
+		t.Errorf("term after the refused joins = %d, want still %d", s.Term, term)
+	}
+	if s.Role != "leader" {
+		t.Errorf("role of the first node after the refused joins = %q, want still leader", s.Role)
+	}
+	if len(s.Members) != 1 {
+		t.Errorf("members after the refused joins = %+v, want only the first node", s.Members)
 	}
 }
 

@@ -50,8 +50,10 @@ func TestSecretsInModuleVariables(t *testing.T) {
 				if got.Value != stored[module] {
 					t.Fatalf("step %d: %s uses %q, want %q", step, url, got.Value, stored[module])
 				}
-				if before, ok := last[url]; ok && before.Value == got.Value && before.VM != got.VM {
-					t.Fatalf("step %d: writing secret %s has replaced the VM of %s", step, name, url)
+				if before, ok := last[url]; ok && before.Value == got.Value {
+					if before.VM != got.VM {
+						t.Fatalf("step %d: writing secret %s has replaced the VM of %s, want it kept", step, name, url)
+					}
 				}
 
 				last[url] = got

@@ -76,7 +76,7 @@ func (f *features) retry(what string, try func(n *node) error) bool {
 			return true
 		}
 		if time.Since(began) > 2*harness.Patience {
-			f.c.t.Errorf("%s: %v", what, err)
+			f.c.t.Errorf("%s still fails with %v, want success within %s", what, err, 2*harness.Patience)
 			break
 		}
 	}
@@ -105,8 +105,20 @@ func (f *features) issueKey(i int) {
 				return err
 			}
 			f.keys[key] = valid
-			if status, _, _ := n.request("/keyed", key); err == nil && status != 0 && status != keyStatus(valid) {
-				f.c.t.Errorf("after %s %s, %s responds with %d", method, path, n.name, status)
+
+			status, _, _ := n.request("/keyed", key)
+			if err != nil || status == 0 { // this node did not make the change, or does not respond
+				return nil
+			}
+			if status != keyStatus(valid) {
+				f.c.t.Errorf(
+					"after %s %s, %s responds with %d, want %d",
+					method,
+					path,
+					n.name,
+					status,
+					keyStatus(valid),
+				)
 			}
 			return nil
 		})
@@ -146,10 +158,16 @@ func (f *features) runCanary(i int) {
 			answering(1, status, text),
 		))
 	}) && f.retry("end of canary "+text, func(n *node) error {
-		if got, body, _ := n.request("/r0", ""); got != 0 && got != http.StatusOK && (got != status || body != text) &&
-			body != fmt.Sprint("bad-", i-1) {
-			f.c.t.Errorf("during canary %s, %s responds with %d %s", text, n.name, got, body)
+		got, body, _ := n.request("/r0", "")
+		switch {
+		case got == 0, got == http.StatusOK: // no response, or that of a good version
+		case body == fmt.Sprint("bad-", i-1): // the node has not yet heard that the previous canary ended
+		case got != status || body != text:
+			f.c.t.Errorf(
+				"during canary %s, %s responds with %d %s, want 200 or the canary's response", text, n.name, got, body,
+			)
 		}
+
 		if err := read(n.want(http.MethodGet, "/candidate?consistency=strong&id="+report.Data.ID, "")); err != nil {
 			return err
 		}
@@ -162,7 +180,7 @@ func (f *features) runCanary(i int) {
 	switch {
 	case !ended:
 	case report.Data.State != want:
-		f.c.t.Errorf("canary %s was %s: %s", text, report.Data.State, report.Data.Reason)
+		f.c.t.Errorf("canary %s was %s (%s), want %s", text, report.Data.State, report.Data.Reason, want)
 	case want == candidate.Promoted:
 		f.promoted, f.live = f.promoted+1, text
 	default:

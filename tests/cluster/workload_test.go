@@ -241,14 +241,17 @@ func (w *workload) lost(n *node) int {
 		if got, want := have[id], w.documents[id]; got != want {
 			lost++
 			if lost <= 5 {
-				w.t.Errorf("%s has %q as document %s, which was answered as written with %q", n.name, got, id, want)
+				w.t.Errorf("%s has %q as document %s, want the acknowledged %q", n.name, got, id, want)
 			}
 		}
 	}
 
 	for id := range have {
-		if _, acked := w.documents[id]; strings.HasPrefix(id, "new-") && !acked && !w.uncertain[id] {
-			w.t.Errorf("%s has document %s, which was answered as not written", n.name, id)
+		if !strings.HasPrefix(id, "new-") {
+			continue
+		}
+		if _, acked := w.documents[id]; !acked && !w.uncertain[id] {
+			w.t.Errorf("%s has document %s, want it absent because its write was refused", n.name, id)
 		}
 	}
 	return lost

@@ -40,8 +40,15 @@ func TestPreferredAddresses(t *testing.T) {
 				for range 2 {
 					req := sentTo(strings.Join(tt.list, " "), "/r/x")
 					req.Method, req.Body = http.MethodPost, strings.NewReader("order")
-					if e := g.Echo(req); e.Upstream != tt.want || e.Body != "order" || e.Path != "/x" {
-						t.Errorf("%v: got %+v, want upstream %s", tt.list, e, tt.want)
+					e := g.Echo(req)
+					if e.Upstream != tt.want {
+						t.Errorf("POST preferring %v reached upstream %s, want %s", tt.list, e.Upstream, tt.want)
+					}
+					if e.Body != "order" {
+						t.Errorf(`POST preferring %v arrived with the body %q, want "order"`, tt.list, e.Body)
+					}
+					if e.Path != "/x" {
+						t.Errorf("POST preferring %v arrived at %s, want /x", tt.list, e.Path)
 					}
 				}
 			}
@@ -57,7 +64,7 @@ func TestPreferredAddresses(t *testing.T) {
 			t.Error(err)
 		}
 		if got := g.Do(sentTo(b+" "+a, "/r?status=503")); !strings.Contains(got.Body, `"a"`) {
-			t.Errorf("retryOn does not follow the list: %s", got)
+			t.Errorf("retry after a 503 from b = %s, want the response of a, the next in the list", got)
 		}
 
 		g.Route("cached", "app", "", fixture.Use(fields{"module": "r"}, fixture.With("cache", fields{})))

@@ -68,10 +68,10 @@ func TestFetchHabitsInResponseModifier(t *testing.T) {
 			warned := `(?i:warn).*module\.default\.` + name + `\b.*` + tt.warning
 			if tt.warning == "" {
 				if line := regexp.MustCompile(warned + ".*").FindString(g.Log()); line != "" {
-					t.Errorf("%s: %s", tt.code, line)
+					t.Errorf("the hook %q logged %s, want no warning", tt.code, line)
 				}
 			} else if err := g.AwaitLog(warned); err != nil {
-				t.Fatalf("%s: %v", tt.code, err)
+				t.Fatalf("the hook %q: %v, want a warning that matches %q", tt.code, err, tt.warning)
 			}
 		}
 	}
@@ -143,7 +143,7 @@ func testServiceFetchForwards(t *testing.T, g *fixture.Gateway) {
 		for _, path := range paths {
 			for _, method := range []string{http.MethodGet, http.MethodPost} {
 				if a := g.Do(harness.Request{Method: method, URL: path, Header: sent}); a.Status >= 300 {
-					t.Fatalf("%s: %s", code, a)
+					t.Fatalf("%s %s = %s, want a status below 300 from the module:\n%s", method, path, a, code)
 				}
 				if diff := cmp.Diff(want, <-arrivals); diff != "" {
 					t.Errorf("%s %s with %v: %s (-want +got):\n%s", method, path, sent, code, diff)

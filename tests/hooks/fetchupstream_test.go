@@ -134,17 +134,28 @@ func TestChosenServiceIsLikeNamed(t *testing.T) {
 				a.Header.Del("Content-Length")
 				got[route] = strings.ReplaceAll(a.String(), route, "ROUTE")
 				if a.Status != tt.status {
-					t.Errorf("%s, %s: %s", route, tt.path, a)
+					t.Errorf("GET /%s%s = %s, want status %d", route, tt.path, a, tt.status)
 				}
 			}
 			if got["named"] != got["chosen"] {
-				t.Errorf("%s: named:\n%s\nchosen:\n%s", tt.path, got["named"], got["chosen"])
+				t.Errorf(
+					"GET %s of the chosen service:\n%s\nwant as if named:\n%s",
+					tt.path,
+					got["chosen"],
+					got["named"],
+				)
 			}
 		}
 
 		e := g.Echo(sentTo("a", "/chosen/private/1", append(forged, key)...))
-		if h := e.Headers; h["X-User"] != "ada" || h["X-Plan"] != "gold" || !strings.Contains(h["X-Token"], "s3cret") {
-			t.Errorf("the upstream got %v", h)
+		if e.Headers["X-User"] != "ada" {
+			t.Errorf("the chosen upstream got %v, want the forged X-User replaced by ada", e.Headers)
+		}
+		if e.Headers["X-Plan"] != "gold" {
+			t.Errorf("the chosen upstream got %v, want the forged X-Plan replaced by gold", e.Headers)
+		}
+		if !strings.Contains(e.Headers["X-Token"], "s3cret") {
+			t.Errorf("the chosen upstream got %v, want its service's credential in X-Token", e.Headers)
 		}
 
 		// What the route has verified stays, and a change of the service takes effect.
@@ -157,15 +168,15 @@ func TestChosenServiceIsLikeNamed(t *testing.T) {
 		)
 
 		if e := g.Echo(sentTo("b", "/verified", "X-Plan: best", key)); e.Headers["X-Plan"] != "gold" {
-			t.Errorf("the upstream got %v", e.Headers)
+			t.Errorf("the chosen upstream got %v, want the X-Plan gold that the route verified", e.Headers)
 		}
 		if got := g.Do(sentTo("b", "/verified", key)); got.Status != http.StatusTooManyRequests {
-			t.Errorf("beyond the service's limit: %s", got)
+			t.Errorf("GET beyond the chosen service's limit = %s, want 429", got)
 		}
 
 		g.Service("b", nil, ups["a"].URL)
 		if e := g.Echo(sentTo("b", "/verified", key)); e.Upstream != "a" {
-			t.Errorf("after a change of the service, %s responds", e.Upstream)
+			t.Errorf("after a change of the service, upstream %s responds, want a", e.Upstream)
 		}
 	})
 }
@@ -280,8 +291,16 @@ func TestRehearsalOfChoice(t *testing.T) {
 		defer g.Do(harness.Request{Method: http.MethodDelete, URL: g.Admin + "/dgate/candidate"})
 		g.Do(sentTo("a", "/r"))
 		r := g.AwaitReport(id, func(r *candidate.Report) bool { return r.Decided+fixture.Undecided(r) == 1 })
-		if got := fixture.OutcomeOf(r); r.Decided != 1 || r.Impact != wantImpact || !strings.Contains(got, want) {
-			t.Errorf("%s: impact %q: %s", change.Put["name"], r.Impact, got)
+
+		name, got := change.Put["name"], fixture.OutcomeOf(r)
+		if r.Decided != 1 {
+			t.Errorf("rehearsal of %s decided %d requests, want 1: %s", name, r.Decided, got)
+		}
+		if r.Impact != wantImpact {
+			t.Errorf("rehearsal of %s has the impact %q, want %q: %s", name, r.Impact, wantImpact, got)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("rehearsal of %s found %q, want %q in it", name, got, want)
 		}
 	}
 

@@ -36,7 +36,7 @@ func TestHeadersOfHooks(t *testing.T) {
 			g.Route(name, "up", headerModule(tt.Before, tt.After), nil)
 			got := g.Do(harness.Request{URL: "/" + name + fixture.UpstreamHeaders})
 			if diff := cmp.Diff(tt.Want, gist(got, "X-A", "Set-Cookie", "Server")); diff != "" {
-				t.Errorf("%s: %s", name, diff)
+				t.Errorf("%s: response after the route's hooks (-want +got):\n%s", name, diff)
 			}
 		}
 
@@ -49,7 +49,7 @@ func TestHeadersOfHooks(t *testing.T) {
 		for name, after := range map[string]string{"down": "", "down-modified": "void 0"} {
 			g.Route(name, "down", headerModule(`ctx.setHeader("X-A", "hook")`, after), nil)
 			if got := gist(g.Do(harness.Request{URL: "/" + name}), "X-A"); got != want {
-				t.Errorf("%s: %s", name, got)
+				t.Errorf("status and X-A of /%s, whose upstream is down = %q, want %q", name, got, want)
 			}
 		}
 	})
@@ -75,7 +75,7 @@ func TestHeadersOfSiteHooks(t *testing.T) {
 	for name, tt := range fixture.HeaderRules {
 		got := g.Do(harness.Request{URL: "/" + name + fixture.UpstreamHeaders})
 		if diff := cmp.Diff(tt.Want, gist(got, "X-A", "Set-Cookie", "Server")); diff != "" {
-			t.Errorf("%s: %s", name, diff)
+			t.Errorf("%s: response after the site's hooks (-want +got):\n%s", name, diff)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func TestHeadersOfHooksBesideSteps(t *testing.T) {
 		for range 2 {
 			got := gist(g.Do(harness.Request{URL: "/cached?header=Cache-Control:" + control}), "Cache-Control")
 			if got != "200 | max-age=5" {
-				t.Errorf("%s: %s", control, got)
+				t.Errorf("GET of an upstream that says %s = %q, want 200 with the hook's max-age=5", control, got)
 			}
 		}
 		if got := up.Requests() - before; got != wantRequests {
@@ -179,7 +179,7 @@ func TestReleasedDifferencesOfForms(t *testing.T) {
 			want = []string{"200 | a!", "200 | a", "502", "runs on 101: true", "200 | service", "/path/a"}
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Error(diff)
+			t.Errorf("results of body, events, truncated, socket, handler and path (-want +got):\n%s", diff)
 		}
 	})
 }
@@ -206,7 +206,7 @@ func TestUpstreamThatIsNotChosen(t *testing.T) {
 			want = []int{200, 500, 404, 501, 0}
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Error(diff)
+			t.Errorf("four statuses, then the requests to the route's own service (-want +got):\n%s", diff)
 		}
 	})
 }
@@ -227,7 +227,7 @@ func TestHeadersThatHooksAdd(t *testing.T) {
 		}
 		answer := g.Do(harness.Request{URL: "/r?header=X-A:up&header=Vary:Cookie&header=X-B:up"})
 		if diff := cmp.Diff(want, gist(answer, "X-A", "Vary", "X-B")); diff != "" {
-			t.Error(diff)
+			t.Errorf("status, X-A, Vary and X-B after the hook added values (-want +got):\n%s", diff)
 		}
 	})
 }
@@ -264,11 +264,14 @@ func TestRescuedResponseModifierAbortsNothing(t *testing.T) {
 		export const errorHandler = () => new Response("fallback")`, nil)
 
 	got := gist(g.Do(harness.Request{URL: "/r?body=a"}))
-	if err := g.AwaitLog("errorHandler responded"); err != nil || got != "200 | fallback" {
-		t.Fatal(got, err)
+	if err := g.AwaitLog("errorHandler responded"); err != nil {
+		t.Fatalf("GET /r = %q, want the log to say that errorHandler responded: %v", got, err)
+	}
+	if got != "200 | fallback" {
+		t.Fatalf("GET with a responseModifier that throws = %q, want errorHandler's 200 | fallback", got)
 	}
 	if log := g.Log(); strings.Contains(log, "incomplete response") {
-		t.Error(log)
+		t.Errorf("the log reports an incomplete response, want none after errorHandler responded:\n%s", log)
 	}
 }
 

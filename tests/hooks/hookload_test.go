@@ -70,7 +70,7 @@ func TestBurstOfLargeBodies(t *testing.T) {
 		got := g.AtOnce(16, path, body, seen)
 		delete(got, "503, Retry-After: 1") // on a very slow machine
 		if len(got) != 1 || got["ok"] == 0 {
-			t.Errorf("%s: %v", path, got)
+			t.Errorf("outcomes of 16 requests at once to %s, apart from 503 = %v, want ok and no other", path, got)
 		}
 	}
 }
@@ -107,7 +107,7 @@ func TestMemoryBudgetIsUsedUp(t *testing.T) {
 		}
 		res, err := harness.Client.Do(req) //nolint:bodyclose // below
 		if err != nil || res.StatusCode != http.StatusOK {
-			t.Fatal(res, err)
+			t.Fatalf("POST /hold to use up the budget = %v, %v; want 200", res, err)
 		}
 		holders = append(holders, res.Body)
 	}
@@ -117,14 +117,14 @@ func TestMemoryBudgetIsUsedUp(t *testing.T) {
 	for path, sent := range large {
 		wg.Go(func() {
 			if got := g.AtOnce(1, path, sent, "never"); got["503, Retry-After: 1"] != 1 {
-				t.Errorf("%s: %v", path, got)
+				t.Errorf("a large body at %s with the budget used up = %v, want 503 with Retry-After: 1", path, got)
 			}
 		})
 	}
 
 	wg.Wait()
 	if got := g.AtOnce(1, "/request", "small", "small"); got["ok"] != 1 {
-		t.Errorf("a small body: %v", got)
+		t.Errorf("a small body with the budget used up = %v, want ok", got)
 	}
 	for _, holder := range holders {
 		_ = holder.Close()
@@ -132,7 +132,7 @@ func TestMemoryBudgetIsUsedUp(t *testing.T) {
 
 	if err := harness.Await(func() error {
 		if got := g.AtOnce(1, "/route", "", body); got["ok"] != 1 {
-			return fmt.Errorf("afterwards: %v", got)
+			return fmt.Errorf("a large body after the budget was freed = %v, want ok", got)
 		}
 		return nil
 	}); err != nil {
@@ -232,7 +232,7 @@ func TestServiceFetchOnBothPaths(t *testing.T) {
 			res := g.Do(harness.Request{Method: http.MethodPost, URL: "/r", Body: strings.NewReader(string(args))})
 			results[name] = res.Body
 			if res.Status != http.StatusOK {
-				t.Errorf("%s, %v: %v", name, call, res)
+				t.Errorf("the handler that fetches %v from the service %s responds with %v, want 200", call, name, res)
 			}
 		}
 

@@ -90,24 +90,35 @@ func testWorker(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			g := &fixture.Gateway{Caddy: g.Caddy, T: t}
 			if answer := g.Do(tt.req); answer.Status != tt.status || answer.Body != tt.body {
-				t.Errorf("got %s", answer)
+				t.Errorf("response to %s = %s, want %d %q", tt.req.URL, answer, tt.status, tt.body)
 			}
 		})
 	}
 
-	if e := g.Echo(harness.Request{
+	e := g.Echo(harness.Request{
 		Method: "PUT", URL: "/worker/proxy", Body: strings.NewReader("sent on"), Header: http.Header{"X-Own": {"1"}},
-	}); e.Method != "PUT" || e.Body != "sent on" || e.Headers["X-Own"] != "1" {
-		t.Errorf("the upstream got %+v", e)
+	})
+	if e.Method != "PUT" {
+		t.Errorf("the worker forwarded the method %s, want PUT", e.Method)
 	}
-	if answer := g.Do(harness.Request{Method: "HEAD", URL: "/worker/x"}); answer.Status != 404 || answer.Body != "" ||
-		answer.Header.Get("Content-Length") != "12" {
-		t.Errorf("HEAD: %s", answer)
+	if e.Body != "sent on" {
+		t.Errorf(`the worker forwarded the body %q, want "sent on"`, e.Body)
+	}
+	if e.Headers["X-Own"] != "1" {
+		t.Errorf("the worker forwarded the headers %v, want X-Own: 1 among them", e.Headers)
+	}
+
+	head := g.Do(harness.Request{Method: "HEAD", URL: "/worker/x"})
+	if head.Status != 404 || head.Body != "" {
+		t.Errorf("HEAD of a missing page = %s, want 404 without a body", head)
+	}
+	if head.Header.Get("Content-Length") != "12" {
+		t.Errorf("HEAD of a missing page = %s, want Content-Length: 12, as for GET", head)
 	}
 
 	before := up.Requests()
 	if answer := g.Do(harness.Request{URL: "/worker/late"}); answer.Body != "at once" {
-		t.Errorf("got %s", answer)
+		t.Errorf(`GET of a page that calls waitUntil = %s, want "at once"`, answer)
 	}
 	if err := harness.Await(func() error {
 		if up.Requests() == before {

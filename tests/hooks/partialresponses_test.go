@@ -282,10 +282,19 @@ func TestPartialResponses(t *testing.T) {
 			if name, value, ok := strings.Cut(tt.header, ": "); ok {
 				req.Header = http.Header{name: {value}}
 			}
+
 			got, sent := g.Do(req), requests()
-			fits := strings.Contains(got.String(), tt.has) && (tt.not == "" || !strings.Contains(got.String(), tt.not))
-			if got.Status != tt.status || sent != tt.sent || !fits {
-				t.Errorf("%s: %+v\nthe upstream got %s, and the client:\n%s", prefix, tt, sent, got)
+			if got.Status != tt.status {
+				t.Errorf("%s: %+v\nthe client got %s, want status %d", prefix, tt, got, tt.status)
+			}
+			if sent != tt.sent {
+				t.Errorf("%s: %+v\nthe upstream got %q, want %q", prefix, tt, sent, tt.sent)
+			}
+			if !strings.Contains(got.String(), tt.has) {
+				t.Errorf("%s: %+v\nthe client got %s, want %q in it", prefix, tt, got, tt.has)
+			}
+			if tt.not != "" && strings.Contains(got.String(), tt.not) {
+				t.Errorf("%s: %+v\nthe client got %s, want it without %q", prefix, tt, got, tt.not)
 			}
 		}
 	}
@@ -346,7 +355,7 @@ http://:{$SITE_PORT} {
 
 	got := g.Do(harness.Request{URL: "/api/data", Header: http.Header{"Range": {"bytes=2-5"}}})
 	if got.Status != 200 || got.Body != "hello" {
-		t.Error(got)
+		t.Errorf(`GET of a range that the site's hook rewrites = %s, want 200 with the whole "hello"`, got)
 	}
 }
 

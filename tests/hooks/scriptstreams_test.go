@@ -133,14 +133,21 @@ func testUnreadBodyKeepsConnection(t *testing.T) {
 
 				res, err := http.ReadResponse(responses, nil)
 				if err != nil {
-					t.Fatalf("%s, %d bytes: %v", name, size, err)
+					t.Fatalf("%s, %d bytes: read the response on the same connection: %v", name, size, err)
 				}
 				got, err := io.ReadAll(res.Body)
-				if err != nil || res.StatusCode != http.StatusOK || len(got) != size || res.Close {
-					t.Fatalf(
-						"%s, %d bytes: got status %d, %d bytes, close %t, error %v", name, size, res.StatusCode,
-						len(got), res.Close, err,
-					)
+				if err != nil {
+					t.Fatalf("%s, %d bytes: reading the body failed after %d bytes: %v", name, size, len(got), err)
+				}
+
+				if res.StatusCode != http.StatusOK {
+					t.Fatalf("%s, %d bytes: POST with an unread body = %d, want 200", name, size, res.StatusCode)
+				}
+				if len(got) != size {
+					t.Fatalf("%s: the response has %d bytes, want %d", name, len(got), size)
+				}
+				if res.Close {
+					t.Fatalf("%s, %d bytes: the response closes the connection, want it kept open", name, size)
 				}
 			}
 		}

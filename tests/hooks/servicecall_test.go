@@ -24,7 +24,7 @@ func TestUnreadAnswers(t *testing.T) {
 	ask := func() {
 		t.Helper()
 		if got := g.Do(harness.Request{URL: "/r"}); got.Body != `{"status":200}` {
-			t.Fatal(got)
+			t.Fatalf(`GET of a handler that reads only the upstream's status = %s, want {"status":200}`, got)
 		}
 	}
 
@@ -36,7 +36,7 @@ func TestUnreadAnswers(t *testing.T) {
 
 	if err := harness.Await(func() error {
 		if after := g.Footprint().Goroutines; after > before+10 {
-			return fmt.Errorf("%d goroutines, %d before", after, before)
+			return fmt.Errorf("%d goroutines after 40 unread responses, want at most 10 more than %d", after, before)
 		}
 		return nil
 	}); err != nil {

@@ -178,37 +178,37 @@ func TestSiteOpensNoStore(t *testing.T) {
 
 	data := filepath.Join(g.Dir, "data", "caddy", "dgate")
 	if got := g.Do(harness.Request{URL: "/plain"}); got.Body != "plain" {
-		t.Error(got)
+		t.Errorf(`GET /plain without a store = %s, want "plain"`, got)
 	}
 	if got := g.Do(harness.Request{URL: g.Admin + "/dgate/api/v1/route"}); got.Status != 503 ||
 		!strings.Contains(got.Body, "no dgate app is configured") {
-		t.Error(got)
+		t.Errorf("list routes without a store = %s, want a 503 that says no dgate app is configured", got)
 	}
 	if _, err := os.Stat(data); !os.IsNotExist(err) {
-		t.Errorf("%s: %v", data, err)
+		t.Errorf("Stat(%s) before any use of state = %v, want it not to exist", data, err)
 	}
 
 	var first sync.WaitGroup
 	for range 20 {
 		first.Go(func() {
 			if got := g.Do(harness.Request{URL: "/state"}); got.Body != "not_found" {
-				t.Error(got)
+				t.Errorf("first lookup of a missing collection = %s, want not_found", got)
 			}
 		})
 	}
 
 	first.Wait()
 	if _, err := os.Stat(data); err != nil {
-		t.Error(err)
+		t.Errorf("Stat after the use of state = %v, want the store's directory to exist", err)
 	}
 	if got := g.Do(harness.Request{URL: g.Admin + "/dgate/api/v1/route"}); got.Status != 200 {
-		t.Error(got)
+		t.Errorf("list routes after the store was opened = %s, want 200", got)
 	}
 	if err := g.Reload(); err != nil {
 		t.Error(err)
 	}
 	if got := g.Do(harness.Request{URL: "/state"}); got.Body != "not_found" {
-		t.Error(got)
+		t.Errorf("lookup of a missing collection after a reload = %s, want not_found", got)
 	}
 }
 
@@ -226,6 +226,6 @@ func TestSiteGetsAStore(t *testing.T) {
 
 	g.Route("r", "", `export const requestHandler = (ctx) => ctx.response().send("route")`, nil)
 	if got := g.Do(harness.Request{URL: "/r"}); got.Body != "route" {
-		t.Error(got)
+		t.Errorf(`GET /r after a reload added the gateway = %s, want "route"`, got)
 	}
 }

@@ -189,7 +189,7 @@ func TestSiteStalls(t *testing.T) {
 	}
 	reverse_proxy {$UP}`, siteFiles)
 	if got := g.Do(harness.Request{URL: "/"}); got.Status != 500 || got.Body != "" {
-		t.Errorf("%d %q", got.Status, got.Body)
+		t.Errorf("GET from an upstream that stalls = %d %q, want 500 without a body", got.Status, got.Body)
 	}
 
 	<-left
@@ -205,8 +205,14 @@ func TestSiteStreams(t *testing.T) {
 		}
 		defer resp.Body.Close() //nolint:errcheck // it was read
 		n, err := harness.Events(harness.Client, resp.Body, func(string) {})
-		if n != 3 || err != nil || resp.Header.Get("X-Touched") != "request" {
-			t.Errorf("%d events, %v, header %v", n, err, resp.Header)
+		if err != nil {
+			t.Fatalf("the stream failed after %d events: %v", n, err)
+		}
+		if n != 3 {
+			t.Errorf("the stream had %d events, want 3", n)
+		}
+		if resp.Header.Get("X-Touched") != "request" {
+			t.Errorf("headers of the stream = %v, want the hook's X-Touched: request", resp.Header)
 		}
 	})
 
@@ -219,8 +225,11 @@ func TestSiteStreams(t *testing.T) {
 
 	t.Run("trailers", func(t *testing.T) {
 		got := g.Do(harness.Request{URL: "/proxy?trailer=t"})
-		if got.Trailer.Get("X-Trailer") != "t" || got.Header.Get("X-Touched") != "request" {
-			t.Error(got)
+		if got.Trailer.Get("X-Trailer") != "t" {
+			t.Errorf("trailers of the proxied response = %v, want X-Trailer: t\n%s", got.Trailer, got)
+		}
+		if got.Header.Get("X-Touched") != "request" {
+			t.Errorf("response with trailers = %s, want the hook's X-Touched: request", got)
 		}
 	})
 
@@ -236,11 +245,11 @@ func TestSiteStreams(t *testing.T) {
 
 		hash := sha256.New()
 		if n, err := io.Copy(hash, resp.Body); n != size || err != nil {
-			t.Fatalf("%d bytes, %v", n, err)
+			t.Fatalf("download = %d bytes, %v; want %d bytes", n, err, size)
 		}
 		want := sha256.Sum256([]byte(text))
 		if got := hex.EncodeToString(hash.Sum(nil)); got != hex.EncodeToString(want[:]) || resp.ContentLength != size {
-			t.Errorf("another file, of %d bytes", resp.ContentLength)
+			t.Errorf("download has hash %s and Content-Length %d, want %x and %d", got, resp.ContentLength, want, size)
 		}
 	})
 

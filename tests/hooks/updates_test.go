@@ -74,7 +74,7 @@ func BenchmarkNeighbour(b *testing.B) {
 				start := time.Now()
 				resp, err := client.Get(g.Site + "/good")
 				if err != nil || resp.StatusCode != http.StatusOK {
-					b.Fatal(resp, err)
+					b.Fatalf("GET /good beside %s = %v, %v; want 200", name, resp, err)
 				}
 				resp.Body.Close() //nolint:errcheck // not read
 				took = append(took, time.Since(start))

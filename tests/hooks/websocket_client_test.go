@@ -44,7 +44,13 @@ func TestWebSocketClient(t *testing.T) {
 		"price",
 	)
 	why := "a module sends a request to " + strings.TrimPrefix(other.URL, "http://")
-	if len(r.Findings) != 0 || r.Undecided[why] != 50 || other.Requests() != 0 {
-		t.Errorf("%d requests arrived, want none and 50 undecided: %+v", other.Requests(), r)
+	if len(r.Findings) != 0 {
+		t.Errorf("rehearsal of a module that opens a WebSocket found %+v, want nothing", r.Findings)
+	}
+	if r.Undecided[why] != 50 {
+		t.Errorf("report of the rehearsal = %+v, want 50 requests undecided because %s", r, why)
+	}
+	if other.Requests() != 0 {
+		t.Errorf("the rehearsed module sent %d requests, want none", other.Requests())
 	}
 }

@@ -96,8 +96,11 @@ func startWorkerd(t *testing.T, file string) string {
 		EntryPoints: []string{file}, Outfile: filepath.Join(dir, "main.js"), Bundle: true, Write: true,
 		Format: api.FormatESModule, Conditions: []string{"workerd", "worker"},
 	})
-	if err := os.WriteFile(config, fmt.Appendf(nil, workerdConfig, addr), 0o600); err != nil || len(built.Errors) > 0 {
-		t.Fatal(err, built.Errors)
+	if err := os.WriteFile(config, fmt.Appendf(nil, workerdConfig, addr), 0o600); err != nil {
+		t.Fatalf("write the config of workerd: %v", err)
+	}
+	if len(built.Errors) > 0 {
+		t.Fatalf("bundling %s reported %v, want no errors", file, built.Errors)
 	}
 
 	programs, _ := filepath.Glob("testdata/workers/node_modules/@cloudflare/workerd-*/bin/workerd")

@@ -142,7 +142,7 @@ func testWorkers(t *testing.T) {
 	t.Run("WebSocket/shared", func(t *testing.T) {
 		c := newWorkerClient(t, g.Site+"/plain/socketShared", false)
 		if first, second := c.get(), c.get(); first != "200 sent" || second != first {
-			t.Errorf("got %q, then %q", first, second)
+			t.Errorf(`two requests that share a WebSocket = %q, then %q; want "200 sent" twice`, first, second)
 		}
 	})
 
@@ -159,7 +159,7 @@ func testWorkers(t *testing.T) {
 			)
 
 			if got := c.talk(); got != "[one two] <nil>" {
-				t.Errorf("%s: %s", kind, got)
+				t.Errorf("echo over a WebSocket to the service %s = %s, want [one two] and no error", kind, got)
 			}
 		}
 	})

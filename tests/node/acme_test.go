@@ -299,7 +299,7 @@ func testACME(t *testing.T, n, domains int) {
 
 		h.domain("refused", map[string]any{"patterns": []string{"refused.test"}})
 		if _, err := h.handshake("refused.test"); err == nil {
-			t.Error("there is a certificate")
+			t.Error("the handshake for refused.test succeeded, want no certificate after the CA refused")
 		}
 		if n == 1 { // it remembers
 			c.each((*harness.Caddy).Restart)
@@ -308,27 +308,39 @@ func testACME(t *testing.T, n, domains int) {
 		orders := refused.Load()
 		for i, other := range c.all { // they have learned of it, and do not try too
 			if _, err := other.handshake("refused.test"); err == nil {
-				t.Errorf("node %d has a certificate", i)
+				t.Errorf("the handshake at node %d succeeded, want no certificate after the CA refused", i)
 			}
 			if got := other.status("default/refused").Names[0]; !strings.Contains(
 				got.Error, "too many certificates already issued",
 			) {
-				t.Errorf("the status at node %d is %+v", i, got)
+				t.Errorf("status at node %d = %+v, want the CA's error about too many certificates", i, got)
 			}
 		}
 
 		if after := refused.Load(); orders == 0 || after != orders {
-			t.Errorf("there were %d orders, and %d when other nodes were asked", orders, after)
+			t.Errorf("%d orders, and %d after handshakes at all nodes; want at least one, then no more", orders, after)
 		}
+
 		got := h.status("default/refused").Names[0]
-		if got.Source != "none" || !strings.Contains(got.Error, "too many certificates already issued") ||
-			got.ErrorType != "urn:ietf:params:acme:error:rateLimited" || got.NextTry == nil || got.ErrorTime == nil {
-			t.Errorf("the status is %+v", got)
+		if got.Source != "none" {
+			t.Errorf("status after the refusal = %+v, want the source none", got)
+		}
+		if !strings.Contains(got.Error, "too many certificates already issued") {
+			t.Errorf("error after the refusal = %q, want the CA's text about too many certificates", got.Error)
+		}
+		if got.ErrorType != "urn:ietf:params:acme:error:rateLimited" {
+			t.Errorf("error type after the refusal = %q, want ACME's rateLimited", got.ErrorType)
+		}
+		if got.NextTry == nil {
+			t.Errorf("status after the refusal = %+v, want the time of the next try", got)
+		}
+		if got.ErrorTime == nil {
+			t.Errorf("status after the refusal = %+v, want the time of the error", got)
 		}
 
 		c.acme.Refuse(nil)
 		if _, err := h.handshake("refused.test"); err == nil {
-			t.Error("it is tried again at once")
+			t.Error("the handshake right after the refusal succeeded, want no new order before the next try")
 		}
 		h.domain("refused", map[string]any{"patterns": []string{"refused.test"}, "tags": []string{"again"}})
 		c.served("refused.test")
@@ -337,11 +349,18 @@ func testACME(t *testing.T, n, domains int) {
 		for i, h := range c.all {
 			if a, err := harness.Get(h.Admin + "/dgate/metrics"); err != nil ||
 				strings.Contains(a.Body, `dgate_domain_certificate_failing{domain="refused"`) {
-				t.Errorf("it is still failing at node %d: %v", i, err)
+				t.Errorf("metrics of node %d: error %v, want a page that no longer shows the domain as failing", i, err)
 			}
-			if got := h.status("default/refused").Names[0]; got.Source != "issued" || got.Error != "" ||
-				got.NextTry != nil {
-				t.Errorf("the status at node %d is %+v", i, got)
+
+			got := h.status("default/refused").Names[0]
+			if got.Source != "issued" {
+				t.Errorf("status at node %d after the new order = %+v, want the source issued", i, got)
+			}
+			if got.Error != "" {
+				t.Errorf("error at node %d after the new order = %q, want none", i, got.Error)
+			}
+			if got.NextTry != nil {
+				t.Errorf("next try at node %d after the new order = %v, want none", i, got.NextTry)
 			}
 		}
 	})
@@ -365,17 +384,24 @@ func testACME(t *testing.T, n, domains int) {
 		h.domain("limited", map[string]any{"patterns": patterns, "tls": "each"})
 		for _, name := range []string{"a.limited.test", "b.limited.test", "c.limited.test"} {
 			if _, err := h.handshake(name); err == nil {
-				t.Errorf("there is a certificate for %s", name)
+				t.Errorf("the handshake for %s succeeded, want no certificate beyond the CA's limit", name)
 			}
 		}
 
 		if n := refused.Load(); n != 1 {
 			t.Errorf("there were %d orders, want one", n)
 		}
+
 		got := h.status("default/limited").Names
-		if len(got) != 1 || got[0].Name != "c.limited.test" || got[0].NextTry == nil || got[0].NextTry.Year() != 2099 ||
-			!strings.Contains(got[0].Error, "too many certificates") {
-			t.Errorf("the status is %+v", got)
+		switch {
+		case len(got) != 1:
+			t.Errorf("status of the limited domain = %+v, want one name", got)
+		case got[0].Name != "c.limited.test":
+			t.Errorf("status of the limited domain = %+v, want the name c.limited.test", got)
+		case got[0].NextTry == nil || got[0].NextTry.Year() != 2099:
+			t.Errorf("status of the limited domain = %+v, want the next try in 2099, as the CA said", got)
+		case !strings.Contains(got[0].Error, "too many certificates"):
+			t.Errorf("status of the limited domain = %+v, want the CA's error about too many certificates", got)
 		}
 
 		c.acme.Refuse(nil)
@@ -387,10 +413,10 @@ func testACME(t *testing.T, n, domains int) {
 		c.acme.DNS.AddDNSARecord("elsewhere.test", []string{"127.0.0.99"})
 		h.domain("elsewhere", map[string]any{"patterns": []string{"elsewhere.test"}})
 		if _, err := h.handshake("elsewhere.test"); err == nil {
-			t.Error("there is a certificate")
+			t.Error("the handshake succeeded, want no certificate for a name that resolves elsewhere")
 		}
 		if got := h.status("default/elsewhere").Names[0]; got.Error == "" {
-			t.Errorf("the status is %+v", got)
+			t.Errorf("status of a name that resolves elsewhere = %+v, want an error", got)
 		}
 	})
 

@@ -105,7 +105,7 @@ func TestByPortCertificates(t *testing.T) {
 	}
 
 	if s := b.status("b/mixed"); len(s.Warnings) > 0 || s.Names[0].Source != "issued" {
-		t.Errorf("status: %+v", s)
+		t.Errorf("status of b/mixed = %+v, want an issued certificate and no warnings", s)
 	}
 	plain.routedIn("same.test", "default")
 	a.routedIn("same.test", "a")
@@ -116,8 +116,12 @@ func TestByPortCertificates(t *testing.T) {
 	quic := &http3.Transport{TLSClientConfig: &tls.Config{ServerName: "same.test", RootCAs: roots}}
 	defer quic.Close() //nolint:errcheck // the test is over
 	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+b.address(), nil)
-	if res, err := quic.RoundTrip(req); err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {
-		t.Errorf("HTTP/3: %v, %v", res, err)
+	if res, err := quic.RoundTrip(req); err != nil {
+		t.Errorf("GET over HTTP/3, trusting only the certificate of b: %v", err)
+	} else if err := res.Body.Close(); err != nil {
+		t.Errorf("close the HTTP/3 response: %v", err)
+	} else if res.StatusCode != http.StatusOK {
+		t.Errorf("GET over HTTP/3 = %v, want 200", res)
 	}
 
 	b.remove("domain/b/mixed")
@@ -136,8 +140,14 @@ func TestByPortRouting(t *testing.T) {
 
 	expect := func(url string, status int, text string) {
 		t.Helper()
-		if a, err := harness.Get(url); err != nil || a.Status != status || !strings.Contains(a.Body, text) {
-			t.Errorf("%s: got %v, %v; want %d %s", url, a, err, status, text)
+		a, err := harness.Get(url)
+		switch {
+		case err != nil:
+			t.Errorf("GET %s: %v, want status %d", url, err, status)
+		case a.Status != status:
+			t.Errorf("GET %s = %s, want status %d", url, a, status)
+		case !strings.Contains(a.Body, text):
+			t.Errorf("GET %s = %s, want %s in the body", url, a, text)
 		}
 	}
 
@@ -153,7 +163,7 @@ func TestByPortRouting(t *testing.T) {
 
 	out, err := h.Command(t.Context(), "dgate-cli", "explain", "GET", "http://x.test:"+port).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "its domain all matches") {
-		t.Errorf("explain: %s, %v", out, err)
+		t.Errorf("explain = %s, %v; want it to say that the domain all matches", out, err)
 	}
 	for range 2 { // The table does not contain consumers, and the second write changes nothing.
 		h.put("consumer/gw/c", `{}`)

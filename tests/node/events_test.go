@@ -114,25 +114,29 @@ func TestStaleKeys(t *testing.T) {
 		return g.Do(harness.Request{URL: g.Site + "/r", Header: header})
 	}
 	if got := get(); got.Status != http.StatusOK {
-		t.Fatal(got)
+		t.Fatalf("GET with a valid token = %s, want 200", got)
 	}
 
 	broken.Store(true)
 	issuer.Rotate(elliptic.P256())
 	g.Eventually(func() error {
 		if got := get(); got.Status != http.StatusUnauthorized || strings.Contains(fmt.Sprint(got.Header), keys) {
-			t.Fatal(got)
+			t.Fatalf("GET with a key that cannot be fetched = %s, want 401 without %s in the headers", got, keys)
 		}
 		failed := fixture.QueryStats[traffic.Failures](g, "/failures?limit=1").Events
 		if len(failed) == 0 || !strings.Contains(failed[0].Reason, "stale: "+keys) {
-			return fmt.Errorf("%+v", failed)
+			return fmt.Errorf("last failure = %+v, want a reason that calls %s stale", failed, keys)
 		}
 		return nil
 	})
 
 	g.WantText("log", g.Log(), "keys are stale", "503 Service Unavailable")
-	if out := g.CLI("stats", "events"); !strings.Contains(out, "JWKS") || strings.Contains(out+g.Log(), "hidden") {
-		t.Error(out)
+	out := g.CLI("stats", "events")
+	if !strings.Contains(out, "JWKS") {
+		t.Errorf("stats events printed %q, want an event about the JWKS", out)
+	}
+	if shown := out + g.Log(); strings.Contains(shown, "hidden") {
+		t.Errorf("the events or the log show the query of the JWKS URL, want it left out:\n%s", shown)
 	}
 
 	g.Put("secret", "login", fields{"data": openid.ClientSecret})

@@ -83,7 +83,7 @@ func (s *stored) answers() map[string]any {
 		}
 		var value any
 		if err := json.Unmarshal([]byte(got.Body), &value); err != nil || got.Status != 200 {
-			s.t.Fatalf("%s: %s", name, got)
+			s.t.Fatalf("read %s = %s (decoding: %v), want 200 with JSON", name, got, err)
 		}
 		all[name] = value
 	}

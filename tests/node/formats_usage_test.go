@@ -70,7 +70,7 @@ func (s *stored) decode(path string, data any) {
 	got, err := harness.Get(s.Admin + "/dgate" + path)
 	s.must(err)
 	if err := json.Unmarshal([]byte(got.Body), &struct{ Data any }{data}); err != nil || got.Status != 200 {
-		s.t.Fatalf("%s: %s: %v", path, got, err)
+		s.t.Fatalf("GET %s = %s (decoding: %v), want 200 with data that fits %T", path, got, err, data)
 	}
 }
 
@@ -250,12 +250,22 @@ func (s *stored) checkStatistics(t *testing.T) {
 		}
 
 		total := r.Series(t.Context(), q).Total
-		if total.Requests != 5 || total.Status != (traffic.Classes{Successful: 4, ClientError: 1}) || total.P50 == 0 {
-			t.Errorf("statistics of the route calendar: %+v", total)
+		if total.Requests != 5 {
+			t.Errorf("stored statistics of the route calendar = %+v, want 5 requests", total)
 		}
+		if total.Status != (traffic.Classes{Successful: 4, ClientError: 1}) {
+			t.Errorf("stored statuses of the route calendar = %+v, want 4 successes and 1 client error", total.Status)
+		}
+		if total.P50 == 0 {
+			t.Errorf("stored statistics of the route calendar = %+v, want a median latency", total)
+		}
+
 		events := r.Failures(t.Context(), q).Events
-		if len(events) != 1 || events[0].Status != 401 || events[0].Path != "/calendar" {
-			t.Errorf("failed requests of the route calendar: %+v", events)
+		if len(events) != 1 {
+			t.Fatalf("stored failures of the route calendar = %+v, want one", events)
+		}
+		if events[0].Status != 401 || events[0].Path != "/calendar" {
+			t.Errorf("stored failure = %+v, want a 401 for /calendar", events[0])
 		}
 	})
 }

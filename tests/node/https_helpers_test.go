@@ -96,7 +96,7 @@ func (h *https) remove(path string) {
 		Method: http.MethodDelete, URL: h.Admin + "/dgate/api/v1/" + path,
 	})
 	if err != nil || a.Status != http.StatusNoContent {
-		h.t.Fatal(a, err)
+		h.t.Fatalf("DELETE %s = %v, %v; want 204", path, a, err)
 	}
 }
 
@@ -195,7 +195,7 @@ func (h *https) status(path string) adminext.DomainStatus {
 	h.t.Helper()
 	a, err := harness.Get(h.Admin + "/dgate/api/v1/domain/" + path + "/status")
 	if err != nil || a.Status != 200 {
-		h.t.Fatal(a, err)
+		h.t.Fatalf("GET the status of domain %s = %v, %v; want 200", path, a, err)
 	}
 
 	var body struct {

@@ -31,14 +31,27 @@ func TestHTTPSLikeAnySite(t *testing.T) {
 	a, err := harness.Do(t.Context(), harness.Request{
 		URL: "http://127.0.0.1:" + h.Env()["HTTP_PORT"] + "/x?y", Header: http.Header{"Host": {"a.test"}},
 	})
-	if err != nil || a.Status != 308 || a.Header.Get("Location") != "https://a.test/x?y" {
-		t.Errorf("plain HTTP: %v %v", a, err)
+	switch {
+	case err != nil:
+		t.Errorf("GET over plain HTTP: %v", err)
+	case a.Status != 308:
+		t.Errorf("GET over plain HTTP = %s, want 308", a)
+	case a.Header.Get("Location") != "https://a.test/x?y":
+		t.Errorf("GET over plain HTTP = %s, want a redirect to https://a.test/x?y", a)
 	}
 
 	resp, body, err := h.get(nil, "a.test")
-	if err != nil || resp.ProtoMajor != 2 || !strings.Contains(resp.Header.Get("Alt-Svc"), "h3=") ||
-		!strings.Contains(body, `"version":"tls1.3"`) || !strings.Contains(body, `"proto":"h2"`) {
-		t.Errorf("HTTP/2: %v %s %v", resp, body, err)
+	switch {
+	case err != nil:
+		t.Errorf("GET over HTTPS: %v", err)
+	case resp.ProtoMajor != 2:
+		t.Errorf("GET over HTTPS used %s, want HTTP/2", resp.Proto)
+	case !strings.Contains(resp.Header.Get("Alt-Svc"), "h3="):
+		t.Errorf("headers over HTTP/2 = %v, want an Alt-Svc that offers h3", resp.Header)
+	case !strings.Contains(body, `"version":"tls1.3"`):
+		t.Errorf("over HTTP/2, the module saw %s, want the version tls1.3", body)
+	case !strings.Contains(body, `"proto":"h2"`):
+		t.Errorf("over HTTP/2, the module saw %s, want the protocol h2", body)
 	}
 
 	h3 := &http3.Transport{
@@ -50,9 +63,15 @@ func TestHTTPSLikeAnySite(t *testing.T) {
 	defer h3.Close() //nolint:errcheck // all is read
 
 	resp, body, err = h.get(&http.Client{Timeout: harness.Patience, Transport: h3}, "a.test")
-	if err != nil || resp.ProtoMajor != 3 || !strings.Contains(body, `"proto":"h3"`) ||
-		!strings.Contains(body, `"sni":"a.test"`) {
-		t.Errorf("HTTP/3: %v %s %v", resp, body, err)
+	switch {
+	case err != nil:
+		t.Errorf("GET over QUIC: %v", err)
+	case resp.ProtoMajor != 3:
+		t.Errorf("GET over QUIC used %s, want HTTP/3", resp.Proto)
+	case !strings.Contains(body, `"proto":"h3"`):
+		t.Errorf("over HTTP/3, the module saw %s, want the protocol h3", body)
+	case !strings.Contains(body, `"sni":"a.test"`):
+		t.Errorf("over HTTP/3, the module saw %s, want the server name a.test", body)
 	}
 }
 
@@ -102,19 +121,26 @@ func TestHTTPSClientCertificates(t *testing.T) {
 	}
 
 	if client, err := browse(nil); err != nil || client != nil {
-		t.Errorf("a client without a certificate is %v, %v", client, err)
+		t.Errorf("client without a certificate = %v, %v; want it served with no identity", client, err)
 	}
+
 	alice := fixture.ClientCertificate(t, ca, caKey, "alice")
 	fingerprint := sha256.Sum256(alice.Certificate[0])
 	client, err := browse(alice)
-	if err != nil || client["subject"] != "CN=alice" || client["issuer"] != "CN=clients" ||
-		client["fingerprint"] != hex.EncodeToString(fingerprint[:]) {
-		t.Errorf("a client with one is %v, %v", client, err)
+	switch {
+	case err != nil:
+		t.Errorf("GET with alice's certificate: %v", err)
+	case client["subject"] != "CN=alice":
+		t.Errorf("client with alice's certificate = %v, want the subject CN=alice", client)
+	case client["issuer"] != "CN=clients":
+		t.Errorf("client with alice's certificate = %v, want the issuer CN=clients", client)
+	case client["fingerprint"] != hex.EncodeToString(fingerprint[:]):
+		t.Errorf("client with alice's certificate = %v, want the fingerprint %x", client, fingerprint)
 	}
 
 	other, otherKey := fixture.ClientAuthority(t, "others")
 	if client, err := browse(fixture.ClientCertificate(t, other, otherKey, "mallory")); err == nil {
-		t.Errorf("a client of another authority is let in as %v", client)
+		t.Errorf("a client of another authority is let in as %v, want an error", client)
 	}
 }
 
@@ -135,8 +161,12 @@ func TestHTTPSManyCertificates(t *testing.T) {
 	handshakes := func(n int) time.Duration {
 		began := time.Now()
 		for i := range n {
-			if leaf, err := h.handshake(name(i % 10)); err != nil || leaf.VerifyHostname(name(i%10)) != nil {
-				t.Fatalf("%s: %v", name(i%10), err)
+			leaf, err := h.handshake(name(i % 10))
+			if err != nil {
+				t.Fatalf("handshake for %s: %v", name(i%10), err)
+			}
+			if leaf.VerifyHostname(name(i%10)) != nil {
+				t.Fatalf("the handshake gave a certificate for %v, want one for %s", leaf.DNSNames, name(i%10))
 			}
 		}
 		return time.Since(began) / time.Duration(n)

@@ -56,7 +56,7 @@ func (h *https) answers(when, name string, want int) {
 	h.t.Helper()
 	resp, body, err := h.get(nil, name)
 	if err != nil || resp.StatusCode != want {
-		h.t.Errorf("%s, %s: %v %s %v", when, name, resp, body, err)
+		h.t.Errorf("%s: GET https://%s = %v with body %q, %v; want status %d", when, name, resp, body, err, want)
 	}
 }
 

@@ -100,7 +100,7 @@ http://:{$SITE_PORT} {
 		t.Helper()
 		resp, body, err := h.get(client, host)
 		if err != nil || resp.StatusCode != want {
-			t.Errorf("%s: %v %v %v", when, resp, body, err)
+			t.Errorf("%s: GET https://%s = %v with body %q, %v; want status %d", when, host, resp, body, err, want)
 		}
 	}
 
@@ -110,13 +110,13 @@ http://:{$SITE_PORT} {
 
 	// Caddy has the certificate in memory
 	if resp, _, err := h.get(nil, "a.test"); err != nil || resp.StatusCode != 421 {
-		t.Errorf("without, over a new connection: %v %v", resp, err)
+		t.Errorf("GET of the removed domain over a new connection = %v, %v; want 421", resp, err)
 	}
 	get("another host over the same connection", "b.test", 200)
 	if a, err := harness.Do(t.Context(), harness.Request{
 		URL: h.Site, Header: http.Header{"Host": {"a.test"}},
 	}); err != nil || a.Status == 421 {
-		t.Errorf("over plain HTTP: %v %v", a, err)
+		t.Errorf("GET of the removed domain over plain HTTP = %v, %v; want any status but 421", a, err)
 	}
 
 	h.put("namespace/other", `{}`)
@@ -202,10 +202,21 @@ func TestHTTPSStatus(t *testing.T) {
 	var names []string
 	for _, name := range got.Names {
 		names = append(names, name.Name+" "+name.Source)
-		if name.Source == "issued" &&
-			(name.NotAfter == nil || name.Serial == "" || !strings.Contains(name.Issuer, "Caddy Local Authority") ||
-				!strings.HasPrefix(name.Storage, "certificates/local/")) {
-			t.Errorf("%+v", name)
+		if name.Source != "issued" {
+			continue
+		}
+
+		if name.NotAfter == nil {
+			t.Errorf("status of an issued certificate = %+v, want its expiry", name)
+		}
+		if name.Serial == "" {
+			t.Errorf("status of an issued certificate = %+v, want its serial number", name)
+		}
+		if !strings.Contains(name.Issuer, "Caddy Local Authority") {
+			t.Errorf("issuer of %s = %q, want Caddy Local Authority", name.Name, name.Issuer)
+		}
+		if !strings.HasPrefix(name.Storage, "certificates/local/") {
+			t.Errorf("storage key of %s = %q, want one below certificates/local/", name.Name, name.Storage)
 		}
 	}
 
@@ -215,9 +226,11 @@ func TestHTTPSStatus(t *testing.T) {
 	}
 
 	own := h.status("default/own")
-	if own.Certificate == nil || len(own.Warnings) != 1 ||
-		!strings.Contains(own.Warnings[0], "the certificate expires in 0 days") {
-		t.Errorf("the status of an own certificate is %+v", own)
+	if own.Certificate == nil {
+		t.Errorf("status of a domain with its own certificate = %+v, want that certificate described", own)
+	}
+	if len(own.Warnings) != 1 || !strings.Contains(own.Warnings[0], "the certificate expires in 0 days") {
+		t.Errorf("warnings = %q, want only that the domain's own certificate expires in 0 days", own.Warnings)
 	}
 
 	a, err := harness.Get(h.Admin + "/dgate/metrics")
@@ -290,7 +303,7 @@ func TestHTTPSRefusals(t *testing.T) {
 				t.Context(), "caddy", "validate", "--config", c.Caddyfile, "--adapter", "caddyfile",
 			).CombinedOutput()
 			if err == nil || !regexp.MustCompile("(?s)"+tt.want).Match(out) {
-				t.Errorf("%v: %s", err, out)
+				t.Errorf("caddy validate = %v, want a failure that matches %q:\n%s", err, tt.want, out)
 			}
 		})
 	}

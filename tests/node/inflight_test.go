@@ -40,7 +40,7 @@ func testInFlight(t *testing.T) {
 			} {
 				answer := g.Do(harness.Request{Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/" + path})
 				if answer.Status != http.StatusNoContent {
-					t.Fatal(answer)
+					t.Fatalf("DELETE %s with requests in flight = %s, want 204", path, answer)
 				}
 			}
 		},
@@ -59,7 +59,7 @@ func testInFlight(t *testing.T) {
 				{"module", "script", fields{"payload": []byte(`throw new Error("at load")`)}},
 			} {
 				if err := g.TryPut(bad.kind, bad.name, bad.f); err == nil {
-					t.Errorf("%s %s was accepted", bad.kind, bad.name)
+					t.Errorf("the invalid %s %s was accepted, want an error", bad.kind, bad.name)
 				}
 			}
 		},

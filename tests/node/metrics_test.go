@@ -42,7 +42,7 @@ func testMetrics(t *testing.T) {
 		"/nowhere/planted": 404,
 	} {
 		if answer := g.Do(harness.Request{URL: path}); answer.Status != want {
-			t.Fatalf("%s: %s", path, answer)
+			t.Fatalf("GET %s = %s, want status %d", path, answer, want)
 		}
 	}
 
@@ -70,8 +70,11 @@ func testMetrics(t *testing.T) {
 		g.Shows(t, page, counted...)
 	}
 	shown := g.Page(t, "/dgate/metrics")
-	if strings.Contains(shown, "planted") || strings.Contains(shown, "caddy_") || strings.Contains(shown, "go_") {
-		t.Errorf("more than our own:\n%s", shown)
+	if strings.Contains(shown, "planted") {
+		t.Errorf("/dgate/metrics contains the word planted, want no text from paths or errors:\n%s", shown)
+	}
+	if strings.Contains(shown, "caddy_") || strings.Contains(shown, "go_") {
+		t.Errorf("/dgate/metrics has metrics of Caddy or Go, want only those of DGate:\n%s", shown)
 	}
 
 	for _, name := range []string{
@@ -80,7 +83,7 @@ func testMetrics(t *testing.T) {
 		`store_proposals_total{result="ok"}`, "script_vms", "table_build_duration_seconds_count",
 	} {
 		if !regexp.MustCompile(`(?m)^dgate_` + regexp.QuoteMeta(name) + ` [1-9]`).MatchString(shown) {
-			t.Errorf("no %s:\n%s", name, shown)
+			t.Errorf("dgate_%s is missing or 0, want a positive value:\n%s", name, shown)
 		}
 	}
 
@@ -110,14 +113,14 @@ func testMetrics(t *testing.T) {
 		} {
 			answer := g.Do(harness.Request{Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/" + key})
 			if answer.Status != http.StatusNoContent {
-				t.Fatalf("%s: %s", key, answer)
+				t.Fatalf("DELETE %s = %s, want 204", key, answer)
 			}
 		}
 
 		shown := g.Page(t, "/metrics")
 		for _, gone := range []string{`"plain"`, `"script"`, `"broken"`, `"up"`, `"down"`} {
 			if strings.Contains(shown, gone) {
-				t.Errorf("%s is still there:\n%s", gone, fixture.OwnMetrics(shown))
+				t.Errorf("the metrics show %s after its deletion, want it gone:\n%s", gone, fixture.OwnMetrics(shown))
 			}
 		}
 	})

@@ -68,9 +68,16 @@ func testStatsBlameTheRightParty(t *testing.T) {
 	g.AwaitCounts("/routes", "default/after 0 0 1", "default/before 0 0 1", "default/body 0 0 1", "default/plain 0 0 1",
 		"default/quota 1 1 0", "default/ 0 1 0", "default/cached 2 0 0", "default/half 2 0 0")
 	g.AwaitCounts("/services?sort=requests&limit=1", "default/s 3 0 1")
-	if total := fixture.QueryStats[traffic.Series](g, "").Total; total.Requests != 11 || total.Throttled != 1 ||
-		total.P99 == 0 {
-		t.Errorf("total: %+v", total)
+
+	total := fixture.QueryStats[traffic.Series](g, "").Total
+	if total.Requests != 11 {
+		t.Errorf("total of all routes = %+v, want 11 requests", total)
+	}
+	if total.Throttled != 1 {
+		t.Errorf("total of all routes = %+v, want 1 throttled request", total)
+	}
+	if total.P99 == 0 {
+		t.Errorf("total of all routes = %+v, want a 99th percentile of the latency", total)
 	}
 
 	for query, want := range map[string]tail.Event{
@@ -82,31 +89,62 @@ func testStatsBlameTheRightParty(t *testing.T) {
 		"status=404":      {Status: 404, Reason: "no route for /nowhere"},
 	} {
 		e := g.AwaitFailures(query, 1)[0]
-		if e.Status != want.Status || e.Service != want.Service || e.FailedUpstream != want.FailedUpstream ||
-			e.Consumer != want.Consumer ||
-			!strings.Contains(e.Reason, want.Reason) || e.Client != "127.0.0.1" || e.Namespace != "default" ||
-			e.Node == "" {
-			t.Errorf("%s: got %+v, want %+v", query, e, want)
+		if e.Status != want.Status {
+			t.Errorf("failure with %s = %+v, want status %d", query, e, want.Status)
+		}
+		if e.Service != want.Service {
+			t.Errorf("failure with %s blames the service %q, want %q", query, e.Service, want.Service)
+		}
+		if e.FailedUpstream != want.FailedUpstream {
+			t.Errorf("failure with %s blames the upstream %q, want %q", query, e.FailedUpstream, want.FailedUpstream)
+		}
+		if e.Consumer != want.Consumer {
+			t.Errorf("failure with %s names the consumer %q, want %q", query, e.Consumer, want.Consumer)
+		}
+		if !strings.Contains(e.Reason, want.Reason) {
+			t.Errorf("failure with %s gives the reason %q, want %q in it", query, e.Reason, want.Reason)
+		}
+
+		if e.Client != "127.0.0.1" {
+			t.Errorf("failure with %s came from %q, want 127.0.0.1", query, e.Client)
+		}
+		if e.Namespace != "default" {
+			t.Errorf("failure with %s is in the namespace %q, want default", query, e.Namespace)
+		}
+		if e.Node == "" {
+			t.Errorf("failure with %s = %+v, want it to name its node", query, e)
 		}
 	}
 
-	if e := fixture.QueryStats[traffic.Failures](g, "/failures?service=half").Events; len(e) == 0 ||
-		e[0].Status != http.StatusOK || e[0].FailedUpstream != dead.URL+"/v1" {
-		t.Errorf("the request that another upstream has served: %+v", e)
-	}
-	if u := fixture.QueryStats[traffic.Upstreams](
-		g,
-		"/upstreams",
-	).Upstreams; len(u) != 1 || u[0].URL != dead.URL+"/v1" ||
-		u[0].Healthy != 1 ||
-		u[0].Total != 2 {
-		t.Errorf("upstreams: %+v", u)
+	switch e := fixture.QueryStats[traffic.Failures](g, "/failures?service=half").Events; {
+	case len(e) == 0:
+		t.Error("the service half has no failures, want the request that its second upstream served")
+	case e[0].Status != http.StatusOK:
+		t.Errorf("failure of the service half = %+v, want the second upstream's status 200", e[0])
+	case e[0].FailedUpstream != dead.URL+"/v1":
+		t.Errorf("failure of the service half = %+v, want it to blame %s/v1", e[0], dead.URL)
 	}
 
-	if q := fixture.QueryStats[traffic.Quotas](g, "/quotas").Quotas; len(q) != 1 || q[0].Consumer != "globex" ||
-		q[0].Used != 1 || !slices.Equal(q[0].Of, []string{"route quota"}) {
-		t.Errorf("quotas: %+v", q)
+	switch u := fixture.QueryStats[traffic.Upstreams](g, "/upstreams").Upstreams; {
+	case len(u) != 1:
+		t.Errorf("failing upstreams = %+v, want one", u)
+	case u[0].URL != dead.URL+"/v1":
+		t.Errorf("failing upstream = %+v, want %s/v1", u[0], dead.URL)
+	case u[0].Healthy != 1 || u[0].Total != 2:
+		t.Errorf("failing upstream = %+v, want 1 of 2 healthy in its service", u[0])
 	}
+
+	switch q := fixture.QueryStats[traffic.Quotas](g, "/quotas").Quotas; {
+	case len(q) != 1:
+		t.Errorf("quotas in use = %+v, want one", q)
+	case q[0].Consumer != "globex":
+		t.Errorf("quota in use = %+v, want that of globex", q[0])
+	case q[0].Used != 1:
+		t.Errorf("quota of globex = %+v, want 1 request used", q[0])
+	case !slices.Equal(q[0].Of, []string{"route quota"}):
+		t.Errorf("quota of globex belongs to %q, want only the route quota", q[0].Of)
+	}
+
 	for line, want := range map[string]string{
 		"stats": "total", "stats routes": "(no route)", "stats services": "half", "stats failures": "globex",
 		"stats failures -o json":         `"consumer": "globex"`,
@@ -115,9 +153,12 @@ func testStatsBlameTheRightParty(t *testing.T) {
 		"stats upstreams":                "1/2", "stats quotas": "route quota",
 		"stats certificates": "no expiring certificates",
 	} {
-		if out := g.CLI(strings.Fields(line)...); !strings.Contains(out, want) || strings.Contains(out, "hidden") ||
-			strings.Contains(out, "secret-key") {
-			t.Errorf("%s: want %q and no secret:\n%s", line, want, out)
+		out := g.CLI(strings.Fields(line)...)
+		if !strings.Contains(out, want) {
+			t.Errorf("dgate-cli %s: want %q in the output:\n%s", line, want, out)
+		}
+		if strings.Contains(out, "hidden") || strings.Contains(out, "secret-key") {
+			t.Errorf("dgate-cli %s shows a query, body or API key, want none of them:\n%s", line, out)
 		}
 	}
 }
@@ -149,7 +190,7 @@ func TestStatsAcrossChanges(t *testing.T) {
 		),
 	})
 	if tested.Status != http.StatusOK {
-		t.Fatal(tested)
+		t.Fatalf("POST module-test = %s, want 200", tested)
 	}
 
 	id := g.Try("canary=100", route("new")).ID
@@ -163,7 +204,7 @@ func TestStatsAcrossChanges(t *testing.T) {
 	g.AwaitCounts("/routes", "default/new 0 0 1", "default/r 51 0 0")
 	g.AwaitCounts("/services", "default/s 51 0 1")
 	if e := g.AwaitFailures("", 1)[0]; e.Canary != id {
-		t.Errorf("%+v", e)
+		t.Errorf("failure during the canary = %+v, want it to name the canary %s", e, id)
 	}
 }
 
@@ -264,16 +305,16 @@ func TestStatsRespectNamespaces(t *testing.T) {
 	} {
 		if got := get(path + "?namespace=*"); !strings.Contains(got.Body, `"mine"`) ||
 			strings.Contains(got.Body, "other") {
-			t.Errorf("%s: %s", path, got)
+			t.Errorf("%s of all namespaces = %s, want the token's namespace and no other", path, got)
 		}
 		if got := get(path + "?namespace=other"); got.Status != http.StatusForbidden {
-			t.Errorf("%s of another namespace: %s", path, got)
+			t.Errorf("%s of another namespace = %s, want 403", path, got)
 		}
 	}
 
 	for _, query := range []string{"", "?route=x", "?service=x"} {
 		if got := get(query); !strings.Contains(got.Body, `"total":{"requests":1,`) {
-			t.Errorf("%s: %s", query, got)
+			t.Errorf("GET /dgate/stats%s = %s, want only the 1 request of the token's namespace", query, got)
 		}
 	}
 
@@ -289,7 +330,7 @@ func TestStatsRespectNamespaces(t *testing.T) {
 		"/routes?sort=name": "sort",
 	} {
 		if got := get(query); got.Status != http.StatusBadRequest || !strings.Contains(got.Body, name) {
-			t.Errorf("%s: %s", query, got)
+			t.Errorf("GET /dgate/stats%s = %s, want a 400 that names %q", query, got, name)
 		}
 	}
 }
