@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// candidate tries the other options of all policies at a time.
-func (a *across) candidate(mode string) {
+// startCandidate tries the other options of all policies at a time.
+func (a *across) startCandidate(mode string) {
 	a.T.Helper()
 	var all []fixture.Operation
 	for name, p := range crossedPolicies {
@@ -33,11 +33,12 @@ func (a *across) candidate(mode string) {
 	}
 }
 
-// rehearsed tries a policy whose other options are rehearsed: all is as without, and the report tells the difference.
-func (a *across) rehearsed(t *testing.T, name string) {
+// checkRehearsal tries a policy whose other options are rehearsed: all is as without, and the report tells the
+// difference.
+func (a *across) checkRehearsal(t *testing.T, name string) {
 	p := crossedPolicies[name]
-	a.holds(t, p, a.h3, "https://127.0.0.1:"+a.Env()["HTTPS_PORT"]+"/"+name, "a request")
-	a.holds(t, p, harness.Client, a.Site+"/"+name, "WebSocket", "events", "a request")
+	a.checkEnforced(t, p, a.h3, "https://127.0.0.1:"+a.Env()["HTTPS_PORT"]+"/"+name, "a request")
+	a.checkEnforced(t, p, harness.Client, a.Site+"/"+name, "WebSocket", "events", "a request")
 	a.seen[name] = a.clients
 	var answer struct{ Data *candidate.Report }
 	if err := harness.Await(func() error {
@@ -70,8 +71,8 @@ func (a *across) rehearsed(t *testing.T, name string) {
 	}
 }
 
-// canary tries a policy whose other options serve all clients. The first asks for what it has asked for before.
-func (a *across) canary(t *testing.T, name string) {
+// checkCanary tries a policy whose other options serve all clients. The first asks for what it has asked for before.
+func (a *across) checkCanary(t *testing.T, name string) {
 	p, client := crossedPolicies[name], a.seen[name]
 	for _, way := range []string{"a request", "WebSocket", "events"} {
 		before := a.up.Requests()
@@ -82,7 +83,7 @@ func (a *across) canary(t *testing.T, name string) {
 		case err != nil:
 			t.Errorf("%s to the canary failed with status %d: %v", way, status, err)
 		case p.silent && way == "WebSocket": // the handshake shows nothing of this policy
-		case !shows(status, header, p.changed):
+		case !hasStatusOrHeader(status, header, p.changed):
 			t.Errorf("%s to the canary: status %d with %v, want %s", way, status, header, p.changed)
 		}
 
@@ -99,8 +100,8 @@ func (a *across) canary(t *testing.T, name string) {
 	}
 }
 
-// cached has caches tell the answers of the canary, which runs, from the others.
-func (a *across) cached(t *testing.T) {
+// checkCanaryCaching has caches tell the answers of the canary, which runs, from the others.
+func (a *across) checkCanaryCaching(t *testing.T) {
 	page := harness.Request{URL: fmt.Sprint("/cache?n=", a.seen["cache"])} // both have it
 	want := func(req harness.Request, begins string) {
 		t.Helper()
@@ -117,9 +118,11 @@ func (a *across) cached(t *testing.T) {
 
 	purged := harness.Request{URL: "/cache/purged"}
 	a.Do(harness.Request{Method: "PURGE", URL: purged.URL})
-	a.abort()
+	a.abortCandidate()
 	want(page, "dgate; hit; ttl=3")
 	want(purged, "dgate; fwd=uri-miss")
 }
 
-func (a *across) abort() { a.Do(harness.Request{Method: "DELETE", URL: a.Admin + "/dgate/candidate"}) }
+func (a *across) abortCandidate() {
+	a.Do(harness.Request{Method: "DELETE", URL: a.Admin + "/dgate/candidate"})
+}

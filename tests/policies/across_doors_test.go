@@ -21,15 +21,15 @@ var doors = []struct {
 	name string
 	pass func(c *crossing, t *testing.T)
 }{
-	{"admin API", (*crossing).api},
-	{"dgate-cli", (*crossing).cli},
-	{"console", (*crossing).console},
-	{"candidate", (*crossing).candidate},
-	{"revert", (*crossing).revert},
-	{"rollback", (*crossing).rollback},
+	{"admin API", (*crossing).checkAdminAPI},
+	{"dgate-cli", (*crossing).checkCLI},
+	{"console", (*crossing).checkConsole},
+	{"candidate", (*crossing).checkCandidate},
+	{"revert", (*crossing).checkRevert},
+	{"rollback", (*crossing).checkRollback},
 }
 
-func (c *crossing) api(t *testing.T) {
+func (c *crossing) checkAdminAPI(t *testing.T) {
 	list, path := c.path()
 	want := func(answer *harness.Answer, status int) *harness.Answer {
 		t.Helper()
@@ -55,10 +55,10 @@ func (c *crossing) api(t *testing.T) {
 	want(c.send(t, http.MethodDelete, path, nil, http.Header{"If-Match": {tag}}), http.StatusNoContent)
 	want(c.send(t, http.MethodGet, path, nil, nil), http.StatusNotFound)
 	want(c.store(t, http.Header{"If-None-Match": {"*"}}), http.StatusCreated)
-	c.same(t, "PUT")
+	c.expectOriginal(t, "PUT")
 }
 
-func (c *crossing) cli(t *testing.T) {
+func (c *crossing) checkCLI(t *testing.T) {
 	c.command(t, "delete", "x")
 	args := []string{"x"}
 	for name, value := range c.put {
@@ -70,7 +70,7 @@ func (c *crossing) cli(t *testing.T) {
 	}
 
 	c.command(t, "create", args...)
-	c.same(t, "create")
+	c.expectOriginal(t, "create")
 	c.change(t)
 	for _, text := range []string{c.command(t, "get", "x"), c.command(t, "list")} {
 		if !strings.Contains(text, `"x"`) {
@@ -89,7 +89,7 @@ func (c *crossing) change(t *testing.T) {
 		args = []string{"tags=b"}
 	}
 	c.command(t, "set", append([]string{"x"}, args...)...)
-	if cmp.Equal(c.is, c.now(t)) {
+	if cmp.Equal(c.is, c.readStored(t)) {
 		t.Error("set has changed nothing")
 	}
 }
@@ -100,11 +100,11 @@ func (c *crossing) reset(t *testing.T) {
 	if answer := c.store(t, nil); answer.Status/100 != 2 {
 		t.Fatalf("storing the original %s again: want 2xx, got %s", c.kind.Name, answer)
 	}
-	c.same(t, "PUT")
+	c.expectOriginal(t, "PUT")
 }
 
-// form changes fields of the resource as the form of the console does; nil takes one out.
-func (c *crossing) form(t *testing.T, query string, change fields) (said string) {
+// saveForm changes fields of the resource as the form of the console does; nil takes one out.
+func (c *crossing) saveForm(t *testing.T, query string, change fields) (said string) {
 	t.Helper()
 	_, path := c.path()
 	var stored struct{ Data fields }
@@ -129,9 +129,9 @@ func (c *crossing) form(t *testing.T, query string, change fields) (said string)
 	return answer.Body
 }
 
-// console saves the form, and does what is shown beside it: a resource file and a command.
-func (c *crossing) console(t *testing.T) {
-	if said := c.form(t, "?dryRun=true", nil); !strings.Contains(said, `"unchanged"`) {
+// checkConsole saves the form, and does what is shown beside it: a resource file and a command.
+func (c *crossing) checkConsole(t *testing.T) {
+	if said := c.saveForm(t, "?dryRun=true", nil); !strings.Contains(said, `"unchanged"`) {
 		t.Errorf("a form that nobody has touched changes something: %s", said)
 	}
 	file := filepath.Join(t.TempDir(), "x.yaml")
@@ -150,22 +150,22 @@ func (c *crossing) console(t *testing.T) {
 		}
 	}
 
-	c.form(t, "", emptied)
-	least := c.now(t)
+	c.saveForm(t, "", emptied)
+	least := c.readStored(t)
 	c.reset(t)
 	response := maps.Clone(least)
 	response["version"] = 1 // by which the console knows that a false may be inherited
 	_, command := c.writes(t, c.kind, response, c.is)
-	c.run(t, words(command)[1:]...)
-	if diff := cmp.Diff(least, c.now(t)); diff != "" || cmp.Equal(least, c.is) {
+	c.run(t, shellWords(command)[1:]...)
+	if diff := cmp.Diff(least, c.readStored(t)); diff != "" || cmp.Equal(least, c.is) {
 		t.Errorf("%s (-form +command):\n%s", command, diff)
 	}
 
 	c.reset(t)
 }
 
-// words are those of a command for a shell.
-func words(command string) (all []string) {
+// shellWords splits a shell command into its words.
+func shellWords(command string) (all []string) {
 	quoted, word := false, ""
 	for i := 0; i < len(command); i++ {
 		switch char := command[i]; {
@@ -184,10 +184,10 @@ func words(command string) (all []string) {
 	return append(all, word)
 }
 
-// candidate changes it together with a route that can be tried.
-func (c *crossing) candidate(t *testing.T) {
+// checkCandidate changes it together with a route that can be tried.
+func (c *crossing) checkCandidate(t *testing.T) {
 	c.change(t)
-	changed := c.now(t)
+	changed := c.readStored(t)
 	c.reset(t)
 	delete(changed, "text")
 
@@ -209,9 +209,9 @@ func (c *crossing) candidate(t *testing.T) {
 		t.Fatalf("starting a rehearsal of the changed %s: want 200, got %s", c.kind.Name, answer)
 	}
 
-	c.same(t, "a rehearsal")
+	c.expectOriginal(t, "a rehearsal")
 	c.run(t, "candidate", "promote")
-	now := c.now(t)
+	now := c.readStored(t)
 	delete(now, "text")
 	if diff := cmp.Diff(changed, now); diff != "" {
 		t.Errorf("(-candidate +promoted):\n%s", diff)
@@ -220,20 +220,20 @@ func (c *crossing) candidate(t *testing.T) {
 	c.reset(t)
 }
 
-func (c *crossing) revert(t *testing.T) {
+func (c *crossing) checkRevert(t *testing.T) {
 	revert := []string{"revert", "--yes"}
 	if c.kind.IsCredential {
 		revert = append(revert, "--credentials=restore")
 	}
 	c.change(t)
 	c.run(t, append(revert, fmt.Sprint(c.History(1)[0]))...)
-	c.same(t, "revert of a change")
+	c.expectOriginal(t, "revert of a change")
 	c.command(t, "delete", "x")
 	c.run(t, append(revert, fmt.Sprint(c.History(1)[0]))...)
-	c.same(t, "revert of a delete")
+	c.expectOriginal(t, "revert of a delete")
 }
 
-func (c *crossing) rollback(t *testing.T) {
+func (c *crossing) checkRollback(t *testing.T) {
 	c.change(t)
 	said := c.run(t, "history", "show", fmt.Sprint(c.History(1)[0]))
 	for _, f := range c.kind.Fields {
@@ -248,12 +248,12 @@ func (c *crossing) rollback(t *testing.T) {
 		t.Errorf("history show does not name the changed kind %s:\n%s", c.kind.Name, said)
 	}
 
-	changed := c.now(t)
+	changed := c.readStored(t)
 	c.command(t, "delete", "x")
 	answer := c.send(
 		t, http.MethodPost, c.Admin+"/dgate/history/rollback", fields{"kind": c.kind.Name, "key": c.key()}, nil,
 	)
-	if diff := cmp.Diff(changed, c.now(t)); diff != "" {
+	if diff := cmp.Diff(changed, c.readStored(t)); diff != "" {
 		t.Errorf("(-before +rolled back):\n%s%s", diff, answer)
 	}
 

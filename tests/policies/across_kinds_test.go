@@ -133,8 +133,8 @@ func (c *crossing) store(t *testing.T, header http.Header) *harness.Answer {
 	return c.send(t, http.MethodPut, path, c.put, header)
 }
 
-// now is what there is, without what the store adds; nil for nothing.
-func (c *crossing) now(t *testing.T) map[string]any {
+// readStored returns the resource without the fields that the store adds, or nil if it does not exist.
+func (c *crossing) readStored(t *testing.T) map[string]any {
 	t.Helper()
 	_, path := c.path()
 	answer := c.send(t, http.MethodGet, path, nil, nil)
@@ -161,10 +161,10 @@ func (c *crossing) now(t *testing.T) map[string]any {
 	return got.Data
 }
 
-// same wants the resource to be as it was first.
-func (c *crossing) same(t *testing.T, after string) {
+// expectOriginal wants the resource to be as it was first.
+func (c *crossing) expectOriginal(t *testing.T, after string) {
 	t.Helper()
-	if diff := cmp.Diff(c.is, c.now(t)); diff != "" {
+	if diff := cmp.Diff(c.is, c.readStored(t)); diff != "" {
 		t.Errorf("after %s (-before +now):\n%s", after, diff)
 	}
 }
@@ -195,9 +195,9 @@ func (c *crossing) command(t *testing.T, verb string, args ...string) string {
 	return c.run(t, append(all, args...)...)
 }
 
-// files takes all resources through an export, and gives what there is after it was applied to changed ones and to
-// none.
-func files(t *testing.T, all []*crossing) (changed, deleted map[*crossing]any) {
+// exportAndReapply takes all resources through an export, and gives what there is after it was applied to changed ones
+// and to none.
+func exportAndReapply(t *testing.T, all []*crossing) (changed, deleted map[*crossing]any) {
 	file := filepath.Join(t.TempDir(), "all.yaml")
 	if err := os.WriteFile(file, []byte(all[0].run(t, "export", "--documents")), 0o600); err != nil {
 		t.Fatal(err)
@@ -210,7 +210,7 @@ func files(t *testing.T, all []*crossing) (changed, deleted map[*crossing]any) {
 		all[0].run(t, "apply", "-f", file, "--yes")
 		is := map[*crossing]any{}
 		for _, c := range all {
-			is[c] = c.now(t)
+			is[c] = c.readStored(t)
 		}
 		return is
 	}
@@ -228,9 +228,9 @@ func files(t *testing.T, all []*crossing) (changed, deleted map[*crossing]any) {
 	return changed, apply()
 }
 
-// startKinds runs a Caddy whose site has the routes of the namespace shop, with what the resources of crossedKinds
-// need.
-func startKinds(t *testing.T) *fixture.Gateway {
+// startKindsGateway runs a Caddy whose site has the routes of the namespace shop, with what the resources of
+// crossedKinds need.
+func startKindsGateway(t *testing.T) *fixture.Gateway {
 	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}", "\tdgate {\n\t\tnamespace shop\n\t}\n}"))
 	base := []fixture.Operation{{Kind: "namespace", Put: fields{"name": "shop"}}}
 	for kind, f := range map[string]fields{
@@ -250,8 +250,8 @@ func startKinds(t *testing.T) *fixture.Gateway {
 	return g
 }
 
-// cross stores the resource of a kind, and looks whether it has all fields.
-func (c *crossing) cross(t *testing.T, text string) {
+// createWithAllFields stores the resource of a kind, and looks whether it has all fields.
+func (c *crossing) createWithAllFields(t *testing.T, text string) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(text), &c.put); err != nil {
 		t.Fatalf("decoding the fields of the %s: %v", c.kind.Name, err)
@@ -260,7 +260,7 @@ func (c *crossing) cross(t *testing.T, text string) {
 		t.Fatalf("creating the %s: want 201, got %s", c.kind.Name, answer)
 	}
 
-	c.is = c.now(t)
+	c.is = c.readStored(t)
 	for _, field := range c.kind.Fields {
 		if _, put := c.put[field.Name]; !put && c.is[field.Name] == nil {
 			t.Errorf("add a value for the field %s to %s in crossedKinds", field.Name, c.kind.Name)
@@ -274,7 +274,7 @@ func (c *crossing) cross(t *testing.T, text string) {
 // TestAcrossKinds takes a resource of each kind through each door, or has the reason why it does not go through.
 func TestAcrossKinds(t *testing.T) {
 	t.Parallel()
-	g, writes := startKinds(t), newConsoleWriter(t)
+	g, writes := startKindsGateway(t), newConsoleWriter(t)
 	cert, key := resourcetest.Certificate(t, "x.test")
 	text := strings.NewReplacer(
 		"{$CERT}", strings.ReplaceAll(cert, "\n", `\n`), "{$KEY}", strings.ReplaceAll(key, "\n", `\n`),
@@ -293,14 +293,14 @@ func TestAcrossKinds(t *testing.T) {
 			t.Fatalf("add the kind %s to crossedKinds, with a value for each field", kind.Name)
 		}
 		c := &crossing{Gateway: g, kind: kind, writes: writes}
-		c.cross(t, text.Replace(of.fields))
+		c.createWithAllFields(t, text.Replace(of.fields))
 		for _, door := range doors {
 			table.try(t, kind.Name, door.name, "", func(t *testing.T) { door.pass(c, t) })
 		}
 		all = append(all, c)
 	}
 
-	changed, deleted := files(t, all)
+	changed, deleted := exportAndReapply(t, all)
 	for _, c := range all {
 		table.try(t, c.kind.Name, "files", "", func(t *testing.T) {
 			for after, now := range map[string]any{"apply": changed[c], "delete and apply": deleted[c]} {
@@ -314,15 +314,15 @@ func TestAcrossKinds(t *testing.T) {
 		}
 	}
 
-	backup(t, all)
+	deleteAndRestore(t, all)
 	for _, c := range all {
-		table.try(t, c.kind.Name, "backup", "", func(t *testing.T) { c.same(t, "restore") })
+		table.try(t, c.kind.Name, "backup", "", func(t *testing.T) { c.expectOriginal(t, "restore") })
 	}
 	t.Log(table)
 }
 
-// backup deletes all resources, and restores them.
-func backup(t *testing.T, all []*crossing) {
+// deleteAndRestore deletes all resources, and restores them.
+func deleteAndRestore(t *testing.T, all []*crossing) {
 	file := filepath.Join(t.TempDir(), "backup")
 	all[0].run(t, "backup", "-o", file)
 	for _, c := range slices.Backward(all) {

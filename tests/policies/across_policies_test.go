@@ -342,20 +342,32 @@ func TestAcrossPolicies(t *testing.T) {
 			notOnSites = "it is no directive"
 		}
 
-		g.try(t, name, "WebSocket", "", func(t *testing.T) { a.holds(t, p, site, a.Site+"/"+name, "WebSocket") })
-		g.try(t, name, "events", "", func(t *testing.T) { a.holds(t, p, site, a.Site+"/"+name, "events") })
+		g.try(
+			t,
+			name,
+			"WebSocket",
+			"",
+			func(t *testing.T) { a.checkEnforced(t, p, site, a.Site+"/"+name, "WebSocket") },
+		)
+		g.try(t, name, "events", "", func(t *testing.T) { a.checkEnforced(t, p, site, a.Site+"/"+name, "events") })
 		g.try(t, name, "HTTP/3", "", func(t *testing.T) {
-			a.holds(t, p, a.h3, h3+"/"+name, all...)
+			a.checkEnforced(t, p, a.h3, h3+"/"+name, all...)
 			if notOnSites == "" {
-				a.holds(t, p, a.h3, h3+"/js/"+name, all...)
+				a.checkEnforced(t, p, a.h3, h3+"/js/"+name, all...)
 			}
 		})
 
 		g.try(t, name, "directive", notOnSites, func(t *testing.T) {
-			a.holds(t, p, site, a.Site+"/site/"+name, all...)
-			a.holds(t, p, site, a.Site+"/front/"+name, all...)
+			a.checkEnforced(t, p, site, a.Site+"/site/"+name, all...)
+			a.checkEnforced(t, p, site, a.Site+"/front/"+name, all...)
 		})
-		g.try(t, name, "dgate_js", notOnSites, func(t *testing.T) { a.holds(t, p, site, a.Site+"/js/"+name, all...) })
+		g.try(
+			t,
+			name,
+			"dgate_js",
+			notOnSites,
+			func(t *testing.T) { a.checkEnforced(t, p, site, a.Site+"/js/"+name, all...) },
+		)
 	}
 
 	for _, path := range []string{"/cache", "/cache", "/cache/purged"} {
@@ -368,23 +380,23 @@ func TestAcrossPolicies(t *testing.T) {
 	})
 
 	for _, name := range names {
-		g.try(t, name, "logs", "", func(t *testing.T) { a.logged(t, name) })
+		g.try(t, name, "logs", "", func(t *testing.T) { a.checkLogAndMetrics(t, name) })
 	}
-	a.candidate("rehearse=1h")
+	a.startCandidate("rehearse=1h")
 	for _, name := range names {
-		g.try(t, name, "rehearsal", "", func(t *testing.T) { a.rehearsed(t, name) })
+		g.try(t, name, "rehearsal", "", func(t *testing.T) { a.checkRehearsal(t, name) })
 	}
 	if a.others.Requests() != 0 {
 		t.Error("a mirror has sent a copy in a rehearsal")
 	}
 
-	a.abort()
-	a.candidate("canary=100")
+	a.abortCandidate()
+	a.startCandidate("canary=100")
 	for _, name := range names {
-		g.try(t, name, "canary", "", func(t *testing.T) { a.canary(t, name) })
+		g.try(t, name, "canary", "", func(t *testing.T) { a.checkCanary(t, name) })
 	}
 
-	a.cached(t)
+	a.checkCanaryCaching(t)
 	if err := harness.Await(func() error {
 		if a.others.Requests() != 2 {
 			return fmt.Errorf(
@@ -399,8 +411,8 @@ func TestAcrossPolicies(t *testing.T) {
 	t.Log(g)
 }
 
-// logged looks for what the access log and the metrics have of requests to the route of a policy.
-func (a *across) logged(t *testing.T, name string) {
+// checkLogAndMetrics looks for what the access log and the metrics have of requests to the route of a policy.
+func (a *across) checkLogAndMetrics(t *testing.T, name string) {
 	p := crossedPolicies[name]
 	if p.logged == "" {
 		p.logged = `"policy":"` + name + `","reason":"[^"]+"`

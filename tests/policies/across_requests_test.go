@@ -33,8 +33,8 @@ func (a *across) expand(text string) string {
 	return text
 }
 
-// holds tries a policy at a URL in some ways: who may pass gets to the upstream, who may not does not.
-func (a *across) holds(t *testing.T, p crossed, client *http.Client, url string, in ...string) {
+// checkEnforced tries a policy at a URL in some ways: who may pass gets to the upstream, who may not does not.
+func (a *across) checkEnforced(t *testing.T, p crossed, client *http.Client, url string, in ...string) {
 	for _, way := range in {
 		a.clients++
 		url := fmt.Sprintf("%s?n=%d", url, a.clients)
@@ -52,7 +52,7 @@ func (a *across) holds(t *testing.T, p crossed, client *http.Client, url string,
 			t.Errorf("%s that may pass made %d upstream requests, want 1", way, after-before)
 			continue
 		}
-		if !shows(status, header, p.shows) && !(p.silent && way == "WebSocket") {
+		if !hasStatusOrHeader(status, header, p.shows) && !(p.silent && way == "WebSocket") {
 			t.Errorf("%s: the answer lacks %q: %v", way, p.shows, header)
 		}
 
@@ -77,8 +77,8 @@ func (a *across) holds(t *testing.T, p crossed, client *http.Client, url string,
 	}
 }
 
-// shows tells whether an answer has a status, or a header that begins with a value.
-func shows(status int, header http.Header, want string) bool {
+// hasStatusOrHeader tells whether an answer has a status, or a header that begins with a value.
+func hasStatusOrHeader(status int, header http.Header, want string) bool {
 	name, value, isHeader := strings.Cut(want, ": ")
 	if !isHeader {
 		return want == "" || want == fmt.Sprint(status)

@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-func TestAddressOrKey(t *testing.T) {
+func TestEitherAddressOrKeyAdmitsRequest(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartWithKey(t, harness.Replace(
 		fixture.Caddyfile, "\tdgate {\n", "servers {\ntrusted_proxies static 127.0.0.1\n}\n\tdgate {\n",

@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/llmtest"
 )
 
-func models(entries ...fields) fields {
+func fastModelStep(entries ...fields) fields {
 	return fixture.With("llm", fields{"models": fields{"fast": entries}})
 }
 
@@ -54,9 +54,9 @@ func awaitUsage(g *fixture.Gateway, consumer string, want map[string]llmtest.Tok
 	})
 }
 
-// TestLLMCounts: the provider's counts reach the budget, the log, the metrics and the usage, in any order of the steps,
-// on all proxy paths, and beside other features.
-func TestLLMCounts(t *testing.T) {
+// TestLLMTokensReachBudgetAndReports: the provider's counts reach the budget, the log, the metrics and the usage, in
+// any order of the steps, on all proxy paths, and beside other features.
+func TestLLMTokensReachBudgetAndReports(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartLLM(t)
 	llm := fixture.With("llm", fields{})
@@ -144,8 +144,9 @@ func TestLLMCounts(t *testing.T) {
 	awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{})
 }
 
-// TestLLMAborts: a response without usage is charged by estimate, and the route can change while a stream is open.
-func TestLLMAborts(t *testing.T) {
+// TestLLMAbortedResponsesAreEstimated: a response without usage is charged by estimate, and the route can change while
+// a stream is open.
+func TestLLMAbortedResponsesAreEstimated(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartLLM(t)
 	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e9), fixture.With("llm", fields{})))

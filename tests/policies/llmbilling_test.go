@@ -44,7 +44,8 @@ func TestLLMTimeouts(t *testing.T) {
 	slow := fields{"service": "silent", "model": "slow"}
 	quota := fixture.With("rate-limit", fields{"name": "calls", "limit": 77, "window": "month"})
 	for status, llm := range map[string]fields{
-		" 504 ": models(slow), " 200 ": models(fields{"service": "spare", "model": "down"}, slow, fields{}),
+		" 504 ": fastModelStep(slow),
+		" 200 ": fastModelStep(fields{"service": "spare", "model": "down"}, slow, fields{}),
 	} {
 		g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e6), llm, quota))
 		g.WantText("the response", g.Do(g.Call(fixture.ChatPath, "fast", false, "")).String(), status)
@@ -101,7 +102,7 @@ func TestLLMOrdinaryCalls(t *testing.T) {
 		g.WantText(c[0], send(c[0], c[1], ""), " 400 ", c[2])
 	}
 
-	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e6), models(fields{})))
+	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e6), fastModelStep(fields{})))
 	for _, c := range calls {
 		g.WantText("with models, "+c[0], send(c[0], c[1], c[2]), " 400 ")
 	}

@@ -60,7 +60,7 @@ func TestSDKClients(t *testing.T) {
 	g.Service("openai", fields{"credential": fields{"secret": "openai"}, "retryOn": []int{429}}, openAI.URL)
 	g.Put("route", "aliases", fields{
 		"paths": []string{"/aliases/*"}, "rewrite": "/v1/{*}", "service": "openai",
-		"use": []fields{models(fields{"model": "gpt"}, fields{"service": "local", "model": "qwen"})},
+		"use": []fields{fastModelStep(fields{"model": "gpt"}, fields{"service": "local", "model": "qwen"})},
 	})
 
 	// The steps of the namespace now skip the MCP route.

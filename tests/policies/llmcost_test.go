@@ -133,7 +133,11 @@ func TestCostAtRunTime(t *testing.T) {
 func TestCostReservations(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartLLM(t)
-	g.Put("route", "llm", fixture.LLMRoute(costBudget(1), models(fields{"price": fields{"input": 0, "output": 200}})))
+	g.Put(
+		"route",
+		"llm",
+		fixture.LLMRoute(costBudget(1), fastModelStep(fields{"price": fields{"input": 0, "output": 200}})),
+	)
 	for range 2 { // 0.82 each
 		res := g.Open(g.Call(fixture.ChatPath, "fast", true, "hang"))
 		t.Cleanup(func() { _ = res.Body.Close() })
@@ -146,7 +150,7 @@ func TestCostChecks(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartLLM(t)
 	route := func(steps ...fields) error { return g.TryPut("route", "llm", fixture.LLMRoute(steps...)) }
-	price := func(text string) error { return route(models(fields{"price": json.RawMessage(text)})) }
+	price := func(text string) error { return route(fastModelStep(fields{"price": json.RawMessage(text)})) }
 
 	service := func(name string, steps ...fields) error {
 		return g.TryPut("service", name, fields{
@@ -155,7 +159,7 @@ func TestCostChecks(t *testing.T) {
 	}
 
 	paid, anyModel := fields{"price": flatPrice(1)}, fixture.With("llm", fields{})
-	mixed := models(paid, fields{"service": "spare"})
+	mixed := fastModelStep(paid, fields{"service": "spare"})
 	const accepted = "<nil>"
 	for i, tt := range []struct {
 		err  error
@@ -170,8 +174,8 @@ func TestCostChecks(t *testing.T) {
 		{price(`{"input":1,"output":1,"tiers":["flex"]}`), "price.tiers must have a factor for each tier"},
 		{price(`{"input":1,"output":1,"tiers":{"flex":-1}}`), "price.tiers.flex must be a number from 0"},
 		{price(`{"input":1,"output":1,"tiers":{"default":2}}`), "which is the default tier"},
-		{route(costBudget(50001), models(paid)), "must be from 1 to 50000"},
-		{route(costBudget(0.5), models(paid)), "must be an integer"},
+		{route(costBudget(50001), fastModelStep(paid)), "must be from 1 to 50000"},
+		{route(costBudget(0.5), fastModelStep(paid)), "must be an integer"},
 		{route(costBudget(1)), "add llm"},
 		{route(costBudget(1), anyModel), "list the models in llm.models"},
 		{route(costBudget(1), mixed), "give llm.models.fast[1] one"},

@@ -39,7 +39,7 @@ func TestLLMFailover(t *testing.T) {
 
 	last := fields{"service": "spare", "model": "small"}
 	for _, modules := range [][]string{nil, {"rescue"}} {
-		route := fixture.LLMRoute(fixture.Budget(1e9), models(
+		route := fixture.LLMRoute(fixture.Budget(1e9), fastModelStep(
 			fields{"service": "dead"}, fields{"service": "silent"}, fields{"service": "endless"},
 			fields{"service": "keyless"}, fields{"model": "big"}, last,
 		))
@@ -95,7 +95,7 @@ func TestLLMFailover(t *testing.T) {
 	g.WantText("the audit", g.CLI("audit", "-o", "json"), `"sharesServiceWith": "paid"`)
 	g.WantText(
 		"a missing service",
-		fmt.Sprint(g.TryPut("route", "llm", fixture.LLMRoute(models(fields{"service": "spar"})))),
+		fmt.Sprint(g.TryPut("route", "llm", fixture.LLMRoute(fastModelStep(fields{"service": "spar"})))),
 		"use[1].llm.models.fast[0].service",
 	)
 }
@@ -183,8 +183,8 @@ func TestLLMRejections(t *testing.T) {
 	)
 }
 
-// TestLLMNeedsUsage: no change leaves a route with a budget that nothing charges.
-func TestLLMNeedsUsage(t *testing.T) {
+// TestLLMStepIsRequiredByTokenBudgets: no change leaves a route with a budget that nothing charges.
+func TestLLMStepIsRequiredByTokenBudgets(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartLLM(t)
 	llm := fixture.With("llm", fields{})
@@ -229,12 +229,12 @@ func TestLLMCandidates(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartLLM(t)
 	big, small := fields{"model": "big"}, fields{"service": "spare", "model": "small"}
-	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e9), models(small, big)))
+	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1e9), fastModelStep(small, big)))
 
 	route := func(steps ...fields) fixture.Operation {
 		return fixture.Operation{Kind: "route", Put: fixture.LLMRoute(steps...)}
 	}
-	tagged := route(fixture.Budget(1e9), models(small, big))
+	tagged := route(fixture.Budget(1e9), fastModelStep(small, big))
 	tagged.Put["tags"] = []string{"new"}
 
 	for _, tt := range []struct {
@@ -243,8 +243,8 @@ func TestLLMCandidates(t *testing.T) {
 	}{
 		{tagged, "", candidate.Unchanged},
 		{tagged, "status=429&only=spare", "failed over"},
-		{route(fixture.Budget(1e9), models(fields{"service": "spare", "model": "tiny"})), "", "request body"},
-		{route(fixture.Budget(1e9), models(fields{"model": "small"}, big)), "", "upstream"},
+		{route(fixture.Budget(1e9), fastModelStep(fields{"service": "spare", "model": "tiny"})), "", "request body"},
+		{route(fixture.Budget(1e9), fastModelStep(fields{"model": "small"}, big)), "", "upstream"},
 		{
 			fixture.Operation{
 				Kind: "service",
@@ -274,7 +274,7 @@ func TestLLMCandidates(t *testing.T) {
 		g.CLI("candidate", "abort")
 	}
 
-	g.Try("canary=100", route(fixture.Budget(1e9), models(fields{"service": "new", "model": "tiny"})),
+	g.Try("canary=100", route(fixture.Budget(1e9), fastModelStep(fields{"service": "new", "model": "tiny"})),
 		fixture.Operation{
 			Kind: "service",
 			Put:  fields{"name": "new", "urls": []string{g.Spare.URL}, "credential": fields{"secret": "spare"}},

@@ -47,8 +47,8 @@ func startScriptedLLM(t *testing.T) (_ *fixture.LLMGateway, post func(consumer, 
 	}
 }
 
-// TestLLMReferences: only the consumer that got an ID can refer to it.
-func TestLLMReferences(t *testing.T) {
+// TestLLMStoredIDsBelongToTheirConsumer: only the consumer that got an ID can refer to it.
+func TestLLMStoredIDsBelongToTheirConsumer(t *testing.T) {
 	t.Parallel()
 	g, post := startScriptedLLM(t)
 	const path = "/v1/responses"

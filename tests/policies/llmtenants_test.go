@@ -38,7 +38,7 @@ func TestLLMIsolation(t *testing.T) {
 
 	route := fixture.LLMRoute()
 	route["use"] = []fields{
-		models(
+		fastModelStep(
 			fields{},
 		),
 		fixture.With("key-auth", fields{"forward": true}),

@@ -199,7 +199,7 @@ func TestRulesOfReplacedProxies(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := startOpenSites(t, "", one(tt.site), publicApp)
+			g := startOpenSites(t, "", singleSite(tt.site), publicApp)
 
 			if skipped := g.reachesApp("site", "GET /api/a"); skipped != tt.skipped {
 				t.Errorf("the request reaches the application: %t", skipped)
@@ -211,7 +211,7 @@ func TestRulesOfReplacedProxies(t *testing.T) {
 	t.Run("declared as open", func(t *testing.T) {
 		t.Parallel()
 		site := api + "@rest not path /api/*; handle @rest { " + login + " reverse_proxy APP }"
-		startOpenSites(t, "", one(site), publicApp).expectReport(false, "rule-after-dgate", "")
+		startOpenSites(t, "", singleSite(site), publicApp).expectReport(false, "rule-after-dgate", "")
 	})
 }
 
@@ -292,35 +292,50 @@ func TestUnguardedProxies(t *testing.T) {
 		open    bool
 	}{
 		"block within the route": {
-			one("dgate; handle /api/* { reverse_proxy APP }"),
+			singleSite("dgate; handle /api/* { reverse_proxy APP }"),
 			"paths: [/*]",
 			"GET /api/a",
 			true,
 		},
 		"block by header": {
-			one("@ws header X-Upgrade 1; handle @ws { reverse_proxy APP }; handle { dgate }"), api,
+			singleSite("@ws header X-Upgrade 1; handle @ws { reverse_proxy APP }; handle { dgate }"), api,
 			"GET /api/a X-Upgrade=1", true,
 		},
 		"block with not": {
-			one("@app not path /static/*; handle @app { reverse_proxy APP }; dgate"),
+			singleSite("@app not path /static/*; handle @app { reverse_proxy APP }; dgate"),
 			api,
 			"GET /api/a",
 			true,
 		},
-		"block by address": {one("handle @outside { reverse_proxy APP }; dgate"), api, "GET /api/a", true},
+		"block by address": {singleSite("handle @outside { reverse_proxy APP }; dgate"), api, "GET /api/a", true},
 		"dgate in one block": {
-			one("handle /v2/* { dgate };" + rest),
+			singleSite("handle /v2/* { dgate };" + rest),
 			"paths: [/v2/*, /api/*]",
 			"GET /api/a",
 			true,
 		},
-		"other spelling":             {one("dgate /v2/*; reverse_proxy localhostPORT_OF_APP"), api, "GET /api/a", true},
-		"stripped, then fallthrough": {one("handle_path /api/* { " + fallThru + " }"), api, "GET /api/a", true},
-		"second prefix": {
-			one("handle /api/* { dgate }; handle_path /old/* { reverse_proxy APP }"), api, "GET /old/api/a", true,
+		"other spelling": {
+			singleSite("dgate /v2/*; reverse_proxy localhostPORT_OF_APP"),
+			api,
+			"GET /api/a",
+			true,
 		},
-		"route strips its path": {one("handle /api/* { dgate };" + rest), api + ", stripPath: true", "GET /a", true},
-		"route of another host": {one(fallThru), api + ", hosts: [shop]", "GET /api/a", true},
+		"stripped, then fallthrough": {singleSite("handle_path /api/* { " + fallThru + " }"), api, "GET /api/a", true},
+		"second prefix": {
+			singleSite(
+				"handle /api/* { dgate }; handle_path /old/* { reverse_proxy APP }",
+			),
+			api,
+			"GET /old/api/a",
+			true,
+		},
+		"route strips its path": {
+			singleSite("handle /api/* { dgate };" + rest),
+			api + ", stripPath: true",
+			"GET /a",
+			true,
+		},
+		"route of another host": {singleSite(fallThru), api + ", hosts: [shop]", "GET /api/a", true},
 		"second site": {
 			map[string]string{"shop": "dgate", "site": "reverse_proxy APP"},
 			api,
@@ -334,15 +349,30 @@ func TestUnguardedProxies(t *testing.T) {
 		},
 
 		"proxy by header, excluded": {
-			one("@ws header X-Upgrade 1; reverse_proxy @ws OTHER; @api { path /api/*; not header X-Upgrade 1 };" +
-				"dgate @api; reverse_proxy APP"), api, "GET /api/a X-Upgrade=1", false,
+			singleSite(
+				"@ws header X-Upgrade 1; reverse_proxy @ws OTHER; @api { path /api/*; not header X-Upgrade 1 };" +
+					"dgate @api; reverse_proxy APP",
+			),
+			api,
+			"GET /api/a X-Upgrade=1",
+			false,
 		},
-		"rest of the site":  {one("handle /api/* { dgate };" + rest), api, "GET /api/a", false},
-		"matcher":           {one("dgate /api/*; reverse_proxy APP"), "paths: ['/api/{id}']", "GET /api/a", false},
-		"expression":        {one("@api path_regexp ^/api/; dgate @api; reverse_proxy APP"), api, "GET /api/a", false},
-		"fallthrough":       {one(fallThru), api + ", hosts: [site]", "GET /api/a", false},
-		"other paths":       {one("handle /static/* { reverse_proxy APP }; dgate"), api, "GET /api/a", false},
-		"other application": {one("dgate /v2/*; reverse_proxy OTHER"), api, "GET /api/a", false},
+		"rest of the site": {singleSite("handle /api/* { dgate };" + rest), api, "GET /api/a", false},
+		"matcher": {
+			singleSite("dgate /api/*; reverse_proxy APP"),
+			"paths: ['/api/{id}']",
+			"GET /api/a",
+			false,
+		},
+		"expression": {
+			singleSite("@api path_regexp ^/api/; dgate @api; reverse_proxy APP"),
+			api,
+			"GET /api/a",
+			false,
+		},
+		"fallthrough":       {singleSite(fallThru), api + ", hosts: [site]", "GET /api/a", false},
+		"other paths":       {singleSite("handle /static/* { reverse_proxy APP }; dgate"), api, "GET /api/a", false},
+		"other application": {singleSite("dgate /v2/*; reverse_proxy OTHER"), api, "GET /api/a", false},
 		"site with its own rule": {
 			map[string]string{
 				"shop": "dgate",
@@ -375,7 +405,7 @@ routes: [{name: api, service: app, use: [key-auth: {}], `+tt.route+`}]
 
 func TestProxyOnAnotherPort(t *testing.T) {
 	t.Parallel()
-	g := startOpenSites(t, "", one("dgate }; http://:{$HTTP_PORT} { reverse_proxy APP"), `
+	g := startOpenSites(t, "", singleSite("dgate }; http://:{$HTTP_PORT} { reverse_proxy APP"), `
 services: [{name: app, urls: ["APP"]}]
 routes: [{name: api, paths: [/api/*], service: app, use: [key-auth: {}]}]
 `)
@@ -386,7 +416,7 @@ func TestPublicRouteExcusesProxy(t *testing.T) {
 	t.Parallel()
 	const site = "handle /live/* { reverse_proxy APP }; handle { dgate }"
 	for live, reported := range map[string]bool{"": false, "methods: [GET],": true} {
-		g := startOpenSites(t, "", one(site), `
+		g := startOpenSites(t, "", singleSite(site), `
 services: [{name: app, urls: ["APP"]}]
 routes:
   - {name: api, paths: [/*], service: app, use: [key-auth: {}]}
@@ -396,8 +426,8 @@ routes:
 	}
 }
 
-// one returns a single site, whose host is site.
-func one(site string) map[string]string { return map[string]string{"site": site} }
+// singleSite returns a single site, whose host is site.
+func singleSite(site string) map[string]string { return map[string]string{"site": site} }
 
 func TestRoutesSharedBySites(t *testing.T) {
 	t.Parallel()

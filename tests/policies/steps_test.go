@@ -169,18 +169,18 @@ func TestStreamsThroughSteps(t *testing.T) {
 		}
 	}
 
-	onePlugin(g, "/steps")
+	awaitSinglePlugin(g, "/steps")
 	if err := g.LoadConfig(harness.Replace(
 		withDirectives("tests_plugin"), "storage memory", "storage memory\n\t\ttags again",
 	)); err != nil {
 		t.Fatal(err)
 	}
 
-	onePlugin(g, "/steps") // that of the new configuration
+	awaitSinglePlugin(g, "/steps") // that of the new configuration
 }
 
-// onePlugin waits until there is only one plugin, the one that answers.
-func onePlugin(g *fixture.Gateway, url string) {
+// awaitSinglePlugin waits until there is only one plugin, the one that answers.
+func awaitSinglePlugin(g *fixture.Gateway, url string) {
 	g.T.Helper()
 	if err := harness.Await(func() error {
 		if n := g.Do(harness.Request{URL: url}).Header.Get("X-Plugins"); n != "1" {
@@ -217,7 +217,7 @@ func TestStepChanges(t *testing.T) {
 
 	change(0)
 	g.ChangeUnderLoad("X-Tag", *stepChanges, change)
-	onePlugin(g, "/changing")
+	awaitSinglePlugin(g, "/changing")
 }
 
 var (

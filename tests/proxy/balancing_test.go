@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// balance is an object `proxy` with only a selection policy.
-func balance(policy fields) fields {
+// withSelectionPolicy returns an object `proxy` with only a selection policy.
+func withSelectionPolicy(policy fields) fields {
 	return fields{"proxy": fields{"load_balancing": fields{"selection_policy": policy}}}
 }
 
@@ -38,7 +38,7 @@ func TestSelectionPolicies(t *testing.T) {
 	}
 
 	t.Run("header", func(t *testing.T) {
-		g.Service("header", balance(fields{"policy": "header", "field": "X-User"}), a.URL, b.URL)
+		g.Service("header", withSelectionPolicy(fields{"policy": "header", "field": "X-User"}), a.URL, b.URL)
 		g.Route("header", "header", "", nil)
 		both := map[string]bool{}
 		for user := range 20 {
@@ -54,7 +54,7 @@ func TestSelectionPolicies(t *testing.T) {
 	})
 
 	t.Run("cookie", func(t *testing.T) {
-		g.Service("cookie", balance(fields{"policy": "cookie", "name": "lb"}), a.URL, b.URL)
+		g.Service("cookie", withSelectionPolicy(fields{"policy": "cookie", "name": "lb"}), a.URL, b.URL)
 		g.Route("cookie", "cookie", "", nil)
 		first := g.Do(harness.Request{URL: "/cookie?header=X:1"})
 		cookie, _, _ := strings.Cut(first.Header.Get("Set-Cookie"), ";")
@@ -74,7 +74,7 @@ func TestSelectionPolicies(t *testing.T) {
 	})
 
 	t.Run("least_conn", func(t *testing.T) {
-		g.Service("least", balance(fields{"policy": "least_conn"}), a.URL, b.URL)
+		g.Service("least", withSelectionPolicy(fields{"policy": "least_conn"}), a.URL, b.URL)
 		g.Route("least", "least", "", nil)
 		before := a.Requests() + b.Requests()
 		conn := fixture.SocketFlight(g, "/least")
@@ -100,7 +100,7 @@ func TestSelectionPolicies(t *testing.T) {
 
 	t.Run("least_conn counts what a script has chosen", func(t *testing.T) {
 		c, d := harness.NewUpstream(t, "c", harness.HTTP), harness.NewUpstream(t, "d", harness.HTTP)
-		g.Service("counted", balance(fields{"policy": "least_conn"}), c.URL, d.URL)
+		g.Service("counted", withSelectionPolicy(fields{"policy": "least_conn"}), c.URL, d.URL)
 		g.Route("counted", "counted", "", nil)
 		g.Route("chosen", "counted", fmt.Sprintf("export const fetchUpstream = () => %q", c.URL), nil)
 		conn := fixture.SocketFlight(g, "/chosen")
@@ -133,7 +133,12 @@ func TestSelectionPolicies(t *testing.T) {
 	})
 
 	t.Run("weights", func(t *testing.T) {
-		g.Service("weights", balance(fields{"policy": "weighted_round_robin", "weights": []int{3, 1}}), a.URL, b.URL)
+		g.Service(
+			"weights",
+			withSelectionPolicy(fields{"policy": "weighted_round_robin", "weights": []int{3, 1}}),
+			a.URL,
+			b.URL,
+		)
 		g.Route("weights", "weights", "", nil)
 		counts := map[string]int{}
 		for _, name := range names("weights", 8, harness.Request{}) {
@@ -145,7 +150,7 @@ func TestSelectionPolicies(t *testing.T) {
 	})
 
 	t.Run("a script has the last word", func(t *testing.T) {
-		g.Service("scripted", balance(fields{"policy": "first"}), a.URL, b.URL)
+		g.Service("scripted", withSelectionPolicy(fields{"policy": "first"}), a.URL, b.URL)
 		g.Route("scripted", "scripted", fmt.Sprintf("export const fetchUpstream = () => %q", b.URL), nil)
 		if got := names("scripted", 1, harness.Request{}); got[0] != "b" {
 			t.Errorf("the request went to %v, want b, which the script chose", got)
@@ -153,8 +158,8 @@ func TestSelectionPolicies(t *testing.T) {
 	})
 }
 
-// switchable is an upstream that goes down and up. It says its name.
-func switchable(t *testing.T, name string) (url string, down *atomic.Bool) {
+// startSwitchableUpstream starts an upstream that goes down and up. It says its name.
+func startSwitchableUpstream(t *testing.T, name string) (url string, down *atomic.Bool) {
 	t.Helper()
 	down = new(atomic.Bool)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -172,8 +177,8 @@ func switchable(t *testing.T, name string) (url string, down *atomic.Bool) {
 func TestActiveHealth(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
-	urlA, downA := switchable(t, "a")
-	urlB, downB := switchable(t, "b")
+	urlA, downA := startSwitchableUpstream(t, "a")
+	urlB, downB := startSwitchableUpstream(t, "b")
 	g.Service(
 		"up", fields{"proxy": fields{"health_checks": fields{"active": fields{"uri": "/health", "interval": "100ms"}}}},
 		urlA, urlB,

@@ -50,14 +50,14 @@ func (u *rawUpstream) serve(c net.Conn) {
 		u.mu.Unlock()
 
 		answer := http1test.Answers[r.URL.Query().Get("answer")]
-		if _, err := io.WriteString(c, answer); err != nil || !ends(answer, r) {
+		if _, err := io.WriteString(c, answer); err != nil || !allowsNextResponse(answer, r) {
 			return
 		}
 	}
 }
 
-// ends tells whether an answer has an end, after which another may follow.
-func ends(answer string, r *http.Request) bool {
+// allowsNextResponse tells whether an answer has an end, after which another may follow.
+func allowsNextResponse(answer string, r *http.Request) bool {
 	for from := bufio.NewReader(strings.NewReader(answer)); ; {
 		res, err := http.ReadResponse(from, r)
 		if err != nil || res.Close {
@@ -122,12 +122,12 @@ var largePost = strings.Replace(http1test.Requests["POST"], "Length: 5", "Length
 
 // Most requests do not go through Caddy's reverse proxy. Clients, upstreams and the access log see no difference from
 // those that do: all of them where Caddy is being debugged.
-func TestDirectIsLikeReverseProxy(t *testing.T) {
+func TestFastPathIsLikeReverseProxy(t *testing.T) {
 	t.Parallel()
-	fixture.InBothForms(t, testDirectIsLikeReverseProxy)
+	fixture.InBothForms(t, testFastPathIsLikeReverseProxy)
 }
 
-func testDirectIsLikeReverseProxy(t *testing.T) {
+func testFastPathIsLikeReverseProxy(t *testing.T) {
 	t.Parallel()
 	up := rawUpstream{got: map[string][]string{}}
 	dial := listen(t, up.serve)
@@ -194,7 +194,7 @@ func testDirectIsLikeReverseProxy(t *testing.T) {
 					_, rest, _ := strings.Cut(request, " HTTP/1.1")
 					var seen [2]string
 					for i, g := range ways {
-						answer := tell(t, g, method+" "+target+" HTTP/1.1"+rest)
+						answer := rawRoundTrip(t, g, method+" "+target+" HTTP/1.1"+rest)
 						got := up.take("/" + query)
 						if method != http.MethodPost { // it is repeated once more if it was sent over a kept connection
 							got = slices.Compact(got)
@@ -224,8 +224,8 @@ func testDirectIsLikeReverseProxy(t *testing.T) {
 // debugField is one that answers have only where Caddy is being debugged.
 var debugField = regexp.MustCompile(`X-Dgate-(Error|Module): [^\r]*\r\n`)
 
-// tell sends a request as it is and returns the answer.
-func tell(t *testing.T, g *fixture.Gateway, request string) string {
+// rawRoundTrip sends a request as it is and returns the answer.
+func rawRoundTrip(t *testing.T, g *fixture.Gateway, request string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", strings.TrimPrefix(g.Site, "http://"))
 	if err != nil {
@@ -284,7 +284,7 @@ func accessLog(t *testing.T, g *fixture.Gateway, want int) (lines []string) {
 }
 
 // Caddy's list of upstreams has the requests that they answer now.
-func TestRequestsAreCounted(t *testing.T) {
+func TestUpstreamListCountsOpenRequests(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	begun, finish := make(chan struct{}), make(chan struct{})

@@ -159,7 +159,7 @@ func closeAfterRequest(c net.Conn) {
 
 // Uploads, and services with health checks, take the fast path, where least_conn sees their requests. Options that it
 // lacks take the reverse proxy.
-func TestPathOfRequests(t *testing.T) {
+func TestServiceOptionsDecideOnFastPath(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	arrived, finish := make(chan string), make(chan struct{})

@@ -129,8 +129,8 @@ func (z *zone) announce(t *testing.T, replicas ...replica) {
 	z.set(t, lines...)
 }
 
-// reaches waits until the service's upstreams are n, and that many have responded on its route.
-func reaches(g *fixture.Gateway, name string, n int) {
+// awaitServingUpstreams waits until the service's upstreams are n, and that many have responded on its route.
+func awaitServingUpstreams(g *fixture.Gateway, name string, n int) {
 	g.T.Helper()
 	seen := map[string]bool{}
 	g.Eventually(func() error {
@@ -162,7 +162,7 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 	for mode, url := range map[string]string{
 		"dns": fmt.Sprint("http://orders.test:", replicas[0].addr.Port()), "srv": "http://_http._tcp.orders.test",
 	} {
-		eachKind(g, t, mode, fields{
+		forEachServiceKind(g, t, mode, fields{
 			"discovery": mode, "connectTimeout": "1m",
 		}, []string{url}, func(t *testing.T, g *fixture.Gateway, name string) {
 			if res := g.Do(harness.Request{URL: "/" + name}); res.Body[1:] != " "+
@@ -188,7 +188,7 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 	scale := func(to ...replica) {
 		z.announce(t, to...)
 		for _, name := range services {
-			reaches(g, name, len(to))
+			awaitServingUpstreams(g, name, len(to))
 		}
 	}
 
@@ -222,12 +222,12 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 		return nil
 	})
 
-	reaches(g, "dns-balanced", 1)
+	awaitServingUpstreams(g, "dns-balanced", 1)
 	g.AwaitEvent("discovery", event.Changed)
 	g.AwaitEvent("discovery", event.Failing)
 }
 
-func TestDiscoveryDetails(t *testing.T) {
+func TestSRVDiscoveryHonorsPriorityAndServerName(t *testing.T) {
 	t.Parallel()
 	z, replicas := startZone(t), startReplicas(t, 2, (*httptest.Server).StartTLS)
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
@@ -299,7 +299,7 @@ func TestServiceFieldsKeepTheFastPath(t *testing.T) {
 		"discovery": "dns", "retryOn": []int{503}, "totalTimeout": "5m", "credential": fields{"secret": "key"},
 	}
 
-	eachKind(
+	forEachServiceKind(
 		g,
 		t,
 		"s",

@@ -17,12 +17,12 @@ import (
 
 // What clients get when something goes wrong: section 2.5 of the reference of the original DGate,
 // with what was mended.
-func TestFailures(t *testing.T) {
+func TestResponsesToFailedRequests(t *testing.T) {
 	t.Parallel()
-	fixture.InBothForms(t, testFailures)
+	fixture.InBothForms(t, testResponsesToFailedRequests)
 }
 
-func testFailures(t *testing.T) {
+func testResponsesToFailedRequests(t *testing.T) {
 	up, dead := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "dead", harness.Dead)
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, up.URL)
@@ -177,10 +177,10 @@ func testFailuresAreLogged(t *testing.T) {
 		).Replace(fixture.Caddyfile),
 	)
 
-	dead, cut := harness.NewUpstream(t, "dead", harness.Dead).URL, "http://"+peer(t, func(net.Conn) {})
+	dead, cut := harness.NewUpstream(t, "dead", harness.Dead).URL, "http://"+startRawServer(t, func(net.Conn) {})
 	g.Service("dead", nil, dead)
 	g.Service("cut", fields{"retries": 0}, cut)
-	g.Service("slow", fields{"retries": 0, "requestTimeout": "10ms"}, "http://"+peer(t, silent))
+	g.Service("slow", fields{"retries": 0, "requestTimeout": "10ms"}, "http://"+startRawServer(t, neverRespond))
 	g.Service("proxied", fields{"proxy": fields{"flush_interval": -1}}, dead)
 
 	tests := map[string]struct {
@@ -333,12 +333,12 @@ func TestBalanceAndRetry(t *testing.T) {
 }
 
 // A client that leaves is not waited for, by the upstream or by a script.
-func TestClientLeaves(t *testing.T) {
+func TestClientDisconnectCancelsRequest(t *testing.T) {
 	t.Parallel()
-	fixture.InBothForms(t, testClientLeaves)
+	fixture.InBothForms(t, testClientDisconnectCancelsRequest)
 }
 
-func testClientLeaves(t *testing.T) {
+func testClientDisconnectCancelsRequest(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, up.URL)
@@ -346,7 +346,7 @@ func testClientLeaves(t *testing.T) {
 	g.Route("script", "up", `export const responseModifier = (ctx) => {}`, nil)
 
 	for i, route := range []string{"plain", "script"} {
-		err := leave(t, g.Site+"/"+route+"?delay=1h", func() bool { return up.Requests() == i+1 })
+		err := sendAndDisconnect(t, g.Site+"/"+route+"?delay=1h", func() bool { return up.Requests() == i+1 })
 		if err == nil {
 			t.Fatal("there was an answer")
 		}
@@ -363,12 +363,12 @@ func testClientLeaves(t *testing.T) {
 
 // Neither a script nor a service can use the gateway's own admin API, by whatever name; and where
 // scripts may connect to holds for the upstreams that they choose, too.
-func TestOutOfReach(t *testing.T) {
+func TestForbiddenAddressesAreUnreachable(t *testing.T) {
 	t.Parallel()
-	fixture.InBothForms(t, testOutOfReach)
+	fixture.InBothForms(t, testForbiddenAddressesAreUnreachable)
 }
 
-func testOutOfReach(t *testing.T) {
+func testForbiddenAddressesAreUnreachable(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 2s\n\t\t\tfetch public"))
 	_, port, _ := strings.Cut(strings.TrimPrefix(g.Admin, "http://"), ":")
@@ -408,7 +408,7 @@ func testOutOfReach(t *testing.T) {
 
 // A configuration that moves Caddy's admin endpoint and then fails leaves it where it has moved to.
 // It is out of reach there, too.
-func TestOutOfReachAfterFailedReload(t *testing.T) {
+func TestAdminIsUnreachableAfterFailedReload(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)

@@ -96,8 +96,8 @@ func TestPreserveHostSurvivesEdits(t *testing.T) {
 	}
 }
 
-// location returns what the client gets when the upstream of a path responds with a Location.
-func location(g *fixture.Gateway, path, sent string) string {
+// clientLocation returns what the client gets when the upstream of a path responds with a Location.
+func clientLocation(g *fixture.Gateway, path, sent string) string {
 	g.T.Helper()
 	return g.Do(harness.Request{
 		URL: path + "?header=Location:" + url.QueryEscape(sent), Header: http.Header{"Host": {"shop.test"}},
@@ -137,7 +137,7 @@ func TestForwardPrefix(t *testing.T) {
 		{"/based/a", "/v2/in", "/v2/in"},
 		{"/a", up.URL + "//other.test", "/.//other.test"},
 	} {
-		if got := location(g, tt.path, tt.sent); got != tt.want {
+		if got := clientLocation(g, tt.path, tt.sent); got != tt.want {
 			t.Errorf("%s: %s became %s, want %s", tt.path, tt.sent, got, tt.want)
 		}
 	}
@@ -156,7 +156,7 @@ func TestPrivateRedirectIsLogged(t *testing.T) {
 	g.Route("last", "up", "", nil)
 
 	for _, path := range []string{"/chosen", "/first", "/first", "/last"} {
-		if got := location(g, path, up.URL); got != up.URL {
+		if got := clientLocation(g, path, up.URL); got != up.URL {
 			t.Errorf("%s: Location %s", path, got)
 		}
 	}

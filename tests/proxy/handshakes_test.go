@@ -15,9 +15,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// peer is a server that does with each connection what serve does, which has read something from it,
+// startRawServer starts a server that does with each connection what serve does, which has read something from it,
 // and then closes it. It returns its address.
-func peer(t *testing.T, serve func(net.Conn)) string {
+func startRawServer(t *testing.T, serve func(net.Conn)) string {
 	t.Helper()
 	return listen(t, func(c net.Conn) {
 		if _, err := c.Read(make([]byte, 4096)); err == nil {
@@ -26,8 +26,8 @@ func peer(t *testing.T, serve func(net.Conn)) string {
 	})
 }
 
-// silent answers nothing until the other side has had enough.
-func silent(conn net.Conn) { _, _ = conn.Read(make([]byte, 1)) }
+// neverRespond answers nothing until the other side has had enough.
+func neverRespond(conn net.Conn) { _, _ = conn.Read(make([]byte, 1)) }
 
 // An upstream that no connection comes about to has not seen the request. The next one gets it,
 // once, whatever the method is.
@@ -43,9 +43,9 @@ func TestFailedHandshakes(t *testing.T) {
 		"no TLS": {serve: func(conn net.Conn) { _, _ = conn.Write([]byte("HTTP/1.1 400 Bad Request\r\n\r\n")) }},
 		// handshake_failure
 		"alert":   {serve: func(conn net.Conn) { _, _ = conn.Write([]byte{21, 3, 3, 0, 2, 2, 40}) }},
-		"silent":  {serve: silent, fields: fields{"connectTimeout": "1s"}},
-		"no time": {serve: silent, fields: fields{"connectTimeout": "1h", "requestTimeout": "1s"}},
-		"with an object proxy": {serve: silent, fields: fields{
+		"silent":  {serve: neverRespond, fields: fields{"connectTimeout": "1s"}},
+		"no time": {serve: neverRespond, fields: fields{"connectTimeout": "1h", "requestTimeout": "1s"}},
+		"with an object proxy": {serve: neverRespond, fields: fields{
 			"proxy": fields{"transport": fields{"protocol": "http", "dial_timeout": "1s"}},
 		}},
 	}
@@ -55,7 +55,7 @@ func TestFailedHandshakes(t *testing.T) {
 			route := strings.ReplaceAll(name, " ", "-")
 			f := fields{"retries": 0}
 			maps.Copy(f, tt.fields)
-			g.Service(route, f, "https://"+peer(t, tt.serve), up.URL)
+			g.Service(route, f, "https://"+startRawServer(t, tt.serve), up.URL)
 			g.Route(route, route, "", nil)
 
 			before := up.Requests()
@@ -80,7 +80,7 @@ func TestSlowHandshake(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	for method, attempts := range map[string]int{"GET": 3, "POST": 1} {
-		g.Service(method, fields{"requestTimeout": "50ms", "retries": 2}, "https://"+peer(t, silent))
+		g.Service(method, fields{"requestTimeout": "50ms", "retries": 2}, "https://"+startRawServer(t, neverRespond))
 		g.Route(method, method, "", nil)
 		if got := g.Do(harness.Request{Method: method, URL: "/" + method}); got.Status != 504 {
 			t.Errorf("%s to an upstream that never finishes its handshake: want 504, got %s", method, got)
@@ -105,7 +105,7 @@ func TestRetryOfHTTP3(t *testing.T) {
 	}
 
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	cut := peer(t, func(net.Conn) {}) // it has seen the request
+	cut := startRawServer(t, func(net.Conn) {}) // it has seen the request
 	h3 := &http3.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // of the local CA
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// leave sends a request and goes away once the condition holds.
-func leave(t *testing.T, url string, until func() bool) error {
+// sendAndDisconnect sends a request and goes away once the condition holds.
+func sendAndDisconnect(t *testing.T, url string, until func() bool) error {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	go func() {

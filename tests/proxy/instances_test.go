@@ -21,8 +21,8 @@ import (
 // ordersList is the path of the list that these tests use.
 const ordersList = "/dgate/api/v1/instances/default/orders"
 
-// updateOrders may be called on any goroutine.
-func updateOrders(g *fixture.Gateway, method, field string, addresses ...string) {
+// updateOrdersInstances may be called on any goroutine.
+func updateOrdersInstances(g *fixture.Gateway, method, field string, addresses ...string) {
 	g.T.Helper()
 	body, _ := json.Marshal(fields{field: append([]string{}, addresses...)})
 	got, err := harness.Do(g.T.Context(), harness.Request{
@@ -66,7 +66,7 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 
 	history := g.History(1)
 
-	updateOrders(g, http.MethodPost, "add", drains)
+	updateOrdersInstances(g, http.MethodPost, "add", drains)
 	for range 40 { // the canary and the baseline each have their own entry
 		g.Echo(harness.Request{URL: "/cached"})
 	}
@@ -78,16 +78,16 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 		}
 	}
 
-	updateOrders(g, http.MethodPut, "addresses")
+	updateOrdersInstances(g, http.MethodPut, "addresses")
 	g.ExpectStatus(g.Site+"/checked", http.StatusServiceUnavailable)
-	updateOrders(g, http.MethodPut, "addresses", dead)
+	updateOrdersInstances(g, http.MethodPut, "addresses", dead)
 	g.ExpectStatus(g.Site+"/checked", http.StatusBadGateway)
-	updateOrders(g, http.MethodPost, "add", stays)
+	updateOrdersInstances(g, http.MethodPost, "add", stays)
 
 	var updates sync.WaitGroup
 	defer updates.Wait()
 	for i := range 40 {
-		updates.Go(func() { updateOrders(g, http.MethodPost, []string{"add", "remove"}[i%2], drains) })
+		updates.Go(func() { updateOrdersInstances(g, http.MethodPost, []string{"add", "remove"}[i%2], drains) })
 		for _, route := range []string{"/plain", "/checked", "/plain", "/checked"} {
 			if got := g.Do(harness.Request{Method: http.MethodPost, URL: route}); got.Status != http.StatusOK {
 				t.Fatalf("POST %s during instance update %d: want 200, got %s", route, i, got)
@@ -111,7 +111,7 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 		}
 	}
 
-	updateOrders(g, http.MethodPost, "add", drains)
+	updateOrdersInstances(g, http.MethodPost, "add", drains)
 	ejected := adminext.UpstreamHealth{URL: "http://localhost", Address: dead, Fails: 1}
 	if got := serviceHealth(g, "checked").Upstreams; !slices.Contains(got, ejected) {
 		t.Errorf("the health of %s is lost: %+v", dead, got)
@@ -136,11 +136,11 @@ func TestConcurrentInstanceUpdates(t *testing.T) {
 		all = append(all, fmt.Sprintf("i%04d.test:80", i))
 	}
 
-	updateOrders(g, http.MethodPut, "addresses", all[:2000]...)
+	updateOrdersInstances(g, http.MethodPut, "addresses", all[:2000]...)
 	var writers sync.WaitGroup
 	for i := range 10 {
-		writers.Go(func() { updateOrders(g, http.MethodPost, "remove", strings.ToUpper(all[i])) })
-		writers.Go(func() { updateOrders(g, http.MethodPost, "add", all[2000+i]) })
+		writers.Go(func() { updateOrdersInstances(g, http.MethodPost, "remove", strings.ToUpper(all[i])) })
+		writers.Go(func() { updateOrdersInstances(g, http.MethodPost, "add", all[2000+i]) })
 	}
 
 	writers.Wait()
@@ -256,15 +256,15 @@ func TestRestoreKeepsInstances(t *testing.T) {
 		}
 	}
 
-	updateOrders(g, http.MethodPut, "addresses", "old.test:80")
+	updateOrdersInstances(g, http.MethodPut, "addresses", "old.test:80")
 	expectWarning(g, rule, false, "backup", "-o", backup)
 	expectWarning(g, rule, false, "restore", backup)
-	updateOrders(g, http.MethodPut, "addresses", "new.test:80")
+	updateOrdersInstances(g, http.MethodPut, "addresses", "new.test:80")
 	expectWarning(g, rule, true, "restore", backup)
 	expectWarning(g, rule, false, "restore", backup, "--keep-instances")
 	expectWarning(g, rule, false, "restore", backup, "--keep-instances", "--yes")
 	has("new.test:80")
-	updateOrders(g, http.MethodPut, "addresses")
+	updateOrdersInstances(g, http.MethodPut, "addresses")
 	expectWarning(g, rule, true, "restore", backup, "--keep-instances", "--yes")
 	has("old.test:80")
 }
@@ -282,7 +282,7 @@ func TestWarningsAboutAddresses(t *testing.T) {
 	}
 
 	const service = "services: [{name: a, urls: [http://a], %s}, {name: b, urls: [http://b]}]"
-	updateOrders(g, http.MethodPut, "addresses", "a.test:80")
+	updateOrdersInstances(g, http.MethodPut, "addresses", "a.test:80")
 	apply("no-instances", false, fmt.Sprintf(service, "instances: blue"))
 	apply("no-instances", false, fmt.Sprintf(service, "instances: orders"))
 	expectWarning(g, "no-instances", true, "rollback", "service", "a", "--dry-run")
@@ -309,7 +309,7 @@ func TestInstancesJoinAndDrain(t *testing.T) {
 		w.WriteHeader(http.StatusTeapot)
 	}))
 	t.Cleanup(starting.Close)
-	updateOrders(g, http.MethodPost, "add", old)
+	updateOrdersInstances(g, http.MethodPost, "add", old)
 	g.Service("orders", fields{"instances": "orders", "proxy": fields{
 		"health_checks": fields{"active": fields{"uri": "/health", "timeout": "10m"}},
 	}}, "http://localhost")
@@ -320,11 +320,11 @@ func TestInstancesJoinAndDrain(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	updateOrders(g, http.MethodPost, "add", starting.Listener.Addr().String())
+	updateOrdersInstances(g, http.MethodPost, "add", starting.Listener.Addr().String())
 	for range 4 {
 		g.ExpectStatus(g.Site+"/orders", http.StatusOK)
 	}
-	updateOrders(g, http.MethodPost, "remove", old)
+	updateOrdersInstances(g, http.MethodPost, "remove", old)
 	g.ExpectStatus(g.Site+"/orders", http.StatusTeapot)
 	g.Route("other", "orders", "", nil)
 	if got := serviceHealth(g, "orders").Draining; got[old] == 0 {

@@ -81,7 +81,7 @@ func (c *conn) get(t testing.TB, method, target string) string {
 	return string(body)
 }
 
-func startTargets(t *testing.T) *fixture.Gateway {
+func startTargetEchoGateway(t *testing.T) *fixture.Gateway {
 	t.Helper()
 	up := httptest.NewServer(
 		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RequestURI) }),
@@ -147,7 +147,7 @@ func randomTarget(r *rand.Rand, first string) string {
 // Whatever a client asks for, the upstream gets the same bytes.
 func TestTargetsArriveAsSent(t *testing.T) {
 	t.Parallel()
-	g := startTargets(t)
+	g := startTargetEchoGateway(t)
 	r := seedtest.Rand(1, 2)
 	for _, first := range []string{"plain", "module", "stripped", "site", "moved"} {
 		prefix := map[string]string{"moved": "/v2"}[first]
@@ -167,7 +167,7 @@ func TestTargetsArriveAsSent(t *testing.T) {
 // Modules see dot segments resolved, as the upstream does, and cannot put any into the path.
 func TestDotsInTargets(t *testing.T) {
 	t.Parallel()
-	g := startTargets(t)
+	g := startTargetEchoGateway(t)
 	g.Module("show", `export const requestHandler = (ctx) => ctx.response().send(ctx.request().path)`)
 	g.Put("route", "show", fields{
 		"paths": []string{"/show/*"}, "methods": []string{"GET"}, "modules": []string{"show"},
@@ -201,7 +201,7 @@ func TestDotsInTargets(t *testing.T) {
 // What Caddy has made of a path keeps the escapes of the client, too.
 func TestRewrittenTargets(t *testing.T) {
 	t.Parallel()
-	g := startTargets(t)
+	g := startTargetEchoGateway(t)
 	c := dial(t, g.Site)
 	for _, path := range []string{"/a", "/Products('a')", "/a%2Fb/c", "/a%27b!*", "/%C3%BC(1)", "/100%25"} {
 		for target, want := range map[string]string{

@@ -281,7 +281,7 @@ func awaitGoroutines(g *fixture.Gateway, function string, want int) {
 
 // A service changes a hundred times under WebSockets that stay open. What it leaves behind ends
 // when they do.
-func TestProxyChanges(t *testing.T) {
+func TestServiceChangesKeepWebSocketsAndLeakNothing(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)

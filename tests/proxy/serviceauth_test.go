@@ -28,44 +28,63 @@ func testServiceCredential(t *testing.T) {
 	for level, option := range map[string]string{"info": "", "debug": "debug\n"} {
 		g := fixture.Start(t, harness.Replace(fixture.WithLimits("cpu 10s"), "grace_period", option+"grace_period"))
 		settings := fields{"credential": fields{"secret": "key", "header": "x-api-key"}}
-		eachKind(g, t, level+"-early", settings, []string{up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
-			if res := g.Do(harness.Request{URL: "/" + name}); res.Status != http.StatusServiceUnavailable {
-				t.Errorf("GET before the secret exists: want 503, got %s", res)
-			}
-			if res := g.Do(harness.Request{URL: "/call-" + name}); res.Body != "service "+name+
-				": credential.secret: secret key does not exist" {
-				t.Errorf("fetch before the secret exists: want the error that secret key does not exist, got %s", res)
-			}
-			if out := g.CLI("cluster", "status"); !strings.Contains(
-				out, name+": credential.secret: secret key does not exist",
-			) {
-				t.Errorf("cluster status does not report the missing secret of service %s:\n%s", name, out)
-			}
-		})
+		forEachServiceKind(
+			g,
+			t,
+			level+"-early",
+			settings,
+			[]string{up.URL},
+			func(t *testing.T, g *fixture.Gateway, name string) {
+				if res := g.Do(harness.Request{URL: "/" + name}); res.Status != http.StatusServiceUnavailable {
+					t.Errorf("GET before the secret exists: want 503, got %s", res)
+				}
+				if res := g.Do(harness.Request{URL: "/call-" + name}); res.Body != "service "+name+
+					": credential.secret: secret key does not exist" {
+					t.Errorf(
+						"fetch before the secret exists: want the error that secret key does not exist, got %s",
+						res,
+					)
+				}
+				if out := g.CLI("cluster", "status"); !strings.Contains(
+					out, name+": credential.secret: secret key does not exist",
+				) {
+					t.Errorf("cluster status does not report the missing secret of service %s:\n%s", name, out)
+				}
+			},
+		)
 
-		eachKind(g, t, level, settings, []string{up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
-			g.Route("script", name, `export const fetchUpstream = (ctx) => ctx.request().query.get("to")`, nil)
-			for _, value := range []string{"planted-1", "planted-2"} {
-				g.Put("secret", "key", fields{"data": value + "\n"})
-				for path, want := range map[string]string{
-					"/" + name:                  value,
-					"/call-" + name:             value,
-					"/script?to=" + up.URL:      value,
-					"/script?to=" + foreign.URL: "own",
-				} {
-					if got := g.Echo(harness.Request{
-						URL: path, Header: http.Header{"X-Api-Key": {"own"}},
-					}).Headers["X-Api-Key"]; got != want {
-						t.Errorf("%s: the upstream got %q, want %q", path, got, want)
+		forEachServiceKind(
+			g,
+			t,
+			level,
+			settings,
+			[]string{up.URL},
+			func(t *testing.T, g *fixture.Gateway, name string) {
+				g.Route("script", name, `export const fetchUpstream = (ctx) => ctx.request().query.get("to")`, nil)
+				for _, value := range []string{"planted-1", "planted-2"} {
+					g.Put("secret", "key", fields{"data": value + "\n"})
+					for path, want := range map[string]string{
+						"/" + name:                  value,
+						"/call-" + name:             value,
+						"/script?to=" + up.URL:      value,
+						"/script?to=" + foreign.URL: "own",
+					} {
+						if got := g.Echo(harness.Request{
+							URL: path, Header: http.Header{"X-Api-Key": {"own"}},
+						}).Headers["X-Api-Key"]; got != want {
+							t.Errorf("%s: the upstream got %q, want %q", path, got, want)
+						}
 					}
 				}
-			}
 
-			if e := g.Echo(harness.Request{Method: http.MethodTrace, URL: "/" + name}); e.Headers["X-Api-Key"] != "" {
-				t.Error("TRACE has the credential")
-			}
-			_, _ = harness.Get(g.Site + "/" + name + "?abort") // which logs the request
-		})
+				if e := g.Echo(
+					harness.Request{Method: http.MethodTrace, URL: "/" + name},
+				); e.Headers["X-Api-Key"] != "" {
+					t.Error("TRACE has the credential")
+				}
+				_, _ = harness.Get(g.Site + "/" + name + "?abort") // which logs the request
+			},
+		)
 
 		if out := g.CLI("secret", "delete", "key"); !strings.Contains(out, "credential.secret of service") {
 			t.Errorf("secret delete does not warn that a service's credential.secret uses it:\n%s", out)
@@ -116,7 +135,7 @@ func TestServiceClientCertificate(t *testing.T) {
 		"credential":        fields{"secret": "token"},
 	}
 
-	eachKind(g, t, "s", settings, []string{up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
+	forEachServiceKind(g, t, "s", settings, []string{up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
 		for _, subject := range []string{"first", "rotated"} {
 			g.Put("secret", "client", fields{"data": pemOfPair(t, fixture.ClientCertificate(t, ca, caKey, subject))})
 			for _, path := range []string{"/", "/call-"} {
@@ -200,7 +219,7 @@ func TestMirrorToService(t *testing.T) {
 	)
 
 	g.Module("hook", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-Hook", "1") }`)
-	eachKind(g, t, "staging", fields{
+	forEachServiceKind(g, t, "staging", fields{
 		"credential": fields{"secret": "staging"},
 	}, []string{staging.URL + "/v2?s=1"}, func(t *testing.T, g *fixture.Gateway, name string) {
 		g.Route("direct", name, "", fields{"modules": []string{"hook"}})

@@ -29,8 +29,9 @@ const caller = `import { service } from "dgate"
 		}
 	}`
 
-// eachKind runs f with a service of each kind. The route of its name proxies to it, and call-<name> fetches from it.
-func eachKind(g *fixture.Gateway,
+// forEachServiceKind runs f with a service of each kind. The route of its name proxies to it, and call-<name> fetches
+// from it.
+func forEachServiceKind(g *fixture.Gateway,
 	t *testing.T, prefix string, settings fields, urls []string, f func(t *testing.T, g *fixture.Gateway, name string),
 ) {
 	g.Module("caller", caller)
@@ -60,8 +61,8 @@ func serviceHealth(g *fixture.Gateway, name string) adminext.ServiceHealth {
 	return reply.Data
 }
 
-// overloaded starts an upstream that reads each request and responds with 429.
-func overloaded(t *testing.T) string {
+// startOverloadedUpstream starts an upstream that reads each request and responds with 429.
+func startOverloadedUpstream(t *testing.T) string {
 	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("Retry-After", "7")
@@ -79,13 +80,13 @@ func TestRetryOn(t *testing.T) {
 func testRetryOn(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s,body 100KiB"))
-	busy, dead, up := overloaded(t), harness.NewUpstream(
+	busy, dead, up := startOverloadedUpstream(t), harness.NewUpstream(
 		t, "dead", harness.Dead,
 	), harness.NewUpstream(t, "up", harness.HTTP)
 
 	retry := fields{"retryOn": []int{429, 503}}
 
-	eachKind(g, t, "spare", retry, []string{
+	forEachServiceKind(g, t, "spare", retry, []string{
 		busy + "/a", dead.URL, busy + "/b", up.URL,
 	}, func(t *testing.T, g *fixture.Gateway, name string) {
 		for i, size := range []int{90 << 10, 10, 0, 90 << 10, 5000, 10} {
@@ -111,30 +112,44 @@ func testRetryOn(t *testing.T) {
 		}
 	})
 
-	eachKind(g, t, "socket", retry, []string{busy, up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
-		for range 2 {
-			if replies, err := harness.Talk(g.Site+"/"+name, "hello"); err != nil || replies[0] != "hello" {
-				t.Errorf("WebSocket beside an overloaded upstream = %q, %v, want the echo hello", replies, err)
+	forEachServiceKind(
+		g,
+		t,
+		"socket",
+		retry,
+		[]string{busy, up.URL},
+		func(t *testing.T, g *fixture.Gateway, name string) {
+			for range 2 {
+				if replies, err := harness.Talk(g.Site+"/"+name, "hello"); err != nil || replies[0] != "hello" {
+					t.Errorf("WebSocket beside an overloaded upstream = %q, %v, want the echo hello", replies, err)
+				}
 			}
-		}
-	})
+		},
+	)
 
-	eachKind(g, t, "last", retry, []string{busy, dead.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
-		for _, path := range []string{"/", "/", "/call-", "/call-"} {
-			for method, body := range map[string]string{http.MethodGet: "", http.MethodPost: "body"} {
-				res := g.Do(harness.Request{Method: method, URL: path + name, Body: strings.NewReader(body)})
-				if res.Status != http.StatusTooManyRequests {
-					t.Errorf("%s %s: want the overloaded upstream's 429, got %v", method, path+name, res)
-				}
-				if got := res.Header.Get("Retry-After"); got != "7" {
-					t.Errorf("%s %s: Retry-After = %q, want the upstream's 7", method, path+name, got)
-				}
-				if want := "slow down\n"; res.Body != want {
-					t.Errorf("%s %s: body = %q, want the upstream's %q", method, path+name, res.Body, want)
+	forEachServiceKind(
+		g,
+		t,
+		"last",
+		retry,
+		[]string{busy, dead.URL},
+		func(t *testing.T, g *fixture.Gateway, name string) {
+			for _, path := range []string{"/", "/", "/call-", "/call-"} {
+				for method, body := range map[string]string{http.MethodGet: "", http.MethodPost: "body"} {
+					res := g.Do(harness.Request{Method: method, URL: path + name, Body: strings.NewReader(body)})
+					if res.Status != http.StatusTooManyRequests {
+						t.Errorf("%s %s: want the overloaded upstream's 429, got %v", method, path+name, res)
+					}
+					if got := res.Header.Get("Retry-After"); got != "7" {
+						t.Errorf("%s %s: Retry-After = %q, want the upstream's 7", method, path+name, got)
+					}
+					if want := "slow down\n"; res.Body != want {
+						t.Errorf("%s %s: body = %q, want the upstream's %q", method, path+name, res.Body, want)
+					}
 				}
 			}
-		}
-	})
+		},
+	)
 
 	// responseModifier sees the last response only, and a body above the limit is sent once.
 	g.Service("hooked", retry, busy+"/a", busy+"/b")
@@ -199,9 +214,9 @@ func TestTotalTimeout(t *testing.T) {
 		}
 	}
 
-	eachKind(g, t, "hangs", fields{"totalTimeout": "50ms"}, []string{hangs.URL, hangs.URL + "/b"}, ends)
+	forEachServiceKind(g, t, "hangs", fields{"totalTimeout": "50ms"}, []string{hangs.URL, hangs.URL + "/b"}, ends)
 	insists := fields{"load_balancing": fields{"try_duration": "1h", "try_interval": "5ms"}}
-	eachKind(
+	forEachServiceKind(
 		g, t, "insists", fields{"totalTimeout": "50ms", "proxy": insists},
 		[]string{harness.NewUpstream(t, "dead", harness.Dead).URL}, ends,
 	)
@@ -218,7 +233,7 @@ func TestServiceFetchSendsTraceparent(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		eachKind(
+		forEachServiceKind(
 			(&fixture.Gateway{Caddy: c, T: t}),
 			t,
 			site,

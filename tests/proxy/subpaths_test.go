@@ -89,7 +89,7 @@ func TestForwardPrefixLeavesOtherApplications(t *testing.T) {
 		"https://shop.test/":               "https://shop.test/sso/",
 		"/shop/in":                         "/sso/shop/in",
 	} {
-		if got := location(g, "/sso/a", sent); got != want {
+		if got := clientLocation(g, "/sso/a", sent); got != want {
 			t.Errorf("%s became %s, want %s", sent, got, want)
 		}
 	}
@@ -115,7 +115,7 @@ func TestForwardPrefixLeavesOtherApplications(t *testing.T) {
 		{"/foreign/orders", "/orders/7", "/foreign/orders/7"},
 	} {
 		const origin = "https://shop.test"
-		if got := location(g, tt.path, origin+tt.sent); got != origin+tt.want {
+		if got := clientLocation(g, tt.path, origin+tt.sent); got != origin+tt.want {
 			t.Errorf("%s: %s became %s, want %s", tt.path, tt.sent, got, tt.want)
 		}
 	}

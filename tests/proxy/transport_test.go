@@ -17,7 +17,7 @@ import (
 
 // Clients and upstreams see no difference between a reverse proxy with the transport dgate and one with http. Both try
 // again: a kept connection may just have ended.
-func TestTransport(t *testing.T) {
+func TestDGateTransportIsLikeHTTPTransport(t *testing.T) {
 	t.Parallel()
 	up := rawUpstream{got: map[string][]string{}}
 	dial := listen(t, up.serve)
@@ -39,7 +39,7 @@ func TestTransport(t *testing.T) {
 	// Uploads are not retried, so they go first: some of the responses below break their connections.
 	for _, request := range []string{http1test.Requests["POST"], largePost} {
 		see := func(transport string) string {
-			response := tell(t, g, strings.Replace(request, "/", "/"+transport+"/?answer=a+length", 1))
+			response := rawRoundTrip(t, g, strings.Replace(request, "/", "/"+transport+"/?answer=a+length", 1))
 			return response + "\n" + strings.Join(up.take("/?answer=a+length"), "\n")
 		}
 		want := see("http")
@@ -55,7 +55,7 @@ func TestTransport(t *testing.T) {
 				query := "?" + url.Values{"answer": {name}, "method": {method}}.Encode()
 				_, rest, _ := strings.Cut(http1test.Requests[method], " HTTP/1.1")
 				see := func(transport string) string {
-					answer := tell(t, g, method+" /"+transport+"/"+query+" HTTP/1.1"+rest)
+					answer := rawRoundTrip(t, g, method+" /"+transport+"/"+query+" HTTP/1.1"+rest)
 					got := slices.Compact(up.take("/" + query))
 					return answer + "\n" + strings.Join(got, "\n")
 				}

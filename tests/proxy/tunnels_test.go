@@ -84,11 +84,11 @@ func testTunnels(t *testing.T) {
 }
 
 // A side that leaves takes the other one with it, and the request is counted and logged then.
-func TestTunnelsEnd(t *testing.T) {
+func TestTunnelEndsWhenEitherSideCloses(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}"))
 	left := make(chan struct{})
-	g.Service("waits", nil, "http://"+peer(t, func(conn net.Conn) {
+	g.Service("waits", nil, "http://"+startRawServer(t, func(conn net.Conn) {
 		_, _ = io.WriteString(conn, fixture.Switching)
 		_, _ = io.Copy(io.Discard, conn)
 		close(left)
@@ -97,7 +97,7 @@ func TestTunnelsEnd(t *testing.T) {
 	g.Service(
 		"leaves",
 		nil,
-		"http://"+peer(t, func(conn net.Conn) { _, _ = io.WriteString(conn, fixture.Switching+"bye") }),
+		"http://"+startRawServer(t, func(conn net.Conn) { _, _ = io.WriteString(conn, fixture.Switching+"bye") }),
 	)
 
 	for name, end := range map[string]func(net.Conn, *bufio.Reader){
@@ -137,7 +137,7 @@ func TestTunnelsEnd(t *testing.T) {
 }
 
 // When Caddy stops, whoever has a WebSocket is told, also if that is older than the last reload.
-func TestWebSocketsEnd(t *testing.T) {
+func TestShutdownClosesWebSockets(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)

@@ -55,7 +55,7 @@ func TestUnixSocketService(t *testing.T) {
 		return nil
 	})
 
-	eachKind(
+	forEachServiceKind(
 		g,
 		t,
 		"s",

@@ -263,9 +263,9 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 		})
 
 		for _, sizes := range [][]int{{1}, {3 << 20}, {10, 100_000, 10}, {0}, {10, 0}} {
-			if got, want := converse(
+			if got, want := exchangeGRPCMessages(
 				t, strings.TrimPrefix(g.Site, "http://"), sizes,
-			), converse(t, s.peerHTTP2, sizes); got != want {
+			), exchangeGRPCMessages(t, s.peerHTTP2, sizes); got != want {
 				t.Errorf("messages of %d bytes: got %s, and through nginx %s", sizes, got, want)
 			}
 		}
@@ -284,8 +284,9 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 	})
 }
 
-// converse sends each message after the echo of the last, and returns the checksums of the echoes and the status.
-func converse(t *testing.T, addr string, sizes []int) (result string) {
+// exchangeGRPCMessages sends each message after the echo of the last, and returns the checksums of the echoes and the
+// status.
+func exchangeGRPCMessages(t *testing.T, addr string, sizes []int) (result string) {
 	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)

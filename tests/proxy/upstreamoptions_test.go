@@ -71,7 +71,7 @@ func TestUnusualResponses(t *testing.T) {
 	up.EnableHTTP2 = true
 	up.StartTLS()
 	t.Cleanup(up.Close)
-	eachKind(g, t, "s", fields{
+	forEachServiceKind(g, t, "s", fields{
 		"tlsSkipVerify": true, "connectTimeout": "1m",
 	}, []string{up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
 		g.Route("cached-"+name, name, "", fields{"use": []fields{{"cache": fields{}}}})

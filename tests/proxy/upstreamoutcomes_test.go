@@ -40,12 +40,12 @@ func sendRaw(g *fixture.Gateway, format string, args ...any) (net.Conn, *bufio.R
 }
 
 // The statistics and the access log have the same outcome for each way in which a request can end.
-func TestOutcomes(t *testing.T) {
+func TestStatsAndAccessLogAgreeOnOutcomes(t *testing.T) {
 	t.Parallel()
-	fixture.InBothForms(t, testOutcomes)
+	fixture.InBothForms(t, testStatsAndAccessLogAgreeOnOutcomes)
 }
 
-func testOutcomes(t *testing.T) {
+func testStatsAndAccessLogAgreeOnOutcomes(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}"))
 	up, arrived := harness.NewUpstream(t, "up", harness.HTTP), make(chan struct{}, 1)
@@ -201,7 +201,7 @@ func TestStalledUploadIsCutOff(t *testing.T) {
 	for prefix, settings := range map[string]fields{
 		"streamed": {"requestTimeout": "100ms"}, "retried": {"totalTimeout": "100ms", "retryOn": []int{503}},
 	} {
-		eachKind(
+		forEachServiceKind(
 			g,
 			t,
 			prefix,

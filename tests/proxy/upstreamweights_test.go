@@ -24,7 +24,7 @@ func TestWeightsAreInterleaved(t *testing.T) {
 		"header": {"policy": "header", "field": "X-User", "fallback": weighted},
 		"cookie": {"policy": "cookie", "fallback": weighted},
 	} {
-		g.Service(name, balance(policy), a.URL, b.URL)
+		g.Service(name, withSelectionPolicy(policy), a.URL, b.URL)
 		g.Route(name, name, "", nil)
 		var turns []int
 		for i := range 30 {
