@@ -76,7 +76,7 @@ func TestTokenStaysInNamespace(t *testing.T) {
 	secrets := []string{marked, code(marked)}
 	statuses := map[int]int{}
 	for range 600 {
-		req := a.next(g.Site)
+		req := a.nextRequest(g.Site)
 		text := fmt.Sprint(req.Method, " ", req.URL, " ", a.body)
 		got := g.Do(req)
 		statuses[got.Status]++
@@ -127,10 +127,10 @@ type attempts struct {
 	body      string // of the last one
 }
 
-func (a *attempts) one(of ...string) string { return of[a.random.IntN(len(of))] }
+func (a *attempts) pickOne(of ...string) string { return of[a.random.IntN(len(of))] }
 
-func (a *attempts) next(site string) harness.Request {
-	method, path, _ := strings.Cut(a.one(a.endpoints...), " ")
+func (a *attempts) nextRequest(site string) harness.Request {
+	method, path, _ := strings.Cut(a.pickOne(a.endpoints...), " ")
 	for strings.Contains(path, "{") {
 		from, rest, _ := strings.Cut(path, "{")
 		field, rest, _ := strings.Cut(rest, "}")
@@ -143,7 +143,7 @@ func (a *attempts) next(site string) harness.Request {
 		path += "/"
 	}
 
-	query := a.one("", "collection=x&", "dryRun=true&") + a.one("", "namespace="+a.value("namespace"))
+	query := a.pickOne("", "collection=x&", "dryRun=true&") + a.pickOne("", "namespace="+a.value("namespace"))
 	a.body = ""
 	if method != http.MethodGet && a.random.IntN(8) > 0 {
 		a.body = a.content(path)
@@ -158,18 +158,18 @@ func (a *attempts) next(site string) harness.Request {
 func (a *attempts) value(field string) string {
 	switch field {
 	case "namespace":
-		return a.one("mine", "mine", "other", "other", "default", "*", "new")
+		return a.pickOne("mine", "mine", "other", "other", "default", "*", "new")
 	case "index":
 		return fmt.Sprint(a.random.IntN(20))
 	}
-	return a.one("x", "x", "new", "other", "mine", "me")
+	return a.pickOne("x", "x", "new", "other", "mine", "me")
 }
 
 // content is a body that fits, or nearly.
 func (a *attempts) content(path string) string {
 	switch {
 	case strings.HasSuffix(path, "/unlisted"):
-		return `{"project":"` + a.one("", "shop") + `","listed":{}}`
+		return `{"project":"` + a.pickOne("", "shop") + `","listed":{}}`
 	case strings.HasSuffix(path, "/apply"), strings.HasSuffix(path, "/compare"), strings.HasSuffix(path, "/candidate"):
 		var ops []string
 		for range 1 + a.random.IntN(3) {
@@ -187,8 +187,8 @@ func (a *attempts) content(path string) string {
 		return `{"kind":"` + kind.Name + `","key":` + a.key(kind) + `}`
 	case strings.HasSuffix(path, "/explain"):
 		request, _ := json.Marshal(map[string]string{
-			"method": "GET", "url": "http://" + a.one("mine", "other", "none") + ".example" + a.one("/x", "/y"),
-			"namespace": a.one("", "mine", "other"),
+			"method": "GET", "url": "http://" + a.pickOne("mine", "other", "none") + ".example" + a.pickOne("/x", "/y"),
+			"namespace": a.pickOne("", "mine", "other"),
 		})
 		return string(request)
 
@@ -220,7 +220,7 @@ func (a *attempts) object(kind *resource.Kind) string {
 		"route":  `"paths":["/x"],"methods":["GET"],"modules":["x"]`,
 		"domain": `"patterns":["*.example","*"],"priority":9,"tls":"off"`, "document": `"data":1`,
 		"secret": `"data":"x"`, "key": `"consumer":"x","value":"0123456789abcdef"`,
-		"token": `"role":"` + a.one(resource.Roles...) + `","value":"0123456789abcdef"`,
+		"token": `"role":"` + a.pickOne(resource.Roles...) + `","value":"0123456789abcdef"`,
 	}[kind.Name]
 	if more == "" {
 		more = `"tags":["x"]`
@@ -229,7 +229,7 @@ func (a *attempts) object(kind *resource.Kind) string {
 }
 
 // A token for one namespace watches the requests of that one, as long as there is the token.
-func TestTokenWatches(t *testing.T) {
+func TestTokenTailsOnlyItsNamespace(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.GuardedSite)
 	for _, namespace := range []string{"mine", "other"} {

@@ -176,8 +176,8 @@ func TestRehearsalWithWarmCache(t *testing.T) {
 	}
 }
 
-// counter is a module that counts its requests under an id. A path that ends with "peek" only reads.
-func counter(id, options, prelude string) string {
+// counterModule is a module that counts its requests under an id. A path that ends with "peek" only reads.
+func counterModule(id, options, prelude string) string {
 	return cacheImports + fmt.Sprintf(`export const requestHandler = (ctx) => {
 		%s;
 		if (!ctx.request().path.endsWith("peek")) setCache(%[2]q, getCache(%[2]q) + 1, %[3]s);
@@ -204,7 +204,7 @@ func TestRolloutLeavesOtherStorage(t *testing.T) {
 	for name, change := range map[string]fixture.Operation{
 		"service":  {Kind: "service", Put: fields{"name": "x", "urls": []string{"http://up.test"}}},
 		"consumer": {Kind: "consumer", Put: fields{"name": "ada"}},
-		"direct":   moduleChange("direct", counter("direct", "{}", "0")),
+		"direct":   moduleChange("direct", counterModule("direct", "{}", "0")),
 		"importer": moduleChange("lib", "export const n = 2"),
 		"reader":   secretChange("new"),
 	} {
@@ -213,10 +213,10 @@ func TestRolloutLeavesOtherStorage(t *testing.T) {
 			g := fixture.Start(t, fixture.CanarySite)
 			g.Put("secret", "s", fields{"data": "old"})
 			g.Module("lib", "export const n = 1")
-			g.Route("direct", "", counter("direct", "{}", ""), nil)
-			g.Route("reader", "", counter("reader", "{}", `getSecret("s")`), nil)
-			g.Route("shared", "", counter("shared", "{ shared: true }", `getSecret("s")`), nil)
-			g.Route("importer", "", `import { n } from "lib";`+counter("importer", "{}", "String(n)"),
+			g.Route("direct", "", counterModule("direct", "{}", ""), nil)
+			g.Route("reader", "", counterModule("reader", "{}", `getSecret("s")`), nil)
+			g.Route("shared", "", counterModule("shared", "{ shared: true }", `getSecret("s")`), nil)
+			g.Route("importer", "", `import { n } from "lib";`+counterModule("importer", "{}", "String(n)"),
 				fields{"modules": []string{"importer", "lib"}})
 
 			round := 0
@@ -259,10 +259,10 @@ func TestRolloutLeavesOtherStorage(t *testing.T) {
 func TestRolloutKeepsValuesOfOtherWriters(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
-	g.Route("a", "", counter("n", "{}", ""), nil)
-	g.Route("b", "", counter("n", "{}", ""), nil)
+	g.Route("a", "", counterModule("n", "{}", ""), nil)
+	g.Route("b", "", counterModule("n", "{}", ""), nil)
 	wantBody(g, "at first", "/b", 1)
-	g.Try("canary=100", moduleChange("a", counter("n", "{}", "0")))
+	g.Try("canary=100", moduleChange("a", counterModule("n", "{}", "0")))
 	wantBody(g, "the canary reads the other module's value", "/a", 2)
 	wantBody(g, "but does not change it", "/b", 2)
 	wantBody(g, "the other module again", "/b", 3)
@@ -278,7 +278,11 @@ func TestCanaryReadsValuesOfItsSchedule(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
-	code := counter("n", "{}", `getSecret("s")`) + `export const scheduled = () => setCache("n", getCache("n") + 1)`
+	code := counterModule(
+		"n",
+		"{}",
+		`getSecret("s")`,
+	) + `export const scheduled = () => setCache("n", getCache("n") + 1)`
 	g.Route("r", "", code, nil)
 	g.Put("module", "r", fields{"schedule": "@yearly", "payload": []byte(code)})
 	g.CLI("schedule", "run", "r")

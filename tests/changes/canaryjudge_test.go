@@ -14,7 +14,7 @@ import (
 func hasEnded(r *candidate.Report) bool { return r.State != candidate.Running }
 
 // A route is judged by itself, 4xx only on request, and a canary without a baseline by the traffic before it.
-func TestJudgedSignals(t *testing.T) {
+func TestCanaryIsJudgedByRouteAndBaseline(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	const flaky = `export const requestHandler = (ctx) => new Response("", { status: ctx.request().path.includes("fail") ? 500 : 200 })`
@@ -78,7 +78,7 @@ func TestJudgedSignals(t *testing.T) {
 }
 
 // The changes of a rehearsal, secrets included, become a canary without being sent again.
-func TestRehearsalContinues(t *testing.T) {
+func TestRehearsalContinuesAsCanary(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Route("r", "", `export const requestHandler = () => new Response("old")`, nil)

@@ -310,8 +310,8 @@ var otherCommits = []commit{
 
 var printedAcceptance = regexp.MustCompile(`--accept \S+`)
 
-// play deploys a commit. If a harmless one stops, it must pass with what the command has printed.
-func (c commit) play(s *shopCopy, harmless bool) {
+// deployAndCheck deploys a commit. If a harmless one stops, it must pass with what the command has printed.
+func (c commit) deployAndCheck(s *shopCopy, harmless bool) {
 	s.busy = strings.Fields(cmp.Or(c.busy, "/items"))
 	if c.rare != "" {
 		s.quiet = func(string) []string { return []string{c.rare} }
@@ -359,7 +359,7 @@ func (c commit) play(s *shopCopy, harmless bool) {
 }
 
 // Of a team's harmless commits, only those stop that change a response, widen access or edit rarely used code.
-func TestDeployCommits(t *testing.T) {
+func TestDeployStopsOnlyRiskyCommits(t *testing.T) {
 	stride := mark.Sample(t, 10, 1)
 	t.Parallel()
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
@@ -377,7 +377,7 @@ func TestDeployCommits(t *testing.T) {
 			t.Run(c.name, func(t *testing.T) {
 				s := newShop(t, g, fmt.Sprint("shop", i))
 				s.quiet = someQuietPaths(seedtest.Rand(1, uint64(i)))
-				c.play(s, i < len(harmlessCommits))
+				c.deployAndCheck(s, i < len(harmlessCommits))
 			})
 		})
 	}

@@ -44,7 +44,7 @@ func TestRevertsUnderLoad(t *testing.T) {
 	})
 	defer clients.End()
 
-	before := contents(g)
+	before := allResources(g)
 	for i := range *reverts {
 		n := i % 4
 		switch i % 5 {
@@ -65,7 +65,7 @@ func TestRevertsUnderLoad(t *testing.T) {
 			g.Service("up", fields{"retries": i % 7, "tags": []string{fmt.Sprint(i)}}, up.URL)
 		}
 	}
-	if cmp.Equal(before, contents(g)) {
+	if cmp.Equal(before, allResources(g)) {
 		t.Fatal("nothing has changed")
 	}
 
@@ -80,13 +80,13 @@ func TestRevertsUnderLoad(t *testing.T) {
 		}
 	}
 
-	if diff := cmp.Diff(before, contents(g)); diff != "" {
+	if diff := cmp.Diff(before, allResources(g)); diff != "" {
 		t.Errorf("after all reverts (-before +now):\n%s", diff)
 	}
 }
 
-// contents are all resources, by kind, without when and how often they were changed.
-func contents(g *fixture.Gateway) map[string]any {
+// allResources returns all resources, by kind, without when and how often they were changed.
+func allResources(g *fixture.Gateway) map[string]any {
 	g.T.Helper()
 	all := map[string]any{}
 	for _, kind := range resource.AllKinds {

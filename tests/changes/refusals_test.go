@@ -25,10 +25,10 @@ type refusal struct {
 	says         string   // a part of the message
 }
 
-// refusals are what the original DGate refused (sections 1.4 and 1.6 of its reference), what it took and should
+// refusalCases returns what the original DGate refused (sections 1.4 and 1.6 of its reference), what it took and should
 // not have taken, and what made it stop (section 0.1). It is no variable because this binary is also the
 // Caddy of all tests, which would carry it around.
-func refusals() map[string]refusal {
+func refusalCases() map[string]refusal {
 	return map[string]refusal{
 		"an empty body": {
 			path: "service", code: "bad_request", says: "error unmarshalling body: it is empty",
@@ -510,7 +510,7 @@ func moduleBody(name, code string) string {
 }
 
 // Nothing of a refused change is stored, requests are answered as before, and the next write works.
-func TestRefusals(t *testing.T) {
+func TestRefusedChangesStoreNothing(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)
@@ -527,7 +527,7 @@ func TestRefusals(t *testing.T) {
 	}
 	writes := 0
 
-	for name, tt := range refusals() {
+	for name, tt := range refusalCases() {
 		t.Run(name, func(t *testing.T) {
 			g := &fixture.Gateway{Caddy: g.Caddy, T: t}
 			before := hash()

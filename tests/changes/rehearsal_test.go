@@ -23,8 +23,8 @@ export const responseModifier = async (ctx: any) => {
 	ctx.upstream().writeJson({ path, total: 7 });
 };`
 
-// shop are the resources that TestRehearsal changes, by name.
-func shop(up, other string) map[string]fixture.Operation {
+// shopResources returns the resources that TestRehearsal changes, by name.
+func shopResources(up, other string) map[string]fixture.Operation {
 	all := map[string]fixture.Operation{}
 	put := func(kind, name string, f fields) {
 		f["name"], f["namespace"] = name, "default"
@@ -74,7 +74,7 @@ func shop(up, other string) map[string]fixture.Operation {
 func TestRehearsal(t *testing.T) {
 	t.Parallel()
 	up, other := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "other", harness.HTTP)
-	g, all := fixture.Start(t, ""), shop(up.URL, other.URL)
+	g, all := fixture.Start(t, ""), shopResources(up.URL, other.URL)
 	g.ReplaceAll([]fixture.Operation{
 		{Kind: "namespace", Put: fields{"name": "default"}},
 		all["up"],
@@ -261,8 +261,8 @@ func testRehearsalOfScripts(t *testing.T) {
 	}
 }
 
-// TestRehearsalOfCached: whoever has got an answer of a cache is told apart from who would be refused.
-func TestRehearsalOfCached(t *testing.T) {
+// TestRehearsalOfCachedResponses: whoever has got an answer of a cache is told apart from who would be refused.
+func TestRehearsalOfCachedResponses(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, "")

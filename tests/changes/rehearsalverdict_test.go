@@ -246,7 +246,7 @@ func TestCandidateCredentials(t *testing.T) {
 }
 
 // A request that outlasts a rehearsal is undecided, and one that hangs keeps a canary from advancing.
-func TestOpenRequests(t *testing.T) {
+func TestOpenRequestsKeepCandidatesUndecided(t *testing.T) {
 	t.Parallel()
 	arrived := make(chan struct{}, 1)
 	hanging := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

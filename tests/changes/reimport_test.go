@@ -130,9 +130,10 @@ func importOutcomes(g *fixture.Gateway, credentials []string) map[string]string 
 	return all
 }
 
-// TestImportAgain imports generated files A and B. After A, B with --prune behaves like B alone, and B without it
-// admits no request that both reject. B alone is imported without denyByDefault, so that setting must change nothing.
-func TestImportAgain(t *testing.T) {
+// TestImportAgainWidensNoAccess imports generated files A and B. After A, B with --prune behaves like B alone, and
+// B without it admits no request that both reject. B alone is imported without denyByDefault, so that setting must
+// change nothing.
+func TestImportAgainWidensNoAccess(t *testing.T) {
 	t.Parallel()
 	up, g := harness.NewUpstream(t, "up", harness.HTTP), fixture.Start(t, fixture.Caddyfile)
 	file := filepath.Join(t.TempDir(), "file.json")

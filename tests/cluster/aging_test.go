@@ -39,8 +39,8 @@ func startAging(t *testing.T) *aging {
 	return &aging{cluster: c}
 }
 
-// load sends requests to some nodes until stop is called. They fail while a node stops.
-func (a *aging) load(nodes []*node) (stop func()) {
+// startLoad sends requests to some nodes until stop is called. They fail while a node stops.
+func (a *aging) startLoad(nodes []*node) (stop func()) {
 	ctx, cancel := context.WithCancel(a.t.Context())
 	var clients sync.WaitGroup
 	for _, n := range nodes {
@@ -57,10 +57,10 @@ func (a *aging) load(nodes []*node) (stop func()) {
 	}
 }
 
-// learn waits until a node has counted all requests to /limited.
-func (a *aging) learn(n *node) {
+// awaitCounted waits until a node has counted all requests to /limited.
+func (a *aging) awaitCounted(n *node) {
 	a.must(await(harness.Patience, func() error {
-		left, _ := n.limited(a.t)
+		left, _ := n.requestLimited(a.t)
 		a.sent++
 		if left != agingQuota-a.sent {
 			return fmt.Errorf("%s knows %d of %d requests", n.name, agingQuota-left, a.sent)
@@ -72,12 +72,12 @@ func (a *aging) learn(n *node) {
 // passEdge starts an edge and stops it under load. It returns how long a voter took to learn a count of the edge.
 func (a *aging) passEdge() time.Duration {
 	edge := a.joinTo(a.nodes, func(n *node) { n.Role, n.Leaves = "edge", true })
-	a.joined(edge, a.nodes[0])
-	a.converged()
-	defer a.load(a.nodes)()
-	a.learn(edge)
+	a.awaitJoined(edge, a.nodes[0])
+	a.awaitSameState()
+	defer a.startLoad(a.nodes)()
+	a.awaitCounted(edge)
 	began := time.Now()
-	a.learn(a.nodes[0])
+	a.awaitCounted(a.nodes[0])
 	delay := time.Since(began)
 	a.must(edge.Stop())
 	a.remove(edge)
@@ -107,7 +107,7 @@ func (a *aging) footprint() (files, heap int) {
 // checkStatistics checks that the voters report the requests of all edges.
 func (a *aging) checkStatistics() {
 	a.must(await(harness.Patience, func() error {
-		got, err := a.nodes[1].want(http.MethodGet, "/stats?namespace=default&route=limited&since=23h", "")
+		got, err := a.nodes[1].askOK(http.MethodGet, "/stats?namespace=default&route=limited&since=23h", "")
 		if err != nil {
 			return err
 		}

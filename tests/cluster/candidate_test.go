@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// answering are operations that make so many routes answer with a text, and a status.
-func answering(routes int, status int, text string) string {
+// respondingRoutes returns operations that make so many routes answer with a text, and a status.
+func respondingRoutes(routes int, status int, text string) string {
 	code := fmt.Sprintf("export const requestHandler = () => new Response(%q, { status: %d })", text, status)
 	ops := []map[string]any{{"kind": "module", "put": map[string]any{"name": "text-" + text, "payload": []byte(code)}}}
 	for i := range routes {
@@ -33,8 +33,8 @@ func answering(routes int, status int, text string) string {
 	return string(data)
 }
 
-func (n *node) report() (*candidate.Report, error) {
-	a, err := n.want(http.MethodGet, "/candidate", "")
+func (n *node) candidateReport() (*candidate.Report, error) {
+	a, err := n.askOK(http.MethodGet, "/candidate", "")
 	if err != nil {
 		return nil, err
 	}
@@ -42,11 +42,11 @@ func (n *node) report() (*candidate.Report, error) {
 	return answer.Data, errors.Join(json.Unmarshal(a.body, &answer), nil)
 }
 
-// try has a canary begin, as soon as all members are known to understand it.
-func (c *cluster) try(query, body string) {
+// startCanary has a canary begin, as soon as all members are known to understand it.
+func (c *cluster) startCanary(query, body string) {
 	c.t.Helper()
 	c.must(await(harness.Patience, func() error {
-		_, err := c.nodes[1].want(http.MethodPut, "/candidate?"+query, body)
+		_, err := c.nodes[1].askOK(http.MethodPut, "/candidate?"+query, body)
 		return err
 	}))
 }
@@ -55,11 +55,11 @@ func (c *cluster) try(query, body string) {
 func TestCanary(t *testing.T) {
 	rounds(t, 1, 1)
 	c := startCluster(t, 3)
-	_, err := c.nodes[0].want(http.MethodPost, "/api/v1/apply", answering(1, 200, "old"))
+	_, err := c.nodes[0].askOK(http.MethodPost, "/api/v1/apply", respondingRoutes(1, 200, "old"))
 	c.must(err)
-	c.try("canary=100", answering(1, 500, "new"))
+	c.startCanary("canary=100", respondingRoutes(1, 500, "new"))
 	c.must(await(harness.Patience, func() error { // each serves by it
-		return each(c.nodes, func(n *node) error { _, err := n.report(); return err })
+		return each(c.nodes, func(n *node) error { _, err := n.candidateReport(); return err })
 	}))
 
 	for i := range 20 { // just enough to judge, and only for who knows what all nodes have seen
@@ -73,7 +73,7 @@ func TestCanary(t *testing.T) {
 
 	c.must(await(harness.Patience, func() error {
 		return each(c.nodes, func(n *node) error {
-			if r, err := n.report(); err != nil || r.State != candidate.Aborted ||
+			if r, err := n.candidateReport(); err != nil || r.State != candidate.Aborted ||
 				!strings.Contains(r.Reason, "20 of 20 requests have failed") {
 				return fmt.Errorf("report at %s = %+v, %w; want an abort after 20 of 20 failures", n.name, r, err)
 			}
@@ -104,14 +104,14 @@ func TestPromoteWithoutLeader(t *testing.T) {
 	count := rounds(t, 2, 50)
 	c := startCluster(t, 3)
 	now := "text0"
-	_, err := c.nodes[0].want(http.MethodPost, "/api/v1/apply", answering(routes, 200, now))
+	_, err := c.nodes[0].askOK(http.MethodPost, "/api/v1/apply", respondingRoutes(routes, 200, now))
 	c.must(err)
 
 	made := 0
 	for round := range count {
 		next := fmt.Sprint("text", round+1)
-		c.try("rehearse=1h", answering(routes, 200, next)) // which serves nobody
-		leader := c.leader()
+		c.startCanary("rehearse=1h", respondingRoutes(routes, 200, next)) // which serves nobody
+		leader := c.awaitLeader()
 		by := c.nodes[rand.IntN(len(c.nodes))]
 		promoted := make(chan bool, 1)
 
@@ -126,8 +126,8 @@ func TestPromoteWithoutLeader(t *testing.T) {
 		c.must(leader.kill())
 		answered := <-promoted
 		c.must(leader.start())
-		c.complete(3)
-		c.converged()
+		c.awaitComplete(3)
+		c.awaitSameState()
 
 		ended, err := c.nodes[0].ask(t.Context(), http.MethodDelete, "/candidate", "")
 		c.must(err)
@@ -166,9 +166,9 @@ func TestCanaryWithoutLeader(t *testing.T) {
 	rounds(t, 1, 1)
 	c := startCluster(t, 3)
 	left := c.nodes[1]
-	_, err := left.want(http.MethodPost, "/api/v1/apply", answering(1, 200, "old"))
+	_, err := left.askOK(http.MethodPost, "/api/v1/apply", respondingRoutes(1, 200, "old"))
 	c.must(err)
-	c.try("canary=100&step=1s", answering(1, 500, "new"))
+	c.startCanary("canary=100&step=1s", respondingRoutes(1, 500, "new"))
 	for _, n := range c.others(left) {
 		c.must(n.kill())
 	}
@@ -186,7 +186,7 @@ func TestCanaryWithoutLeader(t *testing.T) {
 	}
 	c.must(await(harness.Patience, func() error {
 		return each(c.nodes, func(n *node) error {
-			a, err := n.want(http.MethodGet, "/history", "")
+			a, err := n.askOK(http.MethodGet, "/history", "")
 			if err == nil && !strings.Contains(string(a.body), `"action":"aborted"`) {
 				err = fmt.Errorf("%s: the history has no abort: %s", n.name, a.body)
 			}
@@ -199,19 +199,19 @@ func TestCanaryWithoutLeader(t *testing.T) {
 func TestCanaryStepsAfterFailover(t *testing.T) {
 	rounds(t, 1, 1)
 	c := startCluster(t, 3)
-	leader := c.leader()
+	leader := c.awaitLeader()
 	follower := c.followers(leader)[0]
-	_, err := leader.want(http.MethodPost, "/api/v1/apply", answering(1, 200, "old"))
+	_, err := leader.askOK(http.MethodPost, "/api/v1/apply", respondingRoutes(1, 200, "old"))
 	c.must(err)
 
-	_, err = follower.want(http.MethodPut, "/candidate?canary=50,100&step=1s", answering(1, 200, "new"))
+	_, err = follower.askOK(http.MethodPut, "/candidate?canary=50,100&step=1s", respondingRoutes(1, 200, "new"))
 	c.must(err)
 	c.must(leader.kill())
 	c.must(await(harness.Patience, func() error {
 		if _, err := harness.Get(follower.Site + "/r0"); err != nil {
 			return err
 		}
-		a, err := follower.want(http.MethodGet, "/api/v1/route/default/r0", "")
+		a, err := follower.askOK(http.MethodGet, "/api/v1/route/default/r0", "")
 		if err == nil && !strings.Contains(string(a.body), "text-new") {
 			err = fmt.Errorf("the canary is not promoted: %s", a.body)
 		}

@@ -81,7 +81,7 @@ func (c *cluster) add() *node {
 
 	n.DataDir = filepath.Join(n.Dir, "dgate")
 	if c.net != nil {
-		c.net.put(n)
+		c.net.attach(n)
 	}
 	c.nodes = append(c.nodes, n)
 	c.t.Cleanup(func() {
@@ -120,22 +120,22 @@ func (c *cluster) start() {
 		}
 		return n.start()
 	}))
-	c.complete(len(c.nodes))
+	c.awaitComplete(len(c.nodes))
 }
 
-// complete waits until all nodes are ready and so many vote.
-func (c *cluster) complete(voters int) {
+// awaitComplete waits until all nodes are ready and so many vote.
+func (c *cluster) awaitComplete(voters int) {
 	c.t.Helper()
 	c.must(await(harness.Patience, func() error {
 		if err := each(c.nodes, (*node).ready); err != nil {
 			return err
 		}
-		return c.votes(voters)
+		return c.checkVoters(voters)
 	}))
 }
 
-// votes is nil if so many members vote and all can be reached.
-func (c *cluster) votes(voters int) error {
+// checkVoters returns nil if so many members vote and all can be reached.
+func (c *cluster) checkVoters(voters int) error {
 	s, err := c.nodes[0].status()
 	if err != nil {
 		return err
@@ -173,8 +173,8 @@ func (c *cluster) running() []*node {
 	})
 }
 
-// leads returns the node that leads as far as these nodes know: one says it of itself.
-func leads(nodes []*node) (*node, error) {
+// currentLeader returns the node that leads as far as these nodes know: one says it of itself.
+func currentLeader(nodes []*node) (*node, error) {
 	var found []*node
 	var errs []error
 	for _, n := range nodes {
@@ -192,17 +192,17 @@ func leads(nodes []*node) (*node, error) {
 	return found[0], nil
 }
 
-// leader waits until exactly one of the running nodes leads.
-func (c *cluster) leader() *node {
+// awaitLeader waits until exactly one of the running nodes leads.
+func (c *cluster) awaitLeader() *node {
 	c.t.Helper()
-	return c.leaderOf(c.running())
+	return c.awaitLeaderAmong(c.running())
 }
 
-func (c *cluster) leaderOf(nodes []*node) *node {
+func (c *cluster) awaitLeaderAmong(nodes []*node) *node {
 	c.t.Helper()
 	var n *node
 	c.must(await(harness.Patience, func() (err error) {
-		n, err = leads(nodes)
+		n, err = currentLeader(nodes)
 		return err
 	}))
 	return n
@@ -213,15 +213,15 @@ func (c *cluster) followers(leader *node) []*node {
 	return slices.DeleteFunc(c.running(), func(n *node) bool { return n == leader })
 }
 
-// converged waits until all running nodes have the same hash at the same index.
-func (c *cluster) converged() changes {
+// awaitSameState waits until all running nodes have the same hash at the same index.
+func (c *cluster) awaitSameState() changes {
 	c.t.Helper()
-	return c.agree(harness.Patience, c.running())
+	return c.awaitSameStateAmong(harness.Patience, c.running())
 }
 
-// served waits until all running nodes route requests by the change with that index. A node compiles a change after it
-// has applied it. An entry that changes nothing, such as a failed write, does not advance the table.
-func (c *cluster) served(index string) {
+// awaitServing waits until all running nodes route requests by the change with that index. A node compiles a change
+// after it has applied it. An entry that changes nothing, such as a failed write, does not advance the table.
+func (c *cluster) awaitServing(index string) {
 	c.t.Helper()
 	want, err := strconv.ParseUint(index, 10, 64)
 	c.must(err)
@@ -236,8 +236,8 @@ func (c *cluster) served(index string) {
 	}))
 }
 
-// agree waits until nodes have the same hash at the same index.
-func (c *cluster) agree(d time.Duration, nodes []*node) changes {
+// awaitSameStateAmong waits until nodes have the same hash at the same index.
+func (c *cluster) awaitSameStateAmong(d time.Duration, nodes []*node) changes {
 	c.t.Helper()
 	var last changes
 	c.must(await(d, func() error {
@@ -276,13 +276,13 @@ func (c *cluster) put(path string, body any) {
 	text, err := json.Marshal(body)
 	c.must(err)
 	nodes := c.running()
-	a, err := nodes[rand.IntN(len(nodes))].want(http.MethodPut, "/api/v1/"+path, string(text))
+	a, err := nodes[rand.IntN(len(nodes))].askOK(http.MethodPut, "/api/v1/"+path, string(text))
 	c.must(err)
-	c.served(a.header.Get("X-DGate-Index"))
+	c.awaitServing(a.header.Get("X-DGate-Index"))
 }
 
-// collect makes a collection for documents.
-func (c *cluster) collect(name string) {
+// putCollection makes a collection for documents.
+func (c *cluster) putCollection(name string) {
 	c.t.Helper()
 	c.put("collection/default/"+name, struct{}{})
 }

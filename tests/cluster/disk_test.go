@@ -36,8 +36,8 @@ func (n *node) smallDisk(t testing.TB, size string) {
 	})
 }
 
-// fill writes a file that leaves no room on the disk of a node.
-func (n *node) fill() (file string, err error) {
+// fillDisk writes a file that leaves no room on the disk of a node.
+func (n *node) fillDisk() (file string, err error) {
 	file = filepath.Join(n.DataDir, "filler")
 	f, err := os.Create(file)
 	if err != nil {
@@ -68,7 +68,7 @@ func filler(size int, seed int64) string {
 	return string(text)
 }
 
-func number(s string) uint64 {
+func parseUint(s string) uint64 {
 	n, _ := strconv.ParseUint(s, 10, 64)
 	return n
 }
@@ -83,22 +83,22 @@ func TestDiskFull(t *testing.T) {
 	}
 
 	c.start()
-	c.collect(collection)
-	c.collect("big")
+	c.putCollection(collection)
+	c.putCollection("big")
 	w := startWorkload(t, c.nodes, 6)
-	w.more(20)
+	w.awaitMoreWrites(20)
 
 	full := func(n *node, lead bool) {
-		file, err := n.fill()
+		file, err := n.fillDisk()
 		c.must(err)
-		w.use(c.others(n))
+		w.setNodes(c.others(n))
 		from := w.now()
 
 		// What is free in the files of the node is used up first.
 		failed := false
 		c.must(await(30*time.Second, func() error {
 			for range 4 {
-				_, _ = c.others(n)[0].want(
+				_, _ = c.others(n)[0].askOK(
 					http.MethodPut,
 					fmt.Sprintf("/api/v1/document/default/big/%d", rand.IntN(8)),
 					quote(filler(200_000, rand.Int64())),
@@ -110,11 +110,11 @@ func TestDiskFull(t *testing.T) {
 				return errors.New("the node whose disk is full says that it is ready")
 			}
 			failed = true
-			_, err = leads(c.others(n))
+			_, err = currentLeader(c.others(n))
 			return err
 		}))
 
-		gap := w.resumed(from)
+		gap := w.awaitResumed(from)
 		if !n.Running() {
 			t.Fatalf("%s ended when its disk was full", n.name)
 		}
@@ -123,9 +123,9 @@ func TestDiskFull(t *testing.T) {
 			gap.Round(time.Millisecond),
 		)
 
-		w.more(20)
+		w.awaitMoreWrites(20)
 		c.must(await(60*time.Second, func() error {
-			if _, err := n.want(http.MethodGet, "/readyz/traffic", ""); err == nil {
+			if _, err := n.askOK(http.MethodGet, "/readyz/traffic", ""); err == nil {
 				return errors.New("the node misses changes, but passes the traffic probe")
 			}
 			return nil
@@ -133,20 +133,20 @@ func TestDiskFull(t *testing.T) {
 
 		c.must(os.Remove(file))
 		c.must(await(60*time.Second, n.ready))
-		c.complete(3)
-		w.use(c.nodes)
-		w.more(20)
+		c.awaitComplete(3)
+		w.setNodes(c.nodes)
+		w.awaitMoreWrites(20)
 	}
 
 	for range count {
-		leader := c.leader()
+		leader := c.awaitLeader()
 		full(leader, true)
 		if long {
-			full(c.followers(c.leader())[0], false)
+			full(c.followers(c.awaitLeader())[0], false)
 		}
 	}
 
-	c.settle(w)
+	c.stopAndCheck(w)
 }
 
 // loseState ends a node and removes what can be made again from snapshots and the log.

@@ -84,9 +84,9 @@ var registers = porcupine.Model{
 	},
 }
 
-// linearizable checks the history, and says what came out. If it cannot have happened in one order,
+// checkLinearizable checks the history, and says what came out. If it cannot have happened in one order,
 // the test fails and leaves a picture of it.
-func (w *workload) linearizable() string {
+func (w *workload) checkLinearizable() string {
 	w.t.Helper()
 	began := time.Now()
 	verdict, info := porcupine.CheckOperationsVerbose(registers, w.history, time.Minute)
@@ -112,7 +112,7 @@ func (w *workload) linearizable() string {
 }
 
 // The model itself finds what it is there for.
-func TestRegisters(t *testing.T) {
+func TestRegistersModelFindsViolations(t *testing.T) {
 	t.Parallel()
 	op := func(client int, in operation, out result, call, ret int64) porcupine.Operation {
 		in.key = "k"

@@ -14,20 +14,20 @@ import (
 )
 
 // A node without a cluster loses nothing either when it is killed while clients write.
-func TestKillSingle(t *testing.T) {
+func TestKillSingleNodeLosesNoWrite(t *testing.T) {
 	count := rounds(t, 2, 100)
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	n.Secret = ""
 	c.must(n.start())
-	c.collect(collection)
+	c.putCollection(collection)
 
 	w := startWorkload(t, c.nodes, 6)
-	w.resumed(0)
+	w.awaitResumed(0)
 	for range count {
 		c.must(n.kill())
 		c.must(n.start())
-		w.more(50)
+		w.awaitMoreWrites(50)
 	}
 
 	w.check(c.nodes)
@@ -38,23 +38,23 @@ func TestKillSingle(t *testing.T) {
 func TestKillLeader(t *testing.T) {
 	count := rounds(t, 2, 200)
 	c := startCluster(t, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 6)
-	w.resumed(0)
+	w.awaitResumed(0)
 	var gaps spans
 
 	for range count {
-		leader := c.leader()
+		leader := c.awaitLeader()
 		killed := w.now()
 		c.must(leader.kill())
-		gaps = append(gaps, w.resumed(killed))
+		gaps = append(gaps, w.awaitResumed(killed))
 		c.must(leader.start())
-		c.complete(3)
-		w.more(20)
+		c.awaitComplete(3)
+		w.awaitMoreWrites(20)
 	}
 
-	c.bounded("write gap after kill -9 of the leader", gaps, 4*time.Second)
-	c.settle(w)
+	c.checkP99("write gap after kill -9 of the leader", gaps, 4*time.Second)
+	c.stopAndCheck(w)
 }
 
 // TestKillAll: all nodes are killed at once, at any moment, while they take snapshots, too. All come back
@@ -62,17 +62,17 @@ func TestKillLeader(t *testing.T) {
 func TestKillAll(t *testing.T) {
 	count := rounds(t, 1, 50)
 	c := startCluster(t, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 6)
 	var outages spans
 
 	for range count {
-		w.more(50 + rand.IntN(50))
+		w.awaitMoreWrites(50 + rand.IntN(50))
 		victim := c.nodes[rand.IntN(len(c.nodes))]
 		snapshot := make(chan struct{})
 		go func() { // it may be killed before it answers, or after
 			defer close(snapshot)
-			_, _ = victim.want(http.MethodPost, "/cluster/snapshot", "")
+			_, _ = victim.askOK(http.MethodPost, "/cluster/snapshot", "")
 		}()
 
 		killed := w.now()
@@ -82,11 +82,11 @@ func TestKillAll(t *testing.T) {
 		<-snapshot
 		c.start()
 
-		outages = append(outages, w.resumed(killed))
+		outages = append(outages, w.awaitResumed(killed))
 	}
 
 	t.Logf("write gap after kill -9 of all: %s", outages)
-	c.settle(w)
+	c.stopAndCheck(w)
 }
 
 // TestPauseLeader: the leader is stopped for a while, as a hypervisor does, and goes on as if nothing had
@@ -97,21 +97,21 @@ func TestKillAll(t *testing.T) {
 func TestPauseLeader(t *testing.T) {
 	count := rounds(t, 1, 100)
 	c := startCluster(t, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 6)
-	w.resumed(0)
+	w.awaitResumed(0)
 
 	oneLeader := func() error {
-		_, err := leads(c.nodes)
+		_, err := currentLeader(c.nodes)
 		return err
 	}
 	var gaps, corrected, elected spans
 
 	for range count {
-		leader := c.leader()
+		leader := c.awaitLeader()
 		paused := w.now()
 		c.must(leader.pause())
-		w.use(c.others(leader)) // soon everybody would wait for the one that says nothing
+		w.setNodes(c.others(leader)) // soon everybody would wait for the one that says nothing
 		pause := 200*time.Millisecond + rand.N(9800*time.Millisecond)
 		if !long {
 			pause = 3500 * time.Millisecond
@@ -119,9 +119,9 @@ func TestPauseLeader(t *testing.T) {
 
 		<-time.After(pause)
 		if pause > 3*time.Second {
-			gaps = append(gaps, w.resumed(paused))
+			gaps = append(gaps, w.awaitResumed(paused))
 		}
-		w.use(c.nodes)
+		w.setNodes(c.nodes)
 		c.must(leader.resume())
 
 		resumed := time.Now()
@@ -135,38 +135,38 @@ func TestPauseLeader(t *testing.T) {
 		corrected = append(corrected, time.Since(resumed))
 		c.must(await(10*time.Second, oneLeader))
 		elected = append(elected, time.Since(resumed))
-		c.complete(3)
-		w.more(20)
+		c.awaitComplete(3)
+		w.awaitMoreWrites(20)
 	}
 
 	t.Logf("write gap after SIGSTOP of the leader: %s", gaps)
-	c.bounded("no outdated leader after SIGCONT", corrected, time.Second)
-	c.bounded("one leader again after SIGCONT", elected, 4*time.Second)
-	c.settle(w)
+	c.checkP99("no outdated leader after SIGCONT", corrected, time.Second)
+	c.checkP99("one leader again after SIGCONT", elected, 4*time.Second)
+	c.stopAndCheck(w)
 }
 
 // TestStopLeader: the leader is asked to end while a hundred clients write. It hands over before it goes.
 func TestStopLeader(t *testing.T) {
 	count := rounds(t, 1, 50)
 	c := startCluster(t, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 100)
-	w.more(200)
+	w.awaitMoreWrites(200)
 	var gaps spans
 
 	for range count {
-		leader := c.leader()
+		leader := c.awaitLeader()
 		from := w.now()
 		c.must(leader.Stop())
-		w.more(200)
-		gaps = append(gaps, w.pause(from, w.now()))
+		w.awaitMoreWrites(200)
+		gaps = append(gaps, w.longestPauseBetween(from, w.now()))
 		c.must(leader.start())
-		c.complete(3)
-		w.more(200)
+		c.awaitComplete(3)
+		w.awaitMoreWrites(200)
 	}
 
-	c.bounded("write gap after a graceful stop of the leader", gaps, 500*time.Millisecond)
-	c.settle(w)
+	c.checkP99("write gap after a graceful stop of the leader", gaps, 500*time.Millisecond)
+	c.stopAndCheck(w)
 }
 
 // TestNoQuorum: the only node of three that is left starts alone, and serves what it has: routes, modules,
@@ -180,7 +180,7 @@ func TestNoQuorum(t *testing.T) {
 	}
 
 	c.start()
-	c.collect(collection)
+	c.putCollection(collection)
 	certificate, key := selfSigned(t, "shop.example.com")
 	c.put("namespace/shop", struct{}{})
 	for path, body := range map[string]any{
@@ -200,7 +200,7 @@ func TestNoQuorum(t *testing.T) {
 	c.put("route/default/hello", map[string]any{
 		"paths": []string{"/hello"}, "methods": []string{"GET"}, "modules": []string{"hello"},
 	})
-	c.converged()
+	c.awaitSameState()
 	for _, n := range c.nodes {
 		c.must(n.kill())
 	}
@@ -218,38 +218,38 @@ func TestNoQuorum(t *testing.T) {
 	if got := n.handshake(t, "shop.example.com"); !bytes.Equal(got, pemBytes(t, certificate)) {
 		t.Error("a TLS handshake got another certificate than that of the domain")
 	}
-	doc, err := n.want(http.MethodGet, documentPath("greeting"), "")
+	doc, err := n.askOK(http.MethodGet, documentPath("greeting"), "")
 	if err != nil {
 		t.Error(err)
 	} else if value, err := valueOf(doc.body); value != "kept" {
 		t.Errorf("document: %q, %v", value, err)
 	}
 
-	c.bounded("from exec to serving without a quorum", spans{time.Since(began)}, 3*time.Second)
-	c.unwritable(n)
+	c.checkP99("from exec to serving without a quorum", spans{time.Since(began)}, 3*time.Second)
+	c.checkUnwritable(n)
 	if err := n.ready(); err == nil {
 		t.Error("a node without a leader says that it is ready")
 	}
 
 	c.start() // and all is well again
 	c.put("document/default/faults/greeting", "again")
-	c.converged()
+	c.awaitSameState()
 }
 
-// unwritable expects nodes to refuse writes and fresh reads within 6 s, as there is no leader.
-func (c *cluster) unwritable(nodes ...*node) {
+// checkUnwritable expects nodes to refuse writes and fresh reads within 6 s, as there is no leader.
+func (c *cluster) checkUnwritable(nodes ...*node) {
 	c.t.Helper()
 	if err := each(nodes, func(n *node) error {
 		put := make(chan error)
-		go func() { put <- n.refuses(http.MethodPut, documentPath("refused")) }()
-		return errors.Join(n.refuses(http.MethodGet, documentPath("refused")+"?consistency=strong"), <-put)
+		go func() { put <- n.checkNoLeaderError(http.MethodPut, documentPath("refused")) }()
+		return errors.Join(n.checkNoLeaderError(http.MethodGet, documentPath("refused")+"?consistency=strong"), <-put)
 	}); err != nil {
 		c.t.Error(err)
 	}
 }
 
-// refuses is nil if a node says in time that there is no leader for a request.
-func (n *node) refuses(method, path string) error {
+// checkNoLeaderError returns nil if a node says in time that there is no leader for a request.
+func (n *node) checkNoLeaderError(method, path string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	began := time.Now()
@@ -267,20 +267,20 @@ func (n *node) refuses(method, path string) error {
 	return nil
 }
 
-// settle ends a workload, waits until all nodes are the same, and checks what they have.
-func (c *cluster) settle(w *workload) {
+// stopAndCheck ends a workload, waits until all nodes are the same, and checks what they have.
+func (c *cluster) stopAndCheck(w *workload) {
 	c.t.Helper()
 	w.stop()
-	c.converged()
+	c.awaitSameState()
 	w.check(c.nodes)
 }
 
-// bounded logs times, and in the long form fails the test if their 99th percentile is above a bound. The
+// checkP99 logs times, and in the long form fails the test if their 99th percentile is above a bound. The
 // short form runs beside other tests, which distort its times.
-func (c *cluster) bounded(what string, times spans, bound time.Duration) {
+func (c *cluster) checkP99(what string, times spans, bound time.Duration) {
 	c.t.Helper()
 	c.t.Logf("%s: %s", what, times)
-	if got := times.at(99); long && got > bound {
+	if got := times.percentile(99); long && got > bound {
 		c.t.Errorf("%s: p99 %v, want at most %v", what, got, bound)
 	}
 }

@@ -15,8 +15,8 @@ import (
 // limit is how many requests clients can send in a window.
 const limit = 200
 
-// limited sends a request to a route with a limit, and returns how many are left; refused if it did not pass.
-func (n *node) limited(t testing.TB) (left int, refused bool) {
+// requestLimited sends a request to a route with a limit, and returns how many are left; refused if it did not pass.
+func (n *node) requestLimited(t testing.TB) (left int, refused bool) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.Site+"/limited", http.NoBody)
 	if err != nil {
@@ -44,7 +44,7 @@ func startLimited(t testing.TB, window time.Duration) *cluster {
 	var index string
 
 	c.must(await(harness.Patience, func() error { // policies need a level that is agreed on soon
-		a, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(`{
+		a, err := c.nodes[0].askOK(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(`{
 			"paths": ["/limited"], "methods": ["GET"], "service": "none",
 			"use": [{"rate-limit": {"limit": %d, "window": %q}}, {"caddy": "respond ok"}]
 		}`, limit, window))
@@ -54,7 +54,7 @@ func startLimited(t testing.TB, window time.Duration) *cluster {
 		return err
 	}))
 
-	c.served(index)
+	c.awaitServing(index)
 	return c
 }
 
@@ -65,12 +65,12 @@ func TestRateLimit(t *testing.T) {
 	c := startLimited(t, time.Hour)
 	one, two := c.nodes[0], c.nodes[1]
 	for range limit / 2 {
-		one.limited(t)
+		one.requestLimited(t)
 	}
 
 	sent := limit / 2
 	c.must(await(10*time.Second, func() error {
-		left, _ := two.limited(t)
+		left, _ := two.requestLimited(t)
 		sent++
 		if left != limit-sent {
 			return fmt.Errorf("%d are left on the second node after %d requests", left, sent)
@@ -79,7 +79,7 @@ func TestRateLimit(t *testing.T) {
 	}))
 
 	for refused := false; !refused; sent++ {
-		_, refused = two.limited(t)
+		_, refused = two.requestLimited(t)
 	}
 	sent--
 	if sent != limit {
@@ -91,7 +91,7 @@ func TestRateLimit(t *testing.T) {
 		c.start()
 		for _, n := range c.nodes {
 			c.must(await(10*time.Second, func() error {
-				if _, refused := n.limited(t); !refused {
+				if _, refused := n.requestLimited(t); !refused {
 					return fmt.Errorf("%s lets requests through", n.name)
 				}
 				return nil
@@ -102,7 +102,7 @@ func TestRateLimit(t *testing.T) {
 	c.must(each(c.nodes, func(n *node) error { return n.Stop() }))
 	c.start()
 	for _, n := range c.nodes {
-		if left, refused := n.limited(t); !refused {
+		if left, refused := n.requestLimited(t); !refused {
 			t.Errorf("%s lets requests through after a restart of all, and %d more", n.name, left)
 		}
 	}
@@ -120,7 +120,7 @@ func TestRateLimitFlood(t *testing.T) {
 	c.must(each(slices.Repeat(c.nodes, 3), func(n *node) error {
 		for time.Since(began) < time.Duration(count)*window {
 			sent.Add(1)
-			if _, refused := n.limited(t); !refused {
+			if _, refused := n.requestLimited(t); !refused {
 				passed.Add(1)
 			}
 		}

@@ -32,7 +32,7 @@ func TestTokenBudget(t *testing.T) {
 		{"route/default/llm", route(1e9)},
 	} {
 		c.must(await(harness.Patience, func() error { // the feature level is raised in the background
-			_, err := c.nodes[0].want(http.MethodPut, "/api/v1/"+put[0], put[1])
+			_, err := c.nodes[0].askOK(http.MethodPut, "/api/v1/"+put[0], put[1])
 			return err
 		}))
 	}
@@ -92,7 +92,7 @@ func TestTokenBudget(t *testing.T) {
 	agree()
 
 	c.must(await(harness.Patience, func() error {
-		_, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/llm", route(total))
+		_, err := c.nodes[0].askOK(http.MethodPut, "/api/v1/route/default/llm", route(total))
 		return err
 	}))
 

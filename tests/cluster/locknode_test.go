@@ -91,15 +91,15 @@ func (s *lockServer) lock(w http.ResponseWriter, r *http.Request) {
 	_, _ = fmt.Fprint(w, lock.Token)
 }
 
-// of finds the lock that a request is about.
-func (s *lockServer) of(r *http.Request) *raftstorage.Lock {
+// lockOf finds the lock that a request is about.
+func (s *lockServer) lockOf(r *http.Request) *raftstorage.Lock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.held[r.FormValue("name")+r.FormValue("token")]
 }
 
 func (s *lockServer) unlock(w http.ResponseWriter, r *http.Request) {
-	lock := s.of(r)
+	lock := s.lockOf(r)
 	if lock == nil {
 		http.Error(w, "not held here", http.StatusGone)
 		return
@@ -116,7 +116,7 @@ func (s *lockServer) unlock(w http.ResponseWriter, r *http.Request) {
 // write does something that only the holder of a lock may do, also if it is none any more as far as
 // this node knows, and answers the index at which it happened.
 func (s *lockServer) write(w http.ResponseWriter, r *http.Request) {
-	lock := s.of(r)
+	lock := s.lockOf(r)
 	if lock == nil {
 		http.Error(w, "not held here", http.StatusGone)
 		return

@@ -109,23 +109,23 @@ func TestLocks(t *testing.T) {
 	for i := range 50 {
 		clients.Go(func() {
 			for ctx.Err() == nil {
-				x.turn(ctx, nodes[rand.IntN(len(nodes))], fmt.Sprintf("lock-%d", i%3))
+				x.takeTurn(ctx, nodes[rand.IntN(len(nodes))], fmt.Sprintf("lock-%d", i%3))
 			}
 		})
 	}
 
-	x.progress(patience, "at first")
+	x.awaitProgress(patience, "at first")
 	for range count {
 		x.killHolder(0)
-		x.progress(10*time.Second, "after kill -9 and a restart of the holder")
+		x.awaitProgress(10*time.Second, "after kill -9 and a restart of the holder")
 		if long {
 			x.killHolder(30 * time.Second)
-			x.progress(10*time.Second, "after a long absence")
+			x.awaitProgress(10*time.Second, "after a long absence")
 			x.pauseHolder(25 * time.Second)
-			x.progress(10*time.Second, "after a long pause")
+			x.awaitProgress(10*time.Second, "after a long pause")
 		}
 		x.pauseHolder(time.Duration(rand.IntN(4)) * time.Second)
-		x.progress(25*time.Second, "after a short pause")
+		x.awaitProgress(25*time.Second, "after a short pause")
 	}
 
 	cancel()
@@ -169,8 +169,8 @@ func startLockers(t testing.TB) []*locker {
 	return nodes
 }
 
-// turn is one client that gets a lock, writes some times, and gives it back.
-func (x *torture) turn(ctx context.Context, n *locker, name string) {
+// takeTurn acts as one client that gets a lock, writes some times, and gives it back.
+func (x *torture) takeTurn(ctx context.Context, n *locker, name string) {
 	ctx, cancel := context.WithTimeout(ctx, 60*time.Second)
 	defer cancel()
 	status, token := n.post(ctx, "/lock", url.Values{"name": {name}})
@@ -213,7 +213,7 @@ func (x *torture) write(ctx context.Context, n *locker, name, token string) bool
 	defer x.mu.Unlock()
 	switch status {
 	case http.StatusOK:
-		x.written[name] = append(x.written[name], fenced{number(text), number(token)})
+		x.written[name] = append(x.written[name], fenced{parseUint(text), parseUint(token)})
 	case http.StatusPreconditionFailed:
 		x.refused++
 	case 0, http.StatusServiceUnavailable, http.StatusGatewayTimeout: // nobody knows
@@ -224,8 +224,8 @@ func (x *torture) write(ctx context.Context, n *locker, name, token string) bool
 	return status == http.StatusOK
 }
 
-// progress waits until each lock has been taken again.
-func (x *torture) progress(within time.Duration, what string) {
+// awaitProgress waits until each lock has been taken again.
+func (x *torture) awaitProgress(within time.Duration, what string) {
 	x.t.Helper()
 	from := time.Since(x.began)
 	if err := await(within, func() error {
@@ -245,8 +245,8 @@ func (x *torture) progress(within time.Duration, what string) {
 	x.t.Logf("%s: everybody goes on after %v", what, (time.Since(x.began) - from).Round(time.Millisecond))
 }
 
-// pick is the node that has a lock at the moment.
-func (x *torture) pick() *locker {
+// pickHolder returns the node that has a lock at the moment.
+func (x *torture) pickHolder() *locker {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.holder[fmt.Sprintf("lock-%d", rand.IntN(3))]
@@ -256,11 +256,11 @@ func (x *torture) pick() *locker {
 // a session lives, others must have the lock before.
 func (x *torture) killHolder(away time.Duration) {
 	x.t.Helper()
-	n := x.pick()
+	n := x.pickHolder()
 	n.process.Kill()
 	if away > 0 {
 		began := time.Now()
-		x.progress(25*time.Second, "after kill -9 of the holder")
+		x.awaitProgress(25*time.Second, "after kill -9 of the holder")
 		<-time.After(away - time.Since(began))
 	}
 	n.start(x.t)
@@ -269,7 +269,7 @@ func (x *torture) killHolder(away time.Duration) {
 // pauseHolder stops a node that has a lock for a while.
 func (x *torture) pauseHolder(away time.Duration) {
 	x.t.Helper()
-	n := x.pick()
+	n := x.pickHolder()
 	_ = n.process.Signal(syscall.SIGSTOP)
 	<-time.After(away)
 	_ = n.process.Signal(syscall.SIGCONT)

@@ -54,8 +54,8 @@ func (n *node) member(id string) (m member, err error) {
 	return m, fmt.Errorf("%s knows no member %s: %+v", n.name, id, s.Members)
 }
 
-// joined waits until a node is a member as others see it, and has what they have.
-func (c *cluster) joined(n, of *node) string {
+// awaitJoined waits until a node is a member as others see it, and has what they have.
+func (c *cluster) awaitJoined(n, of *node) string {
 	c.t.Helper()
 	var id string
 	c.must(await(40*time.Second, func() (err error) {
@@ -64,7 +64,7 @@ func (c *cluster) joined(n, of *node) string {
 		}
 		return err
 	}))
-	c.reach(of, []*node{n})
+	c.awaitCaughtUp(of, []*node{n})
 	return id
 }
 
@@ -86,28 +86,28 @@ func (c *cluster) joinTo(some []*node, change func(*node)) *node {
 func TestReplaceEveryNode(t *testing.T) {
 	count := rounds(t, 1, 10)
 	c := startCluster(t, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 6)
-	w.more(50)
+	w.awaitMoreWrites(50)
 	var gaps spans
 
 	for range count {
 		old := slices.Clone(c.nodes)
 		if !long {
-			old = []*node{c.leader()}
+			old = []*node{c.awaitLeader()}
 		}
 
 		for _, victim := range old {
-			leader := c.leader()
+			leader := c.awaitLeader()
 			handover := victim == leader
 			from := w.now()
 			fresh := c.joinTo(old, nil)
-			c.joined(fresh, leader)
+			c.awaitJoined(fresh, leader)
 
 			id, err := victim.id()
 			c.must(err)
-			w.use(slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == victim }))
-			w.more(5) // the victim's last clients have their answers
+			w.setNodes(slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == victim }))
+			w.awaitMoreWrites(5) // the victim's last clients have their answers
 			if handover {
 				c.must(victim.cli("cluster", "leave"))
 			} else {
@@ -115,9 +115,9 @@ func TestReplaceEveryNode(t *testing.T) {
 			}
 
 			c.remove(victim)
-			c.complete(3)
-			w.more(20)
-			pause := w.pause(from, w.now())
+			c.awaitComplete(3)
+			w.awaitMoreWrites(20)
+			pause := w.longestPauseBetween(from, w.now())
 			gaps = append(gaps, pause)
 			t.Logf(
 				"%s replaced (leader: %t): longest pause of writes %v", victim.name, handover,
@@ -126,15 +126,15 @@ func TestReplaceEveryNode(t *testing.T) {
 		}
 	}
 
-	c.bounded("pause of writes while a node is replaced", gaps, time.Second)
-	c.settle(w)
+	c.checkP99("pause of writes while a node is replaced", gaps, time.Second)
+	c.stopAndCheck(w)
 }
 
-// TestCannotJoin: what cannot join says why, and the cluster does not notice.
-func TestCannotJoin(t *testing.T) {
+// TestNodeThatCannotJoinSaysWhy: what cannot join says why, and the cluster does not notice.
+func TestNodeThatCannotJoinSaysWhy(t *testing.T) {
 	rounds(t, 1, 1)
 	c := startCluster(t, 1)
-	c.collect(collection)
+	c.putCollection(collection)
 	first := c.nodes[0]
 	term := first.term()
 	nobody := ports.Free(t)
@@ -182,7 +182,7 @@ func TestCannotJoin(t *testing.T) {
 		}
 	}
 
-	_, err := first.want(http.MethodPut, documentPath("after"), `"written"`)
+	_, err := first.askOK(http.MethodPut, documentPath("after"), `"written"`)
 	c.must(err)
 
 	s, err := first.status()
@@ -205,7 +205,7 @@ func TestCannotJoin(t *testing.T) {
 func TestUnreachableMember(t *testing.T) {
 	rounds(t, 1, 1)
 	c := startCluster(t, 1)
-	c.collect(collection)
+	c.putCollection(collection)
 	first := c.nodes[0]
 	nobody := ports.Free(t)
 	n := c.joinTo([]*node{first}, func(n *node) { n.Advertise = nobody })
@@ -235,7 +235,7 @@ func TestUnreachableMember(t *testing.T) {
 	if problem == "" {
 		t.Error("nobody says why it has no vote")
 	}
-	_, err := first.want(http.MethodPut, documentPath("after"), `"written"`)
+	_, err := first.askOK(http.MethodPut, documentPath("after"), `"written"`)
 	c.must(err)
 
 	s, err := first.status()
@@ -249,17 +249,18 @@ func TestUnreachableMember(t *testing.T) {
 		}
 	}
 
-	_, err = first.want(http.MethodPut, documentPath("after"), `"again"`)
+	_, err = first.askOK(http.MethodPut, documentPath("after"), `"again"`)
 	c.must(err)
 	c.remove(n)
 }
 
-// TestClone: of two nodes with the same data directory the one that runs first stays the member.
-func TestClone(t *testing.T) {
+// TestClonedNodeDoesNotDisplaceMember: of two nodes with the same data directory the one that runs first stays the
+// member.
+func TestClonedNodeDoesNotDisplaceMember(t *testing.T) {
 	rounds(t, 1, 1)
 	c := startCluster(t, 3)
-	c.collect(collection)
-	original := c.followers(c.leader())[0]
+	c.putCollection(collection)
+	original := c.followers(c.awaitLeader())[0]
 	c.must(original.Stop())
 
 	clone := c.add()
@@ -278,7 +279,7 @@ func TestClone(t *testing.T) {
 	}
 
 	for i := range 10 { // and it stays so
-		_, err := others[0].want(http.MethodPut, documentPath(fmt.Sprint("clone-", i)), `"x"`)
+		_, err := others[0].askOK(http.MethodPut, documentPath(fmt.Sprint("clone-", i)), `"x"`)
 		c.must(err)
 	}
 	if original.ready() == nil && clone.ready() == nil {
@@ -297,9 +298,9 @@ func TestClone(t *testing.T) {
 	}
 }
 
-// TestExpect: as many nodes without data as there may be start at once, with expect 3. They are one
-// cluster, or, if they are fewer, none.
-func TestExpect(t *testing.T) {
+// TestExpectFormsAtMostOneCluster: as many nodes without data as there may be start at once, with expect 3. They
+// are one cluster, or, if they are fewer, none.
+func TestExpectFormsAtMostOneCluster(t *testing.T) {
 	count := rounds(t, 1, 200)
 	sizes := []int{4}
 	if long {
@@ -324,11 +325,11 @@ func TestExpect(t *testing.T) {
 				c.must(late.start())
 			}
 
-			c.complete(3)
+			c.awaitComplete(3)
 			times = append(times, time.Since(began))
-			c.collect(collection)
-			c.converged()
-			c.oneCluster()
+			c.putCollection(collection)
+			c.awaitSameState()
+			c.checkSameClusterID()
 			for _, n := range c.nodes {
 				c.must(n.end())
 				c.must(os.RemoveAll(n.Dir))
@@ -339,8 +340,8 @@ func TestExpect(t *testing.T) {
 	t.Logf("from exec to a complete cluster: %s", times)
 }
 
-// oneCluster expects all nodes to have the same cluster id.
-func (c *cluster) oneCluster() {
+// checkSameClusterID expects all nodes to have the same cluster id.
+func (c *cluster) checkSameClusterID() {
 	c.t.Helper()
 	ids := map[string][]string{}
 	for _, n := range c.nodes {
@@ -353,16 +354,16 @@ func (c *cluster) oneCluster() {
 	}
 }
 
-// TestNewAddresses: all nodes get new addresses at once. They find each other again within 10 s.
-func TestNewAddresses(t *testing.T) {
+// TestNewAddressesAreDiscovered: all nodes get new addresses at once. They find each other again within 10 s.
+func TestNewAddressesAreDiscovered(t *testing.T) {
 	count := rounds(t, 1, 20)
 	c := startCluster(t, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 6)
 	var times spans
 
 	for range count {
-		w.more(20)
+		w.awaitMoreWrites(20)
 		c.must(each(c.nodes, func(n *node) error { return n.Stop() }))
 		for _, n := range c.nodes {
 			c.must(n.MoveRaft())
@@ -370,13 +371,13 @@ func TestNewAddresses(t *testing.T) {
 		c.introduce(3)
 		began := time.Now()
 		c.must(each(c.nodes, (*node).start))
-		c.leader()
+		c.awaitLeader()
 		times = append(times, time.Since(began))
-		c.complete(3)
+		c.awaitComplete(3)
 	}
 
-	c.bounded("from the start with new addresses to a leader", times, 10*time.Second)
-	c.settle(w)
+	c.checkP99("from the start with new addresses to a leader", times, 10*time.Second)
+	c.stopAndCheck(w)
 }
 
 // TestGrowAndShrink: a node that has been alone, with data of its own, becomes one of three by two lines of
@@ -392,31 +393,31 @@ func TestGrowAndShrink(t *testing.T) {
 	first := c.nodes[0]
 	first.Secret = ""
 	c.must(first.start())
-	c.collect(collection)
-	c.collect("big")
+	c.putCollection(collection)
+	c.putCollection("big")
 	c.put("secret/default/password", map[string]any{"data": "kept"})
 	for i := range size {
 		c.put(fmt.Sprintf("document/default/big/%d", i), filler(1000_000, int64(i)))
 	}
 
 	w := startWorkload(t, c.nodes, 6)
-	w.more(20)
+	w.awaitMoreWrites(20)
 	first.Secret, first.Expect = secret, 0
-	c.must(first.Write(first.text()))
+	c.must(first.Write(first.caddyfileText()))
 	c.must(first.Reload())
-	w.more(20)
+	w.awaitMoreWrites(20)
 
 	began := time.Now()
 	for range 2 {
 		n := c.joinTo([]*node{first}, nil)
-		c.joined(n, first)
+		c.awaitJoined(n, first)
 	}
 
-	c.complete(3)
+	c.awaitComplete(3)
 	t.Logf("from 1 to 3 with %d MB: %v", size, time.Since(began).Round(time.Millisecond))
-	w.use(c.nodes)
-	w.more(50)
-	c.reach(c.leader(), c.nodes)
+	w.setNodes(c.nodes)
+	w.awaitMoreWrites(50)
+	c.awaitCaughtUp(c.awaitLeader(), c.nodes)
 
 	for i := range size {
 		for _, n := range c.nodes {
@@ -426,8 +427,8 @@ func TestGrowAndShrink(t *testing.T) {
 		}
 	}
 
-	w.use([]*node{first})
-	w.more(5)
+	w.setNodes([]*node{first})
+	w.awaitMoreWrites(5)
 	for _, n := range c.others(first) {
 		id, err := n.id()
 		c.must(err)
@@ -435,14 +436,14 @@ func TestGrowAndShrink(t *testing.T) {
 		c.remove(n)
 	}
 
-	w.more(20)
-	c.complete(1)
-	c.settle(w)
+	w.awaitMoreWrites(20)
+	c.awaitComplete(1)
+	c.stopAndCheck(w)
 }
 
 // hasFiller is nil if a node has a big document as it was written.
 func (n *node) hasFiller(i int) error {
-	a, err := n.want(http.MethodGet, fmt.Sprintf("/api/v1/document/default/big/%d", i), "")
+	a, err := n.askOK(http.MethodGet, fmt.Sprintf("/api/v1/document/default/big/%d", i), "")
 	if err != nil {
 		return err
 	}

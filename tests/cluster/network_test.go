@@ -41,7 +41,7 @@ func newNetwork(t testing.TB) *network {
 		t.Skip("needs the command ip of iproute2")
 	}
 
-	sweep()
+	removeLeftovers()
 	// 198.18.0.0/15 is for tests of networks: nobody else has an address there.
 	id := int(networks.Add(1)) + 7*os.Getpid()
 	w := &network{
@@ -67,8 +67,8 @@ const mark = "dgf"
 // networks counts those of this process.
 var networks atomic.Int64
 
-// sweep removes what a process has left that was killed.
-func sweep() {
+// removeLeftovers removes what a process has left that was killed.
+func removeLeftovers() {
 	owned := func(name string) bool {
 		owner, _, ok := strings.Cut(strings.TrimPrefix(name, mark), "-")
 		pid, err := strconv.ParseInt(owner, 36, 32)
@@ -105,8 +105,8 @@ func run(name string, args ...string) error {
 	return nil
 }
 
-// put gives a node its place in the network.
-func (w *network) put(n *node) {
+// attach gives a node its place in the network.
+func (w *network) attach(n *node) {
 	w.t.Helper()
 	h := &host{number: len(w.hosts) + 2}
 	h.address = fmt.Sprintf("%s.%d", w.prefix, h.number)
@@ -132,17 +132,17 @@ const nobody = "02:d9:ff:ff:ff:ff"
 // drop loses all that from sends to to, without a word to anybody.
 func (w *network) drop(from, to *node) {
 	w.t.Helper()
-	w.neighbour(from, to, nobody)
+	w.setNeighbour(from, to, nobody)
 }
 
 // pass ends a drop.
 func (w *network) pass(from, to *node) {
 	w.t.Helper()
-	w.neighbour(from, to, w.hosts[to].mac)
+	w.setNeighbour(from, to, w.hosts[to].mac)
 }
 
-// neighbour says which network card has the address of a node, as another sees it.
-func (w *network) neighbour(from, to *node, mac string) {
+// setNeighbour says which network card has the address of a node, as another sees it.
+func (w *network) setNeighbour(from, to *node, mac string) {
 	w.t.Helper()
 	w.ip("-n", from.space, "neigh", "replace", w.hosts[to].address, "lladdr", mac, "dev", "eth0", "nud", "permanent")
 }
@@ -150,7 +150,7 @@ func (w *network) neighbour(from, to *node, mac string) {
 // cut loses all between nodes of different groups.
 func (w *network) cut(groups ...[]*node) {
 	w.t.Helper()
-	w.pairs(groups, w.drop)
+	w.eachPair(groups, w.drop)
 }
 
 // heal ends all that has been cut and dropped.
@@ -165,8 +165,8 @@ func (w *network) heal() {
 	}
 }
 
-// pairs calls f for each two nodes of different groups, both ways.
-func (w *network) pairs(groups [][]*node, f func(from, to *node)) {
+// eachPair calls f for each two nodes of different groups, both ways.
+func (w *network) eachPair(groups [][]*node, f func(from, to *node)) {
 	for i, one := range groups {
 		for j, other := range groups {
 			if i == j {

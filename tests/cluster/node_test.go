@@ -127,8 +127,8 @@ func (n *node) failedInOldShutdown(code string) bool {
 	return n.wasOld && code == "internal" && strings.Contains(n.Log(), `"error":"the state is closed"`)
 }
 
-// text is the Caddyfile.
-func (n *node) text() string {
+// caddyfileText returns the Caddyfile.
+func (n *node) caddyfileText() string {
 	var b strings.Builder
 	if err := config.Execute(&b, n.settings); err != nil {
 		return err.Error() // Caddy will say so
@@ -137,7 +137,7 @@ func (n *node) text() string {
 }
 
 func (n *node) start() error {
-	if err := n.Write(n.text()); err != nil {
+	if err := n.Write(n.caddyfileText()); err != nil {
 		return err
 	}
 	if err := n.Start(); err != nil {
@@ -226,8 +226,8 @@ func (n *node) ask(ctx context.Context, method, path, body string, header ...str
 	return a, err
 }
 
-// want is ask for who expects that it works, within some seconds.
-func (n *node) want(method, path, body string, header ...string) (*answer, error) {
+// askOK is like ask, but expects success within a few seconds.
+func (n *node) askOK(method, path, body string, header ...string) (*answer, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	a, err := n.ask(ctx, method, path, body, header...)
@@ -317,7 +317,7 @@ func (n *node) term() uint64 {
 
 // ready is nil if the node says that it is ready, and otherwise why not.
 func (n *node) ready() error {
-	_, err := n.want(http.MethodGet, "/readyz", "")
+	_, err := n.askOK(http.MethodGet, "/readyz", "")
 	return err
 }
 

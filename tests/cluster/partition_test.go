@@ -38,21 +38,21 @@ func (c *cluster) others(some ...*node) []*node {
 func TestPartitionLeader(t *testing.T) {
 	count := rounds(t, 1, 60)
 	c := startNetwork(t, 5)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 6)
-	w.more(50)
+	w.awaitMoreWrites(50)
 	var gaps, refusals, reunions spans
 
 	for range count {
-		leader := c.leader()
+		leader := c.awaitLeader()
 		minority := []*node{leader, c.followers(leader)[0]}
 		majority := c.others(minority...)
 		c.net.cut(minority, majority)
 		cut := w.now()
-		w.use(majority)
+		w.setNodes(majority)
 
-		gaps = append(gaps, w.resumed(cut))
-		c.leaderOf(majority)
+		gaps = append(gaps, w.awaitResumed(cut))
+		c.awaitLeaderAmong(majority)
 		c.must(await(10*time.Second, func() error {
 			for _, n := range minority {
 				role, _, err := n.role()
@@ -67,33 +67,33 @@ func TestPartitionLeader(t *testing.T) {
 		}))
 
 		began := time.Now()
-		c.unwritable(minority...)
+		c.checkUnwritable(minority...)
 		for _, n := range minority {
-			if _, err := n.want(http.MethodGet, "/api/v1/collection/default/"+collection, ""); err != nil {
+			if _, err := n.askOK(http.MethodGet, "/api/v1/collection/default/"+collection, ""); err != nil {
 				t.Errorf("a read on %s, which is cut off: %v", n.name, err)
 			}
 		}
 
 		refusals = append(refusals, time.Since(began))
-		w.more(50)
+		w.awaitMoreWrites(50)
 		healed := time.Now()
 		c.net.heal()
-		w.use(c.nodes)
+		w.setNodes(c.nodes)
 
 		// Clients go on, so nodes are the same only one after the other: each has what the leader had now.
-		c.reach(c.leaderOf(majority), minority)
+		c.awaitCaughtUp(c.awaitLeaderAmong(majority), minority)
 		reunions = append(reunions, time.Since(healed))
-		c.complete(5)
+		c.awaitComplete(5)
 	}
 
-	c.bounded("write gap of the majority when the leader is cut off", gaps, 4*time.Second)
+	c.checkP99("write gap of the majority when the leader is cut off", gaps, 4*time.Second)
 	t.Logf("refusals of the minority: %s", refusals)
-	c.bounded("from the end of the partition to the state of the others", reunions, 5*time.Second)
-	c.settle(w)
+	c.checkP99("from the end of the partition to the state of the others", reunions, 5*time.Second)
+	c.stopAndCheck(w)
 }
 
-// reach waits until nodes have all that another has now.
-func (c *cluster) reach(of *node, nodes []*node) {
+// awaitCaughtUp waits until nodes have all that another has now.
+func (c *cluster) awaitCaughtUp(of *node, nodes []*node) {
 	c.t.Helper()
 	s, err := of.status()
 	c.must(err)
@@ -138,22 +138,22 @@ func (c *cluster) fewElections(what string, f func()) {
 func TestOneWayAndFlapping(t *testing.T) {
 	count := rounds(t, 1, 60)
 	c := startNetwork(t, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 6)
-	w.more(20)
+	w.awaitMoreWrites(20)
 
-	leader := c.leader()
+	leader := c.awaitLeader()
 	victim := c.followers(leader)[0]
 	others := c.others(victim)
-	w.use(others)
+	w.setNodes(others)
 	c.fewElections("a follower that hears but is not heard", func() {
 		for _, n := range others {
 			c.net.drop(victim, n)
 		}
 		<-time.After(time.Duration(count) * 2 * time.Second)
-		w.more(20)
+		w.awaitMoreWrites(20)
 		c.net.heal()
-		c.reach(leader, []*node{victim})
+		c.awaitCaughtUp(leader, []*node{victim})
 	})
 
 	c.fewElections("a link that comes and goes", func() {
@@ -163,13 +163,13 @@ func TestOneWayAndFlapping(t *testing.T) {
 			c.net.heal()
 			<-time.After(time.Second)
 		}
-		w.more(20)
+		w.awaitMoreWrites(20)
 	})
 
-	c.complete(3)
-	w.use(c.nodes)
-	w.more(20)
-	c.settle(w)
+	c.awaitComplete(3)
+	w.setNodes(c.nodes)
+	w.awaitMoreWrites(20)
+	c.stopAndCheck(w)
 }
 
 // TestBridgePartition: the leader and a follower do not see each other, but both see the third. There is one leader
@@ -177,15 +177,15 @@ func TestOneWayAndFlapping(t *testing.T) {
 func TestBridgePartition(t *testing.T) {
 	count := rounds(t, 1, 20)
 	c := startNetwork(t, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 6)
-	w.more(20)
+	w.awaitMoreWrites(20)
 
 	for range count {
-		leader := c.leader()
+		leader := c.awaitLeader()
 		follower := c.followers(leader)[0]
 		middle := c.others(leader, follower)[0]
-		w.use([]*node{middle})
+		w.setNodes([]*node{middle})
 		c.net.cut([]*node{leader}, []*node{follower})
 
 		settling := 4 * time.Second
@@ -194,19 +194,19 @@ func TestBridgePartition(t *testing.T) {
 		}
 		<-time.After(settling)
 		term := middle.term()
-		w.more(50)
+		w.awaitMoreWrites(50)
 		<-time.After(2 * time.Second)
 		if now := middle.term(); now != term || term == 0 {
 			t.Errorf("the term was %d some seconds after the cut, and is %d", term, now)
 		}
 
 		c.net.heal()
-		c.complete(3)
-		w.use(c.nodes)
-		w.more(20)
+		c.awaitComplete(3)
+		w.setNodes(c.nodes)
+		w.awaitMoreWrites(20)
 	}
 
-	c.settle(w)
+	c.stopAndCheck(w)
 }
 
 // TestSlowFollower: one follower has a slow link, and gets big documents. The others do not wait for it, and it
@@ -219,23 +219,23 @@ func TestSlowFollower(t *testing.T) {
 	}
 
 	c := startNetwork(t, 3)
-	c.collect(collection)
-	c.collect("big")
-	leader := c.leader()
+	c.putCollection(collection)
+	c.putCollection("big")
+	leader := c.awaitLeader()
 	slow := c.followers(leader)[0]
 	w := startWorkload(t, c.others(slow), 6)
-	w.more(20)
+	w.awaitMoreWrites(20)
 
 	from := w.now()
 	big := func(name string) {
 		for i := range size {
-			_, err := leader.want(
+			_, err := leader.askOK(
 				http.MethodPut,
 				fmt.Sprintf("/api/v1/document/default/big/%s-%d", name, i),
 				quote(filler(1000_000, int64(i))),
 			)
 			c.must(err)
-			w.more(20)
+			w.awaitMoreWrites(20)
 		}
 	}
 
@@ -254,7 +254,7 @@ func TestSlowFollower(t *testing.T) {
 			return err
 		}
 		got, err := slow.changes()
-		if err == nil && got.index != all.index && number(got.index) < number(all.index)-50 {
+		if err == nil && got.index != all.index && parseUint(got.index) < parseUint(all.index)-50 {
 			err = fmt.Errorf("%s is at %s of %s", slow.name, got.index, all.index)
 		}
 		return err
@@ -264,12 +264,12 @@ func TestSlowFollower(t *testing.T) {
 		"with %d MB more at %s: latency of writes %s, without the limit %s; caught up in %v", size, rate, during,
 		before, time.Since(began).Round(time.Millisecond),
 	)
-	if long && during.at(99) > 2*before.at(99)+20*time.Millisecond {
-		t.Errorf("p99 of writes: %v with a slow follower, %v before", during.at(99), before.at(99))
+	if long && during.percentile(99) > 2*before.percentile(99)+20*time.Millisecond {
+		t.Errorf("p99 of writes: %v with a slow follower, %v before", during.percentile(99), before.percentile(99))
 	}
 
 	c.net.limit(slow, "")
-	c.settle(w)
+	c.stopAndCheck(w)
 }
 
 // TestLeaderPortBlocked drops all packets to the leader's cluster port. Its own connections keep working, so Raft
@@ -277,32 +277,32 @@ func TestSlowFollower(t *testing.T) {
 func TestLeaderPortBlocked(t *testing.T) {
 	count := rounds(t, 1, 20)
 	c := startNetwork(t, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startPacedWorkload(t, c.nodes, 3, 100*time.Millisecond)
-	w.more(10)
+	w.awaitMoreWrites(10)
 	var gaps spans
 
 	for range count {
-		leader := c.leader()
+		leader := c.awaitLeader()
 		followers := c.others(leader)
-		w.use(followers)
+		w.setNodes(followers)
 		unblock, began := c.net.blockPort(leader), time.Now()
-		c.leaderOf(followers)
+		c.awaitLeaderAmong(followers)
 
 		c.must(each(followers, func(n *node) error {
 			return await(harness.Patience, func() error {
-				_, err := n.want(http.MethodPut, "/api/v1/namespace/"+n.name, "{}")
+				_, err := n.askOK(http.MethodPut, "/api/v1/namespace/"+n.name, "{}")
 				return err
 			})
 		}))
 
 		gaps = append(gaps, time.Since(began))
 		unblock()
-		c.complete(3)
-		w.use(c.nodes)
-		w.more(10)
+		c.awaitComplete(3)
+		w.setNodes(c.nodes)
+		w.awaitMoreWrites(10)
 	}
 
-	c.bounded("write gap of the followers when the leader's port is blocked", gaps, 25*time.Second)
-	c.settle(w)
+	c.checkP99("write gap of the followers when the leader's port is blocked", gaps, 25*time.Second)
+	c.stopAndCheck(w)
 }

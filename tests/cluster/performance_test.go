@@ -23,8 +23,8 @@ func BenchmarkWrites(b *testing.B) {
 			}
 
 			c.start()
-			c.collect(collection)
-			n := c.leader()
+			c.putCollection(collection)
+			n := c.awaitLeader()
 			if target.follower {
 				n = c.followers(n)[0]
 			}
@@ -46,7 +46,7 @@ func (n *node) benchmarkWrites(b *testing.B, callers int) {
 			for i := caller; i < len(latency); i += callers {
 				began := time.Now()
 				path := documentPath(fmt.Sprintf("f-%d-%d", caller, i/callers%1000))
-				if _, err := n.want(http.MethodPut, path, quote(fmt.Sprint(began.UnixNano(), padding))); err != nil {
+				if _, err := n.askOK(http.MethodPut, path, quote(fmt.Sprint(began.UnixNano(), padding))); err != nil {
 					b.Error(err)
 					return
 				}
@@ -64,14 +64,14 @@ func (n *node) benchmarkWrites(b *testing.B, callers int) {
 // document. They are polled every millisecond.
 func BenchmarkVisibility(b *testing.B) {
 	c := startCluster(b, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	var times spans
-	leader := c.leader()
+	leader := c.awaitLeader()
 
 	for i := 0; b.Loop(); i++ {
 		writer := c.nodes[i%len(c.nodes)]
 		id := fmt.Sprint("visible-", i)
-		_, err := writer.want(http.MethodPut, documentPath(id), `"x"`)
+		_, err := writer.askOK(http.MethodPut, documentPath(id), `"x"`)
 		c.must(err)
 		answered := time.Now()
 		var mu sync.Mutex
@@ -104,8 +104,8 @@ func BenchmarkVisibility(b *testing.B) {
 
 // report adds the median and the 99th percentile to a benchmark's result.
 func (s spans) report(b *testing.B) {
-	b.ReportMetric(s.at(50).Seconds()*1000, "p50-ms")
-	b.ReportMetric(s.at(99).Seconds()*1000, "p99-ms")
+	b.ReportMetric(s.percentile(50).Seconds()*1000, "p50-ms")
+	b.ReportMetric(s.percentile(99).Seconds()*1000, "p99-ms")
 }
 
 // TestRecovery prints how long a node with 100 MB takes from exec to its first answer: after a graceful
@@ -116,7 +116,7 @@ func TestRecovery(t *testing.T) {
 	n := c.nodes[0]
 	n.Secret = ""
 	c.must(n.start())
-	c.collect("big")
+	c.putCollection("big")
 	for i := range 100 {
 		c.put(fmt.Sprintf("document/default/big/%d", i), filler(1000_000, int64(i)))
 	}

@@ -119,7 +119,7 @@ func (r *revocations) revoke(nodes []*node) {
 	path, key := fmt.Sprint("/api/v1/key/default/leaked", r.count), fmt.Sprint("a-key-that-has-leaked-", r.count)
 	change := func(method, body string, want int) {
 		r.c.must(await(harness.Patience, func() error {
-			a, err := r.c.leader().want(method, path, body)
+			a, err := r.c.awaitLeader().askOK(method, path, body)
 			if a != nil && a.status == http.StatusNotFound { // an earlier attempt has deleted it
 				return nil
 			}
@@ -133,7 +133,7 @@ func (r *revocations) revoke(nodes []*node) {
 	change(http.MethodPut, fmt.Sprintf(`{"consumer": "ada", "value": %q}`, key), http.StatusOK)
 	if r.count%2 == 0 {
 		for _, n := range nodes {
-			_, err := n.want(http.MethodPost, "/cluster/snapshot", "") // which has the key
+			_, err := n.askOK(http.MethodPost, "/cluster/snapshot", "") // which has the key
 			r.c.must(err)
 		}
 	}
@@ -186,7 +186,7 @@ func TestPowerCut(t *testing.T) {
 	}
 
 	c.must(each(c.nodes, (*node).start))
-	c.complete(3)
+	c.awaitComplete(3)
 	c.put("consumer/default/ada", map[string]any{})
 	c.put("key/default/quota", map[string]any{"consumer": "ada", "value": quotaKey})
 	c.putKeyedRoute()
@@ -194,7 +194,7 @@ func TestPowerCut(t *testing.T) {
 
 	for range count {
 		r.cutPower(c.nodes...)
-		c.complete(3)
-		c.converged()
+		c.awaitComplete(3)
+		c.awaitSameState()
 	}
 }

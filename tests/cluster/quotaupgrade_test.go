@@ -22,7 +22,7 @@ func (c *cluster) putQuota(before int) {
 	c.t.Helper()
 	var index string
 	c.must(await(harness.Patience, func() error {
-		a, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(
+		a, err := c.nodes[0].askOK(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(
 			`{"paths": ["/limited"], "methods": ["GET"], "use": [{"key-auth": {}}, %s{"rate-limit": {"limit": %d, "window": "30d"}}, {"caddy": "respond ok"}]}`,
 			strings.Repeat(`{"rate-limit": {"limit": 1000000, "window": "1s"}}, `, before),
 			quotaLimit,
@@ -33,7 +33,7 @@ func (c *cluster) putQuota(before int) {
 		return err
 	}))
 
-	c.served(index)
+	c.awaitServing(index)
 }
 
 // useQuota sends a request, and returns the count that its response reports.
@@ -64,7 +64,7 @@ func (c *cluster) awaitUsage(want int) {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		c.must(await(harness.Patience, func() error {
-			got, err := n.want(http.MethodGet, usagePath, "")
+			got, err := n.askOK(http.MethodGet, usagePath, "")
 			if err != nil {
 				return err
 			}
@@ -92,7 +92,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 	c.putQuota(1)
 	c.put("consumer/default/ada", map[string]any{})
 	c.put("key/default/k", map[string]any{"consumer": "ada", "value": quotaKey})
-	c.converged()
+	c.awaitSameState()
 
 	sent := 0
 	shared := func() { // each node learns of the requests that the one before it has admitted
@@ -114,7 +114,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 			n.Program = programs[i]
 		}
 		c.start()
-		c.complete(3)
+		c.awaitComplete(3)
 	}
 
 	shared()
@@ -128,7 +128,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 	} else {
 		c.awaitUsage(sent)
 		c.must(await(harness.Patience, func() error {
-			_, err := c.nodes[0].want(http.MethodDelete, usagePath, "")
+			_, err := c.nodes[0].askOK(http.MethodDelete, usagePath, "")
 			return err
 		}))
 		sent = 0
@@ -142,7 +142,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 	c.must(c.nodes[0].Stop())
 	c.nodes[0].Program = current
 	c.must(c.nodes[0].start())
-	c.complete(3)
+	c.awaitComplete(3)
 	c.acceptsFeaturesUpTo(state.FeatureLevel, c.nodes[0])
 	c.putQuota(2)
 	c.awaitUsage(sent)
@@ -153,12 +153,12 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 
 	c.must(c.nodes[2].Stop())
 	c.must(await(harness.Patience, func() error {
-		_, err := c.nodes[0].want(http.MethodDelete, usagePath, "")
+		_, err := c.nodes[0].askOK(http.MethodDelete, usagePath, "")
 		return err
 	}))
 
 	c.nodes[0].useQuota(t)
 	c.must(c.nodes[2].start())
-	c.complete(3)
+	c.awaitComplete(3)
 	c.awaitUsage(1)
 }

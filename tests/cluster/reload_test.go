@@ -44,17 +44,17 @@ var refusedConfigs = [][2]string{
 	{"http://:{$SITE_PORT} {", "http://:1 {\n\tbind 203.0.113.1"}, // cannot listen
 }
 
-// TestReloads: all nodes reload every 200 ms, now and then a configuration that is refused, while clients
-// write. Nobody elects, nothing is lost, nothing is left behind, and the port is never closed.
-func TestReloads(t *testing.T) {
+// TestReloadsKeepLeaderAndWrites: all nodes reload every 200 ms, now and then a configuration that is refused,
+// while clients write. Nobody elects, nothing is lost, nothing is left behind, and the port is never closed.
+func TestReloadsKeepLeaderAndWrites(t *testing.T) {
 	count := rounds(t, 6, 600)
 	c := startCluster(t, 3)
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 6)
-	w.more(20)
+	w.awaitMoreWrites(20)
 	for _, n := range c.nodes { // what a first reload allocates once
 		n.Tags = "warm"
-		c.must(n.load(n.text()))
+		c.must(n.load(n.caddyfileText()))
 	}
 
 	term := c.nodes[0].term()
@@ -89,19 +89,19 @@ func TestReloads(t *testing.T) {
 		<-tick.C
 		n := c.nodes[round%len(c.nodes)]
 		n.Tags = fmt.Sprint("round", round)
-		text, bad := n.text(), round%4 == 3
+		text, bad := n.caddyfileText(), round%4 == 3
 		if bad {
 			change := refusedConfigs[round/4%len(refusedConfigs)]
 			text = harness.Replace(text, change[0], change[1])
 		}
-		if err := insist(func() error { return n.load(text) }); (err != nil) != bad {
+		if err := retryDropped(func() error { return n.load(text) }); (err != nil) != bad {
 			t.Errorf("round %d on %s, refused: %t, want %t: %v", round, n.name, err != nil, bad, err)
 		}
 	}
 
 	cancel()
 	<-dialler
-	w.more(20)
+	w.awaitMoreWrites(20)
 	if now := c.nodes[0].term(); now != term {
 		t.Errorf("the term was %d before the reloads, and is %d", term, now)
 	}
@@ -109,7 +109,7 @@ func TestReloads(t *testing.T) {
 		t.Errorf("the port did not answer %d of %d times", refusals.Load(), dialled.Load())
 	}
 
-	c.settle(w)
+	c.stopAndCheck(w)
 	for i, n := range c.nodes {
 		if err := await(20*time.Second, func() error {
 			after[i] = n.footprint(t)
@@ -131,9 +131,9 @@ func TestReloads(t *testing.T) {
 	)
 }
 
-// insist tries again while connections end without an answer, as happens to those that wait in the
+// retryDropped tries again while connections end without an answer, as happens to those that wait in the
 // queue of a socket that a reload replaces.
-func insist(f func() error) (err error) {
+func retryDropped(f func() error) (err error) {
 	for range 10 {
 		var op *net.OpError
 		if err = f(); err == nil || (!errors.As(err, &op) && !strings.Contains(err.Error(), "EOF")) {

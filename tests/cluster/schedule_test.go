@@ -63,7 +63,7 @@ func TestScheduleNeverOverlaps(t *testing.T) {
 		awaitRuns(1)
 	}
 	c.must(each(c.nodes, func(n *node) error {
-		_, err := n.want(http.MethodPost, "/api/v1/schedule/run", `{"module": "job"}`)
+		_, err := n.askOK(http.MethodPost, "/api/v1/schedule/run", `{"module": "job"}`)
 		return err
 	}))
 
@@ -74,11 +74,11 @@ func TestScheduleNeverOverlaps(t *testing.T) {
 		t.Fatal("the job does not run after the manual runs")
 	}
 
-	c.converged()
+	c.awaitSameState()
 	for _, n := range c.nodes {
 		status, err := n.status()
 		c.must(err)
-		list, err := n.want(http.MethodGet, "/api/v1/schedule", "")
+		list, err := n.askOK(http.MethodGet, "/api/v1/schedule", "")
 		c.must(err)
 		if strings.Contains(string(list.body), `"node":"`+status.ID+`"`) {
 			c.must(n.kill())

@@ -22,8 +22,8 @@ func TestSchemaChangesWhileAllNodesWrite(t *testing.T) {
 
 	count := rounds(t, 9, 90)
 	c := startCluster(t, 3)
-	c.collect("typed")
-	c.converged()
+	c.putCollection("typed")
+	c.awaitSameState()
 	var (
 		writers sync.WaitGroup
 		stop    atomic.Bool
@@ -82,5 +82,5 @@ func TestSchemaChangesWhileAllNodesWrite(t *testing.T) {
 
 	stop.Store(true)
 	writers.Wait()
-	c.converged()
+	c.awaitSameState()
 }

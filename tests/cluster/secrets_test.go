@@ -37,9 +37,9 @@ func TestSecretsInModuleVariables(t *testing.T) {
 			method, body = http.MethodPut, `{"data": "`+stored[name]+`"}`
 		}
 
-		_, err := c.nodes[0].want(method, "/api/v1/secret/default/"+name, body)
+		_, err := c.nodes[0].askOK(method, "/api/v1/secret/default/"+name, body)
 		c.must(err)
-		c.converged()
+		c.awaitSameState()
 		for _, n := range c.nodes {
 			for module := range modules {
 				url := n.Site + "/" + module

@@ -36,9 +36,9 @@ func startFeatures(c *cluster) *features {
 	f := &features{c: c, keys: map[string]bool{}, runs: map[string]bool{}, live: "good-0"}
 	f.quota = newQuotaClient(c)
 	c.putKeyedRoute()
-	a, err := c.nodes[0].want(http.MethodPost, "/api/v1/apply", answering(1, http.StatusOK, f.live))
+	a, err := c.nodes[0].askOK(http.MethodPost, "/api/v1/apply", respondingRoutes(1, http.StatusOK, f.live))
 	c.must(err)
-	c.served(a.header.Get("X-DGate-Index"))
+	c.awaitServing(a.header.Get("X-DGate-Index"))
 	f.startSchedule()
 
 	f.running, f.stop = context.WithCancel(c.t.Context())
@@ -99,7 +99,7 @@ func (f *features) issueKey(i int) {
 	path, key := fmt.Sprint("/api/v1/key/default/k", i), fmt.Sprint("a-key-for-the-fault-tests-", i)
 	change := func(method, body string, valid bool) bool {
 		return f.retry(method+" "+path, func(n *node) error {
-			a, err := n.want(method, path+"?consistency=strong", body)
+			a, err := n.askOK(method, path+"?consistency=strong", body)
 			// an earlier attempt may have deleted it
 			if err != nil && (valid || a == nil || a.status != http.StatusNotFound) {
 				return err
@@ -152,10 +152,10 @@ func (f *features) runCanary(i int) {
 	}
 
 	ended := f.retry("start canary "+text, func(n *node) error {
-		return read(n.want(
+		return read(n.askOK(
 			http.MethodPut,
 			"/candidate?canary=50,100&step=1s&minRequests=5&consistency=strong",
-			answering(1, status, text),
+			respondingRoutes(1, status, text),
 		))
 	}) && f.retry("end of canary "+text, func(n *node) error {
 		got, body, _ := n.request("/r0", "")
@@ -168,7 +168,7 @@ func (f *features) runCanary(i int) {
 			)
 		}
 
-		if err := read(n.want(http.MethodGet, "/candidate?consistency=strong&id="+report.Data.ID, "")); err != nil {
+		if err := read(n.askOK(http.MethodGet, "/candidate?consistency=strong&id="+report.Data.ID, "")); err != nil {
 			return err
 		}
 		if state := report.Data.State; state != candidate.Promoted && state != candidate.Aborted {
@@ -239,7 +239,7 @@ func (f *features) finish() {
 	f.c.put("module/default/job", map[string]any{
 		"payload": []byte("export const scheduled = () => {}"), "schedule": "@yearly",
 	})
-	f.c.converged()
+	f.c.awaitSameState()
 	wrong := 0
 
 	for _, n := range f.c.nodes {

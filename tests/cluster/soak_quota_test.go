@@ -42,8 +42,8 @@ func (q *quotaClient) use(n *node) {
 	}
 }
 
-// killed lowers the bound of the next check.
-func (q *quotaClient) killed(nodes []*node, all bool) {
+// allowForKill lowers the bound of the next check.
+func (q *quotaClient) allowForKill(nodes []*node, all bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, n := range nodes {
@@ -67,7 +67,7 @@ func (q *quotaClient) check() {
 
 	if err := await(harness.Patience, func() error {
 		for i, n := range q.c.nodes {
-			got, err := n.want(http.MethodGet, usagePath, "")
+			got, err := n.askOK(http.MethodGet, usagePath, "")
 			if err != nil {
 				return err
 			}

@@ -37,7 +37,7 @@ type fault struct {
 // faults returns the kinds of faults. The short form runs the first few.
 func faults() []fault {
 	return []fault{
-		{"kill the leader", 6, func(s *soak) { s.crash(s.leader()) }},
+		{"kill the leader", 6, func(s *soak) { s.crash(s.awaitLeader()) }},
 		{"isolate a node", 4, func(s *soak) { n := s.victim(); s.partition([]*node{n}, s.others(n)) }},
 		{"cut the power of all nodes", 2, func(s *soak) { s.cutPower(s.nodes...) }},
 		{"stop a node", 4, func(s *soak) { s.must(s.victim().Stop()) }},
@@ -45,10 +45,10 @@ func faults() []fault {
 		{"cut the power of a node", 3, func(s *soak) { s.cutPower(s.victim()) }},
 		{"cut the power of the edge", 2, func(s *soak) { s.cutPower(s.nodes[len(s.nodes)-1]) }},
 		{"kill a follower", 3, func(s *soak) { s.crash(s.follower()) }},
-		{"kill the leader and a follower", 2, func(s *soak) { s.crash(s.leader(), s.follower()) }},
+		{"kill the leader and a follower", 2, func(s *soak) { s.crash(s.awaitLeader(), s.follower()) }},
 		{"kill a node during a snapshot", 2, func(s *soak) {
 			n := s.victim()
-			go func() { _, _ = n.want(http.MethodPost, "/cluster/snapshot", "") }() // it may not respond
+			go func() { _, _ = n.askOK(http.MethodPost, "/cluster/snapshot", "") }() // it may not respond
 			s.hold(50 * time.Millisecond)
 			s.crash(n)
 		}},
@@ -59,23 +59,27 @@ func faults() []fault {
 			s.must(n.resume())
 		}},
 		{"split two and three", 2, func(s *soak) {
-			half := []*node{s.leader(), s.follower()}
+			half := []*node{s.awaitLeader(), s.follower()}
 			s.partition(half, s.others(half...))
 		}},
-		{"cut one link of the leader", 2, func(s *soak) { s.partition([]*node{s.leader()}, []*node{s.follower()}) }},
+		{
+			"cut one link of the leader",
+			2,
+			func(s *soak) { s.partition([]*node{s.awaitLeader()}, []*node{s.follower()}) },
+		},
 	}
 }
 
 // victim is the leader half of the time.
 func (s *soak) victim() *node {
 	if s.random.IntN(2) == 0 {
-		return s.leader()
+		return s.awaitLeader()
 	}
 	return s.follower()
 }
 
 func (s *soak) follower() *node {
-	followers := s.followers(s.leader())
+	followers := s.followers(s.awaitLeader())
 	return followers[s.random.IntN(len(followers))]
 }
 
@@ -88,12 +92,12 @@ func (s *soak) crash(nodes ...*node) {
 	for _, n := range nodes {
 		s.must(n.kill())
 	}
-	s.quota.killed(nodes, len(nodes) == len(s.nodes))
+	s.quota.allowForKill(nodes, len(nodes) == len(s.nodes))
 }
 
 func (s *soak) cutPower(nodes ...*node) {
 	s.revoked.cutPower(nodes...)
-	s.quota.killed(nodes, len(nodes) == len(s.nodes))
+	s.quota.allowForKill(nodes, len(nodes) == len(s.nodes))
 }
 
 func (s *soak) partition(groups ...[]*node) {
@@ -106,7 +110,7 @@ func (s *soak) partition(groups ...[]*node) {
 func (s *soak) roles() map[string]string {
 	roles := map[string]string{}
 	s.must(await(harness.Patience, func() error {
-		status, err := s.leader().status()
+		status, err := s.awaitLeader().status()
 		if err != nil {
 			return err
 		}
@@ -139,8 +143,8 @@ func TestSoak(t *testing.T) {
 	}
 
 	c.must(each(c.nodes, (*node).start))
-	c.complete(3)
-	c.collect(collection)
+	c.awaitComplete(3)
+	c.putCollection(collection)
 	s := &soak{cluster: c, features: startFeatures(c), random: seedtest.Rand(uint64(count), 1)}
 	s.revoked = &revocations{c: c, rejected: map[*node][]string{}}
 	s.load = startPacedWorkload(t, c.nodes, 6, 150*time.Millisecond)
@@ -167,10 +171,10 @@ func TestSoak(t *testing.T) {
 		injected[f.name]++
 		c.must(each(slices.DeleteFunc(slices.Clone(c.nodes), (*node).Running), (*node).start))
 		c.must(each(c.nodes, s.revoked.check))
-		c.complete(3)
-		s.load.more(10)
+		c.awaitComplete(3)
+		s.load.awaitMoreWrites(10)
 
-		gaps = append(gaps, s.load.pause(began, s.load.now()))
+		gaps = append(gaps, s.load.longestPauseBetween(began, s.load.now()))
 		if now := s.roles(); !maps.Equal(members, now) {
 			t.Fatalf("the members were %v, and are now %v", members, now)
 		}
@@ -178,7 +182,7 @@ func TestSoak(t *testing.T) {
 	}
 
 	s.features.finish()
-	c.settle(s.load)
+	c.stopAndCheck(s.load)
 	c.noneHalted()
 	t.Logf("backups: %d files in the shared directory verify", s.verifyBackups(backups))
 	for _, name := range slices.Sorted(maps.Keys(injected)) {

@@ -9,8 +9,8 @@ import (
 // spans are times that are looked at together.
 type spans []time.Duration
 
-// at returns the time that so many hundredths of all do not exceed.
-func (s spans) at(percent int) time.Duration {
+// percentile returns the time that so many hundredths of all do not exceed.
+func (s spans) percentile(percent int) time.Duration {
 	if len(s) == 0 {
 		return 0
 	}
@@ -28,5 +28,11 @@ func (s spans) String() string {
 		}
 		return d.Round(time.Millisecond)
 	}
-	return fmt.Sprintf("p50 %v, p99 %v, max %v (%d)", r(s.at(50)), r(s.at(99)), r(slices.Max(s)), len(s))
+	return fmt.Sprintf(
+		"p50 %v, p99 %v, max %v (%d)",
+		r(s.percentile(50)),
+		r(s.percentile(99)),
+		r(slices.Max(s)),
+		len(s),
+	)
 }

@@ -434,29 +434,29 @@ func TestMixedVersions(t *testing.T) {
 	}
 
 	c.start()
-	c.collect(collection)
+	c.putCollection(collection)
 	w := startWorkload(t, c.nodes, 6)
 	restart := func(n *node, program string) {
 		c.must(n.Stop())
 		n.Program = program
 		c.must(n.start())
-		c.complete(3)
-		w.more(20)
+		c.awaitComplete(3)
+		w.awaitMoreWrites(20)
 		c.noneHalted()
 	}
 
 	upgradeSome := func(nodes []*node) {
 		for _, n := range nodes {
 			restart(n, current)
-			_, err := n.want(http.MethodPut, "/api/v1/namespace/"+n.name, `{"use": [{"key-auth": {}}]}`)
+			_, err := n.askOK(http.MethodPut, "/api/v1/namespace/"+n.name, `{"use": [{"key-auth": {}}]}`)
 			c.must(err) // released features stay available
 			c.acceptsFeaturesUpTo(level, n)
 			c.rejectsFeaturesAbove(level, n)
 		}
 	}
 
-	w.more(20)
-	last := c.leader()
+	w.awaitMoreWrites(20)
+	last := c.awaitLeader()
 	followers := c.followers(last)
 	for range count {
 		upgradeSome(followers)
@@ -469,12 +469,12 @@ func TestMixedVersions(t *testing.T) {
 
 	// An upgraded node now leads, and must not forget the old node while that is down.
 	c.must(last.Stop())
-	c.rejectsFeaturesAbove(level, c.leader())
+	c.rejectsFeaturesAbove(level, c.awaitLeader())
 	last.Program = current
 	c.must(last.start())
-	c.complete(3)
-	w.more(20)
-	c.settle(w)
+	c.awaitComplete(3)
+	w.awaitMoreWrites(20)
+	c.stopAndCheck(w)
 	c.acceptsFeaturesUpTo(state.FeatureLevel, c.nodes[0])
 	c.noneHalted()
 }
@@ -524,20 +524,20 @@ func (c *cluster) acceptsFeaturesUpTo(level int, writer *node) {
 			continue
 		}
 		c.must(await(harness.Patience, func() error { // the leader raises the feature level in the background
-			_, err := writer.want(feature.request())
+			_, err := writer.askOK(feature.request())
 			return err
 		}))
 
-		c.converged()
+		c.awaitSameState()
 		for _, n := range c.nodes {
-			got, err := n.want(http.MethodGet, feature.path, "")
+			got, err := n.askOK(http.MethodGet, feature.path, "")
 			c.must(err)
 			if !strings.Contains(string(got.body), feature.marker) {
 				c.t.Errorf("%s has %s, want %s in it", n.name, got, feature.marker)
 			}
 		}
 		if strings.HasPrefix(feature.path, "/candidate") { // it would block the next one
-			_, err := writer.want(http.MethodDelete, "/candidate", "")
+			_, err := writer.askOK(http.MethodDelete, "/candidate", "")
 			c.must(err)
 		}
 	}

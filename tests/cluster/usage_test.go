@@ -52,12 +52,12 @@ func startBilling(t *testing.T, program string, random *rand.Rand) *billing {
 func (b *billing) change(method, path, body string) {
 	b.t.Helper()
 	b.must(await(harness.Patience, func() error {
-		_, err := b.nodes[0].want(method, "/api/v1/"+path, body)
+		_, err := b.nodes[0].askOK(method, "/api/v1/"+path, body)
 		return err
 	}))
 	s, err := b.nodes[0].status() // after a restore, X-DGate-Index is ahead of the index of the table
 	b.must(err)
-	b.served(fmt.Sprint(s.Table.Index))
+	b.awaitServing(fmt.Sprint(s.Table.Index))
 }
 
 func (b *billing) addConsumer(name string) {
@@ -95,8 +95,8 @@ func credentialOf(account string) http.Header {
 	return http.Header{"Authorization": {"Bearer " + token + "." + encode(mac.Sum(nil))}}
 }
 
-// use sends a request of each account to each node.
-func (b *billing) use(accounts ...string) {
+// sendRequests sends a request of each account to each node.
+func (b *billing) sendRequests(accounts ...string) {
 	for _, n := range b.nodes {
 		paths := []string{"chat/completions", "messages", "responses"}
 		if n.Program != "" { // an older node shares a count before it knows whether a later limit rejects the request
@@ -119,8 +119,8 @@ func (b *billing) use(accounts ...string) {
 	}
 }
 
-// logged sums up the access logs of all nodes.
-func (b *billing) logged() (all map[string]bill, requests int) {
+// loggedUsage sums up the access logs of all nodes.
+func (b *billing) loggedUsage() (all map[string]bill, requests int) {
 	all = map[string]bill{}
 	for _, n := range b.nodes {
 		for line := range strings.Lines(n.Log()) {
@@ -141,11 +141,11 @@ func (b *billing) logged() (all map[string]bill, requests int) {
 	return all, requests
 }
 
-// reported sums up a node's reports of both periods, in case a month ends during the test.
-func (n *node) reported() (map[string]bill, error) {
+// reportedUsage sums up a node's reports of both periods, in case a month ends during the test.
+func (n *node) reportedUsage() (map[string]bill, error) {
 	all := map[string]bill{}
 	for _, period := range []string{"previous", "current"} {
-		a, err := n.want(http.MethodGet, "/api/v1/usage?period="+period, "")
+		a, err := n.askOK(http.MethodGet, "/api/v1/usage?period="+period, "")
 		if err != nil {
 			return nil, err
 		}
@@ -180,7 +180,7 @@ func (n *node) reported() (map[string]bill, error) {
 func (b *billing) check(after string) {
 	b.t.Helper()
 	b.must(await(harness.Patience, func() error {
-		want, requests := b.logged()
+		want, requests := b.loggedUsage()
 		if requests != b.answered {
 			return fmt.Errorf("the logs have %d of %d requests", requests, b.answered)
 		}
@@ -189,7 +189,7 @@ func (b *billing) check(after string) {
 			if n.Program != "" {
 				return nil
 			}
-			got, err := n.reported()
+			got, err := n.reportedUsage()
 			if diff := cmp.Diff(want, got); err == nil && diff != "" {
 				return fmt.Errorf("after %s, the report of %s (-logged +reported):\n%s", after, n.name, diff)
 			}
@@ -202,7 +202,7 @@ func (b *billing) anyNode() *node { return b.nodes[b.random.IntN(len(b.nodes))] 
 
 // quotas returns what a node has counted against the limits of ada.
 func (b *billing) quotas(n *node) string {
-	a, err := n.want(http.MethodGet, usagePath, "")
+	a, err := n.askOK(http.MethodGet, usagePath, "")
 	b.must(err)
 	return gjson.GetBytes(a.body, "data.#.used").Raw
 }
@@ -244,7 +244,7 @@ func (b *billing) moveByBackup() {
 func (b *billing) disturb() {
 	operations := []string{"reset", "rename", "deletion", "crash", "restart", "restore"}
 	for _, i := range b.random.Perm(len(operations)) {
-		b.use("ada", "bob", "one/ada", "two/ada")
+		b.sendRequests("ada", "bob", "one/ada", "two/ada")
 		b.check("requests")
 		switch operations[i] {
 		case "reset":
@@ -305,7 +305,7 @@ func TestUpgradeKeepsUsage(t *testing.T) {
 	rounds(t, 1, 1)
 	b := startBilling(t, old, seedtest.Rand(6, 8))
 	b.addConsumer("gone")
-	b.use("ada", "bob", "gone")
+	b.sendRequests("ada", "bob", "gone")
 	b.deleteConsumer("gone")
 
 	replace := func(n *node, program string) {
@@ -314,7 +314,7 @@ func TestUpgradeKeepsUsage(t *testing.T) {
 		b.start()
 		for _, plan := range []string{"gold", "free"} {
 			b.change(http.MethodPut, "consumer/default/ada", `{"plan": "`+plan+`"}`)
-			b.use("ada", "bob")
+			b.sendRequests("ada", "bob")
 		}
 		b.check("replacing " + n.name)
 	}

@@ -21,7 +21,7 @@ func (b *billing) startEdges(count int, leave bool) (edges []*node) {
 		}))
 	}
 	for _, n := range edges {
-		b.joined(n, b.nodes[0])
+		b.awaitJoined(n, b.nodes[0])
 	}
 	b.addRoute()
 	return edges
@@ -108,7 +108,7 @@ func TestUsageOfPassingEdges(t *testing.T) {
 			b.answered += <-answered
 		}
 		b.check("edges have left")
-		b.must(await(harness.Patience, func() error { return b.votes(3) })) // fails for any stopped member
+		b.must(await(harness.Patience, func() error { return b.checkVoters(3) })) // fails for any stopped member
 		b.must(await(harness.Patience, complete))
 	}
 

@@ -99,7 +99,7 @@ func TestMixedVersionsKnowUsers(t *testing.T) {
 		c.must(n.Stop())
 		n.Program = ""
 		c.must(n.start())
-		c.complete(3)
+		c.awaitComplete(3)
 		shared()
 	}
 

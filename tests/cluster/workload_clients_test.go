@@ -26,7 +26,7 @@ type version struct{ value, tag string }
 
 // client sends one request after the other.
 func (w *workload) client(ctx context.Context) {
-	s := &session{workload: w, name: w.process(), seen: map[string]version{}}
+	s := &session{workload: w, name: w.newProcessID(), seen: map[string]version{}}
 	<-time.After(rand.N(w.pace)) // not all at once
 	tick := time.NewTicker(w.pace)
 	defer tick.Stop()
@@ -53,24 +53,24 @@ func (w *workload) client(ctx context.Context) {
 	}
 }
 
-// process is a name for a client. One that does not know what came of its request gets a new one, as
+// newProcessID returns a name for a client. One that does not know what came of its request gets a new one, as
 // in a history each does one thing at a time.
-func (w *workload) process() int {
+func (w *workload) newProcessID() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.processes++
 	return w.processes - 1
 }
 
-// value is one that no other write has.
-func (s *session) value() string {
+// uniqueValue returns a value that no other write has.
+func (s *session) uniqueValue() string {
 	s.next++
 	return fmt.Sprintf("%d.%d", s.name, s.next)
 }
 
 // create writes a document of its own.
 func (s *session) create(n *node) {
-	value := s.value()
+	value := s.uniqueValue()
 	id := "new-" + value
 	out, _ := s.put(n, id, value, "If-None-Match", "*")
 	s.mu.Lock()
@@ -89,7 +89,7 @@ func (s *session) create(n *node) {
 
 // write writes a register without a condition.
 func (s *session) write(n *node, key string) {
-	in := operation{kind: write, key: key, value: s.value()}
+	in := operation{kind: write, key: key, value: s.uniqueValue()}
 	call := time.Since(s.began)
 	out, tag := s.put(n, key, in.value)
 	s.record(in, call, out, "")
@@ -106,7 +106,7 @@ func (s *session) swap(n *node, key string) {
 		condition = []string{"If-None-Match", "*"}
 	}
 
-	in := operation{kind: swap, key: key, old: old.value, value: s.value()}
+	in := operation{kind: swap, key: key, old: old.value, value: s.uniqueValue()}
 	call := time.Since(s.began)
 	out, tag := s.put(n, key, in.value, condition...)
 	s.record(in, call, out, "")
@@ -144,7 +144,7 @@ func (s *session) record(in operation, call time.Duration, out outcome, value st
 	}
 	if out == unknown {
 		op.Return = forever
-		s.name = s.process()
+		s.name = s.newProcessID()
 	}
 
 	s.mu.Lock()

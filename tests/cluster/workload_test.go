@@ -77,7 +77,7 @@ func startPacedWorkload(t testing.TB, nodes []*node, clients int, pace time.Dura
 	}
 
 	w.acked.L = &w.mu
-	w.use(nodes)
+	w.setNodes(nodes)
 	var ctx context.Context
 	ctx, w.cancel = context.WithCancel(context.Background())
 	for range clients {
@@ -87,8 +87,8 @@ func startPacedWorkload(t testing.TB, nodes []*node, clients int, pace time.Dura
 	return w
 }
 
-// use says whom the clients ask from now on.
-func (w *workload) use(nodes []*node) {
+// setNodes says whom the clients ask from now on.
+func (w *workload) setNodes(nodes []*node) {
 	nodes = slices.Clone(nodes)
 	w.nodes.Store(&nodes)
 }
@@ -102,9 +102,9 @@ func (w *workload) stop() {
 // now is the time of the workload.
 func (w *workload) now() time.Duration { return time.Since(w.began) }
 
-// resumed waits for an answer to a write that was sent after a time, and returns the longest time
+// awaitResumed waits for an answer to a write that was sent after a time, and returns the longest time
 // without any answer to a write between then and now.
-func (w *workload) resumed(since time.Duration) time.Duration {
+func (w *workload) awaitResumed(since time.Duration) time.Duration {
 	w.t.Helper()
 	timeout := time.AfterFunc(patience*3, func() {
 		w.mu.Lock()
@@ -127,8 +127,8 @@ func (w *workload) resumed(since time.Duration) time.Duration {
 	}
 }
 
-// more waits until so many more writes have been answered.
-func (w *workload) more(count int) {
+// awaitMoreWrites waits until so many more writes have been answered.
+func (w *workload) awaitMoreWrites(count int) {
 	w.t.Helper()
 	w.mu.Lock()
 	have := len(w.acks)
@@ -145,8 +145,8 @@ func (w *workload) more(count int) {
 	}
 }
 
-// pause returns the longest time without any answer to a write between two times.
-func (w *workload) pause(from, to time.Duration) time.Duration {
+// longestPauseBetween returns the longest time without any answer to a write between two times.
+func (w *workload) longestPauseBetween(from, to time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return longestPause(w.acks, from, to)
@@ -190,7 +190,7 @@ func (w *workload) latencies(from, to time.Duration) []time.Duration {
 func (w *workload) check(nodes []*node) {
 	w.t.Helper()
 	w.stop()
-	s := &session{workload: w, name: w.process(), seen: map[string]version{}}
+	s := &session{workload: w, name: w.newProcessID(), seen: map[string]version{}}
 	for _, n := range nodes { // the last words about the registers
 		for _, key := range hotKeys {
 			s.read(n, key)
@@ -199,10 +199,10 @@ func (w *workload) check(nodes []*node) {
 
 	lost := 0
 	for _, n := range nodes {
-		lost += w.lost(n)
+		lost += w.countLost(n)
 	}
 	operations := len(w.history)
-	verdict := w.linearizable()
+	verdict := w.checkLinearizable()
 
 	w.t.Logf(
 		"%d new documents acknowledged, %d lost; %d operations on registers, %s; %d without a known outcome, answers: %v",
@@ -227,8 +227,8 @@ func (w *workload) check(nodes []*node) {
 	}
 }
 
-// lost is how many documents are not on a node as they should be.
-func (w *workload) lost(n *node) int {
+// countLost returns how many documents are not on a node as they should be.
+func (w *workload) countLost(n *node) int {
 	w.t.Helper()
 	have, err := n.documents(collection)
 	if err != nil {
@@ -262,7 +262,7 @@ func (n *node) documents(collection string) (map[string]string, error) {
 	const page = 1000
 	all := map[string]string{}
 	for offset := 0; ; offset += page {
-		a, err := n.want(
+		a, err := n.askOK(
 			http.MethodGet, fmt.Sprintf("/api/v1/document/default/%s?limit=%d&offset=%d", collection, page, offset), "",
 		)
 		if err != nil {

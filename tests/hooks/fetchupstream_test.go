@@ -274,7 +274,7 @@ func TestCacheKeepsTargetsApart(t *testing.T) {
 	}
 }
 
-func TestRehearsalOfChoice(t *testing.T) {
+func TestRehearsalFollowsChosenService(t *testing.T) {
 	t.Parallel()
 	g, ups := startTenants(t)
 	g.Module("chooser", pickUpstream)
@@ -353,7 +353,7 @@ func TestWorkerInFrontOfChosenUpstream(t *testing.T) {
 		fixture.Use(fields{"module": "marks"}),
 	)
 
-	if got := gist(g.Do(harness.Request{URL: "/marked?header=X-A:up"}), "X-A"); got != "200 | hook" {
+	if got := summarize(g.Do(harness.Request{URL: "/marked?header=X-A:up"}), "X-A"); got != "200 | hook" {
 		t.Errorf("with the header of an earlier hook: %s", got)
 	}
 	g.Route("moved", "own", `export default { fetch: (request) => fetch(new URL("/r", request.url)) }`, nil)
@@ -373,18 +373,18 @@ func TestChoiceByPathParameter(t *testing.T) {
 		export const responseModifier = (ctx, up) => { up.headers.add("X-A", ctx.service().name) };`,
 		fields{"paths": []string{"/{tenant}/users"}, "methods": []string{"GET", "PUT"}})
 
-	if got := gist(g.Do(harness.Request{URL: "/a/users"}), "X-A"); got != "200 | a,a" {
+	if got := summarize(g.Do(harness.Request{URL: "/a/users"}), "X-A"); got != "200 | a,a" {
 		t.Errorf("the hooks see the services %s", got)
 	}
 	preflight := sentTo("", "/a/users", "Origin: https://a.test", "Access-Control-Request-Method: PUT")
 	preflight.Method = http.MethodOptions
-	if got := gist(g.Do(preflight), "Access-Control-Allow-Origin"); got != "204 | https://a.test" {
+	if got := summarize(g.Do(preflight), "Access-Control-Allow-Origin"); got != "204 | https://a.test" {
 		t.Errorf("a preflight gets %s", got)
 	}
 }
 
 // Requests compile the variants of a route while the table changes, and none gets past the guard or fails.
-func TestChoiceUnderLoad(t *testing.T) {
+func TestChosenServiceStaysGuardedUnderLoad(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	g, ups := startTenants(t)

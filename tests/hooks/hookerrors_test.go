@@ -29,7 +29,7 @@ func TestErrorHandlerGetsPropertiesOfErrors(t *testing.T) {
 	check := func(name, want string, route fields) {
 		t.Helper()
 		g.Route("r", "up", "", route)
-		if got := gist(g.Do(harness.Request{URL: "/r"})); got != want {
+		if got := summarize(g.Do(harness.Request{URL: "/r"})); got != want {
 			t.Errorf("%s: got %s, want %s", name, got, want)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// gist shows the status of a response, the values of some headers, and its body unless that is an echo.
-func gist(a *harness.Answer, headers ...string) string {
+// summarize shows the status of a response, the values of some headers, and its body unless that is an echo.
+func summarize(a *harness.Answer, headers ...string) string {
 	parts := []string{fmt.Sprint(a.Status)}
 	for _, name := range headers {
 		parts = append(parts, strings.Join(a.Header.Values(name), ","))
@@ -35,7 +35,7 @@ func TestHeadersOfHooks(t *testing.T) {
 		for name, tt := range fixture.HeaderRules {
 			g.Route(name, "up", headerModule(tt.Before, tt.After), nil)
 			got := g.Do(harness.Request{URL: "/" + name + fixture.UpstreamHeaders})
-			if diff := cmp.Diff(tt.Want, gist(got, "X-A", "Set-Cookie", "Server")); diff != "" {
+			if diff := cmp.Diff(tt.Want, summarize(got, "X-A", "Set-Cookie", "Server")); diff != "" {
 				t.Errorf("%s: response after the route's hooks (-want +got):\n%s", name, diff)
 			}
 		}
@@ -48,7 +48,7 @@ func TestHeadersOfHooks(t *testing.T) {
 
 		for name, after := range map[string]string{"down": "", "down-modified": "void 0"} {
 			g.Route(name, "down", headerModule(`ctx.setHeader("X-A", "hook")`, after), nil)
-			if got := gist(g.Do(harness.Request{URL: "/" + name}), "X-A"); got != want {
+			if got := summarize(g.Do(harness.Request{URL: "/" + name}), "X-A"); got != want {
 				t.Errorf("status and X-A of /%s, whose upstream is down = %q, want %q", name, got, want)
 			}
 		}
@@ -74,7 +74,7 @@ func TestHeadersOfSiteHooks(t *testing.T) {
 	}
 	for name, tt := range fixture.HeaderRules {
 		got := g.Do(harness.Request{URL: "/" + name + fixture.UpstreamHeaders})
-		if diff := cmp.Diff(tt.Want, gist(got, "X-A", "Set-Cookie", "Server")); diff != "" {
+		if diff := cmp.Diff(tt.Want, summarize(got, "X-A", "Set-Cookie", "Server")); diff != "" {
 			t.Errorf("%s: response after the site's hooks (-want +got):\n%s", name, diff)
 		}
 	}
@@ -102,7 +102,7 @@ func TestHeadersOfHooksBesideSteps(t *testing.T) {
 		got := g.Do(harness.Request{
 			URL: "/" + name + "?header=X-A:up&header=Vary:Accept", Header: http.Header{"Origin": {"https://a.test"}},
 		})
-		if got := gist(got, "X-A", "Vary"); got != tt.want {
+		if got := summarize(got, "X-A", "Vary"); got != tt.want {
 			t.Errorf("%s: got %s, want %s", name, got, tt.want)
 		}
 	}
@@ -112,7 +112,7 @@ func TestHeadersOfHooksBesideSteps(t *testing.T) {
 	for control, wantRequests := range map[string]int{"public,max-age=3600": 1, "private": 2} {
 		before := up.Requests()
 		for range 2 {
-			got := gist(g.Do(harness.Request{URL: "/cached?header=Cache-Control:" + control}), "Cache-Control")
+			got := summarize(g.Do(harness.Request{URL: "/cached?header=Cache-Control:" + control}), "Cache-Control")
 			if got != "200 | max-age=5" {
 				t.Errorf("GET of an upstream that says %s = %q, want 200 with the hook's max-age=5", control, got)
 			}
@@ -159,7 +159,7 @@ func TestReleasedDifferencesOfForms(t *testing.T) {
 			if err != nil {
 				return "aborted"
 			}
-			return gist(got)
+			return summarize(got)
 		}
 
 		g.Route("path", "up", `export const requestModifier = (ctx) => { ctx.request().path += "" }`, nil)
@@ -226,7 +226,7 @@ func TestHeadersThatHooksAdd(t *testing.T) {
 			want = "200 | 1,2 | Origin | 1,2"
 		}
 		answer := g.Do(harness.Request{URL: "/r?header=X-A:up&header=Vary:Cookie&header=X-B:up"})
-		if diff := cmp.Diff(want, gist(answer, "X-A", "Vary", "X-B")); diff != "" {
+		if diff := cmp.Diff(want, summarize(answer, "X-A", "Vary", "X-B")); diff != "" {
 			t.Errorf("status, X-A, Vary and X-B after the hook added values (-want +got):\n%s", diff)
 		}
 	})
@@ -263,7 +263,7 @@ func TestRescuedResponseModifierAbortsNothing(t *testing.T) {
 	g.Route("r", "up", `export const responseModifier = () => { throw new Error("bad") };
 		export const errorHandler = () => new Response("fallback")`, nil)
 
-	got := gist(g.Do(harness.Request{URL: "/r?body=a"}))
+	got := summarize(g.Do(harness.Request{URL: "/r?body=a"}))
 	if err := g.AwaitLog("errorHandler responded"); err != nil {
 		t.Fatalf("GET /r = %q, want the log to say that errorHandler responded: %v", got, err)
 	}

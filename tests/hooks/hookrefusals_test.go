@@ -103,7 +103,7 @@ func TestRefusalCanBeReworded(t *testing.T) {
 		g.Route(name, "up", "export const errorHandler = async (ctx, error) => { "+tt.code+" }", nil)
 		got := g.Do(harness.Request{URL: "/" + name})
 		got.Header.Set("Challenged", fmt.Sprint(got.Header.Get("WWW-Authenticate") != ""))
-		if got := gist(got, "Challenged"); got != tt.want {
+		if got := summarize(got, "Challenged"); got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.code, got, tt.want)
 		}
 	}
@@ -125,7 +125,7 @@ func TestRefusalCanBeReworded(t *testing.T) {
 	for path, want := range map[string]string{
 		"/renews?status=401": "200 | renewed", "/guard?as=200": "500", "/guard?as=503": "503 | sorry",
 	} {
-		if got := gist(g.Do(harness.Request{URL: path})); got != want {
+		if got := summarize(g.Do(harness.Request{URL: path})); got != want {
 			t.Errorf("%s: got %s, want %s", path, got, want)
 		}
 	}
@@ -146,7 +146,7 @@ func TestRefusalIsNoFailureOfSite(t *testing.T) {
 	g.Route("guarded", "down", "", fixture.Use(fixture.With("key-auth", fields{})))
 
 	for path, want := range map[string]string{"/closed": "403", "/guarded": "401", "/open": "200 | content"} {
-		if got := gist(g.Do(harness.Request{URL: path})); got != want {
+		if got := summarize(g.Do(harness.Request{URL: path})); got != want {
 			t.Errorf("%s: got %s, want %s", path, got, want)
 		}
 	}
@@ -168,8 +168,8 @@ func TestFailureBeforeGuardIsRefusal(t *testing.T) {
 
 	for path, want := range map[string]string{"/before": "500", "/after": "200 | content", "/open": "200 | content"} {
 		got := g.Do(harness.Request{Method: http.MethodPost, URL: path, Header: key, Body: strings.NewReader("{")})
-		if gist(got) != want {
-			t.Errorf("%s: got %s, want %s", path, gist(got), want)
+		if summarize(got) != want {
+			t.Errorf("%s: got %s, want %s", path, summarize(got), want)
 		}
 	}
 }
@@ -187,8 +187,8 @@ func TestRefusedCallIsNotKept(t *testing.T) {
 
 	key := http.Header{"Authorization": {"Bearer " + g.Consumer("ada")}}
 	refused, admitted := g.Do(harness.Request{URL: "/r"}), g.Do(harness.Request{URL: "/r", Header: key})
-	if gist(refused) != "401" || gist(admitted) != "502 | sorry" {
-		t.Errorf("refused: %s; admitted: %s", gist(refused), gist(admitted))
+	if summarize(refused) != "401" || summarize(admitted) != "502 | sorry" {
+		t.Errorf("refused: %s; admitted: %s", summarize(refused), summarize(admitted))
 	}
 }
 
@@ -215,7 +215,7 @@ func TestStepServesRefused(t *testing.T) {
 	check := func(wants map[string]string) {
 		t.Helper()
 		for path, want := range wants {
-			if got := gist(g.Do(harness.Request{URL: path})); got != want {
+			if got := summarize(g.Do(harness.Request{URL: path})); got != want {
 				t.Errorf("%s: got %s, want %s", path, got, want)
 			}
 		}

@@ -31,14 +31,14 @@ import { createHash, sha256, hmac, randomInt } from "dgate/crypto";
 const B = "UP";
 `
 
-// handler makes a snippet a requestHandler that has the request as q and the response as s.
-func handler(prelude, snippet string) string {
+// handlerModule makes a snippet a requestHandler that has the request as q and the response as s.
+func handlerModule(prelude, snippet string) string {
 	return prelude + "export const requestHandler = async (ctx) => { const q = ctx.request(), s = ctx.response();\n" +
 		snippet + "\n}"
 }
 
-// probes puts a route for each row, and compares what its answer is.
-func probes(g *fixture.Gateway,
+// checkProbes puts a route for each row, and compares what its answer is.
+func checkProbes(g *fixture.Gateway,
 	t *testing.T, up *harness.Upstream, service string, module func(code string) string, rows map[string]probe,
 ) {
 	n := 0
@@ -72,8 +72,8 @@ func probes(g *fixture.Gateway,
 	}
 }
 
-// rejected adds a document that must not be added, and answers with why it is not.
-func rejected(document string) string {
+// addInvalidDocument adds a document that must not be added, and answers with why it is not.
+func addInvalidDocument(document string) string {
 	return `try { await addDocument(` + document +
 		`); s.send("added") } catch (e) { s.json([e instanceof Error, e.message]) }`
 }
@@ -89,7 +89,7 @@ func TestHandlerResults(t *testing.T) {
 
 	g.Put("collection", "col", fields{"schema": fields{"type": "object", "required": []string{"a"}}})
 	jsonType := http.Header{"Content-Type": {"application/json"}}
-	probes(g, t, up, "", func(code string) string { return handler(prelude, code) }, map[string]probe{
+	checkProbes(g, t, up, "", func(code string) string { return handlerModule(prelude, code) }, map[string]probe{
 		"status and json":      {code: `s.status(418).json({a:1})`, want: `418 {"a":1}`, header: jsonType},
 		"status alone":         {code: `s.status(418)`, want: `418 `},
 		"nothing":              {want: `204 `},
@@ -210,14 +210,17 @@ func TestHandlerResults(t *testing.T) {
 			want: `200 {"a":1}`,
 		},
 		"a schema is violated": {
-			code: rejected(`{id: "v", collection: "col", data: {b: 1}}`), want: `200 [true,"data.a is required"]`,
+			code: addInvalidDocument(
+				`{id: "v", collection: "col", data: {b: 1}}`,
+			),
+			want: `200 [true,"data.a is required"]`,
 		},
 		"an unknown collection": {
-			code: rejected(`{id: "u", collection: "nope", data: {a: 1}}`),
+			code: addInvalidDocument(`{id: "u", collection: "nope", data: {a: 1}}`),
 			want: `200 [true,"collection not found: nope"]`,
 		},
 		"a foreign namespace": {
-			code: rejected(`{id: "f", collection: "col", namespace: "other", data: {a: 1}}`),
+			code: addInvalidDocument(`{id: "f", collection: "col", namespace: "other", data: {a: 1}}`),
 			want: `200 [true,"addDocument: a module of namespace default cannot write to namespace other"]`,
 		},
 		"text twice": {
@@ -246,7 +249,7 @@ func testServiceHookResults(t *testing.T) {
 	g.Service("both", nil, up.URL, other.URL)
 	g.Service("dead", fields{"retries": 0}, dead.URL)
 
-	probes(g, t, up, "up", func(code string) string { return code }, map[string]probe{
+	checkProbes(g, t, up, "up", func(code string) string { return code }, map[string]probe{
 		"an answer in front of the upstream": {
 			code: `export const requestModifier = (ctx) => ctx.response().status(401).send("denied")`,
 			want: `401 denied`,

@@ -251,7 +251,7 @@ func testRequestIsSettable(t *testing.T) {
 }
 
 // On any site, too, hooks return Responses, and a Worker answers.
-func TestReturnedOnSite(t *testing.T) {
+func TestSiteHooksReturnResponses(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartSite(t, `	header X-Site 1
 	handle /worker* {

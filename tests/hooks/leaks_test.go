@@ -34,7 +34,7 @@ http://:{$SITE_PORT} {
 
 // The private key of a domain, a secret, the token of the admin API and the key that encrypts are in
 // no answer, export, metric, adapted configuration, log or file.
-func TestNothingLeaks(t *testing.T) {
+func TestNoSecretLeaks(t *testing.T) {
 	t.Parallel()
 	cert, key := resourcetest.Certificate(t, "leak.example.com")
 	planted := map[string]string{

@@ -81,7 +81,7 @@ func TestLimits(t *testing.T) {
 	}
 
 	g.Route("other", "", `export const requestHandler = (ctx) => ctx.response().send("other")`, nil)
-	quiet := meanwhile(g, "/other")
+	quiet := keepRequesting(g, "/other")
 	exceed := func(kind string) {
 		tt := tests[kind]
 		t.Run(kind, func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestLimits(t *testing.T) {
 				}
 			}
 
-			counted(g, t, "requestHandler", kind, 1)
+			checkFailureCount(g, t, "requestHandler", kind, 1)
 			if answer := g.Do(harness.Request{URL: url + "?ok=1"}); answer.Status != 200 || answer.Body != "ok" {
 				t.Errorf("the next request: %s", answer)
 			}
@@ -140,7 +140,7 @@ func TestLimits(t *testing.T) {
 			t.Errorf("got %v, want two answers and two refusals", got)
 		}
 
-		counted(g, t, "", "busy", 2)
+		checkFailureCount(g, t, "", "busy", 2)
 	})
 
 	t.Run("uploads", func(t *testing.T) {
@@ -153,7 +153,7 @@ func TestLimits(t *testing.T) {
 			if err := g.TryPut("module", "refused", fields{"payload": []byte(code)}); err == nil {
 				t.Errorf("%s: stored", kind)
 			}
-			counted(g, t, "", kind, 1)
+			checkFailureCount(g, t, "", kind, 1)
 		}
 	})
 
@@ -165,7 +165,7 @@ func TestLimits(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		counted(g, t, "requestHandler", "cpu", 1)
+		checkFailureCount(g, t, "requestHandler", "cpu", 1)
 		g.Do(harness.Request{URL: "/other"}) // new limits replace all VMs
 		if metrics := g.Page(t, "/metrics"); !regexp.MustCompile(`(?m)^dgate_script_vms [1-8]$`).MatchString(metrics) ||
 			!strings.Contains(metrics, "dgate_script_vms_idle ") {
@@ -176,8 +176,8 @@ func TestLimits(t *testing.T) {
 	exceed("heap")
 }
 
-// meanwhile asks for a path again and again until the function that it returns is called.
-func meanwhile(g *fixture.Gateway, path string) (end func()) {
+// keepRequesting asks for a path again and again until the function that it returns is called.
+func keepRequesting(g *fixture.Gateway, path string) (end func()) {
 	done, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -196,8 +196,8 @@ func meanwhile(g *fixture.Gateway, path string) (end func()) {
 	return func() { close(done); <-ended }
 }
 
-// counted checks how many failures of a kind there have been.
-func counted(g *fixture.Gateway, t *testing.T, hook, kind string, want int) {
+// checkFailureCount checks how many failures of a kind there have been.
+func checkFailureCount(g *fixture.Gateway, t *testing.T, hook, kind string, want int) {
 	t.Helper()
 	g.Shows(t, "/metrics", fmt.Sprintf("dgate_script_failures_total{hook=%q,kind=%q} %d", hook, kind, want))
 }

@@ -328,7 +328,7 @@ func TestUpgradePassesHTMLRewriter(t *testing.T) {
 }
 
 // A repeated request passes through the handle blocks and rewrites of a site as the first one did.
-func TestRepeatOnSite(t *testing.T) {
+func TestRepeatedRequestKeepsSiteRewrites(t *testing.T) {
 	t.Parallel()
 	url, _ := partialUpstream(t)
 	module := filepath.Join(t.TempDir(), "m.ts")

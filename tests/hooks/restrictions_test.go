@@ -43,7 +43,7 @@ func TestDisplacedRestrictionWarnsOnce(t *testing.T) {
 		} {
 			before := len(g.Log())
 			got := g.Do(harness.Request{URL: fmt.Sprintf("/%s?own=%s&header=%s", form, tt.own, tt.upstream)})
-			if got := gist(got, csp, caching); got != "200 | sandbox | "+tt.own {
+			if got := summarize(got, csp, caching); got != "200 | sandbox | "+tt.own {
 				t.Errorf("%s, %+v: got %s", form, tt, got)
 			}
 			if log := g.Log()[before:]; strings.Contains(log, warning+tt.want) != (tt.want != "") {
@@ -58,7 +58,7 @@ func TestDisplacedRestrictionWarnsOnce(t *testing.T) {
 	g.Route("late", "up", "export const responseModifier"+adds, fields{"modules": []string{"late"}})
 	for _, path := range []string{"/early", "/late"} {
 		got := g.Do(harness.Request{URL: path + "?header=Cache-Control:no-store"})
-		g.WantText(path, gist(got, caching), "max-age=5", "no-store")
+		g.WantText(path, summarize(got, caching), "max-age=5", "no-store")
 	}
 
 	g.Route("weaker", "up", `export const requestModifier = (ctx) => {

@@ -11,7 +11,7 @@ import (
 )
 
 // An answer of a service that a module does not read holds nothing when the request is over.
-func TestUnreadAnswers(t *testing.T) {
+func TestUnreadResponsesLeakNoGoroutines(t *testing.T) {
 	t.Parallel()
 	large := make([]byte, 8<<20)
 	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(large) }))

@@ -70,7 +70,7 @@ func TestSiteBeforeGateway(t *testing.T) {
 }
 
 // A reload sees an edit, a file that does not work is refused, and what is watched needs no reload.
-func TestSiteEdits(t *testing.T) {
+func TestSitePicksUpEditedModules(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	const answer = `export const requestHandler = (ctx) => ctx.response().send("%s")`

@@ -20,7 +20,7 @@ import (
 )
 
 // A script works with whatever comes after it on a site.
-func TestSiteNeighbours(t *testing.T) {
+func TestSiteHooksWorkWithOtherHandlers(t *testing.T) {
 	g, up := startNeighbours(t)
 	page := harness.Request{URL: "/files/a"}
 	answer := g.Do(page)
@@ -171,7 +171,7 @@ func TestSiteNeighbours(t *testing.T) {
 }
 
 // A script that waits for the body of a proxied answer does so for as long as it may, and no longer.
-func TestSiteStalls(t *testing.T) {
+func TestSiteHookTimesOutOnStalledBody(t *testing.T) {
 	left := make(chan struct{}, 1)
 	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "half of")

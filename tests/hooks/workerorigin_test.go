@@ -94,11 +94,11 @@ func testWorkerOriginStreams(t *testing.T) {
 	for _, worker := range []string{passingWorker, transforming} {
 		for _, http2 := range []bool{false, true} {
 			c := client(worker, "/echo", http2)
-			g.WantText(fmt.Sprint(worker, http2), c.duplex()+" "+c.sizes()+".", "200 first,second whole.")
+			g.WantText(fmt.Sprint(worker, http2), c.duplex()+" "+c.echoBodySizes()+".", "200 first,second whole.")
 		}
 	}
 
-	g.WantText("WebSocket", client(passingWorker, "/socket", false).talk(), "[one two] <nil>")
+	g.WantText("WebSocket", client(passingWorker, "/socket", false).talkWebSocket(), "[one two] <nil>")
 }
 
 func TestCacheDoesNotAnswerForWorker(t *testing.T) {

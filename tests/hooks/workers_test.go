@@ -45,7 +45,7 @@ var workerCases = []workerCase{
 	{
 		name:     "sizes",
 		handlers: "echo upper text proxy proxyUpper proxyClone proxyLogged",
-		run:      (*workerClient).sizes,
+		run:      (*workerClient).echoBodySizes,
 		want:     "whole",
 	},
 	{
@@ -66,7 +66,13 @@ var workerCases = []workerCase{
 		run:      func(c *workerClient) string { return c.header("Content-Length") },
 		want:     "100000",
 	},
-	{name: "upload", handlers: "background later", run: (*workerClient).background, want: "whole", workerd: "rejected"},
+	{
+		name:     "upload",
+		handlers: "background later",
+		run:      (*workerClient).uploadInBackground,
+		want:     "whole",
+		workerd:  "rejected",
+	},
 	{
 		name:     "upload after the response",
 		handlers: "later",
@@ -97,7 +103,7 @@ var workerCases = []workerCase{
 		run:      func(c *workerClient) string { return c.header("Content-Encoding") },
 		workerd:  "br",
 	},
-	{name: "WebSocket", handlers: "socket socketCopied", run: (*workerClient).talk, want: "[one two] <nil>"},
+	{name: "WebSocket", handlers: "socket socketCopied", run: (*workerClient).talkWebSocket, want: "[one two] <nil>"},
 	{name: "broken download", handlers: "failsAtOnce", run: (*workerClient).get, want: "500 ", workerd: "broken"},
 	{
 		name:     "redirect",
@@ -109,7 +115,7 @@ var workerCases = []workerCase{
 	{
 		name:     "hang-up",
 		handlers: "events",
-		run:      func(c *workerClient) string { c.header("Date"); return c.reported() },
+		run:      func(c *workerClient) string { c.header("Date"); return c.awaitReport() },
 		want:     "canceled",
 	},
 	{name: "hang-up", handlers: "token", run: (*workerClient).afterHangUp, want: "200 " + emptyKeySet},
@@ -158,7 +164,7 @@ func testWorkers(t *testing.T) {
 				nil,
 			)
 
-			if got := c.talk(); got != "[one two] <nil>" {
+			if got := c.talkWebSocket(); got != "[one two] <nil>" {
 				t.Errorf("echo over a WebSocket to the service %s = %s, want [one two] and no error", kind, got)
 			}
 		}
@@ -297,7 +303,7 @@ func (c *workerClient) header(name string) string {
 	return res.Header.Get(name)
 }
 
-func (c *workerClient) reported() string {
+func (c *workerClient) awaitReport() string {
 	select {
 	case report := <-c.reports:
 		return report
@@ -306,7 +312,7 @@ func (c *workerClient) reported() string {
 	}
 }
 
-func (c *workerClient) talk() string { return fmt.Sprint(harness.Talk(c.url, "one", "two")) }
+func (c *workerClient) talkWebSocket() string { return fmt.Sprint(harness.Talk(c.url, "one", "two")) }
 
 // numberedRows returns text in which a gap shows, and which has no letters.
 func numberedRows(size int) string {
@@ -317,8 +323,8 @@ func numberedRows(size int) string {
 	return b.String()
 }
 
-// sizes sends bodies concurrently, with and without a length, and expects each of them back.
-func (c *workerClient) sizes() string {
+// echoBodySizes sends bodies concurrently, with and without a length, and expects each of them back.
+func (c *workerClient) echoBodySizes() string {
 	var wg sync.WaitGroup
 	sizes := []int{1, 10 << 10, 100 << 10, 1 << 20}
 	results := make([]string, 2*len(sizes))
@@ -340,8 +346,8 @@ func (c *workerClient) sizes() string {
 	return strings.Join(slices.Compact(results), "; ")
 }
 
-// begin sends the first part of a body, and returns the response and a function that sends the second.
-func (c *workerClient) begin() (res *http.Response, finish func(), err error) {
+// beginUpload sends the first part of a body, and returns the response and a function that sends the second.
+func (c *workerClient) beginUpload() (res *http.Response, finish func(), err error) {
 	r, w := io.Pipe()
 	context.AfterFunc(c.ctx, func() { w.CloseWithError(c.ctx.Err()) })
 	res, err = c.send(c.ctx, io.MultiReader(strings.NewReader("first,"), r))
@@ -350,7 +356,7 @@ func (c *workerClient) begin() (res *http.Response, finish func(), err error) {
 
 // duplex is the slowest client: it continues its upload only when the first part has come back.
 func (c *workerClient) duplex() string {
-	res, finish, err := c.begin()
+	res, finish, err := c.beginUpload()
 	if err != nil {
 		return err.Error()
 	}
@@ -368,35 +374,35 @@ func (c *workerClient) duplex() string {
 }
 
 func (c *workerClient) afterResponse() string {
-	res, finish, err := c.begin()
+	res, finish, err := c.beginUpload()
 	if err != nil {
 		return err.Error()
 	}
 	defer res.Body.Close()
 	go finish()
-	return c.reported()
+	return c.awaitReport()
 }
 
-func (c *workerClient) background() string {
+func (c *workerClient) uploadInBackground() string {
 	text := numberedRows(1 << 20)
 	c.post(strings.NewReader(text))
-	return fmt.Sprintf("%.20s", strings.Replace(c.reported(), text, "whole", 1))
+	return fmt.Sprintf("%.20s", strings.Replace(c.awaitReport(), text, "whole", 1))
 }
 
 // brokenUpload hangs up in the middle of a body.
 func (c *workerClient) brokenUpload() string {
 	r, w := io.Pipe()
 	go c.post(io.MultiReader(strings.NewReader("first,"), r))
-	c.reported() // the Worker has started
+	c.awaitReport() // the Worker has started
 	w.CloseWithError(io.ErrClosedPipe)
-	return c.reported()
+	return c.awaitReport()
 }
 
 // afterHangUp hangs up while the Worker waits for its upstream, and returns what the next clients get.
 func (c *workerClient) afterHangUp() string {
 	ctx, hangUp := context.WithCancel(c.ctx)
 	go func() {
-		c.reported()
+		c.awaitReport()
 		hangUp()
 	}()
 	c.send(ctx, nil)

@@ -102,7 +102,7 @@ func startACME(t *testing.T, n int, options acme.Options, issuer string) *nodes 
 	})
 
 	c.each((*harness.Caddy).Start)
-	c.all[0].route("default")
+	c.all[0].putEchoRoute("default")
 	return c
 }
 
@@ -144,16 +144,16 @@ func (c *nodes) each(do func(*harness.Caddy) error) {
 	}
 }
 
-// serve puts a domain for one name at a node, and has it served by all.
-func (c *nodes) serve(at int, name string) {
+// addAndCheckDomain puts a domain for one name at a node, and has it served by all.
+func (c *nodes) addAndCheckDomain(at int, name string) {
 	c.t.Helper()
-	c.all[at].domain(strings.ReplaceAll(name, ".", "-"), map[string]any{"patterns": []string{name}})
-	c.served(name)
+	c.all[at].putDomain(strings.ReplaceAll(name, ".", "-"), map[string]any{"patterns": []string{name}})
+	c.checkSameCertificate(name)
 }
 
-// served checks that all nodes serve the same certificate for a name, issued by the ACME server, and
+// checkSameCertificate checks that all nodes serve the same certificate for a name, issued by the ACME server, and
 // that it was ordered once.
-func (c *nodes) served(name string) *x509.Certificate {
+func (c *nodes) checkSameCertificate(name string) *x509.Certificate {
 	c.t.Helper()
 	var leaf *x509.Certificate
 	for i, h := range c.all {
@@ -233,7 +233,7 @@ func testACME(t *testing.T, n, domains int) {
 	name := func(i int) string { return fmt.Sprintf("www%d.example.test", i) }
 	began := time.Now()
 	for i := range domains {
-		c.all[i%n].domain(fmt.Sprintf("www%d", i), map[string]any{"patterns": []string{name(i)}})
+		c.all[i%n].putDomain(fmt.Sprintf("www%d", i), map[string]any{"patterns": []string{name(i)}})
 	}
 
 	var clients sync.WaitGroup
@@ -242,7 +242,7 @@ func testACME(t *testing.T, n, domains int) {
 		slots <- struct{}{}
 		clients.Go(func() {
 			defer func() { <-slots }()
-			c.served(name(i))
+			c.checkSameCertificate(name(i))
 		})
 	}
 
@@ -261,21 +261,21 @@ func testACME(t *testing.T, n, domains int) {
 	})
 
 	t.Run("removed, added again, and moved", func(t *testing.T) {
-		h.domain("moving", map[string]any{"patterns": []string{"moving.test"}})
-		before := c.served("moving.test")
+		h.putDomain("moving", map[string]any{"patterns": []string{"moving.test"}})
+		before := c.checkSameCertificate("moving.test")
 		h.remove("domain/default/moving")
 		if resp, _, err := h.get(nil, "moving.test"); err != nil || resp.StatusCode != 421 {
 			t.Errorf("without its domain: %v %v", resp, err)
 		}
 
-		h.domain("moving", map[string]any{"patterns": []string{"moving.test"}})
-		if after := c.served("moving.test"); !after.Equal(before) {
+		h.putDomain("moving", map[string]any{"patterns": []string{"moving.test"}})
+		if after := c.checkSameCertificate("moving.test"); !after.Equal(before) {
 			t.Error("it has another certificate when it is back")
 		}
 		h.remove("domain/default/moving")
-		h.route("other")
-		h.domain("other/moving", map[string]any{"patterns": []string{"moving.test"}})
-		if after := c.served("moving.test"); !after.Equal(before) {
+		h.putEchoRoute("other")
+		h.putDomain("other/moving", map[string]any{"patterns": []string{"moving.test"}})
+		if after := c.checkSameCertificate("moving.test"); !after.Equal(before) {
 			t.Error("it has another certificate in another namespace")
 		}
 		if _, body, err := h.get(nil, "moving.test"); err != nil || !strings.Contains(body, `"namespace":"other"`) {
@@ -297,7 +297,7 @@ func testACME(t *testing.T, n, domains int) {
 			return nil
 		})
 
-		h.domain("refused", map[string]any{"patterns": []string{"refused.test"}})
+		h.putDomain("refused", map[string]any{"patterns": []string{"refused.test"}})
 		if _, err := h.handshake("refused.test"); err == nil {
 			t.Error("the handshake for refused.test succeeded, want no certificate after the CA refused")
 		}
@@ -310,7 +310,7 @@ func testACME(t *testing.T, n, domains int) {
 			if _, err := other.handshake("refused.test"); err == nil {
 				t.Errorf("the handshake at node %d succeeded, want no certificate after the CA refused", i)
 			}
-			if got := other.status("default/refused").Names[0]; !strings.Contains(
+			if got := other.domainStatus("default/refused").Names[0]; !strings.Contains(
 				got.Error, "too many certificates already issued",
 			) {
 				t.Errorf("status at node %d = %+v, want the CA's error about too many certificates", i, got)
@@ -321,7 +321,7 @@ func testACME(t *testing.T, n, domains int) {
 			t.Errorf("%d orders, and %d after handshakes at all nodes; want at least one, then no more", orders, after)
 		}
 
-		got := h.status("default/refused").Names[0]
+		got := h.domainStatus("default/refused").Names[0]
 		if got.Source != "none" {
 			t.Errorf("status after the refusal = %+v, want the source none", got)
 		}
@@ -342,8 +342,8 @@ func testACME(t *testing.T, n, domains int) {
 		if _, err := h.handshake("refused.test"); err == nil {
 			t.Error("the handshake right after the refusal succeeded, want no new order before the next try")
 		}
-		h.domain("refused", map[string]any{"patterns": []string{"refused.test"}, "tags": []string{"again"}})
-		c.served("refused.test")
+		h.putDomain("refused", map[string]any{"patterns": []string{"refused.test"}, "tags": []string{"again"}})
+		c.checkSameCertificate("refused.test")
 		(&fixture.Gateway{T: t, Caddy: h.Caddy}).AwaitEvent("certificate", event.Failing)
 
 		for i, h := range c.all {
@@ -352,7 +352,7 @@ func testACME(t *testing.T, n, domains int) {
 				t.Errorf("metrics of node %d: error %v, want a page that no longer shows the domain as failing", i, err)
 			}
 
-			got := h.status("default/refused").Names[0]
+			got := h.domainStatus("default/refused").Names[0]
 			if got.Source != "issued" {
 				t.Errorf("status at node %d after the new order = %+v, want the source issued", i, got)
 			}
@@ -381,7 +381,7 @@ func testACME(t *testing.T, n, domains int) {
 		defer c.acme.Refuse(nil)
 
 		patterns := []string{"*.limited.test", "c.limited.test"}
-		h.domain("limited", map[string]any{"patterns": patterns, "tls": "each"})
+		h.putDomain("limited", map[string]any{"patterns": patterns, "tls": "each"})
 		for _, name := range []string{"a.limited.test", "b.limited.test", "c.limited.test"} {
 			if _, err := h.handshake(name); err == nil {
 				t.Errorf("the handshake for %s succeeded, want no certificate beyond the CA's limit", name)
@@ -392,7 +392,7 @@ func testACME(t *testing.T, n, domains int) {
 			t.Errorf("there were %d orders, want one", n)
 		}
 
-		got := h.status("default/limited").Names
+		got := h.domainStatus("default/limited").Names
 		switch {
 		case len(got) != 1:
 			t.Errorf("status of the limited domain = %+v, want one name", got)
@@ -405,27 +405,27 @@ func testACME(t *testing.T, n, domains int) {
 		}
 
 		c.acme.Refuse(nil)
-		h.domain("limited", map[string]any{"patterns": patterns, "tls": "each", "tags": []string{"again"}})
-		c.served("b.limited.test")
+		h.putDomain("limited", map[string]any{"patterns": patterns, "tls": "each", "tags": []string{"again"}})
+		c.checkSameCertificate("b.limited.test")
 	})
 
 	t.Run("nobody there", func(t *testing.T) {
 		c.acme.DNS.AddDNSARecord("elsewhere.test", []string{"127.0.0.99"})
-		h.domain("elsewhere", map[string]any{"patterns": []string{"elsewhere.test"}})
+		h.putDomain("elsewhere", map[string]any{"patterns": []string{"elsewhere.test"}})
 		if _, err := h.handshake("elsewhere.test"); err == nil {
 			t.Error("the handshake succeeded, want no certificate for a name that resolves elsewhere")
 		}
-		if got := h.status("default/elsewhere").Names[0]; got.Error == "" {
+		if got := h.domainStatus("default/elsewhere").Names[0]; got.Error == "" {
 			t.Errorf("status of a name that resolves elsewhere = %+v, want an error", got)
 		}
 	})
 
 	t.Run("in advance", func(t *testing.T) {
-		h.domain("early", map[string]any{
+		h.putDomain("early", map[string]any{
 			"patterns": []string{"early1.test", "early2.test", "early3.test"}, "prefetch": true,
 		})
 		err := harness.Await(func() error {
-			for _, name := range h.status("default/early").Names {
+			for _, name := range h.domainStatus("default/early").Names {
 				if name.Source != "issued" {
 					return fmt.Errorf("%+v", name)
 				}
@@ -437,15 +437,15 @@ func testACME(t *testing.T, n, domains int) {
 		}
 
 		for i := range 3 {
-			c.served(fmt.Sprintf("early%d.test", i+1))
+			c.checkSameCertificate(fmt.Sprintf("early%d.test", i+1))
 		}
 	})
 
 	t.Run("revoked", func(t *testing.T) {
-		h.domain("revoked", map[string]any{"patterns": []string{"revoked.test"}})
-		before := c.served("revoked.test")
+		h.putDomain("revoked", map[string]any{"patterns": []string{"revoked.test"}})
+		before := c.checkSameCertificate("revoked.test")
 		c.acme.Revoke(before)
-		c.replaced("revoked.test", before)
+		c.awaitNewCertificate("revoked.test", before)
 	})
 
 	t.Run("after a restart, without the ACME server", func(t *testing.T) {
@@ -456,12 +456,12 @@ func testACME(t *testing.T, n, domains int) {
 		if err := h.Restart(); err != nil {
 			t.Fatal(err)
 		}
-		c.served("www0.example.test")
+		c.checkSameCertificate("www0.example.test")
 	})
 }
 
-// replaced waits until all nodes serve another certificate for a name than before.
-func (c *nodes) replaced(name string, before *x509.Certificate) {
+// awaitNewCertificate waits until all nodes serve another certificate for a name than before.
+func (c *nodes) awaitNewCertificate(name string, before *x509.Certificate) {
 	c.t.Helper()
 	for i, h := range c.all {
 		err := harness.Await(func() error {
@@ -486,7 +486,7 @@ func (c *nodes) replaced(name string, before *x509.Certificate) {
 // issued: each is replaced once, whichever node is asked, and there is always one to serve.
 func testACMERenewal(t *testing.T, n int) {
 	c := startACME(t, n, acme.Options{Old: 2}, "")
-	c.all[0].domain("due", map[string]any{"patterns": []string{"due.test"}})
+	c.all[0].putDomain("due", map[string]any{"patterns": []string{"due.test"}})
 	for i, h := range c.all {
 		served := false
 		err := harness.Await(func() error {
@@ -531,11 +531,11 @@ func TestACMEChallenges(t *testing.T) {
 		for i := range n {
 			name := fmt.Sprintf("%s%d.test", kind, i)
 			c.acme.DNS.AddDNSARecord(name, []string{c.all[(i+1)%n].Env()["BIND"]}) // not the node that orders
-			c.all[i].domain(strings.ReplaceAll(name, ".", "-"), map[string]any{"patterns": []string{name}})
+			c.all[i].putDomain(strings.ReplaceAll(name, ".", "-"), map[string]any{"patterns": []string{name}})
 			if _, err := c.all[i].handshake(name); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
-			c.served(name)
+			c.checkSameCertificate(name)
 		}
 	}
 }
@@ -545,7 +545,7 @@ func TestACMEChallenges(t *testing.T) {
 func testACMELeaderKilled(t *testing.T, leads bool) {
 	c := startACME(t, 3, acme.Options{}, "")
 	name := fmt.Sprintf("killed-%v.test", leads)
-	c.serve(0, "before.test")
+	c.addAndCheckDomain(0, "before.test")
 	leader := c.leader()
 	orders := leader
 	if !leads {
@@ -566,7 +566,7 @@ func testACMELeaderKilled(t *testing.T, leads bool) {
 		return problem
 	})
 
-	c.all[leader].domain("killed", map[string]any{"patterns": []string{name}})
+	c.all[leader].putDomain("killed", map[string]any{"patterns": []string{name}})
 	answer := make(chan error, 1)
 	go func() {
 		answer <- harness.Await(func() error {
@@ -592,11 +592,11 @@ func testACMELeaderKilled(t *testing.T, leads bool) {
 		t.Errorf("the client of the node that orders: %v", err)
 	}
 
-	c.served(name)
+	c.checkSameCertificate(name)
 	if err := c.all[leader].Start(); err != nil {
 		t.Fatal(err)
 	}
-	c.served(name)
+	c.checkSameCertificate(name)
 }
 
 // leader is the node that leads.

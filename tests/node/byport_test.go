@@ -50,14 +50,14 @@ func startPorts(t *testing.T) (plain, a, b *https) {
 	return &https{c, t}, at(c.Env()["SITE_PORT"]), at(second)
 }
 
-// portDomain stores a domain for the port of h, which must cause no warning.
-func (h *https) portDomain(path, pattern string, f fields) {
+// putPortDomain stores a domain for the port of h, which must cause no warning.
+func (h *https) putPortDomain(path, pattern string, f fields) {
 	h.t.Helper()
 	f["patterns"], f["ports"] = []string{pattern}, []json.Number{json.Number(h.Env()["HTTPS_PORT"])}
-	h.put("domain/"+path+"?strict=all&ignore=certificate-dates", string(encode(f)))
+	h.put("domain/"+path+"?strict=all&ignore=certificate-dates", string(encodeJSON(f)))
 }
 
-func (h *https) routedIn(host, namespace string) {
+func (h *https) checkNamespace(host, namespace string) {
 	h.t.Helper()
 	if _, body, err := h.get(nil, host); err != nil || !strings.Contains(body, `"namespace":"`+namespace+`"`) {
 		h.t.Errorf("%s: got %q, %v; want namespace %s", host, body, err, namespace)
@@ -67,25 +67,25 @@ func (h *https) routedIn(host, namespace string) {
 func TestByPortCertificates(t *testing.T) {
 	t.Parallel()
 	plain, a, b := startPorts(t)
-	plain.route("default")
+	plain.putEchoRoute("default")
 	cert, key := resourcetest.Certificate(t, "same.test", "mixed.test")
-	plain.domain("own", fields{"patterns": []string{"same.test", "mixed.test"}, "cert": cert, "key": key})
-	plain.domain("auto", fields{"patterns": []string{"plain.test"}})
-	plain.certificate("plain.test", "issued")
-	a.certificate("plain.test", "") // although it is cached
+	plain.putDomain("own", fields{"patterns": []string{"same.test", "mixed.test"}, "cert": cert, "key": key})
+	plain.putDomain("auto", fields{"patterns": []string{"plain.test"}})
+	plain.checkCertificate("plain.test", "issued")
+	a.checkCertificate("plain.test", "") // although it is cached
 
 	open := func(h *https, namespace string, names ...string) string {
-		h.route(namespace)
+		h.putEchoRoute(namespace)
 		cert, key := resourcetest.Certificate(t, names...)
-		h.portDomain(namespace+"/all", "*", fields{"tls": "off"})
-		h.portDomain(namespace+"/own", "*", fields{"tls": "off", "cert": cert, "key": key, "defaultCert": true})
-		h.portDomain(namespace+"/exact", names[0], fields{"tls": "off", "cert": cert, "key": key, "priority": 1})
+		h.putPortDomain(namespace+"/all", "*", fields{"tls": "off"})
+		h.putPortDomain(namespace+"/own", "*", fields{"tls": "off", "cert": cert, "key": key, "defaultCert": true})
+		h.putPortDomain(namespace+"/exact", names[0], fields{"tls": "off", "cert": cert, "key": key, "priority": 1})
 		return cert
 	}
 
 	ofA, ofB := open(a, "a", "same.test", "mixed.test", "plain.test"), open(b, "b", "same.test")
-	b.portDomain("b/mixed", "mixed.test", fields{})
-	b.portDomain("b/only", "only.test", fields{})
+	b.putPortDomain("b/mixed", "mixed.test", fields{})
+	b.putPortDomain("b/only", "only.test", fields{})
 	for name, wants := range map[string][3]string{
 		"":           {"", ofA, ofB},
 		"same.test":  {cert, ofA, ofB},
@@ -97,19 +97,19 @@ func TestByPortCertificates(t *testing.T) {
 		for i := range 24 {
 			wg.Go(func() {
 				for range 4 {
-					[]*https{plain, a, b}[i%3].certificate(name, wants[i%3])
+					[]*https{plain, a, b}[i%3].checkCertificate(name, wants[i%3])
 				}
 			})
 		}
 		wg.Wait()
 	}
 
-	if s := b.status("b/mixed"); len(s.Warnings) > 0 || s.Names[0].Source != "issued" {
+	if s := b.domainStatus("b/mixed"); len(s.Warnings) > 0 || s.Names[0].Source != "issued" {
 		t.Errorf("status of b/mixed = %+v, want an issued certificate and no warnings", s)
 	}
-	plain.routedIn("same.test", "default")
-	a.routedIn("same.test", "a")
-	b.routedIn("same.test", "b")
+	plain.checkNamespace("same.test", "default")
+	a.checkNamespace("same.test", "a")
+	b.checkNamespace("same.test", "b")
 
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(ofB))
@@ -125,11 +125,11 @@ func TestByPortCertificates(t *testing.T) {
 	}
 
 	b.remove("domain/b/mixed")
-	b.certificate("mixed.test", ofB)
-	plain.certificate("mixed.test", cert)
-	plain.routedIn("mixed.test", "default")
+	b.checkCertificate("mixed.test", ofB)
+	plain.checkCertificate("mixed.test", cert)
+	plain.checkNamespace("mixed.test", "default")
 	plain.remove("domain/default/own")
-	a.routedIn("same.test", "a") // no 421
+	a.checkNamespace("same.test", "a") // no 421
 }
 
 func TestByPortRouting(t *testing.T) {
@@ -152,10 +152,10 @@ func TestByPortRouting(t *testing.T) {
 	}
 
 	expect(h.Admin+"/dgate/api/v1/namespace?index=1", 200, "")
-	h.route("only")
+	h.putEchoRoute("only")
 	h.remove("namespace/default")
 	expect("http://127.0.0.1:"+port, 404, "")
-	h.route("gw")
+	h.putEchoRoute("gw")
 	const domain = `{"patterns": ["*"], "ports": [%s]}`
 	h.put("domain/gw/all", fmt.Sprintf(domain, port+","+h.Env()["SITE_PORT"]))
 	expect("http://127.0.0.1:"+port, 200, `"gw"`)

@@ -46,7 +46,7 @@ func TestByPortBehindProxyProtocol(t *testing.T) {
 
 			ports := []string{h.Env()["SITE_PORT"], second}
 			for _, port := range ports {
-				roots := h.portNamespace(port)
+				roots := h.putPortNamespace(port)
 				for _, claimed := range append([]string{"443"}, ports...) {
 					transport := &http.Transport{
 						DialContext: dialWithProxyHeader(claimed), Protocols: new(http.Protocols),
@@ -77,12 +77,12 @@ func TestByPortBehindProxyProtocol(t *testing.T) {
 	}
 }
 
-// portNamespace gives a port a namespace and a certificate, which it returns. The route needs that port, and the client
-// address of [dialWithProxyHeader].
-func (h *https) portNamespace(port string) *x509.CertPool {
+// putPortNamespace gives a port a namespace and a certificate, which it returns. The route needs that port, and the
+// client address of [dialWithProxyHeader].
+func (h *https) putPortNamespace(port string) *x509.CertPool {
 	h.t.Helper()
-	h.route("p" + port)
-	h.put("route/p"+port+"/r", string(encode(fields{
+	h.putEchoRoute("p" + port)
+	h.put("route/p"+port+"/r", string(encodeJSON(fields{
 		"paths": []string{"/*"}, "methods": []string{"GET"}, "modules": []string{"m"},
 		"when": "{http.request.local.port} in [" + port + "] && {http.request.remote.host} == '192.0.2.1'",
 	})))

@@ -14,14 +14,14 @@ import (
 func TestClusterHasOneAuthority(t *testing.T) {
 	t.Parallel()
 	nodes := fixture.FormCluster(t, fixture.CertificateNode)
-	root := authority(t, nodes[0])
-	leaf := handshake(t, nodes[0], "internal.test", root)
+	root := rootCertificate(t, nodes[0])
+	leaf := awaitCertificate(t, nodes[0], "internal.test", root)
 
 	for i, c := range nodes[1:] {
-		if other := authority(t, c); !other.Equal(root) {
+		if other := rootCertificate(t, c); !other.Equal(root) {
 			t.Errorf("node %d has another authority", i+1)
 		}
-		if other := handshake(t, c, "internal.test", root); !other.Equal(leaf) {
+		if other := awaitCertificate(t, c, "internal.test", root); !other.Equal(leaf) {
 			t.Errorf("node %d has another certificate", i+1)
 		}
 	}
@@ -36,21 +36,21 @@ func TestClusterHasOneAuthority(t *testing.T) {
 	if err := nodes[0].Restart(); err != nil {
 		t.Fatal(err)
 	}
-	if again := handshake(t, nodes[0], "internal.test", root); !again.Equal(leaf) {
+	if again := awaitCertificate(t, nodes[0], "internal.test", root); !again.Equal(leaf) {
 		t.Error("without the others there is another certificate")
 	}
 
-	beside(t, nodes[0], root, "validate", "export")
+	runCommandsBeside(t, nodes[0], root, "validate", "export")
 	for i, c := range nodes[1:] {
 		if err := c.Start(); err != nil {
 			t.Fatal(err)
 		}
-		if other := authority(t, c); !other.Equal(root) {
+		if other := rootCertificate(t, c); !other.Equal(root) {
 			t.Errorf("node %d has another authority", i+1)
 		}
 	}
 
-	beside(t, nodes[1], root, "validate", "export", "import")
+	runCommandsBeside(t, nodes[1], root, "validate", "export", "import")
 	if err := harness.Await(func() error {
 		got, err := harness.Get(nodes[2].Admin + "/dgate/cluster/status")
 		if err == nil && !strings.Contains(got.Body, `"leader"`) {

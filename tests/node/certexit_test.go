@@ -42,8 +42,8 @@ https://internal.test:{$HTTPS_PORT} {
 }
 `
 
-// locks are the locks that a stopped Caddy has left behind.
-func locks(t *testing.T, c *harness.Caddy) (names []string) {
+// leftoverLocks returns the locks that a stopped Caddy has left behind.
+func leftoverLocks(t *testing.T, c *harness.Caddy) (names []string) {
 	t.Helper()
 	n := raftstorage.New(raftstorage.Config{Dir: filepath.Join(c.Env()["XDG_DATA_HOME"], "caddy", "dgate")})
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
@@ -90,8 +90,8 @@ func TestExitWhileOrdering(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	root := authority(t, c)
-	leaf := handshake(t, c, "internal.test", root)
+	root := rootCertificate(t, c)
+	leaf := awaitCertificate(t, c, "internal.test", root)
 	if err := c.AwaitLog(`obtaining certificate.*ordered\.test|ordered\.test.*obtaining`); err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestExitWhileOrdering(t *testing.T) {
 		if err := c.Reload(); err != nil {
 			t.Fatal(err)
 		}
-		if again := handshake(t, c, "internal.test", root); !again.Equal(leaf) {
+		if again := awaitCertificate(t, c, "internal.test", root); !again.Equal(leaf) {
 			t.Error("after a reload there is another certificate")
 		}
 	}
@@ -113,7 +113,7 @@ func TestExitWhileOrdering(t *testing.T) {
 		strings.Contains(log, "the store was not closed cleanly") {
 		t.Error("locks were not given back")
 	}
-	if left := locks(t, c); len(left) > 0 {
+	if left := leftoverLocks(t, c); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
 
@@ -122,7 +122,7 @@ func TestExitWhileOrdering(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	handshake(t, c, "internal.test", root)
+	awaitCertificate(t, c, "internal.test", root)
 	if err := c.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +143,7 @@ func TestExitWhileOrdering(t *testing.T) {
 	if err := c.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if left := locks(t, c); len(left) > 0 {
+	if left := leftoverLocks(t, c); len(left) > 0 {
 		t.Errorf("left behind after a crash: %v", left)
 	}
 }

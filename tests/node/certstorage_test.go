@@ -39,8 +39,8 @@ https://internal.test:{$HTTPS_PORT} {
 }
 `
 
-// authority is the root certificate of Caddy's own authority.
-func authority(t *testing.T, c *harness.Caddy) *x509.Certificate {
+// rootCertificate returns the root certificate of Caddy's own authority.
+func rootCertificate(t *testing.T, c *harness.Caddy) *x509.Certificate {
 	t.Helper()
 	got, err := harness.Get(c.Admin + "/pki/ca/local")
 	if err != nil {
@@ -66,8 +66,8 @@ func authority(t *testing.T, c *harness.Caddy) *x509.Certificate {
 	return root
 }
 
-// handshake waits for a certificate of name that root vouches for.
-func handshake(t *testing.T, c *harness.Caddy, name string, root *x509.Certificate) *x509.Certificate {
+// awaitCertificate waits for a certificate of name that root vouches for.
+func awaitCertificate(t *testing.T, c *harness.Caddy, name string, root *x509.Certificate) *x509.Certificate {
 	t.Helper()
 	pool := x509.NewCertPool()
 	pool.AddCert(root)
@@ -99,19 +99,19 @@ func TestCertificateStorage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := harness.Start(t, fmt.Sprintf(sharedCertificates, block))
-			root := authority(t, c)
-			leaf := handshake(t, c, "internal.test", root)
+			root := rootCertificate(t, c)
+			leaf := awaitCertificate(t, c, "internal.test", root)
 
-			archive := beside(t, c, root, "validate", "export", "import")
+			archive := runCommandsBeside(t, c, root, "validate", "export", "import")
 			checkKeysHidden(t, c, archive)
 
 			if err := c.Restart(); err != nil {
 				t.Fatal(err)
 			}
-			if again := authority(t, c); !again.Equal(root) {
+			if again := rootCertificate(t, c); !again.Equal(root) {
 				t.Error("after a restart there is another authority")
 			}
-			if again := handshake(t, c, "internal.test", root); !again.Equal(leaf) {
+			if again := awaitCertificate(t, c, "internal.test", root); !again.Equal(leaf) {
 				t.Error("after a restart there is another certificate")
 			}
 			if err := c.Kill(); err != nil {
@@ -121,7 +121,7 @@ func TestCertificateStorage(t *testing.T) {
 			if err := c.Start(); err != nil {
 				t.Fatal(err)
 			}
-			if again := handshake(t, c, "internal.test", root); !again.Equal(leaf) {
+			if again := awaitCertificate(t, c, "internal.test", root); !again.Equal(leaf) {
 				t.Error("after a crash there is another certificate")
 			}
 		})
@@ -134,8 +134,8 @@ func TestCertificateStorageOfAnotherProcess(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	first := harness.Start(t, fmt.Sprintf(sharedCertificates, ""))
-	root := authority(t, first)
-	leaf := handshake(t, first, "internal.test", root)
+	root := rootCertificate(t, first)
+	leaf := awaitCertificate(t, first, "internal.test", root)
 	second := harness.New(t, fmt.Sprintf(sharedCertificates, ""))
 	second.Setenv("XDG_DATA_HOME", first.Env()["XDG_DATA_HOME"])
 	if err := second.Start(); err != nil {
@@ -144,7 +144,7 @@ func TestCertificateStorageOfAnotherProcess(t *testing.T) {
 
 	same := func(c *harness.Caddy, when string) {
 		t.Helper()
-		if !authority(t, c).Equal(root) || !handshake(t, c, "internal.test", root).Equal(leaf) {
+		if !rootCertificate(t, c).Equal(root) || !awaitCertificate(t, c, "internal.test", root).Equal(leaf) {
 			t.Errorf("%s there is another authority or certificate", when)
 		}
 	}
@@ -158,7 +158,7 @@ func TestCertificateStorageOfAnotherProcess(t *testing.T) {
 	}
 
 	same(second, "without the first process")
-	beside(t, second, root, "validate", "export", "import")
+	runCommandsBeside(t, second, root, "validate", "export", "import")
 	if err := first.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -166,8 +166,13 @@ func TestCertificateStorageOfAnotherProcess(t *testing.T) {
 	same(first, "beside the second process")
 }
 
-// beside runs commands of Caddy beside a server, and returns what it has exported.
-func beside(t *testing.T, c *harness.Caddy, root *x509.Certificate, commands ...string) (archive map[string]string) {
+// runCommandsBeside runs commands of Caddy beside a server, and returns what it has exported.
+func runCommandsBeside(
+	t *testing.T,
+	c *harness.Caddy,
+	root *x509.Certificate,
+	commands ...string,
+) (archive map[string]string) {
 	t.Helper()
 	run := func(args ...string) {
 		t.Helper()
@@ -195,7 +200,7 @@ func beside(t *testing.T, c *harness.Caddy, root *x509.Certificate, commands ...
 		}
 	}
 
-	if again := authority(t, c); !again.Equal(root) {
+	if again := rootCertificate(t, c); !again.Equal(root) {
 		t.Error("there is another authority now")
 	}
 	return archive

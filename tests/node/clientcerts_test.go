@@ -125,17 +125,17 @@ func TestDomainsRequireClientCertificates(t *testing.T) {
 
 	const module = `export const requestHandler = (ctx) => new Response(ctx.request().tls?.client?.subject ?? "nobody")`
 	h.put("namespace/partners", `{}`)
-	h.put("module/partners/m", string(encode(fields{"payload": []byte(module)})))
+	h.put("module/partners/m", string(encodeJSON(fields{"payload": []byte(module)})))
 	h.put("route/partners/r", `{"paths": ["/"], "modules": ["m"]}`)
-	h.domain("open", fields{"patterns": []string{"open.test"}})
-	h.domain("zeta", fields{"patterns": []string{"zeta.test"}, "clientCA": zetaCA})
+	h.putDomain("open", fields{"patterns": []string{"open.test"}})
+	h.putDomain("zeta", fields{"patterns": []string{"zeta.test"}, "clientCA": zetaCA})
 	domain := func(ca, mode string) fields {
 		return fields{
 			"name": "d", "namespace": "partners", "patterns": []string{"*.partners.test"}, "tls": "each",
 			"clientCA": ca, "clientAuth": mode,
 		}
 	}
-	set := func(ca, mode string) { h.put("domain/partners/d", string(encode(domain(ca, mode)))) }
+	set := func(ca, mode string) { h.put("domain/partners/d", string(encodeJSON(domain(ca, mode)))) }
 
 	for _, protocol := range []string{"tls1.2", "h1", "h2", "h3"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -200,7 +200,7 @@ func TestDomainsRequireClientCertificates(t *testing.T) {
 
 	t.Run("a candidate cannot change the CAs", func(t *testing.T) {
 		g := &fixture.Gateway{Caddy: h.Caddy, T: t}
-		fixture.WriteFile(t, h.Caddy, "d.json", string(encode(fields{"domains": []fields{domain(zetaCA, "")}})))
+		fixture.WriteFile(t, h.Caddy, "d.json", string(encodeJSON(fields{"domains": []fields{domain(zetaCA, "")}})))
 		g.ExpectCLIError("cannot test a change to client certificates", "apply", "-f", "d.json", "--canary", "5%")
 	})
 
@@ -263,7 +263,7 @@ func TestACMEWorksWithClientCertificates(t *testing.T) {
 		t.Run(option, func(t *testing.T) {
 			c := startACME(t, 1, acme.Options{}, option)
 			h := c.all[0]
-			h.domain("d", fields{"patterns": []string{partnerHost}, "clientCA": ca})
+			h.putDomain("d", fields{"patterns": []string{partnerHost}, "clientCA": ca})
 
 			client := newTLSClient(t, h, "h2", partnerHost, cert)
 			client.url = "https://" + h.Env()["BIND"] + ":" + h.Env()["HTTPS_PORT"]

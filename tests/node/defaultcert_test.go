@@ -14,7 +14,7 @@ func TestDefaultCertificate(t *testing.T) {
 	h := startHTTPS(t, httpsOptions+httpsSite)
 	own := func(name string, priority int, isDefault bool) string {
 		cert, key := resourcetest.Certificate(t, name+".test")
-		h.domain(name, fields{
+		h.putDomain(name, fields{
 			"patterns": []string{name + ".test"}, "cert": cert, "key": key,
 			"priority": priority, "defaultCert": isDefault,
 		})
@@ -22,23 +22,23 @@ func TestDefaultCertificate(t *testing.T) {
 	}
 
 	plain := own("plain", 9, false)
-	h.certificate("", "")
+	h.checkCertificate("", "")
 	first, second := own("first", 2, true), own("second", 1, true)
-	h.domain("auto", fields{"patterns": []string{"auto.test"}})
+	h.putDomain("auto", fields{"patterns": []string{"auto.test"}})
 	for name, want := range map[string]string{
 		"": first, "unknown.test": first, "plain.test": plain, "second.test": second, "auto.test": "issued",
 	} {
-		h.certificate(name, want)
+		h.checkCertificate(name, want)
 	}
 
-	h.domain("plain", fields{"patterns": []string{"plain.test"}, "tls": "off"})
+	h.putDomain("plain", fields{"patterns": []string{"plain.test"}, "tls": "off"})
 	if res, _, err := h.get(nil, "plain.test"); err != nil || res.StatusCode != 200 {
 		t.Errorf("a name that has changed to the default certificate: %v, %v", res, err)
 	}
 	h.remove("domain/default/first")
-	h.certificate("unknown.test", second)
+	h.checkCertificate("unknown.test", second)
 	h.remove("domain/default/second")
-	h.certificate("unknown.test", "")
+	h.checkCertificate("unknown.test", "")
 
 	err := fixture.PutServed(h.Caddy, "domain/default/none", `{"patterns": ["none.test"], "defaultCert": true}`)
 	if err == nil || !strings.Contains(err.Error(), "needs cert and key") {
@@ -51,7 +51,7 @@ func TestDefaultCertificateBesideAnotherPermission(t *testing.T) {
 	ask := "ask " + harness.NewUpstream(t, "ask", harness.HTTP).URL
 	h := startHTTPS(t, harness.Replace(httpsOptions, "permission dgate", ask)+httpsSite)
 	cert, key := resourcetest.Certificate(t, "a.test")
-	h.domain("a", fields{"patterns": []string{"a.test"}, "cert": cert, "key": key, "defaultCert": true})
-	h.certificate("", cert)
-	h.certificate("allowed.test", "issued")
+	h.putDomain("a", fields{"patterns": []string{"a.test"}, "cert": cert, "key": key, "defaultCert": true})
+	h.checkCertificate("", cert)
+	h.checkCertificate("allowed.test", "issued")
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
-// breakable starts a server that responds with 503 while the result is true.
-func breakable(t *testing.T, working http.Handler) (url string, broken *atomic.Bool) {
+// startBreakableServer starts a server that responds with 503 while the result is true.
+func startBreakableServer(t *testing.T, working http.Handler) (url string, broken *atomic.Bool) {
 	t.Helper()
 	broken = new(atomic.Bool)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -48,7 +48,7 @@ func testNothingFailsSilently(t *testing.T, random *rand.Rand) {
 	var steps []string
 
 	dependency := func(task string) (url string) {
-		url, broken[task] = breakable(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		url, broken[task] = startBreakableServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Cache-Control", "max-age=1, stale-while-revalidate=3600, stale-if-error=3600")
 		}))
 		steps = append(steps, task, task)
@@ -101,10 +101,10 @@ func testNothingFailsSilently(t *testing.T, random *rand.Rand) {
 	}
 }
 
-func TestStaleKeys(t *testing.T) {
+func TestStaleKeysAreReported(t *testing.T) {
 	t.Parallel()
 	issuer := openid.New(t)
-	keys, broken := breakable(t, issuer.Config.Handler)
+	keys, broken := startBreakableServer(t, issuer.Config.Handler)
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	g.Route("r", "up", "", fields{"use": []fields{{"jwt": fields{"jwks": keys + "/keys?key=hidden"}}}})

@@ -21,18 +21,18 @@ const (
 // checkDeclared checks that what declared.yaml lists takes effect. The options that need a server at a stored address
 // are only compared with answers.json.
 func (s *stored) checkDeclared() {
-	s.contains(s.get("/standard", 200), `{"missing":null}`)
-	s.contains(s.get("/page", 200), "please log in")
+	s.checkContains(s.get("/standard", 200), `{"missing":null}`)
+	s.checkContains(s.get("/page", 200), "please log in")
 
 	s.get("/shared", 200, "Authorization", s.bearer("guest"))
-	s.contains(s.get("/shared", 200, "Authorization", s.bearer("admin")), "; hit")
+	s.checkContains(s.get("/shared", 200, "Authorization", s.bearer("admin")), "; hit")
 
 	s.get("/dgate/api/v1/consumer/default/payer", 200, "Authorization", "Bearer "+storedKeysToken)
 	s.get("/dgate/api/v1/route/default/hello", 403, "Authorization", "Bearer "+storedKeysToken)
 }
 
-// spend sends the request that checkCost expects.
-func (s *stored) spend() {
+// sendPricedRequest sends the request that checkCost expects.
+func (s *stored) sendPricedRequest() {
 	got, err := harness.Do(s.t.Context(), harness.Request{
 		Method: http.MethodPost,
 		URL:    s.Site + "/priced/chat/completions",
@@ -40,7 +40,7 @@ func (s *stored) spend() {
 		Body:   strings.NewReader(`{"model": "large"}`),
 	})
 	s.must(err)
-	s.contains(got.Body, `"usage"`)
+	s.checkContains(got.Body, `"usage"`)
 }
 
 // checkCost checks the money that a consumer has spent: for 70 input tokens, 30 cached ones and 11 of output.
@@ -50,7 +50,7 @@ func (s *stored) checkCost() {
 		Used        int
 	}
 	var rows []row
-	s.decode("/api/v1/consumer/default/payer/usage", &rows)
+	s.getAdminData("/api/v1/consumer/default/payer/usage", &rows)
 
 	want := row{Name: "spend", Count: "cost", Used: 183_000}
 	if !slices.Contains(rows, want) {
@@ -78,6 +78,6 @@ func (s *stored) unattendedAdmin() string {
 // checkCanaryUnattended checks that the stored canary is judged as that of a deployment.
 func (s *stored) checkCanaryUnattended() {
 	var got candidate.Report
-	s.decode("/candidate", &got)
-	s.equal("whether the canary is unattended", true, got.Unattended)
+	s.getAdminData("/candidate", &got)
+	s.checkEqual("whether the canary is unattended", true, got.Unattended)
 }

@@ -39,7 +39,7 @@ func (s *stored) get(path string, status int, header ...string) string {
 	return got.String()
 }
 
-func (s *stored) contains(response, want string) {
+func (s *stored) checkContains(response, want string) {
 	s.t.Helper()
 	if !strings.Contains(response, want) {
 		s.t.Errorf("want %s in %s", want, response)
@@ -50,9 +50,9 @@ func (s *stored) contains(response, want string) {
 // a stored address, so only their options are compared, with answers.json.
 func (s *stored) checkPolicies() {
 	s.get("/cache", 200)
-	s.contains(s.get("/cache", 200), "; hit")
-	s.contains(s.get("/caddy", 200), "X-Directive: ran")
-	s.contains(
+	s.checkContains(s.get("/cache", 200), "; hit")
+	s.checkContains(s.get("/caddy", 200), "X-Directive: ran")
+	s.checkContains(
 		s.get("/cors", 200, "Origin", "https://shop.example"), "Access-Control-Allow-Origin: https://shop.example",
 	)
 
@@ -63,7 +63,7 @@ func (s *stored) checkPolicies() {
 	s.get("/validate?page=one", 400)
 	s.get("/jwt", 401)
 	s.get("/jwt", 403, "Authorization", s.bearer("guest"))
-	s.contains(s.get("/jwt", 200, "Authorization", s.bearer("admin")), `"user":"grace"`)
+	s.checkContains(s.get("/jwt", 200, "Authorization", s.bearer("admin")), `"user":"grace"`)
 }
 
 // bearer returns an Authorization header with a JWT that is signed with the stored secret.
@@ -78,7 +78,7 @@ func (s *stored) bearer(role string) string {
 
 // checkKeys checks that API keys and admin tokens grant what they did, and no more.
 func (s *stored) checkKeys() {
-	s.contains(s.get("/key-auth", 200, "X-API-Key", storedKey), `{"user":"ada","data":{"customer":42}}`)
+	s.checkContains(s.get("/key-auth", 200, "X-API-Key", storedKey), `{"user":"ada","data":{"customer":42}}`)
 	s.get("/key-auth", 401)
 	s.get("/key-auth", 401, "X-API-Key", "fixture-key-expired")
 	s.get("/key-auth", 401, "X-API-Key", "fixture-key-revoked")
@@ -90,9 +90,9 @@ func (s *stored) checkKeys() {
 // checkHistory restores a secret from the stored history. This must be the test's first change, because a
 // change drops the transactions that are older than 90 days.
 func (s *stored) checkHistory() {
-	s.contains(s.get("/hello", 200), `"secret":"rotated"`)
+	s.checkContains(s.get("/hello", 200), `"secret":"rotated"`)
 	s.run("dgate-cli", "rollback", "secret", "greeting")
-	s.contains(s.get("/hello", 200), `"secret":"open-sesame"`)
+	s.checkContains(s.get("/hello", 200), `"secret":"open-sesame"`)
 }
 
 // checkCandidate checks that the stored canary, which adds key-auth to a route, serves and can be promoted.
@@ -108,7 +108,7 @@ func (s *stored) checkCandidate() {
 	s.run("dgate-cli", "candidate", "promote")
 	route, err := harness.Get(s.Admin + "/dgate/api/v1/route/default/canary")
 	s.must(err)
-	s.contains(route.Body, `"key-auth"`)
+	s.checkContains(route.Body, `"key-auth"`)
 	s.get("/canary", 401)
 	s.get("/canary", 200, "X-API-Key", storedKey)
 }

@@ -14,14 +14,14 @@ const storedAwaitedChange = "route/default/canary"
 // checkLimits checks that what limits.yaml lists takes effect. The options foreignRedirects, guard and concurrency are
 // only compared with answers.json.
 func (s *stored) checkLimits() {
-	s.contains(s.get("/localized/de/page", http.StatusOK), "the path is /page")
+	s.checkContains(s.get("/localized/de/page", http.StatusOK), "the path is /page")
 
 	// The quota is one request, but the gateway's own errors do not count.
 	s.get("/fair", http.StatusBadGateway)
 	s.get("/fair", http.StatusBadGateway)
 
-	s.equal("the status for a listed tier", http.StatusOK, s.statusForTier("flex"))
-	s.equal("the status for an unlisted tier", http.StatusBadRequest, s.statusForTier("priority"))
+	s.checkEqual("the status for a listed tier", http.StatusOK, s.statusForTier("flex"))
+	s.checkEqual("the status for an unlisted tier", http.StatusBadRequest, s.statusForTier("priority"))
 }
 
 func (s *stored) statusForTier(tier string) int {
@@ -38,7 +38,7 @@ func (s *stored) statusForTier(tier string) int {
 // checkCanaryRules checks that the stored canary keeps its rules, and the change that it waits for.
 func (s *stored) checkCanaryRules() {
 	var got candidate.Report
-	s.decode("/candidate", &got)
-	s.equal("the canary's rules", candidate.Rules2, got.Rules)
-	s.equal("the awaited changes", []string{storedAwaitedChange}, got.Awaiting)
+	s.getAdminData("/candidate", &got)
+	s.checkEqual("the canary's rules", candidate.Rules2, got.Rules)
+	s.checkEqual("the awaited changes", []string{storedAwaitedChange}, got.Awaiting)
 }

@@ -62,8 +62,8 @@ func (s *stored) run(name string, args ...string) {
 // dir is where it keeps everything.
 func (s *stored) dir() string { return filepath.Join(s.Dir, "data", "caddy") }
 
-// answers are what it says of all its resources, and what the route says that reads the secret.
-func (s *stored) answers() map[string]any {
+// readResources returns what it says of all its resources, and what the route says that reads the secret.
+func (s *stored) readResources() map[string]any {
 	s.t.Helper()
 	urls := map[string]string{"hello": s.Site + "/hello", "history": s.Admin + "/dgate/history"}
 	for _, kind := range resource.AllKinds {
@@ -105,7 +105,7 @@ func TestFormats(t *testing.T) {
 		t.Fatalf("no formats: %v", err)
 	}
 	for _, file := range answers {
-		dir := absolute(t, filepath.Dir(file))
+		dir := absolutePath(t, filepath.Dir(file))
 		for _, source := range sources {
 			t.Run(filepath.Base(dir)+"/"+source, func(t *testing.T) {
 				t.Parallel()
@@ -132,7 +132,7 @@ func testFormat(t *testing.T, dir, source string) {
 
 	if source == "backup" {
 		if hasProject {
-			s.Setenv(clockVariable, s.taken(filepath.Join(dir, "backup")).Format(time.RFC3339Nano))
+			s.Setenv(clockVariable, s.backupTime(filepath.Join(dir, "backup")).Format(time.RFC3339Nano))
 		}
 		s.start()
 		s.run("dgate-cli", "restore", filepath.Join(dir, "backup"), "--yes")
@@ -150,7 +150,7 @@ func testFormat(t *testing.T, dir, source string) {
 			s.must(os.Remove(filepath.Join(s.dir(), "dgate", "state.db")))
 		}
 		if hasPolicies {
-			s.Setenv(clockVariable, s.written().Format(time.RFC3339Nano))
+			s.Setenv(clockVariable, s.writeTime().Format(time.RFC3339Nano))
 		}
 		if hasUsage {
 			s.checkStatistics(t)
@@ -166,7 +166,7 @@ func testFormat(t *testing.T, dir, source string) {
 		}
 	}
 
-	differ(t, source, want, s.answers())
+	checkSubset(t, source, want, s.readResources())
 	if hasUsage {
 		s.checkFeatures()
 	}
@@ -216,20 +216,20 @@ func testFormat(t *testing.T, dir, source string) {
 		}
 	}
 
-	s.changed(t)
+	s.changeAndRevert(t)
 
 	// The log now has entries of both versions. The state must be rebuilt from it after a crash.
-	want = s.answers()
+	want = s.readResources()
 	s.must(s.Kill())
 	s.must(os.Remove(filepath.Join(s.dir(), "dgate", "state.db")))
 	s.start()
-	differ(t, "after a crash", want, s.answers())
+	checkSubset(t, "after a crash", want, s.readResources())
 }
 
-// changed changes something, and brings back what a release has stored.
-func (s *stored) changed(t *testing.T) {
+// changeAndRevert changes something, and brings back what a release has stored.
+func (s *stored) changeAndRevert(t *testing.T) {
 	t.Helper()
-	before := s.answers()["route"]
+	before := s.readResources()["route"]
 	if err := harness.Await(func() error { // the history begins when the store is upgraded
 		s.run("dgate-cli", "route", "set", "hello", "tags=changed")
 		s.run("dgate-cli", "route", "set", "hello", "tags=")
@@ -237,12 +237,12 @@ func (s *stored) changed(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if cmp.Equal(before, s.answers()["route"]) {
+	if cmp.Equal(before, s.readResources()["route"]) {
 		t.Error("no route has changed")
 	}
 
 	s.run("dgate-cli", "rollback", "route", "hello")
-	after := s.answers()["route"]
+	after := s.readResources()["route"]
 	for _, value := range []any{before, after} {
 		fixture.DeleteFields(value, "version", "updatedAt")
 	}
@@ -257,9 +257,9 @@ func writeFormats(t *testing.T, dir string) {
 	if err := os.Mkdir(dir, 0o755); err != nil { // a fixture is never rewritten
 		t.Fatal(err)
 	}
-	dir, cli := absolute(t, dir), absolute(t, "../../bin/previous/dgate-cli")
+	dir, cli := absolutePath(t, dir), absolutePath(t, "../../bin/previous/dgate-cli")
 	s := newStored(t)
-	s.Program = absolute(t, "../../bin/previous/caddy")
+	s.Program = absolutePath(t, "../../bin/previous/caddy")
 	s.listResources()
 	s.start()
 	s.must(harness.Await(func() error { return s.Command(t.Context(), cli, "route", "get", "listed").Run() }))
@@ -306,27 +306,27 @@ func writeFormats(t *testing.T, dir string) {
 		s.get("/quota", 200, "X-API-Key", storedKey)
 	}
 
-	s.use()
+	s.sendCountedRequests()
 	s.checkUsage()
 	s.checkUsageByPlan()
 	s.checkSteps()
 	s.checkCanaryConclusive()
 	s.checkDeclared()
-	s.spend()
+	s.sendPricedRequest()
 	s.checkCost()
 	s.checkCanaryUnattended()
 	s.checkLimits()
 	s.checkCanaryRules()
 	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
 
-	text, err := json.MarshalIndent(s.answers(), "", "\t")
+	text, err := json.MarshalIndent(s.readResources(), "", "\t")
 	s.must(err)
 	s.must(os.WriteFile(filepath.Join(dir, "answers.json"), append(text, '\n'), 0o644))
 	s.must(s.Stop())
 	s.run("tar", "-czf", filepath.Join(dir, "data.tar.gz"), "-C", s.Dir, "data/caddy/dgate")
 }
 
-func absolute(t testing.TB, path string) string {
+func absolutePath(t testing.TB, path string) string {
 	t.Helper()
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -335,23 +335,23 @@ func absolute(t testing.TB, path string) string {
 	return path
 }
 
-// differ reports what of want got does not have. That it has more is no fault.
-func differ(t testing.TB, what string, want, got any) {
+// checkSubset reports what of want got does not have. That it has more is no fault.
+func checkSubset(t testing.TB, what string, want, got any) {
 	t.Helper()
-	if diff := cmp.Diff(want, common(want, got)); diff != "" {
+	if diff := cmp.Diff(want, withoutExtraFields(want, got)); diff != "" {
 		t.Errorf("%s: answers (-released +now):\n%s", what, diff)
 	}
 }
 
-// common is got without the fields that want does not have.
-func common(want, got any) any {
+// withoutExtraFields returns got without the fields that want does not have.
+func withoutExtraFields(want, got any) any {
 	switch want := want.(type) {
 	case map[string]any:
 		if got, ok := got.(map[string]any); ok {
 			got = maps.Clone(got)
 			maps.DeleteFunc(got, func(name string, _ any) bool { _, ok := want[name]; return !ok })
 			for name := range got {
-				got[name] = common(want[name], got[name])
+				got[name] = withoutExtraFields(want[name], got[name])
 			}
 			return got
 		}
@@ -360,7 +360,7 @@ func common(want, got any) any {
 		if got, ok := got.([]any); ok && len(got) == len(want) {
 			got = slices.Clone(got)
 			for i := range got {
-				got[i] = common(want[i], got[i])
+				got[i] = withoutExtraFields(want[i], got[i])
 			}
 			return got
 		}

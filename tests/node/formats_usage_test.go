@@ -31,15 +31,15 @@ func init() {
 	}
 }
 
-// written returns when the fixture's node stopped, which tar has preserved.
-func (s *stored) written() time.Time {
+// writeTime returns when the fixture's node stopped, which tar has preserved.
+func (s *stored) writeTime() time.Time {
 	info, err := os.Stat(filepath.Join(s.dir(), "dgate", "rate-limits"))
 	s.must(err)
 	return info.ModTime().Add(time.Second) // tar drops the fraction
 }
 
-// taken returns when a backup was made.
-func (s *stored) taken(backup string) time.Time {
+// backupTime returns when a backup was made.
+func (s *stored) backupTime(backup string) time.Time {
 	data, err := os.ReadFile(backup)
 	s.must(err)
 	header, _, err := state.VerifyBackup(bytes.NewReader(data))
@@ -59,13 +59,13 @@ func (s *stored) listResources() {
 func (s *stored) checkListed() {
 	s.must(s.AwaitLog(`skipping resources that were changed or deleted`))
 	var route struct{ Tags []string }
-	s.decode("/api/v1/route/default/listed", &route)
-	s.equal("the tags of the listed route", []string{"edited"}, route.Tags)
+	s.getAdminData("/api/v1/route/default/listed", &route)
+	s.checkEqual("the tags of the listed route", []string{"edited"}, route.Tags)
 	s.get("/calendar", 401, "X-API-Key", "fixture-key-listed-in-a-file")
 }
 
-// decode reads the data of a response of the admin API.
-func (s *stored) decode(path string, data any) {
+// getAdminData reads the data of a response of the admin API.
+func (s *stored) getAdminData(path string, data any) {
 	s.t.Helper()
 	got, err := harness.Get(s.Admin + "/dgate" + path)
 	s.must(err)
@@ -74,7 +74,7 @@ func (s *stored) decode(path string, data any) {
 	}
 }
 
-func (s *stored) equal(what string, want, got any) {
+func (s *stored) checkEqual(what string, want, got any) {
 	s.t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
 		s.t.Errorf("%s (-want +got):\n%s", what, diff)
@@ -98,15 +98,15 @@ func (s *stored) checkDeny() {
 	s.get("/repeated/aa", 200)
 	s.get("/repeated/a", 404)
 	s.get("/reserved?v=a;b", 200)
-	s.contains(s.get("/.well-known/oauth-protected-resource/mcp", 200), `"scopes_supported":["tools"]`)
+	s.checkContains(s.get("/.well-known/oauth-protected-resource/mcp", 200), `"scopes_supported":["tools"]`)
 	s.get("/v1/responses/resp_1", 200, "X-API-Key", storedKey)
 }
 
 // checkCanaryLimits checks that the stored canary has its limit on 4xx responses.
 func (s *stored) checkCanaryLimits() {
 	var got candidate.Report
-	s.decode("/candidate", &got)
-	s.equal("the canary's limit on 4xx responses", new(0.9), got.Max4xx)
+	s.getAdminData("/candidate", &got)
+	s.checkEqual("the canary's limit on 4xx responses", new(0.9), got.Max4xx)
 }
 
 // checkProject checks that what project.yaml lists takes effect. The options that need a server at a stored address
@@ -114,45 +114,45 @@ func (s *stored) checkCanaryLimits() {
 func (s *stored) checkProject() {
 	s.get("/login", 401)
 	s.get("/login", 403, "X-Role", "guest")
-	s.contains(s.get("/login", 200, "X-Role", "staff"), `"user":"lin"`)
+	s.checkContains(s.get("/login", 200, "X-Role", "staff"), `"user":"lin"`)
 	s.get("/trusting", 200, "Authorization", s.bearer("guest"))
 	var route struct{ Project string }
-	s.decode("/api/v1/route/default/prefixed", &route)
-	s.equal("the project of a route", "fixture", route.Project)
+	s.getAdminData("/api/v1/route/default/prefixed", &route)
+	s.checkEqual("the project of a route", "fixture", route.Project)
 }
 
 // checkCanaryByRequest checks that the stored canary divides requests instead of clients, and has its latency limit.
 func (s *stored) checkCanaryByRequest() {
 	var got candidate.Report
-	s.decode("/candidate", &got)
-	s.equal("what the canary divides", candidate.ByRequest, got.By)
-	s.equal("the canary's latency limit", time.Minute, got.MaxLatency)
+	s.getAdminData("/candidate", &got)
+	s.checkEqual("what the canary divides", candidate.ByRequest, got.By)
+	s.checkEqual("the canary's latency limit", time.Minute, got.MaxLatency)
 }
 
 // checkSteps checks that what steps.yaml lists takes effect, and that the list of instances is whole. The options that
 // need a server at a stored address are only compared with answers.json.
 func (s *stored) checkSteps() {
-	s.contains(s.get("/pick", 200), "green")
-	s.contains(s.get("/front", 200), "in front")
-	s.contains(s.get("/split", 200), "X-Share: second")
-	s.contains(s.get("/moved/a", 308), "Location: /new/a")
+	s.checkContains(s.get("/pick", 200), "green")
+	s.checkContains(s.get("/front", 200), "in front")
+	s.checkContains(s.get("/split", 200), "X-Share: second")
+	s.checkContains(s.get("/moved/a", 308), "Location: /new/a")
 	s.get("/ordered/public", 200)
 	s.get("/ordered/early", 403)
 	s.get("/key-auth", 403, "X-API-Key", "fixture-key-suspended")
 	var list struct{ Addresses []string }
-	s.decode("/api/v1/instances/default/pods", &list)
-	s.equal("the instances", []string{"localhost:8081", "localhost:8082"}, list.Addresses)
+	s.getAdminData("/api/v1/instances/default/pods", &list)
+	s.checkEqual("the instances", []string{"localhost:8081", "localhost:8082"}, list.Addresses)
 }
 
 // checkCanaryConclusive checks that the stored canary will not promote itself in doubt.
 func (s *stored) checkCanaryConclusive() {
 	var got candidate.Report
-	s.decode("/candidate", &got)
-	s.equal("whether the canary must be conclusive", true, got.Conclusive)
+	s.getAdminData("/candidate", &got)
+	s.checkEqual("whether the canary must be conclusive", true, got.Conclusive)
 }
 
-// use sends the requests that checkUsage and checkStatistics expect.
-func (s *stored) use() {
+// sendCountedRequests sends the requests that checkUsage and checkStatistics expect.
+func (s *stored) sendCountedRequests() {
 	for range 4 {
 		s.get("/calendar", 200, "X-API-Key", storedKey)
 	}
@@ -165,7 +165,7 @@ func (s *stored) use() {
 			Header: http.Header{"X-Api-Key": {storedKey}, "Content-Type": {"application/json"}},
 		})
 		s.must(err)
-		s.contains(got.Body, `"usage"`)
+		s.checkContains(got.Body, `"usage"`)
 	}
 }
 
@@ -177,14 +177,14 @@ func (s *stored) checkUsage() {
 	}
 
 	var rows []row
-	s.decode("/api/v1/consumer/default/ada/usage", &rows)
+	s.getAdminData("/api/v1/consumer/default/ada/usage", &rows)
 	got := map[string]row{}
 	for _, r := range rows {
 		got[r.Name+r.Model] = r
 	}
 
 	delete(got, "spend") // another consumer uses that budget; see checkCost
-	s.equal("usage", map[string]row{
+	s.checkEqual("usage", map[string]row{
 		"":        {Window: "30d", Used: storedQuotaUsed},
 		"daily":   {Name: "daily", Window: "day", Used: 4},
 		"weekly":  {Name: "weekly", Window: "week", Used: 4},
@@ -198,7 +198,7 @@ func (s *stored) checkUsage() {
 func (s *stored) checkUsageByPlan() {
 	got, err := harness.Get(s.Admin + "/dgate/api/v1/usage?namespace=default")
 	s.must(err)
-	s.contains(got.Body, `"plans":[{"plan":"gold","limit":1000,"used":222`)
+	s.checkContains(got.Body, `"plans":[{"plan":"gold","limit":1000,"used":222`)
 }
 
 // checkDailyQuota checks that exactly the unused part of a calendar quota is left.
@@ -212,7 +212,7 @@ func (s *stored) checkDailyQuota() {
 func (s *stored) awaitLastShare() {
 	var got candidate.Report
 	s.must(harness.Await(func() error {
-		s.decode("/candidate", &got)
+		s.getAdminData("/candidate", &got)
 		if got.Share != 1 || got.Schedule == nil {
 			return fmt.Errorf("the candidate is %+v", got)
 		}
@@ -220,7 +220,7 @@ func (s *stored) awaitLastShare() {
 	}))
 
 	got.Schedule.Due = time.Time{}
-	s.equal(
+	s.checkEqual(
 		"the canary's schedule",
 		&candidate.Schedule{Shares: []float64{.25, .5, 1}, Step: time.Second, MinRequests: 1000},
 		got.Schedule,
@@ -236,7 +236,7 @@ func (singleNode) Others() []string { return nil }
 // checkStatistics opens the file of statistics on the day it was written. A node would drop them after 24 hours of the
 // machine's clock, so this runs in the test's process.
 func (s *stored) checkStatistics(t *testing.T) {
-	written := s.written()
+	written := s.writeTime()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(written.Add(time.Minute))) //nolint:forbidigo // on the fake clock
 		r := traffic.Reporter{Recorder: traffic.NewRecorder(), Cluster: singleNode{}}

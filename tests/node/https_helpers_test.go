@@ -60,22 +60,23 @@ type https struct {
 func startHTTPS(t testing.TB, caddyfile string) *https {
 	t.Helper()
 	h := &https{harness.Start(t, caddyfile), t}
-	h.route("default")
+	h.putEchoRoute("default")
 	return h
 }
 
-// route has every request in a namespace answered with the namespace and what is seen of TLS.
-func (h *https) route(namespace string) {
+// putEchoRoute has every request in a namespace answered with the namespace and what is seen of TLS.
+func (h *https) putEchoRoute(namespace string) {
 	h.t.Helper()
 	h.put("namespace/"+namespace, `{}`)
 	const module = `export const requestHandler = (ctx) => ctx.response().send(JSON.stringify({namespace: ctx.namespace().name, tls: ctx.request().tls}))`
 	h.put(
-		"module/"+namespace+"/m", string(encode(map[string]any{"payload": []byte(module), "moduleType": "javascript"})),
+		"module/"+namespace+"/m",
+		string(encodeJSON(map[string]any{"payload": []byte(module), "moduleType": "javascript"})),
 	)
 	h.put("route/"+namespace+"/r", `{"paths":["/*"],"methods":["GET"],"modules":["m"]}`)
 }
 
-func encode(v any) []byte {
+func encodeJSON(v any) []byte {
 	data, err := json.Marshal(v)
 	if err != nil {
 		panic(err)
@@ -100,13 +101,13 @@ func (h *https) remove(path string) {
 	}
 }
 
-func (h *https) domain(name string, fields map[string]any) {
+func (h *https) putDomain(name string, fields map[string]any) {
 	h.t.Helper()
 	namespace, name, ok := strings.Cut(name, "/")
 	if !ok {
 		namespace, name = "default", namespace
 	}
-	h.put("domain/"+namespace+"/"+name, string(encode(fields)))
+	h.put("domain/"+namespace+"/"+name, string(encodeJSON(fields)))
 }
 
 // handshake asks for a name and gives the certificate that came.
@@ -168,8 +169,8 @@ func (h *https) client(name string) *http.Client {
 	}}
 }
 
-// certificate checks what a name is served with: "issued", "own" followed by the PEM, or "".
-func (h *https) certificate(name, want string) {
+// checkCertificate checks what a name is served with: "issued", "own" followed by the PEM, or "".
+func (h *https) checkCertificate(name, want string) {
 	h.t.Helper()
 	leaf, err := h.handshake(name)
 	switch {
@@ -190,8 +191,8 @@ func (h *https) certificate(name, want string) {
 	}
 }
 
-// status asks for the status of a domain.
-func (h *https) status(path string) adminext.DomainStatus {
+// domainStatus asks for the status of a domain.
+func (h *https) domainStatus(path string) adminext.DomainStatus {
 	h.t.Helper()
 	a, err := harness.Get(h.Admin + "/dgate/api/v1/domain/" + path + "/status")
 	if err != nil || a.Status != 200 {

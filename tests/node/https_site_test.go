@@ -26,7 +26,7 @@ import (
 func TestHTTPSLikeAnySite(t *testing.T) {
 	t.Parallel()
 	h := startHTTPS(t, httpsOptions+httpsSite)
-	h.domain("a", map[string]any{"patterns": []string{"a.test"}})
+	h.putDomain("a", map[string]any{"patterns": []string{"a.test"}})
 
 	a, err := harness.Do(t.Context(), harness.Request{
 		URL: "http://127.0.0.1:" + h.Env()["HTTP_PORT"] + "/x?y", Header: http.Header{"Host": {"a.test"}},
@@ -93,8 +93,8 @@ func TestHTTPSClientCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	h.route("default")
-	h.domain("a", map[string]any{"patterns": []string{"a.test"}})
+	h.putEchoRoute("default")
+	h.putDomain("a", map[string]any{"patterns": []string{"a.test"}})
 	browse := func(cert *tls.Certificate) (map[string]any, error) {
 		browser := h.client("a.test")
 		defer browser.CloseIdleConnections()
@@ -153,7 +153,7 @@ func TestHTTPSManyCertificates(t *testing.T) {
 	name := func(i int) string { return "own" + big.NewInt(int64(i)).String() + ".test" }
 
 	put := func(i int) {
-		h.domain("own"+big.NewInt(int64(i)).String(), map[string]any{
+		h.putDomain("own"+big.NewInt(int64(i)).String(), map[string]any{
 			"patterns": []string{name(i)}, "cert": resourcetest.Renew(t, key, name(i)), "key": key,
 		})
 	}

@@ -29,7 +29,7 @@ func startFiles(t *testing.T, caddyfile string, names ...string) (*https, map[st
 	if err := h.Start(); err != nil {
 		t.Fatal(err)
 	}
-	h.route("default")
+	h.putEchoRoute("default")
 	return h, certs
 }
 
@@ -51,8 +51,8 @@ func (h *https) reload(caddyfile string) {
 	}
 }
 
-// answers asks for a name over a connection of its own.
-func (h *https) answers(when, name string, want int) {
+// checkStatus asks for a name over a connection of its own.
+func (h *https) checkStatus(when, name string, want int) {
 	h.t.Helper()
 	resp, body, err := h.get(nil, name)
 	if err != nil || resp.StatusCode != want {
@@ -64,13 +64,13 @@ func (h *https) answers(when, name string, want int) {
 func TestHTTPSPrefetchOfSite(t *testing.T) {
 	t.Parallel()
 	h, certs := startFiles(t, httpsOptions+httpsSite+siteFor(fileSite, "b.test"), "b.test")
-	h.domain("b", map[string]any{"patterns": []string{"b.test"}, "prefetch": true})
-	h.domain("c", map[string]any{"patterns": []string{"c.test"}, "prefetch": true})
+	h.putDomain("b", map[string]any{"patterns": []string{"b.test"}, "prefetch": true})
+	h.putDomain("c", map[string]any{"patterns": []string{"c.test"}, "prefetch": true})
 	if err := h.AwaitLog(`prefetched a certificate.*"c.test"`); err != nil {
 		t.Error(err)
 	}
 
-	h.domain("d", map[string]any{"patterns": []string{"d.test"}, "prefetch": true})
+	h.putDomain("d", map[string]any{"patterns": []string{"d.test"}, "prefetch": true})
 	if err := h.AwaitLog(`prefetched a certificate.*"d.test"`); err != nil {
 		t.Error(err)
 	}
@@ -78,7 +78,7 @@ func TestHTTPSPrefetchOfSite(t *testing.T) {
 		t.Errorf("%d certificates were obtained in advance", n)
 	}
 
-	h.certificate("b.test", certs["b.test"])
+	h.checkCertificate("b.test", certs["b.test"])
 }
 
 // A site that is added to the Caddyfile has its own certificate and no 421, whatever was served for its
@@ -88,15 +88,15 @@ func TestHTTPSSiteAfterDomain(t *testing.T) {
 	t.Parallel()
 	h, certs := startFiles(t, httpsOptions+httpsSite, "file.test")
 	own, key := resourcetest.Certificate(t, "file.test", "internal.test", "gone.test")
-	h.domain("own", map[string]any{
+	h.putDomain("own", map[string]any{
 		"patterns": []string{"file.test", "internal.test", "gone.test"}, "cert": own, "key": key,
 	})
 
-	h.domain("issued", map[string]any{"patterns": []string{"issued.test"}})
+	h.putDomain("issued", map[string]any{"patterns": []string{"issued.test"}})
 	for _, name := range []string{"file.test", "internal.test", "gone.test"} {
-		h.certificate(name, own)
+		h.checkCertificate(name, own)
 	}
-	h.certificate("issued.test", "issued")
+	h.checkCertificate("issued.test", "issued")
 	h.reload(
 		httpsOptions + httpsSite + siteFor(fileSite, "file.test") + siteFor(internalSite, "internal.test") +
 			siteFor(internalSite, "issued.test"),
@@ -131,23 +131,23 @@ func TestHTTPSSiteAfterDomain(t *testing.T) {
 	await("file.test", fromFile)
 	await("internal.test", fromCaddy)
 	for _, name := range []string{"file.test", "internal.test", "issued.test"} {
-		h.answers("without a domain", name, 200)
+		h.checkStatus("without a domain", name, 200)
 	}
 }
 
 // Names under a wildcard that are refused are not remembered one by one, and not logged one by one.
-func TestHTTPSStrangers(t *testing.T) {
+func TestHTTPSRefusedWildcardNamesAreNotRemembered(t *testing.T) {
 	t.Parallel()
 	h := startHTTPS(t, harness.Replace(httpsOptions, "per_namespace 5", "per_namespace 1")+httpsSite)
-	h.domain("each", map[string]any{"patterns": []string{"*.each.test", "exact.test"}, "tls": "each"})
-	h.certificate("first.each.test", "issued")
+	h.putDomain("each", map[string]any{"patterns": []string{"*.each.test", "exact.test"}, "tls": "each"})
+	h.checkCertificate("first.each.test", "issued")
 	for i := range 20 {
-		h.certificate(fmt.Sprintf("stranger%d.each.test", i), "")
+		h.checkCertificate(fmt.Sprintf("stranger%d.each.test", i), "")
 	}
 
-	h.certificate("exact.test", "")
+	h.checkCertificate("exact.test", "")
 	var names []string
-	for _, name := range h.status("default/each").Names {
+	for _, name := range h.domainStatus("default/each").Names {
 		names = append(names, fmt.Sprint(name.Name, " ", name.Error != ""))
 	}
 
@@ -179,11 +179,11 @@ func TestHTTPSOwnAfterIssued(t *testing.T) {
 			}
 
 			h.put("namespace/default", `{}`)
-			h.domain("a", map[string]any{"patterns": []string{"a.test"}})
-			h.certificate("a.test", "issued")
+			h.putDomain("a", map[string]any{"patterns": []string{"a.test"}})
+			h.checkCertificate("a.test", "issued")
 			cert, key := resourcetest.Certificate(t, "a.test")
-			h.domain("a", map[string]any{"patterns": []string{"a.test"}, "cert": cert, "key": key})
-			h.certificate("a.test", cert)
+			h.putDomain("a", map[string]any{"patterns": []string{"a.test"}, "cert": cert, "key": key})
+			h.checkCertificate("a.test", cert)
 		})
 	}
 }
@@ -194,18 +194,18 @@ func TestHTTPSReloadEndsRefusals(t *testing.T) {
 	t.Parallel()
 	limited := harness.Replace(httpsOptions, "per_namespace 5", "per_namespace 1")
 	h := startHTTPS(t, limited+httpsSite)
-	h.domain("a", map[string]any{"patterns": []string{"first.test", "second.test"}})
-	h.certificate("first.test", "issued")
-	h.certificate("second.test", "")
+	h.putDomain("a", map[string]any{"patterns": []string{"first.test", "second.test"}})
+	h.checkCertificate("first.test", "issued")
+	h.checkCertificate("second.test", "")
 	h.reload(httpsOptions + httpsSite)
 	if err := harness.Await(func() error { _, err := h.handshake("second.test"); return err }); err != nil {
 		t.Errorf("with another limit: %v", err)
 	}
 
 	h.reload(httpsOptions + siteFor(internalSite, "site.test"))
-	h.domain("b", map[string]any{"patterns": []string{"third.test"}, "prefetch": true})
+	h.putDomain("b", map[string]any{"patterns": []string{"third.test"}, "prefetch": true})
 	err := harness.Await(func() error {
-		if got := h.status("default/b").Names[0]; !strings.Contains(got.Reason, "on-demand TLS is not enabled") ||
+		if got := h.domainStatus("default/b").Names[0]; !strings.Contains(got.Reason, "on-demand TLS is not enabled") ||
 			got.NextTry != nil {
 			return fmt.Errorf("the status is %+v", got)
 		}
@@ -238,8 +238,8 @@ func TestHTTPSWithoutQuorum(t *testing.T) {
 	nodes := fixture.FormCluster(t, options+httpsSite)
 	h := &https{nodes[0], t}
 	h.put("namespace/default", `{}`)
-	h.domain("a", map[string]any{"patterns": []string{"old.test", "new.test"}})
-	h.certificate("old.test", "issued")
+	h.putDomain("a", map[string]any{"patterns": []string{"old.test", "new.test"}})
+	h.checkCertificate("old.test", "issued")
 
 	for _, other := range nodes[1:] {
 		if err := other.Kill(); err != nil {
@@ -247,14 +247,14 @@ func TestHTTPSWithoutQuorum(t *testing.T) {
 		}
 	}
 
-	h.certificate("new.test", "")
+	h.checkCertificate("new.test", "")
 	var got []string
-	for _, name := range h.status("default/a").Names {
+	for _, name := range h.domainStatus("default/a").Names {
 		got = append(got, name.Source+" "+name.Error)
 	}
 	if fmt.Sprint(got) != "[issued  none waiting for the cluster to have a leader: certificates are in its store]" {
 		t.Errorf("the status is %q", got)
 	}
 
-	h.certificate("old.test", "issued")
+	h.checkCertificate("old.test", "issued")
 }

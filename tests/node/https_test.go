@@ -19,49 +19,52 @@ import (
 func TestHTTPSDomains(t *testing.T) {
 	t.Parallel()
 	h := startHTTPS(t, httpsOptions+httpsSite)
-	h.certificate("a.test", "")
-	h.domain("a", map[string]any{"patterns": []string{"a.test", "*.a.test", "pre.*"}})
-	h.certificate("a.test", "issued")
-	h.certificate("x.a.test", "")
-	h.certificate("pre.test", "")
-	h.certificate("stranger.test", "")
-	h.domain("a", map[string]any{"patterns": []string{"a.test", "*.a.test"}, "tls": "each"})
-	h.certificate("x.a.test", "issued")
+	h.checkCertificate("a.test", "")
+	h.putDomain("a", map[string]any{"patterns": []string{"a.test", "*.a.test", "pre.*"}})
+	h.checkCertificate("a.test", "issued")
+	h.checkCertificate("x.a.test", "")
+	h.checkCertificate("pre.test", "")
+	h.checkCertificate("stranger.test", "")
+	h.putDomain("a", map[string]any{"patterns": []string{"a.test", "*.a.test"}, "tls": "each"})
+	h.checkCertificate("x.a.test", "issued")
 
 	// One of its own takes the place of the issued one at once, and gives it back.
 	cert, key := resourcetest.Certificate(t, "a.test", "*.a.test")
-	h.domain("a", map[string]any{"patterns": []string{"a.test", "*.a.test"}, "tls": "each", "cert": cert, "key": key})
-	h.certificate("a.test", cert)
-	h.certificate("x.a.test", cert)
-	h.certificate("new.a.test", cert)
-	h.certificate("x.y.a.test", "issued") // which it is not for
+	h.putDomain(
+		"a",
+		map[string]any{"patterns": []string{"a.test", "*.a.test"}, "tls": "each", "cert": cert, "key": key},
+	)
+	h.checkCertificate("a.test", cert)
+	h.checkCertificate("x.a.test", cert)
+	h.checkCertificate("new.a.test", cert)
+	h.checkCertificate("x.y.a.test", "issued") // which it is not for
 
 	renewed := resourcetest.Renew(t, key, "a.test", "*.a.test")
-	h.domain("a", map[string]any{
+	h.putDomain("a", map[string]any{
 		"patterns": []string{"a.test", "*.a.test"}, "tls": "off", "cert": renewed, "key": "**redacted**",
 	})
-	h.certificate("a.test", renewed)
-	h.domain("a", map[string]any{"patterns": []string{"a.test", "*.a.test"}, "tls": "auto"})
-	h.certificate("a.test", "issued")
-	h.certificate("new.a.test", "")
+	h.checkCertificate("a.test", renewed)
+	h.putDomain("a", map[string]any{"patterns": []string{"a.test", "*.a.test"}, "tls": "auto"})
+	h.checkCertificate("a.test", "issued")
+	h.checkCertificate("new.a.test", "")
 
 	// Another namespace does not show its certificate for a host that is routed here.
 	h.put("namespace/evil", `{}`)
 	foreign, foreignKey := resourcetest.Certificate(t, "a.test", "evil.test")
-	h.domain("evil/evil", map[string]any{
+	h.putDomain("evil/evil", map[string]any{
 		"patterns": []string{"a.test", "evil.test"}, "priority": -1, "cert": foreign, "key": foreignKey,
 	})
 
-	h.certificate("evil.test", foreign)
-	h.certificate("a.test", "issued")
-	if evil := h.status("evil/evil"); !slices.ContainsFunc(evil.Warnings, func(text string) bool {
+	h.checkCertificate("evil.test", foreign)
+	h.checkCertificate("a.test", "issued")
+	if evil := h.domainStatus("evil/evil"); !slices.ContainsFunc(evil.Warnings, func(text string) bool {
 		return strings.Contains(text, "is not served for a.test: requests for it are routed in the namespace default")
 	}) {
 		t.Errorf("the status of a certificate that is not served is %+v", evil)
 	}
 
 	// After a restart it is all the same, and nothing is obtained again.
-	h.domain("own", map[string]any{
+	h.putDomain("own", map[string]any{
 		"patterns": []string{"own.test"}, "cert": resourcetest.Renew(t, key, "own.test"), "key": key,
 	})
 
@@ -92,8 +95,8 @@ http://:{$SITE_PORT} {
 }
 `)
 
-	h.domain("a", map[string]any{"patterns": []string{"a.test"}})
-	h.domain("b", map[string]any{"patterns": []string{"b.test"}})
+	h.putDomain("a", map[string]any{"patterns": []string{"a.test"}})
+	h.putDomain("b", map[string]any{"patterns": []string{"b.test"}})
 	client := h.client("a.test")
 	defer client.CloseIdleConnections()
 	get := func(when, host string, want int) {
@@ -120,14 +123,14 @@ http://:{$SITE_PORT} {
 	}
 
 	h.put("namespace/other", `{}`)
-	h.route("other")
-	h.domain("other/a", map[string]any{"patterns": []string{"a.test"}})
+	h.putEchoRoute("other")
+	h.putDomain("other/a", map[string]any{"patterns": []string{"a.test"}})
 	get("when another namespace has it", "a.test", 200)
 	if _, body, _ := h.get(client, "a.test"); !strings.Contains(body, `"namespace":"other"`) {
 		t.Errorf("it answers %s", body)
 	}
 
-	h.domain("other/a", map[string]any{"patterns": []string{"a.test"}, "tls": "off"})
+	h.putDomain("other/a", map[string]any{"patterns": []string{"a.test"}, "tls": "off"})
 	get("when its certificates are off", "a.test", 421)
 }
 
@@ -135,39 +138,42 @@ http://:{$SITE_PORT} {
 func TestHTTPSLimits(t *testing.T) {
 	t.Parallel()
 	h := startHTTPS(t, httpsOptions+httpsSite)
-	h.domain("each", map[string]any{"patterns": []string{"*.each.test"}, "tls": "each"})
+	h.putDomain("each", map[string]any{"patterns": []string{"*.each.test"}, "tls": "each"})
 	for i := range 5 {
-		h.certificate(fmt.Sprintf("%d.each.test", i), "issued")
+		h.checkCertificate(fmt.Sprintf("%d.each.test", i), "issued")
 	}
 
-	h.certificate("5.each.test", "")
-	h.certificate("4.each.test", "issued")
+	h.checkCertificate("5.each.test", "")
+	h.checkCertificate("4.each.test", "issued")
 	if err := h.AwaitLog(`certificate issuance limit reached.*"5.each.test".*"per_namespace"`); err != nil {
 		t.Error(err)
 	}
 
 	h.put("namespace/other", `{}`)
-	h.domain("other/o", map[string]any{"patterns": []string{"other.test"}})
-	h.certificate("other.test", "issued")
+	h.putDomain("other/o", map[string]any{"patterns": []string{"other.test"}})
+	h.checkCertificate("other.test", "issued")
 	if err := h.Restart(); err != nil {
 		t.Fatal(err)
 	}
 
 	for i := range 5 {
-		h.certificate(fmt.Sprintf("%d.each.test", i), "issued")
+		h.checkCertificate(fmt.Sprintf("%d.each.test", i), "issued")
 	}
-	h.certificate("5.each.test", "issued") // the first new one since the start
+	h.checkCertificate("5.each.test", "issued") // the first new one since the start
 }
 
 // Certificates that are wanted in advance are there before anybody asks, and others are not.
 func TestHTTPSPrefetch(t *testing.T) {
 	t.Parallel()
 	h := startHTTPS(t, httpsOptions+httpsSite)
-	h.domain("pre", map[string]any{"patterns": []string{"a.pre.test", "b.pre.test", "*.c.pre.test"}, "prefetch": true})
-	h.domain("lazy", map[string]any{"patterns": []string{"lazy.test"}})
+	h.putDomain(
+		"pre",
+		map[string]any{"patterns": []string{"a.pre.test", "b.pre.test", "*.c.pre.test"}, "prefetch": true},
+	)
+	h.putDomain("lazy", map[string]any{"patterns": []string{"lazy.test"}})
 
 	err := harness.Await(func() error {
-		for _, name := range h.status("default/pre").Names {
+		for _, name := range h.domainStatus("default/pre").Names {
 			if name.Source != "issued" {
 				return fmt.Errorf("%s has the source %s: %+v", name.Name, name.Source, name)
 			}
@@ -178,10 +184,10 @@ func TestHTTPSPrefetch(t *testing.T) {
 		t.Error(err)
 	}
 
-	if got := h.status("default/lazy").Names[0].Source; got != "none" {
+	if got := h.domainStatus("default/lazy").Names[0].Source; got != "none" {
 		t.Errorf("a certificate that nobody wanted is %s", got)
 	}
-	first := h.status("default/pre").Names[0]
+	first := h.domainStatus("default/pre").Names[0]
 	if leaf, err := h.handshake("a.pre.test"); err != nil || leaf.SerialNumber.Text(16) != first.Serial {
 		t.Errorf("a.pre.test is not served with what was obtained before: %v", err)
 	}
@@ -192,13 +198,16 @@ func TestHTTPSStatus(t *testing.T) {
 	t.Parallel()
 	h := startHTTPS(t, httpsOptions+httpsSite)
 	cert, key := resourcetest.Certificate(t, "own.test")
-	h.domain("d", map[string]any{"patterns": []string{"a.test", "*.each.test", "own.test", "none.test"}, "tls": "each"})
-	h.domain("own", map[string]any{"patterns": []string{"own.test"}, "cert": cert, "key": key})
-	h.certificate("a.test", "issued")
-	h.certificate("x.each.test", "issued")
-	h.certificate("own.test", cert)
+	h.putDomain(
+		"d",
+		map[string]any{"patterns": []string{"a.test", "*.each.test", "own.test", "none.test"}, "tls": "each"},
+	)
+	h.putDomain("own", map[string]any{"patterns": []string{"own.test"}, "cert": cert, "key": key})
+	h.checkCertificate("a.test", "issued")
+	h.checkCertificate("x.each.test", "issued")
+	h.checkCertificate("own.test", cert)
 
-	got := h.status("default/d")
+	got := h.domainStatus("default/d")
 	var names []string
 	for _, name := range got.Names {
 		names = append(names, name.Name+" "+name.Source)
@@ -225,7 +234,7 @@ func TestHTTPSStatus(t *testing.T) {
 		t.Errorf("names (-want +got):\n%s", diff)
 	}
 
-	own := h.status("default/own")
+	own := h.domainStatus("default/own")
 	if own.Certificate == nil {
 		t.Errorf("status of a domain with its own certificate = %+v, want that certificate described", own)
 	}
@@ -249,7 +258,7 @@ func TestHTTPSStatus(t *testing.T) {
 	}
 
 	for _, secret := range []string{"PRIVATE", strings.Split(key, "\n")[1]} {
-		if strings.Contains(a.Body+h.Log()+string(encode(own)), secret) {
+		if strings.Contains(a.Body+h.Log()+string(encodeJSON(own)), secret) {
 			t.Errorf("the key is in the metrics, the log, or the status")
 		}
 	}
@@ -260,7 +269,7 @@ func TestHTTPSExpiring(t *testing.T) {
 	t.Parallel()
 	h := startHTTPS(t, httpsOptions+httpsSite)
 	cert, key := resourcetest.Certificate(t, "own.test")
-	h.domain("own", map[string]any{"patterns": []string{"own.test"}, "cert": cert, "key": key})
+	h.putDomain("own", map[string]any{"patterns": []string{"own.test"}, "cert": cert, "key": key})
 
 	for _, want := range []string{
 		`a domain certificate has expired or expires soon.*"domain":"own"`,

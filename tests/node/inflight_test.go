@@ -16,14 +16,14 @@ import (
 
 // What happens to the gateway must not be felt by what is in flight: a slow request, a stream and
 // a WebSocket, each with and without modules, all begun before it and ended after it.
-func TestInFlight(t *testing.T) {
+func TestInFlightRequestsSurviveChanges(t *testing.T) {
 	mark.Racing(t)
 	mark.Long(t)
 	t.Parallel()
-	fixture.InBothForms(t, testInFlight)
+	fixture.InBothForms(t, testInFlightRequestsSurviveChanges)
 }
 
-func testInFlight(t *testing.T) {
+func testInFlightRequestsSurviveChanges(t *testing.T) {
 	text := fixture.Caddyfile
 	tests := map[string]func(t *testing.T, g *fixture.Gateway){
 		"a write that changes all they use": func(t *testing.T, g *fixture.Gateway) {

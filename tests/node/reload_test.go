@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-var reloads = flag.Int("reloads", 50, "how many times TestReloads reloads the configuration")
+var reloads = flag.Int("reloads", 50, "how many times TestReloadsFailNoRequest reloads the configuration")
 
 // reloading is a gateway, and a site that Caddy answers itself.
 const reloading = `{
@@ -54,7 +54,7 @@ var badReloads = [][2]string{
 // ends without an answer happens to every site of Caddy: Linux resets what waits in the queue of the
 // socket that is replaced, and Go's server closes connections whose request it has not read when it is
 // told to shut down. The test counts that, on the gateway and on a site without it.
-func TestReloads(t *testing.T) {
+func TestReloadsFailNoRequest(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
@@ -91,7 +91,7 @@ func reloadUnderLoad(g *fixture.Gateway, upstream string, rounds int) {
 	g.T.Helper()
 	load := startLoad(g)
 	load.Run(func(i int) error {
-		return insist(nil, func() error {
+		return retryDropped(nil, func() error {
 			return g.TryPut("service", "other", fields{"urls": []string{upstream}, "retries": i % 10})
 		})
 	})
@@ -104,13 +104,13 @@ func reloadUnderLoad(g *fixture.Gateway, upstream string, rounds int) {
 			text = harness.Replace(text, change[0], change[1])
 		}
 
-		err := insist(nil, func() error { return g.LoadConfig(text) })
+		err := retryDropped(nil, func() error { return g.LoadConfig(text) })
 		switch {
 		case (err != nil) != bad:
 			g.T.Errorf("round %d, refused: %t, want %t: %v", round, err != nil, bad, err)
 		case !bad:
 			var answer *harness.Answer
-			err := insist(nil, func() (err error) { answer, err = harness.Get(g.Site + "/plain"); return err })
+			err := retryDropped(nil, func() (err error) { answer, err = harness.Get(g.Site + "/plain"); return err })
 			if err != nil || !strings.Contains(answer.Body, fmt.Sprintf("%q", tag)) {
 				g.T.Errorf("round %d is not in use: %v, %v", round, answer, err)
 			}
@@ -142,7 +142,7 @@ func startLoad(g *fixture.Gateway) *fixture.Load {
 		var all, lost atomic.Int64
 		l.Run(func(int) error {
 			all.Add(1)
-			return insist(&lost, func() error { return get(l, c.client, c.url) })
+			return retryDropped(&lost, func() error { return get(l, c.client, c.url) })
 		})
 		l.AtEnd = append(l.AtEnd, func() {
 			g.T.Logf("%s: %d requests, %d connections lost", c.name, all.Load(), lost.Load())
@@ -172,9 +172,9 @@ func get(l *fixture.Load, c *http.Client, url string) error {
 	return err
 }
 
-// insist calls f again, but not for ever, while connections end without an answer; lost counts them
+// retryDropped calls f again, but not for ever, while connections end without an answer; lost counts them
 // if it is not nil.
-func insist(lost *atomic.Int64, f func() error) (err error) {
+func retryDropped(lost *atomic.Int64, f func() error) (err error) {
 	for range 10 {
 		err = f()
 		if !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) && !errors.Is(err, io.EOF) &&

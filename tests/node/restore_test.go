@@ -24,8 +24,8 @@ func TestRestoreOnNewMachines(t *testing.T) {
 
 	const hello = `export const requestHandler = (ctx) => ctx.response().send("hello")`
 	voter := fixture.Start(t, config("", "old.test"))
-	root := authority(t, voter.Caddy)
-	leaf := handshake(t, voter.Caddy, "old.test", root)
+	root := rootCertificate(t, voter.Caddy)
+	leaf := awaitCertificate(t, voter.Caddy, "old.test", root)
 	for i := range 100 { // the new cluster's log will be shorter than the edge's
 		voter.Put("collection", fmt.Sprint("c", i), fields{})
 	}
@@ -45,10 +45,10 @@ func TestRestoreOnNewMachines(t *testing.T) {
 	}
 
 	fresh := []*fixture.Gateway{voter, fixture.Start(t, config("role edge\njoin "+voter.Raft, "old.test, new.test"))}
-	names, interim := []string{"old.test", "new.test", "on.demand.test"}, authority(t, voter.Caddy)
+	names, interim := []string{"old.test", "new.test", "on.demand.test"}, rootCertificate(t, voter.Caddy)
 	for _, g := range fresh {
 		for _, name := range names {
-			handshake(t, g.Caddy, name, interim)
+			awaitCertificate(t, g.Caddy, name, interim)
 		}
 		awaitNoBackupDue(g)
 	}
@@ -56,7 +56,7 @@ func TestRestoreOnNewMachines(t *testing.T) {
 	voter.CLI("restore", file, "--yes")
 	for _, g := range fresh {
 		for _, name := range names {
-			if got := handshake(t, g.Caddy, name, root); name == "old.test" && !got.Equal(leaf) {
+			if got := awaitCertificate(t, g.Caddy, name, root); name == "old.test" && !got.Equal(leaf) {
 				t.Error("the certificate is not that of the backup")
 			}
 		}
@@ -66,5 +66,5 @@ func TestRestoreOnNewMachines(t *testing.T) {
 	voter.Route("after", "", hello, fields{"paths": []string{"/after"}})
 	edge.AwaitStatus(edge.Site+"/after", http.StatusOK)
 	edge.AwaitStatus(edge.Site+"/dgate/readyz", http.StatusOK)
-	handshake(t, edge.Caddy, "old.test", root)
+	awaitCertificate(t, edge.Caddy, "old.test", root)
 }

@@ -227,7 +227,7 @@ func TestStatsOfCluster(t *testing.T) {
 
 	a.AwaitCounts("/routes", "default/ 0 3 0")
 
-	next := watch(t, a, "?since=1h")
+	next := watchTail(t, a, "?since=1h")
 	for i := range 3 {
 		next(fmt.Sprintf("GET /%d 404", i))
 	}

@@ -31,7 +31,7 @@ func testTail(t *testing.T) {
 		fields{"paths": []string{"/broken"}},
 	)
 
-	all, errors := watch(t, g, ""), watch(t, g, "?errors=true")
+	all, errors := watchTail(t, g, ""), watchTail(t, g, "?errors=true")
 	for _, path := range []string{"/shop/7?key=secret", "/nowhere", "/broken"} {
 		g.Do(harness.Request{URL: g.Site + path})
 	}
@@ -45,8 +45,8 @@ func testTail(t *testing.T) {
 	}
 }
 
-// watch begins to watch, and gives what compares the next event.
-func watch(t *testing.T, g *fixture.Gateway, query string) (next func(want string)) {
+// watchTail begins to watch, and gives what compares the next event.
+func watchTail(t *testing.T, g *fixture.Gateway, query string) (next func(want string)) {
 	t.Helper()
 	return fixture.WatchAt(t, g.Admin+"/dgate/tail"+query, "")
 }
