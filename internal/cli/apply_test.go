@@ -388,12 +388,12 @@ func TestExport(t *testing.T) {
 			}
 			got := sh.run(t, "export --documents "+flags)
 			if got.Code != 0 || strings.Contains(got.Stdout, "hunter2") {
-				t.Fatalf("%d %s\n%s", got.Code, got.Stdout, got.Stderr)
+				t.Fatalf("export = %+v, want exit code 0 and output without the secret hunter2", got)
 			}
 
 			sh.stdin = got.Stdout
 			if again := sh.run(t, "diff --prune -f "+file); again.Code != 0 {
-				t.Errorf("not the same: %d %s\n%s\n%s", again.Code, again.Stdout, again.Stderr, got.Stdout)
+				t.Errorf("diff against the export = %+v, want exit code 0; the export:\n%s", again, got.Stdout)
 			}
 			all := sh.run(t, "export --documents --secrets=false")
 			sh.stdin = all.Stdout
@@ -401,7 +401,7 @@ func TestExport(t *testing.T) {
 			other.stdin = all.Stdout
 			other.must(t, "apply -f -")
 			if diff := cmp.Diff(all, other.run(t, "export --documents --secrets=false")); diff != "" {
-				t.Errorf("elsewhere (-want +got):\n%s", diff)
+				t.Errorf("export from a second server after applying the first's (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -444,14 +444,14 @@ routes:
 
 	code, err := os.ReadFile(filepath.Join(sh.dir, "new/out/modules/prod/hi.ts"))
 	if err != nil || string(code) != gatewayFiles()["hi.ts"] {
-		t.Errorf("%s %v", code, err)
+		t.Errorf("the exported hi.ts = %q, %v, want %q", code, err, gatewayFiles()["hi.ts"])
 	}
 	for line, want := range map[string]string{
 		"export -n none":  "404 error from server: namespace not found\n",
 		"export -o table": "output of export must be one of json, yaml\n",
 	} {
 		if got := sh.run(t, line); got.Code != 1 || got.Stderr != want {
-			t.Errorf("%s: %d %s", line, got.Code, got.Stderr)
+			t.Errorf("%s: exit code %d and %q, want 1 and %q", line, got.Code, got.Stderr, want)
 		}
 	}
 }
@@ -473,9 +473,15 @@ func TestParts(t *testing.T) {
 	file.WriteString("  - {id: old, collection: c, data: 0, expiresAt: '2020-01-01T00:00:00Z'}\n")
 	sh := newShell(t, map[string]string{"many.yaml": file.String()})
 	got := sh.run(t, "apply -f FILES/many.yaml")
-	if got.Code != 0 || !strings.Contains(got.Stdout, "10052 to create, 0 to change") ||
-		!strings.Contains(got.Stderr, "document old: its expiresAt is in the past") {
-		t.Fatalf("%d %.200s", got.Code, got.Stderr)
+	if got.Code != 0 {
+		t.Fatalf("apply: exit code %d, want 0: %.200s", got.Code, got.Stderr)
+	}
+	if !strings.Contains(got.Stdout, "10052 to create, 0 to change") {
+		end := got.Stdout[max(0, len(got.Stdout)-200):]
+		t.Fatalf("the plan ends with %q, want 10052 to create, 0 to change", end)
+	}
+	if !strings.Contains(got.Stderr, "document old: its expiresAt is in the past") {
+		t.Fatalf("apply warned %.200q, want a warning that the document old has expired", got.Stderr)
 	}
 
 	exported := sh.run(t, "export --documents")
@@ -492,7 +498,7 @@ func TestSource(t *testing.T) {
 	for line, want := range map[string]string{"ns mk a": "command", "apply -f FILES/a.yaml": "file"} {
 		sh.must(t, line)
 		if got := sh.store.(*changetest.Store).Origin(); got != (state.Origin{Source: want}) {
-			t.Errorf("%s: %+v", line, got)
+			t.Errorf("%s recorded the origin %+v, want only the source %q", line, got, want)
 		}
 	}
 }

@@ -288,9 +288,14 @@ func TestRehearse(t *testing.T) {
 			code := program.Run(
 				ctx, args, strings.NewReader("services: [{name: s, urls: [http://a]}]"), &stdout, &stderr,
 			)
-			if _, got, _ := strings.Cut(stdout.String(), "as listed\n"); got != tt.want || code != tt.code ||
-				deleted.Load() != tt.interrupt {
-				t.Errorf("exit code %d, deleted: %t\n%s%s", code, deleted.Load(), stdout.String(), stderr.String())
+			if _, got, _ := strings.Cut(stdout.String(), "as listed\n"); got != tt.want {
+				t.Errorf("apply --rehearse printed:\n%s%s\nwant after the plan:\n%s", &stdout, &stderr, tt.want)
+			}
+			if code != tt.code {
+				t.Errorf("apply --rehearse: exit code %d, want %d\n%s%s", code, tt.code, &stdout, &stderr)
+			}
+			if deleted.Load() != tt.interrupt {
+				t.Errorf("apply --rehearse deleted the candidate: %t, want %t", deleted.Load(), tt.interrupt)
 			}
 		})
 	}

@@ -585,7 +585,7 @@ func TestVerbose(t *testing.T) {
 		"-Vf namespace create name=v", "namespace create name=v -V", "namespace -V create name=v",
 	} {
 		if got := sh.run(t, line); !want.MatchString(got.Stdout) || got.Code != 0 {
-			t.Errorf("%s: %+v", line, got)
+			t.Errorf("%s = %+v, want exit code 0 and output that matches %s", line, got, want)
 		}
 		sh.must(t, "ns rm v")
 	}
@@ -613,7 +613,7 @@ func TestHelp(t *testing.T) {
 		} {
 			got := sh.run(t, line)
 			if got.Code != 0 || got.Stderr != "" {
-				t.Errorf("%s: %+v", line, got)
+				t.Errorf("%s = %+v, want exit code 0 and nothing on stderr", line, got)
 			}
 			for _, f := range kind.Fields {
 				if !strings.Contains(got.Stdout, "\n  "+f.Name+" ") || !strings.Contains(got.Stdout, f.Help) {
@@ -696,7 +696,7 @@ func TestStatus(t *testing.T) {
 	sh := newShell(t, nil)
 	for _, line := range []string{"status", "cluster status"} {
 		if got := sh.run(t, line); got.Code != 0 || !strings.Contains(got.Stdout, `"role": "leader"`) {
-			t.Errorf("%s: %+v", line, got)
+			t.Errorf("%s = %+v, want exit code 0 and the role leader", line, got)
 		}
 	}
 
@@ -715,10 +715,10 @@ test +n1 +voter +leader \(asked\) +0 +0 +dev
 $`)
 
 	if got := sh.run(t, "status -o table"); !want.MatchString(got.Stdout) {
-		t.Errorf("as a table: %s", got.Stdout)
+		t.Errorf("status -o table printed:\n%s\nwant a match of:\n%s", got.Stdout, want)
 	}
 	if got := sh.run(t, "changelog"); got.Code != 0 || !strings.Contains(got.Stdout, `"count": `) {
-		t.Errorf("changelog: %+v", got)
+		t.Errorf("changelog = %+v, want exit code 0 and a count", got)
 	}
 
 	sh.must(t, "cluster snapshot")

@@ -74,9 +74,14 @@ func TestCluster(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			sh, cluster := clusterShell(t)
 			got := sh.run(t, tt.line)
-			if got.Code != tt.code || !strings.Contains(got.Stdout, tt.stdout) ||
-				!strings.Contains(got.Stderr, tt.text) {
-				t.Errorf("%d\n%s%s\nwant %d with\n%s%s", got.Code, got.Stdout, got.Stderr, tt.code, tt.stdout, tt.text)
+			if got.Code != tt.code {
+				t.Errorf("%s = %+v, want exit code %d", tt.line, got, tt.code)
+			}
+			if !strings.Contains(got.Stdout, tt.stdout) {
+				t.Errorf("%s: stdout is %q, want %q in it", tt.line, got.Stdout, tt.stdout)
+			}
+			if !strings.Contains(got.Stderr, tt.text) {
+				t.Errorf("%s: stderr is %q, want %q in it", tt.line, got.Stderr, tt.text)
 			}
 			if calls := strings.Join(cluster.Calls, "; "); calls != tt.call {
 				t.Errorf("asked for %q, want %q", calls, tt.call)
@@ -89,11 +94,17 @@ func TestCluster(t *testing.T) {
 func TestNewSecret(t *testing.T) {
 	sh := &shell{url: "http://127.0.0.1:1", dir: t.TempDir()}
 	first, second := sh.run(t, "cluster token --new"), sh.run(t, "cluster token --new")
-	if first.Code != 0 || first.Stdout == second.Stdout || len(first.Stdout) != 45 {
-		t.Fatalf("%+v, %+v", first, second)
+	if first.Code != 0 {
+		t.Fatalf("cluster token --new without a server = %+v, want exit code 0", first)
+	}
+	if first.Stdout == second.Stdout {
+		t.Fatalf("cluster token --new printed %q twice, want different secrets", first.Stdout)
+	}
+	if len(first.Stdout) != 45 {
+		t.Fatalf("the new secret %q has %d bytes, want 45 with its newline", first.Stdout, len(first.Stdout))
 	}
 	if _, err := peer.ParseSecret(first.Stdout); err != nil {
-		t.Error(err)
+		t.Errorf("ParseSecret rejects the new secret: %v", err)
 	}
 }
 
@@ -172,8 +183,14 @@ func TestBackupBreaksOff(t *testing.T) {
 	cluster.Data, cluster.BreakOff, cluster.Err = strings.Repeat("x", 1<<20), true, os.ErrClosed
 	got := sh.run(t, "backup -o FILES/half")
 	entries, err := os.ReadDir(sh.dir)
-	if got.Code != 1 || got.Stderr == "" || err != nil || len(entries) != 0 {
-		t.Errorf("%+v; files %v, %v", got, entries, err)
+	if err != nil {
+		t.Fatalf("list the backup's directory: %v", err)
+	}
+	if got.Code != 1 || got.Stderr == "" {
+		t.Errorf("a backup that breaks off = %+v, want exit code 1 and an error", got)
+	}
+	if len(entries) != 0 {
+		t.Errorf("the failed backup left the files %v, want none", entries)
 	}
 
 	identity, err := age.GenerateX25519Identity()
@@ -198,8 +215,11 @@ func TestBackupBreaksOff(t *testing.T) {
 
 	cluster.Calls = nil
 	got = sh.run(t, "restore FILES/cut --identity FILES/key.txt --yes")
-	if got.Code != 1 || !strings.Contains(got.Stderr, "decrypt") || len(cluster.Calls) != 0 {
-		t.Errorf("%+v, calls %v", got, cluster.Calls)
+	if got.Code != 1 || !strings.Contains(got.Stderr, "decrypt") {
+		t.Errorf("restore of a truncated backup = %+v, want exit code 1 and a decryption error", got)
+	}
+	if len(cluster.Calls) != 0 {
+		t.Errorf("restore of a truncated backup made the calls %v to the cluster, want none", cluster.Calls)
 	}
 }
 

@@ -76,13 +76,13 @@ func TestConsole(t *testing.T) {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(want, res.Status[:4]+string(body)); diff != "" {
-			t.Errorf("%s: %s", url, diff)
+			t.Errorf("GET %s (-want +got):\n%s", url, diff)
 		}
 	}
 
 	stop()
 	if got := <-code; got != 0 {
-		t.Errorf("it ends with %d", got)
+		t.Errorf("the interrupted console ended with exit code %d, want 0", got)
 	}
 }
 

@@ -38,9 +38,14 @@ func TestSetSafeDefaultsKeepsOtherFields(t *testing.T) {
 	sh.must(t, "namespace set shop --safe-defaults strictPaths=false")
 
 	got := sh.run(t, "namespace get shop").Stdout
-	if !strings.Contains(got, "denyByDefault") || !strings.Contains(got, `"eu"`) ||
-		strings.Contains(got, "strictPaths") {
-		t.Errorf("the namespace is %s", got)
+	if !strings.Contains(got, "denyByDefault") {
+		t.Errorf("after --safe-defaults the namespace is %s, want denyByDefault", got)
+	}
+	if !strings.Contains(got, `"eu"`) {
+		t.Errorf("after --safe-defaults the namespace is %s, want it to keep the tag eu", got)
+	}
+	if strings.Contains(got, "strictPaths") {
+		t.Errorf("after --safe-defaults strictPaths=false the namespace is %s, want no strictPaths", got)
 	}
 }
 
@@ -49,26 +54,29 @@ func TestCreateIfAbsent(t *testing.T) {
 	sh.must(t, "consumer create ada plan=free --if-absent", "consumer set ada plan=gold suspended=true")
 
 	again := sh.run(t, "consumer create ada plan=free --if-absent")
-	if again.Code != 0 || !strings.Contains(again.Stderr, "already exists") || !strings.Contains(again.Stdout, "gold") {
-		t.Errorf("an existing consumer: %+v", again)
+	if again.Code != 0 || !strings.Contains(again.Stderr, "already exists") {
+		t.Errorf("creating an existing consumer = %+v, want exit code 0 and 'already exists'", again)
+	}
+	if !strings.Contains(again.Stdout, "gold") {
+		t.Errorf("creating an existing consumer printed %q, want its stored plan gold", again.Stdout)
 	}
 	if got := sh.run(t, "consumer get ada").Stdout; !strings.Contains(got, "suspended") {
-		t.Errorf("the consumer is %s", got)
+		t.Errorf("after create --if-absent the consumer is %s, want it still suspended", got)
 	}
 
 	const createKey = "key create ada-1 consumer=ada --if-absent"
 	if first := sh.run(t, createKey+" -o value"); first.Code != 0 || first.Stdout == "" {
-		t.Errorf("a new key: %+v", first)
+		t.Errorf("creating a new key = %+v, want exit code 0 and its value", first)
 	}
 	if second := sh.run(t, createKey); second.Code != 0 || strings.TrimSpace(second.Stdout) != "" {
-		t.Errorf("an existing key: %+v", second)
+		t.Errorf("creating an existing key = %+v, want exit code 0 and nothing on stdout", second)
 	}
 	value := sh.run(t, createKey+" -o value")
 	if value.Code == 0 || !strings.Contains(value.Stderr, "nothing to print") {
-		t.Errorf("the value of an existing key: %+v", value)
+		t.Errorf("creating an existing key with -o value = %+v, want a failure with 'nothing to print'", value)
 	}
 
 	if invalid := sh.run(t, "key create bob-1 consumer=bob --if-absent"); invalid.Code == 0 {
-		t.Errorf("a key of no consumer: %+v", invalid)
+		t.Errorf("creating a key of an unknown consumer = %+v, want a failure", invalid)
 	}
 }

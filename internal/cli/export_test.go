@@ -184,16 +184,26 @@ func TestFailedExportWritesNothing(t *testing.T) {
 	for _, line := range []string{
 		"export --documents", "export --documents -o json", "export --documents --dir FILES",
 	} {
-		if got := sh.run(t, line); got.Code != 1 || got.Stdout != "" || !strings.Contains(got.Stderr, "502") {
-			t.Errorf("%s: exit code %d, %d bytes, %s", line, got.Code, len(got.Stdout), got.Stderr)
+		got := sh.run(t, line)
+		if got.Code != 1 || !strings.Contains(got.Stderr, "502") {
+			t.Errorf("%s: exit code %d and %q, want 1 and the server's 502", line, got.Code, got.Stderr)
+		}
+		if got.Stdout != "" {
+			t.Errorf("%s printed %d bytes from a failing server, want none", line, len(got.Stdout))
 		}
 	}
 
 	list, _ := os.ReadFile(filepath.Join(sh.dir, "resources.yaml"))
 	code, _ := os.ReadFile(filepath.Join(sh.dir, "modules/default/m.ts"))
 	left, _ := os.ReadDir(temporary)
-	if !strings.HasSuffix(string(list), "m.ts\n") || string(code) != "//1" || len(left) > 0 {
-		t.Errorf("the previous export is now %.200q with %q; temporary files: %v", list, code, left)
+	if !strings.HasSuffix(string(list), "m.ts\n") {
+		t.Errorf("after the failed export resources.yaml is %.200q, want it to still end with m.ts", list)
+	}
+	if string(code) != "//1" {
+		t.Errorf("after the failed export m.ts is %q, want the previous //1", code)
+	}
+	if len(left) > 0 {
+		t.Errorf("the failed exports left the temporary files %v, want none", left)
 	}
 }
 
@@ -218,9 +228,18 @@ func TestExportStartsOver(t *testing.T) {
 		})
 
 		got := sh.run(t, "export")
-		if got.Code != wantCode || (wantCode == 1 && (got.Stdout != "" || !strings.Contains(got.Stderr, "try again"))) {
-			t.Errorf("%d changes: %+v", changes, got)
+		if got.Code != wantCode {
+			t.Errorf("export during %d changes = %+v, want exit code %d", changes, got, wantCode)
 		}
+		if wantCode == 1 {
+			if got.Stdout != "" {
+				t.Errorf("export during %d changes printed %q, want nothing", changes, got.Stdout)
+			}
+			if !strings.Contains(got.Stderr, "try again") {
+				t.Errorf("export during %d changes reported %q, want the advice to try again", changes, got.Stderr)
+			}
+		}
+
 		empty := newShell(t, nil)
 		empty.stdin = got.Stdout
 		empty.must(t, "apply -f -")
@@ -237,12 +256,12 @@ func TestEnvFile(t *testing.T) {
 	const flags = " -f FILES/r.yaml --env A,B,C --envfile FILES/a.env --envfile FILES/b.env"
 	if got := sh.run(t, "apply --strict"+flags); got.Code != 1 ||
 		!strings.Contains(got.Stderr, "warning: FILES/b.env:3: the value of C is cut off") {
-		t.Errorf("%+v", got)
+		t.Errorf("apply --strict = %+v, want exit code 1 and a warning that C is cut off at b.env:3", got)
 	}
 
 	sh.must(t, "apply"+flags, "diff"+flags)
 	if got := sh.run(t, "export -n n").Stdout; !strings.HasSuffix(got, "- Ashell\n      - Ba\n      - Cb\n") {
-		t.Error(got)
+		t.Errorf("export after apply --envfile = %q, want it to end with the tags Ashell, Ba and Cb", got)
 	}
 }
 
@@ -253,7 +272,7 @@ services: [{name: a, urls: [http://a], use: [module: m]}]
 modules: [{name: m, payload: ZXhwb3J0IHt9}]`})
 	for _, line := range []string{"apply -f FILES/all.yaml", "export"} {
 		if got := sh.run(t, line); got.Code != 0 {
-			t.Errorf("%s: %+v", line, got)
+			t.Errorf("%s = %+v, want exit code 0", line, got)
 		}
 	}
 }

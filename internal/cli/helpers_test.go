@@ -82,7 +82,7 @@ func (sh *shell) must(t *testing.T, lines ...string) {
 	t.Helper()
 	for _, line := range lines {
 		if got := sh.run(t, line); got.Code != 0 {
-			t.Fatalf("%s: %d %s", line, got.Code, got.Stderr)
+			t.Fatalf("%s: exit code %d, want 0: %s", line, got.Code, got.Stderr)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func TestImport(t *testing.T) {
 		"document get c0000 collection=carts -n shop": `"items": 0`,
 	} {
 		if got := sh.run(t, command); !strings.Contains(got.Stdout, want) {
-			t.Errorf("%s: %s%s", command, got.Stdout, got.Stderr)
+			t.Errorf("%s after the import = %+v, want %s on stdout", command, got, want)
 		}
 	}
 
@@ -71,7 +71,7 @@ func TestImport(t *testing.T) {
 	got := sh.run(t, line)
 	// The collection of the changed document has a schema that it violates.
 	if !strings.Contains(got.Stderr, "document shop/carts/c0007: data") {
-		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
+		t.Errorf("import of a document that violates its schema = %+v, want an error about the data of c0007", got)
 	}
 
 	from.Documents["shop"]["carts"][7]["data"] = originaltest.Resource{"items": "seven"}
@@ -144,19 +144,24 @@ func TestImportToFiles(t *testing.T) {
 	})
 
 	dir := filepath.Join(sh.dir, "out")
-	if got := sh.run(t, "import --from "+from.URL()+" --dir "+dir); got.Code != 2 || got.Stdout != "" ||
-		!strings.HasPrefix(got.Stderr, "wrote 1214 resources to FILES/out/resources.yaml\nnot imported:\n") ||
-		!strings.Contains(got.Stderr, "  module shop/../../../pwn: name must begin with a letter or a digit\n") {
-		t.Fatalf("%d %s%s", got.Code, got.Stdout, got.Stderr)
+	got := sh.run(t, "import --from "+from.URL()+" --dir "+dir)
+	if got.Code != 2 || got.Stdout != "" {
+		t.Fatalf("import --dir = %+v, want exit code 2 and nothing on stdout", got)
+	}
+	if !strings.HasPrefix(got.Stderr, "wrote 1214 resources to FILES/out/resources.yaml\nnot imported:\n") {
+		t.Fatalf("import --dir reported %q, want 1214 resources written, then those not imported", got.Stderr)
+	}
+	if !strings.Contains(got.Stderr, "  module shop/../../../pwn: name must begin with a letter or a digit\n") {
+		t.Fatalf("import --dir reported %q, want the module ../../../pwn rejected for its name", got.Stderr)
 	}
 
 	source, err := os.ReadFile(filepath.Join(dir, "modules/shop/auth.ts"))
 	if err != nil || string(source) != "export const ok = true;\n" {
-		t.Errorf("%s, %v", source, err)
+		t.Errorf("the imported auth.ts = %q, %v, want the line 'export const ok = true;'", source, err)
 	}
 	sh.must(t, "apply -f "+dir)
 	if got := sh.run(t, "import --from "+from.URL()); !strings.HasPrefix(got.Stdout, "nothing to change;") {
-		t.Errorf("import after apply: %s%s", got.Stdout, got.Stderr)
+		t.Errorf("import after apply = %+v, want nothing to change", got)
 	}
 }
 
@@ -188,7 +193,7 @@ func TestImportMistakes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			sh.stdin = tt.stdin
 			if diff := cmp.Diff(result{1, "", tt.want}, sh.run(t, tt.line)); diff != "" {
-				t.Error(diff)
+				t.Errorf("%s (-want +got):\n%s", tt.line, diff)
 			}
 		})
 	}

@@ -50,9 +50,15 @@ func TestImportKong(t *testing.T) {
 		{"consumer get ada", 1, "not found"},
 	} {
 		got := sh.run(t, c.line)
-		if all := got.Stdout + got.Stderr; got.Code != c.code || !strings.Contains(all, c.want) ||
-			strings.Contains(all, "hidden") {
-			t.Errorf("%s: exit code %d\n%s", c.line, got.Code, all)
+		all := got.Stdout + got.Stderr
+		if got.Code != c.code {
+			t.Errorf("%s: exit code %d, want %d\n%s", c.line, got.Code, c.code, all)
+		}
+		if !strings.Contains(all, c.want) {
+			t.Errorf("%s printed %q, want %q in it", c.line, all, c.want)
+		}
+		if strings.Contains(all, "hidden") {
+			t.Errorf("%s printed the key's value, which must stay secret:\n%s", c.line, all)
 		}
 	}
 }
@@ -67,7 +73,7 @@ plugins: [{ name: jwt }, { name: custom }]`
 	for _, line := range []string{"import - --dir FILES/out --strict", "import - --dir FILES/out --dry-run"} {
 		got := sh.run(t, line)
 		if _, err := os.Stat(out); got.Code == 0 || err == nil {
-			t.Errorf("%s: exit code %d, and the directory exists: %v", line, got.Code, err == nil)
+			t.Errorf("%s: exit code %d, directory exists: %t; want a failure and none", line, got.Code, err == nil)
 		}
 	}
 
@@ -77,11 +83,15 @@ plugins: [{ name: jwt }, { name: custom }]`
 			got.Stderr,
 			"warning: -:9: not converted: plugin custom has no equivalent and may be a guard; route all responds 501 [kong-blocked]\n",
 		) {
-		t.Errorf("%+v", got)
+		t.Errorf("import with an unknown plugin = %+v, want exit code 2 and the kong-blocked warning for line 9", got)
 	}
-	if info, err := os.Stat(filepath.Join(out, "secrets", "bob-jwt.txt")); err != nil ||
-		(runtime.GOOS != "windows" && info.Mode().Perm() != 0o600) {
-		t.Errorf("the secret's file: %v, %v", info, err)
+
+	info, err := os.Stat(filepath.Join(out, "secrets", "bob-jwt.txt"))
+	if err != nil {
+		t.Fatalf("the import wrote no file for the secret: %v", err)
+	}
+	if runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
+		t.Errorf("the secret's file has mode %#o, want 0600", info.Mode().Perm())
 	}
 }
 
@@ -90,7 +100,7 @@ func TestImportOpenAPIFromStandardInput(t *testing.T) {
 	sh.stdin = `{"openapi": "3.0.0", "info": {"title": "a", "version": "1"}, "servers": [{"url": "http://a"}],
 		"paths": {"/a": {"get": {"responses": {"200": {"description": "ok"}}}}}}`
 	if got := sh.run(t, "import - --dry-run"); got.Code != 0 || !strings.Contains(got.Stdout, "+ route") {
-		t.Errorf("%+v", got)
+		t.Errorf("import - --dry-run = %+v, want exit code 0 and a plan that adds a route", got)
 	}
 }
 

@@ -39,7 +39,7 @@ func TestImportOpenAPI(t *testing.T) {
 		"note: browsers on other origins need a cors step, or --preflight if the API handles CORS itself\n"
 	plan := "+ service shop/Orders\n+ route shop/listOrders\n2 to create, 0 to change, 0 to delete; 0 resources are as listed\nimported\n"
 	if diff := cmp.Diff(result{0, plan, warning}, sh.run(t, "import FILES/api.yaml -n shop")); diff != "" {
-		t.Fatalf("(-want +got):\n%s", diff)
+		t.Fatalf("the first import (-want +got):\n%s", diff)
 	}
 
 	// Importing again keeps what was added.
@@ -51,11 +51,11 @@ func TestImportOpenAPI(t *testing.T) {
 
 	if got := sh.run(t, "import FILES/api.yaml -n shop"); got.Code != 0 ||
 		!strings.Contains(got.Stdout, "0 to create, 1 to change, 0 to delete") {
-		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
+		t.Errorf("import after manual edits = %+v, want exit code 0 and a plan with only 1 to change", got)
 	}
 	if got := sh.run(t, "import FILES/api.yaml -n shop"); got.Code != 0 ||
 		!strings.HasPrefix(got.Stdout, "nothing to change;") {
-		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
+		t.Errorf("the repeated import = %+v, want exit code 0 and nothing to change", got)
 	}
 
 	got := sh.run(t, "export -n shop").Stdout
@@ -68,7 +68,7 @@ func TestImportOpenAPI(t *testing.T) {
 	if got := sh.run(t, "import FILES/api.yaml -n shop --verbose"); !strings.Contains(
 		got.Stderr, "parameters[2].schema.format is not checked",
 	) {
-		t.Errorf("--verbose lists every place: %s", got.Stderr)
+		t.Errorf("import --verbose warned %q, want the unchecked format of parameters[2] too", got.Stderr)
 	}
 
 	// Another API with the same title must not go to the first one's service in silence.
@@ -76,20 +76,25 @@ func TestImportOpenAPI(t *testing.T) {
 	if got := sh.run(t, "import - -n shop"); !strings.Contains(
 		got.Stderr, "service Orders, which does not lead to http://other.internal",
 	) {
-		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
+		t.Errorf("import of another API named Orders = %+v, want a warning that the service leads elsewhere", got)
 	}
 
 	sh.must(t, "import FILES/api.yaml -n new")
 	if got := sh.run(t, "namespace get new").Stdout; !strings.Contains(got, `"errors"`) ||
 		!strings.Contains(got, `"strictPaths"`) {
-		t.Errorf("a namespace that the import creates: %s", got)
+		t.Errorf("the import created the namespace %s, want errors and strictPaths set", got)
 	}
 
 	sh.stdin = "{openapi: 3.1.0, paths: {/a: {get: {}}, /b*c: {get: {}}}}"
-	if got := sh.run(t, "import - --service Orders -n shop"); got.Code != 2 ||
-		!strings.Contains(got.Stderr, "paths./b*c.get cannot be a route") ||
-		!strings.Contains(got.Stdout, "+ route shop/get-a") {
-		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
+	partial := sh.run(t, "import - --service Orders -n shop")
+	if partial.Code != 2 {
+		t.Errorf("import with an unusable path = %+v, want exit code 2", partial)
+	}
+	if !strings.Contains(partial.Stderr, "paths./b*c.get cannot be a route") {
+		t.Errorf("import with an unusable path reported %q, want that /b*c cannot be a route", partial.Stderr)
+	}
+	if !strings.Contains(partial.Stdout, "+ route shop/get-a") {
+		t.Errorf("import with an unusable path planned %q, want the other route, get-a, added", partial.Stdout)
 	}
 
 	mistakes := map[string]string{
@@ -105,7 +110,7 @@ func TestImportOpenAPI(t *testing.T) {
 
 	for line, want := range mistakes {
 		if got := sh.run(t, line); got.Code != 1 || !strings.Contains(got.Stderr, want) {
-			t.Errorf("%s: %d %s, want %s", line, got.Code, got.Stderr, want)
+			t.Errorf("%s: exit code %d and %q, want 1 and %q", line, got.Code, got.Stderr, want)
 		}
 	}
 }
@@ -119,11 +124,11 @@ func TestImportOpenAPIToFiles(t *testing.T) {
 	}
 	if got := sh.run(t, "import FILES/api.yaml --dir FILES/out"); got.Code != 1 ||
 		!strings.Contains(got.Stderr, "already exists") {
-		t.Errorf("%d %s", got.Code, got.Stderr)
+		t.Errorf("import over an edited file: exit code %d and %q, want 1 and 'already exists'", got.Code, got.Stderr)
 	}
 
 	if text, err := os.ReadFile(file); err != nil || string(text) != "# edited" {
-		t.Errorf("%s, %v", text, err)
+		t.Errorf("resources.yaml after the refused import = %q, %v, want '# edited' kept", text, err)
 	}
 }
 

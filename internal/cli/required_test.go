@@ -41,7 +41,7 @@ func TestRequiredNamespaceStaysSafe(t *testing.T) {
 				sh.safeNamespace(t, namespace)
 				again := sh.applyText(t, version+shopRoute, flags, 0, "nothing to change")
 				if version != "" && strings.Contains(again.Stderr, "namespace") {
-					t.Errorf("%s: %s", version, again.Stderr)
+					t.Errorf("applying %q again warned %q, want nothing about the namespace", version, again.Stderr)
 				}
 			}
 		}

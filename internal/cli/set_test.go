@@ -99,10 +99,10 @@ func TestSetAtOnce(t *testing.T) {
 	sh := &shell{url: between.URL, dir: t.TempDir()}
 	if got := sh.run(t, "svc set s retries=1"); got.Code != 1 ||
 		!strings.Contains(got.Stderr, "it was modified concurrently") {
-		t.Errorf("%+v", got)
+		t.Errorf("set during another change = %+v, want exit code 1 and 'modified concurrently'", got)
 	}
 	if got := other.run(t, "svc get s -o table"); !strings.Contains(got.Stdout, "http://a  3        x") {
-		t.Errorf("stored: %s", got.Stdout)
+		t.Errorf("after the refused set the service is %q, want 3 retries and the other change's tag x", got.Stdout)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestSetNeedsUnits(t *testing.T) {
 	sh.must(t, "service set s requestTimeout:=30000000000") // the stored 30 is not an error
 	for _, line := range []string{"service set s requestTimeout:=30", "service set s requestTimeout:=30 --dry-run"} {
 		if got := sh.run(t, line); got.Code != 1 || !strings.Contains(got.Stderr, "requestTimeout needs a unit") {
-			t.Errorf("%s: %+v", line, got)
+			t.Errorf("%s = %+v, want exit code 1 and 'requestTimeout needs a unit'", line, got)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestTail(t *testing.T) {
 … 2 more
 `, "waiting for requests; press Ctrl+C to stop\n"}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("tail (-want +got):\n%s", diff)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestTailReconnectsPastOldListener(t *testing.T) {
 	}))
 	defer srv.Close()
 	if got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "tail"); got.Code != 0 || got.Stdout != "… 7 more\n" {
-		t.Errorf("%+v", got)
+		t.Errorf("tail past a closed connection = %+v, want exit code 0 and '… 7 more' from the next one", got)
 	}
 }
 
@@ -77,7 +77,7 @@ func TestTailOfNothing(t *testing.T) {
 		"tail -n zz":      "400 error from server: namespace not found: zz\n",
 	} {
 		if diff := cmp.Diff(result{1, "", want}, sh.run(t, line)); diff != "" {
-			t.Errorf("%s: %s", line, diff)
+			t.Errorf("%s (-want +got):\n%s", line, diff)
 		}
 	}
 }
@@ -92,6 +92,6 @@ func TestTailSinceNeedsSupport(t *testing.T) {
 	if got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "tail --since 1h"); !strings.Contains(
 		got.Stderr, "does not support --since",
 	) {
-		t.Errorf("%+v", got)
+		t.Errorf("tail --since on an older server = %+v, want 'does not support --since'", got)
 	}
 }

@@ -34,10 +34,18 @@ func TestTablesOnTerminal(t *testing.T) {
 		cli.Program{Getenv: func(string) string { return "" }}.Run(
 			t.Context(), append(strings.Fields(tt.line), "--admin", sh.url), strings.NewReader(""), terminal, terminal,
 		)
-		if got := screen(); !strings.Contains(got, tt.terminal) || strings.Contains(got, "2m0s") ||
-			strings.Contains(got, "guard") {
-			t.Errorf("%s on a terminal: want %q:\n%s", tt.line, tt.terminal, got)
+
+		shown := screen()
+		if !strings.Contains(shown, tt.terminal) {
+			t.Errorf("%s on a terminal: want %q:\n%s", tt.line, tt.terminal, shown)
 		}
+		if strings.Contains(shown, "2m0s") {
+			t.Errorf("%s on a terminal shows 2m0s, want it shortened to 2m:\n%s", tt.line, shown)
+		}
+		if strings.Contains(shown, "guard") {
+			t.Errorf("%s on a terminal shows a step's guard option, want it left out:\n%s", tt.line, shown)
+		}
+
 		if got := sh.run(t, tt.line).Stdout; !strings.Contains(got, tt.pipe) {
 			t.Errorf("%s in a pipe: want %q:\n%s", tt.line, tt.pipe, got)
 		}

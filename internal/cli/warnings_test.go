@@ -23,7 +23,7 @@ import (
 func TestStrictNeedsServerSupport(t *testing.T) {
 	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
-			t.Errorf("the server got %s %s", r.Method, r.URL)
+			t.Errorf("the server got %s %s, want only GET requests", r.Method, r.URL)
 		}
 		w.Header().Set("X-DGate-Index", "1")
 	}))
@@ -32,7 +32,7 @@ func TestStrictNeedsServerSupport(t *testing.T) {
 	sh := &shell{url: old.URL, dir: t.TempDir()}
 	if got := sh.run(t, "route delete a --strict"); got.Code != 1 ||
 		!strings.Contains(got.Stderr, "does not support --strict") {
-		t.Errorf("%+v", got)
+		t.Errorf("delete --strict on an older server = %+v, want exit code 1 and 'does not support --strict'", got)
 	}
 }
 
@@ -40,7 +40,7 @@ func TestStrictNeedsServerSupport(t *testing.T) {
 func TestDeployNeedsServerSupport(t *testing.T) {
 	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasSuffix(r.URL.Path, "/access") {
-			t.Errorf("the server got %s %s", r.Method, r.URL)
+			t.Errorf("the server got %s %s, want only requests for /access", r.Method, r.URL)
 		}
 		w.Header().Set("X-DGate-Index", "1")
 	}))
@@ -52,7 +52,7 @@ func TestDeployNeedsServerSupport(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := sh.run(t, "deploy --now -f "+file); got.Code != 1 || !strings.Contains(got.Stderr, "too old for deploy") {
-		t.Errorf("%+v", got)
+		t.Errorf("deploy on an older server = %+v, want exit code 1 and 'too old for deploy'", got)
 	}
 }
 
@@ -61,7 +61,7 @@ func TestDeployNeedsServerSupport(t *testing.T) {
 func TestStrictAllWithServerWithoutRules(t *testing.T) {
 	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.RawQuery != "strict=true" {
-			t.Errorf("the server got %s %s", r.Method, r.URL)
+			t.Errorf("the server got %s %s, want only strict=true as the query", r.Method, r.URL)
 		}
 		w.Header().Set("X-DGate-Index", "1")
 		w.Header().Set("X-DGate-Strict", "true")
@@ -71,7 +71,7 @@ func TestStrictAllWithServerWithoutRules(t *testing.T) {
 
 	sh := &shell{url: old.URL, dir: t.TempDir()}
 	if got := sh.run(t, "route delete a --strict=all --ignore guard-removed"); got.Stderr != "warning: it is open\n" {
-		t.Errorf("%+v", got)
+		t.Errorf("delete --strict=all on a server without rules = %+v, want only 'warning: it is open' on stderr", got)
 	}
 }
 

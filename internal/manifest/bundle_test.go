@@ -41,10 +41,15 @@ export const word = "from the file"
 		}
 		for _, r := range objs {
 			m, ok := r.Object.(*resource.Module)
-			if ok &&
-				(strings.Contains(string(m.Payload), "from the file") != wantBundled ||
-					(m.Type == resource.JavaScript) != wantBundled) {
-				t.Errorf("%s: want bundled: %v, got %s\n%s", later, wantBundled, m.Type, m.Payload)
+			if !ok {
+				continue
+			}
+
+			if strings.Contains(string(m.Payload), "from the file") != wantBundled {
+				t.Errorf("%s: loaded the payload\n%s\nwant util.ts bundled: %t", later, m.Payload, wantBundled)
+			}
+			if (m.Type == resource.JavaScript) != wantBundled {
+				t.Errorf("%s: loaded a module of type %q, want JavaScript: %t", later, m.Type, wantBundled)
 			}
 		}
 	}
@@ -66,12 +71,19 @@ export const word = caches
 	}
 	want := filepath.Join(dir, "shared", "app.ts")
 	file, line, column := objs.Places().InCode("module default/app: payload: shared/app.ts:1:21: wrong")
-	if file != want || line != 1 || column != 21 {
-		t.Errorf("the error is at %s:%d:%d", file, line, column)
+	if file != want {
+		t.Errorf("InCode places the error in %q, want %q", file, want)
+	}
+	if line != 1 || column != 21 {
+		t.Errorf("InCode places the error at %d:%d, want 1:21", line, column)
 	}
 
 	warning := lint.UndefinedGlobal.At(objs[0].Key(), "payload", "module app: shared/app.ts:1:21: wrong")
-	if file, line, column := objs.Places().OfFinding(warning); file != want || line != 1 || column != 21 {
-		t.Errorf("the warning is at %s:%d:%d", file, line, column)
+	file, line, column = objs.Places().OfFinding(warning)
+	if file != want {
+		t.Errorf("OfFinding places the warning in %q, want %q", file, want)
+	}
+	if line != 1 || column != 21 {
+		t.Errorf("OfFinding places the warning at %d:%d, want 1:21", line, column)
 	}
 }

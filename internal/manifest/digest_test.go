@@ -25,14 +25,27 @@ func TestDigestOfSecrets(t *testing.T) {
 	literal := func(value string, modified int64) string {
 		return write("f.yaml", "secrets: [{name: s, data: "+value+"}]\n", modified)
 	}
-	if one, two, later := literal("one", 10), literal("two", 10), literal("two", 20); one == "" || one != two ||
-		two == later {
-		t.Errorf("a secret in the resource file: digests %q, %q and %q", one, two, later)
+
+	one, two, later := literal("one", 10), literal("two", 10), literal("two", 20)
+	if one == "" {
+		t.Error("Digest with an inline secret is empty, want a digest")
+	}
+	if one != two {
+		t.Errorf("another value of the inline secret changed the digest from %q to %q, want no change", one, two)
+	}
+	if two == later {
+		t.Errorf("the digest is still %q after the resource file was touched, want a new one", later)
 	}
 
 	literal("'{file.s.txt}'", 10)
-	if one, two, later := write("s.txt", "one", 10), write("s.txt", "two", 10), write("s.txt", "two", 20); one == "" ||
-		one != two || two == later {
-		t.Errorf("a secret in its own file: digests %q, %q and %q", one, two, later)
+	one, two, later = write("s.txt", "one", 10), write("s.txt", "two", 10), write("s.txt", "two", 20)
+	if one == "" {
+		t.Error("Digest with a secret in its own file is empty, want a digest")
+	}
+	if one != two {
+		t.Errorf("another value in the secret's file changed the digest from %q to %q, want no change", one, two)
+	}
+	if two == later {
+		t.Errorf("the digest is still %q after the secret's file was touched, want a new one", later)
 	}
 }

@@ -63,16 +63,24 @@ title: of another program
 		t.Fatal(err)
 	}
 	for _, r := range files.Resources {
-		if s, ok := r.Object.(*resource.Service); ok && (s.Retries != 3 || s.RequestTimeout != 0) {
-			t.Errorf("the service has another file's defaults: %+v", s)
+		s, ok := r.Object.(*resource.Service)
+		if !ok {
+			continue
+		}
+
+		if s.Retries != 3 {
+			t.Errorf("service %s of the file without an edition has %d retries, want 3", s.Name, s.Retries)
+		}
+		if s.RequestTimeout != 0 {
+			t.Errorf("service %s of the file without an edition has the timeout %v, want 0", s.Name, s.RequestTimeout)
 		}
 	}
 
 	if got := files.Resources.RequiredNamespaces(); len(got) != 1 || got[0].Name != "new" {
-		t.Errorf("required: %+v", got)
+		t.Errorf("RequiredNamespaces = %+v, want only the namespace new", got)
 	}
 	if len(files.Warnings) != 1 || files.Warnings[0].Rule != lint.MixedEditions {
-		t.Errorf("warnings: %v", files.Warnings)
+		t.Errorf("Read warned %v, want one warning, about mixed editions", files.Warnings)
 	}
 }
 

@@ -36,14 +36,17 @@ export const b = 1;
 	} {
 		got := placeOf(resources, resource.Key{Kind: "module", Namespace: tt.namespace, Name: tt.name}, tt.field)
 		if got != tt.want {
-			t.Errorf("%v: got %q", tt, got)
+			t.Errorf("the place of field %q of %s/%s = %q, want %q", tt.field, tt.namespace, tt.name, got, tt.want)
 		}
 	}
 
 	for namespace, want := range map[string]string{"default": "m.ts", "other": "other.ts"} {
 		got, line, column := resources.Places().InCode("module " + namespace + "/both: payload: both.ts:1:7: is odd")
-		if filepath.Base(got) != want || line != 1 || column != 7 {
-			t.Errorf("%s: got %s:%d:%d", namespace, got, line, column)
+		if filepath.Base(got) != want {
+			t.Errorf("InCode places the error of %s/both in %q, want %s", namespace, got, want)
+		}
+		if line != 1 || column != 7 {
+			t.Errorf("InCode places the error of %s/both at %d:%d, want 1:7", namespace, line, column)
 		}
 	}
 }

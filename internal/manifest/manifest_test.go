@@ -430,7 +430,7 @@ func TestRead(t *testing.T) {
 		dir + "/empty":  "/empty: the directory has no files .yaml, .yml, .json",
 	} {
 		if _, err := (Reader{}).Read([]string{pattern}); err == nil || strings.TrimPrefix(err.Error(), dir) != want {
-			t.Errorf("%s: %v", pattern, err)
+			t.Errorf("Read(%q) = %v, want the error %q", pattern, err, want)
 		}
 	}
 }

@@ -62,8 +62,11 @@ func TestProjectCredentials(t *testing.T) {
 				t.Errorf("%s without a project: %v", text, err)
 			}
 			_, err := readProject(t, "", text, "project: shop")
-			if (err == nil) != valid || strings.Contains(fmt.Sprint(err), "hidden") {
-				t.Errorf("%s: %v", text, err)
+			if (err == nil) != valid {
+				t.Errorf("reading %s in a project = %v, want success: %t", text, err, valid)
+			}
+			if strings.Contains(fmt.Sprint(err), "hidden") {
+				t.Errorf("reading %s in a project = %v, want the credential left out of the error", text, err)
 			}
 		}
 	}
@@ -77,8 +80,16 @@ func TestWriteProject(t *testing.T) {
 				t.Fatal(err)
 			}
 			files, err := readProject(t, "", text.String())
-			if err != nil || files.Project != w.Project || len(files.Resources) != len(objs) {
-				t.Errorf("%s was read as %+v: %v", &text, files, err)
+			if err != nil {
+				t.Errorf("the written file %q cannot be read: %v", &text, err)
+				continue
+			}
+
+			if files.Project != w.Project {
+				t.Errorf("%q was read as the project %q, want %q", &text, files.Project, w.Project)
+			}
+			if len(files.Resources) != len(objs) {
+				t.Errorf("%q was read as %d resources, want %d", &text, len(files.Resources), len(objs))
 			}
 		}
 	}

@@ -32,11 +32,18 @@ routes: []
 `)
 
 	files, err := Reader{}.Read([]string{dir})
-	if err != nil || len(files.Resources) != 1 || len(files.SkippedFiles) != 5 {
-		t.Errorf("got %+v, %v", files, err)
+	if err != nil {
+		t.Fatalf("Read of a directory with other programs' files = %v, want no error", err)
 	}
+	if len(files.Resources) != 1 {
+		t.Errorf("Read found the resources %+v, want only the one of compose-api.yaml", files.Resources)
+	}
+	if len(files.SkippedFiles) != 5 {
+		t.Errorf("Read skipped %q, want the 5 files of other programs", files.SkippedFiles)
+	}
+
 	if _, err := (Reader{}).Read([]string{dir + "/compose.yaml"}); err == nil {
-		t.Error("a named file was skipped")
+		t.Error("Read of compose.yaml by name succeeded, want an error")
 	}
 	if err := os.Symlink("..", dir+"/teams/loop"); err != nil {
 		t.Fatal(err)
@@ -50,7 +57,7 @@ routes: []
 		found := UnreadFileWarnings([]string{dir + pattern})
 		if len(found) != 1 ||
 			!strings.Contains(found[0].Message, want) {
-			t.Errorf("%q: %v, want %q", pattern, found, want)
+			t.Errorf("UnreadFileWarnings(%q) = %v, want one warning with %q", pattern, found, want)
 		}
 	}
 
@@ -58,7 +65,7 @@ routes: []
 		{dir, dir + "/teams/*/*.yaml"}, {dir + "/teams/a"}, {dir + "/compose-api.yaml", Stdin},
 	} {
 		if found := UnreadFileWarnings(patterns); found != nil {
-			t.Errorf("%s: %s", patterns, found)
+			t.Errorf("UnreadFileWarnings(%q) = %s, want none", patterns, found)
 		}
 	}
 }

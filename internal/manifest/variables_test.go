@@ -76,8 +76,15 @@ func TestVariablesOfEachType(t *testing.T) {
 		if err == nil {
 			got, _ = resource.Encode(files.Resources[0].Object)
 		}
-		if !bytes.Contains(got, []byte(c[1])) || bytes.Contains(got, []byte("hunter2")) || files.Warnings != nil {
-			t.Errorf("%s:\ngot  %s %v\nwant %s", c[0], got, files.Warnings, c[1])
+
+		if !bytes.Contains(got, []byte(c[1])) {
+			t.Errorf("reading %s gave %s, want %s in it", c[0], got, c[1])
+		}
+		if bytes.Contains(got, []byte("hunter2")) {
+			t.Errorf("reading %s gave %s, want the hidden value hunter2 left out", c[0], got)
+		}
+		if files.Warnings != nil {
+			t.Errorf("reading %s warned %v, want no warnings", c[0], files.Warnings)
 		}
 	}
 }

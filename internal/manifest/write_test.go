@@ -106,16 +106,20 @@ func TestWrite(t *testing.T) {
 			if err := w.Write(&out, objs); err != nil {
 				t.Fatal(err)
 			}
-			if strings.Contains(out.String(), "hunter2") || apart != strings.Contains(out.String(), "modules/n/js.js") {
-				t.Errorf("%s:\n%s", name, &out)
+			if strings.Contains(out.String(), "hunter2") {
+				t.Errorf("Write put the secret hunter2 into %s, want it left out:\n%s", name, &out)
 			}
+			if apart != strings.Contains(out.String(), "modules/n/js.js") {
+				t.Errorf("the written %s refers to modules/n/js.js: %t, want %t:\n%s", name, !apart, apart, &out)
+			}
+
 			if err := os.WriteFile(filepath.Join(dir, name), out.Bytes(), 0o600); err != nil {
 				t.Fatal(err)
 			}
 
 			again, err := Reader{LookupEnv: environment}.Read([]string{dir})
 			if err != nil {
-				t.Fatalf("%v\n%s", err, &out)
+				t.Fatalf("the written %s cannot be read: %v\n%s", name, err, &out)
 			}
 			sorted := cmp.Transformer("set", func(all []string) map[string]bool {
 				set := map[string]bool{}
@@ -192,12 +196,12 @@ func FuzzYAML(f *testing.F) {
 			t.Fatal(err)
 		}
 		if again, err := jsonOfFile(text); err != nil || !bytes.Equal(again, doc.Data) {
-			t.Errorf("%s\n%s\n%s\n%v", doc.Data, text, again, err)
+			t.Errorf("reading the YAML back = %s, %v, want %s; the YAML:\n%s", again, err, doc.Data, text)
 		}
 
 		whole := slices.Concat([]byte(`{"x":`), doc.Data, []byte("}")) // JSON and not YAML
 		if again, err := jsonOfFile(whole); err != nil || !bytes.Equal(again, whole) {
-			t.Errorf("%s\n%s\n%v", whole, again, err)
+			t.Errorf("reading the JSON back = %s, %v, want %s", again, err, whole)
 		}
 	})
 }

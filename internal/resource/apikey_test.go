@@ -56,14 +56,20 @@ func TestAPIKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			stored, err := Encode(obj)
-			if k := obj.(*APIKey); err != nil || k.Hash != tt.hash || strings.Contains(string(stored), text) {
-				t.Errorf("%v: stored as %s", err, stored)
+			if err != nil {
+				t.Fatalf("Encode of a valid key: %v", err)
+			}
+			if k := obj.(*APIKey); k.Hash != tt.hash {
+				t.Errorf("the validated key has the hash %q, want %q", k.Hash, tt.hash)
+			}
+			if strings.Contains(string(stored), text) {
+				t.Errorf("the key is stored as %s, want its plaintext left out", stored)
 			}
 		})
 	}
 
 	if a, b := GenerateKeyText("x"), GenerateKeyText("x"); a == b || !strings.HasPrefix(a, "dgate_x_") {
-		t.Errorf("%s and %s", a, b)
+		t.Errorf("GenerateKeyText gave %s and %s, want different keys that begin with dgate_x_", a, b)
 	}
 }
 

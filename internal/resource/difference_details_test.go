@@ -53,7 +53,7 @@ func TestDetailsMaskOnlyCredentials(t *testing.T) {
 			for _, pair := range [][2]*Route{{{}, with}, {with, other}, {with, {}}} {
 				got := detailsText(t, compare, pair[0], pair[1])
 				if !strings.Contains(got, "SHOWN") || strings.Contains(got, "HIDDEN") {
-					t.Errorf("%s:\n%s", step, got)
+					t.Errorf("the plan for %s is\n%s\nwant SHOWN visible and HIDDEN masked", step, got)
 				}
 			}
 		}

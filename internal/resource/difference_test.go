@@ -82,8 +82,14 @@ func TestDifferencesOfBundles(t *testing.T) {
 		"first import":       {&Module{Payload: []byte("ts1\n")}, bundle("js", "ts2"), "-ts1\n+ts2\n"},
 	} {
 		all, err := Differences(tt.before, tt.after)
-		if err != nil || len(all) != 1 || all[0].Lines != "@@ -1,1 +1,1 @@\n"+tt.want {
-			t.Errorf("%s: %+v, %v", name, all, err)
+		want := "@@ -1,1 +1,1 @@\n" + tt.want
+		switch {
+		case err != nil:
+			t.Errorf("%s: Differences failed: %v", name, err)
+		case len(all) != 1:
+			t.Errorf("%s: Differences = %+v, want exactly one", name, all)
+		case all[0].Lines != want:
+			t.Errorf("%s: the differing lines are %q, want %q", name, all[0].Lines, want)
 		}
 	}
 }

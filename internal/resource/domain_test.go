@@ -158,8 +158,11 @@ func TestDomain(t *testing.T) {
 				t.Errorf("mistakes (-want +got):\n%s", diff)
 			}
 			for _, e := range resource.FieldErrors(tt.in.Validate()) {
-				if e.Value != "" && (e.Field == "cert" || e.Field == "key") {
-					t.Errorf("the mistake repeats %s", e.Field)
+				if e.Field != "cert" && e.Field != "key" {
+					continue
+				}
+				if e.Value != "" {
+					t.Errorf("the error for %s quotes the value %.100q, want it left out", e.Field, e.Value)
 				}
 			}
 		})
@@ -276,7 +279,7 @@ func TestKeysAreNotRepeated(t *testing.T) {
 			fields, _ := json.Marshal(resource.FieldErrors(err))
 			if answer := fmt.Sprint(err, string(fields)); strings.Contains(answer, "PRIVATE KEY") ||
 				strings.Contains(answer, value[:40]) {
-				t.Errorf("%v: %s", body, answer)
+				t.Errorf("the error for %v is %s, want the private key left out", body, answer)
 			}
 		}
 	}

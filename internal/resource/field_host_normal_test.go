@@ -17,10 +17,14 @@ func TestNormalHost(t *testing.T) {
 			got = malformed
 		}
 		if got != want {
-			t.Errorf("%q: got %q, want %q", header, got, want)
+			t.Errorf("NormalizeHostHeader(%q) = %q, want %q", header, got, want)
 		}
-		if ok && got == header && testing.AllocsPerRun(10, func() { NormalizeHostHeader(header) }) > 0 {
-			t.Errorf("%q allocates", header)
+
+		if !ok || got != header {
+			continue
+		}
+		if allocs := testing.AllocsPerRun(10, func() { NormalizeHostHeader(header) }); allocs > 0 {
+			t.Errorf("NormalizeHostHeader(%q) allocates %v times, want 0 for a normalized host", header, allocs)
 		}
 	}
 }

@@ -88,8 +88,14 @@ func TestMarshal(t *testing.T) {
 func TestSecretFields(t *testing.T) {
 	s := &Secret{Name: "s", Namespace: "n", Data: "hunter2"}
 	fields := SecretFields(s)
-	if len(fields) != 1 || fields[0].Name != "data" || fields[0].Value != &s.Data {
-		t.Errorf("secret fields: %v", fields)
+	if len(fields) != 1 {
+		t.Fatalf("SecretFields of a secret = %v, want one field", fields)
+	}
+	if fields[0].Name != "data" {
+		t.Errorf("the secret field is named %q, want data", fields[0].Name)
+	}
+	if fields[0].Value != &s.Data {
+		t.Errorf("the secret field points to %p, want the secret's own Data at %p", fields[0].Value, &s.Data)
 	}
 
 	twin := Clone(s)
@@ -101,7 +107,7 @@ func TestSecretFields(t *testing.T) {
 	with := []string{"domain", "secret", "key", "token"}
 	for _, kind := range AllKinds {
 		if has := len(SecretFields(kind.New())) > 0; has != slices.Contains(with, kind.Name) {
-			t.Errorf("a %s has secret fields: %t", kind.Name, has)
+			t.Errorf("a %s has secret fields: %t, want %t", kind.Name, has, !has)
 		}
 	}
 }

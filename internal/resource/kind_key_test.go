@@ -98,8 +98,14 @@ func FuzzDocumentKey(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := doc.Validate(); err != nil || doc.Key() != key || doc.ID != id {
-			t.Errorf("document %+v, %v", doc, err)
+		if err := doc.Validate(); err != nil {
+			t.Fatalf("Validate of %+v = %v, want no error for a key that CheckKey accepts", doc, err)
+		}
+		if doc.Key() != key {
+			t.Errorf("the new document has the key %q, want %q", doc.Key(), key)
+		}
+		if doc.ID != id {
+			t.Errorf("the new document has the ID %q, want %q", doc.ID, id)
 		}
 		if strings.ContainsRune(key.Name, 0) {
 			t.Errorf("a zero byte, which separates keys in the store: %q", key.Name)

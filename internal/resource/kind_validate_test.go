@@ -349,9 +349,13 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, kind := range AllKinds {
 			obj, err := Decode(kind, data, Lenient)
-			if strict, refused := Decode(kind, data, Strict); refused == nil &&
-				(err != nil || !reflect.DeepEqual(strict, obj)) {
-				t.Errorf("%s %q: %v when read strictly, %v (%v) otherwise", kind.Name, data, strict, obj, err)
+			if strict, refused := Decode(kind, data, Strict); refused == nil {
+				switch {
+				case err != nil:
+					t.Errorf("lenient Decode of %s %q = %v, want success as with strict", kind.Name, data, err)
+				case !reflect.DeepEqual(strict, obj):
+					t.Errorf("lenient Decode of %s %q = %v, want %v as with strict", kind.Name, data, obj, strict)
+				}
 			}
 			if err != nil {
 				continue
@@ -375,19 +379,19 @@ func FuzzDecode(f *testing.F) {
 			}
 			again, err := Decode(kind, request, Strict)
 			if err != nil {
-				t.Fatalf("%s: %v", first, err)
+				t.Fatalf("strict Decode of the request for %s = %v, want no error", first, err)
 			}
 			if err := again.Validate(); err != nil {
-				t.Errorf("%s was valid: %v", first, err)
+				t.Errorf("Validate of %s after a round trip = %v, want it still valid", first, err)
 			}
 
 			second, err := Encode(again)
 			if err != nil || string(first) != string(second) {
-				t.Errorf("%s became %s (%v)", first, second, err)
+				t.Errorf("Encode after a round trip = %s, %v, want %s", second, err, first)
 			}
 			for _, c := range again.Claims() {
 				if c.Token == "" || c.Text == "" {
-					t.Errorf("an empty claim of %s", first)
+					t.Errorf("%s has the claim %+v, want a token and a text in it", first, c)
 				}
 			}
 		}

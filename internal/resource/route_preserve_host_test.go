@@ -16,12 +16,23 @@ func TestStoredPreserveHost(t *testing.T) {
 			}
 
 			data, _ := Encode(route)
-			if want == ToggleUnset && method == "*" && string(data) != released {
-				t.Errorf("stored %s, want %s", data, released)
+			if want == ToggleUnset && method == "*" {
+				if string(data) != released {
+					t.Errorf("Encode without preserveHost = %s, want the released form %s", data, released)
+				}
 			}
+
 			got, err := DecodeStored(kind, data)
-			if err != nil || got.(*Route).PreserveHost != want || kind.LevelOf(data) != 1 {
-				t.Errorf("%s is read as %+v, at level %d: %v", data, got, kind.LevelOf(data), err)
+			if err != nil {
+				t.Errorf("DecodeStored(%s) = %v, want no error", data, err)
+				continue
+			}
+
+			if got.(*Route).PreserveHost != want {
+				t.Errorf("%s is read with PreserveHost %v, want %v", data, got.(*Route).PreserveHost, want)
+			}
+			if level := kind.LevelOf(data); level != 1 {
+				t.Errorf("%s needs feature level %d, want 1", data, level)
 			}
 		}
 	}

@@ -377,9 +377,15 @@ func TestHostileSchemas(t *testing.T) {
 			}
 			err := c.CheckDocument(d)
 			t.Logf("compiled in %s, checked in %s", compiled, time.Since(begin)-compiled)
-			if (tt.want == "" && err != nil) ||
-				(tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
-				t.Errorf("%.300v, want %q", err, tt.want)
+			if tt.want == "" {
+				if err != nil {
+					t.Errorf("CheckDocument = %.300v, want no error", err)
+				}
+				return
+			}
+
+			if err == nil || !strings.Contains(err.Error(), tt.want) {
+				t.Errorf("CheckDocument = %.300v, want an error with %q", err, tt.want)
 			}
 		})
 	}
@@ -457,7 +463,11 @@ func FuzzSchema(f *testing.F) {
 		c, d := collection(string(schema)), document(string(data))
 		if err := c.Validate(); err != nil {
 			if strings.Contains(err.Error(), "cannot be compiled") || len(FieldErrors(err)) == 0 {
-				t.Fatal(err)
+				t.Fatalf(
+					"Validate of the schema %q = %v, want field errors other than 'cannot be compiled'",
+					schema,
+					err,
+				)
 			}
 			return
 		}
@@ -469,7 +479,7 @@ func FuzzSchema(f *testing.F) {
 			return
 		}
 		if err := c.CheckDocument(d); err != nil && len(FieldErrors(err)) == 0 {
-			t.Fatal(err)
+			t.Fatalf("checking %q against the schema %q = %v, want success or field errors", data, schema, err)
 		}
 	})
 }

@@ -22,8 +22,17 @@ func TestSubjectAltNames(t *testing.T) {
 		if err := json.Unmarshal([]byte("{"+fields+"}"), &s); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Validate(); (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: got %v, want %q", fields, err, want)
+
+		err := s.Validate()
+		if want == "" {
+			if err != nil {
+				t.Errorf("Validate with %s = %v, want no error", fields, err)
+			}
+			continue
+		}
+
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Validate with %s = %v, want an error with %q", fields, err, want)
 		}
 	}
 }

@@ -40,14 +40,21 @@ func TestServiceResilienceFields(t *testing.T) {
 		for _, wrong := range FieldErrors(err) {
 			got = append(got, wrong.Field)
 		}
-		if strings.Join(got, " ") != want || (err != nil && (want == "" || strings.Contains(err.Error(), "planted"))) {
-			t.Errorf("%s: %v, want an error for %q that quotes no secret", members, err, want)
+		if strings.Join(got, " ") != want {
+			t.Errorf("a service with %s has errors in the fields %q, want %q: %v", members, got, want, err)
 		}
 		if err != nil {
+			if want == "" {
+				t.Errorf("a service with %s is rejected, want it accepted: %v", members, err)
+			}
+			if strings.Contains(err.Error(), "planted") {
+				t.Errorf("the error for %s is %q, want the planted secret left out", members, err)
+			}
 			continue
 		}
+
 		if data, err := Encode(obj); err != nil || MustKind("service").LevelOf(data) != 10 {
-			t.Errorf("%s: older nodes would accept %s (%v)", members, data, err)
+			t.Errorf("Encode with %s = %s, %v, want data that needs feature level 10", members, data, err)
 		}
 	}
 }
@@ -98,11 +105,11 @@ func TestSecretsOfServices(t *testing.T) {
 	} {
 		got := uses[tc.use].DescribeValueProblem(tc.value)
 		if !strings.HasPrefix(got, tc.want) || (got == "") != (tc.want == "") {
-			t.Errorf("%q: %q, want %q", tc.value, got, tc.want)
+			t.Errorf("DescribeValueProblem(%q) = %q, want %q", tc.value, got, tc.want)
 		}
 	}
 
 	if got, err := (Credential{}).HeaderValue("\ufefftoken\r\n"); got != "Bearer token" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("HeaderValue of a token with a BOM and CRLF = %q, %v, want 'Bearer token'", got, err)
 	}
 }

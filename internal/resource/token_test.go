@@ -50,17 +50,19 @@ func TestToken(t *testing.T) {
 			}
 			stored, err := Encode(obj)
 			if err != nil || strings.Contains(string(stored), text) {
-				t.Errorf("%v: stored as %s", err, stored)
+				t.Errorf("Encode = %s, %v, want the token without its plaintext", stored, err)
 			}
 
 			token := obj.(*Token)
 			if diff := cmp.Diff(tt.in, token.Namespaces); diff != "" {
-				t.Errorf("(-want +got):\n%s", diff)
+				t.Errorf("the token's namespaces (-want +got):\n%s", diff)
 			}
 			refs := len(token.References())
-			if (refs != len(tt.in) && !token.CoversAllNamespaces()) ||
-				(refs > 0 && token.CoversAllNamespaces()) {
-				t.Errorf("%d references", refs)
+			if refs != len(tt.in) && !token.CoversAllNamespaces() {
+				t.Errorf("a token for %q has %d references, want one for each namespace", tt.in, refs)
+			}
+			if refs > 0 && token.CoversAllNamespaces() {
+				t.Errorf("a token for all namespaces has %d references, want none", refs)
 			}
 		})
 	}

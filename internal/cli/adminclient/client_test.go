@@ -55,12 +55,19 @@ func TestAddress(t *testing.T) {
 			got, err := parseAddress(tt.in, defaultAdminPath)
 			if err != nil {
 				if err.Error() != tt.err {
-					t.Fatalf("error %q, want %q", err, tt.err)
+					t.Fatalf("parseAddress(%q): error %q, want %q", tt.in, err, tt.err)
 				}
 				return
 			}
-			if u := got.urlFor([]string{"x"}, nil); u != tt.url || got.socket != tt.socket || tt.err != "" {
-				t.Errorf("%q, socket %q; want %q, %q, %q", u, got.socket, tt.url, tt.socket, tt.err)
+
+			if tt.err != "" {
+				t.Errorf("parseAddress(%q) succeeded, want the error %q", tt.in, tt.err)
+			}
+			if u := got.urlFor([]string{"x"}, nil); u != tt.url {
+				t.Errorf("the URL of x at %q = %q, want %q", tt.in, u, tt.url)
+			}
+			if got.socket != tt.socket {
+				t.Errorf("the socket of %q = %q, want %q", tt.in, got.socket, tt.socket)
 			}
 		})
 	}
@@ -248,14 +255,19 @@ func TestErrorsAreTyped(t *testing.T) {
 
 	_, err := newClient(t, Options{Address: srv.URL}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
 	var refused *Error
-	if !errors.As(err, &refused) || resource.CodeOf(err) != resource.ValidationFailed ||
-		refused.Fields[0].Field != "urls" {
-		t.Errorf("%#v", err)
+	if !errors.As(err, &refused) {
+		t.Fatalf("Get with a 400 response = %#v, want an *Error", err)
+	}
+	if resource.CodeOf(err) != resource.ValidationFailed {
+		t.Fatalf("Get with a 400 response = %#v, want ValidationFailed", err)
+	}
+	if refused.Fields[0].Field != "urls" {
+		t.Errorf("the error's fields = %+v, want urls first", refused.Fields)
 	}
 
 	_, err = newClient(t, Options{Address: srv.URL}).Get(t.Context(), resource.Key{Kind: "service", Name: "a"})
 	if err == nil || err.Error() != "namespace is required" {
-		t.Errorf("without a namespace: %v", err)
+		t.Errorf("Get of a service without a namespace = %v, want 'namespace is required'", err)
 	}
 }
 
@@ -301,7 +313,7 @@ func TestNotJSON(t *testing.T) {
 	srv, _ := recorder(t, 200, `<html>`)
 	_, err := newClient(t, Options{Address: srv.URL}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
 	if err == nil || err.Error() != "unexpected response (200, application/json); is --admin right?" {
-		t.Errorf("%v", err)
+		t.Errorf("Get with HTML as the response = %v, want 'unexpected response' with a hint at --admin", err)
 	}
 }
 
@@ -372,7 +384,7 @@ func TestRedirectsInACircle(t *testing.T) {
 		Address: strings.Replace(srv.URL, "://", "://u:p@", 1), FollowRedirects: true,
 	}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
 	if err == nil || err.Error() != "stopped after 10 redirects" {
-		t.Errorf("%v", err)
+		t.Errorf("Get in a redirect loop = %v, want 'stopped after 10 redirects'", err)
 	}
 }
 
@@ -396,7 +408,7 @@ func TestSocket(t *testing.T) {
 		t.Context(), resource.Key{Kind: "namespace", Name: "a"},
 	)
 	if err != nil || string(got) != `"/dgate/api/v1/namespace/a"` {
-		t.Errorf("%s, %v", got, err)
+		t.Errorf("Get over a Unix socket = %s, %v, want the echoed path /dgate/api/v1/namespace/a", got, err)
 	}
 }
 
@@ -410,7 +422,7 @@ func TestNobodyThere(t *testing.T) {
 		t.Context(), resource.Key{Kind: "namespace", Name: "a"},
 	)
 	if err == nil || !strings.Contains(err.Error(), "is Caddy running?") {
-		t.Errorf("%v", err)
+		t.Errorf("Get from a closed port = %v, want the hint 'is Caddy running?'", err)
 	}
 }
 

@@ -15,7 +15,7 @@ func TestFailuresNameRejectingUpstream(t *testing.T) {
 		s := commands{&session.Session{Stdout: &out, Stderr: &out}}
 		err := s.printFailures(traffic.Failures{Events: []tail.Event{{Status: status, Upstream: "shop:80"}}})
 		if err != nil || strings.Contains(out.String(), "response from shop:80") != want {
-			t.Errorf("%d: %s, %v", status, &out, err)
+			t.Errorf("printFailures for status %d = %q, %v, want the upstream named: %t", status, &out, err, want)
 		}
 	}
 }
@@ -37,10 +37,17 @@ func TestFailuresNameTheNode(t *testing.T) {
 			s.Flags.Output = session.FormatTable
 		}
 		err := s.printFailures(traffic.Failures{Events: []tail.Event{{Status: 500, NodeName: tt.node}}})
+		if err != nil {
+			t.Errorf("%s: printFailures failed after %q: %v", name, &out, err)
+			continue
+		}
+
 		header, row, _ := strings.Cut(out.String(), "\n")
-		if err != nil || strings.Join(strings.Fields(header), " ") != tt.header ||
-			strings.Index(row, "gw2") != strings.Index(header, "NODE") {
-			t.Errorf("%s: %s, %v", name, &out, err)
+		if strings.Join(strings.Fields(header), " ") != tt.header {
+			t.Errorf("%s: the table's header is %q, want the columns %q", name, header, tt.header)
+		}
+		if strings.Index(row, "gw2") != strings.Index(header, "NODE") {
+			t.Errorf("%s: the table is\n%s\nwant gw2 under NODE, or neither", name, &out)
 		}
 	}
 }

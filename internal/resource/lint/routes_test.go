@@ -15,7 +15,7 @@ func TestWarnsOfJoinedEntries(t *testing.T) {
 		"/a,b": 0, "/{x},{y}/b": 0, "/a b/c": 0, "/{id:[0-9]{1,}}/b": 0,
 	} {
 		if got := RouteFindings(&resource.Route{Service: "s", Paths: []string{path}}, when.Reads); len(got) != want {
-			t.Errorf("%s: %q", path, got)
+			t.Errorf("the path %q gets the warnings %q, want %d", path, got, want)
 		}
 	}
 
@@ -23,7 +23,7 @@ func TestWarnsOfJoinedEntries(t *testing.T) {
 		"http://a,http://b": 1, "http://a/v1, https://b/v1": 1, "http://a/x,y": 0, "http://a/?to=http://b": 0,
 	} {
 		if got := ServiceFindings(&resource.Service{URLs: []string{url}}); len(got) != want {
-			t.Errorf("%s: %q", url, got)
+			t.Errorf("the URL %q gets the warnings %q, want %d", url, got, want)
 		}
 	}
 }
@@ -34,7 +34,14 @@ func TestWarnsOfForeignSyntax(t *testing.T) {
 		t.Helper()
 		r.Service = "s"
 		if got := RouteFindings(&r, when.Reads); len(got) != want {
-			t.Errorf("%v %v %s: %q", r.Methods, r.Paths, r.Rewrite, got)
+			t.Errorf(
+				"route %v %v with rewrite %q gets the warnings %q, want %d",
+				r.Methods,
+				r.Paths,
+				r.Rewrite,
+				got,
+				want,
+			)
 		}
 	}
 
@@ -55,8 +62,12 @@ func TestWarnsOfForeignSyntax(t *testing.T) {
 		"http://a/u/{id}": 1, "http://a/*": 1, "http://a/{proxy+}": 1, "http://a/:id": 1, "http://a/?q={id}": 0,
 	} {
 		s := resource.Service{Name: "s", Namespace: "n", URLs: []string{url}}
-		if err := s.Validate(); err != nil || len(ServiceFindings(&s)) != want {
-			t.Errorf("%s: %v, %q", url, err, ServiceFindings(&s))
+		if err := s.Validate(); err != nil {
+			t.Errorf("Validate with the URL %q = %v, want no error", url, err)
+			continue
+		}
+		if got := ServiceFindings(&s); len(got) != want {
+			t.Errorf("the URL %q gets the warnings %q, want %d", url, got, want)
 		}
 	}
 
@@ -83,7 +94,7 @@ func TestWarnsOfIneffectiveProxyOptions(t *testing.T) {
 		if got := ServiceFindings(&resource.Service{
 			URLs: []string{"http://a", "http://b"}, Proxy: []byte(proxy),
 		}); len(got) != want {
-			t.Errorf("%s: %q", proxy, got)
+			t.Errorf("the proxy options %s get the warnings %q, want %d", proxy, got, want)
 		}
 	}
 }

@@ -91,9 +91,16 @@ func TestCheckIgnore(t *testing.T) {
 		"guard-removed:orders":               "write it like guard-removed:route/orders",
 		"guard-removed:routes/orders":        "is not a resource",
 	} {
-		if err := CheckIgnore(entry); (err == nil) != (want == "") ||
-			(err != nil && !strings.Contains(err.Error(), want)) {
-			t.Errorf("%q: got %v, want %q", entry, err, want)
+		err := CheckIgnore(entry)
+		if want == "" {
+			if err != nil {
+				t.Errorf("CheckIgnore(%q) = %v, want no error", entry, err)
+			}
+			continue
+		}
+
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("CheckIgnore(%q) = %v, want an error with %q", entry, err, want)
 		}
 	}
 }

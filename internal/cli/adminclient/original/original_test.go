@@ -152,8 +152,11 @@ func TestCredentials(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			found, err := read(t, from, "", tt.options, tt.header)
-			if tt.ok != (err == nil) || (err != nil && err.Error() != "namespaces: 401 error from server") {
-				t.Errorf("%v, %v", found, err)
+			if tt.ok != (err == nil) {
+				t.Fatalf("reading the original server = %v, %v, want success: %t", found, err, tt.ok)
+			}
+			if err != nil && err.Error() != "namespaces: 401 error from server" {
+				t.Errorf("reading without valid credentials = %v, want a 401 error for the namespaces", err)
 			}
 		})
 	}
