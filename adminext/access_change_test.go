@@ -10,13 +10,13 @@ import (
 )
 
 // What a token may change depends on the change, not on the endpoint alone.
-func TestJudgedChanges(t *testing.T) {
+func TestRightsDependOnTheChange(t *testing.T) {
 	s := serveSite(t, admintest.New(t), &adminext.Site{RequireToken: true})
-	local := s.local(t)
+	local := s.serveLocally(t)
 	local.setUp(
 		t, `PUT /dgate/api/v1/namespace/a {"tags":["x"]}`,
 		`PUT /dgate/api/v1/domain/a/shop {"patterns":["shop.example"]}`,
-		`PUT /dgate/api/v1/token/passing {"role":"admin","value":"`+textOf("passing")+`","expiresAt":"2999-01-01"}`,
+		`PUT /dgate/api/v1/token/passing {"role":"admin","value":"`+tokenValue("passing")+`","expiresAt":"2999-01-01"}`,
 	)
 
 	local.putTokens(t, "writer: write a", "writeall: write", "reader: read a")
@@ -65,7 +65,7 @@ func TestJudgedChanges(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := s.send(
 				t, "POST", "/dgate/api/v1/apply?dryRun=true", `{"operations":[`+tt.operations+`]}`, "Authorization",
-				"Bearer "+textOf(tt.who),
+				"Bearer "+tokenValue(tt.who),
 			)
 			if tt.want == "" {
 				if got.status != http.StatusOK {

@@ -16,7 +16,7 @@ import (
 func serveKeys(t *testing.T) *server {
 	t.Helper()
 	s := serveSite(t, admintest.New(t), &adminext.Site{RequireToken: true})
-	local := s.local(t)
+	local := s.serveLocally(t)
 	local.setUp(t,
 		`PUT /dgate/api/v1/namespace/a {}`,
 		`PUT /dgate/api/v1/namespace/b {}`,
@@ -52,7 +52,7 @@ func TestKeysRoleByEndpoint(t *testing.T) {
 			path += "/"
 		}
 
-		want := needed(endpoint) != "" && !slices.Contains(allowed, endpoint)
+		want := leastTokenFor(endpoint) != "" && !slices.Contains(allowed, endpoint)
 		for _, token := range []string{"signup", "signups"} {
 			for _, query := range []string{"?namespace=a", "?namespace=a&dryRun=true"} {
 				if status, text := s.status(t, method, path+query, token); (status == http.StatusForbidden) != want {
@@ -96,7 +96,7 @@ func TestKeysRoleByResource(t *testing.T) {
 		{"PUT", "key/a/new", `{"consumer":"staff",` + value, 403},
 	} {
 		got := s.send(t, test.method, "/dgate/api/v1/"+test.path, test.body,
-			"Authorization", "Bearer "+textOf("signup"))
+			"Authorization", "Bearer "+tokenValue("signup"))
 		if got.status != test.want {
 			t.Errorf(
 				"%s %s %s with the role keys = %d %s, want %d",
@@ -111,7 +111,7 @@ func TestKeysRoleExpandsNoVariables(t *testing.T) {
 	t.Setenv("A_LONG_VARIABLE", "0123456789abcdef-1") // as a key, this would conflict with a/listed
 	s := serveKeys(t)
 	body := `{"consumer":"ada","value":"{env.A_LONG_VARIABLE}","tags":["{env.A_LONG_VARIABLE}"]}`
-	got := s.send(t, "PUT", "/dgate/api/v1/key/a/new", body, "Authorization", "Bearer "+textOf("signup"))
+	got := s.send(t, "PUT", "/dgate/api/v1/key/a/new", body, "Authorization", "Bearer "+tokenValue("signup"))
 	if got.status != http.StatusCreated {
 		t.Errorf("PUT of a key with a variable = %d %s, want 201", got.status, got.body)
 	}
@@ -129,7 +129,14 @@ func TestKeysOfConsumer(t *testing.T) {
 		"a&consumer=ad":    `[]`,
 		"a&consumer=":      `[]`,
 	} {
-		got := s.send(t, "GET", "/dgate/api/v1/key?namespace="+query, "", "Authorization", "Bearer "+textOf("signup"))
+		got := s.send(
+			t,
+			"GET",
+			"/dgate/api/v1/key?namespace="+query,
+			"",
+			"Authorization",
+			"Bearer "+tokenValue("signup"),
+		)
 		if gjson.Get(got.body, "data.#.name").Raw != want {
 			t.Errorf("%s: %s, want %s", query, got.body, want)
 		}

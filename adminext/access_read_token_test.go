@@ -19,7 +19,7 @@ func TestReadTokenCannotGuess(t *testing.T) {
 	otherCert, otherKey := resourcetest.Certificate(t, "shop.example")
 	const right, wrong = "the-stored-value-0123", "another-value-0123456"
 	s := serveSite(t, admintest.New(t), &adminext.Site{RequireToken: true})
-	local := s.local(t)
+	local := s.serveLocally(t)
 	local.setUp(t, `PUT /dgate/api/v1/namespace/a {}`, `PUT /dgate/api/v1/secret/a/s {"data":"`+right+`"}`,
 		`PUT /dgate/api/v1/consumer/a/c {}`, `PUT /dgate/api/v1/key/a/k {"consumer":"c","value":"`+right+`"}`,
 		fmt.Sprintf(`PUT /dgate/api/v1/domain/a/d {"patterns":["shop.example"],"cert":%q,"key":%q}`, cert, key),
@@ -30,7 +30,7 @@ func TestReadTokenCannotGuess(t *testing.T) {
 		quoted, _ := json.Marshal(guess)
 		body := `{"operations":[{"kind":"` + kind + `","put":{` + strings.ReplaceAll(fields, "GUESS", string(quoted)) +
 			`}}]}`
-		return s.send(t, "POST", "/dgate/api/v1/apply"+query, body, "Authorization", "Bearer "+textOf(who))
+		return s.send(t, "POST", "/dgate/api/v1/apply"+query, body, "Authorization", "Bearer "+tokenValue(who))
 	}
 
 	version := regexp.MustCompile(`,"version":\d+`)

@@ -32,11 +32,11 @@ func serveSite(t *testing.T, app *admintest.App, site *adminext.Site) *server {
 	return &server{app, srv.URL, srv.Client().Transport}
 }
 
-// textOf is the text of the token that a test has under this name.
-func textOf(name string) string { return "text-of-the-token-" + name }
+// tokenValue is the text of the token that a test has under this name.
+func tokenValue(name string) string { return "text-of-the-token-" + name }
 
-// local is the same API on the machine of the node, where nobody needs a token.
-func (s *server) local(t *testing.T) *server {
+// serveLocally serves the same API on the machine of the node, where nobody needs a token.
+func (s *server) serveLocally(t *testing.T) *server {
 	t.Helper()
 	srv := httptest.NewServer(s.Handler())
 	t.Cleanup(srv.Close)
@@ -56,7 +56,7 @@ func (s *server) putTokens(t *testing.T, tokens ...string) {
 		s.setUp(
 			t,
 			"PUT /dgate/api/v1/token/"+name+` {"role":"`+words[0]+`","namespaces":[`+namespaces+`],"value":"`+
-				textOf(name)+`"}`,
+				tokenValue(name)+`"}`,
 		)
 	}
 }
@@ -68,7 +68,7 @@ func (s *server) status(t *testing.T, method, path, token string) (int, string) 
 	defer cancel()
 	req := newRequest(t, method, s.url+path).WithContext(ctx)
 	if token != "" {
-		req.Header.Set("Authorization", "Bearer "+textOf(token))
+		req.Header.Set("Authorization", "Bearer "+tokenValue(token))
 	}
 
 	resp, err := s.transport.RoundTrip(req)
@@ -85,10 +85,10 @@ func (s *server) status(t *testing.T, method, path, token string) (int, string) 
 	return resp.StatusCode, string(text[:n])
 }
 
-// needed is the least token for an endpoint, by what people would expect of it: no token for health checks and the
-// files of the console; read for what shows, write for what changes resources, admin for tokens and the cluster.
+// leastTokenFor is the least token for an endpoint, by what people would expect of it: no token for health checks and
+// the files of the console; read for what shows, write for what changes resources, admin for tokens and the cluster.
 // What is about all namespaces has a star.
-func needed(endpoint string) string {
+func leastTokenFor(endpoint string) string {
 	method, path, _ := strings.Cut(endpoint, " /dgate")
 	shows := method == "GET" || path == "/api/v1/unlisted" ||
 		slices.Contains([]string{"/api/v1/explain", "/raftadmin/VerifyLeader", "/raftadmin/Barrier"}, path)
@@ -143,13 +143,13 @@ func TestRoles(t *testing.T) {
 	}
 
 	s := serveSite(t, admintest.New(t), &adminext.Site{RequireToken: true})
-	local := s.local(t)
+	local := s.serveLocally(t)
 	local.setUp(t, `PUT /dgate/api/v1/namespace/a {}`)
 	local.putTokens(t, "reader: read a", "readall: read", "writer: write a", "writeall: write", "root: admin")
 	path := strings.NewReplacer("{namespace}", "a", "{collection}", "c", "{index}", "1", "{", "", "}", "")
 
 	for _, endpoint := range adminext.Endpoints() {
-		need := needed(endpoint)
+		need := leastTokenFor(endpoint)
 		method, at, _ := strings.Cut(path.Replace(endpoint), " ")
 		switch {
 		case at == "/dgate": // which a site leaves to others

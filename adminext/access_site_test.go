@@ -29,7 +29,7 @@ func TestAccess(t *testing.T) {
 			adminext.Site{}, map[string]string{"": as(""), "reader": reader, "old": expired, "nobody": unknown},
 		},
 		"with a token": {
-			adminext.Site{Tokens: []string{textOf("line")}},
+			adminext.Site{Tokens: []string{tokenValue("line")}},
 			map[string]string{
 				"":       "a bearer token is needed",
 				"line":   as("token"),
@@ -43,7 +43,7 @@ func TestAccess(t *testing.T) {
 			map[string]string{"": first, "line": unknown, "reader": reader, "old": expired, "nobody": unknown},
 		},
 		"both of them": {
-			adminext.Site{RequireToken: true, Tokens: []string{textOf("line")}},
+			adminext.Site{RequireToken: true, Tokens: []string{tokenValue("line")}},
 			map[string]string{"": first, "line": as("token"), "reader": reader},
 		},
 	}
@@ -51,16 +51,17 @@ func TestAccess(t *testing.T) {
 	for name, tt := range sites {
 		t.Run(name, func(t *testing.T) {
 			s := serveSite(t, admintest.New(t), &tt.site)
-			local := s.local(t)
+			local := s.serveLocally(t)
 			local.putTokens(t, "reader: read default")
 			local.setUp(
-				t, `PUT /dgate/api/v1/token/old {"role":"admin","value":"`+textOf("old")+`","expiresAt":"2020-01-01"}`,
+				t,
+				`PUT /dgate/api/v1/token/old {"role":"admin","value":"`+tokenValue("old")+`","expiresAt":"2020-01-01"}`,
 			)
 
 			for token, want := range tt.want {
 				var headers []string
 				if token != "" {
-					headers = []string{"Authorization", "Bearer " + textOf(token)}
+					headers = []string{"Authorization", "Bearer " + tokenValue(token)}
 				}
 
 				got := s.send(t, "GET", "/dgate/access", "", headers...)
@@ -90,14 +91,14 @@ func TestAccess(t *testing.T) {
 func TestForeignBearer(t *testing.T) {
 	app := admintest.New(t)
 	s := &server{App: app}
-	s.local(t).putTokens(t, "reader: read default")
+	s.serveLocally(t).putTokens(t, "reader: read default")
 	for name, tt := range map[string]struct {
 		bearer, user, want string
 	}{
 		"of an identity provider": {"eyJhbGciOi.e30.c2ln", "", `"role":"admin"`},
 		"with a user":             {"dgate_laptop_key", "ada", `"author":"ada","role":"admin"`},
 		"one that was deleted":    {"dgate_ci_gone", "", `"code":"unauthorized"`},
-		"a stored one":            {textOf("reader"), "ada", `"author":"token/reader","role":"read"`},
+		"a stored one":            {tokenValue("reader"), "ada", `"author":"token/reader","role":"read"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/dgate/access", http.NoBody)

@@ -14,7 +14,7 @@ import (
 )
 
 // Who makes a change is known by what has authenticated the request, and by nothing that it says itself.
-func TestOrigin(t *testing.T) {
+func TestAuthorComesFromAuthentication(t *testing.T) {
 	subject := &x509.Certificate{Subject: pkix.Name{CommonName: "ci", Organization: []string{"Shop"}}}
 	for name, tt := range map[string]struct {
 		change func(*http.Request) *http.Request
@@ -24,10 +24,10 @@ func TestOrigin(t *testing.T) {
 		"a user": {func(r *http.Request) *http.Request {
 			repl := caddy.NewReplacer()
 			repl.Set("http.auth.user.id", "ada")
-			return withSiteCredentials(r.WithContext(contextWith(r, repl)), siteCredentials{})
+			return withSiteCredentials(r.WithContext(contextWithReplacer(r, repl)), siteCredentials{})
 		}, state.Origin{Author: "ada"}},
 		"nobody, on a site": {func(r *http.Request) *http.Request {
-			return withSiteCredentials(r.WithContext(contextWith(r, caddy.NewReplacer())), siteCredentials{})
+			return withSiteCredentials(r.WithContext(contextWithReplacer(r, caddy.NewReplacer())), siteCredentials{})
 		}, state.Origin{}},
 		"a certificate": {func(r *http.Request) *http.Request {
 			r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{subject}}}

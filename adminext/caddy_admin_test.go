@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 )
 
-// mounted is the module in the kind of mux that Caddy puts it into.
-func mounted(t *testing.T) http.Handler {
+// newAdminMux is the module in the kind of mux that Caddy puts it into.
+func newAdminMux(t *testing.T) http.Handler {
 	t.Helper()
 	info, err := caddy.GetModule("admin.api.dgate")
 	if err != nil {
@@ -36,11 +36,11 @@ func mounted(t *testing.T) http.Handler {
 	return mux
 }
 
-// TestStarting has no config running, as when the admin endpoint is there and the apps start.
-func TestStarting(t *testing.T) {
+// TestUnavailableWhileCaddyStarts has no config running, as when the admin endpoint is there and the apps start.
+func TestUnavailableWhileCaddyStarts(t *testing.T) {
 	for _, path := range []string{"/dgate/api/v1/service", "/dgate/readyz"} {
 		w := httptest.NewRecorder()
-		mounted(t).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+		newAdminMux(t).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 		got := readError(t, answer{status: w.Code, body: w.Body.String()})
 		if w.Code != 503 {
 			t.Errorf("GET %s while starting = %d %s, want 503", path, w.Code, w.Body)
@@ -54,8 +54,8 @@ func TestStarting(t *testing.T) {
 	}
 }
 
-// TestMounted has a config running, without the app.
-func TestMounted(t *testing.T) {
+// TestAdminEndpointWithoutApp has a config running, without the app.
+func TestAdminEndpointWithoutApp(t *testing.T) {
 	if err := caddy.Load([]byte(`{"admin":{"disabled":true,"config":{"persist":false}}}`), true); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestMounted(t *testing.T) {
 		}
 	})
 
-	mux := mounted(t)
+	mux := newAdminMux(t)
 	tests := map[string]struct {
 		method, path string
 		status       int

@@ -22,7 +22,7 @@ func TestWarningBehindLogin(t *testing.T) {
 		login("/shop/*", admins) + "dgate_admin":                            anybody,
 		"route {\n dgate_admin\n" + login("", admins) + "}":                 anybody,
 	} {
-		logged, err := validate(t, "http://a {\n"+site+"\n}")
+		logged, err := validateCaddyfile(t, "http://a {\n"+site+"\n}")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,8 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
 )
 
-// validate provisions what a Caddyfile says, without running it, and gives the log.
-func validate(t *testing.T, caddyfile string) (logged string, err error) {
+// validateCaddyfile provisions what a Caddyfile says, without running it, and gives the log.
+func validateCaddyfile(t *testing.T, caddyfile string) (logged string, err error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "log")
 	source := "{\n\tadmin off\n\tauto_https off\n\tlog {\n\t\toutput file " + file + "\n\t}\n}\n" + caddyfile
@@ -44,8 +44,8 @@ func validate(t *testing.T, caddyfile string) (logged string, err error) {
 
 const account = "basic_auth {\n me $2a$04$cfCSavfFTB8oj9IKy2hLiegA4F5RBQAFoPwrVRTFOjYy6uQ6kyhZG\n}\n"
 
-// TestWarning: whoever leaves the door open is told, as far as it can be known.
-func TestWarning(t *testing.T) {
+// TestUnprotectedSiteGetsWarning: whoever leaves the door open is told, as far as it can be known.
+func TestUnprotectedSiteGetsWarning(t *testing.T) {
 	t.Setenv("DGATE_TEST_TOKEN", "t")
 	ca := httptest.NewTLSServer(http.NotFoundHandler())
 	ca.Close()
@@ -96,7 +96,7 @@ func TestWarning(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			logged, err := validate(t, tt.caddyfile)
+			logged, err := validateCaddyfile(t, tt.caddyfile)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -120,7 +120,7 @@ func TestTokenMistakes(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			_, err := validate(t, ":8080 {\n dgate_admin {\n token "+tt.token+"\n }\n}")
+			_, err := validateCaddyfile(t, ":8080 {\n dgate_admin {\n token "+tt.token+"\n }\n}")
 			if err == nil || !strings.HasSuffix(err.Error(), tt.want) {
 				t.Errorf("%v, want %s", err, tt.want)
 			}
@@ -174,9 +174,9 @@ func TestSitePaths(t *testing.T) {
 	}
 }
 
-// TestRebinding: a page whose name was made to lead here is of the same origin, and all the same of
+// TestDNSRebinding: a page whose name was made to lead here is of the same origin, and all the same of
 // somebody else. Nothing runs here, so that what gets through is answered with 503.
-func TestRebinding(t *testing.T) {
+func TestDNSRebinding(t *testing.T) {
 	ctx, cancel := caddy.NewContext(caddy.Context{Context: t.Context()})
 	t.Cleanup(cancel)
 	const through, refused = http.StatusServiceUnavailable, http.StatusForbidden

@@ -22,11 +22,11 @@ const (
 	planPath  = applyPath + "?dryRun=true"
 )
 
-// operations is the body of an apply.
-func operations(ops ...string) string { return `{"operations":[` + strings.Join(ops, ",") + `]}` }
+// applyBody is the body of an apply.
+func applyBody(ops ...string) string { return `{"operations":[` + strings.Join(ops, ",") + `]}` }
 
-// actions are what an apply, or a dry run, says about each operation.
-func actions(t *testing.T, got answer) (all []string) {
+// readActions returns what an apply, or a dry run, says about each operation.
+func readActions(t *testing.T, got answer) (all []string) {
 	t.Helper()
 	var body struct {
 		Data struct {
@@ -60,7 +60,7 @@ func actions(t *testing.T, got answer) (all []string) {
 
 func TestApply(t *testing.T) {
 	s := newServer(t)
-	all := operations(
+	all := applyBody(
 		`{"kind":"route","put":{"name":"r","paths":["/r"],"methods":["GET"],"service":"s","namespace":"n"}}`,
 		`{"kind":"namespace","put":{"name":"n"},"ifVersion":0}`,
 		`{"kind":"service","put":{"name":"s","namespace":"n","urls":["http://a"]}}`,
@@ -73,26 +73,26 @@ func TestApply(t *testing.T) {
 		"created route n/r", "created namespace /n", "created service n/s", "created secret default/k",
 		"created collection default/c", "created document default/cd",
 	}
-	if diff := cmp.Diff(created, actions(t, s.send(t, "POST", planPath, all))); diff != "" {
+	if diff := cmp.Diff(created, readActions(t, s.send(t, "POST", planPath, all))); diff != "" {
 		t.Errorf("plan (-want +got):\n%s", diff)
 	}
 	if got := s.send(t, "GET", "/dgate/api/v1/namespace/n", ""); got.status != 404 {
 		t.Errorf("a plan has changed something: %s", got.body)
 	}
-	if diff := cmp.Diff(created, actions(t, s.send(t, "POST", applyPath, all))); diff != "" {
+	if diff := cmp.Diff(created, readActions(t, s.send(t, "POST", applyPath, all))); diff != "" {
 		t.Errorf("applied (-want +got):\n%s", diff)
 	}
 
 	again := strings.Replace(all, `"ifVersion":0`, `"ifVersion":null`, 1)
 	for _, path := range []string{planPath, applyPath} {
-		for _, action := range actions(t, s.send(t, "POST", path, again)) {
+		for _, action := range readActions(t, s.send(t, "POST", path, again)) {
 			if !strings.HasPrefix(action, "unchanged ") || strings.Count(action, " ") != 2 {
 				t.Errorf("%s again: %s", path, action)
 			}
 		}
 	}
 
-	next := operations(
+	next := applyBody(
 		`{"kind":"service","delete":{"namespace":"n","name":"s"}}`,
 		`{"kind":"route","put":{"name":"r","paths":["/r"],"methods":["GET","PUT"],"namespace":"n","stripPath":true}}`,
 		`{"kind":"secret","put":{"name":"k","data":"hunter3","tags":["a"]}}`,
@@ -109,7 +109,7 @@ func TestApply(t *testing.T) {
 	}
 
 	got := s.send(t, "POST", planPath, next)
-	if diff := cmp.Diff(want, actions(t, got)); diff != "" || strings.Contains(got.body, "hunter") {
+	if diff := cmp.Diff(want, readActions(t, got)); diff != "" || strings.Contains(got.body, "hunter") {
 		t.Errorf("plan (-want +got):\n%s\n%s", diff, got.body)
 	}
 	if !strings.Contains(got.body, `{"field":"methods","old":["GET"],"new":["GET","PUT"]}`) {
@@ -117,7 +117,7 @@ func TestApply(t *testing.T) {
 	}
 
 	got = s.send(t, "POST", applyPath, next)
-	actions(t, got)
+	readActions(t, got)
 	if got.header.Get("X-DGate-Index") == "0" {
 		t.Errorf("applied: %v", got.header)
 	}
@@ -139,12 +139,12 @@ func TestApplyMistakes(t *testing.T) {
 		"no operations":     {body: `{}`, code: "validation_failed", fields: []string{"operations"}},
 		"an unknown member": {body: `{"operation":[]}`, code: "bad_request", text: `unknown field "operation"`},
 		"more than one": {
-			body: operations(service) + "{}", code: "bad_request", text: "unexpected data after the object",
+			body: applyBody(service) + "{}", code: "bad_request", text: "unexpected data after the object",
 		},
 		"not UTF-8": {body: "{\"\xff\":1}", code: "bad_request", text: "not valid UTF-8"},
 		"brackets":  {body: strings.Repeat("[", 1<<20), code: "bad_request", text: "exceeded max depth"},
 		"deep in a resource": {
-			body: operations(
+			body: applyBody(
 				`{"kind":"document","put":{"id":"a","collection":"c","data":` + strings.Repeat("[", 70) +
 					strings.Repeat("]", 70) + `}}`,
 			),
@@ -152,7 +152,7 @@ func TestApplyMistakes(t *testing.T) {
 			fields: []string{"operations[0].put"},
 		},
 		"of several kinds of mistakes": {
-			body: operations(
+			body: applyBody(
 				`{"kind":"srvice","put":{}}`, `{"kind":"service","put":{"urls":[1],"retires":2}}`, `{"kind":"service"}`,
 				`{"kind":"service","put":{},"delete":{}}`,
 				`{"kind":"service","delete":{"name":"a/b"}}`, `{"kind":"service","delete":{"id":"a"}}`,
@@ -167,25 +167,25 @@ func TestApplyMistakes(t *testing.T) {
 			},
 		},
 		"a kind with a slip": {
-			body:   operations(`{"kind":"srvice","put":{}}`),
+			body:   applyBody(`{"kind":"srvice","put":{}}`),
 			code:   "validation_failed",
 			fields: []string{"operations[0].kind"},
 			text:   "is not a kind of resource; did you mean service?",
 		},
 		"the name of a list": {
-			body:   operations(`{"kind":"services","put":{}}`),
+			body:   applyBody(`{"kind":"services","put":{}}`),
 			code:   "validation_failed",
 			fields: []string{"operations[0].kind"},
 			text:   "did you mean service?",
 		},
 		"another word": {
-			body:   operations(`{"kind":"upstream-pool","put":{}}`),
+			body:   applyBody(`{"kind":"upstream-pool","put":{}}`),
 			code:   "validation_failed",
 			fields: []string{"operations[0].kind"},
 			text:   "; the kinds are namespace, service, module, route, domain, collection, document, secret",
 		},
 		"of the resources themselves": {
-			body: operations(
+			body: applyBody(
 				`{"kind":"service","put":{"name":"s","urls":["ftp://a"]}}`,
 				`{"kind":"route","put":{"name":"r","paths":["/"],"methods":["a b"]}}`,
 			),
@@ -194,7 +194,7 @@ func TestApplyMistakes(t *testing.T) {
 			text:   "service default/s: urls[0] must have the scheme",
 		},
 		"of what they refer to": {
-			body: operations(
+			body: applyBody(
 				service,
 				`{"kind":"route","put":{"name":"r","paths":["/"],"methods":["GET"],"service":"none","modules":["none"]}}`,
 			),
@@ -203,32 +203,32 @@ func TestApplyMistakes(t *testing.T) {
 			text:   "route default/r: service not found: none",
 		},
 		"a secret without a value": {
-			body:   operations(service, `{"kind":"secret","put":{"name":"k","data":"**redacted**"}}`),
+			body:   applyBody(service, `{"kind":"secret","put":{"name":"k","data":"**redacted**"}}`),
 			code:   "validation_failed",
 			fields: []string{"operations[1].put.data"},
 		},
 		"a version that is past": {
-			body: operations(service, `{"kind":"namespace","put":{"name":"default"},"ifVersion":77}`),
+			body: applyBody(service, `{"kind":"namespace","put":{"name":"default"},"ifVersion":77}`),
 			code: "precondition_failed",
 			text: "namespace default: namespace default is at version",
 		},
 		"what is there": {
-			body: operations(`{"kind":"namespace","put":{"name":"default"},"ifVersion":0}`),
+			body: applyBody(`{"kind":"namespace","put":{"name":"default"},"ifVersion":0}`),
 			code: "precondition_failed",
 			text: "already exists",
 		},
 		"a delete of nothing": {
-			body: operations(service, `{"kind":"route","delete":{"name":"r"}}`),
+			body: applyBody(service, `{"kind":"route","delete":{"name":"r"}}`),
 			code: "not_found",
 			text: "route not found: r",
 		},
 		"a delete of what is used": {
-			body: operations(service, `{"kind":"namespace","delete":{"name":"default"}}`),
+			body: applyBody(service, `{"kind":"namespace","delete":{"name":"default"}}`),
 			code: "in_use",
 			text: "cannot delete namespace: default",
 		},
 		"more than one change has": {
-			body: operations(strings.Split(strings.TrimSuffix(strings.Repeat("{} ", state.MaxOps+1), " "), " ")...),
+			body: applyBody(strings.Split(strings.TrimSuffix(strings.Repeat("{} ", state.MaxOps+1), " "), " ")...),
 			code: "too_large",
 			text: "at most 10000 operations can be applied at once; apply",
 		},
@@ -266,7 +266,7 @@ func TestApplyMistakes(t *testing.T) {
 		})
 	}
 
-	if got := s.send(t, "POST", applyPath+"?dryRun=maybe", operations(service)); got.status != 400 {
+	if got := s.send(t, "POST", applyPath+"?dryRun=maybe", applyBody(service)); got.status != 400 {
 		t.Errorf("apply with dryRun=maybe = %d %s, want 400", got.status, got.body)
 	}
 	if got := s.send(t, "GET", applyPath, ""); got.status != 405 || got.header.Get("Allow") != "POST" {
@@ -286,7 +286,7 @@ func TestApplyRace(t *testing.T) {
 		var both sync.WaitGroup
 		for i := range answers {
 			both.Go(func() {
-				answers[i] = s.send(t, "POST", applyPath, operations(
+				answers[i] = s.send(t, "POST", applyPath, applyBody(
 					fmt.Sprintf(`{"kind":"service","put":{"name":%q,"urls":["http://%d"]},"ifVersion":0}`, name, i),
 					fmt.Sprintf(`{"kind":"namespace","put":{"name":"%s-%d"},"ifVersion":0}`, name, i),
 				))
@@ -324,7 +324,7 @@ func TestLargeApply(t *testing.T) {
 		ops = append(ops, fmt.Sprintf(`{"kind":"module","put":{"name":"m%d","payload":%q}}`, i, source))
 	}
 
-	if got := s.send(t, "POST", applyPath, operations(ops...)); got.status != 200 {
+	if got := s.send(t, "POST", applyPath, applyBody(ops...)); got.status != 200 {
 		t.Fatalf("apply of four large modules = %d %.200s, want 200", got.status, got.body)
 	}
 	if got := s.send(t, "GET", "/dgate/api/v1/module/default/m3", ""); got.status != 200 {
@@ -335,13 +335,13 @@ func TestLargeApply(t *testing.T) {
 // FuzzApply: whatever the body, the answer is JSON; what a dry run says will happen does.
 func FuzzApply(f *testing.F) {
 	for _, seed := range []string{
-		operations(),
-		operations(`{"kind":"namespace","put":{"name":"n"}}`, `{"kind":"namespace","delete":{"name":"n"}}`),
-		operations(
+		applyBody(),
+		applyBody(`{"kind":"namespace","put":{"name":"n"}}`, `{"kind":"namespace","delete":{"name":"n"}}`),
+		applyBody(
 			`{"kind":"route","put":{"name":"r","paths":["/r"],"methods":["GET"],"service":"s"}}`,
 			`{"kind":"service","put":{"name":"s","urls":["http://a"]}}`,
 		),
-		operations(
+		applyBody(
 			`{"kind":"document","delete":{"id":"d","collection":"c"},"ifVersion":3}`,
 			`{"kind":"collection","put":{"name":"c","schema":{}}}`,
 		),

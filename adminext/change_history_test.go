@@ -25,8 +25,8 @@ type past struct {
 	}
 }
 
-// pasts reads a list of transactions, or one.
-func pasts(t *testing.T, got answer) (all []past) {
+// readTransactions reads a list of transactions, or one.
+func readTransactions(t *testing.T, got answer) (all []past) {
 	t.Helper()
 	var list struct{ Data []past }
 	if json.Unmarshal([]byte(got.body), &list) == nil && got.status == 200 {
@@ -43,7 +43,7 @@ func pasts(t *testing.T, got answer) (all []past) {
 	return []past{one.Data}
 }
 
-func describe(all []past) (lines []string) {
+func describeTransactions(all []past) (lines []string) {
 	for _, p := range all {
 		line := p.Source
 		for _, c := range p.Changes {
@@ -75,17 +75,17 @@ func TestHistory(t *testing.T) {
 		`{"kind":"document","put":{"id":"d","collection":"c","data":{"x":1}}}`,
 		`{"kind":"service","delete":{"name":"s"}}`,
 	} {
-		if got := s.send(t, "POST", applyPath, operations(body), "X-DGate-Source", "command"); got.status != 200 {
+		if got := s.send(t, "POST", applyPath, applyBody(body), "X-DGate-Source", "command"); got.status != 200 {
 			t.Fatalf("apply of %s = %d %s, want 200", body, got.status, got.body)
 		}
 	}
 
-	all := pasts(t, s.send(t, "GET", "/dgate/history", ""))
+	all := readTransactions(t, s.send(t, "GET", "/dgate/history", ""))
 	if diff := cmp.Diff([]string{
 		"command deleted service s", "command changed document ", "command changed module m",
 		"command changed service s changed secret k",
 		" created collection c", " created secret k", " created module m", " created service s",
-	}, describe(all)); diff != "" {
+	}, describeTransactions(all)); diff != "" {
 		t.Fatalf("history (-want +got):\n%s", diff)
 	}
 
@@ -93,13 +93,13 @@ func TestHistory(t *testing.T) {
 		"limit=3": 3, fmt.Sprint("before=", all[5].Index): 2, "kind=secret": 2, "kind=services&name=s": 3,
 		"kind=service&name=s&limit=1": 1, "author=eve": 0, "namespace=other": 0,
 	} {
-		if got := pasts(t, s.send(t, "GET", "/dgate/history?"+query, "")); len(got) != want {
-			t.Errorf("history?%s lists %q, want %d transactions", query, describe(got), want)
+		if got := readTransactions(t, s.send(t, "GET", "/dgate/history?"+query, "")); len(got) != want {
+			t.Errorf("history?%s lists %q, want %d transactions", query, describeTransactions(got), want)
 		}
 	}
 
 	show := func(i int) string {
-		return describe(pasts(t, s.send(t, "GET", fmt.Sprint("/dgate/history/", all[i].Index), "")))[0]
+		return describeTransactions(readTransactions(t, s.send(t, "GET", fmt.Sprint("/dgate/history/", all[i].Index), "")))[0]
 	}
 	for i, want := range map[int]string{
 		0: `command deleted service s [urls ["http://b"]>] [retries 1>]`,
@@ -114,7 +114,7 @@ func TestHistory(t *testing.T) {
 	revert := func(i int, query string) answer {
 		return s.send(t, "POST", fmt.Sprintf("/dgate/history/%d/revert%s", all[i].Index, query), "")
 	}
-	if got := actions(t, revert(0, "?dryRun=true")); !cmp.Equal(got, []string{"created service default/s"}) {
+	if got := readActions(t, revert(0, "?dryRun=true")); !cmp.Equal(got, []string{"created service default/s"}) {
 		t.Errorf("dry run of reverting the deletion = %q, want only the service default/s created", got)
 	}
 	if got := s.send(t, "GET", api+"service/s", ""); got.status != 404 {
@@ -124,7 +124,7 @@ func TestHistory(t *testing.T) {
 		t.Errorf("revert of what has changed since = %d %s, want 400 with the code conflict", got.status, got.body)
 	}
 
-	if got := actions(t, revert(0, "")); !cmp.Equal(got, []string{"created service default/s"}) {
+	if got := readActions(t, revert(0, "")); !cmp.Equal(got, []string{"created service default/s"}) {
 		t.Errorf("revert of the deletion = %q, want only the service default/s created", got)
 	}
 
@@ -139,7 +139,7 @@ func TestHistory(t *testing.T) {
 		t.Errorf("second revert = %s, want it to say %q", again.body, want)
 	}
 
-	if got := pasts(t, s.send(t, "GET", "/dgate/history?limit=1", "")); got[0].Reverts != all[0].Index {
+	if got := readTransactions(t, s.send(t, "GET", "/dgate/history?limit=1", "")); got[0].Reverts != all[0].Index {
 		t.Errorf("latest transaction = %+v, want a revert of %d", got, all[0].Index)
 	}
 
@@ -147,7 +147,7 @@ func TestHistory(t *testing.T) {
 		t, "POST", "/dgate/history/rollback",
 		fmt.Sprintf(`{"kind":"service","key":{"name":"s"},"version":%d}`, all[7].Index),
 	)
-	if got := actions(t, got); !cmp.Equal(got, []string{"changed service default/s"}) {
+	if got := readActions(t, got); !cmp.Equal(got, []string{"changed service default/s"}) {
 		t.Errorf("rollback = %q, want only the service default/s changed", got)
 	}
 
@@ -175,15 +175,15 @@ func TestLargeTransaction(t *testing.T) {
 		ops = append(ops, fmt.Sprintf(`{"kind":"consumer","put":{"name":"c%d"}}`, i))
 	}
 
-	if got := s.send(t, "POST", applyPath, operations(ops...)); got.status != 200 {
+	if got := s.send(t, "POST", applyPath, applyBody(ops...)); got.status != 200 {
 		t.Fatalf("apply of 130 consumers = %d %s, want 200", got.status, got.body)
 	}
-	last := pasts(t, s.send(t, "GET", "/dgate/history", ""))[0]
+	last := readTransactions(t, s.send(t, "GET", "/dgate/history", ""))[0]
 	if len(last.Changes) != 100 || last.More != 30 {
 		t.Errorf("the list shows %d changes and omits %d, want 100 and 30", len(last.Changes), last.More)
 	}
 
-	whole := pasts(t, s.send(t, "GET", fmt.Sprint("/dgate/history/", last.Index), ""))[0]
+	whole := readTransactions(t, s.send(t, "GET", fmt.Sprint("/dgate/history/", last.Index), ""))[0]
 	if len(whole.Changes) != 130 || whole.More != 0 {
 		t.Errorf(
 			"the transaction by itself shows %d changes and omits %d, want 130 and 0",

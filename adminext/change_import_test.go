@@ -21,17 +21,17 @@ const (
 	uploadedServer = "servers: [{url: 'http://shop'}]\n"
 )
 
-// uploadOf returns the body of an import; more are further members.
-func uploadOf(content, more string) string {
+// importBody returns the body of an import; more are further members.
+func importBody(content, more string) string {
 	return `{"name":"f.yaml","content":"` + base64Of(content) + `"` + more + `}`
 }
 
 func TestImportFormats(t *testing.T) {
 	for name, tt := range map[string]struct{ format, body string }{
-		"resource file": {"resources", uploadOf(uploadedFile, "")},
-		"OpenAPI":       {"openapi", uploadOf(uploadedAPI+uploadedServer, "")},
-		"upstream":      {"openapi", uploadOf(uploadedAPI, `,"upstream":"http://shop"`)},
-		"Kong":          {"kong", uploadOf(uploadedKong, "")},
+		"resource file": {"resources", importBody(uploadedFile, "")},
+		"OpenAPI":       {"openapi", importBody(uploadedAPI+uploadedServer, "")},
+		"upstream":      {"openapi", importBody(uploadedAPI, `,"upstream":"http://shop"`)},
+		"Kong":          {"kong", importBody(uploadedKong, "")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t)
@@ -100,7 +100,7 @@ func TestImportErrors(t *testing.T) {
 		{"", "", "has no resources"},
 		{strings.Repeat("#", 4<<20+1), "", "larger than 4 MiB"},
 	} {
-		got := s.send(t, "POST", importPath, uploadOf(tt.content, tt.more))
+		got := s.send(t, "POST", importPath, importBody(tt.content, tt.more))
 		if got.status/100 != 4 {
 			t.Errorf("import of %.80q = %d %s, want a 4xx status", tt.content, got.status, got.body)
 		}
@@ -121,23 +121,30 @@ func TestImportErrors(t *testing.T) {
 
 func TestImportStaysInTheNamespacesOfTheToken(t *testing.T) {
 	s := serveSite(t, admintest.New(t), &adminext.Site{RequireToken: true})
-	local := s.local(t)
+	local := s.serveLocally(t)
 	local.setUp(t, `PUT /dgate/api/v1/namespace/a {}`)
 	local.putTokens(t, "writer: write a")
 
 	for body, want := range map[string]int{
-		uploadOf(uploadedFile, `,"namespace":"a"`): http.StatusOK,
-		uploadOf(
+		importBody(uploadedFile, `,"namespace":"a"`): http.StatusOK,
+		importBody(
 			uploadedKong, `,"namespace":"default"`,
 		): http.StatusForbidden,
-		uploadOf(
+		importBody(
 			"services: [{name: s, namespace: default, urls: ['http://s']}]", `,"namespace":"a"`,
 		): http.StatusForbidden,
-		uploadOf(
-			"tokens: [{name: t, role: admin, value: "+textOf("t")+"}]", `,"namespace":"a"`,
+		importBody(
+			"tokens: [{name: t, role: admin, value: "+tokenValue("t")+"}]", `,"namespace":"a"`,
 		): http.StatusForbidden,
 	} {
-		if got := s.send(t, "POST", importPath, body, "Authorization", "Bearer "+textOf("writer")); got.status != want {
+		if got := s.send(
+			t,
+			"POST",
+			importPath,
+			body,
+			"Authorization",
+			"Bearer "+tokenValue("writer"),
+		); got.status != want {
 			t.Errorf("%s: %d %s, want %d", body, got.status, got.body, want)
 		}
 	}
@@ -145,12 +152,12 @@ func TestImportStaysInTheNamespacesOfTheToken(t *testing.T) {
 
 func TestImportSecondWorkspace(t *testing.T) {
 	s := newServer(t)
-	s.send(t, "POST", importPath, uploadOf(uploadedKong+"_workspace: shop\n", ""))
+	s.send(t, "POST", importPath, importBody(uploadedKong+"_workspace: shop\n", ""))
 	got := s.send(
 		t,
 		"POST",
 		importPath,
-		uploadOf("{_format_version: '3.0', _workspace: b, routes: [{paths: [/b]}]}", ""),
+		importBody("{_format_version: '3.0', _workspace: b, routes: [{paths: [/b]}]}", ""),
 	)
 	if got.status != http.StatusBadRequest || !strings.Contains(got.body, "is from the workspace shop") {
 		t.Errorf("import of a second workspace = %d %s, want 400 that names the workspace shop", got.status, got.body)

@@ -156,7 +156,7 @@ func (m *revertMachine) send(method, path, body string) *httptest.ResponseRecord
 	return w
 }
 
-func (m *revertMachine) must(t *rapid.T, method, path, body string) *httptest.ResponseRecorder {
+func (m *revertMachine) mustSend(t *rapid.T, method, path, body string) *httptest.ResponseRecorder {
 	w := m.send(method, path, body)
 	if w.Code >= 300 {
 		t.Fatalf("%s %s = %d %s, want success", method, path, w.Code, w.Body)
@@ -164,8 +164,8 @@ func (m *revertMachine) must(t *rapid.T, method, path, body string) *httptest.Re
 	return w
 }
 
-// changed notes a change, and checks that all indexes of its response agree and can be waited for.
-func (m *revertMachine) changed(t *rapid.T, w *httptest.ResponseRecorder, after hosts) {
+// recordChange notes a change, and checks that all indexes of its response agree and can be waited for.
+func (m *revertMachine) recordChange(t *rapid.T, w *httptest.ResponseRecorder, after hosts) {
 	if maps.Equal(m.model, after) {
 		return
 	}
@@ -181,7 +181,7 @@ func (m *revertMachine) changed(t *rapid.T, w *httptest.ResponseRecorder, after 
 		t.Fatalf("X-DGate-Index is %d, and the body %s", index, w.Body)
 	}
 
-	m.must(t, "GET", fmt.Sprint("api/v1/service?index=", index), "")
+	m.mustSend(t, "GET", fmt.Sprint("api/v1/service?index=", index), "")
 	m.history = append(slices.Clip(m.history), printed{index, m.model, after})
 	m.model = after
 }
@@ -199,7 +199,7 @@ func drawService(t *rapid.T, in hosts, name string) string {
 func (m *revertMachine) put(t *rapid.T) {
 	name, after := drawName(t), maps.Clone(m.model)
 	path := rapid.SampledFrom([]string{"api/v1/service", "api/v1/service/default/" + name}).Draw(t, "path")
-	m.changed(t, m.must(t, "PUT", path, drawService(t, after, name)), after)
+	m.recordChange(t, m.mustSend(t, "PUT", path, drawService(t, after, name)), after)
 }
 
 func (m *revertMachine) delete(t *rapid.T) {
@@ -208,7 +208,7 @@ func (m *revertMachine) delete(t *rapid.T) {
 		t.Skip("no such service")
 	}
 	delete(after, name)
-	m.changed(t, m.must(t, "DELETE", "api/v1/service/default/"+name, ""), after)
+	m.recordChange(t, m.mustSend(t, "DELETE", "api/v1/service/default/"+name, ""), after)
 }
 
 // apply changes several services, at once or by promoting a candidate.
@@ -221,12 +221,12 @@ func (m *revertMachine) apply(t *rapid.T) {
 
 	body := `{"operations": [` + strings.Join(ops, ",") + `]}`
 	if maps.Equal(m.model, after) || rapid.Bool().Draw(t, "at once") {
-		m.changed(t, m.must(t, "POST", "api/v1/apply", body), after)
+		m.recordChange(t, m.mustSend(t, "POST", "api/v1/apply", body), after)
 		return
 	}
 
-	m.must(t, "PUT", "candidate?canary=5", body)
-	m.changed(t, m.must(t, "POST", "candidate/promote", ""), after)
+	m.mustSend(t, "PUT", "candidate?canary=5", body)
+	m.recordChange(t, m.mustSend(t, "POST", "candidate/promote", ""), after)
 }
 
 func (m *revertMachine) revert(t *rapid.T) {
@@ -251,11 +251,14 @@ func (m *revertMachine) revert(t *rapid.T) {
 		}
 	}
 
-	m.changed(t, m.must(t, "POST", path, ""), after)
+	m.recordChange(t, m.mustSend(t, "POST", path, ""), after)
 }
 
 func (m *revertMachine) backup(t *rapid.T) {
-	m.backups = append(m.backups, savedModel{m.must(t, "POST", "cluster/backup", "").Body.String(), m.model, m.history})
+	m.backups = append(
+		m.backups,
+		savedModel{m.mustSend(t, "POST", "cluster/backup", "").Body.String(), m.model, m.history},
+	)
 }
 
 func (m *revertMachine) restore(t *rapid.T) {
@@ -267,7 +270,7 @@ func (m *revertMachine) restore(t *rapid.T) {
 		m.newCluster(t)
 	}
 
-	index := m.must(t, "POST", "cluster/restore", b.data).Header().Get("X-DGate-Index")
+	index := m.mustSend(t, "POST", "cluster/restore", b.data).Header().Get("X-DGate-Index")
 	w := m.send(http.MethodPost, "history/"+index+"/revert", "")
 	if !strings.Contains(w.Body.String(), "restored a backup") {
 		t.Fatalf("index %s is not that of the restore: %d %s", index, w.Code, w.Body)
@@ -284,7 +287,7 @@ func (m *revertMachine) check(t *rapid.T) {
 		}
 	}
 
-	if err := json.Unmarshal(m.must(t, "GET", "api/v1/service", "").Body.Bytes(), &list); err != nil {
+	if err := json.Unmarshal(m.mustSend(t, "GET", "api/v1/service", "").Body.Bytes(), &list); err != nil {
 		t.Fatal(err)
 	}
 	got := hosts{}

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// three are the members of a cluster of three, of which the first leads.
-func three(a *admintest.App) {
+// withThreeMembers gives the cluster three members, of which the first leads.
+func withThreeMembers(a *admintest.App) {
 	a.Others.List = nil
 	for _, id := range []string{"n1", "n2", "n3"} {
 		a.Others.List = append(a.Others.List, adminext.Member{
@@ -27,7 +27,7 @@ func three(a *admintest.App) {
 
 func TestClusterOperations(t *testing.T) {
 	cutOff := func(a *admintest.App) {
-		three(a)
+		withThreeMembers(a)
 		a.Others.List[0].Problem = "it does not follow the leader"
 	}
 
@@ -46,27 +46,33 @@ func TestClusterOperations(t *testing.T) {
 		},
 		"leave": {"POST", "cluster/leave", "", nil, 200, "leave", `"members"`},
 		"remove by id": {
-			"POST", "cluster/remove", `{"id":"n2"}`, three, 200, "remove n2 force=false", "",
+			"POST", "cluster/remove", `{"id":"n2"}`, withThreeMembers, 200, "remove n2 force=false", "",
 		},
 		"remove by name, whatever": {
-			"POST", "cluster/remove", `{"id":"name-n3","force":true}`, three, 200, "remove n3 force=true", "",
+			"POST",
+			"cluster/remove",
+			`{"id":"name-n3","force":true}`,
+			withThreeMembers,
+			200,
+			"remove n3 force=true",
+			"",
 		},
 		"remove by address": {
-			"POST", "cluster/remove", `{"id":"n2:7373"}`, three, 200, "remove n2 force=false", "",
+			"POST", "cluster/remove", `{"id":"n2:7373"}`, withThreeMembers, 200, "remove n2 force=false", "",
 		},
 		"remove as the Rust successor": {
-			"DELETE", "cluster/members/n2?force=true", "", three, 200, "remove n2 force=true", "",
+			"DELETE", "cluster/members/n2?force=true", "", withThreeMembers, 200, "remove n2 force=true", "",
 		},
-		"remove nobody": {"POST", "cluster/remove", "", three, 400, "", "id must name"},
+		"remove nobody": {"POST", "cluster/remove", "", withThreeMembers, 400, "", "id must name"},
 		"remove a stranger": {
-			"POST", "cluster/remove", `{"id":"n9"}`, three, 404, "",
+			"POST", "cluster/remove", `{"id":"n9"}`, withThreeMembers, 404, "",
 			"members: n1 (name-n1), n2 (name-n2), n3 (name-n3)",
 		},
 		"what would leave no majority": {
 			"POST",
 			"cluster/remove",
 			`{"id":"n2"}`,
-			refusing(resource.Conflict, "no majority"),
+			withClusterError(resource.Conflict, "no majority"),
 			409,
 			"remove n2 force=false",
 			"no majority",
@@ -75,17 +81,17 @@ func TestClusterOperations(t *testing.T) {
 			"POST",
 			"cluster/remove",
 			`{"id":"n2"}`,
-			refusing(resource.NoLeader, "no leader"),
+			withClusterError(resource.NoLeader, "no leader"),
 			503,
 			"remove n2 force=false",
 			"no leader",
 		},
 		"transfer to anybody": {
-			"POST", "cluster/transfer", "", three, 200, `transfer to ""`, `"faultTolerance":1`,
+			"POST", "cluster/transfer", "", withThreeMembers, 200, `transfer to ""`, `"faultTolerance":1`,
 		},
 		"status while cut off": {"GET", "cluster/status", "", cutOff, 200, "", `"faultTolerance":0`},
 		"transfer to a name": {
-			"POST", "cluster/transfer", `{"id":"name-n2"}`, three, 200, `transfer to "n2"`, "",
+			"POST", "cluster/transfer", `{"id":"name-n2"}`, withThreeMembers, 200, `transfer to "n2"`, "",
 		},
 		"recover without meaning it": {"POST", "cluster/recover", "", nil, 400, "", "permanently excludes"},
 		"recover": {
@@ -101,59 +107,76 @@ func TestClusterOperations(t *testing.T) {
 			"all of it",
 		},
 		"backup that cannot be": {
-			"GET", "cluster/backup", "", refusing(resource.Overloaded, "too busy"), 503, "backup", "too busy",
+			"GET", "cluster/backup", "", withClusterError(resource.Overloaded, "too busy"), 503, "backup", "too busy",
 		},
 		"restore": {"POST", "cluster/restore", "all of it", nil, 200, "restore", `"members"`},
 		"restore that cannot be": {
 			"POST",
 			"cluster/restore",
 			"half of it",
-			refusing(resource.ValidationFailed, "it has no end"),
+			withClusterError(resource.ValidationFailed, "it has no end"),
 			400,
 			"restore",
 			"it has no end",
 		},
 		"a method that is not there": {"GET", "cluster/join", "", nil, 405, "", "method not allowed"},
 		"v1: configuration": {
-			"POST", "raftadmin/GetConfiguration", "{}", three, 200, "",
+			"POST", "raftadmin/GetConfiguration", "{}", withThreeMembers, 200, "",
 			`{"suffrage":"voter","id":"n1","address":"n1:7373"}`,
 		},
 		"v1: state": {
-			"POST", "raftadmin/State", "", three, 200, "", `{"index":0,"State":"leader"}`,
+			"POST", "raftadmin/State", "", withThreeMembers, 200, "", `{"index":0,"State":"leader"}`,
 		},
-		"v1: leader": {"GET", "raftadmin/Leader", "", three, 200, "", `{"id":"n1","address":""}`},
-		"v1: stats":  {"GET", "raftadmin/stats", "", three, 200, "", `"num_peers":"2"`},
-		"v1: readyz": {"GET", "raftadmin/readyz", "", three, 200, "", `"status":"ok"`},
+		"v1: leader": {"GET", "raftadmin/Leader", "", withThreeMembers, 200, "", `{"id":"n1","address":""}`},
+		"v1: stats":  {"GET", "raftadmin/stats", "", withThreeMembers, 200, "", `"num_peers":"2"`},
+		"v1: readyz": {"GET", "raftadmin/readyz", "", withThreeMembers, 200, "", `"status":"ok"`},
 		"v1: remove": {
-			"POST", "raftadmin/RemoveServer", `{"id":"n2","prev_index":0}`, three, 202, "remove n2 force=false",
+			"POST",
+			"raftadmin/RemoveServer",
+			`{"id":"n2","prev_index":0}`,
+			withThreeMembers,
+			202,
+			"remove n2 force=false",
 			`"error":""`,
 		},
 		"v1: transfer": {
-			"POST", "raftadmin/LeadershipTransferToServer", `{"id":"n2","address":"n2:7373"}`, three, 202,
+			"POST", "raftadmin/LeadershipTransferToServer", `{"id":"n2","address":"n2:7373"}`, withThreeMembers, 202,
 			`transfer to "n2"`, "",
 		},
 		"v1: transfer by address": {
-			"POST", "raftadmin/LeadershipTransferToServer", `{"address":"n2:7373"}`, three, 202, `transfer to "n2"`, "",
+			"POST",
+			"raftadmin/LeadershipTransferToServer",
+			`{"address":"n2:7373"}`,
+			withThreeMembers,
+			202,
+			`transfer to "n2"`,
+			"",
 		},
 		"v1: prev_index, strictly": {
-			"POST", "raftadmin/RemoveServer?strict=true", `{"id":"n2","prev_index":7}`, three, 400, "",
+			"POST", "raftadmin/RemoveServer?strict=true", `{"id":"n2","prev_index":7}`, withThreeMembers, 400, "",
 			"prev_index is ignored",
 		},
-		"v1: barrier":  {"POST", "raftadmin/Barrier", "", three, 202, "", `"index"`},
-		"v1: snapshot": {"POST", "raftadmin/Snapshot", "", three, 202, "", `"index"`},
+		"v1: barrier":  {"POST", "raftadmin/Barrier", "", withThreeMembers, 202, "", `"index"`},
+		"v1: snapshot": {"POST", "raftadmin/Snapshot", "", withThreeMembers, 202, "", `"index"`},
 		"v1: a member is added again": {
-			"POST", "raftadmin/AddVoter", `{"id":"n2","address":"n2:7373"}`, three, 202, "", "",
+			"POST", "raftadmin/AddVoter", `{"id":"n2","address":"n2:7373"}`, withThreeMembers, 202, "", "",
 		},
 		"v1: servers add themselves": {
-			"POST", "raftadmin/AddVoter", `{"id":"n4","address":"n4:7373"}`, three, 400, "",
+			"POST", "raftadmin/AddVoter", `{"id":"n4","address":"n4:7373"}`, withThreeMembers, 400, "",
 			"set join to a member's address",
 		},
 		"v1: what there is not": {
-			"POST", "raftadmin/Explode", "", three, 400, "", `unknown command \"Explode\"`,
+			"POST", "raftadmin/Explode", "", withThreeMembers, 400, "", `unknown command \"Explode\"`,
 		},
-		"v1: the process is not ours": {"POST", "raftadmin/Shutdown", "", three, 400, "", "caddy stop"},
+		"v1: the process is not ours": {"POST", "raftadmin/Shutdown", "", withThreeMembers, 400, "", "caddy stop"},
 		"v1: a GET changes nothing": {
-			"GET", "raftadmin/LeadershipTransfer", "", three, 405, "", "method not allowed; this path supports POST",
+			"GET",
+			"raftadmin/LeadershipTransfer",
+			"",
+			withThreeMembers,
+			405,
+			"",
+			"method not allowed; this path supports POST",
 		},
 		"token": {
 			"GET",
@@ -168,7 +191,7 @@ func TestClusterOperations(t *testing.T) {
 			"GET",
 			"cluster/token",
 			"",
-			refusing(resource.Conflict, "no cluster secret"),
+			withClusterError(resource.Conflict, "no cluster secret"),
 			409,
 			"token",
 			"no cluster secret",
@@ -196,10 +219,10 @@ func TestClusterOperations(t *testing.T) {
 	}
 }
 
-// refusing makes the cluster of three answer with an error.
-func refusing(code resource.Code, text string) func(*admintest.App) {
+// withClusterError makes the cluster of three answer with an error.
+func withClusterError(code resource.Code, text string) func(*admintest.App) {
 	return func(a *admintest.App) {
-		three(a)
+		withThreeMembers(a)
 		a.Others.Err = resource.Errorf(code, "%s", text)
 	}
 }
@@ -268,7 +291,7 @@ func TestBackupBreaksOff(t *testing.T) {
 	}
 }
 
-func TestNext(t *testing.T) {
+func TestNextStepForClusterStatus(t *testing.T) {
 	member := func(m adminext.Member) adminext.Member {
 		m.Storage, m.Role = "ok", "voter"
 		return m
@@ -424,7 +447,7 @@ func TestNext(t *testing.T) {
 }
 
 func TestStatusSaysWhatIsNext(t *testing.T) {
-	s := newServer(t, three, func(a *admintest.App) { a.Others.List[2].Reachable = false })
+	s := newServer(t, withThreeMembers, func(a *admintest.App) { a.Others.List[2].Reachable = false })
 	var body struct{ Data adminext.Status }
 	if err := json.Unmarshal([]byte(s.send(t, "GET", "/dgate/cluster/status", "").body), &body); err != nil {
 		t.Fatal(err)

@@ -2,8 +2,7 @@ package adminext
 
 import "testing"
 
-// TestTolerance counts the voters that answer.
-func TestTolerance(t *testing.T) {
+func TestFailureToleranceCountsReachableVoters(t *testing.T) {
 	t.Parallel()
 	up, down, edge := Member{
 		Role: "voter", Reachable: true,

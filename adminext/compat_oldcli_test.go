@@ -9,7 +9,7 @@ import (
 func TestOldCLIAndProjects(t *testing.T) {
 	const oldCLI = "DGate CLI v0.4.0"
 	s := newServer(t)
-	s.setUp(t, "POST "+applyPath+" "+operations(
+	s.setUp(t, "POST "+applyPath+" "+applyBody(
 		`{"kind":"consumer","put":{"name":"member"},"project":"shop"}`, `{"kind":"consumer","put":{"name":"free"}}`,
 	))
 
@@ -23,7 +23,7 @@ func TestOldCLIAndProjects(t *testing.T) {
 	}
 
 	for name, want := range map[string]int{"member": http.StatusBadRequest, "free": http.StatusOK} {
-		body := operations(`{"kind":"consumer","delete":{"name":"` + name + `"}}`)
+		body := applyBody(`{"kind":"consumer","delete":{"name":"` + name + `"}}`)
 		got := s.send(
 			t,
 			"POST",

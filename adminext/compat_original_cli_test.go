@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// TestReplay sends what the original dgate-cli (v0.11.1) was recorded to send for each of its
+// TestRecordedRequestsOfOriginalCLI sends what the original dgate-cli (v0.11.1) was recorded to send for each of its
 // commands, in an order in which what they need exists. That client takes every status below 300
 // for a success, and reads the data in the envelope.
-func TestReplay(t *testing.T) {
+func TestRecordedRequestsOfOriginalCLI(t *testing.T) {
 	const payload = "ZXhwb3J0IGNvbnN0IHJlcXVlc3RIYW5kbGVyID0gKGN0eCkgPT4gY3R4LnJlc3BvbnNlKCkuc2VuZCgiaGkiKQo="
 	s := newServer(t)
 
@@ -202,7 +202,7 @@ func TestReplay(t *testing.T) {
 		if got.status != step.status {
 			t.Errorf("response to %s = %d %s, want %d", step.command, got.status, got.body, step.status)
 		}
-		if body := bare(got.body); !strings.Contains(body, step.data) {
+		if body := withoutMetadata(got.body); !strings.Contains(body, step.data) {
 			t.Errorf("response to %s = %s, want it to contain %s", step.command, body, step.data)
 		}
 		if step.data == "" && got.body != "" {

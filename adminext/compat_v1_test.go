@@ -203,7 +203,7 @@ func TestV1Answers(t *testing.T) {
 			if got.status != tt.status {
 				t.Errorf("status = %d, want %d", got.status, tt.status)
 			}
-			if diff := cmp.Diff(tt.want, bare(got.body)); diff != "" {
+			if diff := cmp.Diff(tt.want, withoutMetadata(got.body)); diff != "" {
 				t.Errorf("body (-want +got):\n%s", diff)
 			}
 

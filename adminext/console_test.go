@@ -44,7 +44,7 @@ func TestConsoleNeedsNoToken(t *testing.T) {
 }
 
 // Programs go on to get the banner.
-func TestFront(t *testing.T) {
+func TestRootServesConsoleOrBanner(t *testing.T) {
 	app := admintest.NewNode(t)
 	for accept, want := range map[string]string{
 		"*/*": "text/plain; charset=utf-8", "text/html,*/*;q=0.8": "text/html; charset=utf-8",

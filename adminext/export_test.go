@@ -10,8 +10,8 @@ import (
 // Next returns the suggested actions for a status.
 var Next = operatorAdvice
 
-// contextWith is the context of a request with a replacer, as Caddy's server has it.
-func contextWith(r *http.Request, repl *caddy.Replacer) context.Context {
+// contextWithReplacer is the context of a request with a replacer, as Caddy's server has it.
+func contextWithReplacer(r *http.Request, repl *caddy.Replacer) context.Context {
 	return context.WithValue(r.Context(), caddy.ReplacerCtxKey, repl)
 }
 
@@ -40,5 +40,5 @@ func WithBearer(r *http.Request, token string) *http.Request {
 func WithUser(r *http.Request, name string) *http.Request {
 	repl := caddy.NewReplacer()
 	repl.Set("http.auth.user.id", name)
-	return r.WithContext(contextWith(r, repl))
+	return r.WithContext(contextWithReplacer(r, repl))
 }

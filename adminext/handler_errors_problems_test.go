@@ -31,15 +31,15 @@ func TestTransactionListsProblems(t *testing.T) {
 		want []adminapi.Problem
 	}{
 		"one operation": {
-			body: operations(route),
+			body: applyBody(route),
 			want: []adminapi.Problem{{Text: missing.Text, Missing: missing.Missing}},
 		},
 		"rejected by the store": {
-			body: operations(service, route),
+			body: applyBody(service, route),
 			want: []adminapi.Problem{missing},
 		},
 		"also invalid": {
-			body: operations(badService, route),
+			body: applyBody(badService, route),
 			want: []adminapi.Problem{invalid, missing},
 		},
 	}

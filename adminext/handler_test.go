@@ -20,8 +20,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// TestPaths: what is not exactly a path of ours is not found, and never something else.
-func TestPaths(t *testing.T) {
+// TestOnlyExactPathsAreServed: what is not exactly a path of ours is not found, and never something else.
+func TestOnlyExactPathsAreServed(t *testing.T) {
 	tests := map[string]struct {
 		method, path string
 		status       int
@@ -260,7 +260,7 @@ func TestRequestDuringShutdown(t *testing.T) {
 	}
 }
 
-func TestOurFaults(t *testing.T) {
+func TestInternalErrorsAreLoggedAndHidden(t *testing.T) {
 	for name, code := range map[string]broken{"an error": {}, "a panic": {panics: true}} {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t, func(a *admintest.App) { a.Code = code })
@@ -295,7 +295,7 @@ func (warner) Check(context.Context, *state.DB, []change.Change) (lint.Findings,
 }
 func (warner) WaitUntilLive(context.Context, uint64) error { return nil }
 
-func TestWarnings(t *testing.T) {
+func TestPutResponseHasWarnings(t *testing.T) {
 	s := newServer(t, func(a *admintest.App) { a.Code = warner{} })
 	const warned = `"findings":[{"rule":"guard-removed","message":"a <service> and a requestHandler"}],` +
 		`"status_code":201,"warnings":["a <service> and a requestHandler"]}`
@@ -304,14 +304,14 @@ func TestWarnings(t *testing.T) {
 		"/namespace/a": `{"data":{"name":"a"},` + warned,
 	} {
 		got := s.send(t, "PUT", "/dgate/api/v1"+path, `{"name":"a"}`)
-		if diff := cmp.Diff(want, bare(got.body)); diff != "" {
+		if diff := cmp.Diff(want, withoutMetadata(got.body)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", path, diff)
 		}
 		s.send(t, "DELETE", "/dgate/api/v1/namespace/a", "")
 	}
 }
 
-func TestNoApp(t *testing.T) {
+func TestHandlerWithoutAppRespondsWithJSON(t *testing.T) {
 	gone := resource.Errorf(resource.NoLeader, "no dgate app is configured")
 	h := adminext.New(func() (adminext.App, error) { return nil, gone }, zap.NewNop())
 	for path, status := range map[string]int{

@@ -76,8 +76,8 @@ func (s *server) setUp(t *testing.T, requests ...string) {
 
 var metadata = regexp.MustCompile(`,"createdAt":"\d{4}-[^"]+Z","updatedAt":"\d{4}-[^"]+Z","version":\d+`)
 
-// bare is a body without what the original DGate did not have.
-func bare(body string) string { return metadata.ReplaceAllString(body, "") }
+// withoutMetadata is a body without what the original DGate did not have.
+func withoutMetadata(body string) string { return metadata.ReplaceAllString(body, "") }
 
 func base64Of(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 

@@ -351,7 +351,7 @@ func TestDocuments(t *testing.T) {
 				t.Errorf("status = %d, want %d", got.status, tt.status)
 			}
 
-			body := bare(got.body)
+			body := withoutMetadata(got.body)
 			if tt.status >= 400 {
 				readError(t, got)
 				body = body[:min(len(body), len(tt.want))]
@@ -363,9 +363,9 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-// TestPages: every document once and in order, whatever the size of the pages; and all of them go
+// TestDocumentPagination: every document once and in order, whatever the size of the pages; and all of them go
 // with one request.
-func TestPages(t *testing.T) {
+func TestDocumentPagination(t *testing.T) {
 	s := newServer(t)
 	s.setUp(
 		t, `PUT /dgate/api/v1/collection {"name":"c","visibility":"public"}`,

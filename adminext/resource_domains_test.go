@@ -101,7 +101,7 @@ func TestDomains(t *testing.T) {
 				if refused := readError(t, got); !strings.Contains(refused.Error, tt.want) {
 					t.Errorf("error %q, want %q", refused.Error, tt.want)
 				}
-			} else if diff := cmp.Diff(tt.want, bare(got.body)); diff != "" {
+			} else if diff := cmp.Diff(tt.want, withoutMetadata(got.body)); diff != "" {
 				t.Errorf("body (-want +got):\n%s", diff)
 			}
 

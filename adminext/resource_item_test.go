@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestItems(t *testing.T) {
+func TestItemEndpoints(t *testing.T) {
 	const s = `{"name":"s","urls":["http://a"],"namespace":"ns1","retries":3,"retryTimeout":0,"connectTimeout":0,"requestTimeout":0,"tlsSkipVerify":false,"http2Only":false}`
 	tests := map[string]struct {
 		method, path, body string
@@ -95,7 +95,7 @@ func TestItems(t *testing.T) {
 			if got.status != tt.status {
 				t.Errorf("status = %d, want %d", got.status, tt.status)
 			}
-			if diff := cmp.Diff(tt.want, bare(got.body)); diff != "" {
+			if diff := cmp.Diff(tt.want, withoutMetadata(got.body)); diff != "" {
 				t.Errorf("body (-want +got):\n%s", diff)
 			}
 

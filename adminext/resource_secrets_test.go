@@ -92,7 +92,7 @@ func TestSecrets(t *testing.T) {
 				if refused := readError(t, got); !strings.Contains(refused.Error, tt.want) {
 					t.Errorf("error %q, want %q", refused.Error, tt.want)
 				}
-			} else if diff := cmp.Diff(tt.want, bare(got.body)); diff != "" {
+			} else if diff := cmp.Diff(tt.want, withoutMetadata(got.body)); diff != "" {
 				t.Errorf("body (-want +got):\n%s", diff)
 			}
 

@@ -187,7 +187,7 @@ func TestHashOfIndex(t *testing.T) {
 	readers.Wait()
 }
 
-func TestCluster(t *testing.T) {
+func TestClusterEndpointsOfSingleNode(t *testing.T) {
 	s := newServer(t)
 	var status struct {
 		Data adminext.Status

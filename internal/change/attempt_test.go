@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-func TestWarnsOfWhatIsOver(t *testing.T) {
+func TestPastExpiryGetsWarning(t *testing.T) {
 	w := change.Writer{Trusted: true, Store: changetest.New(t)}
 	_, err := w.Put(t.Context(), &resource.Consumer{Name: "ada", Namespace: "default"}, state.Condition{})
 	if err != nil {

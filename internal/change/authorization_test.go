@@ -14,14 +14,14 @@ import (
 )
 
 // Whoever guards a context judges all that is done with it, whichever way, and before anything else is said.
-func TestGuarded(t *testing.T) {
+func TestAuthorizerJudgesEveryOperation(t *testing.T) {
 	w := change.Writer{Trusted: true, Store: changetest.New(t)}
-	if _, err := w.Apply(t.Context(), aService("a", "http://a")); err != nil {
+	if _, err := w.Apply(t.Context(), serviceChange("a", "http://a")); err != nil {
 		t.Fatal(err)
 	}
 
 	rec := &candidate.Record{Mode: candidate.Canary}
-	if _, err := w.StartCandidate(t.Context(), rec, aService("a", "http://b")); err != nil {
+	if _, err := w.StartCandidate(t.Context(), rec, serviceChange("a", "http://b")); err != nil {
 		t.Fatal(err)
 	}
 	errForbidden := errors.New("forbidden")
@@ -33,26 +33,26 @@ func TestGuarded(t *testing.T) {
 		return nil
 	})
 
-	mistaken := aService("b", "no URL")
+	mistaken := serviceChange("b", "no URL")
 	for name, do := range map[string]func(context.Context) error{
 		"apply": func(ctx context.Context) error {
-			_, err := w.Apply(ctx, mistaken, aService("a", "http://b"))
+			_, err := w.Apply(ctx, mistaken, serviceChange("a", "http://b"))
 			return err
 		},
 		"plan": func(ctx context.Context) error {
-			_, err := w.Plan(ctx, mistaken, aService("a", "http://b"))
+			_, err := w.Plan(ctx, mistaken, serviceChange("a", "http://b"))
 			return err
 		},
 		"put": func(ctx context.Context) error {
-			_, err := w.Put(ctx, aService("a", "").Object, state.Condition{})
+			_, err := w.Put(ctx, serviceChange("a", "").Object, state.Condition{})
 			return err
 		},
 		"delete": func(ctx context.Context) error {
-			_, err := w.Delete(ctx, aService("a", "").TargetKey(), state.Condition{})
+			_, err := w.Delete(ctx, serviceChange("a", "").TargetKey(), state.Condition{})
 			return err
 		},
 		"try": func(ctx context.Context) error {
-			_, err := w.StartCandidate(ctx, new(candidate.Record), aService("a", "http://b"))
+			_, err := w.StartCandidate(ctx, new(candidate.Record), serviceChange("a", "http://b"))
 			return err
 		},
 		"promote": func(ctx context.Context) error { _, _, err := w.Promote(ctx, rec.ID); return err },
@@ -68,7 +68,7 @@ func TestGuarded(t *testing.T) {
 
 func TestChangeWithoutAuthorizerIsRefused(t *testing.T) {
 	w := change.Writer{Store: changetest.New(t)}
-	c := aService("a", "http://a")
+	c := serviceChange("a", "http://a")
 
 	for name, do := range map[string]func(context.Context) error{
 		"apply":   func(ctx context.Context) error { _, err := w.Apply(ctx, c); return err },
@@ -124,7 +124,7 @@ func TestCallersOfProjectDocument(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			stored, _ := get(t, store, member.Key())
+			stored, _ := readStoredRecord(t, store, member.Key())
 			if got := resource.ProjectOf(stored.Data); got != tt.wantProject {
 				t.Errorf("the project is %q, want %q", got, tt.wantProject)
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-func aService(name, url string) change.Change {
+func serviceChange(name, url string) change.Change {
 	return change.Change{Object: &resource.Service{Name: name, Namespace: "default", URLs: []string{url}}}
 }
 
@@ -36,23 +36,27 @@ func TestPromote(t *testing.T) {
 		want      string // the error
 	}{
 		"as it was":            {},
-		"something else":       {meanwhile: []change.Change{aService("other", "http://o")}},
-		"what it changes":      {[]change.Change{aService("a", "http://c")}, "service a is at version"},
-		"what it leaves alone": {[]change.Change{aService("b", "http://c")}, "service b is at version"},
-		"what it creates":      {[]change.Change{aService("new", "http://c")}, "service already exists: new"},
+		"something else":       {meanwhile: []change.Change{serviceChange("other", "http://o")}},
+		"what it changes":      {[]change.Change{serviceChange("a", "http://c")}, "service a is at version"},
+		"what it leaves alone": {[]change.Change{serviceChange("b", "http://c")}, "service b is at version"},
+		"what it creates":      {[]change.Change{serviceChange("new", "http://c")}, "service already exists: new"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			store, seal := changetest.New(t), &sealer{}
 			w := change.Writer{Trusted: true, Store: &spy{t, store}, Sealer: seal}
-			if _, err := w.Apply(t.Context(), aService("a", "http://a"), aService("b", "http://b")); err != nil {
+			if _, err := w.Apply(
+				t.Context(),
+				serviceChange("a", "http://a"),
+				serviceChange("b", "http://b"),
+			); err != nil {
 				t.Fatal(err)
 			}
 
 			rec := &candidate.Record{Mode: candidate.Canary}
 			tried := []change.Change{
-				aService("a", "http://a2"),
-				aService("b", "http://b"),
-				aService("new", "http://n"),
+				serviceChange("a", "http://a2"),
+				serviceChange("b", "http://b"),
+				serviceChange("new", "http://n"),
 				{Object: secret("hunter2")},
 			}
 			if _, err := w.StartCandidate(t.Context(), rec, tried...); err != nil {
@@ -101,12 +105,12 @@ func TestPromote(t *testing.T) {
 	}
 }
 
-// TestOneCandidate: there is one at a time, and whoever wants another is told whose it is.
-func TestOneCandidate(t *testing.T) {
+// TestOneCandidateAtATime: there is one at a time, and whoever wants another is told whose it is.
+func TestOneCandidateAtATime(t *testing.T) {
 	w := change.Writer{Trusted: true, Store: changetest.New(t)}
 	var rec candidate.Record // the last one that has started
 	try := func(next candidate.Record, name string) error {
-		_, err := w.StartCandidate(t.Context(), &next, aService(name, "http://a"))
+		_, err := w.StartCandidate(t.Context(), &next, serviceChange(name, "http://a"))
 		if err == nil {
 			rec = next
 		}

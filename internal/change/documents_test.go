@@ -257,7 +257,7 @@ func TestRacingSchemas(t *testing.T) {
 					t.Errorf("write %d of writer %d = %v, want no internal error", n, i, err)
 				}
 
-				if err := allValid(store.DB()); err != nil {
+				if err := validateAllDocuments(store.DB()); err != nil {
 					t.Errorf("validating all documents after write %d of writer %d: %v", n, i, err)
 				}
 			}
@@ -267,8 +267,8 @@ func TestRacingSchemas(t *testing.T) {
 	wg.Wait()
 }
 
-// allValid checks every document of the store.
-func allValid(db *state.DB) error {
+// validateAllDocuments checks every document of the store.
+func validateAllDocuments(db *state.DB) error {
 	return db.View(func(r *state.Reader) error {
 		for rec, err := range r.List("document", "") {
 			if err != nil {
@@ -299,7 +299,7 @@ func allValid(db *state.DB) error {
 }
 
 // What earlier versions stored in another spelling is as it should be, and stays as it is.
-func TestOtherSpelling(t *testing.T) {
+func TestOlderJSONSpellingIsNoChange(t *testing.T) {
 	store := changetest.New(t)
 	w := change.Writer{Trusted: true, Store: store}
 	if _, err := w.Put(t.Context(), collection("c", ""), state.Condition{}); err != nil {

@@ -86,14 +86,14 @@ func (f *fleet) load(node string, mode change.LoadMode, words ...string) change.
 // command stores or, for a word without a value, deletes resources as the admin API does.
 func (f *fleet) command(words ...string) (warnings []string) {
 	f.Helper()
-	results, err := f.Apply(f.admin(), fleetChanges(words)...)
+	results, err := f.Apply(f.adminContext(), fleetChanges(words)...)
 	if err != nil {
 		f.Fatal(err)
 	}
 	return results.Warnings.Messages()
 }
 
-func (f *fleet) admin() context.Context {
+func (f *fleet) adminContext() context.Context {
 	return change.WithAuthorizer(f.Context(), func(*change.Change) error { return nil })
 }
 
@@ -320,7 +320,7 @@ func TestFileWarnings(t *testing.T) {
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1", "s2=1")
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1")
 	_, err := f.Plan(
-		change.WithStrictness(f.admin(), lint.Options{Strictness: lint.Strict}), fleetChanges([]string{"k"})...,
+		change.WithStrictness(f.adminContext(), lint.Options{Strictness: lint.Strict}), fleetChanges([]string{"k"})...,
 	)
 	if err == nil || !strings.Contains(err.Error(), "f.yaml") {
 		t.Errorf("a strict plan returns %v", err)

@@ -74,7 +74,7 @@ func TestSeveralProjects(t *testing.T) {
 				case words[0] == "canary":
 					f.must(
 						f.StartCandidate(
-							f.admin(),
+							f.adminContext(),
 							&candidate.Record{Mode: candidate.Canary},
 							fleetChanges(words[1:])...),
 					)

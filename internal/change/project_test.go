@@ -149,7 +149,7 @@ func (f *fleet) projectStep(action string, changes []change.Change) lint.Finding
 	files, mode := filesOf("shop", objs), change.LoadEdits
 	switch action {
 	case "cli", "member":
-		f.must(f.Apply(f.admin(), changes...))
+		f.must(f.Apply(f.adminContext(), changes...))
 		return nil
 	case "canary":
 		f.must(f.StartCandidate(f.Context(), &candidate.Record{Mode: candidate.Canary}, changes...))

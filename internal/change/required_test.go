@@ -27,7 +27,7 @@ func TestLoadMeetsRequirements(t *testing.T) {
 			f := newFleet(t, 16)
 			for _, step := range steps {
 				if step == "off" {
-					f.must(f.Apply(f.admin(), change.Change{Object: resource.InitialNamespace()}))
+					f.must(f.Apply(f.adminContext(), change.Change{Object: resource.InitialNamespace()}))
 					continue
 				}
 				words := strings.Fields(step)

@@ -19,8 +19,8 @@ import (
 
 const smallCounts = `{"properties":{"n":{"type":"integer","maximum":9}}}`
 
-// newCounts returns a store with the collection c, which has no schema, and its document d.
-func newCounts(t *testing.T) *fleet {
+// newFleetWithDocument returns a store with the collection c, which has no schema, and its document d.
+func newFleetWithDocument(t *testing.T) *fleet {
 	t.Helper()
 	f := newFleet(t, state.LevelSchemas)
 	f.must(f.Apply(t.Context(), put(collection("c", "")), put(document("c", "d", `{"n":1}`))))
@@ -40,7 +40,7 @@ func (f *fleet) wantSchema(want string) {
 	if c, _, err := state.Load[*resource.Collection](db, key); err != nil || string(c.Schema) != want {
 		f.Errorf("the collection is %+v, %v, want the schema %s", c, err, want)
 	}
-	if err := allValid(db); err != nil {
+	if err := validateAllDocuments(db); err != nil {
 		f.Error(err)
 	}
 	if _, found, err := db.Get(state.PendingSchemaKey(key)); found || err != nil {
@@ -129,7 +129,7 @@ func TestSchemaChange(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newCounts(t)
+			f := newFleetWithDocument(t)
 			f.must(f.Apply(t.Context(), tt.stored...))
 			before := f.store.DB().AppliedIndex()
 			_, planned := f.Plan(t.Context(), tt.changes...)
@@ -157,7 +157,7 @@ func TestOmittedSchema(t *testing.T) {
 	for origin, want := range map[state.Origin]string{
 		{}: smallCounts, {Source: "command"}: smallCounts, {Source: "file"}: "", {Reverts: 1}: "", {Rollback: true}: "",
 	} {
-		f := newCounts(t)
+		f := newFleetWithDocument(t)
 		f.must(f.Apply(t.Context(), put(collection("c", smallCounts))))
 		_, err := f.Apply(state.WithOrigin(t.Context(), origin), put(collection("c", "")))
 		f.wantSchema(want)
@@ -169,7 +169,7 @@ func TestOmittedSchema(t *testing.T) {
 
 // The collection is never quiet: a write precedes every step of the change.
 func TestSchemaChangeNeedsNoPause(t *testing.T) {
-	f := newCounts(t)
+	f := newFleetWithDocument(t)
 	store := &busy{Store: f.store, happens: func(n int) {
 		f.must(f.Apply(t.Context(), put(document("c", fmt.Sprint(n), `{"n":2}`)), increment("d", 1)))
 	}}
@@ -184,7 +184,7 @@ func TestSchemaChangeNeedsNoPause(t *testing.T) {
 func TestSchemaChangeYieldsToWriter(t *testing.T) {
 	for _, write := range []change.Change{put(document("c", "d", `{"n":10}`)), increment("d", 9)} {
 		for step := 1; step <= 2; step++ {
-			f := newCounts(t)
+			f := newFleetWithDocument(t)
 			w := change.Writer{Trusted: true, Store: &busy{Store: f.store, happens: func(n int) {
 				if n == step {
 					f.must(f.Apply(t.Context(), write))
@@ -199,7 +199,7 @@ func TestSchemaChangeYieldsToWriter(t *testing.T) {
 
 // A document that was validated before the change began arrives after the change has read all documents.
 func TestSchemaChangeWithWriteInFlight(t *testing.T) {
-	f := newCounts(t)
+	f := newFleetWithDocument(t)
 	late, err := state.Put(document("c", "late", `{"n":10}`), state.Condition{})
 	f.must(nil, err)
 	rec, _, err := f.store.DB().Get(collection("c", "").Key())
@@ -231,7 +231,7 @@ func (l *lagging) Barrier(context.Context) error {
 }
 
 func TestWriteOnNodeThatLacksTheNewSchema(t *testing.T) {
-	leader, follower := newCounts(t), newCounts(t)
+	leader, follower := newFleetWithDocument(t), newFleetWithDocument(t)
 	leader.must(leader.Apply(t.Context(), put(collection("c", smallCounts))))
 	w := change.Writer{Trusted: true, Store: &lagging{leader.store, follower.store.DB()}}
 	leader.must(w.Apply(t.Context(), put(document("c", "d", `{"n":2}`))))
@@ -239,7 +239,7 @@ func TestWriteOnNodeThatLacksTheNewSchema(t *testing.T) {
 
 // A node has crashed after the first step.
 func TestAbandonedSchemaChange(t *testing.T) {
-	f := newCounts(t)
+	f := newFleetWithDocument(t)
 	f.must(f.Apply(t.Context(), put(collection("c", objects))))
 	f.propose(state.Command{Ops: []state.Op{
 		{Key: state.PendingSchemaKey(collection("c", "").Key()), Data: []byte(`{"schema":` + smallCounts + `}`)},
@@ -258,7 +258,7 @@ func TestAbandonedSchemaChange(t *testing.T) {
 // Two nodes change the schema at once, as when they load resource files.
 func TestCompetingSchemaChanges(t *testing.T) {
 	for _, other := range []string{smallCounts, objects} {
-		f := newCounts(t)
+		f := newFleetWithDocument(t)
 		w := change.Writer{Trusted: true, Store: &busy{Store: f.store, happens: func(n int) {
 			if n == 2 {
 				f.must(f.Apply(t.Context(), put(collection("c", other))))
@@ -270,7 +270,7 @@ func TestCompetingSchemaChanges(t *testing.T) {
 }
 
 func TestSchemaChangeIsCheckedAgainAtPromotion(t *testing.T) {
-	f, rec := newCounts(t), &candidate.Record{Mode: candidate.Canary}
+	f, rec := newFleetWithDocument(t), &candidate.Record{Mode: candidate.Canary}
 	f.must(f.StartCandidate(t.Context(), rec, put(collection("c", smallCounts))))
 	f.must(f.Apply(t.Context(), put(document("c", "d", `{"n":10}`))))
 	_, _, err := f.Promote(t.Context(), rec.ID)
@@ -285,7 +285,7 @@ func TestSchemaChangeIsCheckedAgainAtPromotion(t *testing.T) {
 
 // The schema alternates while some clients write what both schemas accept, and one what only the wider one does.
 func TestSchemaChangesUnderLoad(t *testing.T) {
-	f := newCounts(t)
+	f := newFleetWithDocument(t)
 	var (
 		writers sync.WaitGroup
 		stop    atomic.Bool
@@ -319,7 +319,7 @@ func TestSchemaChangesUnderLoad(t *testing.T) {
 			t.Fatalf("exactly one must succeed, but the change got %v, and the write %v", changed, written)
 		}
 
-		f.must(nil, allValid(f.store.DB()))
+		f.must(nil, validateAllDocuments(f.store.DB()))
 		f.must(f.Apply(t.Context(), wide, put(document("c", "d", `{"n":1}`))))
 	}
 }

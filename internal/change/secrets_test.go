@@ -235,7 +235,7 @@ func TestSecretChangesMeanwhile(t *testing.T) {
 	}
 }
 
-func TestNoSealer(t *testing.T) {
+func TestSecretWithoutSealerIsRefused(t *testing.T) {
 	w := change.Writer{Trusted: true, Store: changetest.New(t)}
 	_, err := w.Put(t.Context(), secret("hunter2"), state.Condition{})
 	if resource.CodeOf(err) != resource.Internal ||

@@ -49,7 +49,7 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 				action, want, checked := strings.Cut(step, " -> ")
 				switch words := strings.Fields(action); words[0] {
 				case "canary":
-					f.must(f.StartCandidate(f.admin(), rec, fleetChanges(words[1:])...))
+					f.must(f.StartCandidate(f.adminContext(), rec, fleetChanges(words[1:])...))
 				case "unrecorded":
 					for _, c := range fleetChanges(words[1:]) {
 						key := resource.Key{
@@ -59,9 +59,9 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 					}
 
 				case "abort":
-					f.must(f.EndCandidate(f.admin(), rec.ID))
+					f.must(f.EndCandidate(f.adminContext(), rec.ID))
 				case "promote":
-					_, results, err := f.Promote(f.admin(), rec.ID)
+					_, results, err := f.Promote(f.adminContext(), rec.ID)
 					f.must(results, err)
 
 				case "cli":
@@ -97,7 +97,7 @@ func TestApplyOwnFiles(t *testing.T) {
 	}
 
 	ctx := state.WithOrigin(
-		change.WithStrictness(f.admin(), lint.Options{Strictness: lint.Strict}), state.Origin{Source: "file"},
+		change.WithStrictness(f.adminContext(), lint.Options{Strictness: lint.Strict}), state.Origin{Source: "file"},
 	)
 	for _, other := range []string{"s=3", "x=3", "x"} {
 		if _, err := f.Plan(ctx, fleetChanges([]string{other})...); err == nil ||
@@ -128,7 +128,7 @@ func TestRehearsalOfOwnFilesWarns(t *testing.T) {
 			return "A", []change.Listed{{Object: fleetObject("s=1")}, {Object: fleetObject("r=1")}}, nil
 		}
 
-		ctx := state.WithOrigin(f.admin(), state.Origin{Source: "file"})
+		ctx := state.WithOrigin(f.adminContext(), state.Origin{Source: "file"})
 		results, err := f.StartCandidate(
 			ctx, &candidate.Record{Mode: candidate.Rehearsal}, fleetChanges([]string{"s=1", route})...,
 		)
@@ -176,7 +176,7 @@ func TestPromotionChecks(t *testing.T) {
 
 		f.must(f.StartCandidate(
 			change.WithStrictness(
-				f.admin(),
+				f.adminContext(),
 				lint.Options{Strictness: lint.Strict},
 			),
 			rec,
@@ -260,7 +260,9 @@ func TestPromotionKeepsItsFindingOptions(t *testing.T) {
 			Mode: candidate.Canary, Share: 1, Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second},
 		}
 
-		f.must(f.StartCandidate(change.WithStrictness(f.admin(), tt.options), rec, change.Change{Object: service}))
+		f.must(
+			f.StartCandidate(change.WithStrictness(f.adminContext(), tt.options), rec, change.Change{Object: service}),
+		)
 		f.Code = code{check: func([]change.Change) (lint.Findings, error) {
 			return lint.Findings{tt.appears.New("a warning")}, nil
 		}}

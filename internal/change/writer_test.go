@@ -87,7 +87,7 @@ func TestPut(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestWriterRefusesInvalidChanges(t *testing.T) {
 	bad := service("bad name", "ftp://x")
 	bad.Namespace = "nowhere"
 	orphan := service("b", "http://b", "x")
@@ -227,13 +227,13 @@ func TestApplyIsAllOrNothing(t *testing.T) {
 	if resource.CodeOf(err) != resource.InUse {
 		t.Errorf("deleting a namespace that has a service = %v, want InUse", err)
 	}
-	_, found := get(t, store, service("t").Key())
+	_, found := readStoredRecord(t, store, service("t").Key())
 	if found {
 		t.Error("half of a refused command was applied")
 	}
 }
 
-func get(t *testing.T, store *changetest.Store, key resource.Key) (record state.Record, found bool) {
+func readStoredRecord(t *testing.T, store *changetest.Store, key resource.Key) (record state.Record, found bool) {
 	t.Helper()
 	err := store.DB().View(func(r *state.Reader) (err error) {
 		record, found, err = r.Get(key)
@@ -260,7 +260,7 @@ func TestStoredButNotLive(t *testing.T) {
 		t.Error("Put returned the index 0, want that of the stored change")
 	}
 
-	record, found := get(t, store, service("a").Key())
+	record, found := readStoredRecord(t, store, service("a").Key())
 	if !found {
 		t.Fatal("the service is missing after the timeout, want it stored")
 	}
@@ -294,7 +294,7 @@ func (b *behind) Barrier(ctx context.Context) error {
 	return err
 }
 
-func TestBehind(t *testing.T) {
+func TestLaggingNodeCatchesUpBeforeRefusing(t *testing.T) {
 	route := func(paths ...string) *resource.Route {
 		r := resource.MustKind("route").New().(*resource.Route)
 		r.Name, r.Namespace, r.Paths, r.Methods, r.Service = "r", "default", paths, []string{"GET"}, "s"

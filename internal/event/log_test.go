@@ -13,7 +13,7 @@ import (
 
 var errDown = errors.New("down")
 
-func expect(t *testing.T, events []Event, want ...string) {
+func wantSummaries(t *testing.T, events []Event, want ...string) {
 	t.Helper()
 	var got []string
 	for _, e := range events {
@@ -35,15 +35,15 @@ func TestFloodsKeepOtherEvents(t *testing.T) {
 	if n := len(l.Events()); n != MaxEvents {
 		t.Errorf("%d events", n)
 	}
-	expect(t, l.Events()[:1], "rare failing: down")
+	wantSummaries(t, l.Events()[:1], "rare failing: down")
 	for i := range MaxEvents {
 		l.Add(time.Now(), Changed, Subject{Task: strconv.Itoa(i)}, "")
 	}
 
-	expect(t, l.Failing(), "rare failing: down") // although its event is gone
+	wantSummaries(t, l.Failing(), "rare failing: down") // although its event is gone
 }
 
-func TestAttempts(t *testing.T) {
+func TestRecordAttemptReportsFailureAndRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l Log
 		s := Subject{Task: "mirror", Name: "http://ada:secret@copy/a?key=secret"}
@@ -53,14 +53,14 @@ func TestAttempts(t *testing.T) {
 			l.RecordAttempt(s, nil)
 		}
 
-		expect(t, l.Events(), failing, recovered, failing)
+		wantSummaries(t, l.Events(), failing, recovered, failing)
 		time.Sleep(settleTime)
 		l.RecordAttempt(s, nil)
-		expect(t, l.Failing())
+		wantSummaries(t, l.Failing())
 		l.RecordAttempt(s, errDown)
-		expect(t, l.Failing(), failing)
+		wantSummaries(t, l.Failing(), failing)
 		time.Sleep(failureLapse)
-		expect(t, l.Failing())
+		wantSummaries(t, l.Failing())
 	})
 }
 
@@ -73,7 +73,7 @@ func TestWarningsAreLimited(t *testing.T) {
 		time.Sleep(time.Minute)
 		l.Warn(Subject{Task: "a"}, "b", "0")
 		l.Warn(Subject{Task: "a"}, "b", "new")
-		expect(t, l.Events(), "a: b: 0", "a: b: 1", "a: b: 2", "a: b: 3", "a: b: 4", "a: b: new")
+		wantSummaries(t, l.Events(), "a: b: 0", "a: b: 1", "a: b: 2", "a: b: 3", "a: b: 4", "a: b: new")
 	})
 }
 
@@ -84,7 +84,7 @@ func TestWatch(t *testing.T) {
 	logger.Warn("cannot save", zap.String("file", "f"), zap.Error(errDown))
 	logger.With(TaskStateField("disk")).Error("full")
 	logger.Error("still full", TaskStateField("disk"))
-	expect(t, l.Failing(), "disk failing: still full")
+	wantSummaries(t, l.Failing(), "disk failing: still full")
 	logger.Info("fine", TaskStateField("disk"))
-	expect(t, l.Events(), "node: cannot save: file f, down", "disk failing: full", "disk recovered")
+	wantSummaries(t, l.Events(), "node: cannot save: file f, down", "disk failing: full", "disk recovered")
 }

@@ -14,8 +14,8 @@ import (
 
 const many = 100_000
 
-// clients are the names of many.
-func clients() []string {
+// clientNames returns the names of many clients.
+func clientNames() []string {
 	names := make([]string, many)
 	for i := range names {
 		names[i] = "client" + strconv.Itoa(i)
@@ -29,7 +29,7 @@ func keyOf(client string) Key {
 
 // BenchmarkDecision is what the policy asks for each request, the key included.
 func BenchmarkDecision(b *testing.B) {
-	names := clients()
+	names := clientNames()
 	for _, bb := range []struct {
 		name         string
 		limit, count int
@@ -58,13 +58,13 @@ func BenchmarkQuotas(b *testing.B) {
 	for i := range names {
 		names[i] = "client" + strconv.Itoa(i)
 	}
-	before, l, claim := heap(), New(), Claim{Rule: calendar.Rule(MaxLimit), Cost: 1, Pool: UserPool}
+	before, l, claim := liveHeapBytes(), New(), Claim{Rule: calendar.Rule(MaxLimit), Cost: 1, Pool: UserPool}
 	for _, name := range names {
 		claim.Key = keyOf(name)
 		l.Decide(&claim)
 	}
 
-	size := heap() - before
+	size := liveHeapBytes() - before
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		claim.Key = keyOf(names[i*7919%len(names)])
@@ -76,12 +76,12 @@ func BenchmarkQuotas(b *testing.B) {
 
 // BenchmarkCounters tells how much memory 100,000 counters take.
 func BenchmarkCounters(b *testing.B) {
-	names := clients()
+	names := clientNames()
 	for nodes := range 3 {
 		b.Run(fmt.Sprintf("%d nodes", nodes+1), func(b *testing.B) {
 			rule := NewRule(100, 0, time.Minute)
 			for b.Loop() {
-				before := heap()
+				before := liveHeapBytes()
 				l := New()
 				for _, name := range names {
 					l.Take(keyOf(name), rule)
@@ -92,17 +92,17 @@ func BenchmarkCounters(b *testing.B) {
 					for _, name := range names {
 						other.Take(keyOf(name), rule)
 					}
-					_ = other.everything(func(message []byte) error { return l.Hear("", message) })
+					_ = other.emitSnapshot(func(message []byte) error { return l.Hear("", message) })
 				}
 
-				b.ReportMetric(float64(heap()-before)/1e6, "MB")
+				b.ReportMetric(float64(liveHeapBytes()-before)/1e6, "MB")
 				runtime.KeepAlive(l)
 			}
 		})
 	}
 }
 
-func heap() uint64 {
+func liveHeapBytes() uint64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -112,7 +112,7 @@ func heap() uint64 {
 // BenchmarkMessages tells how many bytes another node is told of each client that was let through since the last time,
 // once and in each part of the window.
 func BenchmarkMessages(b *testing.B) {
-	names := clients()[:1000]
+	names := clientNames()[:1000]
 	for _, times := range []int{1, keptParts} {
 		b.Run(fmt.Sprintf("%d requests", times), func(b *testing.B) {
 			rule, size := NewRule(100, 0, time.Minute), 0
@@ -191,7 +191,7 @@ func BenchmarkValkey(b *testing.B) {
 	}
 
 	before := memory()
-	names := clients()
+	names := clientNames()
 	for _, name := range names {
 		take(name)
 	}

@@ -45,7 +45,7 @@ func TestCalendar(t *testing.T) {
 				}
 
 				time.Sleep(time.Until(end) - 1)
-				l = restarted(t, l)
+				l = reloadedFromDisk(t, l)
 				if l.Take(key, rule).Pass {
 					t.Error("a second request passes at the end")
 				}
@@ -55,7 +55,7 @@ func TestCalendar(t *testing.T) {
 					t.Error("no request passes in the next period")
 				}
 				time.Sleep(33 * 24 * time.Hour)
-				if left := restarted(t, l).Stats()[KeyPool].Counters; left != 0 {
+				if left := reloadedFromDisk(t, l).Stats()[KeyPool].Counters; left != 0 {
 					t.Errorf("%d counters outlive their periods", left)
 				}
 			})

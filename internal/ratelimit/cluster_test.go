@@ -48,7 +48,7 @@ type view struct {
 
 func (view) Level() int { return levelSums }
 
-func (l *Limiter) everything(tell func(message []byte) error) error {
+func (l *Limiter) emitSnapshot(tell func(message []byte) error) error {
 	return l.encodeCountsOf(allProcesses, tell)
 }
 
@@ -96,9 +96,9 @@ func (s *simulation) knownAt(p passed, node int) time.Duration {
 	return max(p.at+known, s.until+learned)
 }
 
-// TestCluster: whatever happens to a node, a request is only let through if fewer than the limit were in the window
-// before that the node can know of. And what was too much is made up for later.
-func TestCluster(t *testing.T) {
+// TestLimitHoldsAcrossNodes: whatever happens to a node, a request is only let through if fewer than the limit were in
+// the window before that the node can know of. And what was too much is made up for later.
+func TestLimitHoldsAcrossNodes(t *testing.T) {
 	const limit, window, end = 40, 8 * time.Second, 56 * time.Second
 	tests := map[string]simulation{
 		"all well":  {away: -1},
@@ -188,8 +188,8 @@ func (s *simulation) run(t *testing.T, size, limit int, window, end time.Duratio
 	return all
 }
 
-// TestMissed: a node hears later of what was let through while it could not be told.
-func TestMissed(t *testing.T) {
+// TestUnreachableNodeLearnsCountsLater: a node hears later of what was let through while it could not be told.
+func TestUnreachableNodeLearnsCountsLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var sharing sync.WaitGroup
@@ -227,7 +227,7 @@ func FuzzHear(f *testing.F) {
 	key, rule := NewKey("a"), NewRule(9, 0, time.Hour)
 	l := New()
 	l.Take(key, rule)
-	_ = l.everything(func(message []byte) error {
+	_ = l.emitSnapshot(func(message []byte) error {
 		f.Add(message)
 		return nil
 	})
@@ -246,6 +246,6 @@ func FuzzHear(f *testing.F) {
 			t.Errorf("Take after the message = %+v, want more within %s", d, longest)
 		}
 
-		_ = l.everything(func(message []byte) error { return New().Hear("a", message) })
+		_ = l.emitSnapshot(func(message []byte) error { return New().Hear("a", message) })
 	})
 }

@@ -44,7 +44,7 @@ func TestKeep(t *testing.T) {
 			l.Take(NewKey("short"), short)
 			other := New()
 			use(other, 1)
-			if err := other.everything(func(message []byte) error { return l.Hear("b", message) }); err != nil {
+			if err := other.emitSnapshot(func(message []byte) error { return l.Hear("b", message) }); err != nil {
 				t.Error(err)
 			}
 		})
@@ -83,8 +83,8 @@ func TestKeep(t *testing.T) {
 	})
 }
 
-// TestDamaged: a file that cannot be read is no reason not to start.
-func TestDamaged(t *testing.T) {
+// TestDamagedFileDoesNotPreventStart: a file that cannot be read is no reason not to start.
+func TestDamagedFileDoesNotPreventStart(t *testing.T) {
 	l, key, rule := New(), NewKey("a"), NewRule(10, 0, time.Hour)
 	path := filepath.Join(t.TempDir(), "limits")
 	l.Take(key, rule)
@@ -108,9 +108,9 @@ func TestDamaged(t *testing.T) {
 	}
 }
 
-// TestOftenRestarted: a quota that is used up is there again when its window is over, and a part of it, also if the
-// process did not run for that long at a time.
-func TestOftenRestarted(t *testing.T) {
+// TestQuotaRenewsDespiteFrequentRestarts: a quota that is used up is there again when its window is over, and a part of
+// it, also if the process did not run for that long at a time.
+func TestQuotaRenewsDespiteFrequentRestarts(t *testing.T) {
 	for _, window := range []time.Duration{24 * time.Hour, MaxWindow} {
 		synctest.Test(t, func(t *testing.T) {
 			path, began := filepath.Join(t.TempDir(), "limits"), time.Now()

@@ -23,7 +23,7 @@ func (h heirs) Tell(ctx context.Context, to string, message []byte) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	if !readable(h.level, message) {
+	if !readableAtLevel(h.level, message) {
 		return errMessage
 	}
 	return h.up.Hear("edge", message)

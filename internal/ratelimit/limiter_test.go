@@ -82,8 +82,8 @@ func TestBurst(t *testing.T) {
 	})
 }
 
-// TestNewLimit: another limit holds at once, and what has passed still counts.
-func TestNewLimit(t *testing.T) {
+// TestChangedLimitAppliesAtOnce: another limit holds at once, and what has passed still counts.
+func TestChangedLimitAppliesAtOnce(t *testing.T) {
 	l, key := New(), NewKey("a")
 	for _, step := range []struct {
 		limit, left int
@@ -95,8 +95,7 @@ func TestNewLimit(t *testing.T) {
 	}
 }
 
-// TestKeys: those that differ are counted apart.
-func TestKeys(t *testing.T) {
+func TestDifferentKeysAreCountedApart(t *testing.T) {
 	l, rule := New(), NewRule(1, 0, time.Hour)
 	for _, key := range []Key{NewKey("a", "b"), NewKey("ab"), NewKey("ab", "")} {
 		if !l.Take(key, rule).Pass || l.Take(key, rule).Pass {

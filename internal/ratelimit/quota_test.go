@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// restarted returns a limiter that has loaded the files of another.
-func restarted(t *testing.T, l *Limiter) *Limiter {
+// reloadedFromDisk returns a limiter that has loaded the files of another.
+func reloadedFromDisk(t *testing.T, l *Limiter) *Limiter {
 	t.Helper()
 	path, next := filepath.Join(t.TempDir(), "limits"), New()
 	if err := l.saveAll(path); err != nil {
@@ -23,7 +23,7 @@ func restarted(t *testing.T, l *Limiter) *Limiter {
 	return next
 }
 
-func sharing() *Limiter {
+func limiterWithPeers() *Limiter {
 	l := New()
 	l.hasPeers.Store(true)
 	return l
@@ -40,7 +40,7 @@ func sendUpdates(t *testing.T, from, to *Limiter) {
 
 func sendSnapshot(t *testing.T, from, to *Limiter) {
 	t.Helper()
-	if err := from.everything(func(message []byte) error { return to.Hear("", message) }); err != nil {
+	if err := from.emitSnapshot(func(message []byte) error { return to.Hear("", message) }); err != nil {
 		t.Error(err)
 	}
 }
@@ -50,20 +50,20 @@ func peek(l *Limiter, q Claim) Decision {
 	return l.Decide(&q)
 }
 
-// inShard returns keys of one shard.
-func inShard(i int) (key Key) {
+// keyInOneShard returns keys of one shard.
+func keyInOneShard(i int) (key Key) {
 	binary.LittleEndian.PutUint64(key[1:], uint64(i)) //nolint:gosec // positive
 	return key
 }
 
 // One shard stands for all: it has its share of a million quotas, with a wide margin.
-func TestPools(t *testing.T) {
+func TestFullPoolsEvictNoUserQuotas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const quotas, crowd = 2 * 1_000_000 / shardCount, 20_000
 		l, n := New(), 0
 		fill := func(count int, window time.Duration, pool Pool) {
 			for range count {
-				l.Decide(&Claim{Key: inShard(n), Rule: NewRule(1, 0, window), Cost: 1, Pool: pool})
+				l.Decide(&Claim{Key: keyInOneShard(n), Rule: NewRule(1, 0, window), Cost: 1, Pool: pool})
 				n++
 			}
 		}
@@ -84,12 +84,12 @@ func TestPools(t *testing.T) {
 			time.Sleep(2 * time.Hour)
 		}
 		for i := range quotas {
-			if peek(l, Claim{Key: inShard(i), Rule: NewRule(1, 0, MaxWindow), Pool: UserPool}).Pass {
+			if peek(l, Claim{Key: keyInOneShard(i), Rule: NewRule(1, 0, MaxWindow), Pool: UserPool}).Pass {
 				t.Fatalf("quota %d was evicted", i)
 			}
 		}
 
-		if s := restarted(t, l).Stats()[UserPool]; s.Counters != quotas || l.Stats()[UserPool].Evictions != 0 {
+		if s := reloadedFromDisk(t, l).Stats()[UserPool]; s.Counters != quotas || l.Stats()[UserPool].Evictions != 0 {
 			t.Errorf("after a restart: %+v", s)
 		}
 	})
@@ -99,7 +99,11 @@ func TestPools(t *testing.T) {
 func TestRefund(t *testing.T) {
 	for _, mixed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			a, b, q := sharing(), sharing(), Claim{Key: NewKey("a"), Rule: NewRule(100, 10, time.Hour), Cost: 2}
+			a, b, q := limiterWithPeers(), limiterWithPeers(), Claim{
+				Key:  NewKey("a"),
+				Rule: NewRule(100, 10, time.Hour),
+				Cost: 2,
+			}
 			a.SetMixed(mixed)
 			a.Decide(&q)
 			for i := range 50 {
@@ -129,7 +133,11 @@ func TestReset(t *testing.T) {
 
 	for _, rule := range []Rule{NewRule(10, 0, MaxWindow), monthly.Rule(10)} {
 		synctest.Test(t, func(t *testing.T) {
-			a, b, away, q := sharing(), sharing(), sharing(), Claim{Key: NewKey("a"), Rule: rule, Cost: 3}
+			a, b, away, q := limiterWithPeers(), limiterWithPeers(), limiterWithPeers(), Claim{
+				Key:  NewKey("a"),
+				Rule: rule,
+				Cost: 3,
+			}
 			receipt := a.Decide(&q).Receipt
 			b.Decide(&q)
 			away.Decide(&q)
@@ -141,7 +149,7 @@ func TestReset(t *testing.T) {
 			a.Refund(receipt)
 			time.Sleep(72 * time.Hour)
 
-			a, away = restarted(t, a), restarted(t, away)
+			a, away = reloadedFromDisk(t, a), reloadedFromDisk(t, away)
 			for _, l := range []*Limiter{a, b} {
 				sendSnapshot(t, away, l)
 			}
@@ -159,7 +167,7 @@ func TestReset(t *testing.T) {
 }
 
 // A rejected cost passes after the wait, and not before.
-func TestCostWait(t *testing.T) {
+func TestRejectedCostPassesAfterWait(t *testing.T) {
 	for _, burst := range []int{0, 7} {
 		synctest.Test(t, func(t *testing.T) {
 			l, q := New(), Claim{Key: NewKey("a"), Rule: NewRule(20, burst, time.Minute)}
@@ -187,7 +195,7 @@ func TestBurstAfterRestart(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 		sendSnapshot(t, l, joined)
-		for _, l := range []*Limiter{restarted(t, l), joined} {
+		for _, l := range []*Limiter{reloadedFromDisk(t, l), joined} {
 			if d := peek(l, q); !d.Pass || d.Used != 600 {
 				t.Errorf("decision of a node that has just learned the counts = %+v, want a pass with 600 used", d)
 			}
@@ -196,14 +204,14 @@ func TestBurstAfterRestart(t *testing.T) {
 }
 
 // While the cluster is mixed, messages and the main file have only the legacy kind, and nothing else is lost.
-func TestMixed(t *testing.T) {
+func TestOlderNodesGetOnlyLegacyFormat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		daily, err := LoadCalendar("day", "")
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		l, key, path := sharing(), NewKey("a"), filepath.Join(t.TempDir(), "limits")
+		l, key, path := limiterWithPeers(), NewKey("a"), filepath.Join(t.TempDir(), "limits")
 		l.SetMixed(true)
 		l.AddPosition(key, "first", time.Hour)
 		time.Sleep(5 * time.Hour)
@@ -218,18 +226,18 @@ func TestMixed(t *testing.T) {
 		}
 
 		l.encodeChanges(func(message []byte) { _ = check(message) })
-		_, _ = l.everything(check), l.saveAll(path)
+		_, _ = l.emitSnapshot(check), l.saveAll(path)
 		saved, _ := os.ReadFile(path)
 		_ = check(saved[9:])
 		if len(saved) != 9+int(saved[8]) {
 			t.Errorf("the file has several messages: %x", saved)
 		}
 
-		l = restarted(t, l)
+		l = reloadedFromDisk(t, l)
 		l.SetMixed(true)
 		l.SetMixed(false)
 		joined := New()
-		sendSnapshot(t, restarted(t, l), joined)
+		sendSnapshot(t, reloadedFromDisk(t, l), joined)
 		if joined.Take(key, daily.Rule(1)).Pass || !slices.Equal(joined.AppendPositions(nil, key), []string{"first"}) {
 			t.Error("a node that joins after the upgrade lacks a count or the position")
 		}

@@ -50,7 +50,7 @@ func TestRelayAfterKill(t *testing.T) {
 				key, rule := NewKey("a"), NewRule(9, 0, time.Hour)
 				c.Take(key, rule)
 				c.Reset(reset)
-				c.everything(func(message []byte) error { return a.Hear("c", message) })
+				c.emitSnapshot(func(message []byte) error { return a.Hear("c", message) })
 				s.nodes[2].Store(nil)
 
 				switch fate {

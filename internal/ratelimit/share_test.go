@@ -14,8 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 )
 
-// readable reports whether the release of a feature level accepts a message. The numbers are those of the releases.
-func readable(level int, message []byte) bool {
+// readableAtLevel reports whether the release of a feature level accepts a message. The numbers are those of the
+// releases.
+func readableAtLevel(level int, message []byte) bool {
 	switch {
 	case level >= 17 || message[0] <= 6:
 		return true
@@ -76,7 +77,7 @@ func (m member) Others() (names []string) {
 }
 
 func (m member) Tell(ctx context.Context, to string, message []byte) error {
-	if !readable(m.Level(), message) {
+	if !readableAtLevel(m.Level(), message) {
 		m.t.Errorf("level %d cannot read a message of the kind %d", m.Level(), message[0])
 	}
 	m.bytes.Add(int64(len(message)))
@@ -94,16 +95,16 @@ func (m member) Tell(ctx context.Context, to string, message []byte) error {
 	return l.(*Limiter).Hear(m.name, message)
 }
 
-// serve counts and bills one request against a monthly quota.
-func serve(l *Limiter, consumer, plan string) {
+// countAndBill counts and bills one request against a monthly quota.
+func countAndBill(l *Limiter, consumer, plan string) {
 	l.Take(NewKey(consumer), Months().Rule(MaxLimit))
 	e := quotaEntry(Account{Consumer: consumer}, Months())
 	e.Plan = plan
 	l.AddTotal(e, Amounts{Used: 1})
 }
 
-// served returns the lower of a consumer's counter and total.
-func served(l *Limiter, consumer string) int64 {
+// servedRequests returns the lower of a consumer's counter and total.
+func servedRequests(l *Limiter, consumer string) int64 {
 	all, _ := l.Totals("a", time.Now(), Span{})
 	for _, total := range all {
 		if total.Consumer == consumer {
@@ -113,12 +114,12 @@ func served(l *Limiter, consumer string) int64 {
 	return 0
 }
 
-// afterStarts returns a limiter that knows of one request to each of many earlier processes.
-func afterStarts(starts int) *Limiter {
+// limiterAfterStarts returns a limiter that knows of one request to each of many earlier processes.
+func limiterAfterStarts(starts int) *Limiter {
 	l := New()
 	for range starts {
 		earlier := New()
-		serve(earlier, "history", "")
+		countAndBill(earlier, "history", "")
 		earlier.Backup(l.Restore)
 	}
 	return l
@@ -136,7 +137,7 @@ func TestSharingKeepsUp(t *testing.T) {
 
 		t.Run(fmt.Sprintf("level %d, %s", level, roundTrip), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n, a, b := newNetwork(t, level, roundTrip), afterStarts(50+random.IntN(100)), New()
+				n, a, b := newNetwork(t, level, roundTrip), limiterAfterStarts(50+random.IntN(100)), New()
 				for user := range 2500 { // a snapshot that takes over a second
 					e := quotaEntry(Account{User: strconv.Itoa(user)}, Months())
 					e.Namespace = strings.Repeat("n", 500)
@@ -159,11 +160,15 @@ func TestSharingKeepsUp(t *testing.T) {
 						kill = n.join(strconv.Itoa(random.IntN(2)), New())
 					}
 
-					serve(a, "ada", strconv.Itoa(random.IntN(5)))
+					countAndBill(a, "ada", strconv.Itoa(random.IntN(5)))
 					checks.Go(func() {
 						time.Sleep(time.Second)
-						if served(b, "ada") <= count {
-							t.Errorf("a second after request %d, the peer knows of %d", count+1, served(b, "ada"))
+						if servedRequests(b, "ada") <= count {
+							t.Errorf(
+								"a second after request %d, the peer knows of %d",
+								count+1,
+								servedRequests(b, "ada"),
+							)
 						}
 					})
 				}
@@ -179,16 +184,16 @@ func TestEdgeComesAndGoes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, edge := newNetwork(t, levelSums, 80*time.Millisecond), New()
-		n.join("a", afterStarts(100))
+		n.join("a", limiterAfterStarts(100))
 		n.join("b", New())
 		time.Sleep(learned)
 		kill := n.join("edge", edge)
 		time.Sleep(time.Second)
-		if served(edge, "history") != 100 {
-			t.Errorf("the edge knows of %d requests, want 100", served(edge, "history"))
+		if servedRequests(edge, "history") != 100 {
+			t.Errorf("the edge knows of %d requests, want 100", servedRequests(edge, "history"))
 		}
 
-		serve(edge, "ada", "")
+		countAndBill(edge, "ada", "")
 		time.Sleep(learned)
 		n.bytes.Store(0)
 		kill()

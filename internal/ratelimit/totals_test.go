@@ -109,7 +109,7 @@ func TestCarryAcrossReset(t *testing.T) {
 		claim := Claim{Key: NewKey("q"), Rule: Months().Rule(100), Cost: 5, Pool: UserPool}
 		use := func(node *Limiter, want int64) {
 			node.Decide(&claim)
-			if err := node.everything(func(message []byte) error { return l.Hear("node", message) }); err != nil {
+			if err := node.emitSnapshot(func(message []byte) error { return l.Hear("node", message) }); err != nil {
 				t.Fatal(err)
 			}
 			l.CarryIfDue(func() {

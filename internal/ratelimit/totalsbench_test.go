@@ -44,7 +44,7 @@ func BenchmarkTotalsOfStarts(b *testing.B) {
 	}
 
 	sent := 0
-	l.everything(func(message []byte) error {
+	l.emitSnapshot(func(message []byte) error {
 		sent += len(message)
 		return nil
 	})

@@ -133,7 +133,7 @@ func TestSealingChangesNoReport(t *testing.T) {
 func TestSealingWaitsForRestore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		source, l := afterStarts(10), sealingLimiter()
+		source, l := limiterAfterStarts(10), sealingLimiter()
 		time.Sleep(untilOld)
 		for _, record := range backupOf(source) {
 			l.Restore(record)
@@ -260,7 +260,7 @@ func TestSealingKeepsLargeCosts(t *testing.T) {
 func TestUnsealedMonthsAreCompact(t *testing.T) {
 	const starts, rows = 100, 200
 	runtime.GC() // pools take two collections
-	l, before := New(), heap()
+	l, before := New(), liveHeapBytes()
 	for range starts {
 		process := New()
 		for row := range rows {
@@ -271,7 +271,7 @@ func TestUnsealedMonthsAreCompact(t *testing.T) {
 		process.Backup(l.Restore)
 	}
 
-	if each := int64(heap()-before) / (starts * rows); each > 160 {
+	if each := int64(liveHeapBytes()-before) / (starts * rows); each > 160 {
 		t.Errorf("a row takes %d bytes for each start", each)
 	}
 	runtime.KeepAlive(l)
@@ -291,7 +291,7 @@ func TestSnapshotOmitsSettledCounters(t *testing.T) {
 		wantSent := func(want [2]int64) {
 			t.Helper()
 			edge := New()
-			l.everything(func(message []byte) error { return edge.Hear("a", message) })
+			l.emitSnapshot(func(message []byte) error { return edge.Hear("a", message) })
 			if got := [2]int64{edge.Used(NewKey("ada"), month), edge.Used(NewKey("bob"), month)}; got != want {
 				t.Errorf("a new node has the counts %v, want %v", got, want)
 			}

@@ -64,7 +64,7 @@ func TestUsageByModel(t *testing.T) {
 			l.AddUsage("a", "bob", ModelUsage{Model: fmt.Sprint("m", i), Input: 1})
 		}
 		l.AddUsage("b", "ada", ModelUsage{Model: "large", Input: 7})
-		if err := l.everything(func(message []byte) error { return other.Hear("l", message) }); err != nil {
+		if err := l.emitSnapshot(func(message []byte) error { return other.Hear("l", message) }); err != nil {
 			t.Fatal(err)
 		}
 
@@ -142,7 +142,7 @@ func TestOwners(t *testing.T) {
 		older = false
 		l.AddOwner("a", "ada", []string{"id"})
 		time.Sleep(ownerWindow - time.Hour) // virtual time
-		if err := l.everything(func(message []byte) error { return other.Hear("l", message) }); err != nil {
+		if err := l.emitSnapshot(func(message []byte) error { return other.Hear("l", message) }); err != nil {
 			t.Fatal(err)
 		}
 

@@ -7,7 +7,7 @@ import (
 
 var statuses = []int{101, 200, 302, 304, 400, 401, 403, 429, 503}
 
-func matching(holds func(status int) bool) []int {
+func statusesWhere(holds func(status int) bool) []int {
 	return slices.DeleteFunc(slices.Clone(statuses), func(status int) bool { return !holds(status) })
 }
 
@@ -42,7 +42,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-func TestGates(t *testing.T) {
+func TestGatedStepSendsNoSuccessBeforeAdmission(t *testing.T) {
 	route, failures := Route{true, true}, statuses[2:]
 	for name, c := range map[string]struct {
 		events func(*State)
@@ -59,13 +59,13 @@ func TestGates(t *testing.T) {
 		step := Step{Gated: true, GuardPending: true}
 		s.BeginStep(route, step)
 		c.events(&s)
-		if got := matching(func(status int) bool { return s.MaySend(step, status) }); !slices.Equal(got, c.want) {
+		if got := statusesWhere(func(status int) bool { return s.MaySend(step, status) }); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v may be sent, want %v", name, got, c.want)
 		}
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestWhichStatusesCountAsRefusals(t *testing.T) {
 	failures, clientErrors, denials := statuses[2:], statuses[4:8], statuses[5:8]
 	beforeGuard := func(s *State) { s.BeginStep(Route{}, Step{LaterStepIsGuard: true}) }
 	for name, c := range map[string]struct {
@@ -84,7 +84,7 @@ func TestRefusals(t *testing.T) {
 		"reworded":       {func(s *State) { s.NoteIfRefusal(401, true) }, failures, failures},
 	} {
 		for isError, want := range map[bool][]int{false: c.responses, true: c.errors} {
-			got := matching(func(status int) bool {
+			got := statusesWhere(func(status int) bool {
 				var s State
 				c.events(&s)
 				return s.NoteIfRefusal(status, isError)
@@ -98,7 +98,7 @@ func TestRefusals(t *testing.T) {
 
 func TestRewording(t *testing.T) {
 	for refusal, want := range map[int][]int{401: {302, 400, 401, 403, 429}, 502: {302, 400, 401, 403, 429, 503}} {
-		if got := matching(func(status int) bool { return MayReword(refusal, status) }); !slices.Equal(got, want) {
+		if got := statusesWhere(func(status int) bool { return MayReword(refusal, status) }); !slices.Equal(got, want) {
 			t.Errorf("%d may become %v, want %v", refusal, got, want)
 		}
 	}

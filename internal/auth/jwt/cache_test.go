@@ -17,8 +17,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// lasting makes a token that is good for an hour.
-func lasting(t testing.TB, key any, algorithm jose.SignatureAlgorithm) string {
+func tokenValidForAnHour(t testing.TB, key any, algorithm jose.SignatureAlgorithm) string {
 	t.Helper()
 	claims, err := json.Marshal(map[string]any{"sub": "ada", "exp": time.Now().Add(time.Hour).Unix()})
 	if err != nil {
@@ -51,7 +50,7 @@ func wantVerify(t *testing.T, rules *Rules, text, problem string) map[string]any
 }
 
 // A token in the cache is only good with the key that its signature is by.
-func TestCacheKeys(t *testing.T) {
+func TestCachedTokenNeedsItsSigningKey(t *testing.T) {
 	rsaKeys := [2]*rsa.PrivateKey{}
 	edKeys := [2]ed25519.PrivateKey{}
 	for i := range 2 {
@@ -75,7 +74,7 @@ func TestCacheKeys(t *testing.T) {
 		jose.HS256: {[]byte(strings.Repeat("a", 32)), sharedSecret(strings.Repeat("a", 32)), sharedSecret(strings.Repeat("b", 32))},
 	} {
 		t.Run(string(algorithm), func(t *testing.T) {
-			text := lasting(t, tt.key, algorithm)
+			text := tokenValidForAnHour(t, tt.key, algorithm)
 			rules := Rules{Keys: tt.own, Cache: &Cache{newTokenStore(maxCacheSize)}}
 			first := wantVerify(t, &rules, text, "")
 			again := wantVerify(t, &rules, text, "")
@@ -103,8 +102,8 @@ func TestCacheRotatedKey(t *testing.T) {
 	publish(old, "1")
 	keys := NewRemoteKeySet("", i.URL, NewIssuerClient(http.DefaultTransport))
 	rules := Rules{Keys: keys, Cache: NewCache()}
-	text := lasting(t, jose.JSONWebKey{Key: old, KeyID: "1"}, jose.ES256)
-	anonymous := lasting(t, old, jose.ES256)
+	text := tokenValidForAnHour(t, jose.JSONWebKey{Key: old, KeyID: "1"}, jose.ES256)
+	anonymous := tokenValidForAnHour(t, old, jose.ES256)
 	for range 2 {
 		wantVerify(t, &rules, text, "")
 		wantVerify(t, &rules, anonymous, "")
@@ -116,11 +115,11 @@ func TestCacheRotatedKey(t *testing.T) {
 	wantVerify(t, &rules, anonymous, "not match any of the issuer's keys")
 }
 
-func TestCacheTimes(t *testing.T) {
+func TestCachedTokenExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := newKey(t)
 		rules := Rules{Keys: publicKey{key.Public()}, Leeway: time.Minute, Cache: NewCache()}
-		text := lasting(t, key, jose.ES256)
+		text := tokenValidForAnHour(t, key, jose.ES256)
 		wantVerify(t, &rules, text, "")
 		time.Sleep(time.Hour + 30*time.Second)
 		wantVerify(t, &rules, text, "")
@@ -130,12 +129,12 @@ func TestCacheTimes(t *testing.T) {
 }
 
 // Only accepted tokens are in the cache, and no long ones.
-func TestCacheRefused(t *testing.T) {
+func TestCacheOmitsRefusedAndLongTokens(t *testing.T) {
 	key := newKey(t)
 	rules := Rules{Keys: publicKey{key.Public()}, Cache: &Cache{newTokenStore(maxCacheSize)}}
-	wantVerify(t, &rules, lasting(t, newKey(t), jose.ES256), "not match any of the issuer's keys")
+	wantVerify(t, &rules, tokenValidForAnHour(t, newKey(t), jose.ES256), "not match any of the issuer's keys")
 	rules.Issuer = "https://id.test"
-	wantVerify(t, &rules, lasting(t, key, jose.ES256), "another issuer")
+	wantVerify(t, &rules, tokenValidForAnHour(t, key, jose.ES256), "another issuer")
 
 	rules.Issuer = ""
 	claims, err := json.Marshal(map[string]any{
@@ -161,7 +160,7 @@ func BenchmarkVerify(b *testing.B) {
 		b.Fatal(err)
 	}
 
-	text := lasting(b, key, jose.ES256)
+	text := tokenValidForAnHour(b, key, jose.ES256)
 	for name, cache := range map[string]*Cache{"each time": nil, "cached": NewCache()} {
 		b.Run(name, func(b *testing.B) {
 			rules := Rules{Keys: publicKey{key.Public()}, Cache: cache}

@@ -13,8 +13,8 @@ import (
 
 var cacheSecret = strings.Repeat("a", 32)
 
-// numbered returns a distinct token for each n, valid for an hour, with more claims as JSON members.
-func numbered(t *testing.T, n int, more string) string {
+// numberedToken returns a distinct token for each n, valid for an hour, with more claims as JSON members.
+func numberedToken(t *testing.T, n int, more string) string {
 	t.Helper()
 	claims := fmt.Appendf(nil, `{"sub":"user-%d","exp":%d,%s}`, n, time.Now().Add(time.Hour).Unix(), more)
 	text, err := Sign(claims, []byte(cacheSecret), jose.HS256)
@@ -29,7 +29,7 @@ const typicalClaims = `"iss":"https://id.example/realms/shop","aud":["shop","acc
 
 func TestCacheHoldsManyTokens(t *testing.T) {
 	rules := Rules{Keys: sharedSecret(cacheSecret), Cache: NewCache()}
-	text := numbered(t, 0, typicalClaims)
+	text := numberedToken(t, 0, typicalClaims)
 	wantVerify(t, &rules, text, "")
 	token := rules.Cache.get(t.Context(), rules.Keys, text)
 	for n := range 10_000 {
@@ -72,7 +72,7 @@ func TestCacheMemory(t *testing.T) {
 					t.Fatal("no token is evicted")
 				}
 				rules := Rules{Keys: sharedSecret(cacheSecret), Cache: &Cache{store}}
-				wantVerify(t, &rules, numbered(t, n, claims), "")
+				wantVerify(t, &rules, numberedToken(t, n, claims), "")
 			}
 
 			if used := heap() - before; used > limit || used < limit/4 {
@@ -94,7 +94,7 @@ func TestCachesShareNoTokens(t *testing.T) {
 	if lenient.Cache.store != strict.Cache.store {
 		t.Error("each cache has its own limit")
 	}
-	text := numbered(t, 0, `"a":1`)
+	text := numberedToken(t, 0, `"a":1`)
 	wantVerify(t, &lenient, text, "")
 	wantVerify(t, &strict, text, "not a token signed with HS512")
 }
@@ -104,7 +104,7 @@ func TestCacheEvictsExpiredTokens(t *testing.T) {
 		rules := Rules{Keys: sharedSecret(cacheSecret), Cache: &Cache{newTokenStore(maxCacheSize)}}
 		for _, tokens := range []int{100, 50} {
 			for n := range tokens {
-				wantVerify(t, &rules, numbered(t, n, `"a":1`), "")
+				wantVerify(t, &rules, numberedToken(t, n, `"a":1`), "")
 			}
 			if n := rules.Cache.store.tokens.Len(); n != tokens {
 				t.Errorf("the cache has %d tokens, want %d", n, tokens)

@@ -53,7 +53,7 @@ func TestRegisteredClaims(t *testing.T) {
 func TestOtherIssuerFetchesNoKeys(t *testing.T) {
 	i := newIssuer(t)
 	rules := Rules{Keys: NewRemoteKeySet("", i.URL, NewIssuerClient(http.DefaultTransport)), Issuer: i.URL}
-	wantVerify(t, &rules, lasting(t, newKey(t), jose.ES256), "another issuer")
+	wantVerify(t, &rules, tokenValidForAnHour(t, newKey(t), jose.ES256), "another issuer")
 	if n := i.asked.Load(); n != 0 {
 		t.Errorf("the keys were fetched %d times", n)
 	}

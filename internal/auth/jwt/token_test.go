@@ -117,7 +117,7 @@ func TestKeysOfIssuer(t *testing.T) {
 }
 
 // A forged token costs one check by each key, unless there are new ones.
-func TestForgedOnce(t *testing.T) {
+func TestForgedTokenIsCheckedOncePerKey(t *testing.T) {
 	i := newIssuer(t)
 	i.keys.Store(&jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: newKey(t).Public()}}})
 	keys := NewRemoteKeySet("", i.URL, NewIssuerClient(http.DefaultTransport))

@@ -40,15 +40,15 @@ func newWorld(t *testing.T) *world {
 	}
 }
 
-// by makes changes of a person, and gives their transaction.
-func (w *world) by(author string, changes ...change.Change) (uint64, error) {
+// applyAs makes changes of a person, and gives their transaction.
+func (w *world) applyAs(author string, changes ...change.Change) (uint64, error) {
 	results, err := w.Apply(state.WithOrigin(w.Context(), state.Origin{Author: author, Source: "command"}), changes...)
 	return results.Index, err
 }
 
-func (w *world) must(author string, changes ...change.Change) uint64 {
+func (w *world) mustApplyAs(author string, changes ...change.Change) uint64 {
 	w.Helper()
-	index, err := w.by(author, changes...)
+	index, err := w.applyAs(author, changes...)
 	if err != nil {
 		w.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func (w *world) undo(u *history.Undo, err error) error {
 	}
 	changes, err := u.Changes(w.Writer)
 	if err == nil && len(changes) > 0 {
-		_, err = w.by("undo", changes...)
+		_, err = w.applyAs("undo", changes...)
 	}
 	return err
 }
@@ -111,8 +111,8 @@ func secret(name, value string) change.Change {
 	return put(&resource.Secret{Name: name, Namespace: "default", Data: value})
 }
 
-// some is a change at random, which may be a mistake.
-func some(rnd *rand.Rand) change.Change {
+// randomChange is a change at random, which may be a mistake.
+func randomChange(rnd *rand.Rand) change.Change {
 	name := func() string { return string(rune('a' + rnd.IntN(5))) }
 	document := func() resource.Key { return resource.MustKind("document").KeyOf("default", name(), name()) }
 	switch rnd.IntN(20) {
@@ -159,7 +159,7 @@ func TestRevertAll(t *testing.T) {
 			for range 150 {
 				var changes []change.Change
 				for range 1 + rnd.IntN(4) {
-					c := some(rnd)
+					c := randomChange(rnd)
 					if !slices.ContainsFunc(
 						changes,
 						func(o change.Change) bool { return o.TargetKey() == c.TargetKey() },
@@ -168,7 +168,7 @@ func TestRevertAll(t *testing.T) {
 					}
 				}
 				before := w.contents()
-				if index, err := w.by("ada", changes...); err == nil && !maps.Equal(before, w.contents()) {
+				if index, err := w.applyAs("ada", changes...); err == nil && !maps.Equal(before, w.contents()) {
 					past = append(past, moment{index, before})
 				}
 			}
@@ -188,8 +188,8 @@ func TestRevertAll(t *testing.T) {
 	}
 }
 
-// refused compares what an error says; {n} stands for the transaction n of some.
-func refused(t *testing.T, err error, want string, some ...uint64) {
+// wantRefusal compares what an error says; {n} stands for the transaction n of some.
+func wantRefusal(t *testing.T, err error, want string, some ...uint64) {
 	t.Helper()
 	for i, index := range some {
 		want = strings.ReplaceAll(want, fmt.Sprintf("{%d}", i), fmt.Sprint(index))
@@ -203,12 +203,12 @@ func refused(t *testing.T, err error, want string, some ...uint64) {
 func TestRevertRefuses(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	first := w.must("ada", service("s", 1))
-	second := w.must("bob", route("r", "s"))
-	third := w.must("", service("s", 2))
+	first := w.mustApplyAs("ada", service("s", 1))
+	second := w.mustApplyAs("bob", route("r", "s"))
+	third := w.mustApplyAs("", service("s", 2))
 	revert := func(index uint64) error { return w.undo(history.Revert(w.db(), index, "")) }
 
-	refused(
+	wantRefusal(
 		t,
 		revert(first),
 		"transaction {0} cannot be reverted: service default/s has changed again, in transaction {2}: revert that first, or roll back individual resources",
@@ -220,7 +220,7 @@ func TestRevertRefuses(t *testing.T) {
 	if err := revert(third); err != nil {
 		t.Fatal(err)
 	}
-	refused(
+	wantRefusal(
 		t,
 		revert(first),
 		"transaction {0} cannot be reverted: route default/r needs service default/s, in transaction {1} by bob: revert that first, or delete the dependent resource",
@@ -228,9 +228,9 @@ func TestRevertRefuses(t *testing.T) {
 		second,
 	)
 
-	fourth := w.must("bob", del("route", "r"))
-	fifth := w.must("eve", del("service", "s"))
-	refused(
+	fourth := w.mustApplyAs("bob", del("route", "r"))
+	fifth := w.mustApplyAs("eve", del("service", "s"))
+	wantRefusal(
 		t,
 		revert(fourth),
 		"transaction {0} cannot be reverted: route default/r needs service default/s, which was deleted, in transaction {1} by eve: revert that first, or create it",
@@ -238,19 +238,19 @@ func TestRevertRefuses(t *testing.T) {
 		fifth,
 	)
 
-	refused(t, revert(999), "the history has no transaction 999")
+	wantRefusal(t, revert(999), "the history has no transaction 999")
 }
 
 // A secret comes back only if somebody names it.
-func TestCredentialsStay(t *testing.T) {
+func TestCredentialsComeBackOnlyByName(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	made := w.must("ada", secret("s", "old value"), service("a", 1))
-	leaked := w.must("ada", secret("s", "new value"), service("a", 2))
-	gone := w.must("ada", del("secret", "s"))
+	made := w.mustApplyAs("ada", secret("s", "old value"), service("a", 1))
+	leaked := w.mustApplyAs("ada", secret("s", "new value"), service("a", 2))
+	gone := w.mustApplyAs("ada", del("secret", "s"))
 	_, err := history.Revert(w.db(), gone, history.Keep)
 
-	refused(
+	wantRefusal(
 		t,
 		err,
 		"nothing to revert: secret default/s stays deleted, because credentials are kept",
@@ -305,7 +305,7 @@ func TestCredentialsStay(t *testing.T) {
 	}
 
 	// One that the transaction has made goes with it.
-	made = w.must("ada", secret("other", "some value"))
+	made = w.mustApplyAs("ada", secret("other", "some value"))
 	if err := w.undo(history.Revert(w.db(), made, "")); err != nil {
 		t.Fatal(err)
 	}
@@ -319,13 +319,13 @@ func TestRollback(t *testing.T) {
 	w := newWorld(t)
 	key := resource.MustKind("service").Key("default", "a")
 	_, err := history.Rollback(w.db(), key, 0)
-	refused(t, err, "the history does not have service default/a")
+	wantRefusal(t, err, "the history does not have service default/a")
 
-	one := w.must("ada", service("a", 1))
+	one := w.mustApplyAs("ada", service("a", 1))
 	_, err = history.Rollback(w.db(), key, 0)
-	refused(t, err, "the history has no other version of service default/a")
-	two := w.must("ada", service("a", 2))
-	three := w.must("ada", service("a", 3))
+	wantRefusal(t, err, "the history has no other version of service default/a")
+	two := w.mustApplyAs("ada", service("a", 2))
+	three := w.mustApplyAs("ada", service("a", 3))
 
 	url := func() string {
 		for k, v := range w.contents() {
@@ -351,7 +351,7 @@ func TestRollback(t *testing.T) {
 		t.Error("it is not the version before")
 	}
 
-	gone := w.must("ada", del("service", "a"))
+	gone := w.mustApplyAs("ada", del("service", "a"))
 	_, err = history.Rollback(w.db(), key, gone)
 	if err == nil ||
 		!strings.HasPrefix(err.Error(), fmt.Sprintf(
@@ -387,10 +387,10 @@ func TestDomainComesBackWithItsKey(t *testing.T) {
 		})
 	}
 
-	w.must("ada", domain(1))
+	w.mustApplyAs("ada", domain(1))
 	first := w.contents()
-	second := w.must("ada", domain(2))
-	third := w.must("ada", del("domain", "d"))
+	second := w.mustApplyAs("ada", domain(2))
+	third := w.mustApplyAs("ada", del("domain", "d"))
 	for _, index := range []uint64{third, second} {
 		if err := w.undo(history.Revert(w.db(), index, "")); err != nil {
 			t.Fatal(err)

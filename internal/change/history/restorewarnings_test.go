@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-func TestRevived(t *testing.T) {
+func TestRestoreWarnsOfRevivedCredentials(t *testing.T) {
 	t.Parallel()
 	key := func(name, value string, days int, tags ...string) change.Change {
 		k := &resource.APIKey{
@@ -34,7 +34,7 @@ func TestRevived(t *testing.T) {
 	}
 
 	w := newWorld(t)
-	w.must(
+	w.mustApplyAs(
 		"", put(&resource.Consumer{Name: "ada", Namespace: "default"}), token("admin"), secret("s", "old"),
 		secret("same", "old"),
 		key("deleted", "", 0), key("replaced", "", 0), key("expiring", "", 0), key("extended", "", 1),
@@ -45,7 +45,7 @@ func TestRevived(t *testing.T) {
 	if _, err := w.db().Backup(&backup, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	w.must("", token("read"), secret("s", "new"), key("added", "", 0),
+	w.mustApplyAs("", token("read"), secret("s", "new"), key("added", "", 0),
 		del("key", "deleted"), key("replaced", "2", 0), key("expiring", "", -1), key("extended", "", 9),
 		del("key", "expired"), key("tagged", "", 0, "tag"))
 
@@ -100,13 +100,25 @@ func TestRestoreNamesLiftedSuspensions(t *testing.T) {
 	}
 
 	w := newWorld(t)
-	w.must("", consumer("active", false), consumer("always", true), consumer("paid", true), consumer("unpaid", false))
+	w.mustApplyAs(
+		"",
+		consumer("active", false),
+		consumer("always", true),
+		consumer("paid", true),
+		consumer("unpaid", false),
+	)
 	var backup bytes.Buffer
 	if _, err := w.db().Backup(&backup, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 
-	w.must("", consumer("paid", false), consumer("unpaid", true), consumer("new", false), consumer("spammer", true))
+	w.mustApplyAs(
+		"",
+		consumer("paid", false),
+		consumer("unpaid", true),
+		consumer("new", false),
+		consumer("spammer", true),
+	)
 
 	got, err := history.RestoreWarnings(w.db(), &backup, false)
 

@@ -105,7 +105,7 @@ func TestRolloutsByRequest(t *testing.T) {
 					}
 				}
 				t.Logf("%s: %d of %d were not %s", t.Name(), wrong, *rollouts, tt.want)
-				if tooMany(wrong, *rollouts) {
+				if tooManyWrong(wrong, *rollouts) {
 					t.Error("more than 1% of the decisions are wrong")
 				}
 			})

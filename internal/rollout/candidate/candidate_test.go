@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// TestTakes: a canary gets its share of the clients, and no others when the share grows.
-func TestTakes(t *testing.T) {
+// TestCanaryGetsItsShareOfClients: a canary gets its share of the clients, and no others when the share grows.
+func TestCanaryGetsItsShareOfClients(t *testing.T) {
 	small, large := Record{ID: "a", Mode: Canary, Share: 0.05}, Record{ID: "a", Mode: Canary, Share: 0.3}
 	taken := 0
 	for i := range 10_000 {
@@ -75,7 +75,7 @@ func TestSum(t *testing.T) {
 	}
 }
 
-func TestOver(t *testing.T) {
+func TestHasEndedBy(t *testing.T) {
 	now := time.Now()
 	for _, tt := range []struct {
 		r    Record

@@ -8,7 +8,7 @@ import (
 
 // A conclusive canary is not promoted above a limit, or with one that cannot be judged. Any other reports its doubt.
 // Neither a cold cache nor a failing baseline is evidence of harm.
-func TestDoubt(t *testing.T) {
+func TestDoubtAbortsOnlyConclusiveCanary(t *testing.T) {
 	t.Parallel()
 	type response struct {
 		status, ms int

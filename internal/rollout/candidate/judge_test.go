@@ -25,14 +25,14 @@ func (r *run) send(route string, inCanary bool, n, bad, status int) {
 	}
 }
 
-// split serves 100 requests by the current share. The percentages fail.
-func (r *run) split(live, tried, status int) {
+// sendByShare serves 100 requests by the current share. The percentages fail.
+func (r *run) sendByShare(live, tried, status int) {
 	n := int(r.rec.Share * 100)
 	r.send("r", true, n, n*tried/100, status)
 	r.send("r", false, 100-n, (100-n)*live/100, status)
 }
 
-func during(second, from, to, percent int) int {
+func percentDuring(second, from, to, percent int) int {
 	if second >= from && second < to {
 		return percent
 	}
@@ -71,28 +71,28 @@ func TestJudge(t *testing.T) {
 		from, to int // the second of the end
 		reason   string
 	}{
-		"healthy": {staged(10), func(r *run, _ int) { r.split(5, 5, 500) }, Promoted, 20, 20, ""},
+		"healthy": {staged(10), func(r *run, _ int) { r.sendByShare(5, 5, 500) }, Promoted, 20, 20, ""},
 		"broken": {
 			staged(10),
-			func(r *run, _ int) { r.split(0, 100, 500) },
+			func(r *run, _ int) { r.sendByShare(0, 100, 500) },
 			Aborted,
 			1,
 			1,
 			"20 of 20 requests have failed with the changes, and 0 of 80",
 		},
 		"no requests":      {staged(1), func(*run, int) {}, Running, 1000, 1000, ""},
-		"a new guard":      {staged(10), func(r *run, _ int) { r.split(0, 100, 401) }, Promoted, 20, 20, ""},
-		"a partial repair": {staged(20), func(r *run, _ int) { r.split(100, 20, 500) }, Promoted, 40, 40, ""},
+		"a new guard":      {staged(10), func(r *run, _ int) { r.sendByShare(0, 100, 401) }, Promoted, 20, 20, ""},
+		"a partial repair": {staged(20), func(r *run, _ int) { r.sendByShare(100, 20, 500) }, Promoted, 40, 40, ""},
 		"max4xx": {staged(10), func(r *run, _ int) {
 			r.rec.Max4xx = new(0.05)
-			r.split(10, 50, 401)
+			r.sendByShare(10, 50, 401)
 		}, Aborted, 1, 10, "got a 4xx status"},
 		"within maxErrors": {staged(30), func(r *run, _ int) {
 			r.rec.MaxErrors = 0.3
-			r.split(0, 20, 500)
+			r.sendByShare(0, 20, 500)
 		}, Promoted, 60, 60, ""},
 		"a quiet route": {staged(10), func(r *run, second int) {
-			r.split(0, 0, 500)
+			r.sendByShare(0, 0, 500)
 			if second%5 == 0 || (r.rec.Share == 1 && second%2 == 0) {
 				r.send("quiet", true, 1, 1, 500)
 			}
@@ -107,21 +107,21 @@ func TestJudge(t *testing.T) {
 		},
 		"an outage of both": {
 			staged(60),
-			func(r *run, s int) { r.split(during(s, 0, 40, 100), during(s, 0, 40, 100), 500) },
+			func(r *run, s int) { r.sendByShare(percentDuring(s, 0, 40, 100), percentDuring(s, 0, 40, 100), 500) },
 			Promoted,
 			120,
 			240,
 			"",
 		},
 		"a burst at 100%": {
-			staged(20), func(r *run, s int) { r.split(0, during(s, 20, 30, 100), 500) }, Promoted, 40, 60, "",
+			staged(20), func(r *run, s int) { r.sendByShare(0, percentDuring(s, 20, 30, 100), 500) }, Promoted, 40, 60, "",
 		},
 		"a burst of its own": {
-			staged(60), func(r *run, s int) { r.split(0, during(s, 40, 45, 100), 500) }, Aborted, 41, 43, "",
+			staged(60), func(r *run, s int) { r.sendByShare(0, percentDuring(s, 40, 45, 100), 500) }, Aborted, 41, 43, "",
 		},
 		"bad after a long run": {
 			newRun(1, 0, 0.2),
-			func(r *run, s int) { r.split(5, 5+during(s, 600, 1000, 45), 500) },
+			func(r *run, s int) { r.sendByShare(5, 5+percentDuring(s, 600, 1000, 45), 500) },
 			Aborted,
 			601,
 			620,
@@ -129,15 +129,15 @@ func TestJudge(t *testing.T) {
 		},
 		"bad at the very end": {
 			staged(200),
-			func(r *run, s int) { r.split(0, during(s, 398, 1000, 20), 500) },
+			func(r *run, s int) { r.sendByShare(0, percentDuring(s, 398, 1000, 20), 500) },
 			Aborted,
 			480,
 			500,
 			"has risen",
 		},
-		"as before the canary":  {afterErrors(50), func(r *run, _ int) { r.split(0, 5, 500) }, Promoted, 60, 60, ""},
-		"worse than before":     {afterErrors(50), func(r *run, _ int) { r.split(0, 15, 500) }, Aborted, 1, 20, ""},
-		"broken a second time":  {afterErrors(1000), func(r *run, _ int) { r.split(0, 100, 500) }, Aborted, 1, 1, ""},
+		"as before the canary":  {afterErrors(50), func(r *run, _ int) { r.sendByShare(0, 5, 500) }, Promoted, 60, 60, ""},
+		"worse than before":     {afterErrors(50), func(r *run, _ int) { r.sendByShare(0, 15, 500) }, Aborted, 1, 20, ""},
+		"broken a second time":  {afterErrors(1000), func(r *run, _ int) { r.sendByShare(0, 100, 500) }, Aborted, 1, 1, ""},
 		"its only clients fail": {newRun(1, time.Minute, 0.1), twoFail(500, 0), Aborted, 10, 10, "20 of 20"},
 		"they fail, no steps":   {newRun(1, 0, 0.1), twoFail(500, 0), Aborted, 10, 10, "20 of 20"},
 		"they are rejected":     {newRun(1, 0, 0.1), twoFail(401, 0), Aborted, 10, 10, "4xx"},
@@ -146,7 +146,7 @@ func TestJudge(t *testing.T) {
 			if second == 25 {
 				r.nodes = []*Tally{NewTally(), NewTally()}
 			}
-			r.split(10, 10, 500)
+			r.sendByShare(10, 10, 500)
 		}, Promoted, 40, 40, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -194,22 +194,22 @@ func TestRolloutsAtScale(t *testing.T) {
 				)
 
 				all, allAborted, allMissed = all+n, allAborted+aborted, allMissed+missed
-				if tooMany(aborted, n) ||
-					tooMany(missed, n) {
+				if tooManyWrong(aborted, n) ||
+					tooManyWrong(missed, n) {
 					t.Error("more than 1% of the decisions are wrong")
 				}
 			})
 		}
 	}
-	if tooMany(allAborted, all) || tooMany(allMissed, all) {
+	if tooManyWrong(allAborted, all) || tooManyWrong(allMissed, all) {
 		t.Errorf(
 			"of %d rollouts, %d harmless ones were aborted, and %d harmful ones promoted", all, allAborted, allMissed,
 		)
 	}
 }
 
-// tooMany reports whether more than 1% were wrong. A short run or another seed gets an allowance for chance.
-func tooMany(wrong, of int) bool {
+// tooManyWrong reports whether more than 1% were wrong. A short run or another seed gets an allowance for chance.
+func tooManyWrong(wrong, of int) bool {
 	limit := float64(of) / 100
 	if of < 500 || !seedtest.Default() {
 		limit += 1 + 3*math.Sqrt(limit)

@@ -44,7 +44,7 @@ func TestAddedURLIsJudgedByItsOwnAttempts(t *testing.T) {
 				r.nodes[i].CountTrial(service, trial)
 			}
 
-			if got, _ := r.play(5, func(int) { r.split(0, 0, 0) }); got != tt.want {
+			if got, _ := r.play(5, func(int) { r.sendByShare(0, 0, 0) }); got != tt.want {
 				t.Errorf(
 					"with %v at the added URL, the canary is %s %q, want %s",
 					tt.added,
