@@ -15,9 +15,9 @@ func (c *cluster) block(from int, to ...int) {
 func TestOneWayPartitions(t *testing.T) {
 	takesLong(t)
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
-	l := c.leads()
+	l := c.awaitLeaderAmong()
 	f, third := (l+1)%3, (l+2)%3
 
 	c.block(f, l, third)
@@ -32,7 +32,7 @@ func TestOneWayPartitions(t *testing.T) {
 	}
 
 	c.block(f, l)
-	c.leads(third) // which both others reach
+	c.awaitLeaderAmong(third) // which both others reach
 	write(t, c.nodes[f], service("a", "http://a"))
 	c.eventually("rejoin", func() bool {
 		return c.probe(f) == nil && c.nodes[f].Status().LeaderUnreachable == ""

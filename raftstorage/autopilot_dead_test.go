@@ -29,12 +29,12 @@ func TestEphemeralEdgeIsRemovedAndRejoins(t *testing.T) {
 	c.isolate(2, false)
 	c.eventually("rejoin", func() bool { return c.role(0, ephemeral) == Edge && !c.nodes[2].Status().Removed })
 	write(t, c.nodes[2], service("b", "http://a"))
-	c.same()
+	c.awaitSameState()
 }
 
 func TestEphemeralEdgeStaysOutIfRemovedByOperator(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(2, 1, func(_ int, cfg *Config) { cfg.Cluster.Edge, cfg.Cluster.LeaveOnExit = true, true })
 	c.awaitConfirmed(1)
 	id, ms := c.nodes[1].Status().ID, mustStore(t, c.nodes[1]).membership
@@ -48,7 +48,7 @@ func TestEphemeralEdgeStaysOutIfRemovedByOperator(t *testing.T) {
 
 func TestFormerMembersAreNotPassedOn(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	known := mustStore(t, c.nodes[0]).membership.contacts
 	known.recordAddress("former", c.address(0), time.Now().Add(-time.Hour))
 	known.recordAddress("recent", c.address(0), time.Now())

@@ -53,7 +53,7 @@ func TestSparesReplaceStoppedVoters(t *testing.T) {
 		c.eventually("give the vote to the new node", func() bool {
 			return c.role(old+1, c.nodes[fresh].Status().ID) == Voter && c.role(old+1, id) == NonVoter
 		})
-		c.rejoins(fresh)
+		c.awaitRejoined(fresh)
 		write(t, c.nodes[fresh], service(numbered("after", old), "http://a"))
 	}
 
@@ -62,12 +62,12 @@ func TestSparesReplaceStoppedVoters(t *testing.T) {
 		c.open(old)
 	}
 
-	c.same()
+	c.awaitSameState()
 	for old := range ids {
-		c.rejoins(old)
+		c.awaitRejoined(old)
 	}
-	c.voters(3)
-	if got := names(t, c.nodes[0], "service"); len(got) != len(ids) {
+	c.awaitVoters(3)
+	if got := resourceNames(t, c.nodes[0], "service"); len(got) != len(ids) {
 		t.Errorf("services %v, want one for each replacement", got)
 	}
 }
@@ -79,14 +79,14 @@ func TestSpareHoldsRolloutWhileVoterIsDown(t *testing.T) {
 	c.grow(3, 3, never)
 	c.grow(4, 3, never)
 	const voter, spare = 1, 3
-	c.rejoins(spare)
+	c.awaitRejoined(spare)
 	stop(t, c.nodes[voter])
 	if c.probe(spare) == nil {
 		t.Error("the spare passes its startup probe, so a rollout would stop a second voter")
 	}
 
 	c.open(voter)
-	c.rejoins(spare)
+	c.awaitRejoined(spare)
 }
 
 func TestDeadVoterStaysUntilReplaced(t *testing.T) {
@@ -119,7 +119,7 @@ func TestDeadVoterStaysUntilReplaced(t *testing.T) {
 // A joining server is in the raft configuration before its member record, which has its role, is written.
 func TestEdgeWithoutRecordIsNotPromoted(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(2, 1, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
 	a := mustStore(t, c.nodes[0]).membership.autopilot
 	var candidates []candidate

@@ -20,14 +20,14 @@ func TestRestoreInACluster(t *testing.T) {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
-	other := start(t, quiet(Config{Dir: t.TempDir(), timing: quick()}))
-	write(t, other, service("restored", "http://a"), big(t, "m", 600<<10))
+	other := start(t, withoutLogs(Config{Dir: t.TempDir(), timing: quickTiming()}))
+	write(t, other, service("restored", "http://a"), incompressibleModule(t, "m", 600<<10))
 
 	want := contents(t, other)
 	data := backup(t, other)
 
 	c := newCluster(t, 3)
-	lead, follower := c.leads(), c.follower()
+	lead, follower := c.awaitLeaderAmong(), c.follower()
 	away := 3 - lead - follower
 	write(t, c.nodes[lead], service("gone", "http://a"))
 	write(t, c.nodes[lead], state.Op{Key: resource.Key{Kind: state.Setting, Name: "own"}, Data: []byte("x")})
@@ -65,9 +65,9 @@ func TestRestoreInACluster(t *testing.T) {
 
 	c.isolate(away, false)
 	for i := range c.nodes {
-		c.settled(i)
+		c.awaitCaughtUp(i)
 	}
-	c.same()
+	c.awaitSameState()
 
 	check := func() {
 		t.Helper()
@@ -82,10 +82,15 @@ func TestRestoreInACluster(t *testing.T) {
 			if _, ok := have[resource.Key{Kind: "service", Namespace: "default", Name: "gone"}]; ok {
 				t.Errorf("node %d has what was not in the backup", i)
 			}
-			if got := names(t, n, state.Setting); !slices.Contains(got, "own") || !slices.Contains(got, "restored") {
+			if got := resourceNames(
+				t,
+				n,
+				state.Setting,
+			); !slices.Contains(got, "own") ||
+				!slices.Contains(got, "restored") {
 				t.Errorf("node %d has the settings %v after the restore, want own and restored among them", i, got)
 			}
-			if parts := names(t, n, state.Part); len(parts) > 0 {
+			if parts := resourceNames(t, n, state.Part); len(parts) > 0 {
 				t.Errorf("node %d has the parts %v after the restore, want none", i, parts)
 			}
 			if n.Status().ClusterID != id {
@@ -101,9 +106,9 @@ func TestRestoreInACluster(t *testing.T) {
 	}
 
 	for i := range c.nodes {
-		c.settled(i)
+		c.awaitCaughtUp(i)
 	}
-	c.same()
+	c.awaitSameState()
 	check()
 }
 
@@ -115,10 +120,10 @@ func TestRestoreWithoutAMajority(t *testing.T) {
 	}
 	t.Parallel()
 	c := newCluster(t, 3)
-	lead := c.leads()
+	lead := c.awaitLeaderAmong()
 	write(t, c.nodes[lead], service("a", "http://a"))
 	for i := range c.nodes {
-		c.settled(i)
+		c.awaitCaughtUp(i)
 	}
 
 	data := backup(t, c.nodes[lead])
@@ -139,10 +144,10 @@ func TestRestoreWithoutAMajority(t *testing.T) {
 		c.isolate(i, false)
 	}
 
-	c.leads()
+	c.awaitLeaderAmong()
 	for i, n := range c.nodes {
-		c.settled(i)
-		if parts := names(t, n, state.Part); len(parts) > 0 {
+		c.awaitCaughtUp(i)
+		if parts := resourceNames(t, n, state.Part); len(parts) > 0 {
 			t.Errorf("node %d has parts: %v", i, parts)
 		}
 	}
@@ -156,10 +161,10 @@ func TestRestoreWhileLeadersChange(t *testing.T) {
 	}
 	t.Parallel()
 	c := newCluster(t, 3)
-	asked := c.leads()
+	asked := c.awaitLeaderAmong()
 	write(t, c.nodes[asked], service("kept", "http://a"))
 	for i := range 6 { // one large proposal times out on a busy machine
-		write(t, c.nodes[asked], big(t, numbered("m", i), 512<<10))
+		write(t, c.nodes[asked], incompressibleModule(t, numbered("m", i), 512<<10))
 	}
 
 	data := backup(t, c.nodes[asked])
@@ -185,10 +190,10 @@ func TestRestoreWhileLeadersChange(t *testing.T) {
 	cancel()
 	t.Logf("leadership moved %d times: %v", <-moved, err)
 	for i := range c.nodes {
-		c.settled(i)
+		c.awaitCaughtUp(i)
 	}
 
-	c.same()
+	c.awaitSameState()
 	_, gone := contents(t, c.nodes[0])[resource.Key{Kind: "service", Namespace: "default", Name: "gone"}]
 	if (err == nil) == gone && !errors.Is(err, context.Canceled) {
 		t.Errorf("the answer was %v, and what should be gone is there: %v", err, gone)

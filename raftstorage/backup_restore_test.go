@@ -16,14 +16,14 @@ func TestEdgesFollowRestore(t *testing.T) {
 	c := newCluster(t, 1, joining, fixedPort(t))
 	c.grow(3, 1, fixedPort(t), func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
 	write(t, c.nodes[0], service("before", "http://a"))
-	c.same()
+	c.awaitSameState()
 	c.reopen(func(_ int, cl *Cluster) { cl.Join = []string{ports.Free(t)} }, 2)
 
 	saved, id, old := backup(t, c.nodes[0]), c.nodes[1].ID(), c.nodes[0].Status().ClusterID
 	c.restoreDisks(t.TempDir())
 	c.open(0)
 	must(t, c.nodes[0].Restore(t.Context(), bytes.NewReader(saved)))
-	c.repaired(1, id)
+	c.awaitRepaired(1, id)
 	write(t, c.nodes[1], service("after", "http://a"))
 
 	c.nodes[2].store.membership.sendPulseTo(t.Context(), []string{c.address(0)})

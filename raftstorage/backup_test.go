@@ -53,8 +53,8 @@ func contents(t testing.TB, n *Node) map[resource.Key]string {
 	return all
 }
 
-// big is a module that does not compress.
-func big(t testing.TB, name string, size int) state.Op {
+// incompressibleModule is a module that does not compress.
+func incompressibleModule(t testing.TB, name string, size int) state.Op {
 	t.Helper()
 	code := make([]byte, size)
 	rand.Read(code) //nolint:errcheck // never fails, by contract
@@ -72,13 +72,13 @@ func big(t testing.TB, name string, size int) state.Op {
 // elsewhere too.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Dir: t.TempDir(), timing: quick()}
-	n := New(logged(t, cfg))
+	cfg := Config{Dir: t.TempDir(), timing: quickTiming()}
+	n := New(withTestLogger(t, cfg))
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
-	write(t, n, service("a", "http://a"), service("b", "http://b"), big(t, "m", 900<<10))
+	write(t, n, service("a", "http://a"), service("b", "http://b"), incompressibleModule(t, "m", 900<<10))
 	want := contents(t, n)
 	data := backup(t, n)
 	write(
@@ -96,7 +96,7 @@ func TestBackupAndRestore(t *testing.T) {
 		if diff := cmp.Diff(want, contents(t, n)); diff != "" {
 			t.Errorf("-backup +restored:\n%s", diff)
 		}
-		if parts := names(t, n, state.Part); len(parts) > 0 {
+		if parts := resourceNames(t, n, state.Part); len(parts) > 0 {
 			t.Errorf("parts are left: %v", parts)
 		}
 		left, err := filepath.Glob(filepath.Join(cfg.Dir, "*.tmp"))
@@ -136,7 +136,7 @@ func TestBackupAndRestore(t *testing.T) {
 // TestRestoreRefusals: what is no backup changes nothing, and says what it is.
 func TestRestoreRefusals(t *testing.T) {
 	t.Parallel()
-	n := start(t, Config{Dir: t.TempDir(), timing: quick()})
+	n := start(t, Config{Dir: t.TempDir(), timing: quickTiming()})
 	write(t, n, service("a", "http://a"))
 	data := backup(t, n)
 	flipped := bytes.Clone(data)
@@ -189,7 +189,7 @@ func (errReader) Read([]byte) (int, error) { return 0, errors.New("the line brok
 // TestRestoresInEachOthersWay: one that goes on is not disturbed, one that was given up is removed.
 func TestRestoresInEachOthersWay(t *testing.T) {
 	t.Parallel()
-	n := start(t, Config{Dir: t.TempDir(), timing: quick()})
+	n := start(t, Config{Dir: t.TempDir(), timing: quickTiming()})
 	data := backup(t, n)
 	other := &state.Restore{ID: "other"}
 	lock, err := n.TryLock(t.Context(), restoreLock)
@@ -201,7 +201,7 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 	if err := n.Restore(t.Context(), bytes.NewReader(data)); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("Restore during another restore = %v, want Conflict", err)
 	}
-	if parts := names(t, n, state.Part); len(parts) != 1 {
+	if parts := resourceNames(t, n, state.Part); len(parts) != 1 {
 		t.Errorf("parts after the refused restore = %v, want the one of the running restore", parts)
 	}
 
@@ -209,12 +209,12 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.restorer.deleteAbandonedParts(t.Context()); err != nil || len(names(t, n, state.Part)) != 1 {
+	if err := s.restorer.deleteAbandonedParts(t.Context()); err != nil || len(resourceNames(t, n, state.Part)) != 1 {
 		t.Errorf("deleteAbandonedParts = %v, want it to succeed and keep the running restore's part", err)
 	}
 
 	s.restorer.deleteFailedRestoreParts("other")
-	if parts := names(t, n, state.Part); len(parts) != 0 {
+	if parts := resourceNames(t, n, state.Part); len(parts) != 0 {
 		t.Errorf("parts after deleteFailedRestoreParts = %v, want none", parts)
 	}
 	if err := lock.Unlock(t.Context()); err != nil {
@@ -227,8 +227,12 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 		func() error { return s.restorer.deleteAbandonedParts(t.Context()) },
 	} {
 		write(t, n, other.PutPart(1, []byte("x")))
-		if err := restore(); err != nil || len(names(t, n, state.Part)) != 0 {
-			t.Errorf("cleaning up a late part left %v with error %v, want neither", names(t, n, state.Part), err)
+		if err := restore(); err != nil || len(resourceNames(t, n, state.Part)) != 0 {
+			t.Errorf(
+				"cleaning up a late part left %v with error %v, want neither",
+				resourceNames(t, n, state.Part),
+				err,
+			)
 		}
 	}
 }
@@ -246,7 +250,7 @@ func (w *fullOnce) Write(b []byte) (int, error) {
 
 func TestBackupToFullDestination(t *testing.T) {
 	t.Parallel()
-	n := start(t, quiet(Config{Dir: t.TempDir(), timing: quick()}))
+	n := start(t, withoutLogs(Config{Dir: t.TempDir(), timing: quickTiming()}))
 	var w fullOnce
 	if _, err := n.Backup(t.Context(), &w); !errors.Is(err, syscall.ENOSPC) || w.writes != 1 {
 		t.Errorf("error %v after %d writes, want ENOSPC after one", err, w.writes)

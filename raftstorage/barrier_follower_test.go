@@ -10,14 +10,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// TestServiceHereRouteThere creates a resource on one node and what refers to it on another, at once.
-func TestServiceHereRouteThere(t *testing.T) {
+// TestChangeSeesWhatAnotherNodeJustWrote creates a resource on one node and what refers to it on another, at once.
+func TestChangeSeesWhatAnotherNodeJustWrote(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
 	c := newCluster(t, 3)
-	l, f := c.leads(), c.follower()
+	l, f := c.awaitLeaderAmong(), c.follower()
 	leader, follower := &change.Writer{
 		Trusted: true,
 		Store:   c.nodes[l],

@@ -21,7 +21,7 @@ func BenchmarkCluster(b *testing.B) {
 				}
 				b.Run(fmt.Sprintf("%d nodes/%d callers/%s", size, callers, at), func(b *testing.B) {
 					c := newCluster(b, size, func(_ int, cfg *Config) { cfg.timing.electionTimeout = time.Second })
-					n := c.nodes[c.leads()]
+					n := c.nodes[c.awaitLeaderAmong()]
 					if at == "follower" {
 						n = c.nodes[c.follower()]
 					}
@@ -58,7 +58,7 @@ func BenchmarkCluster(b *testing.B) {
 // BenchmarkVisible measures how long after a write was answered a follower has it.
 func BenchmarkVisible(b *testing.B) {
 	c := newCluster(b, 3)
-	l, f := c.leads(), c.follower()
+	l, f := c.awaitLeaderAmong(), c.follower()
 	var took []time.Duration
 	for i := 0; b.Loop(); i++ {
 		o := write(b, c.nodes[l], service("s", "http://a"+strconv.Itoa(i)))
@@ -90,7 +90,7 @@ func BenchmarkLostLeader(b *testing.B) {
 	c := newCluster(b, 3, func(_ int, cfg *Config) { cfg.timing.electionTimeout = time.Second })
 	var gaps []time.Duration
 	for b.Loop() {
-		l := c.leads()
+		l := c.awaitLeaderAmong()
 		n := c.nodes[(l+1)%3]
 		write(b, n, service("before", "http://a"))
 		c.isolate(l, true)
@@ -98,7 +98,7 @@ func BenchmarkLostLeader(b *testing.B) {
 		write(b, n, service("after", "http://a"+strconv.Itoa(len(gaps))))
 		gaps = append(gaps, time.Since(began))
 		c.isolate(l, false)
-		c.settled(l)
+		c.awaitCaughtUp(l)
 	}
 
 	slices.Sort(gaps)

@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// brisk is a timing for clusters in tests: nobody waits to be admitted. Elections take as long as usual, or
+// clusterTiming is a timing for clusters in tests: nobody waits to be admitted. Elections take as long as usual, or
 // a busy machine would lose leaders all the time, and a change as long as it needs.
-func brisk() *timing {
+func clusterTiming() *timing {
 	t := *defaultTiming()
 	t.joinWait, t.drainTimeout, t.proposeTimeout = 10*time.Millisecond, 500*time.Millisecond, time.Minute
 	return &t
@@ -42,12 +42,12 @@ func newCluster(t testing.TB, size int, changes ...func(i int, cfg *Config)) *cl
 	for i := range size {
 		c.add(changes...)
 		if i > 0 {
-			c.vote(i)
+			c.makeVoter(i)
 		}
 	}
 
 	for i := range size {
-		c.settled(i)
+		c.awaitCaughtUp(i)
 	}
 	return c
 }
@@ -57,7 +57,7 @@ func (c *cluster) add(changes ...func(i int, cfg *Config)) int {
 	c.t.Helper()
 	i := len(c.nodes)
 	cfg := Config{
-		Dir: c.t.TempDir(), timing: brisk(), noBackgroundTasks: true,
+		Dir: c.t.TempDir(), timing: clusterTiming(), noBackgroundTasks: true,
 		Cluster: &Cluster{NodeName: numbered("node", i), Listen: "127.0.0.1:0", Secret: c.secret},
 	}
 	if i > 0 {
@@ -68,7 +68,7 @@ func (c *cluster) add(changes ...func(i int, cfg *Config)) int {
 		change(i, &cfg)
 	}
 	cfg.checkLink = func(to string) error { return c.cuts.between(i, to) }
-	c.cfgs, c.nodes = append(c.cfgs, quiet(cfg)), append(c.nodes, nil)
+	c.cfgs, c.nodes = append(c.cfgs, withoutLogs(cfg)), append(c.nodes, nil)
 	c.open(i)
 
 	c.cfgs[i].Cluster.Listen = c.address(i) // also when it is opened again
@@ -93,17 +93,17 @@ func (c *cluster) address(i int) string {
 	return c.nodes[i].Status().Address
 }
 
-// vote makes a node a voter.
-func (c *cluster) vote(i int) {
+// makeVoter makes a node a voter.
+func (c *cluster) makeVoter(i int) {
 	c.t.Helper()
 	st := c.nodes[i].Status()
-	c.change(func(r *raft.Raft) error {
+	c.retryOnLeader(func(r *raft.Raft) error {
 		return r.AddVoter(raft.ServerID(st.ID), raft.ServerAddress(st.Address), 0, time.Second).Error()
 	})
 }
 
-// change has the leader do something.
-func (c *cluster) change(f func(r *raft.Raft) error) {
+// retryOnLeader runs f on the leader until it succeeds.
+func (c *cluster) retryOnLeader(f func(r *raft.Raft) error) {
 	c.t.Helper()
 	var last error
 	c.eventually("change the members", func() bool {
@@ -126,8 +126,8 @@ func (c *cluster) leader() int {
 	})
 }
 
-// leads waits until a node of some leads.
-func (c *cluster) leads(some ...int) int {
+// awaitLeaderAmong waits until one of these nodes leads, or any node if none is given.
+func (c *cluster) awaitLeaderAmong(some ...int) int {
 	c.t.Helper()
 	var i int
 	c.eventually("elect a leader", func() bool {
@@ -140,11 +140,11 @@ func (c *cluster) leads(some ...int) int {
 // follower is a node that does not lead.
 func (c *cluster) follower() int {
 	c.t.Helper()
-	return (c.leads() + 1) % len(c.nodes)
+	return (c.awaitLeaderAmong() + 1) % len(c.nodes)
 }
 
-// settled waits until a node has what was agreed on.
-func (c *cluster) settled(i int) {
+// awaitCaughtUp waits until a node has what was agreed on.
+func (c *cluster) awaitCaughtUp(i int) {
 	c.t.Helper()
 	c.eventually("catch up", func() bool { return c.nodes[i].Barrier(c.t.Context()) == nil })
 }
@@ -154,8 +154,8 @@ func (c *cluster) eventually(what string, cond func() bool) {
 	waittest.Until(c.t, what, cond)
 }
 
-// same waits until all nodes have applied the same, and compares their states.
-func (c *cluster) same() {
+// awaitSameState waits until all nodes have applied the same, and compares their states.
+func (c *cluster) awaitSameState() {
 	c.t.Helper()
 	c.eventually("have the same state", func() bool {
 		var log state.Changelog

@@ -45,8 +45,8 @@ func TestForwarding(t *testing.T) {
 	}
 
 	wg.Wait()
-	c.same()
-	if got := len(names(t, c.nodes[2], "service")); got != 60 {
+	c.awaitSameState()
+	if got := len(resourceNames(t, c.nodes[2], "service")); got != 60 {
 		t.Errorf("%d services after all proposals, want 60", got)
 	}
 }
@@ -87,7 +87,7 @@ func TestForwardedRefusals(t *testing.T) {
 	}
 }
 
-func TestForwardedLarge(t *testing.T) {
+func TestLargeProposalIsForwarded(t *testing.T) {
 	t.Parallel()
 	c := newCluster(
 		t,
@@ -100,11 +100,11 @@ func TestForwardedLarge(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, c.nodes[c.follower()], op)
-	c.same()
+	c.awaitSameState()
 }
 
-// TestSentThrice sends every command three times, as a network that loses answers would have it.
-func TestSentThrice(t *testing.T) {
+// TestRepeatedCommandIsAppliedOnce sends every command three times, as a network that loses answers would have it.
+func TestRepeatedCommandIsAppliedOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a cluster for seconds")
 	}
@@ -147,7 +147,7 @@ func TestSentThrice(t *testing.T) {
 		}
 	}
 
-	c.same()
+	c.awaitSameState()
 	for i, n := range c.nodes {
 		if got := n.DB().Changelog().Count; got != 32 { // with namespace default, and the level
 			t.Errorf("node %d has applied %d changes, want 32", i, got)
@@ -181,7 +181,7 @@ func TestNoLeader(t *testing.T) {
 		t.Errorf("Barrier on the last of three nodes = %v, want NoLeader", err)
 	}
 
-	if names := names(t, c.nodes[f], "namespace"); len(names) != 1 {
+	if names := resourceNames(t, c.nodes[f], "namespace"); len(names) != 1 {
 		t.Errorf("namespaces read without a leader = %v, want one", names)
 	}
 }
@@ -190,7 +190,7 @@ func TestNoLeader(t *testing.T) {
 func TestUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	l := c.leads()
+	l := c.awaitLeaderAmong()
 	c.isolate(l, true)
 	_, err := c.nodes[l].Propose(t.Context(), service("lost", "http://a"))
 	if resource.CodeOf(err) != resource.OutcomeUnknown {
@@ -200,9 +200,9 @@ func TestUnknownOutcome(t *testing.T) {
 	other := (l + 1) % 3
 	write(t, c.nodes[other], service("s", "http://a"))
 	c.isolate(l, false)
-	c.settled(l)
-	c.same()
-	if got := names(t, c.nodes[l], "service"); len(got) != 1 || got[0] != "s" {
+	c.awaitCaughtUp(l)
+	c.awaitSameState()
+	if got := resourceNames(t, c.nodes[l], "service"); len(got) != 1 || got[0] != "s" {
 		t.Errorf("services of the reconnected leader = %v, want only s", got)
 	}
 }
@@ -210,7 +210,7 @@ func TestUnknownOutcome(t *testing.T) {
 func TestBarrierOnFollowers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	l, f := c.leads(), c.follower()
+	l, f := c.awaitLeaderAmong(), c.follower()
 	for i := range 30 {
 		o := write(t, c.nodes[l], service("s", "http://a"+strconv.Itoa(i)))
 		if err := c.nodes[f].Barrier(t.Context()); err != nil {
@@ -230,29 +230,29 @@ func TestClusterRestart(t *testing.T) {
 		stop(t, c.nodes[i])
 		write(t, c.nodes[(i+1)%3], service(numbered("while", i), "http://a"))
 		c.open(i)
-		c.settled(i)
+		c.awaitCaughtUp(i)
 	}
 
-	c.same()
+	c.awaitSameState()
 	for _, n := range c.nodes { // all at once
 		stop(t, n)
 	}
 	for i := range c.nodes {
 		c.open(i)
-		if got := len(names(t, c.nodes[i], "service")); got != 4 {
+		if got := len(resourceNames(t, c.nodes[i], "service")); got != 4 {
 			t.Errorf("node %d serves %d services", i, got)
 		}
 	}
 
 	write(t, c.nodes[0], service("after", "http://a"))
-	c.same()
+	c.awaitSameState()
 }
 
 // TestStepDown gives leadership away under writes, and none of them fails.
 func TestStepDown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	l := c.leads()
+	l := c.awaitLeaderAmong()
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -280,7 +280,7 @@ func TestStepDown(t *testing.T) {
 	c.eventually("step down", func() bool { return c.nodes[l].StepDown(t.Context()) == nil })
 	stop(t, c.nodes[l])
 	c.nodes[l] = New(Config{Dir: t.TempDir()})
-	other := c.leads()
+	other := c.awaitLeaderAmong()
 	count := c.nodes[other].DB().Changelog().Count
 	c.eventually("write", func() bool { return c.nodes[other].DB().Changelog().Count > count+200 })
 	cancel()

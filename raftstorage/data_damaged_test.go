@@ -24,14 +24,14 @@ func TestDamagedMember(t *testing.T) {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	const i = 2
 
 	dir := c.cfgs[i].Dir
 	key := filepath.Join(dir, keyring.FileName)
 	must(t, os.WriteFile(key, []byte("not touched"), 0o600))
-	c.cfgs[i].joins(c.address(0), c.address(1))
+	c.cfgs[i].setJoinList(c.address(0), c.address(1))
 	cases := map[string]func(){
 		"a log with other bytes": func() { damagePages(t, filepath.Join(dir, disk.LogFile)) },
 		"a log that was cut off": func() { must(t, os.Truncate(filepath.Join(dir, disk.LogFile), 9000)) },
@@ -39,13 +39,13 @@ func TestDamagedMember(t *testing.T) {
 		"no id":                  func() { must(t, os.Remove(filepath.Join(dir, serverIDFile))) },
 		"no snapshots": func() {
 			must(t, os.RemoveAll(filepath.Join(dir, disk.SnapshotDir)))
-			cutStart(t, c.cfgs[i], 4)
+			trimLogStart(t, c.cfgs[i], 4)
 		},
 	}
 
 	for name, harm := range cases {
 		t.Run(name, func(t *testing.T) {
-			write(t, c.nodes[c.leads()], service("a", "http://"+numbered("a", time.Now().Nanosecond())))
+			write(t, c.nodes[c.awaitLeaderAmong()], service("a", "http://"+numbered("a", time.Now().Nanosecond())))
 			c.eventually("take a snapshot", func() bool { return c.nodes[i].Snapshot() == nil })
 			id := c.nodes[i].Status().ID
 			stop(t, c.nodes[i])
@@ -55,8 +55,8 @@ func TestDamagedMember(t *testing.T) {
 				t.Errorf("status: %+v", now)
 			}
 
-			c.voters(3)
-			c.same()
+			c.awaitVoters(3)
+			c.awaitSameState()
 			servers := c.nodes[i].store.membership.servers()
 			if _, there := findServer(servers, id); there || len(servers) != 3 {
 				t.Errorf("members: %+v", servers)
@@ -79,7 +79,7 @@ func TestDamagedMember(t *testing.T) {
 				t.Errorf("after another start: %s", now.Rebuilt)
 			}
 
-			c.voters(3)
+			c.awaitVoters(3)
 		})
 	}
 
@@ -99,15 +99,15 @@ func damagePages(t *testing.T, path string) {
 	must(t, os.WriteFile(path, data, 0o600))
 }
 
-// joins gives a node a join list.
-func (c *Config) joins(addresses ...string) {
+// setJoinList gives a node a join list.
+func (c *Config) setJoinList(addresses ...string) {
 	cluster := *c.Cluster
 	cluster.Join = addresses
 	c.Cluster = &cluster
 }
 
-// cutStart removes the first entries of a log.
-func cutStart(t *testing.T, cfg Config, to uint64) {
+// trimLogStart removes the first entries of a log.
+func trimLogStart(t *testing.T, cfg Config, to uint64) {
 	t.Helper()
 	log, err := raftboltdb.New(raftboltdb.Options{Path: cfg.path(disk.LogFile), BoltOptions: disk.LogOptions(false)})
 	must(t, err)
@@ -115,9 +115,9 @@ func cutStart(t *testing.T, cfg Config, to uint64) {
 	must(t, log.Close())
 }
 
-// TestDamageWithoutOthers: a server that has nobody to learn from, or cannot tell from whom, keeps
+// TestDamagedNodeWithoutPeersKeepsFiles: a server that has nobody to learn from, or cannot tell from whom, keeps
 // its files and says what is wrong.
-func TestDamageWithoutOthers(t *testing.T) {
+func TestDamagedNodeWithoutPeersKeepsFiles(t *testing.T) {
 	t.Parallel()
 	nobody := ports.Free(t)
 	tests := map[string]struct {
@@ -145,7 +145,7 @@ func TestDamageWithoutOthers(t *testing.T) {
 			c := newCluster(t, 1)
 			stop(t, c.nodes[0])
 			cfg := c.cfgs[0]
-			cfg.joins(tt.join...)
+			cfg.setJoinList(tt.join...)
 			must(t, os.Truncate(cfg.path(disk.LogFile), 9000))
 			tt.change(cfg)
 
@@ -168,10 +168,10 @@ func TestDamageWithoutOthers(t *testing.T) {
 // id and no log, or that is free to form another cluster.
 func TestSettingAsideInterrupted(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(2, 2)
 	const i = 1
-	c.settled(i)
+	c.awaitCaughtUp(i)
 	stop(t, c.nodes[i])
 
 	cfg := c.cfgs[i]

@@ -13,7 +13,7 @@ import (
 // that is no damage. After the snapshot it would be.
 func TestGapInTheLog(t *testing.T) {
 	t.Parallel()
-	cfg := logged(t, Config{Dir: t.TempDir(), timing: quick()})
+	cfg := withTestLogger(t, Config{Dir: t.TempDir(), timing: quickTiming()})
 	n := New(cfg)
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)

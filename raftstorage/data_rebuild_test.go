@@ -18,11 +18,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/waittest"
 )
 
-// filled makes a data directory with 30 services, a snapshot after 10 and another after 20, and
+// fillDataDir makes a data directory with 30 services, a snapshot after 10 and another after 20, and
 // returns what Status said last. The log begins behind the first snapshot if trim is set.
-func filled(t *testing.T, dir string, trim bool) Status {
+func fillDataDir(t *testing.T, dir string, trim bool) Status {
 	t.Helper()
-	n := New(logged(t, Config{Dir: dir}))
+	n := New(withTestLogger(t, Config{Dir: dir}))
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func TestRecovery(t *testing.T) {
 		}, want: "do not belong together"},
 		"state is that of another store": {change: func(t *testing.T, dir string) {
 			other := t.TempDir()
-			filled(t, other, false)
+			fillDataDir(t, other, false)
 			must(t, os.Rename(filepath.Join(other, state.FileName), filepath.Join(dir, state.FileName)))
 		}, want: "do not belong together"},
 		"server id is that of another store": {change: func(t *testing.T, dir string) {
@@ -183,7 +183,7 @@ func TestRecovery(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			before := filled(t, dir, tt.trim)
+			before := fillDataDir(t, dir, tt.trim)
 			if tt.change != nil {
 				tt.change(t, dir)
 			}
@@ -192,7 +192,7 @@ func TestRecovery(t *testing.T) {
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				t.Fatalf("reading the log before Open = %v, want success or ErrNotExist", err)
 			}
-			n := New(quiet(Config{Dir: dir}))
+			n := New(withoutLogs(Config{Dir: dir}))
 			defer stop(t, n)
 
 			err = n.Open(t.Context())
@@ -226,7 +226,7 @@ func TestRecovery(t *testing.T) {
 			if after.ClusterID != before.ClusterID {
 				t.Errorf("cluster id after Open = %s, want %s as before", after.ClusterID, before.ClusterID)
 			}
-			if got := len(names(t, n, "service")); got != 30 {
+			if got := len(resourceNames(t, n, "service")); got != 30 {
 				t.Errorf("%d services after Open, want 30", got)
 			}
 
@@ -238,7 +238,7 @@ func TestRecovery(t *testing.T) {
 // TestSnapshotsBySize writes until snapshots are taken and the log is shortened, by itself.
 func TestSnapshotsBySize(t *testing.T) {
 	dir := t.TempDir()
-	n := New(logged(t, Config{Dir: dir, SnapshotBytes: 32 << 10, timing: quick()}))
+	n := New(withTestLogger(t, Config{Dir: dir, SnapshotBytes: 32 << 10, timing: quickTiming()}))
 	must(t, n.Open(t.Context()))
 	sub := n.DB().Subscribe(0)
 	i := 0
@@ -258,18 +258,18 @@ func TestSnapshotsBySize(t *testing.T) {
 	if _, _, err := sub.Next(t.Context()); err != nil {
 		t.Error(err)
 	}
-	all := names(t, n, "service")
+	all := resourceNames(t, n, "service")
 	hash := n.Status().Hash
 	stop(t, n)
 	must(t, os.Remove(filepath.Join(dir, state.FileName)))
 
 	n = start(t, Config{Dir: dir})
-	if diff := cmp.Diff(all, names(t, n, "service")); diff != "" || n.Status().Hash != hash {
+	if diff := cmp.Diff(all, resourceNames(t, n, "service")); diff != "" || n.Status().Hash != hash {
 		t.Errorf("after a rebuild (-want +got):\n%s", diff)
 	}
 }
 
-func TestTrailing(t *testing.T) {
+func TestTrailingLogsDependOnEntrySize(t *testing.T) {
 	for name, tt := range map[string]struct {
 		entries, bytes int64
 		want           uint64
@@ -290,7 +290,7 @@ func TestTrailing(t *testing.T) {
 
 func TestCompaction(t *testing.T) {
 	dir := t.TempDir()
-	n := New(logged(t, Config{Dir: dir}))
+	n := New(withTestLogger(t, Config{Dir: dir}))
 	must(t, n.Open(t.Context()))
 	for i := range 40 {
 		write(t, n, service(numbered("s", i), "http://a/"+strings.Repeat("x", 50<<10)))
@@ -313,21 +313,21 @@ func TestCompaction(t *testing.T) {
 	}
 
 	write(t, n, service("more", "http://a"))
-	if n.Status().Hash == hash || len(names(t, n, "service")) != 42 {
+	if n.Status().Hash == hash || len(resourceNames(t, n, "service")) != 42 {
 		t.Error("something is missing")
 	}
-	second := New(quiet(Config{Dir: dir}))
+	second := New(withoutLogs(Config{Dir: dir}))
 	defer stop(t, second)
 	if err := second.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "in use by process") {
 		t.Errorf("second node on the compacted directory: %v", err)
 	}
 }
 
-// TestHalt brings an entry of a newer version into the log. The node serves on, takes no writes,
-// and keeps the entry for a version that understands it, across snapshots and restarts.
-func TestHalt(t *testing.T) {
+// TestNewerEntryHaltsWritesButNotReads brings an entry of a newer version into the log. The node serves on, takes
+// no writes, and keeps the entry for a version that understands it, across snapshots and restarts.
+func TestNewerEntryHaltsWritesButNotReads(t *testing.T) {
 	dir := t.TempDir()
-	n := New(quiet(Config{Dir: dir}))
+	n := New(withoutLogs(Config{Dir: dir}))
 	must(t, n.Open(t.Context()))
 	write(t, n, service("s", "http://a"))
 	future := n.store.raftNode.Load().raft.Apply([]byte{0x7f, 1, 2, 3}, 0)
@@ -338,7 +338,7 @@ func TestHalt(t *testing.T) {
 		if st := n.Status(); !strings.Contains(st.Halted, "unknown format 127") {
 			t.Errorf("halted: %q", st.Halted)
 		}
-		if diff := cmp.Diff([]string{"s"}, names(t, n, "service")); diff != "" {
+		if diff := cmp.Diff([]string{"s"}, resourceNames(t, n, "service")); diff != "" {
 			t.Errorf("services (-want +got):\n%s", diff)
 		}
 		if _, err := n.Propose(t.Context(), service("s2", "http://a")); err == nil ||
@@ -353,7 +353,7 @@ func TestHalt(t *testing.T) {
 
 	check(n)
 	stop(t, n)
-	n = start(t, quiet(Config{Dir: dir}))
+	n = start(t, withoutLogs(Config{Dir: dir}))
 	_, err := n.store.leadership.wait(t.Context())
 	must(t, err)
 	must(t, n.store.raftNode.Load().raft.Barrier(0).Error())

@@ -54,7 +54,7 @@ func TestReplayWithoutLeader(t *testing.T) {
 			cfg.Dir, cfg.Cluster, cfg.timing, cfg.checkLink = copyDir(
 				t,
 				cfg.Dir,
-			), &cluster, brisk(), func(string) error {
+			), &cluster, clusterTiming(), func(string) error {
 				return errCut
 			}
 
@@ -68,7 +68,7 @@ func TestReplayWithoutLeader(t *testing.T) {
 				if _, err := n.CaughtUp(t.Context()); (err == nil) != tt.serves {
 					t.Errorf("CaughtUp: %v", err)
 				}
-				if got := names(t, n, "service"); tt.serves && !slices.Equal(got, []string{"after", "before"}) {
+				if got := resourceNames(t, n, "service"); tt.serves && !slices.Equal(got, []string{"after", "before"}) {
 					t.Errorf("services: %v", got)
 				}
 				stop(t, n)
@@ -98,7 +98,7 @@ func TestReplayOfFormerSoleVoter(t *testing.T) {
 	c.cfgs[0].timing.catchUpTimeout, c.cfgs[0].checkLink = time.Millisecond, func(string) error { return errCut }
 	c.open(0)
 	if _, err := c.nodes[0].CaughtUp(t.Context()); err != nil || c.nodes[0].Status().Hash != status.Hash {
-		t.Errorf("%v, with the services %v", err, names(t, c.nodes[0], "service"))
+		t.Errorf("%v, with the services %v", err, resourceNames(t, c.nodes[0], "service"))
 	}
 }
 
@@ -119,7 +119,7 @@ func TestFirstNodeWithoutStateWaits(t *testing.T) {
 	}
 	c.open(1)
 	c.eventually("catch up", serves)
-	if got := names(t, c.nodes[0], "service"); len(got) != 1 {
+	if got := resourceNames(t, c.nodes[0], "service"); len(got) != 1 {
 		t.Errorf("services: %v", got)
 	}
 }

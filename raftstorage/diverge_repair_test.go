@@ -23,12 +23,12 @@ func fixedPort(t *testing.T) func(int, *Config) {
 	return func(_ int, cfg *Config) { cfg.Cluster.Listen = ports.Free(t) }
 }
 
-// threeVoters returns a cluster whose first node has no join list.
-func threeVoters(t *testing.T) *cluster {
+// newThreeVoterCluster returns a cluster whose first node has no join list.
+func newThreeVoterCluster(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t, 1, joining, fixedPort(t))
 	c.grow(3, 3, fixedPort(t))
-	c.same()
+	c.awaitSameState()
 	return c
 }
 
@@ -56,12 +56,15 @@ func (c *cluster) restoreDisks(dirs ...string) {
 // moveLeader has another node elected.
 func (c *cluster) moveLeader() {
 	c.t.Helper()
-	c.eventually("move the leadership", func() bool { return c.nodes[c.leads()].Transfer(c.t.Context(), "") == nil })
-	c.leads()
+	c.eventually(
+		"move the leadership",
+		func() bool { return c.nodes[c.awaitLeaderAmong()].Transfer(c.t.Context(), "") == nil },
+	)
+	c.awaitLeaderAmong()
 }
 
-// repaired waits until a node has set aside the files of the server id.
-func (c *cluster) repaired(i int, id string) {
+// awaitRepaired waits until a node has set aside the files of the server id.
+func (c *cluster) awaitRepaired(i int, id string) {
 	c.t.Helper()
 	c.eventually("be repaired", func() bool {
 		st := c.nodes[i].Status()
@@ -84,7 +87,7 @@ func (c *cluster) expectServices(i int, want []string) {
 		return
 	}
 
-	got := names(c.t, n, "service")
+	got := resourceNames(c.t, n, "service")
 	for _, name := range want {
 		if !slices.Contains(got, name) {
 			c.t.Fatalf("node %d is ready, but lacks %s: %+v", i, name, n.Status())
@@ -108,7 +111,7 @@ func TestRestoredDisks(t *testing.T) {
 }
 
 func restoreAtRandom(t *testing.T, random *rand.Rand) {
-	c := threeVoters(t)
+	c := newThreeVoterCluster(t)
 	dirs := make([]string, 3)
 	for _, i := range random.Perm(3) {
 		for range random.IntN(3) {
@@ -146,8 +149,8 @@ func restoreAtRandom(t *testing.T, random *rand.Rand) {
 		c.moveLeader()
 	}
 
-	c.same()
-	c.voters(3)
+	c.awaitSameState()
+	c.awaitVoters(3)
 	writeSome()
 }
 
@@ -162,7 +165,7 @@ func TestNewestDiskIsNotElected(t *testing.T) {
 	for _, elections := range []int{0, 1, 4} {
 		t.Run(fmt.Sprint(elections, " elections"), func(t *testing.T) {
 			t.Parallel()
-			c := threeVoters(t)
+			c := newThreeVoterCluster(t)
 			id, second, third := c.nodes[0].Status().ID, c.diskSnapshot(1), c.diskSnapshot(2)
 			for range elections {
 				c.moveLeader()
@@ -175,7 +178,7 @@ func TestNewestDiskIsNotElected(t *testing.T) {
 			c.open(1)
 			c.open(2)
 
-			follower := 3 - c.leads()
+			follower := 3 - c.awaitLeaderAmong()
 			write(t, c.nodes[follower], service("new", "http://a"))
 			stop(t, c.nodes[follower])
 			c.eventually("lose the quorum", func() bool { return c.leader() < 0 })
@@ -184,19 +187,19 @@ func TestNewestDiskIsNotElected(t *testing.T) {
 			before := term()
 			c.eventually("hold an election", func() bool { return term() > before || c.leader() >= 0 })
 			c.open(follower)
-			c.repaired(0, id)
-			c.voters(3)
-			c.same()
+			c.awaitRepaired(0, id)
+			c.awaitVoters(3)
+			c.awaitSameState()
 			stop(t, c.nodes[0])
 			c.open(0)
-			if got := names(t, c.nodes[0], "service"); !slices.Equal(got, []string{"new"}) {
+			if got := resourceNames(t, c.nodes[0], "service"); !slices.Equal(got, []string{"new"}) {
 				t.Errorf("services: %v", got)
 			}
 		})
 	}
 }
 
-func TestConflict(t *testing.T) {
+func TestFindConflict(t *testing.T) {
 	t.Parallel()
 	n := start(t, Config{Dir: t.TempDir(), noBackgroundTasks: true})
 	m := n.store.raftNode.Load()
@@ -226,7 +229,7 @@ func TestConflict(t *testing.T) {
 
 func TestEdgesFollowRecovery(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(2, 2)
 	const onDisk, inMemory, wornOut = 2, 3, 4
 	c.grow(5, 2, func(i int, cfg *Config) { cfg.Cluster.Edge, cfg.Memory = true, i == inMemory })
@@ -235,7 +238,7 @@ func TestEdgesFollowRecovery(t *testing.T) {
 	}
 
 	write(t, c.nodes[0], service("before", "http://a"))
-	c.same()
+	c.awaitSameState()
 	ids := map[int]string{}
 	for _, i := range []int{onDisk, inMemory} {
 		ids[i] = c.nodes[i].Status().ID
@@ -260,7 +263,7 @@ func TestEdgesFollowRecovery(t *testing.T) {
 			if _, err := n.CaughtUp(t.Context()); err != nil {
 				t.Fatalf("CaughtUp on edge %d after Recover = %v, want success; status %+v", i, err, n.Status())
 			}
-			if names(t, n, "service") == nil {
+			if resourceNames(t, n, "service") == nil {
 				t.Fatalf("edge %d has no services after Recover, want it to keep serving; status %+v", i, n.Status())
 			}
 			if st := n.Status(); st.Removed {
@@ -273,7 +276,7 @@ func TestEdgesFollowRecovery(t *testing.T) {
 	})
 
 	for i, id := range ids {
-		c.repaired(i, id)
+		c.awaitRepaired(i, id)
 		write(t, c.nodes[i], service(numbered("after", i), "http://a"))
 	}
 	c.eventually("give up", func() bool {
@@ -285,10 +288,10 @@ func TestEdgesFollowRecovery(t *testing.T) {
 // A server keeps its files for as long as the quorum needs its vote.
 func TestRepairKeepsQuorum(t *testing.T) {
 	t.Parallel()
-	c := threeVoters(t)
+	c := newThreeVoterCluster(t)
 	stop(t, c.nodes[c.follower()])
 	c.eventually("be refused", func() bool {
-		l, f := c.leads(), slices.IndexFunc(c.nodes, (*Node).Follows)
+		l, f := c.awaitLeaderAmong(), slices.IndexFunc(c.nodes, (*Node).Follows)
 		if f < 0 {
 			return false
 		}
@@ -299,14 +302,14 @@ func TestRepairKeepsQuorum(t *testing.T) {
 		return strings.Contains(err.Error(), "quorum")
 	})
 
-	write(t, c.nodes[c.leads()], service("a", "http://a"))
+	write(t, c.nodes[c.awaitLeaderAmong()], service("a", "http://a"))
 }
 
 func TestRestartDuringRepair(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, joining, fixedPort(t))
 	c.grow(2, 1, fixedPort(t), func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
-	c.same()
+	c.awaitSameState()
 	s, id := c.nodes[1].store, c.nodes[1].ID()
 	s.configureMu.Lock() // holds the repair back before it replaces the files
 	s.startRepair("a test says so", c.nodes[0].store.membership.nodeInfo())
@@ -322,9 +325,9 @@ func TestRestartDuringRepair(t *testing.T) {
 	c.cfgs[1].Dir = interrupted
 	c.open(1)
 	c.isolate(1, false)
-	c.repaired(1, id)
+	c.awaitRepaired(1, id)
 	write(t, c.nodes[0], service("after", "http://a"))
-	c.same()
+	c.awaitSameState()
 	stop(t, c.nodes[1])
 	c.open(1)
 	if why := c.nodes[1].Status().Diverged; why != "" {
@@ -340,7 +343,7 @@ func TestOlderSnapshotKeepsState(t *testing.T) {
 	must(t, err)
 	write(t, n, service("a", "http://a"))
 	must(t, (&fsm{node: n.store.raftNode.Load()}).Restore(io.NopCloser(&older)))
-	if names(t, n, "service") == nil {
+	if resourceNames(t, n, "service") == nil {
 		t.Error("the state has moved backwards")
 	}
 }

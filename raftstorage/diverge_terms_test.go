@@ -12,11 +12,11 @@ func TestRestoredDiskWithUnappliedTerms(t *testing.T) {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
-	c := threeVoters(t)
+	c := newThreeVoterCluster(t)
 	second, third := c.diskSnapshot(1), c.diskSnapshot(2)
 	for range 4 {
 		c.moveLeader()
-		c.settled(0)
+		c.awaitCaughtUp(0)
 	}
 
 	c.restoreDisks(c.diskSnapshot(0), second, third)
@@ -32,10 +32,10 @@ func TestRestoredDiskWithUnappliedTerms(t *testing.T) {
 	c.open(0)
 	c.eventually("get the writes", func() bool {
 		c.expectServices(0, acknowledged)
-		return len(names(t, c.nodes[0], "service")) == len(acknowledged)
+		return len(resourceNames(t, c.nodes[0], "service")) == len(acknowledged)
 	})
 
-	c.same()
+	c.awaitSameState()
 	// A mixed log yields the right state if the entries that it has missed happen to be raft's own,
 	// so compare logs too.
 	restored, other := c.nodes[0].store.raftNode.Load(), c.nodes[1].store.raftNode.Load()

@@ -7,12 +7,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// TestDivergedByNothing has a follower miss the last change there is, after which nothing happens.
-func TestDivergedByNothing(t *testing.T) {
+// TestMissedLastChangeIsDetected has a follower miss the last change there is, after which nothing happens.
+func TestMissedLastChangeIsDetected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, joining)
 	f := c.follower()
-	c.same()
+	c.awaitSameState()
 	s := c.nodes[f].store
 	if o := s.db.Apply([]state.Entry{
 		{Index: s.db.AppliedIndex() + 1, Term: s.db.AppliedTerm(), NoOp: true},
@@ -20,34 +20,34 @@ func TestDivergedByNothing(t *testing.T) {
 		t.Fatal(o[0].Err)
 	}
 
-	write(t, c.nodes[c.leads()], service("missed", "http://a"))
-	c.same()
+	write(t, c.nodes[c.awaitLeaderAmong()], service("missed", "http://a"))
+	c.awaitSameState()
 	c.eventually("be well again", func() bool { return c.nodes[f].Status().Diverged == "" })
 }
 
-// TestComparedSoon: a state is compared soon after a start, also if nothing changes any more.
-func TestComparedSoon(t *testing.T) {
+// TestStateIsComparedSoonAfterStart: a state is compared soon after a start, also if nothing changes any more.
+func TestStateIsComparedSoonAfterStart(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, joining)
 	f := c.follower()
 	write(t, c.nodes[f], service("s", "http://a"))
-	c.same()
+	c.awaitSameState()
 
 	s := c.nodes[f].store
 	data, err := (&state.Command{Time: time.Now(), Ops: []state.Op{service("wrong", "http://a")}}).Encode()
 	must(t, err)
 	s.db.Apply([]state.Entry{{Index: s.db.AppliedIndex() + 1, Term: s.db.AppliedTerm(), Data: data}})
-	write(t, c.nodes[c.leads()], service("right", "http://a"))
+	write(t, c.nodes[c.awaitLeaderAmong()], service("right", "http://a"))
 	stop(t, c.nodes[f])
 	c.open(f)
-	c.same()
+	c.awaitSameState()
 }
 
 // TestCompareStates: a leader tells what it knows, and says if it does not.
 func TestCompareStates(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := New(logged(t, Config{Dir: dir}))
+	n := New(withTestLogger(t, Config{Dir: dir}))
 	must(t, n.Open(t.Context()))
 	before, old := n.store.db.AppliedHash()
 	write(t, n, service("s", "http://a"))

@@ -17,19 +17,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/waittest"
 )
 
-// logOf writes services, and gives back the directory with the log of all of them and a state that
+// dirWithUnappliedLog writes services, and gives back the directory with the log of all of them and a state that
 // has only the first.
-func logOf(t *testing.T, services int) (dir string) {
+func dirWithUnappliedLog(t *testing.T, services int) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	n := New(logged(t, Config{Dir: dir}))
+	n := New(withTestLogger(t, Config{Dir: dir}))
 	must(t, n.Open(t.Context()))
 	write(t, n, service(numbered("s", 0), "http://a"))
 	stop(t, n)
 
 	before, err := os.ReadFile(filepath.Join(dir, state.FileName))
 	must(t, err)
-	n = New(logged(t, Config{Dir: dir}))
+	n = New(withTestLogger(t, Config{Dir: dir}))
 	must(t, n.Open(t.Context()))
 	for i := 1; i < services; i++ {
 		write(t, n, service(numbered("s", i), "http://a"))
@@ -44,13 +44,13 @@ func logOf(t *testing.T, services int) (dir string) {
 // is space again. Raft gives up the batch that failed, and brings the next one.
 func TestStoppedWhileStateFails(t *testing.T) {
 	t.Parallel()
-	dir := logOf(t, 5)
-	plugged := plug(t, dir, "dirty")
-	f := machine(t, dir)
+	dir := dirWithUnappliedLog(t, 5)
+	plugged := simulateFullDisk(t, dir, "dirty")
+	f := openFSM(t, dir)
 	ctx, end := context.WithCancel(t.Context())
 	f.node.ctx, f.node.retryingLog = ctx, f.node.store.newRetryingStore(ctx.Done())
 	f.node.retryingLog.RetryDelay = time.Hour
-	newest := last(t, f)
+	newest := lastLogIndex(t, f)
 	gaveUp := make(chan struct{})
 	go func() {
 		defer close(gaveUp)
@@ -77,15 +77,15 @@ func TestFollowerStoppedWhileStateFails(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	f := c.follower()
-	c.same()
+	c.awaitSameState()
 	stop(t, c.nodes[f])
 	for i := range 300 {
-		write(t, c.nodes[c.leads()], service(numbered("s", i), "http://a"))
+		write(t, c.nodes[c.awaitLeaderAmong()], service(numbered("s", i), "http://a"))
 	}
 
 	usual := c.cfgs[f].timing
 	for range 6 { // raft takes one of two ways each time
-		plugged := plug(t, c.cfgs[f].Dir, "dirty")
+		plugged := simulateFullDisk(t, c.cfgs[f].Dir, "dirty")
 		slow := *usual
 		slow.retryBackoff = time.Hour
 		c.cfgs[f].timing = &slow
@@ -103,13 +103,18 @@ func TestFollowerStoppedWhileStateFails(t *testing.T) {
 
 	c.cfgs[f].timing = usual
 	c.open(f)
-	c.same()
+	c.awaitSameState()
 }
 
-// machine is what raft applies to, without raft: a store of a directory with a member.
-func machine(t *testing.T, dir string) *fsm {
+// openFSM is what raft applies to, without raft: a store of a directory with a member.
+func openFSM(t *testing.T, dir string) *fsm {
 	t.Helper()
-	s := &store{data: data{cfg: logged(t, Config{Dir: dir, timing: quick()}).withDefaults(), stop: make(chan struct{})}}
+	s := &store{
+		data: data{
+			cfg:  withTestLogger(t, Config{Dir: dir, timing: quickTiming()}).withDefaults(),
+			stop: make(chan struct{}),
+		},
+	}
 	must(t, s.openFiles(nil))
 	t.Cleanup(func() { must(t, s.close()) })
 	m := &raftNode{store: s, ctx: t.Context(), retryingLog: s.newRetryingStore(s.stop)}
@@ -125,30 +130,30 @@ func (f *fsm) entry(t *testing.T, index uint64) *raft.Log {
 	return &l
 }
 
-func last(t *testing.T, f *fsm) uint64 {
+func lastLogIndex(t *testing.T, f *fsm) uint64 {
 	t.Helper()
 	last, err := f.node.logs.LastIndex()
 	must(t, err)
 	return last
 }
 
-// TestFill has raft bring the last entry of the log and none of those before.
-func TestFill(t *testing.T) {
+// TestSkippedEntriesAreAppliedFromLog has raft bring the last entry of the log and none of those before.
+func TestSkippedEntriesAreAppliedFromLog(t *testing.T) {
 	t.Parallel()
-	f := machine(t, logOf(t, 150))
-	f.Apply(f.entry(t, last(t, f)))
+	f := openFSM(t, dirWithUnappliedLog(t, 150))
+	f.Apply(f.entry(t, lastLogIndex(t, f)))
 	n := &Node{store: f.node.store}
-	if got := len(names(t, n, "service")); got != 150 {
+	if got := len(resourceNames(t, n, "service")); got != 150 {
 		t.Errorf("%d services", got)
 	}
 }
 
-// TestFillWithout: nothing is applied after an entry that is nowhere.
-func TestFillWithout(t *testing.T) {
+// TestNothingIsAppliedAfterMissingEntry: nothing is applied after an entry that is nowhere.
+func TestNothingIsAppliedAfterMissingEntry(t *testing.T) {
 	t.Parallel()
-	f := machine(t, logOf(t, 5))
+	f := openFSM(t, dirWithUnappliedLog(t, 5))
 	applied := f.node.store.db.AppliedIndex()
-	l := f.entry(t, last(t, f))
+	l := f.entry(t, lastLogIndex(t, f))
 	err := f.applySkippedCommands(l.Index + 3)
 	if err == nil || !strings.Contains(err.Error(), "neither in the log nor in a snapshot") {
 		t.Errorf("got %v", err)

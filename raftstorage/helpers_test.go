@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// quick is a timing that lets tests of failures end soon.
-func quick() *timing {
+// quickTiming is a timing that lets tests of failures end soon.
+func quickTiming() *timing {
 	t := *defaultTiming()
 	t.leaderWait, t.proposeTimeout, t.drainTimeout, t.retryBackoff =
 		500*time.Millisecond, 2*time.Second, 500*time.Millisecond, 5*time.Millisecond
@@ -26,7 +26,7 @@ func quick() *timing {
 // start opens a node and closes it at the end of the test.
 func start(t testing.TB, cfg Config) *Node {
 	t.Helper()
-	n := New(logged(t, cfg))
+	n := New(withTestLogger(t, cfg))
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func start(t testing.TB, cfg Config) *Node {
 	return n
 }
 
-func logged(t testing.TB, cfg Config) Config {
+func withTestLogger(t testing.TB, cfg Config) Config {
 	if cfg.Logger == nil {
 		log := zaptest.NewLogger(t, zaptest.Level(zap.ErrorLevel))
 		cfg.Logger = func() *zap.Logger { return log }
@@ -62,15 +62,15 @@ func service(name, url string) state.Op {
 // write changes something.
 func write(t testing.TB, n *Node, ops ...state.Op) state.Outcome {
 	t.Helper()
-	o, err := insist(t, n, ops...)
+	o, err := proposeWithRetries(t, n, ops...)
 	if err != nil {
 		t.Fatalf("propose: %v", err)
 	}
 	return o
 }
 
-// insist proposes also if the machine is so busy that leaders are lost meanwhile.
-func insist(t testing.TB, n *Node, ops ...state.Op) (state.Outcome, error) {
+// proposeWithRetries proposes also if the machine is so busy that leaders are lost meanwhile.
+func proposeWithRetries(t testing.TB, n *Node, ops ...state.Op) (state.Outcome, error) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; {
 		o, err := n.Propose(t.Context(), ops...)
@@ -84,8 +84,8 @@ func insist(t testing.TB, n *Node, ops ...state.Op) (state.Outcome, error) {
 	}
 }
 
-// names lists what a node has of a kind.
-func names(t testing.TB, n *Node, kind string) (all []string) {
+// resourceNames lists what a node has of a kind.
+func resourceNames(t testing.TB, n *Node, kind string) (all []string) {
 	t.Helper()
 	err := n.DB().View(func(r *state.Reader) error {
 		for rec, err := range r.List(kind, "") {
@@ -105,8 +105,8 @@ func names(t testing.TB, n *Node, kind string) (all []string) {
 
 func numbered(prefix string, i int) string { return fmt.Sprintf("%s%05d", prefix, i) }
 
-// quiet drops the log of a test that makes errors on purpose.
-func quiet(cfg Config) Config {
+// withoutLogs drops the log of a test that makes errors on purpose.
+func withoutLogs(cfg Config) Config {
 	nop := zap.NewNop()
 	cfg.Logger = func() *zap.Logger { return nop }
 	return cfg

@@ -39,13 +39,13 @@ func TestCandidateHasNoLeader(t *testing.T) {
 		cfg.injectFaults = disks[i].between
 	})
 
-	l, f := c.leads(), c.follower()
+	l, f := c.awaitLeaderAmong(), c.follower()
 	id, address := c.nodes[f].Status().ID, c.address(f)
 	disks[f].armed.Store(true)
 
 	// raft gives up if the server lags, and may have another leader then
 	c.eventually("be given the leadership", func() bool {
-		l = c.leads()
+		l = c.awaitLeaderAmong()
 		over := make(chan struct{})
 		given := c.raft(l).LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(address))
 		go func() {
@@ -67,6 +67,6 @@ func TestCandidateHasNoLeader(t *testing.T) {
 	close(disks[f].goOn)
 	c.eventually("know no leader", func() bool { return c.nodes[f].Status().Leader == "" && !c.nodes[f].Follows() })
 	c.isolate(f, false)
-	c.leads()
-	c.settled(f)
+	c.awaitLeaderAmong()
+	c.awaitCaughtUp(f)
 }

@@ -33,7 +33,7 @@ func TestAskingALeaderEnds(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.eventually("fail a transfer", func() bool {
-		l := c.leads()
+		l := c.awaitLeaderAmong()
 		m := c.nodes[l].store.raftNode.Load()
 		m.settledTerm.Store(0) // as while it applies the entries of earlier terms
 		defer m.settledTerm.Store(m.raft.CurrentTerm())
@@ -42,7 +42,7 @@ func TestAskingALeaderEnds(t *testing.T) {
 
 	var follower *Node
 	c.eventually("fail a barrier", func() bool { // the leader's heartbeats arrive, but it cannot be dialed
-		l := c.leads()
+		l := c.awaitLeaderAmong()
 		follower = c.nodes[(l+1)%3]
 		follower.store.addresses.Set(raft.ServerID(c.nodes[l].Status().ID), raft.ServerAddress(ports.Free(t)))
 		return failsSoon(t, "barrier", follower.Barrier)

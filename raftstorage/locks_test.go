@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/lock"
 )
 
-// lockable makes a cluster whose sessions last so long without a sign of life.
-func lockable(t *testing.T, size int, ttl time.Duration) *cluster {
+// newClusterWithSessionTTL makes a cluster whose sessions last so long without a sign of life.
+func newClusterWithSessionTTL(t *testing.T, size int, ttl time.Duration) *cluster {
 	t.Helper()
 	timing := *lock.DefaultTiming()
 	timing.TTL, timing.Margin, timing.Tick = ttl, ttl/10, 50*time.Millisecond
@@ -46,8 +46,8 @@ func (c *cluster) lock(i int, name string) *Lock {
 // session to end, which takes an hour here.
 func TestLocksAreGivenBack(t *testing.T) {
 	t.Parallel()
-	c := lockable(t, 3, time.Hour)
-	lead := c.leads()
+	c := newClusterWithSessionTTL(t, 3, time.Hour)
+	lead := c.awaitLeaderAmong()
 	a, b := (lead+1)%3, (lead+2)%3
 	k := c.lock(a, "x")
 	if other, err := c.nodes[b].TryLock(t.Context(), "x"); other != nil || err != nil {
@@ -68,7 +68,7 @@ func TestLocksAreGivenBack(t *testing.T) {
 	stop(t, c.nodes[a])
 	mustUnlock(t, c.lock(b, "of one that stops"))
 	c.open(a)
-	c.settled(a)
+	c.awaitCaughtUp(a)
 
 	c.lock(a, "of one that crashes")
 	c.isolate(a, true)
@@ -84,8 +84,12 @@ func TestLocksOfALeaderThatIsCutOff(t *testing.T) {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
-	c := lockable(t, 3, 25*time.Second) // the followers must elect a leader and renew within it, also under load
-	lead := c.leads()
+	c := newClusterWithSessionTTL(
+		t,
+		3,
+		25*time.Second,
+	) // the followers must elect a leader and renew within it, also under load
+	lead := c.awaitLeaderAmong()
 	a, b := (lead+1)%3, (lead+2)%3
 	k := c.lock(a, "z")
 	lost := c.lock(lead, "replacing it with the leader's")
@@ -152,7 +156,7 @@ func TestLocksWithoutQuorum(t *testing.T) {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
-	c := lockable(t, 2, 5*time.Second)
+	c := newClusterWithSessionTTL(t, 2, 5*time.Second)
 	a := c.follower()
 	k := c.lock(a, "x")
 	c.isolate(a, true)
@@ -161,7 +165,7 @@ func TestLocksWithoutQuorum(t *testing.T) {
 	if code := resource.CodeOf(err); code != resource.NoLeader && code != resource.OutcomeUnknown {
 		t.Errorf("lock: %v", err)
 	}
-	ended(t, k)
+	awaitLockLost(t, k)
 	mustUnlock(t, k)
 	if mine, err := c.nodes[a].Once(t.Context(), "job", "1"); mine || err == nil {
 		t.Errorf("once: %t, %v", mine, err)
@@ -174,7 +178,7 @@ func TestLocksWithoutQuorum(t *testing.T) {
 // TestOnceInCluster asks all nodes for the same slots, while leaders change.
 func TestOnceInCluster(t *testing.T) {
 	t.Parallel()
-	c := lockable(t, 3, 10*time.Second)
+	c := newClusterWithSessionTTL(t, 3, 10*time.Second)
 	for slot := range 10 {
 		var wg sync.WaitGroup
 		var mu sync.Mutex
@@ -195,7 +199,7 @@ func TestOnceInCluster(t *testing.T) {
 			}
 		}
 		if slot%4 == 3 {
-			_ = c.raft(c.leads()).LeadershipTransfer().Error() // there may be none
+			_ = c.raft(c.awaitLeaderAmong()).LeadershipTransfer().Error() // there may be none
 		}
 
 		wg.Wait()
@@ -211,7 +215,7 @@ func TestLockTorture(t *testing.T) {
 	t.Parallel()
 	takesLong(t)
 	const ttl = 5 * time.Second
-	c := lockable(t, 3, ttl)
+	c := newClusterWithSessionTTL(t, 3, ttl)
 	type work struct{ token, index uint64 }
 	var mu sync.Mutex
 	var accepted []work
@@ -254,7 +258,7 @@ func TestLockTorture(t *testing.T) {
 	for round := 0; ctx.Err() == nil; round++ {
 		victim := rand.IntN(3) //nolint:gosec // a test
 		if round%3 == 0 {
-			_ = c.raft(c.leads()).LeadershipTransfer().Error() // there may be none
+			_ = c.raft(c.awaitLeaderAmong()).LeadershipTransfer().Error() // there may be none
 		}
 		c.isolate(victim, true)
 		sleepUnlessDone(ctx, time.Duration(rand.Int64N(int64(2*ttl)))) //nolint:gosec // a test
@@ -272,11 +276,11 @@ func TestLockTorture(t *testing.T) {
 
 	t.Logf("%d writes by %d holders", len(accepted), len(holders))
 	for i := range c.nodes {
-		c.settled(i)
+		c.awaitCaughtUp(i)
 		mustUnlock(t, c.lock(i, "x"))
 	}
 
-	c.same()
+	c.awaitSameState()
 	// The record can outlast the last Unlock. A node that was cut off until just now may take the lock with a session
 	// that is about to run out. It then loses the lock, and the record stays until the leader expires that session.
 	c.eventually("delete the record of the lock", func() bool {
@@ -292,7 +296,7 @@ func TestLockTorture(t *testing.T) {
 func TestNodeLocks(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := New(logged(t, Config{Dir: dir}))
+	n := New(withTestLogger(t, Config{Dir: dir}))
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -327,8 +331,8 @@ func mustUnlock(t testing.TB, k *Lock) {
 	}
 }
 
-// ended waits for a lock to be lost.
-func ended(t testing.TB, k *Lock) {
+// awaitLockLost waits for a lock to be lost.
+func awaitLockLost(t testing.TB, k *Lock) {
 	t.Helper()
 	select {
 	case <-k.Context().Done():

@@ -12,11 +12,16 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// TestNews has a node hear of other leaders and members, as from its cluster.
-func TestNews(t *testing.T) {
+// TestLeaderAndMemberChangesAreLogged has a node hear of other leaders and members, as from its cluster.
+func TestLeaderAndMemberChangesAreLogged(t *testing.T) {
 	t.Parallel()
 	core, log := observer.New(zapcore.InfoLevel)
-	cfg := Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}
+	cfg := Config{
+		Dir:               t.TempDir(),
+		timing:            clusterTiming(),
+		noBackgroundTasks: true,
+		Cluster:           &Cluster{Listen: "127.0.0.1:0"},
+	}
 	cfg.Logger = func() *zap.Logger { return zap.New(core) }
 	cfg.timing.leaderWait, cfg.timing.members.logUnreachableAfter = time.Millisecond, 0
 	s := mustStore(t, start(t, cfg))

@@ -11,9 +11,9 @@ import (
 // A stranger that announces the address of a member which is only being restarted takes no place.
 func TestJoinExpelsNobodyWhoRestarts(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
-	leader, down := c.leads(), c.follower()
+	leader, down := c.awaitLeaderAmong(), c.follower()
 	id := c.nodes[down].Status().ID
 	stop(t, c.nodes[down])
 
@@ -39,10 +39,10 @@ func TestJoinExpelsNobodyWhoRestarts(t *testing.T) {
 func TestExchangedAddresses(t *testing.T) {
 	changesAddresses(t)
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(4, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
-	c.same()
+	c.awaitSameState()
 
 	a := []string{c.address(0), c.address(1), c.address(2), c.address(3)}
 	next := []string{a[1], a[2], a[0], a[3]}

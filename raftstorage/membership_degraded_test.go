@@ -15,7 +15,7 @@ import (
 
 func TestFullDiskDoesNotCountForQuorum(t *testing.T) {
 	t.Parallel()
-	c, disk := alone(t), &faultyDisk{terms: true}
+	c, disk := newSingleNodeCluster(t), &faultyDisk{terms: true}
 	c.grow(2, 2)
 	c.grow(3, 3, func(_ int, cfg *Config) { cfg.injectFaults = disk.between })
 	disk.fail(syscall.ENOSPC)
@@ -31,7 +31,7 @@ func TestFullDiskDoesNotCountForQuorum(t *testing.T) {
 
 func TestDemotionKeepsQuorum(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	stop(t, c.nodes[2])
 	c.reopen(func(_ int, cl *Cluster) { cl.Edge = true }, 1)
@@ -40,21 +40,21 @@ func TestDemotionKeepsQuorum(t *testing.T) {
 	})
 	write(t, c.nodes[0], service("a", "http://a"))
 	c.open(2)
-	c.voters(2)
+	c.awaitVoters(2)
 }
 
 func TestStoppedVoterBlocksNeitherTransferNorPromotion(t *testing.T) {
 	t.Parallel()
-	c := starters(t, 5, 5)
+	c := newUnopenedCluster(t, 5, 5)
 	c.openAll(0)
-	c.voters(5)
-	c.same()
+	c.awaitVoters(5)
+	c.awaitSameState()
 
-	l := c.leads()
+	l := c.awaitLeaderAmong()
 	s, stopped := mustStore(t, c.nodes[l]), c.nodes[(l+1)%5].ID()
 	stop(t, c.nodes[(l+1)%5])
 	c.eventually("find a successor", func() bool {
-		next, found := mustStore(t, c.nodes[c.leads()]).currentRaftNode().findSuccessor(t.Context())
+		next, found := mustStore(t, c.nodes[c.awaitLeaderAmong()]).currentRaftNode().findSuccessor(t.Context())
 		if string(next.ID) == stopped {
 			t.Fatal("the successor is the stopped voter")
 		}
@@ -73,9 +73,9 @@ func TestStoppedVoterBlocksNeitherTransferNorPromotion(t *testing.T) {
 
 func TestNoRecoveryBesideWorkingCluster(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 1, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
-	c.same()
+	c.awaitSameState()
 
 	rejects := func(reason string) {
 		t.Helper()
@@ -99,7 +99,7 @@ func TestNoRecoveryBesideWorkingCluster(t *testing.T) {
 
 func TestStuckRemovalReturns(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	a := mustStore(t, c.nodes[0]).membership.autopilot
 	a.changeMu.Lock() // as if an earlier change could not commit
 	defer a.changeMu.Unlock()
@@ -112,13 +112,13 @@ func TestStuckRemovalReturns(t *testing.T) {
 
 func TestFirstNodeLosesItsData(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
-	c.same()
+	c.awaitSameState()
 	stop(t, c.nodes[0])
 
 	c.cfgs[0].Dir = t.TempDir()
-	c.leads(1, 2)
+	c.awaitLeaderAmong(1, 2)
 	c.open(0)
 	c.eventually("report the second cluster", func() bool {
 		s := c.nodes[0].Status()

@@ -8,15 +8,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
 
-// copies prepares a cluster from snapshots of all disks, with its own addresses and join list.
-func (c *cluster) copies(t *testing.T) *cluster {
+// newClusterFromCopies prepares a cluster from snapshots of all disks, with its own addresses and join list.
+func (c *cluster) newClusterFromCopies(t *testing.T) *cluster {
 	t.Helper()
 	c.eventually("record all members", func() bool {
 		records, _, _ := c.nodes[0].store.membership.readMemberRecords()
 		return len(records) == len(c.nodes)
 	})
 
-	c.same()
+	c.awaitSameState()
 	staging := &cluster{t: t, nodes: make([]*Node, len(c.nodes))}
 	join := make([]string, len(c.nodes))
 	for i, cfg := range c.cfgs {
@@ -30,17 +30,17 @@ func (c *cluster) copies(t *testing.T) *cluster {
 	return staging
 }
 
-// patient keeps a starved original from passing for a stopped one.
-func patient(_ int, cfg *Config) { cfg.timing.members.queryTimeout = 20 * time.Second }
+// longQueryTimeout keeps a starved original from passing for a stopped one.
+func longQueryTimeout(_ int, cfg *Config) { cfg.timing.members.queryTimeout = 20 * time.Second }
 
 func TestCopiedCluster(t *testing.T) {
 	t.Parallel()
 	for _, voters := range []int{1, 3} {
 		t.Run(fmt.Sprint(voters, " voters"), func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, 1, joining, patient)
-			c.grow(3, voters, patient, func(i int, cfg *Config) { cfg.Cluster.Edge = i >= voters })
-			staging := c.copies(t)
+			c := newCluster(t, 1, joining, longQueryTimeout)
+			c.grow(3, voters, longQueryTimeout, func(i int, cfg *Config) { cfg.Cluster.Edge = i >= voters })
+			staging := c.newClusterFromCopies(t)
 			for i := range staging.nodes {
 				staging.open(i)
 			}
@@ -56,7 +56,7 @@ func TestCopiedCluster(t *testing.T) {
 				}
 			}
 
-			c.same()
+			c.awaitSameState()
 		})
 	}
 }
@@ -65,9 +65,9 @@ func TestCopiedCluster(t *testing.T) {
 func TestLeaderRefusesCopy(t *testing.T) {
 	changesAddresses(t)
 	t.Parallel()
-	c := newCluster(t, 1, joining, patient)
-	c.grow(2, 1, patient, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
-	staging := c.copies(t)
+	c := newCluster(t, 1, joining, longQueryTimeout)
+	c.grow(2, 1, longQueryTimeout, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
+	staging := c.newClusterFromCopies(t)
 	c.cuts.set(1, c.address(1), true)
 	staging.open(1)
 	c.eventually("refuse the copy", func() bool { return staging.nodes[1].Status().Superseded })
@@ -78,6 +78,6 @@ func TestLeaderRefusesCopy(t *testing.T) {
 	stop(t, c.nodes[1])
 	stop(t, staging.nodes[1])
 	staging.open(1)
-	staging.settled(1)
+	staging.awaitCaughtUp(1)
 	write(t, staging.nodes[1], service("moved", "http://a"))
 }

@@ -22,7 +22,7 @@ func (c *cluster) openOne(i int) {
 // Who sees a cluster forms no second one, also if that has no leader and lets nobody in.
 func TestNoSecondClusterBesideOne(t *testing.T) {
 	t.Parallel()
-	c := starters(t, 6, 3)
+	c := newUnopenedCluster(t, 6, 3)
 	var first []string
 	for i := range 3 {
 		first = append(first, c.cfgs[i].Cluster.Listen)
@@ -73,7 +73,7 @@ func TestNoSecondClusterBesideOne(t *testing.T) {
 // With too many servers in the join list, no part of them begins.
 func TestExpectIsTooSmall(t *testing.T) {
 	t.Parallel()
-	c := starters(t, 6, 3)
+	c := newUnopenedCluster(t, 6, 3)
 	c.openAll(0)
 	c.eventually("say that expect is too small", func() bool {
 		for _, n := range c.nodes {
@@ -90,7 +90,7 @@ func TestExpectIsTooSmall(t *testing.T) {
 // A proposal that is given up is never begun, and one that is being begun is not given up.
 func TestProposalGivenUpIsNotBegun(t *testing.T) {
 	t.Parallel()
-	c := starters(t, 3, 3)
+	c := newUnopenedCluster(t, 3, 3)
 	c.openOne(0)
 	s := c.nodes[0].store
 	servers := []form.Server{{ID: string(s.id()), Address: c.cfgs[0].Cluster.Listen}}
@@ -133,12 +133,12 @@ func TestProposalGivenUpIsNotBegun(t *testing.T) {
 // Who is asked again for a promise that it has kept does not refuse it.
 func TestPromiseIsAskedForAgain(t *testing.T) {
 	t.Parallel()
-	c := starters(t, 3, 3)
+	c := newUnopenedCluster(t, 3, 3)
 	c.openAll(0)
-	c.voters(3)
-	leader, other := c.nodes[c.leads()].store, c.nodes[c.follower()].store
-	c.same()
-	c.settled(0)
+	c.awaitVoters(3)
+	leader, other := c.nodes[c.awaitLeaderAmong()].store, c.nodes[c.follower()].store
+	c.awaitSameState()
+	c.awaitCaughtUp(0)
 	c.eventually("have a name", func() bool { return leader.db.ClusterID() != "" })
 
 	p := form.Proposal{Cluster: leader.db.ClusterID(), Proposer: string(leader.id()), Number: 1}

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
 
-// starters makes nodes that know each other's addresses and form a cluster. They are not open yet.
-func starters(t testing.TB, n, expect int) *cluster {
+// newUnopenedCluster makes nodes that know each other's addresses and form a cluster. They are not open yet.
+func newUnopenedCluster(t testing.TB, n, expect int) *cluster {
 	t.Helper()
 	c := &cluster{t: t, secret: peer.NewSecret(), cuts: &cuts{}}
 	var addresses []string
@@ -23,13 +23,13 @@ func starters(t testing.TB, n, expect int) *cluster {
 
 	for i := range n {
 		cfg := Config{
-			Dir: t.TempDir(), timing: brisk(),
+			Dir: t.TempDir(), timing: clusterTiming(),
 			Cluster: &Cluster{
 				NodeName: numbered("node", i), Listen: addresses[i], Secret: c.secret, Join: addresses, Expect: expect,
 			},
 		}
 		joining(i, &cfg)
-		c.cfgs, c.nodes = append(c.cfgs, quiet(cfg)), append(c.nodes, New(quiet(cfg)))
+		c.cfgs, c.nodes = append(c.cfgs, withoutLogs(cfg)), append(c.nodes, New(withoutLogs(cfg)))
 	}
 
 	return c
@@ -63,9 +63,9 @@ func TestExpectedServersFormOneCluster(t *testing.T) {
 
 	for round := range 6 {
 		n := 3 + round%3
-		c := starters(t, n, 3)
+		c := newUnopenedCluster(t, n, 3)
 		c.openAll(50 * time.Millisecond)
-		c.voters(3)
+		c.awaitVoters(3)
 		ids := map[string]bool{}
 
 		c.eventually("know their cluster", func() bool {
@@ -80,7 +80,7 @@ func TestExpectedServersFormOneCluster(t *testing.T) {
 		}
 
 		write(t, c.nodes[n-1], service("a", "http://a"))
-		c.same()
+		c.awaitSameState()
 		for _, n := range c.nodes {
 			stop(t, n)
 		}
@@ -89,7 +89,7 @@ func TestExpectedServersFormOneCluster(t *testing.T) {
 
 func TestTooFewServersFormNone(t *testing.T) {
 	t.Parallel()
-	c := starters(t, 2, 3)
+	c := newUnopenedCluster(t, 2, 3)
 	for _, cfg := range c.cfgs {
 		cfg.timing.leaderWait = 300 * time.Millisecond
 	}
@@ -113,11 +113,11 @@ func TestTooFewServersFormNone(t *testing.T) {
 
 func TestFormedClusterSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	c := starters(t, 3, 3)
+	c := newUnopenedCluster(t, 3, 3)
 	c.openAll(0)
-	c.voters(3)
+	c.awaitVoters(3)
 	write(t, c.nodes[0], service("a", "http://a"))
-	c.same()
+	c.awaitSameState()
 	for _, n := range c.nodes {
 		stop(t, n)
 	}
@@ -127,5 +127,5 @@ func TestFormedClusterSurvivesRestart(t *testing.T) {
 	}
 	c.openAll(0)
 	write(t, c.nodes[1], service("b", "http://a"))
-	c.same()
+	c.awaitSameState()
 }

@@ -14,7 +14,7 @@ import (
 // A node that began a cluster of its own, and was never used, drops that to join another one.
 func TestUnusedNodeJoins(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	write(t, c.nodes[0], service("a", "http://a"))
 	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = nil })
 	db := c.nodes[i].DB()
@@ -24,8 +24,8 @@ func TestUnusedNodeJoins(t *testing.T) {
 	}
 
 	must(t, c.nodes[i].Join(t.Context(), []string{c.nodes[0].Status().Address}))
-	c.voters(2)
-	c.same()
+	c.awaitVoters(2)
+	c.awaitSameState()
 	if c.nodes[i].DB() != db {
 		t.Error("it has another state")
 	}
@@ -33,26 +33,26 @@ func TestUnusedNodeJoins(t *testing.T) {
 	stop(t, c.nodes[i])
 	c.open(i)
 	write(t, c.nodes[i], service("b", "http://a"))
-	c.same()
+	c.awaitSameState()
 }
 
 // The same by its configuration, which names the other node from now on.
 func TestUnusedNodeIsConfiguredToJoin(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	write(t, c.nodes[0], service("a", "http://a"))
 	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = nil })
 	cl := *c.cfgs[i].Cluster
 	cl.Listen, cl.Join = "127.0.0.1:0", []string{c.nodes[0].Status().Address}
 	must(t, c.nodes[i].Configure(&cl))
-	c.voters(2)
-	c.same()
+	c.awaitVoters(2)
+	c.awaitSameState()
 }
 
 // A Linux package has stored the safe defaults before its node is told to join.
 func TestNodeWithSafeDefaultsJoins(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	write(t, c.nodes[0], service("a", "http://a"))
 	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = nil })
 
@@ -69,27 +69,27 @@ func TestNodeWithSafeDefaultsJoins(t *testing.T) {
 	}
 
 	must(t, joinWith())
-	c.voters(2)
-	c.same()
+	c.awaitVoters(2)
+	c.awaitSameState()
 }
 
 // Of two unused nodes that are told to join each other, one does.
 func TestUnusedNodesJoinEachOther(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = nil })
 	for i := range c.nodes {
 		cl := *c.cfgs[i].Cluster
 		cl.Listen, cl.Join = "127.0.0.1:0", []string{c.nodes[1-i].Status().Address}
 		must(t, c.nodes[i].Configure(&cl))
 	}
-	c.voters(2)
-	c.same()
+	c.awaitVoters(2)
+	c.awaitSameState()
 }
 
 func TestNodeWithDataDoesNotJoin(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = nil })
 	write(t, c.nodes[i], service("mine", "http://a"))
 	err := c.nodes[i].Join(t.Context(), []string{c.nodes[0].Status().Address})
@@ -127,7 +127,7 @@ func TestNodeWithDataDoesNotJoin(t *testing.T) {
 // Interrupted at its worst moment, the next start goes on.
 func TestInterruptedDrop(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = nil })
 	stop(t, c.nodes[i])
 	p, err := form.Open(c.cfgs[i].path(form.File))
@@ -139,14 +139,14 @@ func TestInterruptedDrop(t *testing.T) {
 
 	c.cfgs[i].Cluster.Join = []string{c.nodes[0].Status().Address}
 	c.open(i)
-	c.voters(2)
-	c.same()
+	c.awaitVoters(2)
+	c.awaitSameState()
 }
 
 // A node whose disk fails while it forgets its own cluster goes on with that, and forgets nothing later.
 func TestDropThatFails(t *testing.T) {
 	t.Parallel()
-	a := alone(t)
+	a := newSingleNodeCluster(t)
 	b := &cluster{t: t, secret: a.secret, cuts: &cuts{}}
 	b.add(joining)
 	n, dir := b.nodes[0], b.cfgs[0].Dir
@@ -167,7 +167,7 @@ func TestDropThatFails(t *testing.T) {
 	must(t, os.RemoveAll(filepath.Dir(obstacle)))
 	b.cfgs[0].Cluster.Join = []string{a.address(0)}
 	b.open(0)
-	if got := names(t, b.nodes[0], "service"); len(got) != 1 {
+	if got := resourceNames(t, b.nodes[0], "service"); len(got) != 1 {
 		t.Errorf("a change that was answered is gone: %v", got)
 	}
 }
@@ -175,7 +175,7 @@ func TestDropThatFails(t *testing.T) {
 // A node that is being used while it is about to forget its own cluster keeps it.
 func TestDropComesTooLate(t *testing.T) {
 	t.Parallel()
-	a := alone(t)
+	a := newSingleNodeCluster(t)
 	b := &cluster{t: t, secret: a.secret, cuts: &cuts{}}
 	b.add(joining)
 	n := b.nodes[0]
@@ -194,7 +194,7 @@ func TestDropComesTooLate(t *testing.T) {
 	if err := <-dropped; resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("got %v", err)
 	}
-	if got := names(t, n, "service"); len(got) != 1 {
+	if got := resourceNames(t, n, "service"); len(got) != 1 {
 		t.Errorf("services: %v", got)
 	}
 

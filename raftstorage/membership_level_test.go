@@ -24,7 +24,7 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 		}
 	}
 
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3, newer)
 	s := mustStore(t, c.nodes[1])
 	err := s.membership.requireFeatureLevel(next)
@@ -79,7 +79,7 @@ func TestLevelOfAClosedNode(t *testing.T) {
 // A new cluster takes everything from the first change on, and remembers who made it.
 func TestLevelOfANewCluster(t *testing.T) {
 	t.Parallel()
-	c := starters(t, 3, 3)
+	c := newUnopenedCluster(t, 3, 3)
 	for _, cfg := range c.cfgs {
 		cfg.timing.members.queryTimeout = time.Minute // they answer, however busy the machine is
 	}
@@ -105,7 +105,7 @@ func TestLevelOfANewCluster(t *testing.T) {
 // A member may have applied a new level before its leader has.
 func TestLevelBehindTheMembers(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	s := mustStore(t, c.nodes[0])
 	old, err := featureLevelOp(1)
 	if err != nil {

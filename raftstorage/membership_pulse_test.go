@@ -29,10 +29,10 @@ func (c *cluster) reopen(change func(i int, cl *Cluster), which ...int) {
 func TestNewAddresses(t *testing.T) {
 	changesAddresses(t)
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
-	c.same()
+	c.awaitSameState()
 
 	meet := ports.Free(t)
 	c.reopen(func(i int, cl *Cluster) {
@@ -59,7 +59,7 @@ func TestNewAddresses(t *testing.T) {
 		return true
 	})
 
-	c.same()
+	c.awaitSameState()
 }
 
 func mustStore(t testing.TB, n *Node) *store {
@@ -84,11 +84,11 @@ func copyDir(t testing.TB, from string) string {
 func TestCopiedDirectory(t *testing.T) {
 	changesAddresses(t)
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
-	c.same()
-	c.leads(0)
+	c.awaitSameState()
+	c.awaitLeaderAmong(0)
 	stop(t, c.nodes[2])
 
 	clone := copyDir(t, c.cfgs[2].Dir)
@@ -110,7 +110,7 @@ func TestCopiedDirectory(t *testing.T) {
 
 	gone, left := c.nodes[3], old
 	c.eventually("refuse the copy", func() bool { return gone.Status().Superseded })
-	if got := names(t, gone, "service"); len(got) != 1 {
+	if got := resourceNames(t, gone, "service"); len(got) != 1 {
 		t.Errorf("the one that is superseded serves %v", got)
 	}
 	if _, err := gone.Propose(t.Context(), service("x", "http://a")); resource.CodeOf(err) != resource.NoLeader ||
@@ -124,9 +124,9 @@ func TestCopiedDirectory(t *testing.T) {
 	}
 }
 
-func TestDirectoryOfBefore(t *testing.T) {
+func TestOutdatedDirectoryIsRepaired(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	stop(t, c.nodes[2])
 	before := copyDir(t, c.cfgs[2].Dir)
@@ -135,7 +135,7 @@ func TestDirectoryOfBefore(t *testing.T) {
 		write(t, c.nodes[2], service(numbered("s", i), "http://a"))
 	}
 
-	c.same()
+	c.awaitSameState()
 	id, last := c.nodes[2].Status().ID, c.nodes[2].DB().AppliedIndex()
 	c.eventually("be known to whoever leads next", func() bool {
 		for _, n := range c.nodes[:2] {
@@ -152,21 +152,21 @@ func TestDirectoryOfBefore(t *testing.T) {
 	}
 	c.cfgs[2].Dir = before
 	c.open(2)
-	c.repaired(2, id)
+	c.awaitRepaired(2, id)
 	for i := range 2 {
 		c.cuts.set(i, c.cfgs[2].Cluster.Listen, false)
 	}
 
 	write(t, c.nodes[2], service("after", "http://a"))
-	c.voters(3)
-	c.same()
+	c.awaitVoters(3)
+	c.awaitSameState()
 }
 
 // A member that starts again applies changes while its pulse is on its way. That it has done so
 // does not make its directory an old one.
-func TestPulseOvertaken(t *testing.T) {
+func TestOvertakenPulseDoesNotOutdateDirectory(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	i := c.follower()
 	stop(t, c.nodes[i])
@@ -178,7 +178,7 @@ func TestPulseOvertaken(t *testing.T) {
 	write(t, c.nodes[i], service("a", "http://a"))
 	var l *store
 	c.eventually("say that it has applied more", func() bool {
-		l = mustStore(t, c.nodes[c.leads()])
+		l = mustStore(t, c.nodes[c.awaitLeaderAmong()])
 		return l.membership.contacts.get(a.ID).applied.highestOfOtherProcesses("") > a.Last
 	})
 
@@ -188,9 +188,9 @@ func TestPulseOvertaken(t *testing.T) {
 }
 
 // A pulse whose sender has given up moves nobody: a later process can be known by now.
-func TestPulseTooLate(t *testing.T) {
+func TestAbandonedPulseMovesNoMember(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	s := mustStore(t, c.nodes[0])
 	gone := s.membership.nodeInfo()
 	gone.Nonce, gone.Address = "of an earlier process", ports.Free(t)
@@ -207,7 +207,7 @@ func TestPulseTooLate(t *testing.T) {
 
 func TestStrangersAreRefused(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	tests := map[string]struct {
 		change func(*Cluster)
@@ -248,7 +248,7 @@ func TestStrangersAreRefused(t *testing.T) {
 // A server that nobody can call stays one that does not vote, and the cluster goes on.
 func TestUnreachableServer(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	hidden := ports.Free(t)
 	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Advertise = hidden })
 	id := c.nodes[i].Status().ID
@@ -274,24 +274,27 @@ func TestUnreachableServer(t *testing.T) {
 // A voter that cannot reach a server keeps it from voting.
 func TestServerThatOneVoterCannotReach(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(2, 2)
-	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = []string{c.nodes[c.leads()].Status().Address} })
-	other := c.nodes[1-c.leads()]
-	c.cuts.set(1-c.leads(), c.address(i), true)
+	i := c.add(
+		joining,
+		func(_ int, cfg *Config) { cfg.Cluster.Join = []string{c.nodes[c.awaitLeaderAmong()].Status().Address} },
+	)
+	other := c.nodes[1-c.awaitLeaderAmong()]
+	c.cuts.set(1-c.awaitLeaderAmong(), c.address(i), true)
 
 	id := c.nodes[i].Status().ID
 	c.eventually("say who cannot reach it", func() bool {
 		return strings.Contains(members(t, c.nodes[i])[id].Problem, other.Status().ID+" cannot reach it at")
 	})
-	c.cuts.set(1-c.leads(), c.address(i), false)
-	c.voters(3)
+	c.cuts.set(1-c.awaitLeaderAmong(), c.address(i), false)
+	c.awaitVoters(3)
 }
 
 // A server that lost its directory comes back at its address as another one.
 func TestLostDirectory(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
 	before := c.nodes[2].Status().ID
@@ -300,13 +303,13 @@ func TestLostDirectory(t *testing.T) {
 	c.cfgs[2].Dir = t.TempDir()
 	c.cfgs[2].Cluster.Join = []string{c.nodes[0].Status().Address, c.nodes[1].Status().Address}
 	c.open(2)
-	c.voters(3)
+	c.awaitVoters(3)
 	all := members(t, c.nodes[0])
 	if _, still := all[before]; still || len(all) != 3 {
 		t.Errorf("members %+v", all)
 	}
 
-	c.same()
+	c.awaitSameState()
 }
 
 // set cuts a connection in one direction, or mends it.

@@ -17,8 +17,8 @@ type writing struct {
 	stop  context.CancelFunc
 }
 
-// load writes to whatever nodes are in the list at the moment.
-func (c *cluster) load(nodes *atomic.Pointer[[]*Node]) *writing {
+// startWriting writes to whatever nodes are in the list at the moment.
+func (c *cluster) startWriting(nodes *atomic.Pointer[[]*Node]) *writing {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &writing{stop: cancel}
 	for i := range 4 {
@@ -42,14 +42,14 @@ func (c *cluster) load(nodes *atomic.Pointer[[]*Node]) *writing {
 // Every node is replaced by a new one while there are writes; nothing that was answered is lost.
 func TestReplacingEveryNode(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	var current atomic.Pointer[[]*Node]
 	now := slices.Clone(c.nodes)
 	first := slices.Clone(now)
 	current.Store(&first)
 
-	w := c.load(&current)
+	w := c.startWriting(&current)
 	defer func() { w.stop(); w.wg.Wait() }()
 	for i := range 3 {
 		j := c.add(joining, func(_ int, cfg *Config) {
@@ -76,8 +76,8 @@ func TestReplacingEveryNode(t *testing.T) {
 	w.stop()
 	w.wg.Wait()
 	c.nodes, c.cfgs = now, c.cfgs[3:]
-	c.same()
-	got := names(t, c.nodes[2], "service")
+	c.awaitSameState()
+	got := resourceNames(t, c.nodes[2], "service")
 
 	for _, name := range w.acked {
 		if !slices.Contains(got, name) {
@@ -95,7 +95,7 @@ func TestRemovalKeepsQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, joining, stableLeader)
 	c.grow(3, 3, stableLeader)
-	leader := c.leads()
+	leader := c.awaitLeaderAmong()
 	stop(t, c.nodes[(leader+1)%3])
 
 	alive := c.nodes[(leader+2)%3]
@@ -119,7 +119,7 @@ func TestRemovalKeepsQuorum(t *testing.T) {
 func TestRemovalsAtOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4, stableLeader)
-	leader := c.leads()
+	leader := c.awaitLeaderAmong()
 	stop(t, c.nodes[(leader+1)%4])
 	errs := make(chan error)
 	for _, i := range []int{(leader + 2) % 4, (leader + 3) % 4} {
@@ -147,6 +147,6 @@ func TestLeavingOnExit(t *testing.T) {
 	// Started again, it is let in again.
 	c.open(1)
 	c.nodes[2] = c.nodes[1]
-	c.voters(2)
-	c.same()
+	c.awaitVoters(2)
+	c.awaitSameState()
 }

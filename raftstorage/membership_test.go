@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// hasty are the spans of membership in tests.
-func hasty() memberTiming {
+// quickMemberTiming is the timing of membership in tests.
+func quickMemberTiming() memberTiming {
 	t := defaultMemberTiming()
 	t.minJoinBackoff, t.maxJoinBackoff = 20*time.Millisecond, 200*time.Millisecond
 	t.pulseInterval, t.reconcileInterval, t.minSteadyContact = 100*time.Millisecond, 50*time.Millisecond, 100*time.Millisecond
@@ -21,7 +21,7 @@ func hasty() memberTiming {
 // joining lets the nodes of a cluster join by themselves.
 func joining(_ int, cfg *Config) {
 	cfg.noBackgroundTasks = false
-	cfg.timing.members = hasty()
+	cfg.timing.members = quickMemberTiming()
 }
 
 // grow adds nodes that join, and waits until so many vote.
@@ -30,11 +30,11 @@ func (c *cluster) grow(to, voters int, changes ...func(int, *Config)) {
 	for len(c.nodes) < to {
 		c.add(append([]func(int, *Config){joining}, changes...)...)
 	}
-	c.voters(voters)
+	c.awaitVoters(voters)
 }
 
-// voters waits until all nodes that are open agree on how many vote.
-func (c *cluster) voters(want int) {
+// awaitVoters waits until all nodes that are open agree on how many vote.
+func (c *cluster) awaitVoters(want int) {
 	c.t.Helper()
 	ok := func() bool {
 		for _, n := range c.nodes {
@@ -61,7 +61,7 @@ func (c *cluster) voters(want int) {
 	c.t.Fatalf("there are not %d voters", want)
 }
 
-func alone(t testing.TB) *cluster {
+func newSingleNodeCluster(t testing.TB) *cluster {
 	t.Helper()
 	return newCluster(t, 1, joining)
 }
@@ -82,11 +82,11 @@ func members(t testing.TB, n *Node) map[string]Member {
 
 func TestJoining(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	write(t, c.nodes[0], service("before", "http://a"))
 	c.grow(4, 3)
 	write(t, c.nodes[3], service("after", "http://a"))
-	c.same()
+	c.awaitSameState()
 
 	c.eventually("know each other", func() bool {
 		spares := 0
@@ -115,12 +115,12 @@ func TestJoining(t *testing.T) {
 	})
 }
 
-func TestEdge(t *testing.T) {
+func TestEdgeBecomesVoterAndBack(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(2, 1, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
 	write(t, c.nodes[1], service("a", "http://a"))
-	c.same()
+	c.awaitSameState()
 
 	st := c.nodes[1].Status()
 	c.eventually("be an edge", func() bool {
@@ -132,19 +132,19 @@ func TestEdge(t *testing.T) {
 	cfg := *c.cfgs[1].Cluster
 	cfg.Listen, cfg.Edge = "127.0.0.1:0", false
 	must(t, c.nodes[1].Configure(&cfg))
-	c.voters(2)
+	c.awaitVoters(2)
 	cfg.Edge = true
 	must(t, c.nodes[1].Configure(&cfg))
-	c.voters(1)
+	c.awaitVoters(1)
 }
 
 func TestRemovingAndLeaving(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(4, 3)
 
 	// The spare takes the place of who is removed, also if that is the leader.
-	leader := c.leads()
+	leader := c.awaitLeaderAmong()
 	id := c.nodes[leader].Status().ID
 	c.eventually("remove the leader", func() bool {
 		err := c.nodes[(leader+1)%4].Remove(t.Context(), id, false)
@@ -162,7 +162,7 @@ func TestRemovingAndLeaving(t *testing.T) {
 		return voters == 3
 	})
 
-	if got := names(t, c.nodes[leader], "namespace"); len(got) != 1 {
+	if got := resourceNames(t, c.nodes[leader], "namespace"); len(got) != 1 {
 		t.Errorf("a node that was removed serves %v", got)
 	}
 	_, err := c.nodes[leader].Propose(t.Context(), service("x", "http://a"))
@@ -180,7 +180,7 @@ func TestRemovingAndLeaving(t *testing.T) {
 	})
 
 	write(t, c.nodes[leader], service("y", "http://a"))
-	c.same()
+	c.awaitSameState()
 }
 
 func TestShrinking(t *testing.T) {
@@ -202,7 +202,7 @@ func TestShrinking(t *testing.T) {
 
 func TestTransfer(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	if err := c.nodes[0].Transfer(t.Context(), ""); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("a transfer to nobody: %v", err)
 	}
@@ -212,7 +212,7 @@ func TestTransfer(t *testing.T) {
 		c.eventually("give the leadership away", func() bool {
 			return c.nodes[(i+1)%3].Transfer(t.Context(), c.nodes[i].Status().Name) == nil
 		})
-		c.leads(i)
+		c.awaitLeaderAmong(i)
 	}
 
 	if err := c.nodes[0].Transfer(t.Context(), "nobody"); resource.CodeOf(err) != resource.NotFound {

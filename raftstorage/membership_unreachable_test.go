@@ -8,7 +8,7 @@ import (
 )
 
 // A member whose secret or name differs says so, and so do the others: it is not lost.
-func TestApart(t *testing.T) {
+func TestDifferentSecretOrNameIsReported(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		change func(*Cluster)
@@ -21,7 +21,7 @@ func TestApart(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := alone(t)
+			c := newSingleNodeCluster(t)
 			c.grow(3, 3)
 			before := *c.cfgs[2].Cluster
 			c.reopen(func(_ int, cl *Cluster) { tt.change(cl) }, 2)

@@ -16,7 +16,7 @@ func TestCloseWithoutLeader(t *testing.T) {
 	patient := func(_ int, cfg *Config) { cfg.timing.drainTimeout, cfg.timing.leaderWait = time.Hour, time.Hour }
 	t.Run("joining", func(t *testing.T) {
 		t.Parallel()
-		c := alone(t)
+		c := newSingleNodeCluster(t)
 		i := c.add(joining, patient, func(_ int, cfg *Config) { cfg.Cluster.Join = []string{ports.Free(t)} })
 		c.eventually("say that it joins", func() bool { return c.nodes[i].Status().Joining != "" })
 		stop(t, c.nodes[i])
@@ -27,7 +27,7 @@ func TestCloseWithoutLeader(t *testing.T) {
 		c := newCluster(t, 3, patient)
 
 		// The leader remains. If it stopped, it would start an election that the remaining node might win later.
-		i := c.leads()
+		i := c.awaitLeaderAmong()
 		n := c.nodes[i]
 		stop(t, c.nodes[(i+1)%3])
 		stop(t, c.nodes[(i+2)%3])
@@ -56,7 +56,7 @@ func TestCloseWithoutLeader(t *testing.T) {
 // Raft completes the pending proposals before it stops, so each caller learns whether its change was made.
 func TestCloseKeepsOutcomes(t *testing.T) {
 	t.Parallel()
-	noDrain := brisk()
+	noDrain := clusterTiming()
 	noDrain.drainTimeout = 0
 	for range 20 {
 		n := start(t, Config{Memory: true, timing: noDrain})

@@ -14,7 +14,7 @@ import (
 // A closed node cannot be configured, and says so at once.
 func TestConfigureAfterClose(t *testing.T) {
 	t.Parallel()
-	n := start(t, Config{Dir: t.TempDir(), timing: quick()})
+	n := start(t, Config{Dir: t.TempDir(), timing: quickTiming()})
 	s := n.store
 	stop(t, n)
 

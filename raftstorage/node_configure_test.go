@@ -18,7 +18,7 @@ import (
 // TestConfigure makes a node that is alone one of a cluster, and alone again, while it is written.
 func TestConfigure(t *testing.T) {
 	t.Parallel()
-	cfg := quiet(Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true})
+	cfg := withoutLogs(Config{Dir: t.TempDir(), timing: clusterTiming(), noBackgroundTasks: true})
 	n := start(t, cfg)
 	db := n.DB()
 	if st := n.Status(); st.Address != "" || st.Members != 1 {
@@ -87,7 +87,7 @@ func TestConfigure(t *testing.T) {
 	if n.DB() != db {
 		t.Error("the state was opened again")
 	}
-	if got := len(names(t, n, "service")); got != int(written.Load()) {
+	if got := len(resourceNames(t, n, "service")); got != int(written.Load()) {
 		t.Errorf("the node has %d services, want the %d that were written", got, written.Load())
 	}
 }
@@ -99,10 +99,10 @@ func TestConfigureRefused(t *testing.T) {
 	defer taken.Close()
 	n := start(
 		t,
-		quiet(
+		withoutLogs(
 			Config{
 				Dir:               t.TempDir(),
-				timing:            brisk(),
+				timing:            clusterTiming(),
 				noBackgroundTasks: true,
 				Cluster:           &Cluster{Listen: "127.0.0.1:0"},
 			},
@@ -140,15 +140,15 @@ func TestConfigureRefused(t *testing.T) {
 	}
 }
 
-// TestOwnPortInTheWay widens the address that is listened on.
-func TestOwnPortInTheWay(t *testing.T) {
+// TestConfigureWidensListenAddress widens the address that is listened on.
+func TestConfigureWidensListenAddress(t *testing.T) {
 	t.Parallel()
 	n := start(
 		t,
-		quiet(
+		withoutLogs(
 			Config{
 				Dir:               t.TempDir(),
-				timing:            brisk(),
+				timing:            clusterTiming(),
 				noBackgroundTasks: true,
 				Cluster:           &Cluster{Listen: "127.0.0.1:0"},
 			},
@@ -213,7 +213,7 @@ func TestRotation(t *testing.T) {
 
 	cancel()
 	wg.Wait()
-	c.same()
+	c.awaitSameState()
 	if got := c.raft(0).CurrentTerm(); got != term {
 		t.Errorf("term %d became %d", term, got)
 	}
@@ -232,14 +232,14 @@ func TestMemberWithoutCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	write(t, c.nodes[0], service("s", "http://a"))
-	c.same()
+	c.awaitSameState()
 	stop(t, c.nodes[1])
 
 	cfg := c.cfgs[1]
 	cfg.Cluster = nil
 	cfg.timing.leaderWait = 100e6
 	n := start(t, cfg)
-	if got := names(t, n, "service"); len(got) != 1 {
+	if got := resourceNames(t, n, "service"); len(got) != 1 {
 		t.Errorf("it serves %v", got)
 	}
 
@@ -249,23 +249,23 @@ func TestMemberWithoutCluster(t *testing.T) {
 	}
 }
 
-// TestRemoved opens the directory of a member that was removed meanwhile.
-func TestRemoved(t *testing.T) {
+// TestRemovedMemberKeepsServing opens the directory of a member that was removed meanwhile.
+func TestRemovedMemberKeepsServing(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	write(t, c.nodes[0], service("s", "http://a"))
-	c.same()
+	c.awaitSameState()
 	id := c.nodes[2].Status().ID
-	if c.leads() == 2 {
+	if c.awaitLeaderAmong() == 2 {
 		c.eventually("step down", func() bool { return c.nodes[2].StepDown(t.Context()) == nil })
-		c.leads(0, 1)
+		c.awaitLeaderAmong(0, 1)
 	}
 
-	c.change(func(r *raft.Raft) error { return r.RemoveServer(raft.ServerID(id), 0, 0).Error() })
-	if got := c.nodes[c.leads(0, 1)].Status(); got.Members != 2 || got.FaultTolerance != 0 {
+	c.retryOnLeader(func(r *raft.Raft) error { return r.RemoveServer(raft.ServerID(id), 0, 0).Error() })
+	if got := c.nodes[c.awaitLeaderAmong(0, 1)].Status(); got.Members != 2 || got.FaultTolerance != 0 {
 		t.Errorf("the leader's status after the removal = %+v, want 2 members and fault tolerance 0", got)
 	}
-	if got := names(t, c.nodes[2], "service"); len(got) != 1 {
+	if got := resourceNames(t, c.nodes[2], "service"); len(got) != 1 {
 		t.Errorf("the removed node has the services %v, want the one from before", got)
 	}
 }
@@ -273,7 +273,7 @@ func TestRemoved(t *testing.T) {
 // TestStuckTransfer has raft refuse changes for too long because it gives leadership away.
 func TestStuckTransfer(t *testing.T) {
 	t.Parallel()
-	cfg := quiet(Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true})
+	cfg := withoutLogs(Config{Dir: t.TempDir(), timing: clusterTiming(), noBackgroundTasks: true})
 	cfg.timing.electionTimeout = 10 * time.Millisecond
 	n := start(t, cfg)
 	m := n.store.raftNode.Load()
@@ -297,11 +297,11 @@ func TestMemoryCluster(t *testing.T) {
 		write(t, n, service(numbered("s", i), "http://a"))
 	}
 
-	c.same()
+	c.awaitSameState()
 	n := c.nodes[1]
 	cluster := *c.cfgs[1].Cluster
 	cluster.Advertise = "localhost"
 	must(t, n.Configure(&cluster)) // raft is restarted, and what it keeps in memory is not lost
-	c.settled(1)
-	c.same()
+	c.awaitCaughtUp(1)
+	c.awaitSameState()
 }

@@ -27,7 +27,7 @@ const childDir = "DGATE_TEST_CHILD_DIR"
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(childDir); dir != "" {
-		if err := child(dir, os.Getenv("DGATE_TEST_CHILD_FIRST")); err != nil {
+		if err := writeUntilKilled(dir, os.Getenv("DGATE_TEST_CHILD_FIRST")); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -41,10 +41,10 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// child writes services until it is killed, several at a time, and tells of each one that was
+// writeUntilKilled writes services until it is killed, several at a time, and tells of each one that was
 // acknowledged.
-func child(dir, first string) error {
-	n := New(Config{Dir: dir, SnapshotBytes: 64 << 10, timing: quick()})
+func writeUntilKilled(dir, first string) error {
+	n := New(Config{Dir: dir, SnapshotBytes: 64 << 10, timing: quickTiming()})
 	if err := n.Open(context.Background()); err != nil {
 		return err
 	}
@@ -108,9 +108,9 @@ func startChild(t *testing.T, dir string, first int) (*exec.Cmd, *bufio.Scanner)
 	return cmd, bufio.NewScanner(out)
 }
 
-// TestKill kills a process that writes, again and again, and looks for every write that it said
-// was done. After some of the kills the machine is taken to have gone down as well.
-func TestKill(t *testing.T) {
+// TestAcknowledgedWritesSurviveKill kills a process that writes, again and again, and looks for every write that it
+// said was done. After some of the kills the machine is taken to have gone down as well.
+func TestAcknowledgedWritesSurviveKill(t *testing.T) {
 	rounds := 4
 	if long {
 		rounds = 20
@@ -148,7 +148,7 @@ func TestKill(t *testing.T) {
 			continue
 		}
 
-		n := New(logged(t, Config{Dir: dir}))
+		n := New(withTestLogger(t, Config{Dir: dir}))
 		if err := n.Open(t.Context()); err != nil {
 			t.Fatalf("round %d: %v", round, err)
 		}
@@ -175,8 +175,9 @@ func TestKill(t *testing.T) {
 	t.Logf("%d writes", len(acked))
 }
 
-// TestOtherProcess opens a directory that another process has, and once more when that is dead.
-func TestOtherProcess(t *testing.T) {
+// TestDirectoryIsLockedWhileItsProcessLives opens a directory that another process has, and once more when that is
+// dead.
+func TestDirectoryIsLockedWhileItsProcessLives(t *testing.T) {
 	dir := t.TempDir()
 	cmd, lines := startChild(t, dir, 0)
 	for lines.Scan() && !strings.HasPrefix(lines.Text(), "ack") {
@@ -186,7 +187,7 @@ func TestOtherProcess(t *testing.T) {
 		}
 	}()
 
-	n := New(logged(t, Config{Dir: dir}))
+	n := New(withTestLogger(t, Config{Dir: dir}))
 	defer stop(t, n)
 	err := n.Open(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "in use by process "+strconv.Itoa(cmd.Process.Pid)+",") {

@@ -19,11 +19,11 @@ import (
 
 func TestRestart(t *testing.T) {
 	dir := t.TempDir()
-	n := New(logged(t, Config{Dir: dir}))
+	n := New(withTestLogger(t, Config{Dir: dir}))
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]string{"default"}, names(t, n, "namespace")); diff != "" {
+	if diff := cmp.Diff([]string{"default"}, resourceNames(t, n, "namespace")); diff != "" {
 		t.Errorf("namespaces of a new store (-want +got):\n%s", diff)
 	}
 
@@ -41,7 +41,7 @@ func TestRestart(t *testing.T) {
 	}
 
 	n = start(t, Config{Dir: dir})
-	if got := names(t, n, "namespace"); got != nil {
+	if got := resourceNames(t, n, "namespace"); got != nil {
 		t.Errorf("a deleted namespace came back: %v", got)
 	}
 
@@ -57,9 +57,9 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-func TestMemory(t *testing.T) {
+func TestMemoryNodeLeavesNoFiles(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	n := New(logged(t, Config{Memory: true}))
+	n := New(withTestLogger(t, Config{Memory: true}))
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestOpenAndClose(t *testing.T) {
 	})
 
 	t.Run("from many goroutines", func(t *testing.T) {
-		n := New(logged(t, Config{Dir: t.TempDir()}))
+		n := New(withTestLogger(t, Config{Dir: t.TempDir()}))
 		var wg sync.WaitGroup
 		for range 8 {
 			wg.Go(func() {
@@ -125,7 +125,7 @@ func TestOpenAndClose(t *testing.T) {
 	})
 
 	t.Run("the caller's context ends", func(t *testing.T) {
-		n := New(logged(t, Config{Dir: t.TempDir()}))
+		n := New(withTestLogger(t, Config{Dir: t.TempDir()}))
 		defer stop(t, n)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -138,7 +138,7 @@ func TestOpenAndClose(t *testing.T) {
 	})
 
 	t.Run("closed while it opens", func(t *testing.T) {
-		n := New(logged(t, Config{Dir: t.TempDir()}))
+		n := New(withTestLogger(t, Config{Dir: t.TempDir()}))
 		opened := make(chan error)
 		go func() { opened <- n.Open(t.Context()) }()
 		stop(t, n)
@@ -146,7 +146,7 @@ func TestOpenAndClose(t *testing.T) {
 	})
 
 	t.Run("closed while there are proposals", func(t *testing.T) {
-		n := New(logged(t, Config{Dir: t.TempDir()}))
+		n := New(withTestLogger(t, Config{Dir: t.TempDir()}))
 		if err := n.Open(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -178,7 +178,7 @@ func TestOpenAndClose(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		n := New(logged(t, Config{Dir: filepath.Join(parent, "data")}))
+		n := New(withTestLogger(t, Config{Dir: filepath.Join(parent, "data")}))
 		defer stop(t, n)
 		if err := n.Open(t.Context()); err == nil {
 			t.Error("opened")

@@ -14,7 +14,7 @@ func (c *cluster) probe(i int) error {
 	return c.nodes[i].Rejoined(ctx)
 }
 
-func (c *cluster) rejoins(i int) {
+func (c *cluster) awaitRejoined(i int) {
 	c.t.Helper()
 	c.eventually("pass the startup probe", func() bool { return c.probe(i) == nil })
 }
@@ -22,11 +22,11 @@ func (c *cluster) rejoins(i int) {
 // While three nodes are scaled to five, the leader promotes none until the rollout has replaced it.
 func TestSpareHasRejoined(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	c.grow(4, 3, func(_ int, cfg *Config) { cfg.Cluster.Expect = 5 })
 	for i := range c.nodes {
-		c.rejoins(i)
+		c.awaitRejoined(i)
 	}
 }
 
@@ -46,7 +46,7 @@ func TestRejoinedWithFullDisks(t *testing.T) {
 		return c.nodes[f].Status().StorageFailed != "" && c.probe(f) != nil
 	})
 
-	leader := c.raft(c.leads())
+	leader := c.raft(c.awaitLeaderAmong())
 	for i := range disks {
 		disks[i].fail(full)
 		t.Cleanup(func() { disks[i].fail(nil) })
@@ -54,6 +54,6 @@ func TestRejoinedWithFullDisks(t *testing.T) {
 
 	leader.Barrier(0) // writes to the log
 	for i := range disks {
-		c.rejoins(i)
+		c.awaitRejoined(i)
 	}
 }

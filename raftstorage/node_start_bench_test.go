@@ -47,7 +47,10 @@ func BenchmarkStart(b *testing.B) {
 				n := start(b, cfg)
 				used += processorTime() - before
 				b.StopTimer()
-				if got := len(names(b, n, "document")); got != documents || (n.Status().Rebuilt != "") != crashed {
+				if got := len(
+					resourceNames(b, n, "document"),
+				); got != documents ||
+					(n.Status().Rebuilt != "") != crashed {
 					b.Fatalf("%d documents, rebuilt: %q", got, n.Status().Rebuilt)
 				}
 

@@ -23,7 +23,7 @@ func TestConcurrentProposals(t *testing.T) {
 	}
 
 	wg.Wait()
-	if got := len(names(t, n, "service")); got != 200 {
+	if got := len(resourceNames(t, n, "service")); got != 200 {
 		t.Errorf("%d services", got)
 	}
 }
@@ -60,7 +60,7 @@ func TestRefusedProposals(t *testing.T) {
 }
 
 func TestLargeProposals(t *testing.T) {
-	n := start(t, Config{Dir: t.TempDir(), timing: brisk()})
+	n := start(t, Config{Dir: t.TempDir(), timing: clusterTiming()})
 	var wg sync.WaitGroup
 	for i := range 4 {
 		wg.Go(func() {
@@ -74,14 +74,14 @@ func TestLargeProposals(t *testing.T) {
 			if err != nil {
 				t.Error(err)
 			}
-			if _, err := insist(t, n, op); err != nil {
+			if _, err := proposeWithRetries(t, n, op); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 
 	wg.Wait()
-	if got := names(t, n, "module"); len(got) != 2 {
+	if got := resourceNames(t, n, "module"); len(got) != 2 {
 		t.Errorf("modules: %v", got)
 	}
 }
@@ -108,7 +108,7 @@ func TestOverload(t *testing.T) {
 
 func TestBarrier(t *testing.T) {
 	disk := &faultyDisk{}
-	n := start(t, quiet(Config{Dir: t.TempDir(), injectFaults: disk.between, timing: quick()}))
+	n := start(t, withoutLogs(Config{Dir: t.TempDir(), injectFaults: disk.between, timing: quickTiming()}))
 	if err := n.Barrier(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -26,7 +26,7 @@ func TestWrongClock(t *testing.T) {
 	for _, size := range []int{2, 3} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			t.Parallel()
-			c := alone(t)
+			c := newSingleNodeCluster(t)
 			c.grow(2, 2, func(_ int, cfg *Config) { cfg.skew = 17 * time.Hour })
 			c.grow(size, size)
 			wrong := c.nodes[1]
@@ -40,7 +40,7 @@ func TestWrongClock(t *testing.T) {
 				c.eventually("lead", func() bool { return leader.Transfer(t.Context(), leader.ID()) == nil })
 				write(t, wrong, service(numbered("s", i), "http://a"))
 				must(t, leader.store.removeExpired(t.Context()))
-				if names(t, wrong, "document") == nil {
+				if resourceNames(t, wrong, "document") == nil {
 					t.Fatalf("the document is gone while node %d leads", i)
 				}
 
@@ -72,7 +72,7 @@ func TestJobTime(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := alone(t)
+			c := newSingleNodeCluster(t)
 			c.grow(2, 2, func(_ int, cfg *Config) { cfg.skew = tt.skew })
 			c.grow(tt.size, tt.size)
 			leader := c.nodes[0]

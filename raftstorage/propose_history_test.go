@@ -68,7 +68,7 @@ func TestHistoryOfCluster(t *testing.T) {
 	}
 
 	by(c.follower(), "bob", doc)
-	c.same()
+	c.awaitSameState()
 	for _, n := range c.nodes {
 		if diff := cmp.Diff([]string{"bob", "ada"}, authors(t, n)); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)

@@ -19,7 +19,7 @@ func TestCountOnAllNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	write(t, c.nodes[c.leads()], collection)
+	write(t, c.nodes[c.awaitLeaderAmong()], collection)
 	count, err := state.Put(
 		&resource.Document{ID: "d", Collection: "c", Namespace: "default", Data: []byte(`{}`)}, state.Condition{},
 	)

@@ -9,7 +9,7 @@ import (
 func TestReturnedServerCatchesUp(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	leader, away := c.leads(), c.follower()
+	leader, away := c.awaitLeaderAmong(), c.follower()
 	c.isolate(away, true)
 	began := time.Now()
 
@@ -27,5 +27,5 @@ func TestReturnedServerCatchesUp(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c.same()
+	c.awaitSameState()
 }

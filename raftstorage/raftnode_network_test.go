@@ -95,7 +95,7 @@ func TestSlowLink(t *testing.T) {
 	i := c.add()
 	st := c.nodes[i].Status()
 	link := slowLink(t, st.Address, 8<<20)
-	c.change(func(r *raft.Raft) error {
+	c.retryOnLeader(func(r *raft.Raft) error {
 		return r.AddNonvoter(raft.ServerID(st.ID), raft.ServerAddress(link), 0, time.Second).Error()
 	})
 
@@ -108,11 +108,11 @@ func TestSlowLink(t *testing.T) {
 	}
 
 	t.Logf("caught up in %v", time.Since(began))
-	c.same()
+	c.awaitSameState()
 }
 
-// TestStall has the disk of the leader hang: another one leads, and the first comes back.
-func TestStall(t *testing.T) {
+// TestLeaderWithHangingDiskIsReplaced has the disk of the leader hang: another one leads, and the first comes back.
+func TestLeaderWithHangingDiskIsReplaced(t *testing.T) {
 	t.Parallel()
 	disks := make([]*hanging, 3)
 	c := newCluster(t, 3, func(i int, cfg *Config) {
@@ -121,7 +121,7 @@ func TestStall(t *testing.T) {
 		cfg.timing.stallTimeout = 300 * time.Millisecond
 	})
 
-	l := c.leads()
+	l := c.awaitLeaderAmong()
 	write(t, c.nodes[l], service("before", "http://a"))
 	release := disks[l].hang()
 	failed := make(chan error, 1)
@@ -130,15 +130,15 @@ func TestStall(t *testing.T) {
 		failed <- err
 	}()
 
-	other := c.leads((l+1)%3, (l+2)%3)
+	other := c.awaitLeaderAmong((l+1)%3, (l+2)%3)
 	write(t, c.nodes[other], service("meanwhile", "http://a"))
 	release()
 	if err := <-failed; err != nil {
 		t.Errorf("what hung: %v", err) // it was tried again with the new leader
 	}
 
-	c.settled(l)
-	c.same()
+	c.awaitCaughtUp(l)
+	c.awaitSameState()
 }
 
 // hanging is a disk that hangs.
@@ -164,11 +164,11 @@ func (h *hanging) StoreLogs(logs []*raft.Log) error {
 	return h.LogStore.StoreLogs(logs)
 }
 
-// TestFarBehind lets a member catch up that needs a snapshot, and restarts it.
-func TestFarBehind(t *testing.T) {
+// TestMemberCatchesUpFromSnapshot lets a member catch up that needs a snapshot, and restarts it.
+func TestMemberCatchesUpFromSnapshot(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	l := c.leads()
+	l := c.awaitLeaderAmong()
 	f := c.follower()
 	stop(t, c.nodes[f])
 	for i := range 50 {
@@ -177,7 +177,7 @@ func TestFarBehind(t *testing.T) {
 
 	for i := range c.nodes { // whoever leads then
 		if i != f {
-			c.settled(i)
+			c.awaitCaughtUp(i)
 			settings := c.raft(i).ReloadableConfig()
 			settings.TrailingLogs = 1
 			must(t, c.raft(i).ReloadConfig(settings))
@@ -186,7 +186,7 @@ func TestFarBehind(t *testing.T) {
 	}
 
 	c.open(f)
-	c.same()
+	c.awaitSameState()
 	c.eventually("have the snapshot", func() bool {
 		st := c.nodes[f].Status()
 		return st.SnapshotIndex >= 50 && st.ClusterID == c.nodes[l].Status().ClusterID
@@ -195,16 +195,16 @@ func TestFarBehind(t *testing.T) {
 	stop(t, c.nodes[f])
 	c.open(f)
 	write(t, c.nodes[f], service("after", "http://a"))
-	c.same()
+	c.awaitSameState()
 }
 
-// TestDiverged changes the state of a follower behind everybody's back.
-func TestDiverged(t *testing.T) {
+// TestDivergedFollowerIsDetected changes the state of a follower behind everybody's back.
+func TestDivergedFollowerIsDetected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, joining)
 	f := c.follower()
 	write(t, c.nodes[f], service("s", "http://a"))
-	c.same()
+	c.awaitSameState()
 
 	// Another entry at the same index as the next one of the log.
 	s := c.nodes[f].store
@@ -218,23 +218,23 @@ func TestDiverged(t *testing.T) {
 		t.Fatal(o[0].Err)
 	}
 
-	write(t, c.nodes[c.leads()], service("right", "http://a"))
-	c.same()
-	if got := names(t, c.nodes[f], "service"); len(got) != 2 || got[0] != "right" {
+	write(t, c.nodes[c.awaitLeaderAmong()], service("right", "http://a"))
+	c.awaitSameState()
+	if got := resourceNames(t, c.nodes[f], "service"); len(got) != 2 || got[0] != "right" {
 		t.Errorf("services %v", got)
 	}
 
 	c.eventually("be well again", func() bool { return c.nodes[f].Status().Diverged == "" })
 }
 
-// TestStrangers has a member of another cluster with the same secret try to take over.
-func TestStrangers(t *testing.T) {
+// TestOtherClusterCannotTakeOver has a member of another cluster with the same secret try to take over.
+func TestOtherClusterCannotTakeOver(t *testing.T) {
 	t.Parallel()
 	a := newCluster(t, 2)
 	b := &cluster{t: t, secret: a.secret, cuts: &cuts{}}
 	b.add()
 	st := a.nodes[1].Status()
-	b.change(func(r *raft.Raft) error {
+	b.retryOnLeader(func(r *raft.Raft) error {
 		return r.AddNonvoter(raft.ServerID(st.ID), raft.ServerAddress(st.Address), 0, time.Second).Error()
 	})
 
@@ -242,8 +242,8 @@ func TestStrangers(t *testing.T) {
 		write(t, b.nodes[0], service(numbered("b", i), "http://a"))
 		write(t, a.nodes[0], service(numbered("a", i), "http://a"))
 	}
-	a.same()
-	if got := names(t, a.nodes[1], "service"); len(got) != 20 ||
+	a.awaitSameState()
+	if got := resourceNames(t, a.nodes[1], "service"); len(got) != 20 ||
 		a.nodes[1].Status().ClusterID == b.nodes[0].Status().ClusterID {
 		t.Errorf("%d services, status %+v", len(got), a.nodes[1].Status())
 	}
@@ -254,11 +254,12 @@ func TestStrangers(t *testing.T) {
 	}
 }
 
-// TestNudge tells followers what is agreed on at wrong times, and from servers that do not lead.
-func TestNudge(t *testing.T) {
+// TestStrayCommitNoticesAreHarmless tells followers what is agreed on at wrong times, and from servers that do not
+// lead.
+func TestStrayCommitNoticesAreHarmless(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	l := c.leads()
+	l := c.awaitLeaderAmong()
 	for i := range 20 {
 		o := write(t, c.nodes[l], service(numbered("s", i), "http://a"))
 		for j, n := range c.nodes {
@@ -277,6 +278,6 @@ func TestNudge(t *testing.T) {
 		}
 	}
 
-	c.same()
+	c.awaitSameState()
 	write(t, c.nodes[l], service("after", "http://a"))
 }

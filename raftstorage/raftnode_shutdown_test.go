@@ -9,7 +9,7 @@ import (
 
 func TestAbandonedFuturesEnd(t *testing.T) {
 	t.Parallel()
-	m := start(t, Config{Dir: t.TempDir(), timing: quick()}).store.raftNode.Load()
+	m := start(t, Config{Dir: t.TempDir(), timing: quickTiming()}).store.raftNode.Load()
 	must(t, m.raft.Shutdown().Error())
 	for range 32 { // a stopped raft chooses at random between rejecting a future and queuing it
 		for _, future := range []raft.Future{m.raft.VerifyLeader(), m.raft.LeadershipTransfer(), m.raft.Barrier(0)} {

@@ -13,14 +13,14 @@ import (
 
 func TestRecover(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	if err := c.nodes[0].Recover(t.Context(), 0); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("Recover on a leader = %v, want Conflict", err)
 	}
 
 	c.grow(3, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
-	c.same()
+	c.awaitSameState()
 	if err := c.nodes[1].Recover(t.Context(), 0); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("Recover in a cluster with a leader = %v, want Conflict", err)
 	}
@@ -51,7 +51,7 @@ func TestRecover(t *testing.T) {
 	// The others come back. They have a majority among them, and keep out of it.
 	c.open(0)
 	c.open(1)
-	c.leads(0, 1)
+	c.awaitLeaderAmong(0, 1)
 	write(t, c.nodes[0], service("old", "http://a"))
 	write(t, n, service("c", "http://a"))
 	if st := n.Status(); st.ClusterID != now.ClusterID || st.Term != now.Term {
@@ -96,9 +96,9 @@ func TestRecover(t *testing.T) {
 	c.cfgs[0].Cluster.Join = []string{c.nodes[2].Status().Address}
 	c.open(0)
 	c.nodes[1] = c.nodes[0]
-	c.voters(2)
-	c.same()
-	if got := names(t, c.nodes[0], "service"); len(got) != 4 {
+	c.awaitVoters(2)
+	c.awaitSameState()
+	if got := resourceNames(t, c.nodes[0], "service"); len(got) != 4 {
 		t.Errorf("services of a node that joined the recovered cluster = %v, want 4", got)
 	}
 }
@@ -106,10 +106,10 @@ func TestRecover(t *testing.T) {
 // A recovery that was interrupted before it was in the log leaves the server what it was.
 func TestInterruptedRecovery(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
+	c := newSingleNodeCluster(t)
 	c.grow(3, 3)
 	write(t, c.nodes[0], service("a", "http://a"))
-	c.same()
+	c.awaitSameState()
 
 	i := c.follower()
 	stop(t, c.nodes[i])
@@ -118,7 +118,7 @@ func TestInterruptedRecovery(t *testing.T) {
 	must(t, p.Change(func(v *form.Promises) error { v.Recovering = form.NewID(); return nil }))
 	c.open(i)
 	write(t, c.nodes[(i+1)%3], service("b", "http://a"))
-	c.same()
+	c.awaitSameState()
 	if v := c.nodes[i].store.clusterPledge.Promises(); v.Recovering != "" {
 		t.Errorf("it still recovers: %+v", v)
 	}
@@ -126,12 +126,12 @@ func TestInterruptedRecovery(t *testing.T) {
 	stop(t, c.nodes[i])
 	c.open(i) // it does not come up again
 	write(t, c.nodes[(i+1)%3], service("c", "http://a"))
-	c.same()
+	c.awaitSameState()
 }
 
 func TestRecoveryWaitsForClusterIDFile(t *testing.T) {
 	t.Parallel()
-	s := start(t, quiet(Config{Dir: t.TempDir(), timing: quick()})).store
+	s := start(t, withoutLogs(Config{Dir: t.TempDir(), timing: quickTiming()})).store
 	id, path := form.NewID(), s.cfg.path(clusterIDFile)
 	must(t, os.MkdirAll(filepath.Join(path+".new", "obstacle"), 0o700))
 	must(t, s.clusterPledge.Change(func(v *form.Promises) error { v.Recovering = id; return nil }))

@@ -37,7 +37,7 @@ func TestTell(t *testing.T) {
 		}
 	}
 
-	if others := alone(t).nodes[0].Others(); len(others) > 0 {
+	if others := newSingleNodeCluster(t).nodes[0].Others(); len(others) > 0 {
 		t.Errorf("others of a node on its own: %v", others)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // TestExpiredAreRemoved: what nobody reads any more leaves the disks, too, without another change.
 func TestExpiredAreRemoved(t *testing.T) {
 	t.Parallel()
-	n := start(t, quiet(Config{Memory: true, timing: quick()}))
+	n := start(t, withoutLogs(Config{Memory: true, timing: quickTiming()}))
 	collection, err := state.Put(&resource.Collection{Name: "c", Namespace: "default"}, state.Condition{})
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestExpiredAreRemoved(t *testing.T) {
 // TestRestoreNeedsLevel: a backup is not restored while a member of the cluster could not read what is in it.
 func TestRestoreNeedsLevel(t *testing.T) {
 	t.Parallel()
-	n := start(t, quiet(Config{Memory: true, timing: quick()}))
+	n := start(t, withoutLogs(Config{Memory: true, timing: quickTiming()}))
 	op, err := state.Put(&resource.Consumer{Name: "ada", Namespace: "default"}, state.Condition{})
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func TestRestoreNeedsLevel(t *testing.T) {
 
 	write(t, n, op)
 	data := backup(t, n)
-	older := start(t, quiet(Config{Memory: true, timing: quick(), level: state.LevelKeys - 1}))
+	older := start(t, withoutLogs(Config{Memory: true, timing: quickTiming(), level: state.LevelKeys - 1}))
 	hash := older.Status().Hash
 	if err := older.Restore(t.Context(), bytes.NewReader(data)); resource.CodeOf(err) != resource.Conflict ||
 		older.Status().Hash != hash {

@@ -17,7 +17,7 @@ import (
 // TestReadsWithoutLeader opens a store whose raft cannot elect anybody, because it cannot write.
 func TestReadsWithoutLeader(t *testing.T) {
 	dir := t.TempDir()
-	n := New(logged(t, Config{Dir: dir}))
+	n := New(withTestLogger(t, Config{Dir: dir}))
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -27,8 +27,8 @@ func TestReadsWithoutLeader(t *testing.T) {
 
 	disk := &faultyDisk{}
 	disk.fail(errors.New("no space left"))
-	n = start(t, quiet(Config{Dir: dir, injectFaults: disk.between, timing: quick()}))
-	if diff := cmp.Diff([]string{"s"}, names(t, n, "service")); diff != "" {
+	n = start(t, withoutLogs(Config{Dir: dir, injectFaults: disk.between, timing: quickTiming()}))
+	if diff := cmp.Diff([]string{"s"}, resourceNames(t, n, "service")); diff != "" {
 		t.Errorf("services (-want +got):\n%s", diff)
 	}
 
@@ -64,7 +64,7 @@ func TestDiskFailsWhileWriting(t *testing.T) {
 	for name, recovers := range map[string]bool{"and works again": true, "for ever": false} {
 		t.Run(name, func(t *testing.T) {
 			disk := &faultyDisk{}
-			n := start(t, quiet(Config{Dir: t.TempDir(), injectFaults: disk.between, timing: quick()}))
+			n := start(t, withoutLogs(Config{Dir: t.TempDir(), injectFaults: disk.between, timing: quickTiming()}))
 			disk.fail(errors.New("input/output error"))
 			answered := make(chan error)
 			go func() {

@@ -16,15 +16,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 )
 
-// behind makes a data directory whose log has service s2, and whose state has only s1.
-func behind(t *testing.T) (dir string) {
+// dirWithStateBehindLog makes a data directory whose log has service s2, and whose state has only s1.
+func dirWithStateBehindLog(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	path := filepath.Join(dir, state.FileName)
 	var before []byte
 
 	for _, name := range []string{"s1", "s2"} {
-		n := New(logged(t, Config{Dir: dir}))
+		n := New(withTestLogger(t, Config{Dir: dir}))
 		must(t, n.Open(t.Context()))
 		write(t, n, service(name, "http://a"))
 		stop(t, n)
@@ -39,8 +39,8 @@ func behind(t *testing.T) (dir string) {
 	return dir
 }
 
-// plug makes the disk full for one of the small files in dir, until what it returns is removed.
-func plug(t *testing.T, dir, name string) string {
+// simulateFullDisk makes the disk full for one of the small files in dir, until what it returns is removed.
+func simulateFullDisk(t *testing.T, dir, name string) string {
 	t.Helper()
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("there is no /dev/full")
@@ -50,13 +50,13 @@ func plug(t *testing.T, dir, name string) string {
 	return path
 }
 
-// soon opens a node whose disk fails, and must not wait for the disk.
-func soon(t *testing.T, cfg Config) (*Node, error) {
+// openOnFailingDisk opens a node whose disk fails, and must not wait for the disk.
+func openOnFailingDisk(t *testing.T, cfg Config) (*Node, error) {
 	t.Helper()
 	cfg.timing = defaultTiming()
 	cfg.timing.retryBackoff = 5 * time.Millisecond
 	cfg.timing.catchUpTimeout, cfg.timing.joinWait = time.Hour, time.Hour
-	n := New(quiet(cfg))
+	n := New(withoutLogs(cfg))
 	t.Cleanup(func() { stop(t, n) })
 	err := n.Open(t.Context())
 	if err == nil {
@@ -85,21 +85,21 @@ func TestBehindOnFailingDisk(t *testing.T) {
 			return Config{Dir: dir, injectFaults: d.between}, func() { d.fail(nil) }
 		},
 		"the state": func(t *testing.T, dir string) (Config, func()) {
-			file := plug(t, dir, "dirty")
+			file := simulateFullDisk(t, dir, "dirty")
 			return Config{Dir: dir}, func() { must(t, os.Remove(file)) }
 		},
 	}
 
 	for name, fail := range tests {
 		t.Run(name, func(t *testing.T) {
-			cfg, mend := fail(t, behind(t))
-			n, err := soon(t, cfg)
+			cfg, mend := fail(t, dirWithStateBehindLog(t))
+			n, err := openOnFailingDisk(t, cfg)
 			must(t, err)
 			want := []string{"s1", "s2"} // replaying the log writes only to the state
 			if name == "the state" {
 				want = want[:1]
 			}
-			if diff := cmp.Diff(want, names(t, n, "service")); diff != "" {
+			if diff := cmp.Diff(want, resourceNames(t, n, "service")); diff != "" {
 				t.Errorf("services (-want +got):\n%s", diff)
 			}
 
@@ -124,7 +124,7 @@ func TestBehindOnFailingDisk(t *testing.T) {
 			must(t, n.Rejoined(t.Context())) // no other node could take its traffic
 			mend()
 			must(t, n.Barrier(t.Context()))
-			if diff := cmp.Diff([]string{"s1", "s2"}, names(t, n, "service")); diff != "" {
+			if diff := cmp.Diff([]string{"s1", "s2"}, resourceNames(t, n, "service")); diff != "" {
 				t.Errorf("services afterwards (-want +got):\n%s", diff)
 			}
 		})
@@ -136,7 +136,7 @@ func TestNewOnFailingDisk(t *testing.T) {
 	t.Run("the log", func(t *testing.T) {
 		d := &faultyDisk{}
 		d.fail(errors.New("no space left"))
-		if _, err := soon(t, Config{Dir: t.TempDir(), injectFaults: d.between}); err == nil ||
+		if _, err := openOnFailingDisk(t, Config{Dir: t.TempDir(), injectFaults: d.between}); err == nil ||
 			!strings.Contains(err.Error(), "no space left") {
 			t.Errorf("got %v", err)
 		}
@@ -145,8 +145,8 @@ func TestNewOnFailingDisk(t *testing.T) {
 	t.Run("the file of the log", func(t *testing.T) {
 		dir := t.TempDir()
 		path := filepath.Join(dir, disk.LogFile)
-		must(t, os.Rename(plug(t, dir, "x"), path))
-		n, err := soon(t, Config{Dir: dir})
+		must(t, os.Rename(simulateFullDisk(t, dir, "x"), path))
+		n, err := openOnFailingDisk(t, Config{Dir: dir})
 		if !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("got %v", err)
 		}
@@ -163,7 +163,7 @@ func TestNewOnFailingDisk(t *testing.T) {
 		must(t, s.close())
 		d := &faultyDisk{terms: true}
 		d.fail(errors.New("no space left"))
-		if _, err := soon(t, Config{Dir: dir, injectFaults: d.between}); err == nil ||
+		if _, err := openOnFailingDisk(t, Config{Dir: dir, injectFaults: d.between}); err == nil ||
 			!strings.Contains(err.Error(), "no space left") {
 			t.Errorf("got %v", err)
 		}
@@ -171,8 +171,8 @@ func TestNewOnFailingDisk(t *testing.T) {
 
 	t.Run("the state", func(t *testing.T) {
 		dir := t.TempDir()
-		plug(t, dir, "dirty")
-		if _, err := soon(t, Config{Dir: dir}); !errors.Is(err, syscall.ENOSPC) {
+		simulateFullDisk(t, dir, "dirty")
+		if _, err := openOnFailingDisk(t, Config{Dir: dir}); !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -181,13 +181,13 @@ func TestNewOnFailingDisk(t *testing.T) {
 // TestSmallFilesOnFullDisk: what only tells or copies something is done without.
 func TestSmallFilesOnFullDisk(t *testing.T) {
 	dir := t.TempDir()
-	filled(t, dir, false)
+	fillDataDir(t, dir, false)
 	must(t, os.Remove(filepath.Join(dir, clusterIDFile)))
-	plug(t, dir, clusterIDFile)
-	plug(t, dir, disk.LockFile)
-	n, err := soon(t, Config{Dir: dir})
+	simulateFullDisk(t, dir, clusterIDFile)
+	simulateFullDisk(t, dir, disk.LockFile)
+	n, err := openOnFailingDisk(t, Config{Dir: dir})
 	must(t, err)
-	if got := len(names(t, n, "service")); got != 30 {
+	if got := len(resourceNames(t, n, "service")); got != 30 {
 		t.Errorf("%d services", got)
 	}
 }
@@ -195,7 +195,7 @@ func TestSmallFilesOnFullDisk(t *testing.T) {
 // TestDirectoryRemoved takes the directory away from under a node.
 func TestDirectoryRemoved(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	n := start(t, quiet(Config{Dir: dir, timing: quick()}))
+	n := start(t, withoutLogs(Config{Dir: dir, timing: quickTiming()}))
 	write(t, n, service("s1", "http://a"))
 	away := dir + ".away"
 

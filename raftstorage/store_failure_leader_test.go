@@ -42,7 +42,7 @@ func TestFullDiskOfTheLeader(t *testing.T) {
 		cfg.timing.electionTimeout, cfg.timing.stallTimeout = time.Second, 40*time.Second // longer than the test waits
 	})
 
-	l := c.leads()
+	l := c.awaitLeaderAmong()
 	disks[l].full.Store(true)
 	failed := make(chan error, 1)
 	go func() {
@@ -50,10 +50,10 @@ func TestFullDiskOfTheLeader(t *testing.T) {
 		failed <- err
 	}()
 
-	other := c.leads((l+1)%3, (l+2)%3)
+	other := c.awaitLeaderAmong((l+1)%3, (l+2)%3)
 	write(t, c.nodes[other], service("meanwhile", "http://a"))
 	disks[l].full.Store(false)
 	<-failed
-	c.settled(l)
-	c.same()
+	c.awaitCaughtUp(l)
+	c.awaitSameState()
 }

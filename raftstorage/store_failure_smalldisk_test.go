@@ -81,7 +81,7 @@ func TestCrashOnFullDisk(t *testing.T) {
 	must(t, os.WriteFile(cfg.path("dirty"), nil, 0o600))
 	leaveFree(t, cfg.Dir, 32<<10)
 	n = start(t, cfg)
-	if got := len(names(t, n, "service")); got != services {
+	if got := len(resourceNames(t, n, "service")); got != services {
 		t.Errorf("%d of %d services were rebuilt", got, services)
 	}
 }
@@ -119,7 +119,7 @@ func TestSmallDisk(t *testing.T) {
 	must(t, syscall.Mount("", d.disk, "", syscall.MS_REMOUNT, fmt.Sprintf("size=%d", 256<<20)))
 	d.reopen()
 	defer func() { stop(t, d.nodes[2]) }()
-	d.same()
+	d.awaitSameState()
 	d.check()
 	t.Logf("%d restarts, %d warnings", d.restarts, logs.Len())
 }
@@ -151,21 +151,21 @@ func (d *smallDisks) step() {
 
 	case 5:
 		var b bytes.Buffer
-		if _, err := d.leading().Backup(ctx, &b); err != nil {
+		if _, err := d.leaderNode().Backup(ctx, &b); err != nil {
 			d.t.Fatal(err)
 		}
-		if err := d.leading().Restore(ctx, &b); err != nil {
+		if err := d.leaderNode().Restore(ctx, &b); err != nil {
 			d.t.Logf("restore: %v", err)
 		}
 
 	case 6:
-		if err := d.leading().Snapshot(); err != nil {
+		if err := d.leaderNode().Snapshot(); err != nil {
 			d.t.Logf("snapshot: %v", err)
 		}
 	default:
 		for range d.rnd.IntN(150) {
 			url := "http://a/" + strings.Repeat("x", d.rnd.IntN(1+d.rnd.IntN(20_000)))
-			if _, err := d.leading().Propose(ctx, service(numbered("s", d.rnd.IntN(100)), url)); err != nil {
+			if _, err := d.leaderNode().Propose(ctx, service(numbered("s", d.rnd.IntN(100)), url)); err != nil {
 				d.t.Logf("proposal: %v", err)
 			}
 		}
@@ -192,8 +192,8 @@ func (d *smallDisks) reopen() {
 	}
 }
 
-// leading is the leader, which is never the one with the small disk.
-func (d *smallDisks) leading() (n *Node) {
+// leaderNode is the leader, which is never the one with the small disk.
+func (d *smallDisks) leaderNode() (n *Node) {
 	d.t.Helper()
 	d.eventually("have a leader with space", func() bool {
 		for _, n = range d.nodes[:2] {

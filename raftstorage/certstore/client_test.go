@@ -14,10 +14,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// serving makes a storage and a client of it in a directory.
-func serving(t *testing.T, dir string) (*Storage, *Client) {
+// newStorageWithClient makes a storage and a client of it in a directory.
+func newStorageWithClient(t *testing.T, dir string) (*Storage, *Client) {
 	t.Helper()
-	s, _ := on(t, dir)
+	s, _ := openInDir(t, dir)
 	server, err := Serve(dir, s)
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestClient(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := filepath.Join(t.TempDir(), below)
-			s, c := serving(t, dir)
+			s, c := newStorageWithClient(t, dir)
 			if info, err := os.Stat(filepath.Join(dir, SocketName)); err != nil || info.Mode().Perm() != 0o600 {
 				t.Errorf("the socket: %v, %v", info, err)
 			}
@@ -84,7 +84,7 @@ func TestClient(t *testing.T) {
 func TestClientLocks(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s, c := serving(t, dir)
+	s, c := newStorageWithClient(t, dir)
 	free := func(want bool) {
 		t.Helper()
 		ok, err := s.TryLock(t.Context(), "x")

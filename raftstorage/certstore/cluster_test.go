@@ -17,8 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// three makes storages on three nodes of a cluster, which have the same encryption key.
-func three(t *testing.T) ([]*Storage, []*counting) {
+// openOnThreeNodes makes storages on three nodes of a cluster, which have the same encryption key.
+func openOnThreeNodes(t *testing.T) ([]*Storage, []*counting) {
 	t.Helper()
 	secret, kek := peer.NewSecret(), keyring.NewKEK()
 	var storages []*Storage
@@ -55,10 +55,10 @@ func three(t *testing.T) ([]*Storage, []*counting) {
 	return storages, nodes
 }
 
-// TestThreeNodes stores on one node and loads on another, and locks across them.
-func TestThreeNodes(t *testing.T) {
+// TestNodesShareValuesAndLocks stores on one node and loads on another, and locks across them.
+func TestNodesShareValuesAndLocks(t *testing.T) {
 	t.Parallel()
-	storages, nodes := three(t)
+	storages, nodes := openOnThreeNodes(t)
 	for i := range 30 {
 		from, to := storages[i%3], storages[(i+1)%3]
 		key := fmt.Sprintf("acme/le/challenge_tokens/%d.json", i)
@@ -112,7 +112,7 @@ func TestThreeNodes(t *testing.T) {
 func TestLostNodes(t *testing.T) {
 	t.Parallel()
 	takesLong(t)
-	storages, nodes := three(t)
+	storages, nodes := openOnThreeNodes(t)
 	store(t, storages[1], "certificates/le/a/a.key", "secret")
 
 	// One that stops in the middle of an order gives it up.
@@ -120,14 +120,14 @@ func TestLostNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	shut(t, nodes[0])
+	closeNode(t, nodes[0])
 	if err := storages[1].Lock(t.Context(), "issue_cert_c"); err != nil {
 		t.Error(err)
 	}
 	store(t, storages[1], "certificates/le/c/c.crt", "c")
 
 	// Without a quorum what is known is served, and what is not fails.
-	shut(t, nodes[2])
+	closeNode(t, nodes[2])
 	if got := load(t, storages[1], "certificates/le/a/a.key"); got != "secret" {
 		t.Errorf(`Load without a quorum = %q, want "secret"`, got)
 	}

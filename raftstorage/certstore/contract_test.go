@@ -24,21 +24,28 @@ func answers(t testing.TB, s certmagic.Storage, keys []string) (lines []string) 
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	for _, key := range keys {
 		info, err := s.Stat(t.Context(), key)
-		say("exists %q: %t", key, s.Exists(t.Context(), key) && asked(err) == "ok")
+		say("exists %q: %t", key, s.Exists(t.Context(), key) && describeQueryError(err) == "ok")
 		if key != "" {
 			value, err := s.Load(t.Context(), key)
-			say("load %q: %q %s", key, value, asked(err))
+			say("load %q: %q %s", key, value, describeQueryError(err))
 		}
 
 		for _, recursive := range []bool{false, true} {
 			list, err := s.List(t.Context(), key, recursive)
-			say("list %q %t: %q %s", key, recursive, list, asked(err))
+			say("list %q %t: %q %s", key, recursive, list, describeQueryError(err))
 		}
 		if !info.IsTerminal {
 			info.Size = 0 // of a directory it means nothing
 		}
 
-		say("stat %q: %t %d %t %s", key, info.IsTerminal, info.Size, key != "" && info.Modified.IsZero(), asked(err))
+		say(
+			"stat %q: %t %d %t %s",
+			key,
+			info.IsTerminal,
+			info.Size,
+			key != "" && info.Modified.IsZero(),
+			describeQueryError(err),
+		)
 		if err == nil && info.Key != key {
 			t.Errorf("stat %q has the key %q", key, info.Key)
 		}
@@ -47,16 +54,16 @@ func answers(t testing.TB, s certmagic.Storage, keys []string) (lines []string) 
 	return lines
 }
 
-// asked is word for questions. Files know two more ways of not being there: as what is below a value,
-// and as the value of a directory.
-func asked(err error) string {
+// describeQueryError is describeError for queries. Files know two more ways of not being there: as what is below a
+// value, and as the value of a directory.
+func describeQueryError(err error) string {
 	if errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.EISDIR) {
-		return word(fs.ErrNotExist)
+		return describeError(fs.ErrNotExist)
 	}
-	return word(err)
+	return describeError(err)
 }
 
-func word(err error) string {
+func describeError(err error) string {
 	switch {
 	case err == nil:
 		return "ok"
@@ -85,8 +92,8 @@ func prune(t testing.TB, root string) {
 	}
 }
 
-// TestContract runs the same steps on Caddy's file storage and on ours.
-func TestContract(t *testing.T) {
+// TestBehavesLikeFileStorage runs the same steps on Caddy's file storage and on ours.
+func TestBehavesLikeFileStorage(t *testing.T) {
 	t.Parallel()
 	const le = "acme-v02.api.letsencrypt.org-directory"
 	site := "certificates/" + le + "/example.com/"
@@ -172,7 +179,7 @@ func TestContract(t *testing.T) {
 			var said [2][]string
 
 			for i, s := range []certmagic.Storage{&certmagic.FileStorage{Path: root}, ours} {
-				tt.steps(t, s, func(what string, err error) { said[i] = append(said[i], what+": "+word(err)) })
+				tt.steps(t, s, func(what string, err error) { said[i] = append(said[i], what+": "+describeError(err)) })
 				if i == 0 {
 					_ = os.RemoveAll(filepath.Join(root, "locks"))
 					prune(t, root)
@@ -189,8 +196,8 @@ func TestContract(t *testing.T) {
 	}
 }
 
-// TestRandomSteps does the same random things to both storages.
-func TestRandomSteps(t *testing.T) {
+// TestRandomStepsMatchFileStorage does the same random things to both storages.
+func TestRandomStepsMatchFileStorage(t *testing.T) {
 	t.Parallel()
 	random := seedtest.Rand(1, 2)
 	root := t.TempDir()
@@ -221,7 +228,7 @@ func TestRandomSteps(t *testing.T) {
 
 		prune(t, root)
 		// RemoveAll below a value fails on files, and there is nothing to delete.
-		if word(errs[0]) != word(errs[1]) && !strings.HasPrefix(history[len(history)-1], "delete") {
+		if describeError(errs[0]) != describeError(errs[1]) && !strings.HasPrefix(history[len(history)-1], "delete") {
 			t.Fatalf("%v\nfiles: %v\nours: %v", history, errs[0], errs[1])
 		}
 

@@ -38,20 +38,20 @@ func (c *counting) Barrier(ctx context.Context) error {
 // open makes a storage on a node of its own.
 func open(t testing.TB) (*Storage, *counting) {
 	t.Helper()
-	return on(t, t.TempDir())
+	return openInDir(t, t.TempDir())
 }
 
-func on(t testing.TB, dir string) (*Storage, *counting) {
+func openInDir(t testing.TB, dir string) (*Storage, *counting) {
 	t.Helper()
 	n := &counting{Node: raftstorage.New(raftstorage.Config{Dir: dir})}
 	if err := n.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { shut(t, n) })
+	t.Cleanup(func() { closeNode(t, n) })
 	return New(n, keyring.New(n, keyring.Source{File: dir + "/" + keyring.FileName})), n
 }
 
-func shut(t testing.TB, n *counting) {
+func closeNode(t testing.TB, n *counting) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

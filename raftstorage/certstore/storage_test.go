@@ -25,7 +25,7 @@ import (
 func TestKeysAreEncrypted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s, n := on(t, dir)
+	s, n := openInDir(t, dir)
 	secret := map[string]bool{
 		"certificates/le/a.com/a.com.key":             true,
 		"certificates/le/a.com/a.com.crt":             false,
@@ -50,7 +50,7 @@ func TestKeysAreEncrypted(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	shut(t, n)
+	closeNode(t, n)
 	var everything []byte
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -70,7 +70,7 @@ func TestKeysAreEncrypted(t *testing.T) {
 		}
 	}
 
-	again, _ := on(t, dir)
+	again, _ := openInDir(t, dir)
 	for key := range secret {
 		if got := load(t, again, key); got != value(key) {
 			t.Errorf("%s after a restart: %q", key, got)
@@ -116,8 +116,8 @@ func TestWithoutTheKey(t *testing.T) {
 	}
 }
 
-// TestMovedValue is not taken for that of another path.
-func TestMovedValue(t *testing.T) {
+// TestMovedValueIsRefused is not taken for that of another path.
+func TestMovedValueIsRefused(t *testing.T) {
 	t.Parallel()
 	s, n := open(t)
 	store(t, s, "certificates/le/a/a.key", "secret")
@@ -134,8 +134,8 @@ func TestMovedValue(t *testing.T) {
 	}
 }
 
-// TestProbes says that trying the storage costs nobody else anything, and is an honest try.
-func TestProbes(t *testing.T) {
+// TestProbesStayOnTheNode says that trying the storage costs nobody else anything, and is an honest try.
+func TestProbesStayOnTheNode(t *testing.T) {
 	t.Parallel()
 	s, n := open(t)
 	store(t, s, "first.key", "makes a data key")
@@ -186,8 +186,8 @@ func TestProbes(t *testing.T) {
 	}
 }
 
-// TestFreshness says when the cluster is asked about what is not here.
-func TestFreshness(t *testing.T) {
+// TestMissingKeyAsksClusterOnlyIfNeeded says when the cluster is asked about what is not here.
+func TestMissingKeyAsksClusterOnlyIfNeeded(t *testing.T) {
 	t.Parallel()
 	s, n := open(t)
 	asked := func(what string, want bool, key string) {
@@ -250,8 +250,8 @@ func TestLargeDirectory(t *testing.T) {
 	}
 }
 
-// TestCancelled says so in the way that certmagic looks for.
-func TestCancelled(t *testing.T) {
+// TestCanceledCallsReturnContextCanceled says so in the way that certmagic looks for.
+func TestCanceledCallsReturnContextCanceled(t *testing.T) {
 	t.Parallel()
 	s, _ := open(t)
 	if err := s.Lock(t.Context(), "a"); err != nil {
@@ -318,7 +318,7 @@ func TestLeases(t *testing.T) {
 	if lost != nil {
 		t.Error("lost")
 	}
-	loseAll(t, n)
+	deleteLocksAndSessions(t, n)
 	lost, live := s.locks.findLostOrLive("a")
 	if lost == nil || live {
 		t.Errorf("not lost: %v", live)
@@ -330,7 +330,7 @@ func TestLeases(t *testing.T) {
 	if other, err := n.TryLock(t.Context(), LockPrefix+"a"); other != nil || err != nil {
 		t.Errorf("it is not locked again: %v, %v", other, err)
 	}
-	shut(t, n)
+	closeNode(t, n)
 	if err := s.RenewLockLease(t.Context(), "a", time.Minute); err == nil {
 		t.Error("the lease of a lock that is lost was renewed")
 	}
@@ -346,8 +346,8 @@ func TestLeases(t *testing.T) {
 	}
 }
 
-// loseAll deletes all locks and sessions, as happens to a node that was cut off for long.
-func loseAll(t *testing.T, n *counting) {
+// deleteLocksAndSessions deletes all locks and sessions, as happens to a node that was cut off for long.
+func deleteLocksAndSessions(t *testing.T, n *counting) {
 	t.Helper()
 	var ops []state.Op
 	err := n.DB().View(func(r *state.Reader) error {

@@ -19,9 +19,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/waittest"
 )
 
-// TestAttacks lets strangers send what a raft node without protection executes. It is item 29 of
-// the fault tests.
-func TestAttacks(t *testing.T) {
+// TestStrangersCannotSendRaftRequests lets strangers send what a raft node without protection executes. It is item
+// 29 of the fault tests.
+func TestStrangersCannotSendRaftRequests(t *testing.T) {
 	t.Parallel()
 	secret, other := secretOf(t, "a"), secretOf(t, "b")
 	v := newVictim(t, secret)
@@ -39,7 +39,7 @@ func TestAttacks(t *testing.T) {
 		"with another cluster's name": &attacker{
 			protocol: RaftProtocol, cert: leafOf(t, secret, "test", now),
 		},
-		"with the name of a cluster changed": &attacker{protocol: RaftProtocol, cert: forged(t, secret)},
+		"with the name of a cluster changed": &attacker{protocol: RaftProtocol, cert: forgedCertificate(t, secret)},
 		"with a certificate that expired": &attacker{
 			protocol: RaftProtocol, cert: leafOf(t, secret, "prod", now.Add(-leafLifetime-time.Hour)),
 		},
@@ -272,8 +272,8 @@ func leafOf(t *testing.T, secret *Secret, cluster string, at time.Time) *tls.Cer
 	return leaf
 }
 
-// forged says that it belongs to the cluster, but was signed for another one.
-func forged(t *testing.T, secret *Secret) *tls.Certificate {
+// forgedCertificate says that it belongs to the cluster, but was signed for another one.
+func forgedCertificate(t *testing.T, secret *Secret) *tls.Certificate {
 	t.Helper()
 	a, err := newAuthority(secret, "test")
 	if err != nil {

@@ -39,8 +39,8 @@ func TestAuthorityIsTheSameEverywhere(t *testing.T) {
 	}
 }
 
-// clock is a time that can be set.
-func (m *member) clock(at time.Time) {
+// setClock fixes the time that the credentials of a member see.
+func (m *member) setClock(at time.Time) {
 	m.cred.mu.Lock()
 	defer m.cred.mu.Unlock()
 	m.cred.now = func() time.Time { return at }

@@ -104,13 +104,13 @@ func (p *pki) files(t *testing.T, dir string, l leaf) Files {
 	f := Files{
 		CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem"),
 	}
-	write(t, f.CA, "CERTIFICATE", p.cert.Raw)
-	write(t, f.Cert, "CERTIFICATE", cert.Raw)
-	write(t, f.Key, "EC PRIVATE KEY", der)
+	writePEM(t, f.CA, "CERTIFICATE", p.cert.Raw)
+	writePEM(t, f.Cert, "CERTIFICATE", cert.Raw)
+	writePEM(t, f.Key, "EC PRIVATE KEY", der)
 	return f
 }
 
-func write(t *testing.T, path, kind string, der []byte) {
+func writePEM(t *testing.T, path, kind string, der []byte) {
 	t.Helper()
 	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
 		t.Fatal(err)
@@ -185,7 +185,7 @@ func TestOwnPKI(t *testing.T) {
 					t.Errorf("calling the peer = %v, want a NotSent error with %q", err, tt.err)
 				}
 				if tt.log != "" {
-					b.complained(t, tt.log)
+					b.awaitLoggedError(t, tt.log)
 				}
 				return
 			}
@@ -214,7 +214,7 @@ func TestOwnPKIChanges(t *testing.T) {
 	}
 
 	b := listen(t, cred, Options{Handler: http.HandlerFunc(whoami)})
-	later := func(d time.Duration) { b.clock(start.Add(d)) } // so that files are looked at again
+	later := func(d time.Duration) { b.setClock(start.Add(d)) } // so that files are looked at again
 	serial := func() string {
 		t.Helper()
 		_, cert, err := cred.forHandshake()
@@ -248,7 +248,7 @@ func TestOwnPKIChanges(t *testing.T) {
 	if serial() != second {
 		t.Error("a damaged key was used")
 	}
-	b.complained(t, "failed to reload changed certificates; keeping the previous ones")
+	b.awaitLoggedError(t, "failed to reload changed certificates; keeping the previous ones")
 	if err := problemOf(cred); err == nil || !strings.Contains(err.Error(), "key.pem") {
 		t.Errorf("problem is %v", err)
 	}

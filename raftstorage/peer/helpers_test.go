@@ -92,8 +92,8 @@ func post(ctx context.Context, client *http.Client, address, body string) (strin
 	return string(b), err
 }
 
-// complained waits for a log message with a text in its error.
-func (m *member) complained(t testing.TB, text string) {
+// awaitLoggedError waits for a log message with a text in its error.
+func (m *member) awaitLoggedError(t testing.TB, text string) {
 	t.Helper()
 	waittest.Until(t, "log: "+text, func() bool {
 		for _, entry := range m.logs.All() {

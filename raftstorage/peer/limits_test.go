@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/waittest"
 )
 
-// hold opens connections and keeps them; each is told which one it is.
-func hold(t *testing.T, address string, n int) []net.Conn {
+// holdConnections opens connections and keeps them; each is told which one it is.
+func holdConnections(t *testing.T, address string, n int) []net.Conn {
 	t.Helper()
 	var conns []net.Conn
 	for range n {
@@ -39,7 +39,7 @@ func TestSlowHandshakes(t *testing.T) {
 	b := listen(t, credentials(t, "b", secret), Options{HandshakeTimeout: limit, Handler: http.HandlerFunc(whoami)})
 	a := listen(t, credentials(t, "a", secret), Options{})
 	start := time.Now()
-	conns := hold(t, b.Addr().String(), 100)
+	conns := holdConnections(t, b.Addr().String(), 100)
 	var wg sync.WaitGroup
 
 	for i, c := range conns {
@@ -66,7 +66,7 @@ func TestSlowHandshakes(t *testing.T) {
 		t.Errorf("hung up after %v", took)
 	}
 
-	b.complained(t, "it did not finish the handshake in time")
+	b.awaitLoggedError(t, "it did not finish the handshake in time")
 	waittest.Until(t, "nothing is counted any more", func() bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -74,14 +74,14 @@ func TestSlowHandshakes(t *testing.T) {
 	})
 }
 
-// TestFloods holds that connections above the bounds are closed at once.
-func TestFloods(t *testing.T) {
+// TestExcessConnectionsAreClosed holds that connections above the bounds are closed at once.
+func TestExcessConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
 	t.Run("of one address", func(t *testing.T) {
 		t.Parallel()
 		b := listen(t, credentials(t, "b", secretOf(t, "a")), Options{MaxPerIP: 4, countsLoopback: true})
-		conns := hold(t, b.Addr().String(), 20)
-		refused(t, b, conns, 16, "it has 4 connections already")
+		conns := holdConnections(t, b.Addr().String(), 20)
+		awaitRefused(t, b, conns, 16, "it has 4 connections already")
 		for _, c := range conns {
 			c.Close()
 		}
@@ -96,7 +96,7 @@ func TestFloods(t *testing.T) {
 	t.Run("of handshakes", func(t *testing.T) {
 		t.Parallel()
 		b := listen(t, credentials(t, "b", secretOf(t, "a")), Options{maxHandshakes: 4})
-		refused(t, b, hold(t, b.Addr().String(), 20), 16, "4 other handshakes are in progress")
+		awaitRefused(t, b, holdConnections(t, b.Addr().String(), 20), 16, "4 other handshakes are in progress")
 	})
 
 	t.Run("of members, per protocol", func(t *testing.T) {
@@ -152,8 +152,8 @@ func TestFloods(t *testing.T) {
 	})
 }
 
-// refused waits until so many of the connections are closed by the other side, and no more.
-func refused(t *testing.T, b *member, conns []net.Conn, want int, why string) {
+// awaitRefused waits until so many of the connections are closed by the other side, and no more.
+func awaitRefused(t *testing.T, b *member, conns []net.Conn, want int, why string) {
 	t.Helper()
 	closed := make(chan struct{}, len(conns))
 	for _, c := range conns {
@@ -178,7 +178,7 @@ func refused(t *testing.T, b *member, conns []net.Conn, want int, why string) {
 		t.Errorf("%d connections are open, want %d", n, len(conns)-want)
 	}
 
-	b.complained(t, why)
+	b.awaitLoggedError(t, why)
 }
 
 // TestSilentMember is a member that did the handshake for RPCs and then says nothing.

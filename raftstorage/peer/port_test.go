@@ -186,8 +186,8 @@ func TestRaftLayer(t *testing.T) {
 	}
 }
 
-// TestStall ends raft connections on which a message does not go on.
-func TestStall(t *testing.T) {
+// TestStalledRaftConnectionsTimeOut ends raft connections on which a message does not go on.
+func TestStalledRaftConnectionsTimeOut(t *testing.T) {
 	t.Parallel()
 	secret := NewSecret()
 	const stall = 200 * time.Millisecond
@@ -290,8 +290,9 @@ func TestServerLog(t *testing.T) {
 	}
 }
 
-// TestComplaints: nodes call several times a second, and the log says every 10 s what is wrong with them.
-func TestComplaints(t *testing.T) {
+// TestRepeatedFailuresAreLoggedAtIntervals: nodes call several times a second, and the log says every 10 s what is
+// wrong with them.
+func TestRepeatedFailuresAreLoggedAtIntervals(t *testing.T) {
 	var c rejectionLog
 	began := time.Now()
 	var logged, skipped int

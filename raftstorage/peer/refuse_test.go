@@ -77,14 +77,14 @@ func TestRefusals(t *testing.T) {
 				t.Errorf("calling the peer = %v, want its address %s in it", err, b.Addr())
 			}
 
-			b.complained(t, tt.complains)
+			b.awaitLoggedError(t, tt.complains)
 		})
 	}
 }
 
-// TestRefusedByTheOther is about certificates that only the side that was dialled does not like: the
+// TestDialerLearnsOfRefusalBeforeSending is about certificates that only the side that was dialled does not like: the
 // one that dials must learn it before it sends anything.
-func TestRefusedByTheOther(t *testing.T) {
+func TestDialerLearnsOfRefusalBeforeSending(t *testing.T) {
 	t.Parallel()
 	a := listen(t, credentials(t, "a", secretOf(t, "a"), secretOf(t, "b")), Options{})
 	b := listen(t, credentials(t, "b", secretOf(t, "b")), Options{Handler: http.HandlerFunc(whoami)})
@@ -92,7 +92,7 @@ func TestRefusedByTheOther(t *testing.T) {
 	if !NotSent(err) || !strings.Contains(err.Error(), "it does not accept the certificate of this node") {
 		t.Errorf("error is %v", err)
 	}
-	b.complained(t, "it does not have the same cluster secret (option secret of the cluster block)")
+	b.awaitLoggedError(t, "it does not have the same cluster secret (option secret of the cluster block)")
 }
 
 // TestNoCredentials is about ports of nodes that have no secret: they let nobody in.
@@ -103,15 +103,15 @@ func TestNoCredentials(t *testing.T) {
 	if _, err := call(t, a, b, ""); !NotSent(err) || !strings.Contains(err.Error(), "closed the connection") {
 		t.Errorf("error is %v", err)
 	}
-	b.complained(t, "option secret of the cluster block")
+	b.awaitLoggedError(t, "option secret of the cluster block")
 	if _, err := call(t, b, a, ""); !NotSent(err) ||
 		!strings.Contains(err.Error(), "option secret of the cluster block") {
 		t.Errorf("error is %v", err)
 	}
 }
 
-// TestStrangers sends what is no DGate, and no TLS.
-func TestStrangers(t *testing.T) {
+// TestForeignProtocolsAreRefused sends what is no DGate, and no TLS.
+func TestForeignProtocolsAreRefused(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ send, complains string }{
 		"HTTP":           {"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "it does not speak TLS"},
@@ -135,13 +135,13 @@ func TestStrangers(t *testing.T) {
 				t.Error("was not hung up on")
 			}
 
-			b.complained(t, tt.complains)
+			b.awaitLoggedError(t, tt.complains)
 		})
 	}
 }
 
-// TestOtherServers dials what is no port of a cluster.
-func TestOtherServers(t *testing.T) {
+// TestDialingForeignServersFails dials what is no port of a cluster.
+func TestDialingForeignServersFails(t *testing.T) {
 	t.Parallel()
 	web := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(web.Close)

@@ -85,7 +85,7 @@ func start(t *testing.T, source Source, dir string) (s *Scheduler, stop func()) 
 	return s, func() { cancel(); synctest.Wait() }
 }
 
-func pass(d time.Duration) {
+func advanceClock(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
@@ -103,8 +103,8 @@ func expectFiles(t *testing.T, dir string, want ...string) {
 	}
 }
 
-// at is the name of the backup of node a at a time of the first day.
-func at(clock string) string { return "dgate-a-20000101T" + clock + "Z.backup" }
+// backupNameAt is the name of the backup of node a at a time of the first day.
+func backupNameAt(clock string) string { return "dgate-a-20000101T" + clock + "Z.backup" }
 
 func TestRestartsAndReloadsKeepTheSchedule(t *testing.T) {
 	inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
@@ -119,14 +119,14 @@ func TestRestartsAndReloadsKeepTheSchedule(t *testing.T) {
 					len(source.data),
 				)
 			}
-			pass(7 * time.Minute)
+			advanceClock(7 * time.Minute)
 			s.Configure(s.Status().Options)
-			pass(7 * time.Minute)
+			advanceClock(7 * time.Minute)
 			stop()
 		}
 
-		expectFiles(t, dir, at("020000"), at("030000"))
-		for name, want := range map[string]os.FileMode{"": 0o700, at("030000"): 0o600} {
+		expectFiles(t, dir, backupNameAt("020000"), backupNameAt("030000"))
+		for name, want := range map[string]os.FileMode{"": 0o700, backupNameAt("030000"): 0o600} {
 			info, err := os.Stat(filepath.Join(dir, name))
 			if err != nil {
 				t.Errorf("Stat of %q in the backup directory: %v", name, err)
@@ -158,8 +158,8 @@ func TestOnlyOwnFilesAreDeleted(t *testing.T) {
 		}
 
 		start(t, source, dir)
-		pass(2 * time.Hour)
-		expectFiles(t, dir, append(foreign, directory, at("010000"), at("020000"))...)
+		advanceClock(2 * time.Hour)
+		expectFiles(t, dir, append(foreign, directory, backupNameAt("010000"), backupNameAt("020000"))...)
 	})
 }
 
@@ -168,10 +168,10 @@ func TestFailureLosesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
 				s, _ := start(t, source, dir)
-				pass(time.Hour)
+				advanceClock(time.Hour)
 				source.set(nil, true, err)
-				pass(time.Hour + 2*time.Minute)
-				expectFiles(t, dir, at("000000"), at("010000"))
+				advanceClock(time.Hour + 2*time.Minute)
+				expectFiles(t, dir, backupNameAt("000000"), backupNameAt("010000"))
 
 				failing := s.Status()
 				if failing.Problem == nil {
@@ -180,13 +180,13 @@ func TestFailureLosesNothing(t *testing.T) {
 				if failing.Failures != 3 {
 					t.Errorf("the status counts %d failed backups, want 3", failing.Failures)
 				}
-				if got := filepath.Base(failing.Last.Path); got != at("010000") {
-					t.Errorf("last backup after the failures = %s, want %s", got, at("010000"))
+				if got := filepath.Base(failing.Last.Path); got != backupNameAt("010000") {
+					t.Errorf("last backup after the failures = %s, want %s", got, backupNameAt("010000"))
 				}
 
 				source.set(nil, false, nil)
-				pass(time.Minute)
-				expectFiles(t, dir, at("010000"), at("020300"))
+				advanceClock(time.Minute)
+				expectFiles(t, dir, backupNameAt("010000"), backupNameAt("020300"))
 				if got := s.Status(); got.Problem != nil {
 					t.Errorf("status after a successful backup = %+v, want no problem", got)
 				}
@@ -198,7 +198,7 @@ func TestFailureLosesNothing(t *testing.T) {
 func TestDamagedFileIsReplacedAfterRestart(t *testing.T) {
 	inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
 		s, stop := start(t, source, dir)
-		pass(time.Minute)
+		advanceClock(time.Minute)
 		stop()
 		if err := os.Truncate(s.Status().Last.Path, 10); err != nil {
 			t.Fatal(err)
@@ -218,8 +218,8 @@ func TestDamagedFileIsReplacedAfterRestart(t *testing.T) {
 		}
 
 		source.set(nil, false, nil)
-		pass(time.Second)
-		expectFiles(t, dir, at("000000"), at("000101"))
+		advanceClock(time.Second)
+		expectFiles(t, dir, backupNameAt("000000"), backupNameAt("000101"))
 	})
 }
 
@@ -227,15 +227,15 @@ func TestReconfigure(t *testing.T) {
 	inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
 		s, _ := start(t, source, dir)
 		s.Configure(Options{Dir: dir, Interval: time.Second, Keep: 1})
-		pass(2 * time.Second)
-		expectFiles(t, dir, at("000002"))
+		advanceClock(2 * time.Second)
+		expectFiles(t, dir, backupNameAt("000002"))
 		other := t.TempDir()
 		s.Configure(Options{Dir: other, Interval: time.Hour, Keep: 1})
-		pass(time.Second)
+		advanceClock(time.Second)
 		s.Configure(Options{})
-		pass(2 * time.Hour)
-		expectFiles(t, dir, at("000002"))
-		expectFiles(t, other, at("000002"))
+		advanceClock(2 * time.Hour)
+		expectFiles(t, dir, backupNameAt("000002"))
+		expectFiles(t, other, backupNameAt("000002"))
 	})
 }
 
@@ -244,11 +244,11 @@ func TestLowerKeepFreesAFullDisk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
 				s, _ := start(t, source, dir)
-				pass(time.Hour)
+				advanceClock(time.Hour)
 				source.set(nil, true, syscall.ENOSPC)
-				want := []string{at("010000")}
+				want := []string{backupNameAt("010000")}
 				if damaged {
-					want = append(want, at("000000"))
+					want = append(want, backupNameAt("000000"))
 					if err := os.Truncate(s.Status().Last.Path, 10); err != nil {
 						t.Fatal(err)
 					}

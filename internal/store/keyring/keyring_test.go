@@ -21,8 +21,8 @@ const plain = "hunter2-0123456789"
 
 var secret = resource.Key{Kind: "secret", Namespace: "default", Name: "k"}
 
-// configured is a source of these keys only.
-func configured(keks ...*keyring.KEK) keyring.Source {
+// sourceOf is a source of these keys only.
+func sourceOf(keks ...*keyring.KEK) keyring.Source {
 	return keyring.Source{Keys: func() []*keyring.KEK { return keks }}
 }
 
@@ -35,7 +35,7 @@ func seal(t testing.TB, k *keyring.Keyring, value string) string {
 	return text
 }
 
-func opens(t testing.TB, k *keyring.Keyring, text string) {
+func expectDecrypts(t testing.TB, k *keyring.Keyring, text string) {
 	t.Helper()
 	got, err := k.Open(secret, "data", text)
 	if err != nil {
@@ -72,8 +72,8 @@ func TestRoundTrip(t *testing.T) {
 	}
 
 	tests := map[string]keyring.Source{
-		"a key":        configured(keyring.NewKEK()),
-		"a passphrase": configured(passphrase),
+		"a key":        sourceOf(keyring.NewKEK()),
+		"a passphrase": sourceOf(passphrase),
 		"a file":       {File: filepath.Join(t.TempDir(), keyring.FileName)},
 	}
 
@@ -92,7 +92,7 @@ func TestRoundTrip(t *testing.T) {
 			}
 
 			text := seal(t, k, plain)
-			opens(t, keyring.New(store, source), text) // as after a restart
+			expectDecrypts(t, keyring.New(store, source), text) // as after a restart
 			if n := len(dataKeys(t, store)); n != 1 {
 				t.Errorf("there are %d data keys, want 1", n)
 			}
@@ -101,10 +101,10 @@ func TestRoundTrip(t *testing.T) {
 }
 
 // A value decrypts only where it belongs.
-func TestMovedValues(t *testing.T) {
-	k := keyring.New(changetest.New(t), configured(keyring.NewKEK()))
+func TestMovedValuesDoNotDecrypt(t *testing.T) {
+	k := keyring.New(changetest.New(t), sourceOf(keyring.NewKEK()))
 	text := seal(t, k, plain)
-	opens(t, k, text)
+	expectDecrypts(t, k, text)
 	tests := map[string]struct {
 		key   resource.Key
 		field string
@@ -162,14 +162,14 @@ func TestNothingInTheClear(t *testing.T) {
 }
 
 // Whoever comes first makes the data key, and all use it.
-func TestRace(t *testing.T) {
+func TestConcurrentSealsShareOneDataKey(t *testing.T) {
 	store := changetest.New(t)
 	kek := keyring.NewKEK()
 	texts := make([]string, 16)
 	var wg sync.WaitGroup
 
 	for i := range texts {
-		node := keyring.New(store, configured(kek))
+		node := keyring.New(store, sourceOf(kek))
 		wg.Go(func() {
 			var err error
 			if texts[i], err = node.Seal(t.Context(), secret, "data", plain); err != nil {
@@ -179,9 +179,9 @@ func TestRace(t *testing.T) {
 	}
 
 	wg.Wait()
-	k := keyring.New(store, configured(kek))
+	k := keyring.New(store, sourceOf(kek))
 	for _, text := range texts {
-		opens(t, k, text)
+		expectDecrypts(t, k, text)
 	}
 
 	if n := len(dataKeys(t, store)); n != 1 {
@@ -189,10 +189,10 @@ func TestRace(t *testing.T) {
 	}
 }
 
-func TestYearlyKey(t *testing.T) {
+func TestDataKeyIsRotatedYearly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := changetest.New(t)
-		k := keyring.New(store, configured(keyring.NewKEK()))
+		k := keyring.New(store, sourceOf(keyring.NewKEK()))
 		first := seal(t, k, plain)
 		time.Sleep(364 * 24 * time.Hour)
 		seal(t, k, plain)
@@ -206,13 +206,13 @@ func TestYearlyKey(t *testing.T) {
 			t.Errorf("after a year there are %d data keys, want 2", n)
 		}
 
-		opens(t, k, first)
-		opens(t, k, second)
+		expectDecrypts(t, k, first)
+		expectDecrypts(t, k, second)
 	})
 }
 
 func FuzzOpen(f *testing.F) {
-	k := keyring.New(changetest.New(f), configured(keyring.NewKEK()))
+	k := keyring.New(changetest.New(f), sourceOf(keyring.NewKEK()))
 	good := seal(f, k, plain)
 	f.Add(good)
 	f.Add(good[:40])
@@ -234,7 +234,7 @@ func FuzzOpen(f *testing.F) {
 }
 
 func BenchmarkOpen(b *testing.B) {
-	k := keyring.New(changetest.New(b), configured(keyring.NewKEK()))
+	k := keyring.New(changetest.New(b), sourceOf(keyring.NewKEK()))
 	text := seal(b, k, plain)
 	b.ReportAllocs()
 	for b.Loop() {

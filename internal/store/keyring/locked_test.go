@@ -27,7 +27,7 @@ func propose(t *testing.T, store *changetest.Store, ops ...state.Op) {
 // and deletes nothing. Once what it cannot read is deleted, it begins anew.
 func TestAnotherKEK(t *testing.T) {
 	store := changetest.New(t)
-	right := keyring.New(store, configured(keyring.NewKEK()))
+	right := keyring.New(store, sourceOf(keyring.NewKEK()))
 	text := seal(t, right, plain)
 	op, err := state.Put(&resource.Secret{Name: "k", Namespace: "default", Data: text}, state.Condition{})
 	if err != nil {
@@ -42,9 +42,9 @@ func TestAnotherKEK(t *testing.T) {
 
 	before := dataKeys(t, store)
 	for name, source := range map[string]keyring.Source{
-		"another key":  configured(keyring.NewKEK()),
-		"a passphrase": configured(passphrase),
-		"none":         configured(),
+		"another key":  sourceOf(keyring.NewKEK()),
+		"a passphrase": sourceOf(passphrase),
+		"none":         sourceOf(),
 	} {
 		t.Run(name, func(t *testing.T) {
 			k := keyring.New(store, source)
@@ -76,12 +76,12 @@ func TestAnotherKEK(t *testing.T) {
 	if now := dataKeys(t, store); len(now) != 1 || now[0] != before[0] {
 		t.Errorf("data keys changed from %v to %v", before, now)
 	}
-	opens(t, right, text)
+	expectDecrypts(t, right, text)
 
 	propose(t, store, state.Delete(secret, state.Condition{}))
-	k := keyring.New(store, configured(keyring.NewKEK()))
-	opens(t, k, seal(t, k, plain))
-	opens(t, right, text) // the older key is still there
+	k := keyring.New(store, sourceOf(keyring.NewKEK()))
+	expectDecrypts(t, k, seal(t, k, plain))
+	expectDecrypts(t, right, text) // the older key is still there
 	if _, err := k.Unlock(t.Context()); err != nil {
 		t.Errorf("Unlock: %v, although nothing is encrypted with the older key any more", err)
 	}
@@ -103,7 +103,7 @@ func TestManyLockedKeys(t *testing.T) {
 	}
 
 	propose(t, store, ops...)
-	k := keyring.New(store, configured(keyring.NewKEK()))
+	k := keyring.New(store, sourceOf(keyring.NewKEK()))
 	for _, name := range "abcdefghij" {
 		propose(t, store, state.Op{
 			Key: resource.Key{Kind: state.DataKey, Name: string(name)}, Data: []byte(`{"version":1}`),

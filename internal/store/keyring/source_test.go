@@ -79,7 +79,7 @@ func TestParseKEK(t *testing.T) {
 		t.Fatalf("ParseKEK gave the errors %v for hex and %v for base64, want none", errA, errB)
 	}
 
-	opens(t, keyring.New(store, configured(b)), seal(t, keyring.New(store, configured(a)), plain))
+	expectDecrypts(t, keyring.New(store, sourceOf(b)), seal(t, keyring.New(store, sourceOf(a)), plain))
 }
 
 // What a key has encrypted can be read however the key is saved, and nobody encrypts it anew: nodes
@@ -101,7 +101,7 @@ func TestFormsOfOneKey(t *testing.T) {
 		t.Helper()
 		before := dataKeys(t, store)
 		k := withKey(t, store, with)
-		opens(t, k, text)
+		expectDecrypts(t, k, text)
 		if renewed, err := k.Unlock(t.Context()); renewed != 0 || err != nil {
 			t.Errorf("%d data keys were encrypted anew, %v", renewed, err)
 		}
@@ -130,11 +130,11 @@ func withKey(t *testing.T, store *changetest.Store, text string) *keyring.Keyrin
 	if err != nil {
 		t.Fatal(err)
 	}
-	return keyring.New(store, configured(kek))
+	return keyring.New(store, sourceOf(kek))
 }
 
 // The key file is made when the first value is encrypted, and not by looking.
-func TestFile(t *testing.T) {
+func TestKeyFileIsCreatedOnFirstSeal(t *testing.T) {
 	file := filepath.Join(t.TempDir(), keyring.FileName)
 	k := keyring.New(changetest.New(t), keyring.Source{File: file})
 	if _, err := k.Unlock(t.Context()); err != nil {
@@ -194,22 +194,22 @@ func TestChangeOfKEK(t *testing.T) {
 		name        string
 		with, after keyring.Source
 	}{
-		{"file to key", keyring.Source{Keys: configured(first).Keys, File: file}, configured(first)},
-		{"key to key", configured(second, first), configured(second)},
-		{"key to passphrase", configured(passphrase, second), configured(passphrase)},
-		{"passphrase to key", configured(first, passphrase), configured(first)},
+		{"file to key", keyring.Source{Keys: sourceOf(first).Keys, File: file}, sourceOf(first)},
+		{"key to key", sourceOf(second, first), sourceOf(second)},
+		{"key to passphrase", sourceOf(passphrase, second), sourceOf(passphrase)},
+		{"passphrase to key", sourceOf(first, passphrase), sourceOf(first)},
 	}
 
 	for _, step := range steps {
 		k := keyring.New(store, step.with)
-		opens(t, k, text)
+		expectDecrypts(t, k, text)
 		if renewed, err := k.Unlock(t.Context()); err != nil || renewed != 1 {
 			t.Fatalf("%s: Unlock with both KEKs renewed %d data keys, %v, want 1", step.name, renewed, err)
 		}
 
 		stored := dataKeys(t, store)
 		k = keyring.New(store, step.after)
-		opens(t, k, text)
+		expectDecrypts(t, k, text)
 		if renewed, err := k.Unlock(t.Context()); err != nil || renewed != 0 {
 			t.Fatalf("%s: Unlock with only the new KEK renewed %d data keys, %v, want 0", step.name, renewed, err)
 		}
@@ -220,7 +220,7 @@ func TestChangeOfKEK(t *testing.T) {
 }
 
 // A configuration whose key changes while the program runs needs no list of keys.
-func TestChangeInMemory(t *testing.T) {
+func TestKEKChangesWithoutRestart(t *testing.T) {
 	file := filepath.Join(t.TempDir(), keyring.FileName)
 	store := changetest.New(t)
 	keks := []*keyring.KEK{keyring.NewKEK()}
@@ -232,6 +232,10 @@ func TestChangeInMemory(t *testing.T) {
 		if _, err := k.Unlock(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		opens(t, keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return next }, File: file}), text)
+		expectDecrypts(
+			t,
+			keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return next }, File: file}),
+			text,
+		)
 	}
 }

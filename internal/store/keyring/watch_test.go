@@ -45,9 +45,9 @@ func TestWatchTriesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &flaky{Store: changetest.New(t)}
 		older, newer := keyring.NewKEK(), keyring.NewKEK()
-		text := seal(t, keyring.New(store, configured(older)), plain)
+		text := seal(t, keyring.New(store, sourceOf(older)), plain)
 		putSecret(t, store.Store, text)
-		k := keyring.New(store, configured(newer, older))
+		k := keyring.New(store, sourceOf(newer, older))
 		var renewed atomic.Int64
 		var failed atomic.Value
 
@@ -78,7 +78,7 @@ func TestWatchTriesAgain(t *testing.T) {
 			t.Errorf("%d renewed", renewed.Load())
 		}
 
-		opens(t, keyring.New(store, configured(newer)), text)
+		expectDecrypts(t, keyring.New(store, sourceOf(newer)), text)
 		cancel()
 		<-ended
 	})
@@ -89,7 +89,7 @@ func TestRestoredFromAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old, common := keyring.NewKEK(), keyring.NewKEK()
 		from := changetest.New(t)
-		text := seal(t, keyring.New(from, configured(old)), plain)
+		text := seal(t, keyring.New(from, sourceOf(old)), plain)
 		putSecret(t, from, text)
 		var backup bytes.Buffer
 		if _, err := from.DB().Backup(&backup, time.Now()); err != nil {
@@ -101,7 +101,7 @@ func TestRestoredFromAnotherCluster(t *testing.T) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			keyring.New(store, configured(common, old)).Watch(ctx, func(int, error) {})
+			keyring.New(store, sourceOf(common, old)).Watch(ctx, func(int, error) {})
 		}()
 
 		synctest.Wait()
@@ -109,7 +109,7 @@ func TestRestoredFromAnotherCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		opens(t, keyring.New(store, configured(common)), text)
+		expectDecrypts(t, keyring.New(store, sourceOf(common)), text)
 		cancel()
 		<-ended
 	})
@@ -117,7 +117,7 @@ func TestRestoredFromAnotherCluster(t *testing.T) {
 
 // A node that joins a cluster, and restores a backup of its time alone, makes it readable for the
 // others; while keys are rotated, two nodes do not undo what the other did.
-func TestTwoNodes(t *testing.T) {
+func TestTwoNodesKeepValuesReadableForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), keyring.FileName)
 		alone := changetest.New(t)
@@ -151,13 +151,13 @@ func TestTwoNodes(t *testing.T) {
 
 		synctest.Wait()
 		for _, k := range []*keyring.Keyring{first, second} {
-			opens(t, k, text)
+			expectDecrypts(t, k, text)
 			if locked := k.LockedReason(); locked != "" {
 				t.Errorf("locked: %s", locked)
 			}
 		}
 
-		opens(t, keyring.New(store, configured(common)), text)
+		expectDecrypts(t, keyring.New(store, sourceOf(common)), text)
 
 		// The first one has the next KEK already.
 		sources[0], sources[1] = []*keyring.KEK{next, common}, []*keyring.KEK{common, next}
@@ -171,7 +171,7 @@ func TestTwoNodes(t *testing.T) {
 			t.Error("one node undoes what the other did")
 		}
 
-		opens(t, second, text)
+		expectDecrypts(t, second, text)
 		cancel()
 		<-ended
 		<-ended
@@ -191,8 +191,8 @@ func restore(store *changetest.Store, backup []byte) error {
 func TestLockedForStatus(t *testing.T) {
 	t.Parallel()
 	store := changetest.New(t)
-	right := keyring.New(store, configured(keyring.NewKEK()))
-	wrong := keyring.New(store, configured(keyring.NewKEK()))
+	right := keyring.New(store, sourceOf(keyring.NewKEK()))
+	wrong := keyring.New(store, sourceOf(keyring.NewKEK()))
 	if locked := wrong.LockedReason(); locked != "" {
 		t.Errorf("with nothing stored: %s", locked)
 	}

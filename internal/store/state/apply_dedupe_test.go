@@ -62,7 +62,7 @@ func TestForgottenCommand(t *testing.T) {
 }
 
 // Every change has a level that this version of the program has.
-func TestLevels(t *testing.T) {
+func TestEveryChangeHasASupportedLevel(t *testing.T) {
 	t.Parallel()
 	for typ := putResource; typ <= lastKnownChange; typ++ {
 		if l := typ.level(); l < 1 || l > FeatureLevel {

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// count is an operation that adds one to a document.
-func count(t *testing.T, id string, cond ...Condition) Op {
+// incrementOp is an operation that adds one to a document.
+func incrementOp(t *testing.T, id string, cond ...Condition) Op {
 	op := put(t, counter(id, time.Time{}), cond...)
 	op.Increment = resource.Increment{"n": 1}
 	return op
@@ -25,7 +25,7 @@ func counter(id string, expires time.Time) *resource.Document {
 // TestExpiry: the time in a command decides what exists, whatever the clock of the node says.
 func TestExpiry(t *testing.T) {
 	s := open(t)
-	s.must(put(t, &resource.Collection{Name: "c", Namespace: "default"}))
+	s.mustApply(put(t, &resource.Collection{Name: "c", Namespace: "default"}))
 	end := time.Now().Add(time.Hour).UTC()
 	at := func(when time.Time, ops ...Op) Outcome {
 		t.Helper()
@@ -45,17 +45,17 @@ func TestExpiry(t *testing.T) {
 		return string(doc.(*resource.Document).Data)
 	}
 
-	first := count(t, "a")
+	first := incrementOp(t, "a")
 	first.Expires = end
 	if got := data(at(end.Add(-2), first)); got != `{"n":1}` {
 		t.Errorf("a first count is %s", got)
 	}
 	if o := at(
-		end.Add(-time.Second), count(t, "a", Condition{Mode: Absent}),
+		end.Add(-time.Second), incrementOp(t, "a", Condition{Mode: Absent}),
 	); resource.CodeOf(o.Err) != resource.PreconditionFailed {
 		t.Errorf("before its end it is absent: %v", o.Err)
 	}
-	if got := data(at(end.Add(-time.Second), count(t, "a"))); got != `{"n":2}` {
+	if got := data(at(end.Add(-time.Second), incrementOp(t, "a"))); got != `{"n":2}` {
 		t.Errorf("a second count is %s", got)
 	}
 
@@ -71,7 +71,7 @@ func TestExpiry(t *testing.T) {
 		t.Errorf("nothing has expired: %v", err)
 	}
 
-	if got := data(at(end, count(t, "a", Condition{Mode: Absent}))); got != `{"n":1}` {
+	if got := data(at(end, incrementOp(t, "a", Condition{Mode: Absent}))); got != `{"n":1}` {
 		t.Errorf("at its end it counts on: %s", got)
 	}
 	if found, err := s.HasExpired(end.Add(time.Hour)); found || err != nil {
@@ -92,10 +92,10 @@ func TestExpiry(t *testing.T) {
 // TestExpiredIsNotRead: readers pass over what nobody has removed yet.
 func TestExpiredIsNotRead(t *testing.T) {
 	s := open(t)
-	s.must(put(t, &resource.Collection{Name: "c", Namespace: "default"}))
+	s.mustApply(put(t, &resource.Collection{Name: "c", Namespace: "default"}))
 	past, future := time.Now().Add(-time.Second), time.Now().Add(time.Hour)
 	for id, end := range map[string]time.Time{"a": past, "b": {}, "c": past, "d": future} {
-		s.must(put(t, counter(id, end)))
+		s.mustApply(put(t, counter(id, end)))
 	}
 
 	if _, found := s.get(key("document", "c/a")); found {
@@ -118,11 +118,12 @@ func TestExpiredIsNotRead(t *testing.T) {
 	}
 }
 
-// TestCountedAgain: who asks again for what became of a count gets the number that it had, or an error.
-func TestCountedAgain(t *testing.T) {
+// TestRetriedIncrementReturnsFirstResult: who asks again for what became of a count gets the number that it had, or
+// an error.
+func TestRetriedIncrementReturnsFirstResult(t *testing.T) {
 	s := open(t)
-	s.must(put(t, &resource.Collection{Name: "c", Namespace: "default"}))
-	cmd := Command{ID: [16]byte{3}, Time: testTime, Ops: []Op{count(t, "a")}}
+	s.mustApply(put(t, &resource.Collection{Name: "c", Namespace: "default"}))
+	cmd := Command{ID: [16]byte{3}, Time: testTime, Ops: []Op{incrementOp(t, "a")}}
 	first := s.command(cmd)
 	again := s.command(cmd)
 	if first.Err != nil {
@@ -135,14 +136,14 @@ func TestCountedAgain(t *testing.T) {
 		t.Errorf("the retried increment = %s, want %s as at first", again.Results[0].Data, first.Results[0].Data)
 	}
 
-	s.must(count(t, "a"))
+	s.mustApply(incrementOp(t, "a"))
 	if o := s.command(cmd); resource.CodeOf(o.Err) != resource.OutcomeUnknown {
 		t.Errorf("a retry after another increment = %+v, want OutcomeUnknown", o)
 	}
 }
 
-// TestExpiredDoNotLink: a collection can be deleted with any number of documents whose time is over.
-func TestExpiredDoNotLink(t *testing.T) {
+// TestExpiredDocumentsDoNotBlockDeletion: a collection can be deleted with any number of documents whose time is over.
+func TestExpiredDocumentsDoNotBlockDeletion(t *testing.T) {
 	s := open(t)
 	end := time.Now().Add(time.Hour)
 	ops := []Op{put(t, &resource.Collection{Name: "c", Namespace: "default"})}
@@ -150,7 +151,7 @@ func TestExpiredDoNotLink(t *testing.T) {
 		ops = append(ops, put(t, counter(strconv.Itoa(i), end)))
 	}
 
-	s.must(ops...)
+	s.mustApply(ops...)
 	remove := Delete(key("collection", "c"), Condition{})
 	if o := s.command(Command{
 		ID: [16]byte{3}, Time: end.Add(-time.Second), Ops: []Op{remove},

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// TestPrints: what documents were checked against is what they are stored under.
-func TestPrints(t *testing.T) {
+// TestDocumentsMustMatchSchemaFingerprint: what documents were checked against is what they are stored under.
+func TestDocumentsMustMatchSchemaFingerprint(t *testing.T) {
 	old, other := collection("c", `{"type":"object"}`), collection("c", `{"type":"string"}`)
 	doc := func(id, data string, against *resource.Collection) Op { return document(t, "c", id, data, against) }
 	gone := Delete(resource.MustKind("document").KeyOf("default", "c", "d"), Condition{})
@@ -100,11 +100,11 @@ func TestPrints(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := open(t)
-			s.must(put(t, old), put(t, collection("empty", "")), doc("d", `{}`, old))
+			s.mustApply(put(t, old), put(t, collection("empty", "")), doc("d", `{}`, old))
 			hash := s.Hash()
 			checked := s.CheckOps(tt.ops)
 			outcome := s.apply(tt.ops...)
-			if diff := cmp.Diff(describe(checked), describe(outcome.Err)); diff != "" {
+			if diff := cmp.Diff(describeError(checked), describeError(outcome.Err)); diff != "" {
 				t.Errorf("Apply and Check disagree (-check +apply):\n%s", diff)
 			}
 			if tt.code == "" {
@@ -130,7 +130,7 @@ func TestPrints(t *testing.T) {
 	}
 }
 
-func TestEncodePrints(t *testing.T) {
+func TestEncodeKeepsFingerprints(t *testing.T) {
 	c := collection("c", `{"type":"object"}`)
 	cmd := Command{Time: testTime, Ops: []Op{put(t, c), document(t, "c", "d", `{}`, c)}}
 	data, err := cmd.Encode()
@@ -176,8 +176,8 @@ func TestRecordsWithoutFingerprints(t *testing.T) {
 	}
 }
 
-// TestPages: the documents of one collection, in the order of their ids.
-func TestPages(t *testing.T) {
+// TestDocumentsArePagedInIDOrder: the documents of one collection, in the order of their ids.
+func TestDocumentsArePagedInIDOrder(t *testing.T) {
 	s := open(t)
 	ops := []Op{put(t, collection("a", "")), put(t, collection("a-b", "")), put(t, collection("ab", ""))}
 	for _, coll := range []string{"a", "a-b", "ab"} {
@@ -186,7 +186,7 @@ func TestPages(t *testing.T) {
 		}
 	}
 
-	s.must(ops...)
+	s.mustApply(ops...)
 	tests := map[string]struct {
 		prefix string
 		offset int
@@ -231,9 +231,9 @@ func TestPages(t *testing.T) {
 }
 
 // Walking to a page ends when nobody waits for it any more.
-func TestPagesOfNobody(t *testing.T) {
+func TestPagingEndsWithContext(t *testing.T) {
 	s := open(t)
-	s.must(put(t, collection("a", "")), document(t, "a", "1", `1`, nil), document(t, "a", "2", `2`, nil))
+	s.mustApply(put(t, collection("a", "")), document(t, "a", "1", `1`, nil), document(t, "a", "2", `2`, nil))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// TestNotUnderstood: what a newer version wrote is not guessed, not skipped, and no panic.
-func TestNotUnderstood(t *testing.T) {
+// TestUnknownEntryHaltsApply: what a newer version wrote is not guessed, not skipped, and no panic.
+func TestUnknownEntryHaltsApply(t *testing.T) {
 	valid := func(t *testing.T, change func(*Command)) []byte {
 		cmd := Command{ID: [16]byte{9}, Time: testTime, Ops: []Op{put(t, service("a", "http://a"))}}
 		if change != nil {
@@ -123,10 +123,10 @@ func TestNotUnderstood(t *testing.T) {
 	}
 }
 
-// TestPanic: a bug that panics stops this node right before the entry, not the process.
-func TestPanic(t *testing.T) {
+// TestPanicHaltsApplyBeforeTheEntry: a bug that panics stops this node right before the entry, not the process.
+func TestPanicHaltsApplyBeforeTheEntry(t *testing.T) {
 	s := open(t)
-	s.must(put(t, service("a", "http://a")))
+	s.mustApply(put(t, service("a", "http://a")))
 	err := s.handle.bolt.Update(func(tx *bolt.Tx) error { return tx.DeleteBucket(bucketClaims) })
 	if err != nil {
 		t.Fatal(err)

@@ -65,7 +65,7 @@ func TestDeterminism(t *testing.T) {
 			log, commands := s.log(150)
 			appliedAt := map[[16]byte]uint64{}
 
-			one := run(t, log, func(db *DB, rest []Entry) (int, *DB) {
+			one := applyLog(t, log, func(db *DB, rest []Entry) (int, *DB) {
 				// Whatever was tried again, nothing was applied twice.
 				latest := db.currentMeta()
 				if latest.latestCommandID != [16]byte{} {
@@ -90,7 +90,7 @@ func TestDeterminism(t *testing.T) {
 					forgotten.Add(1)
 					return 1, db
 				}
-				if diff := cmp.Diff(describe(checked), describe(outcome.Err)); diff != "" {
+				if diff := cmp.Diff(describeError(checked), describeError(outcome.Err)); diff != "" {
 					t.Errorf("entry %d: Apply and Check disagree (-check +apply):\n%s", rest[0].Index, diff)
 				}
 
@@ -111,11 +111,11 @@ func TestDeterminism(t *testing.T) {
 					if random.IntN(8) > 0 {
 						return 1 + random.IntN(20), db
 					}
-					return 1 + random.IntN(20), copied(t, db)
+					return 1 + random.IntN(20), copyViaSnapshot(t, db)
 				},
 			} {
 				random = seedtest.Rand(uint64(round), uint64(len(name)))
-				if diff := cmp.Diff(one, run(t, log, step)); diff != "" {
+				if diff := cmp.Diff(one, applyLog(t, log, step)); diff != "" {
 					t.Errorf("%s (-one by one +%s):\n%s", name, name, diff)
 				}
 			}
@@ -172,9 +172,9 @@ func (db *DB) remembers(t *testing.T, data []byte) bool {
 	return known
 }
 
-// run applies a log; step may replace the DB and says how many entries come next. It also brings
+// applyLog applies a log; step may replace the DB and says how many entries come next. It also brings
 // entries again that were applied, as raft does after a restart.
-func run(t *testing.T, log []Entry, step func(*DB, []Entry) (int, *DB)) map[string]string {
+func applyLog(t *testing.T, log []Entry, step func(*DB, []Entry) (int, *DB)) map[string]string {
 	db, err := Open(t.TempDir(), Options{window: smallWindow, historyLimits: smallBounds})
 	if err != nil {
 		t.Fatal(err)
@@ -218,8 +218,8 @@ func reopened(t *testing.T, db *DB) *DB {
 	return db
 }
 
-// copied is another DB, made from a snapshot; the old one is closed.
-func copied(t *testing.T, db *DB) *DB {
+// copyViaSnapshot is another DB, made from a snapshot; the old one is closed.
+func copyViaSnapshot(t *testing.T, db *DB) *DB {
 	var buf bytes.Buffer
 	if _, err := db.Snapshot(&buf); err != nil {
 		t.Fatal(err)

@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// TestMistakes also holds that Check answers what Apply answers.
-func TestMistakes(t *testing.T) {
+// TestApplyAndCheckRefuseInvalidChanges also holds that Check answers what Apply answers.
+func TestApplyAndCheckRefuseInvalidChanges(t *testing.T) {
 	// The store has: service s, module m, route r1 (GET /r1, service s, module m), service free.
 	tests := map[string]struct {
 		ops    []Op
@@ -123,7 +123,7 @@ func TestMistakes(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := open(t)
-			s.must(
+			s.mustApply(
 				put(t, service("s", "http://a")), put(t, service("free", "http://a")), put(t, module("m", "1")),
 				put(t, route("r1", "s", []string{"m"}, get, "/r1")),
 				put(t, route("u", "", nil, []string{"*"}, "/u/{id}")),
@@ -132,7 +132,7 @@ func TestMistakes(t *testing.T) {
 			hash := s.Hash()
 			checked := s.CheckOps(tt.ops)
 			outcome := s.apply(tt.ops...)
-			if diff := cmp.Diff(describe(checked), describe(outcome.Err)); diff != "" {
+			if diff := cmp.Diff(describeError(checked), describeError(outcome.Err)); diff != "" {
 				t.Errorf("Apply and Check disagree (-check +apply):\n%s", diff)
 			}
 			if tt.code == "" {
@@ -166,8 +166,8 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// describe is an error as clients see it.
-func describe(err error) string {
+// describeError is an error as clients see it.
+func describeError(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -180,7 +180,7 @@ func describe(err error) string {
 
 func TestPutTwice(t *testing.T) {
 	s := open(t)
-	first := s.must(put(t, service("s", "http://a")))
+	first := s.mustApply(put(t, service("s", "http://a")))
 	if r := first.Results[0]; !r.Created || !r.Changed {
 		t.Errorf("first put = %+v, want it created and changed", r)
 	}
@@ -189,7 +189,7 @@ func TestPutTwice(t *testing.T) {
 	}
 
 	hash, log := s.Hash(), s.Changelog()
-	same := s.must(put(t, service("s", "http://a")))
+	same := s.mustApply(put(t, service("s", "http://a")))
 	if r := same.Results[0]; r.Created || r.Changed {
 		t.Errorf("identical put = %+v, want it neither created nor changed", r)
 	}
@@ -204,7 +204,7 @@ func TestPutTwice(t *testing.T) {
 	if s.Hash() != hash || s.Changelog() != log {
 		t.Error("an identical put changed the hash or the changelog")
 	}
-	other := s.must(put(t, service("s", "http://b"), Condition{Mode: AtVersion, Version: first.Index}))
+	other := s.mustApply(put(t, service("s", "http://b"), Condition{Mode: AtVersion, Version: first.Index}))
 	r := other.Results[0]
 	if r.Created || !r.Changed {
 		t.Errorf("update = %+v, want it changed but not created", r)

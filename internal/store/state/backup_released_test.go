@@ -23,7 +23,7 @@ func TestReleasedBackupHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := open(t)
-	cmds := restoring("r", backup, 1<<20)
+	cmds := restoreCommands("r", backup, 1<<20)
 	last := &cmds[len(cmds)-1]
 	last.Time, last.Anew, last.Origin = header.Taken, true, &Origin{Source: "restore"}
 	if o := s.restore(cmds); o.Err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// restoring are the commands that restore a backup, in parts of so many bytes.
-func restoring(id string, data []byte, size int) (cmds []Command) {
+// restoreCommands are the commands that restore a backup, in parts of so many bytes.
+func restoreCommands(id string, data []byte, size int) (cmds []Command) {
 	r := &Restore{ID: id, Sum: sha256.Sum256(data)}
 	for i := 0; len(data) > 0; i++ {
 		n := min(size, len(data))
@@ -49,8 +49,8 @@ func (s *store) restore(cmds []Command) (o Outcome) {
 	return o
 }
 
-// own makes resources of the store's own kinds, with another text in each.
-func own(text string) (ops []Op) {
+// internalKindOps makes resources of the store's own kinds, with another text in each.
+func internalKindOps(text string) (ops []Op) {
 	for _, kind := range internalKinds {
 		if kind != Lock {
 			ops = append(ops, Op{Key: resource.Key{Kind: kind, Namespace: "x", Name: "a"}, Data: []byte(text)})
@@ -65,31 +65,31 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 	t.Parallel()
 	from := open(t)
 	from.command(Command{ClusterID: "old"})
-	from.must(
+	from.mustApply(
 		put(t, service("both", "http://same")),
 		put(t, service("moved", "http://old")),
 		put(t, route("r", "moved", nil, get, "/r")),
 	)
 
-	from.must(own("old")...)
+	from.mustApply(internalKindOps("old")...)
 	data := from.backup()
 
 	to := open(t)
 	to.command(Command{ClusterID: "new"})
-	to.must(
+	to.mustApply(
 		put(t, service("both", "http://same")),
 		put(t, service("gone", "http://new")),
 		put(t, route("other", "gone", nil, get, "/r")),
 	)
 
-	to.must(own("new")...)
+	to.mustApply(internalKindOps("new")...)
 	lock, _ := to.get(resource.Key{Kind: Lock, Name: "l"})
 	before := Command{ID: [16]byte{0xaa}, Ops: []Op{put(t, service("gone", "http://before"))}}
 	to.command(before)
 	changes, hash := to.Changelog().Count, to.Hash()
 	sub := to.Subscribe(to.index)
 
-	cmds := restoring("r", data, 100)
+	cmds := restoreCommands("r", data, 100)
 	var during error
 	err := to.View(func(r *Reader) error {
 		during = to.restore(cmds).Err
@@ -204,7 +204,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 func TestRestoreInABatch(t *testing.T) {
 	t.Parallel()
 	from := open(t)
-	from.must(put(t, service("restored", "http://a")))
+	from.mustApply(put(t, service("restored", "http://a")))
 	data := from.backup()
 	var entries []Entry
 
@@ -221,8 +221,8 @@ func TestRestoreInABatch(t *testing.T) {
 	add(Command{ClusterID: "c", Ops: []Op{put(t, namespace("default"))}}, Command{
 		ID: [16]byte{1}, Ops: []Op{put(t, service("before", "http://a"))},
 	})
-	add(restoring("r", data, 200)...)
-	add(restoring("s", data[:len(data)-1], 200)...) // refused
+	add(restoreCommands("r", data, 200)...)
+	add(restoreCommands("s", data[:len(data)-1], 200)...) // refused
 	add(Command{ID: [16]byte{2}, Ops: []Op{put(t, service("after", "http://a"))}})
 
 	for name, size := range map[string]int{"at once": len(entries), "by threes": 3, "one by one": 1} {
@@ -262,7 +262,7 @@ func TestRestoreInABatch(t *testing.T) {
 func TestRefusedBackups(t *testing.T) {
 	t.Parallel()
 	from := open(t)
-	from.must(put(t, service("a", "http://a")), put(t, route("r", "a", nil, get, "/r")))
+	from.mustApply(put(t, service("a", "http://a")), put(t, route("r", "a", nil, get, "/r")))
 	good := from.backup()
 	var snapshot bytes.Buffer
 	if _, err := from.DB.Snapshot(&snapshot); err != nil {
@@ -274,7 +274,7 @@ func TestRefusedBackups(t *testing.T) {
 	}
 
 	dangling := open(t)
-	dangling.must(put(t, service("a", "http://a")), put(t, route("r", "a", nil, get, "/r")))
+	dangling.mustApply(put(t, service("a", "http://a")), put(t, route("r", "a", nil, get, "/r")))
 	if err := dangling.handle.bolt.Update(func(tx *bolt.Tx) error {
 		return tx.Bucket(bucketResources).DeleteBucket([]byte("service"))
 	}); err != nil {
@@ -283,7 +283,7 @@ func TestRefusedBackups(t *testing.T) {
 
 	flipped := bytes.Clone(good)
 	flipped[len(flipped)/2] ^= 1
-	all := restoring("r", good, 100)
+	all := restoreCommands("r", good, 100)
 	tests := []struct {
 		what string
 		cmds []Command
@@ -294,26 +294,26 @@ func TestRefusedBackups(t *testing.T) {
 		{"a part less", all[1:], resource.Conflict, "parts of the backup are missing"},
 		{
 			"half of it",
-			restoring("h", good[:len(good)/2], 100),
+			restoreCommands("h", good[:len(good)/2], 100),
 			resource.ValidationFailed,
 			"it is damaged or truncated",
 		},
-		{"damaged", restoring("f", flipped, 100), resource.ValidationFailed, "the backup cannot be restored"},
+		{"damaged", restoreCommands("f", flipped, 100), resource.ValidationFailed, "the backup cannot be restored"},
 		{
 			"twice as long",
-			restoring("t", append(bytes.Clone(good), good...), 100),
+			restoreCommands("t", append(bytes.Clone(good), good...), 100),
 			resource.ValidationFailed,
 			"the backup cannot be restored",
 		},
 		{
 			"a snapshot",
-			restoring("n", snapshot.Bytes(), 100),
+			restoreCommands("n", snapshot.Bytes(), 100),
 			resource.ValidationFailed,
 			"is a snapshot and not a backup",
 		},
 		{
 			"a route without its service",
-			restoring("d", dangling.backup(), 100),
+			restoreCommands("d", dangling.backup(), 100),
 			resource.ValidationFailed,
 			"refers to service default/a, which does not exist",
 		},
@@ -321,7 +321,7 @@ func TestRefusedBackups(t *testing.T) {
 
 	for _, tt := range tests {
 		s := open(t)
-		s.must(put(t, service("kept", "http://a")))
+		s.mustApply(put(t, service("kept", "http://a")))
 		if o := s.restore(tt.cmds); resource.CodeOf(o.Err) != tt.code || !strings.Contains(o.Err.Error(), tt.text) {
 			t.Errorf("%s: %v, want %s: …%s…", tt.what, o.Err, tt.code, tt.text)
 		}
@@ -334,7 +334,7 @@ func TestRefusedBackups(t *testing.T) {
 		if err := s.HaltErr(); err != nil {
 			t.Errorf("%s: HaltErr after the refused restore = %v, want no halt", tt.what, err)
 		}
-		s.must(put(t, service("more", "http://a"))) // and goes on
+		s.mustApply(put(t, service("more", "http://a"))) // and goes on
 	}
 
 	if _, err := (&Command{Restore: &Restore{ID: "r"}, Ops: []Op{del("service", "a")}}).Encode(); err == nil {
@@ -349,7 +349,7 @@ func TestRestoreOfANewerVersion(t *testing.T) {
 	s := open(t)
 	newer := bytes.Clone(s.backup())
 	newer[len(backupMagic)] = 9
-	o := s.restore(restoring("r", newer, 100))
+	o := s.restore(restoreCommands("r", newer, 100))
 	if halted := new(HaltError); !errors.As(o.Err, &halted) || s.HaltErr() == nil {
 		t.Errorf("restore of a newer format = %v with HaltErr %v, want a halt in both", o.Err, s.HaltErr())
 	}
@@ -357,11 +357,11 @@ func TestRestoreOfANewerVersion(t *testing.T) {
 		t.Errorf("applied index after the halt = %d, want %d", s.AppliedIndex(), s.index-1)
 	}
 
-	s.whileHalted(t)
+	s.checkBackupWhileHalted(t)
 }
 
-// whileHalted: a halted node can be backed up.
-func (s *store) whileHalted(t *testing.T) {
+// checkBackupWhileHalted: a halted node can be backed up.
+func (s *store) checkBackupWhileHalted(t *testing.T) {
 	var buf bytes.Buffer
 	if _, err := s.Backup(&buf, testTime); err != nil {
 		t.Error(err)
@@ -384,8 +384,8 @@ func TestRestoreOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	s := open(t)
 	data := s.backup()
-	s.must(put(t, service("gone", "http://a")))
-	cmds := restoring("r", data, 100)
+	s.mustApply(put(t, service("gone", "http://a")))
+	cmds := restoreCommands("r", data, 100)
 	s.restore(cmds[:len(cmds)-1])
 
 	entry, err := cmds[len(cmds)-1].Encode()
@@ -433,7 +433,7 @@ func TestVersionsAfterRestore(t *testing.T) {
 	known := map[uint64]string{}
 	change := func(s *store, url string) {
 		t.Helper()
-		r := s.must(put(t, service("a", url))).Results[0]
+		r := s.mustApply(put(t, service("a", url))).Results[0]
 		if before, ok := known[r.Version]; ok {
 			t.Errorf("version %d is %s and %s", r.Version, before, url)
 		}
@@ -450,7 +450,7 @@ func TestVersionsAfterRestore(t *testing.T) {
 	change(from, "http://after-the-backup")
 
 	to := open(t)
-	cmds := restoring("r", data, 300)
+	cmds := restoreCommands("r", data, 300)
 	cmds[len(cmds)-1].Anew = true
 	if o := to.restore(cmds); o.Err != nil {
 		t.Fatal(o.Err)
@@ -469,7 +469,7 @@ func TestVersionsAfterRestore(t *testing.T) {
 	// Also if the clock of the next one is wrong.
 	data = to.backup()
 	last := open(t)
-	cmds = restoring("s", data, 300)
+	cmds = restoreCommands("s", data, 300)
 	cmds[len(cmds)-1].Anew, cmds[len(cmds)-1].Time = true, time.Unix(-1, 0)
 	if o := last.restore(cmds); o.Err != nil {
 		t.Fatal(o.Err)

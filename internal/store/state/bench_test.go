@@ -76,7 +76,7 @@ func BenchmarkGet(b *testing.B) {
 		ops = append(ops, put(b, service("s"+strconv.Itoa(i), "http://a")))
 	}
 
-	s.must(ops...)
+	s.mustApply(ops...)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		err := s.View(func(r *Reader) error {
@@ -96,13 +96,13 @@ func BenchmarkGet(b *testing.B) {
 func BenchmarkDocuments(b *testing.B) {
 	const documents = 10_000
 	s := open(b)
-	s.must(put(b, collection("c", "")))
+	s.mustApply(put(b, collection("c", "")))
 	for i := 0; i < documents; i += 1000 {
 		var ops []Op
 		for j := range 1000 {
 			ops = append(ops, document(b, "c", strconv.Itoa(i+j), `{"a":[1,2,3],"b":"somebody"}`, nil))
 		}
-		s.must(ops...)
+		s.mustApply(ops...)
 	}
 
 	prefix := resource.DocumentNamePrefix("c")

@@ -125,7 +125,7 @@ func TestLargeCommand(t *testing.T) {
 			t.Fatal("nothing was kept")
 		}
 		s.index += chunkAge
-		s.must(put(t, service("later", "http://a")))
+		s.mustApply(put(t, service("later", "http://a")))
 		if s.currentMeta().chunkBytes != 0 {
 			t.Errorf("%d bytes of parts are left", s.currentMeta().chunkBytes)
 		}
@@ -146,7 +146,7 @@ func TestLargeCommand(t *testing.T) {
 	})
 }
 
-func TestRetry(t *testing.T) {
+func TestRetriedCommandIsAppliedOnce(t *testing.T) {
 	s := open(t)
 	cmd := Command{
 		ID: [16]byte{5}, Time: testTime, Ops: []Op{put(t, service("a", "http://a"), Condition{Mode: Absent})},
@@ -172,7 +172,7 @@ func TestRetry(t *testing.T) {
 		t.Fatal("accepted")
 	}
 
-	s.must(put(t, service("x", "http://a")))
+	s.mustApply(put(t, service("x", "http://a")))
 	if o := s.command(refused); o.Err != nil {
 		t.Errorf("a command that was refused once, tried again: %v", o.Err)
 	}

@@ -92,7 +92,7 @@ func TestClusterIDs(t *testing.T) {
 	if s.ClusterID() != "four" || s.SealID() != "one" {
 		t.Errorf("cluster and seal id after a restart = %s, %s, want four, one", s.ClusterID(), s.SealID())
 	}
-	other := copied(t, s.DB)
+	other := copyViaSnapshot(t, s.DB)
 	defer func() { _ = other.Close() }()
 	if other.ClusterID() != "four" || other.SealID() != "one" {
 		t.Errorf("cluster and seal id in a snapshot = %s, %s, want four, one", other.ClusterID(), other.SealID())
@@ -115,7 +115,7 @@ func TestOutcome(t *testing.T) {
 	if want.Err != nil {
 		t.Fatal(want.Err)
 	}
-	other := copied(t, s.DB)
+	other := copyViaSnapshot(t, s.DB)
 	defer func() { _ = other.Close() }()
 
 	got, known, err := other.Outcome(&cmd)
@@ -150,7 +150,7 @@ func TestOutcome(t *testing.T) {
 func TestOutcomeIsItsOwn(t *testing.T) {
 	t.Parallel()
 	s := open(t)
-	s.must(put(t, service("a", "http://zero")))
+	s.mustApply(put(t, service("a", "http://zero")))
 	cmd := Command{ID: [16]byte{7}, Time: testTime.Add(time.Minute), Ops: []Op{put(t, service("a", "http://own"))}}
 	want := s.command(cmd)
 	if want.Err != nil {
@@ -160,7 +160,7 @@ func TestOutcomeIsItsOwn(t *testing.T) {
 	for what, op := range map[string]Op{
 		"written": put(t, service("a", "http://other")), "removed": del("service", "a"),
 	} {
-		s.must(op)
+		s.mustApply(op)
 		got, known, err := s.Outcome(&cmd)
 		if !known || err != nil {
 			t.Fatalf("Outcome knows the command after its service was %s: %t, %v, want true", what, known, err)

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// full makes the disk of dir full for the file dirty. Removing what it returns makes space again.
-func full(t *testing.T, dir string) (plug string) {
+// simulateFullDisk makes the disk of dir full for the file dirty. Removing what it returns makes space again.
+func simulateFullDisk(t *testing.T, dir string) (plug string) {
 	t.Helper()
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("there is no /dev/full")
@@ -27,12 +27,12 @@ func full(t *testing.T, dir string) (plug string) {
 func TestFullDisk(t *testing.T) {
 	s := open(t)
 	dir := s.dir
-	s.must(put(t, service("a", "http://a")))
+	s.mustApply(put(t, service("a", "http://a")))
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 
-	plug := full(t, dir)
+	plug := simulateFullDisk(t, dir)
 	db, err := Open(dir, Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -60,8 +60,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestFullDiskFresh: nothing is begun that could not be told from a state that was synced.
-func TestFullDiskFresh(t *testing.T) {
+// TestNewStateIsNotBegunOnFullDisk: nothing is begun that could not be told from a state that was synced.
+func TestNewStateIsNotBegunOnFullDisk(t *testing.T) {
 	for name, content := range map[string]string{"no state": "", "a damaged one": strings.Repeat("x", 50_000)} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -70,7 +70,7 @@ func TestFullDiskFresh(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			full(t, dir)
+			simulateFullDisk(t, dir)
 			if _, err := Open(dir, Options{}); !errors.Is(err, syscall.ENOSPC) {
 				t.Errorf("got %v", err)
 			}

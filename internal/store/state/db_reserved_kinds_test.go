@@ -16,8 +16,8 @@ func TestLocks(t *testing.T) {
 	}
 
 	s := open(t)
-	s.must(session("a"), session("b"))
-	token := s.must(acquire("a")).Results[0].Version
+	s.mustApply(session("a"), session("b"))
+	token := s.mustApply(acquire("a")).Results[0].Version
 	work := Op{Key: resource.Key{Kind: File, Name: "certificates/a"}, Data: []byte("x")}
 
 	refused := []struct {
@@ -50,7 +50,7 @@ func TestLocks(t *testing.T) {
 		}
 	}
 
-	held := s.must(Require(key, Condition{Mode: AtVersion, Version: token}), work)
+	held := s.mustApply(Require(key, Condition{Mode: AtVersion, Version: token}), work)
 	fence := held.Results[0]
 	if fence.Changed {
 		t.Errorf("the fence's result = %+v, want the lock unchanged", fence)
@@ -62,8 +62,8 @@ func TestLocks(t *testing.T) {
 		t.Errorf(`the fence's data = %q, want the holder "a"`, fence.Data)
 	}
 
-	s.must(Delete(key, Condition{Mode: AtVersion, Version: token}), Delete(session("a").Key, Condition{}))
-	if next := s.must(acquire("b")).Results[0].Version; next <= token {
+	s.mustApply(Delete(key, Condition{Mode: AtVersion, Version: token}), Delete(session("a").Key, Condition{}))
+	if next := s.mustApply(acquire("b")).Results[0].Version; next <= token {
 		t.Errorf("the next holder's token = %d, want more than %d", next, token)
 	}
 }

@@ -17,8 +17,8 @@ import (
 
 func TestReopen(t *testing.T) {
 	s := open(t)
-	s.must(put(t, service("a", "http://a")))
-	s.must(del("namespace", "default"), del("service", "a"))
+	s.mustApply(put(t, service("a", "http://a")))
+	s.mustApply(del("namespace", "default"), del("service", "a"))
 	before := s.Changelog()
 	s.reopen()
 	if s.RebuildReason() != "" {
@@ -74,7 +74,7 @@ func TestUncleanEnd(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			s := open(t)
-			s.must(put(t, service("a", "http://a")))
+			s.mustApply(put(t, service("a", "http://a")))
 			dir := t.TempDir()
 			files := []string{FileName}
 			if tt.dirty {
@@ -139,7 +139,7 @@ func flip(t *testing.T, path, text string) {
 	}
 }
 
-func TestNewerFile(t *testing.T) {
+func TestFileOfNewerVersionIsRefusedAndKept(t *testing.T) {
 	s := open(t)
 	err := s.handle.bolt.Update(func(tx *bolt.Tx) error {
 		m, err := readMeta(tx)
@@ -208,10 +208,10 @@ func TestClose(t *testing.T) {
 
 func TestList(t *testing.T) {
 	s := open(t)
-	s.must(put(t, namespace("default-2")), put(t, namespace("a")))
+	s.mustApply(put(t, namespace("default-2")), put(t, namespace("a")))
 	for _, ns := range []string{"default-2", "a", "default"} {
 		for _, name := range []string{"z", "b"} {
-			s.must(put(t, &resource.Service{Name: name, Namespace: ns, URLs: []string{"http://a"}}))
+			s.mustApply(put(t, &resource.Service{Name: name, Namespace: ns, URLs: []string{"http://a"}}))
 		}
 	}
 
@@ -253,7 +253,7 @@ func TestList(t *testing.T) {
 
 func TestReferrers(t *testing.T) {
 	s := open(t)
-	s.must(
+	s.mustApply(
 		put(t, service("s", "http://a")), put(t, service("s2", "http://a")),
 		put(t, route("r2", "s", nil, get, "/2")), put(t, route("r1", "s", nil, get, "/1")),
 		put(t, route("r3", "s2", nil, get, "/3")),

@@ -35,8 +35,8 @@ func smallDisk(t *testing.T, size int) (dir string) {
 	return dir
 }
 
-// fill leaves about so many bytes free on the disk of dir.
-func fill(t *testing.T, dir string, free int64) {
+// leaveFree leaves about so many bytes free on the disk of dir.
+func leaveFree(t *testing.T, dir string, free int64) {
 	t.Helper()
 	path := filepath.Join(dir, "ballast")
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -92,7 +92,7 @@ func TestFullDiskSame(t *testing.T) {
 				p.step()
 			}
 
-			fill(t, p.dir, 1<<30)
+			leaveFree(t, p.dir, 1<<30)
 			p.catchUp()
 			p.compare()
 			for _, r := range p.reading {
@@ -208,7 +208,7 @@ func (p *pair) write() {
 	case 0:
 		data := p.good.backup()
 		id := string(rune('a' + p.rnd.IntN(26)))
-		cmds := restoring(id, data, 30_000)
+		cmds := restoreCommands(id, data, 30_000)
 		cmds[len(cmds)-1].ID[2] = byte(p.good.index)
 		p.good.restore(cmds)
 
@@ -228,9 +228,9 @@ func (p *pair) step() {
 	p.t.Helper()
 	switch p.rnd.IntN(10) {
 	case 0, 1:
-		fill(p.t, p.dir, int64(p.rnd.IntN(40))<<12)
+		leaveFree(p.t, p.dir, int64(p.rnd.IntN(40))<<12)
 	case 2:
-		fill(p.t, p.dir, 1<<30)
+		leaveFree(p.t, p.dir, 1<<30)
 		p.feed(nil)
 
 	case 3:

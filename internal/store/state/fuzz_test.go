@@ -41,7 +41,7 @@ func FuzzEntry(f *testing.F) {
 		},
 		{
 			Ops: append(
-				own("x"),
+				internalKindOps("x"),
 				Require(resource.Key{Kind: Lock, Name: "l"}, Condition{Mode: AtVersion, Version: 3}),
 				restore.PutPart(0, []byte("p")),
 			),
@@ -69,7 +69,7 @@ func FuzzEntry(f *testing.F) {
 	f.Cleanup(func() { db.Close() })
 
 	f.Fuzz(func(t *testing.T, data []byte) {
-		defer modest(t)()
+		defer checkAllocations(t)()
 		// Once as it is, once with a checksum that is right, to get further in.
 		whole := data
 		if len(data) > checksumSize {
@@ -104,9 +104,9 @@ func FuzzEntry(f *testing.F) {
 	})
 }
 
-// modest is called before something is decoded, and what it returns afterwards: what was decoded is
+// checkAllocations is called before something is decoded, and what it returns afterwards: what was decoded is
 // small, so that little memory should have been taken.
-func modest(t *testing.T) func() {
+func checkAllocations(t *testing.T) func() {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	return func() {
@@ -135,7 +135,7 @@ func FuzzMeta(f *testing.F) {
 	f.Add(m.encode())
 	f.Add((&meta{}).encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
-		defer modest(t)()
+		defer checkAllocations(t)()
 		for _, in := range [][]byte{data, appendChecksum(bytes.Clone(data))} {
 			m, err := decodeMeta(in)
 			if err != nil {
@@ -167,7 +167,7 @@ func FuzzOutcome(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, data []byte) {
-		defer modest(t)()
+		defer checkAllocations(t)()
 		err := s.handle.bolt.Update(func(tx *bolt.Tx) error { return tx.Bucket(bucketIDs).Put(cmd.ID[:], data) })
 		if err != nil {
 			t.Fatal(err)
@@ -185,8 +185,8 @@ func FuzzOutcome(f *testing.F) {
 // FuzzBackup feeds a backup to the reader, and to a database that is to restore it.
 func FuzzBackup(f *testing.F) {
 	s := open(f)
-	s.must(put(f, service("s", "http://a")), put(f, route("r", "s", nil, get, "/r")))
-	s.must(own("x")...)
+	s.mustApply(put(f, service("s", "http://a")), put(f, route("r", "s", nil, get, "/r")))
+	s.mustApply(internalKindOps("x")...)
 	good := s.backup()
 	f.Add(good)
 
@@ -209,13 +209,13 @@ func FuzzBackup(f *testing.F) {
 	target := open(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		target.TB = t
-		defer modest(t)()
+		defer checkAllocations(t)()
 		sum := sha256.Sum256(append(bytes.Clone(header), data...))
 		framed := append(bytes.Clone(header), enc.EncodeAll(append(bytes.Clone(data), sum[:]...), nil)...)
 
 		for _, in := range [][]byte{data, framed} {
 			_, _, sound := VerifyBackup(bytes.NewReader(in))
-			cmds := restoring("r", in, PartSize)
+			cmds := restoreCommands("r", in, PartSize)
 			cmds[len(cmds)-1].ID = [16]byte{} // each is a new one
 			before := target.Hash()
 			o := target.restore(cmds)
@@ -243,7 +243,7 @@ func FuzzBackup(f *testing.F) {
 // FuzzSnapshot feeds a snapshot to the reader, as it is and as the inside of a well-formed one.
 func FuzzSnapshot(f *testing.F) {
 	s := open(f)
-	s.must(put(f, service("s", "http://a")), put(f, route("r", "s", nil, get, "/r")))
+	s.mustApply(put(f, service("s", "http://a")), put(f, route("r", "s", nil, get, "/r")))
 	s.entries(SplitIntoEntries(bytes.Repeat([]byte("x"), MaxEntry+1))[0])
 	var buf bytes.Buffer
 	if _, err := s.DB.Snapshot(&buf); err != nil {
@@ -269,7 +269,7 @@ func FuzzSnapshot(f *testing.F) {
 
 	target := open(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		defer modest(t)()
+		defer checkAllocations(t)()
 		sum := sha256.Sum256(append(bytes.Clone(header), data...))
 		framed := append(bytes.Clone(header), enc.EncodeAll(append(bytes.Clone(data), sum[:]...), nil)...)
 		for _, in := range [][]byte{data, framed} {

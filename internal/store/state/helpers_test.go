@@ -35,7 +35,7 @@ func open(t testing.TB) *store {
 	})
 
 	s := &store{TB: t, DB: db, dir: dir}
-	s.must(put(t, namespace("default", "default")))
+	s.mustApply(put(t, namespace("default", "default")))
 	return s
 }
 
@@ -88,7 +88,7 @@ func (s *store) entries(datas ...[]byte) Outcome {
 	return outcomes[len(outcomes)-1]
 }
 
-func (s *store) must(ops ...Op) Outcome {
+func (s *store) mustApply(ops ...Op) Outcome {
 	s.Helper()
 	o := s.apply(ops...)
 	if o.Err != nil {

@@ -6,7 +6,7 @@ import (
 )
 
 // What a command says about its maker is part of it only if the history keeps the command.
-func TestOriginKeeps(t *testing.T) {
+func TestOriginIsKeptOnlyForHistory(t *testing.T) {
 	doc := document(t, "people", "ada", `{}`, nil)
 	tests := map[string]struct {
 		source string

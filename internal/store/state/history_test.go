@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// by applies ops as the change of a person.
-func (s *store) by(author string, ops ...Op) Outcome {
+// applyAs applies ops as the change of a person.
+func (s *store) applyAs(author string, ops ...Op) Outcome {
 	s.Helper()
 	o := s.command(Command{Time: testTime, Ops: ops, Origin: &Origin{Author: author, Source: "command"}})
 	if o.Err != nil {
@@ -33,7 +33,12 @@ func (s *store) history() (all []string) {
 			}
 			line := fmt.Sprintf("%d %s", t.Index, t.Author)
 			for _, c := range t.Changes {
-				line += fmt.Sprintf(" %s: %s → %s", c.Key.Name, s.was(r, c.Key, c.Before), s.was(r, c.Key, c.After))
+				line += fmt.Sprintf(
+					" %s: %s → %s",
+					c.Key.Name,
+					s.formerURL(r, c.Key, c.Before),
+					s.formerURL(r, c.Key, c.After),
+				)
 			}
 			all = append(all, line)
 		}
@@ -46,8 +51,8 @@ func (s *store) history() (all []string) {
 	return all
 }
 
-// was gives the first URL that a service had.
-func (s *store) was(r *Reader, key resource.Key, c Content) string {
+// formerURL gives the first URL that a service had.
+func (s *store) formerURL(r *Reader, key resource.Key, c Content) string {
 	if !c.Exists() {
 		return "-"
 	}
@@ -68,12 +73,12 @@ func TestHistory(t *testing.T) {
 	t.Parallel()
 	s := open(t)
 	s.command(Command{ClusterID: "c"})
-	s.must(put(t, service("a", "http://1")))
-	s.by("ada", put(t, service("a", "http://2")), put(t, service("b", "http://1")))
-	s.by("bob", put(t, service("a", "http://2"))) // no change
-	s.must(put(t, service("b", "http://other")))
-	s.by("bob", del("service", "a"), put(t, service("b", "http://2")))
-	s.by("ada", put(t, service("a", "http://1")))
+	s.mustApply(put(t, service("a", "http://1")))
+	s.applyAs("ada", put(t, service("a", "http://2")), put(t, service("b", "http://1")))
+	s.applyAs("bob", put(t, service("a", "http://2"))) // no change
+	s.mustApply(put(t, service("b", "http://other")))
+	s.applyAs("bob", del("service", "a"), put(t, service("b", "http://2")))
+	s.applyAs("ada", put(t, service("a", "http://1")))
 
 	want := []string{
 		"8 ada a: - → http://1",
@@ -118,8 +123,8 @@ func TestHistory(t *testing.T) {
 	}
 
 	other := open(t)
-	other.by("eve", put(t, service("gone", "http://1")))
-	cmds := restoring("r", backup, 1<<20)
+	other.applyAs("eve", put(t, service("gone", "http://1")))
+	cmds := restoreCommands("r", backup, 1<<20)
 	last := &cmds[len(cmds)-1]
 	last.Anew, last.Origin = true, &Origin{Author: "ada"}
 	if o := other.restore(cmds); o.Err != nil {
@@ -137,10 +142,10 @@ func TestHistoryIsBounded(t *testing.T) {
 	t.Parallel()
 	t.Run("bytes", func(t *testing.T) {
 		t.Parallel()
-		s := bounded(t, historyLimits{100, 64 << 10})
+		s := openWithHistoryLimits(t, historyLimits{100, 64 << 10})
 		for i := range 18 {
 			m := &resource.Module{Name: "m", Namespace: "default", Payload: bytes.Repeat([]byte{byte('a' + i)}, 4<<10)}
-			s.by("ada", put(t, m))
+			s.applyAs("ada", put(t, m))
 		}
 
 		m := s.currentMeta()
@@ -160,8 +165,8 @@ func TestHistoryIsBounded(t *testing.T) {
 	t.Run("age", func(t *testing.T) {
 		t.Parallel()
 		s := open(t)
-		s.by("ada", put(t, service("a", "http://1")))
-		s.by("ada", put(t, service("a", "http://2")))
+		s.applyAs("ada", put(t, service("a", "http://1")))
+		s.applyAs("ada", put(t, service("a", "http://2")))
 
 		o := s.command(Command{
 			Time:   testTime.Add(maxHistoryAge + time.Hour),
@@ -175,9 +180,9 @@ func TestHistoryIsBounded(t *testing.T) {
 
 	t.Run("count", func(t *testing.T) {
 		t.Parallel()
-		s := bounded(t, historyLimits{3, 64 << 10})
+		s := openWithHistoryLimits(t, historyLimits{3, 64 << 10})
 		for i := range 7 {
-			s.by("ada", put(t, service("a", fmt.Sprint("http://", i%2)))) // the same contents again and again
+			s.applyAs("ada", put(t, service("a", fmt.Sprint("http://", i%2)))) // the same contents again and again
 		}
 		if got := s.history(); len(got) != 3 || !strings.HasSuffix(got[2], "http://1 → http://0") {
 			t.Errorf("history after 7 changes = %q, want 3, the oldest from http://1 to http://0", got)
@@ -186,18 +191,18 @@ func TestHistoryIsBounded(t *testing.T) {
 
 	t.Run("one that is too large", func(t *testing.T) {
 		t.Parallel()
-		s := bounded(t, historyLimits{100, 64 << 10})
+		s := openWithHistoryLimits(t, historyLimits{100, 64 << 10})
 		var drop []Op
 		for i := range 9 {
 			m := &resource.Module{
 				Name: fmt.Sprint("m", i), Namespace: "default", Payload: bytes.Repeat([]byte{byte('a' + i)}, 4<<10),
 			}
-			s.must(put(t, m))
+			s.mustApply(put(t, m))
 			drop = append(drop, del("module", m.Name))
 		}
 
-		s.by("ada", put(t, service("a", "http://1")))
-		s.by("ada", drop...)
+		s.applyAs("ada", put(t, service("a", "http://1")))
+		s.applyAs("ada", drop...)
 		if m := s.currentMeta(); m.historyCount != 2 || m.historyBytes > 4<<10 {
 			t.Errorf(
 				"the history keeps %d transactions in %d bytes, want 2 in at most 4 KiB",
@@ -208,8 +213,8 @@ func TestHistoryIsBounded(t *testing.T) {
 	})
 }
 
-// bounded is a store with another size of the history.
-func bounded(t *testing.T, b historyLimits) *store {
+// openWithHistoryLimits is a store with another size of the history.
+func openWithHistoryLimits(t *testing.T, b historyLimits) *store {
 	s := open(t)
 	s.historyLimits = b
 	return s
@@ -229,7 +234,13 @@ func TestHistoryBefore(t *testing.T) {
 	t.Parallel()
 	s := open(t)
 	s.command(Command{ClusterID: "c"})
-	a, b := s.by("ada", put(t, service("a", "http://1"))).Index, s.by("ada", put(t, service("b", "http://1"))).Index
+	a, b := s.applyAs(
+		"ada",
+		put(t, service("a", "http://1")),
+	).Index, s.applyAs(
+		"ada",
+		put(t, service("b", "http://1")),
+	).Index
 
 	for before, want := range map[uint64][]uint64{0: {b, a}, a: nil, b: {a}, b + 1: {b, a}} {
 		var got []uint64

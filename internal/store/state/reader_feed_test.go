@@ -27,11 +27,11 @@ func TestSubscription(t *testing.T) {
 	s := open(t)
 	fromNow := s.Subscribe(s.AppliedIndex())
 	fromStart := s.Subscribe(0)
-	o := s.must(put(t, service("a", "http://a")), put(t, service("b", "http://a")))
-	s.must(put(t, service("a", "http://a"))) // nothing changes
-	s.apply(del("service", "x"))             // refused
+	o := s.mustApply(put(t, service("a", "http://a")), put(t, service("b", "http://a")))
+	s.mustApply(put(t, service("a", "http://a"))) // nothing changes
+	s.apply(del("service", "x"))                  // refused
 
-	gone := s.must(del("service", "b"))
+	gone := s.mustApply(del("service", "b"))
 	want := []Change{
 		{o.Index, []resource.Key{key("service", "a"), key("service", "b")}, []bool{false, false}},
 		{gone.Index, []resource.Key{key("service", "b")}, []bool{true}},
@@ -145,8 +145,8 @@ func TestWait(t *testing.T) {
 	waited := make(chan error)
 	last := s.AppliedIndex() + 2
 	go func() { waited <- s.Wait(t.Context(), last) }()
-	s.must(put(t, service("a", "http://a")))
-	s.must(put(t, service("a", "http://b")))
+	s.mustApply(put(t, service("a", "http://a")))
+	s.mustApply(put(t, service("a", "http://b")))
 	if err := <-waited; err != nil {
 		t.Error(err)
 	}
@@ -167,7 +167,7 @@ func TestUntilMissesNoChange(t *testing.T) {
 	err := s.WaitUntil(ctx, func() bool {
 		looks++
 		if looks == 1 { // a change comes just after the condition looked, and then none
-			s.must(put(t, service("a", "http://a")))
+			s.mustApply(put(t, service("a", "http://a")))
 			cancel()
 		}
 		return looks == 2

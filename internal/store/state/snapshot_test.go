@@ -10,7 +10,7 @@ import (
 // TestViewAcrossRestore: readers keep the state they began with, and do not keep anybody waiting.
 func TestViewAcrossRestore(t *testing.T) {
 	s := open(t)
-	s.must(put(t, service("old", "http://a")))
+	s.mustApply(put(t, service("old", "http://a")))
 	var buf bytes.Buffer
 	header, err := s.DB.Snapshot(&buf)
 	if err != nil {
@@ -20,7 +20,7 @@ func TestViewAcrossRestore(t *testing.T) {
 		t.Errorf("header: %+v", header)
 	}
 
-	s.must(put(t, service("new", "http://a")))
+	s.mustApply(put(t, service("new", "http://a")))
 	old := s.handle
 	err = s.View(func(r *Reader) error {
 		if err := s.Restore(&buf); err != nil {
@@ -50,7 +50,7 @@ func TestViewAcrossRestore(t *testing.T) {
 	}
 
 	s.index = header.Index
-	s.must(put(t, service("more", "http://a")))
+	s.mustApply(put(t, service("more", "http://a")))
 	hash := s.Hash()
 	s.reopen()
 	if s.Hash() != hash || s.RebuildReason() != "" {
@@ -60,7 +60,7 @@ func TestViewAcrossRestore(t *testing.T) {
 
 func TestBadSnapshots(t *testing.T) {
 	s := open(t)
-	s.must(put(t, service("a", "http://a")), put(t, route("r", "a", nil, get, "/r")))
+	s.mustApply(put(t, service("a", "http://a")), put(t, route("r", "a", nil, get, "/r")))
 	var buf bytes.Buffer
 	if _, err := s.DB.Snapshot(&buf); err != nil {
 		t.Fatal(err)

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// gathering is servers that form a cluster over a network that loses and repeats requests.
-type gathering struct {
+// simulation is servers that form a cluster over a network that loses and repeats requests.
+type simulation struct {
 	rnd     *rand.Rand
 	loss    float64
 	dir     string
@@ -26,7 +26,7 @@ type gathering struct {
 
 type gathered struct {
 	*Bootstrapper
-	g       *gathering
+	sim     *simulation
 	self    Server
 	expect  int
 	cluster string
@@ -38,46 +38,46 @@ func (s *gathered) Self() (Server, int) { return s.self, s.expect }
 func (s *gathered) Cluster() (string, bool) { return s.cluster, s.cluster != "" }
 
 func (s *gathered) Begin(p Proposal) error {
-	s.g.formed[p.Cluster] = p.Servers
+	s.sim.formed[p.Cluster] = p.Servers
 	s.cluster = p.Cluster
 	return nil
 }
 
 func (s *gathered) Call(_ context.Context, address, method string, in, out any) error {
-	return s.g.call(s.self.ID, address, method, in, out)
+	return s.sim.call(s.self.ID, address, method, in, out)
 }
 
-func gather(t *testing.T, random *rand.Rand, n, expect int, loss float64) *gathering {
-	g := &gathering{
+func newSimulation(t *testing.T, random *rand.Rand, n, expect int, loss float64) *simulation {
+	sim := &simulation{
 		rnd: random, loss: loss, dir: t.TempDir(),
 		servers: map[string]*gathered{}, formed: map[string][]Server{},
 	}
 	for i := range n {
-		g.restart(t, Server{ID: fmt.Sprintf("s%d", i), Address: fmt.Sprintf("a%d", i)}, expect)
+		sim.restart(t, Server{ID: fmt.Sprintf("s%d", i), Address: fmt.Sprintf("a%d", i)}, expect)
 	}
-	return g
+	return sim
 }
 
 // restart starts a server anew, with what it has on the disk.
-func (g *gathering) restart(t *testing.T, self Server, expect int) {
-	p, err := Open(filepath.Join(g.dir, self.ID))
+func (sim *simulation) restart(t *testing.T, self Server, expect int) {
+	p, err := Open(filepath.Join(sim.dir, self.ID))
 	must(t, err)
-	s := &gathered{g: g, self: self, expect: expect, up: true}
-	if old := g.servers[self.Address]; old != nil {
+	s := &gathered{sim: sim, self: self, expect: expect, up: true}
+	if old := sim.servers[self.Address]; old != nil {
 		s.cluster = old.cluster
 	}
 	s.Bootstrapper = New(s, p)
-	g.servers[self.Address] = s
+	sim.servers[self.Address] = s
 }
 
-func (g *gathering) call(from, address, method string, in, out any) error {
+func (sim *simulation) call(from, address, method string, in, out any) error {
 	data, err := json.Marshal(in)
 	if err != nil {
 		return err
 	}
 
-	s := g.servers[address]
-	if s == nil || !s.up || g.rnd.Float64() < g.loss {
+	s := sim.servers[address]
+	if s == nil || !s.up || sim.rnd.Float64() < sim.loss {
 		return errors.New("unreachable")
 	}
 	handle := func() (any, error) {
@@ -87,12 +87,12 @@ func (g *gathering) call(from, address, method string, in, out any) error {
 		}
 		return s.HandleRPC(method, from, p)
 	}
-	if g.rnd.Float64() < g.loss && method == methodPromise {
-		g.late = append(g.late, func() { _, _ = handle() })
+	if sim.rnd.Float64() < sim.loss && method == methodPromise {
+		sim.late = append(sim.late, func() { _, _ = handle() })
 	}
 
 	answer, err := handle()
-	if g.rnd.Float64() < g.loss {
+	if sim.rnd.Float64() < sim.loss {
 		return errors.New("the answer was lost")
 	}
 	if f, ok := answer.(proposalStatus); ok && err == nil {
@@ -103,13 +103,13 @@ func (g *gathering) call(from, address, method string, in, out any) error {
 }
 
 // step lets one server take a round; who is in a cluster lets those of its proposal in.
-func (g *gathering) step(t *testing.T, address string) {
-	s := g.servers[address]
+func (sim *simulation) step(t *testing.T, address string) {
+	s := sim.servers[address]
 	if s.cluster != "" || !s.up {
 		return
 	}
 
-	for id, servers := range g.formed {
+	for id, servers := range sim.formed {
 		if slices.ContainsFunc(servers, func(o Server) bool { return o.ID == s.self.ID }) {
 			if bound := s.pledge.Promises().Cluster(); bound != id {
 				t.Errorf("%s is in cluster %s, and bound to %q", s.self.ID, id, bound)
@@ -120,8 +120,8 @@ func (g *gathering) step(t *testing.T, address string) {
 	}
 
 	var waiting []Server
-	for _, other := range g.servers {
-		if other != s && other.up && other.cluster == "" && g.rnd.Float64() >= g.loss {
+	for _, other := range sim.servers {
+		if other != s && other.up && other.cluster == "" && sim.rnd.Float64() >= sim.loss {
 			waiting = append(waiting, other.self)
 		}
 	}
@@ -132,24 +132,24 @@ func (g *gathering) step(t *testing.T, address string) {
 }
 
 // run lets servers take turns until a cluster stands. Some restart in between.
-func (g *gathering) run(t *testing.T, expect int) {
+func (sim *simulation) run(t *testing.T, expect int) {
 	var addresses []string
-	for a := range g.servers {
+	for a := range sim.servers {
 		addresses = append(addresses, a)
 	}
 
 	slices.Sort(addresses)
 	for range 3000 {
-		if len(g.late) > 0 && g.rnd.IntN(3) == 0 {
-			i := g.rnd.IntN(len(g.late))
-			g.late[i]()
-			g.late = slices.Delete(g.late, i, i+1)
+		if len(sim.late) > 0 && sim.rnd.IntN(3) == 0 {
+			i := sim.rnd.IntN(len(sim.late))
+			sim.late[i]()
+			sim.late = slices.Delete(sim.late, i, i+1)
 		}
-		address := addresses[g.rnd.IntN(len(addresses))]
-		if g.rnd.IntN(20) == 0 {
-			g.restart(t, g.servers[address].self, expect)
+		address := addresses[sim.rnd.IntN(len(addresses))]
+		if sim.rnd.IntN(20) == 0 {
+			sim.restart(t, sim.servers[address].self, expect)
 		}
-		g.step(t, address)
+		sim.step(t, address)
 	}
 }
 
@@ -157,16 +157,16 @@ func TestFormingOneCluster(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
 		n, expect := 2+int(seed%4), 3
-		g := gather(t, seedtest.Rand(seed, 1), n, expect, float64(seed%5)/10)
-		g.run(t, expect)
+		sim := newSimulation(t, seedtest.Rand(seed, 1), n, expect, float64(seed%5)/10)
+		sim.run(t, expect)
 		switch {
-		case len(g.formed) > 1:
+		case len(sim.formed) > 1:
 			// Two may stand beside each other only if they have no server in common; with five
 			// servers and three each, they would.
-			t.Errorf("seed %d: %d servers formed %d clusters: %v", seed, n, len(g.formed), g.formed)
-		case n >= expect && len(g.formed) == 0:
+			t.Errorf("seed %d: %d servers formed %d clusters: %v", seed, n, len(sim.formed), sim.formed)
+		case n >= expect && len(sim.formed) == 0:
 			t.Errorf("seed %d: %d servers formed none", seed, n)
-		case n < expect && len(g.formed) > 0:
+		case n < expect && len(sim.formed) > 0:
 			t.Errorf("seed %d: %d servers formed one", seed, n)
 		}
 	}

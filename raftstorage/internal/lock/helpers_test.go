@@ -23,8 +23,8 @@ func quickTiming() Timing {
 	}
 }
 
-// ground is one agreed state, for several lockers that stand for nodes.
-type ground struct {
+// fakeCluster is one agreed state, for several lockers that stand for nodes.
+type fakeCluster struct {
 	t      testing.TB
 	db     *state.DB
 	timing Timing
@@ -35,47 +35,47 @@ type ground struct {
 	hours atomic.Int64 // what the wall clocks of proposers are off by, another way for each command
 }
 
-func newGround(t testing.TB, timing Timing) *ground {
+func newFakeCluster(t testing.TB, timing Timing) *fakeCluster {
 	t.Helper()
 	db, err := state.Open(t.TempDir(), state.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	g := &ground{t: t, db: db, timing: timing}
+	c := &fakeCluster{t: t, db: db, timing: timing}
 	t.Cleanup(func() {
 		if err := db.Close(); err != nil {
 			t.Error(err)
 		}
 	})
 
-	watching, _ := g.node("leader")
+	watching, _ := c.node("leader")
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
 		watching.ExpireSessions(stop)
 	}()
 	t.Cleanup(func() { close(stop); <-stopped })
-	return g
+	return c
 }
 
-func (g *ground) apply(ops ...state.Op) (state.Outcome, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.index++
-	cmd := state.Command{Time: time.Now().Add(time.Duration(g.hours.Load()) * time.Hour), Ops: ops}
-	g.hours.Store(-g.hours.Load())
+func (c *fakeCluster) apply(ops ...state.Op) (state.Outcome, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.index++
+	cmd := state.Command{Time: time.Now().Add(time.Duration(c.hours.Load()) * time.Hour), Ops: ops}
+	c.hours.Store(-c.hours.Load())
 	data, err := cmd.Encode()
 	if err != nil {
 		return state.Outcome{}, err
 	}
-	o := g.db.Apply([]state.Entry{{Index: g.index, Term: 1, Data: data}})[0]
+	o := c.db.Apply([]state.Entry{{Index: c.index, Term: 1, Data: data}})[0]
 	return o, o.Err
 }
 
-// side is how one node sees the ground.
+// side is how one node sees the cluster.
 type side struct {
-	*ground
+	*fakeCluster
 	cut     atomic.Bool   // it reaches nobody
 	forget  atomic.Bool   // changes happen, and their answers are lost
 	behind  atomic.Bool   // the next change happens, and times out waiting for the local state
@@ -127,10 +127,10 @@ func (s *side) KeepAlive(context.Context, string) error {
 }
 
 // node makes a locker for a server.
-func (g *ground) node(server string) (*Manager, *side) {
-	s := &side{ground: g}
-	l := New(s, func() string { return server }, g.timing, errGone)
-	g.t.Cleanup(l.Close)
+func (c *fakeCluster) node(server string) (*Manager, *side) {
+	s := &side{fakeCluster: c}
+	l := New(s, func() string { return server }, c.timing, errGone)
+	c.t.Cleanup(l.Close)
 	return l, s
 }
 
@@ -175,8 +175,8 @@ func tryLock(t testing.TB, l *Manager, name string) bool {
 	return true
 }
 
-// ended waits for a lock to be lost.
-func ended(t testing.TB, k *Lock, atMost time.Duration) {
+// awaitLockLost waits for a lock to be lost.
+func awaitLockLost(t testing.TB, k *Lock, atMost time.Duration) {
 	t.Helper()
 	select {
 	case <-k.Context().Done():

@@ -18,14 +18,14 @@ import (
 func TestLockExcludes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGround(t, quickTiming())
-		g.hours.Store(24) // wall clocks mean nothing
+		c := newFakeCluster(t, quickTiming())
+		c.hours.Store(24) // wall clocks mean nothing
 		var inside, most, total atomic.Int64
 		var tokens sync.Map
 		var wg sync.WaitGroup
 
 		for _, server := range []string{"a", "b", "c"} {
-			l, _ := g.node(server)
+			l, _ := c.node(server)
 			for range 4 {
 				wg.Go(func() {
 					for range 5 {
@@ -55,7 +55,7 @@ func TestLockExcludes(t *testing.T) {
 func TestLockOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l, _ := newGround(t, quickTiming()).node("a")
+		l, _ := newFakeCluster(t, quickTiming()).node("a")
 		first := mustLock(t, l, "x")
 		const callers = 8
 		order := make(chan int, callers)
@@ -87,9 +87,9 @@ func TestLockOrder(t *testing.T) {
 func TestTryLock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGround(t, quickTiming())
-		a, _ := g.node("a")
-		b, _ := g.node("b")
+		c := newFakeCluster(t, quickTiming())
+		a, _ := c.node("a")
+		b, _ := c.node("b")
 		k := mustLock(t, a, "x")
 		if tryLock(t, a, "x") || tryLock(t, b, "x") {
 			t.Error("a lock that is held was given to another caller")
@@ -113,9 +113,9 @@ func TestTryLock(t *testing.T) {
 func TestLockGivesUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGround(t, quickTiming())
-		a, _ := g.node("a")
-		b, _ := g.node("b")
+		c := newFakeCluster(t, quickTiming())
+		a, _ := c.node("a")
+		b, _ := c.node("b")
 		k := mustLock(t, a, "x")
 
 		for name, l := range map[string]*Manager{"same node": a, "other node": b} {
@@ -137,9 +137,9 @@ func TestLockGivesUp(t *testing.T) {
 func TestLockWithLostAnswers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGround(t, quickTiming())
-		a, side := g.node("a")
-		b, _ := g.node("b")
+		c := newFakeCluster(t, quickTiming())
+		a, side := c.node("a")
+		b, _ := c.node("b")
 		mustUnlock(t, mustLock(t, a, "first"))
 		side.forget.Store(true)
 		if _, err := a.Acquire(t.Context(), "x", true); resource.CodeOf(err) != resource.OutcomeUnknown {
@@ -165,9 +165,9 @@ func TestLockWithLostAnswers(t *testing.T) {
 func TestLockThatComesTooLate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGround(t, quickTiming())
-		a, side := g.node("a")
-		b, _ := g.node("b")
+		c := newFakeCluster(t, quickTiming())
+		a, side := c.node("a")
+		b, _ := c.node("b")
 		mustUnlock(t, mustLock(t, a, "first"))
 		side.holding = make(chan struct{})
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
@@ -190,9 +190,9 @@ func TestLockerCloses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		timing := quickTiming()
 		timing.TTL = time.Hour
-		g := newGround(t, timing)
-		a, _ := g.node("a")
-		b, _ := g.node("b")
+		c := newFakeCluster(t, timing)
+		a, _ := c.node("a")
+		b, _ := c.node("b")
 		k := mustLock(t, a, "x")
 		waiting := make(chan error)
 		go func() {
@@ -221,7 +221,7 @@ func TestLockerCloses(t *testing.T) {
 func TestLockNames(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l, _ := newGround(t, quickTiming()).node("a")
+		l, _ := newFakeCluster(t, quickTiming()).node("a")
 		for what, name := range map[string]string{
 			"empty": "", "long": strings.Repeat("x", maxLockName+1), "zero byte": "a\x00b",
 		} {
@@ -242,13 +242,13 @@ func TestLockNames(t *testing.T) {
 func TestOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGround(t, quickTiming())
+		c := newFakeCluster(t, quickTiming())
 		var done [3]atomic.Int64
 		slots := []string{"2026-01-01T00:00:00Z", "2026-01-01T00:05:00Z", "2026-01-01T00:10:00Z"}
 		for i, slot := range slots {
 			var wg sync.WaitGroup
 			for _, server := range []string{"a", "b", "c"} {
-				l, side := g.node(server)
+				l, side := c.node(server)
 				side.forget.Store(server == "b")
 				for range 5 {
 					wg.Go(func() {
@@ -266,7 +266,7 @@ func TestOnce(t *testing.T) {
 			wg.Wait()
 		}
 
-		l, _ := g.node("late")
+		l, _ := c.node("late")
 		for i, slot := range slots {
 			if n := done[i].Load(); n != 1 {
 				t.Errorf("slot %s was done %d times", slot, n)
@@ -286,9 +286,9 @@ func TestOnce(t *testing.T) {
 func TestIndexTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGround(t, quickTiming())
-		a, side := g.node("a")
-		b, _ := g.node("b")
+		c := newFakeCluster(t, quickTiming())
+		a, side := c.node("a")
+		b, _ := c.node("b")
 		mustLock(t, a, "keeps the session open")
 		side.behind.Store(true)
 		if _, err := a.Acquire(t.Context(), "x", true); resource.CodeOf(err) != resource.IndexTimeout {

@@ -18,9 +18,9 @@ func TestLockOfCrashedNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		timing := quickTiming()
-		g := newGround(t, timing)
-		a, _ := g.node("a")
-		b, _ := g.node("b")
+		c := newFakeCluster(t, timing)
+		a, _ := c.node("a")
+		b, _ := c.node("b")
 		lost := mustLock(t, a, "x")
 		killed := time.Now()
 		kill(a)
@@ -34,15 +34,15 @@ func TestLockOfCrashedNode(t *testing.T) {
 		}
 
 		mustUnlock(t, lost)
-		if o, err := g.apply(lost.Fence()); err == nil {
+		if o, err := c.apply(lost.Fence()); err == nil {
 			t.Errorf("work under a lock that was lost: %+v", o)
 		}
-		if _, err := g.apply(k.Fence()); err != nil {
+		if _, err := c.apply(k.Fence()); err != nil {
 			t.Errorf("work under a lock that is held: %v", err)
 		}
 
 		kill(b)
-		again, _ := g.node("b")
+		again, _ := c.node("b")
 		began := time.Now()
 		mustLock(t, again, "another")
 		if !tryLock(t, again, "x") || time.Since(began) > 5*time.Second {
@@ -56,12 +56,12 @@ func TestLockOfCrashedNode(t *testing.T) {
 func TestLockIsLostFirst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGround(t, quickTiming())
-		a, side := g.node("a")
-		b, _ := g.node("b")
+		c := newFakeCluster(t, quickTiming())
+		a, side := c.node("a")
+		b, _ := c.node("b")
 		k := mustLock(t, a, "x")
 
-		for end := time.Now().Add(2 * g.timing.TTL); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(2 * c.timing.TTL); time.Now().Before(end); time.Sleep(time.Millisecond) {
 			if k.Context().Err() != nil {
 				t.Fatalf("lost while the leader is there: %v", context.Cause(k.Context()))
 			}
@@ -89,16 +89,16 @@ func TestLockIsLostFirst(t *testing.T) {
 func TestLockOfEndedSession(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGround(t, quickTiming())
-		a, _ := g.node("a")
+		c := newFakeCluster(t, quickTiming())
+		a, _ := c.node("a")
 		k := mustLock(t, a, "x")
 		s := k.session
-		_, err := g.apply(state.Delete(Key("x"), state.Condition{}), state.Delete(s.key, state.Condition{}))
+		_, err := c.apply(state.Delete(Key("x"), state.Condition{}), state.Delete(s.key, state.Condition{}))
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		ended(t, k, 5*time.Second)
+		awaitLockLost(t, k, 5*time.Second)
 		if cause := context.Cause(k.Context()); !errors.Is(cause, errSessionGone) {
 			t.Errorf("lost because %v", cause)
 		}
@@ -106,30 +106,30 @@ func TestLockOfEndedSession(t *testing.T) {
 	})
 }
 
-// TestSessionBesideRelease: while there are members that only call the leader, it is called, and their
+// TestSessionsWorkWithOlderMembers: while there are members that only call the leader, it is called, and their
 // sessions are not ended for records that do not change.
-func TestSessionBesideRelease(t *testing.T) {
+func TestSessionsWorkWithOlderMembers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGround(t, quickTiming())
-		g.older.Store(true)
+		c := newFakeCluster(t, quickTiming())
+		c.older.Store(true)
 		theirs := resource.Key{Kind: state.Session, Name: "old-1"}
-		if _, err := g.apply(state.Op{Key: theirs, Data: []byte(`{"server":"old"}`)}); err != nil {
+		if _, err := c.apply(state.Op{Key: theirs, Data: []byte(`{"server":"old"}`)}); err != nil {
 			t.Fatal(err)
 		}
 
-		a, side := g.node("a")
+		a, side := c.node("a")
 		k := mustLock(t, a, "x")
 		waittest.Until(t, "lock state", func() bool { return side.kept.Load() > 3 }) // longer than a session lasts
 		lives := func() (found bool) {
-			_ = g.db.View(func(r *state.Reader) error { _, found, _ = r.Get(theirs); return nil })
+			_ = c.db.View(func(r *state.Reader) error { _, found, _ = r.Get(theirs); return nil })
 			return found
 		}
 		if !lives() {
 			t.Error("the session of an older member was ended")
 		}
 
-		g.older.Store(false)
+		c.older.Store(false)
 		waittest.Until(t, "lock state", func() bool { return !lives() })
 		mustUnlock(t, k)
 	})
@@ -142,12 +142,12 @@ func TestIdleSession(t *testing.T) {
 		timing := quickTiming()
 		timing.TTL, timing.Idle = 90*time.Millisecond, 100*time.Millisecond
 		timing.Margin = 10 * time.Millisecond
-		g := newGround(t, timing)
-		a, side := g.node("a")
+		c := newFakeCluster(t, timing)
+		a, side := c.node("a")
 		mustUnlock(t, mustLock(t, a, "x"))
 
 		sessions := func() (n int) {
-			_ = g.db.View(func(r *state.Reader) error { n = r.Count(state.Session, "", ""); return nil })
+			_ = c.db.View(func(r *state.Reader) error { n = r.Count(state.Session, "", ""); return nil })
 			return n
 		}
 		waittest.Until(t, "lock state", func() bool { return sessions() == 0 })
@@ -161,26 +161,26 @@ func TestIdleSession(t *testing.T) {
 	})
 }
 
-// TestReclaim: a node that comes back frees what it had locked, also if it locks nothing itself, and
+// TestRestartedNodeFreesItsLocks: a node that comes back frees what it had locked, also if it locks nothing itself, and
 // also if it reaches the others a while later only.
-func TestReclaim(t *testing.T) {
+func TestRestartedNodeFreesItsLocks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		timing := quickTiming()
 		timing.TTL = time.Hour
-		g := newGround(t, timing)
-		a, _ := g.node("a")
-		b, _ := g.node("b")
+		c := newFakeCluster(t, timing)
+		a, _ := c.node("a")
+		b, _ := c.node("b")
 		mustLock(t, a, "x")
 
 		kept := mustLock(t, b, "y")
 		kill(a)
-		again, side := g.node("a")
+		again, side := c.node("a")
 		side.cut.Store(true)
 		again.ReleaseFromBeforeRestart()
 		side.cut.Store(false)
 		mustLock(t, b, "x")
-		if _, err := g.apply(kept.Fence()); err != nil {
+		if _, err := c.apply(kept.Fence()); err != nil {
 			t.Errorf("the lock of another node: %v", err)
 		}
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestShorten(t *testing.T) {
+func TestTruncateEntries(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		sizes []int

@@ -59,7 +59,7 @@ func sample(t testing.TB) []byte {
 	return data
 }
 
-func TestSound(t *testing.T) {
+func TestCheckAcceptsSoundFiles(t *testing.T) {
 	data := sample(t)
 	report, err := check(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
@@ -79,9 +79,9 @@ func TestSound(t *testing.T) {
 	}
 }
 
-// TestDamaged changes the bytes of a file that describe its structure, and cuts it. Whatever Check
+// TestCheckPassesOnlyReadableFiles changes the bytes of a file that describe its structure, and cuts it. Whatever Check
 // lets pass, bbolt must be able to read to the end.
-func TestDamaged(t *testing.T) {
+func TestCheckPassesOnlyReadableFiles(t *testing.T) {
 	good := sample(t)
 	path := filepath.Join(t.TempDir(), "db")
 	var refused, passed int
