@@ -19,11 +19,11 @@ declare namespace DGate {
 		denyByDefault?: boolean;
 		/** Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore. */
 		strictPaths?: boolean;
-		/** Send no 2xx response before all guards without a condition have accepted the request. Remove the identityHeaders of all services, and X-Forwarded-Prefix, from every request. */
+		/** Allow a 2xx response only after all unconditional guards have accepted the request. Also remove from every request X-Forwarded-Prefix and the headers that any service lists in identityHeaders. */
 		strictGuards?: boolean;
 		/** Send the client's Host header to upstreams that do not use TLS, as reverse_proxy does. A service or route can override it. */
 		preserveHost?: boolean;
-		/** json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds. */
+		/** Set to json to send the gateway's own errors as application/problem+json. Otherwise, Caddy's handle_errors responds. */
 		errors?: string;
 		/** Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's. */
 		use?: Step[];
@@ -37,7 +37,7 @@ declare namespace DGate {
 		urls: string[];
 		/** Namespace of the service. */
 		namespace: string;
-		/** Number of retries. Connection errors try each URL at most once; other errors are retried on another upstream, and only for GET, HEAD, OPTIONS, PUT and DELETE requests without a body. */
+		/** Number of retries. After connection errors, each URL is tried at most once. Other errors are retried on another upstream, and only for GET, HEAD, OPTIONS, PUT and DELETE requests without a body. */
 		retries?: number;
 		/** Delay between attempts. In nanoseconds. */
 		retryTimeout?: number;
@@ -49,13 +49,13 @@ declare namespace DGate {
 		totalTimeout?: number;
 		/** Response statuses, such as 429 and 503, after which a request of any method is sent to the next URL. */
 		retryOn?: number[];
-		/** dns: each address of a URL's host is an upstream; srv: each of its SRV records is. */
+		/** How to find upstreams from a URL's host: dns uses each of its addresses, and srv each of its SRV records. */
 		discovery?: string;
-		/** Name of a list of addresses, which dgate-cli instance updates. They replace the address of the only URL. */
+		/** Name of a list of addresses, which dgate-cli instance updates. The service must have one URL, whose host and port they replace. */
 		instances?: string;
 		/** Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header. */
 		credential?: any;
-		/** Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each gets a verified claim, or consumer, plan, tags or key. A list can state its separator, as in {claim: groups, join: ','}. The client's own values are removed on every route. */
+		/** Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each value is the name of a verified claim, or one of consumer, plan, tags and key. For a claim that is a list, you can set the separator, as in {claim: groups, join: ','}. The client's own values are removed on every route. */
 		identityHeaders?: any;
 		/** Name of a secret with a certificate and its private key in PEM, for mutual TLS. */
 		clientCertificate?: string;
@@ -69,7 +69,7 @@ declare namespace DGate {
 		preserveHost?: boolean;
 		/** Do not send X-DGate-* headers upstream. */
 		hideDGateHeaders?: boolean;
-		/** The upstream reinterprets no path: it decodes no %2F, merges no slashes and resolves no dots. Turns off the checks for ambiguous paths, and forwards dot segments unless a guard depends on them. */
+		/** Set it if the upstream takes paths as sent, without decoding %2F, merging slashes or resolving dot segments. Turns off the checks for ambiguous paths, and forwards dot segments unless a guard depends on them. */
 		literalPaths?: boolean;
 		/** Drop the client's query parameters. */
 		disableQueryParams?: boolean;
@@ -91,13 +91,13 @@ declare namespace DGate {
 		payload: string;
 		/** Language: typescript or javascript. */
 		moduleType?: string;
-		/** With 2027, hooks get standard Headers, null for a missing query parameter, and a numeric upstream.status. Also holds for all that the module imports. Default: 2026. */
+		/** With 2027, hooks get standard Headers, null for a missing query parameter, and a numeric upstream.status. Also applies to the code that the module imports. Default: 2026. */
 		edition?: number;
 		/** Stored modules that this one can import by name. A change to one of them takes effect here too. */
 		imports?: string[];
 		/** Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin. */
 		schedule?: string;
-		/** Limits for this module's hooks and all that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits. */
+		/** Limits for this module's hooks and the code that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits. */
 		limits?: any;
 		/** Free-form labels, visible to modules. */
 		tags?: string[];
@@ -121,21 +121,21 @@ declare namespace DGate {
 		preserveHost?: boolean;
 		/** Send upstream only the part of the path that * matched. */
 		stripPath?: boolean;
-		/** Send what stripPath removes as X-Forwarded-Prefix, and rewrite a Location that lacks it or names the upstream. */
+		/** Send the prefix that stripPath removes as X-Forwarded-Prefix. Also rewrite redirects whose Location lacks the prefix or names the upstream. */
 		forwardPrefix?: boolean;
-		/** The upstream never redirects to another application on the same host, so forwardPrefix also rewrites a Location that matches another route. */
+		/** Set it if the upstream never redirects to another application on the same host. forwardPrefix then also rewrites a Location that matches another route. */
 		ownRedirects?: boolean;
-		/** The upstream redirects to other applications on the same host, so forwardPrefix leaves an absolute URL that matches another route alone, unless it only adds a slash. */
+		/** Set it if the upstream redirects to other applications on the same host. forwardPrefix then does not rewrite an absolute URL that matches another route, unless the redirect only adds a slash. */
 		foreignRedirects?: boolean;
 		/** Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}. */
 		rewrite?: string;
 		/** Service to proxy to; without one, a module must respond. */
 		service?: string;
-		/** Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own steps in use. */
+		/** Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own use list. */
 		split?: any;
 		/** Namespace of the route, its service and its modules. */
 		namespace: string;
-		/** The older way to run a module; prefer a module step in use. Only the hooks of the first run; the others can be imported. */
+		/** The older way to run a module; prefer a module step in the use list. Only the first module's hooks run, and it can import the others. */
 		modules?: string[];
 		/** Free-form labels, visible to modules. */
 		tags?: string[];
@@ -155,7 +155,7 @@ declare namespace DGate {
 		ports?: number[];
 		/** If several domains match a host, the highest priority wins; ties go to the name that sorts last. */
 		priority?: number;
-		/** Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. Matching names that it covers use it instead of an automatic certificate. */
+		/** Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. It replaces automatic certificates for the domain's hosts that it covers. */
 		cert?: string;
 		/** Private key: PEM or base64-encoded PEM. Returned as **redacted**; sending that back keeps the stored key. */
 		key?: string;
@@ -288,11 +288,11 @@ declare namespace DGate {
 			claims?: Record<string, unknown>;
 			/** The claim `plan` must be one of these. Default: any plan, or none. */
 			plans?: string | string[];
-			/** Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default: false. */
+			/** Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default: false. */
 			trust_unverified_email?: boolean;
 			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. */
 			headers?: Record<string, string>;
-			/** End WebSockets, event streams and gRPC calls at the `exp` that the hook returns, if any, in seconds since 1970. Other responses finish. Default: false. */
+			/** End WebSockets, event streams and gRPC calls at the time in the claim `exp` (seconds since 1970), if the hook returns one. Other responses are not interrupted. Default: false. */
 			close_on_expiry?: boolean;
 		};
 		/** Stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control, CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses. */
@@ -305,7 +305,7 @@ declare namespace DGate {
 			size?: string | number;
 			/** The largest body that is stored. Default: 4 MiB, and at most a quarter of the size. */
 			max_body?: string | number;
-			/** IP addresses and CIDR ranges that may send PURGE requests: for a path, a prefix ending in *, or the tags in a Cache-Tag or Surrogate-Key header. For resources, a purge reaches all nodes. Default: none. */
+			/** IP addresses and CIDR ranges that may send PURGE requests. A purge selects a path, a prefix ending in *, or the tags in a Cache-Tag or Surrogate-Key header. If the cache is a step of a resource, a purge reaches all nodes. Default: none. */
 			purge?: string | string[];
 			/** Let all authenticated users of a route share the responses that have `public` or `s-maxage`. Such a response must be right for every user whom the earlier steps admit. Default: false. */
 			share_public?: boolean;
@@ -316,9 +316,9 @@ declare namespace DGate {
 		"concurrency": {
 			/** Number of requests that a client may have in flight on each node. */
 			limit: number;
-			/** What tells clients apart: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or `all` for one shared count. If it expands to nothing, that is the client IP address. Default: `{http.auth.user.id}`, the user or consumer. */
+			/** The key that identifies a client: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or `all` for one shared count. If it expands to nothing, the key is the client IP address. Default: `{http.auth.user.id}`, the user or consumer. */
 			by?: string;
-			/** Limits by plan name, as in `{http.auth.user.plan}`. */
+			/** A different limit for each named plan. The client's plan is read from `{http.auth.user.plan}`. */
 			plans?: Record<string, number>;
 		};
 		/** Enables cross-origin resource sharing. It responds to preflight requests and sets CORS headers on all responses, including errors, replacing the upstream's. Put it before authentication. */
@@ -331,7 +331,7 @@ declare namespace DGate {
 			headers?: string | string[];
 			/** Response headers that pages may read, in addition to the safelisted ones. */
 			expose_headers?: string | string[];
-			/** Allow cookies and client certificates. Not with the origin *. Default: false. */
+			/** Allow cookies and client certificates. Cannot be combined with the origin `*`. Default: false. */
 			credentials?: boolean;
 			/** How long a browser may cache a preflight response. Default: the browser's, usually 5 s. */
 			max_age?: string | number;
@@ -362,7 +362,7 @@ declare namespace DGate {
 		};
 		/** Requires a valid JSON Web Token in `Authorization: Bearer <token>`. Other requests get 401, or 403 if the token lacks a required claim. The token must have an expiry, and be signed with RS, PS, ES or EdDSA, or with HS if a secret is configured. */
 		"jwt": {
-			/** The required issuer (`iss`). Unless jwks, key or a secret is set, its keys are found by OpenID Connect discovery. */
+			/** The required issuer (`iss`). Unless `jwks`, `key` or a secret is set, its keys are found by OpenID Connect discovery. */
 			issuer?: string;
 			/** Accepted tenant IDs (`tid`). A multi-tenant Microsoft Entra ID issuer, such as `https://login.microsoftonline.com/organizations/v2.0`, admits nobody without them. */
 			tenants?: string | string[];
@@ -372,7 +372,7 @@ declare namespace DGate {
 			audience?: string | string[];
 			/** URL of the protected API, such as `https://api.example.com/mcp`, for OAuth discovery (RFC 9728). The policy serves the metadata at `/.well-known/oauth-protected-resource/mcp`, which the route must match, and names it in `WWW-Authenticate`. */
 			resource?: string;
-			/** Scopes that clients should request for resource, such as `api://shop/tools` with Microsoft Entra ID. They are only advertised; claims says what a token needs. Default: the required `scope` or `scp`. */
+			/** Scopes that clients should request for `resource`, such as `api://shop/tools` with Microsoft Entra ID. They are only advertised. To require a scope, use `claims`. Default: the required `scope` or `scp`. */
 			scopes?: string | string[];
 			/** URL of the JSON Web Key Set. It is cached for ten minutes. A token with an unknown key triggers a refresh, at most every ten seconds. */
 			jwks?: string;
@@ -382,7 +382,7 @@ declare namespace DGate {
 			secret?: string;
 			/** Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words must be granted. Dots select nested claims, as in `realm_access.roles`. */
 			claims?: Record<string, unknown>;
-			/** Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default: false. */
+			/** Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default: false. */
 			trust_unverified_email?: boolean;
 			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. On routes, prefer `identityHeaders` of the service, which covers all its routes. */
 			headers?: Record<string, string>;
@@ -390,18 +390,18 @@ declare namespace DGate {
 			cookie?: string;
 			/** Allowed clock skew. Default: 1m. */
 			leeway?: string | number;
-			/** End WebSockets, event streams and gRPC calls when their token expires, at `exp` plus leeway. Other responses finish. Default: false. */
+			/** End WebSockets, event streams and gRPC calls when their token expires, at `exp` plus leeway. Other responses are not interrupted. Default: false. */
 			close_on_expiry?: boolean;
 		};
-		/** Admits requests that have the API key of a consumer; keys and consumers are resources of the dgate app. A request with no key, with different keys, or with an unknown or expired key gets the same 401. A consumer without the required plan or tag gets 403. Open streams and WebSockets end when their key is no longer accepted. Beside a key, a bearer token that is not a key is forwarded to the upstream. */
+		/** Admits requests that have the API key of a consumer; keys and consumers are resources of the dgate app. A request with no key, with several different keys, or with an unknown or expired key gets the same 401. A consumer without the required plan or tag gets 403. Open streams and WebSockets end when their key is no longer accepted. If a request has both a key and an unrelated bearer token, the token is forwarded to the upstream. */
 		"key-auth": {
-			/** Request headers that can carry the key. Authorization takes `Bearer <key>` and, if it is listed here, also the key alone. Default: X-API-Key and Authorization. */
+			/** Request headers that can carry the key. Authorization takes `Bearer <key>`. If you list it explicitly, it also takes the key without `Bearer`. Default: X-API-Key and Authorization. */
 			key_header?: string | string[];
-			/** Query parameter that can carry the key, for clients that cannot set a header. Browser histories and the logs of other servers keep URLs. Default: none. */
+			/** Query parameter that can carry the key, for clients that cannot set a header. A key in a URL can end up in browser histories and in the logs of other servers. Default: none. */
 			key_query?: string;
 			/** Cookie that can carry the key. Default: none. */
 			key_cookie?: string;
-			/** Headers to send to the upstream, each with one of `id`, `plan`, `tags` and `key`, as in the placeholders. The client's own headers of these names are removed. On routes, prefer `identityHeaders` of the service, which covers all its routes. */
+			/** Headers to send to the upstream, such as `X-Consumer: id`. Each value is `id` (the consumer's name), `plan`, `tags` or `key` (the key's name). The client's own headers of these names are removed. On routes, prefer `identityHeaders` of the service, which covers all its routes. */
 			headers?: Record<string, string>;
 			/** The consumer must have one of these plans. Default: any plan, or none. */
 			plans?: string | string[];
@@ -410,20 +410,20 @@ declare namespace DGate {
 			/** Leave the key in the upstream request. Default: false. */
 			forward?: boolean;
 		};
-		/** Counts the tokens of requests to OpenAI's Chat Completions, Responses and embeddings APIs, Anthropic's Messages API, and compatible servers. The counts go to limits with `count: tokens`, the access log, metrics and tail. The route's rejections get the provider's error format. */
+		/** Counts the tokens of requests to OpenAI's Chat Completions, Responses and embeddings APIs, Anthropic's Messages API, and compatible servers. The counts go to limits with `count: tokens`, the access log, metrics and `dgate-cli tail`. When the route rejects a request, it uses the provider's error format. */
 		"llm": {
 			/** The models that clients can name; others get 404. Each has a list of entries such as `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and `model` to the client's. For limits with `count: cost`, an entry needs a `price` per million tokens, such as `{"input": 0.25, "cached": 0.03, "output": 2, "tiers": {"priority": 2}}`. Default: any model, unchanged. */
 			models?: { [name: string]: Record<string, any>[] };
 			/** The largest request body. Default: 32 MiB. */
 			max_body?: string | number;
-			/** Whether providers accept `stream_options`, with which streams of Chat Completions report their usage. With false, it is removed from requests. An entry of models can override it. Default: true. */
+			/** Whether providers accept `stream_options`, the field that makes a Chat Completions stream report its usage. If false, the field is removed from requests. An entry of `models` can override it. Default: true. */
 			stream_options?: boolean;
-			/** Lets clients list, read, continue and delete the completions and responses that the provider has stored, also those of other clients. Default: clients can read, continue and delete only their own responses. */
+			/** Lets clients list, read, continue and delete the completions and responses that the provider has stored, including those of other clients. Default: clients can read, continue and delete only their own responses. */
 			allow_stored?: boolean;
 		};
 		/** Sends a copy of each completed request to another server, and ignores the response. The copy has all request headers and `X-DGate-Mirror: true`; requests with that header are not mirrored again. */
 		"mirror": {
-			/** URL of the server, such as http://staging:8080. The path and query of the request are added. Either this or service is required. */
+			/** URL of the server, such as http://staging:8080. The path and query of the request are added. Either `to` or `service` is required. */
 			to?: string;
 			/** Name of a service in the same namespace. It gets each proxied request as the route would send it there: after later steps and hooks, with that service's URLs, TLS and credential. */
 			service?: string;
@@ -446,17 +446,17 @@ declare namespace DGate {
 			ca?: string;
 			/** The OAuth client ID. */
 			client_id: string;
-			/** Name of the DGate secret that holds the client secret, of at least 16 characters. Only for resources, which require it. Changes to the secret apply immediately. */
+			/** Name of the DGate secret that holds the client secret, of at least 16 characters. Required in resources, and not available on sites. Changes to the secret apply immediately. */
 			secret?: string;
 			/** Scopes to request in addition to `openid`. Many providers issue refresh tokens only with `offline_access`. Default: profile, email. */
 			scopes?: string | string[];
 			/** Additional parameters of the authorization request, such as `prompt: consent`. A session that does not meet `max_age` or `acr_values` needs a new login. */
 			params?: Record<string, string>;
-			/** Which of `max_age` and `acr_values` to send without enforcing them, for a provider whose ID token does not confirm them. Users can then avoid them. Default: none. */
+			/** Parameters to send without enforcing them: `max_age`, `acr_values` or both. Use it if the provider's ID token does not confirm them. Users can then bypass these requirements. Default: none. */
 			hints?: string | string[];
 			/** Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal the whole claim, or an element if the claim is a list. Dots select nested claims, as in `realm_access.roles`. ID tokens usually have no `scope`: check that with token_headers and a `jwt` step. */
 			claims?: Record<string, unknown>;
-			/** Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default: false. */
+			/** Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default: false. */
 			trust_unverified_email?: boolean;
 			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. On routes, prefer `identityHeaders` of the service, which covers all its routes. */
 			headers?: Record<string, string>;
@@ -474,7 +474,7 @@ declare namespace DGate {
 			cookie?: string;
 			/** Domain whose hosts share the session and its logout, such as `example.com`. Every subdomain receives the cookie, and can act as the user. Default: only the requested host. */
 			cookie_domain?: string;
-			/** End WebSockets, event streams and gRPC calls when the access token with which they began expires. Other responses finish. Default: false. */
+			/** End WebSockets, event streams and gRPC calls when the access token with which they began expires. Other responses are not interrupted. Default: false. */
 			close_on_expiry?: boolean;
 		};
 		/** Limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The `RateLimit-Policy`, `RateLimit` and `Retry-After` headers report the quota and when it resets. */
@@ -489,13 +489,13 @@ declare namespace DGate {
 			by?: string;
 			/** Number of requests allowed at once in a sliding window; further ones are allowed at the average rate. Default: the limit. */
 			burst?: number;
-			/** Limits by plan name, as in `{http.auth.user.plan}`. */
+			/** A different limit for each named plan. The client's plan is read from `{http.auth.user.plan}`. */
 			plans?: Record<string, number>;
-			/** Limits of a namespace with the same name and window share their counters. Without a name, the counters belong to the resource, `window`, `by` and `when`. */
+			/** Name of the counters. Within a namespace, limits with the same name and window share them. Without a name, renaming the resource or changing `window`, `by` or `when` starts new counters. */
 			name?: string;
 			/** What to count: `requests`, the `tokens` that the policy llm reports, or their `cost` at the prices in its `models`. Default: requests. */
 			count?: string;
-			/** Leaves out of a calendar quota the requests that the gateway itself fails with 502, 503 or 504, as when the upstream is down. An upstream's own error responses count. Default: they all count. */
+			/** Do not count a request against a calendar quota if the gateway itself responds with 502, 503 or 504, for example because the upstream is down. An upstream's own error responses still count. Default: they all count. */
 			skip_gateway_errors?: boolean;
 		};
 		/** Responds with a redirect to the request's URL, with some parts replaced. The query is kept. Values are literal: placeholders are not expanded. */
@@ -517,17 +517,17 @@ declare namespace DGate {
 		"validate": {
 			/** Schema of a JSON body. Other media types get 415, unless `content` lists them. Requests other than GET, HEAD, OPTIONS and DELETE must have a body. */
 			body?: unknown;
-			/** Accepted media types, such as `multipart/form-data` or `image/*`. The value is a schema for JSON and forms, `body` for the schema of that option, or `true` to pass the body unread. Default: only JSON. */
+			/** Accepted media types, such as `multipart/form-data` or `image/*`. Each maps to a schema (for JSON and forms), to `body` to reuse the schema of the `body` option, or to `true` to pass the body unchecked. Default: only JSON. */
 			content?: Record<string, unknown>;
 			/** Let requests without a body pass as well. Default: false. */
 			optional_body?: boolean;
 			/** Schema of the query, an object. Values become numbers, booleans or lists as the schema says; a repeated parameter is a list. */
 			query?: unknown;
-			/** Schema of the headers, an object whose property names are case-insensitive. Their values have types as in the query. */
+			/** Schema of the headers, an object whose property names are case-insensitive. Values are converted as for `query`. */
 			headers?: unknown;
-			/** Schema of the cookies, an object. Their values have types as in the query. */
+			/** Schema of the cookies, an object. Values are converted as for `query`. */
 			cookies?: unknown;
-			/** Schema of the route's path parameters, an object. Their values have types as in the query. Not for sites. */
+			/** Schema of the route's path parameters, an object. Values are converted as for `query`. Only for resources. */
 			path?: unknown;
 			/** How lists and objects are serialized, by field, such as `{"query.ids": {"explode": false}}`. Each has `style` and `explode` as in OpenAPI, `allow_empty` and `allow_reserved`. Default: a list repeats its name. */
 			styles?: Record<string, unknown>;
