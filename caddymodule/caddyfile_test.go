@@ -23,8 +23,11 @@ const separator = "----------\n"
 // checkout is are shown as {dir}.
 func TestAdapt(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.caddyfile")
-	if err != nil || len(files) == 0 {
-		t.Fatal(files, err)
+	if err != nil {
+		t.Fatalf("listing the Caddyfiles: %v", err)
+	}
+	if len(files) == 0 {
+		t.Fatal("testdata has no Caddyfiles, want at least one")
 	}
 
 	for _, file := range files {
@@ -96,6 +99,6 @@ func TestReplacedOptions(t *testing.T) {
 		[]string{"data_dir"}, replacedOptions(caddyconfig.JSON(&before, nil), caddyconfig.JSON(&after, nil)),
 	)
 	if diff != "" {
-		t.Error(diff)
+		t.Errorf("options that the second config replaces (-want +got):\n%s", diff)
 	}
 }

@@ -131,9 +131,22 @@ func TestClusterOptions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if join := strings.Join(got.Join, " "); join != "10.0.0.1:7373 10.0.0.2 10.0.0.9:7373" {
-		t.Errorf("join %s", join)
+		t.Errorf("resolved Join = %q, want the environment's two addresses, then the token's", join)
 	}
-	if got.Name != "prod" || !got.Edge || !got.LeaveOnExit || got.Version != "v1" || got.Secret.Text() != testSecret {
-		t.Errorf("%+v", got)
+
+	if got.Name != "prod" {
+		t.Errorf("resolved Name = %q, want prod, from the token", got.Name)
+	}
+	if !got.Edge {
+		t.Error("resolved Edge = false, want true for the role edge")
+	}
+	if !got.LeaveOnExit {
+		t.Error("resolved LeaveOnExit = false, want true")
+	}
+	if got.Version != "v1" {
+		t.Errorf("resolved Version = %q, want v1", got.Version)
+	}
+	if got.Secret.Text() != testSecret {
+		t.Errorf("resolved Secret = %q, want the token's %q", got.Secret.Text(), testSecret)
 	}
 }

@@ -41,11 +41,18 @@ func TestClusterKeys(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			err := tt.app.provisionCluster()
-			if tt.want == "" && (err != nil || len(tt.app.encryptionKeys) != tt.keys) {
-				t.Errorf("%d keys, want %d; error %v", len(tt.app.encryptionKeys), tt.keys, err)
+			if tt.want != "" {
+				if err == nil || !strings.Contains(err.Error(), tt.want) {
+					t.Errorf("provisionCluster = %v, want an error containing %q", err, tt.want)
+				}
+				return
 			}
-			if tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
-				t.Errorf("error %v, want %s", err, tt.want)
+
+			if err != nil {
+				t.Fatalf("provisionCluster = %v, want nil", err)
+			}
+			if len(tt.app.encryptionKeys) != tt.keys {
+				t.Errorf("provisionCluster left %d encryption keys, want %d", len(tt.app.encryptionKeys), tt.keys)
 			}
 		})
 	}

@@ -114,7 +114,7 @@ func TestSpellingsOfAConditionAreTreatedAlike(t *testing.T) {
 		for range 2 {
 			other := condition(random)
 			if diff := cmp.Diff(want, upstream.treatmentOf(t, other)); diff != "" {
-				t.Fatalf("- %s\n+ %s\n%s", first, other, diff)
+				t.Fatalf("want both spellings treated alike, but they differ:\n- %s\n+ %s\n%s", first, other, diff)
 			}
 		}
 	}

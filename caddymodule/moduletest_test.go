@@ -65,13 +65,24 @@ test("handled", async () => { const late = Promise.reject(new Error("late")); aw
 `)
 
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
-	if len(result.Tests) != 3 || result.Tests[2].Err != nil {
-		t.Fatalf("%+v", result)
+	if len(result.Tests) != 3 {
+		t.Fatalf("Run reported %d tests, want 3: %+v", len(result.Tests), result)
 	}
+	if result.Tests[2].Err != nil {
+		t.Fatalf("the test that handles its rejection failed, want it to pass: %v", result.Tests[2].Err)
+	}
+
 	for i, test := range result.Tests[:2] {
 		errs := js.Errors(test.Err)
-		if len(errs) != 1 || errs[0].Line != i+2 || !strings.HasPrefix(errs[0].Message, "expected 1 to be 2\n") {
-			t.Errorf("%s: %+v", test.Name, errs)
+		if len(errs) != 1 {
+			t.Errorf("test %q has the errors %+v, want exactly one", test.Name, errs)
+			continue
+		}
+		if errs[0].Line != i+2 {
+			t.Errorf("test %q failed on line %d, want line %d", test.Name, errs[0].Line, i+2)
+		}
+		if !strings.HasPrefix(errs[0].Message, "expected 1 to be 2\n") {
+			t.Errorf(`test %q failed with %q, want the first line "expected 1 to be 2"`, test.Name, errs[0].Message)
 		}
 	}
 }
@@ -84,12 +95,22 @@ test("awaited", async () => { expect((await gw.fetch("/")).status).toBe(404); })
 `)
 
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
-	if len(result.Tests) != 2 || result.Tests[1].Err != nil {
-		t.Fatalf("%+v", result)
+	if len(result.Tests) != 2 {
+		t.Fatalf("Run reported %d tests, want 2: %+v", len(result.Tests), result)
 	}
-	if errs := js.Errors(result.Tests[0].Err); len(errs) != 1 || errs[0].Line != 2 ||
-		errs[0].Message != "the test ended before this assertion: await it" {
-		t.Errorf("%+v", errs)
+	if result.Tests[1].Err != nil {
+		t.Fatalf("the test that awaits its request failed, want it to pass: %v", result.Tests[1].Err)
+	}
+
+	errs := js.Errors(result.Tests[0].Err)
+	if len(errs) != 1 {
+		t.Fatalf("the test without await has the errors %+v, want exactly one", errs)
+	}
+	if errs[0].Line != 2 {
+		t.Errorf("the test without await failed on line %d, want line 2", errs[0].Line)
+	}
+	if want := "the test ended before this assertion: await it"; errs[0].Message != want {
+		t.Errorf("the test without await failed with %q, want %q", errs[0].Message, want)
 	}
 }
 
@@ -122,8 +143,14 @@ func TestEndless(t *testing.T) {
 		t, `import { test } from "dgate/test"; test("endless", () => { while (true); }); test("next", () => {});`,
 	)
 	result := moduletest.Runner{Timeout: 500 * time.Millisecond}.Run(t.Context(), path)
-	if len(result.Tests) != 2 || js.KindOf(result.Tests[0].Err) == 0 || result.Tests[1].Err != nil {
-		t.Errorf("%+v", result)
+	if len(result.Tests) != 2 {
+		t.Fatalf("Run reported %d tests, want 2: %+v", len(result.Tests), result)
+	}
+	if js.KindOf(result.Tests[0].Err) == 0 {
+		t.Errorf("the endless test ended with %v, want a script error", result.Tests[0].Err)
+	}
+	if result.Tests[1].Err != nil {
+		t.Errorf("the test after the endless one failed, want it to pass: %v", result.Tests[1].Err)
 	}
 }
 
@@ -134,9 +161,11 @@ test("overflows", () => { clock.set(new Date("2150-01-01")); const f = () => f()
 test("next", () => {});
 `)
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
-	if len(result.Tests) != 2 || result.Tests[1].Err == nil ||
-		!strings.HasPrefix(result.Tests[1].Err.Error(), "not run") {
-		t.Errorf("%+v", result)
+	if len(result.Tests) != 2 {
+		t.Fatalf("Run reported %d tests, want 2: %+v", len(result.Tests), result)
+	}
+	if err := result.Tests[1].Err; err == nil || !strings.HasPrefix(err.Error(), "not run") {
+		t.Errorf(`the test after the failed reload ended with %v, want an error beginning with "not run"`, err)
 	}
 }
 
@@ -154,8 +183,10 @@ test("again", () => add({ version: 0 }));
 	for _, test := range result.Tests {
 		lines = append(lines, len(test.Lines))
 	}
-	if !slices.Equal(lines, []int{0, 1, 0}) ||
-		!strings.Contains(result.Tests[1].Lines[0].Text, "expected only ifVersion") {
-		t.Errorf("%+v", result)
+	if !slices.Equal(lines, []int{0, 1, 0}) {
+		t.Fatalf("the tests logged %v lines, want [0 1 0]: %+v", lines, result)
+	}
+	if got := result.Tests[1].Lines[0].Text; !strings.Contains(got, "expected only ifVersion") {
+		t.Errorf(`the unknown option logged %q, want it to contain "expected only ifVersion"`, got)
 	}
 }

@@ -128,7 +128,7 @@ func TestReloadWithKeyOfBackup(t *testing.T) {
 
 	load(`"` + now + `", "` + before + `"`)
 	if locked := load(`"` + now + `"`).node.Keys.LockedReason(); locked != "" {
-		t.Error(locked)
+		t.Errorf("the keyring is locked after adding and removing the backup's key, want it unlocked: %s", locked)
 	}
 }
 

@@ -125,9 +125,18 @@ export const requestHandler = async (ctx) => {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if answer.Status != tt.status || !strings.Contains(answer.Body, tt.body) || answer.OwnRoute != tt.own ||
-				answer.Took == 0 {
-				t.Errorf("%+v", answer)
+
+			if answer.Status != tt.status {
+				t.Errorf("running GET %s: status %d, want %d: %+v", tt.url, answer.Status, tt.status, answer)
+			}
+			if !strings.Contains(answer.Body, tt.body) {
+				t.Errorf("running GET %s: body %q, want it to contain %q", tt.url, answer.Body, tt.body)
+			}
+			if answer.OwnRoute != tt.own {
+				t.Errorf("running GET %s: OwnRoute = %t, want %t", tt.url, answer.OwnRoute, tt.own)
+			}
+			if answer.Took == 0 {
+				t.Errorf("running GET %s: Took = 0, want the run's duration", tt.url)
 			}
 
 			var lines []string
@@ -141,7 +150,7 @@ export const requestHandler = async (ctx) => {
 				t.Errorf("lines (-want +got):\n%s", diff)
 			}
 			if app.Store.DB().Hash() != before {
-				t.Error("the store has changed")
+				t.Error("the run changed the store, want it untouched")
 			}
 		})
 	}
@@ -157,20 +166,29 @@ func TestRefused(t *testing.T) {
 	}
 	if _, err := run("const a = ;", "/price/7"); err == nil ||
 		!strings.Contains(err.Error(), `price.ts:1:11: Unexpected ";"`) {
-		t.Error(err)
+		t.Errorf(`running invalid syntax: error %v, want Unexpected ";" at price.ts:1:11`, err)
 	}
 
 	if _, err := run("", "ftp://a"); resource.CodeOf(err) != resource.BadRequest {
-		t.Error(err)
+		t.Errorf("running with an ftp URL: error %v, want BadRequest", err)
 	}
+
 	a, err := run("export const requestHandler = (ctx) => { ctx.response().send('a'); nothing() }", "/price/7")
-	if err != nil || !a.Broken ||
-		!strings.Contains(a.Reason+a.Lines[0].Text, "price.ts:1:68: requestHandler: ReferenceError") {
-		t.Errorf("%+v, %v", a, err)
+	switch {
+	case err != nil:
+		t.Errorf("running a hook that throws after sending: %v, want a result", err)
+	case !a.Broken:
+		t.Errorf("a hook that throws after sending gave %+v, want Broken", a)
+	case !strings.Contains(a.Reason+a.Lines[0].Text, "price.ts:1:68: requestHandler: ReferenceError"):
+		t.Errorf("a hook that throws after sending gave %+v, want its ReferenceError at price.ts:1:68", a)
 	}
-	if a, err := run("export const requestHandler = () => { for (;;); }", "/price/7"); err != nil ||
-		!strings.Contains(a.Reason, "exceeded the CPU limit") {
-		t.Errorf("%+v, %v", a, err)
+
+	a, err = run("export const requestHandler = () => { for (;;); }", "/price/7")
+	if err != nil {
+		t.Fatalf("running an endless hook: %v, want a result", err)
+	}
+	if !strings.Contains(a.Reason, "exceeded the CPU limit") {
+		t.Errorf("an endless hook gave %+v, want the CPU limit as the reason", a)
 	}
 }
 
@@ -258,11 +276,21 @@ func TestRunBehindGuards(t *testing.T) {
 				Module: module, SkipGuards: tt.skip,
 				Request: explain.Request{Method: "GET", URL: "/guarded", Headers: []string{tt.header}},
 			})
-			if err != nil || got.Status != tt.status || !strings.Contains(got.Body, tt.body) {
-				t.Fatalf("%+v, %v", got, err)
+			if err != nil {
+				t.Fatalf("running GET /guarded: %v", err)
 			}
-			if tt.status == http.StatusOK && (len(got.Lines) != 1 || got.Lines[0].Text != "sign") {
-				t.Errorf("the module logged %+v", got.Lines)
+			if got.Status != tt.status {
+				t.Fatalf("running GET /guarded: status %d, want %d: %+v", got.Status, tt.status, got)
+			}
+			if !strings.Contains(got.Body, tt.body) {
+				t.Fatalf("running GET /guarded: body %q, want it to contain %q", got.Body, tt.body)
+			}
+
+			if tt.status != http.StatusOK {
+				return
+			}
+			if len(got.Lines) != 1 || got.Lines[0].Text != "sign" {
+				t.Errorf(`the module logged %+v, want only "sign", the secret's name in place of its value`, got.Lines)
 			}
 		})
 	}
@@ -289,8 +317,11 @@ func TestRunWithDenyByDefault(t *testing.T) {
 			},
 			Request: explain.Request{Method: "GET", URL: "/price/7"}, SkipGuards: tt.skip,
 		})
-		if err != nil || result.Status != tt.want {
-			t.Errorf("%+v: %+v, %v", tt, result, err)
+		switch {
+		case err != nil:
+			t.Errorf("running %s with SkipGuards %t: %v", tt.module, tt.skip, err)
+		case result.Status != tt.want:
+			t.Errorf("running %s with SkipGuards %t gave %+v, want status %d", tt.module, tt.skip, result, tt.want)
 		}
 	}
 }
@@ -310,7 +341,7 @@ func TestRunAuthenticate(t *testing.T) {
 			Module: module, Request: explain.Request{Method: "GET", URL: "/me"}, SkipGuards: true,
 		})
 		if err != nil || result.Status != http.StatusUnauthorized {
-			t.Errorf("%+v, %v", result, err)
+			t.Errorf("running an authenticate hook that returns false = %+v, %v, want status 401", result, err)
 		}
 	}
 

@@ -85,12 +85,17 @@ func TestScriptErrors(t *testing.T) {
 				t.Fatal(err)
 			}
 			err := caddy.Validate(&config)
-			if (tt.want == "" && err != nil) ||
-				(tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
-				t.Errorf("error %v, want %q", err, tt.want)
+			switch {
+			case tt.want == "":
+				if err != nil {
+					t.Errorf("Validate = %v, want nil", err)
+				}
+			case err == nil || !strings.Contains(err.Error(), tt.want):
+				t.Errorf("Validate = %v, want an error containing %q", err, tt.want)
 			}
+
 			if _, err := os.Stat(filepath.Join(dir, "caddy", "dgate")); !os.IsNotExist(err) {
-				t.Errorf("there is a data directory: %v", err)
+				t.Errorf("Stat of the data directory after Validate = %v, want it not to exist", err)
 			}
 		})
 	}

@@ -49,12 +49,12 @@ func TestTryResourcesInBatches(t *testing.T) {
 	}
 
 	if warnings, err := app.(*App).TryResources(t.Context(), all); err != nil || len(warnings) > 0 {
-		t.Error(warnings, err)
+		t.Errorf("TryResources with 10,000 distinct keys = %v, %v, want no warnings and no error", warnings, err)
 	}
 	add(key("again", 0))
 	if _, err := app.(*App).TryResources(t.Context(), all); err == nil ||
 		!strings.HasPrefix(err.Error(), "f.yaml:10003: key default/again: ") {
-		t.Error(err)
+		t.Errorf("TryResources with a repeated hash = %v, want an error for key default/again at f.yaml:10003", err)
 	}
 }
 

@@ -124,8 +124,13 @@ func TestLayers(t *testing.T) {
 			if name == "handlers/internal/proxy" && relative(imported) == "internal/gateway" {
 				t.Errorf("%s imports the routing table: use internal/gateway/upstream", p.ImportPath)
 			}
-			if l, other := layerOf(relative(imported)); l > layer || (l == layer && other != tree) {
-				t.Errorf("%s imports %s, which is not below it", p.ImportPath, imported)
+
+			l, other := layerOf(relative(imported))
+			if l > layer {
+				t.Errorf("%s imports %s from a higher layer, want a lower one", p.ImportPath, imported)
+			}
+			if l == layer && other != tree {
+				t.Errorf("%s imports %s from another tree of its layer, want a lower layer", p.ImportPath, imported)
 			}
 		}
 

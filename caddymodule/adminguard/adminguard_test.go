@@ -51,15 +51,21 @@ func TestListensAt(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			addrs, err := resolveListenAddress(t.Context(), tt.listen, "127.0.0.1:2019")
-			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
-				t.Errorf("error %v, want %q", err, tt.err)
+			switch {
+			case tt.err == "":
+				if err != nil {
+					t.Errorf("resolving %q: %v, want no error", tt.listen, err)
+				}
+			case err == nil || !strings.Contains(err.Error(), tt.err):
+				t.Errorf("resolving %q: error %v, want one containing %q", tt.listen, err, tt.err)
 			}
+
 			var got []string
 			for _, addr := range addrs {
 				got = append(got, netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()).String())
 			}
 			if diff := cmp.Diff(tt.want, got); diff != "" {
-				t.Errorf("(-want +got):\n%s", diff)
+				t.Errorf("addresses of %q (-want +got):\n%s", tt.listen, diff)
 			}
 		})
 	}

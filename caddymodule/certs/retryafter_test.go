@@ -93,7 +93,13 @@ func (b *brokenProblem) Close() error {
 func TestRetryAfterClosesBrokenBody(t *testing.T) {
 	body := new(brokenProblem)
 	resp, err := retryAfterTransport{body}.RoundTrip(nil) //nolint:bodyclose // there must be none
-	if resp != nil || err == nil || !body.closed {
-		t.Errorf("got %v, %v; closed: %t", resp, err, body.closed)
+	if err == nil {
+		t.Error("RoundTrip with an unreadable body succeeded, want an error")
+	}
+	if resp != nil {
+		t.Errorf("RoundTrip with an unreadable body returned %v, want no response", resp)
+	}
+	if !body.closed {
+		t.Error("RoundTrip left the unreadable body open, want it closed")
 	}
 }

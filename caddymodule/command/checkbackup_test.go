@@ -140,8 +140,11 @@ func TestUpgradeWarnings(t *testing.T) {
 		"after the change":   {state.LevelLLMTokens, []resource.Object{pdf}, ""},
 	} {
 		got := strings.Join(upgradeWarnings(tt.objs, tt.level).Messages(), "\n")
-		if !strings.Contains(got+"\n", tt.want+"\n") || (tt.want == "" && got != "") {
-			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		if !strings.Contains(got+"\n", tt.want+"\n") {
+			t.Errorf("%s: the upgrade warnings are %q, want one ending in %q", name, got, tt.want)
+		}
+		if tt.want == "" && got != "" {
+			t.Errorf("%s: the upgrade warnings are %q, want none", name, got)
 		}
 	}
 }

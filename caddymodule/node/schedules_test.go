@@ -40,7 +40,7 @@ func TestFailedRuns(t *testing.T) {
 	claim := func(year int) {
 		t.Helper()
 		if mine, err := n.Store.Once(t.Context(), jobs[0].Name, schedule.Slot(due(year))); !mine || err != nil {
-			t.Fatal(mine, err)
+			t.Fatalf("claiming the run of %d = %t, %v, want true, nil", year, mine, err)
 		}
 	}
 
@@ -60,9 +60,15 @@ func TestFailedRuns(t *testing.T) {
 		claim(run.year)
 		keeper.OnRunEnded(run.ctx, jobs[0], due(run.year), keeper.Run(run.ctx, jobs[0], due(run.year)))
 		list, err := n.Schedules()
-		if err != nil || len(list) != 1 || list[0].Last == nil || !list[0].Last.Equal(due(run.year)) ||
-			list[0].Failed != run.failed {
-			t.Errorf("%d: got %+v, %v", run.year, list, err)
+		switch {
+		case err != nil:
+			t.Errorf("Schedules after the run of %d: %v", run.year, err)
+		case len(list) != 1:
+			t.Errorf("Schedules after the run of %d = %+v, want one schedule", run.year, list)
+		case list[0].Last == nil || !list[0].Last.Equal(due(run.year)):
+			t.Errorf("Last after the run of %d = %v, want %v", run.year, list[0].Last, due(run.year))
+		case list[0].Failed != run.failed:
+			t.Errorf("Failed after the run of %d = %t, want %t", run.year, list[0].Failed, run.failed)
 		}
 	}
 
@@ -80,8 +86,13 @@ func TestFailedRuns(t *testing.T) {
 		n = start(t, key)
 		n.endSchedules()
 		list, err := n.Schedules()
-		if err != nil || len(list) != 1 || list[0].Failed != killed {
-			t.Errorf("killed while it ran %t: got %+v, %v", killed, list, err)
+		switch {
+		case err != nil:
+			t.Errorf("Schedules after a restart (during a run: %t): %v", killed, err)
+		case len(list) != 1:
+			t.Errorf("Schedules after a restart (during a run: %t) = %+v, want one schedule", killed, list)
+		case list[0].Failed != killed:
+			t.Errorf("Failed after a restart (during a run: %t) = %t, want %t", killed, list[0].Failed, killed)
 		}
 	}
 }

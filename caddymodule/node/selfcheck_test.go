@@ -35,8 +35,12 @@ func TestFaultsLeaveEnoughNodes(t *testing.T) {
 					out++
 				}
 			}
-			if 2*out > size || (2*faulty <= size && out != faulty) {
-				t.Errorf("with the faults %v, %d nodes leave", faults, out)
+
+			if 2*out > size {
+				t.Errorf("with the faults %v, %d nodes leave, want at most half", faults, out)
+			}
+			if 2*faulty <= size && out != faulty {
+				t.Errorf("with the faults %v, %d nodes leave, want the %d faulty ones", faults, out, faulty)
 			}
 		}
 	}

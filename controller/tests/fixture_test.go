@@ -323,8 +323,11 @@ func (f *fixture) want(line, want string, headers ...string) *http.Response {
 func (f *fixture) wantProblem(ref object.Ref, text string) {
 	f.Helper()
 	got := strings.Join(f.out.Statuses[ref].Problems(), "\n")
-	if !strings.Contains(got, text) || (text == "" && got != "") {
-		f.Errorf("%s has the problems %q, want %q", ref, got, text)
+	if !strings.Contains(got, text) {
+		f.Errorf("%s has the problems %q, want one containing %q", ref, got, text)
+	}
+	if text == "" && got != "" {
+		f.Errorf("%s has the problems %q, want none", ref, got)
 	}
 }
 
@@ -342,7 +345,7 @@ func (f *fixture) admin(method, path, body string) string {
 	text, err := io.ReadAll(resp.Body)
 	f.check(err)
 	if resp.StatusCode >= http.StatusMultipleChoices {
-		f.Fatalf("%s %s: %s", method, path, text)
+		f.Fatalf("%s %s: the admin API responded %d, want 2xx: %s", method, path, resp.StatusCode, text)
 	}
 
 	return string(text)

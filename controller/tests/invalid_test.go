@@ -63,8 +63,16 @@ func TestRepairedDependencyEndsRejection(t *testing.T) {
 		f.sync()
 		f.want("/", c[1])
 	}
-	if w := f.out.Warnings; len(w) == 0 || w[0].Object != route || !strings.Contains(w[0].Message, "32") {
-		t.Errorf("got %v, want DGate's warning about the short key", w)
+
+	w := f.out.Warnings
+	if len(w) == 0 {
+		t.Fatal("syncing a short key gave no warnings, want DGate's about its length")
+	}
+	if w[0].Object != route {
+		t.Errorf("the first warning is about %s, want %s: %v", w[0].Object, route, w)
+	}
+	if !strings.Contains(w[0].Message, "32") {
+		t.Errorf("the first warning is %q, want it to name the key length 32", w[0].Message)
 	}
 }
 

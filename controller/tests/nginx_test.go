@@ -207,8 +207,13 @@ spec: {ingressClassName: nginx, rules: [` + ingressRule("shop.test", "Prefix", "
 			Class: "nginx", Namespace: "default", IngressNginx: true,
 			Stdin: strings.NewReader(input), Stdout: io.Discard, Stderr: io.Discard,
 		}.Run("-")
-		if (err != nil) != refused || (refused && !strings.Contains(err.Error(), annotation)) {
-			t.Errorf("%s: got %v", annotation, err)
+		switch {
+		case !refused:
+			if err != nil {
+				t.Errorf("rendering an Ingress with %s: %v, want no error", annotation, err)
+			}
+		case err == nil || !strings.Contains(err.Error(), annotation):
+			t.Errorf("rendering an Ingress with %s: error %v, want one that names the annotation", annotation, err)
 		}
 	}
 }

@@ -14,8 +14,11 @@ import (
 func (f *fixture) wantWarning(ref object.Ref, text string) {
 	f.Helper()
 	got := strings.Join(f.out.Statuses[ref].Warnings, "\n")
-	if !strings.Contains(got, text) || (text == "" && got != "") {
-		f.Errorf("%s has the warnings %q, want %q", ref, got, text)
+	if !strings.Contains(got, text) {
+		f.Errorf("%s has the warnings %q, want one containing %q", ref, got, text)
+	}
+	if text == "" && got != "" {
+		f.Errorf("%s has the warnings %q, want none", ref, got)
 	}
 }
 
@@ -214,8 +217,13 @@ func TestInventoryOfIngressWithoutPaths(t *testing.T) {
 		`ssl-redirect: "true"`:                   "",
 	} {
 		_, err := inventory(pathlessIngress(annotation))
-		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: got %v, want %q", annotation, err, want)
+		switch {
+		case want == "":
+			if err != nil {
+				t.Errorf("inventory with %s: %v, want no error", annotation, err)
+			}
+		case err == nil || !strings.Contains(err.Error(), want):
+			t.Errorf("inventory with %s: error %v, want one containing %q", annotation, err, want)
 		}
 	}
 }
@@ -240,8 +248,13 @@ func TestInventoryNamesGlobalGuards(t *testing.T) {
 		pathlessIngress(`enable-global-auth: "false"`):            "look for global-auth-url",
 	} {
 		got, err := inventory(manifests)
-		if err != nil || !strings.Contains(got, want) || (want == "" && got != "") {
-			t.Errorf("%s: got %q and %v, want %q", manifests, got, err, want)
+		switch {
+		case err != nil:
+			t.Errorf("inventory of %s: %v, want no error; it printed %q", manifests, err, got)
+		case !strings.Contains(got, want):
+			t.Errorf("inventory of %s printed %q, want it to contain %q", manifests, got, want)
+		case want == "" && got != "":
+			t.Errorf("inventory of %s printed %q, want nothing", manifests, got)
 		}
 	}
 }

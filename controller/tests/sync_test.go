@@ -113,8 +113,14 @@ func TestPendingUntilEveryNodeServes(t *testing.T) {
 		f.attempt(false)
 		f.attempt(false)
 		pending := f.out.Pending[refOf("Gateway", "edge/main")]
-		if !pending.ChangedObjects[added] || pending.ChangedObjects[old] || pending.Committed != (f.nodes != nil) {
-			t.Errorf("with the nodes %v: got %+v", f.nodes, pending)
+		if !pending.ChangedObjects[added] {
+			t.Errorf("with the nodes %v, the added route is not pending, want it in %+v", f.nodes, pending)
+		}
+		if pending.ChangedObjects[old] {
+			t.Errorf("with the nodes %v, the unchanged route is pending, want it absent from %+v", f.nodes, pending)
+		}
+		if want := f.nodes != nil; pending.Committed != want {
+			t.Errorf("with the nodes %v, Committed = %t, want %t", f.nodes, pending.Committed, want)
 		}
 	}
 
@@ -122,7 +128,7 @@ func TestPendingUntilEveryNodeServes(t *testing.T) {
 	f.nodes = ready
 	f.sync()
 	if len(f.out.Pending) > 0 {
-		t.Errorf("still pending: %+v", f.out.Pending)
+		t.Errorf("pending once every node serves: %+v, want nothing", f.out.Pending)
 	}
 }
 

@@ -37,15 +37,23 @@ func TestServe(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if text, err := io.ReadAll(body); err != nil || string(text) != plain.Body.String() || len(text) == 0 {
-			t.Errorf("%s: %d bytes, %d packed ones, %v", name, plain.Body.Len(), len(text), err)
+
+		text, err := io.ReadAll(body)
+		switch {
+		case err != nil:
+			t.Errorf("decompressing %s: %v", name, err)
+		case string(text) != plain.Body.String():
+			t.Errorf("decompressed %s differs (%d bytes), want the %d plain bytes", name, len(text), plain.Body.Len())
+		case len(text) == 0:
+			t.Errorf("GET %s returned an empty body, want content", name)
 		}
+
 		if again := get(t, name, "If-None-Match", plain.Header().Get("ETag")); again.Code != 304 {
-			t.Errorf("%s again: %d", name, again.Code)
+			t.Errorf("GET %s with its ETag: status %d, want 304", name, again.Code)
 		}
 	}
 	if size > 200<<10 {
-		t.Errorf("the console has %d bytes on the wire", size)
+		t.Errorf("the console has %d bytes on the wire, want at most 200 KiB", size)
 	}
 }
 
@@ -60,10 +68,14 @@ func TestDocsLinks(t *testing.T) {
 	for _, m := range regexp.MustCompile(`\["(.+)", "(.+\.md)#?(.*)"\]`).FindAllStringSubmatch(string(source), -1) {
 		linked[m[1]] = true
 		page, err := os.ReadFile("../../docs/" + m[2])
-		if err != nil ||
-			(m[3] != "" &&
-				!strings.Contains(strings.ReplaceAll(strings.ToLower(string(page)), " ", "-"), "#-"+m[3]+"\n")) {
-			t.Errorf("broken link %s: %v", m[0], err)
+		if err != nil {
+			t.Errorf("reading the page of the link %s: %v", m[0], err)
+			continue
+		}
+
+		hyphenated := strings.ReplaceAll(strings.ToLower(string(page)), " ", "-")
+		if m[3] != "" && !strings.Contains(hyphenated, "#-"+m[3]+"\n") {
+			t.Errorf("the link of %s is broken: want a heading for #%s in %s", m[1], m[3], m[2])
 		}
 	}
 
@@ -101,14 +113,17 @@ func TestRegistry(t *testing.T) {
 	if app := get(t, "app.js").Body.String(); !strings.Contains(app, registry.Kinds[0].Help) {
 		t.Error("the script lacks the registry")
 	}
-	if len(registry.Kinds) != len(resource.AllKinds) || len(registry.Policies) == 0 {
-		t.Fatalf("%d kinds, %d policies", len(registry.Kinds), len(registry.Policies))
+	if len(registry.Kinds) != len(resource.AllKinds) {
+		t.Fatalf("the registry has %d kinds, want %d", len(registry.Kinds), len(resource.AllKinds))
+	}
+	if len(registry.Policies) == 0 {
+		t.Fatal("the registry has no policies, want the built-in ones")
 	}
 
 	route := registry.Kinds[slices.IndexFunc(registry.Kinds, func(k kind) bool { return k.Name == "route" })]
 	if i := slices.IndexFunc(route.Fields, func(f field) bool {
 		return f.Name == "service"
 	}); route.Fields[i].Refers != "service" {
-		t.Errorf("%+v", route.Fields[i])
+		t.Errorf("a route's service field is %+v, want it to refer to the kind service", route.Fields[i])
 	}
 }

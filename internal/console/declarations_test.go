@@ -20,8 +20,11 @@ func TestDeclarations(t *testing.T) {
 		t.Helper()
 		for _, d := range list {
 			if d.Name == name {
-				if d.Text != text || d.Help == "" {
-					t.Errorf("%+v", d)
+				if d.Text != text {
+					t.Errorf("%s is declared as %q, want %q", name, d.Text, text)
+				}
+				if d.Help == "" {
+					t.Errorf("%s is declared without help, want a description", name)
 				}
 				return
 			}
@@ -43,8 +46,11 @@ func TestDeclarations(t *testing.T) {
 		t.Error("the hooks include messageHook, want only names that a module can export")
 	}
 
-	if got := all.Types["IncomingRequest"].Extends; !slices.Contains(got, "FetchRequest") || len(all.Globals) == 0 {
-		t.Errorf("%v, %d globals", got, len(all.Globals))
+	if got := all.Types["IncomingRequest"].Extends; !slices.Contains(got, "FetchRequest") {
+		t.Errorf("IncomingRequest extends %v, want FetchRequest among them", got)
+	}
+	if len(all.Globals) == 0 {
+		t.Error("no globals are declared, want some")
 	}
 	t.Logf("%d bytes", len(data))
 }

@@ -106,7 +106,7 @@ func (s *incidentShop) traffic(t *testing.T, orders, routineEach int) time.Time 
 		s.clients.Store(id, leave)
 		_, err := harness.Do(ctx, harness.Request{Method: "GET", URL: s.c.Site + path + "?" + id, Header: header})
 		if err != nil && !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("GET %s?%s: %v, want a response or a cancellation", path, id, err)
 		}
 	}
 

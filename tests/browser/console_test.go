@@ -44,7 +44,7 @@ func remove(t *testing.T, c *harness.Caddy, resource string) {
 	t.Helper()
 	a, err := harness.Do(t.Context(), harness.Request{Method: "DELETE", URL: c.Admin + "/dgate/api/v1/" + resource})
 	if err != nil || a.Status/100 != 2 {
-		t.Fatal(a, err)
+		t.Fatalf("DELETE %s = %v, %v, want status 2xx", resource, a, err)
 	}
 }
 
@@ -384,13 +384,13 @@ func consoleManyRoutes(t *testing.T, c *harness.Caddy, p page) {
 		Body:   strings.NewReader(`{"operations": [` + strings.Join(operations, ",") + `]}`),
 	})
 	if err != nil || a.Status != http.StatusOK {
-		t.Fatal(a, err)
+		t.Fatalf("applying 2,000 routes = %v, %v, want status 200", a, err)
 	}
 
 	p.show("#/route")
 	p.see(".head", "2,0")
 	if got := p.run(`String(document.querySelectorAll(".row").length < 60)`); got != "true" {
-		t.Error("all rows are in the page")
+		t.Error("the list of 2,000 routes has 60 or more rows in the page, want fewer")
 	}
 
 	p.do(chromedp.Focus(".rows"), chromedp.KeyEvent(kb.End))

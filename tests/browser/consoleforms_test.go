@@ -111,9 +111,10 @@ func consoleCommands(t *testing.T, c *harness.Caddy, p page) {
 		command := p.run(`document.querySelector("dialog pre").textContent`)
 		p.press("dialog button", "Cancel")
 		p.await(`!document.querySelector("dialog")`)
-		if out, err := c.Command(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil ||
-			get(t, c, path) != "404" {
-			t.Errorf("%s: %v\n%s", command, err, out)
+		if out, err := c.Command(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil {
+			t.Errorf("running %s: %v\n%s", command, err, out)
+		} else if got := get(t, c, path); got != "404" {
+			t.Errorf("GET %s after %s = %s, want 404; the command printed:\n%s", path, command, got, out)
 		}
 	}
 

@@ -28,7 +28,7 @@ func consoleModule(t *testing.T, c *harness.Caddy, p page) {
 	putModule(t, c, p, "typed", "// "+evil+"\nexport const requestHandler = (ctx) => {}")
 	p.await(`[...CSS.highlights.get("code-comment")].join() === ` + quoted("// "+evil))
 	if got := p.run(`String(document.querySelectorAll("main img, main style").length)`); got != "0" {
-		t.Errorf("%s elements were made of code", got)
+		t.Errorf("HTML in the code became %s elements, want 0", got)
 	}
 
 	p.do(chromedp.Focus(".source-text"))
@@ -47,8 +47,11 @@ func consoleModule(t *testing.T, c *harness.Caddy, p page) {
 
 	p.do(chromedp.Focus(".source-text"), chromedp.KeyEvent("s", chromedp.KeyModifiers(chromedp.ModifierCtrl)))
 	p.see(".notice", "is saved")
-	if a, err := harness.Get(c.Site + "/typed"); err != nil || a.Status != http.StatusOK || a.Body != "typed" {
-		t.Error(a, err)
+	switch a, err := harness.Get(c.Site + "/typed"); {
+	case err != nil:
+		t.Errorf("GET /typed after saving: %v", err)
+	case a.Status != http.StatusOK || a.Body != "typed":
+		t.Errorf(`GET /typed after saving = %d %q, want 200 "typed"`, a.Status, a.Body)
 	}
 
 	want(
@@ -88,14 +91,14 @@ func consoleModuleTest(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".answer .place", "4:3requestHandler: ReferenceError: nothing is not defined")
 	got := p.run(`document.activeElement.value.slice(document.activeElement.selectionStart)`)
 	if got != "nothing();\n}" {
-		t.Errorf("the cursor is before %q", got)
+		t.Errorf("clicking the error put the cursor before %q, want it before nothing()", got)
 	}
 
 	p.do(chromedp.KeyEvent("//"), chromedp.KeyEvent("\r", chromedp.KeyModifiers(chromedp.ModifierCtrl)))
 	p.see(".answer .verdict", "200")
 	p.see(".answer-body", evil)
 	if a, err := harness.Get(c.Site + "/tried-out"); err != nil || a.Body != "old" {
-		t.Error(a, err)
+		t.Errorf(`GET /tried-out after the test runs = %v, %v, want the stored module's body "old"`, a, err)
 	}
 
 	// or the page asks whether to leave

@@ -33,9 +33,13 @@ func TestFirstSteps(t *testing.T) {
 		command := p.run(`document.querySelector(".command-line pre").textContent`)
 		err := harness.Await(func() error {
 			out, err := c.Command(p.t.Context(), "sh", "-c", command).CombinedOutput()
-			if err != nil || !strings.Contains(string(out), `"path": "`+path+`"`) {
-				p.t.Fatalf("%s: %v\n%s", command, err, out)
+			if err != nil {
+				p.t.Fatalf("running %s: %v\n%s", command, err, out)
 			}
+			if !strings.Contains(string(out), `"path": "`+path+`"`) {
+				p.t.Fatalf("running %s: want the upstream to echo the path %q, got:\n%s", command, path, out)
+			}
+
 			got := p.run(`document.querySelector(".outcome").textContent`)
 			if !strings.Contains(got, "proxied the request") {
 				return fmt.Errorf("the page says %q", got)
@@ -107,7 +111,7 @@ func TestFirstSteps(t *testing.T) {
 		enter(p, "upstream", upstream)
 		p.see(".plan", "1 service, 2 routes")
 		if got := get(t, c, "route/default/pet"); got != "404" {
-			t.Errorf("the preview has stored %s", got)
+			t.Errorf("GET of the route after the preview = %s, want 404", got)
 		}
 
 		p.press(".plan button", "Import")

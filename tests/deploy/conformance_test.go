@@ -85,8 +85,14 @@ func checkReport(t *testing.T, text string) {
 		t.Logf("%s: core %v, extended %v with %d features",
 			p.Name, p.Core.Statistics, p.Extended.Statistics, len(p.Extended.Features))
 		for _, l := range []level{p.Core, p.Extended} {
-			if l.Result != "success" || l.Statistics["Failed"] > 0 || l.Statistics["Skipped"] > 0 {
-				t.Errorf("%s: the result is %q, with %v", p.Name, l.Result, l.Statistics)
+			if l.Result != "success" {
+				t.Errorf("%s: the result is %q, with %v, want success", p.Name, l.Result, l.Statistics)
+			}
+			if l.Statistics["Failed"] > 0 {
+				t.Errorf("%s: %d tests have failed, want 0", p.Name, l.Statistics["Failed"])
+			}
+			if l.Statistics["Skipped"] > 0 {
+				t.Errorf("%s: %d tests were skipped, want 0", p.Name, l.Statistics["Skipped"])
 			}
 		}
 

@@ -90,7 +90,7 @@ func followGuide(t *testing.T, text string) {
 				cmd.Dir = dir
 				got, err := output(cmd)
 				if !shown && err != nil {
-					t.Fatalf("%v\n%s", err, got)
+					t.Fatalf("running %s: %v, want it to succeed at once\n%s", command, err, got)
 				}
 				if shown && err == nil && !pattern.MatchString(got) {
 					return fmt.Errorf("want %s, got:\n%s", want, got)
@@ -110,8 +110,11 @@ func checkSharedCertificate(t *testing.T, ca *acme.Server, host string, nodes []
 		cert := conn.ConnectionState().PeerCertificates[0]
 		conn.Close()
 		check(t, cert.VerifyHostname(host))
-		if !ca.Issued(cert) || (previous != nil && !cert.Equal(previous)) {
-			t.Errorf("%s serves its own certificate for %s, from %s", node, host, cert.Issuer)
+		if !ca.Issued(cert) {
+			t.Errorf("%s serves a certificate for %s from %s, want one from the test's CA", node, host, cert.Issuer)
+		}
+		if previous != nil && !cert.Equal(previous) {
+			t.Errorf("%s serves its own certificate for %s, want the same as the previous node", node, host)
 		}
 		previous = cert
 	}

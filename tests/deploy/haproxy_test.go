@@ -280,7 +280,7 @@ func (c *haproxyCluster) request(base string, write bool) {
 
 	got, err := harness.Do(c.t.Context(), req)
 	if err != nil || got.Status != http.StatusOK {
-		c.t.Errorf("%s %s: %v, %v", req.Method, req.URL, got, err)
+		c.t.Errorf("%s %s through HAProxy = %v, %v, want status 200", req.Method, req.URL, got, err)
 		return
 	}
 

@@ -107,8 +107,14 @@ func TestMaintainerScripts(t *testing.T) {
 		})
 		_, err := run("sh", strings.Fields(repository+"packaging/scripts/"+c.call)...)
 		calls := readFile(t, log)
-		if err != nil || submatches("(?s)("+c.want+")", calls) == nil || submatches("("+c.unwanted+")", calls) != nil {
-			t.Errorf("%s: want %q and not %q, got error %v and\n%s", c.name, c.want, c.unwanted, err, calls)
+		if err != nil {
+			t.Errorf("%s: the script failed, want success: %v; its calls:\n%s", c.name, err, calls)
+		}
+		if submatches("(?s)("+c.want+")", calls) == nil {
+			t.Errorf("%s: want the script's calls to match %q, got:\n%s", c.name, c.want, calls)
+		}
+		if submatches("("+c.unwanted+")", calls) != nil {
+			t.Errorf("%s: want none of the script's calls to match %q, got:\n%s", c.name, c.unwanted, calls)
 		}
 	}
 }

@@ -93,9 +93,13 @@ func (k *kubernetes) stalledRollout(value string) {
 	eventually(k.t, "the rollout to stall", func() error {
 		ready, err := k.endpoints("kubernetes.io/service-name=dgate")
 		check(k.t, err)
-		if len(ready) != 2 || (ready[0].address != next && ready[1].address != next) {
-			k.t.Fatalf("with %s, these pods get traffic: %v", value, ready)
+		if len(ready) != 2 {
+			k.t.Fatalf("with %s, the pods %v get traffic, want two pods", value, ready)
 		}
+		if ready[0].address != next && ready[1].address != next {
+			k.t.Fatalf("with %s, the pods %v get traffic, want dgate-1 at %s among them", value, ready, next)
+		}
+
 		polls++
 		if polls < 120 {
 			return fmt.Errorf("%d polls", polls)

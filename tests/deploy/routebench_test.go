@@ -158,7 +158,7 @@ func (c contender) measure(routes int) (figures [len(figureNames)]series) {
 
 		for tick := time.Tick(2 * time.Millisecond); c.serves(next) != nil; <-tick {
 			if time.Since(began) > patience {
-				c.t.Fatal(c.serves(next))
+				c.t.Fatalf("%s: want the new route %d served within %v, got %v", c.name, next, patience, c.serves(next))
 			}
 		}
 

@@ -37,8 +37,11 @@ func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 	}
 	var want map[string]any
 	data, err := resource.MarshalUnescaped(resource.SafeNamespace(""))
-	if err != nil || yaml.Unmarshal(data, &want) != nil {
-		t.Fatalf("%s: %v", data, err)
+	if err != nil {
+		t.Fatalf("encoding the safe namespace: %v", err)
+	}
+	if err := yaml.Unmarshal(data, &want); err != nil {
+		t.Fatalf("decoding the safe namespace %s: %v", data, err)
 	}
 
 	for name, text := range files {
@@ -51,8 +54,11 @@ func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 		if err := yaml.Unmarshal([]byte(text), &file); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if file.Project == "" || (len(file.Namespaces) == 0 && file.Edition == 0) {
-			t.Errorf("%s needs a project, and an edition or a namespace", name)
+		if file.Project == "" {
+			t.Errorf("%s names no project, want one", name)
+		}
+		if len(file.Namespaces) == 0 && file.Edition == 0 {
+			t.Errorf("%s has neither an edition nor a namespace, want one of them", name)
 		}
 
 		for _, got := range file.Namespaces {

@@ -67,8 +67,11 @@ func TestGuidesTeachApply(t *testing.T) {
 func TestManualUsesTheSafeDefaults(t *testing.T) {
 	var want map[string]any
 	data, err := resource.MarshalUnescaped(resource.SafeNamespace(""))
-	if err != nil || yaml.Unmarshal(data, &want) != nil {
-		t.Fatalf("%s: %v", data, err)
+	if err != nil {
+		t.Fatalf("encoding the safe namespace: %v", err)
+	}
+	if err := yaml.Unmarshal(data, &want); err != nil {
+		t.Fatalf("decoding the safe namespace %s: %v", data, err)
 	}
 
 	delete(want, "name")
@@ -78,8 +81,10 @@ func TestManualUsesTheSafeDefaults(t *testing.T) {
 		commands, namespaces := creates.FindAllString(text, -1), listedNamespaces(t, page, text, want)
 		hasEdition := strings.Contains(text, "\nedition: 2027") ||
 			filepath.Base(page) == "pipeline.md" // it continues with the project of environments.md
-		if setsUp.MatchString(text) && len(commands)+len(namespaces) == 0 && !hasEdition {
-			t.Errorf("%s creates resources, but has no edition or namespace with the safe defaults", page)
+		if setsUp.MatchString(text) {
+			if len(commands)+len(namespaces) == 0 && !hasEdition {
+				t.Errorf("%s creates resources without the safe defaults, want an edition or a namespace", page)
+			}
 		}
 
 		for _, command := range commands {
@@ -94,7 +99,7 @@ func TestManualUsesTheSafeDefaults(t *testing.T) {
 					continue // the page has its own error format, which needs errors: null
 				}
 				if namespace[field] != value {
-					t.Errorf("%s: a namespace lacks %s: %v", page, field, value)
+					t.Errorf("%s: a namespace has %s: %v, want %v", page, field, namespace[field], value)
 				}
 			}
 		}

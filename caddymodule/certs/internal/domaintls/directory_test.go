@@ -157,25 +157,32 @@ func TestLockedKeys(t *testing.T) {
 		}),
 	)
 	if d.Certificate("a.com") != nil {
-		t.Error("there is a certificate")
+		t.Error("a.com has a certificate while its key is locked, want none")
 	}
 	if _, err := d.Allow("a.com"); !errors.Is(err, domaintls.ErrHasCustomCert) ||
 		!strings.Contains(err.Error(), "locked") {
-		t.Error(err)
+		t.Errorf("Allow(a.com) with a locked key = %v, want ErrHasCustomCert that mentions the lock", err)
 	}
 
 	if _, err := d.Allow("b.com"); err != nil {
-		t.Error(err)
+		t.Errorf("Allow(b.com), which needs no key = %v, want nil", err)
 	}
+
 	domain, _ := d.Domain(resource.Key{Kind: "domain", Namespace: "n-a", Name: "a"})
-	if domain.CustomCertErr == nil || domain.CustomCert == nil || !domain.HasCustomCert {
-		t.Errorf("the domain is %+v", domain)
+	if domain.CustomCertErr == nil {
+		t.Errorf("the domain with a locked key is %+v, want a CustomCertErr", domain)
+	}
+	if domain.CustomCert == nil {
+		t.Errorf("the domain with a locked key is %+v, want it to keep its CustomCert", domain)
+	}
+	if !domain.HasCustomCert {
+		t.Errorf("the domain with a locked key is %+v, want HasCustomCert", domain)
 	}
 
 	k.locked = nil
 	d.Retry()
 	if d.Certificate("a.com") == nil {
-		t.Error("there is still no certificate")
+		t.Error("a.com has no certificate after unlocking and Retry, want its own")
 	}
 }
 

@@ -78,8 +78,11 @@ func TestLimiterOfRegisteredDomains(t *testing.T) {
 		limited, _ := errors.AsType[*domaintls.LimitError](
 			l.CountOrder(domaintls.Order{Name: name, Issuers: issuers}, now),
 		)
-		if got := ""; (limited != nil && limited.Limit != want) || (limited == nil && got != want) {
-			t.Errorf("%s from %s: %v, want %q", name, issuers, limited, want)
+		if limited != nil && limited.Limit != want {
+			t.Errorf("ordering %s from %s hit the limit %q, want %q: %v", name, issuers, limited.Limit, want, limited)
+		}
+		if limited == nil && want != "" {
+			t.Errorf("ordering %s from %s hit no limit, want %q", name, issuers, want)
 		}
 	}
 

@@ -41,12 +41,14 @@ func TestLogRetries(t *testing.T) {
 		}
 
 		r := l.RecordFailure("a", now, domaintls.Failure{Problem: "no", ProblemType: "dns", Version: 1})
-		if _, waits := l.InBackoff("a", r.RetryAt.Add(-time.Second), 1, ""); !waits || !r.RetryAt.After(now) ||
-			r.RetryAt.Sub(now) > 6*time.Hour {
-			t.Errorf("attempt %d is followed by one at %v", i, r.RetryAt)
+		if _, waits := l.InBackoff("a", r.RetryAt.Add(-time.Second), 1, ""); !waits {
+			t.Errorf("attempt %d: InBackoff a second before the retry at %v = false, want true", i, r.RetryAt)
+		}
+		if !r.RetryAt.After(now) || r.RetryAt.Sub(now) > 6*time.Hour {
+			t.Errorf("attempt %d is retried after %v, want a positive delay of at most 6h", i, r.RetryAt.Sub(now))
 		}
 		if _, waits := l.InBackoff("a", now, 2, ""); waits {
-			t.Error("a change of the domain does not let it be tried")
+			t.Errorf("attempt %d: InBackoff after a change of the domain = true, want false", i)
 		}
 
 		budget = min(5, budget+r.RetryAt.Sub(now).Minutes()/12)
@@ -64,12 +66,19 @@ func TestLogSettles(t *testing.T) {
 	l.RecordFailure("a", now, domaintls.Failure{Problem: "no", ProblemType: "dns", Version: 1})
 	l.RecordCertificate("a", &x509.Certificate{NotAfter: now}) // read again
 	if r, _ := l.Get("a"); r.FailedAt.IsZero() {
-		t.Error("the certificate from before ends the failure")
+		t.Error("reading the old certificate again cleared the failure, want it kept")
 	}
 
 	l.RecordCertificate("a", after)
-	if r, _ := l.Get("a"); !r.FailedAt.IsZero() || !r.RetryAt.IsZero() || r.Leaf != after {
-		t.Errorf("the record is %+v", r)
+	r, _ := l.Get("a")
+	if !r.FailedAt.IsZero() {
+		t.Errorf("FailedAt after a new certificate = %v, want zero", r.FailedAt)
+	}
+	if !r.RetryAt.IsZero() {
+		t.Errorf("RetryAt after a new certificate = %v, want zero", r.RetryAt)
+	}
+	if r.Leaf != after {
+		t.Errorf("the record after a new certificate is %+v, want that certificate as its Leaf", r)
 	}
 }
 
@@ -92,12 +101,12 @@ func TestLogLearnsAndReconsiders(t *testing.T) {
 	l.RecordFailure("local", now, domaintls.Failure{Problem: "cannot connect", Version: 1})
 	l.EndLocalBackoffs()
 	if r, waits := l.InBackoff("a", now, 1, ""); !waits || r.Problem != "later" {
-		t.Errorf("the record is %+v", r)
+		t.Errorf("InBackoff after merging two failures = %+v, %t, want the later failure and true", r, waits)
 	}
 
 	for _, name := range []string{"limited", "local"} {
 		if r, waits := l.InBackoff(name, now, 1, ""); waits || !r.FailedAt.IsZero() {
-			t.Errorf("%s: %+v", name, r)
+			t.Errorf("InBackoff(%q) after EndLocalBackoffs = %+v, %t, want no failure and false", name, r, waits)
 		}
 	}
 }
