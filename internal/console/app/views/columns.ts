@@ -6,7 +6,7 @@ import { policyOf, sharesOf, stepsOf } from "../shared/use.ts";
 /** A column of a table of resources. */
 export interface Column {
   label: string;
-  /** Its share of the table's width, as a number of characters. The default is the length of its longest text. */
+  /** Its share of the table's width, as a number of characters. The default fits its texts. */
   width?: number;
   /** The least width in pixels, for figures and badges that would mislead if they were cut off. */
   minWidth?: number;
@@ -52,15 +52,15 @@ const services: Column = {
   text: (route) => joined(sharesOf(route).map((share) => `${share.service ?? ""} ${share.percent}`.trim())),
 };
 
-const protection: Column = {
-  label: "Protection",
+const safetySettings: Column = {
+  label: "Safety settings",
   text: ({ denyByDefault, strictPaths, strictGuards }) => {
     const enabled = [
       denyByDefault && "deny by default",
       strictPaths && "strict paths",
       strictGuards && "strict guards",
     ];
-    return joined(enabled.filter(Boolean)) || "none";
+    return joined(enabled.filter(Boolean));
   },
 };
 
@@ -71,10 +71,10 @@ const plan: Column = {
   text: ({ plan, suspended }) => `${plan ?? ""}${suspended ? " (suspended)" : ""}`,
 };
 const project: Column = { label: "Project", text: (resource) => resource.project ?? "" };
-const changed: Column = { label: "Changed", text: ({ updatedAt }) => (updatedAt ? ago(updatedAt) : "") };
+const changed: Column = { label: "Changed", width: 17, text: ({ updatedAt }) => (updatedAt ? ago(updatedAt) : "") };
 
 const layouts: Record<string, Layout> = {
-  namespace: { summary: protection, details: [policies, "tags", changed] },
+  namespace: { summary: safetySettings, details: [policies, "tags", changed] },
   service: { summary: "urls", details: [policies] },
   module: { details: ["schedule", changed] },
   route: { summary: matches, details: [services, policies] },
@@ -88,7 +88,7 @@ const layouts: Record<string, Layout> = {
 };
 
 /** Longer texts do not widen their column, so that one resource cannot squeeze the other columns. */
-const maxWidth = { summary: 36, other: 24 };
+const maxWidth = { summary: 56, other: 24 };
 
 /** The columns of a list: the name, the summary, those of `status`, the details, and where a resource belongs. */
 export function columnsOf(kind: Kind, all: Resource[], status: Column[]): Column[] {
@@ -110,7 +110,12 @@ export function columnsOf(kind: Kind, all: Resource[], status: Column[]): Column
 }
 
 function widthOf(column: Column, all: Resource[]): number {
-  const longest = all.reduce((length, resource) => Math.max(length, column.text(resource).length), column.label.length);
+  // A text may take two lines, but no word should be broken.
+  let longest = column.label.length;
+  for (const text of all.map(column.text)) {
+    longest = text.split(" ").reduce((most, word) => Math.max(most, word.length), Math.max(longest, text.length / 2));
+  }
+
   const slack = 3; // for short texts of wide letters
   return slack + Math.min(longest, column.subtitle ? maxWidth.summary : maxWidth.other);
 }
