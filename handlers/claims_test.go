@@ -34,9 +34,9 @@ func TestClaimNames(t *testing.T) {
 		r.Header.Set("Authorization", "Bearer "+text)
 		r.Header.Set("X-Claim", "forged")
 		options := map[string]any{
-			"key": inPEM(t, key.Public()), "claims": required, "headers": map[string]string{"X-Claim": claim},
+			"key": publicKeyPEM(t, key.Public()), "claims": required, "headers": map[string]string{"X-Claim": claim},
 		}
-		return through(t, r, "", append([]resource.Step{jwtStep(t, options)}, then...)...).Code, r.Header
+		return serveSteps(t, r, "", append([]resource.Step{jwtStep(t, options)}, then...)...).Code, r.Header
 	}
 
 	tests := map[string]struct {

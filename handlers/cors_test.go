@@ -95,7 +95,7 @@ func TestCORS(t *testing.T) {
 				r.Header.Set(name, value)
 			}
 
-			w := through(t, r, "", resource.Step{Policy: "cors", Options: json.RawMessage(tt.options)})
+			w := serveSteps(t, r, "", resource.Step{Policy: "cors", Options: json.RawMessage(tt.options)})
 			got := []string{w.Result().Status[:3]}
 			for _, name := range []string{
 				"Allow-Credentials", "Allow-Headers", "Allow-Methods", "Allow-Origin", "Expose-Headers", "Max-Age",
@@ -119,7 +119,7 @@ func TestCORS(t *testing.T) {
 func TestCORSOfRefusals(t *testing.T) {
 	r := httptest.NewRequest("GET", "/", nil)
 	r.Header.Set("Origin", "https://a.test")
-	w := through(t, r, "192.0.2.1", resource.Step{Policy: "cors", Options: json.RawMessage(`{"origins": "*"}`)},
+	w := serveSteps(t, r, "192.0.2.1", resource.Step{Policy: "cors", Options: json.RawMessage(`{"origins": "*"}`)},
 		resource.Step{Policy: "ip", Options: json.RawMessage(`{"deny": "192.0.2.1"}`)})
 	if got := w.Result().Header.Get("Access-Control-Allow-Origin"); w.Code != 403 || got != "*" {
 		t.Errorf("got %d, %q", w.Code, got)

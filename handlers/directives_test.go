@@ -62,7 +62,7 @@ func TestDirectiveSteps(t *testing.T) {
 			if err := testPolicies(t).Try("use[0]", step); err != nil {
 				got = "error: " + strings.TrimPrefix(err.Error(), "use[0].caddy is invalid: ")
 			} else {
-				got = through(t, httptest.NewRequest("GET", "/a", nil), "", step).Body.String()
+				got = serveSteps(t, httptest.NewRequest("GET", "/a", nil), "", step).Body.String()
 			}
 
 			if strings.HasPrefix(tt.want, "error") {

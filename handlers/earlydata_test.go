@@ -19,7 +19,7 @@ func TestEarlyDataProvesNoAddress(t *testing.T) {
 		for complete, want := range map[bool]int{true: http.StatusOK, false: http.StatusTooEarly} {
 			r := httptest.NewRequest("PURGE", "https://shop.test/", nil)
 			r.TLS.HandshakeComplete = complete
-			if got := through(t, r, "10.0.0.1", step).Code; got != want {
+			if got := serveSteps(t, r, "10.0.0.1", step).Code; got != want {
 				t.Errorf("%s, handshake complete: %t: got %d, want %d", name, complete, got, want)
 			}
 		}

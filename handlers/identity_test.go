@@ -93,7 +93,7 @@ func TestIdentityHeaders(t *testing.T) {
 }
 
 // A key that the namespace's step has removed still counts for the route's.
-func TestKeyAuthTwice(t *testing.T) {
+func TestRemovedKeyCountsForLaterStep(t *testing.T) {
 	for plan, want := range map[string]int{"gold": 200, "silver": 403} {
 		w := sendThrough(
 			t, `{"key-auth": {}}`, `{"auth": {"any": [{"key-auth": {"plans": "`+plan+`"}}], "optional": true}}`,

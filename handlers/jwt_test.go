@@ -49,7 +49,7 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-func inPEM(t *testing.T, key crypto.PublicKey) string {
+func publicKeyPEM(t *testing.T, key crypto.PublicKey) string {
 	der, err := x509.MarshalPKIXPublicKey(key)
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +99,15 @@ func TestJWT(t *testing.T) {
 		"no token":      {"a.b.c", 401, "it is not a signed JSON Web Token"},
 		"by a stranger": {sign(t, jose.ES256, stranger, "", good(nil)), 401, "not match any of the issuer's keys"},
 		"shared secret": {
-			sign(t, jose.HS256, []byte(inPEM(t, key.Public())), "", good(nil)), 401, "it is not a token signed with",
+			sign(
+				t,
+				jose.HS256,
+				[]byte(publicKeyPEM(t, key.Public())),
+				"",
+				good(nil),
+			),
+			401,
+			"it is not a token signed with",
 		},
 		"over":           {es(map[string]any{"exp": in(-time.Hour)}), 401, "has expired"},
 		"over just now":  {es(map[string]any{"exp": in(-10 * time.Second)}), 200, ""},
@@ -113,7 +121,7 @@ func TestJWT(t *testing.T) {
 	}
 
 	step := jwtStep(t, map[string]any{
-		"issuer": "https://id.test", "audience": "shop", "key": inPEM(t, key.Public()),
+		"issuer": "https://id.test", "audience": "shop", "key": publicKeyPEM(t, key.Public()),
 		"claims":  map[string]string{"scope": "read", "roles": "a"},
 		"headers": map[string]string{"X-User": "sub", "X-Team": "team"},
 	})
@@ -126,7 +134,7 @@ func TestJWT(t *testing.T) {
 				r.Header.Add("Authorization", "bearer "+token)
 			}
 
-			w := through(t, r, "", step)
+			w := serveSteps(t, r, "", step)
 			if got := w.Result().Header.Get("WWW-Authenticate"); w.Code != tt.status ||
 				!strings.Contains(got, tt.want) {
 				t.Errorf("GET = %d with the challenge %q, want %d with %q in it", w.Code, got, tt.status, tt.want)
@@ -164,7 +172,7 @@ func TestJWTSignatures(t *testing.T) {
 			Name:  "session",
 			Value: sign(t, algorithm, key, "", map[string]any{"exp": time.Now().Add(time.Hour).Unix()}),
 		})
-		w := through(t, r, "", jwtStep(t, map[string]any{"key": inPEM(t, key.Public()), "cookie": "session"}))
+		w := serveSteps(t, r, "", jwtStep(t, map[string]any{"key": publicKeyPEM(t, key.Public()), "cookie": "session"}))
 		if w.Code != 200 {
 			t.Errorf("%s: got %d, %s", algorithm, w.Code, w.Result().Header)
 		}
@@ -199,7 +207,12 @@ func TestJWTCookies(t *testing.T) {
 				r.Header.Set("Authorization", tt.authorization)
 			}
 
-			w := through(t, r, "", jwtStep(t, map[string]any{"key": inPEM(t, key.Public()), "cookie": "session"}))
+			w := serveSteps(
+				t,
+				r,
+				"",
+				jwtStep(t, map[string]any{"key": publicKeyPEM(t, key.Public()), "cookie": "session"}),
+			)
 			if w.Code != tt.status {
 				t.Fatalf("got %d, want %d", w.Code, tt.status)
 			}
@@ -215,7 +228,7 @@ func TestJWTSecret(t *testing.T) {
 	secret, key := strings.Repeat("s", 48), newKey(t)
 	claims := map[string]any{"sub": "ada", "exp": time.Now().Add(time.Hour).Unix()}
 	p := testPolicies(t)
-	secrets := testSecrets{"good": secret, "short": "it is short", "empty": "", "public": inPEM(t, key.Public())}
+	secrets := testSecrets{"good": secret, "short": "it is short", "empty": "", "public": publicKeyPEM(t, key.Public())}
 	p.env.Secrets = secrets
 
 	tests := map[string]struct {
@@ -232,7 +245,7 @@ func TestJWTSecret(t *testing.T) {
 		"no secret":          {"missing", sign(t, jose.HS256, []byte(secret), "", claims), 503},
 		"a short one":        {"short", sign(t, jose.HS256, []byte(secret), "", claims), 503},
 		"an empty one":       {"empty", sign(t, jose.HS256, []byte(secret), "", claims), 503},
-		"what all can read":  {"public", sign(t, jose.HS256, []byte(inPEM(t, key.Public())), "", claims), 503},
+		"what all can read":  {"public", sign(t, jose.HS256, []byte(publicKeyPEM(t, key.Public())), "", claims), 503},
 	}
 
 	for name, tt := range tests {
@@ -265,7 +278,7 @@ func TestJWTSecret(t *testing.T) {
 // A site can have the key in a file, which a resource cannot read.
 func TestJWTKeyFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "jwt.pem")
-	if err := os.WriteFile(file, []byte("\ufeff"+inPEM(t, newKey(t).Public())), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("\ufeff"+publicKeyPEM(t, newKey(t).Public())), 0o600); err != nil {
 		t.Fatal(err)
 	}
 

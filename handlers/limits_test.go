@@ -241,9 +241,9 @@ func (c *limitCluster) run(crowded bool) {
 		node := c.random.IntN(len(c.nodes))
 		switch choice := c.random.IntN(100); {
 		case crowded && step == 60:
-			c.crowd()
+			c.fillWithCounters()
 		case choice < 5:
-			c.parallel(c.request(node))
+			c.sendConcurrently(c.request(node))
 
 		case choice < 50:
 			r := c.request(node)
@@ -272,9 +272,9 @@ func (c *limitCluster) run(crowded bool) {
 		case choice < 91:
 			c.awaitSave()
 		default:
-			c.settle()
+			c.awaitCountExchange()
 			spans := []time.Duration{0, 20 * time.Second, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour}
-			c.skip(time.Duration(c.random.Float64() * 1.5 * float64(spans[c.random.IntN(len(spans))])))
+			c.advanceClock(time.Duration(c.random.Float64() * 1.5 * float64(spans[c.random.IntN(len(spans))])))
 		}
 
 		synctest.Wait()
@@ -305,8 +305,8 @@ func (c *limitCluster) send(r modelRequest) time.Duration {
 	return wait
 }
 
-// parallel sends copies of a request that are in flight together. Reservations alone must reject none.
-func (c *limitCluster) parallel(r modelRequest) {
+// sendConcurrently sends copies of a request that are in flight together. Reservations alone must reject none.
+func (c *limitCluster) sendConcurrently(r modelRequest) {
 	checks := c.table.checks(r)
 	if slices.ContainsFunc(checks, func(check modelCheck) bool { return !check.tokens }) {
 		return // a limit of requests also counts those that wait, until they are rejected
@@ -342,11 +342,11 @@ func (c *limitCluster) parallel(r modelRequest) {
 
 // retry sends requests until one is rejected, and repeats that one at its Retry-After.
 func (c *limitCluster) retry(r modelRequest) {
-	c.settle()
+	c.awaitCountExchange()
 	for range 40 {
 		if wait := c.send(r); wait > 0 {
-			c.settle()
-			c.skip(wait - settling)
+			c.awaitCountExchange()
+			c.advanceClock(wait - settling)
 			if c.send(r) > 0 {
 				c.check(errors.New("rejected at Retry-After"))
 			}
@@ -355,14 +355,14 @@ func (c *limitCluster) retry(r modelRequest) {
 	}
 }
 
-// skip advances the clock without running the timers of the nodes.
-func (c *limitCluster) skip(d time.Duration) { clock.Set(clock.Now().Add(max(d, 0))) }
+// advanceClock advances the clock without running the timers of the nodes.
+func (c *limitCluster) advanceClock(d time.Duration) { clock.Set(clock.Now().Add(max(d, 0))) }
 
 // settling covers a retry of a failed message, a greeting and the snapshot that answers it.
 const settling = 2500 * time.Millisecond
 
-// settle waits until connected nodes have exchanged their counts.
-func (c *limitCluster) settle() {
+// awaitCountExchange waits until connected nodes have exchanged their counts.
+func (c *limitCluster) awaitCountExchange() {
 	time.Sleep(settling)
 	synctest.Wait()
 	for a := range c.model.all {
@@ -385,7 +385,7 @@ func (c *limitCluster) settle() {
 }
 
 func (c *limitCluster) awaitSave() {
-	c.settle()
+	c.awaitCountExchange()
 	time.Sleep(time.Minute)
 	for a := range c.model.all {
 		a.saved = a.known
@@ -412,8 +412,8 @@ func (c *limitCluster) restart(node int, kill bool) {
 	c.start(node)
 }
 
-// crowd fills a single node with counters that have a short window.
-func (c *limitCluster) crowd() {
+// fillWithCounters fills a single node with counters that have a short window.
+func (c *limitCluster) fillWithCounters() {
 	c.note("crowd")
 	for i := range 300_000 {
 		c.nodes[0].limiter.Load().Take(

@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-func TestOrders(t *testing.T) {
+func TestWarningsAboutStepOrder(t *testing.T) {
 	tests := map[string]string{
 		`{"cors":{}},{"jwt":{}},{"rate-limit":{"plans":{"gold":9}}},{"cache":{}}`: "",
 		`{"rate-limit":{}},{"key-auth":{}}`:                                       "",

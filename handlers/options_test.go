@@ -121,19 +121,19 @@ func TestOptionSpellings(t *testing.T) {
 	for version, want := range map[string]int{"2": 200, "3": 400} {
 		r := httptest.NewRequest("GET", "/", nil)
 		r.Header.Set("X-Version", version)
-		if got := through(t, r, "", schema).Code; got != want {
+		if got := serveSteps(t, r, "", schema).Code; got != want {
 			t.Errorf("version %s: got %d", version, got)
 		}
 	}
 
 	step := stepOf(`cors {"origins":"*","methods":"put"}`)
 	r := httptest.NewRequest("OPTIONS", "/", nil)
-	if got := through(t, r, "", step).Header(); got.Get("Access-Control-Allow-Origin") != "*" {
+	if got := serveSteps(t, r, "", step).Header(); got.Get("Access-Control-Allow-Origin") != "*" {
 		t.Errorf("without Origin: %v", got)
 	}
 
 	r.Header = http.Header{"Origin": {"https://a.test"}, "Access-Control-Request-Method": {"PUT"}}
-	if got := through(t, r, "", step).Header(); got.Get("Access-Control-Allow-Methods") != "put, PUT" {
+	if got := serveSteps(t, r, "", step).Header(); got.Get("Access-Control-Allow-Methods") != "put, PUT" {
 		t.Errorf("preflight: %v", got)
 	}
 }

@@ -31,9 +31,9 @@ func testPolicies(t *testing.T) *Policies {
 	return NewPolicies(ctx, nil, nil, nil)
 }
 
-// through sends a request through policies, given as JSON by name, and returns what the client gets. The
+// serveSteps sends a request through policies, given as JSON by name, and returns what the client gets. The
 // last one answers with the headers that the request has then.
-func through(t *testing.T, r *http.Request, client string, steps ...resource.Step) *httptest.ResponseRecorder {
+func serveSteps(t *testing.T, r *http.Request, client string, steps ...resource.Step) *httptest.ResponseRecorder {
 	t.Helper()
 	p := testPolicies(t)
 	chain := &gateway.Chain{Key: sha256.Sum256([]byte(t.Name())), Steps: steps, IDs: make([]string, len(steps))}
@@ -310,7 +310,7 @@ func TestIP(t *testing.T) {
 	}
 
 	for _, tt := range tests {
-		w := through(t, httptest.NewRequest("GET", "/", nil), tt.client, resource.Step{
+		w := serveSteps(t, httptest.NewRequest("GET", "/", nil), tt.client, resource.Step{
 			Policy: "ip", Options: json.RawMessage(tt.options),
 		})
 		if w.Code != tt.want {
@@ -321,7 +321,7 @@ func TestIP(t *testing.T) {
 
 // A token without a signature is none, however it says so.
 func TestUnsignedTokens(t *testing.T) {
-	step := jwtStep(t, map[string]any{"key": inPEM(t, newKey(t).Public())})
+	step := jwtStep(t, map[string]any{"key": publicKeyPEM(t, newKey(t).Public())})
 	for _, algorithm := range []string{"none", "None", "NONE", ""} {
 		for _, signature := range []string{"", "AAAA"} {
 			part := base64.RawURLEncoding.EncodeToString
@@ -331,7 +331,7 @@ func TestUnsignedTokens(t *testing.T) {
 				"Bearer "+part([]byte(`{"alg":"`+algorithm+`"}`))+"."+part([]byte(`{"sub":"ada","exp":4102444800}`))+
 					"."+signature,
 			)
-			if w := through(t, r, "", step); w.Code != http.StatusUnauthorized {
+			if w := serveSteps(t, r, "", step); w.Code != http.StatusUnauthorized {
 				t.Errorf("algorithm %q, signature %q: got %d", algorithm, signature, w.Code)
 			}
 		}

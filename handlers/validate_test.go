@@ -78,14 +78,14 @@ func TestValidate(t *testing.T) {
 				r.Header.Set("Content-Type", tt.media)
 			}
 			r.Header.Set("X-Client", "app")
-			w := through(t, r, "", resource.Step{Policy: "validate", Options: json.RawMessage(options)})
+			w := serveSteps(t, r, "", resource.Step{Policy: "validate", Options: json.RawMessage(options)})
 			if w.Code != tt.status || !strings.Contains(w.Body.String(), tt.want) {
 				t.Errorf("got %d, %s\nwant %d, %s", w.Code, w.Body, tt.status, tt.want)
 			}
 		})
 	}
 
-	w := through(t, httptest.NewRequest("GET", "/", nil), "", resource.Step{
+	w := serveSteps(t, httptest.NewRequest("GET", "/", nil), "", resource.Step{
 		Policy: "validate", Options: json.RawMessage(options),
 	})
 	if w.Code != 400 {
@@ -103,7 +103,7 @@ func TestValidate(t *testing.T) {
 func TestValidateKeepsBody(t *testing.T) {
 	r := httptest.NewRequest("POST", "/", strings.NewReader(`{"a": 1}`))
 	r.Header.Set("Content-Type", "application/json")
-	if w := through(t, r, "", resource.Step{Policy: "validate", Options: []byte(`{"body": true}`)}); w.Code != 200 {
+	if w := serveSteps(t, r, "", resource.Step{Policy: "validate", Options: []byte(`{"body": true}`)}); w.Code != 200 {
 		t.Fatalf("POST with a valid body = %d %s, want 200", w.Code, w.Body)
 	}
 

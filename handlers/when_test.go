@@ -55,7 +55,7 @@ func TestWhen(t *testing.T) {
 				}
 				return
 			}
-			w := through(t, httptest.NewRequest("POST", "/admin/a?b", nil), "192.0.2.1", step)
+			w := serveSteps(t, httptest.NewRequest("POST", "/admin/a?b", nil), "192.0.2.1", step)
 			if w.Code != tt.status {
 				t.Errorf("got %d, want %d", w.Code, tt.status)
 			}
@@ -69,7 +69,7 @@ func TestWhenBrackets(t *testing.T) {
 		"a[]=x": 403, "b=1;a[]=x": 403, "a%5B0%5D=x": 403, "[a]=x": 403, "a=y&a[]=x": 403, "a[]=y": 200, "ab[]=x": 200,
 		"b[a]=x": 200, "[]=x&]": 200,
 	} {
-		if w := through(t, httptest.NewRequest("GET", "/?"+query, nil), "192.0.2.1", step); w.Code != want {
+		if w := serveSteps(t, httptest.NewRequest("GET", "/?"+query, nil), "192.0.2.1", step); w.Code != want {
 			t.Errorf("%s: got %d, want %d", query, w.Code, want)
 		}
 	}
@@ -95,7 +95,7 @@ func TestWhenCombinationsAndEscapes(t *testing.T) {
 		for target, want := range targets {
 			r := httptest.NewRequest("GET", target, nil)
 			r.Header["Cookie"], r.Header["H"] = []string{"c=x; c=y"}, []string{"y", "x"}
-			if w := through(t, r, "192.0.2.1", resource.Step{
+			if w := serveSteps(t, r, "192.0.2.1", resource.Step{
 				Policy: "ip", Options: json.RawMessage(`{"deny": "192.0.2.1"}`), When: when,
 			}); w.Code != want {
 				t.Errorf("%s with %s: got %d, want %d", when, target, w.Code, want)
@@ -119,7 +119,7 @@ func TestWhenValues(t *testing.T) {
 		for cookie, want := range cookies {
 			r := httptest.NewRequest("GET", "http://example.com:81/", nil)
 			r.Header.Set("Cookie", cookie)
-			if w := through(t, r, "192.0.2.1", resource.Step{
+			if w := serveSteps(t, r, "192.0.2.1", resource.Step{
 				Policy: "ip", Options: json.RawMessage(`{"deny": "192.0.2.1"}`), When: when,
 			}); w.Code != want {
 				t.Errorf("%s with %.30s: got %d, want %d", when, cookie, w.Code, want)
@@ -153,7 +153,7 @@ func TestWhenWebSocket(t *testing.T) {
 		r := httptest.NewRequest("CONNECT", "/chat", nil)
 		r.Proto, r.ProtoMajor, r.URL.Path = "websocket", 3, "/chat"
 		step := resource.Step{Policy: "ip", Options: json.RawMessage(`{"deny": "192.0.2.1"}`), When: when}
-		if w := through(t, r, "192.0.2.1", step); w.Code != 403 {
+		if w := serveSteps(t, r, "192.0.2.1", step); w.Code != 403 {
 			t.Errorf("%s: got %d", when, w.Code)
 		}
 	}

@@ -11,11 +11,11 @@ import (
 
 func TestPluginKeepsItsName(t *testing.T) {
 	for _, name := range []string{policyinfo.Authenticate, "concurrency", "grpc-web", "headers", "redirect", "websocket"} {
-		t.Run(name, func(t *testing.T) { pluginKeeps(t, name) })
+		t.Run(name, func(t *testing.T) { checkPluginKeepsName(t, name) })
 	}
 }
 
-func pluginKeeps(t *testing.T, name string) {
+func checkPluginKeepsName(t *testing.T, name string) {
 	before := maps.Clone(registry)
 	t.Cleanup(func() { registry = before })
 	plugin := Spec{Name: name, Help: "plugin", New: func(*Env) Handler { return new(namesake) }}

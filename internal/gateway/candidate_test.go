@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-func aRoute(name, path string) change.Change {
+func routeChange(name, path string) change.Change {
 	return change.Change{
 		Object: &resource.Route{
 			Name: name, Namespace: "default", Service: "s", Paths: []string{path}, Methods: []string{"GET"},
@@ -21,15 +21,17 @@ func aRoute(name, path string) change.Change {
 	}
 }
 
-// TestTrial: the table of a candidate has all that is live, as the same objects, but for what the candidate changes.
-func TestTrial(t *testing.T) {
-	g, w := following(t, 3)
+// The table of a candidate has all that is live, as the same objects, but for what the candidate changes.
+func TestCandidateTableSharesUnchangedRoutes(t *testing.T) {
+	g, w := newFollowingGateway(t, 3)
 	if len(g.Table().Candidates()) > 0 {
 		t.Fatal("a new gateway has a candidate, want none")
 	}
 
 	c := &candidate.Record{Mode: candidate.Canary}
-	if _, err := w.StartCandidate(t.Context(), c, aRoute("r1", "/changed"), aRoute("new", "/new")); err != nil {
+	if _, err := w.StartCandidate(
+		t.Context(), c, routeChange("r1", "/changed"), routeChange("new", "/new"),
+	); err != nil {
 		t.Fatal(err)
 	}
 	plans := func(name string) (live, tried *Route) {
@@ -41,7 +43,7 @@ func TestTrial(t *testing.T) {
 		return table.Namespaces["default"].Routes[name], table.Candidate(c.ID).table.Namespaces["default"].Routes[name]
 	}
 
-	if _, err := w.Apply(t.Context(), aRoute("r2", "/later")); err != nil {
+	if _, err := w.Apply(t.Context(), routeChange("r2", "/later")); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"r0", "r2"} {
@@ -68,7 +70,7 @@ func TestTrial(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	g.Configure(Options{Logger: zap.New(core)})
 	for _, path := range []string{"/other", "/another"} {
-		if _, err := w.Apply(t.Context(), aRoute("r1", path)); err != nil {
+		if _, err := w.Apply(t.Context(), routeChange("r1", path)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -98,11 +100,11 @@ func TestTrial(t *testing.T) {
 	}
 }
 
-// TestTrialEnds: a rehearsal ends by itself, without a change.
-func TestTrialEnds(t *testing.T) {
-	g, w := following(t, 1)
+// A rehearsal ends by itself, without a change.
+func TestRehearsalEndsByItself(t *testing.T) {
+	g, w := newFollowingGateway(t, 1)
 	c := &candidate.Record{Mode: candidate.Rehearsal, Ends: time.Now().Add(20 * time.Millisecond)}
-	if _, err := w.StartCandidate(t.Context(), c, aRoute("r0", "/changed")); err != nil {
+	if _, err := w.StartCandidate(t.Context(), c, routeChange("r0", "/changed")); err != nil {
 		t.Fatal(err)
 	}
 
@@ -119,10 +121,10 @@ func TestTrialEnds(t *testing.T) {
 
 // A candidate that has lost a resource does not resume when that comes back.
 func TestBrokenCandidateStaysBroken(t *testing.T) {
-	g, w := following(t, 1)
+	g, w := newFollowingGateway(t, 1)
 	service, route := &resource.Service{
 		Name: "new", Namespace: "default", URLs: []string{"http://a"},
-	}, aRoute("r0", "/r0")
+	}, routeChange("r0", "/r0")
 
 	route.Object.(*resource.Route).Service = service.Name
 	if _, err := w.Apply(t.Context(), change.Change{Object: service}); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // Which namespace has a host: the rules P-2 to P-6 of the original DGate, and what was mended.
-func TestNamespaces(t *testing.T) {
+func TestHostSelectsNamespace(t *testing.T) {
 	remove := func(kind, name string) change.Change {
 		return change.Change{Key: resource.MustKind(kind).Key(resource.DefaultNamespace, name)}
 	}
@@ -172,7 +172,7 @@ func TestNamespaces(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			g, w := following(t, 0)
+			g, w := newFollowingGateway(t, 0)
 			gatewaytest.Apply(t, w, gatewaytest.InNamespaces("default")...)
 			gatewaytest.Apply(
 				t, w, change.Change{Key: resource.MustKind("collection").Key("default", "c")}, remove("service", "s"),
@@ -184,15 +184,15 @@ func TestNamespaces(t *testing.T) {
 			g.Configure(tt.options)
 			r := gatewaytest.Request(t, "GET", "/")
 			r.Host = tt.host
-			if got := outcome(g.MatchIn(g.Table(), "", r)); got != tt.want {
+			if got := namespaceOrStatus(g.MatchIn(g.Table(), "", r)); got != tt.want {
 				t.Errorf("%s goes to %s, want %s", tt.host, got, tt.want)
 			}
 		})
 	}
 }
 
-// outcome is the namespace of a match, or the status of the error.
-func outcome(m Match, err error) string {
+// namespaceOrStatus is the namespace of a match, or the status of the error.
+func namespaceOrStatus(m Match, err error) string {
 	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		return fmt.Sprint(se.Status)
 	}
@@ -201,7 +201,7 @@ func outcome(m Match, err error) string {
 
 // A fixed namespace asks neither for domains nor whether the host is allowed.
 func TestFixedNamespace(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.InNamespaces("default", "n1")...)
 	gatewaytest.Apply(t, w, gatewaytest.Domain("n1", "d", 0, "*"))
 	g.Configure(Options{
@@ -210,7 +210,7 @@ func TestFixedNamespace(t *testing.T) {
 
 	r := gatewaytest.Request(t, "GET", "/")
 	for namespace, want := range map[string]string{"default": "default", "n1": "n1", "n2": "404"} {
-		if got := outcome(g.MatchIn(g.Table(), namespace, r)); got != want {
+		if got := namespaceOrStatus(g.MatchIn(g.Table(), namespace, r)); got != want {
 			t.Errorf("namespace %s: %s, want %s", namespace, got, want)
 		}
 	}
@@ -218,18 +218,18 @@ func TestFixedNamespace(t *testing.T) {
 
 // A domain moves hosts and compiles nothing.
 func TestDomainsDoNotCompile(t *testing.T) {
-	g, w := following(t, 1)
+	g, w := newFollowingGateway(t, 1)
 	before := g.Table().Namespaces["default"]
 	gatewaytest.Apply(t, w, gatewaytest.InNamespaces("n1")...)
 	gatewaytest.Apply(t, w, gatewaytest.Domain("n1", "d", 0, "a.com"))
 	r := gatewaytest.Request(t, "GET", "/")
 	r.Host = "a.com"
-	if got := outcome(g.MatchIn(g.Table(), "", r)); got != "n1" {
+	if got := namespaceOrStatus(g.MatchIn(g.Table(), "", r)); got != "n1" {
 		t.Errorf("a new domain leads to %s", got)
 	}
 
 	gatewaytest.Apply(t, w, gatewaytest.Domain("n1", "d", 0, "b.com"))
-	if got := outcome(g.MatchIn(g.Table(), "", r)); got != "404" {
+	if got := namespaceOrStatus(g.MatchIn(g.Table(), "", r)); got != "404" {
 		t.Errorf("a domain that has lost its host leads to %s", got)
 	}
 	if _, err := w.Delete(t.Context(), resource.MustKind("domain").Key("n1", "d"), state.Condition{}); err != nil {
@@ -247,7 +247,7 @@ func TestDomainsDoNotCompile(t *testing.T) {
 func BenchmarkMatch(b *testing.B) {
 	for _, n := range []int{1, 10_000} {
 		b.Run(fmt.Sprintf("%d domains", n), func(b *testing.B) {
-			g, w := following(b, 1)
+			g, w := newFollowingGateway(b, 1)
 			gatewaytest.Apply(b, w, manyDomains(n)...)
 			r := gatewaytest.Request(b, "GET", "/r0")
 			r.Host = fmt.Sprintf("www.tenant%d.example.com:8080", n-1)
@@ -265,7 +265,7 @@ func BenchmarkMatch(b *testing.B) {
 func BenchmarkPutDomain(b *testing.B) {
 	for _, n := range []int{1, 10_000} {
 		b.Run(fmt.Sprintf("%d domains", n), func(b *testing.B) {
-			_, w := following(b, 1)
+			_, w := newFollowingGateway(b, 1)
 			gatewaytest.Apply(b, w, manyDomains(n)...)
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {

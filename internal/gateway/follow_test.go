@@ -20,8 +20,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
-// following returns a gateway that follows a store with so many routes in the default namespace.
-func following(tb testing.TB, routes int) (*Gateway, *change.Writer) {
+// newFollowingGateway returns a gateway that follows a store with so many routes in the default namespace.
+func newFollowingGateway(tb testing.TB, routes int) (*Gateway, *change.Writer) {
 	tb.Helper()
 	return follow(tb, gatewaytest.Store(tb, routes))
 }
@@ -63,7 +63,7 @@ func (c *counted) Keep([]*Chain) { c.kept.Add(1) }
 
 // A document moves the index of the table and nothing else.
 func TestDocumentsDoNotCompile(t *testing.T) {
-	g, w := following(t, 1)
+	g, w := newFollowingGateway(t, 1)
 	policies := new(counted)
 	g.Configure(Options{Logger: zap.NewNop(), Policies: policies})
 	before, kept := g.Table().Namespaces["default"], policies.kept.Load()
@@ -103,8 +103,8 @@ func TestDocumentsDoNotCompile(t *testing.T) {
 }
 
 // Whoever has made a change is served by it, whatever others change at the same time.
-func TestChangesAtOnce(t *testing.T) {
-	g, w := following(t, 1)
+func TestConcurrentWritersSeeTheirChanges(t *testing.T) {
+	g, w := newFollowingGateway(t, 1)
 	var writers sync.WaitGroup
 	for writer := range 4 {
 		writers.Go(func() {
@@ -153,7 +153,7 @@ func TestChangesAtOnce(t *testing.T) {
 func BenchmarkPutDocument(b *testing.B) {
 	for _, routes := range []int{1, 5000} {
 		b.Run(fmt.Sprintf("%d routes", routes), func(b *testing.B) {
-			_, w := following(b, routes)
+			_, w := newFollowingGateway(b, routes)
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				putDocument(b, w, i)

@@ -15,7 +15,7 @@ import (
 // BenchmarkUpdateInstances replaces one instance among 5,000 routes, each with its own service, and waits until the
 // gateway uses it. The store has no Raft log.
 func BenchmarkUpdateInstances(b *testing.B) {
-	g, w := following(b, 0)
+	g, w := newFollowingGateway(b, 0)
 	g.Configure(Options{Logger: zap.NewNop(), DiscoverUpstreams: true})
 	var changes []change.Change
 	for i := range 5000 {

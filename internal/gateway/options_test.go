@@ -13,7 +13,7 @@ import (
 
 // A module does not run with options that its schema does not allow, even if they are stored.
 func TestStoredOptionsAreChecked(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	module := &resource.Module{Name: "m", Namespace: "default", Type: resource.TypeScript, Payload: []byte(`
 		export const options = { properties: { level: { enum: ["full"] }, depth: { default: 3 } } };
 		export const requestHandler = (ctx) => ctx.json(ctx.options);`)}

@@ -114,9 +114,9 @@ func BenchmarkScale(b *testing.B) {
 				}
 			})
 
-			before := heap()
+			before := heapInUse()
 			g, w := follow(b, store)
-			each := float64(heap()-before) / scaleRoutes
+			each := float64(heapInUse()-before) / scaleRoutes
 			b.Run("match", func(b *testing.B) {
 				requests := make([]*http.Request, 1000)
 				for i := range requests {
@@ -144,8 +144,8 @@ func BenchmarkScale(b *testing.B) {
 	}
 }
 
-// TestScale: a match allocates next to nothing, and a route takes less than 4 KiB.
-func TestScale(t *testing.T) {
+// A match allocates next to nothing, and a route takes less than 4 KiB.
+func TestLargeTableNeedsLittleMemory(t *testing.T) {
 	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("it stores 10,000 routes")
@@ -153,9 +153,9 @@ func TestScale(t *testing.T) {
 
 	for _, l := range []layout{layouts[0], layouts[2], layouts[4]} {
 		store := l.store(t)
-		before := heap()
+		before := heapInUse()
 		g, _ := follow(t, store)
-		if each := (heap() - before) / scaleRoutes; each > 4<<10 {
+		if each := (heapInUse() - before) / scaleRoutes; each > 4<<10 {
 			t.Errorf("%s: %d bytes for each route", l.name, each)
 		}
 
@@ -170,8 +170,8 @@ func TestScale(t *testing.T) {
 	}
 }
 
-// heap is what is in use, in bytes.
-func heap() uint64 {
+// heapInUse is what is in use, in bytes.
+func heapInUse() uint64 {
 	runtime.GC()
 	runtime.GC()
 	var m runtime.MemStats

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// TestAnswers: nothing is lost when requests end at the same time.
-func TestAnswers(t *testing.T) {
+// Nothing is lost when requests end at the same time.
+func TestRouteStatsCountConcurrentResponses(t *testing.T) {
 	const each = 200
 	var (
 		s  RouteStats

@@ -17,7 +17,7 @@ import (
 func BenchmarkScriptSteps(b *testing.B) {
 	for _, steps := range []int{0, 1, 2, 4} {
 		b.Run(fmt.Sprint(steps), func(b *testing.B) {
-			g, w := following(b, 0)
+			g, w := newFollowingGateway(b, 0)
 			var changes []change.Change
 			var use []string
 			for i := range steps {
@@ -50,7 +50,7 @@ func BenchmarkScriptSteps(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				if err := through(m, httptest.NewRecorder(), r, new(Trace), 0); err != nil {
+				if err := serveScriptSteps(m, httptest.NewRecorder(), r, new(Trace), 0); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -58,11 +58,11 @@ func BenchmarkScriptSteps(b *testing.B) {
 	}
 }
 
-// through runs the modules of a match from one on.
-func through(m Match, w http.ResponseWriter, r *http.Request, trace *Trace, i int) error {
+// serveScriptSteps runs the modules of a match from one on.
+func serveScriptSteps(m Match, w http.ResponseWriter, r *http.Request, trace *Trace, i int) error {
 	if scripts := m.Chain().ScriptSteps(); i < len(scripts) {
 		return scripts[i].Serve(w, r, m.HookInfo("", trace), nil, func(w http.ResponseWriter, r *http.Request) error {
-			return through(m, w, r, trace, i+1)
+			return serveScriptSteps(m, w, r, trace, i+1)
 		})
 	}
 	return nil

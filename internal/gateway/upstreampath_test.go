@@ -248,7 +248,7 @@ func TestRewriteKeepsBytes(t *testing.T) {
 
 // The guards and literalPaths of a service count for its routes, also after only the service has changed.
 func TestServiceAffectsMatching(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("service t; route open * /* >s; route admin * /admin/* >t")...)
 	literal := change.Change{
 		Object: &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}, LiteralPaths: true},

@@ -56,9 +56,9 @@ func newAuth(t *testing.T, format string, args ...any) *Auth {
 	return a
 }
 
-// outcome returns the user and the headers of an admitted request, or the status and challenges of a rejected one,
+// authOutcome returns the user and the headers of an admitted request, or the status and challenges of a rejected one,
 // which must be unchanged.
-func outcome(t *testing.T, a *Auth, headers ...string) string {
+func authOutcome(t *testing.T, a *Auth, headers ...string) string {
 	t.Helper()
 	r, repl := preparedRequest()
 	for _, header := range headers {
@@ -150,7 +150,7 @@ func TestAuth(t *testing.T) {
 		"cannot verify, guest": {broken, nil, "user="},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := outcome(t, newAuth(t, "{%s}", tt.options), tt.headers...); got != tt.want {
+			if got := authOutcome(t, newAuth(t, "{%s}", tt.options), tt.headers...); got != tt.want {
 				t.Errorf("got  %s\nwant %s", got, tt.want)
 			}
 		})
@@ -177,7 +177,7 @@ func TestAuthIssuers(t *testing.T) {
 	for id, want := range map[*openid.Provider]string{
 		entra: "X-Entra: ada", private: "X-Private: ada", down: "503 []", other: "401 [Bearer error",
 	} {
-		if got := outcome(t, a, "Authorization: Bearer "+id.Token("")); !strings.Contains(got, want) ||
+		if got := authOutcome(t, a, "Authorization: Bearer "+id.Token("")); !strings.Contains(got, want) ||
 			strings.Contains(got, "X-Other") {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -243,7 +243,7 @@ func TestKeyIsRechecked(t *testing.T) {
 			}
 			return "bob"
 		})
-		if got := outcome(t, a, "X-Api-Key: other"); got != "user=bob" {
+		if got := authOutcome(t, a, "X-Api-Key: other"); got != "user=bob" {
 			t.Fatalf("a request before the key changes owners = %q, want user=bob", got)
 		}
 

@@ -47,7 +47,7 @@ func TestKeyBesideBearerToken(t *testing.T) {
 	} {
 		a := newAuth(t, `{"any": [%s]}`, tt.methods)
 		a.env.Consumers = keys
-		if got := outcome(t, a, "X-Api-Key: "+tt.key, header+tt.token); got != tt.want {
+		if got := authOutcome(t, a, "X-Api-Key: "+tt.key, header+tt.token); got != tt.want {
 			t.Errorf("%+v: got %s", tt, got)
 		}
 	}

@@ -125,8 +125,8 @@ func (b browser) get(accept, url string) (int, string) {
 
 const html, data = "text/html,*/*", "application/json"
 
-// back opens a page and logs in there, and returns where the provider sends the browser back to.
-func (b browser) back(url string) string {
+// loginCallbackURL opens a page and logs in there, and returns where the provider sends the browser back to.
+func (b browser) loginCallbackURL(url string) string {
 	b.t.Helper()
 	_, to := b.get(html, url)
 	_, back := b.get(html, to)
@@ -144,8 +144,8 @@ func (b browser) want(accept, url string, status int, text string) {
 	}
 }
 
-// digits are n characters that cannot be compressed to less than half.
-func digits(n int) string {
+// randomHex returns n characters that cannot be compressed to less than half.
+func randomHex(n int) string {
 	data := make([]byte, n/2)
 	_, _ = rand.Read(data)
 	return hex.EncodeToString(data)
@@ -153,7 +153,7 @@ func digits(n int) string {
 
 func TestOIDC(t *testing.T) {
 	id := openid.New(t)
-	id.Padding = digits(8000) // takes several cookies
+	id.Padding = randomHex(8000) // takes several cookies
 	s := newShop(t, id.URL, `, "logged_out": "/bye"`)
 	b := newBrowser(t)
 	at, err := url.Parse(s.URL)
@@ -165,7 +165,7 @@ func TestOIDC(t *testing.T) {
 	b.want(data, s.URL, 401, "the request has no valid session")
 
 	// Two tabs, the first of which is done last. A path that looks like another host stays here.
-	first, second := b.back(s.URL+"//evil.test/?a=b"), b.back(s.URL+"/2")
+	first, second := b.loginCallbackURL(s.URL+"//evil.test/?a=b"), b.loginCallbackURL(s.URL+"/2")
 	b.want(html, second, 303, s.URL+"/2")
 	b.want(html, first, 303, s.URL+"//evil.test/?a=b")
 	b.want(html, first, 303, s.URL+"//evil.test/?a=b") // the Back button
@@ -185,22 +185,25 @@ func TestOIDC(t *testing.T) {
 }
 
 // Whoever has the URL of another's login gets nothing by it.
-func TestOIDCStates(t *testing.T) {
+func TestOIDCLoginIsBoundToItsBrowser(t *testing.T) {
 	id := openid.New(t)
 	s := newShop(t, id.URL, "")
 	ada, eve := newBrowser(t), newBrowser(t)
-	back := ada.back(s.URL)
+	back := ada.loginCallbackURL(s.URL)
 	eve.want(html, back, 400, "this login did not begin in this browser")
-	eve.back(s.URL)
+	eve.loginCallbackURL(s.URL)
 	eve.want(html, back, 400, `<a href="/">`)
 	ada.want(html, s.URL+"/oauth2/callback", 400, "this login did not begin in this browser")
 	ada.want(html, strings.Replace(back, "code=", "code=x", 1), 502, "the code exchange failed")
 	ada.want(
-		html, strings.Replace(ada.back(s.URL), "iss=http", "iss=https", 1), 502, "the callback is from another issuer",
+		html,
+		strings.Replace(ada.loginCallbackURL(s.URL), "iss=http", "iss=https", 1),
+		502,
+		"the callback is from another issuer",
 	)
 
 	ada.want(
-		html, strings.Replace(ada.back(s.URL), "code=", "error=access_denied&x=", 1), 403,
+		html, strings.Replace(ada.loginCallbackURL(s.URL), "code=", "error=access_denied&x=", 1), 403,
 		`the provider rejected the login: "access_denied"`,
 	)
 }
@@ -208,7 +211,7 @@ func TestOIDCStates(t *testing.T) {
 func TestOIDCClaims(t *testing.T) {
 	s := newShop(t, openid.New(t).URL, `, "claims": {"email": "eve@a.test"}`)
 	b := newBrowser(t)
-	b.want(html, b.back(s.URL), 303, s.URL)
+	b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 	b.want(html, s.URL, 403, "the user lacks email=eve@a.test")
 }
 
@@ -225,7 +228,7 @@ func TestOIDCUserInfo(t *testing.T) {
 		id.UserInfo = info
 		s := newShop(t, id.URL, `, "claims": {"shop.level": "gold"}`)
 		b := newBrowser(t)
-		b.want(html, b.back(s.URL), 303, s.URL)
+		b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 		b.want(html, s.URL, want, map[int]string{200: "ada ada@a.test", 403: "the user lacks shop.level=gold"}[want])
 	}
 }

@@ -40,14 +40,14 @@ func TestLoginAssurance(t *testing.T) {
 				t.Errorf("got the warnings %s", warnings)
 			}
 			if tt.problem == "" {
-				b.want(html, b.back(strict.URL), 303, strict.URL)
+				b.want(html, b.loginCallbackURL(strict.URL), 303, strict.URL)
 				b.want(data, strict.URL, 200, "ada")
 				return
 			}
 
-			b.want(html, b.back(strict.URL), 403, tt.problem)
+			b.want(html, b.loginCallbackURL(strict.URL), 403, tt.problem)
 			// The session of a route that demands less is no way in.
-			b.want(html, b.back(lax.URL), 303, lax.URL)
+			b.want(html, b.loginCallbackURL(lax.URL), 303, lax.URL)
 			b.want(data, strict.URL, 401, tt.problem)
 			b.want(html, strict.URL, 303, id.URL+"/login")
 		})
@@ -67,7 +67,7 @@ func TestLoginHints(t *testing.T) {
 		id, b := openid.New(t), newBrowser(t)
 		s := newShop(t, id.URL, `, "params": {"max_age": "60", "acr_values": "otp"}, "hints": `+tt.hints)
 		b.want(html, s.URL, 303, "acr_values=otp")
-		b.want(html, b.back(s.URL), tt.status, tt.problem)
+		b.want(html, b.loginCallbackURL(s.URL), tt.status, tt.problem)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestCallbackWithoutIssuer(t *testing.T) {
 	for legacy, status := range map[bool]int{false: 502, true: 303} {
 		id, b := openid.New(t), newBrowser(t)
 		id.Legacy = legacy
-		b.want(html, strings.Replace(b.back(newShop(t, id.URL, "").URL), "iss=", "other=", 1), status, "")
+		b.want(html, strings.Replace(b.loginCallbackURL(newShop(t, id.URL, "").URL), "iss=", "other=", 1), status, "")
 	}
 }
 
@@ -99,7 +99,7 @@ func TestUnverifiedEmail(t *testing.T) {
 		wantToken(t, newJWT(t, testEnv(), `{"issuer": %q%s}`, id.URL, required), id.Token(""), tt.want)
 
 		s := newShop(t, id.URL, trust)
-		b.want(html, b.back(s.URL), 303, s.URL)
+		b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 		if _, page := b.get(data, s.URL); strings.Contains(page, "@") != (tt.want == 200) {
 			t.Errorf("%+v: the upstream gets %q", tt, page)
 		}

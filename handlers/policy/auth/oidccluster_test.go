@@ -42,7 +42,7 @@ func (s *shop) copyOf(b browser) browser {
 func (s *shop) loggedIn(t *testing.T) browser {
 	t.Helper()
 	b := newBrowser(t)
-	b.want(html, b.back(s.URL), 303, s.URL)
+	b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 	return b
 }
 
@@ -57,8 +57,8 @@ func TestNodesRenewOnce(t *testing.T) {
 		id := openid.New(t)
 		nodes := newNodes(t, id.URL, "")
 		b := nodes[0].loggedIn(t)
-		nodes[0].change(b, edit)
-		nodes[0].change(b, expireSession)
+		nodes[0].editSession(b, edit)
+		nodes[0].editSession(b, expireSession)
 
 		var requests sync.WaitGroup
 		for i := range 6 {
@@ -89,7 +89,7 @@ func TestExpiredCopyEndsWithRevocationOnAnyNode(t *testing.T) {
 		id.Revocation = http.StatusOK
 		nodes := newNodes(t, id.URL, options)
 		b := nodes[0].loggedIn(t)
-		nodes[0].change(b, expireSession)
+		nodes[0].editSession(b, expireSession)
 		expired := nodes[0].copyOf(b)
 
 		b.want(data, nodes[0].URL, 200, "ada")
@@ -116,12 +116,12 @@ func TestLateResponseDoesNotUndoLogout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newShop(t, openid.New(t).URL, "")
 			b := newBrowser(t)
-			secondLogin := b.back(s.URL)
-			b.want(html, b.back(s.URL), 303, s.URL)
+			secondLogin := b.loginCallbackURL(s.URL)
+			b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 			if tt.older {
-				s.change(b, asOlderRelease)
+				s.editSession(b, asOlderRelease)
 			}
-			s.change(b, expireSession)
+			s.editSession(b, expireSession)
 
 			late, err := s.copyOf(b).Get(s.URL)
 			if err != nil {
@@ -137,10 +137,10 @@ func TestLateResponseDoesNotUndoLogout(t *testing.T) {
 			b.want(data, s.URL, 401, "")
 
 			// The next login is valid, also after an older node has renewed it.
-			b.want(html, b.back(s.URL), 303, s.URL)
+			b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 			b.want(data, s.URL, 200, "ada")
-			s.change(b, asOlderRelease)
-			s.change(b, expireSession)
+			s.editSession(b, asOlderRelease)
+			s.editSession(b, expireSession)
 			for range 2 {
 				b.want(data, s.URL, 200, "ada")
 			}

@@ -92,9 +92,9 @@ func TestOIDCInterop(t *testing.T) {
 	}
 
 	var first, second string
-	s.change(b, func(s *session) { first, s.Renew, s.End = s.Refresh, time.Time{}, time.Time{} })
+	s.editSession(b, func(s *session) { first, s.Renew, s.End = s.Refresh, time.Time{}, time.Time{} })
 	b.want(data, s.URL, 200, user)
-	s.change(b, func(s *session) { second = s.Refresh })
+	s.editSession(b, func(s *session) { second = s.Refresh })
 	if _, _, err := accounts.GetRefreshTokenInfo(t.Context(), "shop", second); err != nil || first == second {
 		t.Errorf("the session was not renewed: %v", err)
 	}

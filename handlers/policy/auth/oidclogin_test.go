@@ -21,9 +21,9 @@ func TestManyPendingLogins(t *testing.T) {
 		otherTab int
 	}{{"/board?t=", 303}, {"/" + strings.Repeat("a", 1900), 400}} {
 		s, b := newShop(t, openid.New(t).URL, ""), newBrowser(t)
-		otherTab, last := b.back(s.URL+"/other"), ""
+		otherTab, last := b.loginCallbackURL(s.URL+"/other"), ""
 		for i := range 80 {
-			last = b.back(fmt.Sprint(s.URL, tt.page, i))
+			last = b.loginCallbackURL(fmt.Sprint(s.URL, tt.page, i))
 		}
 
 		callback, _ := url.Parse(last)
@@ -75,7 +75,7 @@ func TestTwoOIDCSteps(t *testing.T) {
 	id := openid.New(t)
 	id.UserInfo = `{"sub": "ada", "uid": 912345678901234567}`
 	first, b := newShop(t, id.URL, ""), newBrowser(t)
-	b.want(html, b.back(first.URL), 303, first.URL)
+	b.want(html, b.loginCallbackURL(first.URL), 303, first.URL)
 	r, _ := preparedRequest()
 	at, _ := url.Parse(first.URL)
 	r.AddCookie(b.Jar.Cookies(at)[0])

@@ -22,14 +22,14 @@ func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // A login begins at one node and ends at another, and all nodes know the session, the same as its end.
-func TestOIDCNodes(t *testing.T) {
+func TestOIDCSessionWorksOnEveryNode(t *testing.T) {
 	id := openid.New(t)
 	one, two := newShop(t, id.URL, ""), newShop(t, id.URL, "")
 	hosts := strings.NewReplacer("http://", "").Replace
 	b := newBrowser(t)
 	nodes := &balancer{from: hosts(one.URL), to: hosts(one.URL)}
 	b.Transport = nodes
-	first, second := b.back(one.URL+"/1"), b.back(one.URL+"/2") // in two tabs
+	first, second := b.loginCallbackURL(one.URL+"/1"), b.loginCallbackURL(one.URL+"/2") // in two tabs
 	nodes.to = hosts(two.URL)
 	b.want(html, first, 303, one.URL+"/1")
 
@@ -46,18 +46,18 @@ func TestOIDCNodes(t *testing.T) {
 }
 
 // Routes with other options have the same sessions. The token that renews one works once.
-func TestOIDCRoutes(t *testing.T) {
+func TestOIDCRoutesShareSessions(t *testing.T) {
 	id, p := openid.New(t), testEnv()
 	one, two := newRoute(t, p, id.URL, ""), newRoute(t, p, id.URL, `, "claims": {"email": "ada@a.test"}`)
 	b := newBrowser(t)
-	b.want(html, b.back(one.URL), 303, one.URL)
+	b.want(html, b.loginCallbackURL(one.URL), 303, one.URL)
 	var old session
-	one.change(b, func(s *session) {
+	one.editSession(b, func(s *session) {
 		s.Renew, s.End = time.Time{}, time.Time{}
 		old = *s
 	})
 
 	b.want(data, one.URL, 200, "ada")
-	one.change(b, func(s *session) { *s = old }) // as in a request of the same moment
+	one.editSession(b, func(s *session) { *s = old }) // as in a request of the same moment
 	b.want(data, two.URL, 200, "ada")
 }

@@ -49,7 +49,7 @@ func TestSessionGetsAccessTokenOnDemand(t *testing.T) {
 	api := newRoute(t, env, id.URL, `, "token_headers": {"X-Token": "access"}, "params": {"resource": "urn:a"}`)
 	b := pages.loggedIn(t)
 	wantToken := func(after string, want bool) {
-		pages.change(b, func(s *session) {
+		pages.editSession(b, func(s *session) {
 			// The provider issues a JWT only for a resource.
 			if got := strings.HasPrefix(s.Access, "eyJ"); got != want {
 				t.Errorf("after %s, the access token is %q; want a JWT: %t", after, s.Access, want)
@@ -68,7 +68,7 @@ func TestSessionGetsAccessTokenOnDemand(t *testing.T) {
 	b.want(data, pages.URL, 200, "ada")
 	wantToken("a renewal by another step", true)
 
-	pages.change(b, func(s *session) { s.Access, s.Refresh = "", "" })
+	pages.editSession(b, func(s *session) { s.Access, s.Refresh = "", "" })
 	b.want(data, api.URL, 401, "")
 	b.want(data, pages.URL, 200, "ada")
 }
@@ -79,7 +79,7 @@ func TestOutgrownSessionEnds(t *testing.T) {
 	s := newShop(t, id.URL, "")
 	b := s.loggedIn(t)
 
-	id.Padding = digits(20_000)
+	id.Padding = randomHex(20_000)
 	s.expire(b)
 	b.want(data, s.URL, 401, "no valid session")
 }
@@ -98,7 +98,7 @@ func TestCookieDomainSharesSessionAndLogout(t *testing.T) {
 	}}
 	b.Jar.SetCookies(&url.URL{Scheme: "http", Host: "api.shop.test"}, []*http.Cookie{{Name: "s", Value: "older"}})
 
-	b.want(html, b.back(app), 303, app)
+	b.want(html, b.loginCallbackURL(app), 303, app)
 	b.want(data, api, 200, "ada")
 	b.want(html, api+defaultLogout, 303, id.URL)
 	b.want(data, app, 401, "")

@@ -13,7 +13,7 @@ import (
 // expire makes the browser's next request renew its session.
 func (s *shop) expire(b browser) {
 	s.policy.provider.renewals.Purge()
-	s.change(b, func(s *session) { s.Renew, s.End = time.Time{}, time.Time{} })
+	s.editSession(b, func(s *session) { s.Renew, s.End = time.Time{}, time.Time{} })
 }
 
 func TestRenewalRenewsClaims(t *testing.T) {
@@ -48,13 +48,13 @@ func TestRenewalRenewsClaims(t *testing.T) {
 			}
 
 			s, b := newShop(t, id.URL, `, "claims": {"groups": "admins"}`), newBrowser(t)
-			b.want(html, b.back(s.URL), 303, s.URL)
+			b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 			b.want(data, s.URL, 200, "ada")
 			id.UserInfo = tt.after
 			for range 2 {
 				s.expire(b)
 				b.want(data, s.URL, tt.want, "")
-				s.change(b, func(s *session) {
+				s.editSession(b, func(s *session) {
 					if left := time.Until(s.Renew); (left <= userInfoRetry) != (tt.after == broken) {
 						t.Errorf("the next renewal is in %s", left)
 					}
@@ -73,7 +73,7 @@ func TestFailedUserInfoVerifiesNoEmail(t *testing.T) {
 	id := openid.New(t)
 	id.UserInfo = `{"sub": "ada", "email_verified": false}`
 	s, b := newShop(t, id.URL, `, "claims": {"email": "ada@a.test"}`), newBrowser(t)
-	b.want(html, b.back(s.URL), 303, s.URL)
+	b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 	id.UserInfo = "no JSON"
 	s.expire(b)
 	b.want(data, s.URL, 403, "lacks email")
@@ -87,10 +87,10 @@ func TestRenewalRemembersLogin(t *testing.T) {
 	id.UserInfo = `{"sub": "ada", "team": "a"}`
 	s := newShop(t, id.URL, `, "claims": {"team": "a"}, "params": {"max_age": "3600", "acr_values": "otp"}`)
 	b := newBrowser(t)
-	b.want(html, b.back(s.URL), 303, s.URL)
+	b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 	var released map[string]any
 
-	s.change(b, func(s *session) {
+	s.editSession(b, func(s *session) {
 		released = map[string]any{
 			"IDToken": s.IDToken, "UserInfo": json.RawMessage(`{"team":"a"}`), "Refresh": s.Refresh,
 			"Renew": s.Renew, "End": s.End,
@@ -130,7 +130,7 @@ func TestLogoutRevokes(t *testing.T) {
 			id := openid.New(t)
 			id.Revocation, id.SecretInForm = tt.revocation, tt.inForm
 			s, b, other := newShop(t, id.URL, tt.options), newBrowser(t), newBrowser(t)
-			b.want(html, b.back(s.URL), 303, s.URL)
+			b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 			s.expire(b)
 
 			at, _ := url.Parse(s.URL)

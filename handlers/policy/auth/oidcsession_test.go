@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
-// change gives the browser the session that fn makes of its own.
-func (s *shop) change(b browser, fn func(*session)) {
+// editSession gives the browser the session that fn makes of its own.
+func (s *shop) editSession(b browser, fn func(*session)) {
 	b.t.Helper()
 	box, err := newCookieCipher(openid.ClientSecret, s.policy.Issuer, "shop")
 	if err != nil {
@@ -46,8 +46,8 @@ func (s *shop) change(b browser, fn func(*session)) {
 func TestRenewedSessionIsSentAndNotCached(t *testing.T) {
 	s, b := newShop(t, openid.New(t).URL, ""), newBrowser(t)
 	s.header = http.Header{"Cache-Control": {"public"}, "Cdn-Cache-Control": {"max-age=60"}, "Set-Cookie": {"app=1"}}
-	b.want(html, b.back(s.URL), 303, s.URL)
-	s.change(b, func(s *session) { s.Renew = time.Time{} })
+	b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
+	s.editSession(b, func(s *session) { s.Renew = time.Time{} })
 
 	for _, want := range []string{"2 [no-store private] []", "1 [public] [max-age=60]"} {
 		res, err := b.Get(s.URL)
@@ -92,11 +92,11 @@ func TestOIDCRenewal(t *testing.T) {
 		id.Lasting = lasting
 		s := newShop(t, id.URL, "")
 		b := newBrowser(t)
-		b.want(html, b.back(s.URL), 303, s.URL)
+		b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 
 		// A page sends many requests when the session is over. Some still have it when the next one is over, too.
 		var first session
-		s.change(b, func(s *session) {
+		s.editSession(b, func(s *session) {
 			s.Renew, s.End = time.Time{}, time.Time{}
 			first = *s
 		})
@@ -114,7 +114,7 @@ func TestOIDCRenewal(t *testing.T) {
 			r := s.policy.provider.renewals.Values()[0]
 			r.lastAttempt, r.session.Renew, r.session.End = time.Time{}, time.Time{}, time.Time{}
 
-			s.change(b, func(s *session) {
+			s.editSession(b, func(s *session) {
 				s.Renew, s.End = time.Time{}, time.Time{}
 				if n > 0 {
 					*s = first
@@ -123,9 +123,9 @@ func TestOIDCRenewal(t *testing.T) {
 		}
 
 		// The provider refuses: the session goes on to its end.
-		s.change(b, func(s *session) { s.ID, s.Refresh, s.End = "second", "revoked", time.Now().Add(time.Hour) })
+		s.editSession(b, func(s *session) { s.ID, s.Refresh, s.End = "second", "revoked", time.Now().Add(time.Hour) })
 		b.want(data, s.URL, 200, "ada")
-		s.change(b, func(s *session) { s.ID, s.Refresh, s.End = "third", "revoked as well", time.Time{} })
+		s.editSession(b, func(s *session) { s.ID, s.Refresh, s.End = "third", "revoked as well", time.Time{} })
 		b.want(data, s.URL, 401, "")
 		b.want(html, s.URL, 303, id.URL+"/login")
 	}
@@ -137,8 +137,8 @@ func TestOIDCOffline(t *testing.T) {
 	for params, want := range map[string]bool{"": false, "consent": true} {
 		s.policy.Params = map[string]string{"prompt": params}
 		b := newBrowser(t)
-		b.want(html, b.back(s.URL), 303, s.URL)
-		s.change(b, func(s *session) {
+		b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
+		s.editSession(b, func(s *session) {
 			if got := s.Refresh != ""; got != want {
 				t.Errorf("prompt=%s: the session can be renewed: %t", params, got)
 			}
@@ -154,7 +154,7 @@ func TestOIDCRotation(t *testing.T) {
 		id.Rotate(curve)
 		s.policy.provider.lastAttempt = time.Now().Add(-metadataTTL)
 		b := newBrowser(t)
-		b.want(html, b.back(s.URL), 303, s.URL)
+		b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestOIDCCookies(t *testing.T) {
 	id := openid.New(t)
 	s := newShop(t, id.URL, `, "cookie": "c"`)
 	b := newBrowser(t)
-	b.want(html, b.back(s.URL), 303, s.URL)
+	b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 	at, _ := url.Parse(s.URL)
 	value := b.Jar.Cookies(at)[0].Value
 
@@ -197,10 +197,10 @@ func TestOIDCCookies(t *testing.T) {
 // Requests with more cookies than Caddy reads would be refused, also those of other pages.
 func TestOIDCLargeSession(t *testing.T) {
 	id := openid.New(t)
-	id.Padding = digits(20_000)
+	id.Padding = randomHex(20_000)
 	s := newShop(t, id.URL, "")
 	b := newBrowser(t)
-	b.want(html, b.back(s.URL), 502, "configure the provider to omit claims")
+	b.want(html, b.loginCallbackURL(s.URL), 502, "configure the provider to omit claims")
 	at, _ := url.Parse(s.URL)
 	if n := len(b.Jar.Cookies(at)); n != 0 {
 		t.Errorf("there are %d cookies", n)

@@ -27,8 +27,8 @@ func intercept(id *openid.Provider, path string, fn func(w http.ResponseWriter, 
 	})
 }
 
-// edited returns the body of a GET response with one replacement.
-func edited(h http.Handler, path, from, to string) []byte {
+// editedResponseBody returns the body of a GET response with one replacement.
+func editedResponseBody(h http.Handler, path, from, to string) []byte {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 	return []byte(strings.Replace(w.Body.String(), from, to, 1))
@@ -42,10 +42,10 @@ func newEntra(t *testing.T, tid, iss, key string) (id *openid.Provider, issuer s
 	of := func(tenant string) string { return id.URL + "/" + tenant + "/v2.0" }
 	id.Claims = map[string]any{"tid": tid, "iss": of(iss)}
 	intercept(id, "/organizations/v2.0"+discoveryPath, func(w http.ResponseWriter, _ *http.Request, own http.Handler) {
-		w.Write(edited(own, discoveryPath, id.URL+`"`, of("{tenantid}")+`"`))
+		w.Write(editedResponseBody(own, discoveryPath, id.URL+`"`, of("{tenantid}")+`"`))
 	})
 	intercept(id, "/keys", func(w http.ResponseWriter, _ *http.Request, own http.Handler) {
-		w.Write(edited(own, "/keys", `"kid"`, `"issuer":"`+of(key)+`","kid"`))
+		w.Write(editedResponseBody(own, "/keys", `"kid"`, `"issuer":"`+of(key)+`","kid"`))
 	})
 	return id, of("organizations")
 }
@@ -69,13 +69,18 @@ func TestEntraTenants(t *testing.T) {
 			s, b := newShop(t, issuer, tenants), newBrowser(t)
 
 			// completes iss
-			b.want(html, strings.Replace(b.back(s.URL), "&state", "/"+tenantA+"/v2.0&state", 1), tt.login, "")
+			b.want(
+				html,
+				strings.Replace(b.loginCallbackURL(s.URL), "&state", "/"+tenantA+"/v2.0&state", 1),
+				tt.login,
+				"",
+			)
 			b.want(data, s.URL, tt.token, "")
 			if tt.token != 200 {
 				return
 			}
 
-			s.change(b, expireSession)
+			s.editSession(b, expireSession)
 			b.want(data, s.URL, 200, "ada")
 			b.want(data, newShop(t, issuer, `, "tenants": "`+tenantB+`"`).URL, 403, "not listed in tenants")
 
@@ -119,7 +124,7 @@ func TestPrivateCA(t *testing.T) {
 	s, b := newShop(t, id.URL, ca), newBrowser(t)
 	b.Transport = id.Client().Transport
 	b.want(html, newShop(t, id.URL, "").URL, 503, "certificate")
-	b.want(html, b.back(s.URL), 303, s.URL)
+	b.want(html, b.loginCallbackURL(s.URL), 303, s.URL)
 }
 
 func TestKeysLastWhileUsed(t *testing.T) {
@@ -161,10 +166,10 @@ func TestBusyProviderKeepsSession(t *testing.T) {
 			var down atomic.Bool
 			failWhile(id, tt.path, &down, tt.status, tt.code)
 			b := newBrowser(t)
-			b.want(html, b.back(newShop(t, id.URL, "").URL), 303, "")
+			b.want(html, b.loginCallbackURL(newShop(t, id.URL, "").URL), 303, "")
 
 			s := newShop(t, id.URL, "") // a node without cached keys
-			s.change(b, expireSession)
+			s.editSession(b, expireSession)
 			down.Store(true)
 			b.want(html, s.URL, 503, "")
 			down.Store(false)
@@ -185,9 +190,9 @@ func TestBusyProviderKeepsSession(t *testing.T) {
 
 func TestValidSessionDoesNotWaitForRenewal(t *testing.T) {
 	s, b := newShop(t, openid.New(t).URL, ""), newBrowser(t)
-	b.want(html, b.back(s.URL), 303, "")
+	b.want(html, b.loginCallbackURL(s.URL), 303, "")
 	client := &oauthClient{OIDC: s.policy, secret: openid.ClientSecret}
-	s.change(b, func(due *session) {
+	s.editSession(b, func(due *session) {
 		due.Renew = time.Time{}
 		running := client.renewalOf(due)
 		running.mu.Lock()

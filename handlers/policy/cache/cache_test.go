@@ -378,7 +378,7 @@ func TestCacheRules(t *testing.T) {
 }
 
 // What clients get of a response that is stored.
-func TestCacheAnswers(t *testing.T) {
+func TestCacheServesStoredResponse(t *testing.T) {
 	tests := []struct{ what, headers, want string }{
 		{"GET /", "", `200 "1" Age=10 Cache-Status=dgate; hit; ttl=50 Vary=Accept`},
 		{"HEAD /", "", `200 "" Age=10 Content-Length=1`},
@@ -720,7 +720,7 @@ func TestCacheSize(t *testing.T) {
 }
 
 // A request that goes through the same cache twice does not wait for itself.
-func TestCacheTwice(t *testing.T) {
+func TestCacheUsedTwiceDoesNotWaitForItself(t *testing.T) {
 	ct := newCacheTest(t, "")
 	ct.responds(200, "Cache-Control: max-age=60")
 	last := ct.answer

@@ -26,8 +26,8 @@ type response struct {
 	body            []byte
 }
 
-// pass sends the parts of a body through a meter, for a request whose input is estimated at 7 tokens.
-func (r response) pass(hideUsage bool, parts ...[]byte) (client *httptest.ResponseRecorder, _ policy.Usage) {
+// throughMeter sends the parts of a body through a meter, for a request whose input is estimated at 7 tokens.
+func (r response) throughMeter(hideUsage bool, parts ...[]byte) (client *httptest.ResponseRecorder, _ policy.Usage) {
 	client = httptest.NewRecorder()
 	m := newMeter(client, &call{wantsStream: hideUsage, hideUsage: hideUsage, inputEstimate: 7}, nil)
 	m.Header().Set("Content-Type", r.media)
@@ -57,8 +57,8 @@ func (r response) gzipped() response {
 	return response{r.media, "gzip", out.Bytes()}
 }
 
-// generate returns a response of the mock with a tool call, and the tokens that it reports.
-func generate(t testing.TB, path string, stream bool, words int) (response, policy.Usage) {
+// mockResponse returns a response of the mock with a tool call, and the tokens that it reports.
+func mockResponse(t testing.TB, path string, stream bool, words int) (response, policy.Usage) {
 	provider, w := llmtest.New(t, "mock"), httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, strings.NewReader(fmt.Sprintf(
 		`{"model":"m","stream":%t,"stream_options":{"include_usage":true},"tools":[{"usage":{"input_tokens":9999}}]}`,
@@ -78,13 +78,13 @@ func generate(t testing.TB, path string, stream bool, words int) (response, poli
 func TestSplitAtAnyByte(t *testing.T) {
 	for _, path := range []string{"/v1/chat/completions", "/v1/responses", "/v1/messages", "/v1/embeddings"} {
 		for _, stream := range []bool{false, true} {
-			plain, want := generate(t, path, stream, 1)
+			plain, want := mockResponse(t, path, stream, 1)
 			for name, r := range map[string]response{
 				"plain": plain, "gzip": plain.gzipped(), "CRLF": plain.replace("\n", "\r\n"),
 				"spaces": plain.replace(`"usage":`, `"usage" : `),
 			} {
 				check := func(parts ...[]byte) {
-					if client, got := r.pass(false, parts...); got != want ||
+					if client, got := r.throughMeter(false, parts...); got != want ||
 						!bytes.Equal(client.Body.Bytes(), r.body) {
 						t.Fatalf(
 							"%s, stream %t, %s, split after %d: %+v, want %+v; the client got\n%s", path, stream, name,
@@ -104,7 +104,7 @@ func TestSplitAtAnyByte(t *testing.T) {
 
 // TestHiddenUsage: a client that did not ask for usage gets all other events, each as soon as it is complete.
 func TestHiddenUsage(t *testing.T) {
-	plain, want := generate(t, "/v1/chat/completions", true, 1)
+	plain, want := mockResponse(t, "/v1/chat/completions", true, 1)
 	for _, end := range []string{"\n", "\r\n"} {
 		r := plain.replace("\n", end)
 		events := strings.SplitAfter(string(r.body), end+end)
@@ -117,7 +117,7 @@ func TestHiddenUsage(t *testing.T) {
 
 		for _, r := range []response{r, r.gzipped()} {
 			for at := range r.body {
-				client, got := r.pass(true, r.body[:at], r.body[at:])
+				client, got := r.throughMeter(true, r.body[:at], r.body[at:])
 				if got != want {
 					t.Fatalf(
 						"%q, split after %d: usage %+v, want %+v; the client got\n%s",
@@ -162,16 +162,16 @@ func TestHiddenUsage(t *testing.T) {
 func TestMediaTypes(t *testing.T) {
 	for _, path := range []string{"/v1/chat/completions", "/v1/responses", "/v1/messages"} {
 		for _, stream := range []bool{false, true} { // some servers ignore stream
-			r, want := generate(t, path, stream, 1)
+			r, want := mockResponse(t, path, stream, 1)
 			if !stream {
 				r = r.replace("\n", "") // so that it is also one JSON line
 			}
 
 			r.body = append([]byte("\n"), r.body...)
-			labeled, _ := r.pass(stream, r.body)
+			labeled, _ := r.throughMeter(stream, r.body)
 			for _, r.media = range []string{"", plainJSON, "text/plain", "application/x-ndjson"} {
 				for _, r := range []response{r, r.gzipped()} {
-					client, got := r.pass(true, slices.Collect(slices.Chunk(r.body, 1))...)
+					client, got := r.throughMeter(true, slices.Collect(slices.Chunk(r.body, 1))...)
 					if got != want || client.Body.String() != labeled.Body.String() {
 						t.Errorf(
 							"%s as %q, %q: %+v, want %+v; the client got\n%s", path, r.media, r.encoding, got, want,
@@ -337,7 +337,8 @@ func TestUnusualResponses(t *testing.T) {
 		"not events": {stream("\x00\xff\r\r\ndata: ]]\"usage\":"), estimated(0)},
 	} {
 		for _, hide := range []bool{false, tt.encoding != "gzip"} { // hiding needs valid gzip
-			if client, got := tt.pass(hide, tt.body); got != tt.want || !bytes.Equal(client.Body.Bytes(), tt.body) {
+			client, got := tt.throughMeter(hide, tt.body)
+			if got != tt.want || !bytes.Equal(client.Body.Bytes(), tt.body) {
 				t.Errorf("%s, hide %t: %+v, want %+v; the client got %q", name, hide, got, tt.want, client.Body)
 			}
 		}
@@ -366,11 +367,11 @@ func TestLargeResponses(t *testing.T) {
 }
 
 func TestMislabeledStreamWithByteOrderMark(t *testing.T) {
-	r, _ := generate(t, "/v1/chat/completions", true, 1)
-	_, want := r.pass(true, r.body)
+	r, _ := mockResponse(t, "/v1/chat/completions", true, 1)
+	_, want := r.throughMeter(true, r.body)
 	r.media, r.body = plainJSON, append([]byte("\uFEFF"), r.body...)
 	for at := range 5 {
-		if _, got := r.pass(true, r.body[:at], r.body[at:]); got != want {
+		if _, got := r.throughMeter(true, r.body[:at], r.body[at:]); got != want {
 			t.Errorf("split after %d: %+v, want %+v", at, got, want)
 		}
 	}
@@ -379,7 +380,7 @@ func TestMislabeledStreamWithByteOrderMark(t *testing.T) {
 func FuzzMeter(f *testing.F) {
 	for _, path := range []string{"/v1/chat/completions", "/v1/responses", "/v1/messages"} {
 		for _, stream := range []bool{false, true} {
-			r, _ := generate(f, path, stream, 1)
+			r, _ := mockResponse(f, path, stream, 1)
 			f.Add(r.body, uint(100), stream, stream)
 		}
 	}
@@ -393,8 +394,8 @@ func FuzzMeter(f *testing.F) {
 			r.media = eventStream
 		}
 
-		whole, want := r.pass(hide, body)
-		split, got := r.pass(hide, body[:at], body[at:])
+		whole, want := r.throughMeter(hide, body)
+		split, got := r.throughMeter(hide, body[:at], body[at:])
 		if got != want {
 			t.Fatalf("split after %d: usage %+v, want %+v as in one piece", at, got, want)
 		}
@@ -416,7 +417,7 @@ func FuzzMeter(f *testing.F) {
 
 // BenchmarkEvents reads a stream of 1,000 events.
 func BenchmarkEvents(b *testing.B) {
-	r, _ := generate(b, "/v1/chat/completions", true, 1000)
+	r, _ := mockResponse(b, "/v1/chat/completions", true, 1000)
 	events := bytes.SplitAfter(r.body, []byte("\n\n"))
 	b.ReportAllocs()
 	for b.Loop() {

@@ -22,7 +22,7 @@ func init() { policy.Register(Spec()) }
 
 const chat = "/v1/chat/completions"
 
-func TestRequests(t *testing.T) {
+func TestRequestsAreRewrittenOrRejected(t *testing.T) {
 	handler, err := policytest.Load(
 		t,
 		"llm",
@@ -249,7 +249,7 @@ func TestEstimateInput(t *testing.T) {
 }
 
 // A hung entry gets three requests, then one probe at growing intervals, and all again once it responds.
-func TestHungEntry(t *testing.T) {
+func TestHungEntryIsSkippedAndProbed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		handler, err := policytest.Load(t, "llm", `{"models": {"a": [{"model": "big"}, {"model": "small"}]}}`, nil)
 		if err != nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 )
 
-// copiesTo starts a server that receives copies, and says so.
-func copiesTo(t *testing.T, answer http.HandlerFunc) (url string, copies <-chan string) {
+// startMirrorTarget starts a server that receives copies, and says so.
+func startMirrorTarget(t *testing.T, answer http.HandlerFunc) (url string, copies <-chan string) {
 	all := make(chan string, 100)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
@@ -47,8 +47,8 @@ func newMirror(t *testing.T, m *Mirror) *Mirror {
 	return m
 }
 
-// mirrored sends a request through a mirror, to an upstream that changes the request after it has read it.
-func mirrored(t *testing.T, m *Mirror, r *http.Request) *gateway.RouteStats {
+// sendThroughMirror sends a request through a mirror, to an upstream that changes the request after it has read it.
+func sendThroughMirror(t *testing.T, m *Mirror, r *http.Request) *gateway.RouteStats {
 	t.Helper()
 	w := httptest.NewRecorder()
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, nil)
@@ -76,28 +76,28 @@ func newRequest(method, target, body string) *http.Request {
 }
 
 func TestMirror(t *testing.T) {
-	to, copies := copiesTo(t, nil)
+	to, copies := startMirrorTarget(t, nil)
 	m := newMirror(t, &Mirror{To: to + "/base/", MaxBody: 10})
 	for _, tt := range []struct{ method, target, body, want string }{
 		{"GET", "/a%2Fb/c?d=e", "", `GET /base/a%2Fb/c?d=e truey ""`},
 		{"POST", "/", "0123456789", `POST /base/ truey "0123456789"`},
 	} {
-		mirrored(t, m, newRequest(tt.method, tt.target, tt.body))
+		sendThroughMirror(t, m, newRequest(tt.method, tt.target, tt.body))
 		if got := <-copies; got != tt.want {
 			t.Errorf("got  %s\nwant %s", got, tt.want)
 		}
 	}
 
-	if stats := mirrored(t, m, newRequest("POST", "/large", "0123456789a")); droppedCopies(stats) != 1 {
+	if stats := sendThroughMirror(t, m, newRequest("POST", "/large", "0123456789a")); droppedCopies(stats) != 1 {
 		t.Error("a body that is too large was not left out")
 	}
 	again := newRequest("GET", "/again", "")
 	again.Header.Set("X-Dgate-Mirror", "true")
-	mirrored(t, m, again)
+	sendThroughMirror(t, m, again)
 
 	none := newMirror(t, &Mirror{To: to, Share: "0.0000000001%"})
-	mirrored(t, none, newRequest("GET", "/share", ""))
-	mirrored(t, m, newRequest("GET", "/last", ""))
+	sendThroughMirror(t, none, newRequest("GET", "/share", ""))
+	sendThroughMirror(t, m, newRequest("GET", "/last", ""))
 	if got := <-copies; !strings.Contains(got, "/last") {
 		t.Errorf("there is a copy of %s", got)
 	}
@@ -106,12 +106,12 @@ func TestMirror(t *testing.T) {
 // A server that does not response costs no more than the copies that there is slots for.
 func TestMirrorIsBounded(t *testing.T) {
 	finish := make(chan struct{})
-	to, copies := copiesTo(t, func(http.ResponseWriter, *http.Request) { <-finish })
+	to, copies := startMirrorTarget(t, func(http.ResponseWriter, *http.Request) { <-finish })
 	defer close(finish)
 	m := newMirror(t, &Mirror{To: to, Concurrency: 2})
 
 	for i := range 4 {
-		stats := mirrored(t, m, newRequest("GET", "/", ""))
+		stats := sendThroughMirror(t, m, newRequest("GET", "/", ""))
 		if dropped := droppedCopies(stats) == 1; dropped != (i >= 2) {
 			t.Errorf("copy %d: dropped is %v", i, dropped)
 		}
@@ -124,8 +124,8 @@ func TestMirrorIsBounded(t *testing.T) {
 // The process waits for copies that are in flight, but not for ever.
 func TestMirrorAtExit(t *testing.T) {
 	finish := make(chan struct{})
-	to, arrived := copiesTo(t, func(http.ResponseWriter, *http.Request) { <-finish })
-	mirrored(t, newMirror(t, &Mirror{To: to}), newRequest("GET", "/", ""))
+	to, arrived := startMirrorTarget(t, func(http.ResponseWriter, *http.Request) { <-finish })
+	sendThroughMirror(t, newMirror(t, &Mirror{To: to}), newRequest("GET", "/", ""))
 	<-arrived
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -142,7 +142,7 @@ func TestMirrorAtExit(t *testing.T) {
 // The mirror closes an event stream instead of reading it forever.
 func TestMirrorOfEvents(t *testing.T) {
 	closed := make(chan struct{})
-	to, copies := copiesTo(t, func(w http.ResponseWriter, r *http.Request) {
+	to, copies := startMirrorTarget(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
 		_ = http.NewResponseController(w).Flush()
 		select {
@@ -154,7 +154,7 @@ func TestMirrorOfEvents(t *testing.T) {
 
 	m := newMirror(t, &Mirror{To: to})
 	m.timeout = time.Hour
-	mirrored(t, m, newRequest("GET", "/events", ""))
+	sendThroughMirror(t, m, newRequest("GET", "/events", ""))
 	select {
 	case <-closed:
 	case <-time.After(time.Minute):

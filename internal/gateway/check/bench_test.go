@@ -28,7 +28,7 @@ func BenchmarkGuardedChange(b *testing.B) {
 		return change.Change{Object: r}
 	}
 
-	_, w := following(b, 0)
+	_, w := newFollowingGateway(b, 0)
 	all := []change.Change{route("all", "/*", false)}
 	for i := range 10_000 {
 		all = append(all, route(fmt.Sprint("r", i), fmt.Sprintf("/v1/r%d/*", i), true))
@@ -60,7 +60,7 @@ func BenchmarkApplyHosts(b *testing.B) {
 	for _, count := range []int{1000, 10_000} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
 			for b.Loop() {
-				g, w := following(b, 0)
+				g, w := newFollowingGateway(b, 0)
 				changes := make([]change.Change, count)
 				for i := range changes {
 					changes[i].Object = &resource.Route{

@@ -10,7 +10,7 @@ import (
 )
 
 func TestPortWarnings(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	on := func(namespace string, port int) change.Change {
 		c := gatewaytest.Domain(namespace, "all", 0, "*")
 		c.Object.(*resource.Domain).Ports = []int{port}

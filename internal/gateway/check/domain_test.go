@@ -64,7 +64,7 @@ func TestDomainWarnings(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			g, w := following(t, 0)
+			g, w := newFollowingGateway(t, 0)
 			if name == "taken" {
 				gatewaytest.Apply(
 					t, w, append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "other", 0, "a.com"))...,
@@ -94,7 +94,7 @@ func TestDatesOfCertificates(t *testing.T) {
 	cert := resourcetest.Until(t, key, time.Now().Add(90*24*time.Hour), "a.com")
 	leaf := (&resource.Domain{Cert: cert}).ParseLeafCertificate()
 	d := &resource.Domain{Name: "d", Namespace: "default", Patterns: []string{"a.com"}, Cert: cert, PrivateKey: key}
-	_, w := following(t, 0)
+	_, w := newFollowingGateway(t, 0)
 	later := leaf.NotAfter.Add(time.Minute)
 	expired := "expired at " + leaf.NotAfter.Format(time.RFC3339)
 
@@ -144,7 +144,7 @@ func TestDatesOfCertificates(t *testing.T) {
 
 // The stored domains say nothing about the hosts of a route that comes with a domain.
 func TestHostWarnings(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("domain old old.test")...)
 	const route = "route n GET /n >s @new.test"
 	for changes, want := range map[string]string{
@@ -159,7 +159,7 @@ func TestHostWarnings(t *testing.T) {
 }
 
 func TestTakenHostWarnings(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(
 		"namespace b; domain b/old old.test; route docs GET /d @docs.test; route lost GET /l @old.test",
 	)...)

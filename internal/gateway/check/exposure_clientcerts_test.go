@@ -11,7 +11,7 @@ import (
 )
 
 func TestClientCertificateWarnings(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	oldCA, _ := resourcetest.Certificate(t)
 	newCA, _ := resourcetest.Certificate(t)
 	partners := func(ca, mode string) change.Change {

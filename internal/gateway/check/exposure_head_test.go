@@ -22,7 +22,7 @@ func TestHEADJoinsGETWithoutWarning(t *testing.T) {
 		strings.Join(routes, ";"): strings.Join(deletions, ";"),
 		"route a HEAD /api/* login; route d GET /api/docs/* login address; route e GET /* @other.io": "-route a; route b HEAD /{p}/docs/* >s",
 	} {
-		_, w := following(t, 0)
+		_, w := newFollowingGateway(t, 0)
 		gatewaytest.Apply(t, w, gatewaytest.ParseChanges(setup)...)
 		results, err := w.Apply(t.Context(), gatewaytest.ParseChanges(change)...)
 		if err != nil || len(results.Warnings) > 0 {

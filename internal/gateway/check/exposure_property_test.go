@@ -89,7 +89,7 @@ func compareWithBruteForce(
 	t *testing.T, steps int, setup string, hosts, methods, paths []string, random func() string,
 	conditions ...[2]string,
 ) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(setup)...)
 	type client struct {
 		router.Probe

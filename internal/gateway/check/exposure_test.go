@@ -302,7 +302,7 @@ func TestExposure(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, w := following(t, 0)
+			_, w := newFollowingGateway(t, 0)
 			gatewaytest.Apply(t, w, gatewaytest.ParseChanges(tt.before)...)
 			if got := plannedExposure(t, w, tt.before); len(got) > 0 {
 				t.Errorf("without a change: %q", got)
@@ -315,7 +315,7 @@ func TestExposure(t *testing.T) {
 }
 
 func TestExposureListsKnownGuardsFirst(t *testing.T) {
-	_, w := following(t, 100)
+	_, w := newFollowingGateway(t, 100)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("service s other; route z GET /z login")...)
 	got := plannedExposure(t, w, "service s; route z GET /z")
 	if len(got) != maxListedWarnings+1 {
@@ -346,7 +346,7 @@ func TestExposureOfManyRoutes(t *testing.T) {
 		return b.String()
 	}
 
-	_, w := following(t, 0)
+	_, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(routes("{x}")+"route all * /*")...)
 	if got := plannedExposure(t, w, routes("*")); len(got) > 0 {
 		t.Errorf("widened: %q", got)
@@ -364,7 +364,7 @@ func TestExposureOfManyHosts(t *testing.T) {
 		return b.String()
 	}
 
-	_, w := following(t, 0)
+	_, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(routes("/api/*")+"route all * /*")...)
 	if got := plannedExposure(t, w, routes("/*")); len(got) > 0 {
 		t.Errorf("widened: %q", got)
@@ -401,7 +401,7 @@ const forgeable = "\nservice s: route a sets X-User from credentials, but route 
 
 // The controller replaces the remedy with advice for Kubernetes manifests, so it must be the end of the message.
 func TestForgeableIdentityHasRemedy(t *testing.T) {
-	_, w := following(t, 0)
+	_, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("route a * /* login identify >s")...)
 
 	plan, err := w.Plan(t.Context(), gatewaytest.ParseChanges("route b GET /b public >s")...)

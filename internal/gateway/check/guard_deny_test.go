@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
-// TestFindings stores the changes of before one by one, separated by |, and plans another. Each line of want is part of
-// one warning, or of the error.
-func TestFindings(t *testing.T) {
+// TestPlanReportsGuardFindings stores the changes of before one by one, separated by |, and plans another.
+// Each line of want is part of one warning, or of the error.
+func TestPlanReportsGuardFindings(t *testing.T) {
 	const (
 		deny    = "namespace default deny|"
 		guards  = "namespace default guards|"
@@ -182,7 +182,7 @@ func TestFindings(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, w := following(t, 0)
+			_, w := newFollowingGateway(t, 0)
 			for part := range strings.FieldsFuncSeq(tt.before, func(r rune) bool { return r == '|' }) {
 				gatewaytest.Apply(t, w, gatewaytest.ParseChanges(part)...)
 			}
@@ -211,7 +211,7 @@ func TestFindings(t *testing.T) {
 }
 
 func TestAuditClassification(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(`module m requestModifier; module h requestHandler;
 		route open GET /1; route public GET /2 public; route list GET /3 blocklist; route module GET /4 {"module":"m"};
 		route site GET /10 public {"module":"m"};
@@ -248,7 +248,7 @@ func TestAuditClassification(t *testing.T) {
 }
 
 func TestChangeThatOpensACanary(t *testing.T) {
-	_, w := following(t, 0)
+	_, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("route api * /api/*; route own GET /own login")...)
 	_, err := w.StartCandidate(
 		t.Context(),
@@ -271,7 +271,7 @@ func TestChangeThatOpensACanary(t *testing.T) {
 }
 
 func TestWarningsOfConfinedChanges(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(
 		t,
 		w,

@@ -11,8 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
-// following returns a gateway that follows a store with so many routes, and a writer that checks changes against it.
-func following(tb testing.TB, routes int) (*gateway.Gateway, *change.Writer) {
+// newFollowingGateway returns a gateway that follows a store with so many routes, and a writer that checks changes
+// against it.
+func newFollowingGateway(tb testing.TB, routes int) (*gateway.Gateway, *change.Writer) {
 	tb.Helper()
 	g, store := newGateway(), gatewaytest.Store(tb, routes)
 	gatewaytest.Follow(tb, g.CompileStored, store)

@@ -51,7 +51,7 @@ func TestEditionFindings(t *testing.T) {
 		"cookie":         {nil, changes{module("m", 2027, cookie)}, "constant-test"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, w := following(t, 0)
+			_, w := newFollowingGateway(t, 0)
 			gatewaytest.Apply(t, w, append(gatewaytest.InNamespaces("other"), tt.stored...)...)
 			plan, err := w.Plan(t.Context(), tt.changes...)
 			if err != nil {

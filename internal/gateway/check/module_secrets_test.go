@@ -48,7 +48,7 @@ func TestWarnsOfTopLevelSecret(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, w := following(t, 0)
+			_, w := newFollowingGateway(t, 0)
 			w.Sealer = plainSealer{}
 			gatewaytest.Apply(t, w, append(gatewaytest.InNamespaces("other"), tt.stored...)...)
 			plan, err := w.Plan(t.Context(), tt.changes...)

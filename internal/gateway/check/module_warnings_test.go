@@ -33,7 +33,7 @@ func testRoute(path, method, modules string) change.Change {
 // Only the hooks of the first module run.
 func TestWarnsOfHooksThatDoNotRun(t *testing.T) {
 	const hook = "export const requestModifier = () => {};"
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(
 		t, w, gatewaytest.Module("tag", hook), gatewaytest.Module("auth", hook+"import 'lib'"),
 		gatewaytest.Module("lib", hook), gatewaytest.Module("plain", "export const a = 1"),
@@ -67,7 +67,7 @@ func TestWarnsOfHooksThatDoNotRun(t *testing.T) {
 
 // The first domain of a namespace takes other hosts away from it.
 func TestWarnsOfClosingDomain(t *testing.T) {
-	g, w := following(t, 1)
+	g, w := newFollowingGateway(t, 1)
 	gatewaytest.Apply(t, w, gatewaytest.InNamespaces("n1")...)
 	const closes = "domain d is the first in the namespace default, which no longer serves other hosts: they get 404 unless a lower-priority domain with the pattern * matches them"
 	check := func(when, want string, changes ...change.Change) {
@@ -86,7 +86,7 @@ func TestWarnsOfClosingDomain(t *testing.T) {
 }
 
 func TestWarnsOfRouteThatNobodyAnswers(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	idle := change.Change{
 		Object: &resource.Route{Name: "r", Namespace: "default", Paths: []string{"/r"}, Methods: []string{"GET"}},
 	}
@@ -116,7 +116,7 @@ func TestWarnsOfRouteThatNobodyAnswers(t *testing.T) {
 }
 
 func TestWarnsOfPatterns(t *testing.T) {
-	g, w := following(t, 0)
+	g, w := newFollowingGateway(t, 0)
 	tests := map[string]string{ // of one path and one method
 		"/a/:id GET":  "path /a/:id matches only the literal :id; a parameter is written {id}",
 		"/a?b=1 GET":  "path /a?b=1 matches no URL with that query or fragment, because only the path is compared",

@@ -9,7 +9,7 @@ import (
 )
 
 func TestWorkerInFrontMayBeGuard(t *testing.T) {
-	_, w := following(t, 0)
+	_, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.Module("m", "export default { fetch: (request) => fetch(request) }"))
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("service s; route a GET /a >s +m")...)
 	got := fmt.Sprint(plannedExposure(t, w, "route a GET /a >s"))

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// naive finds the best rank by asking every pattern.
-func naive(patterns []Ranked, host string) (best int, ok bool) {
+// bestRankByScan finds the best rank by asking every pattern.
+func bestRankByScan(patterns []Ranked, host string) (best int, ok bool) {
 	best = unranked
 	for _, p := range patterns {
 		if p.Rank < best && p.Match(host) {
@@ -63,7 +63,7 @@ func TestIndex(t *testing.T) {
 			for random.IntN(2) == 0 {
 				host += text()
 			}
-			want, found := naive(patterns, host)
+			want, found := bestRankByScan(patterns, host)
 			if got, ok := x.Find(host); got != want || ok != found {
 				t.Fatalf("%s: rank %d, want %d of %v", host, got, want, texts)
 			}
@@ -83,7 +83,7 @@ func FuzzIndex(f *testing.F) {
 			}
 		}
 		host = resource.CanonicalHost(host)
-		want, found := naive(patterns, host)
+		want, found := bestRankByScan(patterns, host)
 		if got, ok := NewIndex(patterns).Find(host); got != want || ok != found {
 			t.Errorf("%q among %q: rank %d, want %d", host, texts, got, want)
 		}

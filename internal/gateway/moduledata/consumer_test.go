@@ -28,7 +28,7 @@ func consumerOf(namespace, plan string) (*resource.Consumer, *resource.APIKey) {
 func TestConsumer(t *testing.T) {
 	store := changetest.New(t)
 	w := &change.Writer{Trusted: true, Store: store}
-	data := moduledata.New(open(w), nil)
+	data := moduledata.New(alreadyOpen(w), nil)
 	expect := func(namespace, want string) {
 		t.Helper()
 		for range 2 { // from the store, then from memory
@@ -78,11 +78,11 @@ func TestConsumer(t *testing.T) {
 	expect("other", "ada free k")
 }
 
-// TestRevoked: whatever others read at the same time, a key that was deleted is refused from then on.
-func TestRevoked(t *testing.T) {
+// Whatever others read at the same time, a key that was deleted is refused from then on.
+func TestDeletedKeyIsRefusedAtOnce(t *testing.T) {
 	store := changetest.New(t)
 	w := &change.Writer{Trusted: true, Store: store}
-	data := moduledata.New(open(w), nil)
+	data := moduledata.New(alreadyOpen(w), nil)
 	ada, key := consumerOf("default", "")
 	if _, err := w.Put(t.Context(), ada, state.Condition{}); err != nil {
 		t.Fatal(err)
@@ -122,8 +122,8 @@ func TestRevoked(t *testing.T) {
 	readers.Wait()
 }
 
-// heap is how many bytes are in use.
-func heap() int64 {
+// heapInUse is how many bytes are in use.
+func heapInUse() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -168,7 +168,7 @@ func BenchmarkConsumer(b *testing.B) {
 				}
 			}
 
-			data := moduledata.New(open(w), nil)
+			data := moduledata.New(alreadyOpen(w), nil)
 			find := func(b *testing.B, key func(i int) string, found bool) {
 				b.ReportAllocs()
 				for i := 0; b.Loop(); i++ {
@@ -180,7 +180,7 @@ func BenchmarkConsumer(b *testing.B) {
 
 			one := keyText(0)
 			b.Run("all", func(b *testing.B) {
-				before := heap()
+				before := heapInUse()
 				for b.Loop() {
 					for i := range count {
 						if _, err := data.Consumer(b.Context(), "default", keyText(i)); err != nil {
@@ -189,7 +189,7 @@ func BenchmarkConsumer(b *testing.B) {
 					}
 				}
 				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*count), "ns/key")
-				b.ReportMetric(float64(heap()-before)/(1<<20), "MiB-heap")
+				b.ReportMetric(float64(heapInUse()-before)/(1<<20), "MiB-heap")
 				b.ReportMetric(float64(store.DB().Size())/(1<<20), "MiB-disk")
 			})
 

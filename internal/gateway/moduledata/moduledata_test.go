@@ -18,20 +18,20 @@ import (
 // What scripts see of documents and collections is tested by the host module, on this package and
 // a real store. Here is what it does not see.
 
-// open is a writer that needs no opening.
-func open(w *change.Writer) func(context.Context) (*change.Writer, error) {
+// alreadyOpen is a writer that needs no opening.
+func alreadyOpen(w *change.Writer) func(context.Context) (*change.Writer, error) {
 	return func(context.Context) (*change.Writer, error) { return w, nil }
 }
 
-// keys are those of a KEK that nobody else has.
-func keys(store keyring.Store) *keyring.Keyring {
+// newKeyring returns a keyring with a KEK that nobody else has.
+func newKeyring(store keyring.Store) *keyring.Keyring {
 	kek := keyring.NewKEK()
 	return keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }})
 }
 
 func TestSecret(t *testing.T) {
 	store := changetest.New(t)
-	ring := keys(store)
+	ring := newKeyring(store)
 	put := func(namespace, value string) {
 		t.Helper()
 		s := &resource.Secret{Name: "key", Namespace: namespace}
@@ -55,7 +55,7 @@ func TestSecret(t *testing.T) {
 		}
 	}
 
-	data := moduledata.New(open(&change.Writer{Trusted: true, Store: store}), ring)
+	data := moduledata.New(alreadyOpen(&change.Writer{Trusted: true, Store: store}), ring)
 	expect := func(namespace, name, want string) {
 		t.Helper()
 		got, ok, err := data.Secret(t.Context(), namespace, name)
@@ -77,7 +77,7 @@ func TestSecret(t *testing.T) {
 	put("a", "hunter3")
 	expect("a", "key", "hunter3")
 
-	locked := moduledata.New(open(&change.Writer{Trusted: true, Store: store}), keys(store))
+	locked := moduledata.New(alreadyOpen(&change.Writer{Trusted: true, Store: store}), newKeyring(store))
 	_, ok, err := locked.Secret(t.Context(), "a", "key")
 	if resource.CodeOf(err) != resource.Conflict {
 		t.Fatalf("Secret with another key = %v, want Conflict", err)
@@ -98,14 +98,14 @@ type closed struct{ change.Store }
 
 func (closed) DB() *state.DB { return nil }
 
-// TestNotOpen asks for everything while there is no store.
-func TestNotOpen(t *testing.T) {
+// TestCallsFailWithoutStore asks for everything while there is no store.
+func TestCallsFailWithoutStore(t *testing.T) {
 	failed := errors.New("the disk is gone")
 	for name, tt := range map[string]struct {
 		writer func(context.Context) (*change.Writer, error)
 		want   string
 	}{
-		"not open yet":     {open(&change.Writer{Trusted: true, Store: closed{}}), "the store is not open yet"},
+		"not open yet":     {alreadyOpen(&change.Writer{Trusted: true, Store: closed{}}), "the store is not open yet"},
 		"cannot be opened": {func(context.Context) (*change.Writer, error) { return nil, failed }, failed.Error()},
 		"the time has ended": {
 			func(ctx context.Context) (*change.Writer, error) { return nil, context.Cause(ctx) }, "context canceled",

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-// TestAgainstMatcher compares index and search with the router's matcher, on all short paths.
-func TestAgainstMatcher(t *testing.T) {
+// TestIndexAndSearchAgreeWithMatcher compares index and search with the router's matcher, on all short paths.
+func TestIndexAndSearchAgreeWithMatcher(t *testing.T) {
 	mark.Bulky(t)
 	patterns := strings.Fields(
 		`/ /* /a /a/ /a* /a/* /a/1 /{x} /{x}/ /{x}/* /{x}/a /a/{x} /a{x} /a{x}/1 /{x}.a /{x}.{y} /{x}.*

@@ -51,8 +51,8 @@ type token struct {
 
 func (t token) variable() bool { return t.text[0] == '{' || t.text == "*" }
 
-// naive returns the values of every possible split of the path.
-func naive(tokens []token, path string) (splits [][]string) {
+// allSplits returns the values of every possible split of the path.
+func allSplits(tokens []token, path string) (splits [][]string) {
 	if len(tokens) == 0 {
 		if path == "" {
 			return [][]string{nil}
@@ -78,7 +78,7 @@ func naive(tokens []token, path string) (splits [][]string) {
 			continue
 		}
 
-		for _, split := range naive(rest, path[end:]) {
+		for _, split := range allSplits(rest, path[end:]) {
 			if first.variable() {
 				split = append([]string{value}, split...)
 			}
@@ -149,7 +149,7 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 		tree = tree.Update(p, func(all []*Pattern) []*Pattern { return append(all, p) })
 		for range 40 {
 			path := randomPath(random, tokens)
-			splits := naive(tokens, path)
+			splits := allSplits(tokens, path)
 			valid := func(values []string) bool {
 				return slices.ContainsFunc(splits, func(split []string) bool { return slices.Equal(split, values) })
 			}
@@ -179,7 +179,7 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 			if _, loosely := folded.Match(upper, nil); ok && !loosely {
 				t.Fatalf("%s matches %s, but its folded form misses %s, want a match", text, path, upper)
 			}
-			if ok && !slices.Contains(visited(tree, upper), p) {
+			if ok && !slices.Contains(visitedCandidates(tree, upper), p) {
 				t.Fatalf("%s matches %s, but the tree skips it for %s, want it visited", text, path, upper)
 			}
 		}
@@ -189,13 +189,13 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 	}
 }
 
-func visited[T any](tree *Tree[T], path string) (values []T) {
+func visitedCandidates[T any](tree *Tree[T], path string) (values []T) {
 	tree.VisitCandidates([]byte(path), func(value T) { values = append(values, value) })
 	return values
 }
 
 // A backtracking matcher would not finish.
-func TestLongPath(t *testing.T) {
+func TestLongPathMatchesWithoutBacktracking(t *testing.T) {
 	path := "/" + strings.Repeat("a-", 50_000)
 	for _, pattern := range []string{"/{a}-{b}-{c}-{d}-{e}.pdf", "/{a:.+}-{b:.+}-{c}{d}-{e:[0-9]+}.pdf"} {
 		for end, want := range map[string]bool{"1.pdf": true, "1.pdx": false} {
@@ -223,7 +223,7 @@ func TestUpdate(t *testing.T) {
 	}
 
 	for i, tree := range trees {
-		if got := visited(tree, "/abc/d"); !slices.Equal(got, patterns[:i]) {
+		if got := visitedCandidates(tree, "/abc/d"); !slices.Equal(got, patterns[:i]) {
 			t.Errorf("tree %d visits %q", i, got)
 		}
 	}

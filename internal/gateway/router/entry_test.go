@@ -13,7 +13,7 @@ import (
 )
 
 // Routes that earlier versions let claim the same are told, and one has it whatever the order.
-func TestClashes(t *testing.T) {
+func TestClashesAreReportedAndHaveOneWinner(t *testing.T) {
 	get := []string{"GET"}
 	for range 20 { // maps have another order each time
 		n := testRouter(

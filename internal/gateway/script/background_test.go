@@ -109,7 +109,7 @@ func TestWaitUntil(t *testing.T) {
 
 			next := tt.next
 			if next == nil {
-				next = say("next")
+				next = respondWith("next")
 			}
 			srv := serve(t, site, next)
 			resp, err := srv.Client().Get(srv.URL)

@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// record runs a module around next.
-func record(t *testing.T, code string, r *http.Request, next script.Next) *httptest.ResponseRecorder {
+// recordResponse runs a module around next.
+func recordResponse(t *testing.T, code string, r *http.Request, next script.Next) *httptest.ResponseRecorder {
 	t.Helper()
 	w := httptest.NewRecorder()
 	site, err := trySite(t, js.Limits{}, &resource.Module{Name: "main", Payload: []byte(code)})
@@ -37,7 +37,7 @@ func TestRequestBodyAfterNextHandler(t *testing.T) {
 		for _, length := range []int64{5, -1} {
 			r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader("hello"))
 			r.ContentLength = length
-			w := record(t, code, r, func(_ http.ResponseWriter, r *http.Request) error {
+			w := recordResponse(t, code, r, func(_ http.ResponseWriter, r *http.Request) error {
 				io.CopyN(io.Discard, r.Body, read)
 				return nil
 			})
@@ -63,7 +63,7 @@ func TestContentEncodingMatchesBody(t *testing.T) {
 		for _, body := range bodies {
 			code := `export const ` + at.hook + ` = async () => new Response(` + body +
 				`, { headers: { "Content-Encoding": "gzip" } })`
-			w := record(t, code, httptest.NewRequest(http.MethodGet, "/", nil), func(
+			w := recordResponse(t, code, httptest.NewRequest(http.MethodGet, "/", nil), func(
 				w http.ResponseWriter, _ *http.Request,
 			) error {
 				w.Header().Set("Content-Encoding", at.coding)
@@ -108,18 +108,18 @@ func TestWorkerReadsBodyTwice(t *testing.T) {
 		for _, length := range []int64{tt.size, -1} {
 			r := httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(make([]byte, tt.size)))
 			r.ContentLength = length
-			if got := record(t, code, r, nil).Body.String(); got != tt.want {
+			if got := recordResponse(t, code, r, nil).Body.String(); got != tt.want {
 				t.Errorf("%+v, length %d: got %q", tt, length, got)
 			}
 		}
 	}
 }
 
-func TestFalseZstd(t *testing.T) {
+func TestZstdEncodingNeedsZstdBody(t *testing.T) {
 	for data, want := range map[string]string{"0, 1, 2, 200": "", "0x28, 0xb5, 0x2f, 0xfd": "zstd"} {
 		code := `export const requestHandler = () => new Response(Uint8Array.of(` + data +
 			`), { headers: { "Content-Encoding": "zstd" } })`
-		if got := record(
+		if got := recordResponse(
 			t, code, httptest.NewRequest(http.MethodGet, "/", nil), nil,
 		).Header().Get("Content-Encoding"); got != want {
 			t.Errorf("%s: got %q, want %q", data, got, want)

@@ -12,7 +12,7 @@ import (
 )
 
 // An answer that a script has not made to its end never looks whole, whichever protocol it goes by.
-func TestBrokenAnswers(t *testing.T) {
+func TestUnfinishedResponseNeverLooksComplete(t *testing.T) {
 	t.Parallel()
 	handler := func(body string) string {
 		return `const later = () => new Promise(done => setTimeout(done, 1));
@@ -55,7 +55,7 @@ func TestBrokenAnswers(t *testing.T) {
 			site := newSite(t, tt.code, tt.limits)
 			for _, protocol := range []string{"HTTP/1.1", "HTTP/2.0"} {
 				srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-					if err := site.Serve(w, r, "192.0.2.1", new(script.Record), say("next")); err != nil {
+					if err := site.Serve(w, r, "192.0.2.1", new(script.Record), respondWith("next")); err != nil {
 						t.Errorf("%s: %v", protocol, err)
 					}
 				}))

@@ -30,7 +30,7 @@ func (leaderless) DeleteDocument(context.Context, state.Key, *state.Condition) e
 }
 
 // A script that cannot write at the moment fails with a status that says so.
-func TestNothingCanBeWritten(t *testing.T) {
+func TestStatusWhenStoreCannotBeWritten(t *testing.T) {
 	site, err := loggedSite(t, zap.NewNop(), js.Limits{}, &resource.Module{Name: "m.ts", Payload: []byte(`
 		import { deleteDocument } from "dgate/state";
 		export const requestHandler = () => deleteDocument({ id: "a", collection: "c" });`)})
@@ -38,7 +38,7 @@ func TestNothingCanBeWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	resp, err := http.Get(serve(t, site, say("next")).URL)
+	resp, err := http.Get(serve(t, site, respondWith("next")).URL)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestFailuresAreLogged(t *testing.T) {
 
 			next := tt.next
 			if next == nil {
-				next = say("next")
+				next = respondWith("next")
 			}
 			srv := serve(t, site, next)
 			if resp, err := srv.Client().Post(srv.URL, "text/plain", strings.NewReader("text")); err == nil {

@@ -234,7 +234,7 @@ func TestTimersOutliveHooks(t *testing.T) {
 }
 
 // What a first request leaves behind decides whether a second one finds v "old" or gets a new VM.
-func TestWhatRequestsLeave(t *testing.T) {
+func TestLeftoversDecideWhetherVMIsReused(t *testing.T) {
 	const finished = "request is finished"
 	for name, tt := range map[string]struct{ first, second, want string }{
 		"hang-up": {`await (p = load({ signal: request.signal }))`, `await p`, "new"},

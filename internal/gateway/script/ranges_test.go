@@ -11,7 +11,7 @@ import (
 )
 
 // A page that a hook makes for a user is not confirmed to the next one, and HEAD says of it what GET does.
-func TestConditions(t *testing.T) {
+func TestConditionalRequestsThroughResponseHooks(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("hello USER ", 1<<20)
 	file := func(w http.ResponseWriter, r *http.Request) error {

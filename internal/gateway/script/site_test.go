@@ -116,8 +116,8 @@ func get(t testing.TB, srv *httptest.Server, method string) string {
 	return out
 }
 
-// say answers with some text, in two writes and with a length.
-func say(text string) script.Next {
+// respondWith answers with some text, in two writes and with a length.
+func respondWith(text string) script.Next {
 	return func(w http.ResponseWriter, _ *http.Request) error {
 		w.Header().Set("Content-Type", "text/plain")
 		w.Header().Set("Content-Length", fmt.Sprint(len(text)))
@@ -287,12 +287,12 @@ func TestSite(t *testing.T) {
 		},
 		"reading too much": {
 			code: modifier + `await up.readBody()}`,
-			next: say(strings.Repeat("x", 100)),
+			next: respondWith(strings.Repeat("x", 100)),
 			want: "500 Content-Length: 0|",
 		},
 		"reading too much, and goes on": {
 			code: modifier + `await up.readBody().catch(() => up.headers.set("X-A", "big"))}`,
-			next: say(strings.Repeat("x", 100)),
+			next: respondWith(strings.Repeat("x", 100)),
 			want: "200 Content-Length: 100 Content-Type: text/plain X-A: big|" + strings.Repeat("x", 100),
 		},
 		"reading, but not for long": {
@@ -423,12 +423,12 @@ func TestSite(t *testing.T) {
 		"errorHandler after holding": {
 			code: modifier +
 				`await up.readBody()}; export const errorHandler = (ctx, e) => ctx.response().send("sorry")`,
-			next: cut(refuses(502)),
+			next: writeBefore(refuses(502)),
 			want: "200 Content-Length: 5 Content-Type: text/plain; charset=utf-8|sorry",
 		},
 		"errorHandler, too late": {
 			code: `export const errorHandler = (ctx, e) => ctx.response().send("sorry")`,
-			next: cut(refuses(502)),
+			next: writeBefore(refuses(502)),
 			want: "200 Content-Length: 4 Content-Type: text/plain; charset=utf-8|half",
 		},
 		"errorHandler of a plain next": {
@@ -443,7 +443,7 @@ func TestSite(t *testing.T) {
 			t.Parallel()
 			next := tt.next
 			if next == nil {
-				next = say("next")
+				next = respondWith("next")
 			}
 
 			method := tt.method
@@ -461,8 +461,8 @@ func TestSite(t *testing.T) {
 	}
 }
 
-// cut writes something before next.
-func cut(next script.Next) script.Next {
+// writeBefore writes something before next.
+func writeBefore(next script.Next) script.Next {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Content-Length", "4")
 		_, _ = io.WriteString(w, "half")
@@ -586,7 +586,7 @@ func TestSiteEarlyHints(t *testing.T) {
 		func(w http.ResponseWriter, r *http.Request) error {
 			w.Header().Set("Link", "</a.css>; rel=preload")
 			w.WriteHeader(http.StatusEarlyHints)
-			return say("next")(w, r)
+			return respondWith("next")(w, r)
 		})
 
 	var hints []int
@@ -624,7 +624,7 @@ func TestSitePanic(t *testing.T) {
 			_, _ = io.WriteString(w, "half")
 			panic(http.ErrAbortHandler)
 		}
-		return say("next")(w, r)
+		return respondWith("next")(w, r)
 	})
 
 	for range 3 {
@@ -640,7 +640,7 @@ func TestSitePanic(t *testing.T) {
 }
 
 // What cannot work on a site is refused when it is loaded, all at once.
-func TestSiteRefuses(t *testing.T) {
+func TestSiteRefusesUnusableModules(t *testing.T) {
 	tests := map[string]struct {
 		code, helper, want string
 	}{
@@ -675,7 +675,7 @@ func TestSiteReplace(t *testing.T) {
 		return []*resource.Module{{Name: "m.ts", Payload: []byte(text)}}
 	}
 	site := newSite(t, `export const requestHandler = (ctx) => ctx.response().send("0")`, js.Limits{})
-	srv := serve(t, site, say("next"))
+	srv := serve(t, site, respondWith("next"))
 	ctx, stop := context.WithCancel(t.Context())
 	var traffic sync.WaitGroup
 
@@ -716,7 +716,7 @@ func TestSiteBadBody(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			srv := serve(t, newSite(t, code, js.Limits{}), say("next"))
+			srv := serve(t, newSite(t, code, js.Limits{}), respondWith("next"))
 			conn, err := net.Dial("tcp", srv.Listener.Addr().String())
 			if err != nil {
 				t.Fatal(err)

@@ -65,7 +65,7 @@ func TestSeriesOfNodesWithDifferentSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, start := newCluster("a", "b", "old", "hung"), time.Now()
 		nodes["b"].Recorder.detailHistory.budget = 2000
-		a, b := route("r"), route("r")
+		a, b := routeCounter("r"), routeCounter("r")
 		for range 180 {
 			a.count(nodes["a"].Recorder, 200, 0, 1)
 			b.count(nodes["b"].Recorder, 500, 0, 1)
@@ -98,10 +98,10 @@ func TestSeriesOfNodesWithDifferentSteps(t *testing.T) {
 // A route that fails on one node has all its requests, although it is last on another.
 func TestRankingIsExact(t *testing.T) {
 	nodes := newCluster("a", "b")
-	route("r").count(nodes["a"].Recorder, 500, 0, 5)
-	route("r").count(nodes["b"].Recorder, 200, 0, 1)
+	routeCounter("r").count(nodes["a"].Recorder, 500, 0, 5)
+	routeCounter("r").count(nodes["b"].Recorder, 200, 0, 1)
 	for i := range MaxRows {
-		route(fmt.Sprint(i)).count(nodes["b"].Recorder, 404, 0, 1)
+		routeCounter(fmt.Sprint(i)).count(nodes["b"].Recorder, 404, 0, 1)
 	}
 	got := nodes["a"].Ranking(t.Context(), Query{Kind: Route, To: time.Now().Add(time.Hour), Limit: 2}).Rows
 	if len(got) != 2 {

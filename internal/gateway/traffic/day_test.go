@@ -27,8 +27,8 @@ func BenchmarkDay(b *testing.B) {
 
 func simulateDay(b *testing.B, routes int) {
 	b.Helper()
-	sources, random := fleet(routes, 10), rand.New(rand.NewPCG(1, 0))
-	before, _ := heap()
+	sources, random := routeAndServiceCounters(routes, 10), rand.New(rand.NewPCG(1, 0))
+	before, _ := heapUsage()
 	r, now := NewRecorder(), int64(epoch)
 	var busy time.Duration
 	var most uint64
@@ -50,7 +50,7 @@ func simulateDay(b *testing.B, routes int) {
 
 		busy += processorTime() - began
 		if now%hour == 0 {
-			live, _ := heap()
+			live, _ := heapUsage()
 			most = max(most, live-min(before, live))
 		}
 	}
@@ -59,7 +59,7 @@ func simulateDay(b *testing.B, routes int) {
 	b.ReportMetric(100*busy.Seconds()/day, "%core")
 	b.ReportMetric(float64(most)/(1<<20), "MiB")
 	for name, seconds := range map[string]int64{"15m": 15 * minute, "1h": hour, "24h": day} {
-		q := last(seconds, now)
+		q := queryForLast(seconds, now)
 		q.Route = sources[0].key.Name
 		b.ReportMetric(float64(r.timeline(q, unixTime(now)).Step), "s/step-"+name)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 )
 
-func all(*tail.Event) bool { return true }
+func anyEvent(*tail.Event) bool { return true }
 
 func TestFloodsKeepOtherFailures(t *testing.T) {
 	for name, flood := range map[string]func(i int) tail.Event{
@@ -32,14 +32,14 @@ func TestFloodsKeepOtherFailures(t *testing.T) {
 			}
 		}
 
-		want := len(log.list(all))
+		want := len(log.list(anyEvent))
 		for i := range 5000 {
 			e := flood(i)
 			e.Time = unixTime(epoch + int64(i))
 			log.add(&e)
 		}
 
-		events, kept := log.list(all), log.list(func(e *tail.Event) bool { return e.Module == "kept" })
+		events, kept := log.list(anyEvent), log.list(func(e *tail.Event) bool { return e.Module == "kept" })
 		if len(events) != MaxFailures {
 			t.Errorf("%s: the log has %d failures after the flood, want %d", name, len(events), MaxFailures)
 			continue
@@ -73,7 +73,7 @@ func TestFailureLogInvariants(t *testing.T) {
 			continue
 		}
 
-		events, seen := log.list(all), map[string]int{}
+		events, seen := log.list(anyEvent), map[string]int{}
 		if len(events) != min(i+1, MaxFailures) || events[len(events)-1].Time != e.Time {
 			t.Fatalf("after %d: %d failures", i, len(events))
 		}

@@ -22,7 +22,7 @@ import (
 func sampleFile(tb testing.TB) []byte {
 	tb.Helper()
 	r := NewRecorder()
-	route("r").count(r, 500, 3, 7)
+	routeCounter("r").count(r, 500, 3, 7)
 	r.RecordFailure(&tail.Event{Status: 500, Path: "/p"})
 	r.Tick(unixTime(epoch))
 	var file bytes.Buffer
@@ -37,7 +37,7 @@ func TestDamagedFilesAreRejected(t *testing.T) {
 	load := func(data []byte) (requests uint64, failures int, err error) {
 		r := NewRecorder()
 		err = r.decode(bytes.NewReader(data), int64(len(data)))
-		return r.timeline(last(minute, epoch), unixTime(epoch)).requests(), len(r.failures.list(all)), err
+		return r.timeline(queryForLast(minute, epoch), unixTime(epoch)).requests(), len(r.failures.list(anyEvent)), err
 	}
 
 	requests, failures, err := load(file)
@@ -76,10 +76,10 @@ func FuzzFile(f *testing.F) {
 		if r.decode(bytes.NewReader(data), int64(len(data))) != nil {
 			return
 		}
-		route("r").count(r, 200, 0, 1)
+		routeCounter("r").count(r, 200, 0, 1)
 		for _, now := range []int64{epoch, epoch + hour, epoch + 2*hour} {
 			r.Tick(unixTime(now))
-			r.timeline(last(day, now), unixTime(now))
+			r.timeline(queryForLast(day, now), unixTime(now))
 			r.ranking(&Query{Kind: Route, To: unixTime(now)}, unixTime(now))
 		}
 	})
@@ -96,7 +96,7 @@ func TestWriteErrorIsReported(t *testing.T) {
 }
 
 // A recorder replaces a damaged file, saves while it runs, outlasts a failing disk, and saves when it stops.
-func TestSaving(t *testing.T) {
+func TestRecorderSavesDespiteDiskFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "statistics")
 		core, logs := observer.New(zap.WarnLevel)
@@ -112,14 +112,14 @@ func TestSaving(t *testing.T) {
 			synctest.Wait()
 			loaded := NewRecorder()
 			loaded.Start(path, zap.NewNop)
-			if got := loaded.timeline(last(day, time.Now().Unix()), time.Now()).requests(); got != requests ||
+			if got := loaded.timeline(queryForLast(day, time.Now().Unix()), time.Now()).requests(); got != requests ||
 				logs.Len() != warnings {
 				t.Fatalf("%d requests, want %d; want %d warnings: %v", got, requests, warnings, logs.All())
 			}
 		}
 
 		check(os.WriteFile(path, []byte(magic+"truncated"), 0o600))
-		r, c := NewRecorder(), route("r")
+		r, c := NewRecorder(), routeCounter("r")
 		ctx, stop := context.WithCancel(t.Context())
 		go r.Start(path, func() *zap.Logger { return zap.New(core) })(ctx)
 		c.count(r, 200, 0, 1)
@@ -141,13 +141,13 @@ func TestSaving(t *testing.T) {
 }
 
 // Requests before the first tick belong to the step in which they ended.
-func TestFirstStep(t *testing.T) {
+func TestRequestsBeforeFirstTickKeepTheirStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, began := NewRecorder(), time.Now().Unix()
 		go r.Start("", zap.NewNop)(t.Context())
-		route("r").count(r, 200, 0, 1)
+		routeCounter("r").count(r, 200, 0, 1)
 		<-time.After(3 * tick * time.Second)
-		if got := r.timeline(last(tick, began+tick-1), time.Now()).requests(); got != 1 {
+		if got := r.timeline(queryForLast(tick, began+tick-1), time.Now()).requests(); got != 1 {
 			t.Errorf("the first step has %d requests", got)
 		}
 	})

@@ -18,7 +18,7 @@ func TestHandOverChangesNoReport(t *testing.T) {
 			nodes, start := newCluster("a", "b"), time.Now()
 			stays, leaves := nodes["a"].Recorder, nodes["b"].Recorder
 			nodes[coarse].Recorder.detailHistory.budget = 2000
-			a, b, own := route("r"), route("r"), route("own")
+			a, b, own := routeCounter("r"), routeCounter("r"), routeCounter("own")
 
 			for range 180 {
 				a.count(stays, 200, 0, 1)

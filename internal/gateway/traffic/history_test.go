@@ -25,10 +25,10 @@ func (c *counter) count(r *Recorder, status, bucket int, n uint64) {
 	}
 }
 
-func route(name string) *counter { return &counter{key: Key{Route, "default", name, ""}} }
+func routeCounter(name string) *counter { return &counter{key: Key{Route, "default", name, ""}} }
 
-// last returns the query for the seconds before now.
-func last(seconds, now int64) *Query {
+// queryForLast returns the query for the seconds before now.
+func queryForLast(seconds, now int64) *Query {
 	return &Query{From: unixTime(now - seconds), To: unixTime(now + 1)}
 }
 
@@ -45,7 +45,12 @@ func TestPointsAreExact(t *testing.T) {
 		random := seedtest.Rand(seed, 0)
 		r, now := NewRecorder(), int64(epoch+random.IntN(day))
 		r.detailHistory.budget = 12_000 << (seed % 4)
-		routes := []*counter{route("a"), route("b"), route("c"), route("a")} // a canary can have a second a
+		routes := []*counter{
+			routeCounter("a"),
+			routeCounter("b"),
+			routeCounter("c"),
+			routeCounter("a"),
+		} // a canary can have a second a
 
 		type request struct {
 			at     int64
@@ -78,7 +83,7 @@ func TestPointsAreExact(t *testing.T) {
 
 		for _, name := range []string{"", "a", "b"} {
 			for _, seconds := range []int64{minute, hour, 7 * hour, day} {
-				q := last(seconds, now)
+				q := queryForLast(seconds, now)
 				q.Route = name
 				got := r.timeline(q, unixTime(now))
 				want := make([]Counts, len(got.Points))
@@ -106,7 +111,7 @@ func TestPointsAreExact(t *testing.T) {
 }
 
 func TestStepsAndExpiry(t *testing.T) {
-	r, gone, busy, now := NewRecorder(), route("gone"), route("busy"), int64(epoch)
+	r, gone, busy, now := NewRecorder(), routeCounter("gone"), routeCounter("busy"), int64(epoch)
 	gone.count(r, 500, 0, 1)
 	for ; now < epoch+day+hour; now += minute {
 		busy.count(r, 200, 0, 1)
@@ -114,7 +119,7 @@ func TestStepsAndExpiry(t *testing.T) {
 	}
 
 	for seconds, want := range map[int64]int64{15 * minute: tick, hour: tick, 6 * hour: minute, day: 5 * minute} {
-		q := last(seconds, now)
+		q := queryForLast(seconds, now)
 		q.Route = "busy"
 		if got := r.timeline(q, unixTime(now)); got.Step != want || got.requests() != uint64(seconds/minute) {
 			t.Errorf(
@@ -127,7 +132,7 @@ func TestStepsAndExpiry(t *testing.T) {
 	if _, ok := r.detailHistory.ids[gone.key]; ok || r.detailHistory.frames[0].end() < now-day-minute {
 		t.Error("the history has a route or a frame that is over a day old, want them dropped")
 	}
-	route("new").count(r, 200, 0, 1) // it gets the free ID
+	routeCounter("new").count(r, 200, 0, 1) // it gets the free ID
 	rows := r.ranking(&Query{Kind: Route, To: unixTime(now + 1)}, unixTime(now)).Rows
 	if len(rows) != 2 {
 		t.Fatalf("ranking after reusing an expired route's ID = %v, want 2 rows", rows)
@@ -139,13 +144,13 @@ func TestStepsAndExpiry(t *testing.T) {
 
 func TestWrongClockKeepsData(t *testing.T) {
 	for _, wrong := range []int64{epoch + 400*day, 1000, -1000} {
-		r, c := NewRecorder(), route("r")
+		r, c := NewRecorder(), routeCounter("r")
 		for _, now := range []int64{epoch, wrong, wrong + tick, epoch + minute} {
 			c.count(r, 200, 0, 1)
 			r.Tick(unixTime(now))
 		}
 
-		if got := r.timeline(last(hour, epoch+minute), unixTime(epoch+minute)).requests(); got != 2 {
+		if got := r.timeline(queryForLast(hour, epoch+minute), unixTime(epoch+minute)).requests(); got != 2 {
 			t.Errorf("after the time %d: %d requests, want 2", wrong, got)
 		}
 		for i := range int64(hour/tick + 2) {
@@ -161,7 +166,7 @@ func TestWrongClockKeepsData(t *testing.T) {
 func TestTooManyNames(t *testing.T) {
 	r := NewRecorder()
 	for i := range maxSeries + 5 {
-		route(fmt.Sprint(i)).count(r, 200, 0, 1)
+		routeCounter(fmt.Sprint(i)).count(r, 200, 0, 1)
 	}
 	top := r.ranking(&Query{Kind: Route, To: unixTime(epoch + 1)}, unixTime(epoch))
 	if first := top.Rows[0]; first.Key.Name != overflowName || first.Counts.requests() != 5 {
@@ -190,7 +195,7 @@ func TestSamplingLosesNothing(t *testing.T) {
 	}
 
 	wg.Wait()
-	if got := r.timeline(last(hour, epoch), unixTime(epoch)).requests(); got != 8000 {
+	if got := r.timeline(queryForLast(hour, epoch), unixTime(epoch)).requests(); got != 8000 {
 		t.Errorf("%d requests, want 8000", got)
 	}
 }

@@ -17,8 +17,8 @@ const (
 	memoryLimit  = 64 << 20
 )
 
-// fleet returns routes and as many services, with names of 32 bytes.
-func fleet(routes, namespaces int) []counter {
+// routeAndServiceCounters returns routes and as many services, with names of 32 bytes.
+func routeAndServiceCounters(routes, namespaces int) []counter {
 	all := make([]counter, 2*routes)
 	for i := range all {
 		all[i].key = Key{Route + Kind(i%2), fmt.Sprint("namespace-", i/2%namespaces), fmt.Sprintf("%032d", i/2), ""}
@@ -26,7 +26,7 @@ func fleet(routes, namespaces int) []counter {
 	return all
 }
 
-func heap() (live, allocated uint64) {
+func heapUsage() (live, allocated uint64) {
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&m)
@@ -41,8 +41,8 @@ func TestMemoryLimit(t *testing.T) {
 		t.Skip("takes seconds")
 	}
 
-	sources := fleet(activeRoutes, 2000)
-	before, _ := heap()
+	sources := routeAndServiceCounters(activeRoutes, 2000)
+	before, _ := heapUsage()
 	// meters count, and so do the names of deleted routes
 	before -= uint64(len(sources)) * uint64(reflect.TypeFor[Meter]().Size()+32)
 	r, now, peak := NewRecorder(), int64(epoch), map[*history]int{}
@@ -73,7 +73,7 @@ func TestMemoryLimit(t *testing.T) {
 	for ; now < epoch+day; now += hour {
 		load()
 		r.Tick(unixTime(now))
-		live, _ := heap()
+		live, _ := heapUsage()
 		unused := uint64(totalsBudget + detailsBudget - r.namespaceHistory.size - r.detailHistory.size)
 		most, peak[r.namespaceHistory], peak[r.detailHistory] = max(
 			most, live-before+unused,
@@ -105,9 +105,9 @@ func TestMemoryLimit(t *testing.T) {
 		"ranking":  func() { r.ranking(&q, unixTime(now)) },
 		"failures": func() { reporter.Failures(t.Context(), Query{Limit: MaxRows}) },
 	} {
-		_, start := heap()
+		_, start := heapUsage()
 		use()
-		_, end := heap()
+		_, end := heapUsage()
 		t.Logf("%s allocates %.1f MiB", name, float64(end-start)/(1<<20))
 		if most+end-start > memoryLimit {
 			t.Errorf("%s exceeds the limit", name)

@@ -187,14 +187,14 @@ func TestClientsAreIndependent(t *testing.T) {
 		}), 5, 60).Draw(rt, "events")
 
 		var problems []string
-		synctest.Test(t, func(t *testing.T) { problems = play(t.Context(), res, n, working, events) })
+		synctest.Test(t, func(t *testing.T) { problems = playActions(t.Context(), res, n, working, events) })
 		if problems != nil {
 			rt.Fatal(strings.Join(problems, "\n"))
 		}
 	})
 }
 
-func play(ctx context.Context, res resource.Service, n, working int, events []action) (problems []string) {
+func playActions(ctx context.Context, res resource.Service, n, working int, events []action) (problems []string) {
 	var mu sync.Mutex
 	complain := func(format string, args ...any) {
 		mu.Lock()

@@ -13,7 +13,7 @@ import (
 )
 
 // net/http breaks an answer off when its handler panics. That has to come through, or the process ends.
-func TestApartPanics(t *testing.T) {
+func TestAbortPanicReachesCaller(t *testing.T) {
 	defer func() {
 		if err, _ := recover().(error); !errors.Is(err, http.ErrAbortHandler) {
 			t.Errorf("got %v", err)

@@ -40,7 +40,7 @@ func (r *received) next(from *bufio.Reader) bool {
 
 // A request that an upstream has read, on a kept connection that it closes then, is sent again only if nothing can
 // happen twice by that.
-func TestSentAgain(t *testing.T) {
+func TestOnlySafeRequestsAreResent(t *testing.T) {
 	tests := map[string]struct {
 		method string
 		body   string
@@ -85,13 +85,13 @@ func TestSentAgain(t *testing.T) {
 				})
 
 				rt := newTransport(t, nil)
-				if _, err := ask(rt, request(t, "GET", url, "")); err != nil {
+				if _, err := fetchBody(rt, request(t, "GET", url, "")); err != nil {
 					t.Fatal(err)
 				}
 				req := request(t, tt.method, url, tt.body)
-				atHand(t, req)
+				bufferBody(t, req)
 				maps.Copy(req.Header, tt.header)
-				if _, err := ask(rt, req); (err != nil) != tt.fails {
+				if _, err := fetchBody(rt, req); (err != nil) != tt.fails {
 					t.Errorf("%s on a connection that closes = %v, want an error: %t", tt.method, err, tt.fails)
 				}
 
@@ -169,7 +169,7 @@ func TestIdleConnections(t *testing.T) {
 				})
 
 				for range 3 {
-					got, err := ask(rt, request(t, "POST", url, ""))
+					got, err := fetchBody(rt, request(t, "POST", url, ""))
 					if err != nil || got != "hi" {
 						t.Errorf("POST = %q, %v; want hi", got, err)
 					}
@@ -187,7 +187,7 @@ func TestIdleConnections(t *testing.T) {
 }
 
 // Connections that nobody uses are closed after a while, when there are too many, and at the end.
-func TestConnectionsEnd(t *testing.T) {
+func TestUnusedConnectionsAreClosed(t *testing.T) {
 	closed := make(chan struct{}, 2)
 	url := upstream(t, func(c net.Conn) {
 		var got received
@@ -208,7 +208,7 @@ func TestConnectionsEnd(t *testing.T) {
 
 	t.Run("by a timer", func(t *testing.T) {
 		rt := newTransport(t, func(s *http.Transport) { s.IdleConnTimeout = time.Millisecond })
-		if _, err := ask(rt, request(t, "GET", url, "")); err != nil {
+		if _, err := fetchBody(rt, request(t, "GET", url, "")); err != nil {
 			t.Fatal(err)
 		}
 		wantClosed(t)
@@ -236,7 +236,7 @@ func TestConnectionsEnd(t *testing.T) {
 	t.Run("after Close", func(t *testing.T) {
 		rt := newTransport(t, nil)
 		rt.Close()
-		if _, err := ask(rt, request(t, "GET", url, "")); err != nil {
+		if _, err := fetchBody(rt, request(t, "GET", url, "")); err != nil {
 			t.Fatal(err)
 		}
 		wantClosed(t)
@@ -244,7 +244,7 @@ func TestConnectionsEnd(t *testing.T) {
 }
 
 // An upstream is told when nobody waits for its answer any more.
-func TestRequestEnds(t *testing.T) {
+func TestAbandonedRequestClosesConnection(t *testing.T) {
 	begun, closed := make(chan struct{}), make(chan struct{})
 	serve := func(answer string) func(net.Conn) {
 		return func(c net.Conn) {
@@ -261,7 +261,7 @@ func TestRequestEnds(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		gone := errors.New("gone")
 		go func() { <-begun; cancel(gone) }()
-		_, err := ask(newTransport(t, nil), request(t, "GET", upstream(t, serve("")), "").WithContext(ctx))
+		_, err := fetchBody(newTransport(t, nil), request(t, "GET", upstream(t, serve("")), "").WithContext(ctx))
 		if err != gone { //nolint:errorlint // itself, as from net/http
 			t.Errorf("GET canceled before the response = %v, want the cause %q itself", err, gone)
 		}
@@ -271,7 +271,7 @@ func TestRequestEnds(t *testing.T) {
 	t.Run("while it reads the answer", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { <-begun; cancel() }()
-		got, err := ask(
+		got, err := fetchBody(
 			newTransport(t, nil),
 			request(
 				t, "GET", upstream(t, serve("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi")), "",
@@ -307,7 +307,7 @@ func TestRequestEnds(t *testing.T) {
 	t.Run("when the header is late", func(t *testing.T) {
 		rt := newTransport(t, func(s *http.Transport) { s.ResponseHeaderTimeout = time.Millisecond })
 		go func() { <-begun }()
-		_, err := ask(rt, request(t, "GET", upstream(t, serve("")), ""))
+		_, err := fetchBody(rt, request(t, "GET", upstream(t, serve("")), ""))
 		ne, ok := errors.AsType[net.Error](err)
 		if !ok || !ne.Timeout() {
 			t.Errorf("GET with a late header = %v, want a net.Error that is a timeout", err)
@@ -340,7 +340,7 @@ func TestTrace(t *testing.T) {
 	})
 
 	for range 2 {
-		if _, err := ask(rt, request(t, "GET", url, "").WithContext(ctx)); err != nil {
+		if _, err := fetchBody(rt, request(t, "GET", url, "").WithContext(ctx)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -127,7 +127,7 @@ func upstream(t testing.TB, serve func(net.Conn)) string {
 func newTransport(t testing.TB, change func(*http.Transport)) *http1.Transport {
 	t.Helper()
 	s := settings((&net.Dialer{Timeout: time.Minute}).DialContext)
-	believing(s)
+	trustTestCertificate(s)
 	if change != nil {
 		change(s)
 	}
@@ -136,8 +136,8 @@ func newTransport(t testing.TB, change func(*http.Transport)) *http1.Transport {
 	return rt
 }
 
-// ask sends a request and reads the answer.
-func ask(rt http.RoundTripper, req *http.Request) (string, error) {
+// fetchBody sends a request and reads the answer.
+func fetchBody(rt http.RoundTripper, req *http.Request) (string, error) {
 	res, err := rt.RoundTrip(req)
 	if err != nil {
 		return "", err

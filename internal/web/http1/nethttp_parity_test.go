@@ -53,8 +53,8 @@ func throughProxy(
 	conn := newScript(answer)
 	rt := settings(func(context.Context, string, string) (net.Conn, error) { return conn, nil })
 	if scheme == "https" {
-		conn, rt.DialContext = answering(t, answer)
-		believing(rt)
+		conn, rt.DialContext = fixedTLSUpstream(t, answer)
+		trustTestCertificate(rt)
 		rt.TLSClientConfig.ServerName = "example.com"
 	}
 	defer rt.CloseIdleConnections()
@@ -62,7 +62,7 @@ func throughProxy(
 	proxy := httputil.ReverseProxy{
 		Transport: transport(rt), Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: scheme, Host: "up"})
-			atHand(t, r.Out)
+			bufferBody(t, r.Out)
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			s.Err = err.Error()
@@ -89,8 +89,8 @@ func throughProxy(
 	return s
 }
 
-// atHand has the content of a request come with it.
-func atHand(t *testing.T, r *http.Request) {
+// bufferBody has the content of a request come with it.
+func bufferBody(t *testing.T, r *http.Request) {
 	if r.ContentLength <= 0 {
 		return
 	}
@@ -114,7 +114,7 @@ func FuzzAnswer(f *testing.F) {
 		read := func(transport func(*http.Transport) http.RoundTripper) string {
 			rt := settings(func(context.Context, string, string) (net.Conn, error) { return newScript(answer), nil })
 			defer rt.CloseIdleConnections()
-			return describe(t, verb, transport(rt))
+			return describeResponse(t, verb, transport(rt))
 		}
 		want := read(func(s *http.Transport) http.RoundTripper { return s })
 		got := read(func(s *http.Transport) http.RoundTripper { return http1.New(s, refused{t}) })
@@ -124,8 +124,8 @@ func FuzzAnswer(f *testing.F) {
 	})
 }
 
-// describe sends a request and tells all of the answer.
-func describe(t *testing.T, method string, rt http.RoundTripper) string {
+// describeResponse sends a request and tells all of the answer.
+func describeResponse(t *testing.T, method string, rt http.RoundTripper) string {
 	var s strings.Builder
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{Got1xxResponse: func(
 		code int, h textproto.MIMEHeader,

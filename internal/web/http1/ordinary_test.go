@@ -20,7 +20,7 @@ func (o *others) RoundTrip(*http.Request) (*http.Response, error) {
 }
 
 // Only ordinary requests are sent by this package.
-func TestOrdinary(t *testing.T) {
+func TestOnlyOrdinaryRequestsAreSentDirectly(t *testing.T) {
 	tests := map[string]struct {
 		method   string
 		body     string
@@ -101,7 +101,7 @@ func TestOrdinary(t *testing.T) {
 			var o others
 			rt := http1.New(s, &o)
 			defer rt.Close()
-			if _, err := ask(rt, req); err == nil {
+			if _, err := fetchBody(rt, req); err == nil {
 				t.Error("an answer from nobody")
 			}
 			if o.asked == tt.want {

@@ -8,7 +8,7 @@ import (
 )
 
 // Connections are kept for long: they must not keep as much as a client can send.
-func TestFieldsKept(t *testing.T) {
+func TestConnectionKeepsOnlySmallHeaders(t *testing.T) {
 	for name, tt := range map[string]struct {
 		fields, length int
 		kept           bool

@@ -33,7 +33,7 @@ func TestFailingUpstream(t *testing.T) {
 						return func(url string) *http.Request {
 							req := request(t, method, url, strings.Repeat("x", b.size))
 							if inMemory {
-								atHand(t, req)
+								bufferBody(t, req)
 							}
 							if key != "" {
 								req.Header.Set(key, "7")
@@ -73,7 +73,7 @@ func TestFallbackDoesNotResendBody(t *testing.T) {
 			Point: http1test.AfterRequest, Idle: 3,
 		}, http1.New(s, s), func(url string) *http.Request {
 			req := request(t, method, url, "pay")
-			atHand(t, req)
+			bufferBody(t, req)
 			req.Header.Set(key, "7")
 			return req
 		})
@@ -89,7 +89,7 @@ func failWith(
 	t.Helper()
 	var url string
 	result, err := f.Run(func(addr string) { url = "http://" + addr }, func() error {
-		_, err := ask(rt, request(t, "GET", url, ""))
+		_, err := fetchBody(rt, request(t, "GET", url, ""))
 		return err
 	}, func() string {
 		res, err := rt.RoundTrip(prepare(url))

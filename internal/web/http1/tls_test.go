@@ -26,8 +26,8 @@ var certificate = sync.OnceValues(func() (tls.Certificate, *x509.CertPool) {
 	return srv.TLS.Certificates[0], roots
 })
 
-// believing has a transport believe the certificate, and offer HTTP/2 as the one of Caddy does.
-func believing(s *http.Transport) {
+// trustTestCertificate has a transport trust the certificate, and offer HTTP/2 as the one of Caddy does.
+func trustTestCertificate(s *http.Transport) {
 	_, roots := certificate()
 	s.TLSClientConfig = &tls.Config{RootCAs: roots, NextProtos: []string{"h2", "http/1.1"}}
 }
@@ -47,8 +47,8 @@ func secureUpstream(t testing.TB, serve func(net.Conn)) string {
 // upstreams are those without and with TLS.
 var upstreams = map[string]func(testing.TB, func(net.Conn)) string{"http": upstream, "https": secureUpstream}
 
-// answering is an upstream with TLS that gives a fixed answer, and what dials it.
-func answering(t testing.TB, answer string) (*script, func(context.Context, string, string) (net.Conn, error)) {
+// fixedTLSUpstream is an upstream with TLS that gives a fixed answer, and what dials it.
+func fixedTLSUpstream(t testing.TB, answer string) (*script, func(context.Context, string, string) (net.Conn, error)) {
 	conn := newScript(answer)
 	url := secureUpstream(t, func(c net.Conn) {
 		go func() {
@@ -147,7 +147,7 @@ func TestHTTP2IsLeftToOthers(t *testing.T) {
 	rt := http1.New(s, others)
 	defer rt.Close()
 	for range 3 {
-		if got, err := ask(rt, request(t, "GET", srv.URL, "")); got != "HTTP/2.0" || err != nil {
+		if got, err := fetchBody(rt, request(t, "GET", srv.URL, "")); got != "HTTP/2.0" || err != nil {
 			t.Errorf("protocol that the upstream saw = %q, %v; want HTTP/2.0", got, err)
 		}
 	}
@@ -190,7 +190,7 @@ func TestUnaskedAnswerInTLS(t *testing.T) {
 
 	rt := newTransport(t, nil)
 	for range 3 {
-		got, err := ask(rt, request(t, "POST", strings.Replace(url, "http:", "https:", 1), ""))
+		got, err := fetchBody(rt, request(t, "POST", strings.Replace(url, "http:", "https:", 1), ""))
 		if got != "hi" || err != nil {
 			t.Errorf("POST to an upstream that responds twice = %q, %v; want hi", got, err)
 		}

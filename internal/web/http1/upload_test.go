@@ -28,8 +28,8 @@ func post(t *testing.T, url string, body io.Reader, length int64) *http.Request 
 	return req
 }
 
-// piped returns a transport whose upstream is in memory, for testing/synctest.
-func piped(t *testing.T, timeout time.Duration, serve func(net.Conn)) *http1.Transport {
+// newPipeTransport returns a transport whose upstream is in memory, for testing/synctest.
+func newPipeTransport(t *testing.T, timeout time.Duration, serve func(net.Conn)) *http1.Transport {
 	return newTransport(t, func(s *http.Transport) {
 		s.ResponseHeaderTimeout = timeout
 		s.DialContext = func(context.Context, string, string) (net.Conn, error) {
@@ -76,11 +76,11 @@ func TestUploadBytes(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := make([]byte, want.Len())
-			rt := piped(t, 0, func(c net.Conn) {
+			rt := newPipeTransport(t, 0, func(c net.Conn) {
 				_, _ = io.ReadFull(c, got)
 				_, _ = io.WriteString(c, hi)
 			})
-			_, err := ask(rt, prepare(pausing{strings.NewReader(string(body)), random}))
+			_, err := fetchBody(rt, prepare(pausing{strings.NewReader(string(body)), random}))
 			if err != nil || string(got) != want.String() {
 				t.Fatalf("a header of %d bytes and a body of %d differ; error %v", len(padding), len(body), err)
 			}
@@ -92,7 +92,7 @@ func TestUploadBytes(t *testing.T) {
 func TestUploadWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		writes := make(chan string)
-		rt := piped(t, 0, func(c net.Conn) {
+		rt := newPipeTransport(t, 0, func(c net.Conn) {
 			buf := make([]byte, 1<<20)
 			for n, err := c.Read(buf); err == nil; n, err = c.Read(buf) {
 				writes <- string(buf[:n])
@@ -103,7 +103,7 @@ func TestUploadWrites(t *testing.T) {
 		})
 
 		send := func(body io.Reader, length int) {
-			if _, err := ask(rt, post(t, "http://up/", body, int64(length))); err != nil {
+			if _, err := fetchBody(rt, post(t, "http://up/", body, int64(length))); err != nil {
 				t.Error(err)
 			}
 		}
@@ -134,14 +134,14 @@ func TestUploadWrites(t *testing.T) {
 // response_header_timeout starts when the body has been sent.
 func TestUploadTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rt := piped(t, time.Second, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
+		rt := newPipeTransport(t, time.Second, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
 		body, client := io.Pipe()
 		time.AfterFunc(time.Minute, func() {
 			_, _ = io.WriteString(client, "late")
 			_ = client.Close()
 		})
 		start := time.Now()
-		_, err := ask(rt, post(t, "http://up/", body, 4))
+		_, err := fetchBody(rt, post(t, "http://up/", body, 4))
 		if took := time.Since(start); !errors.Is(err, context.DeadlineExceeded) || took != time.Minute+time.Second {
 			t.Errorf("error %v after %s", err, took)
 		}
@@ -157,7 +157,7 @@ func TestUploadBodyErrors(t *testing.T) {
 		"ContentLength=4 with Body length 2": strings.NewReader("ab"),
 		"ContentLength=4 with Body length 6": strings.NewReader("abcdef"),
 	} {
-		_, err := ask(newTransport(t, nil), post(t, url, body, 4))
+		_, err := fetchBody(newTransport(t, nil), post(t, url, body, 4))
 		if err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("POST with a bad body = %v, want an error that ends with %q", err, want)
 		}
@@ -199,7 +199,7 @@ func TestEarlyResponse(t *testing.T) {
 
 				rt := newTransport(t, nil)
 				for _, req := range []*http.Request{post(t, url, body, 1<<40), request(t, "POST", url, "")} {
-					if got, err := ask(rt, req); got != "hi" || err != nil {
+					if got, err := fetchBody(rt, req); got != "hi" || err != nil {
 						t.Errorf("got %q, %v", got, err)
 					}
 				}
@@ -222,7 +222,7 @@ func TestUploadEchoed(t *testing.T) {
 		})
 
 		const size = 16 << 20 // more than the sockets buffer
-		got, err := ask(newTransport(t, nil), post(t, url, io.LimitReader(endless{}, size), size))
+		got, err := fetchBody(newTransport(t, nil), post(t, url, io.LimitReader(endless{}, size), size))
 		if len(got) != size || err != nil {
 			t.Errorf("%s: got %d bytes, %v", scheme, len(got), err)
 		}
@@ -241,12 +241,12 @@ func TestStalledUploadMemory(t *testing.T) {
 	}
 
 	synctest.Test(t, func(t *testing.T) {
-		rt := piped(t, 0, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
+		rt := newPipeTransport(t, 0, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
 		body, client := io.Pipe()
 		before := heap()
 		var running sync.WaitGroup
 		for range uploads {
-			running.Go(func() { _, _ = ask(rt, post(t, "http://up/", body, 1<<20)) })
+			running.Go(func() { _, _ = fetchBody(rt, post(t, "http://up/", body, 1<<20)) })
 		}
 
 		time.Sleep(time.Second)

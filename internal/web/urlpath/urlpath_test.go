@@ -18,7 +18,7 @@ func parse(t *testing.T, target string) *url.URL {
 	return u
 }
 
-func TestNormal(t *testing.T) {
+func TestNormalize(t *testing.T) {
 	tests := map[string]struct{ normal, value string }{
 		"/a/b":       {"/a/b", "/a/b"},
 		"/%61":       {"/a", "/a"},
@@ -37,13 +37,13 @@ func TestNormal(t *testing.T) {
 		t.Run(target, func(t *testing.T) {
 			u := parse(t, target)
 			if got := urlpath.NormalOf(u); got != want.normal {
-				t.Errorf("Normal = %q, want %q", got, want.normal)
+				t.Errorf("NormalOf = %q, want %q", got, want.normal)
 			}
 			if got := urlpath.Normalize(target); got != want.normal {
 				t.Errorf("Normalize = %q, want %q", got, want.normal)
 			}
 			if got := urlpath.DecodeNormal(want.normal); got != want.value {
-				t.Errorf("Value = %q, want %q", got, want.value)
+				t.Errorf("DecodeNormal = %q, want %q", got, want.value)
 			}
 		})
 	}
@@ -122,10 +122,10 @@ func TestRespell(t *testing.T) {
 	}
 }
 
-func TestLast(t *testing.T) {
+func TestEscapedSuffix(t *testing.T) {
 	for n, want := range []string{"", "b", "%2Fb", "a%2Fb", "/a%2Fb", "/a%2Fb"} {
 		if got := urlpath.EscapedSuffix("/a%2Fb", n); got != want {
-			t.Errorf("Last(%d) = %q, want %q", n, got, want)
+			t.Errorf("EscapedSuffix(%d) = %q, want %q", n, got, want)
 		}
 	}
 }
