@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestDependencies: the program is small because it links none of these.
-func TestDependencies(t *testing.T) {
+// The program is small because it links none of these.
+func TestCLILinksNoHeavyDependencies(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs go list")
 	}

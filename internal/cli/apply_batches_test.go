@@ -47,7 +47,7 @@ func TestApplyPrintsIndexOfEachBatch(t *testing.T) {
 		t.Fatalf("indexes %v and %v, want two and one", both, one)
 	}
 	for _, index := range slices.Backward(append(both, one...)) {
-		sh.must(t, "revert "+index)
+		sh.mustRun(t, "revert "+index)
 	}
 
 	if got := sh.run(t, "consumer list"); got.Code != 0 || strings.Contains(got.Stdout, `"name"`) {

@@ -48,11 +48,13 @@ secrets:
     data: "{env.KEY}"
 `
 
-// edited is gatewayFile with some changes.
-func edited(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(gatewayFile) }
+// editedGatewayFile is gatewayFile with some changes.
+func editedGatewayFile(pairs ...string) string {
+	return strings.NewReplacer(pairs...).Replace(gatewayFile)
+}
 
-// stays is the warning about a resource that --prune leaves.
-func stays(name string) string {
+// stillInEffectWarning is the warning about a resource that --prune leaves.
+func stillInEffectWarning(name string) string {
 	return "warning: " + name +
 		" came from a file, and stays because these files have no list of its kind [still-in-effect]\n"
 }
@@ -61,7 +63,7 @@ func gatewayFiles() map[string]string {
 	return map[string]string{
 		"a.yaml": gatewayFile,
 		"hi.ts":  "export const requestHandler = () => {}",
-		"b.yaml": edited(
+		"b.yaml": editedGatewayFile(
 			"[http://a]", "[http://a, http://b]\n    retryTimeout: 1s", "{env.KEY}", "other", "1.0", "1",
 		),
 		"no.yaml": "namespaces:\n  - name: prod\nservices: []\nroutes: []\nsecrets:\n",
@@ -118,7 +120,7 @@ func TestApply(t *testing.T) {
 			want: result{
 				0,
 				"- route prod/hi\n- service prod/users\n0 to create, 0 to change, 2 to delete; 1 resource is as listed\napplied, at index N\n",
-				stays("module prod/hi"),
+				stillInEffectWarning("module prod/hi"),
 			},
 		},
 		"only what is listed": {
@@ -126,7 +128,7 @@ func TestApply(t *testing.T) {
 			line:   "diff --prune FILES/plain.yaml",
 			want: result{
 				2, "+ service default/s\n1 to create, 0 to change, 0 to delete; 0 resources are as listed\n",
-				stays("secret default/key") + stays("collection default/c"),
+				stillInEffectWarning("secret default/key") + stillInEffectWarning("collection default/c"),
 			},
 		},
 		"documents": {
@@ -135,7 +137,7 @@ func TestApply(t *testing.T) {
 			want: result{
 				2,
 				"+ document default/c/other\n- document default/c/d/1 x\n1 to create, 0 to change, 1 to delete; 0 resources are as listed\n",
-				stays("secret default/key") + stays("collection default/c"),
+				stillInEffectWarning("secret default/key") + stillInEffectWarning("collection default/c"),
 			},
 		},
 		"documents after those of a new collection": {
@@ -147,7 +149,7 @@ func TestApply(t *testing.T) {
 				2,
 				"+ collection default/b\n+ document default/b/new\n+ document default/c/other\n" +
 					"- document default/c/d/1 x\n3 to create, 0 to change, 1 to delete; 1 resource is as listed\n",
-				stays("secret default/key"),
+				stillInEffectWarning("secret default/key"),
 			},
 		},
 		"a namespace by its flag": {
@@ -156,7 +158,7 @@ func TestApply(t *testing.T) {
 			stdin:  "secrets: []",
 			want: result{
 				2, "- secret default/key\n0 to create, 0 to change, 1 to delete; 0 resources are as listed\n",
-				stays("collection default/c"),
+				stillInEffectWarning("collection default/c"),
 			},
 		},
 		"nothing in a file": {
@@ -276,7 +278,7 @@ func TestApply(t *testing.T) {
 			t.Parallel()
 			sh := newShell(t, gatewayFiles())
 			sh.env["KEY"] = "hunter2"
-			sh.must(t, tt.before...)
+			sh.mustRun(t, tt.before...)
 			sh.stdin = tt.stdin
 			got := sh.run(t, tt.line)
 			got.Stdout, got.Stderr = index.ReplaceAllString(
@@ -289,8 +291,8 @@ func TestApply(t *testing.T) {
 	}
 }
 
-// TestOvertaken: what somebody else changes between the plan and the apply is not overwritten.
-func TestOvertaken(t *testing.T) {
+// What somebody else changes between the plan and the apply is not overwritten.
+func TestApplyKeepsChangeMadeAfterPlan(t *testing.T) {
 	app := admintest.New(t)
 	api := app.Handler()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -324,8 +326,8 @@ func TestOvertaken(t *testing.T) {
 	}
 }
 
-// TestExportMeanwhile: documents that others delete while some are read make the export miss no other.
-func TestExportMeanwhile(t *testing.T) {
+// Documents that others delete while some are read make the export miss no other.
+func TestExportMissesNothingDuringDeletes(t *testing.T) {
 	app := admintest.New(t)
 	document := func(i int) *resource.Document {
 		return &resource.Document{ID: fmt.Sprintf("d%03d", i), Collection: "c", Namespace: "default", Data: []byte("1")}
@@ -376,7 +378,7 @@ func TestExport(t *testing.T) {
 			t.Parallel()
 			sh := newShell(t, gatewayFiles())
 			sh.env["KEY"] = "hunter2"
-			sh.must(
+			sh.mustRun(
 				t, "apply FILES/b.yaml", "ns mk extra tags=yes,1", "mod mk js payload=eA== type=javascript",
 				"col mk users schema:={\"type\":\"object\",\"required\":[]}",
 				`doc mk e collection=users data:={"z":1E3,"a":[12345678901234567890,"1e5"]}`,
@@ -399,7 +401,7 @@ func TestExport(t *testing.T) {
 			sh.stdin = all.Stdout
 			other := newShell(t, nil)
 			other.stdin = all.Stdout
-			other.must(t, "apply -f -")
+			other.mustRun(t, "apply -f -")
 			if diff := cmp.Diff(all, other.run(t, "export --documents --secrets=false")); diff != "" {
 				t.Errorf("export from a second server after applying the first's (-want +got):\n%s", diff)
 			}
@@ -407,10 +409,10 @@ func TestExport(t *testing.T) {
 	}
 }
 
-func TestExportParts(t *testing.T) {
+func TestExportOfOneNamespace(t *testing.T) {
 	sh := newShell(t, gatewayFiles())
 	sh.env["KEY"] = "hunter2"
-	sh.must(t, "apply FILES/a.yaml")
+	sh.mustRun(t, "apply FILES/a.yaml")
 	want := result{0, `namespaces:
   - name: prod
 services:
@@ -457,7 +459,7 @@ routes:
 }
 
 // More resources than a server takes at once are exported, compared and applied in parts.
-func TestParts(t *testing.T) {
+func TestLargeFileIsAppliedInBatches(t *testing.T) {
 	mark.Bulky(t)
 	mark.Long(t)
 	if testing.Short() {
@@ -493,10 +495,10 @@ func TestParts(t *testing.T) {
 }
 
 // The server knows by what means a change was made.
-func TestSource(t *testing.T) {
+func TestChangesRecordTheirSource(t *testing.T) {
 	sh := newShell(t, map[string]string{"a.yaml": "namespaces:\n  - name: b\n"})
 	for line, want := range map[string]string{"ns mk a": "command", "apply -f FILES/a.yaml": "file"} {
-		sh.must(t, line)
+		sh.mustRun(t, line)
 		if got := sh.store.(*changetest.Store).Origin(); got != (state.Origin{Source: want}) {
 			t.Errorf("%s recorded the origin %+v, want only the source %q", line, got, want)
 		}

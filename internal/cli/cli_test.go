@@ -564,7 +564,7 @@ func TestCommands(t *testing.T) {
 				"bytes":        "\x89PNG",
 			})
 
-			sh.must(t, tt.before...)
+			sh.mustRun(t, tt.before...)
 			sh.stdin = tt.stdin
 			maps.Copy(sh.env, tt.env)
 			if diff := cmp.Diff(tt.want, sh.run(t, tt.line)); diff != "" {
@@ -587,7 +587,7 @@ func TestVerbose(t *testing.T) {
 		if got := sh.run(t, line); !want.MatchString(got.Stdout) || got.Code != 0 {
 			t.Errorf("%s = %+v, want exit code 0 and output that matches %s", line, got, want)
 		}
-		sh.must(t, "ns rm v")
+		sh.mustRun(t, "ns rm v")
 	}
 }
 
@@ -644,8 +644,8 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// TestExamples: the help of each command shows a command line of it.
-func TestExamples(t *testing.T) {
+// The help of each command shows a command line of it.
+func TestEveryCommandHasAnExample(t *testing.T) {
 	var check func(*cobra.Command)
 	check = func(cmd *cobra.Command) {
 		for _, sub := range cmd.Commands() {
@@ -721,5 +721,5 @@ $`)
 		t.Errorf("changelog = %+v, want exit code 0 and a count", got)
 	}
 
-	sh.must(t, "cluster snapshot")
+	sh.mustRun(t, "cluster snapshot")
 }

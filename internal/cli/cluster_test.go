@@ -91,7 +91,7 @@ func TestCluster(t *testing.T) {
 }
 
 // A new secret needs no server, and is what the option secret takes as a key.
-func TestNewSecret(t *testing.T) {
+func TestNewClusterSecretNeedsNoServer(t *testing.T) {
 	sh := &shell{url: "http://127.0.0.1:1", dir: t.TempDir()}
 	first, second := sh.run(t, "cluster token --new"), sh.run(t, "cluster token --new")
 	if first.Code != 0 {
@@ -126,7 +126,7 @@ func TestBackup(t *testing.T) {
 		}
 	}
 
-	sh.must(t,
+	sh.mustRun(t,
 		"backup -o FILES/plain",
 		"backup --age "+identity.Recipient().String()+" -o FILES/secret",
 		"backup --age FILES/recipients.txt -o FILES/secret2",
@@ -142,7 +142,7 @@ func TestBackup(t *testing.T) {
 		t.Errorf("a second time: %+v", got)
 	}
 
-	sh.must(t, "backup -o FILES/plain --force")
+	sh.mustRun(t, "backup -o FILES/plain --force")
 	for name, encrypted := range map[string]bool{"plain": false, "secret": true, "secret2": true, "before": false} {
 		data, err := os.ReadFile(filepath.Join(sh.dir, name))
 		if err != nil {
@@ -157,7 +157,7 @@ func TestBackup(t *testing.T) {
 			line += " --identity FILES/key.txt"
 		}
 		cluster.Data = ""
-		sh.must(t, line)
+		sh.mustRun(t, line)
 		if cluster.Data != want {
 			t.Errorf("%s: restored %d bytes, want %d", name, len(cluster.Data), len(want))
 		}
@@ -199,7 +199,7 @@ func TestBackupBreaksOff(t *testing.T) {
 	}
 
 	cluster.BreakOff, cluster.Err = false, nil
-	sh.must(t, "backup --age "+identity.Recipient().String()+" -o FILES/whole")
+	sh.mustRun(t, "backup --age "+identity.Recipient().String()+" -o FILES/whole")
 	data, err := os.ReadFile(filepath.Join(sh.dir, "whole"))
 	if err != nil {
 		t.Fatal(err)

@@ -87,7 +87,7 @@ func TestConsole(t *testing.T) {
 }
 
 // No address is printed for a console that nobody could use.
-func TestConsoleOfNobody(t *testing.T) {
+func TestConsolePrintsNoAddressWhenUnauthorized(t *testing.T) {
 	t.Parallel()
 	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)

@@ -30,12 +30,12 @@ func TestSafeDefaultsAreFrozen(t *testing.T) {
 
 func TestSetSafeDefaultsKeepsOtherFields(t *testing.T) {
 	sh := newShell(t, nil)
-	sh.must(t, "namespace create shop tags=eu", "namespace set shop --safe-defaults --dry-run")
+	sh.mustRun(t, "namespace create shop tags=eu", "namespace set shop --safe-defaults --dry-run")
 	if got := sh.run(t, "namespace get shop").Stdout; strings.Contains(got, "denyByDefault") {
 		t.Errorf("a dry run has stored %s", got)
 	}
 
-	sh.must(t, "namespace set shop --safe-defaults strictPaths=false")
+	sh.mustRun(t, "namespace set shop --safe-defaults strictPaths=false")
 
 	got := sh.run(t, "namespace get shop").Stdout
 	if !strings.Contains(got, "denyByDefault") {
@@ -51,7 +51,7 @@ func TestSetSafeDefaultsKeepsOtherFields(t *testing.T) {
 
 func TestCreateIfAbsent(t *testing.T) {
 	sh := newShell(t, nil)
-	sh.must(t, "consumer create ada plan=free --if-absent", "consumer set ada plan=gold suspended=true")
+	sh.mustRun(t, "consumer create ada plan=free --if-absent", "consumer set ada plan=gold suspended=true")
 
 	again := sh.run(t, "consumer create ada plan=free --if-absent")
 	if again.Code != 0 || !strings.Contains(again.Stderr, "already exists") {

@@ -131,8 +131,8 @@ func (g generator) resources() string {
 	return "{" + strings.Join(file, ",\n") + "}"
 }
 
-// TestRoundTrip: whatever is stored, an export of it says the same.
-func TestRoundTrip(t *testing.T) {
+// Whatever is stored, an export of it says the same.
+func TestExportRoundTrip(t *testing.T) {
 	g := generator{seedtest.Rand(1, 0)}
 	files := map[string]string{"some.json": g.resources()}
 	var documents []string
@@ -142,9 +142,9 @@ func TestRoundTrip(t *testing.T) {
 	}
 
 	sh := newShell(t, files)
-	sh.must(t, "apply -f FILES/some.json")
-	sh.must(t, documents...)
-	sh.must(t, "export --documents --dir FILES/yaml", "export --documents --dir FILES/json -o json")
+	sh.mustRun(t, "apply -f FILES/some.json")
+	sh.mustRun(t, documents...)
+	sh.mustRun(t, "export --documents --dir FILES/yaml", "export --documents --dir FILES/json -o json")
 	for _, format := range []string{"yaml", "json"} {
 		exported := sh.run(t, "export --documents -o "+format)
 		if err := os.WriteFile(filepath.Join(sh.dir, "all."+format), []byte(exported.Stdout), 0o600); err != nil {

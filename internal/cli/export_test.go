@@ -21,8 +21,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-// put stores resources without going through files.
-func put(t *testing.T, store change.Store, objs ...resource.Object) {
+// putResources stores resources without going through files.
+func putResources(t *testing.T, store change.Store, objs ...resource.Object) {
 	t.Helper()
 	changes := make([]change.Change, len(objs))
 	for i, obj := range objs {
@@ -97,10 +97,10 @@ func TestExportAppliesUnchanged(t *testing.T) {
 			}
 
 			source := newShell(t, nil)
-			put(t, source.store, objs...)
+			putResources(t, source.store, objs...)
 			for _, format := range []string{"yaml", "json"} {
 				exported := source.run(t, "export --documents -o "+format)
-				source.must(t, "export --documents -o "+format+" --dir FILES/"+format)
+				source.mustRun(t, "export --documents -o "+format+" --dir FILES/"+format)
 				for _, input := range []string{"-", filepath.Join(source.dir, format)} {
 					empty := newShell(t, nil)
 					source.stdin, empty.stdin = exported.Stdout, exported.Stdout
@@ -108,7 +108,7 @@ func TestExportAppliesUnchanged(t *testing.T) {
 					if got := source.run(t, "diff --prune --env HOME -f "+input); got.Code != 0 {
 						t.Fatalf("%s from %s: %s%s", format, input, got.Stdout, got.Stderr)
 					}
-					empty.must(t, "apply -f "+input)
+					empty.mustRun(t, "apply -f "+input)
 					if diff := cmp.Diff(exported, empty.run(t, "export --documents -o "+format)); diff != "" {
 						t.Errorf("%s from %s, on another server (-want +got):\n%s", format, input, diff)
 					}
@@ -128,11 +128,15 @@ func TestLargeExport(t *testing.T) {
 	}
 
 	sh := newShell(t, nil)
-	put(t, sh.store, &resource.Collection{Name: "c", Namespace: "default"})
+	putResources(t, sh.store, &resource.Collection{Name: "c", Namespace: "default"})
 	data := json.RawMessage(`"` + strings.Repeat("<", resource.MaxDocumentSize-2) + `"`)
 	const documents = manifest.MaxFile/resource.MaxDocumentSize + 1
 	for i := range documents {
-		put(t, sh.store, &resource.Document{ID: fmt.Sprint(i), Collection: "c", Namespace: "default", Data: data})
+		putResources(
+			t,
+			sh.store,
+			&resource.Document{ID: fmt.Sprint(i), Collection: "c", Namespace: "default", Data: data},
+		)
 	}
 
 	sh.stdin = sh.run(t, "export --documents").Stdout
@@ -142,8 +146,11 @@ func TestLargeExport(t *testing.T) {
 	}
 }
 
-// intercepted is a shell whose requests go to before first, which reports whether it has responded.
-func intercepted(t *testing.T, before func(app *admintest.App, w http.ResponseWriter, r *http.Request) bool) *shell {
+// newInterceptedShell is a shell whose requests go to before first, which reports whether it has responded.
+func newInterceptedShell(
+	t *testing.T,
+	before func(app *admintest.App, w http.ResponseWriter, r *http.Request) bool,
+) *shell {
 	t.Helper()
 	app := admintest.New(t)
 	api := app.Handler()
@@ -160,7 +167,7 @@ func TestFailedExportWritesNothing(t *testing.T) {
 	mark.Bulky(t)
 	mark.Long(t)
 	var failing atomic.Bool
-	sh := intercepted(t, func(_ *admintest.App, w http.ResponseWriter, r *http.Request) bool {
+	sh := newInterceptedShell(t, func(_ *admintest.App, w http.ResponseWriter, r *http.Request) bool {
 		fail := failing.Load() && strings.HasSuffix(r.URL.Path, "/key")
 		if fail {
 			w.WriteHeader(http.StatusBadGateway)
@@ -168,9 +175,9 @@ func TestFailedExportWritesNothing(t *testing.T) {
 		return fail
 	})
 
-	sh.must(t, "mod mk m payload=Ly8x", "export --dir FILES", "mod mk m payload=Ly8y", "col mk c")
+	sh.mustRun(t, "mod mk m payload=Ly8x", "export --dir FILES", "mod mk m payload=Ly8y", "col mk c")
 	for i := range 5 { // more than an export keeps in memory
-		put(t, sh.store, &resource.Document{
+		putResources(t, sh.store, &resource.Document{
 			ID:         fmt.Sprint(i),
 			Collection: "c",
 			Namespace:  "default",
@@ -211,17 +218,21 @@ func TestFailedExportWritesNothing(t *testing.T) {
 func TestExportStartsOver(t *testing.T) {
 	for changes, wantCode := range map[int32]int{1: 0, 100: 1} {
 		var n atomic.Int32
-		sh := intercepted(t, func(app *admintest.App, _ http.ResponseWriter, r *http.Request) bool {
+		sh := newInterceptedShell(t, func(app *admintest.App, _ http.ResponseWriter, r *http.Request) bool {
 			if strings.HasSuffix(r.URL.Path, "/route") && n.Add(1) <= changes {
 				name := fmt.Sprint("s", n.Load())
-				put(t, app.Store, &resource.Service{Name: name, Namespace: "default", URLs: []string{"http://a"}},
+				putResources(
+					t,
+					app.Store,
+					&resource.Service{Name: name, Namespace: "default", URLs: []string{"http://a"}},
 					&resource.Route{
 						Name:      name,
 						Namespace: "default",
 						Service:   name,
 						Paths:     []string{"/" + name},
 						Methods:   []string{"GET"},
-					})
+					},
+				)
 			}
 
 			return false
@@ -242,7 +253,7 @@ func TestExportStartsOver(t *testing.T) {
 
 		empty := newShell(t, nil)
 		empty.stdin = got.Stdout
-		empty.must(t, "apply -f -")
+		empty.mustRun(t, "apply -f -")
 	}
 }
 
@@ -259,7 +270,7 @@ func TestEnvFile(t *testing.T) {
 		t.Errorf("apply --strict = %+v, want exit code 1 and a warning that C is cut off at b.env:3", got)
 	}
 
-	sh.must(t, "apply"+flags, "diff"+flags)
+	sh.mustRun(t, "apply"+flags, "diff"+flags)
 	if got := sh.run(t, "export -n n").Stdout; !strings.HasSuffix(got, "- Ashell\n      - Ba\n      - Cb\n") {
 		t.Errorf("export after apply --envfile = %q, want it to end with the tags Ashell, Ba and Cb", got)
 	}

@@ -77,8 +77,8 @@ func (sh *shell) run(t *testing.T, line string) result {
 	return result{code, clean(stdout), clean(stderr)}
 }
 
-// must runs commands that have to succeed.
-func (sh *shell) must(t *testing.T, lines ...string) {
+// mustRun runs commands that have to succeed.
+func (sh *shell) mustRun(t *testing.T, lines ...string) {
 	t.Helper()
 	for _, line := range lines {
 		if got := sh.run(t, line); got.Code != 0 {
@@ -89,5 +89,5 @@ func (sh *shell) must(t *testing.T, lines ...string) {
 
 var metadata = regexp.MustCompile(`,\s+"createdAt": "[^"]+",\s+"updatedAt": "[^"]+",\s+"version": \d+`)
 
-// bare is the output without what the original server did not have.
-func bare(s string) string { return metadata.ReplaceAllString(s, "") }
+// withoutMetadata is the output without what the original server did not have.
+func withoutMetadata(s string) string { return metadata.ReplaceAllString(s, "") }

@@ -33,7 +33,7 @@ func TestWrongArgumentsGetHints(t *testing.T) {
 func TestSuggestedCommandsExist(t *testing.T) {
 	sh := newShell(t, nil)
 	for guess, meant := range session.CommandSynonyms {
-		sh.must(t, "help "+meant)
+		sh.mustRun(t, "help "+meant)
 		if got := sh.run(t, guess); got.Code != 1 || !strings.Contains(got.Stderr, meant+"?") {
 			t.Errorf("%s: got %+v, want exit code 1 and the suggestion %s", guess, got, meant)
 		}
@@ -79,7 +79,7 @@ func (sh *shell) runExamples(t *testing.T, command string) {
 	toArguments := strings.NewReplacer("dgate-cli", "", "'", "", "@=", "@=FILES/")
 	for line := range strings.Lines(examples) {
 		if !strings.HasPrefix(line, "  #") && !strings.Contains(line, " apply ") {
-			sh.must(t, toArguments.Replace(line))
+			sh.mustRun(t, toArguments.Replace(line))
 		}
 	}
 }

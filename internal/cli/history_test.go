@@ -18,7 +18,7 @@ func TestHistory(t *testing.T) {
 		"r.yaml": "services: [{name: s, urls: [http://a]}]\nroutes: [{name: r, paths: [/r], methods: [GET], service: s}]\n",
 	})
 
-	sh.must(
+	sh.mustRun(
 		t, "module create m payload@=FILES/a.ts", "module create m payload@=FILES/b.ts", "apply -f FILES/r.yaml",
 		"service create s urls=http://b",
 	)

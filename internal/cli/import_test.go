@@ -60,7 +60,7 @@ func TestImport(t *testing.T) {
 	}
 
 	// What has changed since is taken over by the next import, and what is only here stays.
-	sh.must(t, "service create mine -n shop urls=http://mine", "service create users -n shop urls=http://changed")
+	sh.mustRun(t, "service create mine -n shop urls=http://mine", "service create users -n shop urls=http://changed")
 	from.Resources["shop"]["secret"], from.Resources["shop"]["collection"] = nil, from.Resources["shop"]["collection"][:1]
 	from.Resources["shop"]["route"] = from.Resources["shop"]["route"][1:]
 	from.Documents["shop"]["carts"][7]["data"] = 7
@@ -75,12 +75,12 @@ func TestImport(t *testing.T) {
 	}
 
 	from.Documents["shop"]["carts"][7]["data"] = originaltest.Resource{"items": "seven"}
-	sh.must(t, "service create users -n shop urls=http://changed")
+	sh.mustRun(t, "service create users -n shop urls=http://changed")
 	if diff := cmp.Diff(result{0, want, ""}, sh.run(t, line)); diff != "" {
 		t.Errorf("the second import (-want +got):\n%s", diff)
 	}
 
-	sh.must(t, "service get mine -n shop")
+	sh.mustRun(t, "service get mine -n shop")
 }
 
 // An import sets strictPaths on the namespaces that it creates, and keeps the setting of the others.
@@ -97,7 +97,7 @@ func TestImportStrictPaths(t *testing.T) {
 				t.Errorf("only %s should have strictPaths: %s", strict, got)
 			}
 		}
-		sh.must(t, "namespace set shop strictPaths=false", "namespace set default strictPaths=true")
+		sh.mustRun(t, "namespace set shop strictPaths=false", "namespace set default strictPaths=true")
 	}
 }
 
@@ -105,7 +105,7 @@ func TestImportKeepsDenyByDefault(t *testing.T) {
 	sh := newShell(t, nil)
 	from := originaltest.Start(t)
 	from.Resources["shop"]["collection"] = nil
-	sh.must(t, "namespace create shop denyByDefault=true tags=replaced")
+	sh.mustRun(t, "namespace create shop denyByDefault=true tags=replaced")
 	sh.run(t, "import --from "+from.URL())
 	if got := sh.run(t, "namespace get shop").Stdout; strings.Contains(got, "replaced") ||
 		!strings.Contains(got, `"denyByDefault": true`) {
@@ -131,7 +131,7 @@ func TestImportReferences(t *testing.T) {
 		}
 	}
 
-	sh.must(t, "service get orders -n shop")
+	sh.mustRun(t, "service get orders -n shop")
 }
 
 // TestImportToFiles: the files are what apply reads.
@@ -159,7 +159,7 @@ func TestImportToFiles(t *testing.T) {
 	if err != nil || string(source) != "export const ok = true;\n" {
 		t.Errorf("the imported auth.ts = %q, %v, want the line 'export const ok = true;'", source, err)
 	}
-	sh.must(t, "apply -f "+dir)
+	sh.mustRun(t, "apply -f "+dir)
 	if got := sh.run(t, "import --from "+from.URL()); !strings.HasPrefix(got.Stdout, "nothing to change;") {
 		t.Errorf("import after apply = %+v, want nothing to change", got)
 	}

@@ -116,11 +116,11 @@ func TestImportKongWorkspaces(t *testing.T) {
 		"partners.yml": teamFile("partners", "_workspace: TEAM,"),
 		"payroll.yml":  teamFile("payroll", "_workspace: TEAM,"),
 	})
-	sh.prints(t, "import FILES/partners.yml FILES/payroll.yml", 1, "into its own namespace")
-	sh.prints(t, "import FILES/partners.yml --strict", 0, "[kong-workspace]")
-	sh.prints(t, "import FILES/partners.yml", 0, "nothing to change")
-	sh.prints(t, "import FILES/payroll.yml", 1, "route default/partners is from the workspace partners")
-	sh.prints(t, "import FILES/payroll.yml -n payroll", 0, "imported", "![kong-workspace]")
+	sh.expectOutput(t, "import FILES/partners.yml FILES/payroll.yml", 1, "into its own namespace")
+	sh.expectOutput(t, "import FILES/partners.yml --strict", 0, "[kong-workspace]")
+	sh.expectOutput(t, "import FILES/partners.yml", 0, "nothing to change")
+	sh.expectOutput(t, "import FILES/payroll.yml", 1, "route default/partners is from the workspace partners")
+	sh.expectOutput(t, "import FILES/payroll.yml -n payroll", 0, "imported", "![kong-workspace]")
 }
 
 func TestImportKongRegenerates(t *testing.T) {
@@ -142,24 +142,24 @@ func TestImportKongRegenerates(t *testing.T) {
 		return string(text)
 	}
 
-	sh.must(t, command)
+	sh.mustRun(t, command)
 	first := read("out/resources.yaml")
-	sh.save(t, "out/resources.yaml", strings.ReplaceAll(first, "\n", "\r\n"))
-	sh.must(t, command)
+	sh.writeFile(t, "out/resources.yaml", strings.ReplaceAll(first, "\n", "\r\n"))
+	sh.mustRun(t, command)
 	if second := read("out/resources.yaml"); second != first {
 		t.Errorf("first:\n%s\nsecond:\n%s", first, second)
 	}
 
-	sh.prints(t, "import FILES/other.yml --dir FILES/out", 1, "was generated with kong.yml")
+	sh.expectOutput(t, "import FILES/other.yml --dir FILES/out", 1, "was generated with kong.yml")
 	for _, name := range []string{module, "out/resources.yaml"} {
 		original := read(name)
-		sh.save(t, name, original+"mine")
-		sh.prints(t, command, 1, filepath.Base(name)+" already exists, and was edited")
-		sh.save(t, name, original)
+		sh.writeFile(t, name, original+"mine")
+		sh.expectOutput(t, command, 1, filepath.Base(name)+" already exists, and was edited")
+		sh.writeFile(t, name, original)
 	}
 
-	sh.save(t, "kong.yml", head+"]}]}]}")
-	sh.must(t, command, "apply -f FILES/out")
+	sh.writeFile(t, "kong.yml", head+"]}]}]}")
+	sh.mustRun(t, command, "apply -f FILES/out")
 	if _, err := os.Stat(filepath.Join(sh.dir, module)); err == nil {
 		t.Error("the module of a removed plugin remains")
 	}

@@ -16,13 +16,20 @@ func TestImportProjectsShareNames(t *testing.T) {
 		})
 
 		const users = "import FILES/users.yml --preflight --project "
-		sh.must(t, "import FILES/orders.yml --preflight"+first)
-		sh.prints(t, users+"users", 0, "+ route default/users-health", "+ service default/users-api", "0 to change")
-		sh.prints(t, users+"users", 0, "nothing to change")
-		sh.prints(t, users+"people", 1)
-		sh.prints(t, users+"people --adopt --strict=all", 0, "0 to create", "0 to delete")
-		sh.prints(t, users+"people", 0, "nothing to change")
-		sh.prints(t, "import FILES/orders.yml --preflight"+first, 0, "nothing to change")
+		sh.mustRun(t, "import FILES/orders.yml --preflight"+first)
+		sh.expectOutput(
+			t,
+			users+"users",
+			0,
+			"+ route default/users-health",
+			"+ service default/users-api",
+			"0 to change",
+		)
+		sh.expectOutput(t, users+"users", 0, "nothing to change")
+		sh.expectOutput(t, users+"people", 1)
+		sh.expectOutput(t, users+"people --adopt --strict=all", 0, "0 to create", "0 to delete")
+		sh.expectOutput(t, users+"people", 0, "nothing to change")
+		sh.expectOutput(t, "import FILES/orders.yml --preflight"+first, 0, "nothing to change")
 	}
 }
 
@@ -30,9 +37,9 @@ func TestImportProjectsShareNames(t *testing.T) {
 func TestImportNarrowsKongIdentity(t *testing.T) {
 	t.Parallel()
 	sh := newShell(t, map[string]string{"kong.yml": teamFile("shop", "")})
-	sh.must(t, "import FILES/kong.yml", "route create mine paths=/mine service=shop")
+	sh.mustRun(t, "import FILES/kong.yml", "route create mine paths=/mine service=shop")
 	narrow := regexp.MustCompile(`(?s)-X-Consumer-ID.*?-X-Consumer-Groups`)
-	sh.save(t, "old.yml", narrow.ReplaceAllString(sh.run(t, "export").Stdout, "-X-Consumer-*"))
-	sh.must(t, "apply -f FILES/old.yml")
-	sh.prints(t, "import FILES/kong.yml --strict", 0, "~ service default/shop", "!default/mine")
+	sh.writeFile(t, "old.yml", narrow.ReplaceAllString(sh.run(t, "export").Stdout, "-X-Consumer-*"))
+	sh.mustRun(t, "apply -f FILES/old.yml")
+	sh.expectOutput(t, "import FILES/kong.yml --strict", 0, "~ service default/shop", "!default/mine")
 }

@@ -34,7 +34,7 @@ func TestImportOpenAPI(t *testing.T) {
 		"typo.yaml":    "{openapi: 3.1.0, paths: {a: {}, b: {}}}",
 	})
 
-	sh.must(t, "ns mk shop")
+	sh.mustRun(t, "ns mk shop")
 	warning := "warning: FILES/api.yaml: paths./orders.get.parameters[1].schema.format is not checked: it is an unknown format (and 1 more) [openapi-unchecked]\n" +
 		"note: browsers on other origins need a cors step, or --preflight if the API handles CORS itself\n"
 	plan := "+ service shop/Orders\n+ route shop/listOrders\n2 to create, 0 to change, 0 to delete; 0 resources are as listed\nimported\n"
@@ -43,7 +43,7 @@ func TestImportOpenAPI(t *testing.T) {
 	}
 
 	// Importing again keeps what was added.
-	sh.must(
+	sh.mustRun(
 		t,
 		"service set Orders -n shop urls=http://localhost:1",
 		`route set listOrders -n shop tags=mine use:=[{"ip":{"deny":"192.0.2.1"}},{"validate":{"query":{"type":"object"}}}]`,
@@ -79,7 +79,7 @@ func TestImportOpenAPI(t *testing.T) {
 		t.Errorf("import of another API named Orders = %+v, want a warning that the service leads elsewhere", got)
 	}
 
-	sh.must(t, "import FILES/api.yaml -n new")
+	sh.mustRun(t, "import FILES/api.yaml -n new")
 	if got := sh.run(t, "namespace get new").Stdout; !strings.Contains(got, `"errors"`) ||
 		!strings.Contains(got, `"strictPaths"`) {
 		t.Errorf("the import created the namespace %s, want errors and strictPaths set", got)
@@ -117,7 +117,7 @@ func TestImportOpenAPI(t *testing.T) {
 
 func TestImportOpenAPIToFiles(t *testing.T) {
 	sh := newShell(t, map[string]string{"api.yaml": apiDocument})
-	sh.must(t, "import FILES/api.yaml --dir FILES/out", "apply -f FILES/out", "route get listOrders")
+	sh.mustRun(t, "import FILES/api.yaml --dir FILES/out", "apply -f FILES/out", "route get listOrders")
 	file := filepath.Join(sh.dir, "out/resources.yaml")
 	if err := os.WriteFile(file, []byte("# edited"), 0o600); err != nil {
 		t.Fatal(err)
@@ -148,5 +148,5 @@ func TestImportManyOperations(t *testing.T) {
 		"api.json": `{"swagger": "2.0", "host": "a.test", "paths": {` + strings.Join(paths, ",") + `}}`,
 	})
 
-	sh.must(t, "import FILES/api.json", "route get get-p0", "route get get-p9999")
+	sh.mustRun(t, "import FILES/api.json", "route get get-p0", "route get get-p9999")
 }

@@ -76,12 +76,16 @@ func TestImportProjectForgetsEarlierVersions(t *testing.T) {
 
 		start := func() *shell {
 			sh := newShell(t, map[string]string{"api.yml": teamFile("other", "")})
-			sh.must(t, "import FILES/api.yml --project other", "key create ada-2 consumer=guest value=0123456789abcdef")
+			sh.mustRun(
+				t,
+				"import FILES/api.yml --project other",
+				"key create ada-2 consumer=guest value=0123456789abcdef",
+			)
 			return sh
 		}
 
 		load := func(sh *shell, text string) string {
-			sh.save(t, "api.yml", text)
+			sh.writeFile(t, "api.yml", text)
 			commands := []string{"import FILES/api.yml --project shop" + flags}
 			if seed >= 5 {
 				commands = []string{commands[0] + " --dir FILES/out", "apply --prune -f FILES/out"}
@@ -104,9 +108,9 @@ func TestImportProjectForgetsEarlierVersions(t *testing.T) {
 			}
 		}
 
-		sh.save(t, "api.yml", `_format_version: "3.0"`)
-		sh.prints(t, "import FILES/api.yml --project shop", 1, "has no services")
-		sh.must(t, "import FILES/api.yml --project shop --prune")
+		sh.writeFile(t, "api.yml", `_format_version: "3.0"`)
+		sh.expectOutput(t, "import FILES/api.yml --project shop", 1, "has no services")
+		sh.mustRun(t, "import FILES/api.yml --project shop --prune")
 		if diff := cmp.Diff(before, sh.run(t, "export").Stdout); diff != "" {
 			t.Fatalf("seed %d: outside the project (-before +after):\n%s", seed, diff)
 		}
@@ -116,49 +120,49 @@ func TestImportProjectForgetsEarlierVersions(t *testing.T) {
 func TestImportProjectAdopts(t *testing.T) {
 	file := strings.Replace(shopFile("{name: a, paths: [/a]}", "{key: one}"), "ada", "ada@shop", 1)
 	sh := newShell(t, map[string]string{"kong.yml": strings.Replace(file, "{", "{_info: {select_tags: [shop]}, ", 1)})
-	sh.prints(t, "import FILES/kong.yml", 0, "--project shop")
-	sh.must(t, "key set ada-shop expiresAt=2020-01-01T00:00:00Z", "consumer set ada-shop plan=gold")
-	sh.prints(
+	sh.expectOutput(t, "import FILES/kong.yml", 0, "--project shop")
+	sh.mustRun(t, "key set ada-shop expiresAt=2020-01-01T00:00:00Z", "consumer set ada-shop plan=gold")
+	sh.expectOutput(
 		t, "import FILES/kong.yml --project shop", 0, "key default/ada-shop stays expired",
 		"consumer default/ada-shop is from an import without a project",
 	)
 
-	sh.must(t, "consumer delete ada-shop")
-	sh.prints(t, "import FILES/kong.yml --project shop", 0, "nothing to change")
-	sh.prints(t, "export", 0, "plan: gold", "!import")
-	sh.prints(t, "import FILES/kong.yml", 1, "belongs to the project shop")
-	sh.prints(t, "import FILES/kong.yml --project other", 1, "belongs to the project shop")
-	sh.must(t, "import FILES/kong.yml --project other --adopt")
-	sh.prints(t, "route get a", 0, `"project": "other"`)
+	sh.mustRun(t, "consumer delete ada-shop")
+	sh.expectOutput(t, "import FILES/kong.yml --project shop", 0, "nothing to change")
+	sh.expectOutput(t, "export", 0, "plan: gold", "!import")
+	sh.expectOutput(t, "import FILES/kong.yml", 1, "belongs to the project shop")
+	sh.expectOutput(t, "import FILES/kong.yml --project other", 1, "belongs to the project shop")
+	sh.mustRun(t, "import FILES/kong.yml --project other --adopt")
+	sh.expectOutput(t, "route get a", 0, `"project": "other"`)
 }
 
 func TestImportProjectConsumerNames(t *testing.T) {
 	const head = `{_format_version: "3.0", consumers: [`
 	sh := newShell(t, map[string]string{"kong.yml": head + "{username: α}, {username: β, acls: [{group: b}]}]}"})
-	sh.must(t, "import FILES/kong.yml --project shop")
-	sh.save(t, "kong.yml", head+"{username: β, acls: [{group: b}]}]}")
-	sh.prints(t, "import FILES/kong.yml --project shop", 0, "0 to create, 0 to change, 1 to delete")
+	sh.mustRun(t, "import FILES/kong.yml --project shop")
+	sh.writeFile(t, "kong.yml", head+"{username: β, acls: [{group: b}]}]}")
+	sh.expectOutput(t, "import FILES/kong.yml --project shop", 0, "0 to create, 0 to change, 1 to delete")
 }
 
 func TestImportProjectNamespaces(t *testing.T) {
 	sh := newShell(t, map[string]string{
 		"kong.yml": teamFile("a", ""), "api.yml": apiDocument, "workspace.yml": teamFile("b", "_workspace: b,"),
 	})
-	sh.must(t, "namespace create prod")
+	sh.mustRun(t, "namespace create prod")
 
 	for _, name := range []string{"kong", "api"} {
 		command := fmt.Sprintf("import FILES/%s.yml -n staging --project %[1]s", name)
-		sh.must(t, command, command+" --dir FILES/"+name)
-		sh.prints(t, "apply --prune -n prod -f FILES/"+name, 0, "+ route prod/", "!staging")
+		sh.mustRun(t, command, command+" --dir FILES/"+name)
+		sh.expectOutput(t, "apply --prune -n prod -f FILES/"+name, 0, "+ route prod/", "!staging")
 	}
 
-	sh.prints(t, "namespace get staging", 0, "!project")
-	sh.prints(t, "route get a -n prod", 0, `"project": "prod/kong"`)
-	sh.prints(t, "import FILES/workspace.yml --project b", 1, "_workspace is b, but the namespace is default")
-	sh.must(t, "import FILES/workspace.yml --project b -n b --dir FILES/b", "namespace create b", "apply -f FILES/b")
-	sh.prints(t, "route get b -n b", 0, `"project": "b/b"`)
-	sh.prints(t, "import FILES/kong.yml --project=", 1, "project")
-	sh.prints(t, "import FILES/kong.yml --adopt", 1, "--adopt needs --project")
+	sh.expectOutput(t, "namespace get staging", 0, "!project")
+	sh.expectOutput(t, "route get a -n prod", 0, `"project": "prod/kong"`)
+	sh.expectOutput(t, "import FILES/workspace.yml --project b", 1, "_workspace is b, but the namespace is default")
+	sh.mustRun(t, "import FILES/workspace.yml --project b -n b --dir FILES/b", "namespace create b", "apply -f FILES/b")
+	sh.expectOutput(t, "route get b -n b", 0, `"project": "b/b"`)
+	sh.expectOutput(t, "import FILES/kong.yml --project=", 1, "project")
+	sh.expectOutput(t, "import FILES/kong.yml --adopt", 1, "--adopt needs --project")
 }
 
 func TestImportProjectRejectsReferences(t *testing.T) {
@@ -190,18 +194,18 @@ func TestImportProjectForgottenSecurity(t *testing.T) {
 	for _, command := range []string{
 		"import FILES/api.yml --project a", "import FILES/api.yml --project a --dir FILES/out",
 	} {
-		sh.must(t, command, command+" --security", command+" --security")
-		sh.prints(t, command, 1, "--security")
+		sh.mustRun(t, command, command+" --security", command+" --security")
+		sh.expectOutput(t, command, 1, "--security")
 	}
 }
 
 func TestImportProjectFromOriginal(t *testing.T) {
 	sh, from := newShell(t, nil), originaltest.Start(t)
 	command := "import --from " + from.URL() + " --project old"
-	sh.prints(t, command, 2, "route shop/never: paths", "imported\n")
+	sh.expectOutput(t, command, 2, "route shop/never: paths", "imported\n")
 	from.Resources["shop"]["route"], from.Documents["shop"]["carts"] = nil, from.Documents["shop"]["carts"][:1]
-	sh.prints(t, command, 2, "- route shop/users", "0 to change, 1 to delete")
-	sh.prints(t, command+"er --adopt", 2, "imported\n")
-	sh.prints(t, "service get users -n shop", 0, `"project": "older"`)
-	sh.prints(t, "document get c1202 collection=carts -n shop", 0, "!project")
+	sh.expectOutput(t, command, 2, "- route shop/users", "0 to change, 1 to delete")
+	sh.expectOutput(t, command+"er --adopt", 2, "imported\n")
+	sh.expectOutput(t, "service get users -n shop", 0, `"project": "older"`)
+	sh.expectOutput(t, "document get c1202 collection=carts -n shop", 0, "!project")
 }

@@ -24,7 +24,7 @@ func TestLastUseOnTerminal(t *testing.T) {
 	server := httptest.NewServer(mux)
 	defer server.Close()
 	sh := &shell{url: server.URL, dir: t.TempDir()}
-	sh.must(t, "consumer create ada", "key create prod consumer=ada")
+	sh.mustRun(t, "consumer create ada", "key create prod consumer=ada")
 	for _, line := range []string{"key list", "key list -o table", "key get prod"} {
 		terminal, screen := openTerminal(t)
 		cli.Program{Getenv: func(string) string { return "" }}.Run(

@@ -7,7 +7,7 @@ import (
 
 func TestOutputHasNoControls(t *testing.T) {
 	sh := newShell(t, map[string]string{"r.yaml": `routes: [{name: r, "a\e[2J\u202e": 1}]`})
-	sh.must(t, "collection create c", "document create d collection=c data=a\u202eb\u2066c")
+	sh.mustRun(t, "collection create c", "document create d collection=c data=a\u202eb\u2066c")
 	for _, line := range []string{
 		"document list collection=c -o table", "apply -f FILES/r.yaml", "route create r a\x1b[2J=1",
 	} {

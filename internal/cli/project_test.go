@@ -50,7 +50,7 @@ func TestProjectMatchesLastVersion(t *testing.T) {
 			if diff := cmp.Diff(changetest.ContentsOf(t, objs), changetest.Contents(t, sh.store.DB())); diff != "" {
 				t.Fatalf("limit %d (-want +got):\n%s", limit, diff)
 			}
-			sh.must(t, "diff -f - --prune --strict=all")
+			sh.mustRun(t, "diff -f - --prune --strict=all")
 		}
 	}
 }
@@ -122,9 +122,9 @@ func TestProjectOwnership(t *testing.T) {
 	sh.applyText(t, "consumers: []", "--prune -n default", 0, "nothing to change")
 	sh.applyText(t, "project: billing"+ada, "--adopt", 0, "project: shop → billing")
 
-	sh.must(t, "key create issued consumer=ada", "namespace create prod")
+	sh.mustRun(t, "key create issued consumer=ada", "namespace create prod")
 	sh.applyText(t, "project: billing", "--prune", 0, "keeps its access through key default/issued", "[still-needed]")
-	sh.must(t, "key delete issued")
+	sh.mustRun(t, "key delete issued")
 	sh.applyText(t, "project: billing", "--strict", 0, "consumer default/ada is no longer listed")
 	sh.applyText(t, "project: billing"+ada, "--prune -n prod", 0, "1 to create, 0 to change, 0 to delete")
 	sh.applyText(t, "project: billing", "--prune --strict=all", 1, "[namespace-vacated]")
@@ -135,7 +135,7 @@ func TestAdoptionNamesWhatItLeaves(t *testing.T) {
 	sh := newShell(t, nil)
 	sh.applyText(t, "consumers: [{name: ada}, {name: removed}]", "", 0)
 	sh.applyText(t, "namespaces: [{name: team}]\nconsumers: [{name: elsewhere, namespace: team}]", "", 0)
-	sh.must(t, "consumer create issued")
+	sh.mustRun(t, "consumer create issued")
 	sh.applyText(t, project, "--prune --strict=all", 1, "[still-in-effect]")
 	got := sh.applyText(t, project, "--prune", 0, "consumer default/removed came from a file")
 	if strings.Count(got.Stderr, "[still-in-effect]") != 1 {
@@ -158,7 +158,7 @@ documents: [{id: d, collection: c, data: 1}]`, "", 0)
 func TestPruneWithoutProject(t *testing.T) {
 	sh := newShell(t, nil)
 	sh.applyText(t, "consumers: [{name: ada}, {name: bob}]\ncollections: [{name: c}]", "", 0)
-	sh.must(t, "consumer create customer", "namespace create prod", "consumer create ada -n prod")
+	sh.mustRun(t, "consumer create customer", "namespace create prod", "consumer create ada -n prod")
 	sh.applyText(t, sh.run(t, "export -n default").Stdout, "--prune -n prod", 1, "list nothing in prod")
 	got := sh.applyText(t, "consumers: [{name: ada}]", "--prune --strict=all", 1,
 		"collection default/c came from a file", "--prune deletes consumer default/customer")

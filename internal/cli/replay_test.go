@@ -10,11 +10,11 @@ const moduleSource = "export const requestHandler = (ctx) => ctx.response().send
 
 const modulePayload = "ZXhwb3J0IGNvbnN0IHJlcXVlc3RIYW5kbGVyID0gKGN0eCkgPT4gY3R4LnJlc3BvbnNlKCkuc2VuZCgiaGkiKQo="
 
-// TestReplay runs the commands that were recorded with the original dgate-cli, in an order in
+// TestOutputMatchesOriginalCLI runs the commands that were recorded with the original dgate-cli, in an order in
 // which what they need exists, and compares what creates print byte by byte, but for the code of a
 // module, which is not repeated. What lists and gets
 // print was made up by the recording's server; here it is what was stored.
-func TestReplay(t *testing.T) {
+func TestOutputMatchesOriginalCLI(t *testing.T) {
 	sh := newShell(t, map[string]string{"m.ts": moduleSource})
 	steps := []struct{ line, want string }{
 		{"namespace create name=ns1 tags=a,b", `{
@@ -270,7 +270,7 @@ func TestReplay(t *testing.T) {
 
 	for _, step := range steps {
 		got := sh.run(t, step.line)
-		got.Stdout = bare(got.Stdout)
+		got.Stdout = withoutMetadata(got.Stdout)
 		if diff := cmp.Diff(result{0, step.want, ""}, got); diff != "" {
 			t.Fatalf("%s (-want +got):\n%s", step.line, diff)
 		}

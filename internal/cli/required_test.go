@@ -62,18 +62,18 @@ func TestRequiredNamespaceOfAnotherOwner(t *testing.T) {
 
 func TestAdviceAboutRequiredNamespaceWorks(t *testing.T) {
 	sh := newShell(t, nil)
-	sh.must(t, "route create manual paths=/manual public=true")
+	sh.mustRun(t, "route create manual paths=/manual public=true")
 	refusal := sh.applyText(t, editionLine+shopRoute, "", 1, "such as manual", "set default --safe-defaults").Stderr
 	_, entry, _ := strings.Cut(refusal, "list this one with ")
 	sh.applyText(t, editionLine+shopRoute+"namespaces:\n- "+entry, "", 0)
 	sh.applyText(t, editionLine+shopRoute, "", 1, refusal)
-	sh.must(t, strings.TrimPrefix(strings.Split(refusal, `"`)[1], "dgate-cli "))
+	sh.mustRun(t, strings.TrimPrefix(strings.Split(refusal, `"`)[1], "dgate-cli "))
 	sh.applyText(t, editionLine+shopRoute, "", 0)
 }
 
 func TestAdviceAboutRequiredNamespaceKeepsChosenSettings(t *testing.T) {
 	sh := newShell(t, nil)
-	sh.must(t, "namespace set default preserveHost=false", "route create manual paths=/manual public=true")
+	sh.mustRun(t, "namespace set default preserveHost=false", "route create manual paths=/manual public=true")
 	sh.applyText(t, editionLine+shopRoute, "", 1, "set default denyByDefault=true errors=json strictGuards=true")
 }
 

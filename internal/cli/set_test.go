@@ -61,7 +61,7 @@ func TestSet(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			sh := newShell(t, map[string]string{"m.js": "let x", "m.ts": "let y: number"})
-			sh.must(t, tt.before...)
+			sh.mustRun(t, tt.before...)
 			got := sh.run(t, tt.line)
 			if tt.want.Code == 0 && tt.want.Stdout == "" { // what is stored says it all
 				got.Stdout = ""
@@ -80,17 +80,17 @@ func TestSet(t *testing.T) {
 	}
 }
 
-// TestSetAtOnce: what somebody else changes between reading and writing is not lost.
-func TestSetAtOnce(t *testing.T) {
+// What somebody else changes between reading and writing is not lost.
+func TestSetKeepsConcurrentChange(t *testing.T) {
 	handler := admintest.New(t).Handler()
 	direct := httptest.NewServer(handler)
 	t.Cleanup(direct.Close)
 	other := &shell{url: direct.URL, dir: t.TempDir()}
-	other.must(t, "svc mk s urls=http://a")
+	other.mustRun(t, "svc mk s urls=http://a")
 
 	between := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
-			other.must(t, "svc set s tags=x")
+			other.mustRun(t, "svc set s tags=x")
 		}
 		handler.ServeHTTP(w, r)
 	}))
@@ -106,10 +106,10 @@ func TestSetAtOnce(t *testing.T) {
 	}
 }
 
-// TestCreateAgain: a create replaces everything, and says what that was.
-func TestCreateAgain(t *testing.T) {
+// A create replaces everything, and says what that was.
+func TestCreateReportsWhatItReplaces(t *testing.T) {
 	sh := newShell(t, nil)
-	sh.must(t, "svc mk s urls=http://a retries=5 tags=x", "sec mk k data=a")
+	sh.mustRun(t, "svc mk s urls=http://a retries=5 tags=x", "sec mk k data=a")
 	for _, tt := range []struct{ line, want string }{
 		{"svc mk s urls=http://a", "replaced service default/s: retries (was 5), tags (was [\"x\"])\n"},
 		{"svc mk s urls=http://a", ""},
@@ -124,8 +124,8 @@ func TestCreateAgain(t *testing.T) {
 
 func TestSetNeedsUnits(t *testing.T) {
 	sh := newShell(t, nil)
-	sh.must(t, "service create s urls=http://a.test", "service set s connectTimeout=30ns")
-	sh.must(t, "service set s requestTimeout:=30000000000") // the stored 30 is not an error
+	sh.mustRun(t, "service create s urls=http://a.test", "service set s connectTimeout=30ns")
+	sh.mustRun(t, "service set s requestTimeout:=30000000000") // the stored 30 is not an error
 	for _, line := range []string{"service set s requestTimeout:=30", "service set s requestTimeout:=30 --dry-run"} {
 		if got := sh.run(t, line); got.Code != 1 || !strings.Contains(got.Stderr, "requestTimeout needs a unit") {
 			t.Errorf("%s = %+v, want exit code 1 and 'requestTimeout needs a unit'", line, got)

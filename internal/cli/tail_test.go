@@ -70,7 +70,7 @@ func TestTailReconnectsPastOldListener(t *testing.T) {
 	}
 }
 
-func TestTailOfNothing(t *testing.T) {
+func TestTailRejectsUnknownRouteOrNamespace(t *testing.T) {
 	sh := newShell(t, nil)
 	for line, want := range map[string]string{
 		"tail --route zz": "400 error from server: route not found: zz\n",

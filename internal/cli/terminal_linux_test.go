@@ -14,7 +14,7 @@ func TestTablesOnTerminal(t *testing.T) {
 		t, `route create r paths=/r methods=GET service=s use:=[{"cache":{"ttl":"1h"}},{"caddy":"abort","guard":true}]`,
 	)
 
-	sh.must(t, "token create t role=read")
+	sh.mustRun(t, "token create t role=read")
 	for _, tt := range []struct{ line, terminal, pipe string }{
 		{"service list", " 2m", `"requestTimeout": 120000000000`},
 		{"service list -o table", " 1.5s", " 2m0s"},

@@ -12,7 +12,7 @@ import (
 
 func TestGeneratedValueIsShown(t *testing.T) {
 	sh := newShell(t, nil)
-	sh.must(t, "consumer mk ada")
+	sh.mustRun(t, "consumer mk ada")
 	for kind, field := range map[string]string{"key": "consumer=ada", "token": "role=read"} {
 		for _, format := range []string{"json", "yaml", "table", "value"} {
 			name := strings.Repeat(format, 10) // the value is wider than a table cell
@@ -38,7 +38,7 @@ func TestGeneratedValueIsShown(t *testing.T) {
 func shellWithResources(t *testing.T) *shell {
 	t.Helper()
 	sh := newShell(t, nil)
-	sh.must(
+	sh.mustRun(
 		t, "ns mk prod", "svc mk shop urls=http://a", "svc mk stock urls=http://a -n prod",
 		"rt mk r paths=/ methods=GET service=shop",
 		"sec mk k data=a", "col mk c", `doc mk d1 collection=c data:={"a":1}`, "doc mk d␣2 collection=c data:=2",

@@ -110,11 +110,11 @@ func TestWarningsAcrossParts(t *testing.T) {
 	srv := httptest.NewServer(adminext.New(func() (adminext.App, error) { return app, nil }, app.Logger()))
 	defer srv.Close()
 	sh := &shell{url: srv.URL, dir: t.TempDir(), stdin: file.String()}
-	sh.must(t, "route create guarded paths=/a methods=GET")
+	sh.mustRun(t, "route create guarded paths=/a methods=GET")
 	if got := sh.run(t, "apply -f - --prune --strict"); got.Code != 1 ||
 		!strings.Contains(got.Stderr, "warning: opened") {
 		t.Errorf("exit code %d: %s", got.Code, got.Stderr)
 	}
 
-	sh.must(t, "route get guarded")
+	sh.mustRun(t, "route get guarded")
 }

@@ -18,9 +18,9 @@ var (
 	exportLine = regexp.MustCompile(`^\s+export (?:async )?(?:function|const|let|class) (\w+)`)
 )
 
-// TestNothingIsInvented finds exports that are declared and do not exist. The TypeScript compiler
+// TestDeclaredExportsExist finds exports that are declared and do not exist. The TypeScript compiler
 // finds the others, with tools/types/surface.ts.
-func TestNothingIsInvented(t *testing.T) {
+func TestDeclaredExportsExist(t *testing.T) {
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(client.Close)
 	exports := map[string][]string{}

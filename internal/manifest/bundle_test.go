@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// TestSiblings checks when "./util" is a file and when it is another module.
-func TestSiblings(t *testing.T) {
+// TestSiblingImportIsBundledUnlessAModule checks when "./util" is a file and when it is another module.
+func TestSiblingImportIsBundledUnlessAModule(t *testing.T) {
 	const route = "routes: [{name: r, paths: [/], methods: [GET], "
 	for later, wantBundled := range map[string]bool{
 		route + "modules: [app]}]":                                    true,

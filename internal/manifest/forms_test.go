@@ -89,8 +89,8 @@ func writeFiles(t *testing.T, files map[string]string) {
 	}
 }
 
-// TestForms: a file means the same in whatever form it is saved, and the files that it names too.
-func TestForms(t *testing.T) {
+// A file means the same in whatever form it is saved, and the files that it names too.
+func TestFileMeansTheSameHoweverSaved(t *testing.T) {
 	t.Chdir(t.TempDir())
 	read := func(file string) []string {
 		t.Helper()
@@ -131,8 +131,8 @@ func TestForms(t *testing.T) {
 	}
 }
 
-// TestRefusedForms: what cannot mean the same is refused, with its cause, place and cure.
-func TestRefusedForms(t *testing.T) {
+// What cannot mean the same is refused, with its cause, place and cure.
+func TestBadlySavedFilesAreRejected(t *testing.T) {
 	t.Chdir(t.TempDir())
 	old := encodedAs(charmap.Windows1252.NewEncoder().String)
 	for name, tt := range map[string]struct {

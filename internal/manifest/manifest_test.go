@@ -218,7 +218,7 @@ func TestDigest(t *testing.T) {
 	}
 }
 
-func TestMistakes(t *testing.T) {
+func TestLoadErrorsNamePlaceAndCause(t *testing.T) {
 	tests := map[string]struct{ file, want string }{
 		"unknown kind": {
 			"sevices:\n  - name: a\n", `f.yaml:1: "sevices" is not a kind of resource; did you mean services?`,

@@ -66,7 +66,7 @@ secrets:
     data: hunter2
 `
 
-func encoded(t *testing.T, rs Resources) (all []string) {
+func encodeResources(t *testing.T, rs Resources) (all []string) {
 	t.Helper()
 	for _, r := range rs {
 		data, err := resource.Marshal(r.Object)
@@ -128,15 +128,19 @@ func TestWrite(t *testing.T) {
 				}
 				return set
 			})
-			if diff := cmp.Diff(encoded(t, files.Resources), encoded(t, again.Resources), sorted); diff != "" {
+			if diff := cmp.Diff(
+				encodeResources(t, files.Resources),
+				encodeResources(t, again.Resources),
+				sorted,
+			); diff != "" {
 				t.Errorf("%s (-want +got):\n%s\n%s", name, diff, &out)
 			}
 		}
 	}
 }
 
-// TestWritten has the form for people.
-func TestWritten(t *testing.T) {
+// The written file is meant for people to read.
+func TestWriteProducesReadableYAML(t *testing.T) {
 	var out bytes.Buffer
 	err := Writer{}.Write(&out, []resource.Object{
 		&resource.Secret{Name: "k", Namespace: "default", Data: "hunter2"},

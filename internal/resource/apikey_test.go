@@ -73,7 +73,7 @@ func TestAPIKey(t *testing.T) {
 	}
 }
 
-func TestTime(t *testing.T) {
+func TestTimeHasPassed(t *testing.T) {
 	now := time.Date(2030, 12, 31, 0, 0, 0, 0, time.UTC)
 	for text, passed := range map[string]bool{
 		``: false, `2030-12-31`: true, `2030-12-31T00:00:01Z`: false, `2030-12-31T01:00:00+01:00`: true,

@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-func TestEndsSoon(t *testing.T) {
+func TestExpiresSoon(t *testing.T) {
 	t.Parallel()
 	made := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	const day = 24 * time.Hour

@@ -26,8 +26,8 @@ func domain(cert, key string, patterns ...string) *resource.Domain {
 	return &resource.Domain{Name: "d", Namespace: "n", Patterns: patterns, Cert: cert, PrivateKey: key}
 }
 
-// mistakes are what is wrong with an object.
-func mistakes(err error) []string {
+// fieldErrorTexts returns the message of each field error in err.
+func fieldErrorTexts(err error) []string {
 	var all []string
 	for _, e := range resource.FieldErrors(err) {
 		all = append(all, e.Error())
@@ -57,7 +57,8 @@ func TestDomain(t *testing.T) {
 			},
 		},
 		"too many patterns": {
-			domain("", "", many(resource.MaxPatterns+1)...), []string{"patterns must not be more than 1000"},
+			domain("", "", distinctPatterns(resource.MaxPatterns+1)...),
+			[]string{"patterns must not be more than 1000"},
 		},
 		"a tls that is none": {
 			&resource.Domain{Name: "d", Namespace: "n", Patterns: []string{"*"}, TLS: "on"},
@@ -154,7 +155,7 @@ func TestDomain(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, mistakes(tt.in.Validate())); diff != "" {
+			if diff := cmp.Diff(tt.want, fieldErrorTexts(tt.in.Validate())); diff != "" {
 				t.Errorf("mistakes (-want +got):\n%s", diff)
 			}
 			for _, e := range resource.FieldErrors(tt.in.Validate()) {
@@ -169,7 +170,7 @@ func TestDomain(t *testing.T) {
 	}
 }
 
-func many(n int) []string {
+func distinctPatterns(n int) []string {
 	patterns := make([]string, n)
 	for i := range patterns {
 		patterns[i] = strings.Repeat("a", i/26+1) + string(rune('a'+i%26))
@@ -232,7 +233,7 @@ func TestUnusableCertificates(t *testing.T) {
 				return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 			}
 			d := domain(encode("CERTIFICATE", der), encode("PRIVATE KEY", private), "a.com")
-			if diff := cmp.Diff(tt.want, mistakes(d.Validate())); diff != "" {
+			if diff := cmp.Diff(tt.want, fieldErrorTexts(d.Validate())); diff != "" {
 				t.Errorf("mistakes (-want +got):\n%s", diff)
 			}
 		})
@@ -241,7 +242,7 @@ func TestUnusableCertificates(t *testing.T) {
 	t.Run("a chain of another key", func(t *testing.T) {
 		chain, key := resourcetest.Chain(t, "a.com")
 		other, _ := resourcetest.Chain(t, "a.com")
-		got := mistakes(domain(chain[0]+other[1], key, "a.com").Validate())
+		got := fieldErrorTexts(domain(chain[0]+other[1], key, "a.com").Validate())
 		if len(got) != 1 ||
 			!strings.HasPrefix(
 				got[0],
@@ -253,7 +254,7 @@ func TestUnusableCertificates(t *testing.T) {
 }
 
 // A private key is not repeated, into whatever field it was put.
-func TestKeysAreNotRepeated(t *testing.T) {
+func TestErrorsOmitPrivateKeys(t *testing.T) {
 	_, key := resourcetest.Certificate(t, "a.com")
 	shifted := base64.StdEncoding.EncodeToString([]byte("\n" + key))
 	for _, value := range []string{key, base64.StdEncoding.EncodeToString([]byte(key)), shifted, "my key: " + key} {
@@ -315,7 +316,7 @@ func TestCertificateForms(t *testing.T) {
 }
 
 // A key that is kept belongs to the new certificate exactly if that has the public key of the old one.
-func TestKeeps(t *testing.T) {
+func TestKeptKeyMustMatchNewCertificate(t *testing.T) {
 	cert, key := resourcetest.Certificate(t, "a.com")
 	renewed := resourcetest.Renew(t, key, "a.com", "b.com")
 	other, _ := resourcetest.Certificate(t, "a.com")
@@ -336,7 +337,7 @@ func TestKeeps(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, mistakes(tt.in.Keeps(before))); diff != "" {
+			if diff := cmp.Diff(tt.want, fieldErrorTexts(tt.in.Keeps(before))); diff != "" {
 				t.Errorf("mistakes (-want +got):\n%s", diff)
 			}
 		})

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestRespell(t *testing.T) {
+func TestCanonicalJSON(t *testing.T) {
 	for in, want := range map[string]string{
 		` { "a" : [ 1.50 , -0 , 1E400 , true , null ] , "b" : { } , "c" : [ ] } `: `{"a":[1.50,-0,1E400,true,null],"b":{},"c":[]}`,
 		`"\/ \u00e9 \u003c \u2028 \uD83D\uDE00 \u007f"`:                           "\"/ é < \u2028 😀 \u007f\"",
@@ -37,14 +37,14 @@ func FuzzRespell(f *testing.F) {
 		if len(got) > len(data) || !bytes.Equal(canonicalJSON(got), got) {
 			t.Errorf("%q became %q", data, got)
 		}
-		if was, is := valueOf(t, data), valueOf(t, got); was != is {
+		if was, is := jsonWithSortedKeys(t, data), jsonWithSortedKeys(t, got); was != is {
 			t.Errorf("%q is %s, %q is %s", data, was, got, is)
 		}
 	})
 }
 
-// valueOf is a value with its keys in order.
-func valueOf(t *testing.T, data []byte) string {
+// jsonWithSortedKeys is a value with its keys in order.
+func jsonWithSortedKeys(t *testing.T, data []byte) string {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.UseNumber()
 	var value any

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestRefers(t *testing.T) {
+func TestReferencedKindsByField(t *testing.T) {
 	for kind, want := range map[string]map[string]string{
 		"namespace": {},
 		"route":     {"namespace": "namespace", "service": "service", "modules": "module"},

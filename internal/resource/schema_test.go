@@ -20,7 +20,7 @@ func document(data string) *Document {
 	return &Document{ID: "d", Collection: "c", Namespace: "n", Data: []byte(data)}
 }
 
-func texts(err error) []string {
+func errorTextsWithValues(err error) []string {
 	var all []string
 	for _, e := range FieldErrors(err) {
 		all = append(all, e.Error())
@@ -106,7 +106,7 @@ func TestSchemas(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, texts(collection(tt.schema).Validate())); diff != "" {
+			if diff := cmp.Diff(tt.want, errorTextsWithValues(collection(tt.schema).Validate())); diff != "" {
 				t.Errorf("mistakes (-want +got):\n%s", diff)
 			}
 		})
@@ -114,7 +114,7 @@ func TestSchemas(t *testing.T) {
 }
 
 // What is wrong with data, at every place at once.
-func TestCheck(t *testing.T) {
+func TestCheckDocument(t *testing.T) {
 	const person = `{"type":"object","required":["name","address"],"additionalProperties":false,"properties":{
 		"name":{"type":"string","minLength":1,"maxLength":3},"age":{"type":"integer","minimum":0,"exclusiveMaximum":150},
 		"mail":{"format":"email"},"kind":{"enum":["a",1,null]},
@@ -224,15 +224,15 @@ func TestCheck(t *testing.T) {
 			if err := c.Validate(); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tt.want, texts(c.CheckDocument(document(tt.data)))); diff != "" {
+			if diff := cmp.Diff(tt.want, errorTextsWithValues(c.CheckDocument(document(tt.data)))); diff != "" {
 				t.Errorf("mistakes (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-func TestManyMistakes(t *testing.T) {
-	got := texts(
+func TestSchemaErrorsAreCapped(t *testing.T) {
+	got := errorTextsWithValues(
 		collection(`{"items":{"type":"string"}}`).CheckDocument(document(`[` + strings.Repeat("1,", 150) + `"x"]`)),
 	)
 	if len(got) != maxReportedErrors+1 || got[maxReportedErrors] != "data has 50 more errors" {
@@ -248,7 +248,7 @@ func TestFetchersHoldNoDocuments(t *testing.T) {
 }
 
 // Two schemas have one fingerprint if they are the same JSON, however it is written.
-func TestPrints(t *testing.T) {
+func TestFingerprintIgnoresJSONFormatting(t *testing.T) {
 	fingerprint := func(typ, schema string) string {
 		return (&Collection{
 			Type: typ, Schema: []byte(schema), Name: strconv.Itoa(len(schema)), Visibility: schema,
@@ -417,7 +417,7 @@ func TestExpressionsOfSchemas(t *testing.T) {
 }
 
 // Checks do not wait for each other: each has a compiled schema, and its steps, for itself.
-func TestCompiledSchemas(t *testing.T) {
+func TestSchemaPoolGivesEachCheckItsOwnSchema(t *testing.T) {
 	var m schemaPool
 	raw := []byte(`{"type":"string"}`)
 	take := func() *schema {

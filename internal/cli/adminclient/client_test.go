@@ -99,8 +99,8 @@ func TestSegmentsStaySegments(t *testing.T) {
 // request is what a server saw.
 type request struct{ Method, Path, Query, Body, Auth, IfMatch, IfNoneMatch string }
 
-// recorder is a server that answers with status and body, and remembers what it was asked.
-func recorder(t *testing.T, status int, body string) (*httptest.Server, *[]request) {
+// newRecordingServer is a server that answers with status and body, and remembers what it was asked.
+func newRecordingServer(t *testing.T, status int, body string) (*httptest.Server, *[]request) {
 	t.Helper()
 	var seen []request
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -199,7 +199,7 @@ func TestRequests(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			srv, seen := recorder(t, 200, `{"data":{"name":"x"},"status_code":200,"warnings":["w"]}`)
+			srv, seen := newRecordingServer(t, 200, `{"data":{"name":"x"},"status_code":200,"warnings":["w"]}`)
 			if err := tt.call(t.Context(), newClient(t, Options{Address: srv.URL})); err != nil {
 				t.Fatal(err)
 			}
@@ -247,7 +247,7 @@ func TestErrors(t *testing.T) {
 }
 
 func TestErrorsAreTyped(t *testing.T) {
-	srv, _ := recorder(
+	srv, _ := newRecordingServer(
 		t,
 		400,
 		`{"error":"x","status":400,"code":"validation_failed","fields":[{"field":"urls","problem":"are required"}]}`,
@@ -271,8 +271,8 @@ func TestErrorsAreTyped(t *testing.T) {
 	}
 }
 
-// TestNotDGate: success is only what DGate says it is.
-func TestNotDGate(t *testing.T) {
+// Success is only what DGate says it is.
+func TestResponseOfAnotherServerIsAnError(t *testing.T) {
 	const doubt = "unexpected response from URL/dgate/api/v1/namespace/a; is --admin right?"
 	tests := map[string]struct {
 		status int
@@ -309,8 +309,8 @@ func TestNotDGate(t *testing.T) {
 	}
 }
 
-func TestNotJSON(t *testing.T) {
-	srv, _ := recorder(t, 200, `<html>`)
+func TestNonJSONResponseIsAnError(t *testing.T) {
+	srv, _ := newRecordingServer(t, 200, `<html>`)
 	_, err := newClient(t, Options{Address: srv.URL}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
 	if err == nil || err.Error() != "unexpected response (200, application/json); is --admin right?" {
 		t.Errorf("Get with HTML as the response = %v, want 'unexpected response' with a hint at --admin", err)
@@ -318,7 +318,7 @@ func TestNotJSON(t *testing.T) {
 }
 
 func TestRedirects(t *testing.T) {
-	target, seen := recorder(t, 200, `{"data":{}}`)
+	target, seen := newRecordingServer(t, 200, `{"data":{}}`)
 	tests := map[string]struct {
 		status int
 		follow bool
@@ -371,7 +371,7 @@ func TestRedirects(t *testing.T) {
 	}
 }
 
-func TestRedirectsInACircle(t *testing.T) {
+func TestRedirectLoopIsStopped(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, _, ok := r.BasicAuth(); !ok {
 			t.Error("credentials were lost on the same host")
@@ -412,7 +412,7 @@ func TestSocket(t *testing.T) {
 	}
 }
 
-func TestNobodyThere(t *testing.T) {
+func TestRefusedConnectionGetsHint(t *testing.T) {
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -428,8 +428,8 @@ func TestNobodyThere(t *testing.T) {
 
 // TestToken: a token wins over a password, and neither is shown to another host.
 func TestToken(t *testing.T) {
-	target, seen := recorder(t, 200, `{"data":{}}`)
-	from, first := recorder(t, 200, `{"data":{}}`)
+	target, seen := newRecordingServer(t, 200, `{"data":{}}`)
+	from, first := newRecordingServer(t, 200, `{"data":{}}`)
 	if _, err := newClient(t, Options{
 		Address: from.URL, User: "me", Password: "pw", Token: "s3same",
 	}).Do(t.Context(), Call{Method: "GET"}); err != nil {

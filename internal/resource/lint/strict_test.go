@@ -45,7 +45,7 @@ func TestRulesAreExplained(t *testing.T) {
 	}
 }
 
-func TestFails(t *testing.T) {
+func TestFindingFailsByStrictnessUnlessIgnored(t *testing.T) {
 	orders := resource.Key{Kind: "route", Namespace: "shop", Name: "orders"}
 	old, recent := GuardRemoved.At(orders, "use", "old"), droppedHeader.At(orders, "when", "recent")
 	for name, tt := range map[string]struct {

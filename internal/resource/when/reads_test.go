@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-func TestParts(t *testing.T) {
+func TestReadsFindsRequestParts(t *testing.T) {
 	for source, want := range map[string]policyinfo.Parts{
 		``:                                       0,
 		`true`:                                   0,
@@ -41,7 +41,7 @@ func TestParts(t *testing.T) {
 	}
 }
 
-func TestNames(t *testing.T) {
+func TestReadsFindsParameterAndHeaderNames(t *testing.T) {
 	got := Reads(`header({'x-b': '1'}) && header_regexp('n', 'X-a', '.') && query({'q': '*'}) &&
 		{path.id} == {query.p} && {cookie.c} == {header.x-B} && {path.0} == {file.ext}`)
 	got.Parts, got.Placeholders = 0, nil

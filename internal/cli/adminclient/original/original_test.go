@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-func read(
+func readOriginal(
 	t *testing.T, from *originaltest.Server, namespace string, options adminclient.Options, header http.Header,
 ) (*original.Found, error) {
 	t.Helper()
@@ -30,8 +30,8 @@ func read(
 	return original.Server{Client: client, Header: header}.Read(t.Context(), namespace)
 }
 
-// shown are the resources as JSON, and the documents as a number.
-func shown(t *testing.T, found *original.Found) (lines []string) {
+// describeResources returns the resources as JSON, and the documents as a number.
+func describeResources(t *testing.T, found *original.Found) (lines []string) {
 	t.Helper()
 	documents := map[string]int{}
 	for _, obj := range found.Objects {
@@ -115,11 +115,11 @@ func TestRead(t *testing.T) {
 			if tt.change != nil {
 				tt.change(from)
 			}
-			found, err := read(t, from, tt.namespace, adminclient.Options{}, nil)
+			found, err := readOriginal(t, from, tt.namespace, adminclient.Options{}, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tt.want, shown(t, found)); diff != "" {
+			if diff := cmp.Diff(tt.want, describeResources(t, found)); diff != "" {
 				t.Errorf("read (-want +got):\n%s", diff)
 			}
 		})
@@ -151,7 +151,7 @@ func TestCredentials(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			found, err := read(t, from, "", tt.options, tt.header)
+			found, err := readOriginal(t, from, "", tt.options, tt.header)
 			if tt.ok != (err == nil) {
 				t.Fatalf("reading the original server = %v, %v, want success: %t", found, err, tt.ok)
 			}
@@ -162,13 +162,13 @@ func TestCredentials(t *testing.T) {
 	}
 }
 
-func TestNoServer(t *testing.T) {
+func TestReadRejectsWrongNamespaceOrPath(t *testing.T) {
 	from := originaltest.Start(t)
-	if _, err := read(t, from, "nowhere", adminclient.Options{}, nil); err == nil ||
+	if _, err := readOriginal(t, from, "nowhere", adminclient.Options{}, nil); err == nil ||
 		err.Error() != "the server has no namespace nowhere" {
 		t.Errorf("an unknown namespace: %v", err)
 	}
-	if _, err := read(t, from, "", adminclient.Options{Address: from.URL() + "/dgate"}, nil); err == nil ||
+	if _, err := readOriginal(t, from, "", adminclient.Options{Address: from.URL() + "/dgate"}, nil); err == nil ||
 		err.Error() != "namespaces: 404 error from server: 404 page not found" {
 		t.Errorf("another path: %v", err)
 	}
