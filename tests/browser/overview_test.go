@@ -51,8 +51,8 @@ func (v *visitor) clickSpike(tone string) {
 	})(document.querySelector(".plot .bars.` + tone + `"))`)
 }
 
-// diagnosed fails the test if it has taken more than three clicks.
-func (v *visitor) diagnosed() {
+// wantAtMostThreeClicks fails the test if it has taken more than three clicks.
+func (v *visitor) wantAtMostThreeClicks() {
 	v.t.Helper()
 	v.t.Logf("clicks until the diagnosis: %d", v.clicks)
 	if v.clicks > 3 {
@@ -141,7 +141,7 @@ func TestOverviewIncidents(t *testing.T) {
 		v.clickOn(".ranking.services button", "search")
 		v.see(".causes li:first-child", dead)
 		v.see(".causes li:first-child", "refused")
-		v.diagnosed()
+		v.wantAtMostThreeClicks()
 	})
 
 	t.Run("a customer over quota", func(t *testing.T) {
@@ -153,7 +153,7 @@ func TestOverviewIncidents(t *testing.T) {
 		v.clickOn(".causes .entry", "429")
 		v.see(".inspector .facts", "rate-limit")
 		v.see(".inspector .facts", "127.0.0.1")
-		v.diagnosed()
+		v.wantAtMostThreeClicks()
 	})
 
 	t.Run("a spike leads to its requests in Live", func(t *testing.T) {
@@ -182,7 +182,7 @@ func TestOverviewIncidents(t *testing.T) {
 		v.see(".inspector ins", "no price list")
 		v.clickOn(".inspector button", "Revert …")
 		v.see(".revert del", "no price list")
-		v.diagnosed()
+		v.wantAtMostThreeClicks()
 
 		send(t, c, 1, "/checkout", "", http.StatusInternalServerError) // nothing is reverted yet
 		v.clickOn(".revert .primary", "Revert")
@@ -261,5 +261,5 @@ func TestOverviewChart(t *testing.T) {
 	p.await(`!!document.querySelector(".marker.canary")`)
 	p.see(".recent", "canary")
 	p.press(".recent .entry", "canary")
-	p.see(`.inspector a[href="#/candidate"]`, "Open Candidate")
+	p.see(`.inspector a[href="#/candidate"]`, "Open Rollouts")
 }

@@ -106,7 +106,7 @@ function details(transaction: Transaction, reverted: () => void): Child[] {
         .join(", "),
     ),
     transaction.canary && h("p", {}, title(canaryEvent(transaction))),
-    transaction.canary && h("p", { class: "links" }, link(["candidate"], "Open Candidate")),
+    transaction.canary && h("p", { class: "links" }, link(["candidate"], "Open Rollouts")),
     changes.length > 0 && changes.every((change) => mayWrite(change.key.namespace ?? change.key.name)) && revert,
     ...changeList(changes),
   ];
