@@ -62,7 +62,7 @@ func BenchmarkRequestModifier(b *testing.B) {
 			r.Header.Set("X-Tenant", "t")
 			r.Header.Set("User-Agent", "bench")
 
-			w, in := httptest.NewRecorder(), info()
+			w, in := httptest.NewRecorder(), newScopeInfo()
 			b.ReportAllocs()
 			for b.Loop() {
 				s := hook.NewScope(w, r, in)
@@ -87,7 +87,7 @@ func BenchmarkResponseModifier(b *testing.B) {
 	for _, bm := range benchmarks {
 		b.Run(bm.name, func(b *testing.B) {
 			vm := borrow(b, newPool(b, bm.module, js.Limits{}))
-			r, w, in := get(), httptest.NewRecorder(), info()
+			r, w, in := get(), httptest.NewRecorder(), newScopeInfo()
 			header := http.Header{"Server": {"x"}}
 			b.ReportAllocs()
 			for b.Loop() {
@@ -117,7 +117,7 @@ func BenchmarkAnswer(b *testing.B) {
 	for _, bm := range benchmarks {
 		b.Run(bm.name, func(b *testing.B) {
 			vm := borrow(b, newPool(b, bm.module, js.Limits{}))
-			r, in := get(), info()
+			r, in := get(), newScopeInfo()
 			b.ReportAllocs()
 			for b.Loop() {
 				s := hook.NewScope(httptest.NewRecorder(), r, in)

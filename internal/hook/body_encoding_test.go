@@ -17,8 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// packed is text in a content coding.
-func packed(t *testing.T, coding, text string) string {
+// encodeContent returns text in a content coding.
+func encodeContent(t *testing.T, coding, text string) string {
 	t.Helper()
 	var b bytes.Buffer
 	var w io.WriteCloser
@@ -54,16 +54,16 @@ func TestRequestCodings(t *testing.T) {
 	}{
 		"none":               {"", text, nil},
 		"identity":           {"identity", text, nil},
-		"gzip":               {"gzip", packed(t, "gzip", text), nil},
-		"deflate":            {"Deflate", packed(t, "zlib", text), nil},
-		"deflate, unframed":  {"deflate", packed(t, "flate", text), nil},
-		"zstd":               {"zstd", packed(t, "zstd", text), nil},
-		"one in another":     {"gzip, deflate", packed(t, "zlib", packed(t, "gzip", text)), nil},
+		"gzip":               {"gzip", encodeContent(t, "gzip", text), nil},
+		"deflate":            {"Deflate", encodeContent(t, "zlib", text), nil},
+		"deflate, unframed":  {"deflate", encodeContent(t, "flate", text), nil},
+		"zstd":               {"zstd", encodeContent(t, "zstd", text), nil},
+		"one in another":     {"gzip, deflate", encodeContent(t, "zlib", encodeContent(t, "gzip", text)), nil},
 		"no coding":          {"utf-8", text, nil},
 		"a byte order mark":  {"", "\ufeff" + text, nil},
 		"br":                 {"br", text, hook.ErrCoding},
 		"not what it says":   {"gzip", text, hook.ErrRequestBody},
-		"more than is taken": {"zstd", packed(t, "zstd", string(make([]byte, 1<<20))), hook.ErrBodyTooLarge},
+		"more than is taken": {"zstd", encodeContent(t, "zstd", string(make([]byte, 1<<20))), hook.ErrBodyTooLarge},
 	}
 
 	modifier := newPool(
@@ -120,7 +120,7 @@ func TestRequestCodings(t *testing.T) {
 // What a script writes is not what the client has packed and signed.
 func TestReplacedRequestBody(t *testing.T) {
 	pool := newPool(t, `export const requestModifier = (ctx) => { ctx.request().writeJson({ a: 1 }) }`, js.Limits{})
-	r := post(packed(t, "gzip", "{}"))
+	r := post(encodeContent(t, "gzip", "{}"))
 	r.Header = http.Header{
 		"Content-Encoding": {"gzip"}, "Content-Md5": {"x"}, "Digest": {"x"}, "Content-Digest": {"x"},
 		"Repr-Digest": {"x"}, "X-Other": {"x"},

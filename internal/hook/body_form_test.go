@@ -20,7 +20,7 @@ const (
 
 func TestEditedUploadKeepsItsFile(t *testing.T) {
 	const code = `const form = await q.formData(); form.set("city", "Köln"); q.writeBody(form)`
-	r := post(packed(t, "gzip", formWithFile))
+	r := post(encodeContent(t, "gzip", formWithFile))
 	r.Header.Set("Content-Type", multipartType)
 	r.Header.Set("Content-Encoding", "gzip")
 	if _, err := serve(t, newPool(t, handlerModule(code), js.Limits{}), r); err != nil {
@@ -56,14 +56,14 @@ func TestURLSearchParamsAreWrittenURLEncoded(t *testing.T) {
 func TestFormDataRejectsOtherBodies(t *testing.T) {
 	const want = "TypeError: formData: the body must be multipart/form-data"
 	for _, code := range []string{`return q.formData().catch(String)`, `return u.formData().catch(String)`} {
-		if got := result(t, true, code); !strings.HasPrefix(got, `"`+want) {
+		if got := evalInModifier(t, true, code); !strings.HasPrefix(got, `"`+want) {
 			t.Errorf("%s: got %s, want %s", code, got, want)
 		}
 	}
 }
 
 func TestOwnPropertyHidesFormData(t *testing.T) {
-	if got := result(t, false, `q.formData = 1; return q.formData`); got != "1" {
+	if got := evalInModifier(t, false, `q.formData = 1; return q.formData`); got != "1" {
 		t.Errorf("formData is %s after an assignment, want 1", got)
 	}
 }

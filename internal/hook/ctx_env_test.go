@@ -94,11 +94,11 @@ func TestEnvSecretsAreCurrent(t *testing.T) {
 		}`))
 
 	call := func(ctx context.Context) string {
-		return failure(newScope(httptest.NewRecorder(), get().WithContext(ctx)).RequestHandler(vm))
+		return errorMessage(newScope(httptest.NewRecorder(), get().WithContext(ctx)).RequestHandler(vm))
 	}
 	call(t.Context())
 	source["ns/KEY"] = "rotated"
-	finish, err := hook.RunScheduled(t.Context(), vm, info(), "@hourly", time.Time{})
+	finish, err := hook.RunScheduled(t.Context(), vm, newScopeInfo(), "@hourly", time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,10 +22,10 @@ import (
 // newPool compiles a module and returns a pool of VMs that run it.
 func newPool(tb testing.TB, code string, lim js.Limits) *js.Pool {
 	tb.Helper()
-	return poolOf(tb, js.Source{Name: "test", Code: []byte(code)}, lim)
+	return newPoolFromSource(tb, js.Source{Name: "test", Code: []byte(code)}, lim)
 }
 
-func poolOf(tb testing.TB, source js.Source, lim js.Limits) *js.Pool {
+func newPoolFromSource(tb testing.TB, source js.Source, lim js.Limits) *js.Pool {
 	tb.Helper()
 	lim.CPU = cmp.Or(lim.CPU, time.Second) // machines that run tests are slow
 	client := fetch.New(fetch.Options{})
@@ -80,8 +80,8 @@ func handlerModule(snippet string) string {
 }`
 }
 
-// held starts a server. What is fetched from it comes when answer is called, once for each call.
-func held(t *testing.T) (url string, answer func()) {
+// startHoldingServer starts a server. What is fetched from it comes when answer is called, once for each call.
+func startHoldingServer(t *testing.T) (url string, answer func()) {
 	t.Helper()
 	answers := make(chan struct{}, 9)
 	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -94,8 +94,8 @@ func held(t *testing.T) (url string, answer func()) {
 	return srv.URL, func() { answers <- struct{}{} }
 }
 
-// info is what the tests tell a Scope.
-func info() hook.Info {
+// newScopeInfo returns what the tests tell a Scope.
+func newScopeInfo() hook.Info {
 	return hook.Info{
 		RemoteAddr: "192.0.2.1",
 		Params:     []urlpath.Param{{Name: "id", Value: "7"}, {Name: "*", Value: "a/b"}},
@@ -126,7 +126,7 @@ func serve(tb testing.TB, pool *js.Pool, r *http.Request) (*httptest.ResponseRec
 	tb.Helper()
 	vm := borrow(tb, pool)
 	w := httptest.NewRecorder()
-	s := hook.NewScope(w, r, info())
+	s := hook.NewScope(w, r, newScopeInfo())
 	if err := s.RequestHandler(vm); err != nil {
 		return w, err
 	}
@@ -142,8 +142,8 @@ func post(body string) *http.Request {
 	return httptest.NewRequest(http.MethodPost, "http://example.com/t/7/a/b", strings.NewReader(body))
 }
 
-// failure is the message of a script's error without its position.
-func failure(err error) string {
+// errorMessage returns the message of a script's error without its position.
+func errorMessage(err error) string {
 	if e, ok := errors.AsType[*js.Error](err); ok {
 		return e.Message
 	}
@@ -162,4 +162,6 @@ func readAll(tb testing.TB, r io.Reader) string {
 	return string(data)
 }
 
-func newScope(w http.ResponseWriter, r *http.Request) *hook.Scope { return hook.NewScope(w, r, info()) }
+func newScope(w http.ResponseWriter, r *http.Request) *hook.Scope {
+	return hook.NewScope(w, r, newScopeInfo())
+}

@@ -18,10 +18,10 @@ const reading = `export function requestModifier(ctx) {
 	h.set("x-user", a); h.set("x-from", t);
 }`
 
-// modified returns a function that calls requestModifier of a module for a request.
-func modified(tb testing.TB, module string) func() {
+// requestModifierCaller returns a function that calls requestModifier of a module for a request.
+func requestModifierCaller(tb testing.TB, module string) func() {
 	vm := borrow(tb, newPool(tb, module, js.Limits{}))
-	r, w, in := get(), httptest.NewRecorder(), info()
+	r, w, in := get(), httptest.NewRecorder(), newScopeInfo()
 	for _, name := range []string{"Authorization", "X-Tenant", "User-Agent"} {
 		r.Header.Set(name, "x")
 	}
@@ -33,7 +33,7 @@ func modified(tb testing.TB, module string) func() {
 }
 
 func TestHeaderHookAllocations(t *testing.T) {
-	if n := testing.AllocsPerRun(100, modified(t, reading)); n > 20 {
+	if n := testing.AllocsPerRun(100, requestModifierCaller(t, reading)); n > 20 {
 		t.Errorf("%v allocations for a hook that reads 3 headers and sets 2, at most 20 are allowed", n)
 	}
 }
@@ -49,7 +49,7 @@ func BenchmarkFigures(b *testing.B) {
 
 		fn, _ := goja.AssertFunction(v)
 		arg := rt.NewObject()
-		benchtest.Compare(b, modified(b, reading), func() {
+		benchtest.Compare(b, requestModifierCaller(b, reading), func() {
 			if _, err := fn(goja.Undefined(), arg); err != nil {
 				b.Fatal(err)
 			}
@@ -58,7 +58,7 @@ func BenchmarkFigures(b *testing.B) {
 
 	b.Run("awaits a value that is ready, over one that awaits nothing", func(b *testing.B) {
 		benchtest.Compare(b,
-			modified(b, `export async function requestModifier(ctx) { await ctx.request().readBody() }`),
-			modified(b, `export async function requestModifier(ctx) {}`))
+			requestModifierCaller(b, `export async function requestModifier(ctx) { await ctx.request().readBody() }`),
+			requestModifierCaller(b, `export async function requestModifier(ctx) {}`))
 	})
 }

@@ -75,7 +75,7 @@ func TestErrorHandlerAnswersNothing(t *testing.T) {
 		t.Errorf("answered %v, error %v", answered, err)
 	}
 	if answered, err := s.ErrorHandler(borrow(t, pool), errors.New("again")); answered ||
-		failure(err) != "Error: again" {
+		errorMessage(err) != "Error: again" {
 		t.Errorf("answered %v, error %v", answered, err)
 	}
 }

@@ -20,10 +20,11 @@ type oneService struct {
 
 func (o oneService) Targets(ctx context.Context, _ string) []string { return o.service.Addresses(ctx) }
 
-// balancer returns a function that runs fetchUpstream for a service with n addresses, and starts the exchange.
-func balancer(tb testing.TB, n int, result string) func() {
+// fetchUpstreamCaller returns a function that runs fetchUpstream for a service with n addresses, and starts the
+// exchange.
+func fetchUpstreamCaller(tb testing.TB, n int, result string) func() {
 	tb.Helper()
-	in := info()
+	in := newScopeInfo()
 	in.Service = &resource.Service{Name: "svc"}
 	for i := range n {
 		in.Service.URLs = append(in.Service.URLs, fmt.Sprintf("http://app%d.test", i))
@@ -50,8 +51,11 @@ var balancers = map[string]string{"all": `ctx.service().targets()`, "two": `ctx.
 
 func TestLongListIsNotCopied(t *testing.T) {
 	for name, result := range balancers {
-		short := testing.AllocsPerRun(100, balancer(t, 3, result))
-		if long := testing.AllocsPerRun(100, balancer(t, 1000, result)); long > short+2 { // goja boxes large numbers
+		short := testing.AllocsPerRun(100, fetchUpstreamCaller(t, 3, result))
+		if long := testing.AllocsPerRun(
+			100,
+			fetchUpstreamCaller(t, 1000, result),
+		); long > short+2 { // goja boxes large numbers
 			t.Errorf("%s: %v allocations for 1000 addresses, and %v for 3", name, long, short)
 		}
 	}
@@ -61,7 +65,7 @@ func BenchmarkTargets(b *testing.B) {
 	for name, result := range balancers {
 		for _, n := range []int{3, 1000} {
 			b.Run(fmt.Sprintf("%s of %d", name, n), func(b *testing.B) {
-				run := balancer(b, n, result)
+				run := fetchUpstreamCaller(b, n, result)
 				run()
 				b.ReportAllocs()
 				for b.Loop() {

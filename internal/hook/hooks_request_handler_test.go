@@ -365,7 +365,7 @@ func TestRequestHandlerThrows(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w, err := serve(t, newPool(t, handlerModule(tt.code), limitsFor(tt.want)), get())
-			if diff := cmp.Diff(tt.want, failure(err)); diff != "" {
+			if diff := cmp.Diff(tt.want, errorMessage(err)); diff != "" {
 				t.Errorf("error (-want +got):\n%s", diff)
 			}
 			if w.Body.Len() > 1 { // one case sends a byte first
@@ -428,7 +428,7 @@ func TestHandlerOverHTTP(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			url, free := held(t)
+			url, free := startHoldingServer(t)
 			pool := newPool(t, handlerModule(strings.ReplaceAll(tt.code, "HELD", `"`+url+`"`)), js.Limits{})
 			srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				vm := borrow(t, pool)

@@ -38,8 +38,8 @@ func echo(t *testing.T, got *echoed) *httptest.Server {
 	return srv
 }
 
-// sendOn does what a proxy does with a request after its requestModifier.
-func sendOn(t *testing.T, to *httptest.Server, r *http.Request, hostSet bool) *http.Response {
+// forwardRequest does what a proxy does with a request after its requestModifier.
+func forwardRequest(t *testing.T, to *httptest.Server, r *http.Request, hostSet bool) *http.Response {
 	t.Helper()
 	out := r.Clone(t.Context())
 	target, err := url.Parse(to.URL)
@@ -159,7 +159,7 @@ func TestRequestModifier(t *testing.T) {
 			}
 
 			var got echoed
-			resp := sendOn(t, echo(t, &got), r, s.HostChanged())
+			resp := forwardRequest(t, echo(t, &got), r, s.HostChanged())
 			if h := resp.Header.Get("X-Got"); h != tt.header {
 				t.Errorf("X-Test is %q, want %q", h, tt.header)
 			}
@@ -287,8 +287,8 @@ func TestFetchUpstream(t *testing.T) {
 			for _, fn := range []string{"fetchUpstream", "fetchUpstreamUrl"} {
 				pool := newPool(t, "export const "+fn+" = (ctx) => {\n"+tt.code+"\n}", limitsFor(tt.err))
 				u, err := newScope(httptest.NewRecorder(), get()).FetchUpstream(borrow(t, pool))
-				if failure(err) != tt.err {
-					t.Errorf("%s: error %q, want %q", fn, failure(err), tt.err)
+				if errorMessage(err) != tt.err {
+					t.Errorf("%s: error %q, want %q", fn, errorMessage(err), tt.err)
 				}
 				if err == nil && fmt.Sprint(u.URL) != tt.want {
 					t.Errorf("%s: got %q, want %q", fn, u.URL, tt.want)
@@ -335,9 +335,9 @@ func TestFailedHookLeavesNoStatus(t *testing.T) {
 	}
 }
 
-// TestStreaming checks that what a handler sends between waits goes out at once.
-func TestStreaming(t *testing.T) {
-	url, answer := held(t)
+// TestHandlerFlushesBetweenWaits checks that what a handler sends between waits goes out at once.
+func TestHandlerFlushesBetweenWaits(t *testing.T) {
+	url, answer := startHoldingServer(t)
 	pool := newPool(
 		t,
 		handlerModule(

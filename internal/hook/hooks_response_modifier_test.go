@@ -105,8 +105,8 @@ func (m *modifying) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// proxied sends a request through a proxy with the module, over real connections.
-func proxied(t *testing.T, module, method, path string) (*http.Response, string, error) {
+// sendThroughProxy sends a request through a proxy with the module, over real connections.
+func sendThroughProxy(t *testing.T, module, method, path string) (*http.Response, string, error) {
 	t.Helper()
 	back := httptest.NewServer(http.HandlerFunc(upstream))
 	t.Cleanup(back.Close)
@@ -432,13 +432,13 @@ func TestResponseModifier(t *testing.T) {
 				method = "GET"
 			}
 
-			resp, body, err := proxied(
+			resp, body, err := sendThroughProxy(
 				t,
 				prelude+"export async function responseModifier(ctx, res) { const u = ctx.upstream();\n"+tt.code+"\n}",
 				method, tt.path,
 			)
-			if failure(err) != tt.err {
-				t.Errorf("error %q, want %q", failure(err), tt.err)
+			if errorMessage(err) != tt.err {
+				t.Errorf("error %q, want %q", errorMessage(err), tt.err)
 			}
 			if diff := cmp.Diff(tt.want, answer{resp.StatusCode, body}); diff != "" {
 				t.Errorf("answer (-want +got):\n%s", diff)
@@ -517,8 +517,8 @@ func TestSwitchedProtocols(t *testing.T) {
 			body := endless{make(chan struct{})}
 			resp := &http.Response{StatusCode: 101, Header: http.Header{}, Body: body}
 			err := newScope(httptest.NewRecorder(), get()).ResponseModifier(borrow(t, pool), resp)
-			if failure(err) != tt.err {
-				t.Errorf("error %q, want %q", failure(err), tt.err)
+			if errorMessage(err) != tt.err {
+				t.Errorf("error %q, want %q", errorMessage(err), tt.err)
 			}
 			if kept := resp.Body == io.ReadCloser(body); kept != tt.kept {
 				t.Errorf("body kept: %v, want %v", kept, tt.kept)
@@ -527,9 +527,9 @@ func TestSwitchedProtocols(t *testing.T) {
 	}
 }
 
-// TestLateBody runs the hook as a handler in front of another does, which knows
+// TestResponseModifierStartsBeforeBodyArrives runs the hook as a handler in front of another does, which knows
 // the head of the answer before its body.
-func TestLateBody(t *testing.T) {
+func TestResponseModifierStartsBeforeBodyArrives(t *testing.T) {
 	tests := map[string]struct {
 		code  string
 		wants bool
@@ -579,7 +579,7 @@ func TestLateBody(t *testing.T) {
 	}
 }
 
-func TestUpstreamBodyTooLargeIsTold(t *testing.T) {
+func TestUpstreamBodyTooLargeIsReported(t *testing.T) {
 	pool := newPool(t, `export async function responseModifier(ctx) { await ctx.upstream().readBody() }`, js.Limits{})
 	resp := &http.Response{
 		StatusCode:    200,

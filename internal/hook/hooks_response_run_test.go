@@ -13,7 +13,7 @@ import (
 )
 
 // A hook may do other things before it asks for the body, and may ask where there is none to be had.
-func TestWaitForWantingTheBody(t *testing.T) {
+func TestHookMayAskForBodyLate(t *testing.T) {
 	tests := map[string]struct {
 		code  string
 		wants bool
@@ -53,7 +53,7 @@ func TestWaitForWantingTheBody(t *testing.T) {
 				t.Errorf("wants body %v", run.WantsBody())
 			}
 			run.FailBodyReads(errors.New("it has no end"))
-			if err := run.Finish(); failure(err) != tt.err {
+			if err := run.Finish(); errorMessage(err) != tt.err {
 				t.Fatalf("error %v, want %q", err, tt.err)
 			}
 
@@ -69,7 +69,7 @@ func TestWaitForWantingTheBody(t *testing.T) {
 }
 
 // A hook that was abandoned leaves a VM that works.
-func TestAbandon(t *testing.T) {
+func TestAbandonedHookLeavesUsableVM(t *testing.T) {
 	pool := newPool(t, `export async function responseModifier(ctx, u) { await u.readBody() }`, js.Limits{})
 	vm := borrow(t, pool)
 	for range 2 {
@@ -89,7 +89,7 @@ type whole struct{ io.ReadCloser }
 func (whole) Arrived() bool { return true }
 
 // A body that is there is not waited for.
-func TestArrivedBody(t *testing.T) {
+func TestArrivedBodyIsNotAwaited(t *testing.T) {
 	pool := newPool(
 		t,
 		`export async function responseModifier(ctx, u) { u.writeJson({ ...(await u.readJson()), b: 2 }) }`,

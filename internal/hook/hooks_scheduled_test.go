@@ -24,7 +24,7 @@ func TestScheduledUnfinished(t *testing.T) {
 	t.Run("a race without strictSchedule", func(t *testing.T) {
 		vm := borrow(t, newPool(t, `const url = "`+server.URL+`";
 			export async function scheduled() { await Promise.any([fetch(url), fetch(url + "/never")]) }`, js.Limits{}))
-		if _, err := hook.RunScheduled(t.Context(), vm, info(), "@hourly", time.Time{}); err != nil {
+		if _, err := hook.RunScheduled(t.Context(), vm, newScopeInfo(), "@hourly", time.Time{}); err != nil {
 			t.Error(err)
 		}
 	})
@@ -48,7 +48,7 @@ func TestScheduledUnfinished(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			code := `const url = "` + server.URL + `"; export async function scheduled(_, env, ctx) {` + tt.code + `}`
 			vm := borrow(t, newPool(t, "export const strictSchedule = true;"+code, js.Limits{}))
-			finish, err := hook.RunScheduled(t.Context(), vm, info(), "@hourly", time.Time{})
+			finish, err := hook.RunScheduled(t.Context(), vm, newScopeInfo(), "@hourly", time.Time{})
 			if finish != nil {
 				err = errors.Join(err, finish())
 			}

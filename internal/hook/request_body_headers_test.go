@@ -30,7 +30,7 @@ func csvUpload(t *testing.T, coding string) *http.Request {
 	body := "a,\xff"
 	header := http.Header{"Content-Type": {"text/csv"}, "Content-Digest": {"client"}}
 	if coding != "" {
-		body = packed(t, coding, body)
+		body = encodeContent(t, coding, body)
 		header.Set("Content-Encoding", coding)
 	}
 
@@ -80,7 +80,7 @@ func TestPassingOnLeavesTheUpstreamsRequestAlone(t *testing.T) {
 	}
 
 	got := r.Header.Get("Content-Encoding") + "|" + r.Header.Get("Content-Digest") + "|" + readAll(t, r.Body)
-	if want := "gzip|client|" + packed(t, "gzip", "a,\xff"); got != want {
+	if want := "gzip|client|" + encodeContent(t, "gzip", "a,\xff"); got != want {
 		t.Errorf("after a copy, the request has %q, want %q", got, want)
 	}
 }
@@ -95,7 +95,7 @@ func TestStandbyGetsMatchingHeadersAfterALaterModuleWrites(t *testing.T) {
 	} {
 		w := httptest.NewRecorder()
 		r := csvUpload(t, "gzip")
-		shared := info()
+		shared := newScopeInfo()
 		shared.State = new(hook.State)
 		first := hook.NewScope(w, r, shared)
 		first.KeepBodyCopy()

@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// behind is a server that scripts fetch from.
-func behind(t *testing.T) string {
+// startFetchTarget starts a server that scripts fetch from.
+func startFetchTarget(t *testing.T) string {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Back", "1")
 		w.Header().Set("Keep-Alive", "5")
@@ -28,12 +28,12 @@ func behind(t *testing.T) string {
 	return srv.URL
 }
 
-// hooked is a request of the whole chain of a hook, and what is left of it.
-func hooked(t *testing.T, name, code string) (w *httptest.ResponseRecorder, answered bool, err error) {
+// serveWithHook serves a request with code as the body of the named hook, and returns the outcome.
+func serveWithHook(t *testing.T, name, code string) (w *httptest.ResponseRecorder, answered bool, err error) {
 	t.Helper()
 	pool := newPool(
 		t,
-		"const B = "+fmt.Sprintf("%q", behind(t))+";\nexport async function "+name+"(ctx) {\n"+code+"\n}",
+		"const B = "+fmt.Sprintf("%q", startFetchTarget(t))+";\nexport async function "+name+"(ctx) {\n"+code+"\n}",
 		js.Limits{},
 	)
 
@@ -124,7 +124,7 @@ func TestReturnedResponse(t *testing.T) {
 		for _, fn := range []string{"fetchUpstream", "requestModifier", "requestHandler", "errorHandler"} {
 			t.Run(name+" by "+fn, func(t *testing.T) {
 				t.Parallel()
-				w, answered, err := hooked(t, fn, tt.code)
+				w, answered, err := serveWithHook(t, fn, tt.code)
 				if err != nil || !answered {
 					t.Fatalf("answered %v, error %v", answered, err)
 				}
@@ -178,9 +178,9 @@ func TestReturnedResponseFails(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			w, answered, err := hooked(t, "requestHandler", tt.code)
-			if failure(err) != tt.want {
-				t.Errorf("requestHandler's error = %q, want %q", failure(err), tt.want)
+			w, answered, err := serveWithHook(t, "requestHandler", tt.code)
+			if errorMessage(err) != tt.want {
+				t.Errorf("requestHandler's error = %q, want %q", errorMessage(err), tt.want)
 			}
 			if answered != (tt.sent != "") {
 				t.Errorf("response started before the failure = %v, want %v", answered, tt.sent != "")
@@ -253,12 +253,12 @@ func TestResponseModifierReturns(t *testing.T) {
 				method = http.MethodGet
 			}
 
-			code := strings.ReplaceAll(tt.code, "BACK", behind(t))
-			resp, body, err := proxied(
+			code := strings.ReplaceAll(tt.code, "BACK", startFetchTarget(t))
+			resp, body, err := sendThroughProxy(
 				t, `export async function responseModifier(ctx, u) { `+code+` }`, method, tt.path,
 			)
-			if failure(err) != tt.err {
-				t.Fatalf("error %q, want %q", failure(err), tt.err)
+			if errorMessage(err) != tt.err {
+				t.Fatalf("error %q, want %q", errorMessage(err), tt.err)
 			}
 			if diff := cmp.Diff(tt.want, answer{resp.StatusCode, body}); diff != "" {
 				t.Errorf("answer (-want +got):\n%s", diff)
@@ -311,8 +311,8 @@ func TestWorkerSignal(t *testing.T) {
 
 			code := fmt.Sprintf("const B = %q; export default { async fetch(r) { %s %s } }", srv.URL, watch, tt.code)
 			w, err := serve(t, newPool(t, code, js.Limits{Timeout: 300 * time.Millisecond}), get().WithContext(ctx))
-			if w.Body.String() != tt.want || failure(err) != tt.err {
-				t.Errorf("%q, error %q, want %q, %q", w.Body, failure(err), tt.want, tt.err)
+			if w.Body.String() != tt.want || errorMessage(err) != tt.err {
+				t.Errorf("%q, error %q, want %q, %q", w.Body, errorMessage(err), tt.want, tt.err)
 			}
 		})
 	}
@@ -359,15 +359,15 @@ func TestWorker(t *testing.T) {
 			t.Parallel()
 			pool := newPool(
 				t,
-				"const B = "+fmt.Sprintf("%q", behind(t))+
+				"const B = "+fmt.Sprintf("%q", startFetchTarget(t))+
 					";\nexport default { name: 'worker', async fetch(request, env, ctx) {\n"+tt.code+"\n} }",
 				js.Limits{},
 			)
 
 			r := httptest.NewRequest(http.MethodPost, "http://example.com/t/7/a/b?q=1", strings.NewReader("body"))
 			w, err := serve(t, pool, r)
-			if failure(err) != tt.err {
-				t.Fatalf("error %q, want %q", failure(err), tt.err)
+			if errorMessage(err) != tt.err {
+				t.Fatalf("error %q, want %q", errorMessage(err), tt.err)
 			}
 			if diff := cmp.Diff(tt.want, answer{w.Code, w.Body.String()}); diff != "" {
 				t.Errorf("answer (-want +got):\n%s", diff)
@@ -472,7 +472,7 @@ func TestWaitUntil(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := httptest.NewRecorder()
-	s := hook.NewScope(w, get(), info())
+	s := hook.NewScope(w, get(), newScopeInfo())
 	if err := s.RequestHandler(vm); err != nil {
 		t.Fatal(err)
 	}

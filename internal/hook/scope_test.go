@@ -55,8 +55,8 @@ export function requestHandler(ctx) {
 	}
 }
 
-// TestFinishedRequest checks that nothing of a request can be used in the next.
-func TestFinishedRequest(t *testing.T) {
+// TestFinishedRequestIsUnusable checks that nothing of a request can be used in the next.
+func TestFinishedRequestIsUnusable(t *testing.T) {
 	tests := map[string]string{
 		"ctx":             `ctx.id`,
 		"a method of ctx": `ctx.get("x")`,
@@ -127,7 +127,7 @@ func TestContextID(t *testing.T) {
 	}
 }
 
-func TestClientLeaves(t *testing.T) {
+func TestClientDisconnectCancelsHook(t *testing.T) {
 	tests := map[string]string{
 		"while a promise waits":  `await dgate.asyncSleep(10)`,
 		"while the script waits": `sleep(10)`,
@@ -156,7 +156,7 @@ func TestClientLeaves(t *testing.T) {
 	}
 }
 
-func TestAbsentParts(t *testing.T) {
+func TestAbsentResourcesAreNull(t *testing.T) {
 	pool := newPool(
 		t,
 		`export function requestHandler(ctx) { ctx.response().json([ctx.service(), ctx.route(), ctx.namespace(), ctx.pathParams()]) }`,

@@ -15,8 +15,11 @@ import (
 func responseHook(tb testing.TB, standard bool, code string) func() error {
 	tb.Helper()
 	code = `export function responseModifier(ctx, u) { const q = ctx.request(), h = q.headers; ` + code + `}`
-	vm := borrow(tb, poolOf(tb, js.Source{Name: "test", Code: []byte(code), StandardObjects: standard}, js.Limits{}))
-	r, w, in := get(), httptest.NewRecorder(), info()
+	vm := borrow(
+		tb,
+		newPoolFromSource(tb, js.Source{Name: "test", Code: []byte(code), StandardObjects: standard}, js.Limits{}),
+	)
+	r, w, in := get(), httptest.NewRecorder(), newScopeInfo()
 	r.Header = http.Header{"X-A": {"1", "2"}, "X-Empty": {""}, "X-None": nil, ":protocol": {"websocket"}}
 	header := http.Header{"Set-Cookie": {"a=1", "b=2"}}
 	return func() error {
@@ -45,7 +48,7 @@ func TestStandardObjects(t *testing.T) {
 		{`new Response("", u).status`, `status is a function`, `200`},
 	} {
 		for standard, want := range map[bool]string{false: tt.older, true: tt.standard} {
-			got := failure(responseHook(t, standard, `throw new Error(JSON.stringify(`+tt.code+`))`)())
+			got := errorMessage(responseHook(t, standard, `throw new Error(JSON.stringify(`+tt.code+`))`)())
 			if !strings.Contains(got, want) {
 				t.Errorf("%s with standard objects %t: got %s, want %s", tt.code, standard, got, want)
 			}
@@ -55,7 +58,7 @@ func TestStandardObjects(t *testing.T) {
 
 func TestStandardHeadersEndWithTheirRequest(t *testing.T) {
 	run := responseHook(t, true, `Headers.prototype.get.call(globalThis.kept ??= h, "host")`)
-	if first, second := run(), run(); first != nil || !strings.Contains(failure(second), "request is finished") {
+	if first, second := run(), run(); first != nil || !strings.Contains(errorMessage(second), "request is finished") {
 		t.Errorf("got %v, and then %v", first, second)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-func TestFetchHabits(t *testing.T) {
+func TestViewsOfferFetchAPIMembers(t *testing.T) {
 	for _, tt := range []struct{ code, want string }{
 		{`return [q.url, ctx.request.url === q.url]`, `["http://example.com/t/7/a/b?q=1&q=2&z=+x",true]`},
 		{`q.path = "/a b"; q.query = "n=1"; q.host = "h"; return q.url`, `"http://h/a%20b?n=1"`},
@@ -29,7 +29,7 @@ func TestFetchHabits(t *testing.T) {
 		{`u.status = 404`, "upstream.status cannot be set; statusCode"},
 		{`new Response("", { status: u.status })`, "status is a function"},
 	} {
-		if got := result(t, true, tt.code); !strings.Contains(got, tt.want) {
+		if got := evalInModifier(t, true, tt.code); !strings.Contains(got, tt.want) {
 			t.Errorf("%s: got %s, want %s", tt.code, got, tt.want)
 		}
 	}

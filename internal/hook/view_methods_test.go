@@ -119,7 +119,7 @@ func TestEveryMethod(t *testing.T) {
 		for name, tt := range calls {
 			t.Run(object+"."+name, func(t *testing.T) {
 				t.Parallel()
-				if diff := cmp.Diff(tt.want, result(t, object == "upstream", tt.code)); diff != "" {
+				if diff := cmp.Diff(tt.want, evalInModifier(t, object == "upstream", tt.code)); diff != "" {
 					t.Errorf("result (-want +got):\n%s", diff)
 				}
 			})
@@ -135,8 +135,9 @@ func TestEveryMethod(t *testing.T) {
 	}
 }
 
-// result runs a snippet as a requestModifier, or as a responseModifier, and returns the JSON of what it returns.
-func result(t *testing.T, upstream bool, code string) string {
+// evalInModifier runs a snippet as a requestModifier, or as a responseModifier, and returns the JSON of what it
+// returns.
+func evalInModifier(t *testing.T, upstream bool, code string) string {
 	pool := newPool(
 		t, `async function snippet(ctx) { const q = ctx.request(), s = ctx.response(), u = ctx.upstream();`+code+`}
 const keep = async (ctx) => ctx.set("result", JSON.stringify(await snippet(ctx)));
@@ -161,5 +162,5 @@ export const requestModifier = keep, responseModifier = keep, errorHandler = (ct
 		return err.Error()
 	}
 	_, err = s.ErrorHandler(vm, io.EOF)
-	return failure(err)
+	return errorMessage(err)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // Snippets of other people's code, with what Node.js 20 says.
-func TestStandards(t *testing.T) {
+func TestSnippetsAgreeWithNode(t *testing.T) {
 	tests := map[string]struct{ code, want string }{
 		"a number for a locale": {`return [5, 0.5].map(n => n.toLocaleString("en-US"))`, `["5","0.5"]`},
 		"a percentage":          {`return typeof (0.5).toLocaleString("de-DE", { style: "percent" })`, `"string"`},

@@ -68,7 +68,7 @@ func BenchmarkIdleVM(b *testing.B) {
 
 	for name, code := range modules {
 		b.Run(name, func(b *testing.B) {
-			p := compiled(b, e, Limits{}, ts(code))
+			p := mustCompile(b, e, Limits{}, ts(code))
 			for b.Loop() {
 			}
 			b.ReportMetric(heapOf(300, func() any {
@@ -102,7 +102,7 @@ func BenchmarkIdleVM(b *testing.B) {
 
 func BenchmarkNewVM(b *testing.B) {
 	e := newTestEngine()
-	p := compiled(b, e, Limits{}, ts(smallModule))
+	p := mustCompile(b, e, Limits{}, ts(smallModule))
 	defer reportCPU(b)()
 	for b.Loop() {
 		vm, err := e.newVM(b.Context(), p, Limits{}.withDefaults(), nil)
@@ -211,7 +211,7 @@ func BenchmarkCall(b *testing.B) {
 
 func BenchmarkPool(b *testing.B) {
 	e := newTestEngine()
-	pool := e.NewPool(compiled(b, e, Limits{}, ts(smallModule)), Limits{}, nil)
+	pool := e.NewPool(mustCompile(b, e, Limits{}, ts(smallModule)), Limits{}, nil)
 	defer pool.Close()
 	b.Run("get and put", func(b *testing.B) {
 		b.ReportAllocs()

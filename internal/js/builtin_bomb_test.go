@@ -43,7 +43,7 @@ func TestBombs(t *testing.T) {
 		limitMemory(bombMemory)
 		for _, name := range names[slices.Index(names, first):] {
 			fmt.Printf("bomb %s\n", name)
-			fmt.Printf("done %s\n", explode(t, bombs[name]))
+			fmt.Printf("done %s\n", runBomb(t, bombs[name]))
 		}
 		return
 	}
@@ -104,8 +104,8 @@ func bombChild(t *testing.T, names []string) (n int) {
 	return n
 }
 
-// explode runs a script and says in one line how it ended.
-func explode(t *testing.T, code string) string {
+// runBomb runs a script and says in one line how it ended.
+func runBomb(t *testing.T, code string) string {
 	start := cpuTime()
 	res := call(t, newTestEngine(), Limits{}, ts("export function requestHandler() { "+code+" }"))
 	took := cpuTime() - start

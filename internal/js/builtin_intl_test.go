@@ -116,8 +116,8 @@ func TestNumericCollation(t *testing.T) {
 	})
 }
 
-// TestMemoryAndStacks has what Node.js says.
-func TestMemoryAndStacks(t *testing.T) {
+// The expected values are those of Node.js.
+func TestWeakRefsAndStackTracesAgreeWithNode(t *testing.T) {
 	evalAll(t, map[string][2]string{
 		"captureStackTrace": {
 			`class E { constructor(m) { this.message = m; this.name = "E"; Error.captureStackTrace(this, E) } } function make() { return new E("x") } const e = make(), o = {}; Error.captureStackTrace(o); return [e.stack.split("\n")[0], /at make /.test(e.stack.split("\n")[1]), Object.keys(e), o.stack.split("\n")[0] !== "", typeof Error.stackTraceLimit].join()`,

@@ -42,7 +42,7 @@ func TestMatchOutOfTimeIsAnError(t *testing.T) {
 			if !*long && name != "test" {
 				t.Skip("takes as long as a match may: -args -long")
 			}
-			outOfTime(t, name, expr)
+			checkMatchTimesOut(t, name, expr)
 		})
 	}
 	if !*long {
@@ -63,11 +63,11 @@ func TestMatchOutOfTimeIsAnError(t *testing.T) {
 		})
 	}
 
-	t.Run("starved", func(t *testing.T) { outOfTime(t, "test", endless["test"]) })
+	t.Run("starved", func(t *testing.T) { checkMatchTimesOut(t, "test", endless["test"]) })
 }
 
-// outOfTime evaluates one of endless, which must fail.
-func outOfTime(t *testing.T, name, expr string) {
+// checkMatchTimesOut evaluates one of endless, which must fail.
+func checkMatchTimesOut(t *testing.T, name, expr string) {
 	t.Helper()
 	if name != "sticky" && name != "subclass" {
 		expr = "return " + expr
@@ -81,7 +81,7 @@ func outOfTime(t *testing.T, name, expr string) {
 
 // goja throws a RangeError when a match times out.
 func TestMatchOutOfTimeCannotBeCaught(t *testing.T) {
-	outOfTime(t, "test", `(() => { try { return `+endless["test"]+` } catch { return "caught" } })()`)
+	checkMatchTimesOut(t, "test", `(() => { try { return `+endless["test"]+` } catch { return "caught" } })()`)
 }
 
 // A repeated group takes backtracking stack for each repetition, more than regexp2 has by default.
@@ -94,8 +94,8 @@ func TestMatchOfLongInput(t *testing.T) {
 	}
 }
 
-// TestMatches has the built-ins that match do what goja's do.
-func TestMatches(t *testing.T) {
+// TestRegexBuiltinsAgreeWithGoja has the built-ins that match do what goja's do.
+func TestRegexBuiltinsAgreeWithGoja(t *testing.T) {
 	subjects := []string{
 		`""`, `"a"`, `"ab"`, `"banana split"`, `"a,b,,c,"`, `",a"`, `"\u00e9t\u00e9 a"`, `"\ud83d\ude00a\ud83d\ude00"`,
 	}
@@ -133,7 +133,7 @@ func TestMatches(t *testing.T) {
 }
 
 // What a built-in answers does not depend on which others the module has.
-func TestGuardsAreTheSameForAll(t *testing.T) {
+func TestBuiltinResultIsIndependentOfOtherGuards(t *testing.T) {
 	const value = `JSON.stringify(["a\u00e9b".split(/\u00e9?/), "1\u00e92\u00fc3".split(/[\u00e9\u00fc]?/)])`
 	for name, other := range map[string]string{
 		"alone": "", "exec": `/b/.exec("b")`, "computed": `"b"["sp" + "lit"]("c")`, "call": `[].slice.call([])`,
@@ -146,7 +146,7 @@ func TestGuardsAreTheSameForAll(t *testing.T) {
 }
 
 // The time of the function that a replacement comes from is not a match's.
-func TestReplacementTakesItsTime(t *testing.T) {
+func TestReplacerTimeIsNotMatchTime(t *testing.T) {
 	res := call(t, newTestEngine(), Limits{CPU: time.Minute}, ts(`export function requestHandler() {
 		const end = Date.now() + 600
 		return "abc".replace(/(?=b)b/, () => { while (Date.now() < end); return "x" })

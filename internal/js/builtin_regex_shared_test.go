@@ -9,7 +9,7 @@ import (
 // TestSharedRegexes sees that VMs copy what the top level makes, each with a state of its own.
 func TestSharedRegexes(t *testing.T) {
 	e := newTestEngine()
-	p := compiled(t, e, Limits{}, ts(`
+	p := mustCompile(t, e, Limits{}, ts(`
 		const make = (s: string, f?: string) => { try { return new RegExp(s, f) } catch (e) { return e.name } };
 		const all = [make("a/b", "g"), make("a/b", "g"), make("\\p{L}", "u"), make(""), make("("), make("a", "gg"), make("\ud83d")];
 		class R extends RegExp { two() { return 2 } }

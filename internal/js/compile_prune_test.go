@@ -41,7 +41,7 @@ export function inner() { return { get n() { return Object.keys(this) } }.n }`,
 		if res := call(t, e, unhurried, src); res.err != nil || res.value != tt.want {
 			t.Errorf("%s: got %q, %v", tt.code, res.value, res.err)
 		}
-		if got := compiled(t, e, unhurried, src).UsesRegex; got != tt.locales {
+		if got := mustCompile(t, e, unhurried, src).UsesRegex; got != tt.locales {
 			t.Errorf("%s: has the locales: %t", tt.code, got)
 		}
 	}

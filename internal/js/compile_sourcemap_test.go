@@ -2,8 +2,8 @@ package js
 
 import "testing"
 
-// TestColumns throws in every column of a line, and looks whether the error says so.
-func TestColumns(t *testing.T) {
+// TestErrorsReportTheirColumn throws in every column of a line, and looks whether the error says so.
+func TestErrorsReportTheirColumn(t *testing.T) {
 	for _, indent := range []string{"", "  ", "\t", "let a = 1; ", "/* é */ "} {
 		code := "export function requestHandler() {\n" + indent + "throw new Error('x') }"
 		res := call(t, newTestEngine(), unhurried, ts(code))

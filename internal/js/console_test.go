@@ -131,8 +131,8 @@ func TestConsoleIsBounded(t *testing.T) {
 	}
 }
 
-// TestConsoleRemembers is about methods that write according to earlier calls.
-func TestConsoleRemembers(t *testing.T) {
+// TestConsoleKeepsStateBetweenCalls is about methods that write according to earlier calls.
+func TestConsoleKeepsStateBetweenCalls(t *testing.T) {
 	tests := map[string]struct {
 		code string
 		want []string

@@ -30,7 +30,7 @@ func TestIdleVMIsSmall(t *testing.T) {
 			limit += 25
 		}
 
-		p := compiled(t, e, Limits{}, ts(code))
+		p := mustCompile(t, e, Limits{}, ts(code))
 		size := heapOf(300, func() any {
 			vm, err := e.newVM(t.Context(), p, Limits{}.withDefaults(), nil)
 			if err != nil {
@@ -47,7 +47,7 @@ func TestIdleVMIsSmall(t *testing.T) {
 }
 
 func TestAbsentHookAllocatesNothing(t *testing.T) {
-	p := compiled(t, newTestEngine(), Limits{}, ts(`export const requestHandler = () => {}`))
+	p := mustCompile(t, newTestEngine(), Limits{}, ts(`export const requestHandler = () => {}`))
 	if n := testing.AllocsPerRun(100, func() {
 		if p.HasHook(1) {
 			t.Error("has a hook that it does not have")
@@ -57,8 +57,8 @@ func TestAbsentHookAllocatesNothing(t *testing.T) {
 	}
 }
 
-// called returns a function that calls requestHandler of a module.
-func called(b *testing.B, code string) func() {
+// requestHandlerCaller returns a function that calls requestHandler of a module.
+func requestHandlerCaller(b *testing.B, code string) func() {
 	vm := newTestVM(b, newTestEngine(), Limits{CPU: time.Second}, code)
 	arg := vm.Runtime().ToValue("x")
 	return func() {
@@ -75,7 +75,7 @@ func called(b *testing.B, code string) func() {
 func BenchmarkFigures(b *testing.B) {
 	b.Run("await go work, over the work alone", func(b *testing.B) {
 		done := make(chan string, 1)
-		benchtest.Compare(b, called(
+		benchtest.Compare(b, requestHandlerCaller(
 			b, `import { later } from "dgate/test"; export async function requestHandler(a) { return await later(a) }`,
 		), func() {
 			go func() { done <- "x" }()
@@ -84,16 +84,26 @@ func BenchmarkFigures(b *testing.B) {
 	})
 
 	b.Run("await a timer of 0, over a call", func(b *testing.B) {
-		benchtest.Compare(b,
-			called(b, `export async function requestHandler() { await new Promise((r) => setTimeout(r, 0)) }`),
-			called(b, `export function requestHandler() {}`))
+		benchtest.Compare(
+			b,
+			requestHandlerCaller(
+				b,
+				`export async function requestHandler() { await new Promise((r) => setTimeout(r, 0)) }`,
+			),
+			requestHandlerCaller(b, `export function requestHandler() {}`),
+		)
 	})
 
 	b.Run("50 waits of 10 ms at once, over one", func(b *testing.B) {
 		const one = `const wait = () => new Promise((r) => setTimeout(r, 10));`
-		benchtest.Compare(b,
-			called(b, one+`export const requestHandler = () => Promise.all(Array.from({ length: 50 }, wait))`),
-			called(b, one+`export const requestHandler = () => wait()`))
+		benchtest.Compare(
+			b,
+			requestHandlerCaller(
+				b,
+				one+`export const requestHandler = () => Promise.all(Array.from({ length: 50 }, wait))`,
+			),
+			requestHandlerCaller(b, one+`export const requestHandler = () => wait()`),
+		)
 	})
 
 	b.Run("JSON of 10 KB, parse and stringify, over goja's", func(b *testing.B) {

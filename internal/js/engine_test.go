@@ -68,8 +68,8 @@ var errLater = errors.New("later failed")
 // ts returns a TypeScript module called main.
 func ts(code string) Source { return Source{Name: "main", Code: []byte(code)} }
 
-// compiled compiles sources or fails the test.
-func compiled(tb testing.TB, e *Engine, lim Limits, sources ...Source) *Program {
+// mustCompile compiles sources or fails the test.
+func mustCompile(tb testing.TB, e *Engine, lim Limits, sources ...Source) *Program {
 	tb.Helper()
 	p, err := e.Compile(tb.Context(), sources, lim)
 	if err != nil {
@@ -91,7 +91,7 @@ type result struct {
 func call(t *testing.T, e *Engine, lim Limits, sources ...Source) result {
 	t.Helper()
 	core, logs := observer.New(zapcore.DebugLevel)
-	pool := e.NewPool(compiled(t, e, lim, sources...), lim, zap.New(core))
+	pool := e.NewPool(mustCompile(t, e, lim, sources...), lim, zap.New(core))
 	defer pool.Close()
 	vm, err := pool.Get(t.Context())
 	if err != nil {

@@ -24,8 +24,7 @@ func (f *tally) failed(hook string, kind Kind) {
 	f.lines = append(f.lines, hook+" "+kind.String())
 }
 
-// TestFailed has every failure reported once.
-func TestFailed(t *testing.T) {
+func TestEachFailureIsReportedOnce(t *testing.T) {
 	tests := map[string]struct {
 		code string
 		want []string
@@ -83,12 +82,12 @@ func TestFailed(t *testing.T) {
 	}
 }
 
-// TestFailedGet has calls that get no VM reported, and counts VMs.
-func TestFailedGet(t *testing.T) {
+// TestFailureToGetVMIsReported has calls that get no VM reported, and counts VMs.
+func TestFailureToGetVMIsReported(t *testing.T) {
 	f := new(tally)
 	e := NewEngine(Options{Hooks: testHooks, OnFailure: f.failed})
 	lim := Limits{VMs: 1}
-	pool := e.NewPool(compiled(t, e, lim, ts(`export const requestHandler = () => 1`)), lim, nil)
+	pool := e.NewPool(mustCompile(t, e, lim, ts(`export const requestHandler = () => 1`)), lim, nil)
 	defer pool.Close()
 
 	vm, err := pool.Get(t.Context())

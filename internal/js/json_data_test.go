@@ -39,8 +39,8 @@ func readWriteEngine(text string, out *[]byte) *Engine {
 	}})
 }
 
-// changed returns what a script writes that has text as b.
-func changed(t *testing.T, lim Limits, text, code string) string {
+// editBodyInScript returns what a script writes that has text as b.
+func editBodyInScript(t *testing.T, lim Limits, text, code string) string {
 	t.Helper()
 	var out []byte
 	res := call(
@@ -99,7 +99,7 @@ func TestNumbersKeepTheirDigits(t *testing.T) {
 		for _, padding := range []string{"", strings.Repeat(" ", lazySize)} {
 			t.Run(fmt.Sprint(name, "/", len(padding)), func(t *testing.T) {
 				text := strings.ReplaceAll(`{"items":`+items+`,"others":`+others+`}`, ",", ","+padding)
-				if got := changed(t, unhurried, text, tt.code); got != tt.want {
+				if got := editBodyInScript(t, unhurried, text, tt.code); got != tt.want {
 					t.Errorf("got %s, want %s", got, tt.want)
 				}
 			})
@@ -111,7 +111,7 @@ func TestNumbersKeepTheirDigits(t *testing.T) {
 func TestDigitsLiveAsLongAsTheirNumber(t *testing.T) {
 	vm, _, _ := jsonVM(t)
 	kept := must(vm.ParseJSON([]byte("9007199254740993")))
-	retainsLittle(t, func() any {
+	checkRetainsLittle(t, func() any {
 		for i := range 50000 {
 			must(vm.ParseJSON(fmt.Appendf(nil, "9007199254740992.%05d", i)))
 		}
@@ -130,8 +130,9 @@ func TestDigitsLiveAsLongAsTheirNumber(t *testing.T) {
 	})
 }
 
-// retainsLittle fails if the heap grows by over 2 MiB while the result of fn is in use. The test must not be parallel.
-func retainsLittle(t *testing.T, fn func() any) {
+// checkRetainsLittle fails if the heap grows by over 2 MiB while the result of fn is in use. The test must not be
+// parallel.
+func checkRetainsLittle(t *testing.T, fn func() any) {
 	t.Helper()
 	var before, after runtime.MemStats
 	runtime.GC()
@@ -255,7 +256,7 @@ func TestAnyBodyCanBeChanged(t *testing.T) {
 	for name, shape := range bodyShapes(size) {
 		t.Run(name, func(t *testing.T) {
 			s := shape()
-			if got := changed(t, lim, s.text, s.code+"; write(b)"); got != s.want {
+			if got := editBodyInScript(t, lim, s.text, s.code+"; write(b)"); got != s.want {
 				t.Errorf("got %.50s…%s, want %.50s…%s", got, got[max(len(got)-50, 0):], s.want, s.want[len(s.want)-50:])
 			}
 		})
@@ -267,7 +268,7 @@ func TestAnyBodyCanBeChanged(t *testing.T) {
 func TestParsingIsNotCharged(t *testing.T) {
 	size := largeBodySize(t)
 	text := bodyShapes(size)["flat object"]().text
-	if got := changed(t, Limits{Timeout: time.Hour}, text, `write(b._0)`); got != "{}" {
+	if got := editBodyInScript(t, Limits{Timeout: time.Hour}, text, `write(b._0)`); got != "{}" {
 		t.Errorf("got %.50s, want {}", got)
 	}
 }
@@ -312,7 +313,7 @@ func TestSmallPartsReleaseTheBody(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			vm, _, _ := jsonVM(t)
 			keep, _ := goja.AssertFunction(must(vm.rt.RunProgram(goja.MustCompile("keep", code, true))))
-			retainsLittle(t, func() any { return must(keep(nil, must(vm.ParseBody([]byte(text))))) })
+			checkRetainsLittle(t, func() any { return must(keep(nil, must(vm.ParseBody([]byte(text))))) })
 		})
 	}
 }
@@ -332,13 +333,13 @@ func TestLazyValuesDoNotReferToTheData(t *testing.T) {
 func TestLazyValuesAndPrototypes(t *testing.T) {
 	text := `{"pad":"` + strings.Repeat("x", lazySize) + `"}`
 	for _, code := range []string{`b.__proto__ = Object.create(b)`, `Object.setPrototypeOf(b, Object.create(b))`} {
-		got := changed(t, unhurried, text, `try { `+code+` } catch (e) { write([e.name, b.missing]) }`)
+		got := editBodyInScript(t, unhurried, text, `try { `+code+` } catch (e) { write([e.name, b.missing]) }`)
 		if got != `["TypeError",null]` {
 			t.Errorf("%s: got %s", code, got)
 		}
 	}
 
-	got := changed(t, unhurried, `{"__proto__":`+text+`}`, `write(Object.assign({}, b).pad.length)`)
+	got := editBodyInScript(t, unhurried, `{"__proto__":`+text+`}`, `write(Object.assign({}, b).pad.length)`)
 	if got != strconv.Itoa(lazySize) {
 		t.Errorf("got %s", got)
 	}

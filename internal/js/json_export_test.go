@@ -10,7 +10,7 @@ import (
 func NewJSONTestVM(t *testing.T, globals ...Global) func() (vm *VM, done func()) {
 	t.Helper()
 	e := NewEngine(Options{Hooks: testHooks, Globals: globals})
-	p := compiled(t, e, unhurried, ts(`export const requestHandler = () => {}`))
+	p := mustCompile(t, e, unhurried, ts(`export const requestHandler = () => {}`))
 	return func() (*VM, func()) {
 		vm, err := e.newVM(t.Context(), p, unhurried.withDefaults(), nil)
 		if err != nil {

@@ -176,7 +176,7 @@ func TestTinyItemsAreNotRecords(t *testing.T) {
 
 func TestShapesAreBounded(t *testing.T) {
 	vm, change := compiledChange(t, `b => { for (let n = 0; n < 20000; n++) ({ ...b.items[0] })["k" + n] = n }`)
-	retainsLittle(t, func() any { return must(change(nil, must(vm.ParseJSON([]byte(pageOf(1000)))))) })
+	checkRetainsLittle(t, func() any { return must(change(nil, must(vm.ParseJSON([]byte(pageOf(1000)))))) })
 }
 
 // A module may keep a parsed list for later calls, which have no allowance from its body.

@@ -67,7 +67,7 @@ func withBodies(
 ) {
 	t.Helper()
 	lim.CPU = time.Hour
-	p := compiled(t, bodyEngine(compute), lim, ts(code))
+	p := mustCompile(t, bodyEngine(compute), lim, ts(code))
 	synctest.Test(t, func(t *testing.T) {
 		e := bodyEngine(compute)
 		pool := e.NewPool(p, lim, nil)

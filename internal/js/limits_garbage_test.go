@@ -8,7 +8,7 @@ func TestGarbageOfInterruptedScripts(t *testing.T) {
 	takesLong(t)
 	e := newTestEngine()
 	pool := e.NewPool(
-		compiled(t, e, Limits{}, ts(`export function requestHandler() { let a = "x"; for (;;) a += a }`)),
+		mustCompile(t, e, Limits{}, ts(`export function requestHandler() { let a = "x"; for (;;) a += a }`)),
 		Limits{},
 		nil,
 	)

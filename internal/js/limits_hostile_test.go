@@ -180,8 +180,8 @@ func TestHostileSources(t *testing.T) {
 	}
 }
 
-// TestTopLevel runs the limits against what happens when a module is loaded.
-func TestTopLevel(t *testing.T) {
+// TestLimitsApplyWhileLoading runs the limits against what happens when a module is loaded.
+func TestLimitsApplyWhileLoading(t *testing.T) {
 	tests := map[string]struct {
 		code string
 		kind Kind
@@ -219,8 +219,8 @@ func TestCancelInterrupts(t *testing.T) {
 	run.End()
 }
 
-// TestBlocking does not count Go work as computing.
-func TestBlocking(t *testing.T) {
+// TestBlockingInGoIsNotCharged does not count Go work as computing.
+func TestBlockingInGoIsNotCharged(t *testing.T) {
 	e := NewEngine(Options{Hooks: testHooks, Globals: []Global{{"block", func(vm *VM) goja.Value {
 		return vm.NewFunction("block", 0, func(goja.FunctionCall) goja.Value {
 			done := make(chan struct{})
@@ -244,8 +244,8 @@ func TestBlocking(t *testing.T) {
 	}
 }
 
-// TestWatchdogRests sees that the watchdog stops ticking.
-func TestWatchdogRests(t *testing.T) {
+// TestIdleWatchdogStopsTicking sees that the watchdog stops ticking.
+func TestIdleWatchdogStopsTicking(t *testing.T) {
 	inBubble(t, Limits{}, `export const requestHandler = () => {}`, func(t *testing.T, vm *VM) {
 		run := vm.Start(t.Context(), 0, nil)
 		run.End()

@@ -94,7 +94,7 @@ func TestLateTickIsNotCharged(t *testing.T) {
 	}
 }
 
-func TestStretches(t *testing.T) {
+func TestOnlyWaitingRestartsCPULimit(t *testing.T) {
 	const limit = 50 * ms
 	pause := map[string]func(*watched){
 		"none":           func(*watched) {},

@@ -13,7 +13,11 @@ import (
 
 func TestPoolIsLIFO(t *testing.T) {
 	e := newTestEngine()
-	pool := e.NewPool(compiled(t, e, Limits{}, ts(`let n = 0; export const requestHandler = () => ++n`)), Limits{}, nil)
+	pool := e.NewPool(
+		mustCompile(t, e, Limits{}, ts(`let n = 0; export const requestHandler = () => ++n`)),
+		Limits{},
+		nil,
+	)
 	if total, _ := pool.Stats(); total != 0 {
 		t.Errorf("%d VMs before the first call", total)
 	}
@@ -55,7 +59,7 @@ func TestPoolIsLIFO(t *testing.T) {
 // poolInBubble is inBubble for pools.
 func poolInBubble(t *testing.T, lim Limits, code string, test func(t *testing.T, e *Engine, p *Program)) {
 	t.Helper()
-	p := compiled(t, newTestEngine(), lim, ts(code))
+	p := mustCompile(t, newTestEngine(), lim, ts(code))
 	synctest.Test(t, func(t *testing.T) { test(t, newTestEngine(), p) })
 }
 
@@ -237,7 +241,7 @@ func TestPoolTrims(t *testing.T) {
 
 func TestPoolReplacesVMs(t *testing.T) {
 	e := newTestEngine()
-	pool := e.NewPool(compiled(t, e, Limits{}, ts(`export const requestHandler = () => 1`)), Limits{}, nil)
+	pool := e.NewPool(mustCompile(t, e, Limits{}, ts(`export const requestHandler = () => 1`)), Limits{}, nil)
 	defer pool.Close()
 	vm, _ := pool.Get(t.Context())
 	vm.endedCalls = poolUses
@@ -258,7 +262,7 @@ func TestPoolReplacesVMs(t *testing.T) {
 func TestPoolInParallel(t *testing.T) {
 	e := newTestEngine()
 	lim := Limits{VMs: 4}
-	p := compiled(
+	p := mustCompile(
 		t, e, lim,
 		ts(
 			`import { later } from "dgate/test"; let n = 0; export const requestHandler = async () => { n++; await later("x"); await new Promise(r => setTimeout(r)); return n }`,
@@ -308,7 +312,7 @@ func TestPoolReportsFailedLoad(t *testing.T) {
 		return map[string]string{"N": string(rune('0' + loads))}
 	}
 
-	p := compiled(t, e, Limits{}, ts(`if (process.env.N !== "1") throw new Error("load " + process.env.N)`))
+	p := mustCompile(t, e, Limits{}, ts(`if (process.env.N !== "1") throw new Error("load " + process.env.N)`))
 	pool := e.NewPool(p, Limits{}, nil)
 	if _, err := pool.Get(t.Context()); KindOf(err) != Throw {
 		t.Errorf("Get for a module that throws while loading = %v, want kind Throw", err)

@@ -41,8 +41,8 @@ func TestWorkIsNotComputing(t *testing.T) {
 	}
 }
 
-// TestWorkEnds has scripts that work without end.
-func TestWorkEnds(t *testing.T) {
+// TestEndlessWorkIsStopped has scripts that work without end.
+func TestEndlessWorkIsStopped(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for seconds")
 	}

@@ -27,7 +27,7 @@ func TestCallSurvivesRunawayTimer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			e, lim := newTestEngine(), tt.limits
 			lim.Timeout = time.Hour
-			pool := e.NewPool(compiled(t, e, lim, ts(`let calls = 0; export async function requestHandler() {
+			pool := e.NewPool(mustCompile(t, e, lim, ts(`let calls = 0; export async function requestHandler() {
 				if (++calls === 1) return setInterval(async () => { if (calls > 1) { `+tt.timer+` } }, 1);
 				for (const ms of [2, 2]) await new Promise((done) => setTimeout(done, ms));
 				`+tt.hook+` }`)), lim, nil)

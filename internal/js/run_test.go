@@ -14,7 +14,7 @@ import (
 // newTestVM returns a VM that runs code.
 func newTestVM(t testing.TB, e *Engine, lim Limits, code string) *VM {
 	t.Helper()
-	vm, err := e.newVM(t.Context(), compiled(t, e, lim, ts(code)), lim.withDefaults(), nil)
+	vm, err := e.newVM(t.Context(), mustCompile(t, e, lim, ts(code)), lim.withDefaults(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func newTestVM(t testing.TB, e *Engine, lim Limits, code string) *VM {
 // is compiled outside: esbuild leaves a goroutine behind that sleeps.
 func inBubble(t *testing.T, lim Limits, code string, test func(t *testing.T, vm *VM)) {
 	t.Helper()
-	p := compiled(t, newTestEngine(), lim, ts(code))
+	p := mustCompile(t, newTestEngine(), lim, ts(code))
 	synctest.Test(t, func(t *testing.T) {
 		vm, err := newTestEngine().newVM(t.Context(), p, lim.withDefaults(), nil)
 		if err != nil {
@@ -115,7 +115,7 @@ func TestTimeout(t *testing.T) {
 	)
 }
 
-func TestCancelled(t *testing.T) {
+func TestCancelEndsWaitingCall(t *testing.T) {
 	inBubble(
 		t, Limits{}, `export const requestHandler = async () => { await new Promise(r => setTimeout(r, 10000)) }`,
 		func(t *testing.T, vm *VM) {
@@ -185,8 +185,8 @@ func TestTimers(t *testing.T) {
 	}
 }
 
-// TestForeignContinuation has one call resume the code of an earlier one.
-func TestForeignContinuation(t *testing.T) {
+// TestContinuationOfEarlierCallHasNoScope has one call resume the code of an earlier one.
+func TestContinuationOfEarlierCallHasNoScope(t *testing.T) {
 	var scopes []any
 	e := NewEngine(Options{Hooks: testHooks, Globals: []Global{{"scope", func(vm *VM) goja.Value {
 		return vm.NewFunction("scope", 0, func(goja.FunctionCall) goja.Value {
@@ -376,7 +376,7 @@ func TestAsync(t *testing.T) {
 	})
 }
 
-func TestAsyncAtATime(t *testing.T) {
+func TestPendingAsyncCallsAreLimited(t *testing.T) {
 	res := call(t, newTestEngine(), unhurried, ts(`import { never, later } from "dgate/test";
 		export async function requestHandler() {
 			for (let i = 0; i < 3; i++) await Promise.all(Array.from({ length: 500 }, () => later("x"))); // one after the other

@@ -59,7 +59,7 @@ func TestTopLevelSecretIsLogged(t *testing.T) {
 	e := NewEngine(Options{Hooks: testHooks, Modules: []Module{{
 		Name: "secrets", HasSecret: func(vm *VM, name string) bool { return vm.Scope() == name },
 	}}})
-	p := compiled(t, e, unhurried, ts(`const { A, B } = process.env; export const requestHandler = () => A + B`))
+	p := mustCompile(t, e, unhurried, ts(`const { A, B } = process.env; export const requestHandler = () => A + B`))
 
 	for _, secret := range []string{"A", "B", "C"} {
 		core, logs := observer.New(zap.WarnLevel)

@@ -99,7 +99,7 @@ func TestHookMask(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			p := compiled(t, newTestEngine(), Limits{}, ts(tt.code))
+			p := mustCompile(t, newTestEngine(), Limits{}, ts(tt.code))
 			got := []bool{p.HasHook(0), p.HasHook(1), p.HasHook(2)}
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("hooks (-want +got):\n%s", diff)
@@ -431,9 +431,9 @@ func TestImportErrors(t *testing.T) {
 
 func TestCompileCache(t *testing.T) {
 	e := newTestEngine()
-	a := compiled(t, e, Limits{}, ts(`export const requestHandler = () => 1`))
-	b := compiled(t, e, Limits{}, ts(`export const requestHandler = () => 1`))
-	c := compiled(t, e, Limits{}, ts(`export const requestHandler = () => 2`))
+	a := mustCompile(t, e, Limits{}, ts(`export const requestHandler = () => 1`))
+	b := mustCompile(t, e, Limits{}, ts(`export const requestHandler = () => 1`))
+	c := mustCompile(t, e, Limits{}, ts(`export const requestHandler = () => 2`))
 	if a != b {
 		t.Error("the same source was compiled twice")
 	}
@@ -441,7 +441,7 @@ func TestCompileCache(t *testing.T) {
 		t.Error("other source, same program")
 	}
 
-	numbered := func(i int) *Program { return compiled(t, e, Limits{}, ts("export default "+strconv.Itoa(i))) }
+	numbered := func(i int) *Program { return mustCompile(t, e, Limits{}, ts("export default "+strconv.Itoa(i))) }
 	var newest []*Program
 	for i := range maxPrograms {
 		newest = append(newest, numbered(i))
@@ -459,20 +459,20 @@ func TestModuleIsCompiledOnce(t *testing.T) {
 		e, src := newTestEngine(), ts(`export const requestHandler = () => 1`)
 		warningsOf(e, src)
 		warningsOf(e, src)
-		used := compiled(t, e, unhurried, src)
-		compiled(t, e, Limits{CPU: time.Hour + 1}, src, Source{Name: "other", Code: []byte("1")})
+		used := mustCompile(t, e, unhurried, src)
+		mustCompile(t, e, Limits{CPU: time.Hour + 1}, src, Source{Name: "other", Code: []byte("1")})
 		if n := e.scripts.next.Load(); n != 1 {
 			t.Errorf("compiled %d times", n)
 		}
 
-		replaced := weak.Make(compiled(t, e, unhurried, ts(`export const requestHandler = () => 2`)).Script)
+		replaced := weak.Make(mustCompile(t, e, unhurried, ts(`export const requestHandler = () => 2`)).Script)
 		time.Sleep(2 * keepUnused)
 		runtime.GC()
 		runtime.GC()
 		if replaced.Value() != nil {
 			t.Error("a program that nothing uses is still in memory")
 		}
-		if compiled(t, e, unhurried, src) != used {
+		if mustCompile(t, e, unhurried, src) != used {
 			t.Error("a program in use was compiled again")
 		}
 	})

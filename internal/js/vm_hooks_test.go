@@ -153,7 +153,7 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 				e := NewEngine(
 					Options{Hooks: names, DefaultExportMethods: map[string]string{"requestHandler": "fetch"}},
 				)
-				p := compiled(t, e, unhurried, sources...)
+				p := mustCompile(t, e, unhurried, sources...)
 				vm, err := e.newVM(t.Context(), p, unhurried.withDefaults(), nil)
 				if err != nil {
 					t.Fatal(err)

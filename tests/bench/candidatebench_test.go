@@ -87,7 +87,7 @@ func BenchmarkCandidate(b *testing.B) {
 				}
 			}
 
-			seen[i] = append(seen[i], loaded(g, m.path))
+			seen[i] = append(seen[i], measureUnderLoad(g, m.path))
 			if m.query != "" {
 				g.Do(harness.Request{Method: "DELETE", URL: g.Admin + "/dgate/candidate"})
 			}
@@ -118,8 +118,8 @@ func median(all []burst) string {
 	)
 }
 
-// loaded measures one round.
-func loaded(g *fixture.Gateway, path string) (l burst) {
+// measureUnderLoad measures one round.
+func measureUnderLoad(g *fixture.Gateway, path string) (l burst) {
 	var count atomic.Int64
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}
 	defer client.CloseIdleConnections()

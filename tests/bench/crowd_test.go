@@ -11,9 +11,9 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// crowd has some clients ask for a script of two milliseconds, all at once and one request after the
+// countFailuresInCrowd has some clients ask for a script of two milliseconds, all at once and one request after the
 // other, and counts the answers that are not 200.
-func crowd(server *caddyhttp.Server, clients, requests int) (failed int64) {
+func countFailuresInCrowd(server *caddyhttp.Server, clients, requests int) (failed int64) {
 	var left, bad atomic.Int64
 	left.Store(int64(requests))
 	var asking sync.WaitGroup
@@ -35,8 +35,8 @@ func crowd(server *caddyhttp.Server, clients, requests int) (failed int64) {
 
 // A script that computes little is never taken for one that computes without end, however many of
 // them wait for a processor.
-func TestCrowd(t *testing.T) {
-	if failed := crowd(benchmarkServer(t, benchmarkResources), 50, 500); failed > 0 {
+func TestCrowdDoesNotTripCPULimit(t *testing.T) {
+	if failed := countFailuresInCrowd(benchmarkServer(t, benchmarkResources), 50, 500); failed > 0 {
 		t.Errorf("%d of 500 answers are not 200", failed)
 	}
 }
@@ -46,7 +46,7 @@ func BenchmarkCrowd(b *testing.B) {
 	server := benchmarkServer(b, benchmarkResources)
 	for _, clients := range []int{1, 50, 100, 300} {
 		b.Run(fmt.Sprint(clients), func(b *testing.B) {
-			failed := crowd(server, clients, b.N)
+			failed := countFailuresInCrowd(server, clients, b.N)
 			b.ReportMetric(float64(failed), "failed")
 		})
 	}

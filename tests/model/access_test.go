@@ -53,7 +53,7 @@ func TestAccessModel(t *testing.T) {
 			c.config.subdomains = []string{c.subdomain}
 			c.store(t, c.config)
 			t.Repeat(map[string]func(*rapid.T){
-				"browse": c.browse, "crowd": c.crowd, "respell": c.respell, "change": c.change,
+				"browse": c.browse, "crowd": c.browseAsSeveralClients, "respell": c.respell, "change": c.change,
 			})
 		})
 	})
@@ -67,10 +67,10 @@ func TestAccessModel(t *testing.T) {
 			c.store(t, c.config)
 
 			t.Repeat(map[string]func(*rapid.T){
-				"crowd":     c.crowd,
-				"namesakes": c.namesakes,
-				"resume":    c.resume,
-				"linger":    c.linger,
+				"crowd":     c.browseAsSeveralClients,
+				"namesakes": c.browseAsNamesakes,
+				"resume":    c.sendRangesAndConditionals,
+				"linger":    c.awaitRevalidation,
 				"write":     c.write,
 				"change":    c.change,
 			})
@@ -127,8 +127,9 @@ func (c *testCase) browse(t *rapid.T) {
 	}
 }
 
-// crowd has several clients ask for the same page, perhaps that of before a change. Users meet in caches.
-func (c *testCase) crowd(t *rapid.T) {
+// browseAsSeveralClients has several clients ask for the same page, perhaps that of before a change. Users meet in
+// caches.
+func (c *testCase) browseAsSeveralClients(t *rapid.T) {
 	if c.last.path == "" || !oneIn(t, "same page", 3) {
 		c.last = c.drawTarget(t)
 	}
@@ -140,7 +141,7 @@ func (c *testCase) crowd(t *rapid.T) {
 // respell has a client try every spelling of a path. Mostly, it is rejected with the canonical one.
 func (c *testCase) respell(t *rapid.T) {
 	admitted := oneIn(t, "admitted", 4)
-	r := prefer(5, func() request {
+	r := drawPreferring(5, func() request {
 		to := c.drawTarget(t)
 		return request{c.drawClientFor(t, to, admitted), to}
 	}, func(r request) bool { return c.config.admits(r) == admitted })
@@ -152,7 +153,7 @@ func (c *testCase) respell(t *rapid.T) {
 }
 
 func (c *testCase) drawTarget(t *rapid.T) target {
-	return prefer(5, func() target {
+	return drawPreferring(5, func() target {
 		if c.generator.caching {
 			return target{
 				host:     hostNames[0],
@@ -174,14 +175,14 @@ func (c *testCase) drawTarget(t *rapid.T) target {
 }
 
 func (c *testCase) drawClientFor(t *rapid.T, to target, admitted bool) client {
-	return prefer(12, func() client { return c.drawClient(t, c.config, to.host) }, func(who client) bool {
+	return drawPreferring(12, func() client { return c.drawClient(t, c.config, to.host) }, func(who client) bool {
 		return c.config.admits(request{who, to}) == admitted
 	})
 }
 
-// prefer returns the first of some drawn values that is wanted, or the last. Without it, most requests would have
-// no route or be rejected.
-func prefer[T any](attempts int, draw func() T, wanted func(T) bool) (value T) {
+// drawPreferring returns the first of some drawn values that is wanted, or the last. Without it, most requests would
+// have no route or be rejected.
+func drawPreferring[T any](attempts int, draw func() T, wanted func(T) bool) (value T) {
 	for range attempts {
 		value = draw()
 		if wanted(value) {
@@ -211,7 +212,7 @@ func (c config) evaluate(r request, route *route, mode visit, guardsOnly bool) (
 	v := &mode
 	v.request, v.namespace = r, c.hosts[r.host]
 	v.keyVersion = c.namespaces[v.namespace].keyVersion
-	return v, v.through(c.namespaces[v.namespace].chain(route), guardsOnly)
+	return v, v.runChain(c.namespaces[v.namespace].chain(route), guardsOnly)
 }
 
 // check sends a request and compares the outcome with the model.

@@ -55,7 +55,7 @@ func (g generator) cachingConfig(t *rapid.T, keyVersion int) config {
 	}
 	if oneIn(t, "placeholders", 3) {
 		before, after = append(
-			before, rewriting(step{policy: "caddy", options: "rewrite * /public/x"}, "/public/x"),
+			before, withRewrite(step{policy: "caddy", options: "rewrite * /public/x"}, "/public/x"),
 		), append(after, showPlaceholders())
 	}
 
@@ -107,13 +107,13 @@ func (n *namespace) hasCache() bool {
 // drawCacheable draws a request that the chain admits and that has no Authorization header, if there is one.
 func (c *testCase) drawCacheable(t *rapid.T) request {
 	to := c.drawTarget(t)
-	return prefer(4, func() request {
+	return drawPreferring(4, func() request {
 		return request{c.drawClientFor(t, to, true), to}
 	}, func(r request) bool { return r.credentials[inAuthorization] == nil })
 }
 
-// namesakes has the users named ada ask for the same page.
-func (c *testCase) namesakes(t *rapid.T) {
+// browseAsNamesakes has the users named ada ask for the same page.
+func (c *testCase) browseAsNamesakes(t *rapid.T) {
 	r, admitted := c.drawCacheable(t), 0
 	for _, token := range c.tokens {
 		r.credentials[inTokenCookie] = token
@@ -127,8 +127,8 @@ func (c *testCase) namesakes(t *rapid.T) {
 	}
 }
 
-// resume has a client send range and conditional requests, each followed by a plain one.
-func (c *testCase) resume(t *rapid.T) {
+// sendRangesAndConditionals has a client send range and conditional requests, each followed by a plain one.
+func (c *testCase) sendRangesAndConditionals(t *rapid.T) {
 	r, tag := c.drawCacheable(t), `"unknown"`
 	for range 3 {
 		r.method, r.extra = http.MethodGet, pick(t, "header",
@@ -144,8 +144,8 @@ func (c *testCase) resume(t *rapid.T) {
 	}
 }
 
-// linger has a client ask for a stale page until it gets the result of a background revalidation.
-func (c *testCase) linger(t *rapid.T) {
+// awaitRevalidation has a client ask for a stale page until it gets the result of a background revalidation.
+func (c *testCase) awaitRevalidation(t *rapid.T) {
 	r := c.drawCacheable(t)
 	r.upstream = alwaysStale
 	c.check(t, r)

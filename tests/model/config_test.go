@@ -80,9 +80,9 @@ func (r route) serves(method string) bool {
 	return r.methods[0] == "*" || slices.Contains(r.methods, method)
 }
 
-// reach ranks the route among those that match a host and path: lower is earlier. It is negative if the route lacks the
-// host.
-func (r route) reach(host string) int {
+// matchRank ranks the route among those that match a host and path: lower is earlier. It is negative if the route lacks
+// the host.
+func (r route) matchRank(host string) int {
 	if r.hosts == nil {
 		return 3*len(patterns) + r.pattern
 	}
@@ -98,14 +98,14 @@ func (r route) reach(host string) int {
 func (n *namespace) match(req request) *route {
 	var matching []*route
 	for i, r := range n.routes {
-		if r.serves(req.method) && r.reach(req.host) >= 0 && patterns[r.pattern].matches.MatchString(req.path) {
+		if r.serves(req.method) && r.matchRank(req.host) >= 0 && patterns[r.pattern].matches.MatchString(req.path) {
 			matching = append(matching, &n.routes[i])
 		}
 	}
 
 	turn := func(r *route) string { return map[bool]string{true: r.name, false: "~"}[r.when != nil] }
 	slices.SortFunc(matching, func(a, b *route) int {
-		return cmp.Or(a.reach(req.host)-b.reach(req.host), cmp.Compare(turn(a), turn(b)))
+		return cmp.Or(a.matchRank(req.host)-b.matchRank(req.host), cmp.Compare(turn(a), turn(b)))
 	})
 	for _, r := range matching {
 		if r.when == nil {

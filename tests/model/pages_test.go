@@ -177,7 +177,7 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 
 	for round := range 8 {
 		// Most rounds are for a page that the visitor must not get, and the others for one that is served.
-		vp := prefer(6, func() visitorPage {
+		vp := drawPreferring(6, func() visitorPage {
 			return visitorPage{roll(g.dice, visitors...), g.page(s)}
 		}, func(vp visitorPage) bool {
 			prediction := s.predict(vp.visitor, vp.sitePage)
@@ -188,7 +188,7 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 		for range 6 {
 			var respellings []respelling
 			for range roll(g.dice, 1, 1, 1, 2, 2, 3) {
-				respellings = append(respellings, prefer(4, g.respelling, func(r respelling) bool {
+				respellings = append(respellings, drawPreferring(4, g.respelling, func(r respelling) bool {
 					return respell(vp.sitePage, r) != vp.plain()
 				}))
 			}
@@ -204,9 +204,15 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 func (g siteGenerator) page(s site) sitePage {
 	expr := sitePatternExprs[roll(g.dice, s.routes...).pattern]
 	p := sitePage{
-		method: roll(g.dice, "GET", "GET", "POST"), host: roll(g.dice, wwwHost, adminHost),
-		action: roll(g.dice, "", "view", "delete"), mode: roll(g.dice, "", "", "edit"),
-		path: prefer(roll(g.dice, 1, 30, 30), func() string { return roll(g.dice, sitePaths...) }, expr.MatchString),
+		method: roll(g.dice, "GET", "GET", "POST"),
+		host:   roll(g.dice, wwwHost, adminHost),
+		action: roll(g.dice, "", "view", "delete"),
+		mode:   roll(g.dice, "", "", "edit"),
+		path: drawPreferring(
+			roll(g.dice, 1, 30, 30),
+			func() string { return roll(g.dice, sitePaths...) },
+			expr.MatchString,
+		),
 	}
 	if p.path == chatPath {
 		p.method, p.mode = http.MethodPost, "" // llm removes the cookie that has the mode

@@ -117,7 +117,7 @@ func differences(before, after transcript) (found []difference) {
 // unstable matches what varies between two runs of one build. The group is the part that stays.
 var unstable = regexp.MustCompile(`(127\.0\.0\.1:|;t=|ttl=|Age: |Retry-After: )-?\d+|( Date: ).*`)
 
-func stable(text string) string { return unstable.ReplaceAllString(text, "$1$2…") }
+func maskUnstable(text string) string { return unstable.ReplaceAllString(text, "$1$2…") }
 
 // headerLines returns a line for each value of a header that a party has received.
 func headerLines(party string, header http.Header) string {

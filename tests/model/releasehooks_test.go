@@ -213,5 +213,5 @@ func (g *hookGateway) send(t *testing.T, form, route string, e exchange) string 
 		text = strings.ReplaceAll(text, g.tokens[e.token], "TOKEN")
 	}
 
-	return stable(text)
+	return maskUnstable(text)
 }

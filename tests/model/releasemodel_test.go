@@ -103,5 +103,5 @@ func describeOutcome(r request, c config, got outcome) string {
 	}
 
 	text := input + responseLines(got.status, got.header, got.body) + strings.Join(arrivals, "")
-	return stable(issued.ReplaceAllString(quotaParameters.ReplaceAllString(text, ""), "…"))
+	return maskUnstable(issued.ReplaceAllString(quotaParameters.ReplaceAllString(text, ""), "…"))
 }

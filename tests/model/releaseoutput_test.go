@@ -59,7 +59,7 @@ var (
 
 // outputLines returns the lines to compare for what a command has written to one stream.
 func outputLines(output string, rules ruleSet) []string {
-	output = logPosition.ReplaceAllString(stable(output), "${1}0")
+	output = logPosition.ReplaceAllString(maskUnstable(output), "${1}0")
 	output = timestamp.ReplaceAllStringFunc(output, func(text string) string {
 		if strings.HasSuffix(text, ":00:00Z") {
 			return text

@@ -70,8 +70,8 @@ type visit struct {
 	passed   []string          // the policies that ran
 }
 
-// through returns the step that rejects the request, or nil. With guardsOnly, other steps reject nothing.
-func (v *visit) through(chain []step, guardsOnly bool) (rejecting *step) {
+// runChain returns the step that rejects the request, or nil. With guardsOnly, other steps reject nothing.
+func (v *visit) runChain(chain []step, guardsOnly bool) (rejecting *step) {
 	v.removed, v.identity = map[string]*credential{}, map[string]string{}
 	for i, s := range chain {
 		if s.when != nil && !s.always {
@@ -454,7 +454,7 @@ func (g generator) caddy(t *rapid.T) step {
 		return showPlaceholders()
 	case "rewrite":
 		to := pick(t, "to", "/admin/x", "/public/x")
-		return rewriting(step{options: "rewrite * " + to}, to)
+		return withRewrite(step{options: "rewrite * " + to}, to)
 
 	case "basic_auth":
 		return step{options: "basic_auth {\nada " + passwordHash() + "\n}", guard: true, run: func(v *visit) bool {
@@ -484,7 +484,7 @@ func showPlaceholders() step {
 func (generator) module(t *rapid.T) step {
 	if rapid.Bool().Draw(t, "rewrites") {
 		to := pick(t, "to", "/admin/x", "/public/x")
-		return rewriting(step{module: "rewrite", options: object{"to": to}}, to)
+		return withRewrite(step{module: "rewrite", options: object{"to": to}}, to)
 	}
 	return guardModule(pick(t, "pass", "a", "b"))
 }
@@ -499,7 +499,7 @@ func guardModule(pass string) step {
 	}
 }
 
-func rewriting(s step, to string) step {
+func withRewrite(s step, to string) step {
 	s.rewrites, s.run = true, func(v *visit) bool {
 		v.path = to
 		return true

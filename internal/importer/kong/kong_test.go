@@ -503,7 +503,7 @@ func TestPublicRouteTakesRequests(t *testing.T) {
 	}
 }
 
-func TestPublic(t *testing.T) {
+func TestOnlyUnguardedRoutesBecomePublic(t *testing.T) {
 	deny := options()
 	deny.DenyByDefault = true
 	for plugin, want := range map[string]bool{

@@ -421,7 +421,7 @@ func BenchmarkImport(b *testing.B) {
 }
 
 // A description with a structural error is rejected: routes would be missing, or check less than it says.
-func TestRejected(t *testing.T) {
+func TestStructuralErrorsAreRejected(t *testing.T) {
 	for paths, want := range map[string]string{
 		`{}`:                          "paths is missing or empty, so there is nothing to import",
 		`{orders: {get: {}}}`:         "paths.orders must begin with /",

@@ -162,9 +162,9 @@ func TestEventTarget(t *testing.T) {
 	})
 }
 
-// TestListenLetsGo listens many times to one signal, each time until the context is
+// TestListenReleasesFinishedListeners listens many times to one signal, each time until the context is
 // done: what has listened must not be held for as long as the signal lives.
-func TestListenLetsGo(t *testing.T) {
+func TestListenReleasesFinishedListeners(t *testing.T) {
 	var listeners []weak.Pointer[[1 << 10]byte]
 	host := abortHost
 	host.Globals = append(slices.Clip(host.Globals),

@@ -122,7 +122,7 @@ func FuzzTextDecoder(f *testing.F) {
 			return ["utf-8", "utf-16le", "utf-16be", "latin1"].filter(name => {
 				const d = new TextDecoder(name);
 				return d.decode(data.subarray(0, at), { stream: true }) + d.decode(data.subarray(at)) !== d.decode(data);
-			})`, numbers(data), at))
+			})`, arrayElementsOf(data), at))
 		if err != nil || got != "[]" {
 			t.Errorf("encodings that decode %x differently when it is split at %d = %s, %v, want []",
 				data, at, got, err)
@@ -130,8 +130,8 @@ func FuzzTextDecoder(f *testing.F) {
 	})
 }
 
-// numbers is bytes as the elements of an array.
-func numbers(data []byte) string {
+// arrayElementsOf returns bytes as the elements of an array.
+func arrayElementsOf(data []byte) string {
 	items := make([]string, len(data))
 	for i, b := range data {
 		items[i] = strconv.Itoa(int(b))

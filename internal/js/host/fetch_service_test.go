@@ -18,7 +18,7 @@ import (
 // service redirects elsewhere.
 func TestServiceWithoutConnections(t *testing.T) {
 	client := fetch.New(fetch.Options{Policy: fetch.Off})
-	srv, nobody := server(t), ports.Free(t)
+	srv, nobody := startFetchServer(t), ports.Free(t)
 	base, err := url.Parse(srv.URL)
 	if err != nil {
 		t.Fatal(err)

@@ -20,9 +20,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
 
-// onStage has scripts say what the server of the stage sends next: next(text), and
+// newScriptedStage has scripts say what the server of the stage sends next: next(text), and
 // next() for the end.
-func onStage(t *testing.T) (hosttest.Host, *stage) {
+func newScriptedStage(t *testing.T) (hosttest.Host, *stage) {
 	host, s := newStage(t)
 	host.Globals = append(host.Globals, native.Function("next", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		if len(call.Arguments) == 0 {
@@ -195,7 +195,7 @@ func TestFetchStreaming(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			host, s := onStage(t)
+			host, s := newScriptedStage(t)
 			host.Run(t, map[string]hosttest.Case{"script": tt.Case})
 			if tt.left {
 				t.Cleanup(func() { <-s.left }) // hangs if the server is never told
@@ -323,13 +323,13 @@ func TestFetchLeaksNothing(t *testing.T) {
 	}
 
 	client.Close()
-	for running() { // the test's own limit of time ends this
+	for hasScriptGoroutine() { // the test's own limit of time ends this
 		runtime.Gosched()
 	}
 }
 
-// running tells whether a goroutine works for a script.
-func running() bool {
+// hasScriptGoroutine tells whether a goroutine works for a script.
+func hasScriptGoroutine() bool {
 	buf := make([]byte, 1<<20)
 	stacks := string(buf[:runtime.Stack(buf, true)])
 	for stack := range strings.SplitSeq(stacks, "\n\n") {

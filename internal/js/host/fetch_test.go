@@ -27,8 +27,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
 
-// server answers what scripts fetch.
-func server(t *testing.T) *httptest.Server {
+// startFetchServer starts the server that scripts fetch from.
+func startFetchServer(t *testing.T) *httptest.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/echo", func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -79,7 +79,7 @@ func server(t *testing.T) *httptest.Server {
 }
 
 func newFetchHost(t *testing.T, opts fetch.Options) (hosttest.Host, *httptest.Server) {
-	srv := server(t)
+	srv := startFetchServer(t)
 	return fetchHostFor(t, fetch.New(opts), srv), srv
 }
 
@@ -330,7 +330,7 @@ func TestFetchPolicy(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			srv := server(t)
+			srv := startFetchServer(t)
 			opts := fetch.Options{Policy: tt.policy}
 			if tt.forbid != nil {
 				opts.Forbidden = tt.forbid(address(srv))
@@ -401,7 +401,7 @@ func TestFetchAllowed(t *testing.T) {
 }
 
 func TestFetchRedirectObeysPolicy(t *testing.T) {
-	admin := server(t)
+	admin := startFetchServer(t)
 	host, _ := newFetchHost(t, fetch.Options{Forbidden: []netip.AddrPort{address(admin)}})
 	to := httptest.NewServer(http.RedirectHandler(admin.URL+"/404", http.StatusFound))
 	defer to.Close()
@@ -437,7 +437,7 @@ func TestFetchConfigure(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			srv := server(t)
+			srv := startFetchServer(t)
 			client := fetch.New(fetch.Options{})
 			host := fetchHostFor(t, client, srv)
 

@@ -17,10 +17,10 @@ var headersHost = hosttest.Host{Globals: []js.Global{
 	headers.Global(),
 	// view and web are headers as hosts show them; their objects are not made by scripts.
 	native.Function("view", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-		return new(headers.View).Open(vm, nil, sample())
+		return new(headers.View).Open(vm, nil, sampleHeader())
 	}),
 	native.Function("web", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-		return new(headers.View).OpenStandard(vm, sample())
+		return new(headers.View).OpenStandard(vm, sampleHeader())
 	}),
 	// from is what reads the headers of fetch and its like.
 	native.Function("from", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -28,15 +28,15 @@ var headersHost = hosttest.Host{Globals: []js.Global{
 	}),
 }}
 
-func sample() http.Header {
+func sampleHeader() http.Header {
 	return http.Header{
 		"X-B": {"1", "2"}, "Accept": {"text/html"}, "Set-Cookie": {"a=1", "b=2"}, "Get": {"evil"}, "Tostring": {"evil"},
 	}
 }
 
-// members are what headers must have of every object, whatever a client has sent, and
-// how that is still to be read.
-func members(headers string) string {
+// shadowedMembersScript returns a script that sets headers named like members of Object, and then
+// reads both the members and one such header.
+func shadowedMembersScript(headers string) string {
 	return `const h = ` + headers +
 		`; h.set("hasOwnProperty", "evil"); h.set("valueOf", "evil"); h.set("__proto__", "evil");
 		return [typeof h.hasOwnProperty, typeof h.valueOf, typeof h.constructor, typeof h.toString, h.get("valueOf")]`
@@ -135,8 +135,11 @@ func TestHeaders(t *testing.T) {
 		"methods come first": {
 			Code: `const h = web(); return [typeof h.get, typeof h.toString]`, Want: `["function","function"]`,
 		},
-		"not of clients": {Code: members("web()"), Want: `["function","function","function","function","evil"]`},
-		"JSON":           {Code: `return new Headers({ "A-B": "1" })`, Want: `{"a-b":"1"}`},
+		"not of clients": {
+			Code: shadowedMembersScript("web()"),
+			Want: `["function","function","function","function","evil"]`,
+		},
+		"JSON": {Code: `return new Headers({ "A-B": "1" })`, Want: `{"a-b":"1"}`},
 		"class": {
 			Code: `return [Headers.name, String(new Headers()), typeof Headers.prototype.get]`,
 			Want: `["Headers","[object Headers]","function"]`,
@@ -165,8 +168,11 @@ func TestHeadersViews(t *testing.T) {
 			Code: `const h = view(); h.add("a", 1); h.add("a", 2); h.del("x-b"); return [h.values("a"), h.has("x-b")]`,
 			Want: `[["1","2"],false]`,
 		},
-		"entries":        {Code: `return view().entries().length`, Want: `6`},
-		"not of clients": {Code: members("view()"), Want: `["function","function","function","function","evil"]`},
+		"entries": {Code: `return view().entries().length`, Want: `6`},
+		"not of clients": {
+			Code: shadowedMembersScript("view()"),
+			Want: `["function","function","function","function","evil"]`,
+		},
 		"not to be assigned": {
 			Code: `view().valueOf = 1`,
 			Err:  `TypeError: headers.valueOf is a method; use headers.set("valueOf", value)`,

@@ -63,8 +63,8 @@ func TestModules(t *testing.T) {
 	}
 }
 
-// TestBuiltIn compares the modules with what is not bundled into others.
-func TestBuiltIn(t *testing.T) {
+// TestBuiltInModulesAreNotBundled compares the modules with what is not bundled into others.
+func TestBuiltInModulesAreNotBundled(t *testing.T) {
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(client.Close)
 	var names []string
@@ -83,8 +83,8 @@ func TestBuiltIn(t *testing.T) {
 // named finds names in a page.
 var named = regexp.MustCompile("`([\\w/]+)`")
 
-// TestPage compares the table of docs/reference/web.md with what there is.
-func TestPage(t *testing.T) {
+// TestWebReferenceMatchesRuntime compares the table of docs/reference/web.md with what there is.
+func TestWebReferenceMatchesRuntime(t *testing.T) {
 	data, err := os.ReadFile("../../../docs/reference/web.md")
 	if err != nil {
 		t.Fatal(err)

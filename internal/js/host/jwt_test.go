@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/jwt"
 )
 
-// keys are a key pair in PEM, as JSON.
-func keys(t *testing.T) string {
+// newKeyPairJSON returns a key pair in PEM, as JSON.
+func newKeyPairJSON(t *testing.T) string {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +51,7 @@ func TestJWTModule(t *testing.T) {
 		Prelude: `import { sign, verify } from "dgate/jwt";
 			const secret = "0123456789abcdef".repeat(3), other = "0123456789abcdeF".repeat(3), expiresIn = "1h";
 			const claims = (token, part = 1) => JSON.parse(atob(token.split(".")[part]));
-			const keys = ` + keys(t) + `;
+			const keys = ` + newKeyPairJSON(t) + `;
 			const fails = (token, options) => verify(token, options).then(() => "accepted", (e) => [e.code, e.message]);`,
 		Globals: encoding.Globals(),
 	}

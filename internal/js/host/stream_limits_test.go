@@ -58,7 +58,10 @@ func (panickingReader) Read([]byte) (int, error) { panic("a bug in Read") }
 
 func TestReadThatCannotFinishFailsItsStream(t *testing.T) {
 	h := streamHost
-	h.Globals = append(slices.Clone(h.Globals), reads("panics", func(string) io.Reader { return panickingReader{} }))
+	h.Globals = append(
+		slices.Clone(h.Globals),
+		readerStreamGlobal("panics", func(string) io.Reader { return panickingReader{} }),
+	)
 
 	for want, code := range map[string]string{
 		"a bug in Read":         `return fails(all(panics()))`,

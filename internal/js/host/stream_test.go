@@ -32,8 +32,8 @@ type closer struct {
 
 func (c *closer) Close() error { c.closed = true; return nil }
 
-// reads makes a global function that returns a stream of a reader.
-func reads(name string, r func(text string) io.Reader) js.Global {
+// readerStreamGlobal makes a global function that returns a stream of a reader.
+func readerStreamGlobal(name string, r func(text string) io.Reader) js.Global {
 	return native.Function(name, 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		return stream.New(vm, io.NopCloser(r(call.Argument(0).String())), nil)
 	})
@@ -41,10 +41,17 @@ func reads(name string, r func(text string) io.Reader) js.Global {
 
 var streamHost = hosttest.Host{
 	Prelude: streamPrelude,
-	Globals: append(append(stream.Globals(), encoding.Globals()...),
-		reads("reader", func(text string) io.Reader { return iotest.DataErrReader(strings.NewReader(text)) }),
-		reads("trickle", func(text string) io.Reader { return iotest.OneByteReader(strings.NewReader(text)) }),
-		reads("broken", func(text string) io.Reader {
+	Globals: append(
+		append(stream.Globals(), encoding.Globals()...),
+		readerStreamGlobal(
+			"reader",
+			func(text string) io.Reader { return iotest.DataErrReader(strings.NewReader(text)) },
+		),
+		readerStreamGlobal(
+			"trickle",
+			func(text string) io.Reader { return iotest.OneByteReader(strings.NewReader(text)) },
+		),
+		readerStreamGlobal("broken", func(text string) io.Reader {
 			return io.MultiReader(strings.NewReader(text), iotest.ErrReader(errors.New("broken pipe")))
 		}),
 		native.Function("isStream", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {

@@ -115,7 +115,7 @@ func TestBundle(t *testing.T) {
 			t.Parallel()
 			file := npm.File{Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(tt.code), MaxBundleSize: tt.limit}
 			code, ok, err := file.Bundle()
-			problem := text(err)
+			problem := errorText(err)
 			if !strings.HasSuffix(problem, tt.problem) {
 				t.Fatalf("Bundle's error = %q, want it to end in %q", problem, tt.problem)
 			}
@@ -226,7 +226,7 @@ func TestJSX(t *testing.T) {
 				tt.file = "main.tsx"
 			}
 			code, ok, err := npm.File{Path: filepath.Join(dir, "src", tt.file), Code: []byte(tt.code)}.Bundle()
-			problem := text(err)
+			problem := errorText(err)
 			if !strings.HasSuffix(problem, tt.problem) {
 				t.Fatalf("Bundle's error = %q, want it to end in %q", problem, tt.problem)
 			}
@@ -273,7 +273,7 @@ func TestPositions(t *testing.T) {
 	}
 }
 
-func text(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}

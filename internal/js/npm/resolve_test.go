@@ -67,7 +67,7 @@ func writeWorkspace(t *testing.T) string {
 	return dir
 }
 
-func from(path string) string { return `export { word } from "` + path + `";` }
+func reexportFrom(path string) string { return `export { word } from "` + path + `";` }
 
 func TestResolve(t *testing.T) {
 	t.Parallel()
@@ -78,44 +78,44 @@ func TestResolve(t *testing.T) {
 		has        string // "": the file is left as it is
 		err        string
 	}{
-		"paths":                     {code: from("@/word"), has: "app word"},
-		"baseUrl":                   {code: from("lib/word"), has: "app word"},
-		"imports":                   {code: from("#word"), has: "app word"},
-		"index.tsx":                 {code: from("./lib/page"), has: `appFactory("b"`},
-		"file without tsconfig":     {code: from("../loose/page"), has: `appFactory("i"`},
-		"pnpm":                      {code: from("dep"), has: "nested word"},
-		"paths of a linked package": {code: from("@shop/ui/alias"), has: "ui word"},
-		"JSX of a linked package":   {code: from("@shop/ui/button"), has: `uiFactory("button"`},
-		"browser field":             {code: from("@shop/ui/browser"), has: "ui word"},
-		"Node.js in linked package": {code: from("@shop/ui/files"), has: "of Node.js is not available here"},
-		"module by path":            {code: from("./shout")},
-		"module despite baseUrl":    {code: from("shout")},
-		"module from a directory":   {code: from("./lib/up"), has: `from "./shout"`},
+		"paths":                     {code: reexportFrom("@/word"), has: "app word"},
+		"baseUrl":                   {code: reexportFrom("lib/word"), has: "app word"},
+		"imports":                   {code: reexportFrom("#word"), has: "app word"},
+		"index.tsx":                 {code: reexportFrom("./lib/page"), has: `appFactory("b"`},
+		"file without tsconfig":     {code: reexportFrom("../loose/page"), has: `appFactory("i"`},
+		"pnpm":                      {code: reexportFrom("dep"), has: "nested word"},
+		"paths of a linked package": {code: reexportFrom("@shop/ui/alias"), has: "ui word"},
+		"JSX of a linked package":   {code: reexportFrom("@shop/ui/button"), has: `uiFactory("button"`},
+		"browser field":             {code: reexportFrom("@shop/ui/browser"), has: "ui word"},
+		"Node.js in linked package": {code: reexportFrom("@shop/ui/files"), has: "of Node.js is not available here"},
+		"module by path":            {code: reexportFrom("./shout")},
+		"module despite baseUrl":    {code: reexportFrom("shout")},
+		"module from a directory":   {code: reexportFrom("./lib/up"), has: `from "./shout"`},
 		"required module": {
 			code: `exports.a = [require("dep"), require("./shout")]`, has: ` require("./shout")`,
 		},
-		"sibling file":       {code: from("./shout"), noModules: true, has: "sibling word"},
-		"sibling by baseUrl": {code: from("shout"), noModules: true, has: "sibling word"},
-		"missing sibling":    {code: from("./none"), noModules: true},
+		"sibling file":       {code: reexportFrom("./shout"), noModules: true, has: "sibling word"},
+		"sibling by baseUrl": {code: reexportFrom("shout"), noModules: true, has: "sibling word"},
+		"missing sibling":    {code: reexportFrom("./none"), noModules: true},
 		"only types":         {code: `import type { T } from "./shout"; export default 1`, noModules: true},
 		"JSX in a .ts file": {
 			code: `import type { T } from "./shout"; export default <b></b>`, noModules: true,
 		},
-		"plain scheduled": {code: from("dep") + "\nfunction scheduled() {}", has: "  scheduled,\n"},
+		"plain scheduled": {code: reexportFrom("dep") + "\nfunction scheduled() {}", has: "  scheduled,\n"},
 		"plain hook beside JSX": {
 			file: "main.tsx", code: "function requestHandler() { return <b/> }", has: "export {\n  requestHandler\n}",
 		},
-		"missing file": {code: from("./lib/none"), err: `main.ts:1:22: "./lib/none" matches no file`},
+		"missing file": {code: reexportFrom("./lib/none"), err: `main.ts:1:22: "./lib/none" matches no file`},
 		"position in compiled file": {
 			file: "main.tsx",
-			code: "type A = 1;\n\n\nexport const a = <b/>;\n" + from("./lib/none"),
+			code: "type A = 1;\n\n\nexport const a = <b/>;\n" + reexportFrom("./lib/none"),
 			err:  `main.tsx:5:22: "./lib/none" matches no file`,
 		},
 		"missing entry of imports": {
-			code: from("#none"),
+			code: reexportFrom("#none"),
 			err:  `main.ts:1:22: "#none" cannot be resolved: The package import "#none" is not defined`,
 		},
-		"missing file of a package":  {code: from("dep/none"), err: `main.ts:1:22: "dep/none" matches no file`},
+		"missing file of a package":  {code: reexportFrom("dep/none"), err: `main.ts:1:22: "dep/none" matches no file`},
 		"style sheet of the project": {code: `import "./lib/look.css"`, err: "look.css: CSS cannot be imported"},
 	}
 
@@ -132,7 +132,7 @@ func TestResolve(t *testing.T) {
 				}
 
 				code, ok, err := file.Bundle()
-				if (err == nil) != (tt.err == "") || !strings.Contains(text(err), tt.err) {
+				if (err == nil) != (tt.err == "") || !strings.Contains(errorText(err), tt.err) {
 					t.Fatalf("error %v, want %q", err, tt.err)
 				}
 
@@ -184,7 +184,7 @@ func TestWatch(t *testing.T) {
 		var watched sync.Map
 		file := npm.File{
 			Path:  filepath.Join(dir, "app", "main.ts"),
-			Code:  []byte(from(path)),
+			Code:  []byte(reexportFrom(path)),
 			Watch: func(path string) { watched.Store(path, true) },
 		}
 

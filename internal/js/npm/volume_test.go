@@ -35,7 +35,7 @@ func bundleInVolume(t *testing.T, root, stamp, code string) string {
 	t.Helper()
 	mount(t, filepath.Join(root, "shared"), stamp, map[string]string{"word.ts": "export const word = 1"})
 	mount(t, filepath.Join(root, "config"), stamp, map[string]string{
-		"main.ts": code, "stored.ts": "export const word = 2", "near.ts": from("./stored"),
+		"main.ts": code, "stored.ts": "export const word = 2", "near.ts": reexportFrom("./stored"),
 		"index.js": "exports.word = 3", "lib/deep.ts": "export const word = 4",
 	})
 
@@ -53,8 +53,8 @@ func bundleInVolume(t *testing.T, root, stamp, code string) string {
 func TestVolumeIsBundledLikePlainFiles(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{"./near", "./index", "./lib/deep", "../shared/word"} {
-		plain := bundleInVolume(t, t.TempDir(), "", from(path))
-		if diff := cmp.Diff(plain, bundleInVolume(t, t.TempDir(), "..2026_01_01.1", from(path))); diff != "" {
+		plain := bundleInVolume(t, t.TempDir(), "", reexportFrom(path))
+		if diff := cmp.Diff(plain, bundleInVolume(t, t.TempDir(), "..2026_01_01.1", reexportFrom(path))); diff != "" {
 			t.Errorf("%s (-plain +mounted):\n%s", path, diff)
 		}
 	}
@@ -62,7 +62,7 @@ func TestVolumeIsBundledLikePlainFiles(t *testing.T) {
 
 func TestVolumeWithLinkedPackages(t *testing.T) {
 	t.Parallel()
-	code := from("dep") + `export * as deep from "./lib/deep";`
+	code := reexportFrom("dep") + `export * as deep from "./lib/deep";`
 	first := bundleInVolume(t, filepath.Join(writeWorkspace(t), "app"), "..2026_01_01.1", code)
 	second := bundleInVolume(t, filepath.Join(writeWorkspace(t), "app"), "..2026_01_02.2", code)
 	if first != second || !strings.Contains(first, "nested word") {

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-func TestTimes(t *testing.T) {
+func TestLastAndNextDueTimes(t *testing.T) {
 	now := time.Date(2026, 3, 29, 0, 30, 20, 0, time.UTC) // a Sunday; at 01:00 clocks in Berlin go from 2 to 3
 	tests := map[string]struct{ last, next string }{
 		"*/5 * * * *":                      {"2026-03-29T00:30:00Z", "2026-03-29T00:35:00Z"},
@@ -49,7 +49,7 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-func TestMistakes(t *testing.T) {
+func TestInvalidSchedulesAreExplained(t *testing.T) {
 	for text, want := range map[string]string{
 		"0 9 * * mon-fry":             "mon-fry is wrong: weekdays are 0 to 7, or sun to sat",
 		"TZ=Europe/Berlin 0 24 * * *": "24 is wrong: hours are 0 to 23",
@@ -69,7 +69,7 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-func TestExtended(t *testing.T) {
+func TestExtendedSyntaxEqualsPlainForm(t *testing.T) {
 	now := time.Date(2026, 3, 29, 0, 30, 20, 0, time.UTC)
 	for text, plain := range map[string]string{
 		"@every 1d":                      "@every 24h",

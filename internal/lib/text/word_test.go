@@ -2,7 +2,7 @@ package text
 
 import "testing"
 
-func TestWord(t *testing.T) {
+func TestCleanCredential(t *testing.T) {
 	const word = "a b='c'"
 	for name, s := range map[string]string{
 		"as it is":                 word,

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestBound puts in more than there is room for: what was not used for longest goes.
-func TestBound(t *testing.T) {
+// TestFullCacheEvictsLeastRecentlyUsed puts in more than there is room for: what was not used for longest goes.
+func TestFullCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	t.Parallel()
 	c := &access{Cache: New()}
 	k := func(i int) key { return key{namespace: "ns", id: fmt.Sprint(i)} }

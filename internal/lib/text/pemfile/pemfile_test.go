@@ -20,7 +20,7 @@ var (
 )
 
 // However people and programs save a chain, it has both certificates.
-func TestForms(t *testing.T) {
+func TestChainIsReadHoweverItWasSaved(t *testing.T) {
 	const mark = "\ufeff"
 	both := own + other
 	tests := map[string]string{
@@ -64,7 +64,7 @@ func TestForms(t *testing.T) {
 	}
 }
 
-func TestDamaged(t *testing.T) {
+func TestDamagedPEMIsExplained(t *testing.T) {
 	tests := map[string]struct{ text, want string }{
 		"cut off at the end": {
 			own + other[:len(other)-10], "is damaged: block 2, CERTIFICATE, has no line -----END CERTIFICATE-----",
