@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestVacancy(t *testing.T) {
+func TestFindVacancy(t *testing.T) {
 	t.Parallel()
 	up := candidate{id: "up", voter: true}
 	restarting := candidate{id: "restarting", voter: true, downtime: 29 * time.Second}

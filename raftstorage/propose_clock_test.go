@@ -56,7 +56,7 @@ func TestWrongClock(t *testing.T) {
 }
 
 // All nodes know the right time for jobs, whether one clock is ahead or behind.
-func TestJobTime(t *testing.T) {
+func TestJobTimeIsRightDespiteOneWrongClock(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		size       int

@@ -98,7 +98,7 @@ func TestFailedRuns(t *testing.T) {
 }
 
 // When Caddy stops, a run has some time to end.
-func TestRunsFinish(t *testing.T) {
+func TestScheduledRunGetsTimeToEndAtShutdown(t *testing.T) {
 	said := make(chan string, 2)
 	n := start(t, Key{Memory: true}, zap.Hooks(func(e zapcore.Entry) error {
 		if e.Message == "begun" || strings.Contains(e.Message, "canceling them") {

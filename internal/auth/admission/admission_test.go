@@ -96,7 +96,7 @@ func TestWhichStatusesCountAsRefusals(t *testing.T) {
 	}
 }
 
-func TestRewording(t *testing.T) {
+func TestWhichStatusesMayReplaceARefusal(t *testing.T) {
 	for refusal, want := range map[int][]int{401: {302, 400, 401, 403, 429}, 502: {302, 400, 401, 403, 429, 503}} {
 		if got := statusesWhere(func(status int) bool { return MayReword(refusal, status) }); !slices.Equal(got, want) {
 			t.Errorf("%d may become %v, want %v", refusal, got, want)

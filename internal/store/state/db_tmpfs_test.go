@@ -73,10 +73,10 @@ type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 
-// TestFullDiskSame applies one log to two states, one of them on a small disk that is full from time
+// TestStateConvergesAfterFullDisk applies one log to two states, one of them on a small disk that is full from time
 // to time. What could not be applied is brought again; the disk is mended, or the state is restarted
-// or restored from a snapshot, or is being read meanwhile. Both end with the same.
-func TestFullDiskSame(t *testing.T) {
+// or restored from a snapshot, or is being read meanwhile. Both end with the same contents.
+func TestStateConvergesAfterFullDisk(t *testing.T) {
 	rounds := uint64(4)
 	if testing.Short() {
 		rounds = 1

@@ -56,7 +56,7 @@ func TestSubscription(t *testing.T) {
 	}
 }
 
-func TestSubscriptionMisses(t *testing.T) {
+func TestSubscriberResyncsAfterMissedChanges(t *testing.T) {
 	changed := func(s *store, n int) {
 		var datas [][]byte
 		for i := range n {
