@@ -26,9 +26,9 @@ var (
 			"skip the guard by encoding the same request differently.",
 		"Read `{path}`, `{query.name}` or `{cookie.name}`, which are decoded.")
 	listAsString = define("list-as-string",
-		"A condition compares a list of groups, roles, scopes or tags with one string, so it stops matching when the "+
-			"list has a second item. Steps that can reject requests are the exception: they also run if any one item "+
-			"matches.",
+		"A condition compares a list of groups, roles, scopes or tags with one string, so its result changes when "+
+			"the list has a second item. Steps that can reject requests are the exception: they also run if any one "+
+			"item matches.",
 		"Write `'admin' in {http.auth.user.groups}`.")
 )
 
