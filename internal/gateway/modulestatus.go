@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 )
 
 // ModuleStatus describes a stored module that a route or a schedule uses.
@@ -90,6 +91,12 @@ func (s moduleStatuses) add(ctx context.Context, bundle *script.Bundle, routes .
 	}
 
 	status.Hooks = append([]string{}, hooks...) // not nil, so that it is encoded as []
+	for i, h := range hook.Hooks {
+		if h.RunsOnlyByPolicy && bundle.HasHook(ctx, i) { // bundle.Hooks leaves these out
+			status.Hooks = append(status.Hooks, h.Name)
+		}
+	}
+
 	for _, m := range bundle.Modules[1:] {
 		if bundle.Imports(ctx, m.Name) {
 			use(m.Name)
