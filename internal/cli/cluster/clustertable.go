@@ -139,7 +139,8 @@ func nameLeader(fields []display.Member, nodes []adminapi.Member) {
 	var id string
 	_ = json.Unmarshal(fields[i].Value, &id) // any other value matches no node
 	for _, node := range nodes {
-		if node.ID == id && node.Name != "" {
+		isNamed := node.Name != "" && node.Name != node.ID // the name defaults to the ID
+		if node.ID == id && isNamed {
 			fields[i].Value = display.JSONString(node.Name + " (" + id + ")")
 		}
 	}
