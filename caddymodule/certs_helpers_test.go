@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
 )
 
-// certificatesOfOwn writes a certificate that is its own authority.
-func certificatesOfOwn(t *testing.T) *cluster.TLS {
+// selfSignedClusterTLS writes a certificate that is its own authority.
+func selfSignedClusterTLS(t *testing.T) *cluster.TLS {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

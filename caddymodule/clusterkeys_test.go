@@ -27,15 +27,15 @@ func TestClusterKeys(t *testing.T) {
 		"after those of the option": {app(func(a *App) { a.encryptionKeys = []*keyring.KEK{keyring.NewKEK()} }), 3, ""},
 		"no secret, no key":         {app(func(a *App) { a.Cluster = &cluster.Cluster{} }), 0, ""},
 		"own certificates need a key": {
-			app(func(a *App) { a.Cluster = &cluster.Cluster{TLS: certificatesOfOwn(t)} }),
+			app(func(a *App) { a.Cluster = &cluster.Cluster{TLS: selfSignedClusterTLS(t)} }),
 			0,
 			"needs the option encryption_key",
 		},
 		"own certificates with a key": {app(func(a *App) {
-			a.Cluster = &cluster.Cluster{TLS: certificatesOfOwn(t)}
+			a.Cluster = &cluster.Cluster{TLS: selfSignedClusterTLS(t)}
 			a.encryptionKeys = []*keyring.KEK{keyring.NewKEK()}
 		}), 1, ""},
-		"own certificates and a secret": {app(func(a *App) { a.Cluster.TLS = certificatesOfOwn(t) }), 2, ""},
+		"own certificates and a secret": {app(func(a *App) { a.Cluster.TLS = selfSignedClusterTLS(t) }), 2, ""},
 	}
 
 	for name, tt := range tests {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestEach(t *testing.T) {
-	path := write(t, `import { describe, expect, test } from "dgate/test";
+	path := writeTestFile(t, `import { describe, expect, test } from "dgate/test";
 test.each([[1, 2, 3], [2, 2, 5]])("%i + %d = %s", async (a, b, sum) => expect(a + b).toBe(sum));
 test.each(["%s $&", [1]])("%#/%$: %j is 100%% %s", (...args) => expect(args).toHaveLength(1));
 test.each([{ user: { name: "$n" }, n: [1] }])("$# $user.name has $n for $5", ({ n }) => expect(n).toEqual([1]));

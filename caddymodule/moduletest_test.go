@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// run runs a file whose tests must pass.
-func run(t *testing.T, path string) {
+// runPassingFile runs a file whose tests must pass.
+func runPassingFile(t *testing.T, path string) {
 	t.Helper()
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
 	if result.Err != nil {
@@ -41,13 +41,13 @@ func TestFiles(t *testing.T) {
 			if _, err := os.Stat(filepath.Join(filepath.Dir(file), "package.json")); err == nil {
 				t.Skip("it needs packages: .ci/run examples runs it")
 			}
-			run(t, file)
+			runPassingFile(t, file)
 		})
 	}
 }
 
-// write writes a file of tests.
-func write(t *testing.T, code string) (path string) {
+// writeTestFile writes a file of tests.
+func writeTestFile(t *testing.T, code string) (path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "some.test.ts")
 	if err := os.WriteFile(path, []byte(code), 0o600); err != nil {
@@ -56,9 +56,9 @@ func write(t *testing.T, code string) (path string) {
 	return path
 }
 
-// TestUnawaited: what fails in a promise fails the test, also if that does not await it.
-func TestUnawaited(t *testing.T) {
-	path := write(t, `import { expect, test } from "dgate/test";
+// What fails in a promise fails the test, also if that does not await it.
+func TestUnawaitedFailureFailsTheTest(t *testing.T) {
+	path := writeTestFile(t, `import { expect, test } from "dgate/test";
 test("resolves", () => { expect(Promise.resolve(1)).resolves.toBe(2); });
 test("async", async () => { (async () => { expect(1).toBe(2); })(); });
 test("handled", async () => { const late = Promise.reject(new Error("late")); await null; await expect(late).rejects.toThrow("late"); });
@@ -87,9 +87,9 @@ test("handled", async () => { const late = Promise.reject(new Error("late")); aw
 	}
 }
 
-// TestUnawaitedRequest: what follows an answer would never run.
-func TestUnawaitedRequest(t *testing.T) {
-	path := write(t, `import { expect, gateway, test } from "dgate/test"; const gw = gateway({});
+// What follows an answer would never run.
+func TestUnawaitedRequestFailsTheTest(t *testing.T) {
+	path := writeTestFile(t, `import { expect, gateway, test } from "dgate/test"; const gw = gateway({});
 test("forgotten", () => { gw.fetch("/").then((r) => expect(r.status).toBe(200)); });
 test("awaited", async () => { expect((await gw.fetch("/")).status).toBe(404); });
 `)
@@ -114,9 +114,9 @@ test("awaited", async () => { expect((await gw.fetch("/")).status).toBe(404); })
 	}
 }
 
-// TestReason: a test shows why a request was not served, in our words only.
-func TestReason(t *testing.T) {
-	path := write(t, `import { gateway, test } from "dgate/test"; 
+// A test shows why a request was not served, in our words only.
+func TestRunnerShowsWhyRequestWasNotServed(t *testing.T) {
+	path := writeTestFile(t, `import { gateway, test } from "dgate/test"; 
 test("nope", async () => {
 	const gw = gateway({ routes: [{ name: "a", paths: ["/a"], methods: ["GET"], use: [{ "key-auth": {} }] }] });
 	await gw.fetch("/nope");
@@ -137,9 +137,9 @@ test("nope", async () => {
 	}
 }
 
-// TestEndless: a test that computes for ever fails alone.
-func TestEndless(t *testing.T) {
-	path := write(
+// A test that computes for ever fails alone.
+func TestEndlessTestFailsAlone(t *testing.T) {
+	path := writeTestFile(
 		t, `import { test } from "dgate/test"; test("endless", () => { while (true); }); test("next", () => {});`,
 	)
 	result := moduletest.Runner{Timeout: 500 * time.Millisecond}.Run(t.Context(), path)
@@ -154,8 +154,8 @@ func TestEndless(t *testing.T) {
 	}
 }
 
-func TestFailedReload(t *testing.T) {
-	path := write(t, `import { clock, test } from "dgate/test";
+func TestTestsAfterFailedReloadAreNotRun(t *testing.T) {
+	path := writeTestFile(t, `import { clock, test } from "dgate/test";
 if (new Date().getFullYear() > 2100) throw new Error("too late");
 test("overflows", () => { clock.set(new Date("2150-01-01")); const f = () => f() + 1; f(); });
 test("next", () => {});
@@ -170,7 +170,7 @@ test("next", () => {});
 }
 
 func TestUnknownStateOptionWarns(t *testing.T) {
-	path := write(t, `import { test } from "dgate/test";
+	path := writeTestFile(t, `import { test } from "dgate/test";
 import { addDocument } from "dgate/state";
 const add = (options) => addDocument({ id: "a", collection: "c", data: 1, version: 1 }, options).catch(() => {});
 test("known", () => add({ ifVersion: 0 }));

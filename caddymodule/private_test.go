@@ -11,7 +11,7 @@ import (
 )
 
 // A new version of Caddy may have other private fields. The error names the one that is gone.
-func TestFields(t *testing.T) {
+func TestMissingPrivateFieldIsNamed(t *testing.T) {
 	if err := private.Check(); err != nil {
 		t.Fatal(err)
 	}

@@ -70,7 +70,7 @@ func TestFailedReloads(t *testing.T) {
 	a := app.(*App)
 	secret := &resource.Secret{Name: "s", Namespace: "default", Data: "planted"}
 	put(t, a, secret)
-	await(t, "right: dgate.change_applied")
+	awaitEvents(t, "right: dgate.change_applied")
 	cert, private := resourcetest.Certificate(t, "node.test")
 
 	for i, wrong := range []struct{ loader, app string }{
@@ -86,8 +86,8 @@ func TestFailedReloads(t *testing.T) {
 			Name: fmt.Sprint("d", i), Namespace: "default", Patterns: []string{"node.test"}, Cert: cert,
 			PrivateKey: private,
 		})
-		await(t, "right: dgate.change_applied", "right: dgate.certificate_expiring")
-		if err := opens(a, secret.Key(), right); err != nil {
+		awaitEvents(t, "right: dgate.change_applied", "right: dgate.certificate_expiring")
+		if err := readSecretWithKey(a, secret.Key(), right); err != nil {
 			t.Errorf("after a restart, the secret could not be read: %v", err)
 		}
 	}
@@ -132,8 +132,8 @@ func TestReloadWithKeyOfBackup(t *testing.T) {
 	}
 }
 
-// opens tells whether a node that is started with a key can read a secret.
-func opens(a *App, of resource.Key, key string) error {
+// readSecretWithKey tells whether a node that is started with a key can read a secret.
+func readSecretWithKey(a *App, of resource.Key, key string) error {
 	kek, err := keyring.ParseKEK(key)
 	if err != nil {
 		return err
@@ -164,8 +164,8 @@ func put(t *testing.T, a *App, obj resource.Object) {
 	}
 }
 
-// await expects that the next events begin like that, in any order: nobody waits for who announces another kind.
-func await(t *testing.T, want ...string) {
+// awaitEvents expects that the next events begin like that, in any order: nobody waits for who announces another kind.
+func awaitEvents(t *testing.T, want ...string) {
 	t.Helper()
 	for range want {
 		event := <-recorded

@@ -17,8 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// store has a shop whose route runs a module.
-func store(t *testing.T) *admintest.App {
+// newShopApp returns an app with a shop whose route runs a module.
+func newShopApp(t *testing.T) *admintest.App {
 	t.Helper()
 	app := admintest.New(t)
 	const ns = "shop"
@@ -55,7 +55,7 @@ func store(t *testing.T) *admintest.App {
 }
 
 func TestRun(t *testing.T) {
-	app := store(t)
+	app := newShopApp(t)
 	for name, tt := range map[string]struct {
 		module, code, url, upstream string
 		status                      int
@@ -156,8 +156,8 @@ export const requestHandler = async (ctx) => {
 	}
 }
 
-func TestRefused(t *testing.T) {
-	app := store(t)
+func TestRunReportsBadInputAndFailedHooks(t *testing.T) {
+	app := newShopApp(t)
 	run := func(code, url string) (*adminext.ModuleTestResult, error) {
 		return scratch.Run(t.Context(), app.Store.DB(), adminext.ModuleTest{
 			Module:  &resource.Module{Name: "price", Namespace: "shop", Payload: []byte(code)},
@@ -239,7 +239,7 @@ func TestRunBehindGuards(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			app := store(t)
+			app := newShopApp(t)
 			module := &resource.Module{
 				Name:      "guarded",
 				Namespace: "shop",
@@ -297,7 +297,7 @@ func TestRunBehindGuards(t *testing.T) {
 }
 
 func TestRunWithDenyByDefault(t *testing.T) {
-	app := store(t)
+	app := newShopApp(t)
 	if _, err := app.Writer().Apply(t.Context(), change.Change{
 		Object: &resource.Namespace{Name: "shop", DenyByDefault: true},
 	}); err != nil {
@@ -328,7 +328,7 @@ func TestRunWithDenyByDefault(t *testing.T) {
 
 // The hook runs before the module has a route, and also if the guards of its route are skipped.
 func TestRunAuthenticate(t *testing.T) {
-	app := store(t)
+	app := newShopApp(t)
 	module := &resource.Module{
 		Name:      "login",
 		Namespace: "shop",

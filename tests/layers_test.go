@@ -106,7 +106,7 @@ type pkg struct {
 // TestLayers holds the direction of imports that the design wants.
 func TestLayers(t *testing.T) {
 	t.Parallel()
-	for _, p := range list(t) {
+	for _, p := range listPackages(t) {
 		name := relative(p.ImportPath)
 		layer, tree := layerOf(name)
 		if layer < 0 {
@@ -115,7 +115,7 @@ func TestLayers(t *testing.T) {
 		}
 
 		for _, imported := range p.Imports {
-			if !ours(imported) {
+			if !inModule(imported) {
 				continue
 			}
 			if below(name, "handlers/internal") && strings.HasPrefix(relative(imported), "handlers/policy/") {
@@ -167,7 +167,7 @@ func TestArchitectureShowsFolders(t *testing.T) {
 		shown, above = append(shown, folder), layer
 	}
 
-	for _, p := range list(t) {
+	for _, p := range listPackages(t) {
 		name := relative(p.ImportPath)
 		if below(name, "internal") && !belowAny(name, shown) {
 			t.Errorf("the diagram lacks the folder of %s", name)
@@ -178,8 +178,8 @@ func TestArchitectureShowsFolders(t *testing.T) {
 	}
 }
 
-// list returns the packages of this module.
-func list(t *testing.T) []pkg {
+// listPackages returns the packages of this module.
+func listPackages(t *testing.T) []pkg {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts a process")
@@ -231,7 +231,7 @@ func belowAny(name string, dirs []string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return below(name, dir) })
 }
 
-func ours(path string) bool { return below(path, module) }
+func inModule(path string) bool { return below(path, module) }
 
 func relative(path string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(path, module), "/")

@@ -13,7 +13,7 @@ import (
 )
 
 // Where an admin endpoint listens is known, or it is an error.
-func TestListensAt(t *testing.T) {
+func TestResolveListenAddress(t *testing.T) {
 	// fd opens a socket that Caddy finds by its number.
 	fd := func(network, address string) (listen string, _ net.Addr) {
 		l, err := new(net.ListenConfig).Listen(t.Context(), network, address)

@@ -239,7 +239,7 @@ func using(middleware string) string {
 	return "filters: [{type: ExtensionRef, extensionRef: {group: dgate.io, kind: Middleware, name: " + middleware + "}}], "
 }
 
-func (f *fixture) attempt(audit bool) {
+func (f *fixture) trySync(audit bool) {
 	in := translate.Input{
 		Objects:            f.objects,
 		Controller:         "dgate.io/test",
@@ -254,7 +254,7 @@ func (f *fixture) attempt(audit bool) {
 func (f *fixture) sync() {
 	f.Helper()
 	for range 5 {
-		f.attempt(false)
+		f.trySync(false)
 		if f.out.Err == nil {
 			return
 		}

@@ -119,6 +119,6 @@ func TestHandMadeRouteBlocksOnlyItsMatch(t *testing.T) {
 	f.want("/taken/below", "500")
 	f.wantProblem(blocked, "manual")
 	f.admin("DELETE", "api/v1/route/NS/manual", "")
-	f.attempt(true)
+	f.trySync(true)
 	f.want("/taken", "shop/a")
 }

@@ -47,7 +47,7 @@ const (
 	bcryptHash = "$2y$05$KDl7RM6nqW1fsXlmh2./seCjIixE8yaRscJEGAAxj1ODgonU/YHee"
 )
 
-func basic(credentials string) []string {
+func basicAuthHeader(credentials string) []string {
 	return []string{"Authorization", "Basic " + base64.StdEncoding.EncodeToString([]byte(credentials))}
 }
 
@@ -64,12 +64,12 @@ func TestNginxBasicAuth(t *testing.T) {
 	f.wantWarning(ingress, `user "eve" cannot log in, because the hash is {SHA}`)
 	f.wantHeaders(f.want("/", "401"), "WWW-Authenticate", `Basic realm="Staff \"only\""`)
 	for range 2 { // the second time, the module remembers the password
-		f.wantHeaders(f.want("/", "shop/a", basic("ada:pässw:ord")...), "Got-Authorization", "")
-		f.want("/", "shop/a", basic("bob:hunter2")...)
+		f.wantHeaders(f.want("/", "shop/a", basicAuthHeader("ada:pässw:ord")...), "Got-Authorization", "")
+		f.want("/", "shop/a", basicAuthHeader("bob:hunter2")...)
 	}
 
 	for _, wrong := range []string{"ada:hunter2", "ada:", "ada", ":", "eve:{SHA}abc=", "ada:" + apr1Hash, "# staff:"} {
-		f.want("/", "401", basic(wrong)...)
+		f.want("/", "401", basicAuthHeader(wrong)...)
 	}
 	f.want("/", "401", "Authorization", "Basic A")
 	if routes := f.admin("GET", "api/v1/route?namespace=NS", ""); strings.Contains(routes, "$apr1$") {
@@ -81,16 +81,16 @@ func TestNginxBasicAuth(t *testing.T) {
 	f.sync()
 	f.wantProblem(ingress, "needs the key auth")
 	f.nginx("shop/i", "/", "a", append(login, "auth-secret-type", "auth-map")...)
-	f.want("/", "401", basic("ada:pässw:ord")...)
-	f.want("/", "shop/a", basic("ada:hunter2")...)
+	f.want("/", "401", basicAuthHeader("ada:pässw:ord")...)
+	f.want("/", "shop/a", basicAuthHeader("ada:hunter2")...)
 
 	f.secret("shop/users", "auth", "ada:a-plain-password")
 	f.wantProblem(f.nginx("shop/i", "/", "a", login...), "the hash is of an unknown kind")
-	f.want("/", "500", basic("ada:a-plain-password")...)
+	f.want("/", "500", basicAuthHeader("ada:a-plain-password")...)
 
 	f.secret("web/users", "auth", "bob:"+bcryptHash)
 	f.wantProblem(f.nginx("shop/i", "/", "a", "auth-type", "basic", "auth-secret", "web/users"), "ReferenceGrant")
-	f.want("/", "500", basic("bob:hunter2")...)
+	f.want("/", "500", basicAuthHeader("bob:hunter2")...)
 	f.wantProblem(f.nginx("shop/i", "/", "a", "auth-secret", "users"), "need each other")
 }
 

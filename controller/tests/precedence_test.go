@@ -26,8 +26,8 @@ func hostMatches(pattern, host string) bool {
 	return pattern == "" || pattern == host || (pattern[0] == '*' && strings.HasSuffix(host, pattern[1:]))
 }
 
-// winner applies the rules of the Gateway API directly. The routes are in the order of their age.
-func winner(rules []modelRule, r modelRequest) (name string) {
+// winningRule applies the rules of the Gateway API directly. The routes are in the order of their age.
+func winningRule(rules []modelRule, r modelRequest) (name string) {
 	l := modelListeners[slices.IndexFunc(modelListeners, func(l modelListener) bool {
 		return l.port == r.port && hostMatches(l.host, r.host)
 	})]
@@ -101,7 +101,7 @@ func TestPrecedenceAgainstModel(t *testing.T) {
 				"V",
 				r.header,
 			)
-			if got, want := cmp.Or(resp.Header.Get("Rule"), got), cmp.Or(winner(rules, r), "404"); got != want {
+			if got, want := cmp.Or(resp.Header.Get("Rule"), got), cmp.Or(winningRule(rules, r), "404"); got != want {
 				t.Fatalf("%+v: got %s, want %s, among %+v", r, got, want, rules)
 			}
 		}

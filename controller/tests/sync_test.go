@@ -56,7 +56,7 @@ func TestAuditUndoesManualChanges(t *testing.T) {
 	} {
 		f.admin(c[0], "api/v1/"+c[1], c[2])
 		f.want("/", c[3])
-		f.attempt(true)
+		f.trySync(true)
 		f.want("/", "shop/a")
 	}
 }
@@ -81,8 +81,8 @@ func TestDeletedGatewayKeepsItsKeysToItself(t *testing.T) {
 	f.wantProblem(next, "listener d: all 3 HTTP ports")
 
 	delete(f.objects, next)
-	f.attempt(true)
-	f.attempt(true)
+	f.trySync(true)
+	f.trySync(true)
 	for _, list := range []string{"instances", "route?namespace=*", "service?namespace=*", "domain?namespace=*"} {
 		if text := f.admin("GET", "api/v1/"+list, ""); strings.Contains(text, translate.NamespacePrefix) {
 			t.Errorf("left in %s: %s", list, text)
@@ -110,8 +110,8 @@ func TestPendingUntilEveryNodeServes(t *testing.T) {
 	ready := f.nodes
 	added := f.route("shop/added", at("/added")+to("b"))
 	for _, f.nodes = range [][]string{nil, {lagging.Listener.Addr().String(), ready[0]}} {
-		f.attempt(false)
-		f.attempt(false)
+		f.trySync(false)
+		f.trySync(false)
 		pending := f.out.Pending[refOf("Gateway", "edge/main")]
 		if !pending.ChangedObjects[added] {
 			t.Errorf("with the nodes %v, the added route is not pending, want it in %+v", f.nodes, pending)
@@ -211,7 +211,7 @@ func TestRestoreIsNoticedAndRepaired(t *testing.T) {
 		t.Error("the restore goes unnoticed")
 	}
 
-	f.attempt(true)
+	f.trySync(true)
 	f.want("/", "new pod")
 	f.want("/b", "shop/b")
 	if f.syncer.BackupWasRestored(t.Context()) {

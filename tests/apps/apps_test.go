@@ -78,11 +78,11 @@ func TestApps(t *testing.T) {
 				globalOptions+servers+"}\n}\nhttp://:{$SITE_PORT} {\nreverse_proxy "+upstream+"\n}",
 			)
 
-			want := a.use(t, judge, data, "judge")
+			want := a.runClient(t, judge, data, "judge")
 			t.Logf("behind reverse_proxy:\n%s", want)
 			for name, route := range routes {
 				t.Run(name, func(t *testing.T) {
-					if diff := cmp.Diff(want, a.use(t, a.project(t, upstream, route), data, name)); diff != "" {
+					if diff := cmp.Diff(want, a.runClient(t, a.project(t, upstream, route), data, name)); diff != "" {
 						t.Errorf("-reverse_proxy +dgate:\n%s", diff)
 					}
 				})
@@ -128,8 +128,8 @@ func (a app) serve(t *testing.T, data string) string {
 	return a.scheme + "://" + addr
 }
 
-// use runs the client, and returns what it prints. name keeps its data apart from that of other runs.
-func (a app) use(t *testing.T, c *harness.Caddy, data, name string) string {
+// runClient runs the client, and returns what it prints. name keeps its data apart from that of other runs.
+func (a app) runClient(t *testing.T, c *harness.Caddy, data, name string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	cmd, stderr := a.command(ctx, t, "use", c.Site, data, name), new(strings.Builder)

@@ -77,8 +77,8 @@ func (s *faultyShop) request() {
 	}
 }
 
-// cleared returns the changes that a healthy step has followed.
-func (s *faultyShop) cleared() (changes []string) {
+// clearedChanges returns the changes that a healthy step has followed.
+func (s *faultyShop) clearedChanges() (changes []string) {
 	var step time.Time
 	for _, sent := range s.healthy {
 		if sent.Before(s.failed.Truncate(barWidth)) {
@@ -169,7 +169,7 @@ func TestBlameByTime(t *testing.T) {
 		}
 
 		listed := v.run(`document.querySelector(".inspector .began ~ .changes")?.textContent ?? ""`)
-		for _, change := range s.cleared() {
+		for _, change := range s.clearedChanges() {
 			if strings.Contains(listed, change) {
 				t.Errorf("a healthy step has followed %s: %s", change, listed)
 			}

@@ -48,8 +48,8 @@ func newBrowser(t *testing.T, more ...chromedp.ExecAllocatorOption) tab {
 	return newTab(t, ctx)
 }
 
-// another opens one more tab of the same browser.
-func (b tab) another() tab {
+// anotherTab opens one more tab of the same browser.
+func (b tab) anotherTab() tab {
 	b.t.Helper()
 	return newTab(b.t, b.ctx)
 }

@@ -163,7 +163,7 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 	p.fill("cors.origins[0]", "https://shop.example")
 	p.press(".offers button", "Condition")
 	p.do(chromedp.SendKeys(`[data-at="use[0]"] [data-at="when"]`, "method('GET')"))
-	p.checked()
+	p.awaitValidForm()
 	p.see(".preview-body", "route default/ids is created")
 	p.press(".preview label", "Resource file")
 
@@ -255,11 +255,11 @@ func consoleOrder(t *testing.T, c *harness.Caddy, p page) {
 	p.await(`!document.querySelector(".cards").textContent.includes("Loading")`) // which moves the form
 	p.do(chromedp.Focus(".policies li:nth-child(3) .handle"), chromedp.KeyEvent(kb.ArrowUp))
 	order("ip,cache,cors")
-	p.checked() // the preview of the change must not appear during the drag
+	p.awaitValidForm() // the preview of the change must not appear during the drag
 	p.do(chromedp.DragAndDrop(".policies li:nth-child(1) .handle", ".policies li:nth-child(3) .handle"))
 	order("cache,cors,ip")
 	p.run(`String(dispatchEvent(new PointerEvent("pointercancel")))`) // as when a finger scrolls; it must move nothing
-	p.checked()
+	p.awaitValidForm()
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
 
@@ -286,7 +286,7 @@ func consoleGuardStep(t *testing.T, c *harness.Caddy, p page) {
 		String(caddy.querySelector("[data-at=guard]").click());
 	}`)
 
-	p.checked()
+	p.awaitValidForm()
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
 	want(
@@ -329,7 +329,7 @@ func consoleKey(t *testing.T, c *harness.Caddy, p page) {
 	p.see("h1", "New key")
 	p.fill("name", "laptop")
 	p.fill("consumer", "ada")
-	p.checked()
+	p.awaitValidForm()
 	p.press("button", "Create key")
 	p.see(".bearer", "dgate_laptop_")
 
@@ -358,7 +358,7 @@ func consoleDocument(t *testing.T, c *harness.Caddy, p page) {
 		`(e => { e.value = e.value.replace("new", "paid"); e.dispatchEvent(new Event("input")); return ""; })(document.querySelector("[data-at=data]"))`,
 	)
 
-	p.checked()
+	p.awaitValidForm()
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
 	want(

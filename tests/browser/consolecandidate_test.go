@@ -37,7 +37,7 @@ func consoleRollout(t *testing.T, c *harness.Caddy, p page) {
 			`((e) => (e.focus(), e.select(), document.execCommand("insertText", false, ` + quoted(code) +
 				`), ""))(document.querySelector(".source-text"))`,
 		)
-		p.checked()
+		p.awaitValidForm()
 	}
 
 	startCanary := func(shares, step string) {

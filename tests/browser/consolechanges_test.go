@@ -62,7 +62,7 @@ func consoleCandidate(t *testing.T, c *harness.Caddy, p page) {
 	p.show("#/route/default/tried")
 	p.see("h1", "tried")
 	p.fill("paths[1]", "/also")
-	p.checked()
+	p.awaitValidForm()
 	p.press("button", "Rehearse")
 	p.see(".verdict", "would get a different response")
 	p.see(".subject", "Rehearsal of route default/tried")

@@ -23,7 +23,7 @@ func consoleHealthChecks(t *testing.T, c *harness.Caddy, p page) {
 	p.fill("proxy.health_checks.passive.max_fails", "two")
 	p.see(".field .bad", "Failures must be an integer")
 	p.replace("proxy.health_checks.passive.max_fails", "2")
-	p.checked()
+	p.awaitValidForm()
 	p.texts(".preview ins", "/ready|30s|2")
 	p.fill("urls[1]", "http://127.0.0.1:2/a, http://127.0.0.1:3/a")
 	p.see(".preview .warn", "service probed: urls[1] is a single URL")

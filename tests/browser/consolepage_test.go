@@ -168,8 +168,8 @@ func (p page) press(selector, text string) {
 	p.act(selector, text, `e.click(), true`)
 }
 
-// checked waits until the server has found nothing wrong with what a form says now.
-func (p page) checked() {
+// awaitValidForm waits until the server has found nothing wrong with what a form says now.
+func (p page) awaitValidForm() {
 	p.t.Helper()
 	p.await(`!document.querySelector(".beside .primary").disabled`)
 }

@@ -32,9 +32,9 @@ func TestGoPolicyForm(t *testing.T) {
 	p.see(`.field:has([data-at="signed-url.max_lifetime"]) .bad`, "Max lifetime must be at least 1m, not 5s")
 	p.fill("signed-url.max_lifetime", kb.Backspace+"m")
 	p.press(".offers button", "Bind IP")
-	p.checked() // the help replaces the error above the checkbox, which moves it
+	p.awaitValidForm() // the help replaces the error above the checkbox, which moves it
 	p.do(chromedp.Click(`[data-at="signed-url.bind_ip"]`))
-	p.checked()
+	p.awaitValidForm()
 	p.press("button", "Create route")
 	p.see("h1", "downloads")
 	p.see(".head", "version")

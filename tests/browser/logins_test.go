@@ -171,7 +171,7 @@ func TestLoginsWithRealProvider(t *testing.T) {
 	awaitExpiry(b)
 	b.run(`window.slow = fetch("/slow").then(r => String(r.status)); ""`)
 	<-s.held
-	other := b.another()
+	other := b.anotherTab()
 	other.open(s.api + "/oauth2/logout")
 	want(t, other.run("location.href"), s.issuer, "id_token_hint=eyJ")
 	other.click("button[name=logout]")

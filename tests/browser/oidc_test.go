@@ -46,7 +46,7 @@ func TestOIDC(t *testing.T) {
 	shop := newShop(t, id)
 
 	// Two tabs, the first of which is done last.
-	second := first.another()
+	second := first.anotherTab()
 	want(t, first.open(shop+"/1?a=b"), loginPage)
 	want(t, second.open(shop+"/2"), loginPage)
 	want(t, second.click("#ada"), isAda, `"path": "/2"`)
@@ -73,7 +73,7 @@ func TestOIDCRenewal(t *testing.T) {
 		t.Error("the session was not renewed")
 	}
 
-	second := first.another()
+	second := first.anotherTab()
 	var both sync.WaitGroup
 	for name, b := range map[string]tab{"first tab": first, "second tab": second} {
 		both.Go(func() {

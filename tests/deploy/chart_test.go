@@ -26,7 +26,7 @@ func TestChartDefaults(t *testing.T) {
 	id := awaitCluster(t, k.container, podNames(3)...)
 	g := k.gateway("dgate")
 	g.seed()
-	k.awaitSame(id, 3)
+	k.awaitSameCluster(id, 3)
 	g.checkAccess()
 	if c := k.container("dgate-0"); !c.ReadOnly || c.UID != k.image.UID {
 		t.Errorf("the container is not read-only, or has another user than the image: %+v", c)
@@ -47,7 +47,7 @@ func TestChartDefaults(t *testing.T) {
 		eventually(t, "an eviction", func() error { return k.evict("dgate-2") })
 		wantError(t, k.evict("dgate-1"), "disruption budget")
 		k.awaitNewAddress("dgate-2", address)
-		k.awaitSame(id, 3)
+		k.awaitSameCluster(id, 3)
 	})
 
 	t.Log("an invalid Caddyfile stops one pod, and a valid one then replaces all")
@@ -59,7 +59,7 @@ func TestChartDefaults(t *testing.T) {
 		k.deploy("caddyfile.site=header X-Stage test")
 	})
 
-	k.awaitSame(id, 3)
+	k.awaitSameCluster(id, 3)
 	for _, name := range podNames(3) {
 		response, err := harness.Get("http://" + k.container(name).Address + ":8080/hello")
 		check(t, err)
@@ -71,7 +71,7 @@ func TestChartDefaults(t *testing.T) {
 	t.Log("pod 0 returns with an empty volume")
 	g.underLoad(func() {
 		k.replace("persistentvolumeclaims/data-dgate-0", "pods/dgate-0")
-		k.awaitSame(id, 3)
+		k.awaitSameCluster(id, 3)
 	})
 
 	t.Log("secrets from helm template cannot replace the stored ones")
@@ -93,7 +93,7 @@ func TestChartDefaults(t *testing.T) {
 	k.uninstall()
 	wantError(t, k.helm("replicas=1"), "previous number of replicas")
 	k.deploy()
-	k.awaitSame(id, 3)
+	k.awaitSameCluster(id, 3)
 	g.cli("route", "create", "again", "paths=/again", "methods=GET", "modules=hello", "public=true")
 
 	after, err := k.secret("dgate")
@@ -103,7 +103,7 @@ func TestChartDefaults(t *testing.T) {
 	}
 
 	t.Log("the volumes are not used with a new secret")
-	k.must("DELETE", core+"/secrets/dgate", "", nil)
+	k.mustCall("DELETE", core+"/secrets/dgate", "", nil)
 	wantError(t, k.helm(), "set existingSecret")
 }
 
@@ -130,8 +130,8 @@ func TestChartProject(t *testing.T) {
 	k.uninstall()
 	deploy("an installation with the old volume", false)
 	k.uninstall()
-	k.must("DELETE", core+"/persistentvolumeclaims/data-dgate-0", "", nil)
-	k.awaitNone("persistentvolumeclaims")
+	k.mustCall("DELETE", core+"/persistentvolumeclaims/data-dgate-0", "", nil)
+	k.awaitEmptyList("persistentvolumeclaims")
 	if !deploy("a new installation", true) || !deploy("its upgrade", true) {
 		t.Error("a new installation lacks strictGuards")
 	}
@@ -160,7 +160,7 @@ func TestChartScaling(t *testing.T) {
 	g.seed()
 	scale := func(n int) {
 		g.underLoad(func() { k.deploy(fmt.Sprint("replicas=", n)) })
-		k.awaitSame(id, n)
+		k.awaitSameCluster(id, n)
 		g.cli("route", "set", "hello", fmt.Sprint("tags=", t.Name(), n))
 	}
 
@@ -182,7 +182,7 @@ func TestChartScaling(t *testing.T) {
 
 	k.hide()
 	g.underLoad(k.awaitRollout)
-	k.awaitSame(id, 5)
+	k.awaitSameCluster(id, 5)
 
 	t.Log("nothing is scaled down while a pod cannot leave the cluster")
 	k.hide("dgate-3")
@@ -190,13 +190,13 @@ func TestChartScaling(t *testing.T) {
 	k.hide()
 	scale(3)
 	k.deploy("replicas=1") // the only pod restarts, so requests would fail
-	k.awaitSame(id, 1)
+	k.awaitSameCluster(id, 1)
 
 	t.Log("the volumes of removed pods must be deleted before scaling up")
 	wantError(t, k.helm("replicas=3"), "delete pvc data-dgate-1 data-dgate-2")
 	for _, claim := range []string{"data-dgate-1", "data-dgate-2"} {
-		k.must("DELETE", core+"/persistentvolumeclaims/"+claim, "", nil)
-		k.awaitNone("persistentvolumeclaims?fieldSelector=metadata.name=" + claim)
+		k.mustCall("DELETE", core+"/persistentvolumeclaims/"+claim, "", nil)
+		k.awaitEmptyList("persistentvolumeclaims?fieldSelector=metadata.name=" + claim)
 	}
 
 	scale(3)
@@ -207,9 +207,9 @@ func TestChartOptions(t *testing.T) {
 		return
 	}
 	k := newKubernetes(t)
-	k.must("POST", core+"/secrets", `{"metadata": {"name": "own"},
+	k.mustCall("POST", core+"/secrets", `{"metadata": {"name": "own"},
 		"stringData": {"cluster-secret": "a passphrase for this test", "admin-token": "the-token-of-this-test"}}`, nil)
-	k.must("POST", core+"/persistentvolumeclaims", `{"metadata": {"name": "archive"},
+	k.mustCall("POST", core+"/persistentvolumeclaims", `{"metadata": {"name": "archive"},
 		"spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}`, nil)
 	k.deploy("--values=testdata/values.yaml")
 

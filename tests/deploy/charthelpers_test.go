@@ -27,14 +27,16 @@ func podNames(n int) (names []string) {
 	return names
 }
 
-// awaitSame waits until n pods are the cluster with this id, and each serves the route of [gateway.seed].
-func (k *kubernetes) awaitSame(id string, n int) {
+// awaitSameCluster waits until n pods are the cluster with this id, and each serves the route of [gateway.seed].
+func (k *kubernetes) awaitSameCluster(id string, n int) {
 	k.t.Helper()
 	if got := awaitCluster(k.t, k.container, podNames(n)...); got != id {
 		k.t.Fatalf("the pods are in cluster %s, want %s", got, id)
 	}
 	for _, name := range podNames(n) {
-		eventually(k.t, "the route", func() error { return hello("http://" + k.container(name).Address + ":8080") })
+		eventually(k.t, "the route", func() error {
+			return checkSeededRoute("http://" + k.container(name).Address + ":8080")
+		})
 	}
 }
 
@@ -46,7 +48,7 @@ func (k *kubernetes) replace(objects ...string) {
 		if name, ok := strings.CutPrefix(object, "pods/"); ok {
 			before[name] = k.container(name).Address
 		}
-		k.must("DELETE", core+"/"+object, "", nil)
+		k.mustCall("DELETE", core+"/"+object, "", nil)
 	}
 	for name, address := range before {
 		k.awaitNewAddress(name, address)
@@ -67,15 +69,15 @@ func (k *kubernetes) uninstall() {
 	k.t.Helper()
 	_, err := run("helm", "uninstall", "dgate")
 	check(k.t, err)
-	k.awaitNone("pods")
+	k.awaitEmptyList("pods")
 }
 
-// awaitNone waits until a list, such as "pods", is empty.
-func (k *kubernetes) awaitNone(list string) {
+// awaitEmptyList waits until a list, such as "pods", is empty.
+func (k *kubernetes) awaitEmptyList(list string) {
 	k.t.Helper()
 	eventually(k.t, "the deletion of "+list, func() error {
 		var left struct{ Items []struct{} }
-		k.must("GET", core+"/"+list, "", &left)
+		k.mustCall("GET", core+"/"+list, "", &left)
 		if len(left.Items) > 0 {
 			return fmt.Errorf("%d left", len(left.Items))
 		}

@@ -224,7 +224,7 @@ func TestComposeSingle(t *testing.T) {
 	p.awaitHealthy("dgate")
 	again := p.gateway("dgate")
 	site, _ := again.site()
-	check(t, hello(site))
+	check(t, checkSeededRoute(site))
 	if again.token != g.token {
 		t.Error("the token has changed")
 	}
@@ -248,7 +248,9 @@ func TestComposeCluster(t *testing.T) {
 	g := p.gateway("balancer")
 	g.seed()
 	for _, name := range nodes {
-		eventually(t, "the route", func() error { return hello("http://" + p.container(name).Address + ":8080") })
+		eventually(t, "the route", func() error {
+			return checkSeededRoute("http://" + p.container(name).Address + ":8080")
+		})
 	}
 
 	g.checkAccess()

@@ -70,9 +70,9 @@ func newKubernetes(t *testing.T, gates ...string) *kubernetes {
 		"--controllers=deployment,replicaset,horizontalpodautoscaling,namespace,root-ca-cert-publisher",
 	)
 
-	k.must("POST", "/api/v1/nodes", `{"metadata": {"name": "machine"},
+	k.mustCall("POST", "/api/v1/nodes", `{"metadata": {"name": "machine"},
 		"status": {"addresses": [{"type": "InternalIP", "address": "`+testAddress+`"}]}}`, nil)
-	k.must("POST", "/api/v1/namespaces",
+	k.mustCall("POST", "/api/v1/namespaces",
 		`{"metadata": {"name": "`+namespace+`", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`, nil)
 	eventually(t, "the controllers", func() error { return k.call("GET", core+"/serviceaccounts/default", "", nil) })
 	k.kubelet = startKubelet(k, network)
@@ -80,8 +80,8 @@ func newKubernetes(t *testing.T, gates ...string) *kubernetes {
 	return k
 }
 
-// in returns the same cluster for a subtest.
-func (k *kubernetes) in(t *testing.T) *kubernetes {
+// forSubtest returns the same cluster for a subtest.
+func (k *kubernetes) forSubtest(t *testing.T) *kubernetes {
 	sub := *k
 	sub.t = t
 	return &sub
@@ -105,7 +105,7 @@ func (k *kubernetes) call(method, path, body string, result any) error {
 	return request(context.Background(), method, apiServer+path, header, body, result)
 }
 
-func (k *kubernetes) must(method, path, body string, result any) {
+func (k *kubernetes) mustCall(method, path, body string, result any) {
 	k.t.Helper()
 	check(k.t, k.call(method, path, body, result))
 }
@@ -145,7 +145,7 @@ func (k *kubernetes) awaitRollout() {
 			Status   struct{ ObservedGeneration, Replicas, UpdatedReplicas, AvailableReplicas int }
 		}
 
-		k.must("GET", apps+"/statefulsets/dgate", "", &set)
+		k.mustCall("GET", apps+"/statefulsets/dgate", "", &set)
 		s, n := set.Status, set.Spec.Replicas
 		if s.ObservedGeneration != set.Metadata.Generation || s.Replicas != n || s.UpdatedReplicas != n ||
 			s.AvailableReplicas != n {

@@ -22,7 +22,7 @@ func TestKubernetesUnderLoad(t *testing.T) {
 	k.backend(namespace, "green", 1)
 
 	s := site{k, k.addressOf(namespace, "dgate")}
-	s.program("shop", ruleFor("blue"))
+	s.programRoute("shop", ruleFor("blue"))
 	for _, test := range []struct {
 		name string
 		run  func(site)
@@ -40,7 +40,7 @@ func TestKubernetesUnderLoad(t *testing.T) {
 		{"APIServerDown", site.apiServerDown},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			s := site{k.in(t), s.address}
+			s := site{k.forSubtest(t), s.address}
 			defer s.load()()
 			test.run(s)
 		})
@@ -57,19 +57,19 @@ func (s site) routeChanges() {
 				filters: [{type: URLRewrite, urlRewrite: {hostname: other.test}}]}`, "green"},
 			{ruleFor("blue"), "blue"},
 		} {
-			s.program("shop", change.rules)
+			s.programRoute("shop", change.rules)
 			check(s.t, servedBy(s.address, "shop.test/", change.backend))
 		}
 
 		s.putRoute("narrow", "shop.test", `{matches: [{method: POST}], backendRefs: [{name: green, port: 80}]}`)
 		s.awaitServed("shop.test/", "green")
-		s.must("DELETE", httpRoutes+"narrow", "", nil)
+		s.mustCall("DELETE", httpRoutes+"narrow", "", nil)
 		s.awaitServed("shop.test/", "blue")
 	}
 }
 
 func (s site) backendRollout() {
-	s.program("rollout", ruleFor("blue")) // after which the controller has no earlier change left
+	s.programRoute("rollout", ruleFor("blue")) // after which the controller has no earlier change left
 	before, old := s.lastTransaction(), s.awaitDeployment(namespace, "blue")
 	s.kubectl("rollout", "restart", "deployment/blue")
 	for _, name := range s.awaitDeployment(namespace, "blue") {
@@ -82,10 +82,10 @@ func (s site) backendRollout() {
 }
 
 func (s site) controllerRestart() {
-	s.program("before-restart", ruleFor("blue"))
+	s.programRoute("before-restart", ruleFor("blue"))
 	before := s.lastTransaction()
 	s.withoutController(2, func() {
-		s.must("PATCH", httpRoutes+"shop/status", `{"status": {"parents": []}}`, nil)
+		s.mustCall("PATCH", httpRoutes+"shop/status", `{"status": {"parents": []}}`, nil)
 	})
 
 	s.awaitCondition(namespace, "shop", "Programmed", "True")
@@ -93,7 +93,7 @@ func (s site) controllerRestart() {
 
 	s.t.Log("changes that no controller has seen take effect")
 	s.withoutController(2, func() {
-		s.must("DELETE", httpRoutes+"before-restart", "", nil)
+		s.mustCall("DELETE", httpRoutes+"before-restart", "", nil)
 		s.putRoute("during-restart", "during-restart.test", ruleFor("green"))
 	})
 
@@ -105,7 +105,12 @@ func (s site) controllerRestart() {
 // withoutController stops all pods of the controller, calls f, and starts a number of new ones, which it returns.
 func (k *kubernetes) withoutController(replicas int, f func()) []string {
 	scale := func(n int) []string {
-		k.must("PATCH", apps+"/deployments/dgate-controller/scale", fmt.Sprintf(`{"spec": {"replicas": %d}}`, n), nil)
+		k.mustCall(
+			"PATCH",
+			apps+"/deployments/dgate-controller/scale",
+			fmt.Sprintf(`{"spec": {"replicas": %d}}`, n),
+			nil,
+		)
 		return k.awaitDeployment(namespace, "dgate-controller")
 	}
 	scale(0)
@@ -116,10 +121,10 @@ func (k *kubernetes) withoutController(replicas int, f func()) []string {
 func (s site) leaderRestart() {
 	leader := s.leader()
 	old := s.container(leader).Address
-	s.must("DELETE", core+"/pods/"+leader, "", nil)
+	s.mustCall("DELETE", core+"/pods/"+leader, "", nil)
 	for i := 0; i == 0 || s.container(leader).Address == old; i++ {
 		backend := []string{"green", "blue"}[i%2]
-		s.program("election", ruleFor(backend))
+		s.programRoute("election", ruleFor(backend))
 		check(s.t, servedBy(s.address, "election.test/", backend))
 	}
 	s.awaitRollout()

@@ -24,7 +24,7 @@ func TestKubernetesEdges(t *testing.T) {
 	g := k.gateway("dgate")
 	g.seed()
 	first := k.awaitEdges(1)[0]
-	eventually(t, "the route on the edge", func() error { return hello("http://" + first + ":8080") })
+	eventually(t, "the route on the edge", func() error { return checkSeededRoute("http://" + first + ":8080") })
 	g.underLoad(func() {
 		k.install("--reuse-values")
 		k.awaitEdges(1)

@@ -61,8 +61,8 @@ func (g gateway) seed() {
 	g.cli("apply", "-f", "testdata/hello.yaml")
 }
 
-// hello checks the route of seed.
-func hello(url string) error {
+// checkSeededRoute checks the route of seed.
+func checkSeededRoute(url string) error {
 	response, err := harness.Get(url + "/hello")
 	if err == nil && (response.Status != http.StatusOK || response.Body != "the stored secret") {
 		err = fmt.Errorf("GET %s/hello: %s", url, response)
@@ -98,7 +98,7 @@ func (g gateway) underLoad(f func()) {
 		for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
 			url, err := g.site()
 			if err == nil {
-				err = hello(url)
+				err = checkSeededRoute(url)
 			}
 			sent++
 			if err != nil {

@@ -126,14 +126,14 @@ func (k *kubernetes) awaitDeployment(ns, name string) (pods []string) {
 			Status struct{ ObservedGeneration, UpdatedReplicas, AvailableReplicas int }
 		}
 
-		k.must("GET", "/apis/apps/v1/namespaces/"+ns+"/deployments/"+name, "", &d)
+		k.mustCall("GET", "/apis/apps/v1/namespaces/"+ns+"/deployments/"+name, "", &d)
 		var labels []string
 		for label, value := range d.Spec.Selector.MatchLabels {
 			labels = append(labels, label+"="+value)
 		}
 
 		var list struct{ Items []pod }
-		k.must("GET", "/api/v1/namespaces/"+ns+"/pods?labelSelector="+strings.Join(labels, ","), "", &list)
+		k.mustCall("GET", "/api/v1/namespaces/"+ns+"/pods?labelSelector="+strings.Join(labels, ","), "", &list)
 		s, n := d.Status, d.Spec.Replicas
 		if s.ObservedGeneration != d.Metadata.Generation || s.UpdatedReplicas != n || s.AvailableReplicas != n ||
 			len(list.Items) != n {
@@ -167,8 +167,8 @@ type statusCondition struct {
 	ObservedGeneration            int
 }
 
-// has tells whether DGate has set a condition for the object's current generation.
-func (o statusObject) has(condition, status string) bool {
+// hasCondition tells whether DGate has set a condition for the object's current generation.
+func (o statusObject) hasCondition(condition, status string) bool {
 	conditions := o.Status.Conditions
 	for _, parent := range o.Status.Parents {
 		if strings.HasPrefix(parent.ControllerName, "dgate.io/") {
@@ -186,7 +186,7 @@ func (o statusObject) has(condition, status string) bool {
 
 func (k *kubernetes) status(path string) (o statusObject) {
 	k.t.Helper()
-	k.must("GET", path, "", &o)
+	k.mustCall("GET", path, "", &o)
 	return o
 }
 
@@ -194,7 +194,7 @@ func (k *kubernetes) awaitStatus(path, condition, status string) (o statusObject
 	k.t.Helper()
 	eventually(k.t, condition+"="+status+" on "+path, func() error {
 		o = k.status(path)
-		if !o.has(condition, status) {
+		if !o.hasCondition(condition, status) {
 			return fmt.Errorf("generation %d has %+v", o.Metadata.Generation, o.Status)
 		}
 		return nil

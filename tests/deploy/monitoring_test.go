@@ -31,7 +31,7 @@ func TestMonitoring(t *testing.T) {
 
 	for _, kind := range []string{"ServiceMonitor", "PrometheusRule"} {
 		plural := strings.ToLower(kind) + "s"
-		k.must("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", fmt.Sprintf(`{
+		k.mustCall("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", fmt.Sprintf(`{
 			"metadata": {"name": "%s.monitoring.coreos.com"},
 			"spec": {"group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"plural": %[1]q, "kind": %q},
 				"versions": [{"name": "v1", "served": true, "storage": true,
@@ -67,7 +67,7 @@ func TestMonitoring(t *testing.T) {
 	expect("DGate's own label namespace", `dgate_requests_total{namespace="default", route="hello"}`)
 
 	var config struct{ Data map[string]string }
-	k.must("GET", core+"/configmaps/dgate-dashboard", "", &config)
+	k.mustCall("GET", core+"/configmaps/dgate-dashboard", "", &config)
 	queries := dashboardQueries(t, config.Data["dgate.json"])
 	for _, expr := range queries {
 		expect("a query of the dashboard", expr)
@@ -127,7 +127,7 @@ func TestMonitoring(t *testing.T) {
 func (k *kubernetes) startPrometheus() {
 	t := k.t
 	var rules struct{ Spec json.RawMessage }
-	k.must("GET", operatorAPI+"/prometheusrules/dgate", "", &rules)
+	k.mustCall("GET", operatorAPI+"/prometheusrules/dgate", "", &rules)
 	var monitor struct {
 		Spec struct {
 			Selector  struct{ MatchLabels map[string]string }
@@ -139,7 +139,7 @@ func (k *kubernetes) startPrometheus() {
 		}
 	}
 
-	k.must("GET", operatorAPI+"/servicemonitors/dgate", "", &monitor)
+	k.mustCall("GET", operatorAPI+"/servicemonitors/dgate", "", &monitor)
 	var selector []string
 	for name, value := range monitor.Spec.Selector.MatchLabels {
 		selector = append(selector, name+"="+value)

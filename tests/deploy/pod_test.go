@@ -141,7 +141,7 @@ func (s containerSpec) prober(p pod, probe *probe) func() (passed, failed bool) 
 			return probe == nil, false
 		}
 		due = time.Now().Add(time.Duration(probe.PeriodSeconds) * time.Second)
-		if s.try(p, probe) == nil {
+		if s.runProbe(p, probe) == nil {
 			failures = 0
 			return true, false
 		}
@@ -150,7 +150,7 @@ func (s containerSpec) prober(p pod, probe *probe) func() (passed, failed bool) 
 	}
 }
 
-func (s containerSpec) try(p pod, probe *probe) error {
+func (s containerSpec) runProbe(p pod, probe *probe) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(probe.TimeoutSeconds)*time.Second)
 	defer cancel()
 	port := cmp.Or(probe.HTTPGet.Port, probe.TCPSocket.Port)

@@ -14,7 +14,7 @@ func TestChartStopsBadRollout(t *testing.T) {
 		return
 	}
 	k := newKubernetes(t)
-	id, g := k.seeded()
+	id, g := k.deploySeeded()
 
 	for _, value := range []string{"existingSecret=wrong", "caddyfile.dgate=encryption_key another-passphrase"} {
 		t.Logf("%s replaces one pod, and the previous values bring it back", value)
@@ -24,7 +24,7 @@ func TestChartStopsBadRollout(t *testing.T) {
 			g.cli("route", "set", "hello", "tags="+value[:5])
 			k.deploy(rightKey)
 		})
-		k.awaitSame(id, 3)
+		k.awaitSameCluster(id, 3)
 	}
 
 	t.Log("no rollout begins while a pod with a lower number is down")
@@ -37,14 +37,14 @@ func TestChartStopsBadRollout(t *testing.T) {
 
 	t.Log("a rollout needs no minReadySeconds, which some versions of Kubernetes ignore")
 	g.underLoad(func() {
-		k.must(
+		k.mustCall(
 			"PATCH", apps+"/statefulsets/dgate",
 			`{"spec": {"minReadySeconds": 0, "template": {"metadata": {"labels": {"stage": "next"}}}}}`, nil,
 		)
 		k.awaitRollout()
 	})
 
-	k.awaitSame(id, 3)
+	k.awaitSameCluster(id, 3)
 }
 
 // Early releases of Kubernetes 1.35 enable this gate, with which the controller replaces no pod while one is not ready.
@@ -53,7 +53,7 @@ func TestChartWithMaxUnavailable(t *testing.T) {
 		return
 	}
 	k := newKubernetes(t, "MaxUnavailableStatefulSet=true")
-	id, g := k.seeded()
+	id, g := k.deploySeeded()
 
 	g.underLoad(func() {
 		k.stalledRollout("existingSecret=wrong")
@@ -62,18 +62,18 @@ func TestChartWithMaxUnavailable(t *testing.T) {
 		k.awaitRollout()
 	})
 
-	k.awaitSame(id, 3)
+	k.awaitSameCluster(id, 3)
 }
 
-// seeded installs three pods with the route of [gateway.seed], and creates the Secret "wrong".
-func (k *kubernetes) seeded() (id string, g gateway) {
+// deploySeeded installs three pods with the route of [gateway.seed], and creates the Secret "wrong".
+func (k *kubernetes) deploySeeded() (id string, g gateway) {
 	k.t.Helper()
-	k.must("POST", core+"/secrets", `{"metadata": {"name": "wrong"},
+	k.mustCall("POST", core+"/secrets", `{"metadata": {"name": "wrong"},
 		"stringData": {"cluster-secret": "the secret of another cluster", "admin-token": "the-token-of-another-cluster"}}`, nil)
 	k.deploy(rightKey)
 	id, g = awaitCluster(k.t, k.container, podNames(3)...), k.gateway("dgate")
 	g.seed()
-	k.awaitSame(id, 3)
+	k.awaitSameCluster(id, 3)
 	return id, g
 }
 

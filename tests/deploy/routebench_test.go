@@ -58,7 +58,7 @@ func TestKubernetesBenchmark(t *testing.T) {
 	ours := dgate.measure(routes)
 	_, err = run("helm", "uninstall", "dgate")
 	check(t, err)
-	k.awaitNone("pods?labelSelector=app.kubernetes.io/instance=dgate")
+	k.awaitEmptyList("pods?labelSelector=app.kubernetes.io/instance=dgate")
 	eventually(t, "the deletion of the routes", func() error { return k.call("DELETE", httpRoutes, "", nil) })
 
 	// Traefik watches kinds that the chart does not install.
@@ -108,10 +108,10 @@ func (k *kubernetes) traefik(routes int) contender {
 	c.await(0)
 	first.Kill()
 	var model struct{ Status json.RawMessage }
-	k.must("GET", httpRoutes+c.route(0), "", &model)
+	k.mustCall("GET", httpRoutes+c.route(0), "", &model)
 	for i := 1; i < routes; i++ {
 		c.add(i)
-		k.must("PATCH", httpRoutes+c.route(i)+"/status", `{"status": `+string(model.Status)+`}`, nil)
+		k.mustCall("PATCH", httpRoutes+c.route(i)+"/status", `{"status": `+string(model.Status)+`}`, nil)
 	}
 	k.t.Cleanup(start().Kill)
 	return c

@@ -101,8 +101,8 @@ func (s site) putRoute(name, host, rules string) {
 	s.applyRoute(name, "{name: dgate}", host, rules)
 }
 
-// program applies a route for <name>.test, and waits until it is Programmed.
-func (s site) program(name, rules string) {
+// programRoute applies a route for <name>.test, and waits until it is Programmed.
+func (s site) programRoute(name, rules string) {
 	s.t.Helper()
 	s.putRoute(name, name+".test", rules)
 	s.awaitCondition(namespace, name, "Programmed", "True")
@@ -111,7 +111,7 @@ func (s site) program(name, rules string) {
 func (s site) wantChangesWork(route string) {
 	s.t.Helper()
 	nodes := s.nodes()
-	s.program(route, ruleFor("green"))
+	s.programRoute(route, ruleFor("green"))
 	check(s.t, servedByAll(nodes, route+".test/", "green"))
 }
 

@@ -19,7 +19,8 @@ func (s site) programmed() {
 		for _, r := range routes {
 			name, generation := r.Metadata.Name, r.Metadata.Generation
 			key := fmt.Sprint(name, "/", generation)
-			if _, done := results.Load(key); !done && strings.HasPrefix(name, "new-") && r.has("Programmed", "True") {
+			_, done := results.Load(key)
+			if !done && strings.HasPrefix(name, "new-") && r.hasCondition("Programmed", "True") {
 				results.Store(key, servedByAll(nodes, name+".test/", backends[generation-1]))
 			}
 		}
@@ -66,7 +67,7 @@ func (s site) laggingNode() {
 	// 80 polls outlast the time that the controller waits for a node.
 	consistently(s.t, 80, func() error {
 		wantError(s.t, servedBy(lagging, "lag.test/", ""), "status 404")
-		if s.status(httpRoutes+"lag").has("Programmed", "True") {
+		if s.status(httpRoutes+"lag").hasCondition("Programmed", "True") {
 			return fmt.Errorf("the route is Programmed, although %s does not serve it", follower)
 		}
 		return s.allReady()
@@ -99,7 +100,8 @@ func (s site) invalidObject() {
 	for _, node := range nodes {
 		wantError(s.t, servedBy(node, "shop.test/private/page", ""), "status 500")
 	}
-	if shop := s.status(httpRoutes + "shop"); !shop.has("Accepted", "True") || !shop.has("Programmed", "True") {
+	shop := s.status(httpRoutes + "shop")
+	if !shop.hasCondition("Accepted", "True") || !shop.hasCondition("Programmed", "True") {
 		s.t.Errorf("the wider route has the status %+v", shop.Status)
 	}
 
@@ -115,7 +117,7 @@ func (s site) foreignStatus() {
 	}
 
 	s.applyRoute("shared", "{name: other}", "shared.test", ruleFor("blue"))
-	s.must("PATCH", path+"/status", `{"status": {"parents": [{
+	s.mustCall("PATCH", path+"/status", `{"status": {"parents": [{
 		"parentRef": {"name": "other"}, "controllerName": "example.test/other",
 		"conditions": [{"type": "Accepted", "status": "True", "reason": "Accepted", "message": "by another",
 			"observedGeneration": 1, "lastTransitionTime": "2026-01-01T00:00:00Z"}]}]}}`, nil)
@@ -160,7 +162,7 @@ func (s site) ingress() {
 	s.awaitServed("ingress.test/private", "green")
 	eventually(s.t, "the address of the Ingress", func() error {
 		var ingress struct{ Status balancerStatus }
-		s.must("GET", ingresses+"plain", "", &ingress)
+		s.mustCall("GET", ingresses+"plain", "", &ingress)
 		if ingress.Status.address() != s.address {
 			return fmt.Errorf("got %+v, want %s", ingress.Status, s.address)
 		}
@@ -170,7 +172,7 @@ func (s site) ingress() {
 	put("annotated", "/private", foreign+": basic")
 	eventually(s.t, "an event that names the annotation", func() error {
 		var events struct{ Items []struct{ Message string } }
-		s.must("GET", core+"/events?fieldSelector=type=Warning,reason=Rejected,"+
+		s.mustCall("GET", core+"/events?fieldSelector=type=Warning,reason=Rejected,"+
 			"involvedObject.kind=Ingress,involvedObject.name=annotated", "", &events)
 		if !strings.Contains(fmt.Sprint(events), foreign) {
 			return fmt.Errorf("got %v", events.Items)
@@ -200,7 +202,7 @@ func (s site) gatewayDeletion() {
 		servedBy(s.address, "shop.test/", "blue")))
 
 	s.kubectl("delete", "gateway", "another")
-	s.awaitNone("services?labelSelector=gateway.networking.k8s.io/gateway-name=another")
+	s.awaitEmptyList("services?labelSelector=gateway.networking.k8s.io/gateway-name=another")
 	eventually(s.t, "its port to respond 404", func() error {
 		if got := fmt.Sprint(servedBy(node, "shop.test/", "")); !strings.Contains(got, "status 404") {
 			return errors.New(got)

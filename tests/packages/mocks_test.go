@@ -55,8 +55,8 @@ func newMocks(t *testing.T) *mocks {
 		})
 	}
 
-	mux.HandleFunc("/supabase/realtime/v1/websocket", upgraded(phoenix))
-	mux.HandleFunc("/neon/postgres", upgraded(postgres))
+	mux.HandleFunc("/supabase/realtime/v1/websocket", webSocketHandler(phoenix))
+	mux.HandleFunc("/neon/postgres", webSocketHandler(postgres))
 	mux.HandleFunc("/received/{service}", func(w http.ResponseWriter, r *http.Request) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -97,8 +97,8 @@ func (m *mocks) record(r *http.Request) (err error) {
 	return err
 }
 
-// upgraded serves a WebSocket by calling step until it fails.
-func upgraded(step func(context.Context, *websocket.Conn) error) http.HandlerFunc {
+// webSocketHandler serves a WebSocket by calling step until it fails.
+func webSocketHandler(step func(context.Context, *websocket.Conn) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ws, err := websocket.Accept(w, r, nil)
 		if err != nil {

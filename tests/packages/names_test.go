@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// TestNames has functions and classes of packages keep their names, though others have the same.
-func TestNames(t *testing.T) {
+// Functions and classes of packages keep their names, though others have the same.
+func TestBundledFunctionsKeepTheirNames(t *testing.T) {
 	dir := t.TempDir()
 	for name, code := range map[string]string{
 		"node_modules/module/package.json": `{"name": "module", "type": "module", "sideEffects": false}`,

@@ -20,7 +20,7 @@ import (
 func TestVerifiers(t *testing.T) {
 	names := mark.Sample(t, []string{"tokens"}, []string{"crypto", "tokens", "webhooks", "schemas"})
 	engine := newEngine(t)
-	input := inNode(t, `import { input } from "./verifiers/input.mjs"; console.log(JSON.stringify(input))`)
+	input := runInNode(t, `import { input } from "./verifiers/input.mjs"; console.log(JSON.stringify(input))`)
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			code := fmt.Sprintf(`import { checks } from "./verifiers/%s.mjs";
@@ -34,7 +34,8 @@ func TestVerifiers(t *testing.T) {
 				}`, name, input)
 
 			var want [2]map[string]any
-			if err := json.Unmarshal(inNode(t, code+"console.log(JSON.stringify(await test()))"), &want); err != nil {
+			printed := runInNode(t, code+"console.log(JSON.stringify(await test()))")
+			if err := json.Unmarshal(printed, &want); err != nil {
 				t.Fatal(err)
 			}
 			bundle, _, err := npm.File{
@@ -66,8 +67,8 @@ func TestVerifiers(t *testing.T) {
 	}
 }
 
-// inNode returns the output of an ES module.
-func inNode(t *testing.T, code string) []byte {
+// runInNode returns the output of an ES module.
+func runInNode(t *testing.T, code string) []byte {
 	t.Helper()
 	node := exec.CommandContext(t.Context(), "node", "--input-type=module")
 	node.Stdin, node.Stderr = strings.NewReader(code), t.Output()

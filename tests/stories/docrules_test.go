@@ -146,7 +146,7 @@ func checkStrictly(t *testing.T, c *harness.Caddy, dir string) {
 		return c.Command(t.Context(), cmp.Or(c.Program, "caddy"), args...).CombinedOutput()
 	}
 
-	steps := console(read(t, filepath.Join(dir, "README.md")))
+	steps := consoleSteps(read(t, filepath.Join(dir, "README.md")))
 	top, _ := fs.Glob(os.DirFS(dir), "*.yaml")
 	nested, _ := fs.Glob(os.DirFS(dir), "*/*.yaml")
 	isProject := regexp.MustCompile(`(?m)^(project|edition|routes):`)

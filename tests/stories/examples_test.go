@@ -29,10 +29,10 @@ func TestExamples(t *testing.T) {
 	for _, readme := range readmes {
 		t.Run(filepath.Base(filepath.Dir(readme)), func(t *testing.T) {
 			t.Parallel()
-			if missing(readme, "node_modules") && !missing(readme, "package.json") {
+			if lacksSibling(readme, "node_modules") && !lacksSibling(readme, "package.json") {
 				t.Skip("its packages are not installed: run `npm ci` in " + filepath.Dir(readme))
 			}
-			if !missing(readme, "go.mod") {
+			if !lacksSibling(readme, "go.mod") {
 				t.Skip("it needs its own build: see TestGoPolicyExample")
 			}
 
@@ -46,8 +46,8 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// missing tells whether there is no such file beside another.
-func missing(beside, name string) bool {
+// lacksSibling tells whether there is no such file beside another.
+func lacksSibling(beside, name string) bool {
 	_, err := os.Stat(filepath.Join(filepath.Dir(beside), name))
 	return err != nil
 }
@@ -70,13 +70,13 @@ func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 	}
 
 	checkStrictly(t, c, place)
-	if missing(c.Caddyfile, "run.sh") && !missing(c.Caddyfile, "Caddyfile") { // run.sh starts what it needs
+	if lacksSibling(c.Caddyfile, "run.sh") && !lacksSibling(c.Caddyfile, "Caddyfile") { // run.sh starts what it needs
 		if err := c.Start(); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	for _, step := range console(read(t, filepath.Join(place, "README.md"))) {
+	for _, step := range consoleSteps(read(t, filepath.Join(place, "README.md"))) {
 		if strings.Contains(step.command, "caddy run") {
 			if strings.Contains(step.command, "--config") { // without, this has been done
 				runBeside(t, c, step.command)
@@ -187,8 +187,8 @@ func trimLines(text string) string {
 	return strings.TrimRight(strings.Join(lines, "\n"), "\n")
 }
 
-// console lists the steps in the console blocks of a text.
-func console(text string) []step {
+// consoleSteps lists the steps in the console blocks of a text.
+func consoleSteps(text string) []step {
 	var steps []step
 	inside := false
 	for line := range strings.Lines(text) {

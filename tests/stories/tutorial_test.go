@@ -50,7 +50,7 @@ func TestTutorial(t *testing.T) {
 		case b.language == "text":
 			r.awaitDevOutput(b.text)
 		case b.language == "console":
-			for _, s := range console("```console\n" + b.text) {
+			for _, s := range consoleSteps("```console\n" + b.text) {
 				if err := r.runStep(s); err != nil {
 					t.Fatalf("%s: %v", s.command, err)
 				}

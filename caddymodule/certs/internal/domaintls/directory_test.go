@@ -18,17 +18,17 @@ type keys struct{ locked error }
 
 func (k *keys) Open(_ resource.Key, _, sealed string) (string, error) { return sealed, k.locked }
 
-// stored is a domain as the store has it.
-func stored(name, tls string, priority int, patterns ...string) *resource.Domain {
+// newDomain returns a domain as the store has it.
+func newDomain(name, tls string, priority int, patterns ...string) *resource.Domain {
 	return &resource.Domain{Name: name, Namespace: "n-" + name, TLS: tls, Priority: priority, Patterns: patterns}
 }
 
-func with(d *resource.Domain, cert, key string) *resource.Domain {
+func withCert(d *resource.Domain, cert, key string) *resource.Domain {
 	d.Cert, d.PrivateKey = cert, key
 	return d
 }
 
-func directory(tb testing.TB, domains ...*resource.Domain) *domaintls.Directory {
+func newDirectory(tb testing.TB, domains ...*resource.Domain) *domaintls.Directory {
 	tb.Helper()
 	d := domaintls.New(&keys{})
 	d.Update(slices.Values(domains))
@@ -38,17 +38,17 @@ func directory(tb testing.TB, domains ...*resource.Domain) *domaintls.Directory 
 func TestAllow(t *testing.T) {
 	t.Parallel()
 	cert, key := resourcetest.Certificate(t, "own.com", "*.wild.com")
-	d := directory(t,
-		stored(
+	d := newDirectory(t,
+		newDomain(
 			"auto", "auto", 0, "Auto.com", "*.auto.com", "api.*", "*mid*", "/^re[0-9]\\.com$/", "192.0.2.1",
 			"[2001:DB8::1]",
 		),
-		stored("each", "each", 0, "*.each.com", "*tail.com", "pre.*", "*inner*", "/^rx[0-9]\\.com$/"),
-		stored("all", "each", 0, "*"),
-		stored("off", "off", 9, "off.com", "*.off.com", "no.each.com", "both.com", "*.sub.each.com"),
-		stored("both", "auto", 0, "both.com", "deep.auto.each.com"),
-		stored("under", "auto", 0, "*.auto.each.com"),
-		with(stored("own", "each", 0, "own.com", "*.wild.com"), cert, key),
+		newDomain("each", "each", 0, "*.each.com", "*tail.com", "pre.*", "*inner*", "/^rx[0-9]\\.com$/"),
+		newDomain("all", "each", 0, "*"),
+		newDomain("off", "off", 9, "off.com", "*.off.com", "no.each.com", "both.com", "*.sub.each.com"),
+		newDomain("both", "auto", 0, "both.com", "deep.auto.each.com"),
+		newDomain("under", "auto", 0, "*.auto.each.com"),
+		withCert(newDomain("own", "each", 0, "own.com", "*.wild.com"), cert, key),
 	)
 
 	tests := map[string]struct {
@@ -102,19 +102,19 @@ func TestOwnCertificates(t *testing.T) {
 	foreign, foreignKey := resourcetest.Certificate(t, "a.com", "z.b.com", "taken.com")
 
 	domains := []*resource.Domain{
-		with(stored("exact", "auto", 0, "a.com", "x.b.com"), exact, exactKey),
-		with(stored("wild", "auto", 0, "*.b.com", "127.0.0.1"), wild, wildKey),
-		with(stored("old", "auto", 9, "a.com"), old, oldKey),
-		with(stored("older", "auto", 9, "w.b.com"), older, oldKey),
-		with(stored("broad", "auto", 9, "y.b.com"), broad, broadKey),
+		withCert(newDomain("exact", "auto", 0, "a.com", "x.b.com"), exact, exactKey),
+		withCert(newDomain("wild", "auto", 0, "*.b.com", "127.0.0.1"), wild, wildKey),
+		withCert(newDomain("old", "auto", 9, "a.com"), old, oldKey),
+		withCert(newDomain("older", "auto", 9, "w.b.com"), older, oldKey),
+		withCert(newDomain("broad", "auto", 9, "y.b.com"), broad, broadKey),
 	}
 
 	for _, domain := range domains {
 		domain.Namespace = "n"
 	}
-	d := directory(t, append(domains,
-		with(stored("foreign", "auto", -1, "a.com", "z.b.com", "taken.com"), foreign, foreignKey),
-		stored("taker", "auto", 0, "/^taken/"),
+	d := newDirectory(t, append(domains,
+		withCert(newDomain("foreign", "auto", -1, "a.com", "z.b.com", "taken.com"), foreign, foreignKey),
+		newDomain("taker", "auto", 0, "/^taken/"),
 	)...)
 
 	tests := map[string]string{
@@ -153,7 +153,7 @@ func TestLockedKeys(t *testing.T) {
 
 	d.Update(
 		slices.Values([]*resource.Domain{
-			with(stored("a", "auto", 0, "a.com"), cert, key), stored("b", "auto", 0, "b.com"),
+			withCert(newDomain("a", "auto", 0, "a.com"), cert, key), newDomain("b", "auto", 0, "b.com"),
 		}),
 	)
 	if d.Certificate("a.com") != nil {
@@ -190,8 +190,11 @@ func TestLockedKeys(t *testing.T) {
 func TestMisdirected(t *testing.T) {
 	t.Parallel()
 	cert, key := resourcetest.Certificate(t, "own.com")
-	all := []*resource.Domain{stored("a", "auto", 0, "a.com"), with(stored("own", "off", 0, "own.com"), cert, key)}
-	d := directory(t, all...)
+	all := []*resource.Domain{
+		newDomain("a", "auto", 0, "a.com"),
+		withCert(newDomain("own", "off", 0, "own.com"), cert, key),
+	}
+	d := newDirectory(t, all...)
 
 	check := func(when string, host string, want bool) {
 		t.Helper()
@@ -219,11 +222,11 @@ func TestMisdirectedWildcards(t *testing.T) {
 	t.Parallel()
 	cert, key := resourcetest.Certificate(t, "*.own.com", "*.one.com")
 	all := []*resource.Domain{
-		with(stored("own", "off", 0, "*.own.com", "x.one.com", "*.two.com"), cert, key),
-		stored("each", "each", 0, "*.each.com", "a.each.org"), stored("kept", "auto", 0, "kept.each.com"),
+		withCert(newDomain("own", "off", 0, "*.own.com", "x.one.com", "*.two.com"), cert, key),
+		newDomain("each", "each", 0, "*.each.com", "a.each.org"), newDomain("kept", "auto", 0, "kept.each.com"),
 	}
 
-	d := directory(t, all...)
+	d := newDirectory(t, all...)
 	for i := range 200_000 {
 		d.Granted(fmt.Sprintf("n%d.own.com", i))
 	}
@@ -244,11 +247,11 @@ func TestMisdirectedWildcards(t *testing.T) {
 	}
 }
 
-func many(tb testing.TB, n int) []*resource.Domain {
+func manyDomains(tb testing.TB, n int) []*resource.Domain {
 	tb.Helper()
 	domains := make([]*resource.Domain, n)
 	for i := range domains {
-		domains[i] = stored(
+		domains[i] = newDomain(
 			fmt.Sprintf("d%d", i), "each", 0, fmt.Sprintf("www%d.example.com", i),
 			fmt.Sprintf("*.tenant%d.example.com", i),
 		)
@@ -258,7 +261,7 @@ func many(tb testing.TB, n int) []*resource.Domain {
 
 func BenchmarkAllow(b *testing.B) {
 	for _, n := range []int{10, 10_000} {
-		d := directory(b, many(b, n)...)
+		d := newDirectory(b, manyDomains(b, n)...)
 		for what, name := range map[string]string{
 			"exact":    "www7.example.com",
 			"wildcard": "shop.tenant7.example.com",
@@ -274,24 +277,24 @@ func BenchmarkAllow(b *testing.B) {
 	}
 }
 
-// owned are domains with a certificate each, all of one key: making keys is slow.
-func owned(tb testing.TB, n int) []*resource.Domain {
+// manyDomainsWithCerts returns domains with a certificate each, all of one key: making keys is slow.
+func manyDomainsWithCerts(tb testing.TB, n int) []*resource.Domain {
 	tb.Helper()
-	domains := many(tb, n)
+	domains := manyDomains(tb, n)
 	_, key := resourcetest.Certificate(tb)
 	for _, d := range domains {
-		with(d, resourcetest.Renew(tb, key, d.Patterns...), key)
+		withCert(d, resourcetest.Renew(tb, key, d.Patterns...), key)
 	}
 	return domains
 }
 
 func BenchmarkCertificate(b *testing.B) {
 	for _, n := range []int{10, 1000} {
-		domains := owned(b, n)
+		domains := manyDomainsWithCerts(b, n)
 		var before, after runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&before)
-		d := directory(b, domains...)
+		d := newDirectory(b, domains...)
 		runtime.GC()
 		runtime.ReadMemStats(&after)
 
@@ -311,8 +314,8 @@ func BenchmarkCertificate(b *testing.B) {
 
 // One domain more is known at once, without the others being parsed again.
 func BenchmarkUpdate(b *testing.B) {
-	domains := owned(b, 1000)
-	d := directory(b, domains...)
+	domains := manyDomainsWithCerts(b, 1000)
+	d := newDirectory(b, domains...)
 	b.ReportAllocs()
 	for b.Loop() {
 		d.Update(slices.Values(domains))

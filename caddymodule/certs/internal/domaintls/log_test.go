@@ -57,7 +57,7 @@ func TestLogRetries(t *testing.T) {
 }
 
 // A failure ends when another certificate is there, and not when it is that from before.
-func TestLogSettles(t *testing.T) {
+func TestNewCertificateEndsFailure(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	before, after := &x509.Certificate{NotAfter: now}, &x509.Certificate{NotAfter: now.Add(time.Hour)}
@@ -84,7 +84,7 @@ func TestLogSettles(t *testing.T) {
 
 // What other nodes have noted counts if it is later, and what no issuer has said is forgotten with the
 // configuration.
-func TestLogLearnsAndReconsiders(t *testing.T) {
+func TestLogMergesLaterFailuresAndEndsLocalOnes(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	l := domaintls.NewLog()
