@@ -301,7 +301,10 @@ func notAStep(at string, data json.RawMessage) []error {
 		return errorListAt(at, `must be an object that names a policy, such as {"cors": {}}`)
 	}
 	return errorListAt(
-		at, `must be an object that names a policy: write "- %s: {}" in YAML, or {%[1]q: {}} in JSON`, name,
+		at,
+		`must be an object that names a policy: write "- %s: {}" in YAML, or {%[1]q: {}} in JSON; `+
+			`for a module, write "- module: %[1]s"`,
+		name,
 	)
 }
 
