@@ -52,7 +52,7 @@ func TestWrongFilesGetOneHint(t *testing.T) {
 		{"edition: 2026\n" + route, "must be 2027; for the older defaults, remove this line"},
 		{"edition: 2028\n" + route, "must be 2027; a later one needs a newer DGate"},
 		{"edition: latest\n" + route, "must be 2027"},
-		{route + "use: [key-auth]", `write "- key-auth: {}" in YAML, or {"key-auth": {}} in JSON`},
+		{route + "use: [jwt]", `"- jwt: {}" in YAML, or {"jwt": {}} in JSON; for a module, write "- module: jwt"`},
 		{route + "use: [7]", `such as {"cors": {}}`},
 		{route + "service: {name: s}", onlyTheName},
 		{route + "service:\n    name: s", onlyTheName},
