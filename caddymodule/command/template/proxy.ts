@@ -21,8 +21,7 @@ export const errorHandler: DGate.ErrorHandler = (ctx, error) => {
   const status = error.status ?? 500;
   const chosen = ctx.service();
   if (status === 502 && chosen) {
-    // A hint for development. Remove it before production, where clients should not learn your addresses.
-    return Response.json({ message: `start the service ${chosen.name} at ${chosen.urls[0]}` }, { status });
+    return Response.json({ message: `start the service ${chosen.name}, at its URL in resources.yaml` }, { status });
   }
   return Response.json({ message: "try again later" }, { status });
 };
