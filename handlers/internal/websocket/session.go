@@ -84,8 +84,7 @@ func newSession(p *webSocket, w http.ResponseWriter, r *http.Request) (*session,
 // canceled passes the cancellation of the request on. A client that has lost its access gets a close frame first.
 func (s *session) canceled(w http.ResponseWriter, cause error) {
 	// Guards cancel the request when a key is revoked or a token expires. The server does when a client resets its
-	// stream,
-	// but it does not watch a hijacked connection.
+	// stream, but it does not watch a hijacked connection.
 	clientLeft := s.request.ProtoMajor > 1 && request.IsCanceledOutsideSteps(w)
 	lostAccess := errors.Is(cause, context.Canceled) && !clientLeft
 

@@ -59,6 +59,11 @@ func (c *Conn) End() Close {
 	defer c.writeMu.Unlock()
 	c.writeEnded = true
 
+	// BeginClose runs on other goroutines, and must not write once the request has ended.
+	c.sendMu.Lock()
+	defer c.sendMu.Unlock()
+	c.sentClose = true
+
 	for _, d := range []*decoder{&c.fromClient, &c.fromUpstream} {
 		d.takeMessage()
 		d.releaseBudget()

@@ -36,7 +36,7 @@ type Conn struct {
 	sendMu               sync.Mutex // held while writing to the client, which both directions do
 	midFrame, midMessage bool       // where the last write has ended
 	delayedReplies       []byte
-	sentClose            bool
+	sentClose            bool // also set by End: nothing more is written
 }
 
 // New returns a filter for a client. early has the bytes that were read together with the handshake. Closing client

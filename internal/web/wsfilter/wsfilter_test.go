@@ -132,6 +132,16 @@ func TestBadFramesGetTheirCloseCode(t *testing.T) {
 	}
 }
 
+func TestNothingIsWrittenAfterEnd(t *testing.T) {
+	filter, toClient := newFilter(bytes.NewReader(nil), &recorder{})
+	filter.End()
+
+	filter.BeginClose(Close{Code: ws.StatusPolicyViolation})
+	if toClient.Len() > 0 {
+		t.Errorf("BeginClose after End wrote % x to the client, want nothing", toClient.Bytes())
+	}
+}
+
 func TestForwardedMessagesReturnTheirBudget(t *testing.T) {
 	large := clientFrame(ws.OpBinary, true, strings.Repeat("a", 2*freeBytes))
 	filter, _ := newFilter(bytes.NewReader(bytes.Repeat(large, 3)), new(recorder))
