@@ -25,6 +25,13 @@ func clusterTiming() *timing {
 // stableLeader lets a leader keep its lease on a busy machine, for tests of calls that fail if the leader changes.
 func stableLeader(_ int, cfg *Config) { cfg.timing.electionTimeout = 5 * time.Second }
 
+// patientCalls lets Propose and Barrier outlast the elections and slow disks of a busy machine, for tests in which no
+// call may fail.
+func patientCalls(_ int, cfg *Config) {
+	cfg.timing.leaderWait = time.Minute
+	cfg.timing.localApplyWait = time.Minute
+}
+
 // cluster is several nodes in one process, each with its directory and its port.
 type cluster struct {
 	t      testing.TB

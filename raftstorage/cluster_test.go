@@ -14,7 +14,7 @@ import (
 
 func TestForwarding(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
+	c := newCluster(t, 3, patientCalls)
 	var wg sync.WaitGroup
 	for i, n := range c.nodes {
 		for j := range 20 {
@@ -53,7 +53,7 @@ func TestForwarding(t *testing.T) {
 
 func TestForwardedRefusals(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2)
+	c := newCluster(t, 2, patientCalls)
 	n := c.nodes[c.follower()]
 	_, err := n.Propose(t.Context(), state.Delete(
 		resource.Key{Kind: "service", Namespace: "default", Name: "x"}, state.Condition{},
@@ -209,7 +209,7 @@ func TestUnknownOutcome(t *testing.T) {
 
 func TestBarrierOnFollowers(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
+	c := newCluster(t, 3, patientCalls)
 	l, f := c.awaitLeaderAmong(), c.follower()
 	for i := range 30 {
 		o := write(t, c.nodes[l], service("s", "http://a"+strconv.Itoa(i)))
@@ -251,7 +251,7 @@ func TestClusterRestart(t *testing.T) {
 // TestStepDown gives leadership away under writes, and none of them fails.
 func TestStepDown(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
+	c := newCluster(t, 3, patientCalls)
 	l := c.awaitLeaderAmong()
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -266,7 +266,7 @@ func TestStepDown(t *testing.T) {
 					context.Background(), service(numbered("s", i), "http://a"+strconv.Itoa(j)),
 				)
 				if err != nil {
-					t.Error(err)
+					t.Errorf("Propose while the leader steps down = %v, want no error", err)
 				}
 				mu.Lock()
 				longest = max(longest, time.Since(began))

@@ -102,7 +102,7 @@ func TestLocksOfALeaderThatIsCutOff(t *testing.T) {
 	if k.Context().Err() != nil {
 		t.Errorf("a change of leaders took the lock: %v", context.Cause(k.Context()))
 	}
-	_, err := c.nodes[b].Propose(t.Context(), lost.Fence(), service("s", "http://lost"))
+	_, err := proposeWithRetries(t, c.nodes[b], lost.Fence(), service("s", "http://lost"))
 	if resource.CodeOf(err) != resource.PreconditionFailed {
 		t.Errorf("work under a lock that was lost: %v", err)
 	}

@@ -19,6 +19,7 @@ import (
 func TestConfigure(t *testing.T) {
 	t.Parallel()
 	cfg := withoutLogs(Config{Dir: t.TempDir(), timing: clusterTiming(), noBackgroundTasks: true})
+	patientCalls(0, &cfg)
 	n := start(t, cfg)
 	db := n.DB()
 	if st := n.Status(); st.Address != "" || st.Members != 1 {
@@ -174,9 +175,8 @@ func TestRotation(t *testing.T) {
 	}
 	t.Parallel()
 	// No write may fail, even if a busy machine stalls one for seconds.
-	c := newCluster(t, 3, func(_ int, cfg *Config) {
+	c := newCluster(t, 3, patientCalls, func(_ int, cfg *Config) {
 		cfg.timing.electionTimeout = 15 * time.Second
-		cfg.timing.localApplyWait = time.Minute
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup

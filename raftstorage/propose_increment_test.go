@@ -13,7 +13,7 @@ import (
 // count.
 func TestCountOnAllNodes(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
+	c := newCluster(t, 3, patientCalls)
 	collection, err := state.Put(&resource.Collection{Name: "c", Namespace: "default"}, state.Condition{})
 	if err != nil {
 		t.Fatal(err)

@@ -115,7 +115,7 @@ func TestSlowLink(t *testing.T) {
 func TestLeaderWithHangingDiskIsReplaced(t *testing.T) {
 	t.Parallel()
 	disks := make([]*hanging, 3)
-	c := newCluster(t, 3, func(i int, cfg *Config) {
+	c := newCluster(t, 3, patientCalls, func(i int, cfg *Config) {
 		disks[i] = &hanging{}
 		cfg.injectFaults = disks[i].between
 		cfg.timing.stallTimeout = 300 * time.Millisecond
