@@ -123,7 +123,7 @@ func call(t *testing.T, e *Engine, lim Limits, sources ...Source) result {
 
 // unhurried are limits for tests that are not about time, under the race
 // detector on a busy machine.
-var unhurried = Limits{CPU: 20 * time.Second}
+var unhurried = Limits{CPU: 20 * time.Second, Timeout: 5 * time.Minute}
 
 // evalAll runs bodies of requestHandler, each with what it returns.
 func evalAll(t *testing.T, tests map[string][2]string) {
