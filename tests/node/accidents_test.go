@@ -92,7 +92,13 @@ func TestMetricOfUnsavedUsage(t *testing.T) {
 func TestBackupWithoutDataDirectory(t *testing.T) {
 	t.Parallel()
 	g, dir := startWithQuota(t)
-	if err := os.RemoveAll(dir); err != nil {
+
+	// RemoveAll fails if the node creates a file meanwhile, so take the directory away first.
+	removed := dir + ".removed"
+	if err := os.Rename(dir, removed); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.RemoveAll(removed); err != nil {
 		t.Fatal(err)
 	}
 
