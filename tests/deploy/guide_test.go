@@ -32,8 +32,6 @@ func TestKubernetesGuide(t *testing.T) {
 	check(t, err)
 	page := strings.ReplaceAll(readFile(t, repository+"docs/kubernetes.md"),
 		`"$CHART"`, local+" --timeout="+patience.String()+" "+flag)
-	// The kubelet stands in for the image that the sh block builds, and .ci/programs has copied the CRDs.
-	page = regexp.MustCompile("(?ms)^```sh\n.*?^```").ReplaceAllString(page, "")
 	installation, rest, _ := strings.Cut(page, "\n## Expose")
 	followGuide(t, installation)
 
@@ -72,6 +70,10 @@ func TestKubernetesGuide(t *testing.T) {
 // until it matches, because the controller is asynchronous. Any other must succeed at once.
 func followGuide(t *testing.T, text string) {
 	t.Helper()
+
+	// The sh blocks build programs, an image and CRDs in a clone. The tests have their own, from .ci and the kubelet.
+	text = regexp.MustCompile("(?ms)^```sh\n.*?^```").ReplaceAllString(text, "")
+
 	dir, files := t.TempDir(), map[string]string{}
 	for _, block := range regexp.MustCompile("(?ms)^```\\w+ ?(\\S*)\n(.*?)^```").FindAllStringSubmatch(text, -1) {
 		if name := block[1]; name != "" {
