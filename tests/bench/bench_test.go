@@ -27,7 +27,7 @@ modules:
   - {name: response, payloadFile: modified.ts}
   - {name: json, payloadFile: json.ts}
   - {name: answer, payloadFile: answer.ts}
-  - {name: busy, payloadFile: busy.ts}
+  - {name: busy, payloadFile: busy.ts, limits: {timeout: 10m}} # a crowd waits long on a busy machine
 routes:
   - {name: none, paths: [/none], methods: [GET, POST], service: up}
   - {name: empty, paths: [/empty], methods: [GET], service: up, use: [module: empty]}
