@@ -364,9 +364,10 @@ var leveledFeatures = []feature{
 		`{"urls": ["h2c://127.0.0.1:1"], "proxy": {"health_checks": {"active": {"grpc": {}}}}}`,
 		`"grpc":{}`,
 	},
+	{1, "/api/v1/namespace/partners", `{}`, `"partners"`},
 	{
 		state.LevelClientCertificates,
-		"/api/v1/domain/strict/partners",
+		"/api/v1/domain/partners/partners",
 		`{"patterns": ["partners.test"], "tls": "off", "clientCA": "` +
 			`-----BEGIN CERTIFICATE-----\n` +
 			`MIIBLjCB4aADAgECAhQQQOcyKB2iVdbfm7IuiF3ucnwbuDAFBgMrZXAwDDEKMAgG\n` +
