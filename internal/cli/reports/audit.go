@@ -123,6 +123,7 @@ func formatGuards(e audit.Endpoint) string {
 // routeNotes returns up to three notes for each route: that it is unguarded but shares a service with a guarded route,
 // that a guard may not take effect (Caveat), and that a crafted path gets past its guards (Bypass).
 func routeNotes(endpoints []audit.Endpoint) (notes []string) {
+	caveats := caveatsByRoute(endpoints)
 	notedSharing := map[string]bool{}
 	notedBypass := map[string]bool{}
 	notedCaveat := map[string]bool{}
@@ -137,7 +138,7 @@ func routeNotes(endpoints []audit.Endpoint) (notes []string) {
 		}
 		if e.Caveat != "" && !notedCaveat[route] {
 			notedCaveat[route] = true
-			notes = append(notes, "route "+route+": "+e.Caveat)
+			notes = append(notes, "route "+route+": "+strings.Join(caveats[route], "; "))
 		}
 		if e.Bypass != nil && !notedBypass[route] {
 			notedBypass[route] = true
@@ -148,6 +149,20 @@ func routeNotes(endpoints []audit.Endpoint) (notes []string) {
 		}
 	}
 	return notes
+}
+
+// caveatsByRoute returns the distinct caveats of each route, whose paths may have different ones.
+func caveatsByRoute(endpoints []audit.Endpoint) map[string][]string {
+	caveats := map[string][]string{}
+	for _, e := range endpoints {
+		route := e.Namespace + "/" + e.Route
+		for caveat := range strings.SplitSeq(e.Caveat, "; ") {
+			if caveat != "" && !slices.Contains(caveats[route], caveat) {
+				caveats[route] = append(caveats[route], caveat)
+			}
+		}
+	}
+	return caveats
 }
 
 // denialNotes returns notes that say, for each namespace, what denyByDefault rejects or would reject.

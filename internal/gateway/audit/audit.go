@@ -54,8 +54,8 @@ type Endpoint struct {
 	Percent *float64 `json:"percent,omitempty"`
 	// Public is the route's field of that name.
 	Public bool `json:"public,omitempty"`
-	// Caveat says why one of the guards may not run although its condition holds, or runs too late, and which
-	// modules can serve refused requests.
+	// Caveat says why one of the guards may not run although its condition holds, or runs too late, which modules
+	// can serve refused requests, and which hosts serve the path without a guard.
 	Caveat string `json:"caveat,omitempty"`
 	// Denial is set if denyByDefault rejects requests whatever their credentials, or would if the namespace had it.
 	Denial *Denial `json:"denial,omitempty"`

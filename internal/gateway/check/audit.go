@@ -108,8 +108,10 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 			slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
 	}
 
+	hostCaveat := c.hostCaveats(n)
 	for _, route := range routes {
 		endpoint := c.auditRoute(n, route, program)
+		routeCaveat := endpoint.Caveat
 
 		if endpoint.Access == audit.Public || endpoint.Access == audit.Unknown {
 			noteSharedService(&endpoint, route.Resource, guardedByService)
@@ -117,6 +119,11 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 
 		for i, path := range route.Resource.Paths {
 			endpoint.Path = path
+			endpoint.Caveat = routeCaveat
+			if caveat := hostCaveat(route, i); caveat != "" {
+				endpoint.Caveat = strings.TrimPrefix(routeCaveat+"; "+caveat, "; ")
+			}
+
 			// Without strictPaths, another spelling of the path may lead to a route without the guard.
 			if !n.Resource.StrictPaths && len(route.Guards) > 0 {
 				endpoint.Bypass = findBypass(n.Router, n.Routes[route.Resource.Name].Route, i, avoidsGuard)

@@ -142,6 +142,7 @@ func (c *checker) exposureWarnings() {
 			c.bypassWarning(draft, near)
 			c.subtreeWarnings(draft, near)
 		}
+		c.unguardedHostWarnings(draft)
 
 		if draft.before == nil { // a new namespace has no settings to loosen
 			continue

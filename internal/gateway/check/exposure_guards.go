@@ -172,8 +172,8 @@ func (e *exposure) isDestination(route *router.Route, g router.Guard) bool {
 	return nothingBehind && accessDeclared && !checksRequests
 }
 
-// editsFixedResponse is isDestination for directives such as respond and redir: both versions of a route end with a
-// caddy step that has nothing behind it to protect.
+// editsFixedResponse is isDestination for redirect, and for directives such as respond and redir: both versions of a
+// route end with such a step, which has nothing behind it to protect.
 func (e *exposure) editsFixedResponse(from, to *router.Route) bool {
 	endsWithFixedResponse := func(route *router.Route) bool {
 		if len(route.Steps) == 0 || route.Resource.HasUpstream() || len(route.Resource.Modules) > 0 {
@@ -183,8 +183,10 @@ func (e *exposure) editsFixedResponse(from, to *router.Route) bool {
 		last := route.Steps[len(route.Steps)-1]
 		traits := e.traitsOf(asRouterGuard(last))
 		// NeverRewritesRequest implies the default directives, of which only basic_auth checks the client.
-		responds := last.Policy == "caddy" && traits.Guard != policyinfo.NoGuard && traits.NeverRewritesRequest
-		checksRequests := last.Guard || last.When != "" || strings.Contains(last.OptionsText(), "basic_auth")
+		directiveResponds := last.Policy == "caddy" && traits.Guard != policyinfo.NoGuard &&
+			traits.NeverRewritesRequest && !strings.Contains(last.OptionsText(), "basic_auth")
+		responds := directiveResponds || last.Policy == "redirect"
+		checksRequests := last.Guard || last.When != ""
 		accessDeclared := route.Resource.Public || route.AlwaysRunsGuard
 		return responds && accessDeclared && !checksRequests
 	}

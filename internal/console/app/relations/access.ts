@@ -67,7 +67,8 @@ function render(paths: Endpoint[]): Child[] {
   const access = levelOf(paths);
   const routeLink = (name: string) => link(["route", namespace, name], name);
   const bypass = paths.find((endpoint) => endpoint.bypass)?.bypass;
-  const caveat = paths.find((endpoint) => endpoint.caveat)?.caveat;
+  const caveats = new Set(paths.flatMap((endpoint) => endpoint.caveat?.split("; ") ?? []));
+  const caveat = [...caveats].join("; ");
 
   const guardNames = guards
     .filter((guard) => !guard.partial && access !== "denied")
