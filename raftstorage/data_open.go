@@ -27,6 +27,9 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if d.clusterPledge, err = form.Open(d.cfg.path(form.File)); err != nil {
 		return err
 	}
+	if err := d.checkRequiredLevel(); err != nil {
+		return err
+	}
 	if d.commitIndex, err = disk.ReadCommitIndex(d.cfg.dir()); err != nil {
 		return err
 	}
@@ -60,7 +63,12 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if err := d.checkConsistency(); err != nil {
 		return err
 	}
-	return d.replayCommitted()
+	if err := d.replayCommitted(); err != nil {
+		return err
+	}
+
+	d.syncRequiredLevel()
+	return nil
 }
 
 // openState opens state.db. If that was unreadable or missing, it records that the state must be rebuilt from the

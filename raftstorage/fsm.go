@@ -41,6 +41,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		)
 	}
 	f.node.store.syncClusterIDFile()
+	f.node.store.syncRequiredLevel()
 
 	// Raft panics unless there is one result for each entry. Entries that were not applied get ErrClosed.
 	results := make([]any, len(logs))
@@ -122,6 +123,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 
 	f.node.store.snapshotStats.recordTaken(header.Index)
 	f.node.store.syncClusterIDFile()
+	f.node.store.syncRequiredLevel()
 
 	// The snapshot is already durable. The commit index is advanced only so that a later loss of the snapshot is
 	// detected.

@@ -426,7 +426,6 @@ func oldRelease(t *testing.T) (program string, level int) {
 // back before the last node. No write is lost, no node halts, and new features are rejected until all nodes
 // are upgraded.
 func TestMixedVersions(t *testing.T) {
-	const current = ""
 	old, level := oldRelease(t)
 	count := rounds(t, 1, 3)
 	c := newCluster(t, 3)
@@ -448,7 +447,7 @@ func TestMixedVersions(t *testing.T) {
 
 	upgradeSome := func(nodes []*node) {
 		for _, n := range nodes {
-			restart(n, current)
+			restart(n, currentProgram)
 			_, err := n.askOK(http.MethodPut, "/api/v1/namespace/"+n.name, `{"use": [{"key-auth": {}}]}`)
 			c.must(err) // released features stay available
 			c.acceptsFeaturesUpTo(level, n)
@@ -471,7 +470,7 @@ func TestMixedVersions(t *testing.T) {
 	// An upgraded node now leads, and must not forget the old node while that is down.
 	c.must(last.Stop())
 	c.rejectsFeaturesAbove(level, c.awaitLeader())
-	last.Program = current
+	last.Program = currentProgram
 	c.must(last.start())
 	c.awaitComplete(3)
 	w.awaitMoreWrites(20)

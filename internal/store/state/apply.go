@@ -262,7 +262,10 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 		}
 	}
 
-	return b.applyCommand(e.Index, &envelope.command, outcome)
+	if err := b.applyCommand(e.Index, &envelope.command, outcome); err != nil || outcome.Err != nil {
+		return err
+	}
+	return b.meta.noteCommandLevel(b.tx, envelope)
 }
 
 // applyCommand applies a decoded command, unless it is a duplicate. A rejection is stored in outcome.Err, and only

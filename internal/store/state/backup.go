@@ -44,8 +44,12 @@ func (db *DB) BackupWith(
 	backupMeta.takenAt = takenAt.UnixNano()
 	backupMeta.writerFeatureLevel = FeatureLevel
 
+	// A backup has no log, so only its own resources decide which releases may restore it.
+	if backupMeta.requiredLevel, err = levelToRecord(s.tx, isUserData); err != nil {
+		return SnapshotHeader{}, fmt.Errorf("write backup: %w", err)
+	}
+
 	err = writeFramed(w, backupMagic, &backupMeta, func(out *recordWriter) error {
-		isUserData := func(kind string) bool { return !slices.Contains(clusterSpecificKinds, kind) }
 		if err := s.writeResources(out, isUserData); err != nil {
 			return err
 		}
@@ -66,6 +70,8 @@ func (db *DB) BackupWith(
 
 	return backupMeta.header(), nil
 }
+
+func isUserData(kind string) bool { return !slices.Contains(clusterSpecificKinds, kind) }
 
 // IsBackup reports whether start, the first bytes of a file, has the magic prefix of a backup.
 func IsBackup(start []byte) bool { return strings.HasPrefix(string(start), backupMagic) }
@@ -104,6 +110,10 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	m, err := readBackup(r, visitResource, visitHistoryOrUsage)
 	if err != nil {
 		return SnapshotHeader{}, nil, fmt.Errorf("read backup: %w", err)
+	}
+
+	if m.requiredLevel != 0 {
+		level = max(level, levelRecording) // every member reads the backup's metadata
 	}
 
 	header := m.header()

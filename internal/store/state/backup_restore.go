@@ -247,6 +247,9 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	}
 
 	r.updateMeta(backup)
+	if err := r.meta.noteStoredLevels(out.tx); err != nil {
+		return err
+	}
 	if err := r.meta.recountHistory(out.tx); err != nil {
 		return err
 	}

@@ -76,6 +76,7 @@ const (
 // (in chunkedCommand) the list of chunks that completes such a command.
 type envelope struct {
 	command        Command
+	level          uint64 // the feature level that the command needs
 	chunk          []byte
 	chunkedCommand *largeCommand
 }
@@ -197,7 +198,8 @@ func (d *envelopeDecoder) decodeField(f field) error {
 		ns, err := f.varint()
 		cmd.Time = time.Unix(0, int64(ns)).UTC()
 		return err
-	case envMinVersion: // checkLevel has handled it
+	case envMinVersion: // checkLevel has accepted it
+		d.env.level = f.value
 		return nil
 	case envSince:
 		since, err := f.varint()

@@ -267,12 +267,9 @@ func (c *Command) Level() int {
 // node's copy of the setting, which may lag behind the leader's.
 func (db *DB) EnabledFeatureLevel() int {
 	level := 1
-	_ = db.View(func(r *Reader) error { // a closed database reports level 1
-		record, found, err := r.Get(resource.Key{Kind: Setting, Name: "level"})
-		if err != nil || !found {
-			return err
-		}
-		return json.Unmarshal(record.Data, &level)
+	_ = db.View(func(r *Reader) (err error) { // a closed database reports level 1
+		level, err = enabledLevel(r.tx)
+		return err
 	})
 	return level
 }

@@ -20,6 +20,8 @@ type meta struct {
 	clusterID   string
 	originalID  string // the cluster ID needed to decrypt secrets (see [DB.SealID]); "" means clusterID
 
+	requiredLevel uint64 // the feature level that a release needs to open the state, or 0; see db_required_level.go
+
 	takenAt            int64  // backups only: creation time in Unix nanoseconds
 	writerFeatureLevel uint64 // backups only: feature level of the release that wrote the backup
 
@@ -62,6 +64,7 @@ func (m *meta) encode() []byte {
 	b = appendVarint(b, 13, m.versionOffset)
 	b = appendVarint(b, 14, m.historyCount)
 	b = appendVarint(b, 16, m.historyBytes)
+	b = appendVarint(b, 17, m.requiredLevel)
 	b = appendVarint(b, metaTaken, uint64(m.takenAt))
 	b = appendVarint(b, metaWriter, m.writerFeatureLevel)
 	return appendChecksum(b)
@@ -114,6 +117,11 @@ func decodeMeta(value []byte) (meta, error) {
 			m.historyCount, err = f.varint()
 		case 16:
 			m.historyBytes, err = f.varint()
+		case 17:
+			m.requiredLevel, err = f.varint()
+			if m.requiredLevel > FeatureLevel {
+				err = newerFormatErrorf("it needs feature level %d, this program has %d", m.requiredLevel, FeatureLevel)
+			}
 		case metaWriter:
 			m.writerFeatureLevel, err = f.varint()
 		case metaTaken:

@@ -181,7 +181,7 @@ func writeFramed(w io.Writer, magic string, m *meta, writeSections func(*recordW
 }
 
 func (s *Snapshot) writeSections(out *recordWriter) error {
-	if err := s.writeResources(out, func(string) bool { return true }); err != nil {
+	if err := s.writeResources(out, anyKind); err != nil {
 		return err
 	}
 	if err := s.writeBucket(out, sectionCommandID, bucketIDs); err != nil {

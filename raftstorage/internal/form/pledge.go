@@ -78,6 +78,7 @@ type Pledge struct {
 
 	mu             sync.Mutex
 	promises       Promises
+	requiredLevel  int    // see pledge_level.go
 	begunClusterID string // cluster ID passed to Begin; its proposal can no longer be withdrawn
 }
 
@@ -93,6 +94,7 @@ func Open(path string) (*Pledge, error) {
 		return p, nil
 	}
 	if err == nil {
+		p.requiredLevel, data = cutLevelLine(data)
 		err = json.Unmarshal(data, &p.promises)
 	}
 	if err != nil {
@@ -125,17 +127,27 @@ func (p *Pledge) Change(fn func(*Promises) error) error {
 		return err
 	}
 
-	if p.path != "" {
-		data, err := json.Marshal(next)
-		if err == nil {
-			err = atomicfile.Write(p.path, append(data, '\n'), true) // true: sync to disk
-		}
-		if err != nil {
-			return fmt.Errorf("write %s: %w", p.path, err)
-		}
+	if err := p.write(next, p.requiredLevel); err != nil {
+		return err
+	}
+	p.promises = next
+	return nil
+}
+
+// write durably replaces the file, if there is one. The caller holds p.mu.
+func (p *Pledge) write(promises Promises, requiredLevel int) error {
+	if p.path == "" {
+		return nil
 	}
 
-	p.promises = next
+	data, err := json.Marshal(promises)
+	if err == nil {
+		const syncToDisk = true
+		err = atomicfile.Write(p.path, fmt.Appendf(levelLine(requiredLevel), "%s\n", data), syncToDisk)
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", p.path, err)
+	}
 	return nil
 }
 
