@@ -59,6 +59,12 @@ type transcript map[string]string
 // A scenario gives every build the same input.
 type scenario func(*testing.T, build) transcript
 
+// scenarios are named as the first segment of their cases.
+var scenarios = map[string]scenario{
+	"hooks": playHooks, "errors": playErrors, "model": playModel, "cli": playCLI, "wording": playWording,
+	"render": playRender, "chart": playChart,
+}
+
 // TestSameAsRelease checks that clients, upstreams, pipelines and Kubernetes see the same before and after an upgrade.
 func TestSameAsRelease(t *testing.T) {
 	if os.Getenv("DGATE_OLD_PROGRAMS") == "" {
@@ -66,10 +72,7 @@ func TestSameAsRelease(t *testing.T) {
 	}
 	accepted := readAccepted(t)
 
-	for name, play := range map[string]scenario{
-		"hooks": playHooks, "model": playModel, "cli": playCLI, "wording": playWording,
-		"render": playRender, "chart": playChart,
-	} {
+	for name, play := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			const shown = 20
 			found := slices.DeleteFunc(compareBuilds(t, play), accepted.covers)

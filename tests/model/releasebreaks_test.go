@@ -48,6 +48,16 @@ var knownBreaks = map[string]map[string]knownBreak{
 			"-call 1 Anthropic-Workspace-Id: team",
 		},
 	},
+	"0.9.0": {
+		"the error of JSON.parse gets a status": {
+			"errors/JSON.parse/same-module",
+			"+error enumerable status: number 500",
+		},
+		"another module sees the properties of an error": {
+			"errors/sdk/other-module",
+			"+error enumerable code: string key",
+		},
+	},
 }
 
 // TestKnownBreaksAreFound shows that the comparison can fail. DGATE_KNOWN_BREAKS names the release in DGATE_PROGRAMS.
@@ -60,14 +70,18 @@ func TestKnownBreaksAreFound(t *testing.T) {
 		t.Fatalf("no breaks are known for the release %q", release)
 	}
 
-	found := compareBuilds(t, playHooks)
-	if release != "0.6.0" { // 0.5.0 refuses the project
-		found = append(found, compareBuilds(t, playCLI)...)
+	// Only the scenarios with a known break run, because an old release refuses the input of some others.
+	needed := map[string]bool{}
+	for _, known := range knownBreaks[release] {
+		name, _, _ := strings.Cut(known.name, "/")
+		needed[name] = true
 	}
 
 	diffs := map[string]string{}
-	for _, d := range found {
-		diffs[d.name] = d.diff
+	for name := range needed {
+		for _, d := range compareBuilds(t, scenarios[name]) {
+			diffs[d.name] = d.diff
+		}
 	}
 
 	for what, want := range knownBreaks[release] {
