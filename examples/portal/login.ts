@@ -3,7 +3,7 @@
  * stays an error, so that alerts see it.
  */
 export const errorHandler: DGate.ErrorHandler = (ctx, error) => {
-  const status = error.status || 500;
-  if (status >= 500 || ctx.request().path !== "/oauth2/callback") return;
+  const isClientError = Number.isInteger(error?.status) && error.status >= 400 && error.status <= 499;
+  if (!isClientError || ctx.request().path !== "/oauth2/callback") return;
   return new Response(null, { status: 303, headers: { Location: "/portal/?login=failed" } });
 };

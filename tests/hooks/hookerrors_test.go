@@ -2,6 +2,8 @@ package hooks
 
 import (
 	"fmt"
+	"maps"
+	"net/url"
 	"os"
 	"regexp"
 	"testing"
@@ -82,6 +84,63 @@ func TestErrorHandlerGetsPropertiesOfErrors(t *testing.T) {
 	check("sorry.ts for an SDK's 401 in a guard", page, fixture.Use(sorry, guard))
 	check("sorry.ts for a missing key", "401", fixture.Use(sorry, fixture.With("key-auth", fields{})))
 	check("sorry.ts for a directive's 404", "404", fixture.Use(sorry, fields{"caddy": "error 404"}))
+}
+
+// Users copy these handlers, and a thrown value can have any status.
+func TestSampleHandlersUseOnlyErrorStatuses(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, harness.DefaultCaddyfile)
+	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+	g.Module("guide", errorPageOfGuide(t))
+	for name, file := range map[string]string{
+		"init":   "../../caddymodule/command/template/proxy.ts",
+		"portal": "../../examples/portal/login.ts",
+	} {
+		code, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.Module(name, string(code))
+	}
+
+	g.Module("sdk", `export const requestModifier = (ctx) => {
+		throw Object.assign(new Error("no"), { status: JSON.parse(ctx.query().get("status")) });
+	};`)
+
+	// Each map says what the client gets for a thrown status, which is given as JSON.
+	for handler, tt := range map[string]struct {
+		usable   map[string]string
+		fallback string
+	}{
+		"init": {
+			usable: map[string]string{
+				"400": `400 | {"message":"try again later"}`,
+				"599": `599 | {"message":"try again later"}`,
+			},
+			fallback: `500 | {"message":"try again later"}`,
+		},
+		"guide": {
+			usable:   map[string]string{"599": `599 | {"message":"back soon","status":599}`},
+			fallback: `500 | {"message":"back soon","status":500}`,
+		},
+		"portal": {usable: map[string]string{"400": "303"}, fallback: "500"},
+	} {
+		route := fixture.Use(fields{"module": handler}, fields{"module": "sdk"})
+		route["paths"] = []string{"/oauth2/callback"} // the only path that the portal's handler acts on
+		g.Route("r", "up", "", route)
+
+		responses := maps.Clone(tt.usable)
+		for _, status := range []string{"200", "399", "600", "404.5", `"503"`, `"UNAVAILABLE"`, "null"} {
+			responses[status] = tt.fallback
+		}
+
+		for status, want := range responses {
+			got := summarize(g.Do(harness.Request{URL: "/oauth2/callback?status=" + url.QueryEscape(status)}))
+			if got != want {
+				t.Errorf("the handler of %s, for the status %s: got %s, want %s", handler, status, got, want)
+			}
+		}
+	}
 }
 
 // errorPageOfGuide returns the code of sorry.ts in the guide to hooks.

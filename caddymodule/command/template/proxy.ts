@@ -18,7 +18,10 @@ export const responseModifier: DGate.ResponseModifier = (ctx, upstream) => {
 
 // Responds if the upstream is unreachable, or another hook fails.
 export const errorHandler: DGate.ErrorHandler = (ctx, error) => {
-  const status = error.status ?? 500;
+  // A thrown value can have any status. That of an SDK's error may be 200, or "UNAVAILABLE".
+  const isErrorStatus = Number.isInteger(error?.status) && error.status >= 400 && error.status <= 599;
+  const status = isErrorStatus ? error.status : 500;
+
   const chosen = ctx.service();
   if (status === 502 && chosen) {
     return Response.json({ message: `start the service ${chosen.name}, at its URL in resources.yaml` }, { status });
