@@ -37,7 +37,9 @@ func failing(code string) string {
 
 const (
 	throwSDKError = `throw Object.assign(new Error("expired"), { status: 401, code: "key", details: { id: 1 } })`
-	workLater     = `ctx.waitUntil(new Promise((done) => setTimeout(done, 1)));`
+
+	// The work must outlast the request. If it ends sooner, errorHandler may get the thrown value instead of a copy.
+	workLater = `ctx.waitUntil(new Promise((done) => setTimeout(done, 30_000)));`
 )
 
 // waysToThrow are modules that fail. The body of the request is neither JSON nor a token, and DOWN stands for a URL at
@@ -105,6 +107,7 @@ var waysToThrow = map[string]string{
 func playErrors(t *testing.T, b build) transcript {
 	const namespace = "errors"
 	g := startHookGateway(t, b)
+	defer g.caddy.Kill() // a shutdown would wait for workLater
 	g.createNamespace(t, b, namespace)
 
 	module := func(name, source string) string {
