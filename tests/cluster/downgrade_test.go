@@ -86,7 +86,8 @@ func TestDowngradeIsRefused(t *testing.T) {
 		if f.level < state.LevelClientCertificates {
 			continue
 		}
-		t.Run(f.marker, func(t *testing.T) {
+		name := strings.Trim(f.marker, `":{}`) // the Caddyfile has the test's directory, where braces are placeholders
+		t.Run(name, func(t *testing.T) {
 			c, n := startAlone(t, currentProgram)
 			c.store(n, f)
 			backup := c.backup(n)

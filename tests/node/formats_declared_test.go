@@ -68,7 +68,7 @@ func (s *stored) unattendedAdmin() string {
 		r.SetURL(admin)
 		r.Out.Header.Set("X-DGate-Unattended", "true")
 		if r.In.URL.Query().Has("canary") {
-			r.Out.URL.RawQuery += "&expect=route/default/canary:401&rules=2&await=" + storedAwaitedChange
+			r.Out.URL.RawQuery += "&expect=route/default/canary:401&rules=2&byAttempts=true&await=" + storedAwaitedChange
 		}
 	}})
 	s.t.Cleanup(proxy.Close)

@@ -128,7 +128,7 @@ func testFormat(t *testing.T, dir, source string) {
 	// The YAML files say what each format adds.
 	hasPolicies, hasUsage, hasDeny, hasProject := format >= 2, format >= 3, format >= 4, format >= 5
 	hasSteps, hasDeclared := format >= 6, format >= 7
-	hasLimits := format >= 8
+	hasLimits, hasPartners := format >= 8, format >= 9
 
 	if source == "backup" {
 		if hasProject {
@@ -203,6 +203,12 @@ func testFormat(t *testing.T, dir, source string) {
 			s.checkCanaryRules()
 		}
 	}
+	if hasPartners {
+		s.checkPartners()
+		if source != "backup" {
+			s.checkCanaryByAttempts()
+		}
+	}
 
 	if hasPolicies {
 		s.checkPolicies()
@@ -271,6 +277,7 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "steps.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "declared.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "limits.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "partners.yaml"))
 
 	// A deployment records that its files agree with a manual change.
 	s.run(cli, "route", "set", "wiki", "tags=manual")
@@ -317,6 +324,8 @@ func writeFormats(t *testing.T, dir string) {
 	s.checkCanaryUnattended()
 	s.checkLimits()
 	s.checkCanaryRules()
+	s.checkPartners()
+	s.checkCanaryByAttempts()
 	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
 
 	text, err := json.MarshalIndent(s.readResources(), "", "\t")
