@@ -16,7 +16,7 @@ type hostBypass struct {
 	guarded, open  endpoint
 	method, path   string
 	missing        router.Guard
-	declaredPublic bool // the open route is public, and lists the very same paths
+	declaredPublic bool // the open route is public, and names the very same paths, which /* does not
 }
 
 // key identifies a bypass before and after a change.
@@ -138,7 +138,7 @@ func (s *hostSearch) indexByApplication(routes []*router.Route) map[string]*over
 		s.budget.Grant(len(route.Patterns) * len(route.HostKeys()) * patternBudget)
 		methods := strings.Join(route.Resource.Methods, ",")
 
-		for _, application := range s.applicationsOf(route.ServingRoutes()...) {
+		for _, application := range s.applicationsBehind(route.ServingRoutes()...) {
 			if indexes[application] == nil {
 				indexes[application] = &overlap.Index[*guardedGroup]{}
 			}
@@ -156,27 +156,6 @@ func (s *hostSearch) indexByApplication(routes []*router.Route) map[string]*over
 		}
 	}
 	return indexes
-}
-
-// applicationsOf returns names for where routes without a split, or shares, send their requests. Two services are the
-// same application if they have a name in common.
-func (s *hostSearch) applicationsOf(shares ...*router.Route) (names []string) {
-	for _, share := range shares {
-		switch service := s.service(share.Resource.Service); {
-		case service != nil && service.Instances != "":
-			names = append(names, "instances "+service.Instances)
-		case service != nil:
-			for _, u := range service.URLs {
-				names = append(names, "url "+strings.TrimSuffix(u, "/"))
-			}
-		case len(share.Resource.Modules) > 0:
-			names = append(names, "module "+share.Resource.Modules[0])
-		case len(share.Steps) > 0 && share.Steps[len(share.Steps)-1].Module != "":
-			names = append(names, "module "+share.Steps[len(share.Steps)-1].Module)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 // bypassesOf returns the bypasses of a group's endpoints through an endpoint with a host.
@@ -218,7 +197,7 @@ func (s *hostSearch) bypassesOf(group *guardedGroup, open endpoint) (found []hos
 		if missing, ok := s.missingGuard(guarded.route, open.route); ok {
 			found = append(found, hostBypass{
 				guarded: guarded, open: open, method: method, path: path, missing: missing,
-				declaredPublic: samePaths && open.route.Resource.Public,
+				declaredPublic: samePaths && open.route.Resource.Public && open.pattern().Text != "/*",
 			})
 		}
 	}
@@ -262,7 +241,7 @@ func (s *hostSearch) missingGuard(guarded, open *router.Route) (missing router.G
 	}
 
 	for _, share := range guarded.ServingRoutes() {
-		applications := s.applicationsOf(share)
+		applications := s.applicationsBehind(share)
 		isShared := func(name string) bool { return slices.Contains(applications, name) }
 
 		for _, other := range open.ServingRoutes() {

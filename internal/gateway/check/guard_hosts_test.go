@@ -60,6 +60,7 @@ func TestUnguardedHost(t *testing.T) {
 		"no common path":      {"route admin * /{id:[0-9]+} >s login", "route site * /logo >s @a.io", ""},
 		"same path":           {admin, "route site * /admin/* >s @a.io", opens},
 		"declared public":     {admin, "route site * /*,/admin/* >s public @a.io", ""},
+		"both for all paths":  {"route admin * /* >s login", site, "such as GET / go to route site"},
 		"with a condition":    {admin, site + "?x", opens},
 		"same guard":          {admin, site + "login", ""},
 		"guard of namespace":  {"namespace default address;" + admin, site, opens},
@@ -98,6 +99,30 @@ func TestUnguardedHostThroughServices(t *testing.T) {
 		if got := plannedHostWarnings(t, w, ch); len(got) != 1 {
 			t.Errorf("%s: got %q, want one warning", name, got)
 		}
+	}
+}
+
+func TestUnguardedHostThroughOtherURL(t *testing.T) {
+	for name, tt := range map[string]struct {
+		guardedURL, openURL string
+		want                int
+	}{
+		"localhost":               {"http://localhost:81/admin", "http://127.0.0.1:81/admin", 1},
+		"URL restores the prefix": {"http://app/admin", "http://app", 1},
+		"applications in folders": {"http://app/admin", "http://app/blog", 0},
+		"another port":            {"http://localhost:81", "http://127.0.0.1:82", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, w := newFollowingGateway(t, 0)
+			admin := gatewaytest.ParseChanges("route admin * /admin/* >guarded login")[0]
+			admin.Object.(*resource.Route).StripPath = true
+			gatewaytest.Apply(t, w, admin, serviceAt("guarded", tt.guardedURL), serviceAt("open", tt.openURL))
+
+			got := plannedHostWarnings(t, w, gatewaytest.ParseChanges("route site * /* >open public @a.io")...)
+			if len(got) != tt.want {
+				t.Errorf("got %q, want %d warnings", got, tt.want)
+			}
+		})
 	}
 }
 
