@@ -64,6 +64,18 @@ func TestModuleWithSecret(t *testing.T) {
 	}
 }
 
+func TestLoginWithCookieSecret(t *testing.T) {
+	f := start(t)
+	f.settings("{gateway: {trustedNamespaces: [shop]}}")
+	f.secret("shop/client", "secret", "short")
+	f.secret("shop/cookies", "key", strings.Repeat("long", 8))
+	f.put("Middleware", "shop/m", `spec: {use: [oidc: {
+		issuer: "http://127.0.0.1:1", client_id: shop, secret: client/secret, cookie_secret: cookies/key}]}`)
+	f.route("shop/r", to("a")+using("m"))
+	f.sync()
+	f.want("/", "401") // it would be 503 without either secret
+}
+
 func TestStepsStayInTheirNamespace(t *testing.T) {
 	f := start(t)
 	f.settings("{gateway: {trustedNamespaces: [web]}}")
@@ -77,6 +89,9 @@ func TestStepsStayInTheirNamespace(t *testing.T) {
 		"jwt: {secret: jwt/key}":                               "no Secret shop/jwt",
 		"jwt: {secret: web/jwt/key}":                           "write <name>/<key>",
 		"jwt: {secret: web_jwt_key}":                           "write <name>/<key>",
+		"oidc: {cookie_secret: jwt/key}":                       "cookie_secret: there is no Secret shop/jwt",
+		"oidc: {cookie_secret: web_jwt_key}":                   "write <name>/<key>",
+		"oidc: {Cookie_secret: web_jwt_key}":                   "lower-case",
 		"jwt: {Secret: web_jwt_key}":                           "lower-case",
 		"jwt: {ſecret: web_jwt_key}":                           "lower-case",
 		"jwt: 'secret web_jwt_key'":                            "jwt",

@@ -159,8 +159,9 @@ func (m *middleware) bindOptions(options fields) *problem {
 			invalidAlternative = m.bindAlternatives(options[name])
 		}
 	}
-	invalidSecret := m.bindSecret(options)
-	return cmp.Or(invalidAlternative, invalidSecret)
+	invalidSecret := m.bindSecret(options, "secret")
+	invalidCookieSecret := m.bindSecret(options, "cookie_secret")
+	return cmp.Or(invalidAlternative, invalidSecret, invalidCookieSecret)
 }
 
 // checkStepOption rejects an option that could refer to a resource without being bound.
@@ -192,7 +193,8 @@ func (m *middleware) bindAlternatives(value any) *problem {
 // be bound.
 func isMiscasedBoundOption(name string) bool {
 	lower := strings.ToLower(name)
-	return name != lower && slices.Contains([]string{"secret", "service", "models", "any", "name"}, lower)
+	bound := []string{"secret", "cookie_secret", "service", "models", "any", "name"}
+	return name != lower && slices.Contains(bound, lower)
 }
 
 // namesService reports whether the option models of llm has an entry with a service.
@@ -271,36 +273,36 @@ func (m *middleware) bindModule(stepOrOptions fields) *problem {
 	m.neededResources = append(m.neededResources, module)
 	m.revision += module.Digest.shortHex()
 	options, _ := stepOrOptions["options"].(fields)
-	return m.bindSecret(options).withPlace("options")
+	return m.bindSecret(options, "secret").withPlace("options")
 }
 
-// bindSecret replaces the "secret" option, if there is one, with the name of a DGate secret that has its value.
-func (m *middleware) bindSecret(options fields) *problem {
-	if options["secret"] == nil {
+// bindSecret replaces an option, if it is set, with the name of a DGate secret that has its value.
+func (m *middleware) bindSecret(options fields, option string) *problem {
+	if options[option] == nil {
 		return nil
 	}
 
-	ref, key, secretName, invalid := m.parseKeyReference("Secret", options["secret"])
+	ref, key, secretName, invalid := m.parseKeyReference("Secret", options[option])
 	if invalid != nil {
-		return invalid.withPlace("secret")
+		return invalid.withPlace(option)
 	}
 
 	value := offlineSecret
 	if !m.gateway.WithoutSecrets {
 		secret := getObject[*corev1.Secret](m.gateway.translation, ref)
 		if secret == nil || len(secret.Data[key]) == 0 {
-			return unsupportedf("secret: there is no %s with the key %s", ref, key)
+			return unsupportedf("%s: there is no %s with the key %s", option, ref, key)
 		}
 		value = string(secret.Data[key])
 		if !utf8.ValidString(value) {
-			return unsupportedf("secret: the key %s of %s must be UTF-8 text", key, ref)
+			return unsupportedf("%s: the key %s of %s must be UTF-8 text", option, key, ref)
 		}
 		// The revision is published in a tag, so a hash of the value would let readers of the tag test guesses.
 		m.revision += secret.ResourceVersion
 	}
 
 	secret := m.gateway.buildResource("secret", secretName, ref, fields{"data": value})
-	options["secret"] = secret.Name
+	options[option] = secret.Name
 	m.neededResources = append(m.neededResources, secret)
 	return nil
 }
