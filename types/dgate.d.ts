@@ -440,14 +440,22 @@ declare namespace DGate {
 			issuer: string;
 			/** Where DGate reaches the provider, such as `http://keycloak:8080`. It replaces the issuer's scheme, host and port in DGate's own calls, but not for browsers. Default: the issuer. */
 			internal_url?: string;
+			/** Send the issuer's host to internal_url, in `Host` and `X-Forwarded-Host`, and its scheme in `X-Forwarded-Proto`. Set it if the provider, or a proxy in front of it, chooses by these headers. Default: false. */
+			send_issuer_host?: boolean;
 			/** Accepted tenant IDs (`tid`). A multi-tenant Microsoft Entra ID issuer, such as `https://login.microsoftonline.com/organizations/v2.0`, admits nobody without them. */
 			tenants?: string | string[];
 			/** PEM certificates of the CAs to trust when connecting to the issuer. On a site, `{file./etc/ca.pem}` reads them from a file. Default: the system's CAs. */
 			ca?: string;
 			/** The OAuth client ID. */
 			client_id: string;
-			/** Name of the DGate secret that holds the client secret, of at least 16 characters. Required in resources, and not available on sites. Changes to the secret apply immediately. */
+			/** Name of the DGate secret that holds the client secret, of at least 16 characters unless cookie_secret is set. Required in resources, and not available on sites. Changes to the secret apply immediately. */
 			secret?: string;
+			/** Name of the DGate secret that encrypts the cookies, with at least 16 random characters. On a site, it is the value, such as `{env.COOKIE_SECRET}`. Whoever knows the value can be any user, and a new value ends all sessions. Default: the client secret. */
+			cookie_secret?: string;
+			/** Renew a session at the latest after this time, and end it if the provider refuses or has issued no refresh token. Default: after three quarters of the access token's lifetime. */
+			renew_after?: string | number;
+			/** Time after the login at which a session ends, however often it was renewed. Default: no limit. */
+			max_session?: string | number;
 			/** Scopes to request in addition to `openid`. Many providers issue refresh tokens only with `offline_access`. Default: profile, email. */
 			scopes?: string | string[];
 			/** Additional parameters of the authorization request, such as `prompt: consent`. A session that does not meet `max_age` or `acr_values` needs a new login. */
@@ -474,7 +482,7 @@ declare namespace DGate {
 			cookie?: string;
 			/** Domain whose hosts share the session and its logout, such as `example.com`. Every subdomain receives the cookie, and can act as the user. Default: only the requested host. */
 			cookie_domain?: string;
-			/** End WebSockets, event streams and gRPC calls when the access token with which they began expires. Other responses are not interrupted. Default: false. */
+			/** End WebSockets, event streams and gRPC calls when the access token with which they began expires, or earlier at renew_after or max_session. Other responses are not interrupted. Default: false. */
 			close_on_expiry?: boolean;
 		};
 		/** Limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The `RateLimit-Policy`, `RateLimit` and `Retry-After` headers report the quota and when it resets. */

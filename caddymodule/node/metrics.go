@@ -39,7 +39,7 @@ type metrics struct {
 	tableIndex, buildDuration, buildSuccessful *prometheus.Desc
 	selfCheck                                  *prometheus.Desc
 	limitCounters, limitEvictions              *prometheus.Desc
-	usageSaved                                 *prometheus.Desc
+	usageSaved, failingProviders               *prometheus.Desc
 }
 
 // descList collects the descriptors of the metrics whose values are read at scrape time.
@@ -131,6 +131,11 @@ func (m *metrics) declareTrafficMetrics() {
 	m.hookFailures = descs.add("hook_failures_total", "Hooks that failed.", "namespace", "module", "hook")
 	m.vms = descs.add("script_vms", "Number of JavaScript VMs.")
 	m.idleVMs = descs.add("script_vms_idle", "Number of idle JavaScript VMs.")
+
+	m.failingProviders = descs.add(
+		"identity_providers_failing", "Number of identity providers and key sets for which the task is failing.",
+		"namespace", "task",
+	)
 }
 
 // declareNodeMetrics sets the descriptors for the routing table, the self-check and the rate limiter.
@@ -183,6 +188,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	m.collectRoutes(out)
 	m.collectServices(out)
 	m.collectScripts(out)
+	m.collectFailingProviders(out)
 	for _, s := range m.node.Limiter.Stats() {
 		out <- gauge(m.limitCounters, float64(s.Counters), s.Pool.String())
 		out <- counter(m.limitEvictions, s.Evictions, s.Pool.String())
@@ -264,6 +270,24 @@ func (m *metrics) collectScripts(out chan<- prometheus.Metric) {
 	out <- gauge(m.vms, float64(total))
 	out <- gauge(m.idleVMs, float64(idle))
 	m.scriptFailures.Collect(out)
+}
+
+// identityTasks are the tasks of the event log that call an identity provider.
+var identityTasks = []string{"JWKS", "OIDC discovery", "OIDC login", "OIDC refresh", "OIDC revocation", "OIDC UserInfo"}
+
+// collectFailingProviders counts the providers instead of naming them, because a module can choose any URL.
+func (m *metrics) collectFailingProviders(out chan<- prometheus.Metric) {
+	type labels struct{ namespace, task string }
+	counts := map[labels]int{}
+	for _, e := range m.node.Events().Failing() {
+		if slices.Contains(identityTasks, e.Task) {
+			counts[labels{namespace: e.Namespace, task: e.Task}]++
+		}
+	}
+
+	for l, count := range counts {
+		out <- gauge(m.failingProviders, float64(count), l.namespace, l.task)
+	}
 }
 
 // collectOpenNode sends the metrics that exist only once the store is open.

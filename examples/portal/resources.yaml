@@ -10,6 +10,8 @@ secrets:
     data: "{env.PORTAL_TOKEN}"
   - name: portal-login
     data: "{env.OIDC_CLIENT_SECRET}"
+  - name: portal-cookies
+    data: "{env.COOKIE_SECRET}"
 services:
   - name: admin
     urls: [http://localhost:8082]
@@ -34,6 +36,7 @@ routes:
           issuer: "{env.OIDC_ISSUER}"
           client_id: "{env.OIDC_CLIENT_ID}"
           secret: portal-login
+          cookie_secret: portal-cookies
           logged_out: /portal/
       - rate-limit:
           limit: 120

@@ -105,6 +105,7 @@ func (a *attempt) secretUseWarnings(
 		findings.Add(lint.MissingSecret, "", "secret %s does not exist; requests get 503 until it is created", name)
 	case value == "":
 		// The value cannot be read here, so it cannot be checked.
+	case use.AcceptsAnyValue:
 	case use.DescribeValueProblem != nil: // the use has its own check of the value
 		if problem := use.DescribeValueProblem(value); problem != "" {
 			findings.Add(lint.UnusableSecret, "", "the secret %s %s", name, problem)

@@ -99,7 +99,7 @@ type PolicyHolder interface {
 	Steps() []Step
 }
 
-// SecretUse is a policy that names a secret in its option `secret`, or a field of a service that names one.
+// SecretUse is an option of a policy, or a field of a service, that names a secret.
 type SecretUse struct {
 	Field  string // the path of the option
 	Step   Step
@@ -107,6 +107,8 @@ type SecretUse struct {
 	// DescribeValueProblem is nil for a policy. It says what is wrong with a value, after "the secret …", or returns
 	// "".
 	DescribeValueProblem func(value string) string
+	// AcceptsAnyValue is true if the policy's requirements for secrets do not apply to this one.
+	AcceptsAnyValue bool
 }
 
 // SecretUses lists the secrets that a resource and its policies need. That includes the policies that are listed as
@@ -115,19 +117,29 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 	// If the holder is a namespace, its key has only a name.
 	namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name)
 	var uses []SecretUse
-	add := func(at string, step Step, secret string) {
-		if secret != "" {
+	add := func(at string, step Step, options secretOptions) {
+		use := func(option, secret string) SecretUse {
 			key := Key{Kind: "secret", Namespace: namespace, Name: secret}
-			uses = append(uses, SecretUse{Field: at + "." + step.Policy + ".secret", Step: step, Secret: key})
+			return SecretUse{Field: at + "." + step.Policy + "." + option, Step: step, Secret: key}
+		}
+		// The requirements of oidc are for the secret from which it derives the key of its cookies.
+		hasCookieSecret := step.Policy == "oidc" && options.CookieSecret != ""
+
+		if options.Secret != "" {
+			secret := use("secret", options.Secret)
+			secret.AcceptsAnyValue = hasCookieSecret
+			uses = append(uses, secret)
+		}
+		if hasCookieSecret {
+			uses = append(uses, use("cookie_secret", options.CookieSecret))
 		}
 	}
 
 	for at, step := range ListedSteps(holder) {
-		secret, alternatives := secretOptions(step)
-		add(at, step, secret)
-		for i, alternative := range stepsOf(alternatives) {
-			secret, _ := secretOptions(alternative) // an alternative has none of its own
-			add(indexPath(at+"."+step.Policy+".any", i), alternative, secret)
+		options := secretOptionsOf(step)
+		add(at, step, options)
+		for i, alternative := range stepsOf(options.Any) { // an alternative has none of its own
+			add(indexPath(at+"."+step.Policy+".any", i), alternative, secretOptionsOf(alternative))
 		}
 	}
 	if s, ok := holder.(*Service); ok {
@@ -136,16 +148,19 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 	return uses
 }
 
-// secretOptions returns the options `secret` and `any` of a policy. Both are empty for a module or invalid options.
-func secretOptions(step Step) (secret string, alternatives json.RawMessage) {
-	var options struct {
-		Secret string          `json:"secret"`
-		Any    json.RawMessage `json:"any"`
-	}
+// secretOptions are the options through which a policy can name secrets.
+type secretOptions struct {
+	Secret       string          `json:"secret"`
+	CookieSecret string          `json:"cookie_secret"`
+	Any          json.RawMessage `json:"any"`
+}
+
+// secretOptionsOf returns the zero value for a module or invalid options.
+func secretOptionsOf(step Step) (options secretOptions) {
 	if step.Policy == "" || len(step.Options) <= len("{}") || json.Unmarshal(step.Options, &options) != nil {
-		return "", nil
+		return secretOptions{}
 	}
-	return options.Secret, options.Any
+	return options
 }
 
 // ServiceReferences lists the services that the policies of a resource name in an option `service`, or in the lists of

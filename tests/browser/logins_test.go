@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"os"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -28,7 +29,8 @@ type loginSite struct {
 	held, release chan struct{}
 }
 
-func startLoginSite(t *testing.T) *loginSite {
+// startLoginSite starts a site whose access tokens last some seconds. options are more members of its oidc step.
+func startLoginSite(t *testing.T, seconds int, options string) *loginSite {
 	s := &loginSite{nodes: startTwoNodes(t), held: make(chan struct{}, 1), release: make(chan struct{})}
 
 	var turn atomic.Int64
@@ -45,9 +47,11 @@ func startLoginSite(t *testing.T) *loginSite {
 	}))
 	t.Cleanup(public.Close)
 	s.issuer = public.URL
-	s.inner = "http://" + fixture.StartCounterpart(t, "oidc-provider/server.js", s.issuer, openid.ClientSecret, s.app)
+	s.inner = "http://" + fixture.StartCounterpart(
+		t, "oidc-provider/server.js", s.issuer, openid.ClientSecret, s.app, strconv.Itoa(seconds),
+	)
 
-	s.configure(t)
+	s.configure(t, options)
 	return s
 }
 
@@ -67,7 +71,7 @@ func proxyTo(target func() string) http.Handler {
 }
 
 // configure stores a route on which a jwt step verifies the access token that oidc forwards.
-func (s *loginSite) configure(t *testing.T) {
+func (s *loginSite) configure(t *testing.T, options string) {
 	upstream := httptest.NewServer(http.HandlerFunc(s.serveUpstream))
 	t.Cleanup(upstream.Close)
 	service := fmt.Sprintf(`{"urls": [%q], "identityHeaders": {"X-User": "sub"}}`, upstream.URL)
@@ -77,12 +81,13 @@ func (s *loginSite) configure(t *testing.T) {
 			"issuer": %[1]q, "internal_url": %[2]q, "client_id": "shop", "secret": "login",
 			"scopes": ["orders"], "params": {"resource": "urn:orders"},
 			"token_headers": {"Authorization": "access", "X-ID-Token": "id"},
-			"cookie_domain": "shop.test", "close_on_expiry": true}},
+			"cookie_domain": "shop.test", "close_on_expiry": true%[4]s}},
 		{"jwt": {"issuer": %[1]q, "jwks": "%[2]s/jwks", "audience": "urn:orders", "claims": {"scope": "orders"}}}
-	]}`, s.issuer, s.inner, s.app)
+	]}`, s.issuer, s.inner, s.app, options)
 
 	put(t, s.nodes[0], "service/default/up", service)
 	put(t, s.nodes[0], "secret/default/login", fmt.Sprintf(`{"data": %q}`, openid.ClientSecret))
+	put(t, s.nodes[0], "secret/default/cookies", `{"data": "a secret of the gateway"}`)
 	put(t, s.nodes[0], "route/default/shop", route)
 
 	follower := fixture.Gateway{Caddy: s.nodes[1], T: t}
@@ -136,15 +141,82 @@ func awaitExpiry(b tab) {
 	b.run(`fetch("/events").then(r => r.text()).catch(String)`)
 }
 
+const withCookies = `{credentials: "include"}`
+
+func newLoginBrowser(t *testing.T) tab {
+	return newBrowser(t,
+		chromedp.Flag("host-resolver-rules", "MAP *.shop.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
+}
+
 func TestLoginsWithRealProvider(t *testing.T) {
 	if os.Getenv("DGATE_LOGINS") == "" {
 		t.Skip("needs the npm package oidc-provider: bash .ci/run logins")
 	}
 	t.Parallel()
-	s := startLoginSite(t)
-	b := newBrowser(t,
-		chromedp.Flag("host-resolver-rules", "MAP *.shop.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
-	const withCookies = `{credentials: "include"}`
+	t.Run("short tokens", testLoginsWithShortTokens)
+	t.Run("session limits", testLoginsWithSessionLimits)
+}
+
+// The tokens outlast the test, so only the options renew and end sessions.
+func testLoginsWithSessionLimits(t *testing.T) {
+	const options = `, "cookie_secret": "cookies", "send_issuer_host": true, "renew_after": "2s"`
+	s := startLoginSite(t, 3600, options)
+	b := newLoginBrowser(t)
+	const parallelRequests = `Promise.all([1, 2, 3, 4].map(i => fetch("/" + i).then(r => r.status))).then(String)`
+	isRefused := func() error {
+		if got := b.run(parallelRequests); got != "401,401,401,401" {
+			return fmt.Errorf("got %s, want only 401", got)
+		}
+		return nil
+	}
+	want(t, s.logIn(b, "ada"), "user=ada")
+
+	// A wrong client secret is reported, but ends no session.
+	put(t, s.nodes[0], "secret/default/login", `{"data": "wrong"}`)
+	leader := fixture.Gateway{Caddy: s.nodes[0], T: t}
+	leader.Eventually(func() error {
+		want(t, b.run(parallelRequests), "200,200,200,200")
+		if events := leader.CLI("stats", "events"); !strings.Contains(events, "the client secret or client_id") {
+			return fmt.Errorf("got the events %s, want one about the client secret", events)
+		}
+		return nil
+	})
+
+	put(t, s.nodes[0], "secret/default/login", fmt.Sprintf(`{"data": %q}`, openid.ClientSecret))
+	s.awaitRenewal(t, b)
+
+	// A disabled user is out after renew_after.
+	if _, err := harness.Get(s.inner + "/disable?user=ada"); err != nil {
+		t.Fatal(err)
+	}
+	leader.Eventually(isRefused)
+
+	// Renewals do not prolong a session beyond max_session.
+	b = newLoginBrowser(t)
+	want(t, s.logIn(b, "grace"), "user=grace")
+	s.awaitRenewal(t, b)
+	s.configure(t, options+`, "max_session": "8s"`)
+	leader.Eventually(isRefused)
+	want(t, leader.CLI("stats", "failures"), "reached max_session")
+}
+
+// awaitRenewal sends requests, which must succeed, until one has renewed the session.
+func (s *loginSite) awaitRenewal(t *testing.T, b tab) {
+	t.Helper()
+	before := s.tokenRequests(t)
+	leader := fixture.Gateway{Caddy: s.nodes[0], T: t}
+	leader.Eventually(func() error {
+		want(t, b.fetch(s.app, withCookies), "200 user=")
+		if got := s.tokenRequests(t); got.Granted == before.Granted {
+			return fmt.Errorf("got the token requests %+v, want a renewal", got)
+		}
+		return nil
+	})
+}
+
+func testLoginsWithShortTokens(t *testing.T) {
+	s := startLoginSite(t, 3, "")
+	b := newLoginBrowser(t)
 
 	// The upstream gets both tokens, on both hosts.
 	want(t, s.logIn(b, "ada"), "user=ada bearer=Bearer eyJ id=eyJ")

@@ -144,6 +144,11 @@ func TestStaleKeysAreReported(t *testing.T) {
 	g.Route("login", "up", "", fields{"use": []fields{{"oidc": oidc}}})
 	g.Do(harness.Request{URL: g.Site + "/login", Header: http.Header{"Accept": {"text/html"}}})
 	g.AwaitEvent("OIDC discovery", event.Failing)
+
+	metrics := g.Do(harness.Request{URL: g.Admin + "/dgate/metrics"})
+	g.WantText("metrics", metrics.Body,
+		`dgate_identity_providers_failing{namespace="default",task="JWKS"} 1`,
+		`dgate_identity_providers_failing{namespace="default",task="OIDC discovery"} 1`)
 }
 
 // A failed request shows the gateway's own messages, without what the client has sent.

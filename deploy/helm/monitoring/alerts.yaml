@@ -190,6 +190,15 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the attempts at service {{ $labels.namespace }}/{{ $labels.service }} get no response."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateupstreamfailing
 
+      # A single failure counts for up to 15 minutes if no request tries again.
+      - alert: DGateIdentityProviderFailing
+        expr: max by (job, namespace, task) (dgate_identity_providers_failing) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.task }} keeps failing at an identity provider."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateidentityproviderfailing
+
       - alert: DGateHookFailures
         expr: sum by (job, namespace, module, hook) (rate(dgate_hook_failures_total[5m])) > 0
         for: 15m

@@ -83,9 +83,17 @@ func requiredFeatureLevel(data []byte, nonStringClaims map[string]json.RawMessag
 		InternalURL        json.RawMessage `json:"internal_url"`
 		CookieDomain       json.RawMessage `json:"cookie_domain"`
 		CloseOnExpiry      json.RawMessage `json:"close_on_expiry"`
+		CookieSecret       json.RawMessage `json:"cookie_secret"`
+		RenewAfter         json.RawMessage `json:"renew_after"`
+		MaxSession         json.RawMessage `json:"max_session"`
+		SendIssuerHost     json.RawMessage `json:"send_issuer_host"`
 	}
 	_ = json.Unmarshal(data, &present) // the caller reports invalid JSON
 
+	hasSessionOption := present.CookieSecret != nil || present.RenewAfter != nil || present.MaxSession != nil
+	if hasSessionOption || present.SendIssuerHost != nil {
+		return state.LevelSessions
+	}
 	hasLoginOption := present.TokenHeaders != nil || present.InternalURL != nil || present.CookieDomain != nil
 	if hasLoginOption || present.CloseOnExpiry != nil {
 		return state.LevelLogins

@@ -22,7 +22,10 @@ import (
 
 // issuerKey identifies the cached state of an issuer. Handlers with equal keys share it, also across reloads, so it
 // remains available while the issuer is down.
-type issuerKey struct{ jwks, issuer, internalURL, clientID, ca string }
+type issuerKey struct {
+	jwks, issuer, internalURL, clientID, ca string
+	sendIssuerHost                          bool
+}
 
 // issuerState is kept until the last handler that uses it is cleaned up.
 type issuerState struct {
@@ -75,8 +78,11 @@ func newIssuerState(key issuerKey, transport *http.Transport, roots *x509.CertPo
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
 
-	toInternal := newOriginMap(key.issuer, key.internalURL)
-	client := jwt.NewIssuerClient(internalTransport{next: transport, toInternal: toInternal})
+	client := jwt.NewIssuerClient(internalTransport{
+		next:           transport,
+		toInternal:     newOriginMap(key.issuer, key.internalURL),
+		sendIssuerHost: key.sendIssuerHost,
+	})
 	s := &issuerState{transport: transport, keys: jwt.NewRemoteKeySet(key.jwks, key.issuer, client)}
 	if key.clientID != "" {
 		s.provider = newProvider(key, client, s.keys)

@@ -42,6 +42,10 @@ type OIDC struct {
 	// DGate's own calls, but not for browsers. Default: the issuer.
 	InternalURL string `json:"internal_url,omitempty"`
 
+	// Send the issuer's host to internal_url, in `Host` and `X-Forwarded-Host`, and its scheme in `X-Forwarded-Proto`.
+	// Set it if the provider, or a proxy in front of it, chooses by these headers. Default: false.
+	SendIssuerHost bool `json:"send_issuer_host,omitempty"`
+
 	// Accepted tenant IDs (`tid`). A multi-tenant Microsoft Entra ID issuer, such as
 	// `https://login.microsoftonline.com/organizations/v2.0`, admits nobody without them.
 	Tenants policy.StringList `json:"tenants,omitempty"`
@@ -53,13 +57,25 @@ type OIDC struct {
 	// The OAuth client ID. Required.
 	ClientID string `json:"client_id,omitempty"`
 
-	// Name of the DGate secret that holds the client secret, of at least 16 characters. Required in resources, and not
-	// available on sites. Changes to the secret apply immediately.
+	// Name of the DGate secret that holds the client secret, of at least 16 characters unless cookie_secret is set.
+	// Required in resources, and not available on sites. Changes to the secret apply immediately.
 	Secret string `json:"secret,omitempty"`
 
-	// The client secret, such as `{env.CLIENT_SECRET}`. Only for sites. It needs at least 16 characters, because the
-	// session encryption key is derived from it.
+	// The client secret, such as `{env.CLIENT_SECRET}`. Only for sites. It needs at least 16 characters unless
+	// cookie_secret is set.
 	ClientSecret string `json:"client_secret,omitempty" use:"-"`
+
+	// Name of the DGate secret that encrypts the cookies, with at least 16 random characters. On a site, it is the
+	// value, such as `{env.COOKIE_SECRET}`. Whoever knows the value can be any user, and a new value ends all sessions.
+	// Default: the client secret.
+	CookieSecret string `json:"cookie_secret,omitempty"`
+
+	// Renew a session at the latest after this time, and end it if the provider refuses or has issued no refresh token.
+	// Default: after three quarters of the access token's lifetime.
+	RenewAfter caddy.Duration `json:"renew_after,omitempty"`
+
+	// Time after the login at which a session ends, however often it was renewed. Default: no limit.
+	MaxSession caddy.Duration `json:"max_session,omitempty"`
 
 	// Scopes to request in addition to `openid`. Many providers issue refresh tokens only with `offline_access`.
 	// Default: profile, email.
@@ -116,8 +132,8 @@ type OIDC struct {
 	// and can act as the user. Default: only the requested host.
 	CookieDomain string `json:"cookie_domain,omitempty"`
 
-	// End WebSockets, event streams and gRPC calls when the access token with which they began expires.
-	// Other responses are not interrupted. Default: false.
+	// End WebSockets, event streams and gRPC calls when the access token with which they began expires, or earlier at
+	// renew_after or max_session. Other responses are not interrupted. Default: false.
 	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
 
 	env             *policy.Env
@@ -131,9 +147,6 @@ type OIDC struct {
 	leases          func() lease.Client
 }
 
-// minClientSecret is the minimum length of a client secret. A shorter one could be brute-forced from a cookie.
-const minClientSecret = 16
-
 // reservedParams are authorization parameters that the policy sets, or that ask for a response it cannot read.
 var reservedParams = []string{
 	"client_id", "code_challenge", "code_challenge_method", "nonce", "redirect_uri", "request", "request_uri",
@@ -142,18 +155,22 @@ var reservedParams = []string{
 
 // OIDCSpec describes the policy oidc.
 func OIDCSpec() policy.Spec {
+	access := policy.Access{
+		Allow: []string{"claims", "tenants"},
+		Neutral: []string{
+			"secret", "scopes", "headers", "callback", "logout", "logged_out", "skip_revocation", "cookie",
+			"token_headers", "cookie_domain", "close_on_expiry", "send_issuer_host",
+		},
+	}
+	access = policyinfo.WithSafeguards(access, "cookie_secret")
+	access = policyinfo.WithTimeLimits(access, "renew_after", "max_session")
+
 	return policy.Spec{
 		Name: "oidc", Example: "oidc: { issuer: https://id.example.com/, client_id: shop, secret: shop-login }",
 		New: func(env *policy.Env) policy.Handler { return &OIDC{env: env} },
 		Traits: policy.Traits{
 			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, KeepsRequest: true,
-			Access: policy.Access{
-				Allow: []string{"claims", "tenants"},
-				Neutral: []string{
-					"secret", "scopes", "headers", "callback", "logout", "logged_out", "skip_revocation", "cookie",
-					"token_headers", "cookie_domain", "close_on_expiry",
-				},
-			},
+			Access: access,
 		},
 	}
 }
@@ -178,7 +195,10 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	if o.ClientID == "" {
 		return errors.New("client_id is required")
 	}
-	if err := o.provisionSecret(ctx); err != nil {
+	if err := o.provisionSecrets(ctx); err != nil {
+		return err
+	}
+	if err := o.checkTimeLimits(); err != nil {
 		return err
 	}
 
@@ -207,7 +227,9 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 
-	key := issuerKey{issuer: o.Issuer, internalURL: o.InternalURL, clientID: o.ClientID, ca: o.CA}
+	key := issuerKey{
+		issuer: o.Issuer, internalURL: o.InternalURL, sendIssuerHost: o.SendIssuerHost, clientID: o.ClientID, ca: o.CA,
+	}
 	sharedIssuer, err := o.issuerRef.acquire(o.env, key)
 	if err != nil {
 		return err
@@ -281,73 +303,21 @@ func (o *OIDC) provisionPaths() error {
 	return nil
 }
 
-// provisionSecret checks that the client secret is given in the right way: by value in a Caddyfile site, and by name in
-// a stored resource. On a site, it also replaces the placeholders in ClientSecret.
-func (o *OIDC) provisionSecret(ctx caddy.Context) (err error) {
-	if !o.env.Site {
-		if o.ClientSecret != "" {
-			return errors.New(
-				"client_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
-			)
-		}
-		if o.Secret == "" {
-			return errors.New("secret is required, the name of a DGate secret that has the client secret")
-		}
-		return nil
-	}
-
-	if o.Secret != "" {
-		return errors.New("secret is for resources: on a site, use client_secret, such as {env.CLIENT_SECRET}")
-	}
-	if o.ClientSecret == "" {
-		return errors.New("client_secret is required, such as {env.CLIENT_SECRET}")
-	}
-
-	if o.ClientSecret, err = expandSiteSecret(ctx, "client_secret", o.ClientSecret); err != nil {
-		return fmt.Errorf("client_secret: %w", err)
-	}
-	return checkSecretLength(o.ClientSecret)
-}
-
-func checkSecretLength(secret string) error {
-	if len(secret) < minClientSecret {
-		return fmt.Errorf(
-			"the client secret must have %d characters or more, because the session encryption key is derived from it",
-			minClientSecret,
-		)
-	}
-	return nil
-}
-
-// SecretNeeds implements [policy.SecretChecker].
-func (*OIDC) SecretNeeds(secret string) string {
-	if checkSecretLength(secret) != nil {
-		return fmt.Sprintf("%d characters or more", minClientSecret)
-	}
-	return ""
-}
-
-// newClient returns the OAuth client for one request, with the current value of the client secret.
+// newClient returns the OAuth client for one request, with the current values of the secrets.
 func (o *OIDC) newClient(r *http.Request) (*oauthClient, error) {
-	secret := o.ClientSecret
-	if !o.env.Site {
-		value, err := o.env.Secret(r, o.Secret)
-		if err != nil {
-			return nil, err
-		}
-		if err := checkSecretLength(value); err != nil {
-			return nil, fmt.Errorf("secret %s: %w", o.Secret, err)
-		}
-		secret = value
+	clientSecret, cookieSecret, err := o.currentSecrets(r)
+	if err != nil {
+		return nil, err
 	}
 
-	cipher, err := newCookieCipher(secret, o.Issuer, o.ClientID)
+	cipher, err := newCookieCipher(cookieSecret, o.Issuer, o.ClientID)
 	if err != nil {
 		return nil, err
 	}
 	return &oauthClient{
-		OIDC:   o,
-		secret: secret,
+		OIDC:         o,
+		clientSecret: clientSecret,
+		cookieSecret: cookieSecret,
 		cookies: clientCookies{
 			name:          o.Cookie,
 			cipher:        cipher,
@@ -388,13 +358,13 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	if renewed := w.Header()["Set-Cookie"][cookiesBefore:]; len(renewed) > 0 {
 		w = newRenewalWriter(w, renewed)
 	}
+	if errors.Is(err, errNoSession) {
+		return client.beginLogin(w, r, err)
+	}
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
 
-	if claims == nil {
-		return client.beginLogin(w, r, errors.New("the request has no valid session"))
-	}
 	// Routes with lower requirements or other tenants may share the session, so it is checked for each request.
 	if err := o.assurance.check(claims); err != nil {
 		return client.beginLogin(w, r, err)
@@ -417,7 +387,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	o.setTokenHeaders(r, s)
 
 	if o.CloseOnExpiry {
-		return serveUntilExpiry(w, r, next, s.End)
+		return serveUntilExpiry(w, r, next, o.endOfStreams(s))
 	}
 	return next.ServeHTTP(w, r)
 }
@@ -455,6 +425,10 @@ func (o *OIDC) AdjustTraits(t *policy.Traits) {
 //	    logged_out    <path|url>
 //	    cookie        <name>
 //	    cookie_domain <domain>
+//	    cookie_secret <secret>
+//	    renew_after   <duration>
+//	    max_session   <duration>
+//	    send_issuer_host
 //	    trust_unverified_email
 //	    close_on_expiry
 //	    skip_revocation
@@ -479,12 +453,16 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"logged_out":    options.String(d, &o.LoggedOut),
 		"cookie":        options.String(d, &o.Cookie),
 		"cookie_domain": options.String(d, &o.CookieDomain),
+		"cookie_secret": options.String(d, &o.CookieSecret),
+		"renew_after":   options.Duration(d, &o.RenewAfter),
+		"max_session":   options.Duration(d, &o.MaxSession),
 		"internal_url":  options.String(d, &o.InternalURL),
 		"token_header":  options.Pair(d, &o.TokenHeaders),
 
 		"trust_unverified_email": options.Flag(&o.TrustUnverifiedEmail),
 		"close_on_expiry":        options.Flag(&o.CloseOnExpiry),
 		"skip_revocation":        options.Flag(&o.SkipRevocation),
+		"send_issuer_host":       options.Flag(&o.SendIssuerHost),
 	}, "param", "claim", "header", "token_header") // these options may be repeated
 }
 

@@ -247,6 +247,10 @@ func TestOIDCOptions(t *testing.T) {
 		"no variable": {
 			OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: "{env.DGATE_TEST_NONE}"}, "client_secret: ",
 		},
+		"short cookie secret": {
+			OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: openid.ClientSecret, CookieSecret: "b"},
+			"cookie_secret must have 16 characters or more",
+		},
 		"secret's name": {OIDC{Issuer: "https://a.test", ClientID: "a", Secret: "b"}, "secret is for resources"},
 		"of a resource": {
 			OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: openid.ClientSecret, env: testEnv()},
@@ -279,6 +283,9 @@ func TestOIDCOptions(t *testing.T) {
 	}
 }
 
+const testCookieSecret = "a secret of the gateway"
+
 func testEnv() *policy.Env {
-	return &policy.Env{Secrets: testSecrets{"login": openid.ClientSecret}, Values: new(sync.Map)}
+	secrets := testSecrets{"login": openid.ClientSecret, "cookies": testCookieSecret}
+	return &policy.Env{Secrets: secrets, Values: new(sync.Map)}
 }

@@ -41,28 +41,29 @@ const (
 	paramIDTokenHint = "id_token_hint"
 )
 
-// oauthClient serves one request with the current client secret.
+// oauthClient serves one request with the current values of the secrets.
 type oauthClient struct {
 	*OIDC
-	secret  string
-	cookies clientCookies
+	clientSecret string
+	cookieSecret string // the client secret, unless the option cookie_secret is set
+	cookies      clientCookies
 }
 
 // sessionLookup gives a later step the session that an earlier one has found, and its claims.
 type sessionLookup func(laterStep *oauthClient) (*session, map[string]any)
 
-// sessionAndClaims returns a request's session and its claims, or nil if there is no session.
+// sessionAndClaims returns a request's session and its claims. If there is none, the error is [errNoSession].
 //
 // The session cookie is later removed from the request, so the first call leaves the session in a request variable for
 // later steps. The variable holds a function, so that {http.vars.*} cannot print it. The function gives it only to a
-// step with the same issuer, client ID and secret.
+// step with the same issuer, client ID and cookie secret.
 func (c *oauthClient) sessionAndClaims(
 	w http.ResponseWriter, r *http.Request,
 ) (s *session, claims map[string]any, err error) {
 	varName := "dgate.oidc." + c.cookies.qualify(c.Cookie)
 	if lookup, ok := caddyhttp.GetVar(r.Context(), varName).(sessionLookup); ok {
 		s, claims = lookup(c)
-		if s == nil || c.tokens.isMetBy(s) {
+		if s != nil && c.tokens.isMetBy(s) && !c.isOverdue(s) && !c.isTooOld(s) {
 			return s, claims, nil
 		}
 	} else {
@@ -70,14 +71,14 @@ func (c *oauthClient) sessionAndClaims(
 	}
 
 	s, err = c.updateSession(w, r, s)
-	if s == nil || err != nil {
+	if err != nil {
 		return nil, nil, err
 	}
 
 	claims, err = s.claims()
 	caddyhttp.SetVar(r.Context(), varName, sessionLookup(func(laterStep *oauthClient) (*session, map[string]any) {
 		if laterStep.Issuer != c.Issuer || laterStep.ClientID != c.ClientID ||
-			!constantTimeEqual(laterStep.secret, c.secret) {
+			!constantTimeEqual(laterStep.cookieSecret, c.cookieSecret) {
 			return nil, nil
 		}
 		return s, claims
@@ -85,55 +86,43 @@ func (c *oauthClient) sessionAndClaims(
 	return s, claims, err
 }
 
-// updateSession returns the current state of a request's session s, or nil if s is nil or has ended. If the session is
-// due for renewal, or lacks a token that the step forwards, it renews it at the provider and sets the new cookies.
+// updateSession returns the current state of a request's session s, or [errNoSession] if s is nil or has ended. If the
+// session is due for renewal, or lacks a token that the step forwards, it renews it at the provider and sets the new
+// cookies.
 func (c *oauthClient) updateSession(w http.ResponseWriter, r *http.Request, s *session) (*session, error) {
 	switch {
 	case s == nil:
-		return nil, nil
-	case time.Now().Before(s.Renew) && c.tokens.isMetBy(s):
+		return nil, errNoSession
+	case c.isTooOld(s):
+		return nil, fmt.Errorf("%w, because it has reached max_session", errNoSession)
+	case s.Refresh == "" && c.isOverdue(s):
+		return nil, fmt.Errorf("%w, because it has reached renew_after without a refresh token", errNoSession)
+	case time.Now().Before(s.Renew) && c.tokens.isMetBy(s) && !c.isOverdue(s):
 		return s, nil
 	case s.Refresh == "" && c.canUse(s): // without a refresh token, a session lasts until its end
 		return s, nil
 	case s.Refresh == "":
-		return nil, nil
+		return nil, errNoSession
 	}
 
 	renewed, err := c.renew(r.Context(), s)
-	if isRefreshRejected(err) {
-		return nil, nil
-	}
-	if renewed == nil || renewed == s {
+	if err != nil || renewed == s {
 		return renewed, err
 	}
 
 	if err := c.cookies.setSession(w, r, renewed); err != nil {
 		c.provider.logger.Load().Warn("ended a session that has outgrown its cookies", zap.Error(err))
 		c.cookies.endSession(w, r)
-		return nil, nil
+		return nil, errNoSession
 	}
 	return renewed, nil
-}
-
-// isRefreshRejected reports whether the provider has rejected a refresh token, as opposed to being unavailable.
-func isRefreshRejected(err error) bool {
-	failure, ok := errors.AsType[*oauth2.RetrieveError](err)
-	if !ok {
-		return false
-	}
-
-	status := failure.Response.StatusCode
-	unavailable := status >= http.StatusInternalServerError || status == http.StatusTooManyRequests ||
-		status == http.StatusRequestTimeout
-	temporary := []string{"temporarily_unavailable", "server_error", "slow_down"}
-	return !unavailable && !slices.Contains(temporary, failure.ErrorCode)
 }
 
 // oauthConfig returns the OAuth configuration, without endpoints.
 func (c *oauthClient) oauthConfig(redirectURL string) *oauth2.Config {
 	return &oauth2.Config{
 		ClientID:     c.ClientID,
-		ClientSecret: c.secret,
+		ClientSecret: c.clientSecret,
 		RedirectURL:  redirectURL,
 		Scopes:       append([]string{oidc.ScopeOpenID}, c.Scopes...),
 	}
@@ -282,7 +271,7 @@ func (c *oauthClient) logOut(w http.ResponseWriter, r *http.Request) error {
 	c.cookies.markLogout(w, s)
 	c.cookies.endSession(w, r)
 	if s != nil && s.Refresh != "" && !c.SkipRevocation {
-		c.revoke(r.Context(), s)
+		c.revokeInTime(r.Context(), s)
 	}
 
 	if destination := c.logoutDestination(r, s); destination != "" {

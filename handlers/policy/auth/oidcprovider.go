@@ -37,6 +37,10 @@ const (
 	// userInfoRetry is how soon a session is renewed again after it has lost the claims of UserInfo.
 	userInfoRetry = 30 * time.Second
 
+	// refreshTimeout limits the token request of a renewal. It is long because a provider that rotates refresh tokens
+	// has spent the old one even if nobody waits for the response.
+	refreshTimeout = 20 * time.Second
+
 	// revocationTimeout is how long a logout waits for the revocation endpoint.
 	revocationTimeout = 5 * time.Second
 )
@@ -116,7 +120,32 @@ func (p *provider) reportAttempt(ctx context.Context, task string, err error) {
 		line, _, _ := strings.Cut(err.Error(), "\n")
 		err = errors.New(line)
 	}
-	p.events.Load().RecordAttempt(ctx, request.SubjectOf(ctx, task, p.issuer), err)
+
+	subject := request.SubjectOf(ctx, task, p.issuer)
+	if namespace, ok := ctx.Value(namespaceKey{}).(string); ok {
+		subject.Namespace = namespace
+	}
+	p.events.Load().RecordAttempt(ctx, subject, err)
+}
+
+// reportTokenRequest is [provider.reportAttempt] for a token request. It ignores what concerns only one user: an
+// ended grant, a tenant that is not allowed, and a browser that has left.
+func (p *provider) reportTokenRequest(ctx context.Context, task string, err error) {
+	response, ok := errors.AsType[*tokenError](err)
+	_, isForeignToken := errors.AsType[*jwt.InvalidError](err)
+	if (ok && response.endsGrant()) || isForeignToken || errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	p.reportAttempt(ctx, task, err)
+}
+
+// namespaceKey is the key of the request's namespace in a context from [detach].
+type namespaceKey struct{}
+
+// detach returns a context for calls to the provider that may outlast the request of ctx. It has none of the request's
+// variables, which must not be read after its end.
+func detach(ctx context.Context) context.Context {
+	return context.WithValue(context.Background(), namespaceKey{}, request.SubjectOf(ctx, "", "").Namespace)
 }
 
 // fetchMetadata downloads the discovery document, and checks its issuer.
@@ -174,10 +203,13 @@ func (p *provider) exchangeCode(
 	}
 	token, err := config.Exchange(p.clientContext(ctx), code, params...)
 	if err != nil {
+		err = asTokenError(err)
+		p.reportTokenRequest(ctx, "OIDC login", err)
 		return nil, err
 	}
 
 	loggedIn, idToken, err := p.newSession(ctx, meta, config, token, tenants)
+	p.reportTokenRequest(ctx, "OIDC login", err)
 	switch {
 	case err != nil:
 		return nil, err
@@ -197,6 +229,8 @@ func (p *provider) exchangeCode(
 	loggedIn.ID = rand.Text()
 	loggedIn.keepAccessToken(token.AccessToken, pending.Tokens)
 	info, _ := p.fetchUserInfo(ctx, meta, token, idToken.Subject, loggedIn.Resource)
+	loggedIn.LoggedIn = time.Now()
+	loggedIn.Confirmed = loggedIn.LoggedIn
 	return loggedIn, loggedIn.storeExtraClaims(info, nil) // a new login has no old claims
 }
 
@@ -245,7 +279,11 @@ func (p *provider) postRefreshToken(
 		AuthStyle:      config.Endpoint.AuthStyle,
 		EndpointParams: params,
 	}
-	return refresh.Token(p.clientContext(ctx))
+	patientClient := *p.client
+	patientClient.Timeout = refreshTimeout
+
+	renewed, err := refresh.Token(oidc.ClientContext(ctx, &patientClient))
+	return renewed, asTokenError(err)
 }
 
 // redeemRefreshToken exchanges the refresh token of old for a renewed session. If the new ID token cannot be verified,
@@ -291,6 +329,9 @@ func (p *provider) redeemRefreshToken(
 	if err := renewed.storeExtraClaims(info, oldClaims); err != nil {
 		return nil, err
 	}
+
+	renewed.LoggedIn = old.LoggedIn
+	renewed.Confirmed = time.Now()
 
 	// If UserInfo has failed, the claims that came from it earlier may be missing now, so renew again soon.
 	lostUserInfo := info == nil && !refused && len(renewed.Renewable) > 0

@@ -38,6 +38,12 @@ type session struct {
 	// Access is the access token, if a step forwards it. Resource is the API for which it was requested, if any.
 	Access   string `json:",omitempty"`
 	Resource string `json:",omitempty"`
+
+	// Releases up to 0.9.0 do the same with the following fields.
+
+	// LoggedIn is the time of the login, and Confirmed that of the login or the last successful renewal.
+	LoggedIn  time.Time `json:",omitzero"`
+	Confirmed time.Time `json:",omitzero"`
 }
 
 // deriveID returns an ID for a session that has none. All nodes derive the same.

@@ -18,7 +18,11 @@ import (
 // editSession gives the browser the session that fn makes of its own.
 func (s *shop) editSession(b browser, fn func(*session)) {
 	b.t.Helper()
-	box, err := newCookieCipher(openid.ClientSecret, s.policy.Issuer, "shop")
+	secret := openid.ClientSecret
+	if s.policy.CookieSecret != "" {
+		secret = testCookieSecret
+	}
+	box, err := newCookieCipher(secret, s.policy.Issuer, "shop")
 	if err != nil {
 		b.t.Fatal(err)
 	}

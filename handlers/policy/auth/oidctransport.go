@@ -14,6 +14,9 @@ import (
 
 // checkInternalURL validates InternalURL. It may repeat the issuer's path, but cannot change it.
 func (o *OIDC) checkInternalURL() error {
+	if o.InternalURL == "" && o.SendIssuerHost {
+		return errors.New("send_issuer_host needs internal_url: add that, or remove this option")
+	}
 	if o.InternalURL == "" {
 		return nil
 	}
@@ -76,8 +79,9 @@ func isSameOrigin(a, b *url.URL) bool {
 
 // internalTransport sends the requests for an issuer's origin to its internal URL.
 type internalTransport struct {
-	next       http.RoundTripper
-	toInternal originMap
+	next           http.RoundTripper
+	toInternal     originMap
+	sendIssuerHost bool
 }
 
 // RoundTrip implements [http.RoundTripper].
@@ -85,6 +89,14 @@ func (t internalTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	if moved := t.toInternal.apply(r.URL); moved {
 		r.Host = r.URL.Host
+	}
+
+	// This includes the endpoints that discovery has named by their internal URL.
+	if t.sendIssuerHost && isSameOrigin(r.URL, t.toInternal.to) {
+		issuer := t.toInternal.from
+		r.Host = issuer.Host
+		r.Header.Set("X-Forwarded-Host", issuer.Host)
+		r.Header.Set("X-Forwarded-Proto", issuer.Scheme)
 	}
 	return t.next.RoundTrip(r)
 }

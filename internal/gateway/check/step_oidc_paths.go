@@ -74,7 +74,7 @@ func (l loginRouting) findMisrouted() (found lint.Findings) {
 	}
 
 	for path, route := range routeToReport {
-		found = append(found, misroutedLogin(route, receivers[path], path))
+		found = append(found, l.misroutedLogin(route, receivers[path], path))
 	}
 	slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
 	return found
@@ -106,6 +106,7 @@ func parseLoginStep(data []byte) loginStep {
 		ClientID     string `json:"client_id"`
 		LoggedOut    string `json:"logged_out"`
 		CookieDomain string `json:"cookie_domain"`
+		CookieSecret string `json:"cookie_secret"`
 	}
 	_ = json.Unmarshal(data, &options) // validatePolicies reports errors
 
@@ -114,6 +115,7 @@ func parseLoginStep(data []byte) loginStep {
 		clientID:     options.ClientID,
 		cookie:       options.Cookie,
 		cookieDomain: strings.ToLower(strings.TrimPrefix(options.CookieDomain, ".")),
+		cookieSecret: options.CookieSecret,
 	}
 	callback := loginPath{option: "callback", path: cmp.Or(options.Callback, "/oauth2/callback"), session: session}
 	logout := loginPath{option: "logout", path: cmp.Or(options.Logout, "/oauth2/logout"), session: session}
@@ -183,9 +185,26 @@ func (l loginRouting) routerFor(path string) *router.Router {
 	return l.routers[path]
 }
 
-func misroutedLogin(route, receiver *router.Route, path loginPath) lint.Finding {
+// differsOnlyInCookieSecret reports whether a step of route would serve a login path if it had the same cookie_secret.
+func (l loginRouting) differsOnlyInCookieSecret(route *router.Route, want loginPath) bool {
+	for _, step := range route.Steps {
+		for _, own := range l.pathsOf(step).served {
+			differs := own.session.cookieSecret != want.session.cookieSecret
+			own.session.cookieSecret = want.session.cookieSecret
+			if differs && own == want {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (l loginRouting) misroutedLogin(route, receiver *router.Route, path loginPath) lint.Finding {
 	problem := "has no oidc step: add the path to route " + route.Resource.Name
-	if hasOIDC(receiver) {
+	if l.differsOnlyInCookieSecret(receiver, path) {
+		problem = "has an oidc step with another cookie_secret: set the same in both, or a separate cookie and " +
+			path.option
+	} else if hasOIDC(receiver) {
 		problem = "has an oidc step with another issuer, client_id, cookie or path: set a separate " + path.option +
 			", and add it to the paths of route " + route.Resource.Name
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // loginSession has the options in which oidc steps must agree to share a session.
-type loginSession struct{ issuer, clientID, cookie, cookieDomain string }
+type loginSession struct{ issuer, clientID, cookie, cookieDomain, cookieSecret string }
 
 // routesByHost has one route for each host on which a session's cookie is used. The host "" stands for all.
 type routesByHost map[string]*router.Route

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
 // Access says how the options of a guard affect whom it admits. A change to an option that is not listed
@@ -20,6 +22,21 @@ type Access struct {
 	Neutral []string
 
 	valuesIfEmpty map[string][]any // the values of allow lists while they are empty; see [WithDefault]
+
+	safeguards, timeLimits []string // see [WithSafeguards] and [WithTimeLimits]
+}
+
+// WithSafeguards returns a copy of a in which the named string options admit more clients only if they are removed.
+func WithSafeguards(a Access, names ...string) Access {
+	a.safeguards = names
+	return a
+}
+
+// WithTimeLimits returns a copy of a in which the named options are durations that admit more clients only if they are
+// extended or removed.
+func WithTimeLimits(a Access, names ...string) Access {
+	a.timeLimits = names
+	return a
 }
 
 // WithDefault returns a copy of a in which the list name allows only the given values while it is empty. If a already
@@ -71,15 +88,31 @@ func (a Access) Loosened(before, after string) (names []string) {
 }
 
 // isHarmlessChange reports whether the option name admits no more clients with its new value: it is neutral or
-// unchanged, an allow list that has not grown, or a deny list that has not shrunk.
+// unchanged, a safeguard or time limit that still holds, an allow list that has not grown, or a deny list that has not
+// shrunk.
 func (a Access) isHarmlessChange(name string, before, after any) bool {
 	if slices.Contains(a.Neutral, name) || reflect.DeepEqual(before, after) {
 		return true
+	}
+	if slices.Contains(a.safeguards, name) {
+		return after != nil && after != ""
+	}
+	if slices.Contains(a.timeLimits, name) {
+		return before == nil || isNoLonger(before, after)
 	}
 	if slices.Contains(a.Allow, name) && a.admitsNoMore(name, before, after) {
 		return true
 	}
 	return slices.Contains(a.Deny, name) && containsAll(asList(after), asList(before))
+}
+
+// isNoLonger reports whether the duration after is a limit, and at most the duration before.
+func isNoLonger(before, after any) bool {
+	oldText, _ := before.(string)
+	newText, _ := after.(string)
+	oldLimit, oldErr := duration.Parse(oldText)
+	newLimit, newErr := duration.Parse(newText)
+	return oldErr == nil && newErr == nil && newLimit > 0 && newLimit <= oldLimit
 }
 
 // decodeOptions decodes a JSON object. It returns an empty map for "", and nil for anything that is not an object.

@@ -121,6 +121,8 @@ const (
 	LevelGRPC = 19
 	// LevelClientCertificates adds "clientCA" and "clientAuth" to domains.
 	LevelClientCertificates = 19
+	// LevelSessions adds the oidc options "cookie_secret", "renew_after", "max_session" and "send_issuer_host".
+	LevelSessions = 20
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that

@@ -406,6 +406,22 @@ tests:
               summary: The Kubernetes controller no longer updates routes and endpoints.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecontrollerstalled
 
+  - name: DGateIdentityProviderFailing, but not for a single failure
+    interval: 1m
+    input_series:
+      - { series: 'dgate_identity_providers_failing{job="dgate", instance="a", namespace="shop", task="JWKS"}', values: 1x20 }
+      - series: 'dgate_identity_providers_failing{job="dgate", instance="a", namespace="shop", task="OIDC login"}'
+        values: 1x14 stale
+    alert_rule_test:
+      - { alertname: DGateIdentityProviderFailing, eval_time: 14m }
+      - alertname: DGateIdentityProviderFailing
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, task: JWKS }
+            exp_annotations:
+              summary: JWKS keeps failing at an identity provider.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateidentityproviderfailing
+
   - name: DGateUpstreamFailing for one hung replica of three, but not for a restart, rare failures or little traffic
     interval: 1m
     input_series:

@@ -63,7 +63,7 @@ export function optionControl(option: Option, at: string, value: unknown, change
         type: "string",
         default: undefined,
         quiet: /\bPEM\b/.test(option.help),
-        refers: ["module", "secret", "service"].find((kind) => kind === option.name),
+        refers: ["module", "secret", "service"].find((kind) => kind === option.name.replace(/^cookie_/, "")),
       },
       at,
       value,

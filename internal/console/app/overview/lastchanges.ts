@@ -31,7 +31,7 @@ export function isDeleted(kind: string, namespace: string, name: string, signal:
 function secretsIn(value: unknown): string[] {
   if (!value || typeof value !== "object") return [];
   return Object.entries(value).flatMap(([name, member]) => {
-    const namesSecret = typeof member === "string" && (name === "secret" || name === "clientCertificate");
+    const namesSecret = typeof member === "string" && ["secret", "cookie_secret", "clientCertificate"].includes(name);
     return namesSecret ? [`secret/${member}`] : secretsIn(member);
   });
 }

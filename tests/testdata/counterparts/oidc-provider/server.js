@@ -1,9 +1,12 @@
 // An OpenID provider that rotates refresh tokens, and revokes the grant if one is used twice. Its login page accepts any
-// name. The arguments are its issuer, the client's secret and the origin of the client's site.
+// name. The arguments are its issuer, the client's secret, the origin of the client's site, and the lifetime of access
+// tokens in seconds.
 import { setTimeout } from "node:timers/promises";
 import Provider from "oidc-provider";
 
-const [issuer, secret, site] = process.argv.slice(2);
+const [issuer, secret, site, lifetime] = process.argv.slice(2);
+
+const disabled = new Set();
 
 const provider = new Provider(issuer, {
   clients: [
@@ -20,9 +23,10 @@ const provider = new Provider(issuer, {
       getResourceServerInfo: () => ({ scope: "orders", accessTokenFormat: "jwt" }),
     },
   },
+  findAccount: (_, sub) => (disabled.has(sub) ? undefined : { accountId: sub, claims: () => ({ sub }) }),
   issueRefreshToken: () => true,
   rotateRefreshToken: true,
-  ttl: { AccessToken: 3 },
+  ttl: { AccessToken: Number(lifetime) },
 });
 
 const counts = { granted: 0, refused: 0 };
@@ -32,6 +36,11 @@ provider.on("grant.error", () => counts.refused++);
 provider.use(async (ctx, next) => {
   if (ctx.path === "/counts") {
     ctx.body = counts;
+    return;
+  }
+  if (ctx.path === "/disable") {
+    disabled.add(ctx.query.user);
+    ctx.body = "disabled";
     return;
   }
 
