@@ -33,6 +33,8 @@ var dependentParams = [...]struct{ name, requires string }{
 	{"canaryBy", "canary"},
 	{"maxLatency", "canary"},
 	{"acceptUntested", "rehearse"},
+	{"tokenHash", "canary"},
+	{"hold", "tokenHash"},
 }
 
 // parseCandidateQuery parses a query such as "rehearse=60s" or "canary=5,25&step=5m", and returns a record with its
@@ -99,7 +101,7 @@ func ignoredParameterWarnings(query url.Values) (warnings lint.Findings) {
 		switch name {
 		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
 			"ignore", "canaryBy", "maxLatency", "acceptUntested", "conclusive", "expect", "rules", "await",
-			"byAttempts", "awaitUrl", "consistency", "index", "dryRun":
+			"byAttempts", "awaitUrl", "tokenHash", "hold", "consistency", "index", "dryRun":
 		case "maxErrors":
 			if query.Get("canary") == "" {
 				warnings.Add(lint.UnknownParameter, "", "maxErrors has no effect without canary")
@@ -114,7 +116,7 @@ func ignoredParameterWarnings(query url.Values) (warnings lint.Findings) {
 // parseCanaryQuery parses the shares, the limits and the schedule of a canary. A share is the fraction of the traffic
 // that gets the change during one stage.
 func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
-	shares, err := parseShares(query.Get("canary"))
+	shares, err := parseCanaryShares(query)
 	if err != nil {
 		return nil, err
 	}
@@ -127,6 +129,9 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 	}
 
 	if err := parseCanaryLimits(query, record); err != nil {
+		return nil, err
+	}
+	if err := parseTokenParams(query, record); err != nil {
 		return nil, err
 	}
 

@@ -53,7 +53,7 @@
 //   - change_projects.go: listing projects, comparing files with the store, and finding what to prune
 //   - change_history.go: listing the history, revert and rollback
 //   - candidate.go: starting, reporting on, promoting and ending rehearsals and canaries
-//   - candidate_query.go: their parameters, with defaults and limits
+//   - candidate_query.go: their parameters, with defaults and limits. candidate_token.go: those for a canary's token
 //   - candidate_canary.go: continuing a rehearsal as a canary, changing a canary's settings, and a candidate's diff
 //   - module_testrun.go: trying out a module without storing it; module_schedule.go: listing and running schedules
 //   - explain.go: how a request would be routed

@@ -70,7 +70,7 @@ func (d schemaDescriber) batchSchema() object {
 // A "candidate" is a change under test in a rehearsal (a replay of live requests) or a canary.
 func (d schemaDescriber) nodeOperations() map[string]operation {
 	const canaryParams = "canary canaryBy step minRequests maxErrors max4xx maxLatency conclusive expect await rules " +
-		"byAttempts awaitUrl strict ignore"
+		"byAttempts awaitUrl tokenHash hold strict ignore"
 	const periodParams = "namespace since until "
 
 	batchBody := requiredBody(d.Define("Batch", d.batchSchema))

@@ -56,6 +56,7 @@ type Script struct {
 	logger *zap.Logger
 	events *event.Log // nil unless the files are watched on a node
 	debug  bool
+	app    App
 	site   *script.Site
 	watch  *watch.Watch // nil without Watch
 }
@@ -80,7 +81,8 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	if err := h.validateOptions(); err != nil {
 		return err
 	}
-	app.(App).PrepareServer(ctx)
+	h.app = app.(App)
+	h.app.PrepareServer(ctx)
 
 	// A stamp identifies one version of a file. The watcher compares later stamps with these to detect edits.
 	stamps := watch.StampsOf(h.Files) // before reading, so that no change is missed
@@ -88,7 +90,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	if err != nil {
 		return err
 	}
-	if h.site, err = app.(App).Site(ctx, modules, h.Namespace, h.Limits); err != nil {
+	if h.site, err = h.app.Site(ctx, modules, h.Namespace, h.Limits); err != nil {
 		return err
 	}
 
@@ -181,6 +183,8 @@ func (h *Script) Cleanup() error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.Normalize(r)
+	request.TakeCanaryToken(r, h.app.Gateway().Table())
+
 	// GuardUpload takes over an HTTP/1 request body that is still arriving, and returns nil for other requests.
 	// ReplaceIfBodyTimeout below accepts a nil receiver.
 	const runsModules = true

@@ -32,12 +32,17 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 	n := c.node
 	rec := cand.Record
 	report := n.sumCounts(cand)
-	decision := cand.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
+
+	// The judge takes each call for a second of the canary's traffic, which begins only with a share above 0.
+	var decision candidate.Decision
+	if !rec.ServesOnlyToken() {
+		decision = cand.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
+	}
 	cand.Tally.Judge.CompleteReport(report)
 	n.lastReportByNamespace.Store(rec.Namespace, report)
 
 	// report.Stopped is the reason of a node that has already stopped the canary on its own.
-	reason := cmp.Or(report.Stopped, decision.AbortReason)
+	reason := cmp.Or(report.Stopped, decision.AbortReason, rec.HoldAbortReason(time.Now()))
 	switch {
 	case reason != "":
 		cand.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader

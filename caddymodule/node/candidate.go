@@ -203,6 +203,10 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 			return
 		}
 
+		if cand.Record.Mode == candidate.Rehearsal && cand.Record.Unattended && cand.GetsRequests() {
+			cand.Tally.SetOpenRequests(cand.OpenRequests(n.Gateway.Table()))
+		}
+
 		lastRecord = cand.Record
 		message := nodeCounts{Candidate: id, Final: finishIfOver(cand), Counts: cand.Tally.Counts()}
 		if message.Final {

@@ -70,6 +70,7 @@ func (p Program) newCommands() *commands {
 
 	return &commands{Session: &session.Session{
 		ProgramName: p.Name, Version: p.Version, Getenv: p.Getenv, Setenv: p.Setenv, Limits: p.Limits,
+		Environ: os.Environ,
 	}}
 }
 

@@ -39,6 +39,7 @@ type Candidate struct {
 type tableCandidates struct {
 	all     []*Candidate          // the oldest first
 	running map[string]*Candidate // by namespace, or "" for all
+	byToken map[string]*Candidate // the running canaries that have a token, by its hash
 }
 
 // Candidates returns the candidates, the oldest first. The table can be nil.
@@ -57,6 +58,16 @@ func (t *Table) Candidate(id string) *Candidate {
 		}
 	}
 	return nil
+}
+
+// HasCanaryTokens reports whether a running canary has a token. The table can be nil.
+func (t *Table) HasCanaryTokens() bool {
+	return t != nil && t.candidates != nil && len(t.candidates.byToken) > 0
+}
+
+// CanaryOfToken returns the running canary that has a token, or nil. [Table.HasCanaryTokens] must be true.
+func (t *Table) CanaryOfToken(token string) *Candidate {
+	return t.candidates.byToken[candidate.HashToken(token)]
 }
 
 // CandidateFor returns the running candidate that can affect a request, or nil. ns is as for [Gateway.MatchIn].
@@ -163,6 +174,26 @@ func (c *Candidate) ChangedRoutes(live *Table) (keys []resource.Key) {
 		}
 	}
 	return keys
+}
+
+// OpenRequests counts the requests in flight on the live routes that the candidate changes or deletes, by
+// NAMESPACE/NAME. The candidate must get requests.
+func (c *Candidate) OpenRequests(live *Table) map[string]uint64 {
+	open := map[string]uint64{}
+	for namespace, n := range live.Namespaces {
+		inCandidate := c.table.Namespaces[namespace]
+		if inCandidate == n {
+			continue
+		}
+
+		for name, route := range n.Routes {
+			isChanged := inCandidate == nil || inCandidate.Routes[name] != route
+			if requests := route.stats.InFlight.Load(); isChanged && requests > 0 {
+				open[namespace+"/"+name] = uint64(requests)
+			}
+		}
+	}
+	return open
 }
 
 // findServiceModules fills in c.serviceModules, for the namespaces that differ from those of the live table.

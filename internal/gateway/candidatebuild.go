@@ -144,12 +144,15 @@ const replayGrace = 2 * time.Minute
 // returns nil if there are none. It also ends the overlay of each candidate that no longer runs, so that requests which
 // are still open stop seeing that candidate's resources.
 func (b *builder) compileCandidates(next *Table) *tableCandidates {
-	result := &tableCandidates{running: map[string]*Candidate{}}
+	result := &tableCandidates{running: map[string]*Candidate{}, byToken: map[string]*Candidate{}}
 	for _, stored := range b.candidates.all {
 		cand := b.compileCandidate(stored, next, result.running)
 		result.all = append(result.all, cand)
 		if cand.GetsRequests() {
 			result.running[stored.record.Namespace] = cand
+		}
+		if cand.GetsRequests() && stored.record.TokenHash != "" {
+			result.byToken[stored.record.TokenHash] = cand
 		}
 	}
 

@@ -247,6 +247,12 @@ var leveledFeatures = []feature{
 		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
 		`"byAttempts":true`,
 	},
+	{
+		state.LevelCanaryToken,
+		"/candidate?canary=0&hold=1h&tokenHash=" + strings.Repeat("5e", 32),
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"tokenHash":`,
+	},
 	{1, "/api/v1/module/default/page", `{"payload": "ZXhwb3J0IGNvbnN0IGVycm9ySGFuZGxlciA9ICgpID0+IHt9"}`, `"page"`},
 	{
 		state.LevelDeclared,

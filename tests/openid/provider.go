@@ -34,6 +34,8 @@ type Provider struct {
 	*httptest.Server
 	// Ask shows a page with the links #ada and #cancel. Without it ada is logged in at once.
 	Ask bool
+	// CallbackPath is the only path to which it sends visitors back. Default: any.
+	CallbackPath string
 	// Expired has all access tokens expire before they arrive.
 	Expired bool
 	// Legacy does not advertise the parameter iss of callbacks.
@@ -135,6 +137,11 @@ func (p *Provider) Rotate(curve elliptic.Curve) {
 }
 
 func (p *Provider) login(w http.ResponseWriter, r *http.Request) {
+	if !strings.HasSuffix(r.FormValue("redirect_uri"), p.CallbackPath) {
+		http.Error(w, "this redirect URL is not registered", http.StatusBadRequest)
+		return
+	}
+
 	code, asked := rand.Text(), r.URL.Query()
 	p.mu.Lock()
 	p.codes[code] = asked

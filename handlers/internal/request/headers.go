@@ -45,3 +45,16 @@ func EndToEndHeader(h http.Header) http.Header {
 	}
 	return h
 }
+
+// ForbidCaching changes the header of a response so that neither a browser nor a CDN stores it.
+func ForbidCaching(header http.Header) {
+	for name := range header {
+		if strings.HasSuffix(name, "-Cache-Control") || name == "Surrogate-Control" || name == "X-Accel-Expires" {
+			delete(header, name)
+		}
+	}
+
+	header.Set("Cache-Control", "no-store")
+	// A site's deferred header directive runs later still, but replaces only the canonical spelling.
+	header[strings.ToLower("Cache-Control")] = []string{"private"}
+}

@@ -14,6 +14,7 @@
 //     headers
 //   - address.go: the client's address for access decisions
 //   - credentials.go: keeping the client's credentials from LLM providers
+//   - canarytoken.go: the token with which a client asks for a canary. cookies.go: reading and removing cookies
 //
 // Requests:
 //   - normalize.go: the canonical host, path escapes, Upgrade, and the headers that Connection names
@@ -30,6 +31,7 @@ package request
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -94,6 +96,7 @@ type optionalState struct {
 
 	removedCredential *RemovedCredential
 	sessionTokens     []string
+	canariesOfTokens  []string // IDs; see TakeCanaryToken
 	timeSaved         time.Duration
 	isRefresh         bool
 }
@@ -122,6 +125,7 @@ func (f *optionalState) clone() *optionalState {
 	out := &optionalState{
 		removedCredential: f.removedCredential,
 		sessionTokens:     f.sessionTokens,
+		canariesOfTokens:  slices.Clip(f.canariesOfTokens),
 		isRefresh:         f.isRefresh,
 	}
 	out.logFields = append(out.inlineFields[:0], f.logFields...)

@@ -13,6 +13,7 @@ import (
 type SocketObserver interface {
 	SocketOpened(*State)
 	SocketHookFailed()
+	SocketClosedByStep()
 }
 
 type socketObserverKey struct{}

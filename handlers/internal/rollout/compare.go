@@ -68,6 +68,10 @@ func (c *comparison) compare() {
 		exercised = append(exercised, alsoExercised...)
 	}
 
+	// The response of another upstream is unknown too, because a replay sends nothing.
+	if result.undecided != "" || result.Unknown != "" || result.NewUpstream != "" {
+		tally.CountUncompared(countedRoute(c.live, c.cand))
+	}
 	if result.undecided != "" {
 		tally.MarkReached(append(exercised, c.reachableChanges()...))
 		tally.CountUndecided(result.undecided)
@@ -105,7 +109,7 @@ func (c *comparison) countDifference(result pairResult) {
 	if result.cand.hookErr != nil {
 		example.Detail = result.cand.hookErr.Error()
 	}
-	if strings.Contains(result.Parts, responseBody) {
+	if result.AltersBody() {
 		example.Body = diffBodies(result.live.body, result.cand.body, &c.state.secrets)
 	}
 	// Only an unattended rehearsal, which the command deploy starts, needs to know which of the differing parts are
@@ -272,7 +276,7 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 func setDifferingParts(d *candidate.Difference, live, cand *outcome, varying []string) {
 	varies := func(name string) bool { return slices.Contains(varying, name) }
 	names := slices.DeleteFunc(clientParts(live, cand), varies)
-	d.ClientParts = strings.Join(names, ", ")
+	d.ClientParts = candidate.JoinParts(names)
 	if len(names) == 0 && d.Error == "" {
 		d.Impact = candidate.ImpactUpstream
 	}
@@ -282,7 +286,7 @@ func setDifferingParts(d *candidate.Difference, live, cand *outcome, varying []s
 	} else {
 		d.Status, d.NewStatus = 0, 0 // the response of a different upstream is unknown
 	}
-	d.Parts = strings.Join(names, ", ")
+	d.Parts = candidate.JoinParts(names)
 }
 
 // clientParts names the differences that are visible to clients or in stored data. Responses and writes count only if

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
@@ -100,8 +101,6 @@ func (w *responseRecorder) Write(p []byte) (int, error) {
 	return w.Recorder.Write(p)
 }
 
-const responseBody = "response body"
-
 // maxDecodedBody bounds the work for a small body that expands to a huge one.
 const maxDecodedBody = 64 << 20
 
@@ -125,7 +124,7 @@ func (w *responseRecorder) bodyDigest() string {
 // parts splits the response into its body, headers and trailers.
 func (w *responseRecorder) parts() parts {
 	w.Flush() // sets SentHeader if nothing has been written
-	p := parts{responseBody: w.bodyDigest()}
+	p := parts{candidate.PartResponseBody: w.bodyDigest()}
 	for name, values := range w.SentHeader {
 		p["response header "+name] = strings.Join(values, "\n")
 	}

@@ -2,7 +2,8 @@
 // with the change, and a rehearsal replays requests without side effects and compares the results.
 //
 // rollout.go follows a live request: it assigns the client to the canary or its control group, and counts the result.
-// upstreamcalls.go counts what only a canary can show, and trials.go what upstreams respond to each change.
+// upstreamcalls.go counts what only a canary can show, and trials.go what upstreams respond to each change. token.go
+// serves the requests that ask for the canary.
 //
 // For a rehearsal, recording.go records the request, queue.go schedules its replays, and replay.go and replayproxy.go
 // run them. compare.go compares their parts (parts.go), with these special cases:
@@ -17,6 +18,7 @@ package rollout
 import (
 	"context"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
@@ -59,6 +61,9 @@ type Request struct {
 	upgrade    bool                  // it is an upgrade or a CONNECT, which cannot be replayed
 	recording  *recording            // nil outside a rehearsal, and if the queue was full
 	attempts   *attemptLog           // nil unless the candidate is judged by attempts
+
+	hasToken     bool        // it has asked for the canary
+	tokenCounted atomic.Bool // see countTokenIfAffected
 }
 
 // Begin matches a request in the candidate's table. It returns the match to serve, which is the candidate's for the
@@ -67,26 +72,38 @@ func Begin(
 	env Env, candidateTable *gateway.Candidate, namespace string, r *http.Request, state *request.State,
 	live MatchResult,
 ) (MatchResult, *Request) {
+	record := candidateTable.Record
+	if record.Mode == candidate.Canary {
+		state.CanaryID = &record.ID
+	}
+
+	// While no client gets the canary, there is nothing to compare a baseline with.
+	hasToken := state.HasTokenOf(record.ID)
+	if record.ServesOnlyToken() && !hasToken {
+		return live, nil
+	}
+
 	var cand MatchResult
 	cand.Match, cand.Err = env.Gateway.MatchCandidate(candidateTable, namespace, r)
 	cand.Match.PickSplitShare(r, &live.Match) // take the same branch of a traffic split as the live match
-	if candidateTable.Record.Mode == candidate.Canary {
-		state.CanaryID = &candidateTable.Record.ID
-	}
 
 	rerouted := !gateway.SameMatch(live.Match, live.Err, cand.Match, cand.Err)
+	if hasToken {
+		req := &Request{candidate: candidateTable, env: env, live: live, candidateMatch: cand, rerouted: rerouted}
+		return req.beginWithToken(r, state)
+	}
 	if !rerouted && !candidateTable.MayAffectIndirectly(live.Match) {
 		candidateTable.Tally.CountUntouched()
-		revealCanaryStorage(candidateTable.Record, r, live.Match)
+		revealCanaryStorage(record, r, live.Match)
 		return live, nil
 	}
 
 	req := &Request{candidate: candidateTable, env: env, live: live, candidateMatch: cand, rerouted: rerouted}
 	req.tallyEntry.Route = countedRoute(cand, live)
-	candidateTable.Record.AssignGroup(&req.tallyEntry, request.ClientIP(r))
+	record.AssignGroup(&req.tallyEntry, request.ClientIP(r))
 
 	var ctx context.Context
-	if candidateTable.Record.Mode == candidate.Canary {
+	if record.Mode == candidate.Canary {
 		ctx = req.beginInCanary(r.Context(), state)
 		if r.Header["Upgrade"] != nil {
 			ctx = request.WithSocketObserver(ctx, req)
@@ -240,12 +257,16 @@ func (req *Request) FinalHeaderCallback() func() {
 	if req == nil {
 		return nil
 	}
+	if req.hasToken {
+		return req.countTokenIfAffected
+	}
 	return req.tallyEntry.NoteResponse
 }
 
 func (req *Request) countUpgrade() {
 	req.candidate.Tally.CountTouched()
 	req.candidate.Tally.MarkReached(req.reachableChanges())
+	req.candidate.Tally.CountUncompared(countedRoute(req.live, req.candidateMatch))
 	req.candidate.Tally.CountUndecided("it is a WebSocket, another upgrade or a CONNECT request")
 }
 
@@ -298,7 +319,8 @@ func (req *Request) countFallThroughDifference() {
 // End counts the outcome for a canary, or queues the replay for a rehearsal. sentStatus is the status that the client
 // has got, and status is the one that the request counts as.
 func (req *Request) End(sentStatus, status int, state *request.State) {
-	if !req.candidate.Tally.UnregisterRequest(&req.tallyEntry) { // the candidate has ended
+	req.countTokenIfAffected()
+	if !req.candidate.Tally.UnregisterRequest(&req.tallyEntry) { // the candidate has ended, or req has its token
 		return
 	}
 
@@ -318,6 +340,9 @@ func (req *Request) endInCanary(status int, state *request.State) {
 	req.tallyEntry.TimeSavedByCache = state.TimeSaved()
 	req.tallyEntry.Redirected = req.wasRedirected(status, state)
 	req.tallyEntry.HasExpectedResponse = req.isExpected(status, state)
+	if req.tallyEntry.InCanary && req.tallyEntry.HasExpectedResponse && status >= http.StatusBadRequest {
+		req.candidate.Tally.CountAcceptedRejection(&req.tallyEntry)
+	}
 
 	failed := isFailure(state.FinalOutcome, status)
 	succeeded := !failed && status < http.StatusBadRequest && !req.tallyEntry.Redirected
@@ -355,6 +380,7 @@ func (req *Request) endInRehearsal(sentStatus int, state *request.State) {
 		return // the replay calls DoneCounting
 	default:
 		tally.MarkReached(req.reachableChanges())
+		tally.CountUncompared(countedRoute(req.live, req.candidateMatch))
 		tally.CountSkipped()
 	}
 	tally.DoneCounting()

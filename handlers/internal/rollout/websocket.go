@@ -23,3 +23,11 @@ func (req *Request) SocketHookFailed() {
 	req.candidate.Tally.CountTouched()
 	req.candidate.Tally.CountResponse(&req.tallyEntry, http.StatusInternalServerError, failed)
 }
+
+// SocketClosedByStep implements [request.SocketObserver]. The count is only reported, because closing may be the
+// step's job.
+func (req *Request) SocketClosedByStep() {
+	if req.affected() {
+		req.candidate.Tally.CountClosedSocket(&req.tallyEntry)
+	}
+}

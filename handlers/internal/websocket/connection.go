@@ -63,6 +63,9 @@ func (c *connection) count(s *session, sender wsfilter.Sender, result wsfilter.R
 	if result != wsfilter.Forwarded {
 		c.dropped.Add(1)
 	}
+	if result == wsfilter.Rejected && c.canary != nil {
+		c.canary.SocketClosedByStep()
+	}
 }
 
 // noteFailure records that a hook has failed.

@@ -328,7 +328,8 @@ func addChallenges(header http.Header, challenges []string) {
 func (j *JWT) hasCredentials(r *http.Request, _ error) bool {
 	token, hasSeveralTokens := j.token(r)
 	// The cookie counts even if the token is read from the header, because an anonymous request would forward it.
-	return token != "" || hasSeveralTokens || (j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != "")
+	hasCookie := j.Cookie != "" && strings.Join(request.CookieValues(r, j.Cookie), "") != ""
+	return token != "" || hasSeveralTokens || hasCookie
 }
 
 // verify implements [method].

@@ -26,18 +26,14 @@
 //   - authenticate.go: authentication by a module's hook
 //   - expiry.go: ending streams when their token or session expires
 //   - claimrules.go: required claims and scopes. claims.go: headers from claims, and ignoring an unverified email
-//   - credentials.go: reading bearer tokens, and reading and removing cookies
+//   - credentials.go: reading bearer tokens
 //   - issuers.go: sharing an issuer's cached state, private CAs, and placeholders in the options of a site
 //   - encoding.go: the JSON form of the options claims and leeway. lint.go: warnings about options
 //
 // Signatures are verified, and an issuer's keys fetched, in internal/auth/jwt.
 package auth
 
-import (
-	"net/http"
-	"slices"
-	"strings"
-)
+import "strings"
 
 // bearerToken returns the token of an Authorization value, or "" for another scheme.
 func bearerToken(value string) string {
@@ -45,51 +41,4 @@ func bearerToken(value string) string {
 		return strings.TrimSpace(token)
 	}
 	return ""
-}
-
-// cookieValues returns the values of the cookies with a name. Unlike [http.Request.CookiesNamed], it includes
-// malformed ones, which an upstream may accept.
-func cookieValues(r *http.Request, name string) (values []string) {
-	for _, line := range r.Header["Cookie"] {
-		for part := range strings.SplitSeq(line, ";") {
-			if _, value, _ := strings.Cut(part, "="); cookieName(part) == name {
-				values = append(values, strings.Trim(strings.TrimSpace(value), `"`))
-			}
-		}
-	}
-	return values
-}
-
-// cookieName returns the name of a name=value pair.
-func cookieName(part string) string {
-	name, _, _ := strings.Cut(part, "=")
-	return strings.TrimSpace(name)
-}
-
-// dropCookies removes the cookies whose names match from a request, except for the first numToKeep of them.
-func dropCookies(r *http.Request, numToKeep int, matches func(name string) bool) {
-	var remaining []string
-	for _, line := range r.Header["Cookie"] {
-		line = removeElements(line, ";", func(part string) bool {
-			if !matches(cookieName(part)) {
-				return false
-			}
-			numToKeep--
-			return numToKeep < 0
-		})
-		if line != "" {
-			remaining = append(remaining, line)
-		}
-	}
-
-	r.Header["Cookie"] = remaining
-	if remaining == nil {
-		delete(r.Header, "Cookie")
-	}
-}
-
-// removeElements removes the matching elements from a list whose elements are joined by separator.
-func removeElements(text, separator string, matches func(string) bool) string {
-	remaining := slices.DeleteFunc(strings.Split(text, separator), matches)
-	return strings.TrimSpace(strings.Join(remaining, separator))
 }

@@ -233,7 +233,7 @@ func (j *JWT) setIdentity(r *http.Request, claims map[string]any) {
 		if j.readsCookie(r) {
 			numToKeep = 1
 		}
-		dropCookies(r, numToKeep, func(name string) bool { return name == j.Cookie })
+		request.DropCookies(r, numToKeep, func(name string) bool { return name == j.Cookie })
 	}
 
 	user := identity.OfUser(claims)
@@ -337,7 +337,7 @@ func (j *JWT) token(r *http.Request) (text string, several bool) {
 		return bearerToken(strings.Join(lines, "")), len(lines) > 1
 	}
 
-	if values := cookieValues(r, j.Cookie); len(values) > 0 {
+	if values := request.CookieValues(r, j.Cookie); len(values) > 0 {
 		text = values[0]
 	}
 	return text, false

@@ -26,7 +26,7 @@ func (k *KeyAuth) findKey(r *http.Request) (key, otherToken string, conflicting 
 		found.add(r.URL.Query()[k.KeyQuery]...)
 	}
 	if k.KeyCookie != "" {
-		found.add(cookieValues(r, k.KeyCookie)...)
+		found.add(request.CookieValues(r, k.KeyCookie)...)
 	}
 	// An earlier step that looks in the same locations may have removed the key from the request.
 	if removed := request.StateOf(r).RemovedCredential(); removed != nil && removed.Locations == k.keyLocations {
@@ -98,7 +98,7 @@ func (k *KeyAuth) removeKey(r *http.Request, key string) {
 	}
 
 	if k.KeyQuery != "" && r.URL.RawQuery != "" {
-		r.URL.RawQuery = removeElements(r.URL.RawQuery, "&", func(part string) bool {
+		r.URL.RawQuery = request.RemoveElements(r.URL.RawQuery, "&", func(part string) bool {
 			name, _, _ := strings.Cut(part, "=")
 			name, err := url.QueryUnescape(name)
 			return err == nil && name == k.KeyQuery
@@ -108,6 +108,6 @@ func (k *KeyAuth) removeKey(r *http.Request, key string) {
 
 	if k.KeyCookie != "" {
 		const numToKeep = 0
-		dropCookies(r, numToKeep, func(name string) bool { return name == k.KeyCookie })
+		request.DropCookies(r, numToKeep, func(name string) bool { return name == k.KeyCookie })
 	}
 }

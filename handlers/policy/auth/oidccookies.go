@@ -251,7 +251,7 @@ func (c clientCookies) setParts(w http.ResponseWriter, r *http.Request, text str
 
 // removeFrom removes the session and login cookies from a request, because the upstream could replay them.
 func (c clientCookies) removeFrom(r *http.Request) {
-	dropCookies(r, 0, func(name string) bool { return name == c.name || strings.HasPrefix(name, c.name+".") })
+	request.DropCookies(r, 0, func(name string) bool { return name == c.name || strings.HasPrefix(name, c.name+".") })
 }
 
 // renewalWriter writes a response that carries a renewed session.
@@ -282,13 +282,5 @@ func (w *renewalWriter) keepCookiesAndForbidCaching(header http.Header) {
 		}
 	}
 
-	for name := range header {
-		if strings.HasSuffix(name, "-Cache-Control") || name == "Surrogate-Control" || name == "X-Accel-Expires" {
-			delete(header, name)
-		}
-	}
-
-	header.Set("Cache-Control", "no-store")
-	// A site's deferred header directive runs later still, but replaces only the canonical spelling.
-	header[strings.ToLower("Cache-Control")] = []string{"private"}
+	request.ForbidCaching(header)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -57,9 +58,10 @@ type Cache struct {
 	optionsHash     string         // equal on all nodes
 	purgeRanges     []netip.Prefix // the parsed option purge
 	store           *cacheStore
-	stores          *storeSet          // the stores of all caches
-	bypassed        bool               // whether it neither serves nor stores responses: see Bypassed
-	placeInSite     func() *site.Place // where the handler is in its site; nil for a step
+	stores          *storeSet             // the stores of all caches
+	bypassed        bool                  // whether it neither serves nor stores responses: see Bypassed
+	placeInSite     func() *site.Place    // where the handler is in its site; nil for a step
+	routingTable    func() *gateway.Table // returns nil if there is no gateway; nil for a step
 	logger          *zap.Logger
 	events          *request.Reporter
 }
@@ -130,6 +132,7 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	c.events = request.NewEventReporter(ctx, c.env.Site, c.env.Values)
 	if c.env.Site {
 		c.placeInSite = c.lazyPlaceInSite(ctx)
+		c.routingTable = lazyRoutingTable(ctx)
 	}
 
 	optionsJSON, err := json.Marshal(c)

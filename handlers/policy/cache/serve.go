@@ -40,10 +40,15 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 		state.Script.ClientExamined = true
 	}
 
+	// A request with a canary's token neither gets the live version's response, nor leaves its own for other clients.
+	if c.routingTable != nil {
+		request.TakeCanaryToken(r, c.routingTable())
+	}
+
 	key := keyOf(r, state)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
-		if c.bypassed || needsUpstream(r) || c.hitWouldSkipSiteRule(r) {
+		if c.bypassed || state.HasCanaryToken() || needsUpstream(r) || c.hitWouldSkipSiteRule(r) {
 			return next.ServeHTTP(w, r)
 		}
 		return c.serveSafe(w, r, next, state, key)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"iter"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -169,6 +170,22 @@ func (c *Client) Candidates(ctx context.Context) (all []candidate.Report, _ erro
 		err = json.Unmarshal(data, &all)
 	}
 	return all, err
+}
+
+// AdjustCanary gives the canary with the given ID the settings in query. Unlike [Client.StartCandidate], it fails if
+// that canary has ended.
+func (c *Client) AdjustCanary(ctx context.Context, id string, query url.Values) (*candidate.Report, error) {
+	query = maps.Clone(query)
+	query.Set("id", id)
+	return c.fetchReport(ctx, Call{Method: http.MethodPost, Path: []string{"candidate", "canary"}, Query: query})
+}
+
+// PromoteCandidate applies the changes of the candidate with the given ID.
+func (c *Client) PromoteCandidate(ctx context.Context, id string) (*Effects, error) {
+	effects, _, err := c.fetchEffects(ctx, Call{
+		Method: http.MethodPost, Path: []string{"candidate", "promote"}, Query: url.Values{"id": {id}},
+	})
+	return effects, err
 }
 
 // AbortCandidate ends the candidate with the given ID, and returns its last report.

@@ -218,6 +218,9 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 	if r.Began.IsZero() && r.Share == 0 { // only the history knows this canary, and it has no counts
 		return ""
 	}
+	if r.Share == 0 && r.TokenHash != "" {
+		return "only requests with the token get the changes\n" + tokenLine(r)
+	}
 
 	// A pipe gets the wording of earlier releases, which scripts may match.
 	format := s.ForTerminalOrPipe(
@@ -235,7 +238,15 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 		)
 	}
 	const anyShare = 0
-	return text + latencyLine(r) + emptyStageWarnings(r, anyShare) + nextStageLine(r)
+	return text + tokenLine(r) + latencyLine(r) + emptyStageWarnings(r, anyShare) + nextStageLine(r)
+}
+
+// tokenLine formats the counts of the requests with a canary's token. It is "" for a canary without one.
+func tokenLine(r *candidate.Report) string {
+	if r.TokenHash == "" {
+		return ""
+	}
+	return fmt.Sprintf("requests with the token: %d, of which the changes affect %d\n", r.TokenRequests, r.TokenAffected)
 }
 
 // nextStageLine says what follows the current stage of a canary, and when. It is "" unless the canary is running on a
@@ -347,11 +358,28 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 		fmt.Fprintf(&text, "%d more were skipped because of load\n", r.Skipped)
 	}
 
-	for _, c := range r.Untested[:min(len(r.Untested), maxUntestedShown)] {
-		fmt.Fprintf(&text, "not exercised by any request: %s\n", plan.FormatName(c.Kind, c.Key))
+	return text.String() + untestedLines(r)
+}
+
+// untestedLines names the changes that a rehearsal has not tested, apart by whether a request may have used them.
+func untestedLines(r *candidate.Report) string {
+	uncompared := map[string]bool{}
+	for _, c := range r.Uncompared {
+		uncompared[c.Name()] = true
 	}
-	if more := len(r.Untested) - maxUntestedShown; more > 0 {
-		fmt.Fprintf(&text, "not exercised by any request: %d more, which -o json lists\n", more)
+	unused := slices.DeleteFunc(slices.Clone(r.Untested), func(c candidate.Change) bool { return uncompared[c.Name()] })
+
+	return changeLines("not compared, because its requests were not decided", r.Uncompared) +
+		changeLines("not exercised by any request", unused)
+}
+
+func changeLines(label string, changes []candidate.Change) string {
+	var text strings.Builder
+	for _, c := range changes[:min(len(changes), maxUntestedShown)] {
+		fmt.Fprintf(&text, "%s: %s\n", label, plan.FormatName(c.Kind, c.Key))
+	}
+	if more := len(changes) - maxUntestedShown; more > 0 {
+		fmt.Fprintf(&text, "%s: %d more, which -o json lists\n", label, more)
 	}
 	return text.String()
 }

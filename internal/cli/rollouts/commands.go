@@ -14,6 +14,8 @@
 //   - deployrehearsal.go: stopping for changed responses and untested changes
 //   - deploydropped.go: finding the paths, methods and hosts that a route loses
 //   - deployaccept.go: comparing the reasons to stop with --accept, and printing the others
+//   - deployverify.go: holding the canary for the user's test (--verify). verifycommand.go: running that command
+//   - deploygaps.go: saying what a successful deployment has not tested
 //   - deploycanary.go: running the canary, and giving up on one with too little traffic
 //   - deployupstreams.go: new upstream addresses and credentials, which only a canary can test
 //   - deploynoticed.go: all else that an upstream may notice, for --await-upstreams

@@ -28,11 +28,15 @@ Shows the plan, checks it for new warnings, rehearses it, and serves it to 5%,
 The files must declare a project; members that they no longer list are deleted.
 An earlier deployment of the project is replaced, and that of another is awaited.
 
-It stops for a new warning, a changed response, or a resource that is in use but
-that no request has tested. It then prints a value for --accept for each reason.
+It stops for a new warning, a response that differs in the rehearsal, or a
+resource that is in use but that no request has tested. It then prints a value
+for --accept for each reason. The canary judges only statuses and latency.
 
-Exits with 0 if the files are live or pass --dry-run, 2 if a check, the rehearsal
-or the canary has stopped them, and 1 on failure.`
+--verify runs your own test before any client gets the change. Its requests get
+the change if they have the cookie dgate_canary=$DGATE_CANARY_TOKEN.
+
+Exits with 0 if the files are live or pass --dry-run, 2 if a check, the rehearsal,
+your test or the canary has stopped them, and 1 on failure.`
 
 // deployment is one run of the command deploy.
 type deployment struct {
@@ -44,11 +48,19 @@ type deployment struct {
 	canaryBy                                               string
 	acceptedValues                                         []string // of --accept
 
+	verifyCommand string
+	verifyTimeout time.Duration
+	verifyEnv     []string // the environment from before --envfile, whose variables may be secrets
+
 	client      *adminclient.Client
 	plan        *plan.Plan
 	stopReasons []stopReason // including the accepted ones
 	// rehearsal is the final report of the rehearsal, or nil.
 	rehearsal *candidate.Report
+	// effects are those of all differences in the rehearsal.
+	effects []candidate.Effect
+	// unjudged is from the final counts of a promoted canary.
+	unjudged map[string]candidate.Unjudged
 	// revisions is set after the rehearsal.
 	revisions revisions
 	// overtaken is set if someone else has ended this deployment, or has begun another.
@@ -65,6 +77,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		stageDuration:     5 * time.Minute,
 		deadline:          2 * time.Hour,
 		maxLatency:        200 * time.Millisecond,
+		verifyTimeout:     10 * time.Minute,
 	}
 	input := plan.Input{Prune: true, CheckFiles: d.checkFiles}
 
@@ -78,6 +91,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		PreRunE: func(*cobra.Command, []string) error { return d.checkFlags() },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.Flags.Unattended = true // the server learns that no person reads the plan
+			d.verifyEnv = withoutAdminCredentials(s.Environ())
 			if !d.dryRun {
 				input.BeforePlan = s.abortCandidatesOfProject
 			}
@@ -122,6 +136,11 @@ func (d *deployment) addFlags() {
 		&d.canaryBy, "canary-by", candidate.ByRequest,
 		"`unit` of the canary's share: request, or address to keep each client on one version",
 	)
+	flags.StringVar(
+		&d.verifyCommand, "verify", "",
+		"shell `command` that tests the change with $DGATE_CANARY_TOKEN before any client gets it",
+	)
+	flags.Var((*duration.Flag)(&d.verifyTimeout), "verify-timeout", "longest `duration` of the command of --verify")
 }
 
 // checkFlags validates the flags up front, because the server would reject some values only after the rehearsal. It
@@ -144,7 +163,7 @@ func (d *deployment) checkFlags() error {
 			return fmt.Errorf("--accept takes what deploy prints, such as untested:module/refund, not %q", value)
 		}
 	}
-	return nil
+	return d.checkVerifyFlags()
 }
 
 // checkFiles requires files that declare a project, and that stay within the namespace of -n.
@@ -178,6 +197,9 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 
 	if err := d.stopUnlessAccepted(); err != nil {
 		return err
+	}
+	if d.verifyCommand != "" && p.HasChanges() {
+		d.notef("the command of --verify does not run with --now or --dry-run")
 	}
 
 	switch {
@@ -227,7 +249,9 @@ func (d *deployment) notef(format string, args ...any) {
 	fmt.Fprintln(d.NotesWriter(d.cmd), display.SafeLine(fmt.Sprintf(format, args...)))
 }
 
+// noteLive prints the last lines of a successful deployment.
 func (d *deployment) noteLive(qualifier string) {
+	d.noteGaps()
 	d.notef("These files of project %s are live, %s.", d.plan.Files.Project, qualifier)
 }
 

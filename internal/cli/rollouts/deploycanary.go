@@ -23,26 +23,35 @@ const (
 	deployMax4xx = 0.05
 )
 
-// runCanary follows the rehearsal with a canary, and waits for its end. It returns nil if the canary is promoted. If it
-// is aborted, the error lists the reasons to stop, which the user could override with --accept.
+// runCanary follows the rehearsal with a canary, and waits for its end.
 func (d *deployment) runCanary(ctx context.Context) error {
+	d.noteNewCollections()
+	canary, err := d.startAfterOtherCandidates(ctx, d.rehearsal.ID, d.canaryQuery())
+	if err != nil {
+		return err
+	}
+	return d.followCanary(ctx, canary)
+}
+
+func (d *deployment) noteNewCollections() {
 	for _, c := range d.rehearsal.Changes {
 		if c.Kind == "collection" && c.Action == adminapi.Created {
 			d.notef("%s takes no writes during the canary; deploy it first if modules write there", keyOfChange(c))
 		}
 	}
+}
 
-	canary, err := d.startAfterOtherCandidates(ctx, d.rehearsal.ID, d.canaryQuery())
-	if err != nil {
-		return err
-	}
+// followCanary waits for the end of a canary that has begun its first stage. It returns nil if the canary is promoted.
+// If it is aborted, the error lists the reasons to stop, which the user could override with --accept.
+func (d *deployment) followCanary(ctx context.Context, canary *waiter) error {
 	d.notef("running a canary in steps of %s", display.Duration(d.stageDuration))
 	d.notef("%s are served by these changes", candidate.DescribeShare(canary.report.Share, d.canaryBy))
 
 	waitCtx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	canary.onReport = d.thinTrafficObserver(giveUp)
-	err = canary.awaitCanary(waitCtx, d.deadline)
+	err := canary.awaitCanary(waitCtx, d.deadline)
+	d.unjudged = canary.unjudged
 
 	report := canary.report
 	switch {

@@ -116,19 +116,9 @@ func (d *deployment) mayAlterRequests(key resource.Key) bool {
 		return true
 	}
 
-	return slices.ContainsFunc(d.rehearsal.Findings, func(f candidate.Finding) bool {
-		return altersRequest(f.Difference) && d.revisions.mayUse(routeKey(f.Namespace, f.NewRoute), key)
+	return slices.ContainsFunc(d.effects, func(e candidate.Effect) bool {
+		return e.AltersRequest && d.revisions.mayUse(routeKey(e.Namespace, e.NewRoute), key)
 	})
-}
-
-// altersRequest reports whether a difference shows in the upstream request, beyond the names of resources.
-func altersRequest(diff candidate.Difference) bool {
-	for part := range strings.SplitSeq(strings.ToLower(diff.Parts), ", ") {
-		if strings.HasPrefix(part, "request ") && !strings.HasPrefix(part, "request header x-dgate-") {
-			return true
-		}
-	}
-	return diff.NewUpstream != ""
 }
 
 // proxyWithoutTimeouts returns the other settings in the `proxy` object of a service.

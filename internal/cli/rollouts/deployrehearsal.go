@@ -15,16 +15,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// leftToCanary are the differences that a rehearsal (a replay of live requests against a change) does not count as
-// effects on clients, because they matter only if requests are rejected or fail. A rehearsal reports a rejection as a
-// new status, and only a canary, which serves the change to a share of the real requests, can show failures.
-var leftToCanary = []string{
-	"the counter of a rate limit", "dgate/limit calls",
-	"response header Ratelimit", "response header Ratelimit-Policy", "response header Retry-After",
-	"service proxy health_checks active", "service proxy transport read_timeout",
-	"service proxy transport write_timeout", "service proxy transport max_response_header_size",
-}
-
 const headerEffectPrefix = "header-"
 
 // clientEffectsOf names what a difference changes for clients, such as 401, body or header-Location. Such a name is the
@@ -37,19 +27,13 @@ func clientEffectsOf(diff candidate.Difference) (effects []string) {
 		return []string{strconv.Itoa(diff.NewStatus)}
 	case diff.Error != "":
 		effects = []string{"error"}
-	case diff.ClientParts == "": // the response comes from an upstream instead of the gateway, or the reverse
+	case !diff.AltersClientParts(): // the response comes from an upstream instead of the gateway, or the reverse
 		return []string{"source"}
 	}
 
-	// ClientParts lists the parts of the response that differ, such as "response body, response header Location".
-	for part := range strings.SplitSeq(diff.ClientParts, ", ") {
-		if part == "response header Content-Length" { // which is all that HEAD shows of a new body
-			part = "response body"
-		}
-		if part != "" && !slices.Contains(leftToCanary, part) {
-			slug := strings.NewReplacer(" ", "-", "/", "-").Replace(strings.TrimPrefix(part, "response "))
-			effects = append(effects, url.QueryEscape(slug))
-		}
+	for _, part := range diff.NoticedParts() {
+		slug := strings.NewReplacer(" ", "-", "/", "-").Replace(part)
+		effects = append(effects, url.QueryEscape(slug))
 	}
 	return effects
 }
@@ -71,13 +55,19 @@ func (d *deployment) addReasonsForChangedResponses(report *candidate.Report) {
 
 		// Route serves these requests now, and NewRoute would after the change. Either may be empty.
 		route := routeKey(f.Namespace, cmp.Or(f.Route, f.NewRoute))
-		deleted := effectOn(d.plan, route).Action == adminapi.Deleted
-		renamed := effectOn(d.plan, routeKey(f.Namespace, f.NewRoute)).Action == adminapi.Created
 		switch {
-		case deleted && !renamed:
+		case d.isDeletedWithoutRenaming(route, f.NewRoute):
 			d.addUntested(route, adminapi.Deleted)
 		case f.Impact == candidate.ImpactResponse:
 			d.addReasonsForEffects(route, clientEffectsOf(f.Difference), "responses change: "+f.Text)
+		}
+	}
+
+	// The value response:unlisted covers the other effects.
+	for _, e := range report.Coverage.Unlisted {
+		route := routeKey(e.Namespace, e.Route)
+		if e.Impact == candidate.ImpactUpstream && d.isDeletedWithoutRenaming(route, e.NewRoute) {
+			d.addUntested(route, adminapi.Deleted)
 		}
 	}
 
@@ -85,6 +75,14 @@ func (d *deployment) addReasonsForChangedResponses(report *candidate.Report) {
 		text := fmt.Sprintf("%d responses change in more ways than a report lists", unlistedCount)
 		d.addStopReason("response:unlisted", text)
 	}
+}
+
+// isDeletedWithoutRenaming reports whether the plan deletes a route, and does not create successor, the route that
+// would get its requests.
+func (d *deployment) isDeletedWithoutRenaming(route resource.Key, successor string) bool {
+	deleted := effectOn(d.plan, route).Action == adminapi.Deleted
+	renamed := effectOn(d.plan, routeKey(route.Namespace, successor)).Action == adminapi.Created
+	return deleted && !renamed
 }
 
 // addReasonsForEffects adds a reason to stop, with the given text, for each effect on the clients of a route. The

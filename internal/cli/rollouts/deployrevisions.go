@@ -92,14 +92,14 @@ func (d *deployment) newNameOf(deleted resource.Key) string {
 
 	// A route may have got other paths too. It is renamed if all its requests have moved to created routes.
 	name := ""
-	for _, f := range d.rehearsal.Findings {
-		if routeKey(f.Namespace, f.Route) != deleted {
+	for _, e := range d.effects {
+		if routeKey(e.Namespace, e.Route) != deleted {
 			continue
 		}
-		if effectOn(d.plan, routeKey(f.Namespace, f.NewRoute)).Action != adminapi.Created {
+		if effectOn(d.plan, routeKey(e.Namespace, e.NewRoute)).Action != adminapi.Created {
 			return ""
 		}
-		name = f.NewRoute
+		name = e.NewRoute
 	}
 	return name
 }

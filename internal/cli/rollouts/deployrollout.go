@@ -21,8 +21,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
+// withoutCanary ends the last line of a deployment that needs no canary.
+const withoutCanary = "without a canary, because the changes affect no traffic"
+
 // rollOut rehearses the plan, that is, has live requests replayed against it. It then runs a canary, which serves the
-// plan to a share of the traffic, or applies the plan at once if it affects no traffic.
+// plan to a share of the traffic, or applies the plan at once if it affects no traffic. With --verify, the
+// user's test comes before either.
 //
 // What the rehearsal finds, and new warnings, are reasons to stop unless --accept lists them. A warning does not
 // prevent the rehearsal, which has no effects, so that one run prints all that needs accepting.
@@ -36,6 +40,7 @@ func (d *deployment) rollOut() error {
 	}
 
 	d.rehearsal = report
+	d.effects = report.Effects()
 	if err := d.loadRevisions(ctx); err != nil {
 		return err
 	}
@@ -50,13 +55,16 @@ func (d *deployment) rollOut() error {
 		return err // the report remains available to candidate status
 	}
 
+	if d.verifyCommand != "" {
+		return d.verifyAndRollOut(ctx)
+	}
 	if !affectsNothing(report) {
 		return d.runCanary(ctx)
 	}
 	if _, err := d.client.AbortCandidate(ctx, report.ID); err != nil {
 		return fmt.Errorf("end the rehearsal: %w", err)
 	}
-	return d.applyNow("without a canary, because the changes affect no traffic")
+	return d.applyNow(withoutCanary)
 }
 
 // rehearse runs a rehearsal of the plan to its end, and returns its report. If it fails because of changes by others,

@@ -42,8 +42,8 @@ func (d *deployment) changesUpstream(index int) bool {
 
 // movesRequests reports whether the rehearsal has seen a route send requests to another upstream than they have now.
 func (d *deployment) movesRequests(route resource.Key) bool {
-	return slices.ContainsFunc(d.rehearsal.Findings, func(f candidate.Finding) bool {
-		return f.Upstream != "" && f.NewUpstream != "" && routeKey(f.Namespace, f.NewRoute) == route
+	return slices.ContainsFunc(d.effects, func(e candidate.Effect) bool {
+		return e.Moves && routeKey(e.Namespace, e.NewRoute) == route
 	})
 }
 

@@ -2,6 +2,7 @@ package rollouts
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/url"
@@ -32,6 +33,9 @@ type trial struct {
 
 	acceptedImpact, canaryBy string
 	acceptedUntested         []string
+
+	wantsToken bool   // --canary-token
+	token      string // made for that flag, or ""
 }
 
 // addFlags adds the flags of rehearsals and canaries to cmd, and has them checked before it runs.
@@ -82,6 +86,10 @@ func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 	_ = cmd.RegisterFlagCompletionFunc("canary-by", cobra.FixedCompletions(
 		[]string{candidate.ByRequest, candidate.ByAddress}, cobra.ShellCompDirectiveNoFileComp,
 	))
+	flags.BoolVar(
+		&t.wantsToken, "canary-token", false,
+		"print a token with which any request gets the canary; allows --canary 0%",
+	)
 	flags.StringSliceVar(
 		&t.acceptedUntested, "accept-untested", nil,
 		"changed `resources` that a conclusive rehearsal need not exercise, such as module/refund",
@@ -109,6 +117,7 @@ var dependentFlags = [...]struct{ flag, needs string }{
 	{"max-4xx", "canary"},
 	{"max-latency", "canary"},
 	{"canary-by", "canary"},
+	{"canary-token", "canary"},
 	{"accept-untested", "rehearse"},
 	{"show-bodies", "rehearse"},
 	{"min-requests", "step"},
@@ -178,6 +187,9 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 	if t.canaryShares == "" {
 		query.Del("maxErrors") // the command has already warned about it
 	}
+	if t.token != "" {
+		query.Set("tokenHash", candidate.HashToken(t.token))
+	}
 	query["acceptUntested"] = t.acceptedUntested
 	return query
 }
@@ -193,6 +205,8 @@ func (t *trial) flagIgnoredByServer(cmd *cobra.Command, r *candidate.Report) str
 		return "--canary-by"
 	case t.conclusive && !r.Conclusive:
 		return "--conclusive"
+	case t.wantsToken && r.TokenHash == "":
+		return "--canary-token"
 	}
 	return ""
 }
@@ -206,6 +220,10 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
+	}
+
+	if t.wantsToken {
+		t.token = rand.Text()
 	}
 
 	// This uses cmd.Context() and not ctx, so a signal does not interrupt the request that starts the candidate.
@@ -233,6 +251,9 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 	_, err = fmt.Fprintf(notes, "%s are served by these changes; see %s candidate status\n", share, s.ProgramName)
 	if err != nil {
 		return err
+	}
+	if t.token != "" {
+		fmt.Fprintf(notes, "to get the canary, send the cookie %s=%s\n", candidate.TokenCookie, t.token)
 	}
 
 	if t.stageDuration != 0 && report.Schedule == nil {

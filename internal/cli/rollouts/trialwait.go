@@ -35,9 +35,11 @@ type waiter struct {
 	client *adminclient.Client
 	report *candidate.Report // the latest
 
-	onReport       func(*candidate.Report) // gets each report of a running canary; may be nil
-	servedRequests uint64                  // how many requests the canary has served; set once it has ended
-	endedByOthers  bool                    // someone else has ended the candidate, and it is unknown how
+	onReport       func(*candidate.Report)       // gets each report of a running canary; may be nil
+	servedRequests uint64                        // how many requests the canary has served; set once it has ended
+	unjudged       map[string]candidate.Unjudged // from the canary's counts; set once it has ended
+	hidesProgress  bool                          // set while another program writes to the terminal
+	endedByOthers  bool                          // someone else has ended the candidate, and it is unknown how
 }
 
 // errTooQuiet is the cause with which a caller cancels the wait for a canary that gets too few requests.
@@ -81,7 +83,7 @@ func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) boo
 
 // showProgress replaces the last line of a terminal.
 func (w *waiter) showProgress(text string) {
-	if session.IsTerminal(w.Stderr) {
+	if session.IsTerminal(w.Stderr) && !w.hidesProgress {
 		fmt.Fprint(w.Stderr, "\r\x1b[K", text)
 	}
 }
@@ -92,6 +94,9 @@ func progressText(r *candidate.Report) string {
 			"%s left: %d requests, %d would change", max(0, time.Until(*r.Ends)).Round(time.Second), r.Requests,
 			r.Changed,
 		)
+	}
+	if r.Share == 0 {
+		return strings.TrimSpace(tokenLine(r))
 	}
 	return fmt.Sprintf(
 		"%s: %d requests, %d failed", candidate.DescribeShare(r.Share, r.By), r.Canary.Requests, r.Canary.Failures,
@@ -293,6 +298,7 @@ func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 		fmt.Fprint(w.Stderr, comparisonLines(lastRunning))
 	}
 	w.servedRequests = max(lastRunning.Canary.Requests, r.Canary.Requests)
+	w.unjudged = lastRunning.Unjudged
 
 	if r.State == candidate.Promoted {
 		fmt.Fprint(

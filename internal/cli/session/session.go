@@ -18,6 +18,7 @@ type Session struct {
 	ProgramName string // what help calls the program
 	Version     version.Info
 	Getenv      func(string) string
+	Environ     func() []string                // for the commands that this one runs
 	Setenv      func(name, value string) error // for --envfile
 	Limits      divide.Limits                  // of the batches of apply
 

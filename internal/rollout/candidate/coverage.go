@@ -22,6 +22,13 @@ type Coverage struct {
 	// Routes has the routes that the changes affect, as NAMESPACE/NAME, with their affected requests. It needs
 	// [Rules2].
 	Routes map[string]uint64 `json:"routes,omitempty"`
+
+	// Uncompared has the routes with affected requests whose responses were not compared, with the number of those.
+	Uncompared map[string]uint64 `json:"uncompared,omitempty"`
+	// Open has the changed routes with requests in flight, such as WebSockets, with the number of those.
+	Open map[string]uint64 `json:"open,omitempty"`
+	// Unlisted are the effects of the differences for which the list of findings had no room.
+	Unlisted []Effect `json:"unlisted,omitempty"`
 }
 
 // union returns the union of two coverages, each of which may be nil.
@@ -39,6 +46,10 @@ func (c *Coverage) union(other *Coverage) *Coverage {
 		Shadowing: union(c.Shadowing, other.Shadowing),
 		Requests:  sumByKey(c.Requests, other.Requests),
 		Routes:    sumByKey(c.Routes, other.Routes),
+
+		Uncompared: sumByKey(c.Uncompared, other.Uncompared),
+		Open:       sumByKey(c.Open, other.Open),
+		Unlisted:   distinct(c.Unlisted, other.Unlisted),
 	}
 }
 
@@ -78,6 +89,27 @@ func (t *Tally) CountCoverage(route Route, positions []int) {
 		t.changeRequests[i]++
 	}
 	if route.Name != "" {
-		t.routeRequests[route.Namespace+"/"+route.Name]++
+		t.routeRequests[route.path()]++
 	}
 }
+
+// CountUncompared counts a request for [Coverage.Uncompared].
+func (t *Tally) CountUncompared(route Route) {
+	if route.Name == "" {
+		return
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.uncompared[route.path()]++
+}
+
+// SetOpenRequests provides [Coverage.Open].
+func (t *Tally) SetOpenRequests(byRoute map[string]uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.openByRoute = byRoute
+}
+
+// path returns the route as NAMESPACE/NAME.
+func (r Route) path() string { return r.Namespace + "/" + r.Name }

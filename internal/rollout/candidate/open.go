@@ -82,6 +82,7 @@ func (t *Tally) Finish(giveUp bool, reason string) {
 		if reason != "" && request.Affected() {
 			t.CountTouched()
 			t.CountUndecided(reason)
+			t.CountUncompared(request.Route)
 			if request.ReachableChanges != nil {
 				t.MarkReached(request.ReachableChanges())
 			}

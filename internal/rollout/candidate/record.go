@@ -2,7 +2,7 @@
 // count and find, and the report that sums that up.
 //
 // record.go has the stored candidate, the steps of a canary, and which clients it serves. expected.go has the errors
-// that a change is meant to cause.
+// that a change is meant to cause. token.go has the token with which a request asks for a canary.
 //
 // What each node counts:
 //   - tally.go: the totals, and their sum over nodes. timeline.go: a canary's requests over time
@@ -10,6 +10,7 @@
 //   - open.go: requests that have no response yet
 //   - awaited.go: how many upstream calls it takes to test a new address or credential
 //   - trials.go: the responses and attempts of each change. evidence.go: whether they show that it works
+//   - unjudged.go: what a canary reports, but does not judge
 //
 // Judging a canary:
 //   - judge.go: whether it is aborted, held, widened or promoted
@@ -21,6 +22,7 @@
 //
 // Results:
 //   - difference.go: the findings of a rehearsal, their impact, and the limits on them and their examples
+//   - parts.go: what the parts of a difference mean. effect.go: its summary, which no limit drops
 //   - coverage.go: how much of the traffic uses the changes. untested.go: the changes that no request has tested
 //   - report.go: the report, and the verdict of a rehearsal
 package candidate
@@ -78,6 +80,13 @@ type Record struct {
 	Seed string `json:"seed,omitempty"`
 	// Schedule is set for a canary that advances and is promoted by itself.
 	Schedule *Schedule `json:"schedule,omitempty"`
+
+	// TokenHash is the [HashToken] of the token with which a request gets a canary, whatever its share.
+	TokenHash string `json:"tokenHash,omitempty"`
+	// ClearsToken is set if the request removes the token of the canary that it adjusts. It is not stored.
+	ClearsToken bool `json:"-"`
+	// HoldUntil is when a canary is aborted, unless it has been adjusted or promoted. The zero time means never.
+	HoldUntil time.Time `json:"holdUntil,omitzero"`
 
 	// MaxErrors is by how much a canary's error rate may exceed the baseline's, from 0 to 1.
 	MaxErrors float64 `json:"maxErrors,omitempty"`
@@ -164,6 +173,10 @@ func (r *Record) InheritUnsetLimits(running *Record) {
 		r.MaxErrors = running.MaxErrors
 	}
 
+	if !r.ClearsToken {
+		r.TokenHash = cmp.Or(r.TokenHash, running.TokenHash)
+	}
+
 	r.Conclusive = r.Conclusive || running.Conclusive
 	r.Unattended = r.Unattended || running.Unattended
 	r.Rules = max(r.Rules, running.Rules)
@@ -246,6 +259,9 @@ func Percent(share float64) string { return strconv.FormatFloat(share*100, 'g', 
 
 // DescribeShare describes the share of a canary with the given [Record.By], as in "5% of the requests".
 func DescribeShare(share float64, by string) string {
+	if share == 0 {
+		return "only requests with the token"
+	}
 	if by == ByRequest {
 		return Percent(share) + " of the requests"
 	}

@@ -58,7 +58,7 @@ type Report struct {
 	MaxErrors float64    `json:"maxErrors,omitempty"`
 	Max4xx    *float64   `json:"max4xx,omitempty"`
 
-	// By, MaxLatency, Conclusive, Unattended, Rules, ByAttempts and Project are those of the [Record].
+	// By, MaxLatency, Conclusive, Unattended, Rules, ByAttempts, Project and TokenHash are those of the [Record].
 	By         string        `json:"by,omitempty"`
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
 	Conclusive bool          `json:"conclusive,omitempty"`
@@ -66,6 +66,7 @@ type Report struct {
 	Rules      int           `json:"rules,omitempty"`
 	ByAttempts bool          `json:"byAttempts,omitempty"`
 	Project    string        `json:"project,omitempty"`
+	TokenHash  string        `json:"tokenHash,omitempty"`
 
 	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a canary is not known to keep.
 	// For a rehearsal, it is nil only if the server is too old to tell.
@@ -95,6 +96,8 @@ type Report struct {
 	Pending bool `json:"pending,omitempty"`
 	// Untested are the changes that no decided request of a rehearsal has exercised.
 	Untested []Change `json:"untested,omitempty"`
+	// Uncompared are those of Untested that an undecided request may have used.
+	Uncompared []Change `json:"uncompared,omitempty"`
 
 	// Nodes are those that have reported their counts. Missing are those that have not, or not until the end.
 	Nodes   []string `json:"nodes"`
@@ -127,6 +130,7 @@ func NewReport(rec *Record, now time.Time) *Report {
 		Unattended: rec.Unattended,
 		Rules:      rec.Rules,
 		ByAttempts: rec.ByAttempts,
+		TokenHash:  rec.TokenHash,
 	}
 
 	if !rec.Ends.IsZero() {
@@ -170,6 +174,7 @@ func (r *Report) concludeRehearsal(rec *Record) {
 	untestedReason := r.recordUntested(rec.AcceptUntested)
 	// Only nodes need these counts.
 	r.Exercised = nil
+	r.Reached = nil
 	r.InUse = nil
 	r.Unanswered = ByGroup{}
 	reasons := r.inconclusiveReasons(rec, untestedReason)

@@ -59,9 +59,18 @@ type Counts struct {
 	Routes []RouteCounts `json:"routes,omitempty"`
 	// Stopped is why a node has stopped a canary on its own.
 	Stopped string `json:"stopped,omitempty"`
+	// Unjudged has the routes of a canary, as NAMESPACE/NAME, on which something has happened that is not judged.
+	Unjudged map[string]Unjudged `json:"unjudged,omitempty"`
+
+	// TokenRequests have carried the canary's token, and the changes have affected TokenAffected of them. No other
+	// count includes them.
+	TokenRequests uint64 `json:"tokenRequests,omitempty"`
+	TokenAffected uint64 `json:"tokenAffected,omitempty"`
 
 	// Exercised are the positions in [Record.Changes] of the changes that decided requests have used.
 	Exercised []int `json:"exercised,omitempty"`
+	// Reached are the positions of the changes that other requests may have used. Only nodes exchange it.
+	Reached []int `json:"reached,omitempty"`
 	// InUse are the positions of the changes whose resources were in use before a rehearsal. Only nodes exchange it.
 	InUse []int `json:"inUse,omitempty"`
 	// Coverage is set for an unattended rehearsal.
@@ -91,6 +100,7 @@ type Tally struct {
 	Judge Judge
 
 	requests, untouched, touched, skipped atomic.Uint64
+	tokenRequests, tokenAffected          atomic.Uint64
 	pending                               atomic.Int64 // between UnregisterRequest and DoneCounting
 	routes                                routeTallies
 	stopped                               atomic.Pointer[string]
@@ -111,9 +121,13 @@ type Tally struct {
 	coverage  *Coverage
 	calls     map[string]Calls
 	trials    trials
+	unjudged  map[string]Unjudged
 
 	changeRequests map[int]uint64    // see [Coverage.Requests]
 	routeRequests  map[string]uint64 // see [Coverage.Routes]
+	uncompared     map[string]uint64 // see [Coverage.Uncompared]
+	openByRoute    map[string]uint64 // see [Coverage.Open]
+	unlisted       map[Effect]bool   // see [Coverage.Unlisted]
 
 	changedUpstream, unverified uint64
 }
@@ -128,9 +142,12 @@ func NewTally() *Tally {
 		reached:   map[int]bool{},
 		calls:     map[string]Calls{},
 		trials:    trials{},
+		unjudged:  map[string]Unjudged{},
 
 		changeRequests: map[int]uint64{},
 		routeRequests:  map[string]uint64{},
+		uncompared:     map[string]uint64{},
+		unlisted:       map[Effect]bool{},
 	}
 }
 
@@ -192,7 +209,8 @@ func (t *Tally) CountUndecided(why string) {
 }
 
 // CountDifference counts a request that the candidate would handle differently, and keeps it as an example of the
-// difference. Once there are too many distinct differences, a new one is only counted in the totals.
+// difference. Once there are too many distinct differences, a new one is counted in the totals, and only its
+// [Effect] is kept.
 func (t *Tally) CountDifference(d Difference, e Example) {
 	e.URL = truncate(e.URL)
 	e.Detail = truncate(e.Detail)
@@ -212,6 +230,7 @@ func (t *Tally) CountDifference(d Difference, e Example) {
 	f := t.findings[d]
 	if f == nil {
 		if len(t.findings) >= findingLimit {
+			t.unlisted[d.effect()] = true
 			return
 		}
 		f = &Finding{Difference: d, Text: d.String()}
@@ -237,6 +256,9 @@ func (t *Tally) Counts() Counts {
 		Skipped:   t.skipped.Load(),
 		Restarted: t.restarted.Load(),
 		Latency:   t.routes.latencies(),
+
+		TokenRequests: t.tokenRequests.Load(),
+		TokenAffected: t.tokenAffected.Load(),
 	}
 
 	counts.Routes = t.routes.totalAndRouteCounts(t.countUnanswered()) // the first entry is the total
@@ -253,16 +275,22 @@ func (t *Tally) Counts() Counts {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	counts.Exercised = slices.Collect(maps.Keys(t.exercised))
+	counts.Reached = slices.Collect(maps.Keys(t.reached))
 	counts.InUse = t.inUse
 	if t.coverage != nil {
 		counts.Coverage = t.coverage.union(&Coverage{
-			Reached:  union(counts.Exercised, slices.Collect(maps.Keys(t.reached))),
+			Reached:  union(counts.Exercised, counts.Reached),
 			Requests: t.changeRequests,
 			Routes:   t.routeRequests,
+
+			Uncompared: t.uncompared,
+			Open:       t.openByRoute,
+			Unlisted:   slices.Collect(maps.Keys(t.unlisted)),
 		})
 	}
 
 	counts.Calls = maps.Clone(t.calls)
+	counts.Unjudged = maps.Clone(t.unjudged)
 	counts.Trials = withTrials(nil, t.trials)
 	counts.Decided = t.decided + t.untouched.Load()
 	counts.Changed = t.changed
@@ -286,6 +314,7 @@ func Sum(all ...Counts) Counts {
 		Routes:    sumRoutes(all),
 		Latency:   sumLatencies(all),
 		Calls:     map[string]Calls{},
+		Unjudged:  map[string]Unjudged{},
 	}
 	for _, c := range all {
 		sum.Requests += c.Requests
@@ -295,6 +324,8 @@ func Sum(all ...Counts) Counts {
 		sum.ChangedUpstream += c.ChangedUpstream
 		sum.Unverified += c.Unverified
 		sum.Skipped += c.Skipped
+		sum.TokenRequests += c.TokenRequests
+		sum.TokenAffected += c.TokenAffected
 		sum.Live.add(c.Live)
 		sum.Canary.add(c.Canary)
 		sum.Rejected.add(c.Rejected)
@@ -302,12 +333,16 @@ func Sum(all ...Counts) Counts {
 		sum.Stopped = cmp.Or(sum.Stopped, c.Stopped)
 		sum.Restarted = sum.Restarted || c.Restarted
 		sum.Exercised = append(sum.Exercised, c.Exercised...)
+		sum.Reached = append(sum.Reached, c.Reached...)
 		sum.InUse = append(sum.InUse, c.InUse...)
 		sum.Coverage = sum.Coverage.union(c.Coverage)
 		sum.Trials = withTrials(sum.Trials, c.Trials)
 
 		for name, calls := range c.Calls {
 			sum.Calls[name] = sum.Calls[name].plus(calls)
+		}
+		for route, counts := range c.Unjudged {
+			sum.Unjudged[route] = sum.Unjudged[route].plus(counts)
 		}
 		for why, n := range c.Undecided {
 			sum.Undecided[why] += n

@@ -28,8 +28,9 @@ func (c Change) Is(name string) bool {
 // recordUntested lists in r.Untested the changes that no request has exercised. It returns why they make a rehearsal (a
 // replay of live requests against the changes) inconclusive, or "". accepted names the changes that need not be tested.
 func (r *Report) recordUntested(accepted []string) string {
-	// Both sets hold indexes of r.Changes. inUse has the changes whose resources were in use before the rehearsal.
+	// The sets hold indexes of r.Changes. inUse has the changes whose resources were in use before the rehearsal.
 	exercised := setOf(r.Exercised)
+	reached := setOf(r.Reached)
 	inUse := setOf(r.InUse)
 	var inUseButUntested []string
 	allAccepted := len(accepted) > 0 // whether the user has accepted every untested change
@@ -39,6 +40,10 @@ func (r *Report) recordUntested(accepted []string) string {
 			continue
 		}
 		r.Untested = append(r.Untested, c)
+		if reached[i] {
+			r.Uncompared = append(r.Uncompared, c)
+		}
+
 		if slices.ContainsFunc(accepted, c.Is) {
 			continue
 		}

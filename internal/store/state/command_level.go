@@ -123,6 +123,8 @@ const (
 	LevelClientCertificates = 19
 	// LevelSessions adds the oidc options "cookie_secret", "renew_after", "max_session" and "send_issuer_host".
 	LevelSessions = 20
+	// LevelCanaryToken adds "tokenHash" and "holdUntil" to candidates, and canaries with a share of 0.
+	LevelCanaryToken = 20
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that
@@ -163,6 +165,8 @@ func levelOfCandidate(data []byte) int {
 	// levels name the fields that each has added.
 	level := LevelCandidates
 	switch {
+	case record.TokenHash != "" || !record.HoldUntil.IsZero():
+		level = LevelCanaryToken
 	case record.ByAttempts || record.AwaitedURLs != nil:
 		level = LevelAttempts
 	case record.Rules != 0 || record.Awaited != nil:

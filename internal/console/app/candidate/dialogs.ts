@@ -1,7 +1,7 @@
 import { button, type Child, fill, h } from "../shared/dom.ts";
 import { duration } from "../shared/format.ts";
 import { title } from "../shared/registry.ts";
-import { type Report, toPercent, type Verdict, verdictOf } from "./report.ts";
+import { type Report, servesOnlyToken, toPercent, type Verdict, verdictOf } from "./report.ts";
 
 /** Opens a dialog, which stays open and shows the error if `run` fails. */
 function openDialog(heading: string, action: string, tone: string, run: () => Promise<unknown>, ...body: Child[]) {
@@ -54,7 +54,9 @@ export function confirmPromotion(verdict: Verdict, promote: () => Promise<unknow
 export function askForCanary(start: (query: string) => Promise<unknown>, from?: Report) {
   const running = from?.mode === "canary" ? from : undefined;
   const share = running?.share ?? 0;
-  const shares = running ? (running.schedule?.shares.filter((s) => s >= share) ?? [share]) : [0.05, 0.25, 1];
+  const isHeld = running !== undefined && servesOnlyToken(running);
+  const shares =
+    running && !isHeld ? (running.schedule?.shares.filter((s) => s >= share) ?? [share]) : [0.05, 0.25, 1];
 
   const inputs: (HTMLInputElement | HTMLSelectElement)[] = [];
   const labeled = (input: HTMLInputElement | HTMLSelectElement, label: string, help: string) => {
@@ -69,7 +71,7 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
 
   const assignBy = h("select", { name: "canaryBy" }, h("option", {}, "request"), h("option", {}, "address"));
   if (running) assignBy.value = running.by ?? "address";
-  const stageDuration = running ? running.schedule && duration(running.schedule.step) : "5m";
+  const stageDuration = running && !isHeld ? running.schedule && duration(running.schedule.step) : "5m";
 
   const fields = h(
     "div",
@@ -121,7 +123,7 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
     running ? "Apply" : "Start canary",
     harmful ? "danger" : "primary",
     () => start(query()),
-    harmful && evidence(verdict),
+    (harmful || isHeld) && verdict && evidence(verdict),
     fields,
   );
 }

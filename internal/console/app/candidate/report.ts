@@ -51,6 +51,9 @@ export interface Report extends Groups {
   latency?: Record<keyof Groups, { p50: number; p95: number }>;
   emptySteps?: number[];
   schedule?: { shares: number[]; step: number; due: string; minRequests: number };
+  tokenHash?: string;
+  tokenRequests?: number;
+  tokenAffected?: number;
   waiting?: string;
   warning?: string;
   rejected?: { live: number; canary: number };
@@ -60,6 +63,7 @@ export interface Report extends Groups {
   verdict?: "unchanged" | "changed" | "inconclusive";
   reasons?: string[];
   untested?: Change[];
+  uncompared?: Change[];
   decided: number;
   changed: number;
   changedUpstream?: number;
@@ -164,7 +168,22 @@ function rehearsalVerdict(report: Report): Verdict {
     : { tone: "warn", label: "Inconclusive", text, detail };
 }
 
+/** Whether the candidate is a canary that no client gets yet, because a test or a person is trying it with its token. */
+export function servesOnlyToken(report: Report): boolean {
+  return Boolean(report.tokenHash) && !report.share;
+}
+
 function canaryVerdict(report: Report): Verdict {
+  if (servesOnlyToken(report)) {
+    const { tokenRequests = 0, tokenAffected = 0 } = report;
+    return {
+      tone: "muted",
+      label: "Testing",
+      text: `Only requests with the token: ${tokenRequests} so far, of which the changes affect ${tokenAffected}`,
+      detail: "If you adjust or promote this canary, clients get the change without waiting for the test",
+    };
+  }
+
   const all = totals(report);
   const { live, canary } = all;
   if (!canary.requests) {

@@ -154,8 +154,15 @@ function details(report: Report): HTMLElement {
         report.mode === "canary" && (report.maxLatency ? `baseline + ${duration(report.maxLatency)}` : "none"),
       ],
       ["Assigned by", report.mode === "canary" && (report.by ?? "address")],
-      ["Not exercised", report.untested?.map(resourceName).join(", ")],
+      ["Not compared", report.uncompared?.map(resourceName).join(", ")],
+      ["Not exercised", unexercised(report).join(", ")],
       ["Missing nodes", report.missing.join(", ")],
     ]),
   );
+}
+
+/** Names the changes that no request of a rehearsal has used. */
+function unexercised({ untested = [], uncompared = [] }: Report): string[] {
+  const mayBeUsed = new Set(uncompared.map(resourceName));
+  return untested.map(resourceName).filter((name) => !mayBeUsed.has(name));
 }

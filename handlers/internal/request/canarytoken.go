@@ -1,0 +1,55 @@
+package request
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+)
+
+// canaryHeader has the ID of the canary in the response to a request with its token.
+const canaryHeader = "X-Dgate-Canary"
+
+// TakeCanaryToken removes the tokens for canaries from a request, and notes in its state which canaries they belong to.
+// It does so for all namespaces, because a browser may send its cookie to several. Unless a canary has a token, it does
+// nothing. table may be nil.
+func TakeCanaryToken(r *http.Request, table *gateway.Table) {
+	if !table.HasCanaryTokens() {
+		return
+	}
+
+	inCookies := CookieValues(r, candidate.TokenCookie)
+	for _, token := range slices.Concat(r.Header[candidate.TokenHeader], inCookies) {
+		if canary := table.CanaryOfToken(token); canary != nil {
+			optional := StateOf(r).ensureOptional()
+			optional.canariesOfTokens = append(optional.canariesOfTokens, canary.Record.ID)
+		}
+	}
+
+	delete(r.Header, candidate.TokenHeader)
+	if inCookies != nil {
+		const numToKeep = 0
+		DropCookies(r, numToKeep, func(name string) bool { return name == candidate.TokenCookie })
+	}
+}
+
+// HasCanaryToken reports whether [TakeCanaryToken] has found the token of any canary.
+func (s *State) HasCanaryToken() bool { return s.optional != nil && s.optional.canariesOfTokens != nil }
+
+// HasTokenOf reports whether [TakeCanaryToken] has found the token of the canary with this ID.
+func (s *State) HasTokenOf(id string) bool {
+	return s.optional != nil && slices.Contains(s.optional.canariesOfTokens, id)
+}
+
+// MarkCanaryResponse makes the response to a request with a canary's token name that canary, and keeps it out of
+// caches, from which other clients would get it.
+func (w *Writer) MarkCanaryResponse(id string) {
+	mark := func(header http.Header) {
+		header.Set(canaryHeader, id)
+		ForbidCaching(header)
+	}
+
+	mark(w.Header()) // for the responses of Caddy's error routes and later handlers, which do not pass w
+	EditLast(w, mark)
+}

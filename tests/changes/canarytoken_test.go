@@ -1,0 +1,134 @@
+package changes
+
+import (
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+const canaryToken = "a-token-for-these-tests"
+
+func askingForCanary(path string) harness.Request {
+	return harness.Request{URL: path, Header: http.Header{"Cookie": {"a=1; dgate_canary=" + canaryToken + "; b=2"}}}
+}
+
+// newPrefix is a change of the service up that shows in the path of an echo.
+func newPrefix(up *harness.Upstream) fixture.Operation {
+	return fixture.Operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL + "/new"}}}
+}
+
+func TestCanaryToken(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, "")
+	up := harness.NewUpstream(t, "up", "http")
+	g.Service("up", nil, up.URL)
+	g.Service("other", nil, up.URL)
+	g.Route("open", "up", "", nil)
+	g.Route("guarded", "up", "", fixture.Use(fixture.With("key-auth", fields{})))
+	g.Route("bystander", "other", "", nil)
+	id := g.Try("canary=0&tokenHash="+candidate.HashToken(canaryToken), newPrefix(up)).ID
+
+	inHeader := func(token string) harness.Request {
+		return harness.Request{URL: "/open/a", Header: http.Header{"X-Dgate-Canary-Token": {token}}}
+	}
+	for name, tt := range map[string]struct {
+		request              harness.Request
+		wantPath, wantCookie string
+	}{
+		"cookie":           {request: askingForCanary("/open/a"), wantPath: "/new/a", wantCookie: "a=1; b=2"},
+		"header":           {request: inHeader(canaryToken), wantPath: "/new/a"},
+		"wrong token":      {request: inHeader("wrong"), wantPath: "/a"},
+		"no token":         {request: harness.Request{URL: "/open/a"}, wantPath: "/a"},
+		"unaffected route": {request: askingForCanary("/bystander/a"), wantPath: "/a", wantCookie: "a=1; b=2"},
+	} {
+		got := g.Echo(tt.request)
+		hasToken := got.Headers[candidate.TokenHeader] != ""
+		if got.Path != tt.wantPath || got.Headers["Cookie"] != tt.wantCookie || hasToken {
+			t.Errorf("%s: the upstream got %+v, want %s with the cookie %q", name, got, tt.wantPath, tt.wantCookie)
+		}
+	}
+
+	for path, want := range map[string]int{"/guarded": http.StatusUnauthorized, "/open?status=500": 500} {
+		got := g.Do(askingForCanary(path))
+		isMarked := got.Header.Get("X-Dgate-Canary") == id && got.Header.Get("Cache-Control") == "no-store"
+		if got.Status != want || !isMarked {
+			t.Errorf("%s: got %s, want %d with the canary's ID and no-store", path, got, want)
+		}
+	}
+
+	report := g.AwaitReport(id, func(r *candidate.Report) bool { return r.TokenRequests == 5 && r.TokenAffected == 4 })
+	if report.Requests != 0 || report.Canary.Requests != 0 || report.Live.Requests != 0 {
+		t.Errorf("the judge has got %+v, want no requests", report.Counts)
+	}
+
+	g.Try("canary=0.0000001", newPrefix(up))
+	if got := g.Echo(askingForCanary("/open/a")).Path; got != "/new/a" {
+		t.Errorf("after a new share, the token gets %s, want /new/a", got)
+	}
+	g.Try("canary=0.0000001&tokenHash=", newPrefix(up))
+	if got := g.Echo(askingForCanary("/open/a")).Path; got != "/a" {
+		t.Errorf("a removed token gets %s, want /a", got)
+	}
+}
+
+func TestCanaryTokenBypassesCaches(t *testing.T) {
+	t.Parallel()
+	const site = "{$SITE_PORT} {\n"
+	g := fixture.Start(t, harness.Replace(harness.DefaultCaddyfile, site, site+"dgate_cache /front/* {\nttl 1h\n}\n"))
+	up := harness.NewUpstream(t, "up", "http")
+	g.Service("up", nil, up.URL)
+	g.Route("front", "up", "", nil)
+	g.Route("step", "up", "", fixture.Use(fixture.With("cache", fields{"ttl": "1h"})))
+	const cacheable = "/a?header=Cache-Control:public,max-age=3600"
+
+	g.Try("canary=0&tokenHash="+candidate.HashToken(canaryToken), newPrefix(up))
+	g.Echo(harness.Request{URL: "/front" + cacheable})
+	if got := g.Echo(askingForCanary("/front" + cacheable)).Path; got != "/new/a" {
+		t.Errorf("behind dgate_cache, the token gets %s, want /new/a", got)
+	}
+	if got := g.Echo(harness.Request{URL: "/front" + cacheable}).Path; got != "/a" {
+		t.Errorf("the next client gets %s, want /a", got)
+	}
+
+	// The clients of the canary share its entries.
+	g.Try("canary=100", newPrefix(up))
+	g.Echo(askingForCanary("/step" + cacheable))
+	if got := g.Echo(harness.Request{URL: "/step" + cacheable}).Headers["Cookie"]; got != "" {
+		t.Errorf("a client gets the response to the cookie %q, want its own", got)
+	}
+}
+
+func TestHeldCanaryIsAborted(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, "")
+	up := harness.NewUpstream(t, "up", "http")
+	g.Service("up", nil, up.URL)
+
+	id := g.Try("canary=0&hold=1s&tokenHash="+candidate.HashToken(canaryToken), newPrefix(up)).ID
+	report := g.AwaitReport(id, func(r *candidate.Report) bool { return r.State == candidate.Aborted && !r.Pending })
+	g.WantText("the reason", report.Reason, "nobody has continued it")
+}
+
+func TestApplyPrintsCanaryToken(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, "")
+	fixture.WriteFile(t, g.Caddy, "new.yaml", "routes: [{name: new, paths: [/new], use: [caddy: respond hello]}]")
+	g.WantText("without a token", g.CLI("apply", "-f", "new.yaml", "--canary", "0%"), "canary must be a share")
+
+	out := g.CLI("apply", "-f", "new.yaml", "--canary", "0%", "--canary-token")
+	cookie := regexp.MustCompile(`dgate_canary=\w+`).FindString(out)
+	if got := g.Do(harness.Request{URL: "/new", Header: http.Header{"Cookie": {cookie}}}); got.Body != "hello" {
+		t.Fatalf("got %s, want hello with the cookie in:\n%s", got, out)
+	}
+
+	status := g.CLI("candidate", "status")
+	g.WantText("the status", status, "requests with the token: 1, of which the changes affect 1")
+	if _, token, _ := strings.Cut(cookie, "="); strings.Contains(status+g.CLI("history")+g.Log(), token) {
+		t.Error("the token shows in the status, the history or the log")
+	}
+}
