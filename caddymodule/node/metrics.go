@@ -29,7 +29,7 @@ type metrics struct {
 	scriptFailures *prometheus.CounterVec
 
 	requests, requestDuration                  *prometheus.Desc
-	policyResponses, messages                  *prometheus.Desc
+	policyResponses, messages, sockets         *prometheus.Desc
 	policyCounters                             map[string]*prometheus.Desc // declared by policies
 	upstreamDuration, upstreamFailures         *prometheus.Desc
 	upstreamHealthy, addressFailures           *prometheus.Desc
@@ -92,6 +92,10 @@ func (m *metrics) declareTrafficMetrics() {
 	m.messages = descs.add(
 		"websocket_messages_total", "Messages that the policy websocket has seen.",
 		"namespace", "route", "direction", "result",
+	)
+	m.sockets = descs.add(
+		"websocket_connections_total", "Connections of the policy websocket that have ended.",
+		"namespace", "route", "result",
 	)
 
 	m.policyCounters = map[string]*prometheus.Desc{}
@@ -223,6 +227,9 @@ func (m *metrics) collectRoutes(out chan<- prometheus.Metric) {
 
 		for class, count := range stats.Messages.All {
 			out <- counter(m.messages, count, name.Namespace, name.Route, class.Direction, class.Result)
+		}
+		for result, count := range stats.Sockets.All {
+			out <- counter(m.sockets, count, name.Namespace, name.Route, result)
 		}
 
 		for series, count := range stats.PolicyCounters() {

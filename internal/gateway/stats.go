@@ -21,6 +21,8 @@ type RouteStats struct {
 	InFlight atomic.Int64
 	// Messages counts the messages that the policy websocket has seen.
 	Messages telemetry.Counters[MessageClass]
+	// Sockets counts the connections of that policy that have ended, by their result.
+	Sockets telemetry.Counters[string]
 
 	splitTurns          atomic.Uint64 // see [Match.PickSplitShare]
 	responses, policies telemetry.Counters[Response]

@@ -26,7 +26,9 @@ type backgroundWork struct {
 	stopCancelOnDisconnect func() bool
 	survivesDisconnect     atomic.Bool
 
-	stopWatches []func() bool // each function unregisters one onDisconnect callback
+	stopWatches []func() bool // each function unregisters one callback of watchClient
+	aborts      []func()      // each function aborts one request.signal
+	writeFailed bool          // the client has left during a streamed response
 }
 
 // beginHook prepares f, the state of a request on one VM, for a hook. It returns the context to run the hook in. If
@@ -76,14 +78,42 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// onDisconnect registers fn to be called if the client disconnects before the response is complete. Once a callback is
-// registered, a disconnect no longer cancels the hook. Instead, fn must notify the script so that the script can stop.
-func (bg *backgroundWork) onDisconnect(fn func()) {
+// onDisconnect registers a function that aborts request.signal if the client disconnects before the response is
+// complete.
+func (bg *backgroundWork) onDisconnect(abort func()) {
+	bg.aborts = append(bg.aborts, abort)
+	bg.watchClient(bg.abortSignals)
+}
+
+// abortSignals runs the listeners of request.signal, unless they have run already.
+func (bg *backgroundWork) abortSignals() {
+	aborts := bg.aborts
+	bg.aborts = nil
+	for _, abort := range aborts {
+		abort()
+	}
+}
+
+// cancelOnDisconnect registers a function that cancels the response's body if the client disconnects. That ends the
+// hook, so the listeners of request.signal, and the promise callbacks that they cause, get their turn first.
+func (bg *backgroundWork) cancelOnDisconnect(cancelBody func()) {
+	bg.watchClient(func() {
+		bg.abortSignals()
+		js.Subscribe(bg.f.vm)(cancelBody)
+	})
+}
+
+// watchClient runs fn on the event loop if the client disconnects before the response is complete. From now on, a
+// disconnect no longer cancels the hook. Instead, fn must notify the script so that the script can stop.
+func (bg *backgroundWork) watchClient(fn func()) {
 	if bg.onlyBackgroundRemains() {
 		return
 	}
 	bg.survivesDisconnect.Store(true)
-	bg.stopWatches = append(bg.stopWatches, context.AfterFunc(bg.f.scope.r.Context(), fn))
+
+	runOnEventLoop := js.Subscribe(bg.f.vm)
+	stop := context.AfterFunc(bg.f.scope.r.Context(), func() { runOnEventLoop(fn) })
+	bg.stopWatches = append(bg.stopWatches, stop)
 }
 
 // hookEnded is called when the hook has ended, and stops watching for a client disconnect. If no background work

@@ -94,6 +94,7 @@ func WithHookNames(o js.Options) js.Options {
 	o.Aliases = map[string]string{}
 	o.DefaultExportMethods = map[string]string{}
 	o.DataExports = []string{strictSchedule}
+	o.MessageHooks = []string{Hooks[ClientMessage].Name, Hooks[UpstreamMessage].Name}
 
 	for _, h := range Hooks {
 		o.Hooks = append(o.Hooks, h.Name)

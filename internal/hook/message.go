@@ -24,7 +24,7 @@ func (v *messageView) Get(key string) goja.Value {
 	}
 
 	if call.data == nil {
-		js.CountBody(f.vm, len(call.Message.Data))
+		js.CountMessage(f.vm, len(call.Message.Data))
 		if call.Message.IsText {
 			call.data = f.cache.stringValue(string(call.Message.Data))
 		} else {
@@ -62,10 +62,12 @@ var messageMethods = map[string]method{
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		call := c.currentFrame().messageCall()
 		call.takeBufferEdits()
-		js.CountBody(c.vm, len(call.Message.Data))
+		js.CountMessage(c.vm, len(call.Message.Data))
 
 		value, err := c.parseJSON(call.Message.Data)
-		c.vm.Must(err)
+		if err != nil {
+			js.ThrowInvalidJSON(c.vm, err, string(call.Message.Data))
+		}
 		return value
 	}},
 	"writeJson": {Arity: 1, Call: func(c *vmCache, args goja.FunctionCall) goja.Value {

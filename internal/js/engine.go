@@ -53,6 +53,8 @@ type Options struct {
 	// ExplicitHooks lists the hooks that count only as a named export that is a function. They have no effect on how
 	// other hooks are found, so modules that use such a name for something else work as if it were not a hook.
 	ExplicitHooks []string
+	// MessageHooks lists the ExplicitHooks for WebSocket messages. Their spelling is checked in modules that have one.
+	MessageHooks []string
 	// DataExports names the exports of the entry module that hold data instead of a hook; see Program.DataExportJSON.
 	DataExports []string
 	// CheckData returns warnings about those exports. It may be nil.
@@ -100,6 +102,7 @@ type Engine struct {
 
 	budgets     sync.Map            // maps a capacity and a body limit to their *budget
 	bodyPermits *semaphore.Weighted // permits to process a large body, one per processor
+	messageTurn *semaphore.Weighted // held by the one message that may wait for a permit
 
 	poolsMu sync.Mutex
 	pools   []*Pool // pools that may have VMs
@@ -123,6 +126,7 @@ type hookName struct {
 	defaultExportMethod string
 	lenient             bool
 	explicit            bool // see Options.ExplicitHooks
+	handlesMessages     bool // see Options.MessageHooks
 }
 
 // NewEngine returns an engine. It panics if there are more than 32 hooks.
@@ -140,6 +144,7 @@ func NewEngine(options Options) *Engine {
 		countFailure:    options.OnFailure,
 		isForReplay:     options.IsForReplay,
 		bodyPermits:     semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		messageTurn:     semaphore.NewWeighted(1),
 		compilations:    otter.Must(&otter.Options[[32]byte, *Program]{}),
 		programs:        newWeakCache[Program](),
 		scripts:         newWeakCache[compiler.Script](),
@@ -181,12 +186,16 @@ func (e *Engine) addHook(name string, options *Options) {
 		defaultExportMethod: options.DefaultExportMethods[name],
 		lenient:             slices.Contains(options.LenientHooks, name),
 		explicit:            slices.Contains(options.ExplicitHooks, name),
+		handlesMessages:     slices.Contains(options.MessageHooks, name),
 	}
 	if alias, ok := options.Aliases[name]; ok {
 		h.aliases = []string{alias}
 	}
 	e.hooks = append(e.hooks, h)
 
+	if h.handlesMessages {
+		e.compilerOptions.SpellCheckedHooks = append(e.compilerOptions.SpellCheckedHooks, name)
+	}
 	if h.explicit {
 		// The compiler only has to keep the export, as it does for data.
 		e.compilerOptions.DataExports = append(slices.Clip(e.compilerOptions.DataExports), name)
@@ -195,7 +204,7 @@ func (e *Engine) addHook(name string, options *Options) {
 	e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, name)
 	e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, h.aliases...)
 
-	// Lenient and explicit hooks are named by ordinary words, and so are helpers, such as schedule beside scheduled.
+	// Lenient hooks are named by ordinary words, and so are helpers, such as schedule beside scheduled.
 	if !h.lenient {
 		e.compilerOptions.SpellCheckedHooks = append(e.compilerOptions.SpellCheckedHooks, name)
 		e.compilerOptions.SpellCheckedHooks = append(e.compilerOptions.SpellCheckedHooks, h.aliases...)

@@ -20,3 +20,23 @@ func (vm *VM) ThrewSyntaxError(err error) bool {
 	}
 	return thrown.Prototype() == vm.builtin("SyntaxError").ToObject(vm.rt).Get("prototype")
 }
+
+// InvalidJSONError is a [SyntaxError] with the text that has caused it, which tells who is to blame.
+type InvalidJSONError struct {
+	Text string
+	// FollowsIO is true if the call had started an asynchronous operation, such as a fetch, before it parsed the text.
+	FollowsIO bool
+
+	err error
+}
+
+// Error returns the message of the SyntaxError.
+func (e *InvalidJSONError) Error() string { return e.err.Error() }
+
+// Unwrap returns the SyntaxError.
+func (e *InvalidJSONError) Unwrap() error { return e.err }
+
+// ThrowInvalidJSON throws err, the error of parsing text, as an [InvalidJSONError]. It does not return.
+func ThrowInvalidJSON(vm *VM, err error, text string) {
+	vm.Throw(&InvalidJSONError{Text: text, FollowsIO: vm.loop.usedPending, err: err})
+}

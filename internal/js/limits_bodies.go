@@ -77,6 +77,11 @@ type Bodies struct {
 	size     atomic.Int64 // total bytes buffered so far
 	hasGrown atomic.Bool  // whether a large body has grown since VM.prepareToProcessBodies last ran
 
+	// These are set only if the call has a large message; see CountMessage.
+	messageSize      atomic.Int64 // the part of size that needs no reservation
+	timesOutAt       time.Time    // not counting waitedForPermits
+	waitedForPermits time.Duration
+
 	lock               *semaphore.Weighted // guards the fields below; stays held while Reserve waits for the budget
 	reserved           int64
 	hasFullReservation bool
@@ -145,11 +150,17 @@ func (r *bufferedReader) Read(p []byte) (int, error) {
 // exhausted. If the wait times out, the call fails with a [Busy] error, which the script cannot catch.
 func (b *Bodies) Reserve(n int) {
 	// One call never reserves more than a full reservation.
-	size := min(b.size.Add(int64(n)), max(b.budget.fullReservation, smallBody))
-	if size <= smallBody {
+	limit := max(b.budget.fullReservation, smallBody)
+	total := b.size.Add(int64(n))
+	if min(total, limit) <= smallBody {
 		return
 	}
 	b.hasGrown.Store(true)
+
+	size := min(total-b.messageSize.Load(), limit)
+	if size <= smallBody {
+		return
+	}
 
 	if b.lock.Acquire(b.ctx, 1) != nil {
 		return // the call has ended
@@ -249,7 +260,15 @@ func (vm *VM) takeBodyPermit(b *Bodies) {
 		return
 	}
 	permits := vm.engine.bodyPermits
-	if b.acquireOrFailCall(permits, 1, errNoPermit) {
+
+	var acquired bool
+	if b.messageSize.Load() > 0 {
+		acquired = vm.awaitPermitForMessage(b)
+	} else {
+		acquired = b.acquireOrFailCall(permits, 1, errNoPermit)
+	}
+
+	if acquired {
 		vm.permitTimer = time.AfterFunc(maxPermitTime, func() { permits.Release(1) })
 	}
 }

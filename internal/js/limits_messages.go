@@ -1,29 +1,44 @@
 package js
 
-// MessageBudget charges WebSocket messages, which are buffered outside of calls, to the budget of [Bodies]. It makes
-// only partial reservations, so half of the budget always remains for calls.
-type MessageBudget struct{ budget *budget }
+import "time"
 
-// MessageBudget returns the budget for programs with the given limits.
-func (e *Engine) MessageBudget(lim Limits) MessageBudget {
-	return MessageBudget{budget: e.budgetFor(lim.withDefaults())}
+// CountMessage is [CountBody] for a WebSocket message. Its connection has reserved the memory already, so the call
+// takes none from the budget of [Bodies], where requests would queue behind it.
+func CountMessage(vm *VM, size int) {
+	b := vm.BodiesFor(int64(size))
+	if b == nil {
+		return
+	}
+
+	if b.messageSize.Load() == 0 {
+		b.timesOutAt = time.Now().Add(vm.limits.Timeout)
+	}
+	b.messageSize.Store(max(b.messageSize.Load(), int64(size)))
+	CountBody(vm, size)
 }
 
-// TryReserve reserves n bytes without waiting, and reports whether they were available.
-func (m MessageBudget) TryReserve(n int64) bool {
-	if !m.budget.addPartial(n) {
+// awaitPermitForMessage waits for one of Engine.bodyPermits, and reports whether it got one. A broadcast brings
+// thousands of messages at once, so each call may wait for Limits.Timeout in all, during which its own timeout pauses.
+func (vm *VM) awaitPermitForMessage(b *Bodies) bool {
+	began := time.Now()
+	vm.deadline.Stop()
+	timer := time.AfterFunc(vm.limits.Timeout-b.waitedForPermits, func() { b.failCall(errNoPermit) })
+	defer timer.Stop()
+
+	// Messages queue among themselves first, so that a request finds at most one of them ahead of it.
+	if vm.engine.messageTurn.Acquire(b.ctx, 1) != nil {
+		return false
+	}
+	defer vm.engine.messageTurn.Release(1)
+	if vm.engine.bodyPermits.Acquire(b.ctx, 1) != nil {
 		return false
 	}
 
-	acquired := m.budget.bytes.TryAcquire(n)
-	if !acquired {
-		m.budget.partial.Add(-n)
+	waited := time.Since(began)
+	b.waitedForPermits += waited
+	vm.deadline.Reset(time.Until(b.timesOutAt) + b.waitedForPermits)
+	if timing := &vm.watchdogSlot.timing; timing.firstSeen != 0 {
+		timing.firstSeen += waited
 	}
-	return acquired
-}
-
-// Release returns n reserved bytes.
-func (m MessageBudget) Release(n int64) {
-	m.budget.partial.Add(-n)
-	m.budget.bytes.Release(n)
+	return true
 }

@@ -1,6 +1,7 @@
 package js
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -28,6 +29,9 @@ type Pool struct {
 	// OnUnawaitedWork, if not nil, is called for work that a successful call has not awaited. It gets the work's
 	// exception, or nil if the work was canceled. Set it before the first Get.
 	OnUnawaitedWork func(*Error)
+	// OnBackgroundDelay, if not nil, is called when a caller of GetWithin has waited for a second and goes on waiting,
+	// while background work holds VMs of its route. Set it before the first Get.
+	OnBackgroundDelay func(route string, cause error)
 
 	engine      *Engine
 	prog        *Program
@@ -76,13 +80,24 @@ func (p *Pool) Get(ctx context.Context) (*VM, error) { return p.GetFor(ctx, "") 
 //
 // The error is an *Error. Its kind is Busy if a wait timed out.
 func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
+	return p.GetWithin(ctx, route, 0)
+}
+
+// GetWithin is like [Pool.GetFor], but waits for up to patience in all. 0 means as long as GetFor does.
+func (p *Pool) GetWithin(ctx context.Context, route string, patience time.Duration) (*VM, error) {
 	p.mu.Lock()
 	loans := p.loansOf(route)
-	if err := p.awaitLoan(ctx, loans); err != nil {
+	waited, err := p.awaitLoan(ctx, loans, cmp.Or(patience, poolWait))
+	if err != nil {
 		p.mu.Unlock()
 		return nil, p.reportFailure(err)
 	}
-	vm, err := p.takeVMOrTurn(ctx)
+
+	startLimit := maxQueueWait
+	if patience > 0 {
+		startLimit = max(patience-waited, poolWait).Round(time.Second)
+	}
+	vm, err := p.takeVMOrTurn(ctx, startLimit)
 	if err != nil {
 		p.endLoan(loans)
 		p.mu.Unlock()
@@ -97,29 +112,34 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	if !retireUnlessConditionsHold(ctx, vm) || !runOverdueTimers(ctx, vm) {
 		// The call that returned false has marked the VM as not reusable, so Put discards it. Try again with another.
 		p.Put(vm)
-		return p.GetFor(ctx, route)
+		return p.GetWithin(ctx, route, patience)
 	}
 	return vm, nil
 }
 
 // awaitLoan waits until a route may borrow another VM, and adds that loan to loans. The caller must hold p.mu, which is
 // released during a wait.
-func (p *Pool) awaitLoan(ctx context.Context, loans *routeLoans) *Error {
+func (p *Pool) awaitLoan(ctx context.Context, loans *routeLoans, limit time.Duration) (waited time.Duration, _ *Error) {
 	if len(loans.waiting) == 0 && p.tryAddLoan(loans) {
-		return nil
+		return 0, nil
+	}
+	if limit > poolWait && p.OnBackgroundDelay != nil {
+		timer := time.AfterFunc(poolWait, func() { p.reportBackgroundDelay(loans) })
+		defer timer.Stop()
 	}
 
 	// If the wait succeeds, endLoan has added a loan for this caller.
-	_, err := p.await(ctx, &loans.waiting, poolWait)
+	began := time.Now()
+	_, err := p.await(ctx, &loans.waiting, limit)
 	if err != nil && err.Kind == Busy {
-		err.Message = fmt.Sprintf("all %d VMs of the route were busy for %s (limit vms)", loans.lent, poolWait)
+		err.Message = loans.describeWait(limit)
 	}
-	return err
+	return time.Since(began), err
 }
 
 // takeVMOrTurn returns an idle VM, or nil if it is the caller's turn to create one. It waits if there is neither. The
 // caller must hold p.mu, which is released during a wait.
-func (p *Pool) takeVMOrTurn(ctx context.Context) (*VM, *Error) {
+func (p *Pool) takeVMOrTurn(ctx context.Context, limit time.Duration) (*VM, *Error) {
 	if n := len(p.idle); n > 0 {
 		vm := p.idle[n-1]
 		p.idle[n-1] = nil
@@ -130,7 +150,7 @@ func (p *Pool) takeVMOrTurn(ctx context.Context) (*VM, *Error) {
 		p.creating++
 		return nil, nil
 	}
-	return p.await(ctx, &p.waiting, maxQueueWait)
+	return p.await(ctx, &p.waiting, limit)
 }
 
 // ReuseWhile makes the pool discard vm, instead of lending it again, once holds returns false. Use it for a value that
@@ -250,6 +270,11 @@ func (p *Pool) Put(vm *VM) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if vm.isInBackground {
+		vm.isInBackground = false
+		loans.inBackground--
+	}
+
 	switch {
 	case mustDiscard:
 		p.count--

@@ -1,12 +1,48 @@
 package js
 
-import "slices"
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
 
 // routeLoans counts the VMs that one route has borrowed from a pool. Routes with the same modules use the same pool.
 // Counting per route prevents a route with a hanging upstream from taking all the VMs.
 type routeLoans struct {
-	lent    int
-	waiting waitQueue
+	route        string
+	lent         int
+	inBackground int // of those that are lent; see Pool.MoveToBackground
+	waiting      waitQueue
+}
+
+// describeWait says why a caller has got no VM in the given time. Pool.mu must be held.
+func (l *routeLoans) describeWait(waited time.Duration) string {
+	text := fmt.Sprintf("all %d VMs of the route were busy for %s (limit vms)", l.lent, waited)
+	if l.inBackground > 0 {
+		text += fmt.Sprintf("; background work of ctx.waitUntil holds %d of them", l.inBackground)
+	}
+	return text
+}
+
+// MoveToBackground notes that a borrowed VM does only background work from now until [Pool.Put].
+func (p *Pool) MoveToBackground(vm *VM) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	vm.isInBackground = true
+	vm.borrowerLoans.inBackground++
+}
+
+// reportBackgroundDelay calls p.OnBackgroundDelay if background work holds VMs of a route.
+func (p *Pool) reportBackgroundDelay(loans *routeLoans) {
+	p.mu.Lock()
+	isHeld := loans.inBackground > 0
+	cause := loans.describeWait(poolWait)
+	p.mu.Unlock()
+
+	if isHeld {
+		p.OnBackgroundDelay(loans.route, errors.New(cause))
+	}
 }
 
 // loansOf returns the loans of a route, and creates the entry on first use. p.mu must be held.
@@ -16,7 +52,7 @@ func (p *Pool) loansOf(route string) *routeLoans {
 		if p.loansByRoute == nil {
 			p.loansByRoute = map[string]*routeLoans{}
 		}
-		loans = new(routeLoans)
+		loans = &routeLoans{route: route}
 		p.loansByRoute[route] = loans
 	}
 	return loans

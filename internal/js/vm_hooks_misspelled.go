@@ -21,8 +21,9 @@ func (b *bundleObject) warnOfMisspelledHooks(r *Run) {
 	p := b.vm.prog
 	_ = r.Do(func() error { // r keeps the error
 		for _, m := range p.Misspellings {
-			if !b.hasHookNamed(m.Hook) && b.exportsFunction(m.Word) {
-				p.warnings.Add(lint.MisspelledHook, "",
+			rule, isMissing := b.ruleForMissingHook(m.Hook)
+			if isMissing && b.exportsFunction(m.Word) {
+				p.warnings.Add(rule, "",
 					"%s: %s is not a hook, so the gateway never calls it; did you mean %s?",
 					p.entryFile, m.Word, m.Hook)
 			}
@@ -31,11 +32,25 @@ func (b *bundleObject) warnOfMisspelledHooks(r *Run) {
 	})
 }
 
-// hasHookNamed reports whether the module defines the hook that has the given name or alias.
-func (b *bundleObject) hasHookNamed(name string) bool {
+// ruleForMissingHook returns the rule for a misspelling of the hook with the given name or alias. It returns false if
+// the module has that hook, or is unlikely to mean it.
+func (b *bundleObject) ruleForMissingHook(name string) (_ lint.Rule, isMissing bool) {
+	hooks := b.vm.engine.hooks
+	i := slices.IndexFunc(hooks, func(h hookName) bool { return h.name == name || slices.Contains(h.aliases, name) })
+
+	switch {
+	case i < 0 || b.vm.hooks[i] != nil:
+		return "", false
+	case hooks[i].handlesMessages: // in other modules, clientMessages is an ordinary name
+		return lint.MisspelledMessageHook, b.hasMessageHook()
+	}
+	return lint.MisspelledHook, true
+}
+
+func (b *bundleObject) hasMessageHook() bool {
 	for i, h := range b.vm.engine.hooks {
-		if h.name == name || slices.Contains(h.aliases, name) {
-			return b.vm.hooks[i] != nil
+		if h.handlesMessages && b.vm.hooks[i] != nil {
+			return true
 		}
 	}
 	return false

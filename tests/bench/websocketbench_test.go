@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -215,4 +218,58 @@ func awaitIdle(b *testing.B, pid int) {
 		}
 		earlier = used
 	}
+}
+
+// BenchmarkWebSocketBroadcast sends 200 KB to each of 2,000 readers at once, through a hook that edits it. Run it with
+// -benchtime 1x.
+func BenchmarkWebSocketBroadcast(b *testing.B) {
+	const readers = 2000
+	row := `{"id":12345,"text":"abcdefghijklmnopqrstuvwxyz"},`
+	snapshot := []byte(`{"email":"ada@example.com","rows":[` + strings.Repeat(row, 200_000/len(row)) + `{}]}`)
+
+	start := make(chan struct{})
+	feed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		conn, err := websocket.Accept(w, r, nil)
+		if err != nil {
+			return
+		}
+		defer conn.CloseNow()
+
+		<-start
+		conn.Write(b.Context(), websocket.MessageText, snapshot) // after an error, the reader misses it
+		conn.Read(b.Context())
+	}))
+	b.Cleanup(feed.Close)
+
+	g := fixture.Start(b, harness.DefaultCaddyfile)
+	g.Service("feed", nil, feed.URL)
+	g.Module("redact", `export function upstreamMessage(ctx, message) {
+		const event = message.readJson();
+		delete event.email;
+		message.writeJson(event);
+	}`)
+	g.Route("feed", "feed", "", fixture.Use(fixture.With("websocket", fields{"module": "redact"})))
+
+	var clients sync.WaitGroup
+	var closed atomic.Int64
+	for range readers {
+		conn, _, err := websocket.Dial(b.Context(), g.Site+"/feed", nil)
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.Cleanup(func() { conn.CloseNow() })
+		conn.SetReadLimit(-1)
+
+		clients.Go(func() {
+			if _, _, err := conn.Read(b.Context()); err != nil {
+				closed.Add(1)
+			}
+		})
+	}
+
+	b.ResetTimer()
+	close(start)
+	clients.Wait()
+	b.ReportMetric(float64(closed.Load()), "closed")
+	b.ReportMetric(g.PeakMiB(), "peak-MiB")
 }

@@ -81,6 +81,9 @@ func TestMonitoring(t *testing.T) {
 		if rule.Alert == "DGateClusterCertificateExpiring" || rule.Alert == "DGateClientCertificateExpiring" {
 			continue // it has no such certificates either; TestExpiringCertificatesAreReported reads their metrics
 		}
+		if rule.Alert == "DGateWebSocketsRejected" {
+			continue // its traffic has no WebSockets; TestWebSocketPolicy reads their metric
+		}
 		selectors = append(selectors, submatches(`\b((?:dgate_\w+|up\b)(?:\{[^}]*\})?)`, rule.Expr)...)
 	}
 

@@ -3,6 +3,7 @@ package policies
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -53,6 +54,12 @@ func TestWebSocketPolicy(t *testing.T) {
 
 	t.Run("other requests and responses are refused", g.refusesOtherTraffic)
 	t.Run("revocation closes with 1008", g.closesAtRevocation)
+	t.Run("hooks see a consumer's changes", g.followsConsumer)
+	t.Run("the guide's audit", g.auditsAsInGuide)
+	t.Run("the guide's budget", g.budgetsAsInGuide)
+	t.Run("the guide's refresh", g.refreshesAsInGuide)
+	t.Run("hooks that never run get a warning", g.warnsOfIdleHooks)
+	t.Run("rejected connections are counted", g.countsRejections)
 	t.Run("connections follow changes", g.followsChanges)
 	t.Run("a moved step does not stand in for an edited one", g.tellsStepsApart)
 	t.Run("canaries count open connections", g.followsCanaries)
@@ -134,6 +141,75 @@ func (g *socketGateway) closesAtRevocation(t *testing.T) {
 	upstream1.expect("close 1001")
 	client2.expect("close 1008")
 	upstream2.expect("close 1001")
+}
+
+func (g *socketGateway) followsConsumer(t *testing.T) {
+	path := "/plans?key=" + g.Consumer("bob")
+	g.Module("plans", `export const clientMessage = (ctx, message) => {
+		message.data = [ctx.consumer.plan, ctx.consumer.tags, ctx.consumer.data?.topic].join();
+	}`)
+	guard := fixture.With("key-auth", fields{"key_query": "key"})
+	g.Route("plans", "up", "", fixture.Use(guard, socketStep("plans", fields{})))
+	client1, upstream1 := g.open(t, path)
+	client2, upstream2 := g.openHTTP2(t, path)
+	client1.send("")
+	upstream1.expect("gold,,")
+
+	g.Put("consumer", "bob", fields{"plan": "free", "tags": []string{"eu"}, "data": fields{"topic": "lights"}})
+	for client, upstream := range map[*socketPeer]*socketPeer{client1: upstream1, client2: upstream2} {
+		g.Eventually(func() error {
+			client.send("")
+			if got, want := upstream.receive(), "free,eu,lights"; got != want {
+				return fmt.Errorf("the hook sees %q, want %q", got, want)
+			}
+			return nil
+		})
+	}
+}
+
+func (g *socketGateway) warnsOfIdleHooks(t *testing.T) {
+	rules := regexp.MustCompile(`(misspelled|unused)-[a-z-]*hook`)
+	for _, c := range []struct{ exports, steps, want string }{
+		{"requestModifier upstreamMessage", "module: idle", "unused-message-hook"},
+		{"requestModifier upstreamMessage", "module: idle, websocket: {module: idle}", ""},
+		{"clientMessage upstreamMesage", "websocket: {module: idle}", "misspelled-message-hook"},
+		{"requestModifier clientMessages", "module: idle", ""},
+	} {
+		var code string
+		for name := range strings.FieldsSeq(c.exports) {
+			code += "export function " + name + "() {}\n"
+		}
+		fixture.WriteFile(t, g.Caddy, "idle.js", code)
+		fixture.WriteFile(t, g.Caddy, "idle.yaml", "modules: [{name: idle, payloadFile: idle.js}]\n"+
+			"routes: [{name: idle, paths: [/idle], service: up, public: true, use: ["+c.steps+"]}]")
+
+		out := g.CLI("apply", "--strict", "-f", g.Dir+"/idle.yaml")
+		if got := rules.FindString(out); got != c.want {
+			t.Errorf("%+v: got\n%s", c, out)
+		}
+	}
+}
+
+func (g *socketGateway) countsRejections(t *testing.T) {
+	g.Module("closer", `export const clientMessage = (ctx, message) => ctx.socket().close(Number(message.data))`)
+	g.Route("closer", "up", "", fixture.Use(fixture.With("websocket", fields{}), socketStep("closer", fields{})))
+	for _, code := range []string{"1000", "1008", "4403"} {
+		client, upstream := g.open(t, "/closer")
+		client.send(code)
+		client.expect("close " + code)
+		upstream.expect("close 1001")
+		client.Close()
+		upstream.Close()
+	}
+
+	// A connection is counted before it is logged.
+	if err := g.AwaitLog(`(?s)("route":"closer",[^\n]*"close_code".*){3}`); err != nil {
+		t.Fatal(err)
+	}
+	g.Shows(t, "/dgate/metrics",
+		`dgate_websocket_connections_total{namespace="default",result="closed",route="closer"} 1`,
+		`dgate_websocket_connections_total{namespace="default",result="rejected",route="closer"} 2`,
+	)
 }
 
 func (g *socketGateway) followsChanges(t *testing.T) {

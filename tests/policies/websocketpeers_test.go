@@ -27,13 +27,14 @@ type socketGateway struct {
 }
 
 // startSocketGateway starts a gateway with the services up and proxied. The latter has its own reverse proxy.
-func startSocketGateway(t *testing.T) *socketGateway {
+// limits are further lines of that option.
+func startSocketGateway(t *testing.T, limits ...string) *socketGateway {
 	g := &socketGateway{accepted: make(chan net.Conn, 1)}
 	up := httptest.NewServer(http.HandlerFunc(g.serveUpstream))
 	t.Cleanup(up.Close)
 
 	text := harness.Replace(fixture.Caddyfile, "grace_period 5s", "grace_period 5s\nservers {\nprotocols h1 h2 h2c\n}")
-	text = harness.Replace(text, "timeout 2s", "timeout 1m")
+	text = harness.Replace(text, "timeout 2s", "timeout 1m\n"+strings.Join(limits, "\n"))
 	c := harness.New(t, harness.Replace(text, "\tdgate\n}", "\tlog\n\tdgate\n}"))
 	c.Setenv("GODEBUG", "http2xconnect=1")
 	if err := c.Start(); err != nil {
@@ -166,26 +167,29 @@ func (p *socketPeer) send(texts ...string) {
 	}
 }
 
-// expect reads frames, which it describes by their text, as "ping TEXT" or as "close CODE". It answers a close frame.
+// receive reads a frame, which it describes by its text, as "ping TEXT" or as "close CODE". It answers a close frame.
+func (p *socketPeer) receive() string {
+	frame, err := ws.ReadFrame(p.in) //nolint:staticcheck // the test chooses the sizes
+	frame = ws.UnmaskFrameInPlace(frame)
+
+	switch {
+	case err != nil:
+		return err.Error()
+	case frame.Header.OpCode == ws.OpPing:
+		return "ping " + string(frame.Payload)
+	case frame.Header.OpCode == ws.OpClose:
+		code, _ := ws.ParseCloseFrameData(frame.Payload)
+		p.write(frame)
+		return fmt.Sprint("close ", code)
+	}
+	return string(frame.Payload)
+}
+
+// expect receives frames with the wanted descriptions.
 func (p *socketPeer) expect(wanted ...string) {
 	p.t.Helper()
 	for _, want := range wanted {
-		frame, err := ws.ReadFrame(p.in) //nolint:staticcheck // the test chooses the sizes
-		frame = ws.UnmaskFrameInPlace(frame)
-
-		got := string(frame.Payload)
-		switch {
-		case err != nil:
-			got = err.Error()
-		case frame.Header.OpCode == ws.OpPing:
-			got = "ping " + got
-		case frame.Header.OpCode == ws.OpClose:
-			code, _ := ws.ParseCloseFrameData(frame.Payload)
-			got = fmt.Sprint("close ", code)
-			p.write(frame)
-		}
-
-		if got != want {
+		if got := p.receive(); got != want {
 			p.t.Fatalf("the %s got %.80q, want %.80q", p.name, got, want)
 		}
 	}

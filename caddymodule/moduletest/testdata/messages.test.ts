@@ -15,6 +15,15 @@ const payload = `
     badDate: (ctx) => ctx.socket().closeAt(new Date(NaN)),
     pastDate: (ctx) => ctx.socket().closeAt(new Date(0)),
     async parse(ctx, message) { JSON.parse(message.data); },
+    parsePart(ctx, message) { JSON.parse(message.data.slice(3)); },
+    parseRest(ctx, message) { JSON.parse(message.data.slice(99)); },
+    parseNested(ctx, message) { JSON.parse(message.readJson().body); },
+    parseBytes(ctx, message) { JSON.parse(new TextDecoder().decode(message.data)); },
+    parseOther() { JSON.parse("<html>"); },
+    async parseEmptyResponse() { JSON.parse(await (await fetch("http://empty.test/")).text()); },
+    async readResponse() { await new Response("<html>").json(); },
+    readOwnEdit(ctx, message) { message.data = "<html>"; message.readJson(); },
+    badPattern() { new RegExp("(" + Date.now()); },
     edit: (ctx, message) => message.writeJson({ ...message.readJson(), seen: true }),
     flip(ctx, message) { new Uint8Array(message.data).reverse(); },
     async ask(ctx, message) { message.data = await (await fetch("http://words.test/")).text(); },
@@ -39,6 +48,7 @@ const gw = gateway({
     route("limits", { websocket: { max_message: 4, close_after: "1h" } }),
   ],
 });
+gw.upstreams["empty.test"] = () => new Response("");
 
 test.each([
   ["returnFalse", 1011],
@@ -54,11 +64,28 @@ test.each([
   ["pastDate", 1008],
   ["parse", 1007],
   ["edit", 1007],
+  ["parsePart", 1007],
+  ["parseRest", 1007],
+  ["parseOther", 1011],
+  ["parseEmptyResponse", 1011],
+  ["readResponse", 1011],
+  ["readOwnEdit", 1011],
+  ["badPattern", 1011],
 ])("%s closes with %s, and forwards nothing", async (action, code) => {
   const { client, upstream } = await gw.connect(`/hooks?do=${action}`);
   client.send("no JSON");
   await expect(client.receive()).rejects.toThrow(`closed with ${code}`);
   await expect(upstream.receive()).rejects.toThrow("closed with 1001");
+});
+
+test.each([
+  ["parseNested", JSON.stringify({ body: '{"a":' })],
+  ["parseBytes", new Uint8Array([123, 255, 125])],
+  ["parse", new Uint8Array([1])],
+])("%s blames the client for a decoded part of its message", async (action, message) => {
+  const { client } = await gw.connect(`/hooks?do=${action}`);
+  client.send(message);
+  expect((await client.closed).code).toBe(1007);
 });
 
 test("bad JSON from the upstream is a failure of the hook", async () => {

@@ -207,6 +207,20 @@ groups:
           summary: "{{ $labels.hook }} of module {{ $labels.namespace }}/{{ $labels.module }} keeps failing."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatehookfailures
 
+      # Healthy connections rarely end, so the last line keeps one client that reconnects from outweighing them.
+      - alert: DGateWebSocketsRejected
+        expr: |
+          sum by (job, namespace, route) (rate(dgate_websocket_connections_total{result="rejected"}[5m]))
+          / sum by (job, namespace, route) (rate(dgate_websocket_connections_total[5m])) > 0.5
+          and sum by (job, namespace, route) (increase(dgate_websocket_connections_total{result="rejected"}[5m])) >= 10
+          unless sum by (job, namespace, route) (increase(dgate_websocket_connections_total{result="rejected"}[5m]))
+            < sum by (job, namespace, route) (dgate_requests_in_flight)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Hooks or limits close {{ $value | humanizePercentage }} of the WebSockets of route {{ $labels.namespace }}/{{ $labels.route }}."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatewebsocketsrejected
+
       - alert: DGateRateLimitEvictions
         expr: sum by (job, pool) (rate(dgate_rate_limit_evictions_total[5m])) > 0
         for: 10m

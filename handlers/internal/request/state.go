@@ -95,6 +95,7 @@ type optionalState struct {
 	extra        *Extra   // not cloned: it belongs to the client's request
 
 	removedCredential *RemovedCredential
+	liveConsumer      *LiveConsumer
 	sessionTokens     []string
 	canariesOfTokens  []string // IDs; see TakeCanaryToken
 	timeSaved         time.Duration

@@ -2,10 +2,12 @@ package request
 
 import (
 	"context"
-	"net/http"
+	"fmt"
+	"sync/atomic"
 
 	"go.uber.org/zap/zapcore"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
@@ -29,16 +31,27 @@ func SocketObserverOf(ctx context.Context) SocketObserver {
 	return observer
 }
 
-// IsCanceledOutsideSteps reports whether the request that the dgate handler has received is canceled, as opposed to one
-// that a step has derived from it. w is or wraps that handler's [Writer].
-func IsCanceledOutsideSteps(w http.ResponseWriter) bool {
-	switch w := w.(type) {
-	case *Writer:
-		return w.Request.Context().Err() != nil
-	case interface{ Unwrap() http.ResponseWriter }:
-		return IsCanceledOutsideSteps(w.Unwrap())
+// ErrAccessEnded is the cause with which a guard cancels a request whose credentials are no longer valid. To handlers
+// that do not know it, it is an ordinary cancellation.
+var ErrAccessEnded = fmt.Errorf("%w", context.Canceled)
+
+// LiveConsumer is a consumer as key-auth has last looked it up.
+type LiveConsumer = atomic.Pointer[identity.Consumer]
+
+// TrackConsumer returns the place where the guard that has just set the consumer keeps it up to date.
+func (s *State) TrackConsumer() *LiveConsumer {
+	live := new(LiveConsumer)
+	live.Store(s.Script.Identity.Consumer)
+	s.ensureOptional().liveConsumer = live
+	return live
+}
+
+// LiveConsumer returns the last result of [State.TrackConsumer], or nil.
+func (s *State) LiveConsumer() *LiveConsumer {
+	if s.optional == nil {
+		return nil
 	}
-	return false
+	return s.optional.liveConsumer
 }
 
 // webSocket returns e.WebSocket, or nil if e is nil.

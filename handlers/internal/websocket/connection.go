@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gobwas/ws"
+
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -20,10 +22,14 @@ type connection struct {
 
 	hookMu    sync.Mutex // held while a hook runs
 	hookState hook.State
+	consumer  *request.LiveConsumer // nil without an API key
 
-	messages [2]atomic.Int64 // by sender
-	dropped  atomic.Int64
-	failure  atomic.Pointer[error] // the first one of a hook
+	lanes [2]wsfilter.Lane // by sender
+
+	messages    [2]atomic.Int64 // by sender
+	dropped     atomic.Int64
+	failure     atomic.Pointer[error] // the first one of a hook
+	wasRejected atomic.Bool           // a hook or a limit has closed the connection
 }
 
 type connectionKey struct{}
@@ -43,8 +49,17 @@ func joinConnection(ctx context.Context, s *session) (*connection, context.Conte
 // open is called once, after the handshake.
 func (c *connection) open(state *request.State) {
 	c.hookState = state.Script.Clone() // hooks run on the relay's goroutines
+	c.consumer = state.LiveConsumer()
 	if c.canary != nil {
 		c.canary.SocketOpened(state)
+	}
+}
+
+// beginMessage prepares the state for a hook. c.hookMu must be held.
+func (c *connection) beginMessage(tableIndex uint64) {
+	c.hookState.BeginMessage(tableIndex)
+	if c.consumer != nil {
+		c.hookState.Identity.Consumer = c.consumer.Load()
 	}
 }
 
@@ -66,6 +81,19 @@ func (c *connection) count(s *session, sender wsfilter.Sender, result wsfilter.R
 	if result == wsfilter.Rejected && c.canary != nil {
 		c.canary.SocketClosedByStep()
 	}
+	if result == wsfilter.Rejected {
+		c.wasRejected.Store(true)
+	}
+}
+
+// countEnd counts the ended connection. A hook that closes it normally has not rejected it, and neither has a change.
+func (c *connection) countEnd(code ws.StatusCode) {
+	isOrderly := code == ws.StatusNormalClosure || code == ws.StatusGoingAway || code == wsfilter.StatusServiceRestart
+	if c.wasRejected.Load() && !isOrderly {
+		c.stats.Sockets.Increment("rejected")
+		return
+	}
+	c.stats.Sockets.Increment("closed")
 }
 
 // noteFailure records that a hook has failed.

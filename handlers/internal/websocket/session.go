@@ -53,7 +53,7 @@ type version struct {
 var _ wsfilter.Handler = (*session)(nil)
 
 // newSession prepares the running step for a handshake. The caller must call end.
-func newSession(p *webSocket, w http.ResponseWriter, r *http.Request) (*session, error) {
+func newSession(p *webSocket, r *http.Request) (*session, error) {
 	original := r.Context()
 	state := request.StateOf(r)
 	s := &session{
@@ -77,18 +77,13 @@ func newSession(p *webSocket, w http.ResponseWriter, r *http.Request) (*session,
 	s.connection, ctx = joinConnection(ctx, s)
 	s.request = r.WithContext(ctx)
 	s.cancel = cancel
-	s.stopWatching = context.AfterFunc(original, func() { s.canceled(w, context.Cause(original)) })
+	s.stopWatching = context.AfterFunc(original, func() { s.canceled(context.Cause(original)) })
 	return s, nil
 }
 
 // canceled passes the cancellation of the request on. A client that has lost its access gets a close frame first.
-func (s *session) canceled(w http.ResponseWriter, cause error) {
-	// Guards cancel the request when a key is revoked or a token expires. The server does when a client resets its
-	// stream, but it does not watch a hijacked connection.
-	clientLeft := s.request.ProtoMajor > 1 && request.IsCanceledOutsideSteps(w)
-	lostAccess := errors.Is(cause, context.Canceled) && !clientLeft
-
-	if filter := s.filter.Load(); filter != nil && lostAccess {
+func (s *session) canceled(cause error) {
+	if filter := s.filter.Load(); filter != nil && errors.Is(cause, request.ErrAccessEnded) {
 		filter.BeginClose(wsfilter.Close{Code: ws.StatusPolicyViolation, Reason: "credentials are no longer valid"})
 		return
 	}
@@ -135,7 +130,11 @@ func (s *session) end() {
 	s.cancel(nil)
 
 	if filter := s.filter.Load(); filter != nil {
-		s.connection.report(s.state, filter.End())
+		ending := filter.End()
+		s.connection.report(s.state, ending)
+		if s == s.connection.first {
+			s.connection.countEnd(ending.Code)
+		}
 		s.stopAlarm()
 	}
 }
@@ -195,6 +194,7 @@ func (s *session) Begin(sender wsfilter.Sender) (rules wsfilter.Rules, _ *wsfilt
 		}
 	}
 
+	rules.Lane = &s.connection.lanes[sender]
 	if sender == wsfilter.Client {
 		rules.MaxSize = current.maxMessage
 	}
@@ -218,7 +218,7 @@ func (s *session) runHook(sender wsfilter.Sender, message wsfilter.Message) wsfi
 	}
 
 	call := &hook.MessageCall{Verdict: wsfilter.Verdict{Message: message}, Protocol: s.protocol}
-	s.connection.hookState.BeginMessage(current.step.TableIndex)
+	s.connection.beginMessage(current.step.TableIndex)
 	if err := current.step.Module().Message(current.handshake, current.info, sender, call); err != nil {
 		return wsfilter.Verdict{Close: s.fail(err)}
 	}
@@ -239,6 +239,7 @@ func (s *session) fail(err error) *wsfilter.Close {
 	case errors.Is(err, errStepRemoved), errors.Is(err, script.ErrHookRemoved):
 		return &wsfilter.Close{Code: wsfilter.StatusServiceRestart, Reason: "the route has changed"}
 	case js.KindOf(err) == js.Busy:
+		s.Overloaded(err)
 		return &wsfilter.Close{Code: wsfilter.StatusTryAgainLater, Reason: "the gateway is busy"}
 	case s.request.Context().Err() != nil: // the hook was interrupted
 		return &wsfilter.Close{Code: ws.StatusGoingAway}
@@ -251,6 +252,19 @@ func (s *session) fail(err error) *wsfilter.Close {
 // Count implements [wsfilter.Handler].
 func (s *session) Count(sender wsfilter.Sender, result wsfilter.Result) {
 	s.connection.count(s, sender, result)
+}
+
+// Overloaded implements [wsfilter.Handler].
+func (s *session) Overloaded(cause error) {
+	s.connection.wasRejected.Store(true)
+
+	s.mu.Lock()
+	module := s.version.step.Module()
+	s.mu.Unlock()
+
+	if module != nil { // a change may have removed it
+		module.LogOverload(cause)
+	}
 }
 
 // Abort implements [wsfilter.Handler].

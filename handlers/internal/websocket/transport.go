@@ -26,6 +26,9 @@ func (c *filteredConn) Read(p []byte) (int, error) { return c.filter.Read(p) }
 // Write implements [net.Conn].
 func (c *filteredConn) Write(p []byte) (int, error) { return c.filter.Write(p) }
 
+// Close implements [net.Conn].
+func (c *filteredConn) Close() error { return c.filter.Close() }
+
 // CloseWrite passes the upstream's half-close on. After an error, relays close the connection.
 func (c *filteredConn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {

@@ -107,7 +107,7 @@ func (p *webSocket) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 func (p *webSocket) serveHandshake(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	r.Header.Del(extensionsHeader) // compressed frames could not be read
 
-	s, err := newSession(p, w, r)
+	s, err := newSession(p, r)
 	if err != nil {
 		return err
 	}

@@ -19,9 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// errExpired is the cause with which a stream is canceled. It wraps the cause of [KeyAuth.serveUntilRevoked], so that
-// later handlers treat both alike.
-var errExpired = fmt.Errorf("the credentials of the stream have expired: %w", context.Canceled)
+// errExpired is the cause with which a stream is canceled.
+var errExpired = fmt.Errorf("the credentials of the stream have expired: %w", request.ErrAccessEnded)
 
 // serveUntilExpClaim is [serveUntilExpiry] for the time in the claim exp, plus leeway. Without that claim, nothing
 // expires.

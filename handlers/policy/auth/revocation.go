@@ -24,9 +24,10 @@ type keyWatch struct {
 	timer  *time.Timer
 	fired  atomic.Bool // whether the timer has run; such a watch is not reused
 	ctx    context.Context
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
 	body   io.Closer // see bodyToInterrupt
 	writer *revocationWriter
+	latest *request.LiveConsumer // for message hooks; nil unless the request may become a WebSocket
 
 	namespace, key, consumer string
 }
@@ -40,8 +41,11 @@ func (k *KeyAuth) serveUntilRevoked(
 	watch.namespace = k.keyNamespace(r)
 	watch.key = key
 	watch.consumer = consumer
+	if r.Header["Upgrade"] != nil || httpmsg.IsWebSocketConnect(r) {
+		watch.latest = request.StateOf(r).TrackConsumer()
+	}
 
-	watch.ctx, watch.cancel = context.WithCancel(r.Context())
+	watch.ctx, watch.cancel = context.WithCancelCause(r.Context())
 	watch.body = bodyToInterrupt(r)
 	watch.writer = &revocationWriter{
 		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w},
@@ -50,7 +54,7 @@ func (k *KeyAuth) serveUntilRevoked(
 	watch.timer.Reset(recheckInterval)
 
 	defer func() {
-		watch.cancel()
+		watch.cancel(nil)
 		// The watch can be reused only if the timer's function has never started.
 		if watch.timer.Stop() && !watch.fired.Load() {
 			*watch = keyWatch{timer: watch.timer}
@@ -104,9 +108,12 @@ func (k *KeyAuth) recheckKey(watch *keyWatch) {
 	case watch.ctx.Err() != nil: // the request has ended
 	case err != nil:
 		watch.writer.revocation.Store(&err)
-		watch.cancel()
+		watch.cancel(request.ErrAccessEnded)
 		_ = watch.body.Close() // the request has failed already
 	default:
+		if watch.latest != nil {
+			watch.latest.Store(consumer)
+		}
 		watch.timer.Reset(recheckInterval)
 	}
 }

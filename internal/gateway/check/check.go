@@ -37,6 +37,7 @@ var checks = []func(*checker){
 	(*checker).checkDenials, // needs the programs
 	(*checker).checkResponders,
 	(*checker).checkSkippedHooks,
+	(*checker).checkUnusedMessageHooks,
 	(*checker).skippedServiceStepWarnings,
 	(*checker).lateGuardWarnings,
 	(*checker).llmWarnings,

@@ -49,7 +49,7 @@ func skippedHooks(route *router.Route, program programOf) (skipped []skippedHook
 	for _, run := range runs {
 		prog := program(route, run.name)
 		for index := range hook.Hooks {
-			// Message hooks are left out too, because older modules may use their names for something else.
+			// Message hooks have a warning of their own.
 			if index == hook.Scheduled || index == hook.ClientMessage || index == hook.UpstreamMessage {
 				continue
 			}
@@ -125,12 +125,7 @@ func (c *checker) checkGuardWithoutAuth(d *namespaceDraft, route *router.Route, 
 // skippedHookWarning returns the warning for the first hook that a route should call but skips, or false if there is
 // none. Only the modules that the change has compiled are checked, so that editing a service stays fast.
 func (c *checker) skippedHookWarning(d *namespaceDraft, route *router.Route) (lint.Finding, bool) {
-	compiledByChange := func(route *router.Route, module string) *js.Program {
-		key := resource.Key{Kind: "module", Namespace: route.Resource.Namespace, Name: module}
-		return cmp.Or(c.programs[routeEntry{route.Resource.Key(), module}], c.sharedPrograms[key])
-	}
-
-	for _, skipped := range skippedHooks(route, compiledByChange) {
+	for _, skipped := range skippedHooks(route, c.compiledByChange) {
 		isAuthenticate := skipped.hook == hook.Authenticate
 		decidesAdmission := skipped.hook == hook.RequestModifier || (isAuthenticate && !route.Resource.Public)
 		if decidesAdmission || !d.runsAnywhere(moduleRun{name: skipped.module, authenticates: isAuthenticate}) {
@@ -155,6 +150,30 @@ func (s skippedHook) warning(route resource.Key, runs []moduleRun) lint.Finding 
 	return lint.SkippedHook.At(route, "use",
 		"route %s: the policy authenticate does not run %s of module %s: add module: %[3]s to use, after it",
 		route.Name, hook.Hooks[s.hook].Name, s.module)
+}
+
+// checkUnusedMessageHooks warns about a module that a route runs, but whose message hooks no step of the namespace
+// does.
+func (c *checker) checkUnusedMessageHooks() {
+	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (lint.Finding, bool) {
+		for _, run := range moduleRuns(route) {
+			prog := c.compiledByChange(route, run.name)
+			for _, index := range []int{hook.ClientMessage, hook.UpstreamMessage} {
+				if hasHook(prog, index) && !d.runsAnywhere(moduleRun{name: run.name, handlesMessages: true}) {
+					return lint.UnusedMessageHook.At(route.Resource.Key(), "use",
+						"route %s: no step runs the hook %s of module %s: add websocket: { module: %[3]s } to use",
+						route.Resource.Name, hook.Hooks[index].Name, run.name), true
+				}
+			}
+		}
+		return lint.Finding{}, false
+	})
+}
+
+// compiledByChange returns the program of a route's module, or nil if the change has not compiled it.
+func (c *checker) compiledByChange(route *router.Route, module string) *js.Program {
+	key := resource.Key{Kind: "module", Namespace: route.Resource.Namespace, Name: module}
+	return cmp.Or(c.programs[routeEntry{route.Resource.Key(), module}], c.sharedPrograms[key])
 }
 
 // runsAnywhere reports whether a route of the namespace runs a module in the given way.

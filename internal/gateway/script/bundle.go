@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/wsfilter"
 )
 
 // bundleKey identifies a bundle by the names, languages, editions (sets of defaults), sources and limits of its
@@ -54,6 +55,8 @@ type Bundle struct {
 	lastFailure atomic.Pointer[loadFailure]
 	mu          sync.Mutex // held while current changes
 	closed      bool
+
+	closedSockets, delayedMessages overloadLog
 }
 
 // newBundle returns the bundle of modules, whose first is the entry module. siteLimits is nil unless the bundle belongs
@@ -77,7 +80,7 @@ type program struct {
 	env           string
 	stats         *moduleStats
 	bodies        hook.BodyTypes
-	messageBudget js.MessageBudget
+	messageBudget *wsfilter.Budget
 	usesWaitUntil bool // there may be work left after the hooks
 
 	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
@@ -152,6 +155,7 @@ func (b *Bundle) newProgram(prog *js.Program, limits js.Limits, env string) *pro
 	newPool := func() *js.Pool {
 		pool := b.runtime.Engine.NewPool(prog, limits, b.runtime.logger(b.name()))
 		pool.OnUnawaitedWork = b.reportUnawaitedWork
+		pool.OnBackgroundDelay = b.logBackgroundDelay
 		return pool
 	}
 	return &program{
@@ -160,7 +164,7 @@ func (b *Bundle) newProgram(prog *js.Program, limits js.Limits, env string) *pro
 		env:           env,
 		stats:         b.stats,
 		bodies:        bodyTypes(prog, b.Modules),
-		messageBudget: b.runtime.Engine.MessageBudget(limits),
+		messageBudget: b.runtime.messageBudget(limits),
 		usesWaitUntil: mentionsWaitUntil(b.Modules),
 		pools:         newPools(newPool),
 	}

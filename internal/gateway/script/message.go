@@ -3,7 +3,6 @@ package script
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"time"
@@ -47,6 +46,7 @@ func (s *Step) MessageRules(ctx context.Context, sender wsfilter.Sender) (wsfilt
 func (p *program) timeout() time.Duration { return cmp.Or(p.limits.Timeout, js.DefaultTimeout) }
 
 // Message runs the hook for one WebSocket message, and logs its failure. r is a copy of the handshake.
+// An error of the kind [js.Busy] is left to [Step.LogOverload].
 func (s *Step) Message(r *http.Request, info hook.Info, sender wsfilter.Sender, call *hook.MessageCall) error {
 	var noResponse httpwriter.Discard
 	runner, err := s.newRunner(noResponse, r, info)
@@ -58,16 +58,20 @@ func (s *Step) Message(r *http.Request, info hook.Info, sender wsfilter.Sender, 
 	if !runner.prog.HasHook(hookIndex) {
 		return ErrHookRemoved
 	}
-	if err := runner.awaitVM(); err != nil {
-		s.Bundle.runtime.logFailure(zapcore.WarnLevel, msgHookFailed, s.Names, hook.Hooks[hookIndex].Name, err)
+
+	// A request gives up sooner, but a broadcast reaches all connections at once, and should disconnect none.
+	if err := runner.borrowVMWithin(runner.timeout()); err != nil {
+		if js.KindOf(err) != js.Busy {
+			s.Bundle.runtime.logFailure(zapcore.WarnLevel, msgHookFailed, s.Names, hook.Hooks[hookIndex].Name, err)
+		}
 		return err
 	}
 	defer runner.releaseVM()
 
-	received := call.Message.Data
+	received := call.Message
 	err = runner.runHook(hookIndex, func(vm *js.VM) error {
 		err := runner.scope.Message(vm, hookIndex, call)
-		if sender == wsfilter.Client && vm.ThrewSyntaxError(err) && !json.Valid(received) {
+		if sender == wsfilter.Client && vm.ThrewSyntaxError(err) && isCausedBy(err, received) {
 			// Any client can cause this, so it is no failure of the module.
 			refusal := wsfilter.Close{Code: ws.StatusInvalidFramePayloadData, Reason: "message is not valid JSON"}
 			call.Verdict = wsfilter.Verdict{Close: &refusal}
@@ -76,18 +80,20 @@ func (s *Step) Message(r *http.Request, info hook.Info, sender wsfilter.Sender, 
 		return err
 	})
 
-	runner.logFailures(zapcore.ErrorLevel, msgHookFailed)
+	if js.KindOf(err) != js.Busy {
+		runner.logFailures(zapcore.ErrorLevel, msgHookFailed)
+	}
 	return err
 }
 
-// awaitVM borrows a VM, and waits for it as long as a hook may run. A request gives up sooner, but a broadcast reaches
-// all connections at once, and should disconnect none.
-func (rn *Runner) awaitVM() error {
-	began := time.Now()
-	for {
-		err := rn.borrowVM()
-		if js.KindOf(err) != js.Busy || time.Since(began) >= rn.timeout() {
-			return err
-		}
-	}
+// messageBudget returns the memory for the messages of all programs with the same limits: half of what their bodies
+// may use. It is apart from that budget, so that requests never wait for messages.
+func (rt *Runtime) messageBudget(limits js.Limits) *wsfilter.Budget {
+	const huge = 1 << 50 // prevents overflows
+	body := min(cmp.Or(limits.Body, js.DefaultBody), huge)
+	heap := int64(min(cmp.Or(limits.Heap, js.DefaultHeap), huge))
+	capacity := max(heap/2, body)
+
+	budget, _ := rt.messageBudgets.LoadOrStore([2]int64{capacity, body}, wsfilter.NewBudget(capacity, body))
+	return budget.(*wsfilter.Budget)
 }

@@ -107,12 +107,15 @@ func (rn *Runner) endHook(err error) {
 }
 
 // borrowVM gets a VM, unless the runner has one.
-func (rn *Runner) borrowVM() (err error) {
+func (rn *Runner) borrowVM() error { return rn.borrowVMWithin(0) }
+
+// borrowVMWithin is borrowVM with the patience of [js.Pool.GetWithin].
+func (rn *Runner) borrowVMWithin(patience time.Duration) (err error) {
 	if rn.vm == nil {
 		view := overlay.ViewOf(rn.req.Context())
 		rn.pool = rn.pools.poolFor(view)
 		rn.leaveView = view.EnterModule(rn.names.Namespace, rn.names.Module)
-		rn.vm, err = rn.pool.GetFor(rn.req.Context(), rn.names.Route)
+		rn.vm, err = rn.pool.GetWithin(rn.req.Context(), rn.names.Route, patience)
 	}
 	return err
 }
@@ -200,6 +203,7 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 		return true
 	})
 
+	pool.MoveToBackground(vm)
 	rn.runtime.tasks.start(func() { finishOnce() })
 	rn.state.AddBackgroundWaiter(finishOnce)
 }

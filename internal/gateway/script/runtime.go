@@ -18,6 +18,7 @@ package script
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 
 	"go.uber.org/zap"
@@ -46,6 +47,8 @@ type Runtime struct {
 	options atomic.Pointer[Options]
 	tasks   backgroundTasks
 	modules statsRegistry
+
+	messageBudgets sync.Map // see [Runtime.messageBudget]
 }
 
 // NewRuntime returns a runtime on a new engine. Configure must be called before it is used.

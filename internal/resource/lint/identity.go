@@ -54,4 +54,8 @@ var (
 			"`requestModifier` that checks roles, do not run.",
 		"Add the step `module: NAME` after the policy, or move the other hooks to a module of their own.",
 	)
+	UnusedMessageHook = define("unused-message-hook",
+		"A route runs a module that exports `clientMessage` or `upstreamMessage`, but no `websocket` step of the "+
+			"namespace names that module. Only that policy calls these hooks, so messages pass unchecked.",
+		"Add `websocket: { module: NAME }` to `use`. If the function is a helper, rename it, or do not export it.")
 )

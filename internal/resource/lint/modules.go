@@ -17,6 +17,10 @@ var (
 		"A module exports a function whose name differs from that of a hook only by case or one letter, such as "+
 			"`responseModifer`. The gateway runs the module's other hooks, but never this function.",
 		"Correct the name. If the function is a helper, rename it, or do not export it.")
+	MisspelledMessageHook = define("misspelled-message-hook",
+		"A module exports one of the hooks for WebSocket messages, and a function with almost the name of the other, "+
+			"such as `upstreamMesage`. The messages of that direction pass unchecked.",
+		"Correct the name. If the function is a helper, rename it, or do not export it.")
 	UndefinedGlobal = define("undefined-global",
 		"The code uses a global that modules do not have, so it throws when that line runs.",
 		"Use the alternative in the message, import the name, or test for it with `typeof`.")

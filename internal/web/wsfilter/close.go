@@ -15,20 +15,30 @@ const closeTimeout = 2 * time.Second
 // The connection stays open until the client answers. Closing it with unread data would reset it, and the client might
 // never see the code.
 func (c *Conn) BeginClose(content Close) {
-	isFirst := c.closing.CompareAndSwap(nil, &content)
+	isFirst := c.markClosing(content)
 	if !isFirst {
 		return
 	}
+
+	c.sendMu.Lock()
+	defer c.sendMu.Unlock()
+	c.sendOwnFrames()
+}
+
+// markClosing is [Conn.BeginClose] without sending the close frame. It reports whether it was the first call.
+func (c *Conn) markClosing(content Close) bool {
+	isFirst := c.closing.CompareAndSwap(nil, &content)
+	if !isFirst {
+		return false
+	}
 	c.noteCloseCode(content.Code)
+	c.stopWaits()
 
 	time.AfterFunc(closeTimeout, func() {
 		time.AfterFunc(closeTimeout, c.handler.Abort)
 		_ = c.Close() // usually it is closed already
 	})
-
-	c.sendMu.Lock()
-	defer c.sendMu.Unlock()
-	c.sendOwnFrames()
+	return true
 }
 
 func (c *Conn) isClosing() bool { return c.closing.Load() != nil }
@@ -44,7 +54,12 @@ func (c *Conn) closeUpstream() {
 func (c *Conn) noteCloseCode(code ws.StatusCode) { c.closeCode.CompareAndSwap(0, uint32(code)) }
 
 // Close closes the client's connection, without a close frame.
-func (c *Conn) Close() error { return c.client.Close() }
+func (c *Conn) Close() error {
+	c.stopWaits()
+	return c.client.Close()
+}
+
+func (c *Conn) stopWaits() { c.stopOnce.Do(func() { close(c.stopped) }) }
 
 // End closes the connection, waits for Read and Write, and frees unfinished messages. It returns the code of the first
 // close frame, or 1006. The reason is set only if the filter has closed the connection.

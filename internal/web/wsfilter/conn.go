@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -13,6 +14,9 @@ import (
 // maxDelayedReplies limits the bytes of replies that wait for the end of a streamed message.
 const maxDelayedReplies = 1 << 20
 
+// maxWrite is the most bytes of a message that are written to the client at once.
+const maxWrite = 64 << 10
+
 // Conn is the client's connection as a relay sees it: Read returns the frames for the upstream, and Write takes the
 // upstream's. A direction continues only when its last message has been written, so messages never queue up.
 type Conn struct {
@@ -21,6 +25,9 @@ type Conn struct {
 
 	closing   atomic.Pointer[Close] // set by BeginClose
 	closeCode atomic.Uint32         // of the first close frame
+
+	stopped  chan struct{} // closed by BeginClose or Close, to end the waits for memory
+	stopOnce sync.Once
 
 	readMu     sync.Mutex // held by Read
 	fromClient decoder
@@ -42,7 +49,7 @@ type Conn struct {
 // New returns a filter for a client. early has the bytes that were read together with the handshake. Closing client
 // must interrupt its reads and writes. The caller must call [Conn.End].
 func New(client io.ReadWriteCloser, early []byte, handler Handler) *Conn {
-	c := &Conn{client: client, handler: handler, unparsed: early}
+	c := &Conn{client: client, handler: handler, unparsed: early, stopped: make(chan struct{})}
 	c.fromClient = decoder{conn: c, sender: Client, state: ws.StateServerSide}
 	c.fromUpstream = decoder{conn: c, sender: Upstream, state: ws.StateClientSide}
 	return c
@@ -65,6 +72,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 		}
 	}
 
+	c.fromClient.noteWritten()
 	n := copy(p, c.toUpstream.data)
 	c.toUpstream.data = c.toUpstream.data[n:]
 	return n, nil
@@ -135,8 +143,13 @@ func (c *Conn) send(out output) error {
 	c.midFrame = out.midFrame
 	c.midMessage = out.midMessage
 	c.sentClose = !out.closeCode.Empty()
-	if _, err := c.client.Write(out.data); err != nil {
-		return err
+
+	// Pieces tell a slow reader from one that has stopped.
+	for piece := range slices.Chunk(out.data, maxWrite) {
+		if _, err := c.client.Write(piece); err != nil {
+			return err
+		}
+		c.fromUpstream.noteWritten()
 	}
 
 	c.sendOwnFrames()
@@ -160,6 +173,7 @@ func (c *Conn) reply(messages []Message) {
 	c.sendMu.Unlock()
 
 	if overflows {
+		c.handler.Overloaded(errTooManyReplies)
 		c.BeginClose(Close{Code: StatusTryAgainLater, Reason: "too many replies are waiting"})
 	}
 }

@@ -10,9 +10,6 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// freeBytes is the part of a message that is not charged to the budget.
-const freeBytes = 64 << 10
-
 // decoder parses the frames of one sender, from input that may end anywhere.
 type decoder struct {
 	conn   *Conn
@@ -28,13 +25,16 @@ type decoder struct {
 	isStreamed   bool
 
 	// The current message.
-	rules    Rules
-	message  Message
-	size     int64 // according to the headers so far
-	reserved int64
-	timeout  *time.Timer
+	rules   Rules
+	message Message
+	size    int64 // according to the headers so far
+	timeout *time.Timer
 
-	sawClose bool
+	reserved   *reservation // nil for a small message
+	isBorrowed bool         // reserved belongs to another filter; see Lane
+
+	sawClose     bool
+	isDiscarding bool // a message has found no memory, and the connection is ending
 
 	// These save two allocations for each frame.
 	headerReader bytes.Reader
@@ -69,7 +69,7 @@ func (d *decoder) next(input []byte) (_ output, rest []byte) {
 	switch {
 	case d.isStreamed:
 		out = d.stream(rawHeader, payload)
-	case d.conn.isClosing(): // the frame is skipped
+	case d.conn.isClosing(), d.isDiscarding: // the frame is skipped
 	case d.header.OpCode.IsControl():
 		out = d.collectControl(payload)
 	default:
@@ -179,12 +179,9 @@ func (d *decoder) collectControl(payload []byte) output {
 
 // collectMessage buffers a part of a message. Once that is complete, it returns what the handler makes of it.
 func (d *decoder) collectMessage(payload []byte) output {
-	if missing := int64(len(d.message.Data)+len(payload)) - freeBytes - d.reserved; missing > 0 {
-		if !d.rules.Budget.TryReserve(missing) {
-			d.reject(StatusTryAgainLater, "too many large messages")
-			return output{}
-		}
-		d.reserved += missing
+	hasRoom := d.reserve(int64(len(d.message.Data) + len(payload)))
+	if !hasRoom {
+		return output{}
 	}
 	d.message.Data = d.appendUnmasked(d.message.Data, payload)
 
@@ -198,7 +195,11 @@ func (d *decoder) collectMessage(payload []byte) output {
 		d.reject(ws.StatusInvalidFramePayloadData, "text is not valid UTF-8")
 		return output{}
 	}
-	return d.apply(d.conn.handler.Handle(d.sender, message))
+
+	d.settleBudget(len(message.Data))
+	verdict := d.conn.handler.Handle(d.sender, message)
+	d.reserved.noteProgress()
+	return d.apply(verdict)
 }
 
 // apply carries out a verdict.
@@ -239,24 +240,20 @@ func (d *decoder) startTimeout() {
 	})
 }
 
-// takeMessage returns the buffered message, and forgets it.
-func (d *decoder) takeMessage() Message {
+func (d *decoder) stopTimeout() {
 	if d.timeout != nil {
 		d.timeout.Stop()
 		d.timeout = nil
 	}
+}
+
+// takeMessage returns the buffered message, and forgets it.
+func (d *decoder) takeMessage() Message {
+	d.stopTimeout()
 
 	message := d.message
 	d.message = Message{}
 	return message
-}
-
-// releaseBudget is called once the last output has been written. A message that is still arriving keeps its share.
-func (d *decoder) releaseBudget() {
-	if d.reserved > 0 && d.message.Data == nil {
-		d.rules.Budget.Release(d.reserved)
-		d.reserved = 0
-	}
 }
 
 // reject closes the connection because of the current message.

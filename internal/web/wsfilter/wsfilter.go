@@ -2,7 +2,8 @@
 // connection, so it works with any relay that copies bytes, and starts no goroutines. The handshake and the control
 // frames are left to the two ends.
 //
-// decoder.go parses one direction, conn.go forwards both, and close.go ends a connection.
+// decoder.go parses one direction, conn.go forwards both, and close.go ends a connection. budget.go shares
+// memory among connections, and reserve.go takes some for a message.
 package wsfilter
 
 import (
@@ -64,26 +65,24 @@ type Handler interface {
 	Handle(Sender, Message) Verdict
 	// Count is called with the result of each message.
 	Count(Sender, Result)
+	// Overloaded is called with the cause before the filter closes the connection with 1013.
+	Overloaded(cause error)
 	// Abort must make the relay end. It is called if the relay continues although the filter has closed the connection.
 	Abort()
 }
 
 // Rules apply to one message.
 type Rules struct {
-	// MaxSize is the limit in bytes. 0 means none.
+	// MaxSize is the limit in bytes. 0 means none, which Inspect does not allow.
 	MaxSize int64
 	// Inspect joins the frames for [Handler.Handle]. Otherwise they are streamed, and the next fields are unused.
 	Inspect bool
-	// Timeout is how long the message may take to arrive.
+	// Timeout is how long the message may take to arrive, and how long it waits for Budget.
 	Timeout time.Duration
 	// Budget is charged for a large message until it has been forwarded.
-	Budget Budget
-}
-
-// Budget is memory that connections share.
-type Budget interface {
-	TryReserve(bytes int64) bool
-	Release(bytes int64)
+	Budget *Budget
+	// Lane is the same for all filters that the sender's messages pass.
+	Lane *Lane
 }
 
 // Verdict is the decision about a message.

@@ -15,16 +15,24 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// recorder is a handler, and its budget. It forwards messages unchanged, and replies to "ask".
+// recorder is a handler. It forwards messages unchanged, and replies to "ask".
 type recorder struct {
-	streams  [2]bool // by sender
-	seen     []string
-	reserved int64
-	aborted  chan struct{}
+	streams [2]bool // by sender
+	seen    []string
+	aborted chan struct{}
+
+	budget *Budget // by default, one of freeBytes
+	lanes  [2]Lane
 }
 
 func (r *recorder) Begin(sender Sender) (Rules, *Close) {
-	return Rules{MaxSize: 4 * freeBytes, Inspect: !r.streams[sender], Timeout: time.Hour, Budget: r}, nil
+	if r.budget == nil {
+		r.budget = NewBudget(freeBytes, freeBytes)
+	}
+	return Rules{
+		MaxSize: 4 * freeBytes, Inspect: !r.streams[sender], Timeout: time.Hour,
+		Budget: r.budget, Lane: &r.lanes[sender],
+	}, nil
 }
 
 func (r *recorder) Handle(_ Sender, message Message) Verdict {
@@ -43,15 +51,7 @@ func (r *recorder) Abort() {
 	}
 }
 
-func (r *recorder) TryReserve(n int64) bool {
-	if r.reserved+n > freeBytes {
-		return false
-	}
-	r.reserved += n
-	return true
-}
-
-func (r *recorder) Release(n int64) { r.reserved -= n }
+func (*recorder) Overloaded(error) {}
 
 // newFilter returns a filter for a client that sends input, and what that client receives.
 func newFilter(input io.Reader, handler Handler) (*Conn, *bytes.Buffer) {
@@ -125,8 +125,8 @@ func TestBadFramesGetTheirCloseCode(t *testing.T) {
 			if got, code := parse(t, toUpstream, ws.StateServerSide); got != nil || code != ws.StatusGoingAway {
 				t.Errorf("the upstream got %q and close code %d, want only 1001", got, code)
 			}
-			if handler.reserved != 0 {
-				t.Errorf("%d bytes of the budget are still reserved, want 0", handler.reserved)
+			if handler.budget != nil && handler.budget.used != 0 {
+				t.Errorf("%d bytes of the budget are still reserved, want 0", handler.budget.used)
 			}
 		})
 	}

@@ -345,6 +345,27 @@ tests:
               summary: requestHandler of module shop/pay keeps failing.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatehookfailures
 
+  - name: DGateWebSocketsRejected, but not for a minority, a few, or one client among many open connections
+    interval: 1m
+    input_series:
+      - { series: 'dgate_websocket_connections_total{job="dgate", instance="a", namespace="shop", route="chat", result="rejected"}', values: 0+9x30 }
+      - { series: 'dgate_websocket_connections_total{job="dgate", instance="a", namespace="shop", route="chat", result="closed"}', values: 0+1x30 }
+      - { series: 'dgate_websocket_connections_total{job="dgate", instance="a", namespace="shop", route="minority", result="rejected"}', values: 0+9x30 }
+      - { series: 'dgate_websocket_connections_total{job="dgate", instance="a", namespace="shop", route="minority", result="closed"}', values: 0+20x30 }
+      - { series: 'dgate_websocket_connections_total{job="dgate", instance="a", namespace="shop", route="few", result="rejected"}', values: 0+1x30 }
+      - { series: 'dgate_websocket_connections_total{job="dgate", instance="a", namespace="shop", route="feed", result="rejected"}', values: 0+9x30 }
+      - { series: 'dgate_requests_in_flight{job="dgate", instance="a", namespace="shop", route="feed"}', values: 500x30 }
+      - { series: 'dgate_requests_in_flight{job="dgate", instance="a", namespace="shop", route="chat"}', values: 2x30 }
+    alert_rule_test:
+      - { alertname: DGateWebSocketsRejected, eval_time: 8m }
+      - alertname: DGateWebSocketsRejected
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, route: chat }
+            exp_annotations:
+              summary: Hooks or limits close 90% of the WebSockets of route shop/chat.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatewebsocketsrejected
+
   - name: DGateRateLimitEvictions, but not for past evictions
     interval: 1m
     input_series:

@@ -169,17 +169,21 @@ function handledBy(seen: Seen): string {
 }
 
 function row(seen: Seen): HTMLElement {
+  // A connection keeps the status of its handshake, however it ends.
+  const hookFailed = !!seen.websocket && seen.outcome === "script";
+  const color = hookFailed ? "bad" : statusClass(seen.status!) || (seen.failedUpstream && "warn");
+
   return h(
     "div",
     { class: "live-row" },
     h("time", {}, clock(seen.time)),
-    h("span", { class: statusClass(seen.status!) || (seen.failedUpstream && "warn") }, seen.status),
+    h("span", { class: color }, seen.status),
     h("span", {}, took(seen.took ?? 0)),
     h("span", {}, seen.method),
     h("span", { class: "path" }, h("span", { class: "host" }, seen.host), seen.path),
     h("span", {}, seen.route ? qualified(seen.namespace, seen.route) : "–"),
     h("span", {}, caller(seen)),
-    h("span", {}, handledBy(seen), seen.failedUpstream && seen.status! < 400 && ", retried"),
+    h("span", {}, handledBy(seen), seen.failedUpstream && seen.status! < 400 && ", retried", hookFailed && ", hook failed"),
     h("span", {}, seen.nodeName),
   );
 }

@@ -89,6 +89,9 @@ func (b *body) readableStream(vm *js.VM) *goja.Object {
 	case b.goReader != nil:
 		b.stream = stream.New(vm, b.goReader, b.goReader.throwReadError)
 		stream.SetLength(vm, b.stream, b.goReader.size)
+		if x := b.goReader.exchange; x != nil {
+			x.bodyStream = b.stream
+		}
 	default:
 		b.stream = stream.New(vm, memoryReader{bytes.NewReader(b.data), b.data}, nil)
 		stream.SetLength(vm, b.stream, int64(len(b.data)))

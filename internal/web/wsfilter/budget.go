@@ -1,0 +1,237 @@
+package wsfilter
+
+import (
+	"container/list"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Budget is the memory that the large messages of many connections share.
+//
+// A message normally reserves bytes as they arrive, so that a sender cannot hold memory for data that it has not sent.
+// These partial reservations may use only a part of the budget. Beyond that, a message waits for all that it can still
+// need. It then never waits again, so unfinished messages cannot deadlock.
+type Budget struct {
+	capacity   int64
+	maxPartial int64
+
+	mu          sync.Mutex
+	used        int64
+	partial     int64 // the part of used that unfinished messages hold, which may have to wait for more
+	holders     map[*reservation]struct{}
+	waiters     list.List // of *waiter, oldest first
+	lastReclaim time.Time
+}
+
+// NewBudget returns a budget of capacity bytes, for messages of up to maxMessage bytes.
+func NewBudget(capacity, maxMessage int64) *Budget {
+	return &Budget{
+		capacity:   capacity,
+		maxPartial: min(capacity/2, capacity-maxMessage),
+		holders:    map[*reservation]struct{}{},
+	}
+}
+
+// reservation is the part of a budget that one message holds.
+type reservation struct {
+	budget  *Budget
+	timeout time.Duration
+	evict   func() // closes the connection
+
+	// lastProgress is nil until the message is being written. The earlier stages have time limits of their own.
+	lastProgress atomic.Pointer[time.Time]
+
+	// These are guarded by budget.mu.
+	size      int64
+	isPartial bool
+}
+
+// waiter is a message that waits for its reservation to have a size.
+type waiter struct {
+	reservation *reservation
+	size        int64
+	granted     chan struct{}
+	place       *list.Element // in Budget.waiters; nil once granted
+}
+
+// noteProgress records that writing the message has begun or continued. r may be nil.
+func (r *reservation) noteProgress() {
+	if r != nil {
+		r.lastProgress.Store(new(time.Now()))
+	}
+}
+
+// pauseProgress records that the message is not being written. r may be nil.
+func (r *reservation) pauseProgress() {
+	if r != nil {
+		r.lastProgress.Store(nil)
+	}
+}
+
+// isStalledAt reports whether the message will have made no progress for its timeout, unless it does before then.
+func (r *reservation) isStalledAt(at time.Time) bool {
+	last := r.lastProgress.Load()
+	return last != nil && at.Sub(*last) >= r.timeout
+}
+
+// tryGrow makes the reservation cover size bytes without waiting, and reports whether that was possible.
+func (r *reservation) tryGrow(size int64) bool {
+	b := r.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	missing := size - r.size
+	if missing <= 0 {
+		return true
+	}
+	if b.partial+missing > b.maxPartial || b.used+missing > b.capacity {
+		return false
+	}
+
+	const isPartial = true
+	b.resize(r, size, isPartial)
+	return true
+}
+
+// await waits until the reservation has size bytes, and reports whether it has. It gives up when stop is closed, or
+// after the timeout unless closing stalled connections helps.
+func (r *reservation) await(size int64, stop <-chan struct{}) bool {
+	b := r.budget
+	w := &waiter{reservation: r, size: size, granted: make(chan struct{})}
+	b.mu.Lock()
+	w.place = b.waiters.PushBack(w)
+	b.grantIfFits(w)
+	b.mu.Unlock()
+
+	// The readers of a broadcast stall a little later than its other messages begin to wait. Without some overtime,
+	// the healthy connections would be closed just before the stalled ones can be.
+	overtimeEnd := time.Now().Add(r.timeout + r.timeout/2)
+	timer := time.NewTimer(r.timeout)
+	defer timer.Stop()
+
+	for {
+		select {
+		case <-w.granted:
+			return true
+		case <-stop:
+			return b.stopWaiting(w)
+		case <-timer.C:
+		}
+
+		expectsRoom := b.reclaimFor(w, overtimeEnd)
+		if !expectsRoom || time.Now().After(overtimeEnd) {
+			return b.stopWaiting(w)
+		}
+		timer.Reset(r.timeout / 16)
+	}
+}
+
+// settle reduces the reservation to what a complete message needs, or to 0 once that has been written.
+func (r *reservation) settle(size int64) {
+	b := r.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	const isPartial = false
+	shrinks := size < r.size
+	b.resize(r, min(size, r.size), isPartial)
+	if shrinks {
+		b.grantAllThatFit()
+	}
+}
+
+// resize changes a reservation, and the sums. b.mu must be held.
+func (b *Budget) resize(r *reservation, size int64, isPartial bool) {
+	b.used += size - r.size
+	if r.isPartial {
+		b.partial -= r.size
+	}
+	if isPartial {
+		b.partial += size
+	}
+	r.size = size
+	r.isPartial = isPartial
+
+	if size > 0 {
+		b.holders[r] = struct{}{}
+	} else {
+		delete(b.holders, r)
+	}
+}
+
+// shortfall returns how many more bytes must be free for w. b.mu must be held.
+func (b *Budget) shortfall(w *waiter) int64 { return b.used + w.size - w.reservation.size - b.capacity }
+
+// grantIfFits ends the wait of w if there is room. b.mu must be held.
+func (b *Budget) grantIfFits(w *waiter) {
+	if b.shortfall(w) > 0 {
+		return
+	}
+
+	const isPartial = false
+	b.resize(w.reservation, w.size, isPartial)
+	b.waiters.Remove(w.place)
+	w.place = nil
+	close(w.granted)
+}
+
+// grantAllThatFit serves the oldest waiters first, but one that is too large holds up no other. b.mu must be held.
+func (b *Budget) grantAllThatFit() {
+	for place := b.waiters.Front(); place != nil; {
+		w := place.Value.(*waiter)
+		place = place.Next()
+		b.grantIfFits(w)
+	}
+}
+
+// stopWaiting removes w from the queue, and reports whether it has got its memory after all.
+func (b *Budget) stopWaiting(w *waiter) (granted bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if w.place != nil {
+		b.waiters.Remove(w.place)
+	}
+	return w.place == nil
+}
+
+// reclaimFor closes as many stalled connections as w needs, or none if all would not be enough. It reports whether w
+// can still expect room before the time end.
+func (b *Budget) reclaimFor(w *waiter, end time.Time) (expectsRoom bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if w.place == nil {
+		return true
+	}
+
+	now := time.Now()
+	if b.stalledBytes(now) < b.shortfall(w) {
+		// What others have just reclaimed is passed on when their messages have been written.
+		hasJustReclaimed := now.Sub(b.lastReclaim) < w.reservation.timeout/2
+		return hasJustReclaimed || b.stalledBytes(end) >= b.shortfall(w)
+	}
+
+	for r := range b.holders {
+		if b.shortfall(w) > 0 && r.isStalledAt(now) {
+			const isPartial = false
+			b.resize(r, 0, isPartial)
+			go r.evict() // it may block on the stalled connection
+		}
+	}
+	b.lastReclaim = now
+
+	b.grantIfFits(w)
+	b.grantAllThatFit()
+	return true
+}
+
+// stalledBytes returns the memory of the messages that are stalled at a time. b.mu must be held.
+func (b *Budget) stalledBytes(at time.Time) (sum int64) {
+	for r := range b.holders {
+		if r.isStalledAt(at) {
+			sum += r.size
+		}
+	}
+	return sum
+}

@@ -1,0 +1,123 @@
+package wsfilter
+
+import (
+	"errors"
+	"sync/atomic"
+)
+
+// freeBytes is the part of a message that is not charged to the budget.
+const freeBytes = 64 << 10
+
+// Why the filter closes a connection with 1013.
+var (
+	errNoMemory = errors.New("timed out waiting for memory: other connections hold too many large messages (limit heap)")
+	errTooLarge = errors.New("the message is larger than the memory for all messages (limit heap)")
+	errStalled  = errors.New(
+		"a large message was not read in time, and other messages needed its memory (limits timeout and heap)",
+	)
+	errTooManyReplies = errors.New("too many replies are waiting for the end of a streamed message")
+)
+
+// Lane is one direction of a connection, which may pass several filters. The first one to reserve memory for a message
+// keeps it until all have passed the message on, and the others reserve none. Otherwise they would wait for memory
+// while they hold some, and could deadlock.
+type Lane struct {
+	inTransit atomic.Pointer[reservation] // that of a complete message
+}
+
+// reserve makes room for size bytes of the current message, and may wait for that. If there is none, it closes the
+// connection, and returns false.
+func (d *decoder) reserve(size int64) bool {
+	if size <= freeBytes {
+		return true
+	}
+	if d.reserved == nil {
+		d.reserved = d.rules.Lane.inTransit.Load()
+		d.isBorrowed = d.reserved != nil
+	}
+	if d.reserved == nil {
+		d.reserved = &reservation{budget: d.rules.Budget, timeout: d.rules.Timeout, evict: d.evict}
+	}
+	if d.isBorrowed || d.reserved.tryGrow(size-freeBytes) {
+		return true
+	}
+
+	capacity := d.rules.Budget.capacity
+	if size-freeBytes > capacity {
+		d.rejectForOverload(errTooLarge)
+		return false
+	}
+
+	// Only the header of the last frame tells the size of a message.
+	largest := d.rules.MaxSize
+	if d.header.Fin {
+		largest = d.size
+	}
+
+	d.stopTimeout() // the sender is not to blame for the wait
+	granted := d.reserved.await(min(largest-freeBytes, capacity), d.conn.stopped)
+	if !granted {
+		d.rejectForOverload(errNoMemory)
+	}
+	return granted
+}
+
+// settleBudget is called with the size of a complete message, before the handler gets it.
+func (d *decoder) settleBudget(size int) {
+	d.reserved.pauseProgress()
+	if d.reserved != nil && !d.isBorrowed {
+		d.reserved.settle(int64(size) - freeBytes)
+		d.rules.Lane.inTransit.Store(d.reserved)
+	}
+}
+
+// noteWritten is called when a part of the output has been written. A ping amid an unfinished message does not count.
+func (d *decoder) noteWritten() {
+	if d.message.Data == nil {
+		d.reserved.noteProgress()
+	}
+}
+
+// releaseBudget is called once the last output has been written. A message that is still arriving keeps its share.
+func (d *decoder) releaseBudget() {
+	if d.reserved == nil || d.message.Data != nil {
+		return
+	}
+
+	if !d.isBorrowed {
+		d.rules.Lane.inTransit.CompareAndSwap(d.reserved, nil)
+		d.reserved.settle(0)
+	}
+	d.reserved = nil
+}
+
+// rejectForOverload closes the connection because there is no memory for the current message, and discards that.
+func (d *decoder) rejectForOverload(cause error) {
+	d.takeMessage()
+	d.isDiscarding = true
+
+	select {
+	case <-d.conn.stopped: // that has ended the wait
+	default:
+		d.conn.handler.Overloaded(cause)
+		d.reject(StatusTryAgainLater, "too many large messages")
+	}
+}
+
+// evict closes a connection whose stalled message has lost its reservation. It runs on a goroutine of its own.
+func (d *decoder) evict() {
+	if d.conn.isClosing() {
+		return
+	}
+	d.conn.handler.Overloaded(errStalled)
+
+	content := Close{Code: StatusTryAgainLater, Reason: "a large message was not read in time"}
+	if d.sender == Client {
+		d.conn.BeginClose(content)
+		return
+	}
+
+	// No close frame can follow a message that is stuck, and only closing the connection frees its memory.
+	d.conn.markClosing(content)
+	_ = d.conn.Close() // the relay may have closed it
+}
