@@ -166,7 +166,9 @@ func OIDCSpec() policy.Spec {
 	access = policyinfo.WithTimeLimits(access, "renew_after", "max_session")
 
 	return policy.Spec{
-		Name: "oidc", Example: "oidc: { issuer: https://id.example.com/, client_id: shop, secret: shop-login }",
+		Name: "oidc",
+		Example: "oidc: { issuer: https://id.example.com/, client_id: shop, secret: shop-login, " +
+			"cookie_secret: shop-cookies }",
 		New: func(env *policy.Env) policy.Handler { return &OIDC{env: env} },
 		Traits: policy.Traits{
 			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, KeepsRequest: true,
