@@ -142,8 +142,8 @@ type Status struct {
 	// Services lists the problems that this node has with services, such as unusable secrets, failed discovery and
 	// unhealthy upstreams.
 	Services []string `json:"services,omitempty"`
-	// Certificates describes this node's cluster certificate and the services' client certificates, if they have
-	// expired or expire soon.
+	// Certificates describes this node's cluster certificate, the services' client certificates and the domains' client
+	// CAs, if they have expired or expire soon. It also names the domains whose site lacks client_certificates.
 	Certificates []string `json:"certificates,omitempty"`
 	// Candidates summarizes the current rehearsals and canaries, and the outcomes of recent canaries. It is set only in
 	// the cluster status.

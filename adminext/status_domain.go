@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
@@ -18,6 +19,13 @@ type DomainStatus struct {
 	Names []NameStatus `json:"names"`
 	// More is the number of names that were omitted from Names.
 	More int `json:"more,omitempty"`
+	// ClientCAs describes the certificates in clientCA, and ClientCRLs the lists in clientCRL.
+	ClientCAs  []clientcert.CA  `json:"clientCAs,omitempty"`
+	ClientCRLs []clientcert.CRL `json:"clientCRLs,omitempty"`
+	// Refusals lists the latest handshakes that any node has refused because of them, the newest first.
+	Refusals []clientcert.Refusal `json:"refusals,omitempty"`
+	// MissingNodes names the nodes that did not send their refusals.
+	MissingNodes []string `json:"missingNodes,omitempty"`
 	// Warnings lists problems that need attention.
 	Warnings []string `json:"warnings"`
 	// Findings are the same warnings, with their rules.

@@ -103,13 +103,17 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 
 	status.SelfCheck = append(adminapi.Faults{}, a.node.SelfCheck()...)
 	status.Services = a.node.Gateway.ServiceProblems(ctx)
-	status.Certificates = a.node.ExpiryNotices(ctx)
+	status.Certificates = append(a.node.ClientCertificatesOffNotices(), a.node.ExpiryNotices(ctx)...)
 	return status, nil
 }
 
 // DomainStatus implements [adminext.App].
 func (a *App) DomainStatus(ctx context.Context, key resource.Key) (adminext.DomainStatus, error) {
-	return a.config.Certs.Status(ctx, key)
+	status, err := a.config.Certs.Status(ctx, key)
+	if err == nil {
+		a.node.AddClientCertificateStatus(ctx, key, &status)
+	}
+	return status, err
 }
 
 // Explain implements [adminext.App].

@@ -397,6 +397,7 @@ func (a *App) PrepareServer(ctx caddy.Context) {
 	if !ok {
 		return
 	}
+	a.config.Sites.Add(ctx, h)
 	if h.ClientCertificates {
 		a.config.AsksForClientCertificates = true
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/localaddr"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -144,10 +145,25 @@ func (m *twinMatcher) Match(hello *tls.ClientHelloInfo) bool {
 		return false
 	}
 
-	host := hello.ServerName
-	if host == "" { // clients send no name for an IP address
-		host = hello.Conn.LocalAddr().String()
+	if hello.ServerName != "" {
+		return m.asksFor(hello, hello.ServerName)
 	}
+
+	address := hello.Conn.LocalAddr().String() // clients send no name for an IP address
+	if m.asksFor(hello, address) {
+		return true
+	}
+
+	// This asks all clients without a name, which is justified only if the domain would otherwise refuse its own.
+	name := m.original.DefaultSNI
+	if name == "" || !m.asksFor(hello, name) || m.domainOf(address) != nil {
+		return false
+	}
+	return m.verifierFor(name).RequiresCertificate()
+}
+
+// asksFor reports whether a host's domain has clientCA, and its site client_certificates. If so, the twin is ready.
+func (m *twinMatcher) asksFor(hello *tls.ClientHelloInfo, host string) bool {
 	if m.domainsLoaded.Load() && m.verifierFor(host) == nil {
 		return false
 	}
@@ -178,7 +194,12 @@ func (m *twinMatcher) handlerFor(host string) *Gateway {
 
 // verifierFor returns the current verifier of a host, or nil.
 func (m *twinMatcher) verifierFor(host string) *clientcert.Verifier {
-	return m.app.Gateway().Table().Domains.OnPort(m.Port).Find(resource.CanonicalHost(host)).Verifier()
+	return m.domainOf(host).Verifier()
+}
+
+// domainOf returns the current domain of a host, or nil.
+func (m *twinMatcher) domainOf(host string) *router.Domain {
+	return m.app.Gateway().Table().Domains.OnPort(m.Port).Find(resource.CanonicalHost(host))
 }
 
 // configureTwin derives the twin's configuration from the original's, which is complete only once the server runs.
@@ -192,6 +213,9 @@ func (m *twinMatcher) configureTwin() {
 			return nil // only a request can tell the domain
 		}
 		_, err := m.verifierFor(state.ServerName).Admit(state.PeerCertificates)
+		if err != nil {
+			m.app.Gateway().Refusals.Record(err)
+		}
 		return err
 	}
 	m.twin.TLSConfig = config

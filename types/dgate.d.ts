@@ -167,6 +167,8 @@ declare namespace DGate {
 		prefetch?: boolean;
 		/** Certificates of the CAs that issue client certificates: PEM or base64-encoded PEM. The site needs the option client_certificates. */
 		clientCA?: string;
+		/** Certificate revocation lists (CRLs) of CAs in clientCA: PEM or base64-encoded PEM, or DER from a file. The certificates that they list are not valid. */
+		clientCRL?: string;
 		/** Needs clientCA. required (the default): admit only clients with a valid certificate; optional: also those without one; insecure: also those with an invalid one. */
 		clientAuth?: string;
 		/** Free-form labels, visible to modules. */
@@ -819,9 +821,11 @@ declare namespace DGate {
 
 	/** A client certificate verified against a CA that the site trusts (mutual TLS). */
 	interface ClientCertificate {
-		/** The subject, such as "CN=alice,O=example". */
+		/** The subject, such as "CN=alice,O=example". It keeps only one CN, so identify users by `subjectDN`. */
 		readonly subject: string;
-		/** The issuer, in the same format. */
+		/** The whole subject in the form of RFC 4514, such as "CN=alice,CN=Users,DC=example". It may be empty. */
+		readonly subjectDN: string;
+		/** The issuer, in the format of `subject`. */
 		readonly issuer: string;
 		/** Subject alternative names: DNS names, email addresses, IP addresses and URIs. */
 		readonly sans: string[];
@@ -2661,7 +2665,7 @@ declare module "dgate/test" {
 		 * The X-Forwarded-For header sets the client's address.
 		 * A domain with clientCA takes clientCertificate for verified. It needs an https:// URL.
 		 */
-		fetch(input: string | URL | Request, init?: RequestInit & { clientCertificate?: { subject: string; sans?: string[] } }): Promise<Response>;
+		fetch(input: string | URL | Request, init?: RequestInit & { clientCertificate?: Partial<DGate.ClientCertificate> }): Promise<Response>;
 		/**
 		 * Opens a WebSocket to a path or URL, and returns both of its ends until the test is over. The upstream needs no fake,
 		 * and selects the first of the protocols. Rejects with the status if the handshake is refused.

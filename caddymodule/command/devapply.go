@@ -28,6 +28,7 @@ func (d *dev) apply(ctx context.Context) {
 		return
 	}
 	results.Warnings = append(results.Warnings, manifest.UnreadFileWarnings([]string{d.dir})...)
+	adaptClientCertificateAdvice(results.Warnings)
 
 	d.screen.mu.Lock()
 	if files.Resources != nil {
@@ -47,6 +48,16 @@ func (d *dev) apply(ctx context.Context) {
 	if err == nil && !d.hasApplied {
 		d.hasApplied = true
 		d.suggestURL(ctx, files.Resources)
+	}
+}
+
+// adaptClientCertificateAdvice replaces the advice to edit a Caddyfile, which the development server does not have.
+func adaptClientCertificateAdvice(warnings lint.Findings) {
+	for i, f := range warnings {
+		if f.Rule == lint.ClientCertificatesOff {
+			warnings[i].Message = "domain " + f.Resource.Name + " has clientCA, but dev serves only plain HTTP, " +
+				"where a required certificate means 403: try its routes with clientCertificate in caddy dgate test"
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package moduletest
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
@@ -23,8 +24,11 @@ func withClientCertificate(r *http.Request) *http.Request {
 
 	client := &clientcert.Client{
 		Subject:     fields.Get("subject"),
+		SubjectDN:   cmp.Or(fields.Get("subjectDN"), fields.Get("subject")),
+		Issuer:      fields.Get("issuer"),
+		Serial:      fields.Get("serial"),
 		SANs:        append([]string{}, fields["san"]...), // modules get an array even if there are none
-		Fingerprint: fmt.Sprintf("%x", sha256.Sum256([]byte(encoded))),
+		Fingerprint: cmp.Or(fields.Get("fingerprint"), fmt.Sprintf("%x", sha256.Sum256([]byte(encoded)))),
 	}
 	return r.WithContext(clientcert.Assume(r.Context(), client))
 }

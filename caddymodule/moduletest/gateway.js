@@ -1,14 +1,17 @@
 // What a test sees of a gateway.
 (function () {
 	// withCertificate adds the option clientCertificate to a request, in the header that clientcert.go reads.
-	const withCertificate = (request, { subject, sans = [], ...unknown }) => {
-		if (typeof subject !== "string" || !Array.isArray(sans) || Object.keys(unknown).length > 0) {
-			throw new TypeError("fetch: clientCertificate must be { subject: string, sans?: string[] }");
+	const withCertificate = (request, { sans = [], ...given }) => {
+		const names = ["subject", "subjectDN", "issuer", "serial", "fingerprint"];
+		const strings = Object.entries(given).filter(([, value]) => value !== undefined);
+		if (!Array.isArray(sans) || strings.some(([name, value]) => !names.includes(name) || typeof value !== "string")) {
+			throw new TypeError(`fetch: clientCertificate takes the strings ${names.join(", ")}, and the array sans`);
 		}
 		if (!request.url.startsWith("https:")) {
 			throw new TypeError("fetch: clientCertificate needs a URL that begins with https://");
 		}
-		const fields = new URLSearchParams([["subject", subject], ...sans.map((name) => ["san", name])]);
+		const fields = new URLSearchParams([...strings, ...sans.map((name) => ["san", name])]);
+		if (!fields.has("subject")) fields.set("subject", given.subjectDN ?? "");
 		request.headers.set("Dgate-Test-Client-Certificate", fields.toString());
 		return request;
 	};

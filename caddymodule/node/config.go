@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
+	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -73,6 +74,8 @@ type Config struct {
 
 	// AsksForClientCertificates is set during provisioning if a site has the option client_certificates.
 	AsksForClientCertificates bool
+	// Sites gets the handlers during provisioning.
+	Sites handlers.GatewaySites
 }
 
 // NewConfig returns the Config for ctx and registers its metrics and event handlers. It does not change the node's
@@ -129,6 +132,7 @@ func (c *Config) Handle(_ context.Context, e caddy.Event) error {
 		// old backups.
 		c.node.Backups.Configure(c.Backup)
 		c.node.Certs.Wake()
+		c.node.wakeExpiryWatch()
 	} else if caddy.Exiting() && c.node.Open() {
 		// The process may be killed before its last request ends, so save the counts of quotas often.
 		go c.node.Limiter.SaveOften(c.node.followDone)

@@ -24,6 +24,7 @@
 //   - selfcheck.go: comparing this node's faults with its peers', and whether its data is outdated
 //   - health.go: asking all nodes for the health of a service's upstreams
 //   - expiry.go: reporting the expiry of the cluster certificate and of services' client certificates
+//   - clientcerts.go: reporting the CAs, revocation lists and refused handshakes of domains with clientCA
 //
 // Rehearsals and canaries, whose verdicts come from internal/rollout/candidate:
 //

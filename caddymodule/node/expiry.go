@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/event"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // This file reports the expiry of the certificates with which a node authenticates to its peers and to upstreams. Open
@@ -31,13 +32,26 @@ func (c certificateChain) firstToExpire() *x509.Certificate {
 	return slices.MinFunc(c, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 
-// expiring returns the certificates that have less than a sixth of their lifetime left, and at most maxExpiryNotice.
+// isExpiring reports whether a certificate has less than a sixth of its lifetime left, and at most maxExpiryNotice.
 // Tools commonly renew with a third left, so a short-lived certificate gets there only if its renewal has failed.
+func isExpiring(notBefore, notAfter, now time.Time) bool {
+	return notAfter.Sub(now) < min(notAfter.Sub(notBefore)/6, maxExpiryNotice)
+}
+
+// describeEnd continues a sentence about a certificate with its expiry.
+func describeEnd(notAfter, now time.Time) string {
+	date := notAfter.UTC().Format(time.RFC3339)
+	if now.After(notAfter) {
+		return "expired on " + date
+	}
+	return "expires on " + date
+}
+
+// expiring returns the certificates that have expired or expire soon.
 func (c certificateChain) expiring(now time.Time) certificateChain {
 	var found certificateChain
 	for _, cert := range c {
-		lifetime := cert.NotAfter.Sub(cert.NotBefore)
-		if cert.NotAfter.Sub(now) < min(lifetime/6, maxExpiryNotice) {
+		if isExpiring(cert.NotBefore, cert.NotAfter, now) {
 			found = append(found, cert)
 		}
 	}
@@ -56,16 +70,11 @@ func (c certificateChain) describeExpiry(now time.Time) string {
 	if cert != c[0] {
 		which = fmt.Sprintf("the CA certificate %q", cert.Subject.String())
 	}
-
-	date := cert.NotAfter.UTC().Format(time.RFC3339)
-	if now.After(cert.NotAfter) {
-		return which + " expired on " + date
-	}
-	return which + " expires on " + date
+	return which + " " + describeEnd(cert.NotAfter, now)
 }
 
-// ExpiryNotices describes the cluster certificate and the services' client certificates that have expired or expire
-// soon, in that order.
+// ExpiryNotices describes the cluster certificate, the services' client certificates and the domains' client CAs that
+// have expired or expire soon, in that order.
 func (n *Node) ExpiryNotices(ctx context.Context) []string {
 	now := time.Now()
 
@@ -78,6 +87,7 @@ func (n *Node) ExpiryNotices(ctx context.Context) []string {
 		}
 	}
 	slices.Sort(notices)
+	notices = append(notices, n.clientCertificateNotices(lint.ClientCAExpiring)...)
 
 	if err := n.checkClusterCertificate(now); err != nil {
 		notice := fmt.Sprintf("cluster tls: %v: replace the files, or this node cannot reconnect or restart", err)
@@ -94,33 +104,45 @@ func (n *Node) checkClusterCertificate(now time.Time) error {
 	return nil
 }
 
-// watchExpiry logs each of [Node.ExpiryNotices] when it appears, and then once a day, until ctx is done.
+// watchExpiry logs each of [Node.ExpiryNotices] and [Node.ClientCertificatesOffNotices] when it appears, and then once
+// a day, until ctx is done.
 func (n *Node) watchExpiry(ctx context.Context) {
 	ticker := time.NewTicker(expiryCheckInterval)
 	defer ticker.Stop()
 
-	var lastLogged map[string]time.Time
+	var expiring, unasked map[string]time.Time
 	for {
-		lastLogged = n.logExpiryNotices(ctx, lastLogged)
+		expiring = n.logNotices("a certificate has expired or expires soon", n.ExpiryNotices(ctx), expiring)
+		unasked = n.logNotices("clients are not asked for certificates", n.ClientCertificatesOffNotices(), unasked)
+		n.forgetOldRefusals()
+
 		// Each node has its own cluster certificate. As a failing task, it shows in the status of the others too.
 		n.Events().RecordResult(event.Subject{Task: "cluster tls"}, n.checkClusterCertificate(time.Now()), nil)
 
 		select {
 		case <-ticker.C:
+		case <-n.expiryWakeup:
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// logExpiryNotices logs the notices that are due, and returns when each current notice was last logged.
-func (n *Node) logExpiryNotices(ctx context.Context, lastLogged map[string]time.Time) map[string]time.Time {
+func (n *Node) wakeExpiryWatch() {
+	select {
+	case n.expiryWakeup <- struct{}{}:
+	default: // a check is already due
+	}
+}
+
+// logNotices logs the notices that are due, and returns when each current notice was last logged.
+func (n *Node) logNotices(message string, notices []string, lastLogged map[string]time.Time) map[string]time.Time {
 	current := map[string]time.Time{}
-	for _, notice := range n.ExpiryNotices(ctx) {
+	for _, notice := range notices {
 		current[notice] = lastLogged[notice]
 		if time.Since(lastLogged[notice]) >= expiryLogInterval {
 			current[notice] = time.Now()
-			n.logger().Warn("a certificate has expired or expires soon", zap.String("detail", notice))
+			n.logger().Warn(message, zap.String("detail", notice))
 		}
 	}
 	return current
@@ -165,7 +187,7 @@ func (m expiryMetrics) collect(out chan<- prometheus.Metric, n *Node) {
 }
 
 func (m chainMetrics) collect(out chan<- prometheus.Metric, chain certificateChain, labels ...string) {
-	isExpiring := chain.expiring(time.Now()) != nil
+	expiring := chain.expiring(time.Now())
 	out <- gauge(m.expiry, float64(chain.firstToExpire().NotAfter.Unix()), labels...)
-	out <- gauge(m.expiring, boolToFloat(isExpiring), labels...)
+	out <- gauge(m.expiring, boolToFloat(expiring != nil), labels...)
 }

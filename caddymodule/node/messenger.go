@@ -14,6 +14,7 @@ const (
 	statsSubject     = "stats"
 	selfCheckSubject = "self-check"
 	rewrapSubject    = "rewrap"
+	refusalsSubject  = "refusals"
 	leaseSubject     = "lease"
 )
 

@@ -17,7 +17,7 @@ import (
 // metrics is a node's Prometheus collector. It survives reloads: each Caddy configuration registers the same collector
 // in its own registry.
 //
-// Label values are resource names or come from fixed sets, never from client input.
+// Label values come from resources or from fixed sets, never from client input.
 type metrics struct {
 	node           *Node
 	registry       *prometheus.Registry // holds only these metrics
@@ -26,6 +26,7 @@ type metrics struct {
 	canaries       canaryMetrics
 	backups        backupMetrics
 	expiry         expiryMetrics
+	clientCerts    clientCertificateMetrics
 	scriptFailures *prometheus.CounterVec
 
 	requests, requestDuration                  *prometheus.Desc
@@ -70,6 +71,7 @@ func newMetrics(n *Node) *metrics {
 	m.canaries = newCanaryMetrics(&m.descs)
 	m.backups = newBackupMetrics(&m.descs)
 	m.expiry = newExpiryMetrics(&m.descs)
+	m.clientCerts = newClientCertificateMetrics(&m.descs)
 
 	m.registry.MustRegister(m)
 	return m
@@ -313,6 +315,7 @@ func (m *metrics) collectOpenNode(out chan<- prometheus.Metric) {
 
 	m.node.Certs.Collect(out)
 	m.expiry.collect(out, m.node)
+	m.clientCerts.collect(out, m.node)
 	m.backups.collect(out, m.node.Backups.Status())
 	m.store.collect(out, m.node.Store)
 	m.canaries.collect(out, g.Table())

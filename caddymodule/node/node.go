@@ -86,6 +86,7 @@ type Node struct {
 
 	endSchedules func() // cancels scheduled runs and waits until their results are stored
 
+	expiryWakeup    chan struct{}  // makes watchExpiry check at once
 	emitChangesDone chan struct{}  // closed when emitChanges has returned
 	background      sync.WaitGroup // goroutines for keys, purges, rate limits, statistics, backups and candidates
 	stepDownOnce    sync.Once      // makes stepDown run only once
@@ -104,6 +105,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		Ready:           make(chan struct{}),
 		FirstLoad:       newFirstLoad(),
 		followDone:      make(chan struct{}),
+		expiryWakeup:    make(chan struct{}, 1),
 		emitChangesDone: make(chan struct{}),
 	}
 	n.settings.Store(&Settings{Logger: zap.NewNop()})
@@ -203,6 +205,7 @@ func (n *Node) newStore() *raftstorage.Node {
 			statsSubject:     n.serveStats,
 			selfCheckSubject: n.serveSelfCheck,
 			rewrapSubject:    n.serveRewrap,
+			refusalsSubject:  n.serveRefusals,
 			totalsSubject:    n.serveTotals,
 			leaseSubject:     lease.NewTable().Serve,
 		},

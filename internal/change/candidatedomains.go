@@ -40,7 +40,7 @@ func (a *attempt) checkHandshakesUnchanged() error {
 
 // sameClientCertificates reports whether two versions of a domain ask the same hosts for the same certificates.
 func sameClientCertificates(a, b *resource.Domain) bool {
-	if a.ClientCA != b.ClientCA || a.ClientAuthMode() != b.ClientAuthMode() {
+	if a.ClientCA != b.ClientCA || a.ClientCRL != b.ClientCRL || a.ClientAuthMode() != b.ClientAuthMode() {
 		return false
 	}
 	sameHosts := slices.Equal(a.Patterns, b.Patterns) && slices.Equal(a.Ports, b.Ports) && a.Priority == b.Priority

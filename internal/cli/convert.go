@@ -49,6 +49,9 @@ func fromFile(field *resource.Field, p keyValuePair, content []byte) (json.RawMe
 			"input error: %s@=%s is empty; to admit clients without a certificate, write %[1]s=", p.key, p.value,
 		)
 	}
+	if field.Name == "clientCRL" && len(content) == 0 {
+		return nil, fmt.Errorf("input error: %s@=%s is empty; to revoke nothing, write %[1]s=", p.key, p.value)
+	}
 
 	switch field.Type {
 	case "bytes":

@@ -221,6 +221,14 @@ func (in *input) objectWithFallbacks(fallbacks map[string]string) json.RawMessag
 // readFieldFile reads the file of a key@=file pair. Source code is bundled with the npm packages that it imports,
 // unless it comes from standard input.
 func (s *commands) readFieldFile(in *input, field *resource.Field, name string) ([]byte, error) {
+	if field.Name == "clientCRL" {
+		content, err := s.ReadBytes(name, resource.MaxClientCRLFile)
+		if err != nil {
+			return nil, err
+		}
+		return resource.ClientCRLFromFile(content)
+	}
+
 	content, err := s.ReadFile(name, in.kind.MaxBody)
 	if err != nil || field != display.SourceField(in.kind) || name == "-" {
 		return content, err

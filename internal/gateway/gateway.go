@@ -25,6 +25,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/hosts"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
@@ -94,6 +95,8 @@ type Gateway struct {
 	// NewReplayGateway returns a gateway whose scripts have no effect, for rehearsals. It is set before the first
 	// request.
 	NewReplayGateway func() *Gateway
+	// Refusals has the handshakes that domains have refused because of clientCA.
+	Refusals clientcert.Refusals
 
 	domainObserver Hosts // or nil
 	options        atomic.Pointer[Options]

@@ -215,9 +215,11 @@ declare namespace DGate {
 
 	/** A client certificate verified against a CA that the site trusts (mutual TLS). */
 	interface ClientCertificate {
-		/** The subject, such as "CN=alice,O=example". */
+		/** The subject, such as "CN=alice,O=example". It keeps only one CN, so identify users by `subjectDN`. */
 		readonly subject: string;
-		/** The issuer, in the same format. */
+		/** The whole subject in the form of RFC 4514, such as "CN=alice,CN=Users,DC=example". It may be empty. */
+		readonly subjectDN: string;
+		/** The issuer, in the format of `subject`. */
 		readonly issuer: string;
 		/** Subject alternative names: DNS names, email addresses, IP addresses and URIs. */
 		readonly sans: string[];

@@ -422,6 +422,15 @@ func (l *loader) reportInvalid(kind *resource.Kind, node *yaml.Node, err error) 
 
 // readText reads the text of a file of at most limit bytes.
 func readText(path string, limit int64) ([]byte, error) {
+	data, err := readBytes(path, limit)
+	if err != nil {
+		return nil, err
+	}
+	return text.DecodeToUTF8(data)
+}
+
+// readBytes reads a file of at most limit bytes.
+func readBytes(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) && strings.Contains(path, `\`) && filepath.Separator == '/' {
 		return nil, fmt.Errorf("%w; write / between folders, which Windows understands too", err)
@@ -430,11 +439,20 @@ func readText(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // it was only read
-	return readAll(path, f, limit)
+	return readLimited(path, f, limit)
 }
 
 // readAll reads and decodes a text of at most limit bytes. name is for the error.
 func readAll(name string, from io.Reader, limit int64) ([]byte, error) {
+	data, err := readLimited(name, from, limit)
+	if err != nil {
+		return nil, err
+	}
+	return text.DecodeToUTF8(data)
+}
+
+// readLimited reads at most limit bytes. name is for the error.
+func readLimited(name string, from io.Reader, limit int64) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(from, limit+1))
 	if err != nil {
 		return nil, err
@@ -442,7 +460,7 @@ func readAll(name string, from io.Reader, limit int64) ([]byte, error) {
 	if int64(len(data)) > limit {
 		return nil, fmt.Errorf("%s is larger than %d bytes", name, limit)
 	}
-	return text.DecodeToUTF8(data)
+	return data, nil
 }
 
 // kindPlurals returns the plural names of all kinds, which are the top-level keys of a resource file.

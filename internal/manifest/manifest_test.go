@@ -271,7 +271,7 @@ func TestLoadErrorsNamePlaceAndCause(t *testing.T) {
 		},
 		"a file for another field": {
 			"domains:\n  - name: d\n    patterns: [a.example.com]\n    certFile: a.pem\n",
-			"f.yaml:4: domain: certFile is not a field of domain; its fields are name, namespace, patterns, ports, priority, cert, key, defaultCert, tls, prefetch, clientCA, clientAuth, tags",
+			"f.yaml:4: domain: certFile is not a field of domain; its fields are name, namespace, patterns, ports, priority, cert, key, defaultCert, tls, prefetch, clientCA, clientCRL, clientAuth, tags",
 		},
 		"payload is not repeated": {
 			"modules:\n  - name: m\n    payload: '*'\n",

@@ -87,7 +87,8 @@ func acceptsSecretPlaceholders(f *resource.Field) bool {
 }
 
 // replaceMissingValues makes a resource valid although some of its fields have placeholders without a value. It redacts
-// such a secret, drops such a certificate together with its key, and makes up such a client CA.
+// such a secret, drops such a certificate together with its key, drops such a revocation list, and
+// makes up such a client CA.
 func replaceMissingValues(kind *resource.Kind, fields []member, fieldsWithoutValue []*resource.Field) []member {
 	if _, hashed := kind.FieldByName("hash"); hashed {
 		return fields // a stand-in is a valid key or token
@@ -101,6 +102,9 @@ func replaceMissingValues(kind *resource.Kind, fields []member, fieldsWithoutVal
 			fields = withoutMember(withoutMember(fields, "cert"), "key")
 		case f.Name == "clientCA":
 			fields = withMember(fields, member{name: f.Name, value: mustMarshalJSON(standInCA())})
+			fields = withoutMember(fields, "clientCRL") // the stand-in has not signed it
+		case f.Name == "clientCRL":
+			fields = withoutMember(fields, f.Name)
 		}
 	}
 	return fields
@@ -152,7 +156,8 @@ func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 		)
 	}
 
-	neededCertificate := (f.Name == "cert" || f.Name == "clientCA") && l.reader.RequireCertificates
+	isCertificate := f.Name == "cert" || f.Name == "clientCA" || f.Name == "clientCRL"
+	neededCertificate := isCertificate && l.reader.RequireCertificates
 	optional := f.IsLargeOrSecret && l.reader.AllowMissingSecrets && !neededCertificate
 
 	var firstErr error
@@ -217,7 +222,7 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 	case l.reader.isUpload:
 		return "", fmt.Errorf("{%s.%s}: %w", source, name, errUploaded)
 	case source == "file":
-		return l.readPlaceholderFile(name)
+		return l.readPlaceholderFile(f, name)
 	case !f.IsLargeOrSecret && !l.allowsVariable(name): // only a field whose value is never shown may use any variable
 		return "", errNotAllowed(bareName)
 	case isList:
@@ -234,9 +239,9 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 	return value, nil
 }
 
-// readPlaceholderFile returns the value of {file.name}: the file's text without a final line break. A relative name is
-// resolved against l.dir.
-func (l *loader) readPlaceholderFile(name string) (string, error) {
+// readPlaceholderFile returns the value of {file.name} in the field f: the file's text without a final line break. A
+// relative name is resolved against l.dir.
+func (l *loader) readPlaceholderFile(f *resource.Field, name string) (string, error) {
 	subject := "the file " + name
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(l.dir, name)
@@ -245,7 +250,7 @@ func (l *loader) readPlaceholderFile(name string) (string, error) {
 		l.reader.OnDependency(name)
 	}
 
-	data, err := readText(name, resource.MaxSecretSize+2) // leaves room for a final \r\n
+	data, err := readFieldFile(f, name)
 	if err != nil {
 		return "", err
 	}
@@ -254,4 +259,17 @@ func (l *loader) readPlaceholderFile(name string) (string, error) {
 		return "", fmt.Errorf("%s %w", subject, errEmpty)
 	}
 	return value, nil
+}
+
+// readFieldFile returns the text that a file has for the field f.
+func readFieldFile(f *resource.Field, path string) ([]byte, error) {
+	if f.Name != "clientCRL" {
+		return readText(path, resource.MaxSecretSize+2) // leaves room for a final \r\n
+	}
+
+	data, err := readBytes(path, resource.MaxClientCRLFile)
+	if err != nil {
+		return nil, err
+	}
+	return resource.ClientCRLFromFile(data)
 }

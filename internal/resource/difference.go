@@ -21,6 +21,7 @@ type Difference struct {
 	Old json.RawMessage `json:"old,omitempty"`
 	New json.RawMessage `json:"new,omitempty"`
 	// Lines is a unified diff, for a field that holds a file. It is empty if either version of the file is empty.
+	// For clientCA and clientCRL, it lists what is removed and added.
 	Lines string `json:"lines,omitempty"`
 }
 
@@ -57,7 +58,7 @@ func (f *Field) describeChange(before, after Object, oldJSON, newJSON []byte) Di
 		return Difference{Field: f.Name, Old: oldJSON, New: newJSON}
 	}
 
-	d := Difference{Field: f.Name}
+	d := Difference{Field: f.Name, Lines: clientTrustLines(f.Name, before, after)}
 	oldFile, _ := f.Value(before).([]byte)
 	newFile, _ := f.Value(after).([]byte)
 	if !f.Secret && len(oldFile) > 0 && len(newFile) > 0 {

@@ -28,8 +28,8 @@ func DetailedDifferences(before, after Object) ([]Difference, error) {
 		case f.Type == "bytes" && !f.Secret:
 			lines := codeDifference(f.Value(before).([]byte), f.Value(after).([]byte))
 			diffs = append(diffs, Difference{Field: f.Name, Lines: lines})
-		case f.IsLargeOrSecret && f.Type != "json", f.Name == "hash": // large or secret, so only its name is shown
-			diffs = append(diffs, Difference{Field: f.Name})
+		case f.IsLargeOrSecret && f.Type != "json", f.Name == "hash": // large or secret, so its value is not shown
+			diffs = append(diffs, Difference{Field: f.Name, Lines: clientTrustLines(f.Name, before, after)})
 		default:
 			diffs = append(diffs, fieldDetails(f.Name, oldJSON, newJSON)...)
 		}

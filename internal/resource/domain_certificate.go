@@ -232,6 +232,9 @@ func decodePEM(field, text string, limit int) ([]*pem.Block, error) {
 		text = string(plain)
 	}
 
+	if pemfile.MixesEncodings(text) {
+		return nil, Invalid(field, "", "%s", pemfile.MixedEncodings)
+	}
 	if len(text) > limit {
 		return nil, Invalid(field, "", "must not be larger than %d bytes", limit)
 	}

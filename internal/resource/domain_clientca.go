@@ -39,6 +39,24 @@ func (d *Domain) checkClientAuth() error {
 	)
 }
 
+// ClientCAs returns the certificates of a normalized clientCA. It skips those that cannot be parsed.
+func (d *Domain) ClientCAs() (cas []*x509.Certificate) {
+	for block, rest := pem.Decode([]byte(d.ClientCA)); block != nil; block, rest = pem.Decode(rest) {
+		if ca, err := x509.ParseCertificate(block.Bytes); err == nil {
+			cas = append(cas, ca)
+		}
+	}
+	return cas
+}
+
+// normalizeClientTrust normalizes clientCA, and then clientCRL, which only valid CAs can verify.
+func (d *Domain) normalizeClientTrust() error {
+	if err := d.normalizeClientCA(); err != nil {
+		return err
+	}
+	return d.normalizeClientCRL()
+}
+
 // normalizeClientCA validates d.ClientCA, and rewrites it as canonical PEM.
 func (d *Domain) normalizeClientCA() error {
 	if d.ClientCA == "" {
@@ -56,7 +74,7 @@ func (d *Domain) normalizeClientCA() error {
 	var canonical strings.Builder
 	for i, block := range blocks {
 		if block.Type != "CERTIFICATE" {
-			return Invalid("clientCA", "", "must contain only certificates; remove the block of type %s", block.Type)
+			return Invalid("clientCA", "", "must contain only certificates; %s", adviceForClientCABlock(block.Type))
 		}
 		if _, err := x509.ParseCertificate(block.Bytes); err != nil {
 			return Invalid(
@@ -69,4 +87,15 @@ func (d *Domain) normalizeClientCA() error {
 
 	d.ClientCA = canonical.String()
 	return nil
+}
+
+// adviceForClientCABlock says what to do with a PEM block that is not a certificate.
+func adviceForClientCABlock(blockType string) string {
+	switch blockType {
+	case "PKCS7":
+		return blockTypeProblem(blockType)
+	case crlBlockType:
+		return "a revocation list belongs in clientCRL"
+	}
+	return "remove the block of type " + blockType
 }

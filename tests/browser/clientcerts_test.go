@@ -1,6 +1,8 @@
 package browser
 
 import (
+	"crypto/tls"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
@@ -95,4 +98,33 @@ func TestBrowserPresentsItsCertificate(t *testing.T) {
 	visit("open.test", "nobody")
 	visit("staff.test", "CN=ada")
 	visit("open.test", "nobody")
+}
+
+func TestConsoleShowsRefusedCertificatesAsText(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	const consoleSite = "http://127.0.0.1:{$HTTP_PORT} {\n dgate_admin\n}\n"
+	g := fixture.Start(t, clientCertificateCaddyfile+consoleSite)
+
+	ca, _ := fixture.ClientAuthority(t, "partners")
+	cert, key := resourcetest.Certificate(t, "staff.test")
+	g.Put("domain", "staff", fixture.Fields{
+		"patterns": []string{"staff.test"}, "cert": cert, "key": key, "clientCA": string(fixture.PEM(ca)),
+	})
+
+	otherCA, otherKey := fixture.ClientAuthority(t, "<b>other</b>")
+	client := &http.Client{Timeout: harness.Patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{
+		ServerName:         "staff.test",
+		InsecureSkipVerify: true,
+		Certificates:       []tls.Certificate{*fixture.ClientCertificate(t, otherCA, otherKey, "eve")},
+	}}}
+	if res, err := client.Get("https://127.0.0.1:" + g.Env()["SITE_PORT"]); err == nil {
+		t.Fatalf("a certificate of another CA: got %s, want a failed handshake", res.Status)
+	}
+
+	p := openConsole(t, b, g.AdminSite())
+	p.show("#/domain/default/staff")
+	p.see(`[aria-label="Client CAs"] .path`, "CN=partners")
+	p.see(`[aria-label="Refused handshakes"] .badge`, "Unknown CA")
+	p.see(`[aria-label="Refused handshakes"] .note`, `issued by CN=\<b\>other\</b\>`)
 }

@@ -415,6 +415,29 @@ var leveledFeatures = []feature{
 			`"}`,
 		`"clientCA":`,
 	},
+	{
+		state.LevelRevocation,
+		"/api/v1/domain/partners/revoking",
+		`{"patterns": ["revoking.test"], "tls": "off", "clientCA": "` +
+			`-----BEGIN CERTIFICATE-----\n` +
+			`MIIBLjCB4aADAgECAhQgUcybhS5MJKUXZsP4zA/saMGFETAFBgMrZXAwDDEKMAgG\n` +
+			`A1UEAwwBYTAgFw0yNzAxMDMwOTM3NTVaGA8yMTI2MTIxMDA5Mzc1NVowDDEKMAgG\n` +
+			`A1UEAwwBYTAqMAUGAytlcAMhAMaDPXi4J+xpMB7rrQ6kldJxHpH3HmPEHzZc34dv\n` +
+			`NHkQo1MwUTAdBgNVHQ4EFgQUNXI62GHE+7HBZ4CXsVYD+IWHIFowHwYDVR0jBBgw\n` +
+			`FoAUNXI62GHE+7HBZ4CXsVYD+IWHIFowDwYDVR0TAQH/BAUwAwEB/zAFBgMrZXAD\n` +
+			`QQB5safgZB6mTZarzt03Syn5J3iAg2ckvyQhjhmrOaImaVAW/MYY7vl28vjgdgAk\n` +
+			`ApdAjjcD7RzLvPvfB6XgHd8K\n` +
+			`-----END CERTIFICATE-----\n` +
+			`", "clientCRL": "` +
+			`-----BEGIN X509 CRL-----\n` +
+			`MIGUMEgCAQEwBQYDK2VwMAwxCjAIBgNVBAMMAWEXDTI3MDEwMzA5Mzc1NVoYDzIx\n` +
+			`MjYxMjEwMDkzNzU1WqAOMAwwCgYDVR0UBAMCAQEwBQYDK2VwA0EAd48AHlDo8fa9\n` +
+			`yvLSJIh9naXEmGc3zRXn8H390zYak5wqpOsjOnqqkwCWW+mQrr+mC1iIR3Rowb+5\n` +
+			`n+SU7oxmBg==\n` +
+			`-----END X509 CRL-----\n` +
+			`"}`,
+		`"clientCRL":`,
+	},
 	// Newer spellings of durations are stored in a form that every release reads.
 	{
 		1,

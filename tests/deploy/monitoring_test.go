@@ -84,6 +84,9 @@ func TestMonitoring(t *testing.T) {
 		if rule.Alert == "DGateWebSocketsRejected" {
 			continue // its traffic has no WebSockets; TestWebSocketPolicy reads their metric
 		}
+		if rule.Alert == "DGateClientCAExpiring" {
+			continue // it has no domain with clientCA; TestClientCAsAreReported reads its metric
+		}
 		selectors = append(selectors, submatches(`\b((?:dgate_\w+|up\b)(?:\{[^}]*\})?)`, rule.Expr)...)
 	}
 

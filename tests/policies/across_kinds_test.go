@@ -53,7 +53,7 @@ var crossedKinds = map[string]crossedKind{
 		"hosts": ["x.test", "*.x.test"], "when": "header({'X-Beta': '1'})", "rewrite": "/v2/{id}", "tags": ["a"], "use": [{"ip": {"deny": "192.0.2.1"}, "when": "method('GET')"}]}`,
 	},
 	"domain": {
-		fields: `{"patterns": ["x.test"], "ports": [10000], "priority": 7, "cert": "{$CERT}", "key": "{$KEY}", "defaultCert": true, "tls": "off", "prefetch": false, "clientCA": "{$CERT}", "clientAuth": "optional", "tags": ["a"]}`,
+		fields: `{"patterns": ["x.test"], "ports": [10000], "priority": 7, "cert": "{$CERT}", "key": "{$KEY}", "defaultCert": true, "tls": "off", "prefetch": false, "clientCA": "{$CERT}", "clientCRL": "", "clientAuth": "optional", "tags": ["a"]}`,
 		sealed: "the private key is not exported",
 	},
 	"collection": {fields: `{"schema": {"type": "object"}, "visibility": "public", "type": "document", "tags": ["a"]}`},

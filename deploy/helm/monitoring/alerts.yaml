@@ -245,6 +245,14 @@ groups:
           summary: "The client certificate of service {{ $labels.namespace }}/{{ $labels.service }} expires soon or has expired."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclientcertificateexpiring
 
+      - alert: DGateClientCAExpiring
+        expr: max by (job, namespace, domain, subject) (dgate_domain_client_ca_expiring) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The client CA {{ $labels.subject }} of domain {{ $labels.namespace }}/{{ $labels.domain }} expires soon or has expired."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclientcaexpiring
+
       - alert: DGateCertificateFailing
         expr: max by (job, namespace, domain) (dgate_domain_certificate_failing) > 0
         for: 30m

@@ -1,4 +1,5 @@
-// Package clientcert verifies client certificates against the CAs of a domain.
+// Package clientcert verifies client certificates against the CAs and revocation lists of a domain, and records
+// the refusals.
 //
 // The result travels in the request's context. It must never be put into the connection's VerifiedChains, because the
 // admin API takes those for proof of an administrator.
@@ -6,14 +7,15 @@ package clientcert
 
 import (
 	"context"
-	"crypto/sha256"
 	"crypto/x509"
-	"encoding/hex"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Client describes a verified certificate. Its JSON is what modules see as request.tls.client.
 type Client struct {
 	Subject     string   `json:"subject"`
+	SubjectDN   string   `json:"subjectDN"`
 	Issuer      string   `json:"issuer"`
 	SANs        []string `json:"sans"`
 	Fingerprint string   `json:"fingerprint"`
@@ -22,12 +24,12 @@ type Client struct {
 
 // Describe returns the client of a certificate that has been verified.
 func Describe(cert *x509.Certificate) *Client {
-	fingerprint := sha256.Sum256(cert.Raw)
 	c := &Client{
 		Subject:     cert.Subject.String(),
+		SubjectDN:   resource.DistinguishedName(cert.RawSubject),
 		Issuer:      cert.Issuer.String(),
 		SANs:        []string{},
-		Fingerprint: hex.EncodeToString(fingerprint[:]),
+		Fingerprint: fingerprintOf(cert.Raw),
 		Serial:      cert.SerialNumber.Text(16),
 	}
 

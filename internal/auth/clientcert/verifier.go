@@ -19,12 +19,14 @@ const failureLifetime = time.Minute
 
 var errNoCertificate = errors.New("a client certificate is required")
 
-// Verifier applies clientCA and clientAuth of one version of a domain. A nil Verifier admits all clients, and verifies
-// none.
+// Verifier applies clientCA, clientCRL and clientAuth of one version of a domain. A nil Verifier admits all clients,
+// and verifies none.
 type Verifier struct {
+	domain  resource.Key
 	mode    string
 	bundle  unique.Handle[string]
-	roots   func() *x509.CertPool
+	lists   unique.Handle[string]
+	trust   func() *trust
 	results sync.Map // a *result for each connectionKey
 }
 
@@ -44,14 +46,13 @@ func NewVerifier(d *resource.Domain) *Verifier {
 		return nil
 	}
 
-	bundle := unique.Make(d.ClientCA)
-	roots := sync.OnceValue(func() *x509.CertPool {
-		// An unreadable bundle leaves the pool empty. A nil pool would stand for the system's roots.
-		pool := x509.NewCertPool()
-		pool.AppendCertsFromPEM([]byte(bundle.Value()))
-		return pool
-	})
-	return &Verifier{mode: d.ClientAuthMode(), bundle: bundle, roots: roots}
+	return &Verifier{
+		domain: d.Key(),
+		mode:   d.ClientAuthMode(),
+		bundle: unique.Make(d.ClientCA),
+		lists:  unique.Make(d.ClientCRL),
+		trust:  sync.OnceValue(func() *trust { return parseTrust(d) }),
+	}
 }
 
 // Equal reports whether two verifiers have the same settings.
@@ -59,7 +60,12 @@ func (v *Verifier) Equal(other *Verifier) bool {
 	if v == nil || other == nil {
 		return v == other
 	}
-	return v.mode == other.mode && v.bundle == other.bundle
+	return v.mode == other.mode && v.bundle == other.bundle && v.lists == other.lists
+}
+
+// RequiresCertificate reports whether clients without a certificate are refused.
+func (v *Verifier) RequiresCertificate() bool {
+	return v != nil && v.mode != resource.ClientAuthOptional && v.mode != resource.ClientAuthInsecure
 }
 
 // Admit returns an error if the domain refuses a connection whose PeerCertificates are chain. The client is nil unless
@@ -69,10 +75,10 @@ func (v *Verifier) Admit(chain []*x509.Certificate) (*Client, error) {
 		return nil, nil
 	}
 	if len(chain) == 0 {
-		if v.mode == resource.ClientAuthOptional || v.mode == resource.ClientAuthInsecure {
+		if !v.RequiresCertificate() {
 			return nil, nil
 		}
-		return nil, errNoCertificate
+		return nil, newRefusedError(v.domain, nil, errNoCertificate)
 	}
 
 	res := v.cachedResult(chain)
@@ -97,26 +103,41 @@ func (v *Verifier) cachedResult(chain []*x509.Certificate) *result {
 }
 
 func (v *Verifier) verify(chain []*x509.Certificate) *result {
+	path, err := v.trust().validPath(chain)
+	if err != nil {
+		return &result{
+			err:     newRefusedError(v.domain, chain[0], fmt.Errorf("the client certificate is not valid: %w", err)),
+			expires: time.Now().Add(failureLifetime),
+		}
+	}
+
+	firstToExpire := slices.MinFunc(path, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	return &result{client: Describe(chain[0]), expires: firstToExpire.NotAfter}
+}
+
+// validPath returns a path from the first certificate of a chain to a trusted CA.
+func (t *trust) validPath(chain []*x509.Certificate) ([]*x509.Certificate, error) {
+	if t.err != nil {
+		return nil, t.err
+	}
+
 	intermediates := x509.NewCertPool()
 	for _, cert := range chain[1:] {
 		intermediates.AddCert(cert)
 	}
 
 	paths, err := chain[0].Verify(x509.VerifyOptions{
-		Roots:         v.roots(),
+		Roots:         t.roots,
 		Intermediates: intermediates,
 		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	if err != nil {
-		return &result{
-			err:     fmt.Errorf("the client certificate is not valid: %w", err),
-			expires: time.Now().Add(failureLifetime),
-		}
+		return nil, err
 	}
 
-	firstToExpire := slices.MinFunc(
-		paths[0],
-		func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) },
-	)
-	return &result{client: Describe(chain[0]), expires: firstToExpire.NotAfter}
+	if revoked := t.findRevoked(paths); revoked != nil {
+		subject := shorten(resource.DistinguishedName(revoked.RawSubject))
+		return nil, fmt.Errorf("serial %x (%s) %w", revoked.SerialNumber, subject, errRevoked)
+	}
+	return paths[0], nil
 }

@@ -46,6 +46,23 @@ func (s *Session) ReadFile(name string, limit int64) ([]byte, error) {
 		return content, nil
 	}
 
+	content, err := s.ReadBytes(name, limit)
+	if err != nil {
+		return nil, err
+	}
+	decoded, err := text.DecodeToUTF8(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w, or binary data as base64", name, err)
+	}
+	return decoded, nil
+}
+
+// ReadBytes is like [Session.ReadFile], but does not decode the file.
+func (s *Session) ReadBytes(name string, limit int64) ([]byte, error) {
+	if content, ok := s.CachedFiles[name]; ok {
+		return content, nil
+	}
+
 	from := s.Stdin
 	if name != "-" {
 		f, err := os.Open(name)
@@ -63,10 +80,5 @@ func (s *Session) ReadFile(name string, limit int64) ([]byte, error) {
 	if int64(len(content)) > limit {
 		return nil, fmt.Errorf("%s is larger than %d bytes", name, limit)
 	}
-
-	decoded, err := text.DecodeToUTF8(content)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w, or binary data as base64", name, err)
-	}
-	return decoded, nil
+	return content, nil
 }

@@ -72,8 +72,22 @@ func (c *checker) removedClientChecks(after *router.Domains) (found lint.Finding
 						key, "clientCA", "hosts of %s admit more clients: %s", key, loss,
 					))
 				}
+				found = append(found, undoneRevocations(from, to)...)
 			}
 		}
+	}
+	return found
+}
+
+// undoneRevocations reports the revocation lists that a host loses when it passes between two domains. Either domain
+// may be nil.
+func undoneRevocations(from, to *router.Domain) (found lint.Findings) {
+	for _, issuer := range to.Verifier().LostCRLs(from.Verifier()) {
+		key := to.Resource.Key()
+		found = append(found, lint.RevocationUndone.At(
+			key, "clientCRL",
+			"%s may admit revoked certificates again: the list of %s is removed, or older than before", key, issuer,
+		))
 	}
 	return found
 }

@@ -11,6 +11,8 @@ import (
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/encoding/unicode/utf32"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 )
 
 // byteOrderMark is a byte-order mark, and the encoding that it stands for.
@@ -44,6 +46,10 @@ const derPrefix = "\x30\x82"
 // Nothing else is changed: line breaks stay as they are. For anything else, such as binary data or text in an older
 // encoding, it returns an [*Error].
 func DecodeToUTF8(data []byte) ([]byte, error) {
+	if nul := bytes.IndexByte(data, 0); nul >= 0 && pemfile.MixesEncodings(string(data)) {
+		return nil, &Error{Line: 1 + bytes.Count(data[:nul], []byte("\n")), isMixedPEM: true}
+	}
+
 	for _, m := range byteOrderMarks {
 		if rest, ok := bytes.CutPrefix(data, []byte(m.bytes)); ok {
 			if decoded, ok := decode(m.encoding, rest); ok {
@@ -115,12 +121,16 @@ type Error struct {
 	Line         int  // 1-based
 	Byte         byte // the first invalid byte
 	looksLikeDER bool // whether it begins as certificates and keys in DER do
+	isMixedPEM   bool // see [pemfile.MixesEncodings]
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Problem()) }
 
 // Problem returns the error's message without the line number, for callers that show that elsewhere.
 func (e *Error) Problem() string {
+	if e.isMixedPEM {
+		return "this file " + pemfile.MixedEncodings
+	}
 	if e.looksLikeDER {
 		return "this is not text, but looks like a certificate or a key in DER or PKCS #12; save it as PEM"
 	}

@@ -125,6 +125,8 @@ const (
 	LevelSessions = 20
 	// LevelCanaryToken adds "tokenHash" and "holdUntil" to candidates, and canaries with a share of 0.
 	LevelCanaryToken = 20
+	// LevelRevocation adds "clientCRL" to domains.
+	LevelRevocation = 20
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that

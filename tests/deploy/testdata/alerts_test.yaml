@@ -479,6 +479,21 @@ tests:
               summary: The cluster certificate of a expires soon or has expired.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclustercertificateexpiring
 
+  - name: DGateClientCAExpiring, for each CA
+    interval: 1m
+    input_series:
+      - { series: 'dgate_domain_client_ca_expiring{job="dgate", namespace="shop", domain="api", subject="CN=old"}', values: 0 1x20 }
+      - { series: 'dgate_domain_client_ca_expiring{job="dgate", namespace="shop", domain="api", subject="CN=new"}', values: 0x21 }
+    alert_rule_test:
+      - { alertname: DGateClientCAExpiring, eval_time: 4m }
+      - alertname: DGateClientCAExpiring
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, domain: api, subject: CN=old }
+            exp_annotations:
+              summary: The client CA CN=old of domain shop/api expires soon or has expired.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclientcaexpiring
+
   - name: DGateClientCertificateExpiring, but not after a renewal
     interval: 1m
     input_series:

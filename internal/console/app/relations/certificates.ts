@@ -3,6 +3,7 @@ import { badge, type Card, card, note } from "../shared/card.ts";
 import { h } from "../shared/dom.ts";
 import { count, date } from "../shared/format.ts";
 import { warningLines } from "../shared/notice.ts";
+import { type ClientCertificates, clientCertificateSections } from "./clientcertificates.ts";
 
 /** The certificate of one host name: see `GET /dgate/api/v1/domain/<namespace>/<name>/status`. */
 interface Host {
@@ -14,21 +15,22 @@ interface Host {
   obtaining?: string;
 }
 
-/** Shows the certificates that this node has for the hosts of a domain. */
+/** Shows the certificates that this node has for the hosts of a domain, and those of its clients. */
 export function certificatesCard(namespace: string, domain: string): Card {
   return card({
     title: "Certificates",
     live: true,
     load: () =>
-      data<{ names: Host[] | null; more?: number } & Warned>(
+      data<{ names: Host[] | null; more?: number } & Warned & ClientCertificates>(
         api("domain", namespace, domain, "status"),
       ),
-    render: ({ names, more, ...warned }) => [
-      ...warningLines(findingsOf(warned)),
+    render: ({ names, more, ...status }) => [
+      ...warningLines(findingsOf(status)),
       names?.length
         ? h("ul", { class: "items", tabindex: 0, "aria-label": "Hosts" }, ...names.map(hostItem))
         : note("No host of this domain has a certificate yet."),
       !!more && note(`… and ${count(more, "more host")}`),
+      ...clientCertificateSections(status),
     ],
   });
 }

@@ -57,7 +57,7 @@ declare module "dgate/test" {
 		 * The X-Forwarded-For header sets the client's address.
 		 * A domain with clientCA takes clientCertificate for verified. It needs an https:// URL.
 		 */
-		fetch(input: string | URL | Request, init?: RequestInit & { clientCertificate?: { subject: string; sans?: string[] } }): Promise<Response>;
+		fetch(input: string | URL | Request, init?: RequestInit & { clientCertificate?: Partial<DGate.ClientCertificate> }): Promise<Response>;
 		/**
 		 * Opens a WebSocket to a path or URL, and returns both of its ends until the test is over. The upstream needs no fake,
 		 * and selects the first of the protocols. Rejects with the status if the handshake is refused.

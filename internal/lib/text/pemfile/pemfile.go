@@ -24,6 +24,20 @@ var (
 // Has reports whether text has a line that begins or ends a block.
 func Has(text string) bool { return boundaryPattern.MatchString(text) }
 
+// MixesEncodings reports whether a file has a block in UTF-8 beside text in UTF-16. In either encoding, the other part
+// would be noise between blocks, which is skipped.
+func MixesEncodings(content string) bool {
+	const utf16Begin = "-\x00B\x00E\x00G\x00I\x00N\x00" // in both byte orders
+	if !strings.Contains(content, "-----BEGIN ") {
+		return false
+	}
+	return strings.Contains(content, utf16Begin) || strings.HasPrefix(content, "\xff\xfe")
+}
+
+// MixedEncodings explains [MixesEncodings]. The caller puts the name of the text in front.
+const MixedEncodings = "mixes UTF-8 and UTF-16, as >> does in Windows PowerShell; " +
+	"join the original files again, with Get-Content a.pem, b.pem | Set-Content both.pem"
+
 // Decode reads all blocks. An error says which block is damaged, without repeating the text. It reads like "is
 // damaged: …", so the caller puts the name of the text in front.
 func Decode(text string) ([]*pem.Block, error) {

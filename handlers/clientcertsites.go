@@ -1,0 +1,73 @@
+package handlers
+
+import (
+	"slices"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// GatewaySites knows which sites of a configuration have the option client_certificates.
+type GatewaySites struct {
+	servers []*caddyhttp.Server // those that have a [Gateway]
+	anyAsks bool
+}
+
+// Add notes a handler that is being provisioned with ctx.
+func (s *GatewaySites) Add(ctx caddy.Context, h *Gateway) {
+	s.anyAsks = s.anyAsks || h.ClientCertificates
+	if server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); ok && !slices.Contains(s.servers, server) {
+		s.servers = append(s.servers, server)
+	}
+}
+
+// LackClientCertificates reports whether a host of a domain is served, but by no site with client_certificates. The
+// configuration must have started.
+func (s *GatewaySites) LackClientCertificates(domain *router.Domain) bool {
+	if !s.anyAsks {
+		return len(s.servers) > 0 // a node without sites serves no domain
+	}
+
+	return slices.ContainsFunc(domain.Patterns, func(pattern resource.HostPattern) bool {
+		host := pattern.Text
+		if pattern.Form == resource.HostSuffix {
+			host = "any-name" + pattern.Text
+		} else if pattern.Form != resource.HostExact {
+			return false
+		}
+
+		serving := s.httpsHandlersFor(host, domain.Resource.Ports)
+		return serving != nil && !slices.ContainsFunc(serving, func(h *Gateway) bool { return h.ClientCertificates })
+	})
+}
+
+// httpsHandlersFor returns the handlers that get the HTTPS requests for a host of a domain with these ports.
+func (s *GatewaySites) httpsHandlersFor(host string, ports []int) (found []*Gateway) {
+	byPort := len(ports) > 0
+	for _, server := range s.servers {
+		if len(server.TLSConnPolicies) == 0 || (byPort && !listensOnAny(server, ports)) {
+			continue
+		}
+		for _, handler := range site.HandlersForHost(server, host) {
+			if h, ok := handler.(*Gateway); ok && h.ByPort == byPort {
+				found = append(found, h)
+			}
+		}
+	}
+	return found
+}
+
+func listensOnAny(server *caddyhttp.Server, ports []int) bool {
+	for _, listen := range server.Listen {
+		address, err := caddy.ParseNetworkAddress(listen)
+		isInRange := func(port int) bool { return address.StartPort <= uint(port) && uint(port) <= address.EndPort }
+		if err == nil && slices.ContainsFunc(ports, isInRange) {
+			return true
+		}
+	}
+	return false
+}
