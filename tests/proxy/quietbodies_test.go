@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -95,8 +96,10 @@ func TestRefusedUploadHoldsNoConnection(t *testing.T) {
 	t.Parallel()
 	var conns []net.Conn
 	for _, option := range []string{"", "servers {\ntimeouts {\nread_body_idle -1s\n}\n}\n"} {
-		g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "grace_period", option+"grace_period"))
-		g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+		caddyfile := harness.Replace(fixture.Caddyfile, "storage memory", "storage memory\ndirectives reverse_proxy")
+		g := fixture.Start(t, harness.Replace(caddyfile, "grace_period", option+"grace_period"))
+		up := harness.NewUpstream(t, "up", harness.HTTP)
+		g.Service("up", nil, up.URL)
 		g.Route("key", "up", "", fields{"use": []any{fixture.With("key-auth", fields{})}})
 		g.Route(
 			"page",
@@ -105,7 +108,11 @@ func TestRefusedUploadHoldsNoConnection(t *testing.T) {
 			fields{"use": []any{fields{"caddy": "respond " + strings.Repeat("x", 3000) + " 403"}}},
 		)
 
-		for _, path := range []string{"/key", "/page", "/unknown"} {
+		// A step that may proxy lifts the limit on pauses, and restores it after the response.
+		mayProxy := fields{"caddy": "respond 403\nreverse_proxy " + up.URL}
+		g.Route("proxy", "up", "", fixture.Use(mayProxy))
+
+		for _, path := range []string{"/key", "/page", "/proxy", "/unknown"} {
 			for _, body := range []string{"Content-Length: 100\r\n\r\n{", "Transfer-Encoding: chunked\r\n\r\n"} {
 				conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(g.Site, "http://"))
 				if err != nil {
@@ -123,6 +130,56 @@ func TestRefusedUploadHoldsNoConnection(t *testing.T) {
 		_ = conn.SetReadDeadline(deadline)
 		if got, err := io.ReadAll(conn); err != nil || !strings.HasPrefix(string(got), "HTTP/1.1 40") {
 			t.Errorf("connection %d: %.40q, %v", i, got, err)
+		}
+	}
+}
+
+// In some of the requests, the response overtakes the first read of the body.
+func TestEarlyResponseReachesPausedUpload(t *testing.T) {
+	t.Parallel()
+	up := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/refuse" {
+			w.WriteHeader(http.StatusRequestEntityTooLarge)
+			w.(http.Flusher).Flush()
+			return
+		}
+		w.Header().Set("Content-Length", "3000")
+		w.Write(make([]byte, 3000))
+	}))
+	up.Config.Protocols = new(http.Protocols)
+	up.Config.Protocols.SetUnencryptedHTTP2(true)
+	up.Start()
+	t.Cleanup(up.Close)
+
+	g := fixture.Start(t, fixture.Caddyfile)
+	g.Service("up", fields{"requestTimeout": "15m"}, strings.Replace(up.URL, "http", "h2c", 1))
+	g.Route("up", "up", "", nil)
+
+	address := strings.TrimPrefix(g.Site, "http://")
+	post := func(path, rest string) (status int, err error) {
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+		if err != nil {
+			return 0, err
+		}
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(45 * time.Second)) // before Caddy's default
+
+		fmt.Fprintf(conn, "POST /up%s HTTP/1.1\r\nHost: %s\r\n%s", path, address, rest)
+		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			return 0, err
+		}
+		_, err = io.Copy(io.Discard, res.Body)
+		return res.StatusCode, err
+	}
+
+	for path, want := range map[string]int{"/refuse": http.StatusRequestEntityTooLarge, "/accept": http.StatusOK} {
+		for _, rest := range []string{"Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n", "Content-Length: 9000\r\n\r\nx"} {
+			for range 50 {
+				if got, err := post(path, rest); got != want || err != nil {
+					t.Fatalf("POST %s with %q: got %d, %v, want %d", path, rest, got, err, want)
+				}
+			}
 		}
 	}
 }

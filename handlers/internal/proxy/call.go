@@ -90,6 +90,10 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 		return res, err
 	}
 
+	if streamsBody := c.upstreamRequest.ContentLength != 0 && c.upstreamRequest.GetBody == nil; streamsBody {
+		request.MarkUploadForwarded(c.w)
+	}
+
 	c.recordResponse(res)
 	preventSniffing(c.w.Header(), res.Header)
 	if c.responseBufferSize > 0 && !isOpenEnded(res) {

@@ -48,6 +48,7 @@ type Upload struct {
 	status      int
 	written     int  // bytes of the response, counted until the body is protected
 	protected   bool // the unread body needs no further protection
+	rejected    bool // the body is left to net/http, because the response needs none
 	runsModules bool // a module may read the body after any status
 	duplex      bool // net/http leaves the unread body to End
 }
@@ -59,7 +60,7 @@ type uploadBody struct {
 	closed         atomic.Bool // reads fail unless fullyRead is set, because net/http may discard the rest
 	mayBeDiscarded atomic.Bool // net/http may discard the unread part unnoticed, if an outer handler flushes the header
 
-	readStarted atomic.Bool
+	readStarted atomic.Bool // or may start at any moment; see [MarkUploadForwarded]
 
 	mu        sync.Mutex // held during a read
 	reader    io.Reader  // src, or what has been read from it in advance
@@ -85,6 +86,18 @@ func GuardUpload(w http.ResponseWriter, r *http.Request, runsModules bool) *Uplo
 	u.body.remaining = r.ContentLength
 	r.Body = &u.body
 	return u
+}
+
+// MarkUploadForwarded notes that a transport has the request body, if w is or wraps an [Upload]. An upstream's early
+// response can overtake the transport's first read. The body would then seem unused, and the response would wait for
+// it.
+func MarkUploadForwarded(w http.ResponseWriter) {
+	switch w := w.(type) {
+	case *Upload:
+		w.body.readStarted.Store(true)
+	case interface{ Unwrap() http.ResponseWriter }:
+		MarkUploadForwarded(w.Unwrap())
+	}
 }
 
 // Read implements [io.Reader].
@@ -179,6 +192,7 @@ func (u *Upload) protectUnreadBody(sendingHeader, streaming bool) {
 		keepConn = false
 	case u.status >= http.StatusBadRequest && !u.runsModules: // a rejection needs no body
 		body.closed.Store(true)
+		u.rejected = true
 		u.limitWaitForUnusedBody()
 		keepConn = true
 	case body.remaining < 0 || body.remaining > maxDrained: // the body is not short
@@ -273,7 +287,7 @@ func (u *Upload) End() {
 	// 100 Continue, so the server would wait for the body while the client waits for the server.
 	if u.request.Header["Expect"] != nil {
 		u.closeConnection()
-	} else if !u.protected {
+	} else if !u.protected || u.rejected { // since the rejection, a step may have restored a longer limit
 		u.limitWaitForUnusedBody()
 	}
 }
