@@ -32,6 +32,7 @@
 //
 // The response:
 //   - response.go: passing it to the hooks and the client, and reading its gRPC status
+//   - grpcdeadline.go: turning the reset at a gRPC call's deadline into a status
 //   - witness.go: telling a canary the status of each attempt
 //   - location.go: rewriting redirects for forwardPrefix, and warning of redirects to private addresses
 //   - attempt_span.go: the span of an attempt in a trace

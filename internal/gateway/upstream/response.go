@@ -114,7 +114,7 @@ func (b *responseBody) wrap(res *http.Response) {
 		complete:  res.Body == http.NoBody,
 	}
 	b.remaining = res.ContentLength
-	if res.ProtoMajor == 2 && res.StatusCode == http.StatusOK && isGRPC(res.Header) {
+	if isGRPCResponse(res) {
 		b.grpcResponse = res
 		b.progress.grpcFailure = grpcFailure(res.Header)
 	}
@@ -149,6 +149,8 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	case err == nil:
 		b.idleSince = time.Now()
 	case b.closed || b.progress.complete: // the body has ended, so ignore the error
+	case errors.Is(err, errGRPCDeadline):
+		b.progress.grpcFailure = &grpcCodes[grpcDeadlineExceeded]
 	case err != io.EOF: //nolint:errorlint // readers return it unwrapped
 		b.progress.err = err
 	default:
@@ -188,6 +190,11 @@ func isGRPC(h http.Header) bool {
 	}
 	rest, ok := strings.CutPrefix(values[0], "application/grpc")
 	return ok && !strings.HasPrefix(rest, "-")
+}
+
+// isGRPCResponse reports whether a response has a gRPC status, in its header or its trailers.
+func isGRPCResponse(res *http.Response) bool {
+	return res.ProtoMajor == 2 && res.StatusCode == http.StatusOK && isGRPC(res.Header)
 }
 
 // grpcCode is a gRPC status other than OK.
