@@ -20,7 +20,8 @@ func TestGRPCWebClientsOnAnotherOrigin(t *testing.T) {
 	b, page, server := newBrowser(t), newPage(t), grpctest.Start(t)
 
 	g := fixture.Start(t, fixture.Caddyfile)
-	g.SetNamespace(fmt.Sprintf(`"errors": "json", "use": [{"cors": {"origins": %q}}, {"grpc-web": {}}]`, page))
+	cors := fmt.Sprintf(`{"cors": {"origins": %q, "expose_headers": ["x-reason"]}}`, page)
+	g.SetNamespace(`"errors": "json", "use": [` + cors + `, {"grpc-web": {}}]`)
 	dead := "h2c://" + ports.Free(t)
 	g.Service("orders", nil, dead, server.URL)
 	g.Service("dead", nil, dead)
@@ -49,6 +50,7 @@ func TestGRPCWebClientsOnAnotherOrigin(t *testing.T) {
 			call("/open", "Echo", size, "echo, cost 7")
 		}
 		call("/open", "Fail", 1, "error 5")
+		call("/open", "Refuse", 1, "error 9: sold-out")
 		call("/open", "FailLate", 1, "echo, error 10")
 		call("/guarded", "Echo", 1, "error 16")
 		call("/dead", "Echo", 1, "error 14")

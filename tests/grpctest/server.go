@@ -19,12 +19,17 @@ import (
 //
 //   - Echo returns the message, with the trailer x-cost.
 //   - Fail ends at once with NOT_FOUND.
+//   - Refuse ends at once with FAILED_PRECONDITION, and the metadata x-reason, x-internal and set-cookie.
+//   - Hang sends nothing until the test ends.
+//   - Stall returns the message, and then hangs.
 //   - FailLate returns the message, and ends with ABORTED.
 //   - Hold returns the message, and stays open until the client leaves.
 type Server struct {
 	URL    string
 	Health *health.Server
 	Left   chan struct{} // gets a value when the client of Hold has left
+
+	stopped <-chan struct{}
 }
 
 // Start runs a server without TLS until the test ends.
@@ -36,6 +41,7 @@ func Start(t *testing.T) *Server {
 	}
 
 	s := &Server{URL: "h2c://" + listener.Addr().String(), Health: health.NewServer(), Left: make(chan struct{}, 16)}
+	s.stopped = t.Context().Done()
 	server := grpc.NewServer(grpc.UnknownServiceHandler(s.serve))
 	grpc_health_v1.RegisterHealthServer(server, s.Health)
 	go func() { _ = server.Serve(listener) }()
@@ -51,9 +57,17 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 
 	fullName, _ := grpc.MethodFromServerStream(stream)
 	method := path.Base(fullName)
-	if method == "Fail" {
+	switch method {
+	case "Fail":
 		return status.Error(codes.NotFound, "no such order")
+	case "Refuse":
+		stream.SetTrailer(metadata.Pairs("x-reason", "sold-out", "x-internal", "shard 3", "set-cookie", "session=1"))
+		return status.Error(codes.FailedPrecondition, "refused")
+	case "Hang":
+		<-s.stopped
+		return nil
 	}
+
 	if err := stream.SendMsg(message); err != nil {
 		return err
 	}
@@ -61,6 +75,8 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 	switch method {
 	case "FailLate":
 		return status.Error(codes.Aborted, "too late")
+	case "Stall":
+		<-s.stopped
 	case "Hold":
 		<-stream.Context().Done()
 		s.Left <- struct{}{}

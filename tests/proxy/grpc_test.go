@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -43,6 +45,8 @@ func TestGRPC(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *fixture.Gateway){
 		"gRPC-Web is translated":              testGRPCWebTranslation,
 		"pages can read the gateway's errors": testGRPCWebErrors,
+		"an immediate error keeps metadata":   testGRPCWebMetadata,
+		"a deadline is no failure":            testGRPCDeadline,
 		"native calls keep their status":      testNativeGRPCStatus,
 		"only SERVING is healthy":             func(t *testing.T, g *fixture.Gateway) { testGRPCHealth(t, g, server) },
 	} {
@@ -59,15 +63,17 @@ func callGRPCWeb(g *fixture.Gateway, path, contentType, body string) *harness.An
 	})
 }
 
+// trailerFrame returns the last frame of a gRPC-Web response, for fewer than 128 bytes.
+func trailerFrame(lines string) string { return fmt.Sprintf("\x80\x00\x00\x00%c%s", len(lines), lines) }
+
 func testGRPCWebTranslation(t *testing.T, g *fixture.Gateway) {
-	trailers := func(lines string) string { return fmt.Sprintf("\x80\x00\x00\x00%c%s", len(lines), lines) }
 	encode := func(data string) string { return base64.StdEncoding.EncodeToString([]byte(data)) }
 
 	for _, route := range []string{"plain", "flushed", "hook-first", "hook-last"} {
 		for method, want := range map[string]string{
-			"Echo":     grpcHello + trailers("grpc-message: \r\ngrpc-status: 0\r\nx-cost: 7\r\n"),
-			"Fail":     trailers("grpc-message: no such order\r\ngrpc-status: 5\r\n"),
-			"FailLate": grpcHello + trailers("grpc-message: too late\r\ngrpc-status: 10\r\n"),
+			"Echo":     grpcHello + trailerFrame("grpc-message: \r\ngrpc-status: 0\r\nx-cost: 7\r\n"),
+			"Fail":     trailerFrame("grpc-message: no such order\r\ngrpc-status: 5\r\n"),
+			"FailLate": grpcHello + trailerFrame("grpc-message: too late\r\ngrpc-status: 10\r\n"),
 		} {
 			path := "/" + route + "/shop.Orders/" + method
 			got := callGRPCWeb(g, path, "application/grpc-web+proto", grpcHello)
@@ -99,6 +105,117 @@ func testGRPCWebErrors(_ *testing.T, g *fixture.Gateway) {
 		got = callGRPCWeb(g, "/plain/shop.Orders/Echo", "application/grpc-web-text", body)
 		g.WantText("the text "+body, got.String(), "Grpc-Status: 3")
 	}
+}
+
+func testGRPCWebMetadata(t *testing.T, g *fixture.Gateway) {
+	const statusLines = "grpc-message: refused\r\ngrpc-status: 9\r\n"
+	web, hook := fixture.With("grpc-web", fields{}), fields{"module": "hook"}
+	edit := fixture.With("headers", fields{
+		"response_remove": "X-Internal", "response_set": fields{"X-Frame-Options": "DENY"},
+	})
+	g.Route("edited-first", "orders", "", fixture.Use(edit, hook, web))
+	g.Route("edited-last", "orders", "", fixture.Use(web, edit, hook))
+
+	for _, route := range []string{"edited-first", "edited-last"} {
+		for client, want := range map[string]string{
+			"grpc-web-javascript/0.1": trailerFrame(statusLines + "x-reason: sold-out\r\n"),
+			"":                        trailerFrame(statusLines + "x-reason: sold-out\r\n"),
+			"connect-es/2.4.1":        trailerFrame(statusLines),
+		} {
+			got := g.Do(harness.Request{
+				Method: http.MethodPost,
+				URL:    "/" + route + "/shop.Orders/Refuse",
+				Header: http.Header{"Content-Type": {"application/grpc-web"}, "X-User-Agent": {client}},
+				Body:   strings.NewReader(grpcHello),
+			})
+			if got.Body != want {
+				t.Errorf("%s for client %q: got the body %q, want %q", route, client, got.Body, want)
+			}
+			g.WantText(route, got.String(), "X-Reason: sold-out", "Set-Cookie: session=1", "X-Hook: 1", "DENY")
+		}
+	}
+}
+
+func TestGRPCWebWarnsOfHTTP1Service(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.Caddyfile)
+
+	const (
+		route     = "routes: [{name: r, paths: [/r], service: s, use: [{grpc-web: {}}]}]\n"
+		plain     = "routes: [{name: r, paths: [/r], service: s}]\n"
+		split     = "routes: [{name: r, paths: [/r], split: [{service: s, weight: 1, use: [{grpc-web: {}}]}]}]\n"
+		namespace = "namespaces: [{name: web, use: [{grpc-web: {}}]}]\n"
+	)
+	service := func(fields string) string { return "services: [{name: s, " + fields + "}]\n" }
+	versions := func(list string) string { return ", proxy: {transport: {protocol: http, versions: " + list + "}}" }
+
+	file := filepath.Join(t.TempDir(), "resources.yaml")
+	write := func(resources string) {
+		if err := os.WriteFile(file, []byte(resources), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := func(resources string, want bool) {
+		t.Helper()
+		t.Logf("applying\n%s", resources)
+		write(resources)
+		expectWarning(g, "grpc-web-without-http2", want, "apply", "-n", "web", "-f", file, "--dry-run", "--strict")
+	}
+
+	write("namespaces: [{name: web}]")
+	g.CLI("apply", "-f", file)
+	for resources, want := range map[string]bool{
+		route + service("urls: [http://a]"):                        true,
+		route + service("urls: [h2c://a, http://b]"):               true,
+		route + service("urls: [https://a]"):                       false,
+		route + service("urls: [http://a], http2Only: true"):       false,
+		route + service("urls: [http://a]"+versions("[h2c]")):      false,
+		route + service("urls: [http://a]"+versions(`["2"]`)):      true,
+		route + service("urls: [https://a]"+versions(`["1.1"]`)):   true,
+		split + service("urls: [http://a]"):                        true,
+		plain + service("urls: [http://a]"):                        false,
+		plain + service("urls: [http://a], use: [{grpc-web: {}}]"): true,
+		namespace + plain + service("urls: [http://a]"):            true,
+
+		namespace + plain + "services: [{name: s, urls: [http://a]}, {name: rpc, urls: [h2c://b]}]": false,
+	} {
+		check(resources, want)
+	}
+
+	// The route is stored, and only its service changes.
+	write(route + service("urls: [h2c://a]"))
+	g.CLI("apply", "-n", "web", "-f", file)
+	check(service("urls: [h2c://b]"), false)
+	check(service("urls: [http://a]"), true)
+}
+
+// The methods ignore their deadline, so grpc-go resets the stream. The clients wait longer than they say.
+func testGRPCDeadline(t *testing.T, g *fixture.Gateway) {
+	passive := fields{"health_checks": fields{"passive": fields{"fail_duration": "1h"}}}
+	g.Service("slow", fields{"proxy": passive}, grpctest.Start(t).URL)
+	g.Route("slow", "slow", "", fixture.Use(fixture.With("grpc-web", fields{})))
+
+	for _, method := range []string{"Hang", "Stall"} {
+		for _, contentType := range []string{"application/grpc-web", "application/grpc"} {
+			got := g.Do(harness.Request{
+				Method: http.MethodPost,
+				URL:    "/slow/shop.Orders/" + method,
+				Header: http.Header{"Content-Type": {contentType}, "Grpc-Timeout": {"200m"}},
+				Body:   strings.NewReader(grpcHello),
+			})
+			if got.Status != http.StatusOK || !strings.Contains(strings.ToLower(got.String()), "grpc-status: 4") {
+				t.Errorf("%s as %s: got %q, want the gRPC status 4", method, contentType, got)
+			}
+		}
+	}
+
+	for _, e := range g.AwaitFailures("route=slow", 4) {
+		if e.Status != http.StatusGatewayTimeout || e.Reason != "gRPC status DEADLINE_EXCEEDED" {
+			t.Errorf("a call is recorded as %+v, want 504 for DEADLINE_EXCEEDED", e)
+		}
+	}
+	health := g.Do(harness.Request{URL: g.Admin + "/dgate/api/v1/service/default/slow/health"})
+	g.WantText("the health of the service", health.Body, `"healthy":true`)
 }
 
 func testNativeGRPCStatus(t *testing.T, g *fixture.Gateway) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
@@ -62,6 +63,11 @@ func (*GRPCWeb) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	r.GetBody = nil
 	if media == textType {
 		r.Body = &textBody{ReadCloser: r.Body}
+	}
+
+	if needsMetadataInFrame(r) {
+		stopWatching := out.watchUpstream(request.StateOf(r))
+		defer stopWatching()
 	}
 
 	if err := next.ServeHTTP(out, r); err != nil {

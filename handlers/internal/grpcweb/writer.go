@@ -20,6 +20,7 @@ type writer struct {
 
 	announced []string    // the values of the header Trailer
 	trailers  http.Header // with names in lower case; nil unless the response is gRPC
+	metadata  http.Header // the upstream's header if it has the status, and the client needs it in the frame
 }
 
 func newWriter(w http.ResponseWriter, format string, isText bool) *writer {
@@ -81,6 +82,7 @@ func (w *writer) writeTrailers() {
 	if len(w.trailers) == 0 {
 		return
 	}
+	w.copyMetadata()
 
 	var lines bytes.Buffer
 	_ = w.trailers.Write(&lines) // a buffer cannot fail

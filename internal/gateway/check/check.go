@@ -40,6 +40,7 @@ var checks = []func(*checker){
 	(*checker).checkUnusedMessageHooks,
 	(*checker).skippedServiceStepWarnings,
 	(*checker).lateGuardWarnings,
+	(*checker).grpcWebWarnings,
 	(*checker).llmWarnings,
 	(*checker).unpricedCallWarnings,
 	(*checker).exposureWarnings, // skips a change that has errors

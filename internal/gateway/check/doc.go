@@ -24,6 +24,7 @@
 //   - step_responder.go: steps that respond before a guard, and routes that need strictGuards
 //   - step_oidc_paths.go: callback and logout paths that go to the wrong route. step_plans.go: misspelled plans
 //   - step_oidc_scopes.go: steps that share a login session, but ask for different scopes
+//   - step_grpcweb.go: grpc-web in front of a service without HTTP/2
 //   - step_traits.go: which steps count as guards for denyByDefault
 //   - llm.go: warnings about routes with llm. llm_prices.go: models without a price under a cost budget
 //   - llm_usage.go: token limits without a step that counts tokens

@@ -25,6 +25,13 @@ var MissingService = define("missing-service",
 	"A step such as `mirror` or `llm` names a service that does not exist.",
 	"Create the service, or correct its name.")
 
+// GRPCWebWithoutHTTP2 is about the service behind the policy grpc-web.
+var GRPCWebWithoutHTTP2 = define("grpc-web-without-http2",
+	"A `grpc-web` step sends its calls to a service that uses HTTP/1.1, but gRPC servers need HTTP/2. For a step of a "+
+		"namespace, one service with HTTP/2 is enough.",
+	"Give the service `h2c://` or `https://` URLs, or set `http2Only`. If it has `proxy.transport.versions`, list "+
+		"`h2c` there, or `2` with TLS.")
+
 // These rules are about the addresses that requests reach.
 var (
 	NoInstances = define("no-instances",

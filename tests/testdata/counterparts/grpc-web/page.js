@@ -7,6 +7,8 @@ import { GrpcWebClientBase, MethodDescriptor } from "grpc-web";
 
 const typeName = "shop.Orders";
 
+const describeError = (code, reason) => (reason ? `error ${code}: ${reason}` : `error ${code}`);
+
 function callWithGoogle(format, baseUrl, name, value, events) {
   const descriptor = new MethodDescriptor(
     name,
@@ -27,7 +29,7 @@ function callWithGoogle(format, baseUrl, name, value, events) {
         stream.cancel();
       }
     });
-    stream.on("error", (error) => resolve(`error ${error.code}`));
+    stream.on("error", (error) => resolve(describeError(error.code, error.metadata?.["x-reason"])));
     stream.on("status", (status) => resolve(`cost ${status.metadata["x-cost"]}`));
     stream.on("end", () => resolve("no status"));
   });
@@ -59,7 +61,8 @@ async function callWithConnect(baseUrl, name, value, events) {
     }
     return `cost ${cost}`;
   } catch (error) {
-    return `error ${ConnectError.from(error).code}`;
+    const { code, metadata } = ConnectError.from(error);
+    return describeError(code, metadata.get("x-reason"));
   }
 }
 
