@@ -78,11 +78,13 @@ func (c *connection) count(s *session, sender wsfilter.Sender, result wsfilter.R
 	if result != wsfilter.Forwarded {
 		c.dropped.Add(1)
 	}
-	if result == wsfilter.Rejected && c.canary != nil {
-		c.canary.SocketClosedByStep()
+	if result != wsfilter.Rejected {
+		return
 	}
-	if result == wsfilter.Rejected {
-		c.wasRejected.Store(true)
+
+	c.wasRejected.Store(true)
+	if c.canary != nil {
+		c.canary.SocketClosedByStep()
 	}
 }
 
