@@ -218,15 +218,28 @@ func (in *input) objectWithFallbacks(fallbacks map[string]string) json.RawMessag
 	return display.ObjectOf(members)
 }
 
+// readCRLFile reads revocation lists in PEM or DER, for a request of at most maxBody bytes.
+func (s *commands) readCRLFile(name string, maxBody int64) ([]byte, error) {
+	content, err := s.ReadBytes(name, resource.MaxClientCRLFile)
+	if err != nil {
+		return nil, err
+	}
+
+	lists, err := resource.ClientCRLFromFile(content)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", name, err)
+	case int64(len(lists)) > maxBody: // the server would refuse the request before it could give advice
+		return nil, fmt.Errorf("%s is too large; give this domain's clients their own CA, whose list is shorter", name)
+	}
+	return lists, nil
+}
+
 // readFieldFile reads the file of a key@=file pair. Source code is bundled with the npm packages that it imports,
 // unless it comes from standard input.
 func (s *commands) readFieldFile(in *input, field *resource.Field, name string) ([]byte, error) {
 	if field.Name == "clientCRL" {
-		content, err := s.ReadBytes(name, resource.MaxClientCRLFile)
-		if err != nil {
-			return nil, err
-		}
-		return resource.ClientCRLFromFile(content)
+		return s.readCRLFile(name, in.kind.MaxBody)
 	}
 
 	content, err := s.ReadFile(name, in.kind.MaxBody)

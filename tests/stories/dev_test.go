@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
@@ -140,6 +141,18 @@ func TestDevNamesWhatItLeavesOut(t *testing.T) {
 	p.await("+ consumer bob")
 	p.save("r.yaml", "project: new\nconsumers: [{name: ada}]")
 	p.await("consumer default/bob is not listed, and stays in project old")
+	stop()
+}
+
+func TestDevExplainsClientCertificates(t *testing.T) {
+	t.Parallel()
+	c := harness.New(t, "")
+	p := &project{t: t, dir: t.TempDir(), site: c.Site, log: filepath.Join(c.Dir, "dev.log")}
+	ca, _ := resourcetest.Certificate(t)
+	p.save("ca.pem", ca)
+	p.save("r.yaml", `domains: [{name: d, patterns: [d.test], clientCA: "{file.ca.pem}"}]`)
+	stop := p.serve(c)
+	p.await("domain d has clientCA, but dev serves only plain HTTP")
 	stop()
 }
 
