@@ -14,7 +14,7 @@ var errNoSession = errors.New("the request has no valid session")
 
 // The error codes of token endpoints, by whom they concern (RFC 6749, 5.2).
 var (
-	userErrorCodes      = []string{"invalid_grant", "access_denied"}
+	userErrorCodes      = []string{"invalid_grant", "access_denied", "token_inactive"} // the last is Ory Hydra's
 	clientErrorCodes    = []string{"invalid_client", "unauthorized_client", "unsupported_grant_type"}
 	temporaryErrorCodes = []string{"temporarily_unavailable", "server_error", "slow_down"}
 	otherErrorCodes     = []string{"invalid_request", "invalid_scope", "invalid_target"}
@@ -70,7 +70,14 @@ func (e *tokenError) endsGrant() bool {
 	if e.isTemporary() || slices.Contains(clientErrorCodes, e.code) {
 		return false
 	}
-	return e.status == http.StatusBadRequest || slices.Contains(userErrorCodes, e.code)
+
+	// Auth0 has its own responses for a wrong client secret, and for a blocked user.
+	if e.status == http.StatusUnauthorized && e.code == "access_denied" {
+		return false
+	}
+	isBlockedByAuth0 := e.status == http.StatusForbidden && e.code == "unauthorized"
+
+	return e.status == http.StatusBadRequest || slices.Contains(userErrorCodes, e.code) || isBlockedByAuth0
 }
 
 // refusesUser reports whether the response ends a session under renew_after.

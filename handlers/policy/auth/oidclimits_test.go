@@ -200,6 +200,9 @@ func TestResponsesToRenewal(t *testing.T) {
 		{status: 403, code: "invalid_grant", want: 401},
 		{status: 400, code: "invalid_request", want: 401},
 		{status: 400, want: 401},
+		{status: 401, code: "token_inactive", want: 401},
+		{status: 403, code: "unauthorized", want: 401},
+		{status: 401, code: "access_denied", want: 200, wantFailure: wrongSecret},
 		{status: 500, code: "invalid_request", want: 401, wantFailure: "500 invalid_request"},
 		{status: 400, code: "invalid_client", want: 200, wantFailure: wrongSecret},
 		{status: 401, code: "unauthorized_client", want: 200, wantFailure: wrongSecret},
@@ -233,6 +236,28 @@ func TestResponsesToRenewal(t *testing.T) {
 				t.Errorf("after a renewal, got the failure %q, want none", got)
 			}
 		})
+	}
+}
+
+func TestRefusedUserDoesNotKeepProviderFailing(t *testing.T) {
+	t.Parallel()
+	id := openid.New(t)
+	respond := interceptTokens(id)
+	s, failing := newWatchedShop(t, id.URL, withRenewAfter)
+	deleted, other := s.loggedIn(t), s.loggedIn(t)
+	s.editSession(deleted, makeOverdue)
+	s.editSession(other, makeOverdue)
+
+	respond(respondWithError(500, "invalid_request"))
+	deleted.want(data, s.URL, 401, "")
+	respond(nil)
+	other.want(data, s.URL, 200, "ada")
+
+	respond(respondWithError(500, "invalid_request"))
+	s.allowRetry()
+	deleted.want(data, s.URL, 401, "")
+	if got := failing(); got != "" {
+		t.Errorf("after the same user is refused again, got the failure %q, want none", got)
 	}
 }
 

@@ -258,11 +258,17 @@ func (c *oauthClient) renewIfDue(ctx context.Context, shared *renewal) {
 	old := shared.session
 	config := c.oauthConfig("") // a renewal needs no redirect URL
 	next, err := c.provider.redeemRefreshToken(ctx, config, old, c.tokens.including(old))
-	c.provider.reportTokenRequest(ctx, "OIDC refresh", err)
+	response, ok := errors.AsType[*tokenError](err)
+	isRefused := ok && response.refusesUser()
+
+	// A refused user's open page keeps trying. That says nothing new about the provider.
+	if !isRefused || shared.refusal == nil {
+		c.provider.reportTokenRequest(ctx, "OIDC refresh", err)
+	}
 
 	shared.lastAttempt = time.Now()
 	shared.lastErr = err
-	if response, ok := errors.AsType[*tokenError](err); ok && response.refusesUser() {
+	if isRefused {
 		shared.refusal = err
 	}
 	if next != nil {
