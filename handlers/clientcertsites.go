@@ -25,24 +25,39 @@ func (s *GatewaySites) Add(ctx caddy.Context, h *Gateway) {
 	}
 }
 
-// LackClientCertificates reports whether a host of a domain is served, but by no site with client_certificates. The
-// configuration must have started.
-func (s *GatewaySites) LackClientCertificates(domain *router.Domain) bool {
+// LackClientCertificates reports whether a host of a domain is served, but by no site with client_certificates. all has
+// the domain and its rivals. The configuration must have started.
+func (s *GatewaySites) LackClientCertificates(domain *router.Domain, all *router.Domains) bool {
 	if !s.anyAsks {
 		return len(s.servers) > 0 // a node without sites serves no domain
 	}
 
-	return slices.ContainsFunc(domain.Patterns, func(pattern resource.HostPattern) bool {
-		host := pattern.Text
-		if pattern.Form == resource.HostSuffix {
-			host = "any-name" + pattern.Text
-		} else if pattern.Form != resource.HostExact {
-			return false
-		}
-
+	return slices.ContainsFunc(s.sampleHosts(domain, all), func(host string) bool {
 		serving := s.httpsHandlersFor(host, domain.Resource.Ports)
 		return serving != nil && !slices.ContainsFunc(serving, func(h *Gateway) bool { return h.ClientCertificates })
 	})
+}
+
+// sampleHosts returns a host for each pattern of a domain, and those of its hosts that a site names.
+func (s *GatewaySites) sampleHosts(domain *router.Domain, all *router.Domains) (hosts []string) {
+	for _, pattern := range domain.Patterns {
+		if pattern.Form == resource.HostExact {
+			hosts = append(hosts, pattern.Text)
+		}
+		if pattern.Form == resource.HostSuffix {
+			hosts = append(hosts, "any-name"+pattern.Text)
+		}
+	}
+
+	rivals := all.OnPort(domain.Resource.PortsOrZero()[0])
+	for _, server := range s.servers {
+		for _, host := range site.NamedHosts(server) {
+			if found := rivals.Find(host); found != nil && found.Resource.Key() == domain.Resource.Key() {
+				hosts = append(hosts, host)
+			}
+		}
+	}
+	return hosts
 }
 
 // httpsHandlersFor returns the handlers that get the HTTPS requests for a host of a domain with these ports.

@@ -34,7 +34,7 @@ func (n *Node) domainsWithClientCA() []*router.Domain {
 
 // clientCertificateFindings returns the warnings about a domain with clientCA. They do not name the domain.
 func (n *Node) clientCertificateFindings(d *router.Domain) (found lint.Findings) {
-	if c := n.activeConfig(); c != nil && c.Sites.LackClientCertificates(d) {
+	if c := n.activeConfig(); c != nil && c.Sites.LackClientCertificates(d, n.Gateway.Table().Domains) {
 		found.Add(
 			lint.ClientCertificatesOff, "clientCA",
 			"it has clientCA, but its site asks for no certificates: add client_certificates to the directive dgate",

@@ -160,6 +160,13 @@ func TestRevocationWithOpenSSL(t *testing.T) {
 		)
 	})
 
+	t.Run("a restore names the revocations that it undoes", func(t *testing.T) {
+		g.set("clientCRL@=before.crl")
+		g.CLI("backup", "-o", "before.backup")
+		g.set("clientCRL@=after.crl")
+		g.WantText("the restore", g.CLI("restore", "--yes", "before.backup"), "[revocation-undone]", "CN=partners")
+	})
+
 	t.Run("unusable files are refused", func(t *testing.T) {
 		for _, tt := range []struct{ ca, crl, want string }{
 			{ca: "ca.pem", crl: "version1.crl", want: "set crlnumber"},
@@ -278,6 +285,16 @@ func TestClientCAsAreReported(t *testing.T) {
 	if err := g.AwaitLog("domain default/d: .* add client_certificates"); err != nil {
 		t.Error(err)
 	}
+
+	h.putDomain("d", fields{"patterns": []string{"*.test"}, "clientCA": current})
+	g.WantText("the status of a wildcard", g.CLI("domain", "status", "d"), "add client_certificates")
+
+	h.putDomain("own", fields{"patterns": []string{partnerHost}, "priority": 1})
+	if got := h.domainStatus("default/d").Warnings; got != nil {
+		t.Errorf("when another domain has the site's host, got the warnings %q, want none", got)
+	}
+
+	g.WantText("storing only an expired CA", g.CLI("domain", "set", "d", "clientCA="+expired), "[client-ca-expiring]")
 }
 
 func TestRefusalsComeFromAllNodes(t *testing.T) {

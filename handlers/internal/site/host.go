@@ -15,6 +15,14 @@ func HandlersForHost(server *caddyhttp.Server, host string) []caddyhttp.Middlewa
 	return routeWalk{server: server}.handlersForHost(server.Routes, r)
 }
 
+// NamedHosts returns the hosts in the addresses of a server's sites.
+func NamedHosts(server *caddyhttp.Server) (hosts []string) {
+	for _, route := range server.Routes {
+		hosts = append(hosts, hostsOf(route)...)
+	}
+	return hosts
+}
+
 func (t routeWalk) handlersForHost(routes caddyhttp.RouteList, r *http.Request) (all []caddyhttp.MiddlewareHandler) {
 	takenGroups := map[string]bool{} // only one route of a group runs, as with handle blocks
 	for _, route := range routes {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -39,6 +40,7 @@ type backupSummary struct {
 	db *state.DB // the store that the backup is compared with
 
 	revivals      []revival
+	lostCRLs      lint.Findings
 	instanceLists map[resource.Key][]byte
 	isSuspended   map[resource.Key]bool // has every consumer
 	hasResources  bool                  // other than namespaces, with one of which every cluster starts
@@ -51,7 +53,7 @@ func (s *backupSummary) visitKind(kind string) bool {
 		s.hasResources = true
 	}
 	return isCredential(resource.Key{Kind: kind}) ||
-		slices.Contains([]string{"namespace", "service", "route", "consumer", state.Instances}, kind)
+		slices.Contains([]string{"namespace", "service", "route", "consumer", "domain", state.Instances}, kind)
 }
 
 // visitRecord adds a record of the backup to the summary.
@@ -65,6 +67,8 @@ func (s *backupSummary) visitRecord(rec state.Record) error {
 	}
 
 	switch rec.Key.Kind {
+	case "domain":
+		return s.noteLostCRLs(rec)
 	case state.Instances:
 		s.instanceLists[rec.Key] = bytes.Clone(rec.Data)
 	case "consumer":
@@ -74,12 +78,36 @@ func (s *backupSummary) visitRecord(rec state.Record) error {
 	return nil
 }
 
+// noteLostCRLs warns if a domain of the backup lacks revocations that the stored domain has.
+func (s *backupSummary) noteLostCRLs(rec state.Record) error {
+	stored, _, err := state.Load[*resource.Domain](s.db, rec.Key)
+	if err != nil || stored == nil || stored.ClientCRL == "" {
+		return err
+	}
+
+	obj, err := rec.Object()
+	restored, ok := obj.(*resource.Domain)
+	if !ok {
+		return err
+	}
+
+	for _, issuer := range clientcert.NewVerifier(restored).LostCRLs(clientcert.NewVerifier(stored)) {
+		s.lostCRLs = append(s.lostCRLs, lint.RevocationUndone.At(
+			rec.Key, "clientCRL",
+			"the restore lets %s admit certificates that %s has revoked since the backup: store its current list again",
+			rec.Key, issuer,
+		))
+	}
+	return nil
+}
+
 // RestoreWarnings compares a backup with the store, and warns about what a restore would do:
 //
 //   - bring back a key, token or secret that has been deleted, replaced or restricted since
 //   - delete everything, because the backup is empty
 //   - lose the usage counts, because the backup has none
 //   - end the suspension of a consumer
+//   - admit client certificates that have been revoked since
 //   - change the lists of instances of services. keepInstances says whether the restore would keep the current lists.
 func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.Findings, err error) {
 	summary := &backupSummary{db: db, instanceLists: map[resource.Key][]byte{}, isSuspended: map[resource.Key]bool{}}
@@ -110,7 +138,7 @@ func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnin
 		return nil, err
 	}
 	instances, err := instanceWarnings(db, summary.instanceLists, keepInstances)
-	return slices.Concat(warnings, revived, lifted, instances), err
+	return slices.Concat(warnings, revived, lifted, summary.lostCRLs, instances), err
 }
 
 // revivalWarnings returns a warning for each revival. For the backup of another cluster, it returns at most one

@@ -3,6 +3,7 @@ package check
 import (
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -13,9 +14,31 @@ import (
 // checkCertificateDates checks the validity periods of the certificates of all changed domains.
 func (c *checker) checkCertificateDates() {
 	for _, ch := range c.changes {
-		if d, ok := ch.Object.(*resource.Domain); ok && d.Cert != "" {
+		d, ok := ch.Object.(*resource.Domain)
+		if !ok {
+			continue
+		}
+
+		if d.Cert != "" {
 			c.checkChainDates(d)
 		}
+		c.checkClientCADates(d)
+	}
+}
+
+// checkClientCADates warns if all client CAs of a domain have expired. An expired one beside its successor is normal
+// during a rotation.
+func (c *checker) checkClientCADates(d *resource.Domain) {
+	cas := d.ClientCAs()
+	isUsable := func(ca *x509.Certificate) bool {
+		// The zero time is that of the stand-in for a missing file, in development.
+		return ca.NotAfter.IsZero() || time.Now().Before(ca.NotAfter)
+	}
+	if len(cas) > 0 && !slices.ContainsFunc(cas, isUsable) {
+		c.warn(lint.ClientCAExpiring.At(
+			d.Key(), "clientCA",
+			"domain %s: every CA in clientCA has expired, so no certificate is valid: add a current CA", d.Name,
+		))
 	}
 }
 

@@ -46,13 +46,13 @@ var (
 		"Keep `clientCA` and `clientAuth` on the domain that serves the host. If the change is intended, ignore this "+
 			"warning once.")
 	ClientCAExpiring = define("client-ca-expiring",
-		"A CA in `clientCA` has expired or expires soon. After that date, its clients are refused. Only the status of "+
-			"a domain reports this.",
+		"A CA in `clientCA` has expired or expires soon. After that date, its clients are refused. The status of a "+
+			"domain reports this, and so does a change that leaves a domain with only expired CAs.",
 		"Add the CA's successor, and remove the old CA once all clients have new certificates.")
 	RevocationUndone = define("revocation-undone",
 		"A CA stays in `clientCA`, but its list in `clientCRL` is removed, or replaced with an older one. "+
 			"Certificates that were revoked may be admitted again.",
-		"Store the CA's current list. After a revert or rollback, store it again.")
+		"Store the CA's current list. After a revert, rollback or restore, store it again.")
 	ClientCertificateBypass = define("client-certificate-bypass",
 		"One domain requires client certificates, but another leads to the same routes without them.",
 		"Give the domain that requires certificates its own namespace, or list `hosts` on each route.")

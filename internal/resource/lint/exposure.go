@@ -33,7 +33,8 @@ var (
 			"same application without the guard. The host takes precedence over the path, so tests on `localhost` "+
 			"do not show it.",
 		"Add the host to the `hosts` of the guarded route. A route without `hosts` then stops serving other hosts, "+
-			"so copy it if you need those. If the paths are public on that host, list them on its public route.")
+			"so copy it if you need those. If the paths are public on that host, list them on its public route. "+
+			"If all of `/*` is, ignore this warning.")
 	GuardDetour = define("guard-detour",
 		"A step such as `mirror` or `llm` sends requests to a service without that service's guards or token limits.",
 		"Add those guards or limits to the `use` list that has the `mirror` or `llm` step.")
