@@ -9,7 +9,7 @@ import (
 
 // Budget is the memory that the large messages of many connections share.
 //
-// A message normally reserves bytes as they arrive, so that a sender cannot hold memory for data that it has not sent.
+// The size of a fragmented message is unknown until its last frame, so it normally reserves bytes as they arrive.
 // These partial reservations may use only a part of the budget. Beyond that, a message waits for all that it can still
 // need. It then never waits again, so unfinished messages cannot deadlock.
 type Budget struct {
@@ -31,6 +31,12 @@ func NewBudget(capacity, maxMessage int64) *Budget {
 		maxPartial: min(capacity/2, capacity-maxMessage),
 		holders:    map[*reservation]struct{}{},
 	}
+}
+
+func (b *Budget) hasRoomFor(size int64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used+size <= b.capacity
 }
 
 // reservation is the part of a budget that one message holds.

@@ -16,7 +16,7 @@ import (
 // The timeout of a recorder's rules.
 const timeout = time.Hour
 
-// largeText takes 2*freeBytes of a budget.
+// largeText takes 2*freeBytes of a budget while it is being written.
 var largeText = strings.Repeat("a", 3*freeBytes)
 
 // subscriber is a connection whose client reads only when the test does.
@@ -117,7 +117,7 @@ func TestBroadcastWaitsForMemory(t *testing.T) {
 func TestStalledReaderIsClosedOnlyForAWaitingMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		frame := upstreamFrame(ws.OpText, true, largeText)
-		budget := NewBudget(4*freeBytes, 4*freeBytes)
+		budget := NewBudget(5*freeBytes, 4*freeBytes)
 		stalled := []*subscriber{subscribe(t, budget, 1, frame), subscribe(t, budget, 1, frame)}
 		countClosed := func() (n int) {
 			time.Sleep(time.Second)

@@ -195,11 +195,7 @@ func (d *decoder) collectMessage(payload []byte) output {
 		d.reject(ws.StatusInvalidFramePayloadData, "text is not valid UTF-8")
 		return output{}
 	}
-
-	d.settleBudget(len(message.Data))
-	verdict := d.conn.handler.Handle(d.sender, message)
-	d.reserved.noteProgress()
-	return d.apply(verdict)
+	return d.apply(d.handle(message))
 }
 
 // apply carries out a verdict.

@@ -2,10 +2,12 @@ package wsfilter
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 )
 
-// freeBytes is the part of a message that is not charged to the budget.
+// freeBytes is the largest message that needs no reservation. Once a larger one is being written, that much of it is
+// free too.
 const freeBytes = 64 << 10
 
 // Why the filter closes a connection with 1013.
@@ -28,47 +30,71 @@ type Lane struct {
 // reserve makes room for size bytes of the current message, and may wait for that. If there is none, it closes the
 // connection, and returns false.
 func (d *decoder) reserve(size int64) bool {
-	if size <= freeBytes {
+	if !d.needsReservation(size) {
 		return true
 	}
+
+	budget := d.rules.Budget
+	if d.size-freeBytes > budget.capacity {
+		d.rejectForOverload(errTooLarge)
+		return false
+	}
+
 	if d.reserved == nil {
 		d.reserved = d.rules.Lane.inTransit.Load()
 		d.isBorrowed = d.reserved != nil
 	}
 	if d.reserved == nil {
-		d.reserved = &reservation{budget: d.rules.Budget, timeout: d.rules.Timeout, evict: d.evict}
-	}
-	if d.isBorrowed || d.reserved.tryGrow(size-freeBytes) {
-		return true
-	}
-
-	capacity := d.rules.Budget.capacity
-	if size-freeBytes > capacity {
-		d.rejectForOverload(errTooLarge)
-		return false
+		d.reserved = &reservation{budget: budget, timeout: d.rules.Timeout, evict: d.evict}
 	}
 
 	// Only the header of the last frame tells the size of a message.
 	largest := d.rules.MaxSize
 	if d.header.Fin {
+		size = d.size
 		largest = d.size
 	}
 
-	d.stopTimeout() // the sender is not to blame for the wait
-	granted := d.reserved.await(min(largest-freeBytes, capacity), d.conn.stopped)
-	if !granted {
-		d.rejectForOverload(errNoMemory)
+	hasRoom := d.isBorrowed || d.reserved.tryGrow(min(size, budget.capacity))
+	if !hasRoom {
+		d.stopTimeout() // the sender is not to blame for the wait
+		hasRoom = d.reserved.await(min(largest, budget.capacity), d.conn.stopped)
 	}
-	return granted
+	if !hasRoom {
+		d.rejectForOverload(errNoMemory)
+		return false
+	}
+
+	d.message.Data = slices.Grow(d.message.Data, int(size)-len(d.message.Data))
+	return true
 }
 
-// settleBudget is called with the size of a complete message, before the handler gets it.
-func (d *decoder) settleBudget(size int) {
-	d.reserved.pauseProgress()
-	if d.reserved != nil && !d.isBorrowed {
-		d.reserved.settle(int64(size) - freeBytes)
+// needsReservation reports whether the current message needs one when size bytes of it have arrived. A header alone
+// normally reserves nothing. But if the message will have to wait, it does so before it buffers anything.
+func (d *decoder) needsReservation(size int64) bool {
+	if size > freeBytes || d.reserved != nil {
+		return true
+	}
+	return d.size > freeBytes && !d.rules.Budget.hasRoomFor(d.size)
+}
+
+// handle passes a complete message to the handler, and returns the memory that it no longer needs.
+func (d *decoder) handle(message Message) Verdict {
+	size := int64(len(message.Data))
+	isOwner := d.reserved != nil && !d.isBorrowed
+	if isOwner {
+		d.reserved.settle(size)
 		d.rules.Lane.inTransit.Store(d.reserved)
 	}
+
+	d.reserved.pauseProgress()
+	verdict := d.conn.handler.Handle(d.sender, message)
+	d.reserved.noteProgress()
+
+	if isOwner {
+		d.reserved.settle(size - freeBytes)
+	}
+	return verdict
 }
 
 // noteWritten is called when a part of the output has been written. A ping amid an unfinished message does not count.
