@@ -28,15 +28,18 @@ type Budget struct {
 func NewBudget(capacity, maxMessage int64) *Budget {
 	return &Budget{
 		capacity:   capacity,
-		maxPartial: min(capacity/2, capacity-maxMessage),
+		maxPartial: min(capacity/2, capacity-2*maxMessage),
 		holders:    map[*reservation]struct{}{},
 	}
 }
 
+// costOf returns what a message reserves until it has been handled: room for itself, and for an edited copy.
+func (b *Budget) costOf(size int64) int64 { return 2 * min(size, b.capacity/2) }
+
 func (b *Budget) hasRoomFor(size int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.used+size <= b.capacity
+	return b.used+b.costOf(size) <= b.capacity
 }
 
 // reservation is the part of a budget that one message holds.

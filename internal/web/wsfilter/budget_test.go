@@ -85,7 +85,7 @@ func TestBroadcastWaitsForMemory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				budget := NewBudget(8*freeBytes, 4*freeBytes)
+				budget := NewBudget(16*freeBytes, 4*freeBytes)
 				done := make(chan struct{})
 				const count = 30
 				for range count {
@@ -117,7 +117,7 @@ func TestBroadcastWaitsForMemory(t *testing.T) {
 func TestStalledReaderIsClosedOnlyForAWaitingMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		frame := upstreamFrame(ws.OpText, true, largeText)
-		budget := NewBudget(5*freeBytes, 4*freeBytes)
+		budget := NewBudget(8*freeBytes, 4*freeBytes)
 		stalled := []*subscriber{subscribe(t, budget, 1, frame), subscribe(t, budget, 1, frame)}
 		countClosed := func() (n int) {
 			time.Sleep(time.Second)

@@ -55,10 +55,10 @@ func (d *decoder) reserve(size int64) bool {
 		largest = d.size
 	}
 
-	hasRoom := d.isBorrowed || d.reserved.tryGrow(min(size, budget.capacity))
+	hasRoom := d.isBorrowed || d.reserved.tryGrow(budget.costOf(size))
 	if !hasRoom {
 		d.stopTimeout() // the sender is not to blame for the wait
-		hasRoom = d.reserved.await(min(largest, budget.capacity), d.conn.stopped)
+		hasRoom = d.reserved.await(budget.costOf(largest), d.conn.stopped)
 	}
 	if !hasRoom {
 		d.rejectForOverload(errNoMemory)
@@ -83,7 +83,7 @@ func (d *decoder) handle(message Message) Verdict {
 	size := int64(len(message.Data))
 	isOwner := d.reserved != nil && !d.isBorrowed
 	if isOwner {
-		d.reserved.settle(size)
+		d.reserved.settle(d.rules.Budget.costOf(size))
 		d.rules.Lane.inTransit.Store(d.reserved)
 	}
 
