@@ -2,8 +2,10 @@ package changes
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
@@ -100,6 +102,105 @@ func TestCanaryTokenBypassesCaches(t *testing.T) {
 	g.Echo(askingForCanary("/step" + cacheable))
 	if got := g.Echo(harness.Request{URL: "/step" + cacheable}).Headers["Cookie"]; got != "" {
 		t.Errorf("a client gets the response to the cookie %q, want its own", got)
+	}
+}
+
+// cachingModule responds with the path that the service up gets, and caches it under the request's path.
+const cachingModule = `
+import { service } from "dgate";
+import { getCache, getOrSetCache, setCache } from "dgate/storage";
+
+export async function requestHandler(ctx) {
+	const { pathname: key, searchParams: query } = new URL(ctx.request().url);
+	const compute = async () => (await service("up").fetch("/a" + (query.has("hold") ? "?hold" : ""))).text();
+	if (query.has("refresh") && getCache(key)) setCache(key, await compute());
+	if (query.has("provide")) setCache(key, "provided");
+	return new Response(await getOrSetCache(key, compute, { shared: query.has("shared") }));
+}`
+
+func TestCanaryTokenKeepsStorageApart(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, "")
+	held, released := make(chan struct{}), make(chan struct{})
+	release := sync.OnceFunc(func() { close(released) })
+	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("hold") {
+			close(held)
+			<-released
+		}
+		_, _ = w.Write([]byte(r.URL.Path))
+	}))
+	defer up.Close()
+	defer release()
+
+	g.Service("up", nil, up.URL)
+	g.Route("m", "", cachingModule, nil)
+	move := fixture.Operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL + "/new"}}}
+	g.Try("canary=0&tokenHash="+candidate.HashToken(canaryToken), move)
+
+	expect := func(who string, request harness.Request, want string) {
+		t.Helper()
+		if got := g.Do(request); got.Body != want {
+			t.Errorf("%s: %s gets %s, want %s", request.URL, who, got, want)
+		}
+	}
+	test := func(path, want string) { expect("the test", askingForCanary(path), want) }
+	client := func(path, want string) { expect("a client", harness.Request{URL: path}, want) }
+
+	test("/m/cold", "/new/a")
+	client("/m/cold", "/a")
+
+	client("/m/warm", "/a")
+	test("/m/warm", "/a")
+	test("/m/warm?refresh", "/new/a")
+	client("/m/warm", "/a")
+	test("/m/warm?provide", "provided")
+	client("/m/warm", "provided")
+
+	test("/m/shared?shared", "/new/a")
+	client("/m/shared?shared", "/new/a")
+
+	// A client neither waits for the test's computation, nor has its value replaced by the result.
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		test("/m/slow?hold", "/new/a")
+	}()
+	select {
+	case <-held:
+	case <-done:
+	}
+	client("/m/slow", "/a")
+	release()
+	<-done
+	client("/m/slow", "/a")
+
+	test("/m/aborted", "/new/a")
+	g.WantText("the abort", g.CLI("candidate", "abort"), "aborted")
+	client("/m/aborted", "/a")
+}
+
+func TestCanaryTokenIsNotMirrored(t *testing.T) {
+	t.Parallel()
+	copies := make(chan http.Header, 1)
+	mirror := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { copies <- r.Header }))
+	defer mirror.Close()
+
+	const site = "{$SITE_PORT} {\n"
+	directive := "dgate_mirror /open/* {\nto " + mirror.URL + "\n}\n"
+	g := fixture.Start(t, harness.Replace(harness.DefaultCaddyfile, site, site+directive))
+	up := harness.NewUpstream(t, "up", "http")
+	g.Service("up", nil, up.URL)
+	g.Route("open", "up", "", nil)
+	g.Try("canary=0&tokenHash="+candidate.HashToken(canaryToken), newPrefix(up))
+
+	request := askingForCanary("/open/a")
+	request.Header.Set(candidate.TokenHeader, canaryToken)
+	if got := g.Echo(request).Path; got != "/new/a" {
+		t.Errorf("behind dgate_mirror, the token gets %s, want /new/a", got)
+	}
+	if got := <-copies; got.Get("Cookie") != "a=1; b=2" || got.Get(candidate.TokenHeader) != "" {
+		t.Errorf("the copy has the header %v, want the other cookies and no token", got)
 	}
 }
 

@@ -3,6 +3,9 @@ package request
 import (
 	"net/http"
 	"slices"
+	"sync"
+
+	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
@@ -31,6 +34,24 @@ func TakeCanaryToken(r *http.Request, table *gateway.Table) {
 	if inCookies != nil {
 		const numToKeep = 0
 		DropCookies(r, numToKeep, func(name string) bool { return name == candidate.TokenCookie })
+	}
+}
+
+// LazyRoutingTable returns a function that returns the gateway's current table, or nil if there is none. It looks for
+// the app at its first call, because a later handler may be the first to load it.
+func LazyRoutingTable(ctx caddy.Context) func() *gateway.Table {
+	type gatewayApp interface{ Gateway() *gateway.Gateway }
+	findApp := sync.OnceValue(func() gatewayApp {
+		module, _ := ctx.AppIfConfigured("dgate") // a site's directives also work without the app
+		app, _ := module.(gatewayApp)
+		return app
+	})
+
+	return func() *gateway.Table {
+		if app := findApp(); app != nil {
+			return app.Gateway().Table()
+		}
+		return nil
 	}
 }
 

@@ -140,6 +140,7 @@ func (req *Request) beginInCanary(ctx context.Context, state *request.State) con
 		state.InCanary = true
 		state.SetField("canary", id)
 		storageCaller.Canary = id
+		storageCaller.HasToken = req.hasToken
 		ctx = req.candidate.ServingContext(ctx)
 		viewMode = overlay.InCanary
 	}

@@ -13,7 +13,8 @@ import (
 func (req *Request) beginWithToken(r *http.Request, state *request.State) (MatchResult, *Request) {
 	req.candidate.Tally.CountTokenRequest()
 	if !req.rerouted && !req.candidate.MayAffectIndirectly(req.live.Match) {
-		*r = *r.WithContext(storage.Caller{Canary: req.candidate.Record.ID}.AddToContext(r.Context()))
+		caller := storage.Caller{Canary: req.candidate.Record.ID, HasToken: true}
+		*r = *r.WithContext(caller.AddToContext(r.Context()))
 		return req.live, nil
 	}
 

@@ -132,7 +132,7 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	c.events = request.NewEventReporter(ctx, c.env.Site, c.env.Values)
 	if c.env.Site {
 		c.placeInSite = c.lazyPlaceInSite(ctx)
-		c.routingTable = lazyRoutingTable(ctx)
+		c.routingTable = request.LazyRoutingTable(ctx)
 	}
 
 	optionsJSON, err := json.Marshal(c)

@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
@@ -36,22 +35,4 @@ func (c *Cache) lazyPlaceInSite(ctx caddy.Context) func() *site.Place {
 func (c *Cache) hitWouldSkipSiteRule(r *http.Request) bool {
 	return c.placeInSite != nil &&
 		slices.ContainsFunc(c.placeInSite().LaterRules, func(rule site.Rule) bool { return rule.Covers(r) })
-}
-
-// lazyRoutingTable returns a function that returns the gateway's current table, or nil if there is none. It looks for
-// the app at its first call, because a later handler may be the first to load it.
-func lazyRoutingTable(ctx caddy.Context) func() *gateway.Table {
-	type gatewayApp interface{ Gateway() *gateway.Gateway }
-	findApp := sync.OnceValue(func() gatewayApp {
-		module, _ := ctx.AppIfConfigured("dgate") // dgate_cache also works without the app
-		app, _ := module.(gatewayApp)
-		return app
-	})
-
-	return func() *gateway.Table {
-		if app := findApp(); app != nil {
-			return app.Gateway().Table()
-		}
-		return nil
-	}
 }

@@ -60,6 +60,8 @@ type Mirror struct {
 	transport  http.RoundTripper // used with the option to
 	timeout    time.Duration
 	slots      chan struct{} // has a value for each copy in flight
+
+	routingTable func() *gateway.Table // returns nil if there is no gateway; nil for a step
 }
 
 const (
@@ -157,6 +159,9 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 	m.events = request.NewEventReporter(ctx, m.env.Site, m.env.Values)
 	m.logger = ctx.Logger()
 	m.slots = make(chan struct{}, m.Concurrency)
+	if m.env.Site {
+		m.routingTable = request.LazyRoutingTable(ctx)
+	}
 	return nil
 }
 
@@ -200,6 +205,11 @@ func (m *Mirror) AdjustTraits(t *policy.Traits) {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	// A site's mirror runs before dgate, so the request may still have a canary's token, which no upstream may get.
+	if m.routingTable != nil {
+		request.TakeCanaryToken(r, m.routingTable())
+	}
+
 	isCopy := r.Header[mirrorHeader] != nil
 	if isCopy || opensTunnel(r) || !m.isSampled() {
 		return next.ServeHTTP(w, r)

@@ -16,6 +16,8 @@ type Caller struct {
 	Table uint64
 	// Canary is the ID of the canary that the request's client belongs to, or "".
 	Canary string
+	// HasToken is set if the request has asked for Canary with its token, as a test does.
+	HasToken bool
 	// Scheduled is set for a scheduled job.
 	Scheduled bool
 	// IsChanged reports which resources a canary changes. It is set on the routes that the canary can affect, both for
@@ -105,12 +107,34 @@ func (a *access) keyInOwnGeneration(k key) (key, Change) {
 	return k.live(), nil
 }
 
-// currentKey returns k in the generation that the caller uses now.
+// currentKey returns k in the generation that the caller uses now. Computations are shared by that key, so no client of
+// the live version waits for what a test computes.
 func (a *access) currentKey(k key) key {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	k, _ = a.keyInOwnGeneration(k)
+	if k == k.live() && a.isTestWrite() {
+		return k.inGeneration(generation{canary: a.caller.Canary})
+	}
 	return k
+}
+
+// isTestWrite reports whether what the call writes stays with the canary because the request has its token. Even an
+// unchanged module may have computed the value from the change, for example by calling a service that has moved.
+func (a *access) isTestWrite() bool { return a.caller.HasToken && !a.shared && !a.usesProvidedValue }
+
+// getTestWrite returns what a request with the token has written in place of the live value of k, if the caller has the
+// token too. a.mu must be held.
+func (a *access) getTestWrite(k key) []byte {
+	if !a.caller.HasToken || a.shared || k != k.live() {
+		return nil
+	}
+
+	e, found := a.lookup(k.inGeneration(generation{canary: a.caller.Canary}))
+	if !found || !e.testWrite {
+		return nil
+	}
+	return e.value
 }
 
 // invalidatesCanaryCopy reports whether the caller's writes also invalidate a canary's copy of k. They do if no other
@@ -131,6 +155,9 @@ func (a *access) get(k key) []byte {
 	defer a.mu.Unlock()
 
 	k, changes := a.keyInOwnGeneration(k)
+	if value := a.getTestWrite(k); value != nil {
+		return value
+	}
 	if e, ok := a.lookup(k); ok {
 		return e.value
 	}
@@ -175,10 +202,13 @@ func (a *access) getFromCanary(k key) []byte {
 	return e.value
 }
 
-// derivesFromCanary reports whether a write fills a missing key with a value that may have been computed from a value
-// of the canary. If such a value were stored as live, it would reach all clients and outlast an abort. a.mu must be
-// held.
+// derivesFromCanary reports whether a write is that of a test, or fills a missing key with a value that may have been
+// computed from a value of the canary. If such a value were stored as live, it would reach all clients and outlast an
+// abort. a.mu must be held.
 func (a *access) derivesFromCanary(k key) bool {
+	if a.isTestWrite() {
+		return true
+	}
 	if a.caller.readCanary == nil || !a.caller.readCanary.Load() {
 		return false
 	}
@@ -202,6 +232,7 @@ func (a *access) set(k key, value []byte, expires time.Time) {
 	k, _ = a.keyInOwnGeneration(k)
 	if k == k.live() && a.derivesFromCanary(k) {
 		k = k.inGeneration(generation{canary: a.caller.Canary})
+		e.testWrite = a.caller.HasToken
 	}
 
 	old, _ := a.lookup(k)

@@ -59,6 +59,7 @@ type entry struct {
 	shared    bool      // written with the option shared
 	scheduled bool      // whether a scheduled job has written it
 	provided  bool      // stored without a lookup before it; see provided.go
+	testWrite bool      // see [access.isTestWrite]
 }
 
 // unexpired reports whether the entry has not expired.

@@ -64,6 +64,9 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := a.keyOf(vm, "setCache", call.Argument(0))
 	// A value is "provided" if the script stores it without having looked it up, such as a ban.
 	a.usesProvidedValue = isProvided(vm, k, call.Argument(2))
+	if a.caller.HasToken { // its generation depends on whether the value is provided
+		k = a.currentKey(k)
+	}
 	duration := parseTTL(vm, "setCache", ttl)
 	data := encodeValue(vm, "setCache", call.Argument(1))
 
