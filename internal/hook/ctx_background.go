@@ -29,6 +29,9 @@ type backgroundWork struct {
 	stopWatches []func() bool // each function unregisters one callback of watchClient
 	aborts      []func()      // each function aborts one request.signal
 	writeFailed bool          // the client has left during a streamed response
+
+	signals       []*goja.Object // request.signal, of each Request whose signal the script has read
+	responseWatch *responseWatch // nil unless the call waits for the end of a response that needs no VM
 }
 
 // beginHook prepares f, the state of a request on one VM, for a hook. It returns the context to run the hook in. If
@@ -80,7 +83,8 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 
 // onDisconnect registers a function that aborts request.signal if the client disconnects before the response is
 // complete.
-func (bg *backgroundWork) onDisconnect(abort func()) {
+func (bg *backgroundWork) onDisconnect(signal *goja.Object, abort func()) {
+	bg.signals = append(bg.signals, signal)
 	bg.aborts = append(bg.aborts, abort)
 	bg.watchClient(bg.abortSignals)
 }
@@ -144,10 +148,10 @@ func (bg *backgroundWork) cancelContext() {
 }
 
 // continueInBackground is called when a hook has returned or failed with err. If the hook passed promises to
-// ctx.waitUntil and has not exceeded a limit, it saves r for [Scope.TakeBackgroundWork] and returns true. The caller
-// must then not end r.
+// ctx.waitUntil or waits for a responseWatch, and has not exceeded a limit, it saves r for [Scope.TakeBackgroundWork]
+// and returns true. The caller must then not end r.
 func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
-	if bg == nil || len(bg.promises) == 0 {
+	if bg == nil || (len(bg.promises) == 0 && bg.responseWatch == nil) {
 		return false
 	}
 
@@ -156,7 +160,12 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 		bg.f.Peer() // records who sent the request, while that is still accessible
 		bg.run = r
 		bg.f.scope.background = bg
-		bg.f.bufferUploadForBackground(err != nil)
+		if len(bg.promises) > 0 {
+			bg.f.bufferUploadForBackground(err != nil)
+		}
+		if bg.responseWatch != nil {
+			bg.promises = append(bg.promises, bg.responseWatch.ended)
+		}
 		return true
 	}
 

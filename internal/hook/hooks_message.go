@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -21,6 +22,7 @@ type MessageCall struct {
 	Deadline *time.Time
 
 	data      goja.Value // message.data, once a script has read it
+	wasRead   bool       // as data or as JSON
 	sentBytes int64
 }
 
@@ -53,6 +55,10 @@ func (s *Scope) Message(vm *js.VM, hook int, call *MessageCall) error {
 	query := s.r.URL.RawQuery
 	f := s.frameOn(vm)
 	err := s.runHookWithArgs(f, hook, rejectResult, f.ctxObject(), f.newViewObject((*messageView)(f)))
+	if call.wasRead && s.HasBackgroundWork() { // the VM may hold the message until the call ends
+		callCtx := vm.Context()
+		call.AfterUse = func(release func()) { context.AfterFunc(callCtx, release) }
+	}
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func (v *messageView) Get(key string) goja.Value {
 	}
 
 	if call.data == nil {
-		js.CountMessage(f.vm, len(call.Message.Data))
+		call.noteRead(f.vm)
 		if call.Message.IsText {
 			call.data = f.cache.stringValue(string(call.Message.Data))
 		} else {
@@ -62,7 +62,7 @@ var messageMethods = map[string]method{
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		call := c.currentFrame().messageCall()
 		call.takeBufferEdits()
-		js.CountMessage(c.vm, len(call.Message.Data))
+		call.noteRead(c.vm)
 
 		value, err := c.parseJSON(call.Message.Data)
 		if err != nil {
@@ -93,6 +93,12 @@ func (f *frame) messageArg(what string, v goja.Value) wsfilter.Message {
 		return wsfilter.Message{Data: data, IsText: true}
 	}
 	return wsfilter.Message{Data: slices.Clone(data)}
+}
+
+// noteRead is called before the script gets a copy of the message.
+func (c *MessageCall) noteRead(vm *js.VM) {
+	c.wasRead = true
+	js.CountMessage(vm, len(c.Message.Data))
 }
 
 func (c *MessageCall) replace(message wsfilter.Message) {

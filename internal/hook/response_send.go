@@ -33,10 +33,13 @@ func (s *Scope) SendPendingResponse() error {
 		upload.awaitBuffered(true /* untilPause */)
 	}
 
-	if answer != nil {
-		if answer.Socket != nil { // an upgraded WebSocket
-			return s.tunnel(answer.Socket)
-		}
+	switch {
+	case answer == nil:
+	case answer.Socket != nil: // an upgraded WebSocket
+		return s.tunnel(answer.Socket)
+	case s.responseWatch != nil:
+		err = s.sendWatchedAnswer(answer)
+	default:
 		err = s.sendAnswer(answer)
 	}
 
@@ -73,6 +76,10 @@ func (s *Scope) sendAnswer(answer *fetch.Answer) error {
 	var dst io.Writer = &sizedBody{w: s.w, left: answer.Size}
 	if answer.Size < 0 || duplex {
 		dst = FlushingWriter{s.w}
+	}
+	if watch := s.responseWatch; watch != nil {
+		watch.client = dst
+		dst = watch
 	}
 
 	buf := sendBuffers.Get().(*sendBuffer)

@@ -22,10 +22,11 @@ type Scope struct {
 
 	listedHost atomic.Pointer[string] // see frame.ListedHost; background work reads it too
 
-	status          int           // the status that the script set, or 0
-	pendingResponse *fetch.Answer // the Response that a hook returned and SendPendingResponse has yet to send, or nil
-	upload          *upload       // the request body if it is shared with a Worker or the next handler, or nil
-	truncatedBy     error         // why a started response could not be completed, or nil
+	status          int            // the status that the script set, or 0
+	pendingResponse *fetch.Answer  // the Response that a hook returned and SendPendingResponse has yet to send, or nil
+	responseWatch   *responseWatch // set if a Worker's call waits for the end of pendingResponse
+	upload          *upload        // the request body if it is shared with a Worker or the next handler, or nil
+	truncatedBy     error          // why a started response could not be completed, or nil
 	body            requestBody
 	query           *queryParams
 	addedHeaders    http.Header // see NoteAdded

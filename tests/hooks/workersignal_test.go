@@ -2,8 +2,10 @@ package hooks
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
@@ -52,5 +54,71 @@ func TestSignalAbortsWhenAClientLeavesAStream(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+	}
+}
+
+func TestSignalAbortsWhenAClientLeavesAFetchedBody(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 2s\nvms 1"))
+
+	model := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, "first")
+		http.NewResponseController(w).Flush()
+		if r.URL.Path != "/complete" {
+			<-r.Context().Done()
+		}
+	}))
+	t.Cleanup(model.Close)
+
+	g.Route("pass", "", `export default { async fetch(request, env, ctx) {
+		const kind = request.url.split("/").pop();
+		const report = () => ctx.waitUntil(
+			new Promise((done) => setTimeout(done, 1)).then(() => console.log("left " + kind + ".")),
+		);
+
+		const signal = kind === "combined" ? AbortSignal.any([request.signal]) : request.signal;
+		if (kind !== "unheard") signal.addEventListener("abort", report);
+		if (kind === "silent") setTimeout(() => console.log("outlasted the timeout"), 2500);
+
+		const response = await fetch("`+model.URL+`/" + kind, { signal });
+		return kind === "wrapped" ? new Response(response.body) : response;
+	} }`, nil)
+
+	open := func(kind string) io.ReadCloser {
+		t.Helper()
+		response, err := http.Get(g.Site + "/pass/" + kind)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { response.Body.Close() })
+		if response.StatusCode != http.StatusOK {
+			t.Fatalf("%s: got status %d, want 200", kind, response.StatusCode)
+		}
+		return response.Body
+	}
+	awaitLog := func(pattern string) {
+		t.Helper()
+		if err := g.AwaitLog(pattern); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	// Neither of these may keep the only VM: one has no listener, and the other ends.
+	open("unheard")
+	if body, err := io.ReadAll(open("complete")); string(body) != "first" || err != nil {
+		t.Errorf("got %q and error %v, want the whole body", body, err)
+	}
+
+	for _, kind := range []string{"returned", "wrapped", "combined", "silent"} {
+		body := open(kind)
+		if kind == "silent" {
+			awaitLog("outlasted the timeout")
+		}
+		body.Close()
+		awaitLog(`left ` + kind + `\.`)
+	}
+
+	if strings.Contains(g.Log(), "left complete.") {
+		t.Error("the listener ran for a complete response")
 	}
 }

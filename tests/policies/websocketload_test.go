@@ -1,9 +1,14 @@
 package policies
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 )
@@ -38,6 +43,44 @@ func (g *socketGateway) waitsForMemory(t *testing.T) {
 		})
 	}
 	peers.Wait()
+}
+
+func TestWebSocketBackgroundWorkKeepsItsMessagesMemory(t *testing.T) {
+	t.Parallel()
+	g := startSocketGateway(t, "heap 16MiB", "body 1MiB")
+
+	// The reports end only once the connection has stopped sending more, so their number shows the memory's limit.
+	var pending, peak atomic.Int64
+	var lastArrival atomic.Pointer[time.Time]
+	audit := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		lastArrival.Store(new(time.Now()))
+		if n := pending.Add(1); n > peak.Load() {
+			peak.Store(n)
+		}
+		for time.Since(*lastArrival.Load()) < 300*time.Millisecond {
+			time.Sleep(10 * time.Millisecond)
+		}
+		pending.Add(-1)
+	}))
+	t.Cleanup(audit.Close)
+
+	g.Module("reports", `export const clientMessage = (ctx, message) => {
+		ctx.waitUntil(fetch("`+audit.URL+`", { method: "POST", body: message.data }));
+	}`)
+	g.Route("reported", "up", "", fixture.Use(socketStep("reports", fields{})))
+	client, upstream := g.open(t, "/reported")
+
+	message := strings.Repeat("x", 1_000_000)
+	for i := range 20 {
+		client.send(message)
+		if got := upstream.receive(); got != message {
+			t.Fatalf("message %d: got %.20q, want the message", i, got)
+		}
+	}
+	if got := peak.Load(); got < 1 || got > 8 {
+		t.Errorf("background work held %d messages of 1 MB at once, want 1 to 8, which is half of heap", got)
+	}
 }
 
 func (g *socketGateway) waitsForVM(t *testing.T) {

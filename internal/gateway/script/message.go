@@ -74,7 +74,7 @@ func (s *Step) Message(r *http.Request, info hook.Info, sender wsfilter.Sender, 
 		if sender == wsfilter.Client && vm.ThrewSyntaxError(err) && isCausedBy(err, received) {
 			// Any client can cause this, so it is no failure of the module.
 			refusal := wsfilter.Close{Code: ws.StatusInvalidFramePayloadData, Reason: "message is not valid JSON"}
-			call.Verdict = wsfilter.Verdict{Close: &refusal}
+			call.Verdict = wsfilter.Verdict{Close: &refusal, AfterUse: call.AfterUse}
 			return nil
 		}
 		return err

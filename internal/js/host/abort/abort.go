@@ -61,6 +61,12 @@ func Aborted(signal *goja.Object) (reason goja.Value, aborted bool) {
 	return signal.Get("reason"), true
 }
 
+// HasListeners reports whether aborting signal would run a listener of the script, also through AbortSignal.any. Those
+// of [Listen] do not count.
+func HasListeners(vm *js.VM, signal *goja.Object) bool {
+	return script.Call(vm, "hasListeners", signal).ToBoolean()
+}
+
 // Listen registers fn to run on the VM's goroutine if signal is aborted during the current hook call. The listener
 // expires when ctx is done, and is removed the next time that a listener is added to signal.
 func Listen(ctx context.Context, vm *js.VM, signal *goja.Object, fn func(reason goja.Value)) {

@@ -90,7 +90,7 @@
 	class AbortSignal extends EventTarget {
 		#aborted = false;
 		#reason = undefined;
-		#steps = []; // { call, run, over }: what else is to be done, by the call that wants it
+		#steps = []; // { call, run, over, dependent }: what else is to be done, by the call that wants it
 		#room = 16; // how many steps there may be before those that are over are dropped
 		#timeout; // { call, due, expire }: its timer ends with the call, so later ones read the clock
 		#alarm; // a timer that outlives the call, while listeners wait for the timeout
@@ -122,7 +122,7 @@
 			const signal = new AbortSignal(secret);
 			const aborted = all.find((s) => s.aborted);
 			if (aborted) abort(signal, aborted.reason);
-			else for (const s of all) listen(s, (reason) => abort(signal, reason));
+			else for (const s of all) listen(s, (reason) => abort(signal, reason), undefined, signal);
 			const [first] = all.filter((s) => s.#timeout?.call > 1).sort((a, b) => a.#timeout.due - b.#timeout.due);
 			if (first) signal.#timeout = { ...first.#timeout, expire() { first.#timeout.expire(); abort(signal, first.#reason); } };
 			return signal;
@@ -141,14 +141,20 @@
 				},
 				// listen has run called when the signal is aborted, unless it is over. A signal
 				// may outlive the call, so what earlier calls have left is dropped.
-				listen(signal, run, over = () => false) {
+				// dependent is the signal that run aborts, if any.
+				listen(signal, run, over = () => false, dependent = undefined) {
 					const call = host.call();
 					if (signal.#steps[0]?.call !== call) signal.#steps = [];
 					if (signal.#steps.length >= signal.#room) {
 						signal.#steps = signal.#steps.filter((step) => !step.over());
 						signal.#room = 16 + 2 * signal.#steps.length;
 					}
-					signal.#steps.push({ call, run, over });
+					signal.#steps.push({ call, run, over, dependent });
+				},
+				hasListeners(signal) {
+					if (signal.#aborted) return false;
+					if (signal.#onabort || hasListener(signal, "abort")) return true;
+					return signal.#steps.some(({ dependent }) => dependent && hasListeners(dependent));
 				},
 			};
 		}
@@ -183,7 +189,7 @@
 		throwIfAborted() { if (this.aborted) throw this.#reason; }
 		get [Symbol.toStringTag]() { return "AbortSignal"; }
 	}
-	const { is, abort, listen } = AbortSignal.internals();
+	const { is, abort, listen, hasListeners } = AbortSignal.internals();
 	delete AbortSignal.internals;
 
 	const check = (signal, what) => {
@@ -198,5 +204,5 @@
 		get [Symbol.toStringTag]() { return "AbortController"; }
 	}
 
-	return { Event, CustomEvent, EventTarget, AbortSignal, AbortController, is, abort, listen, create: () => new AbortSignal(secret) };
+	return { Event, CustomEvent, EventTarget, AbortSignal, AbortController, is, abort, listen, hasListeners, create: () => new AbortSignal(secret) };
 })

@@ -1,0 +1,102 @@
+package hook
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/abort"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+)
+
+// responseWatch keeps a Worker's call open while a body that it has passed on unchanged is sent, so that the listeners
+// of request.signal can run if the client leaves. The body itself bypasses the VM and its limits.
+type responseWatch struct {
+	// These belong to the VM's goroutine.
+	bg      *backgroundWork
+	ended   goja.Value // a promise that is fulfilled when the response has ended
+	fulfill func()
+	renewal *time.Timer // nil once the response has ended
+
+	// These belong to the request's goroutine.
+	runOnEventLoop func(func())
+	client         io.Writer
+	writeFailed    bool
+}
+
+// watchResponse arranges for request.signal to be aborted if the client leaves during answer, whose body needs no
+// VM. It does nothing unless the script listens to that signal.
+func (f *frame) watchResponse(answer *fetch.Answer) {
+	bg := f.background
+	if bg == nil || answer.Body == nil || answer.IsInMemory() {
+		return
+	}
+	hasListeners := func(signal *goja.Object) bool { return abort.HasListeners(f.vm, signal) }
+	if !slices.ContainsFunc(bg.signals, hasListeners) {
+		return
+	}
+
+	ended, resolve, _ := f.vm.NewPromise()
+	w := &responseWatch{
+		bg:             bg,
+		ended:          ended,
+		fulfill:        func() { resolve(goja.Undefined()) },
+		runOnEventLoop: f.vm.Pending(),
+	}
+	w.renewTimeout()
+
+	bg.responseWatch = w
+	f.scope.responseWatch = w
+}
+
+// renewTimeout keeps the call from timing out until the response has ended, however long the body is silent.
+func (w *responseWatch) renewTimeout() {
+	vm := w.bg.f.vm
+	const yielded = true
+	vm.RestartTimeLimits(yielded)
+
+	runOnEventLoop := js.Subscribe(vm)
+	w.renewal = time.AfterFunc(vm.Limits().Timeout/4, func() {
+		runOnEventLoop(func() {
+			if w.renewal != nil {
+				w.renewTimeout()
+			}
+		})
+	})
+}
+
+// Write implements [io.Writer]. A failed write can show that the client has left before the request's context does.
+func (w *responseWatch) Write(data []byte) (int, error) {
+	n, err := w.client.Write(data)
+	w.writeFailed = err != nil && !errors.Is(err, http.ErrContentLength)
+	return n, err
+}
+
+// end lets the call finish. If the client has left, the listeners run first.
+func (w *responseWatch) end(clientLeft bool) {
+	w.runOnEventLoop(func() {
+		w.renewal.Stop()
+		w.renewal = nil
+
+		if clientLeft {
+			w.bg.abortSignals()
+		}
+		w.fulfill()
+	})
+}
+
+// sendWatchedAnswer is sendAnswer for a response that the Worker's call waits for.
+func (s *Scope) sendWatchedAnswer(answer *fetch.Answer) error {
+	w := s.responseWatch
+	clientLeft := false
+	defer func() { w.end(clientLeft) }() // even a panic must free the VM
+
+	err := s.sendAnswer(answer)
+	clientLeft = err != nil && (w.writeFailed || s.r.Context().Err() != nil)
+	return err
+}
