@@ -42,6 +42,17 @@ func (b *Budget) hasRoomFor(size int64) bool {
 	return b.used+b.costOf(size) <= b.capacity
 }
 
+// chargeCopy counts a copy of a message until release is called. It does not wait, because the copy exists already.
+func (b *Budget) chargeCopy(size int64) (release func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	r := &reservation{budget: b} // it is never written, so it cannot stall
+	const isPartial = false
+	b.resize(r, b.costOf(size)/2, isPartial)
+	return func() { r.settle(0) }
+}
+
 // reservation is the part of a budget that one message holds.
 type reservation struct {
 	budget  *Budget

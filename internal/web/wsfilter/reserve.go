@@ -91,6 +91,10 @@ func (d *decoder) handle(message Message) Verdict {
 	verdict := d.conn.handler.Handle(d.sender, message)
 	d.reserved.noteProgress()
 
+	// This precedes the settling, or a waiting message would get the room that was reserved for the copy.
+	if verdict.AfterUse != nil && size > freeBytes {
+		verdict.AfterUse(d.rules.Budget.chargeCopy(size))
+	}
 	if isOwner {
 		d.reserved.settle(size - freeBytes)
 	}

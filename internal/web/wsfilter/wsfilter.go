@@ -93,4 +93,7 @@ type Verdict struct {
 	// Replies go to the client first.
 	Replies []Message
 	Close   *Close
+	// AfterUse is set if the handler still holds a copy of the message. It must arrange for release to be called when
+	// that ends. Until then, the copy of a large message is charged to the budget.
+	AfterUse func(release func())
 }
