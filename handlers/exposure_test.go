@@ -26,8 +26,10 @@ func TestLoosenedDefaults(t *testing.T) {
 		{"oidc", ``, `"cookie_secret":"a","renew_after":"5m","max_session":"8h"`, ""},
 		{"oidc", `"cookie_secret":"a","max_session":"1d"`, `"cookie_secret":"b","max_session":"8h"`, ""},
 		{"oidc", `"cookie_secret":"a","renew_after":"5m"`, ``, "cookie_secret renew_after"},
-		{"oidc", `"renew_after":"5m","max_session":"8h"`, `"renew_after":"0s","max_session":"1d"`,
-			"max_session renew_after"},
+		{
+			"oidc", `"renew_after":"5m","max_session":"8h"`, `"renew_after":"0s","max_session":"1d"`,
+			"max_session renew_after",
+		},
 	} {
 		before, after := "{"+tt.before+"}", "{"+tt.after+"}"
 		got := strings.Join(policyinfo.TraitsOf(tt.policy, []byte(after)).Access.Loosened(before, after), " ")

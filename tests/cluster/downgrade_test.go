@@ -216,7 +216,11 @@ func (c *cluster) outgrowLog(leader *node) {
 	c.must(each(slices.Repeat([]*node{leader}, writers), func(n *node) error {
 		for i := range writesEach {
 			err := await(harness.Patience, func() error {
-				_, err := n.askOK(http.MethodPut, "/api/v1/document/default/"+collection+"/a", fmt.Sprintf(`{"n": %d}`, i))
+				_, err := n.askOK(
+					http.MethodPut,
+					"/api/v1/document/default/"+collection+"/a",
+					fmt.Sprintf(`{"n": %d}`, i),
+				)
 				return err
 			})
 			if err != nil {

@@ -324,7 +324,11 @@ func TestRefusalsComeFromAllNodes(t *testing.T) {
 			}
 		}
 		if len(subjects) != len(nodes) || status.MissingNodes != nil {
-			return fmt.Errorf("got %+v without %q, want a stranger from each node", status.Refusals, status.MissingNodes)
+			return fmt.Errorf(
+				"got %+v without %q, want a stranger from each node",
+				status.Refusals,
+				status.MissingNodes,
+			)
 		}
 		return nil
 	})

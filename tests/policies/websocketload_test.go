@@ -59,7 +59,7 @@ func TestWebSocketBackgroundWorkKeepsItsMessagesMemory(t *testing.T) {
 			peak.Store(n)
 		}
 		for time.Since(*lastArrival.Load()) < 300*time.Millisecond {
-			time.Sleep(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond) //nolint:forbidigo // no event says that the gateway holds back
 		}
 		pending.Add(-1)
 	}))

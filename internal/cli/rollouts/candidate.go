@@ -246,7 +246,11 @@ func tokenLine(r *candidate.Report) string {
 	if r.TokenHash == "" {
 		return ""
 	}
-	return fmt.Sprintf("requests with the token: %d, of which the changes affect %d\n", r.TokenRequests, r.TokenAffected)
+	return fmt.Sprintf(
+		"requests with the token: %d, of which the changes affect %d\n",
+		r.TokenRequests,
+		r.TokenAffected,
+	)
 }
 
 // nextStageLine says what follows the current stage of a canary, and when. It is "" unless the canary is running on a

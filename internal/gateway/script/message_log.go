@@ -26,7 +26,8 @@ func (l *overloadLog) warn(b *Bundle, message, route string, cause error) {
 		return
 	}
 
-	b.runtime.logger(b.name()).Warn(message, zap.String("route", route), zap.Error(cause), zap.Int("omitted", l.omitted))
+	b.runtime.logger(b.name()).
+		Warn(message, zap.String("route", route), zap.Error(cause), zap.Int("omitted", l.omitted))
 	l.last = time.Now()
 	l.omitted = 0
 }

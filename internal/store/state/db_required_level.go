@@ -20,8 +20,8 @@ const (
 	// levelRecording must be enabled before a required level is recorded. Releases below it refuse any recorded level,
 	// even their own, and such a member must still be able to install a snapshot.
 	levelRecording = 20
-	// lowestRecordedLevel is the lowest level that is recorded. The data of older levels stays readable for the releases
-	// that have always opened it.
+	// lowestRecordedLevel is the lowest level that is recorded. The data of older levels stays readable for the
+	// releases that have always opened it.
 	lowestRecordedLevel = 19
 )
 

@@ -12,7 +12,9 @@ const freeBytes = 64 << 10
 
 // Why the filter closes a connection with 1013.
 var (
-	errNoMemory = errors.New("timed out waiting for memory: other connections hold too many large messages (limit heap)")
+	errNoMemory = errors.New(
+		"timed out waiting for memory: other connections hold too many large messages (limit heap)",
+	)
 	errTooLarge = errors.New("the message is larger than the memory for all messages (limit heap)")
 	errStalled  = errors.New(
 		"a large message was not read in time, and other messages needed its memory (limits timeout and heap)",
