@@ -34,7 +34,7 @@ func TestStrictFailsOnTheSameRulesForever(t *testing.T) {
 }
 
 func TestRulesAreExplained(t *testing.T) {
-	name := regexp.MustCompile(`^[a-z]+(-[a-z]+)+$`)
+	name := regexp.MustCompile(`^[a-z]+(-[a-z][a-z0-9]*)+$`)
 	for _, doc := range Docs() {
 		if !name.MatchString(string(doc.Rule)) || strings.HasPrefix(string(doc.Rule), pluginRulePrefix) {
 			t.Errorf("%q is not a valid name", doc.Rule)
