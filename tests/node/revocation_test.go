@@ -290,7 +290,7 @@ func TestClientCAsAreReported(t *testing.T) {
 	g.WantText("the status of a wildcard", g.CLI("domain", "status", "d"), "add client_certificates")
 
 	h.putDomain("own", fields{"patterns": []string{partnerHost}, "priority": 1})
-	if got := h.domainStatus("default/d").Warnings; got != nil {
+	if got := h.domainStatus("default/d").Warnings; len(got) > 0 {
 		t.Errorf("when another domain has the site's host, got the warnings %q, want none", got)
 	}
 
