@@ -69,6 +69,13 @@ func (s *subscriber) expectLargeText(t *testing.T, who string) {
 	}
 }
 
+// usageOf reads a budget that connections may be using.
+func usageOf(b *Budget) (used, partial int64, waiters int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used, b.partial, b.waiters.Len()
+}
+
 func TestBroadcastWaitsForMemory(t *testing.T) {
 	whole := upstreamFrame(ws.OpText, true, largeText)
 	fragments := slices.Concat(
@@ -98,16 +105,16 @@ func TestBroadcastWaitsForMemory(t *testing.T) {
 				}
 
 				time.Sleep(time.Second / 2)
-				if budget.used == 0 || budget.used > budget.capacity {
-					t.Errorf("%d bytes are reserved, want some, and at most %d", budget.used, budget.capacity)
+				if used, _, _ := usageOf(budget); used == 0 || used > budget.capacity {
+					t.Errorf("%d bytes are reserved, want some, and at most %d", used, budget.capacity)
 				}
 				for range count {
 					<-done
 				}
 
 				synctest.Wait()
-				if budget.used != 0 || budget.partial != 0 {
-					t.Errorf("%d bytes are still reserved, %d of them partially, want 0", budget.used, budget.partial)
+				if used, partial, _ := usageOf(budget); used != 0 || partial != 0 {
+					t.Errorf("%d bytes are still reserved, %d of them partially, want 0", used, partial)
 				}
 			})
 		})
@@ -204,8 +211,8 @@ func TestEndInterruptsTheWaitForMemory(t *testing.T) {
 		time.Sleep(time.Second)
 
 		code := waiting.filter.End().Code
-		if code != ws.StatusAbnormalClosure || budget.waiters.Len() != 0 {
-			t.Errorf("got close code %d and %d waiters, want 1006 and none", code, budget.waiters.Len())
+		if _, _, waiters := usageOf(budget); code != ws.StatusAbnormalClosure || waiters != 0 {
+			t.Errorf("got close code %d and %d waiters, want 1006 and none", code, waiters)
 		}
 	})
 }
