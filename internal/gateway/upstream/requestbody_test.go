@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/web/http1"
@@ -83,4 +84,57 @@ func TestTrailersChangeOnlyAtTheEndOfTheirAttempt(t *testing.T) {
 			}
 		}
 	}
+}
+
+// recordedPipe returns the body of an attempt on an HTTP/2 connection, and the client's end of it.
+func recordedPipe(t *testing.T) (*requestBody, io.ReadCloser, *io.PipeWriter) {
+	source, client := io.Pipe()
+	t.Cleanup(func() { _ = client.Close() })
+
+	b := newRequestBody(&http.Request{Body: source, ContentLength: -1}, new(atomic.Int64))
+	b.Record()
+	reader, err := b.Rewind()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b, reader, client
+}
+
+// The first bytes do not wait for more, but the end of the body is found before the transport asks for it.
+func TestRecordedBodyLooksForItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, reader, client := recordedPipe(t)
+		message := strings.Repeat("x", 1500)
+		go func() { _, _ = io.WriteString(client, message) }()
+
+		if n, err := reader.Read(make([]byte, maxRead)); n != len(message) || err != nil {
+			t.Fatalf("read %d bytes with the error %v, want %d and none", n, err, len(message))
+		}
+
+		_ = client.Close()
+		synctest.Wait()
+		if data, complete := b.inMemory(); !complete || string(data) != message {
+			t.Errorf("%d bytes are kept, complete: %t; want all %d, and their end", len(data), complete, len(message))
+		}
+	})
+}
+
+// Once its attempt has ended, a body takes no more from the client than the read that was pending.
+func TestDetachedBodyReadsNoFurther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, reader, client := recordedPipe(t)
+		go func() { _, _ = reader.Read(make([]byte, maxRead)) }()
+		synctest.Wait()
+		_ = reader.Close()
+
+		go func() {
+			_, _ = io.WriteString(client, "pending")
+			_, _ = io.WriteString(client, ", and more")
+		}()
+		synctest.Wait()
+
+		if data, _ := b.inMemory(); string(data) != "pending" {
+			t.Errorf("read %q from the client, want %q", data, "pending")
+		}
+	})
 }
