@@ -36,6 +36,8 @@ type productionWork struct {
 	name     string
 	path     string // the first segment selects the route, and the last the upstream's response
 	upload   int
+	chunked  bool   // the upload has no Content-Length
+	grpc     bool   // a unary call with TLS: the path is its method, and the upstream echoes the upload
 	http2    bool   // with TLS; otherwise HTTP/1.1 without
 	tokens   int    // each request has the next of so many
 	modified string // the response of a script, if it is not the upstream's
@@ -70,6 +72,8 @@ func BenchmarkProduction(b *testing.B) {
 		{name: "health checks and `least_conn`, 1 KB", path: "/balanced/1"},
 		{name: "POST of 32 KB", path: "/plain/1", upload: 32 << 10},
 		{name: "POST of 32 KB, HTTP/2 with TLS", path: "/plain/1", upload: 32 << 10, http2: true},
+		{name: "chunked POST of 1 KB", path: "/plain/1", upload: 1 << 10, chunked: true},
+		{name: "unary gRPC call of 1 KB", path: "/shop.Orders/Echo", upload: 1 << 10, grpc: true},
 		{name: "response of 50 KB", path: "/plain/50"},
 		{name: "`cors`, `jwt`, `rate-limit` and access log, 500 tokens", path: "/stack/1", tokens: 500},
 		{name: "the same, 10,000 tokens", path: "/stack/1", tokens: 10_000},
@@ -85,7 +89,8 @@ func BenchmarkProduction(b *testing.B) {
 	})
 
 	load.signTokens(b, key)
-	compareServers(b, load, startProductionServers(b, load.upstreams, &key.PublicKey), works)
+	servers := startProductionServers(b, load.upstreams, startGRPCUpstream(b), &key.PublicKey)
+	compareServers(b, load, servers, works)
 }
 
 // compareServers measures a round in each iteration, and prints a table of the medians.
@@ -199,18 +204,38 @@ func (l *productionLoad) signTokens(b *testing.B, key *rsa.PrivateKey) {
 	}
 }
 
-// measure returns the CPU time in µs that a server takes for each request of a work.
-func (l *productionLoad) measure(b *testing.B, s productionServer, work productionWork) float64 {
+// productionClient sends the requests of one work to one server, from many goroutines.
+type productionClient struct {
+	send  func(n int, body *bytes.Buffer) error // sends the nth request and checks the response; body is for reuse
+	close func()
+}
+
+// client returns a client that speaks the protocol of a work.
+func (l *productionLoad) client(b *testing.B, s productionServer, work productionWork) productionClient {
+	if work.grpc {
+		return grpcClient(b, s, work)
+	}
+
 	transport := &http.Transport{
 		MaxIdleConnsPerHost: productionClients, Protocols: new(http.Protocols), TLSClientConfig: s.trust.Clone(),
 	}
 	transport.Protocols.SetHTTP1(!work.http2)
 	transport.Protocols.SetHTTP2(work.http2)
-	defer transport.CloseIdleConnections()
 
 	upload := make([]byte, work.upload)
+	return productionClient{
+		send:  func(n int, body *bytes.Buffer) error { return l.send(transport, s, work, n, upload, body) },
+		close: transport.CloseIdleConnections,
+	}
+}
+
+// measure returns the CPU time in µs that a server takes for each request of a work.
+func (l *productionLoad) measure(b *testing.B, s productionServer, work productionWork) float64 {
+	client := l.client(b, s, work)
+	defer client.close()
+
 	// The first request opens the connection that all HTTP/2 clients share.
-	if err := l.send(transport, s, work, 0, upload, new(bytes.Buffer)); err != nil {
+	if err := client.send(0, new(bytes.Buffer)); err != nil {
 		b.Fatalf("%s, %s: %v", s.name, work.name, err)
 	}
 
@@ -222,7 +247,7 @@ func (l *productionLoad) measure(b *testing.B, s productionServer, work producti
 			clients.Go(func() {
 				var body bytes.Buffer
 				for !b.Failed() && (time.Now().Before(end) || sent.Load() < atLeast) {
-					if err := l.send(transport, s, work, int(sent.Add(1)), upload, &body); err != nil {
+					if err := client.send(int(sent.Add(1)), &body); err != nil {
 						b.Errorf("%s, %s: %v", s.name, work.name, err)
 					}
 				}
@@ -266,7 +291,12 @@ func (l *productionLoad) send(
 		url = "http://" + s.logged
 	}
 
-	req, err := http.NewRequest(method, url+work.path, bytes.NewReader(upload))
+	var content io.Reader = bytes.NewReader(upload)
+	if work.chunked {
+		content = io.MultiReader(content) // hides the length from net/http
+	}
+
+	req, err := http.NewRequest(method, url+work.path, content)
 	if err != nil {
 		return err
 	}

@@ -67,11 +67,13 @@ const productionReverseProxy = `reverse_proxy /balanced/* $UP0 $UP1 {
 		fail_duration 30s
 		unhealthy_status 502 503
 	}
+	reverse_proxy /shop.Orders/* h2c://$GRPC
 	reverse_proxy $UP0`
 
 const productionResources = `
 services:
   - {name: plain, urls: ["http://$UP0"]}
+  - {name: grpc, urls: ["h2c://$GRPC"]}
   - name: balanced
     urls: ["http://$UP0", "http://$UP1"]
     proxy:
@@ -84,6 +86,7 @@ modules:
 routes:
   - {name: plain, paths: [/plain/*], methods: [GET, POST], service: plain}
   - {name: balanced, paths: [/balanced/*], methods: [GET], service: balanced}
+  - {name: grpc, paths: [/shop.Orders/*], methods: [POST], service: grpc}
   - {name: hook, paths: [/hook/*], methods: [GET], service: plain, modules: [owner]}
   - name: stack
     paths: [/stack/*]
@@ -119,7 +122,9 @@ http:
   routers:
     plain: {rule: 'PathPrefix("/")', service: plain}
     balanced: {rule: 'PathPrefix("/balanced/")', service: balanced}
+    grpc: {rule: 'PathPrefix("/shop.Orders/")', service: grpc}
   services:
+    grpc: {loadBalancer: {servers: [{url: "h2c://$GRPC"}]}}
     plain: {loadBalancer: {servers: [{url: "http://$UP0"}]}}
     balanced:
       loadBalancer: {strategy: p2c, healthCheck: {path: /health, interval: 2s, timeout: 1s}, servers: [{url: "http://$UP0"}, {url: "http://$UP1"}]}
@@ -141,8 +146,10 @@ http {
 	proxy_http_version 1.1;
 	proxy_set_header Connection "";
 	proxy_set_header X-Forwarded-For $remote_addr;
+	grpc_set_header X-Forwarded-For $remote_addr;
 	upstream plain { server $UP0; keepalive 64; }
 	upstream balanced { least_conn; server $UP0; server $UP1; keepalive 64; }
+	upstream grpc { server $GRPC; keepalive 64; }
 	server {
 		listen $PLAIN;
 		listen $SECURE ssl http2;
@@ -150,6 +157,7 @@ http {
 		ssl_certificate_key key.pem;
 		location / { proxy_pass http://plain; }
 		location /balanced/ { proxy_pass http://balanced; }
+		location /shop.Orders/ { grpc_pass grpc://grpc; }
 	}
 	server {
 		listen $LOGGED;
@@ -160,7 +168,9 @@ http {
 `
 
 // startProductionServers starts those of the servers that are installed.
-func startProductionServers(b *testing.B, upstreams [2]string, tokenKey *rsa.PublicKey) (servers []productionServer) {
+func startProductionServers(
+	b *testing.B, upstreams [2]string, grpcUpstream string, tokenKey *rsa.PublicKey,
+) (servers []productionServer) {
 	encode := func(kind string, der []byte, err error) string {
 		if err != nil {
 			b.Fatal(err)
@@ -211,7 +221,7 @@ func startProductionServers(b *testing.B, upstreams [2]string, tokenKey *rsa.Pub
 
 		fill := strings.NewReplacer(
 			"$PLAIN", s.plain, "$LOGGED", s.logged, "$SECURE", s.secure, "$UP0", upstreams[0], "$UP1", upstreams[1],
-			"$JWTKEY", jwtKey,
+			"$GRPC", grpcUpstream, "$JWTKEY", jwtKey,
 		)
 		program.files["cert.pem"], program.files["key.pem"] = cert, key
 		s.start(b, args, program.files, fill, "/balanced/1")
