@@ -51,6 +51,8 @@ declare namespace DGate {
 		retryOn?: number[];
 		/** How to find upstreams from a URL's host: dns uses each of its addresses, and srv each of its SRV records. */
 		discovery?: string;
+		/** How long an address from discovery stays in use after DNS has last confirmed it; at least 10s, and 0 means no limit. Set it where addresses are reused, as in Docker. In nanoseconds. */
+		discoveryMaxAge?: number;
 		/** Name of a list of addresses, which dgate-cli instance updates. The service must have one URL, whose host and port they replace. */
 		instances?: string;
 		/** Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header. */

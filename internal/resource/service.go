@@ -43,6 +43,7 @@ type Service struct {
 	TotalTimeout       Duration        `json:"totalTimeout,omitempty" dgate:"level=10" help:"Timeout for receiving the response headers, for all attempts together; 0 means no limit."`
 	RetryOn            []int           `json:"retryOn,omitempty" dgate:"level=10" help:"Response statuses, such as 429 and 503, after which a request of any method is sent to the next URL."`
 	Discovery          string          `json:"discovery,omitempty" dgate:"level=10,choices=dns|srv" help:"How to find upstreams from a URL's host: dns uses each of its addresses, and srv each of its SRV records."`
+	DiscoveryMaxAge    Duration        `json:"discoveryMaxAge,omitempty" dgate:"level=20" help:"How long an address from discovery stays in use after DNS has last confirmed it; at least 10s, and 0 means no limit. Set it where addresses are reused, as in Docker."`
 	Instances          string          `json:"instances,omitempty" dgate:"level=16" help:"Name of a list of addresses, which dgate-cli instance updates. The service must have one URL, whose host and port they replace."`
 	Credential         json.RawMessage `json:"credential,omitempty" dgate:"level=10" help:"Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header."`
 	IdentityHeaders    json.RawMessage `json:"identityHeaders,omitempty" dgate:"level=15" help:"Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each value is the name of a verified claim, or one of consumer, plan, tags and key. For a claim that is a list, you can set the separator, as in {claim: groups, join: ','}. The client's own values are removed on every route."`
@@ -85,6 +86,7 @@ func (s *Service) Validate() error {
 		s.normalizeRetryOn(),
 		s.checkAuth(),
 		s.checkDiscovery(),
+		[]error{s.checkDiscoveryMaxAge()},
 	)
 	return errors.Join(errs...)
 }

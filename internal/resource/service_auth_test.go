@@ -18,6 +18,8 @@ func TestServiceResilienceFields(t *testing.T) {
 		secure + `"credential": {"secret": "k", "header": "X-Api-Key"}, "clientCertificate": "c"`: "",
 		secure + `"retryOn": [429, 200]`:                             "retryOn[1]",
 		secure + `"totalTimeout": "-1s"`:                             "totalTimeout",
+		secure + `"discovery": "dns", "discoveryMaxAge": "9s"`:       "discoveryMaxAge",
+		secure + `"discoveryMaxAge": "20s"`:                          "discoveryMaxAge",
 		secure + `"discovery": "consul"`:                             "discovery",
 		secure + `"credential": "planted"`:                           "credential",
 		secure + `"credential": {}`:                                  "credential.secret",

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/netip"
 	"net/url"
+	"time"
 )
 
 // The values of [Service.Discovery].
@@ -11,6 +12,10 @@ const (
 	DiscoveryDNS = "dns"
 	DiscoverySRV = "srv"
 )
+
+// MinDiscoveryMaxAge is the least `discoveryMaxAge`. Names are looked up every five seconds, so a shorter one would
+// drop working addresses after one slow lookup.
+const MinDiscoveryMaxAge = 10 * time.Second
 
 // checkDiscovery validates `discovery`, and the URLs that it applies to.
 func (s *Service) checkDiscovery() (errs []error) {
@@ -43,6 +48,20 @@ func (s *Service) checkDiscovery() (errs []error) {
 		errs = append(errs, Invalid("discovery", "", "has no effect: all urls have IP addresses instead of names"))
 	}
 	return errs
+}
+
+// checkDiscoveryMaxAge validates `discoveryMaxAge`.
+func (s *Service) checkDiscoveryMaxAge() error {
+	const field = "discoveryMaxAge"
+	switch {
+	case s.DiscoveryMaxAge == 0:
+		return nil
+	case s.Discovery == "":
+		return Invalid(field, "", "has no effect without discovery: set that to %s or %s", DiscoveryDNS, DiscoverySRV)
+	case time.Duration(s.DiscoveryMaxAge) < MinDiscoveryMaxAge:
+		return Invalid(field, s.DiscoveryMaxAge.String(), "must be at least %s, or 0 for no limit", MinDiscoveryMaxAge)
+	}
+	return nil
 }
 
 // Resolvers returns the addresses in `proxy.transport.resolver` of a valid service.

@@ -79,6 +79,7 @@ var fieldEdits = map[string]fieldEdit{
 	"service.totalTimeout":       {"", "1h", "", fixture.SeenUpstream},
 	"service.retryOn":            {"", "[503]", "", fixture.SeenUpstream},
 	"service.discovery":          {"urls: ['http://localhost:$PORT']", "dns", "", fixture.SeenUpstream},
+	"service.discoveryMaxAge":    {"urls: ['http://localhost:$PORT'], discovery: dns", "1h", "", fixture.SeenUpstream},
 	"service.instances":          {"", "a", "", fixture.SeenUpstream},
 	"service.credential":         {"", "{secret: a}", "", fixture.SeenUpstream},
 	"service.clientCertificate":  {"urls: ['https://$ADDR']", "a", "", fixture.SeenUpstream},

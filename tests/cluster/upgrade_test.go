@@ -438,6 +438,12 @@ var leveledFeatures = []feature{
 			`"}`,
 		`"clientCRL":`,
 	},
+	{
+		state.LevelDiscoveryMaxAge,
+		"/api/v1/service/default/aging",
+		`{"urls": ["http://localhost:1"], "discovery": "dns", "discoveryMaxAge": "20s"}`,
+		`"discoveryMaxAge":`,
+	},
 	// Newer spellings of durations are stored in a form that every release reads.
 	{
 		1,

@@ -52,6 +52,7 @@ type transports struct {
 type connPool struct {
 	*http1.Transport
 	fallback *reverseproxy.HTTPTransport
+	cancel   context.CancelFunc // unloads the Caddy modules of fallback
 }
 
 func (c *connPool) close() {
@@ -104,6 +105,7 @@ func (t *transports) poolFor(key upstream.TransportKey) (*connPool, error) {
 	if key.GRPC {
 		http2Config.SendPingTimeout = pingGRPCAfter
 	}
+	pool.cancel = cancel
 	t.byKey[key] = pool
 	pool.fallback.Transport.HTTP2 = http2Config
 
@@ -112,22 +114,39 @@ func (t *transports) poolFor(key upstream.TransportKey) (*connPool, error) {
 	// is never replaced, because the old and the new pool together could exceed the limit.
 	needsRenewal := key.Named || key.GRPC || key.Certificate != nil
 	if needsRenewal && pool.fallback.MaxConnsPerHost == 0 {
-		time.AfterFunc(t.dnsRefresh, func() { t.retirePool(key, pool, cancel) })
+		time.AfterFunc(t.dnsRefresh, func() {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			if t.byKey[key] == pool { // unless its address was dropped
+				t.retirePool(key)
+			}
+		})
 	}
 	return pool, nil
 }
 
-// retirePool makes later requests use a new pool. The old connections close when their requests end.
-func (t *transports) retirePool(key upstream.TransportKey, old *connPool, cancel context.CancelFunc) {
+// keepDiscovered retires the pools of the discovered addresses that are not among the given ones.
+func (t *transports) keepDiscovered(addresses map[string]bool) {
 	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key := range t.byKey {
+		if key.Discovered != "" && !addresses[key.Discovered] {
+			t.retirePool(key)
+		}
+	}
+}
+
+// retirePool makes later requests use a new pool. The old connections close when their requests end. The caller holds
+// mu.
+func (t *transports) retirePool(key upstream.TransportKey) {
+	old := t.byKey[key]
 	delete(t.byKey, key)
-	t.mu.Unlock()
 
 	// Wait for requests that already hold the old pool: one that starts after close makes net/http keep idle
 	// connections again.
 	time.AfterFunc(time.Second, func() {
 		old.close()
-		cancel()
+		old.cancel()
 	})
 }
 

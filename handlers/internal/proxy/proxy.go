@@ -160,6 +160,17 @@ func (p *Proxy) Keep(services []*upstream.Proxied) {
 	}
 }
 
+// KeepDiscovered implements [upstream.Proxies].
+func (p *Proxy) KeepDiscovered(addresses map[string]bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.transports.keepDiscovered(addresses)
+	for _, s := range p.services {
+		s.transports.keepDiscovered(addresses)
+	}
+}
+
 // syncServiceProxies creates the missing proxies and retires the unused ones. The caller holds mu.
 func (p *Proxy) syncServiceProxies(services []*upstream.Proxied) {
 	p.keptServices = services

@@ -17,6 +17,7 @@ import (
 var harmlessFields = []string{
 	"name", "project", "tags",
 	"connectTimeout", "requestTimeout", "totalTimeout", "retries", "retryTimeout", "retryOn", "limits", "schedule",
+	"discoveryMaxAge",
 	"hosts", "methods", "when", "public", "denyByDefault", "strictPaths", "errors", "ownRedirects", "foreignRedirects",
 }
 

@@ -40,12 +40,22 @@ type endpoint struct {
 	address  netip.AddrPort
 	priority int    // 0 for the best SRV records
 	name     string // the name of its A or AAAA record
+
+	confirmed time.Time // when a DNS response last had it
+}
+
+// sameEndpoints reports whether two lists differ at most in when they were confirmed.
+func sameEndpoints(a, b []endpoint) bool {
+	return slices.EqualFunc(a, b, func(a, b endpoint) bool {
+		return a.address == b.address && a.priority == b.priority && a.name == b.name
+	})
 }
 
 // lookupResult holds the last list of endpoints that was not empty, and the error of the last lookup, if any.
 type lookupResult struct {
 	endpoints []endpoint
 	err       error
+	expired   int // how many endpoints [lookupResult.confirmedWithin] has left out
 }
 
 // lookup resolves one name periodically.
@@ -97,7 +107,7 @@ func (l *lookup) sleep(ctx context.Context) bool {
 }
 
 // refresh looks the name up once, stores the result, and makes the services of ps use any new addresses. If it finds
-// nothing, the earlier addresses stay in use, and the next lookup comes early.
+// nothing, it keeps the earlier addresses, and the next lookup comes early.
 func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	endpoints, err := l.key.resolve(ctx, l.result.Load().endpoints)
 	if ctx.Err() != nil {
@@ -106,7 +116,8 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 
 	previous := l.result.Load()
 	log := ps.log().With(zap.String("name", l.key.host))
-	if len(endpoints) == 0 {
+	foundAny := len(endpoints) > 0
+	if !foundAny {
 		endpoints = previous.endpoints
 		l.refreshSoon()
 	}
@@ -119,12 +130,16 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	case err == nil && previous.err != nil:
 		log.Info("service discovery works again")
 	}
-	if !slices.Equal(endpoints, previous.endpoints) {
+
+	changed := !sameEndpoints(endpoints, previous.endpoints)
+	if changed {
 		log.Info(
 			"discovered addresses have changed",
 			zap.Int("from", len(previous.endpoints)),
 			zap.Int("to", len(endpoints)),
 		)
+	}
+	if changed || (foundAny && previous.mayHaveExpired()) {
 		ps.applyDiscoveredAddresses()
 	}
 }
@@ -176,12 +191,14 @@ func (k lookupKey) query(ctx context.Context, server string, previous []endpoint
 	anyResolved := false
 	for _, record := range records {
 		ips, recordErr := resolver.LookupNetIP(ctx, "ip", record.Target)
+		endpoints = appendEndpoints(endpoints, record, ips, time.Now())
 		anyResolved = anyResolved || len(ips) > 0
+
 		// Earlier addresses may fill gaps in the answer, but only if at least one record resolves. With SRV, that may
 		// be a later record, so they are collected now, and dropped after the loop if none has resolved.
 		if anyResolved || k.srv {
-			retained, lookupErr := recheckMissingFamilies(ctx, resolver, record.Target, ips, previous)
-			ips = append(ips, retained...)
+			retained, lookupErr := recheckMissingFamilies(ctx, resolver, record, ips, previous)
+			endpoints = append(endpoints, retained...)
 			recordErr = cmp.Or(recordErr, lookupErr)
 		}
 		if ctx.Err() != nil {
@@ -189,7 +206,6 @@ func (k lookupKey) query(ctx context.Context, server string, previous []endpoint
 		}
 
 		err = cmp.Or(err, recordErr)
-		endpoints = appendEndpoints(endpoints, record, ips)
 	}
 
 	if !anyResolved {
@@ -210,41 +226,43 @@ func (k lookupKey) records(ctx context.Context, resolver *net.Resolver) ([]*net.
 }
 
 // appendEndpoints appends an endpoint for each IP address of a record's target.
-func appendEndpoints(endpoints []endpoint, record *net.SRV, ips []netip.Addr) []endpoint {
+func appendEndpoints(endpoints []endpoint, record *net.SRV, ips []netip.Addr, confirmed time.Time) []endpoint {
 	for _, ip := range ips {
 		endpoints = append(endpoints, endpoint{
-			address:  netip.AddrPortFrom(ip.Unmap(), record.Port),
-			priority: int(record.Priority),
-			name:     record.Target,
+			address:   netip.AddrPortFrom(ip.Unmap(), record.Port),
+			priority:  int(record.Priority),
+			name:      record.Target,
+			confirmed: confirmed,
 		})
 	}
 	return endpoints
 }
 
-// recheckMissingFamilies queries each IP family (IPv4 or IPv6) in which name has addresses in previous, but none in
-// ips. It returns the addresses found, or the earlier ones and the error if the query fails. This is needed because the
-// resolver hides a failed query for one family if the other has records.
+// recheckMissingFamilies queries each IP family (IPv4 or IPv6) in which the target of a record has addresses in
+// previous, but none in ips. It returns the endpoints found, or the earlier ones and the error if the query fails. This
+// is needed because the resolver hides a failed query for one family if the other has records.
 func recheckMissingFamilies(
-	ctx context.Context, resolver *net.Resolver, name string, ips []netip.Addr, previous []endpoint,
-) (retained []netip.Addr, err error) {
+	ctx context.Context, resolver *net.Resolver, record *net.SRV, ips []netip.Addr, previous []endpoint,
+) (retained []endpoint, err error) {
 	for _, network := range [...]string{"ip4", "ip6"} {
 		inFamily := func(ip netip.Addr) bool { return ip.Unmap().Is4() == (network == "ip4") }
-		var earlier []netip.Addr
+		var earlier []endpoint
 		for _, e := range previous {
-			if e.name == name && inFamily(e.address.Addr()) {
-				earlier = append(earlier, e.address.Addr())
+			if e.name == record.Target && inFamily(e.address.Addr()) {
+				earlier = appendEndpoints(earlier, record, []netip.Addr{e.address.Addr()}, e.confirmed)
 			}
 		}
 		if earlier == nil || slices.ContainsFunc(ips, inFamily) {
 			continue
 		}
 
-		current, lookupErr := resolver.LookupNetIP(ctx, network, name)
+		current, lookupErr := resolver.LookupNetIP(ctx, network, record.Target)
 		if dnsErr, ok := errors.AsType[*net.DNSError](lookupErr); ok && !dnsErr.IsNotFound {
-			current = earlier
+			retained = append(retained, earlier...)
 			err = lookupErr
+			continue
 		}
-		retained = append(retained, current...)
+		retained = appendEndpoints(retained, record, current, time.Now())
 	}
 	return retained, err
 }

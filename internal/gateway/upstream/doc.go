@@ -15,7 +15,8 @@
 // Services and their addresses:
 //   - service.go: turning a service and its URLs into targets. socketfilter.go: the interface for allowing sockets
 //   - settings.go: reading the retries and health checks of its `proxy` object. proxies.go: validating that object
-//   - discovery.go: DNS lookups, and when they are repeated. instances.go: lists of instances
+//   - discovery.go: DNS lookups, and when they are repeated. discovery_maxage.go: when their addresses expire
+//   - instances.go: lists of instances
 //   - pool.go: a service's current addresses, and waiting for discovery. pools.go: what survives a change or a reload
 //   - balance.go: which upstream is tried next, by health, priority and free capacity. The selection policies and
 //     sticky sessions are in handlers/internal/proxy

@@ -38,7 +38,7 @@ func (ps *Pools) reportHealth(tr *tracker) {
 // is the lookup's previous result.
 func (ps *Pools) recordLookupEvents(l *lookup, before *lookupResult) {
 	latest := l.result.Load()
-	changed := len(before.endpoints) > 0 && !slices.Equal(latest.endpoints, before.endpoints)
+	changed := len(before.endpoints) > 0 && !sameEndpoints(latest.endpoints, before.endpoints)
 	worthRecording := changed || latest.err != nil || before.err != nil
 	if ps.Traffic == nil || !worthRecording {
 		return

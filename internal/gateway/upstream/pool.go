@@ -52,7 +52,7 @@ func (s *Service) discoveryError(p *pool) error {
 		return fmt.Errorf("the list of instances %s is empty; fill it with dgate-cli instance add", name)
 	}
 	for _, l := range p.lookups {
-		if err := l.result.Load().err; err != nil {
+		if err := s.usableResult(l).err; err != nil {
 			return err
 		}
 	}
@@ -107,7 +107,9 @@ func (s *Service) expandTargets(results []*lookupResult, instances []string) []*
 		}
 
 		for _, e := range results[0].endpoints {
-			targets = append(targets, configured.atEndpoint(e, s.Resource.Discovery == resource.DiscoverySRV))
+			target := configured.atEndpoint(e, s.Resource.Discovery == resource.DiscoverySRV)
+			target.Transport.Discovered = target.Dial
+			targets = append(targets, target)
 		}
 		results = results[1:]
 	}

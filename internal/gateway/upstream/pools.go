@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -57,6 +58,9 @@ type Pools struct {
 	pendingCheckers []*checker // new checkers, which start once their proxies exist
 	closed          bool
 
+	nextExpiry time.Time   // when the first discovered address exceeds its discoveryMaxAge; zero if none has a limit
+	expiry     *time.Timer // fires then; may be nil
+
 	instances InstanceLists
 	staged    [][2]string // the lists that have changed since ApplyStagedInstances
 }
@@ -97,19 +101,29 @@ func (ps *Pools) applyDiscoveredAddresses() {
 	ps.startChecks()
 }
 
-// retainOnlyProxiesOf creates the reverse proxies that these services need, and retires all others.
+// retainOnlyProxiesOf creates the reverse proxies that these services need, and retires all others. It also has the
+// connections closed to discovered addresses that none of them has any longer.
 func (o *Options) retainOnlyProxiesOf(services []*Service) {
 	if o.Proxies == nil {
 		return
 	}
 
 	var all []*Proxied
+	discovered := map[string]bool{}
 	for _, s := range services {
-		if p := s.pool.Load().proxied; p != nil {
-			all = append(all, p)
+		p := s.pool.Load()
+		if p.proxied != nil {
+			all = append(all, p.proxied)
+		}
+		if len(p.lookups) > 0 {
+			for _, t := range p.targets {
+				discovered[t.Dial] = true
+			}
 		}
 	}
+
 	o.Proxies.Keep(all)
+	o.Proxies.KeepDiscovered(discovered)
 }
 
 // rebindServices gives each service an up-to-date pool, which is its current set of targets. It drops the DNS lookups
@@ -123,9 +137,11 @@ func (ps *Pools) rebindServices(options *Options) {
 	oldLookups := ps.lookups
 	ps.health = make(map[trackerKey]*tracker, len(oldHealth))
 	ps.lookups = map[lookupKey]*lookup{}
+	ps.nextExpiry = time.Time{}
 	for _, s := range ps.services {
 		ps.bindService(s, oldHealth, oldLookups, options)
 	}
+	ps.scheduleExpiry()
 
 	for key, l := range oldLookups {
 		if ps.lookups[key] == nil {
@@ -158,6 +174,7 @@ func (ps *Pools) bindService(
 			ps.bindTracker(s, t, oldHealth, newTargetsAwaitCheck)
 		}
 		s.pool.Store(p)
+		ps.logExpired(s, p)
 	}
 
 	for _, t := range p.targets {
@@ -168,8 +185,8 @@ func (ps *Pools) bindService(
 
 // hasAddressesOf reports whether p was built from the same lookups, with results that had the same endpoints.
 func (p *pool) hasAddressesOf(lookups []*lookup, results []*lookupResult) bool {
-	sameEndpoints := func(a, b *lookupResult) bool { return slices.Equal(a.endpoints, b.endpoints) }
-	return slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, sameEndpoints)
+	same := func(a, b *lookupResult) bool { return sameEndpoints(a.endpoints, b.endpoints) }
+	return slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, same)
 }
 
 // bindLookups enters in ps.lookups the lookups that discover the addresses of a service, and returns them with their
@@ -187,8 +204,11 @@ func (ps *Pools) bindLookups(
 		if ps.lookups[key] == nil {
 			ps.lookups[key] = ps.startLookup(key)
 		}
+
+		result := s.usableResult(ps.lookups[key])
+		ps.noteExpiry(s, result)
 		lookups = append(lookups, ps.lookups[key])
-		results = append(results, ps.lookups[key].result.Load())
+		results = append(results, result)
 	}
 	return lookups, results
 }
@@ -275,6 +295,9 @@ func (ps *Pools) Close() {
 	}
 	for _, tr := range ps.health {
 		tr.stopChecks()
+	}
+	if ps.expiry != nil {
+		ps.expiry.Stop()
 	}
 	ps.closed = true
 }

@@ -20,6 +20,8 @@ type Proxies interface {
 	// Keep creates the proxies of some services and retires all others, on which requests in flight finish. Calls do
 	// not overlap.
 	Keep([]*Proxied)
+	// KeepDiscovered closes the connections to discovered addresses other than these. Requests in flight finish.
+	KeepDiscovered(addresses map[string]bool)
 }
 
 // Proxied is a service with an object `proxy`, compiled.
@@ -57,6 +59,7 @@ func newProxied(s *Service) (*Proxied, error) {
 		keyed.RetryTimeout = 0
 		keyed.RequestTimeout = 0
 		keyed.TotalTimeout = 0
+		keyed.DiscoveryMaxAge = 0
 	}
 
 	data, err := resource.Encode(&keyed)

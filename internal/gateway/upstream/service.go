@@ -74,6 +74,9 @@ type TransportKey struct {
 	ConnectTimeout time.Duration
 	// Named is set if the target is dialled by a host name, whose addresses may change.
 	Named bool
+	// Discovered is the address, if discovery has found it. Each such address has connections of its own, so that they
+	// can be closed when it is dropped.
+	Discovered string
 	// Scripted is set if a script has chosen a target outside the service. The restrictions of fetch apply to it.
 	Scripted bool
 	// GRPC is set for gRPC calls, whose servers close connections that are pinged often.

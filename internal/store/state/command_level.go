@@ -127,6 +127,8 @@ const (
 	LevelCanaryToken = 20
 	// LevelRevocation adds "clientCRL" to domains.
 	LevelRevocation = 20
+	// LevelDiscoveryMaxAge adds "discoveryMaxAge" to services.
+	LevelDiscoveryMaxAge = 20
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that
