@@ -7,8 +7,9 @@
 #
 #   docker build -t dgate --build-arg XCADDY_WITH=github.com/caddy-dns/cloudflare .
 
-# The compiler runs on the build platform and cross-compiles for the target.
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+# The compiler runs on the build platform and cross-compiles for the target. Only BuildKit sets these
+# variables; without it, the image is for this machine.
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.26 AS build
 ARG TARGETOS TARGETARCH
 WORKDIR /src
 COPY go.mod go.sum ./
