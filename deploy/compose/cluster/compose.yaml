@@ -40,6 +40,8 @@ services:
 
   balancer:
     extends: { file: ../common.yaml, service: caddy }
+    # Replacing the balancer closes its ports, so an upgrade of the nodes keeps it on the image that it has.
+    image: ${DGATE_BALANCER_IMAGE:-${DGATE_IMAGE:-ghcr.io/dgate-io/caddy-dgate:latest}}
     volumes:
       - ./balancer.Caddyfile:/etc/caddy/Caddyfile:ro
     ports:
