@@ -62,7 +62,7 @@ jobs:
       - run: sudo env "PATH=$PATH" bash .ci/run
       - run: sudo env "PATH=$PATH" bash .ci/run long deb
 
-  # The Helm chart, the Compose files and the monitoring files. Network namespaces need root.
+  # The Helm chart and the monitoring files. Network namespaces need root.
   deploy:
     runs-on: ubuntu-latest
     timeout-minutes: 90
@@ -77,6 +77,20 @@ jobs:
           cache: false
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo env "PATH=$PATH" bash .ci/deploy
+
+  # The image and the Compose files, in an engine of their own. Its namespaces and cgroups need root.
+  containers:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo env "PATH=$PATH" bash .ci/run containers
 
   # The controller and the conformance suite, against a real API server. Network namespaces need root.
   kubernetes:

@@ -4,6 +4,7 @@
 //	bash .ci/deploy
 //	bash .ci/kubernetes    # the tests of the controller, whose names begin with TestKubernetes
 //
-// install those programs and run them. No container engine is needed: a container is a process in its own
-// namespaces, with a root directory that is made after the Dockerfile.
+// install those programs and run them. No container engine is needed: a pod's container is a process in its own
+// namespaces, with a root directory that is made after the Dockerfile. The image itself and the Compose files are
+// tested in tests/containers.
 package deploy
