@@ -84,7 +84,7 @@ func TestContainersSingleNode(t *testing.T) {
 	sh.cleanUp("docker ps", "docker rm --force other1 other2")
 	sh.run("for name in other1 other2; do docker run -d --name $name --network dgate_default example/shop:1.0; done")
 	sh.want(address+"other1 other2 | sort", addresses)
-	for _, other := range strings.Fields(addresses) {
+	for other := range strings.FieldsSeq(addresses) {
 		sh.await(status(other+":3000"), "200")
 	}
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -68,7 +69,7 @@ func TestContainersUpgrade(t *testing.T) {
 		t.Log("the upgrade replaces all nodes")
 		sh.save(".env", m.upgradeEnv)
 		sh.run(m.upgrade)
-		sh.want(images+nodes, "dgate:build-2\ndgate:build-2\ndgate:build-2")
+		sh.want(images+nodes, strings.TrimSpace(strings.Repeat("dgate:build-2\n", 3)))
 		nodeStarts := sh.run(starts + nodes)
 
 		t.Log("deploying an application restarts nothing else, even without the service's name")

@@ -87,15 +87,6 @@ type process struct {
 	err    error
 }
 
-func (c container) start(log string) (*process, error) {
-	f, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return startProcess(c.command(), f)
-}
-
 func startProcess(cmd *exec.Cmd, log io.Writer) (*process, error) {
 	p := &process{cmd: cmd, exited: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = log, log

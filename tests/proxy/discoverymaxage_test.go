@@ -91,10 +91,12 @@ func TestConnectionsToDroppedAddressClose(t *testing.T) {
 		s.Config.Protocols.SetHTTP1(true)
 		s.Config.Protocols.SetUnencryptedHTTP2(true)
 		s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
-			if state == http.StateNew {
+			switch state {
+			case http.StateNew:
 				opens.Add(1)
-			} else if state == http.StateClosed {
+			case http.StateClosed:
 				closes.Add(1)
+			default:
 			}
 		}
 		s.Start()
