@@ -74,6 +74,19 @@ func (c *converter) mappingEntries(node *yaml.Node) ([]entry, error) {
 	return entries, nil
 }
 
+// mergedContent returns the keys and values of a mapping in turn, including those that it merges with <<.
+func (c *converter) mergedContent(mapping *yaml.Node) (content []*yaml.Node, _ error) {
+	if own := resolveAlias(mapping); !hasKey(own, "<<") {
+		return own.Content, nil
+	}
+
+	entries, err := c.mappingEntries(mapping)
+	for _, e := range entries {
+		content = append(content, e.key, e.value)
+	}
+	return content, err
+}
+
 // ownEntries returns the entries that a mapping defines itself, and the nodes that it merges with <<. It rejects a
 // duplicate key.
 func ownEntries(node *yaml.Node) (entries []entry, merged []*yaml.Node, _ error) {

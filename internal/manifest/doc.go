@@ -24,7 +24,8 @@
 //   - skipped: warnings about files that are not read, such as those in subdirectories
 //   - parse: telling JSON from YAML, and explaining JSON syntax errors; yamlerrors: explaining those of YAML
 //   - convert: YAML to JSON, with aliases, << and their limits; scalar: numbers and tags; yaml: JSON to YAML
-//   - exclamation: the warning about a leading ! that YAML drops
+//   - shared: the top-level keys x-…, and splicing the lists within use
+//   - exclamation: the warning about a leading ! that YAML drops; joined: that about a caddy step without |
 //   - placeholder: expanding {env.NAME} and {file.PATH}, which fields accept them, missing values, and the key literal
 //   - standinca: the certificate that replaces a missing clientCA in checks and tests
 //   - variables: which variables are allowed outside secrets, and lists such as {env.ORIGINS...}

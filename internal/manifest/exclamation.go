@@ -18,7 +18,7 @@ const maxDroppedMarks = 10
 // tag, so an unquoted condition loses its negation. The warning omits the value, which may be a password.
 func (l *loader) warnOfDroppedMarks(key resource.Key, node *yaml.Node) {
 	var found lint.Findings
-	for _, path := range pathsWithDroppedMark(node) {
+	for _, path := range pathsWithDroppedMark(node, map[*yaml.Node]bool{}) {
 		field := strings.TrimPrefix(path, ".")
 		found.Add(lint.DroppedExclamationMark, field,
 			"%s loses its leading !, which YAML reads as a tag: put quotes around the whole value", field)
@@ -27,25 +27,28 @@ func (l *loader) warnOfDroppedMarks(key resource.Key, node *yaml.Node) {
 }
 
 // pathsWithDroppedMark returns the paths from node to the scalars with the tag "!", such as .use[0].when. It follows
-// no alias, because the place to correct is the anchor.
-func pathsWithDroppedMark(node *yaml.Node) (paths []string) {
+// aliases, so node must have been converted, which limits them. reported has the scalars that have a path already.
+func pathsWithDroppedMark(node *yaml.Node, reported map[*yaml.Node]bool) (paths []string) {
+	node = resolveAlias(node)
 	switch node.Kind {
 	case yaml.ScalarNode:
-		if node.Tag == "!" { // the parser sets no TaggedStyle for this tag
+		if node.Tag == "!" && !reported[node] { // the parser sets no TaggedStyle for this tag
+			reported[node] = true
 			return []string{""}
 		}
 
 	case yaml.SequenceNode:
 		for i, item := range node.Content {
-			for _, rest := range pathsWithDroppedMark(item) {
+			for _, rest := range pathsWithDroppedMark(item, reported) {
 				paths = append(paths, fmt.Sprintf("[%d]%s", i, rest))
 			}
 		}
 
 	case yaml.MappingNode:
-		for pair := range slices.Chunk(node.Content, 2) {
+		content, _ := new(converter).mergedContent(node) // the conversion has succeeded
+		for pair := range slices.Chunk(content, 2) {
 			key, value := pair[0], pair[1]
-			for _, rest := range pathsWithDroppedMark(value) {
+			for _, rest := range pathsWithDroppedMark(value, reported) {
 				paths = append(paths, fmt.Sprintf(".%.64s%s", key.Value, rest))
 			}
 		}

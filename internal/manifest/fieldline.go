@@ -36,8 +36,13 @@ func (l fieldLines) placeOfField(r Resource, field string) (file string, line in
 	}
 
 	// If the lines differ, the file has changed since it was loaded.
-	if items := l[file]; r.itemIndex < len(items) && items[r.itemIndex].Line == line {
-		line = lineOfPath(resource.MustKind(r.Key().Kind), items[r.itemIndex], field)
+	items := l[file]
+	if r.itemIndex >= len(items) || items[r.itemIndex].Line != line {
+		return file, line
+	}
+
+	if node, err := new(converter).spliceSteps(items[r.itemIndex]); err == nil {
+		line = lineOfPath(resource.MustKind(r.Key().Kind), node, field)
 	}
 	return file, line
 }
@@ -55,8 +60,11 @@ func readResourceNodes(file string) (items []*yaml.Node) {
 
 	trees, _ := parse(text)
 	for _, tree := range trees {
-		for _, list := range tree.Content {
-			for _, item := range resolveAlias(list).Content {
+		for i := 0; i+1 < len(tree.Content); i += 2 { // keys and values alternate
+			if isExtensionKey(tree.Content[i].Value) {
+				continue
+			}
+			for _, item := range resolveAlias(tree.Content[i+1]).Content {
 				items = append(items, resolveAlias(item))
 			}
 		}

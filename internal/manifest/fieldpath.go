@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,7 +19,8 @@ func lineOfKey(node *yaml.Node, field string) int {
 }
 
 // lineOfPath returns the line of the value at a path in a resource, such as urls[0] or data.items["a b"]. If the file
-// has only the beginning of the path, it returns the line of the deepest part that it has.
+// has only the beginning of the path, it returns the line of the deepest part that it has. It follows aliases, because
+// the place to correct is the anchor. node must have its steps spliced.
 func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 	name, rest := cutPath(path)
 	line := node.Line
@@ -31,9 +33,6 @@ func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 		name, rest = cutPath(rest)
 		if name == "" {
 			return line
-		}
-		if node.Kind == yaml.AliasNode {
-			return line // the aliased value is elsewhere in the file
 		}
 
 		key, value := childNode(node, name)
@@ -62,11 +61,13 @@ func fieldNode(kind *resource.Kind, mapping *yaml.Node, name string) (key, value
 // childNode returns the key and value of a mapping's member. For a list, name is an index, and both results are the
 // item.
 func childNode(node *yaml.Node, name string) (key, value *yaml.Node) {
+	node = resolveAlias(node)
 	switch node.Kind {
 	case yaml.MappingNode:
-		for i := 0; i+1 < len(node.Content); i += 2 {
-			if node.Content[i].Value == name {
-				return node.Content[i], node.Content[i+1]
+		content, _ := new(converter).mergedContent(node) // converting the resource reports the error
+		for pair := range slices.Chunk(content, 2) {
+			if pair[0].Value == name {
+				return pair[0], pair[1]
 			}
 		}
 	case yaml.SequenceNode:

@@ -122,6 +122,10 @@ func hasKindKey(mapping *yaml.Node) bool {
 	openAPI := isOpenAPI(mapping)
 	for i := 0; i+1 < len(mapping.Content); i += 2 {
 		key := mapping.Content[i].Value
+		if isExtensionKey(key) { // x-routes is no misspelling
+			continue
+		}
+
 		value := resolveAlias(mapping.Content[i+1])
 		if _, ok := resource.KindByName(key); ok && !isNonNullScalar(value) {
 			return true

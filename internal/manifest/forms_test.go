@@ -198,7 +198,8 @@ func TestBadlySavedFilesAreRejected(t *testing.T) {
 		"stars": {
 			"f.yaml",
 			func(s string) string { return strings.Replace(s, "[http://a", "[*.example.com", 1) },
-			"f.yaml:4: a string that begins with * needs quotes (or else an anchor of that name is missing)",
+			"f.yaml:4: a string that begins with * needs quotes (or else an anchor of that name is missing); " +
+				"an anchor holds from its line to the next --- or the end of its file",
 		},
 		"braces": {
 			"f.yaml",

@@ -26,6 +26,8 @@ type loader struct {
 	// These describe the file that is being read.
 	file      string // its name in errors
 	dir       string // the directory that its payload files are relative to
+	text      []byte
+	lines     [][]byte // of text; see [loader.linesFrom]
 	converter *converter
 	edition   edition // the set of defaults that the file selects
 	itemCount int     // how many resources it has listed so far
@@ -98,6 +100,8 @@ func (l *loader) loadFile(f inputFile) {
 		l.addError(wholeFile, "", err)
 		return
 	}
+
+	l.text, l.lines = data, nil
 	l.loadDocuments(documents)
 }
 
@@ -162,10 +166,11 @@ func (l *loader) loadDocument(node *yaml.Node) {
 
 	for i := 0; i+1 < len(node.Content); i += 2 { // keys and values alternate
 		key, value := node.Content[i], resolveAlias(node.Content[i+1])
-		switch key.Value {
-		case projectKey:
+		switch {
+		case key.Value == projectKey:
 			l.declareProject(key.Line, value)
-		case editionKey: // readEdition has read it
+		case key.Value == editionKey: // readEdition has read it
+		case isExtensionKey(key.Value): // its anchors are read where they are used
 		default:
 			l.loadList(key, value)
 		}
@@ -197,6 +202,9 @@ func (l *loader) loadList(key, list *yaml.Node) {
 	kind, ok := resource.KindByName(key.Value)
 	if !ok || key.Value != kind.Plural {
 		suggestion := resource.SuggestionSuffix(key.Value, "the kinds are", kindPlurals())
+		if list.Anchor != "" && resource.ClosestMatch(key.Value, kindPlurals()) == "" {
+			suggestion += "; a key that only holds an anchor must begin with x-"
+		}
 		l.recordErrorAt(key.Line, "%q is not a kind of resource%s", key.Value, suggestion)
 		return
 	}
@@ -224,13 +232,19 @@ func fieldOfKey(key string) string {
 }
 
 // loadResource decodes and validates one resource, and adds it to l.resources.
-func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
-	node = resolveAlias(node)
-	if node.Kind != yaml.MappingNode {
-		l.recordErrorAt(node.Line, "a %s must be a mapping from fields to values", kind.Name)
+func (l *loader) loadResource(kind *resource.Kind, item *yaml.Node) {
+	item = resolveAlias(item)
+	if item.Kind != yaml.MappingNode {
+		l.recordErrorAt(item.Line, "a %s must be a mapping from fields to values", kind.Name)
 		return
 	}
 
+	// Splicing comes first, so that everything below sees a shared step as if it were written in place.
+	node, err := l.converter.spliceSteps(item)
+	if err != nil {
+		l.addError(item.Line, kind.Name, err)
+		return
+	}
 	fields, err := l.convertFields(kind, node)
 	if err != nil {
 		l.addError(node.Line, kind.Name, err)
@@ -265,6 +279,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	}
 	l.addResource(obj, node.Line, payload, undecoded)
 	l.warnOfDroppedMarks(obj.Key(), node)
+	l.warnOfJoinedDirectives(obj.Key(), node)
 }
 
 // decodeResource turns fields into a resource with its namespace and the code of payload, if there is such a file. It

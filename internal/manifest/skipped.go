@@ -122,12 +122,12 @@ func listsResources(name string) bool {
 // foreignFileName matches the names of other programs' files that have the key services or routes.
 var foreignFileName = regexp.MustCompile(`^((docker-)?compose([.-].+)?\.ya?ml|(vercel|wrangler)\.json)$`)
 
-// hasOnlyLists reports whether a file has lists of resources, and nothing else but their project and edition.
+// hasOnlyLists reports whether a file has lists of resources, and nothing else but their project, edition and anchors.
 func hasOnlyLists(trees []*yaml.Node) (hasList bool) {
 	for _, tree := range trees {
 		for pair := range slices.Chunk(tree.Content, 2) {
 			key := pair[0].Value
-			if key == projectKey || key == editionKey {
+			if key == projectKey || key == editionKey || isExtensionKey(key) {
 				continue
 			}
 			if tree.Kind != yaml.MappingNode || !slices.Contains(kindPlurals(), key) ||

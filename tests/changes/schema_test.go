@@ -60,6 +60,8 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 		service + "proxy: {health_checks: {passive: {max_fails: {env.N}}}}",
 		"modules: [{name: 2024, payload_file: a.ts, type: javascript, literal: true, version: 3}]",
 		service + "use:\n  - key-auth:\n  - rate-limit: {limit: {env.N}, burst: '{env.N}', window: day}",
+		"x-a: &a [key-auth: {}]\nx-b: &b [*a]\n" + service + "use: [*b, cache: {}]",
+		"x-a: &a [key-auth: {}]\nroutes: [{name: r, paths: [/], split: [{weight: 1, use: [*a, cache: {}]}]}]",
 	}
 
 	policies, _ := policyinfo.List()
@@ -141,6 +143,8 @@ func TestSchemaFlagsWrongFields(t *testing.T) {
 		{route + "@: []", "use", "rateLimit", "rate-limit is a policy: list it in use"},
 		{route + "methods: @", "[GET]", "GET", "must be a list"},
 		{route + "use: [@: {}]", "key-auth", "key_auth", ""},
+		{route + "use: [[@: {}]]", "key-auth", "key_auth", ""},
+		{"@: []\nnamespaces: [{name: n", "x-steps", "steps", "is not a kind of resource"},
 		{route + "use: [key-auth: {@: X-Key}]", "key_header", "keyHeader", ""},
 		{route + "use: [auth: {any: [key-auth: {@: a}]}]", "plans", "namespace", ""},
 		{route + "use: [llm: {models: {fast: [@: s]}}]", "service", "upstream", ""},

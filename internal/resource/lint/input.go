@@ -41,6 +41,13 @@ var DroppedExclamationMark = define("dropped-exclamation-mark",
 		"opposite, so a guard checks the wrong requests.",
 	"Put quotes around the whole value: `when: \"!method('GET')\"`. If you mean the tag, write `!!str`.")
 
+// JoinedDirectives is reported by the reader of resource files too, because a server never sees the line break.
+var JoinedDirectives = define("joined-directives",
+	"Without `|`, YAML joins the lines of a `caddy` step. The first directive then takes the second as its "+
+		"arguments, so the second never runs.",
+	"Write `caddy: |`, and the directives on the lines below it. If the word is an argument, move it to the "+
+		"end of the line above.")
+
 var unknownField = define("unknown-field",
 	"A JSON body has a field that the endpoint ignores. If it is a misspelled `use`, the route has no guard.",
 	"Correct or remove the field.")

@@ -38,6 +38,7 @@ func File() ([]byte, error) {
 	root := nullable(Object(properties))
 	maps.Copy(root, Schema{
 		"$schema": "http://json-schema.org/draft-07/schema#", "title": "DGate resources", "definitions": s.Definitions,
+		"patternProperties": Schema{"^x-": Schema{"description": "Holds YAML anchors, such as that of shared steps."}},
 	})
 	data, err := json.MarshalIndent(root, "", "  ")
 	return append(data, '\n'), err
@@ -151,7 +152,11 @@ func (s *Set) fieldSchema(kind *resource.Kind, f resource.Field) Schema {
 	schema := kind.FieldSchema(f.Name)
 	switch {
 	case f.Name == "use":
-		schema = nullable(Array(s.ref("Step")))
+		schema = nullable(Array(s.useItem()))
+	case f.Name == "split" && s.forFiles: // the use of an entry may have lists too
+		entry := schema["items"].(Schema)
+		entry["properties"].(Schema)["use"] = Array(Schema{"type": []string{"object", "array"}})
+		schema = s.withVariables(schema)
 	case f.Choices != nil:
 		schema = s.orVariable(Schema{"type": "string", "enum": f.Choices})
 	case f.Type == "bytes", f.Type == "string" && f.IsLargeOrSecret: // code or a large text takes no variable
@@ -168,6 +173,14 @@ func (s *Set) fieldSchema(kind *resource.Kind, f resource.Field) Schema {
 		return AnyOf(schema, Schema{"type": "null"})
 	}
 	return schema
+}
+
+// useItem returns the schema of an item of `use`. In a resource file, that may be a list of further items.
+func (s *Set) useItem() Schema {
+	if !s.forFiles {
+		return s.ref("Step")
+	}
+	return s.Define("StepOrList", func() Schema { return AnyOf(s.ref("Step"), Array(s.useItem())) })
 }
 
 // hideFromCompletions keeps a property out of an editor's completions.
