@@ -66,7 +66,11 @@ func itemsAt(mapping *yaml.Node, key string) []*yaml.Node {
 // linesFrom returns the lines of the current file, from the one with that number on.
 func (l *loader) linesFrom(number int) [][]byte {
 	if l.lines == nil {
-		l.lines = bytes.Split(l.text, []byte("\n"))
+		lineEnd := []byte("\n")
+		if !bytes.Contains(l.text, lineEnd) {
+			lineEnd = []byte("\r")
+		}
+		l.lines = bytes.Split(l.text, lineEnd)
 	}
 	return l.lines[min(number, len(l.lines))-1:]
 }

@@ -28,7 +28,7 @@ func TestJoinedDirectivesGetWarning(t *testing.T) {
 		">\nheader X-Kind\nerror":                            "",
 		">\nredir *\nheader.example 301":                     "",
 	} {
-		for _, lineEnd := range []string{"\n", "\r\n"} {
+		for _, lineEnd := range []string{"\n", "\r\n", "\r"} {
 			step := "  - caddy: " + strings.ReplaceAll(text, "\n", "\n      ")
 			file := "routes:\n- name: r\n  paths: [/]\n  use:\n" + step + "\n\n  - cors: {}\n"
 			files, err := ReadUpload("f.yaml", []byte(strings.ReplaceAll(file, "\n", lineEnd)), "")
