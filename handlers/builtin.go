@@ -37,6 +37,7 @@ func init() {
 		auth.OIDCSpec(),
 		auth.KeyAuthSpec(),
 		auth.AuthenticateSpec(),
+		auth.BasicAuthSpec(),
 		cache.Spec(),
 		cors.Spec(),
 		directives.Spec(),

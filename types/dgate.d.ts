@@ -299,6 +299,15 @@ declare namespace DGate {
 			/** End WebSockets, event streams and gRPC calls at the time in the claim `exp` (seconds since 1970), if the hook returns one. Other responses are not interrupted. Default: false. */
 			close_on_expiry?: boolean;
 		};
+		/** Admits requests that have the name and password of a user in an htpasswd file. Other requests get 401, and browsers ask for a password. */
+		"basic-auth": {
+			/** Name of the secret that holds the htpasswd file. Hashes can be `$apr1$`, or bcrypt with a cost up to 14. */
+			secret: string;
+			/** Name of the protected area. A browser remembers one password for each realm of a site. Default: `restricted`. */
+			realm?: string;
+			/** Leave the Authorization header, with the password, in the upstream request. Default: false. */
+			forward?: boolean;
+		};
 		/** Stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control, CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses. */
 		"cache": {
 			/** Lifetime of responses that have no explicit one. Responses cached this way are not served to requests with a cookie or Authorization. Default: such responses are not stored. */

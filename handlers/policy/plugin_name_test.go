@@ -10,7 +10,10 @@ import (
 )
 
 func TestPluginKeepsItsName(t *testing.T) {
-	for _, name := range []string{policyinfo.Authenticate, "concurrency", "grpc-web", "headers", "redirect", "websocket"} {
+	names := []string{
+		policyinfo.Authenticate, "basic-auth", "concurrency", "grpc-web", "headers", "redirect", "websocket",
+	}
+	for _, name := range names {
 		t.Run(name, func(t *testing.T) { checkPluginKeepsName(t, name) })
 	}
 }

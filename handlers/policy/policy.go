@@ -194,7 +194,9 @@ func (s Spec) traitsFor(data json.RawMessage) policyinfo.Traits {
 }
 
 // lateBuiltinNames are the names of the built-in policies that were added after plugins could already register them.
-var lateBuiltinNames = []string{policyinfo.Authenticate, "concurrency", "grpc-web", "headers", "redirect", "websocket"}
+var lateBuiltinNames = []string{
+	policyinfo.Authenticate, policyinfo.BasicAuth, "concurrency", "grpc-web", "headers", "redirect", "websocket",
+}
 
 // yieldsToPlugin reports whether s is a built-in policy that leaves its name to a plugin, in whichever order the two
 // are registered. Only built-in policies set [Traits.Level].

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
@@ -112,12 +113,20 @@ func (a *attempt) secretUseWarnings(
 		}
 	case a.writer.DescribeSecretNeeds != nil: // the policy says what the value lacks
 		if needs := a.writer.DescribeSecretNeeds(use.Step, value); needs != "" {
-			findings.Add(
-				lint.UnusableSecret, "", "the secret %s must have %s; requests get 503 until it does", name, needs,
-			)
+			addUnmetNeeds(&findings, use, needs)
 		}
 	}
 	return findings, nil
+}
+
+// addUnmetNeeds adds the warning that the value of a secret lacks what its policy needs.
+func addUnmetNeeds(findings *lint.Findings, use resource.SecretUse, needs string) {
+	name, policy := use.Secret.Name, use.Step.Policy
+	if policy == policyinfo.BasicAuth && !policyinfo.IsReplacedByPlugin(policy) { // it serves the other users
+		findings.Add(lint.UnusableSecret, "", "the secret %s must have %s; only usable lines count", name, needs)
+		return
+	}
+	findings.Add(lint.UnusableSecret, "", "the secret %s must have %s; requests get 503 until it does", name, needs)
 }
 
 // secretValueAfterChanges returns the value that a secret has after the changes, or "" if that cannot be read here.

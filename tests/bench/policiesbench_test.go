@@ -5,6 +5,7 @@ package bench
 import (
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -23,6 +24,7 @@ modules:
   - {name: answer, payloadFile: answer.ts}
 secrets:
   - {name: login, data: a secret of 30 characters or so}
+  - {name: staff, data: "STAFF"}
 consumers:
   - {name: ada}
 keys:
@@ -35,6 +37,7 @@ routes:
   - {name: ip, paths: [/ip], methods: [GET], modules: [answer], use: [{ip: {allow: [10.0.0.0/8, 192.0.2.0/24]}}]}
   - {name: jwt, paths: [/jwt], methods: [GET], modules: [answer], use: [{jwt: {issuer: ISSUER, audience: shop}}]}
   - {name: key-auth, paths: [/key-auth], methods: [GET], modules: [answer], use: [{key-auth: {}}]}
+  - {name: basic-auth, paths: [/basic-auth], methods: [GET], modules: [answer], use: [{basic-auth: {secret: staff}}]}
   - {name: mirror, paths: [/mirror], methods: [GET], modules: [answer], use: [{mirror: {to: "http://%[1]s"}}]}
   - {name: oidc, paths: [/oidc, /oauth2/callback], methods: [GET], modules: [answer], use: [{oidc: {issuer: ISSUER, client_id: shop, secret: login}}]}
   - {name: rate-limit, paths: [/rate-limit], methods: [GET], modules: [answer], use: [{rate-limit: {limit: 1000000000, window: 1m}}]}
@@ -49,7 +52,7 @@ routes:
 // What the processor does is told apart, as that hardly depends on what else runs.
 func BenchmarkPolicies(b *testing.B) {
 	id := openid.New(b)
-	server := benchmarkServer(b, strings.ReplaceAll(policyResources, "ISSUER", id.URL))
+	server := benchmarkServer(b, strings.NewReplacer("ISSUER", id.URL, "STAFF", staffFile()).Replace(policyResources))
 	for _, bench := range []struct{ url, header, value string }{
 		{"/none", "", ""},
 		{"/caddy", "", ""},
@@ -58,6 +61,7 @@ func BenchmarkPolicies(b *testing.B) {
 		{"/ip", "", ""},
 		{"/jwt", "Authorization", "Bearer " + id.Token("")},
 		{"/key-auth", "X-API-Key", "a-key-of-20-characters"},
+		{"/basic-auth", "Authorization", "Basic YWRhOm9wZW4gc2VzYW1l"}, // ada:open sesame
 		{"/mirror", "", ""},
 		{"/oidc", "Cookie", login(b, server)},
 		{"/rate-limit", "", ""},
@@ -86,6 +90,16 @@ func BenchmarkPolicies(b *testing.B) {
 			b.ReportMetric(float64((processorTime()-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
 		})
 	}
+}
+
+// staffFile returns an htpasswd file of ada and 800 other users, escaped for a YAML string.
+func staffFile() string {
+	const hash = "$2y$04$a9eYDxEE98JOnVx86AsGaO1hHNwl.TV64pI3cNHX8p37n4a3CFXCW"
+	lines := []string{"ada:" + hash}
+	for i := range 800 {
+		lines = append(lines, "user"+strconv.Itoa(i)+":"+hash)
+	}
+	return strings.Join(lines, `\n`)
 }
 
 // processorTime is what this process has used.

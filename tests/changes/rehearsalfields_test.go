@@ -31,6 +31,7 @@ type fieldEdit struct{ base, value, request, want string }
 const (
 	withToken     = "|Authorization: Bearer $TOKEN"
 	withKey       = "|X-Api-Key: $KEY"
+	withPassword  = "|Authorization: " + fixture.AdaLogin
 	withOrigin    = "|Origin: https://a.test"
 	withPreflight = "OPTIONS /r/1|Access-Control-Request-Method: PUT|Access-Control-Request-Headers: x-a" + withOrigin
 	withJSON      = `POST /r/v1/chat/completions|Content-Type: application/json||{"model":"m","a":null}`
@@ -105,6 +106,10 @@ var fieldEdits = map[string]fieldEdit{
 	"authenticate.headers": {"module: login", "{X-User: sub}", "", fixture.SeenUpstream},
 
 	"authenticate.trust_unverified_email": {"module: login, claims: {email: a}", "true", "", fixture.SeenByClient},
+
+	"basic-auth.secret":  {"secret: staff", "admins", withPassword, fixture.SeenByClient},
+	"basic-auth.realm":   {"secret: staff", "shop", "", fixture.SeenByClient},
+	"basic-auth.forward": {"secret: staff", "true", withPassword, fixture.SeenUpstream},
 
 	"cache.ttl":      {"", "1m", "", fixture.NotDecided},
 	"cache.stale":    {"", "1m", "", fixture.NotDecided},
@@ -305,6 +310,8 @@ func TestRehearsalSeesEveryField(t *testing.T) {
 	provider.Claims = map[string]any{"exp": time.Now().Add(-time.Hour).Unix()}
 	e.vars = append(e.vars, "$EXPIRED", provider.Token(""))
 	e.Put("secret", "a", fields{"data": key})
+	e.Put("secret", "staff", fields{"data": fixture.AdaHtpasswd})
+	e.Put("secret", "admins", fields{"data": strings.Replace(fixture.AdaHtpasswd, "ada", "bob", 1)})
 	e.Put("consumer", "c", fields{"plan": "gold"})
 	e.Put("key", "k", fields{"consumer": "c", "value": key})
 	e.Service("up", nil, provider.URL)

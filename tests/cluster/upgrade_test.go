@@ -444,6 +444,7 @@ var leveledFeatures = []feature{
 		`{"urls": ["http://localhost:1"], "discovery": "dns", "discoveryMaxAge": "20s"}`,
 		`"discoveryMaxAge":`,
 	},
+	{state.LevelBasicAuth, "/api/v1/namespace/staff", `{"use": [{"basic-auth": {"secret": "staff"}}]}`, `"basic-auth"`},
 	// Newer spellings of durations are stored in a form that every release reads.
 	{
 		1,

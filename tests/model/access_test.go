@@ -266,6 +266,9 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 		if strings.HasPrefix(got.header.Get("Location"), "https://moved.test") {
 			c.seen["redirect"]++ // no request passes that step
 		}
+		if strings.HasPrefix(got.header.Get("WWW-Authenticate"), "Basic ") {
+			c.seen["basic-auth"]++ // nor that one
+		}
 		if n.jsonErrors && got.status >= 400 && (rejecting == nil || rejecting.module == "") {
 			providers := route != nil && strings.Contains(got.body, `"param":null`) && // llm has its own format
 				slices.ContainsFunc(n.chain(route), func(s step) bool { return s.policy == "llm" })

@@ -133,6 +133,7 @@ func (g *hookGateway) createNamespace(t *testing.T, b build, form string) {
 		t,
 		g.caddy,
 		putOperation("domain", form, form, object{"patterns": []string{"*"}, "tls": "off"}),
+		putOperation("secret", form, "passwords", object{"data": "ada:$apr1$TozHCltB$rEbypOX4rS/OpX/er3VBd/"}),
 		putOperation("secret", form, "tokens", object{"data": tokenSecret}),
 		putOperation("consumer", form, "ada", object{}),
 		putOperation("key", form, "ada", object{"consumer": "ada", "value": keyValue(form, "ada", 1000)}),

@@ -73,6 +73,7 @@ var surroundings = map[string]surrounding{
 	"key":       {steps: []object{useKey}},
 	"probe":     {steps: []object{{"caddy": "respond ok", "when": "{header.X-API-Key} == ''"}, useKey}},
 	"limit":     {steps: []object{{"rate-limit": object{"limit": 4, "window": "month"}}}},
+	"password":  {steps: []object{{"basic-auth": object{"secret": "passwords"}}}},
 	"grpc-web":  {steps: []object{{"grpc-web": object{}}}},
 	"messages":  {steps: []object{{"websocket": object{"allow_http": true}}}},
 	"in-flight": {steps: []object{{"concurrency": object{"limit": 100}}}},

@@ -180,6 +180,12 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 			return nil
 		})
 	},
+	"basic-auth": func(generator, *rapid.T) step { // no client has a password
+		return step{
+			options: object{"secret": "passwords"}, guard: true, undecided: runStep,
+			run: func(*visit) bool { return false },
+		}
+	},
 	"cache": func(_ generator, t *rapid.T) step {
 		return step{
 			options: pick(t, "options", object{"ttl": "1h"}, object{"ttl": "1h"}, object{}), undecided: skipStep,

@@ -130,6 +130,7 @@ func (s *system) storeFixtures(t *testing.T) {
 	for _, namespace := range append([]string{"default"}, namespaceNames...) {
 		put("namespace", "", namespace, object{})
 		put("secret", namespace, "tokens", object{"data": tokenSecret})
+		put("secret", namespace, "passwords", object{"data": "ada:$apr1$TozHCltB$rEbypOX4rS/OpX/er3VBd/"})
 		put("secret", namespace, "login", object{"data": openid.ClientSecret})
 		for name, source := range modules {
 			put("module", namespace, name, object{"payload": base64.StdEncoding.EncodeToString([]byte(source))})

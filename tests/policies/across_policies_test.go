@@ -92,6 +92,13 @@ var crossedPolicies = map[string]crossed{
 		other: `[{"key-auth": {"plans": "gold"}}]`, changed: "403",
 		found: "200 → 403, route key-auth, response from the policy key-auth",
 	},
+	"basic-auth": {
+		use:    `[{"basic-auth": {"secret": "staff"}}]`,
+		pass:   map[string]string{"Authorization": fixture.AdaLogin},
+		refuse: map[string]string{"Authorization": fixture.BasicLogin("ada:guess")}, status: 401, who: "ada",
+		other: `[{"basic-auth": {"secret": "admins"}}]`, changed: "401",
+		found: "200 → 401, route basic-auth, response from the policy basic-auth",
+	},
 	"auth": {
 		use:  `[{"auth": {"any": [{"jwt": {"key": "` + fixture.JWTKey + `"}}, {"key-auth": {}}]}}]`,
 		site: `dgate_auth { key_auth { plans gold }; key_auth }`,
@@ -269,6 +276,8 @@ https://127.0.0.1 {
 	a.Module("guard", acrossGuard)
 	a.Module("last", acrossAfter)
 	a.Put("secret", "login", fields{"data": openid.ClientSecret})
+	a.Put("secret", "staff", fields{"data": fixture.AdaHtpasswd})
+	a.Put("secret", "admins", fields{"data": strings.Replace(fixture.AdaHtpasswd, "ada", "bob", 1)})
 	a.Put("consumer", "ada", fields{})
 	a.Put("key", "ada", fields{"consumer": "ada", "value": "key-of-ada-for-these-tests"})
 	for name, p := range crossedPolicies {

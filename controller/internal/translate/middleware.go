@@ -20,8 +20,8 @@ import (
 // steps need the trust of the Gateway's owner: modules read every secret of the Gateway, mirror sends to any address,
 // and nothing is known about plugins, or about the directives that a caddy step may use.
 var confinedPolicies = []string{
-	"auth", "cache", "concurrency", "cors", "grpc-web", "headers", "ip", "jwt", "key-auth", "llm", "oidc",
-	"rate-limit", "redirect", "validate",
+	"auth", "basic-auth", "cache", "concurrency", "cors", "grpc-web", "headers", "ip", "jwt", "key-auth", "llm",
+	"oidc", "rate-limit", "redirect", "validate",
 }
 
 // stepSettings are the members that a step can have beside its policy or module.

@@ -12,6 +12,7 @@ import (
 // These map a policy, a directive for a caddy step, or a field of a route to its names in Kong, Traefik and nginx.
 var (
 	policySynonyms = map[string][]string{
+		"basic-auth":  {"auth_basic"},
 		"cache":       {"proxy-cache"},
 		"concurrency": {"inFlightReq", "limit_conn"},
 		"headers":     {"request-transformer", "response-transformer", "add_header", "proxy_set_header"},
@@ -24,7 +25,6 @@ var (
 		"validate":    {"request-validator"},
 	}
 	directiveSynonyms = map[string][]string{
-		"basic_auth":     {"auth_basic"},
 		"encode":         {"compress", "gzip"},
 		"forward_auth":   {"auth_request"},
 		"request_body":   {"request-size-limiting", "client_max_body_size"},

@@ -184,3 +184,14 @@ func (s *State) RemovedCredential() *RemovedCredential {
 	}
 	return s.optional.removedCredential
 }
+
+// SetRemovedLogin records the credentials that a basic-auth step has taken out of the request, for later such steps.
+func (s *State) SetRemovedLogin(login *PasswordLogin) { s.ensureOptional().removedLogin = login }
+
+// RemovedLogin returns the credentials of [State.SetRemovedLogin], or nil.
+func (s *State) RemovedLogin() *PasswordLogin {
+	if s.optional == nil {
+		return nil
+	}
+	return s.optional.removedLogin
+}

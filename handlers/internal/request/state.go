@@ -79,6 +79,9 @@ type State struct {
 // RemovedCredential is the value of a credential, and the places where a step looked for it.
 type RemovedCredential struct{ Locations, Value string }
 
+// PasswordLogin is the credentials of basic authentication.
+type PasswordLogin struct{ User, Password string }
+
 // Placeholders computes placeholders on demand.
 type Placeholders interface {
 	Placeholder(key string) (value any, ok bool)
@@ -95,6 +98,7 @@ type optionalState struct {
 	extra        *Extra   // not cloned: it belongs to the client's request
 
 	removedCredential *RemovedCredential
+	removedLogin      *PasswordLogin
 	liveConsumer      *LiveConsumer
 	sessionTokens     []string
 	canariesOfTokens  []string // IDs; see TakeCanaryToken

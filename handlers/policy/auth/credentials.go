@@ -1,10 +1,14 @@
-// Package auth implements the authentication policies: jwt, oidc, key-auth, authenticate, and auth, which combines
-// them.
+// Package auth implements the authentication policies: jwt, oidc, key-auth, basic-auth, authenticate, and auth, which
+// combines several methods.
 //
 // API keys:
 //   - keyauth.go: the options of key-auth, which consumers it admits, and its rejections
 //   - keylocation.go: where it finds and removes keys
 //   - revocation.go: ending open streams and WebSockets when their API key is revoked
+//
+// Passwords:
+//   - basicauth.go: the options of basic-auth, and the check of each request
+//   - htpasswd.go: parsing its file. htpasswdcache.go: reading its secret only when needed
 //
 // Tokens:
 //   - jwt.go: the options of jwt, where it finds the token, and its rejections
@@ -30,7 +34,8 @@
 //   - issuers.go: sharing an issuer's cached state, private CAs, and placeholders in the options of a site
 //   - encoding.go: the JSON form of the options claims and leeway. lint.go: warnings about options
 //
-// Signatures are verified, and an issuer's keys fetched, in internal/auth/jwt.
+// Signatures are verified, and an issuer's keys fetched, in internal/auth/jwt. Passwords are compared in
+// internal/auth/password.
 package auth
 
 import "strings"

@@ -17,6 +17,9 @@ type Method struct {
 	Signer string
 	// Label names the method in usage reports, and in what releases up to 0.5.0 have stored. It may be "".
 	Label string
+	// NamesNoConsumers keeps a user apart from the consumer of the same name even if a request has the credentials of
+	// both. Otherwise such a request counts as the consumer's.
+	NamesNoConsumers bool
 }
 
 // ConsumerKey returns the key of a consumer.
@@ -32,10 +35,11 @@ func (k Key) String() string {
 
 // Key returns the key of the user or consumer that was verified last.
 func (who Identity) Key() Key {
+	mayBeConsumer := who.Method == nil || !who.Method.NamesNoConsumers
 	switch {
 	case who.Subject == "":
 		return Key{}
-	case who.Consumer != nil && who.Consumer.Name == who.Subject:
+	case mayBeConsumer && who.Consumer != nil && who.Consumer.Name == who.Subject:
 		return ConsumerKey(who.Subject)
 	}
 

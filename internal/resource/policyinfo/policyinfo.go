@@ -34,6 +34,9 @@ type Entry struct {
 // Authenticate is the name of the policy that runs a module's hook authenticate.
 const Authenticate = "authenticate"
 
+// BasicAuth is the name of the policy that checks passwords against an htpasswd file.
+const BasicAuth = "basic-auth"
+
 // WebSocket is the name of the policy that runs a module's hooks clientMessage and upstreamMessage.
 const WebSocket = "websocket"
 

@@ -129,6 +129,8 @@ const (
 	LevelRevocation = 20
 	// LevelDiscoveryMaxAge adds "discoveryMaxAge" to services.
 	LevelDiscoveryMaxAge = 20
+	// LevelBasicAuth adds the basic-auth policy.
+	LevelBasicAuth = 20
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that

@@ -25,6 +25,7 @@ const pages = new Map([
 const policies = new Map([
   ["auth", "authentication.md#auth"],
   ["authenticate", "custom-logins.md"],
+  ["basic-auth", "authentication.md#basic-authentication"],
   ["cache", "policies.md#cache"],
   ["caddy", "policies.md#caddy"],
   ["concurrency", "rate-limits.md#limit-requests-in-flight"],

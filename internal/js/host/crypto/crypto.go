@@ -31,7 +31,7 @@ func Module() js.Module {
 		native.Function("randomUUID", 0, randomUUID),
 		native.Function("hexEncode", 1, hexEncode),
 		native.Function("timingSafeEqual", 2, timingSafeEqual),
-		native.Function("verifyPassword", 2, newPasswordCache().verifyPassword),
+		native.Function("verifyPassword", 2, verifyPassword),
 	}
 
 	for _, alg := range algorithms {

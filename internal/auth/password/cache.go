@@ -1,4 +1,4 @@
-package crypto
+package password
 
 import (
 	"context"
@@ -13,22 +13,21 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// maxCachedPasswords is how many results a passwordCache keeps. They take about a megabyte.
+// maxCachedPasswords is how many results a cache keeps. They take about a megabyte.
 const maxCachedPasswords = 4096
 
-// passwordCache shares the results of password comparisons among all VMs. It keeps mismatches too, because clients go
-// on
+// cache shares the results of password comparisons. It keeps mismatches too, because clients go on
 // sending a password that has been changed.
-type passwordCache struct {
+type cache struct {
 	secret     []byte              // of the HMAC in the keys
 	processors *semaphore.Weighted // leaves half of them to other requests
 
 	mu          sync.Mutex
-	comparisons *simplelru.LRU[passwordKey, *comparison]
+	comparisons *simplelru.LRU[cacheKey, *comparison]
 }
 
-// passwordKey identifies a hash and a password, without keeping the password in memory.
-type passwordKey [sha256.Size]byte
+// cacheKey identifies a hash, a user and a password, without keeping the password in memory.
+type cacheKey [sha256.Size]byte
 
 // comparison is that of one password with one hash.
 type comparison struct {
@@ -37,20 +36,20 @@ type comparison struct {
 	matched bool
 }
 
-func newPasswordCache() *passwordCache {
+func newCache() *cache {
 	// NewLRU fails only for a size below 1.
-	comparisons, _ := simplelru.NewLRU[passwordKey, *comparison](maxCachedPasswords, nil)
-	return &passwordCache{
+	comparisons, _ := simplelru.NewLRU[cacheKey, *comparison](maxCachedPasswords, nil)
+	return &cache{
 		secret:      []byte(rand.Text()),
 		processors:  semaphore.NewWeighted(int64(max(runtime.GOMAXPROCS(0)/2, 1))),
 		comparisons: comparisons,
 	}
 }
 
-// matches reports whether compare succeeds. It calls compare only if no other caller has done so for this hash and
-// password. It returns an error if ctx ends while it waits.
-func (c *passwordCache) matches(ctx context.Context, hash string, password []byte, compare func() error) (bool, error) {
-	shared := c.comparisonOf(c.keyOf(hash, password))
+// matches reports whether compare succeeds. It calls compare only if no other caller has done so for this key.
+// It returns an error if ctx ends while it waits.
+func (c *cache) matches(ctx context.Context, key cacheKey, compare func() error) (bool, error) {
+	shared := c.comparisonOf(key)
 	if err := shared.lock.Acquire(ctx, 1); err != nil {
 		return false, err
 	}
@@ -70,16 +69,18 @@ func (c *passwordCache) matches(ctx context.Context, hash string, password []byt
 	return shared.matched, nil
 }
 
-func (c *passwordCache) keyOf(hash string, password []byte) passwordKey {
+func (c *cache) keyOf(hash, user string, password []byte) cacheKey {
 	mac := hmac.New(sha256.New, c.secret)
-	mac.Write(binary.AppendUvarint(nil, uint64(len(hash)))) // marks where the password begins
-	mac.Write([]byte(hash))
+	for _, field := range []string{hash, user} {
+		mac.Write(binary.AppendUvarint(nil, uint64(len(field)))) // marks where the next field begins
+		mac.Write([]byte(field))
+	}
 	mac.Write(password)
-	return passwordKey(mac.Sum(nil))
+	return cacheKey(mac.Sum(nil))
 }
 
 // comparisonOf finds or adds the comparison with a key.
-func (c *passwordCache) comparisonOf(key passwordKey) *comparison {
+func (c *cache) comparisonOf(key cacheKey) *comparison {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
