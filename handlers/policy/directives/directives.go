@@ -1,7 +1,8 @@
 // Package directives implements the policy caddy, which runs Caddyfile directives as a step.
 //
 // directives.go converts and runs them, and allowlist.go decides which directives a resource may use. identity.go finds
-// the request headers that they set or remove, and varies.go whether their responses may be cached.
+// the request headers that they set or remove, and varies.go whether their responses may be cached. findings.go
+// warns about arguments that cannot work.
 package directives
 
 import (
@@ -313,7 +314,8 @@ func (h *Handler) Lint(where policy.LintContext) []string { return h.Findings(wh
 // Findings returns the warnings of Lint with their rules.
 func (h *Handler) Findings(where policy.LintContext) lint.Findings {
 	onRoute := where.Routed != nil
-	return lint.DirectiveFindings(h.text, options.UnsetPlaceholders(policyinfo.ReadsOf(h.text)), onRoute)
+	findings := lint.DirectiveFindings(h.text, options.UnsetPlaceholders(policyinfo.ReadsOf(h.text)), onRoute)
+	return append(findings, argumentFindings(h.text)...)
 }
 
 var (

@@ -14,7 +14,8 @@
 //   - credentials.go: guessable, expired or revived credentials, and missing secrets
 //   - steps.go: the order of steps, repeated steps and bypassed caches
 //   - options.go: values in any policy's options, such as units, empty lists and address ranges
-//   - policies.go: addresses that are both allowed and denied, and matchers of redirects
+//   - policies.go: addresses that are both allowed and denied, and the directives of the policy caddy
+//   - redirect.go: parameters in the policy redirect
 //   - limits.go: the keys of limits, quotas and plans
 //   - headers.go: request headers that Caddy drops, and placeholders in literal values
 //   - sites.go: the Caddyfile's sites around DGate

@@ -26,6 +26,18 @@ var NamedMatcher = define("named-matcher",
 		"Only `caddy dgate check` reports this, for resource files.",
 	"Use the step's `when`, or a path as the matcher. Ignore this warning if your server has `directives *`.")
 
+// The policy caddy reports with these rules, because they need Caddy's tokenizer.
+var (
+	IgnoredBodyLimit = define("ignored-body-limit",
+		"Caddy ignores the arguments in `request_body max_size 1KB`, so bodies of any size pass.",
+		"Write `caddy: |`, and below it `request_body {`, `max_size 1KB` and `}`, each on its own line.")
+	UnusablePasswordHash = define("unusable-password-hash",
+		"The directive `basic_auth` has a password in plain text, or a hash that Caddy cannot check, such as "+
+			"htpasswd's default `$apr1$`. That user always gets 401.",
+		"Make the hash with `caddy hash-password` or `htpasswd -B`. The policy `basic-auth: {secret: name}` reads "+
+			"an htpasswd file from a secret, which also keeps the hashes from those who can read routes.")
+)
+
 // IP has the options of the policy ip.
 type IP struct {
 	Allow, Deny     []string

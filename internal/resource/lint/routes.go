@@ -68,6 +68,10 @@ func (fs *Findings) checkRouteParameters(r *resource.Route, readsOf func(conditi
 		fs.checkParameters(r, readsOf(step.When), stepField+".when", stepField, " in when")
 
 		policyField := stepField + "." + step.Policy
+		if step.Policy == "redirect" {
+			fs.checkRedirect(r, step, policyField)
+		}
+
 		optionReads := policyinfo.TraitsOf(step.Policy, step.Options).PlaceholderReads
 		if step.Policy == "rate-limit" {
 			fs.checkParameters(r, optionReads, policyField+".by", policyField, " in by")
