@@ -128,6 +128,9 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 		if key == "url" {
 			js.WarnOnce(f.vm, "setting request.url does not change the request: set request.path, query or host")
 		}
+		if key == "pathname" {
+			js.WarnOnce(f.vm, "setting request.pathname does not change the request: set request.path")
+		}
 		// The methods of the request are read-only, unless scripts may override them.
 		if f.cache.request.Has(key) && !isOverridable(key) {
 			f.vm.ThrowType("request.%s is read-only", key)

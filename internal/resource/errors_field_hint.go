@@ -79,8 +79,22 @@ func FieldHint(name, listIntro string, fields []string) string {
 	return SuggestionSuffix(name, listIntro, fields)
 }
 
+// These end the messages about options that other gateways have in another place.
+const (
+	routeTimeoutHint = "; timeouts belong to services: give this route a service of its own, with requestTimeout"
+	weightsHint      = "; for weights, use a route's split, or set proxy.load_balancing.selection_policy to " +
+		"{policy: weighted_round_robin, weights: [3, 1]}"
+)
+
 // unknownFieldHint returns the end of the message about an unknown field of a kind.
 func unknownFieldHint(kind *Kind, name string, mode Mode) string {
+	switch folded := foldName(name); {
+	case kind.Name == "route" && strings.HasSuffix(folded, "timeout"):
+		return routeTimeoutHint
+	case kind.Name == "service" && folded == "weight":
+		return weightsHint
+	}
+
 	var names []string
 	for _, f := range kind.Fields {
 		names = append(names, f.Name)

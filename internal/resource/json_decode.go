@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -356,7 +357,11 @@ func setField(target reflect.Value, field *Field, m member, isHandWritten bool) 
 		if field.IsLargeOrSecret { // large or secret values are not repeated in errors
 			shown = ""
 		}
-		invalid := Invalid(m.name, shown, "must be %s", typeDescriptions[field.Type])
+		expected := typeDescriptions[field.Type]
+		if field.Name == "urls" && weightedURLs.Match(value) {
+			expected += weightsHint
+		}
+		invalid := Invalid(m.name, shown, "must be %s", expected)
 		invalid.WrongType = true
 		return invalid
 	}
@@ -365,6 +370,9 @@ func setField(target reflect.Value, field *Field, m member, isHandWritten bool) 
 	}
 	return nil
 }
+
+// weightedURLs matches JSON that pairs URLs with numbers, such as [{"url": "http://a", "weight": 3}].
+var weightedURLs = regexp.MustCompile(`"\s*[:,]\s*\d|"weight"`)
 
 // typeDescriptions describes the JSON of each field type, for error messages.
 var typeDescriptions = map[string]string{

@@ -63,6 +63,22 @@ func TestWaitUntil(t *testing.T) {
 				"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
 			},
 		},
+		"returns a string": {
+			code: `export const requestHandler = async () => "hello"`, want: "204 ",
+			logs: []string{
+				"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
+			},
+		},
+		"returns a string after it has responded": {
+			code: `export const requestHandler = (ctx) => { ctx.response().send("sent"); return "done" }`,
+			want: "200 sent",
+		},
+		"returns null": {code: `export const requestHandler = () => null`, want: "204 "},
+		"sets pathname": {
+			code: `export const requestHandler = (ctx) => { ctx.request().pathname = "/b"; ctx.send(ctx.request().pathname) }`,
+			want: "200 /b",
+			logs: []string{"m.ts:1:56: setting request.pathname does not change the request: set request.path"},
+		},
 		"returns false": {
 			code: `export const requestModifier = () => false`, want: "200 next",
 			logs: []string{
