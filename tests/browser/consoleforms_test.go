@@ -213,3 +213,17 @@ func consoleCertificate(t *testing.T, c *harness.Caddy, p page) {
 	p.save()
 	want(t, get(t, c, "domain/own/own"), quoted(cert))
 }
+
+// Under "More", the label of the hidden checkbox would read like the consumer's state.
+func TestConsumerFormShowsSuspended(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	put(t, c, "consumer/default/ada", `{}`)
+
+	p := openConsole(t, b, c.Site)
+	p.show("#/consumer/default/ada")
+	p.await(`document.querySelector("[data-at=suspended]")?.checkVisibility()`)
+	p.await(`!document.querySelector("[data-at=suspended]").checked`)
+	p.texts(".more > summary", "More Data, Tags")
+}

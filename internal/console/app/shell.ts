@@ -9,7 +9,7 @@ import { icon } from "./shared/icons.ts";
 import { kindOf, title } from "./shared/registry.ts";
 import { scope } from "./shared/scope.ts";
 import { switcher } from "./shared/switcher.ts";
-import { empty, head, type View } from "./shared/view.ts";
+import { addressReplaced, empty, head, type View } from "./shared/view.ts";
 import { candidate } from "./views/candidate.ts";
 import { cluster } from "./views/cluster.ts";
 import { history as changes } from "./views/history.ts";
@@ -70,6 +70,9 @@ export function shell(access: Access) {
 
   document.body.append(h("div", { class: "shell" }, connectionBanner(), side, main));
   addEventListener("hashchange", () => location.hash !== address && show());
+  addEventListener(addressReplaced, () => {
+    address = location.hash;
+  });
   addEventListener(draftsSettled, listDrafts);
   addEventListener("keydown", onKeyDown);
   addEventListener("beforeunload", (event) => {

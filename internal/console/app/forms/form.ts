@@ -22,7 +22,7 @@ const prominent: Record<string, string[]> = {
   route: ["hosts", "methods", "public", "use"],
   collection: ["schema", "visibility"],
   document: ["expiresAt"],
-  consumer: ["plan"],
+  consumer: ["plan", "suspended"],
   key: ["expiresAt"],
   token: ["namespaces", "expiresAt"],
 };

@@ -3,17 +3,17 @@ import { isEverywhere, mayWrite } from "../shared/access.ts";
 import { data } from "../shared/api.ts";
 import { onReconnect } from "../shared/connection.ts";
 import { fill, h, href, link } from "../shared/dom.ts";
-import { Filter, parsePeriod, type Period, periodQuery } from "../shared/filter.ts";
+import { Filter, parsePeriod, type Period, periodQuery, periodSegment } from "../shared/filter.ts";
 import { refill } from "../shared/focus.ts";
 import { clock, count } from "../shared/format.ts";
 import { qualified, type Query, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
-import { choice, head } from "../shared/view.ts";
+import { choice, head, replaceAddress } from "../shared/view.ts";
 import { watchlists } from "./attention.ts";
 import { changeList, ChangeLog, isEvent } from "./changes.ts";
 import { Charts } from "./charts.ts";
 import { problems } from "./events.ts";
 import { inFlightList } from "./inflight.ts";
-import { Inspector } from "./inspector.ts";
+import { type Incident, Inspector, widened } from "./inspector.ts";
 import { type Outage, outageList, outages } from "./outages.ts";
 import { ranking, rankingSize } from "./ranking.ts";
 
@@ -43,27 +43,33 @@ export class Dashboard {
   private readonly services = ranking("service", (term) => this.inspect(term));
   private readonly inspector = new Inspector({
     log: this.log,
-    select: (period) => this.charts.select(period),
+    select: (incident) => this.select(incident),
     reverted: () => void this.update(),
   });
   private readonly charts: Charts;
   /** The route or service that the charts are limited to. */
   private readonly subject: Query;
   private readonly range: string;
+  private readonly term: string;
   private shownPeriod: Period | undefined;
   private loading = new AbortController();
   private timer = 0;
   /** A sentence for each node whose self-check fails. */
   private faults: string[] = [];
 
-  /** `range` is a key of `intervalByRange` or a fixed period, and `term` is a filter term or empty. */
-  constructor(range: string, term: string) {
+  /**
+   * `wanted` is a key of `intervalByRange` or a fixed period, and `term` is a filter term or empty. With an `incident`,
+   * the panel is open.
+   */
+  constructor(wanted: string, term: string, incident?: Incident) {
+    const range = incident ? rangeWith(incident.period, wanted) : wanted;
     const fixed = parsePeriod(range);
     const { namespace, route, service } = new Filter(term).query;
     if (route) this.subject = { namespace, route };
     else if (service) this.subject = { namespace, service };
     else this.subject = {};
     this.range = fixed || intervalByRange.has(range) ? range : "1h";
+    this.term = term;
 
     const name = route ?? service;
     const kind = route ? "route" : "service";
@@ -138,12 +144,25 @@ export class Dashboard {
       onReconnect(() => void this.update()),
     );
     void this.update();
+
+    // The panel takes the focus, so it opens after the shell has attached the view.
+    if (incident) queueMicrotask(() => this.inspector.showPeriod(incident.period, incident.subject, incident.slowFirst));
   }
 
   close() {
     this.closed.abort();
     clearTimeout(this.timer);
     this.charts.close();
+  }
+
+  /** Marks the panel's incident in the charts, and in the address, so that a link leads to it. */
+  private select(incident?: Incident) {
+    if (this.closed.signal.aborted) return;
+    this.charts.select(incident?.period);
+
+    const path = ["overview", this.range, this.term];
+    if (incident) path.push(periodSegment(incident.period), incident.subject, incident.slowFirst ? "slow" : "");
+    replaceAddress(href(...path).replace(/\/+$/, ""));
   }
 
   private inspect(term: string) {
@@ -252,6 +271,13 @@ export class Dashboard {
     // Unchanged alerts are left alone, so that a screen reader announces them only once.
     if (texts.join("") !== this.alerts.textContent) fill(this.alerts, ...texts.map((text) => h("p", {}, text)));
   }
+}
+
+/** Returns `range`, unless it is relative and has moved past the period, as when a link is opened on the next day. */
+function rangeWith(period: Period, range: string): string {
+  if (!intervalByRange.has(range)) return range;
+  const minutes = Number.parseInt(range, 10) * (range.endsWith("h") ? 60 : 1);
+  return period.to > Date.now() - minutes * 60_000 ? range : periodSegment(widened(period));
 }
 
 /** The shortest interval that divides a period into at most 120 bars. */

@@ -17,10 +17,17 @@ import { instanceTable } from "./instances.ts";
 const maxCauses = 10;
 const maxChanges = 200;
 
+/** What the panel investigates: the arguments of `showPeriod`. */
+export interface Incident {
+  period: Period;
+  subject: string;
+  slowFirst: boolean;
+}
+
 export interface InspectorOptions {
   log: ChangeLog;
-  /** Is called with the period that the panel shows, or without one if it shows none. */
-  select(period?: Period): void;
+  /** Is called with the incident that the panel shows, or without one if it shows none. */
+  select(incident?: Incident): void;
   reverted(): void;
 }
 
@@ -50,7 +57,7 @@ export class Inspector {
     const title = periodText(period) + (subject && ` · ${subject.replace(":", " ")}`);
     const page = h("div", {}, this.header(title), links, body);
     this.show(page);
-    this.options.select(period);
+    this.options.select({ period, subject, slowFirst });
 
     const { signal } = this.loading;
     this.suspects(period, subject, slowFirst, links, signal, () => this.show(page))
@@ -80,6 +87,7 @@ export class Inspector {
   }
 
   showChange(index: number, back?: () => void) {
+    if (!back) this.options.select();
     const page = h("div", { class: "change-details" });
     this.show(page, back);
     void changePanel(index, page, () => this.close(), this.options.reverted);
@@ -189,7 +197,7 @@ async function sendersOf(suspect: Suspect, period: Period, signal: AbortSignal):
 }
 
 /** A period with some context: at least five minutes around its middle. */
-function widened({ from, to }: Period): Period {
+export function widened({ from, to }: Period): Period {
   const margin = Math.max(0, Math.ceil((300_000 - (to - from)) / 120_000) * 60_000);
   return { from: from - margin, to: to + margin };
 }

@@ -13,6 +13,15 @@ export interface View {
   resume?(): void;
 }
 
+/** The event that tells the shell of `replaceAddress`. */
+export const addressReplaced = "address-replaced";
+
+/** Records the state of the current view in the address, without opening the view again or adding to the history. */
+export function replaceAddress(hash: string) {
+  history.replaceState(null, "", hash);
+  dispatchEvent(new Event(addressReplaced));
+}
+
 /** The head of the current view: its title, its actions and a link to its docs. */
 export function head(title: Child, ...actions: Child[]): HTMLElement {
   return headOf(location.hash.split("/")[1] || "overview", title, ...actions);

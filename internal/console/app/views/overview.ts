@@ -1,6 +1,7 @@
 import { Dashboard } from "../overview/dashboard.ts";
 import { firstSteps } from "../overview/start.ts";
 import { h } from "../shared/dom.ts";
+import { parsePeriod } from "../shared/filter.ts";
 import { type Ranking, stats } from "../shared/metrics.ts";
 import { inScope } from "../shared/scope.ts";
 import { list } from "../shared/store.ts";
@@ -10,9 +11,9 @@ type Page = Pick<View, "element" | "close">;
 
 /**
  * Overview is the first page: a dashboard, or first steps if there is no route. Its path is a time range and a filter
- * term, or "start".
+ * term, or "start". An open panel adds its period, its subject, and "slow" if it lists slow requests first.
  */
-export function overview([range = "", term = ""]: string[]): View {
+export function overview([range = "", term = "", selected, subject = "", order]: string[]): View {
   const closed = new AbortController();
   const element = h("div", { class: "page" }, h("div", { class: "view", "aria-busy": "true" }, head("Overview")));
   let page: Page | undefined;
@@ -23,7 +24,9 @@ export function overview([range = "", term = ""]: string[]): View {
   };
 
   if (range) {
-    show(range === "start" ? firstSteps() : new Dashboard(range, term));
+    const period = parsePeriod(selected);
+    const incident = period && { period, subject, slowFirst: order === "slow" };
+    show(range === "start" ? firstSteps() : new Dashboard(range, term, incident));
   } else {
     void isUnused(closed.signal)
       .catch(() => false) // the dashboard reports the error and retries
