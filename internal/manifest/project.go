@@ -201,21 +201,16 @@ func (l *loader) recordErrorFor(r Resource, format string, args ...any) {
 }
 
 // hasOnlyDeclarations reports whether a mapping has a project, an edition (a year that selects defaults) or both, and
-// nothing else but anchors. Next to unknown keys, those two keys belong to another program.
-func hasOnlyDeclarations(tree *yaml.Node) (hasDeclaration bool) {
+// nothing else. Next to unknown keys, those two keys belong to another program.
+func hasOnlyDeclarations(tree *yaml.Node) bool {
 	for pair := range slices.Chunk(tree.Content, 2) {
 		key := pair[0].Value
-		if isExtensionKey(key) {
-			continue
-		}
-
 		value := resolveAlias(pair[1])
 		isProject := key == projectKey && isNonNullScalar(value)
 		isEdition := key == editionKey && isJSONNumber(value.Value)
 		if !isProject && !isEdition {
 			return false
 		}
-		hasDeclaration = true
 	}
-	return hasDeclaration
+	return len(tree.Content) > 0
 }

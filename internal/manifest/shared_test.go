@@ -178,7 +178,6 @@ func TestErrorsOfSharing(t *testing.T) {
 func TestExtensionKeysInDirectory(t *testing.T) {
 	dir := unpack(t, `-- project.yaml --
 project: shop
-x-a: &a []
 -- compose-api.yaml --
 x-a: {b: &b [gold]}
 consumers: [{name: a, tags: *b}]
@@ -186,6 +185,7 @@ consumers: [{name: a, tags: *b}]
 x-common: &common {image: shop}
 services: {web: *common}
 -- other.yaml --
+project: of-another-program
 x-routes: [{path: /}]
 -- team/routes.yaml --
 x-a: {b: &b []}
