@@ -22,7 +22,7 @@ func TestBrowserLogsInWithPassword(t *testing.T) {
 	withLogin := strings.Replace(g.Site, "//", "//"+url.UserPassword(user, password).String()+"@", 1)
 	for _, address := range []string{withLogin + "/staff/first", g.Site + "/staff/next"} {
 		page := b.open(address)
-		if !strings.Contains(page, `"X-User":"`+user+`"`) || strings.Contains(page, "Authorization") {
+		if !strings.Contains(page, `"X-User": "`+user+`"`) || strings.Contains(page, "Authorization") {
 			t.Errorf("%s shows %s, want the user %s and no Authorization", address, page, user)
 		}
 	}
