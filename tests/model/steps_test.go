@@ -73,13 +73,18 @@ type visit struct {
 // runChain returns the step that rejects the request, or nil. With guardsOnly, other steps reject nothing.
 func (v *visit) runChain(chain []step, guardsOnly bool) (rejecting *step) {
 	v.removed, v.identity = map[string]*credential{}, map[string]string{}
+	anyPlan := false // a step that sets the plan may or may not have run
 	for i, s := range chain {
 		if s.when != nil && !s.always {
 			holds, decided := s.when.holds(v)
 			if !decided && s.undecided == rejectRequest && (s.guard || !guardsOnly) {
 				return &chain[i]
 			}
-			if (decided && !holds) || (!decided && s.undecided != runStep) || (v.anyPath && s.when.readsPath()) {
+			if (v.anyPath && s.when.readsPath()) || (anyPlan && s.when.readsPlan()) {
+				anyPlan = anyPlan || s.policy == "key-auth" || s.policy == "auth"
+				continue
+			}
+			if (decided && !holds) || (!decided && s.undecided != runStep) {
 				continue
 			}
 		}
@@ -100,6 +105,8 @@ type condition struct {
 }
 
 func (c *condition) readsPath() bool { return strings.Contains(c.source, "path") }
+
+func (c *condition) readsPlan() bool { return strings.Contains(c.source, "plan") }
 
 var paidTenant = &condition{
 	`{header.X-Tenant}.startsWith('pa')`, func(v *visit) (bool, bool) { return v.tenant == "paid", true },
@@ -180,7 +187,7 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 			return nil
 		})
 	},
-	"basic-auth": func(generator, *rapid.T) step { // no client has a password
+	"basic-auth": func(generator, *rapid.T) step { // no client has the password of its user
 		return step{
 			options: object{"secret": "passwords"}, guard: true, undecided: runStep,
 			run: func(*visit) bool { return false },
