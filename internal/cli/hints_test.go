@@ -47,6 +47,7 @@ func TestWrongFilesGetOneHint(t *testing.T) {
 
 	sh := newShell(t, nil)
 	for _, tt := range []struct{ file, want string }{
+		{"services: [{name: a, urls: [{url: 'http://a', weight: 3}]}]", "the selection policy weighted_round_robin"},
 		{"services: [{name: a, url: 'http://a'}]\n_format_version: '3.0'", "a Kong configuration" + convert},
 		{`{"openapi": "3.1.0", "paths": {}}`, "an OpenAPI document" + convert},
 		{"edition: 2026\n" + route, "must be 2027; for the older defaults, remove this line"},

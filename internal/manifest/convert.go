@@ -322,6 +322,8 @@ func mappingHint(f *resource.Field, mapping *yaml.Node) string {
 	switch {
 	case isPlaceholder, f.IsLargeOrSecret: // the text of a secret may be JSON
 		return bracesHint(mapping)
+	case f.Name == "urls" && hasKey(mapping, "weight"):
+		return ", not a mapping; for weights, use a route's split, or the selection policy weighted_round_robin"
 	case hasKey(mapping, "name"): // a reference as Kong and Kubernetes write it
 		return `, not a mapping; write only the name, without "name:"`
 	}
