@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // basicAuth admits requests that have the name and password of a user in an htpasswd file. Other requests get 401, and
@@ -102,9 +103,9 @@ func (b *basicAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	}
 
 	hash, exists := file.hashOf(login.User)
-	matches, err := hash.Matches(r.Context(), login.User, []byte(login.Password))
-	if err != nil {
-		return err
+	matches, err := file.queue.Matches(r.Context(), hash, login.User, []byte(login.Password))
+	if err != nil { // the request has ended while it waited
+		return caddyhttp.Error(httpmsg.StatusClientClosed, err)
 	}
 	if !exists || !matches {
 		return b.reject(w, errors.New("the name or the password is wrong"))

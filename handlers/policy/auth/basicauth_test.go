@@ -12,8 +12,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // Hashes that htpasswd has written.
@@ -135,5 +137,18 @@ func TestPluginReplacesBasicAuth(t *testing.T) {
 	}
 	if traits := policyinfo.TraitsOf("basic-auth", options); traits.Level != 0 || traits.AdmitsAsGuard {
 		t.Errorf("a step got the traits %+v, want the plugin's: no feature level, and no guard", traits)
+	}
+}
+
+func TestClientThatLeavesTheQueueIsNoServerError(t *testing.T) {
+	b := &basicAuth{Secret: "staff", env: &policy.Env{Secrets: &trackedSecret{value: "ada:" + apr1Hash}}}
+	ctx, leave := context.WithCancel(t.Context())
+	leave()
+	r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
+	r.SetBasicAuth("ada", "a guess")
+
+	err := b.ServeHTTP(httptest.NewRecorder(), r, nil)
+	if got := request.StatusOf(err); got != httpmsg.StatusClientClosed {
+		t.Errorf("got the status %d from the error %v, want 499", got, err)
 	}
 }

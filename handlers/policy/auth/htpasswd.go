@@ -16,13 +16,14 @@ type htpasswd struct {
 	hashesByUser map[string]password.Hash
 	hashes       []password.Hash // the same, for choosing a stand-in
 	seed         maphash.Seed
+	queue        *password.Queue
 	problems     []string // of the lines that were left out; they never quote the file
 }
 
 // parseHtpasswd reads lines of the form name:hash. As in Apache and nginx, it ignores comments and further fields, and
 // only the first line of a user counts.
 func parseHtpasswd(text string) *htpasswd {
-	file := &htpasswd{hashesByUser: map[string]password.Hash{}, seed: maphash.MakeSeed()}
+	file := &htpasswd{hashesByUser: map[string]password.Hash{}, seed: maphash.MakeSeed(), queue: password.NewQueue()}
 	firstLines := map[string]int{}
 
 	for i, line := range strings.Split(text, "\n") {

@@ -3,6 +3,7 @@ package password
 import (
 	"context"
 	"errors"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -38,7 +39,12 @@ func TestParallelCallsShareOneComparison(t *testing.T) {
 			var calls sync.WaitGroup
 			for range 30 {
 				calls.Go(func() {
-					got, err := cache.matches(t.Context(), cache.keyOf(tt.hash, tt.user, []byte(tt.password)), compare)
+					got, err := cache.matches(
+						t.Context(),
+						NewQueue(),
+						cache.keyOf(tt.hash, tt.user, []byte(tt.password)),
+						compare,
+					)
 					if want := tt.result == nil; got != want || err != nil {
 						t.Errorf("%+v: got %t and the error %v, want %t", tt, got, err, want)
 					}
@@ -62,20 +68,75 @@ func TestCanceledCallLeavesComparisonToOthers(t *testing.T) {
 			return nil
 		}
 
-		go cache.matches(t.Context(), cache.keyOf("takes the processor", "", nil), compare)
+		go cache.matches(t.Context(), NewQueue(), cache.keyOf("takes the processor", "", nil), compare)
 		synctest.Wait()
 
 		go func() {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			defer cancel()
-			if _, err := cache.matches(ctx, cacheKey{}, compare); !errors.Is(err, context.DeadlineExceeded) {
+			if _, err := cache.matches(
+				ctx,
+				NewQueue(),
+				cacheKey{},
+				compare,
+			); !errors.Is(
+				err,
+				context.DeadlineExceeded,
+			) {
 				t.Errorf("the impatient call got the error %v, want its timeout", err)
 			}
 		}()
 		synctest.Wait()
 
-		if got, err := cache.matches(t.Context(), cacheKey{}, compare); !got {
+		if got, err := cache.matches(t.Context(), NewQueue(), cacheKey{}, compare); !got {
 			t.Errorf("the call behind it got no match and the error %v, want a match", err)
 		}
 	})
+}
+
+func TestGuessesInOneQueueHardlyDelayAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cache, flooded := newCache(), NewQueue()
+		compare := func() error {
+			time.Sleep(time.Second)
+			return nil
+		}
+
+		var guesses sync.WaitGroup
+		defer guesses.Wait()
+		for i := range 1000 {
+			guesses.Go(
+				func() { _, _ = cache.matches(t.Context(), flooded, cache.keyOf(strconv.Itoa(i), "", nil), compare) },
+			)
+		}
+		synctest.Wait()
+
+		began := time.Now()
+		_, err := cache.matches(t.Context(), NewQueue(), cacheKey{}, compare)
+		if took := time.Since(began); err != nil || took > 2*time.Second {
+			t.Errorf("the login took %s, with the error %v; want at most two comparisons of 1s", took, err)
+		}
+	})
+}
+
+func TestGuessesDoNotPushOutAMatch(t *testing.T) {
+	cache, queue := newCache(), NewQueue()
+	comparisons := 0
+	logIn := func() {
+		_, _ = cache.matches(t.Context(), queue, cacheKey{}, func() error {
+			comparisons++
+			return nil
+		})
+	}
+
+	logIn()
+	for i := range 2 * maxCachedPasswords {
+		key := cache.keyOf("hash", "ada", []byte(strconv.Itoa(i)))
+		_, _ = cache.matches(t.Context(), queue, key, func() error { return errors.New("mismatch") })
+	}
+	logIn()
+
+	if comparisons != 1 {
+		t.Errorf("two logins made %d comparisons, want 1", comparisons)
+	}
 }

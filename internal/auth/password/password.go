@@ -9,6 +9,7 @@ import (
 
 	"github.com/GehirnInc/crypt/apr1_crypt"
 	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/sync/semaphore"
 )
 
 // A comparison cannot be interrupted, so these bound its time.
@@ -26,7 +27,7 @@ type Hash struct {
 	text string
 }
 
-// ParseHash accepts the hashes that [Hash.Matches] can compare. Its error does not reveal the text.
+// ParseHash accepts the hashes that [Queue.Matches] can compare. Its error does not reveal the text.
 func ParseHash(text string) (Hash, error) {
 	if strings.HasPrefix(text, apr1_crypt.MagicPrefix) {
 		return Hash{text: text}, nil
@@ -39,17 +40,26 @@ func ParseHash(text string) (Hash, error) {
 	return Hash{text: text}, nil
 }
 
+// Queue holds the comparisons of one source, such as an htpasswd file. Queues take turns at the processors, so that a
+// flood of guesses in one delays the others by only one comparison.
+type Queue struct {
+	turns *semaphore.Weighted
+}
+
+// NewQueue returns an empty queue.
+func NewQueue() *Queue { return &Queue{turns: newProcessorSemaphore()} }
+
 // Matches reports whether h is the hash of password. It returns an error if ctx ends while it waits for a processor.
 //
 // Only calls for the same user share a result. Without that separation, a caller that compares unknown users with a
 // stand-in hash would reveal them by responding from the cache.
-func (h Hash) Matches(ctx context.Context, user string, password []byte) (bool, error) {
+func (q *Queue) Matches(ctx context.Context, h Hash, user string, password []byte) (bool, error) {
 	if len(password) > maxPassword {
 		return false, nil
 	}
 
 	key := processCache.keyOf(h.text, user, password)
-	return processCache.matches(ctx, key, func() error { return h.compare(password) })
+	return processCache.matches(ctx, q, key, func() error { return h.compare(password) })
 }
 
 func (h Hash) compare(password []byte) error {

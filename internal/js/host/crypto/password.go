@@ -10,6 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
+var scriptPasswords = password.NewQueue() //nolint:gochecknoglobals // all modules share it
+
 // verifyPassword implements verifyPassword(password, hash), for the hashes that htpasswd writes by default and with -B.
 func verifyPassword(vm *js.VM, call goja.FunctionCall) goja.Value {
 	// The script could change its buffer while the comparison runs.
@@ -19,6 +21,6 @@ func verifyPassword(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("verifyPassword: %v", err)
 	}
 
-	matches := func(ctx context.Context) (bool, error) { return hash.Matches(ctx, "", attempt) }
+	matches := func(ctx context.Context) (bool, error) { return scriptPasswords.Matches(ctx, hash, "", attempt) }
 	return js.Async(vm, matches, func(vm *js.VM, ok bool) goja.Value { return vm.Runtime().ToValue(ok) })
 }
