@@ -11,7 +11,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The messages of grpc.health.v1 have one field each. Their generated package would link all of gRPC.
+// The messages of grpc.health.v1 have one field each. Encoding them here spares this package, and its tests, the
+// compilation of all of gRPC, which their generated package imports.
 const (
 	healthServiceField = 1 // of HealthCheckRequest
 	healthStatusField  = 1 // of HealthCheckResponse
