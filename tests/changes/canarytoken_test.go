@@ -49,8 +49,10 @@ func TestCanaryToken(t *testing.T) {
 		"unaffected route": {request: askingForCanary("/bystander/a"), wantPath: "/a", wantCookie: "a=1; b=2"},
 	} {
 		got := g.Echo(tt.request)
-		hasToken := got.Headers[candidate.TokenHeader] != ""
-		if got.Path != tt.wantPath || got.Headers["Cookie"] != tt.wantCookie || hasToken {
+		if token := got.Headers[candidate.TokenHeader]; token != "" {
+			t.Errorf("%s: the upstream got the token %q, want none", name, token)
+		}
+		if got.Path != tt.wantPath || got.Headers["Cookie"] != tt.wantCookie {
 			t.Errorf("%s: the upstream got %+v, want %s with the cookie %q", name, got, tt.wantPath, tt.wantCookie)
 		}
 	}
@@ -64,7 +66,10 @@ func TestCanaryToken(t *testing.T) {
 	}
 
 	report := g.AwaitReport(id, func(r *candidate.Report) bool { return r.TokenRequests == 5 && r.TokenAffected == 4 })
-	if report.Requests != 0 || report.Canary.Requests != 0 || report.Live.Requests != 0 {
+	if report.Requests != 0 {
+		t.Errorf("the report counts %d requests of clients, want 0", report.Requests)
+	}
+	if report.Canary.Requests != 0 || report.Live.Requests != 0 {
 		t.Errorf("the judge has got %+v, want no requests", report.Counts)
 	}
 

@@ -180,8 +180,11 @@ func TestDeployVerifiesCommits(t *testing.T) {
 				out, code := s.deploy(flags)
 				s.WantText("the harmful commit", out, "exit status 3", aborted, "Nothing was deployed")
 				reachedClients := strings.Contains(out, "are served by these changes")
-				if code != 2 || reachedClients || strings.Count(out, "clients are served") != len(nodes) {
-					t.Fatalf("exit code %d, want 2 with all clients on the live version:\n%s", code, out)
+				if code != 2 {
+					t.Fatalf("got the exit code %d, want 2:\n%s", code, out)
+				}
+				if reachedClients || strings.Count(out, "clients are served") != len(nodes) {
+					t.Fatalf("want the clients of all nodes on the live version, got:\n%s", out)
 				}
 
 				s.edit(c.harmless)

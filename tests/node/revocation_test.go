@@ -262,8 +262,11 @@ func TestClientCAsAreReported(t *testing.T) {
 
 	notice := "expired on " + end.UTC().Format(time.RFC3339)
 	status := h.domainStatus("default/d")
-	if len(status.ClientCAs) != 2 || len(status.Warnings) != 1 || !strings.Contains(status.Warnings[0], notice) {
-		t.Fatalf("got the status %+v, want two CAs, and one warning with %q", status, notice)
+	if len(status.ClientCAs) != 2 {
+		t.Fatalf("got the CAs %+v, want two", status.ClientCAs)
+	}
+	if len(status.Warnings) != 1 || !strings.Contains(status.Warnings[0], notice) {
+		t.Fatalf("got the warnings %q, want one with %q", status.Warnings, notice)
 	}
 	g.WantText("status", g.CLI("status"), "domain default/d: the client CA", notice)
 	for i, want := range []int{1, 0} {

@@ -181,8 +181,11 @@ func TestRefusalsAreBounded(t *testing.T) {
 		t.Fatalf("got the count %d and %d entries, want %d and %d", got, len(latest), 6*MaxRefusals, MaxRefusals)
 	}
 	newest := latest[0]
-	if !strings.HasPrefix(newest.Subject, `CN=39\1B\0Aé`) || len(newest.Subject) > maxTextSize+3 || newest.Count != 3 {
-		t.Errorf("got %+v, want the last certificate three times, with a short and escaped subject", newest)
+	if !strings.HasPrefix(newest.Subject, `CN=39\1B\0Aé`) || len(newest.Subject) > maxTextSize+3 {
+		t.Errorf("got the subject %q, want that of the last certificate, short and escaped", newest.Subject)
+	}
+	if newest.Count != 3 {
+		t.Errorf("the last certificate is counted %d times, want 3", newest.Count)
 	}
 
 	refusals.Retain(nil)

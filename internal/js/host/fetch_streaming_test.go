@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dop251/goja"
 
@@ -323,19 +324,24 @@ func TestFetchLeaksNothing(t *testing.T) {
 	}
 
 	client.Close()
-	for hasScriptGoroutine() { // the test's own limit of time ends this
+	deadline := time.Now().Add(time.Minute)
+	for stack := scriptGoroutine(); stack != ""; stack = scriptGoroutine() {
+		if time.Now().After(deadline) {
+			srv.CloseClientConnections() // or closing the server would wait for the leaked request
+			t.Fatalf("a minute after the scripts have ended, want no goroutine of theirs, got:\n%s", stack)
+		}
 		runtime.Gosched()
 	}
 }
 
-// hasScriptGoroutine tells whether a goroutine works for a script.
-func hasScriptGoroutine() bool {
+// scriptGoroutine returns the stack of a goroutine that works for a script, or "".
+func scriptGoroutine() string {
 	buf := make([]byte, 1<<20)
 	stacks := string(buf[:runtime.Stack(buf, true)])
 	for stack := range strings.SplitSeq(stacks, "\n\n") {
 		if strings.Contains(stack, "js.Async") || strings.Contains(stack, "host/fetch.(*") {
-			return true
+			return stack
 		}
 	}
-	return false
+	return ""
 }
