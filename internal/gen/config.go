@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/handlers"
 )
 
 // configPackages have the structs that Caddy's JSON configuration is read into.
@@ -30,11 +32,23 @@ func configPage() ([]byte, error) {
 		return nil, err
 	}
 
+	policiesByStruct := map[string]string{}
+	for _, info := range handlers.PolicyInfos() {
+		policiesByStruct[info.Options.String()] = info.Name
+	}
+
 	page := &configWriter{structDocs: docs, titles: map[string]string{}}
 	page.WriteString(configHead)
 	for _, id := range slices.Sorted(maps.Keys(docs.structsByModuleID)) {
-		if structName := docs.structsByModuleID[id]; len(docs.fields(structName)) > 0 {
-			page.writeSection("`"+id+"`", structName)
+		title, structName := "`"+id+"`", docs.structsByModuleID[id]
+		if len(docs.fields(structName)) == 0 {
+			continue
+		}
+
+		if policy, ok := policiesByStruct[structName]; ok {
+			page.writePolicySection(title, structName, policy)
+		} else {
+			page.writeSection(title, structName)
 		}
 	}
 
@@ -53,10 +67,32 @@ type configWriter struct {
 	titles map[string]string // section titles of the nested structs
 }
 
-// writeSection writes the section for the named struct, and queues the structs that its fields use.
+// writeSection writes the section for the named struct.
 func (c *configWriter) writeSection(title, name string) {
-	fmt.Fprintf(c, "\n## %s\n\n%s\n| field | type | meaning |\n| --- | --- | --- |\n", title, c.types[name].Doc)
-	for _, f := range c.fields(name) {
+	fmt.Fprintf(c, "\n## %s\n\n%s", title, c.types[name].Doc)
+	c.writeTable(title, c.fields(name))
+}
+
+// writePolicySection writes the section for the named struct, which is also a policy. It links to the reference of the
+// policies, and adds only what that leaves out: the comment after its first paragraph, and the fields for sites.
+func (c *configWriter) writePolicySection(title, name, policy string) {
+	fmt.Fprintf(c, "\n## %s\n\nTakes the options of the policy [`%s`](policies.md#%[2]s).\n", title, policy)
+
+	if _, details, ok := strings.Cut(c.types[name].Doc, "\n\n"); ok {
+		fmt.Fprintf(c, "\n%s", details)
+	}
+
+	siteFields := slices.DeleteFunc(c.fields(name), func(f field) bool { return !f.siteOnly })
+	if len(siteFields) > 0 {
+		c.WriteString("\nA site can also set:\n")
+		c.writeTable(title, siteFields)
+	}
+}
+
+// writeTable writes the fields of the section with the given title, and queues the structs that they use.
+func (c *configWriter) writeTable(title string, fields []field) {
+	c.WriteString("\n| field | type | meaning |\n| --- | --- | --- |\n")
+	for _, f := range fields {
 		typ := f.typ
 		if f.structName != "" {
 			if c.titles[f.structName] == "" {

@@ -99,8 +99,8 @@ const policiesHead = `# Policy options
 
 These are the options of the [policies](../policies.md) in a resource's ` + "`use`" + ` list. ` +
 	"`dgate-cli policy show <name>`" + ` prints
-the options that your server supports. The [JSON configuration](config.md#httphandlersdgate_cors) lists the
-options for using a policy directly on a Caddy site.
+the options that your server supports. Most policies also work [directly on a Caddy site](steps.md#caddyfile-directives),
+where the [JSON configuration](config.md#httphandlersdgate_jwt) adds a few options.
 `
 
 // validateDetails follows the options of the policy validate. It is too long for their comments, which are also the
