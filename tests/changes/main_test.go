@@ -5,8 +5,12 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 type fields = fixture.Fields
 
-func TestMain(m *testing.M) { fixture.Main(m) }
+func TestMain(m *testing.M) {
+	harness.BuildCLI = true
+	fixture.Main(m)
+}

@@ -1,8 +1,8 @@
 // Package harness runs real Caddy processes, and real upstreams for them, for end-to-end tests.
 //
 // The processes are the test binary itself, executed again under the name of the command, so that
-// a test needs no build step and the race detector looks into them too. A package that uses the
-// harness starts with
+// a test needs no build step and the race detector looks into them too; [BuildCLI] is the exception.
+// A package that uses the harness starts with
 //
 //	func TestMain(m *testing.M) { harness.Main(m) }
 //
@@ -68,13 +68,24 @@ func (u unlessShort) Run() int {
 	if testing.Short() {
 		_ = flag.Set("test.skip", ".") // package testing defines the flag, and it takes any string
 	}
-	if dir := os.Getenv("DGATE_PROGRAMS"); dir != "" {
+
+	switch dir := os.Getenv("DGATE_PROGRAMS"); {
+	case dir != "":
 		if _, err := os.Stat(dir); err != nil { // the tests would pass with their own programs
 			fmt.Fprintln(os.Stderr, "DGATE_PROGRAMS:", err)
 			return 1
 		}
-		_ = os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH")) // the name is valid
+		prependToPath(dir)
+
+	case BuildCLI && !testing.Short() && !hasRaceDetector():
+		remove, err := installCLI()
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+		defer remove()
 	}
+
 	return u.m.Run()
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 type fields = fixture.Fields
@@ -16,4 +17,7 @@ var long = flag.Bool("long", false, "TestACME with 100 domains, TestHTTPSManyCer
 // faults tells that the fault tests run, which take longer.
 var faults = os.Getenv("DGATE_FAULTS") != ""
 
-func TestMain(m *testing.M) { fixture.Main(m) }
+func TestMain(m *testing.M) {
+	harness.BuildCLI = true
+	fixture.Main(m)
+}
