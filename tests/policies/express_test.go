@@ -1,4 +1,4 @@
-package packages
+package policies
 
 import (
 	"cmp"
@@ -24,15 +24,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
 const (
-	shopKey     = "a-key-for-the-express-test"
-	shopSecret  = "a-secret-of-at-least-32-bytes-for-hs256"
-	credentials = `"any": [{"key-auth": {"headers": {"X-User": "id"}}}, {"jwt": {"secret": "tokens", "headers": {"X-User": "sub"}}}]`
+	shopKey         = "a-key-for-the-express-test"
+	shopSecret      = "a-secret-of-at-least-32-bytes-for-hs256"
+	shopCredentials = `"any": [{"key-auth": {"headers": {"X-User": "id"}}}, {"jwt": {"secret": "tokens", "headers": {"X-User": "sub"}}}]`
 )
 
-const caddyfile = `{
+const expressCaddyfile = `{
 	admin {$ADMIN_ADDR}
 	default_bind 127.0.0.1
 	dgate {
@@ -49,7 +47,7 @@ var guardedPaths = []string{
 	"/admin/", "/admin/users/7", "/account/apiKeys", "/reports/q3.final.pdf", "/files/private/payroll.txt",
 }
 
-// TestExpress puts the gateway in front of testdata/shop.js. With strictPaths, no spelling of a path reaches the
+// TestExpress puts the gateway in front of an Express application. With strictPaths, no spelling of a path reaches the
 // guarded part without credentials, whether a route or a condition selects that part.
 func TestExpress(t *testing.T) {
 	only := mark.Sample(t, "routes", "")
@@ -71,10 +69,10 @@ func TestExpress(t *testing.T) {
 		return fmt.Sprintf(`{"paths": [%s], "methods": [%q], "service": "shop", "use": [%s]}`, paths, method, steps)
 	}
 
-	guests := `{"auth": {` + credentials + `, "optional": true}}`
+	guests := `{"auth": {` + shopCredentials + `, "optional": true}}`
 	conditional := func(when string) map[string]string {
 		return map[string]string{
-			"site":    route(`"/*"`, "*", fmt.Sprintf(`{"auth": {%s}, "when": %q}`, credentials, when)),
+			"site":    route(`"/*"`, "*", fmt.Sprintf(`{"auth": {%s}, "when": %q}`, shopCredentials, when)),
 			"catalog": route(`"/catalog"`, "*", guests),
 		}
 	}
@@ -85,7 +83,7 @@ func TestExpress(t *testing.T) {
 			"guarded": route(
 				`"/admin/*", "/account/apiKeys", "/reports/{name}.pdf", "/files/private/*"`,
 				"GET",
-				`{"auth": {`+credentials+`}}`,
+				`{"auth": {`+shopCredentials+`}}`,
 			),
 		},
 		"path": conditional(`path('/admin/*', '/account/apiKeys', '/reports/*.pdf', '/files/private/*')`),
@@ -97,7 +95,7 @@ func TestExpress(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			c := harness.Start(t, caddyfile)
+			c := harness.Start(t, expressCaddyfile)
 			put := func(path, body string) {
 				t.Helper()
 				if err := harness.Put(c.Admin+"/dgate/api/v1/"+path, body); err != nil {
@@ -144,7 +142,7 @@ func checkClients(t *testing.T, site string) {
 
 	check := func(path string, header http.Header, want string) {
 		t.Helper()
-		res := send(t, harness.Request{URL: site + path, Header: header})
+		res := sendOrFail(t, harness.Request{URL: site + path, Header: header})
 		if got := fmt.Sprint(res.Status, " ", res.Body); !strings.HasPrefix(got, want) {
 			t.Errorf("%s with %v: %q, want %q", path, header, got, want)
 		}
@@ -225,10 +223,10 @@ func leaks(t *testing.T, site string, paths []string) (requests []string) {
 }
 
 func reachesGuarded(t *testing.T, method, url string) bool {
-	return send(t, harness.Request{Method: method, URL: url}).Header.Get("X-Guarded") != ""
+	return sendOrFail(t, harness.Request{Method: method, URL: url}).Header.Get("X-Guarded") != ""
 }
 
-func send(t *testing.T, req harness.Request) *harness.Answer {
+func sendOrFail(t *testing.T, req harness.Request) *harness.Answer {
 	t.Helper()
 	res, err := harness.Do(t.Context(), req)
 	if err != nil {
@@ -239,15 +237,15 @@ func send(t *testing.T, req harness.Request) *harness.Answer {
 
 // startExpress starts the application and returns its URL.
 func startExpress(t *testing.T) (url string) {
-	if _, err := os.Stat("node_modules"); err != nil || testing.Short() {
-		t.Skip("starts Node.js, and needs `npm ci` in tests/packages")
+	if _, err := os.Stat("../packages/node_modules"); err != nil {
+		t.Skip("the packages are not installed: run `npm ci` in tests/packages")
 	}
 	files, log := t.TempDir(), filepath.Join(t.TempDir(), "express.log")
 	if err := os.CopyFS(files, fstest.MapFS{"logo.txt": {}, "private/payroll.txt": {}}); err != nil {
 		t.Fatal(err)
 	}
 
-	process, err := harness.Run(exec.Command("node", "testdata/shop.js", files), log)
+	process, err := harness.Run(exec.Command("node", "../packages/testdata/shop.js", files), log)
 	if err != nil {
 		t.Fatal(err)
 	}
