@@ -21,6 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // spelledTests are parts of conditions. «a¦b» stands for either spelling, and x ⇄ y for x == y or y == x.
@@ -100,6 +101,7 @@ type treatment struct {
 }
 
 func TestSpellingsOfAConditionAreTreatedAlike(t *testing.T) {
+	mark.Thorough(t)
 	random, upstream := seedtest.Rand(6, 2), newCountingUpstream(t)
 	var seen strings.Builder
 	for i := range len(spelledTests) + 30 {

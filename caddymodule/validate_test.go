@@ -16,6 +16,7 @@ import (
 
 // More resources than fit in one transaction are checked, also against those of earlier batches.
 func TestTryResourcesInBatches(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("checks a large set of resources")

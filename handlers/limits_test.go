@@ -43,6 +43,7 @@ var limitRuns = flag.Int("limit-runs", 40, "how many histories TestLimitsAgainst
 // are justified by admitted requests, and a request at Retry-After passes. The tokens of a request count from its
 // admission, also while it is in flight.
 func TestLimitsAgainstModel(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	zone, err := time.LoadLocation(modelZone)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestRestoreInACluster: a follower restores a backup of another cluster while others write; all
@@ -156,6 +157,7 @@ func TestRestoreWithoutAMajority(t *testing.T) {
 // TestRestoreWhileLeadersChange: it is done, or it is not, on all nodes alike, and the answer says
 // which.
 func TestRestoreWhileLeadersChange(t *testing.T) {
+	mark.Thorough(t)
 	if testing.Short() {
 		t.Skip("runs a cluster for seconds")
 	}

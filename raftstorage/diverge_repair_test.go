@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // fixedPort keeps a node's address when it is repaired or restarted.
@@ -97,6 +98,7 @@ func (c *cluster) expectServices(i int, want []string) {
 
 // Every node that is ready has every write that was acknowledged since the disks were restored.
 func TestRestoredDisks(t *testing.T) {
+	mark.Thorough(t)
 	if testing.Short() {
 		t.Skip("runs clusters for seconds")
 	}

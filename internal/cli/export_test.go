@@ -88,6 +88,7 @@ func (g generator) oddResources() []resource.Object {
 
 // Whatever is stored, its export changes nothing there, and creates the same resources on an empty server.
 func TestExportAppliesUnchanged(t *testing.T) {
+	mark.Thorough(t)
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient/original/originaltest"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // someOf calls item for at least one of the names, in random order, and returns the results as the items of a list.
@@ -67,6 +68,7 @@ func randomAPI(random *rand.Rand) string {
 // After any sequence of files, a gateway has the same resources as one that has imported only the last. When the
 // project is emptied, it has what it had at the start.
 func TestImportProjectForgetsEarlierVersions(t *testing.T) {
+	mark.Thorough(t)
 	for seed := range uint64(8) {
 		random := seedtest.Rand(seed, 63)
 		generate, flags := randomKong, ""

@@ -146,6 +146,7 @@ func BenchmarkScale(b *testing.B) {
 
 // A match allocates next to nothing, and a route takes less than 4 KiB.
 func TestLargeTableNeedsLittleMemory(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("it stores 10,000 routes")

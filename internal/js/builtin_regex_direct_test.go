@@ -11,6 +11,7 @@ import (
 
 // An own property sends replace down the general path, and a limit does so for split.
 func TestDirectRegexesAgreeWithExec(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	const round = `
 		const pick = (list) => list[(seed = seed * 16807 % 2147483647) % list.length];

@@ -142,6 +142,7 @@ func (s stepper) call(t *rapid.T, name string, args ...any) string {
 
 // TestLazyJSONIsOrdinary does the same to a lazy and an ordinary value, and compares all that a script sees.
 func TestLazyJSONIsOrdinary(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	newVM := js.NewJSONTestVM(t, clone.Global())
 	cases, lazyCases := 0, 0

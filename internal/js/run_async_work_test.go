@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // workEngine is an engine whose scripts have a long JSON text, as a string, and a
@@ -43,6 +45,7 @@ func TestWorkIsNotComputing(t *testing.T) {
 
 // TestEndlessWorkIsStopped has scripts that work without end.
 func TestEndlessWorkIsStopped(t *testing.T) {
+	mark.Thorough(t)
 	if testing.Short() {
 		t.Skip("computes for seconds")
 	}

@@ -274,6 +274,7 @@ func TestFingerprintIgnoresJSONFormatting(t *testing.T) {
 
 // Schemas and data that are made to keep us busy are refused, or checked in bounded time.
 func TestHostileSchemas(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("computes for seconds")
@@ -393,6 +394,7 @@ func TestHostileSchemas(t *testing.T) {
 
 // A schema whose regular expressions take long to compile is refused.
 func TestExpressionsOfSchemas(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("computes for seconds")

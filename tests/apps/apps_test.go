@@ -1,4 +1,5 @@
-// Package apps runs real applications and their own clients through a new project.
+//go:build apps
+
 package apps
 
 import (

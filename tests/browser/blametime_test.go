@@ -119,6 +119,7 @@ var shopFaults = []func(*faultyShop) string{
 // Faults happen at random among harmless changes and requests. The cause is listed, and no change that was followed by
 // a healthy step is.
 func TestBlameByTime(t *testing.T) {
+	mark.Thorough(t)
 	shopsPerFault := mark.Sample(t, 1, 2)
 	t.Parallel()
 	random := seedtest.Rand(7, 2)

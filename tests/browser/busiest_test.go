@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestBusiestConsumers(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	const acmeKey = "acme-0123456789abcdefghij"
 	b := newBrowser(t)

@@ -101,6 +101,7 @@ func TestBrowserPresentsItsCertificate(t *testing.T) {
 }
 
 func TestConsoleShowsRefusedCertificatesAsText(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	const consoleSite = "http://127.0.0.1:{$HTTP_PORT} {\n dgate_admin\n}\n"

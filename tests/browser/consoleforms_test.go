@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func consoleHealthChecks(t *testing.T, c *harness.Caddy, p page) {
@@ -216,6 +217,7 @@ func consoleCertificate(t *testing.T, c *harness.Caddy, p page) {
 
 // Under "More", the label of the hidden checkbox would read like the consumer's state.
 func TestConsumerFormShowsSuspended(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

@@ -11,6 +11,7 @@ import (
 
 // A user logs in to the console at a provider, guards a route with a module, and loses the session.
 func TestConsoleBehindLogin(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	id := openid.New(t)
@@ -49,6 +50,7 @@ func TestConsoleBehindLogin(t *testing.T) {
 }
 
 func TestConsoleNamesPersonAndLogsOut(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	id := openid.New(t)

@@ -12,6 +12,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // putModule stores a module and a route for it, and opens its editor.
@@ -221,6 +222,7 @@ func consoleModuleBundle(t *testing.T, c *harness.Caddy, p page) {
 
 // A hook that expects the real upstream's response may fail in a trial, so the result says what has responded.
 func TestRunNamesStandIn(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

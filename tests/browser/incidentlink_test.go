@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestIncidentLink(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestRequestsInFlight(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
@@ -50,6 +52,7 @@ func TestRequestsInFlight(t *testing.T) {
 
 // A gateway that has served 30 requests a minute for three minutes does not show the average of an hour.
 func TestRateAfterStart(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // Two namespaces have a route and a service of the same name. In one of them, a hook fails before the service is
 // called.
 func TestLiveNamespaces(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

@@ -7,9 +7,11 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestLiveMarksASocketWhoseHookFailed(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

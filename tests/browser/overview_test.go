@@ -192,6 +192,7 @@ func TestOverviewIncidents(t *testing.T) {
 }
 
 func TestOverviewChart(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

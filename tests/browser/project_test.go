@@ -9,6 +9,7 @@ import (
 )
 
 func TestProjectIsShown(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

@@ -360,6 +360,7 @@ func (c commit) deployAndCheck(s *shopCopy, harmless bool) {
 
 // Of a team's harmless commits, only those stop that change a response, widen access or edit rarely used code.
 func TestDeployStopsOnlyRiskyCommits(t *testing.T) {
+	mark.Thorough(t)
 	stride := mark.Sample(t, 10, 1)
 	t.Parallel()
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // liveShop returns a shop whose files are applied, and whose quiet routes are in use.
@@ -36,6 +37,7 @@ func (s *shopCopy) deployWithShortDeadline(flags string) (output string, code in
 
 // A request in the rehearsal does not test an address or a credential, and a busy service does not test a rare one.
 func TestDeployAwaitsRareUpstream(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	const busyEdit = "$UP/app → $REPLICA/app\n"
 	for name, tt := range map[string]struct{ edit, rarePath, value string }{

@@ -18,6 +18,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -150,6 +151,7 @@ func newVerifiedShop(t *testing.T, g *fixture.Gateway, namespace, edits string) 
 func portOf(c *harness.Caddy) string { return c.Env()["SITE_PORT"] }
 
 func TestDeployVerifiesCommits(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	nodes := fixture.FormCluster(t, harness.Replace(fixture.WithLimits("cpu 10s"), "dgate {", `dgate {
 		cluster {

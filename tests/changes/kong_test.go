@@ -160,6 +160,7 @@ func kongToken(issuer, secret string) string {
 
 // TestImportKong sends requests through the steps that each plugin becomes.
 func TestImportKong(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	for _, deny := range []string{"false", "true"} {
 		t.Run("denyByDefault="+deny, func(t *testing.T) { testImportKong(t, deny == "true") })

@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var kongRuns = flag.Int("kong-runs", 15, "number of generated Kong configurations")
@@ -87,6 +88,7 @@ func (r kongRoute) outcome(path, rule, matched string) string {
 // TestImportKongAgainstModel imports generated routes, and checks that each request has the outcome that one of Kong's
 // highest-ranking routes gives it. In particular, none reaches the upstream past key-auth or an unknown plugin.
 func TestImportKongAgainstModel(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)

@@ -16,6 +16,7 @@ import (
 
 // A rehearsal compares all that a module does, from the state in which the live request began.
 func TestRehearsalOfState(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	const code = `import { addDocument, getDocument } from "dgate/state";
 		import { getCache, setCache } from "dgate/storage";

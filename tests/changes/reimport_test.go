@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var importRuns = flag.Int("import-runs", 12, "number of generated pairs of files to import")
@@ -134,6 +135,7 @@ func importOutcomes(g *fixture.Gateway, credentials []string) map[string]string 
 // B without it admits no request that both reject. B alone is imported without denyByDefault, so that setting must
 // change nothing.
 func TestImportAgainWidensNoAccess(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	up, g := harness.NewUpstream(t, "up", harness.HTTP), fixture.Start(t, fixture.Caddyfile)
 	file := filepath.Join(t.TempDir(), "file.json")

@@ -22,6 +22,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var partialFiles = []struct{ path, contentType, body string }{
@@ -154,6 +155,7 @@ func becameWhole(code string, req harness.Request, partial, got, whole *harness.
 // If a module leaves a body alone, the client gets the same response as without the module, but for the headers that it
 // sets. Otherwise, the client gets the module's result for a plain GET, whatever it asks for.
 func TestModuleChangesOnlyWhatItTouches(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	random := seedtest.Rand(6, 4)
 	url, _ := partialUpstream(t)

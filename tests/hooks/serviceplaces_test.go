@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // callAll makes each kind of call to each kind of service, and reports the results to the service "results". A service
@@ -84,6 +85,7 @@ var placesOfCode = map[string]placeOfCode{
 
 // A call to a service gives the same result in every place where code runs, on both proxy paths.
 func TestServiceCallsInEveryPlace(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	for _, level := range []string{"INFO", "DEBUG"} {
 		t.Run(level, func(t *testing.T) {

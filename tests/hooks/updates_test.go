@@ -19,6 +19,7 @@ var updates = flag.Int("updates", 60, "how many times TestModuleUpdates changes 
 // least the version whose put was answered before it was sent, and nothing is left behind. With
 // `-args -updates 5000` it takes a minute or two.
 func TestModuleUpdates(t *testing.T) {
+	mark.Thorough(t)
 	mark.Racing(t)
 	t.Parallel()
 	fixture.InBothForms(t, testModuleUpdates)

@@ -1,8 +1,8 @@
 // Package mark tells .ci/run in which of its steps a test belongs. Call a mark at the top of the test function itself,
 // because that is where .ci/run looks for it. DGATE_SKIP skips the tests with some marks, as in DGATE_SKIP=Bulky,Huge.
 //
-// [Long] and [Sample] keep a plain "go test" quick. They have no effect on a test that -run selects, so "-run ." runs
-// every case.
+// [Thorough], [Long] and [Sample] keep a plain "go test" quick. They have no effect on a test that -run selects, so
+// "-run ." runs every case.
 package mark
 
 import (
@@ -60,7 +60,16 @@ func Counterpart(t *testing.T) {
 	}
 }
 
-// Long marks a slow test whose subject quicker tests cover too. It is skipped unless -run selects it.
+// Thorough marks a slow test whose subject quicker tests cover too, and that every change must pass. It is skipped
+// unless -run selects it, or DGATE_THOROUGH is set, as in the regular step thorough.
+func Thorough(t *testing.T) {
+	t.Helper()
+	if !selected() && !thorough() {
+		t.Skip("takes long: select it with -run, or run bash .ci/run thorough")
+	}
+}
+
+// Long is [Thorough] for a test that may wait for the nightly run. It is skipped unless -run selects it.
 func Long(t *testing.T) {
 	t.Helper()
 	if !selected() {
@@ -69,9 +78,10 @@ func Long(t *testing.T) {
 }
 
 // Sample marks a test with many cases. It returns whole if -run selects the test, and otherwise sample.
+// With DGATE_THOROUGH it always returns sample, because the step thorough needs -run to name its tests.
 func Sample[T any](t *testing.T, sample, whole T) T {
 	t.Helper()
-	if selected() {
+	if selected() && !thorough() {
 		return whole
 	}
 	t.Log("only a sample: select this test with -run for all cases") // tools/skips looks for this line
@@ -79,6 +89,8 @@ func Sample[T any](t *testing.T, sample, whole T) T {
 }
 
 func selected() bool { return flag.Lookup("test.run").Value.String() != "" }
+
+func thorough() bool { return os.Getenv("DGATE_THOROUGH") != "" }
 
 func skipIfAsked(t *testing.T, mark string) {
 	t.Helper()

@@ -25,6 +25,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestAccessModel(t *testing.T) {
+	mark.Thorough(t)
 	count := mark.Sample(t, sampleCount, caseCount)
 	for _, kind := range stepKinds() {
 		if stepGenerators[kind] == nil {

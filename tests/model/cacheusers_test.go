@@ -15,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // loginSites has what each site does before dgate, by its host. APP stands for the application.
@@ -64,6 +65,7 @@ var loginSteps = map[string]object{
 // Adding a cache, as a step or to the site, changes no client's status, and no body unless the response is public. The
 // application tells users apart only by the headers that sites and steps set, and never sends Vary.
 func TestCacheKeepsUsersApart(t *testing.T) {
+	mark.Thorough(t)
 	s, clients := startLoginSites(t), loginClients(t)
 	cases, hits := 0, map[string]int{}
 	seedtest.Check(t, 150, func(t *rapid.T) {

@@ -517,6 +517,7 @@ func testACMERenewal(t *testing.T, n int) {
 
 // TestACMEChallenges has both kinds of challenges answered, whichever node the ACME server asks.
 func TestACMEChallenges(t *testing.T) {
+	mark.Thorough(t)
 	mark.Racing(t)
 	t.Parallel()
 	const n = 3

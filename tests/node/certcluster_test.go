@@ -7,11 +7,13 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestClusterHasOneAuthority starts three nodes at once, each of which would make a certificate
 // authority of its own, and takes away one after the other.
 func TestClusterHasOneAuthority(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	nodes := fixture.FormCluster(t, fixture.CertificateNode)
 	root := rootCertificate(t, nodes[0])

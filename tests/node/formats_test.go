@@ -94,6 +94,7 @@ func (s *stored) readResources() map[string]any {
 // TestFormats opens the data directories and backups that releases have written. To add those of a new
 // release, see "Releases" in .ci/README.md.
 func TestFormats(t *testing.T) {
+	mark.Thorough(t)
 	sources := mark.Sample(t, []string{"data directory"}, []string{"data directory", "snapshot and log", "backup"})
 	t.Parallel()
 	if *writeFormat != "" {

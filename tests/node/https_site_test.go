@@ -20,6 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // Redirects and HTTP/3 are there as on any site.
@@ -147,6 +148,7 @@ func TestHTTPSClientCertificates(t *testing.T) {
 // Many domains with certificates of their own cost a handshake no more than ten, and adding another
 // disturbs none.
 func TestHTTPSManyCertificates(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	h := startHTTPS(t, httpsOptions+httpsSite)
 	_, key := resourcetest.Certificate(t)

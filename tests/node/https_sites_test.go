@@ -224,6 +224,7 @@ func TestHTTPSReloadEndsRefusals(t *testing.T) {
 // Without a leader a client that asks for a new name is refused soon, and the status says why. Names with
 // a certificate go on.
 func TestHTTPSWithoutQuorum(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	options := harness.Replace(httpsOptions, "\tdgate {\n", `	storage dgate
 	dgate {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // narrowLink forwards connections to an address. While it is congested, it drops each connection that carries bulk
@@ -52,6 +53,7 @@ func narrowLink(t *testing.T, to string, congested *atomic.Bool) string {
 
 // A node that knows that it is behind does not pass readyz. It fails the traffic probe only if another can take over.
 func TestReadyMeansCurrent(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	voter := fixture.Start(t, probedCaddyfile("", probedCluster("")))
 	voter.Put("collection", "c", fields{})

@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // The only voter is lost, and its backup is restored on new nodes. These serve the backup's CA without a restart, and
 // an edge of the lost cluster follows them.
 func TestRestoreOnNewMachines(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	config := func(cluster, sites string) string {
 		return probedCaddyfile(

@@ -109,6 +109,7 @@ func (g *partnerGateway) writeDomain(ca, crl string) {
 }
 
 func TestRevocationWithOpenSSL(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	g := startPartnerGateway(t, httpsOptions+clientCertificateSites, opensslFiles)
 	const lostUser, keptUser = "200 CN=acme,CN=Users,DC=corp", "200 CN=acme,CN=Contractors,DC=corp"
@@ -301,6 +302,7 @@ func TestClientCAsAreReported(t *testing.T) {
 }
 
 func TestRefusalsComeFromAllNodes(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	caddyfile := harness.Replace(fixture.CertificateNode, `respond "ok"`, "dgate {\nclient_certificates\n}")
 	nodes := fixture.FormCluster(t, caddyfile)

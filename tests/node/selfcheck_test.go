@@ -87,6 +87,7 @@ func TestSelfCheck(t *testing.T) {
 
 // An edge that cannot rebuild its state has an old snapshot, which no route, token or script may use.
 func TestIncompleteStateIsNotServed(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	const token = "a-token-that-was-deleted"
 	first := fixture.Start(t, probedCaddyfile("", probedCluster("")))
@@ -231,6 +232,7 @@ func TestKeysChangeNodeByNode(t *testing.T) {
 
 // A node that no longer gets changes would accept revoked keys, so it leaves the load balancer.
 func TestProbesOfAbandonedNodes(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	first := fixture.Start(t, probedCaddyfile("", probedCluster("")))
 	first.Put("secret", "s", fields{"data": "a value"})

@@ -197,6 +197,7 @@ func TestProbesInShutdownDelay(t *testing.T) {
 // A voter still responds to its peers while it finishes its requests. A rollout that counted on it would stop a second
 // voter, and lose the quorum.
 func TestExitingVoterHoldsRollout(t *testing.T) {
+	mark.Thorough(t)
 	mark.Racing(t)
 	t.Parallel()
 	first := fixture.Start(t, probedCaddyfile("", probedCluster("")))
@@ -228,6 +229,7 @@ func TestExitingVoterHoldsRollout(t *testing.T) {
 
 // A node gets traffic from the moment it has its cluster's resources, and then also without a leader.
 func TestProbesOfJoiningNode(t *testing.T) {
+	mark.Thorough(t)
 	mark.Racing(t)
 	t.Parallel()
 	block := func(more string) string { return probedCaddyfile("", probedCluster(more)) }

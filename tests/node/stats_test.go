@@ -210,6 +210,7 @@ func TestStatsAcrossChanges(t *testing.T) {
 
 // Queries merge the nodes and name those that are missing. A node gets its data back after it was killed or stopped.
 func TestStatsOfCluster(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	nodes := fixture.FormCluster(
 		t,

@@ -9,10 +9,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // One node reports the use of a key on another, which has restarted since. A new value starts as unused.
 func TestKeyUseOfCluster(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	nodes := fixture.FormCluster(t, fixture.CertificateNode+"http://:{$SITE_PORT} {\ndgate\n}\n")
 	a, c := &fixture.Gateway{Caddy: nodes[0], T: t}, &fixture.Gateway{Caddy: nodes[2], T: t}

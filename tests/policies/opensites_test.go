@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // These tests let real requests decide whether a site is open, and expect a warning and a note exactly then.
@@ -277,6 +278,7 @@ func TestHiddenProxies(t *testing.T) {
 }
 
 func TestUnguardedProxies(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	const (
 		api      = "paths: [/api/*]"

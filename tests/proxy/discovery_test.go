@@ -149,6 +149,7 @@ func awaitServingUpstreams(g *fixture.Gateway, name string, n int) {
 
 // No GET fails while replicas are added, killed and removed, the service is edited, and DNS fails.
 func TestDiscoveryUnderLoad(t *testing.T) {
+	mark.Thorough(t)
 	mark.Racing(t)
 	t.Parallel()
 	z, replicas := startZone(t), startReplicas(t, 5, (*httptest.Server).Start)

@@ -15,10 +15,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // Health, metrics, status and the log name an upstream that is down, also when only another node has noticed.
 func TestUnhealthyUpstreamIsReported(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	nodes := fixture.FormCluster(
 		t,

@@ -23,6 +23,7 @@ import (
 // For a request body of unknown length, clients, upstreams, the access log and the metrics see no difference between
 // the fast path and Caddy's reverse proxy, which takes all requests at log level DEBUG.
 func TestStreamedBodiesAreLikeReverseProxy(t *testing.T) {
+	mark.Thorough(t)
 	mark.Racing(t)
 	rounds := mark.Sample(t, 1, 3)
 	t.Parallel()

@@ -149,6 +149,7 @@ func (s *realServers) abandon(addr, path, framing, part string) string {
 
 // Bodies arrive whole or visibly broken, on every path, as they do with nginx as the proxy.
 func TestBodiesAreLikeNginx(t *testing.T) {
+	mark.Thorough(t)
 	sizes := mark.Sample(t, []int{8 << 10}, []int{100, 8 << 10, 300 << 10, 3 << 20})
 	t.Parallel()
 	s := startRealServers(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // plainProxies serves /http and /dgate with Caddy's reverse proxy and the transport of that name. The header X-Upstream
@@ -62,6 +63,7 @@ func sendOnce(req *http.Request) string {
 // Wherever an upstream fails, and on every path, the client gets the same as from Caddy's reverse proxy, and the
 // upstream sees the request no more often.
 func TestFailingUpstream(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	g := fixture.Start(
 		t,

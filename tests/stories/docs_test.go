@@ -12,11 +12,14 @@ import (
 	"strings"
 	"testing"
 	"unicode"
+
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestDocs runs the pages of docs that have a Caddyfile, or tests of modules. A page is an example like those of
 // TestExamples, in one file: a block of code that is fenced by "```ts auth.ts" is the file auth.ts.
 func TestDocs(t *testing.T) {
+	mark.Thorough(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("the pages use curl: ", err)
 	}
@@ -51,6 +54,7 @@ func TestDocs(t *testing.T) {
 
 // TestPages runs examples that have the form of a page, but are too detailed for the manual.
 func TestPages(t *testing.T) {
+	mark.Thorough(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("the pages use curl: ", err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // revision is one version of the files that all environments share.
@@ -99,6 +100,7 @@ const (
 
 // Applying the files for one environment changes no response of another, and each copy has the guards of the files.
 func TestEnvironmentsAreIndependent(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	rnd := seedtest.Rand(1, 3)
 	c, p := caddyWithProject(t)

@@ -90,6 +90,7 @@ func (p *project) start(c *harness.Caddy, options string) {
 }
 
 func TestProjectWriters(t *testing.T) {
+	mark.Thorough(t)
 	mark.Racing(t)
 	t.Parallel()
 	for i, writer := range []string{"dev", "restart", "reload", "rehearsal", "canary"} {
@@ -137,6 +138,7 @@ func TestProjectWriters(t *testing.T) {
 
 // Each version reaches only one node. Another then reloads the files that it still has.
 func TestProjectInCluster(t *testing.T) {
+	mark.Thorough(t)
 	mark.Racing(t)
 	t.Parallel()
 	rnd := seedtest.Rand(1, 2)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const tutorialPage = "../../docs/tutorial.md"
@@ -18,6 +19,7 @@ const tutorialPage = "../../docs/tutorial.md"
 // TestTutorial follows the tutorial from top to bottom, on other ports: it saves each file, makes each edit and runs
 // each command at the point where a reader does. A block of plain text is output of the development server.
 func TestTutorial(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	for _, program := range []string{"curl", "node"} {
 		if _, err := exec.LookPath(program); err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // caller is a client whose requests fare the same with and without the change.
@@ -85,6 +86,7 @@ func rollOutByRequest(t *testing.T, random *rand.Rand, clients int, rate float64
 // TestRolloutsByRequest checks that, however traffic is spread among clients, the canary gets its share and at most 1%
 // of the decisions are wrong. It produces the figures in SIMULATIONS.md.
 func TestRolloutsByRequest(t *testing.T) {
+	mark.Thorough(t)
 	for i, tt := range []struct {
 		name  string
 		added regression

@@ -64,6 +64,7 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 
 // TestUnattendedRollouts produces the figures in SIMULATIONS.md.
 func TestUnattendedRollouts(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	rates := mark.Sample(t, []int{1}, []int{1, 10, 100})
 	t.Parallel()
@@ -115,6 +116,7 @@ func TestUnattendedRollouts(t *testing.T) {
 // Among 60 routes, chance always gives one more failures than its baseline. That neither aborts a canary, nor holds it
 // for long.
 func TestManyRoutes(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	runs := mark.Sample(t, 4, max(20, *rollouts))
 	t.Parallel()

@@ -137,6 +137,7 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 
 // TestRolloutsAtScale produces the figures in SIMULATIONS.md.
 func TestRolloutsAtScale(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	highestRate := mark.Sample(t, 10.0, math.Inf(1))
 	var all, allAborted, allMissed int

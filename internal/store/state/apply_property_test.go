@@ -15,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // backupOf is a backup of the state that a log makes.
@@ -46,6 +47,7 @@ var smallBounds = historyLimits{20, 4 << 10}
 // restored from a snapshot, it ends with the same bytes. On the way, Check agrees with Apply, and
 // all documents are such that were checked against their collection as it is.
 func TestDeterminism(t *testing.T) {
+	mark.Thorough(t)
 	rounds := 12
 	if testing.Short() {
 		rounds = 3

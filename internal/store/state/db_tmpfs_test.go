@@ -18,6 +18,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/store/state/boltfile"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // smallDisk mounts a disk of so many bytes at a new directory.
@@ -77,6 +78,7 @@ func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 // to time. What could not be applied is brought again; the disk is mended, or the state is restarted
 // or restored from a snapshot, or is being read meanwhile. Both end with the same contents.
 func TestStateConvergesAfterFullDisk(t *testing.T) {
+	mark.Thorough(t)
 	rounds := uint64(4)
 	if testing.Short() {
 		rounds = 1
