@@ -5,11 +5,13 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -49,7 +51,8 @@ type Upstream struct {
 	// Name is in every echo.
 	Name string
 
-	server   *httptest.Server // nil if dead
+	server   *httptest.Server   // nil if dead
+	cancel   context.CancelFunc // cancels the requests of server
 	ports    ports.Ports
 	requests atomic.Int64
 	gone     atomic.Int64
@@ -100,7 +103,12 @@ func StartUpstream(name, kind string) (*Upstream, error) {
 		return u, err
 	}
 
+	// A handler that has not read its request's body does not notice a closed connection, and Close would wait for it.
+	ctx, cancel := context.WithCancel(context.Background())
+	u.cancel = cancel
+
 	u.server = httptest.NewUnstartedServer(u)
+	u.server.Config.BaseContext = func(net.Listener) context.Context { return ctx }
 	u.server.Config.Protocols = new(http.Protocols)
 	u.server.Config.Protocols.SetHTTP1(true)
 	switch kind {
@@ -125,6 +133,7 @@ func (u *Upstream) Close() {
 	u.ports.Close()
 	if u.server != nil {
 		u.server.CloseClientConnections()
+		u.cancel()
 		u.server.Close()
 	}
 }
