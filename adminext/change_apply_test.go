@@ -312,6 +312,7 @@ func TestApplyRace(t *testing.T) {
 
 // TestLargeApply is larger than a log entry, and nearly as large as a change may be.
 func TestLargeApply(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("sends large requests")

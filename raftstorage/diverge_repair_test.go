@@ -159,6 +159,7 @@ func restoreAtRandom(t *testing.T, random *rand.Rand) {
 // The newest disk returns while there is no leader. Its log is the longest, and its last term is lower than, equal to
 // or higher than that of the writes since the restore.
 func TestNewestDiskIsNotElected(t *testing.T) {
+	mark.Thorough(t)
 	if testing.Short() {
 		t.Skip("runs clusters for seconds")
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/lock"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // newClusterWithSessionTTL makes a cluster whose sessions last so long without a sign of life.
@@ -80,6 +81,7 @@ func TestLocksAreGivenBack(t *testing.T) {
 
 // TestLocksOfALeaderThatIsCutOff go to others, and its end costs nobody else a lock.
 func TestLocksOfALeaderThatIsCutOff(t *testing.T) {
+	mark.Thorough(t)
 	if testing.Short() {
 		t.Skip("runs a cluster for seconds")
 	}

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // A member whose secret or name differs says so, and so do the others: it is not lost.
 func TestDifferentSecretOrNameIsReported(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	tests := map[string]struct {
 		change func(*Cluster)

@@ -295,6 +295,7 @@ func TestRecordsHideSecrets(t *testing.T) {
 
 // The records do not count for the limit of a transaction.
 func TestLoadAtLimit(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("takes seconds")

@@ -29,6 +29,7 @@ func (sh *shell) applyText(t *testing.T, file, flags string, code int, texts ...
 }
 
 func TestProjectMatchesLastVersion(t *testing.T) {
+	mark.Thorough(t)
 	rnd := seedtest.Rand(1, 2)
 	for _, limit := range []int{0, 5} {
 		sh := newShell(t, nil)

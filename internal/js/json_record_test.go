@@ -126,6 +126,7 @@ func recordComparison(tb testing.TB) func(t *testing.T, seed uint64, plan []byte
 }
 
 func TestRecordsAreOrdinary(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	compare := recordComparison(t)
 	random := rand.NewChaCha8([32]byte{})

@@ -20,6 +20,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // workerClient talks to one handler of a Worker, which has an upstream of its own.
@@ -123,6 +124,7 @@ var workerCases = []workerCase{
 
 // TestWorkers runs the cases that TestWorkerd compares with workerd.
 func TestWorkers(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	fixture.InBothForms(t, testWorkers)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -36,6 +37,7 @@ func startBreakableServer(t *testing.T, working http.Handler) (url string, broke
 
 // Dependencies break and recover in a random order. After each step, exactly the broken ones are failing.
 func TestNothingFailsSilently(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	fixture.InBothForms(t, func(t *testing.T) { testNothingFailsSilently(t, seedtest.Rand(7, 1)) })
 }

@@ -30,6 +30,7 @@ func awaitBody(g *fixture.Gateway, path string, status int, want string) {
 
 // A node's own faults fail its probes. Faults that all nodes share fail only cluster ready.
 func TestSelfCheck(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	right := "directives file_server\nenv HTTP_PORT\nencryption_key " + strings.Repeat("a1", 32) + "\n"
 	wrong := "encryption_key " + strings.Repeat("b2", 32) + "\n"

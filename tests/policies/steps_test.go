@@ -196,6 +196,7 @@ func awaitSinglePlugin(g *fixture.Gateway, url string) {
 // steps that are at least as new as its sending, and nothing is left behind. With `-args -steps 1000` it takes
 // half a minute.
 func TestStepChanges(t *testing.T) {
+	mark.Thorough(t)
 	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)

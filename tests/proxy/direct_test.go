@@ -25,6 +25,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/http1/http1test"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // rawUpstream answers each request with what its query names in http1test.Answers, and hangs up if that does not end
@@ -123,6 +124,7 @@ var largePost = strings.Replace(http1test.Requests["POST"], "Length: 5", "Length
 // Most requests do not go through Caddy's reverse proxy. Clients, upstreams and the access log see no difference from
 // those that do: all of them where Caddy is being debugged.
 func TestFastPathIsLikeReverseProxy(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	fixture.InBothForms(t, testFastPathIsLikeReverseProxy)
 }

@@ -13,11 +13,13 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestExamples runs each example as its README tells: with its Caddyfile as it is, on other ports,
 // every command that the README shows prints what the README shows.
 func TestExamples(t *testing.T) {
+	mark.Thorough(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("the examples use curl: ", err)
 	}

@@ -132,6 +132,7 @@ func randomPath(random *rand.Rand, tokens []token) string {
 
 // A pattern matches exactly if some split exists, keeps the values that chi finds, and is found in a tree.
 func TestMatchAgainstNaiveMatcher(t *testing.T) {
+	mark.Thorough(t)
 	mark.Bulky(t)
 	random := seedtest.Rand(1, 2)
 	var tree *Tree[*Pattern]

@@ -11,11 +11,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // Wherever an unknown plugin is attached, and whatever else is configured, each route that it applies to begins with
 // an unconditional 501, no other route does, and a finding has its line.
 func TestUnknownPluginBlocksItsRoutes(t *testing.T) {
+	mark.Thorough(t)
 	known := []string{
 		"name: cors", "name: key-auth", "name: key-auth, config: {anonymous: ada}", "name: jwt", "name: prometheus",
 		"name: rate-limiting, config: {minute: 1}", "name: request-termination", "name: acl, config: {deny: [a]}",

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestEncode(t *testing.T) {
@@ -78,6 +79,7 @@ func largeModule(name string, fill byte) *resource.Module {
 }
 
 func TestLargeCommand(t *testing.T) {
+	mark.Thorough(t)
 	s := open(t)
 	cmd := Command{ID: [16]byte{5}, Time: testTime, Ops: []Op{put(t, largeModule("m", 'x'))}}
 	data, err := cmd.Encode()
