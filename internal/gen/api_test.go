@@ -4,14 +4,11 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestNothingReleasedIsGone compares what is offered with what the last release had, which is in
 // testdata/released.txt. See "Releases" in .ci/README.md.
 func TestNothingReleasedIsGone(t *testing.T) {
-	mark.Thorough(t)
 	if testing.Short() {
 		t.Skip("runs go list")
 	}

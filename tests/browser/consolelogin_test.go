@@ -50,7 +50,6 @@ func TestConsoleBehindLogin(t *testing.T) {
 }
 
 func TestConsoleNamesPersonAndLogsOut(t *testing.T) {
-	mark.Thorough(t)
 	t.Parallel()
 	b := newBrowser(t)
 	id := openid.New(t)

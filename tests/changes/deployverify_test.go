@@ -199,7 +199,6 @@ func TestDeployVerifiesCommits(t *testing.T) {
 }
 
 func TestDeployVerifyOutcomes(t *testing.T) {
-	mark.Thorough(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
 	fixture.WriteFile(t, g.Caddy, "secrets.env", "FROM_FILE=secret")

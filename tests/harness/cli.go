@@ -10,7 +10,7 @@ import (
 
 // BuildCLI makes [Main] build dgate-cli before the tests run. Set it in a package that calls the CLI often: the build
 // takes two seconds, and the program starts three times as fast as the test binary, which initializes all of Caddy.
-// It has no effect with the race detector.
+// It is built without the race detector.
 var BuildCLI bool
 
 // installCLI builds dgate-cli into a temporary directory, and puts that first on PATH.
@@ -36,7 +36,8 @@ func prependToPath(dir string) {
 	_ = os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH")) // the name is valid
 }
 
-func hasRaceDetector() bool {
+// HasRaceDetector reports whether the tests run with -race.
+func HasRaceDetector() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }

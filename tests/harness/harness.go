@@ -77,7 +77,7 @@ func (u unlessShort) Run() int {
 		}
 		prependToPath(dir)
 
-	case BuildCLI && !testing.Short() && !hasRaceDetector():
+	case BuildCLI && !testing.Short():
 		remove, err := installCLI()
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)

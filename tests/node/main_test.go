@@ -18,6 +18,6 @@ var long = flag.Bool("long", false, "TestACME with 100 domains, TestHTTPSManyCer
 var faults = os.Getenv("DGATE_FAULTS") != ""
 
 func TestMain(m *testing.M) {
-	harness.BuildCLI = true
+	harness.BuildCLI = !harness.HasRaceDetector()
 	fixture.Main(m)
 }

@@ -50,6 +50,7 @@ var guardedPaths = []string{
 // TestExpress puts the gateway in front of an Express application. With strictPaths, no spelling of a path reaches the
 // guarded part without credentials, whether a route or a condition selects that part.
 func TestExpress(t *testing.T) {
+	mark.Huge(t)
 	only := mark.Sample(t, "routes", "")
 	app := startExpress(t)
 	var spellings []string // that Express serves from its guarded part

@@ -11,6 +11,6 @@ import (
 type fields = fixture.Fields
 
 func TestMain(m *testing.M) {
-	harness.BuildCLI = true
+	harness.BuildCLI = !harness.HasRaceDetector()
 	fixture.Main(m)
 }

@@ -15,7 +15,6 @@ import (
 
 // Rewind returns the value at an index, or says that it no longer knows it.
 func TestRewind(t *testing.T) {
-	mark.Thorough(t)
 	mark.Bulky(t)
 	store := changetest.New(t)
 	db := store.DB()
