@@ -33,7 +33,8 @@ func TestOnlyProxiedBodiesPauseWithoutLimit(t *testing.T) {
 		"option equals the default":  {time.Minute, time.Minute, time.Minute, 2, true},
 	} {
 		server := &caddyhttp.Server{ReadIdleTimeout: caddy.Duration(tt.option)}
-		request.PrepareBodyIdleTimeout(caddy.Context{Context: context.WithValue(t.Context(), caddyhttp.ServerCtxKey, server)})
+		withServer := context.WithValue(t.Context(), caddyhttp.ServerCtxKey, server)
+		request.PrepareBodyIdleTimeout(caddy.Context{Context: withServer})
 		reader := new(caddyhttp.IdleTimeoutReader)
 		reader.Deadline.Timeout = time.Duration(server.ReadIdleTimeout)
 		ctx := context.WithValue(t.Context(), caddyhttp.VarsCtxKey, map[string]any{})
