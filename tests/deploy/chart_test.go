@@ -221,7 +221,7 @@ func TestChartOptions(t *testing.T) {
 	t.Log("a stored domain gets a certificate, and HTTP is redirected")
 	g.cli("domain", "create", "shop", "patterns=shop.test")
 	address := k.container("dgate-0").Address
-	eventually(t, "HTTPS", func() error { return getOverTLS(address, "shop.test", "/hello") })
+	eventually(t, "HTTPS", func() error { return getOverTLS(address, "shop.test", "/hello", nil) })
 	response, err := harness.Do(t.Context(), harness.Request{
 		URL: "http://" + address + ":8080/hello?a=b", Header: http.Header{"Host": {"shop.test"}},
 	})
@@ -254,7 +254,7 @@ func TestChartOptions(t *testing.T) {
 	awaitCluster(t, k.container, "dgate-0")
 	_, err = k.container("dgate-0").exec("caddy", "dgate", "restore", "/backups/"+backup, "--yes")
 	check(t, err)
-	eventually(t, "HTTPS", func() error { return getOverTLS(k.container("dgate-0").Address, "shop.test", "/hello") })
+	eventually(t, "HTTPS", func() error { return getOverTLS(k.container("dgate-0").Address, "shop.test", "/hello", nil) })
 
 	t.Log("a pod from kubectl scale does not start, because it would be a second cluster")
 	k.expectExit("dgate-1", "not found: scale-with-helm-not-kubectl/dgate-1", func() error {

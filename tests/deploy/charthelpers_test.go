@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -86,12 +87,14 @@ func (k *kubernetes) awaitEmptyList(list string) {
 }
 
 // getOverTLS returns an error unless the HTTPS port of a pod responds with 200 and a certificate for the host.
-func getOverTLS(address, host, path string) error {
+func getOverTLS(address, host, path string, header http.Header) error {
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{ServerName: host, InsecureSkipVerify: true}, DisableKeepAlives: true,
 	}
 	req, _ := http.NewRequest(http.MethodGet, "https://"+address+":8443"+path, nil)
 	req.Host = host
+	maps.Copy(req.Header, header)
+
 	response, err := (&http.Client{Transport: transport, Timeout: harness.Patience}).Do(req)
 	if err != nil {
 		return err

@@ -98,6 +98,7 @@ func TestMonitoring(t *testing.T) {
 	t.Log("the alerts report the failures that the traffic provokes, and nothing else")
 	provoked := []string{
 		"DGateCertificateExpiring", "DGateCertificateFailing", "DGateHighErrorRate", "DGateHookFailures",
+		"DGateIdentityProviderFailing",
 	}
 
 	awaitAlerts := func(want ...string) {
@@ -277,12 +278,14 @@ func (k *kubernetes) prepareTraffic() func() {
 		return err
 	})
 
-	go getOverTLS(address, "failing.test", "/") // the handshake waits while Caddy retries
+	go getOverTLS(address, "failing.test", "/", nil) // the handshake waits while Caddy retries
 	writes := 0
 	return func() {
 		for _, path := range []string{"/hello", "/hello?fail", "/shop", "/limited", "/nowhere"} {
-			getOverTLS(address, "own.test", path) // some of these must fail
+			getOverTLS(address, "own.test", path, nil) // some of these must fail
 		}
+		getOverTLS(address, "own.test", "/login", http.Header{"Accept": {"text/html"}}) // only a browser begins a login
+
 		writes++
 		check(t, request(t.Context(), "PUT", "http://"+address+":8081/dgate/api/v1/namespace", bearer(g.token),
 			fmt.Sprintf(`{"name": "other", "tags": ["%d"]}`, writes), nil))

@@ -1,4 +1,6 @@
 # With hello.yaml, these routes produce every metric that the dashboard shows.
+secrets:
+  - { name: login, data: the client secret }
 services:
   - { name: shop, urls: ["http://10.1.0.1:9000"] }
 routes:
@@ -14,3 +16,10 @@ routes:
     service: shop
     use:
       - rate-limit: { limit: 1, window: 1h, by: all }
+  - name: login
+    paths: [/login]
+    methods: [GET]
+    service: shop
+    use:
+      # Nothing listens at the pod's port 1, so the identity provider fails.
+      - oidc: { issuer: "https://127.0.0.1:1", client_id: shop, secret: login }
