@@ -254,7 +254,9 @@ func TestChartOptions(t *testing.T) {
 	awaitCluster(t, k.container, "dgate-0")
 	_, err = k.container("dgate-0").exec("caddy", "dgate", "restore", "/backups/"+backup, "--yes")
 	check(t, err)
-	eventually(t, "HTTPS", func() error { return getOverTLS(k.container("dgate-0").Address, "shop.test", "/hello", nil) })
+	eventually(t, "HTTPS", func() error {
+		return getOverTLS(k.container("dgate-0").Address, "shop.test", "/hello", nil)
+	})
 
 	t.Log("a pod from kubectl scale does not start, because it would be a second cluster")
 	k.expectExit("dgate-1", "not found: scale-with-helm-not-kubectl/dgate-1", func() error {
