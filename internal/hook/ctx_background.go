@@ -163,9 +163,6 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 		if len(bg.promises) > 0 {
 			bg.f.bufferUploadForBackground(err != nil)
 		}
-		if bg.responseWatch != nil {
-			bg.promises = append(bg.promises, bg.responseWatch.ended)
-		}
 		return true
 	}
 
@@ -195,16 +192,24 @@ func (s *Scope) TakeBackgroundWork() (finish func() error) {
 	return bg.finish
 }
 
-// finish awaits the ctx.waitUntil promises, including any added meanwhile, and then ends bg.run. It stops waiting when
-// the hook's timeout expires. It returns the failures, joined.
+// finish awaits the ctx.waitUntil promises, including any added meanwhile, and the responseWatch. It then ends bg.run.
+// It stops waiting when the hook's timeout expires. It returns the failures, joined.
 func (bg *backgroundWork) finish() error {
 	defer bg.cancelContext()
 
 	var failures []error
 	ctx := bg.f.vm.Context()
 	awaited := 0
-	for ; awaited < len(bg.promises) && ctx.Err() == nil; awaited++ {
-		if _, err := bg.run.Await(bg.promises[awaited]); err != nil && len(failures) < maxFailures {
+	for ctx.Err() == nil && (awaited < len(bg.promises) || bg.responseWatch.isActive()) {
+		var err error
+		if awaited < len(bg.promises) {
+			_, err = bg.run.Await(bg.promises[awaited])
+			awaited++
+		} else {
+			err = bg.responseWatch.wait()
+		}
+
+		if err != nil && len(failures) < maxFailures {
 			failures = append(failures, err)
 		}
 	}

@@ -16,12 +16,13 @@ import (
 
 // responseWatch keeps a Worker's call open while a body that it has passed on unchanged is sent, so that the listeners
 // of request.signal can run if the client leaves. The body itself bypasses the VM and its limits.
+//
+// Otherwise, the call behaves as if it had ended: once its ctx.waitUntil work is done, its timers do not run, and it
+// gives way to any request that needs its VM. The response then continues unwatched.
 type responseWatch struct {
 	// These belong to the VM's goroutine.
 	bg      *backgroundWork
-	ended   goja.Value // a promise that is fulfilled when the response has ended
-	fulfill func()
-	renewal *time.Timer // nil once the response has ended
+	renewal *time.Timer // nil once the watch has stopped
 
 	// These belong to the request's goroutine.
 	runOnEventLoop func(func())
@@ -41,13 +42,7 @@ func (f *frame) watchResponse(answer *fetch.Answer) {
 		return
 	}
 
-	ended, resolve, _ := f.vm.NewPromise()
-	w := &responseWatch{
-		bg:             bg,
-		ended:          ended,
-		fulfill:        func() { resolve(goja.Undefined()) },
-		runOnEventLoop: f.vm.Pending(),
-	}
+	w := &responseWatch{bg: bg, runOnEventLoop: js.Subscribe(f.vm)}
 	w.renewTimeout()
 
 	bg.responseWatch = w
@@ -63,11 +58,32 @@ func (w *responseWatch) renewTimeout() {
 	runOnEventLoop := js.Subscribe(vm)
 	w.renewal = time.AfterFunc(vm.Limits().Timeout/4, func() {
 		runOnEventLoop(func() {
-			if w.renewal != nil {
+			if w.isActive() {
 				w.renewTimeout()
 			}
 		})
 	})
+}
+
+// isActive reports whether the call still waits for the end of the response. w may be nil.
+func (w *responseWatch) isActive() bool { return w != nil && w.renewal != nil }
+
+// stop lets the call finish.
+func (w *responseWatch) stop() {
+	if w.isActive() {
+		w.renewal.Stop()
+		w.renewal = nil
+	}
+}
+
+// wait waits until the watch has stopped, or until the script has passed another promise to ctx.waitUntil.
+func (w *responseWatch) wait() error {
+	promises := len(w.bg.promises)
+	evicted, err := w.bg.run.Park(func() bool { return !w.isActive() || len(w.bg.promises) > promises })
+	if evicted || err != nil {
+		w.stop()
+	}
+	return err
 }
 
 // Write implements [io.Writer]. A failed write can show that the client has left before the request's context does.
@@ -77,16 +93,13 @@ func (w *responseWatch) Write(data []byte) (int, error) {
 	return n, err
 }
 
-// end lets the call finish. If the client has left, the listeners run first.
+// end stops the watch when the response has ended. If the client has left, the listeners run, unless the call is over.
 func (w *responseWatch) end(clientLeft bool) {
 	w.runOnEventLoop(func() {
-		w.renewal.Stop()
-		w.renewal = nil
-
+		w.stop()
 		if clientLeft {
 			w.bg.abortSignals()
 		}
-		w.fulfill()
 	})
 }
 

@@ -81,7 +81,7 @@ func newIntl(vm *VM) goja.Value {
 func (vm *VM) warnOfUnknownLocale(locale goja.Value) {
 	vm.prog.unknownLocaleWarning.Do(func() {
 		quoted := strconv.Quote(inspect.Truncate(locale.String(), maxQuoted))
-		vm.log.Warn(
+		vm.Logger().Warn(
 			"Intl has no data for the locale "+quoted+"; falling back to English",
 			zap.String("module", vm.prog.entryName),
 		)

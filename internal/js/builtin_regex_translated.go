@@ -76,7 +76,7 @@ func (vm *VM) warnAboutPattern(pattern regex.OriginalPattern) {
 	if warning := regex.Warning(pattern); warning != "" && !vm.prog.regexes.warned.Swap(true) {
 		located := &Error{Message: warning}
 		vm.setErrorPosition(located, vm.rt.CaptureCallStack(maxFrames, nil))
-		vm.log.Warn(located.Error())
+		vm.Logger().Warn(located.Error())
 	}
 }
 

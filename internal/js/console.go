@@ -131,12 +131,22 @@ func (c *console) write(level zapcore.Level, line func() string) {
 	entry.Write(c.vm.consoleFields()...)
 }
 
-// consoleFields returns the log fields that identify the running hook.
+// consoleFields returns the log fields that identify the running hook and its route.
 func (vm *VM) consoleFields() []zap.Field {
-	if vm.run.hook == "" {
+	fields := vm.routeFields()
+	if vm.run.hook != "" {
+		fields = append(fields, zap.String("hook", vm.run.hook))
+	}
+	return fields
+}
+
+// routeFields returns the log field that names the route which has borrowed the VM. "dgate-cli tail --route" selects
+// entries by it. Top-level code, scheduled runs and the scripts of sites have no route.
+func (vm *VM) routeFields() []zap.Field {
+	if vm.borrowerLoans == nil || vm.borrowerLoans.route == "" {
 		return nil
 	}
-	return []zap.Field{zap.String("hook", vm.run.hook)}
+	return []zap.Field{zap.String("route", vm.borrowerLoans.route)}
 }
 
 // trace logs its arguments and a stack trace.

@@ -57,6 +57,7 @@
 //   - engine: the [Engine] and its options
 //   - compile: building programs; compile_cache: how long they are cached; compile_lint: warnings about their code
 //   - pool: lending VMs, waiting for one, and discarding idle ones; pool_share: how many VMs a route may borrow
+//   - pool_parked: evicting parked calls when others need their place
 //   - vm: when a [VM] is reused; vm_load: running top-level code, and its CPU limit
 //   - vm_hooks: which function of a module counts as a hook; vm_hooks_misspelled: the warning for a typo in its name
 //   - vm_globals: the engine's own globals, such as process and queueMicrotask
@@ -65,7 +66,7 @@
 //
 // One call:
 //
-//   - run: starting, resuming and ending it; run_loop: its event loop
+//   - run: starting, resuming and ending it; run_loop: its event loop; run_park: keeping it open for an event
 //   - run_timers: setTimeout, setInterval and setImmediate, and how many may be pending
 //   - run_async: promises for Go work, and how many may be pending; run_async_context: the basis of AsyncLocalStorage
 //   - run_jobs: Go code that takes turns with promise reactions; run_flush: one flush for what a batch of jobs writes

@@ -32,6 +32,8 @@ type Pool struct {
 	// OnBackgroundDelay, if not nil, is called when a caller of GetWithin has waited for a second and goes on waiting,
 	// while background work holds VMs of its route. Set it before the first Get.
 	OnBackgroundDelay func(route string, cause error)
+	// OnEviction, if not nil, is called when a call in [Run.Park] has been evicted. Set it before the first Get.
+	OnEviction func(route string, cause error)
 
 	engine      *Engine
 	prog        *Program
@@ -109,6 +111,7 @@ func (p *Pool) GetWithin(ctx context.Context, route string, patience time.Durati
 	}
 
 	vm.borrowerLoans = loans
+	vm.hasLoan = true
 	if !retireUnlessConditionsHold(ctx, vm) || !runOverdueTimers(ctx, vm) {
 		// The call that returned false has marked the VM as not reusable, so Put discards it. Try again with another.
 		p.Put(vm)
@@ -192,6 +195,7 @@ func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
 
 	p.count++
 	vm.borrowerLoans = loans
+	vm.hasLoan = true
 	vm.onUnawaitedWork = p.OnUnawaitedWork
 	vm.warned = &p.warned
 	return vm, nil
@@ -262,7 +266,6 @@ func (p *Pool) Put(vm *VM) {
 		vm.pendingWarning = ""
 	}
 
-	loans := vm.borrowerLoans
 	mustDiscard := !vm.reusable() || vm.endedCalls >= poolUses
 	if mustDiscard {
 		p.engine.discard(vm)
@@ -270,10 +273,6 @@ func (p *Pool) Put(vm *VM) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if vm.isInBackground {
-		vm.isInBackground = false
-		loans.inBackground--
-	}
 
 	switch {
 	case mustDiscard:
@@ -290,7 +289,7 @@ func (p *Pool) Put(vm *VM) {
 			p.trimmer = time.AfterFunc(poolIdle, p.discardLongIdle)
 		}
 	}
-	p.endLoan(loans)
+	p.endLoanOf(vm)
 }
 
 // discard releases a VM that will not run again. If the script was interrupted for any reason, discard may also force a
@@ -324,7 +323,9 @@ func (p *Pool) discardLongIdle() {
 	}
 	p.discardOldestIdle(n)
 
-	maps.DeleteFunc(p.loansByRoute, func(_ string, s *routeLoans) bool { return s.lent == 0 })
+	maps.DeleteFunc(p.loansByRoute, func(_ string, loans *routeLoans) bool {
+		return loans.lent == 0 && !p.engine.parked.hasCallsOf(loans)
+	})
 	if len(p.idle) == 0 {
 		p.trimmer = nil
 		return

@@ -1,6 +1,7 @@
 package js
 
 import (
+	"container/list"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,10 +11,12 @@ import (
 // routeLoans counts the VMs that one route has borrowed from a pool. Routes with the same modules use the same pool.
 // Counting per route prevents a route with a hanging upstream from taking all the VMs.
 type routeLoans struct {
+	pool         *Pool
 	route        string
 	lent         int
 	inBackground int // of those that are lent; see Pool.MoveToBackground
 	waiting      waitQueue
+	parked       list.List // the route's parked calls, which have no loan; see parkedCalls
 }
 
 // describeWait says why a caller has got no VM in the given time. Pool.mu must be held.
@@ -52,7 +55,7 @@ func (p *Pool) loansOf(route string) *routeLoans {
 		if p.loansByRoute == nil {
 			p.loansByRoute = map[string]*routeLoans{}
 		}
-		loans = &routeLoans{route: route}
+		loans = &routeLoans{pool: p, route: route}
 		p.loansByRoute[route] = loans
 	}
 	return loans
@@ -60,7 +63,8 @@ func (p *Pool) loansOf(route string) *routeLoans {
 
 // tryAddLoan reserves a VM for a route, and reports whether the limits allowed it. A route always gets its first VM.
 // After that, its VM count must be below both Limits.VMs and the engine's remaining capacity. The second condition
-// keeps some VMs available even when several routes are overloaded. p.mu must be held.
+// keeps some VMs available even when several routes are overloaded. Parked calls do not count, but are evicted if the
+// limits leave no room for them. p.mu must be held.
 func (p *Pool) tryAddLoan(loans *routeLoans) bool {
 	remaining := p.engine.maxVMs.Load() - p.engine.lentVMs.Load()
 	if loans.lent > 0 && (loans.lent >= p.limits.VMs || int64(loans.lent) >= remaining) {
@@ -69,7 +73,24 @@ func (p *Pool) tryAddLoan(loans *routeLoans) bool {
 
 	loans.lent++
 	p.engine.lentVMs.Add(1)
+	if parked := &p.engine.parked; parked.count.Load() > 0 {
+		parked.trim(loans, p.limits.VMs-loans.lent, int(remaining-1))
+	}
 	return true
+}
+
+// endLoanOf ends the loan of a borrowed VM, unless it has none because it was parked. p.mu must be held.
+func (p *Pool) endLoanOf(vm *VM) {
+	if !vm.hasLoan {
+		return
+	}
+	vm.hasLoan = false
+
+	if vm.isInBackground {
+		vm.isInBackground = false
+		vm.borrowerLoans.inBackground--
+	}
+	p.endLoan(vm.borrowerLoans)
 }
 
 // endLoan undoes one call of tryAddLoan for a route, and wakes as many of its waiting callers as the limits now allow.

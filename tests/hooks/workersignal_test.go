@@ -78,24 +78,14 @@ func TestSignalAbortsWhenAClientLeavesAFetchedBody(t *testing.T) {
 
 		const signal = kind === "combined" ? AbortSignal.any([request.signal]) : request.signal;
 		if (kind !== "unheard") signal.addEventListener("abort", report);
-		if (kind === "silent") setTimeout(() => console.log("outlasted the timeout"), 2500);
 
 		const response = await fetch("`+model.URL+`/" + kind, { signal });
 		return kind === "wrapped" ? new Response(response.body) : response;
 	} }`, nil)
 
-	open := func(kind string) io.ReadCloser {
-		t.Helper()
-		response, err := http.Get(g.Site + "/pass/" + kind)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { response.Body.Close() })
-		if response.StatusCode != http.StatusOK {
-			t.Fatalf("%s: got status %d, want 200", kind, response.StatusCode)
-		}
-		return response.Body
-	}
+	g.Route("hang", "", `export const requestHandler = () => new Promise((done) => setTimeout(done, 1e6));`, nil)
+
+	open := func(kind string) io.ReadCloser { return openBody(t, g.Site+"/pass/"+kind) }
 	awaitLog := func(pattern string) {
 		t.Helper()
 		if err := g.AwaitLog(pattern); err != nil {
@@ -112,7 +102,8 @@ func TestSignalAbortsWhenAClientLeavesAFetchedBody(t *testing.T) {
 	for _, kind := range []string{"returned", "wrapped", "combined", "silent"} {
 		body := open(kind)
 		if kind == "silent" {
-			awaitLog("outlasted the timeout")
+			// A later call times out, so the watch has outlasted its own timeout.
+			g.ExpectStatus(g.Site+"/hang", http.StatusInternalServerError)
 		}
 		body.Close()
 		awaitLog(`left ` + kind + `\.`)

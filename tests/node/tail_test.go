@@ -1,6 +1,8 @@
 package node
 
 import (
+	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
@@ -36,13 +38,65 @@ func testTail(t *testing.T) {
 		g.Do(harness.Request{URL: g.Site + path})
 	}
 
-	all("info  hello /shop/7")
+	all("info shop hello /shop/7")
 	all("GET /shop/7 200 → shop · shop requestModifier, service shop")
 	all("GET /nowhere 404 →")
 	for _, next := range []func(string){all, errors} {
 		next("error broken a hook failed: broken.ts:1")
 		next("GET /broken 500 → broken · broken requestHandler")
 	}
+}
+
+// The tail of a route has what any of its hooks log, but nothing from another route that shares the module's VMs.
+func TestTailOfRouteShowsModuleLogs(t *testing.T) {
+	t.Parallel()
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	g := fixture.Start(t, fixture.Caddyfile)
+	g.Service("up", nil, up.URL)
+
+	g.Module("talk", `
+		const say = (hook) => (ctx) => console.log(hook, ctx.route().name);
+		export const authenticate = (ctx) => { say("authenticate")(ctx); return { sub: "ada" }; };
+		export const fetchUpstream = say("fetchUpstream");
+		export const requestModifier = say("requestModifier");
+		export const responseModifier = (ctx) => { say("responseModifier")(ctx); throw new Error("no"); };
+		export const errorHandler = say("errorHandler");`)
+	g.Module("later", `export const requestHandler = (ctx) => {
+		const pause = () => new Promise((resolve) => setTimeout(resolve, 1));
+		ctx.waitUntil(pause().then(() => console.log("waitUntil")));
+		return Response.json(new Map());
+	};`)
+	g.Module("messages", `
+		export const clientMessage = () => console.log("clientMessage");
+		export const upstreamMessage = () => console.log("upstreamMessage");`)
+
+	talk := fixture.Use(fixture.With("authenticate", fields{"module": "talk"}), fields{"module": "talk"})
+	g.Route("shop", "up", "", talk)
+	g.Route("blog", "up", "", talk)
+	g.Route("later", "", "", fixture.Use(fields{"module": "later"}))
+	g.Route("socket", "up", "", fixture.Use(fixture.With("websocket", fields{"module": "messages"})))
+
+	shop := watchTail(t, g, "?route=shop")
+	g.ExpectStatus(g.Site+"/blog", http.StatusInternalServerError)
+	g.ExpectStatus(g.Site+"/shop", http.StatusInternalServerError)
+	for _, hook := range strings.Fields("authenticate fetchUpstream requestModifier responseModifier errorHandler") {
+		shop("info shop " + hook + " shop")
+	}
+
+	later := watchTail(t, g, "?route=later")
+	g.Do(harness.Request{URL: "/later"})
+	later("warn later later.ts:4")
+	// The tail may have the request before or after this line, so it is looked up in the log.
+	if err := g.AwaitLog(`"msg":"waitUntil","route":"later"`); err != nil {
+		t.Error(err)
+	}
+
+	socket := watchTail(t, g, "?route=socket")
+	if _, err := harness.Talk(g.Site+"/socket", "hi"); err != nil {
+		t.Fatal(err)
+	}
+	socket("info socket clientMessage")
+	socket("info socket upstreamMessage")
 }
 
 // watchTail begins to watch, and gives what compares the next event.

@@ -56,7 +56,7 @@ type Bundle struct {
 	mu          sync.Mutex // held while current changes
 	closed      bool
 
-	closedSockets, delayedMessages overloadLog
+	closedSockets, delayedMessages, endedWatches overloadLog
 }
 
 // newBundle returns the bundle of modules, whose first is the entry module. siteLimits is nil unless the bundle belongs
@@ -84,7 +84,7 @@ type program struct {
 	usesWaitUntil bool // there may be work left after the hooks
 
 	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
-	warnedOfAddress                 atomic.Bool // likewise
+	warnedOfAddress, warnedOfURL    atomic.Bool // likewise
 	warnedOfCSP, warnedOfCaching    atomic.Bool // see [Runner.warnIfRestrictionReplaced]
 }
 
@@ -156,6 +156,7 @@ func (b *Bundle) newProgram(prog *js.Program, limits js.Limits, env string) *pro
 		pool := b.runtime.Engine.NewPool(prog, limits, b.runtime.logger(b.name()))
 		pool.OnUnawaitedWork = b.reportUnawaitedWork
 		pool.OnBackgroundDelay = b.logBackgroundDelay
+		pool.OnEviction = b.logEndedWatch
 		return pool
 	}
 	return &program{

@@ -66,7 +66,7 @@ func (l tailCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	_, module, _ := strings.Cut(entry.LoggerName, ".module.")
 	e.Namespace, e.Module, _ = strings.Cut(module, ".")
 
-	for _, f := range fields {
+	for _, f := range slices.Concat(l.fields, fields) {
 		switch cause, isError := f.Interface.(error); {
 		case isError && f.Key == "error":
 			e.Message += ": " + cause.Error()

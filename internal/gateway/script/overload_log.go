@@ -41,3 +41,9 @@ func (s *Step) LogOverload(cause error) {
 func (b *Bundle) logBackgroundDelay(route string, cause error) {
 	b.delayedMessages.warn(b, "WebSocket messages are waiting for a VM", route, cause)
 }
+
+// logEndedWatch is the [js.Pool.OnEviction] of the bundle.
+func (b *Bundle) logEndedWatch(route string, cause error) {
+	const message = "a response continues, but its request.signal will not abort if the client leaves"
+	b.endedWatches.warn(b, message, route, cause)
+}

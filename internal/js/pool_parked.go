@@ -1,0 +1,116 @@
+package js
+
+import (
+	"container/list"
+	"errors"
+	"sync"
+	"sync/atomic"
+)
+
+// These say why a parked call was evicted.
+var (
+	errRouteNeedsVM  = errors.New("another request of the route needs its VM (limit vms)")
+	errEngineNeedsVM = errors.New("all routes together use four times the limit vms, and another request needs a VM")
+)
+
+// parkedCall is a call in [Run.Park]. It holds a VM but no loan, so it keeps nobody from borrowing one.
+type parkedCall struct {
+	loans *routeLoans
+	wake  func() // makes the call notice its eviction; does not block
+
+	// parkedCalls.mu guards these.
+	inEngine, inRoute *list.Element
+	evictedFor        error
+}
+
+// parkedCalls lists the parked calls of an engine. Its mutex comes after Pool.mu in the lock order.
+type parkedCalls struct {
+	count atomic.Int64 // lets borrowers skip the mutex
+
+	mu    sync.Mutex // also guards routeLoans.parked
+	calls list.List  // oldest first
+}
+
+func (p *parkedCalls) add(call *parkedCall) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	call.inEngine = p.calls.PushBack(call)
+	call.inRoute = call.loans.parked.PushBack(call)
+	p.count.Add(1)
+}
+
+// remove removes a call that no longer wants to be parked. If it was evicted first, remove returns why.
+func (p *parkedCalls) remove(call *parkedCall) (evictedFor error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if call.evictedFor == nil {
+		p.unlink(call)
+	}
+	return call.evictedFor
+}
+
+// unlink takes a call off both lists. p.mu must be held.
+func (p *parkedCalls) unlink(call *parkedCall) {
+	p.calls.Remove(call.inEngine)
+	call.loans.parked.Remove(call.inRoute)
+	p.count.Add(-1)
+}
+
+// trim evicts the oldest calls until those of a route fit into routeRoom, and all of them into engineRoom.
+func (p *parkedCalls) trim(loans *routeLoans, routeRoom, engineRoom int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.evictOldest(&loans.parked, routeRoom, errRouteNeedsVM)
+	p.evictOldest(&p.calls, engineRoom, errEngineNeedsVM)
+}
+
+// evictOldest evicts from calls, which is one of the two lists, until at most keep are left. p.mu must be held.
+func (p *parkedCalls) evictOldest(calls *list.List, keep int, cause error) {
+	for calls.Len() > max(keep, 0) {
+		call := calls.Front().Value.(*parkedCall)
+		p.unlink(call)
+		call.evictedFor = cause
+		call.wake()
+	}
+}
+
+// hasCallsOf reports whether a route has parked calls.
+func (p *parkedCalls) hasCallsOf(loans *routeLoans) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return loans.parked.Len() > 0
+}
+
+// park exchanges the loan of vm for a place among the parked calls.
+func (p *Pool) park(vm *VM, wake func()) *parkedCall {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	// The call is listed first, because a caller that has been waiting for its loan evicts it at once.
+	call := &parkedCall{loans: vm.borrowerLoans, wake: wake}
+	p.engine.parked.add(call)
+	p.endLoanOf(vm)
+	return call
+}
+
+// unpark undoes park, unless the call was evicted. It then returns why, and the loan stays with whoever has taken it.
+func (p *Pool) unpark(vm *VM, call *parkedCall) (evictedFor error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	evictedFor = p.engine.parked.remove(call)
+	if evictedFor != nil {
+		return evictedFor
+	}
+
+	call.loans.lent++
+	p.engine.lentVMs.Add(1)
+	vm.hasLoan = true
+
+	call.loans.inBackground++
+	vm.isInBackground = true
+	return nil
+}
