@@ -69,6 +69,9 @@ func (s *stored) unattendedAdmin() string {
 		r.Out.Header.Set("X-DGate-Unattended", "true")
 		if r.In.URL.Query().Has("canary") {
 			r.Out.URL.RawQuery += "&expect=route/default/canary:401&rules=2&byAttempts=true&await=" + storedAwaitedChange
+
+			// The parameter hold is left out, because it would abort the fixture's canary within a day.
+			r.Out.URL.RawQuery += "&tokenHash=" + candidate.HashToken(storedCanaryToken)
 		}
 	}})
 	s.t.Cleanup(proxy.Close)

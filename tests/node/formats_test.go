@@ -129,7 +129,7 @@ func testFormat(t *testing.T, dir, source string) {
 	// The YAML files say what each format adds.
 	hasPolicies, hasUsage, hasDeny, hasProject := format >= 2, format >= 3, format >= 4, format >= 5
 	hasSteps, hasDeclared := format >= 6, format >= 7
-	hasLimits, hasPartners := format >= 8, format >= 9
+	hasLimits, hasPartners, hasStaff := format >= 8, format >= 9, format >= 10
 
 	if source == "backup" {
 		if hasProject {
@@ -210,6 +210,12 @@ func testFormat(t *testing.T, dir, source string) {
 			s.checkCanaryByAttempts()
 		}
 	}
+	if hasStaff {
+		s.checkStaff()
+		if source != "backup" {
+			s.checkCanaryToken()
+		}
+	}
 
 	if hasPolicies {
 		s.checkPolicies()
@@ -279,6 +285,7 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "declared.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "limits.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "partners.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "staff.yaml"))
 
 	// A deployment records that its files agree with a manual change.
 	s.run(cli, "route", "set", "wiki", "tags=manual")
@@ -327,6 +334,8 @@ func writeFormats(t *testing.T, dir string) {
 	s.checkCanaryRules()
 	s.checkPartners()
 	s.checkCanaryByAttempts()
+	s.checkStaff()
+	s.checkCanaryToken()
 	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
 
 	text, err := json.MarshalIndent(s.readResources(), "", "\t")
