@@ -62,7 +62,7 @@ type scenario func(*testing.T, build) transcript
 // scenarios are named as the first segment of their cases.
 var scenarios = map[string]scenario{
 	"hooks": playHooks, "errors": playErrors, "model": playModel, "cli": playCLI, "wording": playWording,
-	"render": playRender, "chart": playChart,
+	"render": playRender, "chart": playChart, "timers": playTimers, "vms": playVMs,
 }
 
 // TestSameAsRelease checks that clients, upstreams, pipelines and Kubernetes see the same before and after an upgrade.

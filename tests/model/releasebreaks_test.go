@@ -58,6 +58,20 @@ var knownBreaks = map[string]map[string]knownBreak{
 			"+error enumerable code: string key",
 		},
 	},
+	"0.10.0": {
+		"setTimeout cuts the response of a Worker that listens to request.signal": {
+			"timers/worker-listener-timer/use",
+			"+response: 200, aborted",
+		},
+		"AbortSignal.timeout cuts it too": {
+			"timers/worker-listener-timeout/use",
+			"+response: 200, aborted",
+		},
+		"such a Worker serves no more streams than vms": {
+			"vms/worker-listener/use",
+			"+response 3: 503",
+		},
+	},
 }
 
 // TestKnownBreaksAreFound shows that the comparison can fail. DGATE_KNOWN_BREAKS names the release in DGATE_PROGRAMS.

@@ -22,13 +22,18 @@ import (
 // has a gateway, with a namespace of its name.
 var forms = []string{"use", "modules", "safe"}
 
-// playHooks sends every exchange through every module, in every form and surrounding.
-func playHooks(t *testing.T, b build) transcript {
+// hookSources returns a module for each way of using hooks, by name.
+func hookSources() map[string]string {
 	sources := maps.Clone(habits)
 	for name, rule := range fixture.HeaderRules {
 		sources[name] = fixture.HeaderModule(rule.Before, rule.After)
 	}
+	return sources
+}
 
+// playHooks sends every exchange through every module, in every form and surrounding.
+func playHooks(t *testing.T, b build) transcript {
+	sources := hookSources()
 	results := transcript{}
 	for _, form := range forms {
 		g := startHookGateway(t, b)
@@ -43,7 +48,7 @@ func playHooks(t *testing.T, b build) transcript {
 			for _, around := range slices.Sorted(maps.Keys(surroundings)) {
 				// With a name and a path of its own, the route begins with empty caches and counters.
 				name := module + "-" + around
-				route := hookRoute(name, module, form, surroundings[around])
+				route := hookRoute(name, module, source, form, surroundings[around])
 				if !tryApply(t, g.caddy, putOperation("route", form, name, route)) {
 					if form == "use" { // the other forms rightly refuse some, such as a handler before a guard
 						b.refuses(t, name)
@@ -62,16 +67,16 @@ func playHooks(t *testing.T, b build) transcript {
 	return results
 }
 
-func hookRoute(name, module, form string, around surrounding) object {
+func hookRoute(name, module, source, form string, around surrounding) object {
 	route := object{"paths": []string{"/" + name + "/*"}, "methods": []string{"*"}, "service": "up"}
 	maps.Copy(route, around.fields)
 	route["use"] = append([]object{{"module": module}}, around.steps...)
-	if module == "worker" { // it must be the last step
+	if strings.Contains(source, "export default") { // a Worker must be the last step
 		route["use"] = slices.Concat(around.steps, []object{{"module": module, "origin": true}})
 	}
 	if form == "modules" {
 		route["use"], route["modules"] = around.steps, []string{module}
-		if strings.Contains(habits[module], "requestHandler") { // in this form, the service would respond instead
+		if strings.Contains(source, "requestHandler") { // in this form, the service would respond instead
 			delete(route, "service")
 		}
 	}
@@ -99,11 +104,14 @@ type hookGateway struct {
 	arrivals []string
 }
 
-func startHookGateway(t *testing.T, b build) *hookGateway {
+// startHookGateway starts a gateway. Each of the limits is a line for the Caddyfile's block of that name.
+func startHookGateway(t *testing.T, b build, limits ...string) *hookGateway {
+	text := harness.Replace(fixture.Caddyfile, "cpu 1s", "cpu 1m")
+	text = harness.Replace(text, "timeout 2s", "timeout 1m\n"+strings.Join(limits, "\n"))
+	text = harness.Replace(text, "grace_period", "log {\nlevel FATAL\n}\ngrace_period")
+
 	g := &hookGateway{
-		caddy: b.newCaddy(t, strings.NewReplacer(
-			"cpu 1s", "cpu 1m", "timeout 2s", "timeout 1m", "grace_period", "log {\nlevel FATAL\n}\ngrace_period",
-		).Replace(fixture.Caddyfile)),
+		caddy:  b.newCaddy(t, text),
 		down:   harness.NewUpstream(t, "down", harness.Dead).URL,
 		tokens: map[string]string{},
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 )
 
-// playHooks crosses these tables with each other.
+// playHooks crosses these tables with each other. playTimers and playVMs use the habits too.
 
 func hookOf(name, body string) string {
 	return `import { service } from "dgate"; export const ` + name + ` = async (ctx, arg) => { ` + body + ` };`
@@ -53,6 +53,10 @@ var habits = map[string]string{
 		return copy;
 	} }`,
 }
+
+// awaitWholeBody names the modules of [hookSources] that respond only when the upstream's body has ended, and so have
+// no open responses. The first three read that body. As a step, the last one waits although it replaces the response.
+var awaitWholeBody = []string{"edit-body", "redact", "fetch-read", "returned"}
 
 // surrounding is what a route has besides the module: the steps after it, and other fields.
 type surrounding struct {
