@@ -16,6 +16,29 @@ import (
 // currentProgram, as the program of a node, is the Caddy under test.
 const currentProgram = ""
 
+// levelThatRecords is the feature level of 0.10.0, the first release that records which level its data requires.
+// Earlier ones refuse that record because they cannot parse it, and later ones only if the level is above theirs.
+const levelThatRecords = 20
+
+// refusal is a part of the errors with which an old release refuses a data directory and a backup.
+type refusal struct{ start, restore string }
+
+// refusalAt returns the errors of a release with a feature level.
+func refusalAt(level int) refusal {
+	if level < levelThatRecords {
+		return refusal{start: "pledge: invalid character '#'", restore: "unknown field 17"}
+	}
+	return refusal{start: "it needs feature level", restore: "it needs feature level"}
+}
+
+// isRefusedAt reports whether a release with a feature level refuses data that has the feature.
+func (f feature) isRefusedAt(level int) bool {
+	if level < levelThatRecords {
+		return f.level >= state.LevelClientCertificates // lower levels are not recorded
+	}
+	return f.level > level
+}
+
 // startAlone starts a node without a cluster.
 func startAlone(t *testing.T, program string) (*cluster, *node) {
 	c := &cluster{t: t}
@@ -57,14 +80,14 @@ func (c *cluster) backup(n *node) string {
 	return string(got.body)
 }
 
-// checkRefusedBy checks that a program does not start on the data of a node that has ended. It tries twice, as a
-// service manager would, because the first attempt may leave traces.
-func (c *cluster) checkRefusedBy(program string, n *node) {
+// checkRefusedBy checks that a program with a feature level does not start on the data of a node that has ended. It
+// tries twice, as a service manager would, because the first attempt may leave traces.
+func (c *cluster) checkRefusedBy(program string, level int, n *node) {
 	c.t.Helper()
 	n.Program = program
 	for attempt := 1; attempt <= 2; attempt++ {
 		err := n.start()
-		if want := "pledge: invalid character '#'"; err == nil || !strings.Contains(err.Error(), want) {
+		if want := refusalAt(level).start; err == nil || !strings.Contains(err.Error(), want) {
 			c.t.Fatalf("start %d of the old release = %v, want an error with %q", attempt, err, want)
 		}
 	}
@@ -77,13 +100,14 @@ func clientCAFeature() feature {
 }
 
 // An older release refuses the data directory and the backup of a node that has any of the recent features.
+// With the previous release, there are no cases until a feature has the unreleased level.
 func TestDowngradeIsRefused(t *testing.T) {
-	old, _ := oldRelease(t)
+	old, level := oldRelease(t)
 	rounds(t, 1, 1)
 	oldCluster, oldNode := startAlone(t, old)
 
 	for _, f := range leveledFeatures {
-		if f.level < state.LevelClientCertificates {
+		if !f.isRefusedAt(level) {
 			continue
 		}
 		name := strings.Trim(f.marker, `":{}`) // the Caddyfile has the test's directory, where braces are placeholders
@@ -93,7 +117,7 @@ func TestDowngradeIsRefused(t *testing.T) {
 			backup := c.backup(n)
 
 			c.must(n.kill())
-			c.checkRefusedBy(old, n)
+			c.checkRefusedBy(old, level, n)
 			c.must(n.start())
 			c.checkStored(n, f)
 
@@ -102,7 +126,7 @@ func TestDowngradeIsRefused(t *testing.T) {
 			}
 			got, err := oldNode.ask(t.Context(), http.MethodPost, "/cluster/restore", backup)
 			c.must(err)
-			if want := "unknown field 17"; !strings.Contains(string(got.body), want) {
+			if want := refusalAt(level).restore; !strings.Contains(string(got.body), want) {
 				t.Errorf("the old release's restore = %s, want an error with %q", got, want)
 			}
 		})
@@ -112,8 +136,12 @@ func TestDowngradeIsRefused(t *testing.T) {
 
 // The database and the snapshots are refused for their own sake, as when only some files are copied.
 func TestDowngradeRefusesDatabaseAndSnapshot(t *testing.T) {
-	old, _ := oldRelease(t)
+	old, level := oldRelease(t)
+	if level >= levelThatRecords {
+		t.Skip("needs a release before 0.10.0, which knows no required level: bash .ci/run downgrade")
+	}
 	rounds(t, 1, 1)
+
 	c, n := startAlone(t, currentProgram)
 	c.store(n, clientCAFeature())
 	_, err := n.askOK(http.MethodPost, "/cluster/snapshot", "")
@@ -150,19 +178,14 @@ func TestDowngradeWithoutRecentFeatures(t *testing.T) {
 	c.must(err)
 }
 
-// oldReleaseWithClientCA returns the old release, if it knows that field.
-func oldReleaseWithClientCA(t *testing.T) string {
-	old, level := oldRelease(t)
-	if level != state.LevelClientCertificates {
-		t.Skip("needs release 0.9.0, which knows clientCA, but records no required level")
-	}
-	rounds(t, 1, 1)
-	return old
-}
-
 // What an older release has stored is protected too, whether it comes from its data directory or from its backup.
 func TestUpgradeProtectsOldData(t *testing.T) {
-	old := oldReleaseWithClientCA(t)
+	old, level := oldRelease(t)
+	if level != state.LevelClientCertificates {
+		t.Skip("needs release 0.9.0, which knows clientCA, but records no required level: bash .ci/run downgrade")
+	}
+	rounds(t, 1, 1)
+
 	c, upgraded := startAlone(t, old)
 	c.store(upgraded, clientCAFeature())
 	backup := c.backup(upgraded)
@@ -177,18 +200,23 @@ func TestUpgradeProtectsOldData(t *testing.T) {
 		return nil
 	}))
 	c.must(upgraded.kill())
-	c.checkRefusedBy(old, upgraded)
+	c.checkRefusedBy(old, level, upgraded)
 
 	_, restored := startAlone(t, currentProgram)
 	_, err := restored.askOK(http.MethodPost, "/cluster/restore", backup)
 	c.must(err)
 	c.must(restored.kill())
-	c.checkRefusedBy(old, restored)
+	c.checkRefusedBy(old, level, restored)
 }
 
 // Until the last node is upgraded, the older ones can catch up from an upgraded leader's snapshot.
 func TestMixedVersionsInstallSnapshot(t *testing.T) {
-	old := oldReleaseWithClientCA(t)
+	old, level := oldRelease(t)
+	if level < state.LevelClientCertificates {
+		t.Skip("needs release 0.9.0 or later, which knows clientCA")
+	}
+	rounds(t, 1, 1)
+
 	c := newCluster(t, 3)
 	behind := c.nodes[2]
 	behind.Program = old
