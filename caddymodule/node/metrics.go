@@ -260,6 +260,10 @@ func (m *metrics) collectServices(out chan<- prometheus.Metric) {
 	for name, up := range g.Upstreams() {
 		labels := []string{name.Namespace, name.Service, up.Label, up.Address}
 		out <- gauge(m.upstreamHealthy, boolToFloat(up.Healthy), labels...)
+		if up.Address == "" { // it stands for expired addresses, and gets no requests
+			continue
+		}
+
 		out <- gauge(m.upstreamInFlight, float64(up.Requests), labels...)
 		out <- counter(m.addressFailures, up.Failures, labels...)
 	}

@@ -26,6 +26,7 @@ func (g *Gateway) Health(ctx context.Context, namespace, name string) (upstream.
 }
 
 // Upstreams yields the upstreams of the services that have been used, or that are watched without requests.
+// A URL whose addresses have all expired is yielded as one unhealthy upstream without an address.
 func (g *Gateway) Upstreams() iter.Seq2[telemetry.Names, upstream.TargetHealth] {
 	return func(yield func(telemetry.Names, upstream.TargetHealth) bool) {
 		for _, n := range g.namespaces() {
@@ -33,7 +34,13 @@ func (g *Gateway) Upstreams() iter.Seq2[telemetry.Names, upstream.TargetHealth] 
 				if !s.HasKnownHealth() {
 					continue
 				}
-				for up := range distinctUpstreams(s.Health()) {
+
+				h := s.Health()
+				for _, label := range h.Expired {
+					h.Upstreams = append(h.Upstreams, upstream.TargetHealth{Label: label, Healthy: false})
+				}
+
+				for up := range distinctUpstreams(h) {
 					if !yield(telemetry.Names{Namespace: n.Resource.Name, Service: name}, up) {
 						return
 					}

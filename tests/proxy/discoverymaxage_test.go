@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -50,6 +52,10 @@ func TestDiscoveryMaxAge(t *testing.T) {
 	g.Service("limited", fields{"discovery": "dns", "discoveryMaxAge": "10s"}, shopURL)
 	g.Service("unlimited", fields{"discovery": "dns"}, shopURL)
 	g.Service("mall", fields{"discovery": "srv", "discoveryMaxAge": "10s"}, "http://_http._tcp.mall.test")
+	g.Service(
+		"mixed", fields{"discovery": "dns", "discoveryMaxAge": "10s"},
+		"http://"+replicas[0].addr.String(), "http://never.test", shopURL+"?a", shopURL+"?b",
+	)
 	for _, name := range []string{"limited", "unlimited", "mall"} {
 		g.Route(name, name, "", nil)
 		awaitRouteStatus(g, name, http.StatusOK)
@@ -75,8 +81,30 @@ func TestDiscoveryMaxAge(t *testing.T) {
 		t.Error(err)
 	}
 
+	// The alert needs a series for each URL that has lost all its addresses, and for no other.
+	const series = `dgate_upstream_healthy{address="",namespace="default",service=%q,url=%q} 0`
+	awaitSeriesWithoutAddress(g, fmt.Sprintf(series, "limited", shopURL), fmt.Sprintf(series, "mixed", shopURL))
+
 	z.set(t, append(others, shop)...)
 	awaitRouteStatus(g, "limited", http.StatusOK)
+	awaitSeriesWithoutAddress(g)
+}
+
+// awaitSeriesWithoutAddress waits until exactly the wanted lines of the metrics have an empty address.
+func awaitSeriesWithoutAddress(g *fixture.Gateway, want ...string) {
+	g.T.Helper()
+	withoutAddress := regexp.MustCompile(`(?m)^dgate_.*address="".*$`)
+
+	g.Eventually(func() error {
+		res := g.Do(harness.Request{URL: g.Admin + "/dgate/metrics"})
+		if res.Status != http.StatusOK {
+			return fmt.Errorf("the metrics: got %v, want status 200", res)
+		}
+		if got := withoutAddress.FindAllString(res.Body, -1); !slices.Equal(got, want) {
+			return fmt.Errorf("the series without an address: got %q, want %q", got, want)
+		}
+		return nil
+	})
 }
 
 // The idle connections to an address close when discovery drops it, and those to the other addresses stay.

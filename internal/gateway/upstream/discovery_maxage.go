@@ -75,6 +75,24 @@ func (ps *Pools) noteExpiry(s *Service, usable *lookupResult) {
 	}
 }
 
+// expiredURLs returns the label of each URL that has lost all its addresses in p to discoveryMaxAge. A name that has
+// never resolved has lost none.
+func (s *Service) expiredURLs(p *pool) (labels []string) {
+	results := p.results // one for each URL with a host name, or none without discovery
+	for _, configured := range s.targets {
+		if len(results) == 0 || !configured.Transport.Named {
+			continue
+		}
+
+		result := results[0]
+		results = results[1:]
+		if result.expired > 0 && len(result.endpoints) == 0 {
+			labels = append(labels, configured.label())
+		}
+	}
+	return labels
+}
+
 // logExpired logs the addresses that a new pool of a service has left out.
 func (ps *Pools) logExpired(s *Service, p *pool) {
 	for _, result := range p.results {

@@ -8,6 +8,8 @@ type Health struct {
 	Checks []string
 	// Upstreams are in the order of the service's URLs.
 	Upstreams []TargetHealth
+	// Expired are the labels of the URLs that have no upstream, because discoveryMaxAge has dropped their addresses.
+	Expired []string
 	// Draining is the result of [Pools.Draining].
 	Draining map[string]int
 	// Discovery is why the last lookup has failed, or "".
@@ -45,7 +47,7 @@ type TargetHealth struct {
 // Health reports the state of the service's upstreams on this node. It leaves Secrets and Draining empty.
 func (s *Service) Health() Health {
 	p := s.pool.Load()
-	h := Health{Checks: s.settings.checkKinds(), Upstreams: healthOf(p.targets)}
+	h := Health{Checks: s.settings.checkKinds(), Upstreams: healthOf(p.targets), Expired: s.expiredURLs(p)}
 	if err := s.discoveryError(p); err != nil {
 		h.Discovery = err.Error()
 	}

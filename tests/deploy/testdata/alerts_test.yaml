@@ -330,6 +330,20 @@ tests:
               summary: http://one of service shop/pay is unhealthy.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateupstreamunhealthy
 
+  - name: DGateUpstreamUnhealthy, also if the address expires meanwhile
+    interval: 1m
+    input_series:
+      - { series: 'dgate_upstream_healthy{job="dgate", instance="a", namespace="shop", service="pay", url="http://one", address="10.0.0.1:80"}', values: 0 0 stale }
+      - { series: 'dgate_upstream_healthy{job="dgate", instance="a", namespace="shop", service="pay", url="http://one"}', values: _ _ 0x8 }
+    alert_rule_test:
+      - alertname: DGateUpstreamUnhealthy
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, service: pay, url: "http://one" }
+            exp_annotations:
+              summary: http://one of service shop/pay is unhealthy.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateupstreamunhealthy
+
   - name: DGateHookFailures, but not for a single failure
     interval: 1m
     input_series:
