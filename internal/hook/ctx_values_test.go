@@ -35,6 +35,7 @@ func TestViewsKeepTheirClass(t *testing.T) {
 
 func TestIgnoredValuesWarn(t *testing.T) {
 	const omitted = "becomes {} in JSON"
+	const lostBytes = "convert the bytes to a string"
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(client.Close)
 	engine := js.NewEngine(hook.WithHookNames(js.Options{
@@ -44,6 +45,15 @@ func TestIgnoredValuesWarn(t *testing.T) {
 	for _, tt := range []struct{ code, want string }{
 		{`setCache("a", Promise.resolve(1))`, omitted},
 		{`ctx.set("a", { roles: new Set([1]) })`, omitted},
+		{`setCache("a", new ArrayBuffer(2))`, lostBytes},
+		{`setCache("a", { logo: new DataView(new ArrayBuffer(2)) })`, lostBytes},
+		{`setCache("a", [new Uint8Array(2)])`, lostBytes},
+		{`setCache("a", new Float64Array(2))`, lostBytes},
+		{`setCache("a", new Blob(["a"]))`, lostBytes},
+		{`setCache("a", new File(["a"], "a.txt"))`, lostBytes},
+		{`ctx.set("a", { logo: new ArrayBuffer(2) })`, lostBytes},
+		{`ctx.set("a", new ArrayBuffer(2)); JSON.stringify(new ArrayBuffer(2))`, ""},
+		{`setCache("a", [{}, Object.create(null), [1], Buffer.from("a"), new Proxy({}, {})])`, ""},
 		{`ctx.user = new Map([[1, 2]])`, omitted},
 		{`setCache("a", 1, { expirationTtl: 60 })`, "setCache: an unknown option"},
 		{`ctx.response().cookie("a", "b", { httponly: true })`, "response.cookie: an unknown option"},

@@ -13,7 +13,7 @@ import (
 
 // Write serializes v like JSON.stringify(v), but returns an exception as an error, and nil for undefined. If
 // keepNumberText is true, every number from [Codec.Parse] is written as it was read. Otherwise a number keeps its
-// digits only if formatting it as a float64 would change its value. A Promise, Map or Set causes a warning.
+// digits only if formatting it as a float64 would change its value. A Promise, Map, Set or bytes cause a warning.
 func (c *Codec) Write(v goja.Value, keepNumberText bool) (data []byte, err error) {
 	w := writer{codec: c, keepNumberText: keepNumberText, warn: true}
 	if ex := c.rt.Try(func() { data = w.marshal(v) }); ex != nil {
@@ -230,12 +230,9 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 		return false
 	}
 
-	// isSet needs the class too, because an array has the same export type as a Set.
 	exportType := obj.ExportType()
-	isSet := exportType == jsval.SetType && class != "Array"
-	losesContent := exportType == jsval.PromiseType || exportType == jsval.MapType || isSet
-	if w.warn && losesContent {
-		w.codec.host.Warn("a Promise, Map or Set becomes {} in JSON: await it, or convert it to an array")
+	if w.warn {
+		w.warnIfTypeIsLost(class, exportType)
 	}
 
 	// A Go value that a script holds may serialize itself.
@@ -261,7 +258,11 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 	case jsval.IsArray(w.codec.rt, obj):
 		w.writeElements(obj, outerIndent)
 	default:
+		start := len(w.buf)
 		w.writeProperties(obj, outerIndent)
+		if w.warn && len(w.buf)-start == len("{}") {
+			w.warnIfBytesAreHidden(obj)
+		}
 	}
 
 	w.indent = outerIndent
