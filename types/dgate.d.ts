@@ -590,7 +590,7 @@ declare namespace DGate {
 	type RequestModifier = (ctx: Context) => MaybePromise<void | Response | OutgoingResponse>;
 
 	/** Modifies the upstream response before it is sent to the client. */
-	type ResponseModifier = (ctx: Context, upstream: Upstream) => MaybePromise<void | Response | OutgoingResponse>;
+	type ResponseModifier = (ctx: Context, upstream: Upstream) => MaybePromise<void | Response | OutgoingResponse | Upstream>;
 
 	/** Responds to the request when the upstream or another hook fails. */
 	type ErrorHandler = (ctx: Context, error: any) => MaybePromise<void | Response | OutgoingResponse>;
@@ -922,7 +922,7 @@ declare namespace DGate {
 		cookie(): Cookie[];
 	}
 
-	/** Query parameters, in order. Each is also a property holding its first value. */
+	/** Query parameters, in order. Each is also a property holding its first value. Unlike URLSearchParams, it has no size or sort. */
 	interface Query extends Iterable<[string, string]> {
 		/** The first value. If there is none, null with edition 2027, and otherwise "". */
 		get(name: string): ByEdition<string | null, string>;
@@ -2427,6 +2427,8 @@ declare module "dgate/storage" {
 	/**
 	 * A copy of the cached value. If there is none, one caller on this node computes and caches it while the
 	 * others wait. If compute throws, they get a copy of the error, and nothing is cached.
+	 *
+	 * The result is always a JSON copy, whatever T says: a Date becomes a string, and an ArrayBuffer or Map becomes {}.
 	 *
 	 * @param options ttl is in seconds, and may be a function of the computed value
 	 */

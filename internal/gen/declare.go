@@ -109,6 +109,8 @@ func declareHooks(b *bytes.Buffer) {
 		switch i {
 		case hook.FetchUpstream:
 			result = `import("dgate").ServiceClient | string | URL | readonly (string | URL)[] | null | ` + result
+		case hook.ResponseModifier:
+			result += " | Upstream" // what writeJson and writeBody return
 		case hook.Authenticate:
 			result = "Identity | false | null | " + result
 		case hook.Scheduled:

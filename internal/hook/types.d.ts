@@ -305,7 +305,7 @@ declare namespace DGate {
 		cookie(): Cookie[];
 	}
 
-	/** Query parameters, in order. Each is also a property holding its first value. */
+	/** Query parameters, in order. Each is also a property holding its first value. Unlike URLSearchParams, it has no size or sort. */
 	interface Query extends Iterable<[string, string]> {
 		/** The first value. If there is none, null with edition 2027, and otherwise "". */
 		get(name: string): ByEdition<string | null, string>;

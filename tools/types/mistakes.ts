@@ -33,6 +33,8 @@ export const use: DGate.Step[] = [
 
 // A hook may return what the functions that answer return.
 export const errorHandler: DGate.ErrorHandler = (ctx) => ctx.response().status(503).json({ later: true });
+export const writesJson: DGate.ResponseModifier = (_, upstream) => upstream.writeJson({ ok: true });
+export const writesBody: DGate.ResponseModifier = async (ctx) => ctx.upstream().writeBody("ok");
 export const fetchUpstream: DGate.FetchUpstream = async (ctx) =>
 	ctx.query().has("closed") ? ctx.response().send("closed\n") : "http://localhost:8081";
 

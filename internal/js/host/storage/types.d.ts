@@ -15,6 +15,8 @@ declare module "dgate/storage" {
 	 * A copy of the cached value. If there is none, one caller on this node computes and caches it while the
 	 * others wait. If compute throws, they get a copy of the error, and nothing is cached.
 	 *
+	 * The result is always a JSON copy, whatever T says: a Date becomes a string, and an ArrayBuffer or Map becomes {}.
+	 *
 	 * @param options ttl is in seconds, and may be a function of the computed value
 	 */
 	export function getOrSetCache<T>(
