@@ -41,7 +41,7 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 		},
 	}
 
-	cmd.Flags().StringVar(&filter.Route, "route", "", "only requests of the route with this `name`")
+	cmd.Flags().StringVar(&filter.Route, "route", "", "only requests and module logs of the route with this `name`")
 	cmd.Flags().BoolVar(&filter.Errors, "errors", false, "only 5xx responses and module errors")
 	cmd.Flags().StringVar(
 		&since, "since", "", "first show the failed requests since this time: a `duration` such as 1h, or RFC 3339",
