@@ -100,8 +100,7 @@ func TestOverviewEvents(t *testing.T) {
 	put(t, c, "module/default/rates", `{"schedule": "@every 1s", `+job[1:])
 	put(t, c, "route/default/keyed", `{"paths": ["/keyed"], "use": [{"key-auth": {}}]}`)
 
-	reload := c.Command(t.Context(), "caddy", "reload", "--force", "-c", c.Caddyfile, "-a", "caddyfile")
-	if err := errors.Join(reload.Run(), c.AwaitLog("a scheduled run failed")); err != nil {
+	if err := errors.Join(c.ForceReload(), c.AwaitLog("a scheduled run failed")); err != nil {
 		t.Fatal(err)
 	}
 	send(t, c, 5, "/keyed", "", http.StatusUnauthorized)

@@ -17,3 +17,6 @@ func killGroup(pid int) {
 }
 
 func memory(int) (now, peak int64, err error) { return 0, 0, errors.ErrUnsupported }
+
+// listeningSockets finds none, because only Linux has /proc.
+func listeningSockets(int) (map[string]int, error) { return map[string]int{}, nil }

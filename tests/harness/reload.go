@@ -3,6 +3,7 @@ package harness
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -23,27 +24,87 @@ func (c *Caddy) checkRacingMark(t testing.TB) {
 	}
 }
 
-// Reload runs `caddy reload`, and waits until the previous admin server has stopped. If the config is
-// refused, the error has what the command said.
-func (c *Caddy) Reload() error {
+// Reload runs `caddy reload`, and waits as [Caddy.ReloadWith] does. If the config is refused, the error has what the
+// command said.
+func (c *Caddy) Reload() error { return c.runReload() }
+
+// ForceReload is [Caddy.Reload], even if the config has not changed.
+func (c *Caddy) ForceReload() error { return c.runReload("--force") }
+
+func (c *Caddy) runReload(flags ...string) error {
 	c.reloaded = true
 	ctx, cancel := patient()
 	defer cancel()
+
+	args := append([]string{"reload", "--config", c.Caddyfile, "--adapter", "caddyfile"}, flags...)
+	return c.ReloadWith(func() error {
+		if out, err := c.Command(ctx, "caddy", args...).CombinedOutput(); err != nil {
+			return fmt.Errorf("caddy reload: %w:\n%s", err, out)
+		}
+		return nil
+	})
+}
+
+// ReloadWith calls a function that reloads Caddy, and waits until the previous servers get no more requests.
+//
+// Caddy shuts those servers down in the background, sometimes after the reload has returned. Once that has begun,
+// net/http closes a connection without responding to the request that it reads there. The client gets EOF, with or
+// without DGate.
+func (c *Caddy) ReloadWith(reload func() error) error {
 	logOffset := len(c.Log())
-	cmd := c.Command(ctx, "caddy", "reload", "--config", c.Caddyfile, "--adapter", "caddyfile")
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("caddy reload: %w:\n%s", err, out)
+	err := reload()
+
+	// Caddy may have started servers before it refused the config, so wait after an error too.
+	err = errors.Join(err, c.awaitPreviousAdmin(logOffset), c.awaitPreviousListeners())
+
+	discardClosedConnections(c.Admin)
+	discardClosedConnections(c.Site)
+	return err
+}
+
+// awaitPreviousListeners waits until Caddy has only one socket at each address. During a reload, the previous and the
+// new server both listen, and the kernel gives a new connection to either. The log does not show when that ends.
+//
+// It does not wait for the previous server's open requests, because tests keep streams open across reloads.
+func (c *Caddy) awaitPreviousListeners() error {
+	if !c.Running() {
+		return nil
 	}
 
-	// Caddy may have replaced the admin server before it refused the config.
-	err = errors.Join(err, c.awaitPreviousAdmin(logOffset))
+	return Await(func() error {
+		sockets, err := listeningSockets(c.PID())
+		if err != nil {
+			return err
+		}
 
-	// Client may not have noticed yet that its idle connections to that server are closed. A GET discards
-	// them, because net/http repeats it until a connection works. CloseIdleConnections would disturb parallel
-	// tests. The result does not matter: the new config may have moved the endpoint.
-	_, _ = Get(c.Admin + "/config/admin")
-	return err
+		for address, count := range sockets {
+			if count > 1 {
+				return fmt.Errorf("the previous server still listens at %s", address)
+			}
+		}
+		return nil
+	})
+}
+
+// discardClosedConnections rids [Client] of its idle connections to a previous server, whose end it may not have
+// noticed yet. It would not repeat a POST or PUT that fails on one of them. CloseIdleConnections would disturb parallel
+// tests.
+//
+// net/http repeats "OPTIONS *" until a connection works. Its server responds without calling a handler, so the request
+// appears in no log or metric. The result does not matter: the new config may have moved the server.
+func discardClosedConnections(serverURL string) {
+	ctx, cancel := patient()
+	defer cancel()
+
+	req, err := http.NewRequestWithContext(ctx, http.MethodOptions, serverURL, http.NoBody)
+	if err != nil {
+		return
+	}
+	req.URL.Opaque = "*"
+
+	if resp, err := Client.Do(req); err == nil {
+		_ = resp.Body.Close()
+	}
 }
 
 // awaitPreviousAdmin waits for the end of the admin server that was replaced after an offset in the log.

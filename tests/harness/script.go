@@ -24,6 +24,7 @@ import (
 //	caddy-stop [-as NAME]                ask it to end; it must do so with exit code 0
 //	caddy-kill [-as NAME]                kill -9
 //	caddy-reload [-as NAME] [FILE]       caddy reload; with ! it must be refused; output to stderr
+//	caddy-force [-as NAME] [FILE]        the same with --force
 //	caddy-log [-as NAME] REGEXP          wait until the log has it
 //	fetch [-H 'NAME: VALUE']... [-d BODY|@FILE] [-s STATUS] [-has TEXT] [-b] [-until] [METHOD] PATH
 //	                                     send a request; the answer goes to stdout, with -b only its
@@ -66,6 +67,7 @@ var scriptCommands = map[string]func(w *world, ts *testscript.TestScript, args [
 	"caddy-stop":   control((*Caddy).Stop),
 	"caddy-kill":   control((*Caddy).Kill),
 	"caddy-reload": control((*Caddy).Reload),
+	"caddy-force":  control((*Caddy).ForceReload),
 	"caddy-log":    (*world).caddyLog,
 	"fetch":        (*world).fetch,
 	"events":       (*world).events,

@@ -421,13 +421,8 @@ func TestAdminIsUnreachableAfterFailedReload(t *testing.T) {
 	moved := g.Env()["RAFT_ADDR"]
 	text := harness.Replace(fixture.Caddyfile, "{$ADMIN_ADDR}", moved) + "\nhttp://:" +
 		strings.TrimPrefix(busy.Addr().String(), "127.0.0.1:") + " {\n\trespond hi\n}\n"
-	if got := g.Do(harness.Request{
-		Method: "POST",
-		URL:    g.Admin + "/load",
-		Body:   strings.NewReader(text),
-		Header: http.Header{"Content-Type": {"text/caddyfile"}},
-	}); got.Status != 400 {
-		t.Fatalf("loading a configuration whose port is in use: want 400, got %s", got)
+	if err := g.LoadConfig(text); err == nil || !strings.Contains(err.Error(), "400 Bad Request") {
+		t.Fatalf("loading a configuration whose port is in use: want 400, got %v", err)
 	}
 
 	g.Admin = "http://" + moved

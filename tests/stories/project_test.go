@@ -158,18 +158,17 @@ func TestProjectInCluster(t *testing.T) {
 	}
 
 	p := files[0]
-	reload := func(c *harness.Caddy) error {
-		return c.Command(t.Context(), "caddy", "reload", "--force", "-c", c.Caddyfile, "-a", "caddyfile").Run()
-	}
 	for _, c := range nodes {
-		p.must(harness.Await(func() error { return errors.Join(p.cli(c, "consumer create outsider"), reload(c)) }))
+		p.must(harness.Await(func() error {
+			return errors.Join(p.cli(c, "consumer create outsider"), c.ForceReload())
+		}))
 	}
 
 	for step := range 4 {
 		objs, updated := changetest.RandomProject(rnd), step%3
 		files[updated].save("shop.yaml", changetest.ProjectFile(t, objs))
 		for _, c := range []*harness.Caddy{nodes[updated], nodes[(updated+1)%3]} {
-			p.must(reload(c))
+			p.must(c.ForceReload())
 			p.must(harness.Await(func() error { return hasMembers(c, objs) }))
 		}
 	}
