@@ -261,7 +261,7 @@ func (p *Pool) Put(vm *VM) {
 
 	if vm.pendingWarning != "" {
 		if _, logged := p.warned.LoadOrStore(vm.pendingWarning, true); !logged {
-			vm.log.Warn(vm.pendingWarning)
+			vm.Logger().Warn(vm.pendingWarning)
 		}
 		vm.pendingWarning = ""
 	}

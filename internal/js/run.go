@@ -281,7 +281,7 @@ func (r *Run) End() {
 
 	for _, e := range r.TakeUnhandledRejections() {
 		vm.reportUnawaitedWork(e)
-		vm.log.Error("unhandled promise rejection",
+		vm.Logger().Error("unhandled promise rejection",
 			zap.String("hook", r.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 	}
 

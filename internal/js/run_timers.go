@@ -143,7 +143,8 @@ func (vm *VM) handleUncaught(err error, msg string) {
 		return
 	}
 	vm.reportUnawaitedWork(e)
-	vm.log.Error(msg, zap.String("hook", vm.run.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
+	vm.Logger().Error(msg,
+		zap.String("hook", vm.run.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 }
 
 // runCompletion runs the callback of finished Go work. An exception in it fails the running call.
