@@ -16,6 +16,10 @@ import (
 
 // load replaces the configuration of a node as `caddy reload` does.
 func (n *node) load(text string) error {
+	return n.ReloadWith(func() error { return n.postConfig(text) })
+}
+
+func (n *node) postConfig(text string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.Admin+"/load", strings.NewReader(text))
