@@ -180,7 +180,7 @@ func (s *Scope) HasBackgroundWork() bool { return s.background != nil }
 
 // TakeBackgroundWork returns a function that waits for the promises that the last hook passed to ctx.waitUntil, or nil
 // if there are none. The function may run on another goroutine while the request continues, and is bounded by the
-// hook's timeout. Release the VM only after the function has returned.
+// hook's timeout, which a responseWatch extends. Release the VM only after the function has returned.
 func (s *Scope) TakeBackgroundWork() (finish func() error) {
 	bg := s.background
 	if bg == nil {
@@ -217,6 +217,7 @@ func (bg *backgroundWork) finish() error {
 		failures = append(failures, fmt.Errorf("ctx.waitUntil: %w", context.Cause(ctx)))
 	}
 
+	bg.responseWatch.stop()
 	bg.run.End()
 	headers.ForgetLastView(bg.f.vm)
 	return errors.Join(failures...)

@@ -17,12 +17,15 @@ import (
 // responseWatch keeps a Worker's call open while a body that it has passed on unchanged is sent, so that the listeners
 // of request.signal can run if the client leaves. The body itself bypasses the VM and its limits.
 //
-// Otherwise, the call behaves as if it had ended: once its ctx.waitUntil work is done, its timers do not run, and it
-// gives way to any request that needs its VM. The response then continues unwatched.
+// Otherwise, the call behaves as if it had ended. Once its ctx.waitUntil work is done, its timers do not run. From then
+// on, or from when that work would have timed out, the call is parked: the watch stops if a request needs its place.
+// The response then continues unwatched.
 type responseWatch struct {
 	// These belong to the VM's goroutine.
 	bg      *backgroundWork
 	renewal *time.Timer // nil once the watch has stopped
+	began   time.Time
+	unpark  func() // nil unless the call is parked
 
 	// These belong to the request's goroutine.
 	runOnEventLoop func(func())
@@ -42,7 +45,7 @@ func (f *frame) watchResponse(answer *fetch.Answer) {
 		return
 	}
 
-	w := &responseWatch{bg: bg, runOnEventLoop: js.Subscribe(f.vm)}
+	w := &responseWatch{bg: bg, began: time.Now(), runOnEventLoop: js.Subscribe(f.vm)}
 	w.renewTimeout()
 
 	bg.responseWatch = w
@@ -54,6 +57,10 @@ func (w *responseWatch) renewTimeout() {
 	vm := w.bg.f.vm
 	const yielded = true
 	vm.RestartTimeLimits(yielded)
+
+	if time.Since(w.began) >= vm.Limits().Timeout { // only the watch keeps the call open
+		w.park()
+	}
 
 	runOnEventLoop := js.Subscribe(vm)
 	w.renewal = time.AfterFunc(vm.Limits().Timeout/4, func() {
@@ -68,19 +75,36 @@ func (w *responseWatch) renewTimeout() {
 // isActive reports whether the call still waits for the end of the response. w may be nil.
 func (w *responseWatch) isActive() bool { return w != nil && w.renewal != nil }
 
-// stop lets the call finish.
+// stop lets the call finish. Its ctx.waitUntil work goes on, within the timeout. w may be nil.
 func (w *responseWatch) stop() {
 	if w.isActive() {
 		w.renewal.Stop()
 		w.renewal = nil
+		w.endParking()
+	}
+}
+
+func (w *responseWatch) park() {
+	if w.unpark == nil {
+		w.unpark = js.Park(w.bg.f.vm, w.stop)
+	}
+}
+
+func (w *responseWatch) endParking() {
+	if w.unpark != nil {
+		w.unpark()
+		w.unpark = nil
 	}
 }
 
 // wait waits until the watch has stopped, or until the script has passed another promise to ctx.waitUntil.
 func (w *responseWatch) wait() error {
+	w.park()
+	defer w.endParking()
+
 	promises := len(w.bg.promises)
-	evicted, err := w.bg.run.Park(func() bool { return !w.isActive() || len(w.bg.promises) > promises })
-	if evicted || err != nil {
+	err := w.bg.run.WaitWithoutTimers(func() bool { return !w.isActive() || len(w.bg.promises) > promises })
+	if err != nil {
 		w.stop()
 	}
 	return err

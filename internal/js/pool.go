@@ -32,7 +32,7 @@ type Pool struct {
 	// OnBackgroundDelay, if not nil, is called when a caller of GetWithin has waited for a second and goes on waiting,
 	// while background work holds VMs of its route. Set it before the first Get.
 	OnBackgroundDelay func(route string, cause error)
-	// OnEviction, if not nil, is called when a call in [Run.Park] has been evicted. Set it before the first Get.
+	// OnEviction, if not nil, is called when a call that has used [Park] has been evicted. Set it before the first Get.
 	OnEviction func(route string, cause error)
 
 	engine      *Engine

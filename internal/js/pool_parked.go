@@ -13,14 +13,14 @@ var (
 	errEngineNeedsVM = errors.New("all routes together use four times the limit vms, and another request needs a VM")
 )
 
-// parkedCall is a call in [Run.Park]. It holds a VM but no loan, so it keeps nobody from borrowing one.
+// parkedCall is a call that has used [Park]. It holds a VM but no loan, so it keeps nobody from borrowing one.
 type parkedCall struct {
 	loans *routeLoans
-	wake  func() // makes the call notice its eviction; does not block
+	evict func(cause error) // tells the call; does not block
 
 	// parkedCalls.mu guards these.
 	inEngine, inRoute *list.Element
-	evictedFor        error
+	isEvicted         bool
 }
 
 // parkedCalls lists the parked calls of an engine. Its mutex comes after Pool.mu in the lock order.
@@ -40,15 +40,15 @@ func (p *parkedCalls) add(call *parkedCall) {
 	p.count.Add(1)
 }
 
-// remove removes a call that no longer wants to be parked. If it was evicted first, remove returns why.
-func (p *parkedCalls) remove(call *parkedCall) (evictedFor error) {
+// remove removes a call that no longer wants to be parked, and reports whether it was evicted first.
+func (p *parkedCalls) remove(call *parkedCall) (evicted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if call.evictedFor == nil {
+	if !call.isEvicted {
 		p.unlink(call)
 	}
-	return call.evictedFor
+	return call.isEvicted
 }
 
 // unlink takes a call off both lists. p.mu must be held.
@@ -72,8 +72,8 @@ func (p *parkedCalls) evictOldest(calls *list.List, keep int, cause error) {
 	for calls.Len() > max(keep, 0) {
 		call := calls.Front().Value.(*parkedCall)
 		p.unlink(call)
-		call.evictedFor = cause
-		call.wake()
+		call.isEvicted = true
+		call.evict(cause)
 	}
 }
 
@@ -85,25 +85,25 @@ func (p *parkedCalls) hasCallsOf(loans *routeLoans) bool {
 }
 
 // park exchanges the loan of vm for a place among the parked calls.
-func (p *Pool) park(vm *VM, wake func()) *parkedCall {
+func (p *Pool) park(vm *VM, evict func(cause error)) *parkedCall {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	// The call is listed first, because a caller that has been waiting for its loan evicts it at once.
-	call := &parkedCall{loans: vm.borrowerLoans, wake: wake}
+	call := &parkedCall{loans: vm.borrowerLoans, evict: evict}
 	p.engine.parked.add(call)
 	p.endLoanOf(vm)
 	return call
 }
 
-// unpark undoes park, unless the call was evicted. It then returns why, and the loan stays with whoever has taken it.
-func (p *Pool) unpark(vm *VM, call *parkedCall) (evictedFor error) {
+// unpark undoes park, unless the call was evicted. The loan then stays with whoever has taken it.
+func (p *Pool) unpark(vm *VM, call *parkedCall) (evicted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	evictedFor = p.engine.parked.remove(call)
-	if evictedFor != nil {
-		return evictedFor
+	evicted = p.engine.parked.remove(call)
+	if evicted {
+		return true
 	}
 
 	call.loans.lent++
@@ -112,5 +112,5 @@ func (p *Pool) unpark(vm *VM, call *parkedCall) (evictedFor error) {
 
 	call.loans.inBackground++
 	vm.isInBackground = true
-	return nil
+	return false
 }

@@ -1,42 +1,52 @@
 package js
 
-// Park keeps a call open for an event that may never come, at no cost to other calls. It runs the completions of Go
-// work until isOver returns true, but no timers, as if the call had ended. Call it between [Run.Wait] and [Run.End].
+// Park lets the running call stay open for an event that may never come, at no cost to other calls. Until unpark is
+// called, which must happen before the call ends, it does not count against Limits.VMs.
 //
-// A parked call does not count against Limits.VMs. Instead, it is evicted when a borrower needs its place, the oldest
-// first. Park then returns early, and the caller should end the call.
-//
-// The call's timeout still applies.
-func (r *Run) Park(isOver func() bool) (evicted bool, err error) {
+// Instead, it is evicted when a borrower needs its place, the oldest first. onEviction then runs on the event loop, and
+// should let the call end. An evicted call does not count again.
+func Park(vm *VM, onEviction func()) (unpark func()) {
+	pool := vm.borrowerLoans.pool
+	route := vm.borrowerLoans.route
+	runOnEventLoop := Subscribe(vm)
+
+	call := pool.park(vm, func(cause error) {
+		runOnEventLoop(func() {
+			if pool.OnEviction != nil {
+				pool.OnEviction(route, cause)
+			}
+			onEviction()
+		})
+	})
+
+	return func() {
+		if evicted := pool.unpark(vm, call); !evicted {
+			runOnEventLoop(func() {}) // otherwise it would count as pending for the rest of the call
+		}
+	}
+}
+
+// WaitWithoutTimers runs the completions of Go work until isOver returns true, but no timers, as if the call had ended.
+// Call it between [Run.Wait] and [Run.End]. The call's timeout still applies.
+func (r *Run) WaitWithoutTimers(isOver func() bool) error {
 	vm := r.vm
 	if vm.unusable {
-		return false, errUnusable
+		return errUnusable
 	}
 
-	woken, resolve, _ := vm.rt.NewPromise()
+	// The run waits for a promise that never settles, which is an error unless something is pending.
+	never, _, _ := vm.rt.NewPromise()
 	runOnEventLoop := Subscribe(vm)
-	wake := func() {
-		runOnEventLoop(func() { _ = resolve(nil) }) // only a reaction could fail, and the promise has none
-	}
-
-	pool := vm.borrowerLoans.pool
-	call := pool.park(vm, wake)
+	defer runOnEventLoop(func() {})
 
 	vm.loop.timers.areHeld = true
-	r.restartWith(woken)
+	r.restartWith(never)
 	r.WaitUntil(isOver)
 	vm.loop.timers.areHeld = false
+
 	r.done = true
-
-	cause := pool.unpark(vm, call)
-	if cause == nil {
-		wake() // otherwise the subscription would count as pending for the rest of the call
-	} else if pool.OnEviction != nil {
-		pool.OnEviction(call.loans.route, cause)
-	}
-
 	if r.err != nil {
-		return cause != nil, r.err
+		return r.err
 	}
-	return cause != nil, nil
+	return nil
 }

@@ -12,7 +12,7 @@ import (
 
 // parkedTestCall is a call that another goroutine has parked.
 type parkedTestCall struct {
-	end       func() // makes Park return
+	end       func() // ends the call
 	isEvicted bool
 }
 
@@ -31,11 +31,12 @@ func parkCall(t *testing.T, pool *Pool, route string) *parkedTestCall {
 	call := &parkedTestCall{end: func() { runOnEventLoop(func() { isOver = true }) }}
 	go func() {
 		defer pool.Put(vm)
-		evicted, err := run.Park(func() bool { return isOver })
-		if err != nil {
-			t.Errorf("Park = %v, want no error", err)
+		unpark := Park(vm, func() { call.isEvicted = true })
+		defer unpark()
+
+		if err := run.WaitWithoutTimers(func() bool { return isOver || call.isEvicted }); err != nil {
+			t.Errorf("WaitWithoutTimers = %v, want no error", err)
 		}
-		call.isEvicted = evicted
 	}()
 
 	synctest.Wait()
@@ -124,8 +125,12 @@ func TestParkingServesAWaitingBorrower(t *testing.T) {
 		run := first.Start(t.Context(), slices.Index(testHooks, "requestHandler"), nil)
 		time.AfterFunc(poolWait/2, func() {
 			defer pool.Put(first)
-			if evicted, err := run.Park(func() bool { return false }); !evicted || err != nil {
-				t.Errorf("Park = %t, %v, want an eviction", evicted, err)
+			isEvicted := false
+			unpark := Park(first, func() { isEvicted = true })
+			defer unpark()
+
+			if err := run.WaitWithoutTimers(func() bool { return isEvicted }); err != nil {
+				t.Errorf("WaitWithoutTimers = %v, want an eviction", err)
 			}
 		})
 
@@ -138,7 +143,7 @@ func TestParkingServesAWaitingBorrower(t *testing.T) {
 	})
 }
 
-func TestParkHoldsTimers(t *testing.T) {
+func TestWaitWithoutTimers(t *testing.T) {
 	const code = `export const requestHandler = () => ({ timer: new Promise((done) => setTimeout(done, 1000)) })`
 	poolInBubble(t, Limits{}, code, func(t *testing.T, e *Engine, p *Program) {
 		pool := e.NewPool(p, Limits{}, nil)
@@ -153,8 +158,8 @@ func TestParkHoldsTimers(t *testing.T) {
 		isOver := false
 		runOnEventLoop := Subscribe(vm)
 		time.AfterFunc(5*time.Second, func() { runOnEventLoop(func() { isOver = true }) })
-		if evicted, err := run.Park(func() bool { return isOver }); evicted || err != nil {
-			t.Fatalf("Park = %t, %v, want neither an eviction nor an error", evicted, err)
+		if err := run.WaitWithoutTimers(func() bool { return isOver }); err != nil {
+			t.Fatalf("WaitWithoutTimers = %v, want no error", err)
 		}
 		if state := timer.Export().(*goja.Promise).State(); state != goja.PromiseStatePending {
 			t.Errorf("got the state %v, want a promise whose timer has not run", state)

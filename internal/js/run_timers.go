@@ -32,7 +32,7 @@ type timers struct {
 	ofCurrentCall          timerQueue // set during the running call
 	ofEarlierCalls         timerQueue // left by earlier calls
 	earlierCallTimerHasRun bool       // whether a timer of an earlier call has run during this call
-	areHeld                bool       // whether no timer may run; see Run.Park
+	areHeld                bool       // whether no timer may run; see Run.WaitWithoutTimers
 	none                   timerQueue // always empty
 	lastID                 int64
 	clock                  *time.Timer // shared by all timers; created on first use

@@ -113,6 +113,25 @@ func TestWatchedResponsesGiveWayToRequests(t *testing.T) {
 	}
 }
 
+func TestWatchedResponseWithOverdueWorkGivesWay(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 2s\nvms 1"))
+	streams := startGate(t)
+
+	// The work ends only if the client leaves, so it lasts as long as the watch renews its timeout.
+	g.Route("pass", "", `export default { async fetch(request, env, ctx) {
+		if (request.url.endsWith("/page")) return new Response("page");
+		ctx.waitUntil(new Promise((done) => request.signal.addEventListener("abort", done)));
+		return fetch("`+streams.url+`");
+	} }`, nil)
+
+	body := openBody(t, g.Site+"/pass/stream")
+	g.AwaitStatus(g.Site+"/pass/page", http.StatusOK)
+
+	streams.open()
+	wantWholeBody(t, "the stream", body)
+}
+
 func TestTimersDoNotCutAWatchedResponse(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 1m"))

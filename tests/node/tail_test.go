@@ -79,7 +79,7 @@ func TestTailOfRouteShowsModuleLogs(t *testing.T) {
 	shop := watchTail(t, g, "?route=shop")
 	g.ExpectStatus(g.Site+"/blog", http.StatusInternalServerError)
 	g.ExpectStatus(g.Site+"/shop", http.StatusInternalServerError)
-	for _, hook := range strings.Fields("authenticate fetchUpstream requestModifier responseModifier errorHandler") {
+	for hook := range strings.FieldsSeq("authenticate fetchUpstream requestModifier responseModifier errorHandler") {
 		shop("info shop " + hook + " shop")
 	}
 
