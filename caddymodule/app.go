@@ -309,6 +309,7 @@ func (a *App) settings() node.Settings {
 	}
 	if a.Limits != nil {
 		s.Fetch, _ = parseFetchPolicy(a.Limits.Fetch) // Provision has validated the value
+		s.Memory = a.Limits.Memory
 	}
 	return s
 }
@@ -325,7 +326,6 @@ func (a *App) RequireStore() error {
 
 // Start implements [caddy.App]. When it returns, the previously stored resources are being served.
 func (a *App) Start() error {
-	allocateGCBallast()
 	handlers.WarnOfSkippedRules(a.ctx, a.logger)
 	// Refuse to start if the admin endpoint's addresses are unknown, because they could then not be protected.
 	if _, err := adminguard.Addresses(a.ctx); err != nil {
@@ -335,6 +335,7 @@ func (a *App) Start() error {
 	if err := a.node.Configure(a.config); err != nil {
 		return err
 	}
+	allocateGCBallast() // it depends on the memory limit, which Configure may have lowered
 
 	storeWasOpen := a.node.Open()
 	if !a.opensStoreAtStart && !storeWasOpen {

@@ -32,9 +32,17 @@ type Limits struct {
 
 	// Highest `timeout` that a stored module may set in its `limits`. Default: `timeout` if that is set, or else 15m.
 	MaxTimeout caddy.Duration `json:"max_timeout,omitempty"`
+
+	// Memory of the node, in bytes. When it runs short, DGate frees caches and VMs, and then refuses work. -1, or `off`
+	// in a Caddyfile, disables that. Default: the memory of the container or machine.
+	Memory int64 `json:"memory,omitempty"`
 }
 
 const (
+	memoryOff = -1
+	// minMemory is less than any node needs, so a lower value is a mistake in the unit.
+	minMemory = 16 << 20
+
 	defaultMaxCPU     = 5 * time.Second
 	defaultMaxTimeout = 15 * time.Minute
 )
@@ -58,6 +66,9 @@ func (l *Limits) check() error {
 	err := l.Check()
 	if l.MaxCPU < 0 || l.MaxTimeout < 0 {
 		err = errors.Join(err, errors.New("limits: max_cpu and max_timeout must not be negative"))
+	}
+	if l.Memory != 0 && l.Memory != memoryOff && l.Memory < minMemory {
+		err = errors.Join(err, fmt.Errorf("limits: memory must be at least 16 MiB, or -1 for off, not %d bytes", l.Memory))
 	}
 	if _, fetchErr := parseFetchPolicy(l.Fetch); fetchErr != nil {
 		err = errors.Join(err, fmt.Errorf("limits: fetch: %w", fetchErr))
@@ -86,13 +97,29 @@ func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 			l.Fetch = value
 			_, err = parseFetchPolicy(value)
 			return true, err
+		case "memory":
+			l.Memory, err = parseMemory(value)
+			return true, err
 		}
 		return l.Set(name, value)
-	}, "cpu, timeout, heap, vms, body, fetch, max_cpu and max_timeout")
+	}, "cpu, timeout, heap, vms, body, fetch, memory, max_cpu and max_timeout")
 
 	l.MaxCPU = maximums.CPU
 	l.MaxTimeout = maximums.Timeout
 	return l, err
+}
+
+// parseMemory parses the memory option of the limits block.
+func parseMemory(value string) (int64, error) {
+	if value == "off" {
+		return memoryOff, nil
+	}
+
+	var sizes handlers.Limits // a size has the syntax of heap
+	if _, err := sizes.Set("heap", value); err != nil || sizes.Heap < minMemory {
+		return 0, fmt.Errorf("must be off, or a size of at least 16MiB such as 1GiB, not %q", value)
+	}
+	return int64(sizes.Heap), nil
 }
 
 // parseFetchPolicy parses the fetch option of the limits block. An empty value allows any destination.

@@ -185,6 +185,11 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	request.Normalize(r)
 	request.TakeCanaryToken(r, h.app.Gateway().Table())
 
+	state := request.StateOf(r)
+	if state.Enter() {
+		defer state.Leave()
+	}
+
 	// GuardUpload takes over an HTTP/1 request body that is still arriving, and returns nil for other requests.
 	// ReplaceIfBodyTimeout below accepts a nil receiver.
 	const runsModules = true
@@ -202,7 +207,7 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	serveNext := func(w http.ResponseWriter, r *http.Request) error {
 		return request.AsStatusError(next.ServeHTTP(w, r))
 	}
-	err := h.site.Serve(w, r, request.ClientIP(r), &request.StateOf(r).Record, serveNext)
+	err := h.site.Serve(w, r, request.ClientIP(r), &state.Record, serveNext)
 	if err != nil {
 		return request.ToCaddyError(w, upload.ReplaceIfBodyTimeout(err), h.debug)
 	}

@@ -35,6 +35,8 @@ type Settings struct {
 	Logger          *zap.Logger
 	// Fetch restricts the addresses that scripts can reach with fetch().
 	Fetch fetch.Policy
+	// Memory is the node's memory in bytes. 0 stands for that of the container or machine, and -1 for no limit.
+	Memory int64
 	// Network, if set, replaces the real network for scripts, services and policies.
 	Network fetch.Network
 	// LookupEnv reads the environment for scripts. Default: [os.LookupEnv].
@@ -259,6 +261,7 @@ func (n *Node) Use(s *Settings) error {
 	n.settings.Store(s)
 	n.serving.Store(false) // a new join list may affect CheckServing, so make the next request check again
 	n.configureFetch()
+	configureMemory(s.Memory)
 	n.Gateway.Configure(s.Gateway)
 	n.Certs.Configure(s.Certificates)
 	return nil

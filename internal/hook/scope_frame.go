@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"context"
 	"slices"
 
 	"github.com/dop251/goja"
@@ -76,6 +77,16 @@ func (f *frame) Namespace() string {
 // not access the request.
 func (f *frame) Loops() []string { return f.cdnLoop }
 
+// MemoryLifetime implements [js.RequestScope]. What a hook has read stays in memory until the upstream or the client
+// has received it, so it counts until the request ends. That does not hold for work that goes on without the request.
+func (f *frame) MemoryLifetime() (request any, lifetime context.Context) {
+	request = f.scope.info.State
+	if f.background.onlyBackgroundRemains() || f.handlesMessage() {
+		return request, nil
+	}
+	return request, f.scope.r.Context()
+}
+
 // sharedScope is what vm.Scope returns when a pending callback from an earlier request runs in the middle of the
 // current request's hook, whose frame is f. The callback can access the current request only through objects that the
 // hook handed to it, for example via a job queue. It may still use fetch and the namespace's data, because the hook may
@@ -107,6 +118,7 @@ var (
 
 // Only the running hook has these, and not a callback that an earlier request has left behind.
 var (
+	_ js.RequestScope       = (*frame)(nil)
 	_ js.SharedScope        = (*frame)(nil)
 	_ fetch.RoutedScope     = (*frame)(nil)
 	_ fetch.UpgradeScope    = (*frame)(nil)

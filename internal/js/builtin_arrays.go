@@ -64,6 +64,8 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 			vm.Throw(tooLong("join", maxStringLength))
 		}
 	}
+
+	vm.beforeAllocating(size) // late, but it stops a loop
 	return b.String()
 }
 

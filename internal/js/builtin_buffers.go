@@ -45,6 +45,9 @@ func (vm *VM) limitedBufferConstructor(name string) goja.Value {
 		if elementCount > maxElements {
 			vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", name, maxElements)})
 		}
+		if size := elementCount * elementSize; size > 0 { // false for NaN
+			vm.beforeAllocating(int(size))
+		}
 	})
 }
 

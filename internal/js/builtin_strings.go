@@ -28,6 +28,11 @@ func (vm *VM) checkStringFitsHeap(s goja.String) {
 		vm.watchdogSlot.interrupt(Heap)
 		vm.stopIfInterrupted()
 	}
+
+	// A loop that appends to a long string gets here often, and allocates next to nothing.
+	if s.Length() > smallBody && vm.watchdogSlot.watchdog.isHalfFull.Load() {
+		vm.stopUnlessNodeHasMemory(0)
+	}
 }
 
 // maxFlatTemplate is the length up to which copying the parts of a template literal is cheaper than building a rope.
@@ -102,6 +107,7 @@ func (vm *VM) repeat(call goja.FunctionCall) goja.Value {
 }
 
 func (vm *VM) repeated(s goja.String, n int) goja.String {
+	vm.beforeAllocating(s.Length() * n)
 	if text := s.String(); len(text) == s.Length() { // ASCII
 		return vm.rt.ToValue(strings.Repeat(text, n)).(goja.String)
 	}

@@ -58,6 +58,7 @@
 //   - compile: building programs; compile_cache: how long they are cached; compile_lint: warnings about their code
 //   - pool: lending VMs, waiting for one, and discarding idle ones; pool_share: how many VMs a route may borrow
 //   - pool_parked: evicting parked calls when others need their place
+//   - pool_memory: creating and freeing VMs while the node is short of memory
 //   - vm: when a [VM] is reused; vm_load: running top-level code, and its CPU limit
 //   - vm_hooks: which function of a module counts as a hook; vm_hooks_misspelled: the warning for a typo in its name
 //   - vm_globals: the engine's own globals, such as process and queueMicrotask
@@ -83,6 +84,7 @@
 //   - limits_watchdog: interrupting scripts; limits_watchdog_slot: its state for one VM
 //   - limits_cpu: estimating a script's CPU time
 //   - limits_heap: measuring the heap; limits_heap_growth: which call is charged for its growth
+//   - limits_node: stopping calls before the node runs out of memory
 //   - json: the connection to package jsjson; json_limits: how much JSON work is exempt from the CPU limit
 //
 // Built-ins:

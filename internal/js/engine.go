@@ -1,6 +1,7 @@
 package js
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
@@ -72,6 +74,8 @@ type Options struct {
 	// IsForReplay is true if the engine replays requests for a rehearsal. Scripts then get a fixed clock and repeatable
 	// random numbers; see [VM.Now] and [VM.RandomReader].
 	IsForReplay bool
+	// Memory is the signal that makes VMs and large bodies wait, and stops calls. If it is nil, nothing does.
+	Memory *memory.Signal
 }
 
 // Engine compiles modules and runs them. There is one per process. An Engine needs no closing: its watchdog ends by
@@ -86,6 +90,7 @@ type Engine struct {
 	countFailure    func(hook string, kind Kind)
 	hasSecret       func(*VM, string) bool // see Module.HasSecret
 	isForReplay     bool
+	memory          *memory.Signal
 
 	compilerOptions compiler.Options
 
@@ -144,6 +149,7 @@ func NewEngine(options Options) *Engine {
 		env:             options.Env,
 		countFailure:    options.OnFailure,
 		isForReplay:     options.IsForReplay,
+		memory:          cmp.Or(options.Memory, new(memory.Signal)),
 		bodyPermits:     semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
 		messageTurn:     semaphore.NewWeighted(1),
 		compilations:    otter.Must(&otter.Options[[32]byte, *Program]{}),
@@ -176,7 +182,7 @@ func NewEngine(options Options) *Engine {
 		e.globals[options.Globals[i].Name] = &options.Globals[i]
 	}
 
-	e.watchdog = newWatchdog()
+	e.watchdog = newWatchdog(e.memory)
 	return e
 }
 

@@ -138,7 +138,11 @@ func (e *TypeError) Error() string { return e.Message }
 type LimitError struct {
 	Kind    Kind
 	Message string
+	cause   error
 }
 
 // Error returns the message.
 func (e *LimitError) Error() string { return e.Message }
+
+// Unwrap returns the cause, if there is one.
+func (e *LimitError) Unwrap() error { return e.cause }

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // fail ends the run with e, and returns r.
@@ -124,8 +126,13 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 			(growth.peak-growth.base)>>20,
 			growth.charged>>20,
 		)
+		if vm.watchdogSlot.isForNode {
+			e.Err = memory.ErrShort
+			e.Message = "stopped because " + e.Err.Error()
+		}
 		if vm.callCtx != nil && contextKind(vm.callCtx) == Busy { // the call gave up waiting for memory
-			e.Message = context.Cause(vm.callCtx).Error()
+			e.Err = context.Cause(vm.callCtx)
+			e.Message = e.Err.Error()
 		}
 	case Timeout:
 		e.Message = vm.timeoutMessage()
@@ -144,7 +151,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 // contextKind classifies why ctx is done: overload, a timeout or cancellation by the caller.
 func contextKind(ctx context.Context) Kind {
 	switch cause := context.Cause(ctx); {
-	case errors.Is(cause, errNoMemory), errors.Is(cause, errNoPermit):
+	case errors.Is(cause, errNoMemory), errors.Is(cause, errNoPermit), errors.Is(cause, memory.ErrShort):
 		return Busy
 	case errors.Is(cause, context.DeadlineExceeded), errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return Timeout
@@ -168,7 +175,7 @@ func (vm *VM) timeoutMessage() string { return fmt.Sprintf("took longer than %s"
 func contextError(ctx context.Context) *Error {
 	switch contextKind(ctx) {
 	case Busy:
-		return &Error{Kind: Busy, Message: context.Cause(ctx).Error()}
+		return &Error{Kind: Busy, Message: context.Cause(ctx).Error(), Err: context.Cause(ctx)}
 	case Timeout:
 		return &Error{Kind: Timeout, Message: "deadline exceeded", Err: context.Cause(ctx)}
 	}

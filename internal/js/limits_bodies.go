@@ -2,17 +2,20 @@ package js
 
 import (
 	"context"
+	"errors"
 	"io"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 const (
 	// smallBody is the number of body bytes that a call may buffer without a reservation in the memory budget. The
 	// total of these bytes is still bounded, because Limits.VMs limits the number of concurrent calls.
-	smallBody = 64 << 10
+	smallBody = memory.SmallBody
 	// maxQueueWait is the longest time that a call waits for other calls to release a resource.
 	maxQueueWait = 10 * time.Second
 	// maxPermitTime is the longest time that a call may hold one of the permits to process a large body
@@ -24,6 +27,9 @@ const (
 var (
 	errNoMemory = &LimitError{
 		Kind: Busy, Message: "timed out waiting for memory: other requests hold too many large bodies (limit heap)",
+	}
+	errNodeIsShort = &LimitError{
+		Kind: Busy, Message: "no memory for a large body: " + memory.ErrShort.Error(), cause: memory.ErrShort,
 	}
 	errNoPermit = &LimitError{
 		Kind: Busy, Message: "timed out waiting for a processor: all are busy with the large bodies of other requests",
@@ -73,6 +79,7 @@ type Bodies struct {
 	ctx      context.Context // context of the call
 	failCall context.CancelCauseFunc
 	maxWait  time.Duration
+	claim    memory.Claim // the share of the node's memory, which lasts longer than that of the budget
 
 	size     atomic.Int64 // total bytes buffered so far
 	hasGrown atomic.Bool  // whether a large body has grown since VM.prepareToProcessBodies last ran
@@ -98,12 +105,35 @@ func (vm *VM) Bodies() *Bodies {
 			failCall: vm.cancel,
 			maxWait:  min(maxQueueWait, vm.limits.Timeout/3),
 		}
+		vm.describeClaim(&b.claim)
 		if !vm.inCall {
 			return b // outside a call, ctx is canceled, so b reserves nothing
 		}
 		vm.bodies = b
 	}
 	return vm.bodies
+}
+
+// RequestScope is an optional interface for the scope argument of [VM.Start].
+type RequestScope interface {
+	// MemoryLifetime returns the fields Request and Lifetime for the [memory.Claim] of the call's bodies. If lifetime
+	// is nil, the claim ends with the call.
+	MemoryLifetime() (request any, lifetime context.Context)
+}
+
+// describeClaim sets the fields of the running call's claim.
+func (vm *VM) describeClaim(claim *memory.Claim) {
+	claim.Signal = vm.engine.memory
+	if loans := vm.borrowerLoans; loans != nil {
+		claim.Owner = loans.pool.Owner
+	}
+
+	if scope, ok := vm.scope.(RequestScope); ok {
+		claim.Request, claim.Lifetime = scope.MemoryLifetime()
+	}
+	if claim.Lifetime == nil {
+		claim.Lifetime = vm.Context()
+	}
 }
 
 // BodiesFor is like [VM.Bodies] for a body of the given size; pass -1 if the size is unknown. It returns nil for a
@@ -147,8 +177,22 @@ func (r *bufferedReader) Read(p []byte) (int, error) {
 }
 
 // Reserve counts n more buffered bytes, and reserves memory for them until the call ends. It waits if the budget is
-// exhausted. If the wait times out, the call fails with a [Busy] error, which the script cannot catch.
+// exhausted, or the node is short of memory. If the wait times out, the call fails with a [Busy] error, which the
+// script cannot catch.
 func (b *Bodies) Reserve(n int) {
+	b.reserveInBudget(n)
+
+	// A message is in memory already, so waiting would only keep it there.
+	if b.ctx.Err() != nil || b.size.Load() <= b.messageSize.Load() {
+		return
+	}
+	if err := b.claim.Grow(b.ctx, n, b.maxWait); errors.Is(err, memory.ErrShort) {
+		b.failCall(errNodeIsShort)
+	}
+}
+
+// reserveInBudget is the part of [Bodies.Reserve] that concerns the budget.
+func (b *Bodies) reserveInBudget(n int) {
 	// One call never reserves more than a full reservation.
 	limit := max(b.budget.fullReservation, smallBody)
 	total := b.size.Add(int64(n))

@@ -3,6 +3,8 @@ package js
 import (
 	"testing"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 const mib = 1 << 20
@@ -15,7 +17,7 @@ type crowded struct {
 }
 
 func newCrowded(calls int) *crowded {
-	c := &crowded{dog: newWatchdog(), heap: 100 * mib}
+	c := &crowded{dog: newWatchdog(new(memory.Signal)), heap: 100 * mib}
 	c.dog.running.Store(true)
 	c.dog.heapBaseline.Store(c.heap)
 	for range calls {

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // watchSlot is the watchdog's state for one VM. CPU time is limited per stretch, which is a period in which a script
@@ -25,6 +27,7 @@ type watchSlot struct {
 
 	mu            sync.Mutex // held while stretch is negative
 	interruptKind Kind       // reason for the interrupt, or 0
+	isForNode     bool       // whether the interrupt is because the node is short of memory
 
 	// The VM's goroutine sets these fields only while no script is running.
 	stretchNumber int64           // sequence number of the latest stretch
@@ -34,11 +37,14 @@ type watchSlot struct {
 	baseHeapLimit uint64          // limit on heap growth, in bytes
 	exempt        bool            // whether Go work that is exempt from the CPU limit is running
 	timing        callTiming
+	isLoaded      bool        // whether the top level has run
+	began         memory.Mark // tells whether the call's request is alone
 
 	bufferedBytes   atomic.Int64 // bytes of bodies that the call has read; see limits_allowance.go
 	chunks          atomic.Int64 // number of stream chunks processed in this stretch
 	lazyFieldsRead  atomic.Int64 // reads of fields of lazily parsed JSON
 	streamed        int          // bytes that the streams of the call have received
+	allocated       uint64       // bytes of the large strings and buffers that built-ins have made for the call
 	heapGrowth      heapGrowth
 	heapReadAtEntry bool // whether enterScript read the heap size at the start of the current stretch
 }
@@ -60,6 +66,8 @@ func (s *watchSlot) begin(ctx context.Context) {
 	s.bufferedBytes.Store(0)
 	s.lazyFieldsRead.Store(0)
 	s.streamed = 0
+	s.allocated = 0
+	s.began = s.watchdog.memory.Mark()
 }
 
 // enterScript marks the start of a stretch, a period in which the script runs without waiting. Most stretches end
@@ -89,7 +97,7 @@ func (s *watchSlot) checkHeap() (interruptKind Kind) {
 	}
 
 	s.heapGrowth.observe(readHeapSize(), max(int(s.watchdog.parallel.Load()), 1))
-	s.interruptKind = s.heapGrowth.checkLimit(s.heapLimit())
+	s.interruptKind = s.checkMemory()
 	if s.interruptKind != 0 {
 		s.interruptVM(s.interruptKind)
 	}
@@ -214,5 +222,5 @@ func (s *watchSlot) checkLimits() Kind {
 	case s.ctx != nil && s.ctx.Err() != nil:
 		return contextKind(s.ctx)
 	}
-	return s.heapGrowth.checkLimit(s.heapLimit())
+	return s.checkMemory()
 }

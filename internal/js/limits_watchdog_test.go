@@ -3,6 +3,8 @@ package js
 import (
 	"testing"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 const ms = time.Millisecond
@@ -26,7 +28,7 @@ type watched struct {
 
 func newWatched(cpu time.Duration) *watched {
 	w := &watched{
-		watchSlot: watchSlot{watchdog: newWatchdog(), baseCPULimit: cpu, timeout: time.Hour, baseHeapLimit: 1 << 40},
+		watchSlot: watchSlot{watchdog: newWatchdog(new(memory.Signal)), baseCPULimit: cpu, timeout: time.Hour, baseHeapLimit: 1 << 40},
 	}
 	w.interruptVM = func(k Kind) { w.kind = k }
 	w.watchdog.running.Store(true)

@@ -8,9 +8,12 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 const (
@@ -26,6 +29,8 @@ const (
 // Pool holds the VMs of one program. It reuses the most recently returned VM first, so that surplus VMs stay idle and
 // are discarded after a minute. A Pool has no VMs until the first Get. See [VM] for the life of a VM.
 type Pool struct {
+	// Owner names the pool in reports of the node's memory. Set it before the first Get.
+	Owner memory.Owner
 	// OnUnawaitedWork, if not nil, is called for work that a successful call has not awaited. It gets the work's
 	// exception, or nil if the work was canceled. Set it before the first Get.
 	OnUnawaitedWork func(*Error)
@@ -40,13 +45,17 @@ type Pool struct {
 	limits      Limits
 	log         *zap.Logger
 	maxCreating int
-	warned      sync.Map // the warnings that have been logged
+	warned      sync.Map     // the warnings that have been logged
+	generation  atomic.Int64 // VMs of an earlier one are not reused; see Pool.Free
 
 	mu               sync.Mutex
 	idle             []*VM                  // VMs that are not borrowed, least recently used first
 	count            int                    // number of VMs, both idle and borrowed
 	creating         int                    // VMs whose top level is running
 	waiting          waitQueue              // callers that wait for a returned VM or for their turn to create one
+	starved          waitQueue              // callers that wait for a returned VM, because there is no memory for another
+	vmSize           uint64                 // estimated size of a new VM, in bytes
+	handledBytes     uint64                 // estimate of the data that calls may have left in module variables
 	loansByRoute     map[string]*routeLoans // borrowed VMs, counted by route
 	trimmer          *time.Timer
 	isListedInEngine bool // whether the pool is in Engine.pools
@@ -99,7 +108,7 @@ func (p *Pool) GetWithin(ctx context.Context, route string, patience time.Durati
 	if patience > 0 {
 		startLimit = max(patience-waited, poolWait).Round(time.Second)
 	}
-	vm, err := p.takeVMOrTurn(ctx, startLimit)
+	vm, err := p.takeVMOrTurnWithinMemory(ctx, loans, startLimit)
 	if err != nil {
 		p.endLoan(loans)
 		p.mu.Unlock()
@@ -133,7 +142,7 @@ func (p *Pool) awaitLoan(ctx context.Context, loans *routeLoans, limit time.Dura
 
 	// If the wait succeeds, endLoan has added a loan for this caller.
 	began := time.Now()
-	_, err := p.await(ctx, &loans.waiting, limit)
+	_, err := p.await(ctx, &loans.waiting, limit, nil)
 	if err != nil && err.Kind == Busy {
 		err.Message = loans.describeWait(limit)
 	}
@@ -153,7 +162,7 @@ func (p *Pool) takeVMOrTurn(ctx context.Context, limit time.Duration) (*VM, *Err
 		p.creating++
 		return nil, nil
 	}
-	return p.await(ctx, &p.waiting, limit)
+	return p.await(ctx, &p.waiting, limit, nil)
 }
 
 // ReuseWhile makes the pool discard vm, instead of lending it again, once holds returns false. Use it for a value that
@@ -179,13 +188,13 @@ func retireUnlessConditionsHold(ctx context.Context, vm *VM) bool {
 // p.creating.
 func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
 	p.engine.countVMAndMakeRoom(p)
+	before := allocatedBytes()
 	vm, err := p.engine.newVM(ctx, p.prog, p.limits, p.log)
+	allocated := allocatedBytes() - before
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.waiting.handToOldest(nil) { // nil passes on the turn to create a VM
-		p.creating--
-	}
+	p.passTurn()
 
 	if err != nil {
 		p.engine.liveVMs.Add(-1) // it was counted in advance
@@ -194,6 +203,8 @@ func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
 	}
 
 	p.count++
+	p.noteVMSize(allocated)
+	vm.generation = p.generation.Load()
 	vm.borrowerLoans = loans
 	vm.hasLoan = true
 	vm.onUnawaitedWork = p.OnUnawaitedWork
@@ -201,12 +212,19 @@ func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
 	return vm, nil
 }
 
+// passTurn ends the caller's turn to create a VM. p.mu must be held.
+func (p *Pool) passTurn() {
+	if !p.waiting.handToOldest(nil) { // nil passes on the turn
+		p.creating--
+	}
+}
+
 // waitQueue holds waiting callers, oldest first.
 type waitQueue []chan *VM
 
 // handToOldest sends vm to the caller that has waited longest, and reports whether any caller was waiting. In
 // Pool.waiting, a nil vm tells the caller to create its own VM. In routeLoans.waiting, vm is always nil and means that
-// the route may now borrow another VM.
+// the route may now borrow another VM. In Pool.starved, nil tells the caller to try again.
 func (q *waitQueue) handToOldest(vm *VM) bool {
 	if len(*q) == 0 {
 		return false
@@ -216,9 +234,9 @@ func (q *waitQueue) handToOldest(vm *VM) bool {
 	return true
 }
 
-// await waits in q for at most limit, and returns the value passed to handToOldest. The caller must hold p.mu, which
-// await releases while it waits.
-func (p *Pool) await(ctx context.Context, q *waitQueue, limit time.Duration) (*VM, *Error) {
+// await waits in q for at most limit, and returns the value passed to handToOldest. It returns nil for both if
+// retry, which may be nil, is closed first. The caller must hold p.mu, which await releases while it waits.
+func (p *Pool) await(ctx context.Context, q *waitQueue, limit time.Duration, retry <-chan struct{}) (*VM, *Error) {
 	granted := make(chan *VM, 1)
 	*q = append(*q, granted)
 	p.mu.Unlock()
@@ -230,6 +248,7 @@ func (p *Pool) await(ctx context.Context, q *waitQueue, limit time.Duration) (*V
 	case vm := <-granted:
 		p.mu.Lock()
 		return vm, nil
+	case <-retry:
 	case <-ctx.Done():
 		err = contextError(ctx)
 	case <-timer.C:
@@ -266,19 +285,23 @@ func (p *Pool) Put(vm *VM) {
 		vm.pendingWarning = ""
 	}
 
-	mustDiscard := !vm.reusable() || vm.endedCalls >= poolUses
+	isOutdated := vm.endedCalls >= poolUses || vm.generation != p.generation.Load()
+	mustDiscard := !vm.reusable() || isOutdated
 	if mustDiscard {
 		p.engine.discard(vm)
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.noteHandledBytes(vm)
 
 	switch {
 	case mustDiscard:
 		p.count--
 		p.engine.liveVMs.Add(-1)
-	case p.waiting.handToOldest(vm): // a waiting caller has taken the VM
+		p.starved.handToOldest(nil)
+	case p.starved.handToOldest(vm): // a waiting caller has taken the VM
+	case p.waiting.handToOldest(vm):
 	case p.closed: // discard it at once
 		p.idle = append(p.idle, vm)
 		p.discardOldestIdle(1)
@@ -290,17 +313,23 @@ func (p *Pool) Put(vm *VM) {
 		}
 	}
 	p.endLoanOf(vm)
+	p.unregisterIfGone()
 }
 
 // discard releases a VM that will not run again. If the script was interrupted for any reason, discard may also force a
 // garbage collection. A script that allocates in a loop can leave garbage of several times the size of the live heap.
 func (e *Engine) discard(vm *VM) {
 	e.watchdog.remove(&vm.watchdogSlot)
-	if vm.watchdogSlot.interruptKind != 0 || vm.runawayTimers > 0 {
-		vm.releaseMemory()
-		if e.garbage.collect(vm.limits.Heap / 4) {
-			e.watchdog.refreshHeap()
-		}
+	if vm.watchdogSlot.interruptKind == 0 && vm.runawayTimers == 0 {
+		return
+	}
+
+	vm.releaseMemory()
+	if vm.watchdogSlot.isForNode { // the client must not try again before the memory is back
+		e.memory.Collect()
+		e.watchdog.refreshHeap()
+	} else if e.garbage.collect(vm.limits.Heap / 4) {
+		e.watchdog.refreshHeap()
 	}
 }
 
@@ -355,6 +384,7 @@ func (p *Pool) Close() {
 		p.trimmer = nil
 	}
 	p.engine.removePool(p)
+	p.unregisterIfGone()
 }
 
 // Stats returns how many VMs the pool has, and how many of them are idle.

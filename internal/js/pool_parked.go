@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // These say why a parked call was evicted.
@@ -75,6 +77,16 @@ func (p *parkedCalls) evictOldest(calls *list.List, keep int, cause error) {
 		call.isEvicted = true
 		call.evict(cause)
 	}
+}
+
+// evictForMemory evicts up to n calls of a route, the oldest first, and reports whether there were any.
+func (p *parkedCalls) evictForMemory(loans *routeLoans, n int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	count := loans.parked.Len()
+	p.evictOldest(&loans.parked, count-n, memory.ErrShort)
+	return count > 0
 }
 
 // hasCallsOf reports whether a route has parked calls.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // routeLoans counts the VMs that one route has borrowed from a pool. Routes with the same modules use the same pool.
@@ -15,6 +17,7 @@ type routeLoans struct {
 	route        string
 	lent         int
 	inBackground int // of those that are lent; see Pool.MoveToBackground
+	starved      int // of those that are lent; see Pool.starved
 	waiting      waitQueue
 	parked       list.List // the route's parked calls, which have no loan; see parkedCalls
 }
@@ -128,6 +131,7 @@ func (e *Engine) countVM(p *Pool) (poolsToShrink []*Pool) {
 	if !p.isListedInEngine && !p.closed {
 		p.isListedInEngine = true
 		e.pools = append(e.pools, p)
+		e.memory.Register(p, memory.VMs, p.Owner)
 	}
 	if e.liveVMs.Add(1) > e.maxVMs.Load() {
 		return slices.Clone(e.pools)

@@ -35,6 +35,7 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 		return nil, err
 	}
 	vm.watchdogSlot.baseCPULimit = lim.CPU
+	vm.watchdogSlot.isLoaded = true
 	return vm, nil
 }
 

@@ -5,12 +5,16 @@ import (
 	"io"
 	"net/http"
 	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // BodyRecorder keeps a copy of what is read from a body, up to a limit.
 type BodyRecorder struct {
 	io.ReadCloser
 	limit int64
+	// Claim, if it is set before the first read, has the copy dropped when the node has no memory for it.
+	Claim *memory.Claim
 
 	mu       sync.Mutex // the transport may still read the body after the response has arrived
 	data     []byte
@@ -30,17 +34,34 @@ func RecordBody(body *io.ReadCloser, limit int64) *BodyRecorder {
 // Read implements [io.Reader].
 func (b *BodyRecorder) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
+	fits := b.makeRoom(n)
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.tooLarge = b.tooLarge || int64(len(b.data)+n) > b.limit
-	if b.tooLarge {
-		b.data = nil
-	} else {
+	if fits {
 		b.data = append(b.data, p[:n]...)
+	} else {
+		b.tooLarge = true
+		b.data = nil
 	}
 	b.complete = b.complete || errors.Is(err, io.EOF)
 	return n, err
+}
+
+// makeRoom reports whether the copy may grow by n bytes. It may wait, so b.mu must not be held.
+func (b *BodyRecorder) makeRoom(n int) bool {
+	b.mu.Lock()
+	fits := !b.tooLarge && int64(len(b.data)+n) <= b.limit
+	b.mu.Unlock()
+
+	if b.Claim == nil {
+		return fits
+	}
+	if fits && b.Claim.TryGrow(n) {
+		return true
+	}
+	b.Claim.Release()
+	return false
 }
 
 // Bytes returns the copy, and whether it is the complete body. length is the expected length, or -1.

@@ -21,7 +21,7 @@
 //   - brackets.go: field names such as a[b]. varies.go: whether a placeholder differs between requests
 //   - detached.go: copies for background work. inherit.go: what they keep from earlier handlers
 //   - upload.go: responses that begin before the body is read. bodyidle.go: pauses in a body (read_body_idle)
-//   - body.go: copies of bodies
+//   - body.go: copies of bodies. memory.go: their share of the node's memory
 //
 // Responses:
 //   - writer.go: the final header and status. globalheaders.go: global_headers
@@ -59,6 +59,8 @@ type State struct {
 
 	CanaryID *string // the ID of the running canary, or nil
 	InCanary bool    // whether the canary serves this request
+
+	hasEntered bool // see Enter
 
 	FinalOutcome   tail.Outcome // of the whole request, once it has ended
 	WasRateLimited bool         // whether the last rate limit has rejected the request

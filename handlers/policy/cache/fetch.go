@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // fetch is a request that the cache forwards. Its response streams to the client, and is stored if allowed.
@@ -45,6 +46,9 @@ type fetch struct {
 	disposition disposition
 	entry       *entry // the entry being built, while the disposition is storing
 	body        *relay // collects its body and sends it to the client
+
+	forwardedCtx context.Context // ends with the fetch, which may outlive its client
+	claim        *memory.Claim   // for the collected body; nil while that is small
 }
 
 // disposition says where a response goes.
@@ -84,6 +88,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	// keeps the request from waiting for itself if it reaches this cache again.
 	detached := context.WithValue(context.WithoutCancel(r.Context()), insideFetchKey{f.cache}, true)
 	ctx, cancel := context.WithCancel(detached)
+	f.forwardedCtx = ctx
 	f.cancel = cancel
 	defer cancel()
 	defer context.AfterFunc(r.Context(), f.onClientGone)()
@@ -220,7 +225,7 @@ func (f *fetch) ensureHeader() {
 // Write implements [http.ResponseWriter].
 func (f *fetch) Write(p []byte) (int, error) {
 	f.ensureHeader()
-	if f.disposition == storing && policy.Size(len(f.body.data)+len(p)) > f.cache.MaxBody {
+	if f.disposition == storing && !f.makeRoom(len(p)) {
 		f.stopStoring()
 	}
 
@@ -233,9 +238,25 @@ func (f *fetch) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// stopStoring stops storing a body that has become too large. The client still gets all of it.
+// makeRoom reports whether n more bytes of the body fit into an entry, and into the node's memory.
+func (f *fetch) makeRoom(n int) bool {
+	size := len(f.body.data) + n
+	switch {
+	case policy.Size(size) > f.cache.MaxBody:
+		// The response is uncacheable, so for a while, requests for this key should not wait for each other.
+		f.cache.store.pauseCollapsing(f.key, clock.Now())
+		return false
+	case size <= memory.SmallBody:
+		return true
+	case f.claim == nil:
+		f.claim = f.state.NewClaim(f.forwardedCtx, "cache")
+		return f.claim.TryGrow(size)
+	}
+	return f.claim.TryGrow(n)
+}
+
+// stopStoring stops storing a body for which there is no room. The client still gets all of it.
 func (f *fetch) stopStoring() {
-	f.cache.store.pauseCollapsing(f.key, clock.Now())
 	f.entry = nil
 	f.removeSuperseded(f.status)
 	f.flight.releaseWaiters()
@@ -244,6 +265,10 @@ func (f *fetch) stopStoring() {
 	f.body.end()
 	<-f.body.done
 	f.body = nil
+	if f.claim != nil {
+		f.claim.Release()
+	}
+
 	f.disposition = passThrough
 	if f.r.Context().Err() != nil {
 		f.cancel()

@@ -17,7 +17,9 @@ import (
 	"github.com/tidwall/gjson"
 	"github.com/tidwall/sjson"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
@@ -263,7 +265,10 @@ func readBody(r *http.Request, limit int64) ([]byte, error) {
 		return nil, tooLargeError(limit)
 	}
 
-	body, err := io.ReadAll(io.LimitReader(r.Body, limit+1)) // the extra byte shows that the body is too large
+	body, err := request.ReadBody(r, "llm", limit+1) // the extra byte shows that the body is too large
+	if errors.Is(err, memory.ErrShort) {
+		return nil, err
+	}
 	if timeout := httpmsg.AsBodyTimeout(err); timeout != nil {
 		return nil, timeout
 	}

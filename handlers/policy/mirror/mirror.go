@@ -258,6 +258,10 @@ func (m *Mirror) copyForService(transportFor gateway.Copier, r *http.Request) (d
 // the body is incomplete or too many copies are in flight.
 func (m *Mirror) recordBody(r, mirrored *http.Request, transport http.RoundTripper) (send func()) {
 	body := request.RecordBody(&r.Body, int64(m.MaxBody))
+	if request.MayBeLarge(r.ContentLength) {
+		body.Claim = request.StateOf(r).NewClaim(r.Context(), "mirror")
+	}
+
 	return func() {
 		reqState := request.StateOf(r)
 		data, isComplete := body.Bytes(r.ContentLength)

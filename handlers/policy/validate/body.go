@@ -3,6 +3,7 @@ package validate
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -14,7 +15,9 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
@@ -162,7 +165,10 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 
 // readBody reads the body of r, up to one byte more than v.MaxBody, so that the caller can detect a longer one.
 func (v *Validate) readBody(r *http.Request) ([]byte, error) {
-	body, err := io.ReadAll(io.LimitReader(r.Body, int64(v.MaxBody)+1))
+	body, err := request.ReadBody(r, "validate", int64(v.MaxBody)+1)
+	if errors.Is(err, memory.ErrShort) {
+		return nil, err
+	}
 	if timeout := httpmsg.AsBodyTimeout(err); timeout != nil {
 		return nil, timeout
 	}

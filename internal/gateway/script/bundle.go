@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/web/wsfilter"
 )
@@ -154,6 +155,7 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 func (b *Bundle) newProgram(prog *js.Program, limits js.Limits, env string) *program {
 	newPool := func() *js.Pool {
 		pool := b.runtime.Engine.NewPool(prog, limits, b.runtime.logger(b.name()))
+		pool.Owner = memory.Owner{Namespace: b.name().Namespace, Module: b.name().Module}
 		pool.OnUnawaitedWork = b.reportUnawaitedWork
 		pool.OnBackgroundDelay = b.logBackgroundDelay
 		pool.OnEviction = b.logEndedWatch

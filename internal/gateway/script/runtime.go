@@ -28,6 +28,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // Options are the settings of a [Runtime] that a reload can change.
@@ -56,6 +57,10 @@ func NewRuntime(engine js.Options) *Runtime {
 	engine = hook.WithHookNames(engine)
 	engine.DataExports = append(engine.DataExports, "options", "bodies")
 	engine.CheckData = checkBodies
+	if !engine.IsForReplay { // a rehearsal is part of a change, and no change depends on the signal
+		engine.Memory = memory.Process
+	}
+
 	return &Runtime{
 		Events:  new(event.Log),
 		Engine:  js.NewEngine(engine),

@@ -9,8 +9,6 @@
 package native
 
 import (
-	"bytes"
-	"io"
 	"math"
 	"reflect"
 	"slices"
@@ -305,19 +303,4 @@ func DurationArg(vm *js.VM, funcName string, v goja.Value) time.Duration {
 	}
 	vm.ThrowType("%s() requires a number or string as a first argument, got %s", funcName, TypeName(v))
 	return 0
-}
-
-// maxPreallocated is the largest declared body size for which the buffer is allocated in advance.
-const maxPreallocated = 1 << 20
-
-// ReadAll is like [io.ReadAll], but preallocates the buffer if size, the declared length, is at most maxPreallocated.
-// Pass -1 if the length is unknown. Preallocating avoids the spare capacity of a growing buffer, which the memory
-// budget for bodies does not count.
-func ReadAll(r io.Reader, size int64) ([]byte, error) {
-	if size < 0 || size > maxPreallocated {
-		return io.ReadAll(r)
-	}
-	buf := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
-	_, err := buf.ReadFrom(r)
-	return slices.Clip(buf.Bytes()), err
 }

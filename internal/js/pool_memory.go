@@ -1,0 +1,147 @@
+package js
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"runtime/metrics"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
+)
+
+const (
+	// guaranteedVMs is how many VMs a route gets however short memory is. A request needs a second one if a hook has
+	// left background work on the first.
+	guaranteedVMs = 2
+	// smallestVM is the least that a VM counts as. Go counts small objects only in batches.
+	smallestVM = 64 << 10
+	// bytesPerCall is what a call counts as having handled, beside its bodies and large values.
+	bytesPerCall = 1 << 10
+)
+
+// takeVMOrTurnWithinMemory is takeVMOrTurn, but while the node has no memory for another VM, it waits for a returned
+// one. The caller must hold p.mu, which is released during a wait.
+func (p *Pool) takeVMOrTurnWithinMemory(ctx context.Context, loans *routeLoans, limit time.Duration) (*VM, *Error) {
+	var deadline time.Time
+	for {
+		vm, err := p.takeVMOrTurn(ctx, limit)
+		if vm != nil || err != nil {
+			return vm, err
+		}
+
+		reading := p.engine.memory.Read()
+		if p.mayGrow(loans, reading) {
+			return nil, nil
+		}
+		p.passTurn()
+
+		if deadline.IsZero() {
+			deadline = time.Now().Add(limit)
+		}
+		if vm, err = p.awaitMemory(ctx, loans, reading, deadline); vm != nil || err != nil {
+			return vm, err
+		}
+	}
+}
+
+// mayGrow reports whether the node has memory for another VM of a route. Without room, a pool is limited by its size,
+// so that the small modules of other routes keep working. p.mu must be held.
+func (p *Pool) mayGrow(loans *routeLoans, r memory.Reading) bool {
+	if r.HasRoom() || loans.lent-loans.starved <= guaranteedVMs {
+		return true
+	}
+
+	allowance := r.Allowance()
+	if r.Level() >= memory.Critical {
+		allowance /= 4
+	}
+	return uint64(p.count)*p.vmSize < allowance
+}
+
+// awaitMemory waits for a returned VM. It returns nil for both if the caller should try again. The caller must hold
+// p.mu, which is released during the wait.
+func (p *Pool) awaitMemory(ctx context.Context, loans *routeLoans, r memory.Reading, deadline time.Time) (*VM, *Error) {
+	if r.Level() > memory.Enough {
+		p.evictOneParkedCall()
+	}
+
+	loans.starved++
+	vm, err := p.await(ctx, &p.starved, time.Until(deadline), p.engine.memory.Changed())
+	loans.starved--
+
+	if err != nil && err.Kind == Busy {
+		err.Err = memory.ErrShort
+		err.Message = fmt.Sprintf("no memory for more than %d VMs of the module: %v", p.count, err.Err)
+	}
+	return vm, err
+}
+
+// evictOneParkedCall has a parked call of any route return its VM. p.mu must be held.
+func (p *Pool) evictOneParkedCall() {
+	for _, loans := range p.loansByRoute {
+		if p.engine.parked.evictForMemory(loans, 1) {
+			return
+		}
+	}
+}
+
+// allocatedBytes returns how much the process has allocated since it started.
+func allocatedBytes() uint64 {
+	sample := [...]metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(sample[:])
+	return sample[0].Value.Uint64()
+}
+
+// noteVMSize records what the process has allocated while it created a VM. That includes garbage and the work of other
+// goroutines, so the lowest figure counts. p.mu must be held.
+func (p *Pool) noteVMSize(allocated uint64) {
+	if size := max(allocated, smallestVM); p.vmSize == 0 || size < p.vmSize {
+		p.vmSize = size
+	}
+}
+
+// noteHandledBytes records what the last call of a returned VM has handled. p.mu must be held.
+func (p *Pool) noteHandledBytes(vm *VM) {
+	p.handledBytes += bytesPerCall + vm.watchdogSlot.allocated + uint64(vm.watchdogSlot.bufferedBytes.Load())
+}
+
+// Estimate implements [memory.Holder].
+func (p *Pool) Estimate() (likely, possible uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	likely = uint64(p.count) * p.vmSize
+	return likely, likely + p.handledBytes
+}
+
+// Free implements [memory.Holder]. It discards the idle VMs and those of parked calls, and the others when they are
+// returned. That frees module variables that keep growing.
+func (p *Pool) Free() bool {
+	p.mu.Lock()
+	count := p.count
+	p.generation.Add(1)
+	p.handledBytes = 0
+	p.discardOldestIdle(len(p.idle))
+	for _, loans := range p.loansByRoute {
+		p.engine.parked.evictForMemory(loans, math.MaxInt32)
+	}
+	p.mu.Unlock()
+
+	if count > 0 && p.log != nil {
+		p.log.Warn("the node is short of memory, so the module's VMs are replaced and lose their variables",
+			zap.Int("vms", count))
+	}
+	return count > 0
+}
+
+// unregisterIfGone removes a closed pool from the signal once it has no VMs. p.mu must be held.
+func (p *Pool) unregisterIfGone() {
+	if p.closed && p.count == 0 {
+		p.engine.memory.Unregister(p)
+	}
+}
+
+var _ memory.Holder = (*Pool)(nil)

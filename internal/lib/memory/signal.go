@@ -1,0 +1,205 @@
+package memory
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// calmInterval and busyInterval are the times between two checks, with and without room.
+	calmInterval = time.Second
+	busyInterval = 50 * time.Millisecond
+
+	// Collections for those who wait take at most a fifth of the time, unless they take longer than maxPause allows.
+	pauseFactor = 4
+	maxPause    = 2 * time.Second
+	// idlePause is the time between collections during a shortage in which nobody waits. A node that takes on no work
+	// allocates little, so Go would take minutes to find that the shortage is over.
+	idlePause = 5 * time.Second
+)
+
+// Process is the signal of this process. It is off until it gets a limit.
+var Process = NewSignal(measureHeap, runtime.GC) //nolint:gochecknoglobals // a process has one heap
+
+// Signal compares the memory of a process with a limit, and decides which work may take more. The zero value is
+// a signal that stays off.
+type Signal struct {
+	measure func() Heap
+	collect func()
+
+	limit    atomic.Uint64 // 0 while the signal is off
+	isWanted atomic.Bool   // whether someone waits for a collection, or was refused
+	wake     chan struct{} // capacity 1; asks for a check
+	requests atomic.Uint64 // see BeginRequest
+	observer atomic.Pointer[Observer]
+
+	collecting     sync.Mutex // guards the next two fields, and is held during a collection
+	lastCollection time.Time  // when it ended
+	collectionTime time.Duration
+
+	mu        sync.Mutex
+	isRunning bool          // whether the goroutine of monitor exists
+	changed   chan struct{} // see Changed; nil if nobody has asked for it
+	holders   map[Holder]*registration
+	admission
+}
+
+// NewSignal returns a signal that is off. Tests pass their own functions, which measure the heap and collect garbage.
+func NewSignal(measure func() Heap, collect func()) *Signal {
+	return &Signal{measure: measure, collect: collect, wake: make(chan struct{}, 1)}
+}
+
+// SetLimit sets the limit, in bytes. 0 turns the signal off.
+func (s *Signal) SetLimit(limit uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.limit.Store(limit)
+	if limit > 0 && !s.isRunning {
+		s.isRunning = true
+		go s.monitor()
+	}
+	s.checkSoon()
+}
+
+// Limit returns the limit, or 0 if the signal is off.
+func (s *Signal) Limit() uint64 { return s.limit.Load() }
+
+// Read measures the process. During a shortage, it has the signal react at once.
+func (s *Signal) Read() Reading {
+	r := s.read()
+	if r.Level() > Enough {
+		s.checkSoon()
+	}
+	return r
+}
+
+func (s *Signal) read() Reading {
+	limit := s.limit.Load()
+	if limit == 0 {
+		return Reading{}
+	}
+	return Reading{Heap: s.measure(), Limit: limit}
+}
+
+func (s *Signal) checkSoon() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Changed asks for a collection, and returns a channel that is closed after it, or when there is room again.
+func (s *Signal) Changed() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.changed == nil {
+		s.changed = make(chan struct{})
+	}
+	s.wantCollection()
+	return s.changed
+}
+
+func (s *Signal) wantCollection() {
+	if !s.isWanted.Swap(true) {
+		s.checkSoon()
+	}
+}
+
+// Collect collects garbage, unless another caller has done so while this one waited for its turn.
+func (s *Signal) Collect() {
+	asked := time.Now()
+	s.collecting.Lock()
+	defer s.collecting.Unlock()
+
+	if began := s.lastCollection.Add(-s.collectionTime); began.After(asked) {
+		return
+	}
+
+	began := time.Now()
+	s.collect()
+	s.lastCollection = time.Now()
+	s.collectionTime = s.lastCollection.Sub(began)
+}
+
+// monitor checks the memory until the signal is turned off.
+func (s *Signal) monitor() {
+	shedder := shedder{signal: s}
+	reporter := reporter{signal: s}
+	timer := time.NewTimer(calmInterval)
+	defer timer.Stop()
+
+	for {
+		hasCollected := s.collectIfDue()
+		r := s.read()
+		reporter.update(r)
+		if shedder.isDue(r) {
+			shedder.shed()
+			r = s.read()
+		}
+
+		if !s.wakeWaiters(r, hasCollected) {
+			return
+		}
+
+		interval := calmInterval
+		if !r.HasRoom() {
+			interval = busyInterval
+		}
+		timer.Reset(interval)
+		select {
+		case <-s.wake:
+		case <-timer.C:
+		}
+	}
+}
+
+// collectIfDue collects garbage if that may end a wait or a shortage, and reports whether it did.
+func (s *Signal) collectIfDue() bool {
+	r := s.read()
+	isWanted := s.isWanted.Load()
+	if r.HasRoom() || (!isWanted && r.Level() == Enough) {
+		return false
+	}
+
+	s.collecting.Lock()
+	since := time.Since(s.lastCollection)
+	pause := min(pauseFactor*s.collectionTime, maxPause)
+	s.collecting.Unlock()
+
+	switch {
+	case !isWanted:
+		pause = idlePause
+	case r.hasMuchGarbage():
+		pause = 0
+	default:
+		pause = max(pause, busyInterval)
+	}
+	if since < pause {
+		return false
+	}
+
+	s.Collect()
+	return true
+}
+
+// wakeWaiters lets those who wait act on a reading. It reports whether the signal is still on.
+func (s *Signal) wakeWaiters(r Reading, hasCollected bool) (isOn bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.admitWaiting(r)
+	if hasCollected || r.HasRoom() {
+		s.isWanted.Store(len(s.waiting) > 0)
+		if s.changed != nil {
+			close(s.changed)
+			s.changed = nil
+		}
+	}
+
+	s.isRunning = r.Limit > 0 || s.limit.Load() > 0
+	return s.isRunning
+}

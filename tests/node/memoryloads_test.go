@@ -1,0 +1,196 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+const (
+	// loadTime is longer than a request waits for memory, so that refused clients come back.
+	loadTime = 15 * time.Second
+	// recoveryTime is how soon after a load everything must work again.
+	recoveryTime = 10 * time.Second
+)
+
+// TestMemoryLoads runs a node with default settings in a cgroup, where the kernel kills it if it takes too much.
+func TestMemoryLoads(t *testing.T) {
+	parent := os.Getenv("DGATE_CGROUP")
+	if parent == "" {
+		t.Skip("DGATE_CGROUP is not set: run bash .ci/run memory")
+	}
+
+	// The loads run one at a time, because each needs all processors.
+	for _, load := range memoryLoads() {
+		for _, mib := range load.sizes() {
+			t.Run(fmt.Sprintf("%s/%dMiB", load.name, mib), func(t *testing.T) {
+				g := startInCgroup(t, parent, mib)
+				load.run(g)
+			})
+		}
+	}
+}
+
+// startInCgroup starts a node without any limits of its own, in a new cgroup.
+func startInCgroup(t *testing.T, parent string, mib int) *fixture.Gateway {
+	t.Helper()
+	cgroup, err := os.MkdirTemp(parent, "node")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := harness.Await(func() error { return os.Remove(cgroup) }); err != nil {
+			t.Error(err)
+		}
+	})
+	limitCgroup(t, cgroup, mib)
+
+	caddy, err := exec.LookPath("caddy")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := harness.New(t, harness.Replace(harness.DefaultCaddyfile, "cpu 1s", ""))
+	c.Setenv("GOGC", "100")
+	c.Program = filepath.Join(c.Dir, "enter")
+	script := fmt.Sprintf("#!/bin/sh\necho $$ >'%s/cgroup.procs' && exec '%s' \"$@\"\n", cgroup, caddy)
+	if err := os.WriteFile(c.Program, []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	return &fixture.Gateway{Caddy: c, T: t}
+}
+
+// limitCgroup sets the memory of a cgroup of version 1 or 2, and forbids swap where the kernel accounts for it.
+func limitCgroup(t *testing.T, cgroup string, mib int) {
+	t.Helper()
+	size := strconv.Itoa(mib << 20)
+	set := func(file, value string) bool {
+		path := filepath.Join(cgroup, file)
+		if _, err := os.Stat(path); err != nil {
+			return false
+		}
+		if err := os.WriteFile(path, []byte(value), 0); err != nil {
+			t.Fatal(err)
+		}
+		return true
+	}
+
+	if !set("memory.limit_in_bytes", size) && !set("memory.max", size) {
+		t.Fatalf("%s has no memory controller", cgroup)
+	}
+	set("memory.swappiness", "0")
+	set("memory.swap.max", "0")
+}
+
+// statusCounts counts the results of requests. 0 stands for an error without a response.
+type statusCounts struct {
+	mu       sync.Mutex
+	byStatus map[int]int
+}
+
+func (c *statusCounts) add(status int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byStatus == nil {
+		c.byStatus = map[int]int{}
+	}
+	c.byStatus[status]++
+}
+
+// except returns the counts of all other statuses.
+func (c *statusCounts) except(statuses ...int) map[int]int {
+	others := maps.Clone(c.byStatus)
+	for _, status := range statuses {
+		delete(others, status)
+	}
+	return others
+}
+
+// run checks that a node survives the load, serves other routes meanwhile, and recovers.
+func (l memoryLoad) run(g *fixture.Gateway) {
+	t := g.T
+	g.Service("app", nil, startBulkUpstream(t))
+	g.Route("plain", "app", "", nil)
+	g.Route("small", "app", fixture.HeaderModule("", `up.headers.set("X-Small", "yes")`), nil)
+	g.Route("edit", "app", editResponse, nil)
+	l.setUp(g)
+
+	client := newSlowableClient(t)
+	ctx, cancel := context.WithTimeout(t.Context(), loadTime)
+	defer cancel()
+
+	var clients sync.WaitGroup
+	repeat := func(counts *statusCounts, pause time.Duration, send func(n int) int) {
+		clients.Go(func() {
+			for n := 0; ctx.Err() == nil && g.Running(); n++ {
+				if status := send(n); ctx.Err() == nil {
+					counts.add(status)
+				}
+				sleep(ctx, pause)
+			}
+		})
+	}
+
+	var load, plain, small statusCounts
+	for i := range l.clients {
+		repeat(&load, 0, func(n int) int { return l.request(n*l.clients+i).send(ctx, client, g.Site) })
+	}
+	const probePause = 100 * time.Millisecond
+	repeat(&plain, probePause, func(int) int { return bulkRequest{path: "/plain/text/10"}.send(ctx, client, g.Site) })
+	repeat(&small, probePause, func(int) int { return bulkRequest{path: "/small/text/10"}.send(ctx, client, g.Site) })
+	clients.Wait()
+
+	if !g.Running() {
+		t.Fatalf("the node was killed; the load had got %v", load.byStatus)
+	}
+	t.Logf("load %v, plain route %v, small hook %v, peak %.0f MiB", load.byStatus, plain.byStatus, small.byStatus, g.PeakMiB())
+
+	if others := load.except(append(l.failures, http.StatusOK)...); len(others) > 0 {
+		t.Errorf("the load got %v, want only 200 and %v", others, l.failures)
+	}
+	if len(plain.except(http.StatusOK)) > 0 || plain.byStatus[http.StatusOK] == 0 {
+		t.Errorf("the plain route got %v, want only 200", plain.byStatus)
+	}
+	if small.byStatus[http.StatusOK] == 0 {
+		t.Errorf("the small hook got %v, want 200", small.byStatus)
+	}
+	if l.logs != "" && !strings.Contains(g.Log(), l.logs) {
+		t.Errorf("the log does not have %q", l.logs)
+	}
+	awaitRecovery(g, client)
+}
+
+// awaitRecovery checks that several large bodies can be edited at once again.
+func awaitRecovery(g *fixture.Gateway, client *http.Client) {
+	ctx, cancel := context.WithTimeout(g.T.Context(), recoveryTime)
+	defer cancel()
+
+	var clients sync.WaitGroup
+	for range 4 {
+		clients.Go(func() {
+			status := 0
+			for status != http.StatusOK && ctx.Err() == nil {
+				status = bulkRequest{path: "/edit/records/2000000"}.send(ctx, client, g.Site)
+			}
+			if status != http.StatusOK {
+				g.T.Errorf("%v after the load, an edit of 2 MB got the status %d, want 200", recoveryTime, status)
+			}
+		})
+	}
+	clients.Wait()
+}
