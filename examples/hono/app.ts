@@ -1,7 +1,7 @@
 import { Hono } from "hono";
 import { jwt, type JwtVariables, sign } from "hono/jwt";
 import { validator } from "hono/validator";
-import { z } from "zod";
+import * as z from "zod";
 
 type Env = { Bindings: { JWT_SECRET: string }; Variables: JwtVariables };
 

@@ -46,3 +46,34 @@ export function inner() { return { get n() { return Object.keys(this) } }.n }`,
 		}
 	}
 }
+
+// esbuild renames its helpers and their variables if a package uses the same names.
+func TestPruningDespiteRenamedHelpers(t *testing.T) {
+	for _, name := range []string{"target", "all", "name", "value", "__export", "__name", "__defProp"} {
+		uses := map[string]string{
+			"variable": "const " + name + " = Math.random(); globalThis.seen = " + name,
+			"global":   "globalThis.seen = typeof " + name,
+		}
+
+		for kind, use := range uses {
+			t.Run(kind+" "+name, func(t *testing.T) {
+				const code = "import { z } from 'p'; export const requestHandler = () => z.one() + z.two()"
+				src := bundled(t, code, map[string]string{
+					"node_modules/p/package.json": "{}",
+					"node_modules/p/index.js":     `export * as z from "./z"; ` + use,
+					"node_modules/p/z.js": `export function one() { return "1" }
+						export const two = () => "2"
+						export function unused() { return /unused/ }`,
+				})
+
+				e := newTestEngine()
+				if res := call(t, e, unhurried, src); res.err != nil || res.value != "12" {
+					t.Errorf("got %q, %v, want 12", res.value, res.err)
+				}
+				if mustCompile(t, e, unhurried, src).UsesRegex {
+					t.Error("the program has the unused function, want it removed")
+				}
+			})
+		}
+	}
+}

@@ -33,7 +33,7 @@ type request struct {
 	Body          string `json:"body"`
 }
 
-func newMocks(t *testing.T) *mocks {
+func newMocks(t testing.TB) *mocks {
 	t.Helper()
 	m := &mocks{received: map[string][]request{}}
 	mux := http.NewServeMux()

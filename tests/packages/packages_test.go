@@ -127,7 +127,7 @@ func explain(t *testing.T, name string, err error) string {
 }
 
 // newEngine returns an engine whose scripts can reach only the mocks. It skips a test that cannot bundle packages.
-func newEngine(t *testing.T) *js.Engine {
+func newEngine(t testing.TB) *js.Engine {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("bundles dozens of npm packages")

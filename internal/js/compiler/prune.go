@@ -18,21 +18,34 @@ import (
 // called members uses "this". It also removes the __name calls that keep unused functions alive. When the compiler
 // later runs esbuild, tree shaking drops the unreferenced code.
 
-const (
-	exportHelper = "\nvar __export = (target, all) => {\n"
-	// maxNamespaceDepth limits the number of pruning passes. Several are needed, because removing a member can make a
-	// nested namespace prunable.
-	maxNamespaceDepth = 4
-)
+// maxNamespaceDepth limits the number of pruning passes. Several are needed, because removing a member can make a
+// nested namespace prunable.
+const maxNamespaceDepth = 4
 
+// These patterns must not rely on the exact name of any variable. esbuild appends a number to each name that another
+// one in the bundle would collide with, even to those of its own helpers and their parameters.
 var (
-	exportCall   = regexp.MustCompile(`^__export\(([\w$]+), \{\n`)
+	exportDefinition = regexp.MustCompile(
+		`\nvar (__export\d*) = \(\w+, \w+\) => \{\n  for \(var \w+ in \w+\)\n    __defProp\d*\(`,
+	)
+	nameDefinition = regexp.MustCompile(`\nvar (__name\d*) = \(\w+, \w+\) => __defProp\d*\(\w+, "name", `)
+
+	exportCall   = regexp.MustCompile(`^__export\d*\(([\w$]+), \{\n`)
 	exportMember = regexp.MustCompile(`^  ([\w$]+): \(\) => ([\w$]+),?\n`)
 	topFunction  = regexp.MustCompile(
-		`^(?:async )?function\*? ([\w$]+)\(|^var ([\w$]+) = /\* @__PURE__ \*/ __name\((?:async )?\(`,
+		`^(?:async )?function\*? ([\w$]+)\(|^var ([\w$]+) = /\* @__PURE__ \*/ __name\d*\((?:async )?\(`,
 	)
-	nameCall = regexp.MustCompile(`^__name\(([\w$]+), "([\w$]+)"\);\n`)
+	nameCall = regexp.MustCompile(`^__name\d*\(([\w$]+), "([\w$]+)"\);\n`)
 )
+
+// helperIn returns the name that a bundle has for the helper with the given definition, or "" if it has none.
+func helperIn(code string, definition *regexp.Regexp) string {
+	m := definition.FindStringSubmatch(code)
+	if m == nil {
+		return ""
+	}
+	return m[1]
+}
 
 // usage records how a bundle uses each identifier, ignoring scopes.
 type usage struct {
@@ -42,8 +55,9 @@ type usage struct {
 	calls          []int              // offsets of the top-level calls of __export and __name
 }
 
-// usageOf scans code for uses of identifiers. It returns nil if the code can be tokenized in several ways.
-func usageOf(code string) *usage {
+// usageOf scans code for uses of identifiers. helpers are its names for __export and __name. It returns nil if the code
+// can be tokenized in several ways.
+func usageOf(code string, helpers ...string) *usage {
 	u := &usage{
 		whole:          map[string]int{},
 		partial:        map[string]int{},
@@ -73,7 +87,7 @@ func usageOf(code string) *usage {
 		u.whole[name]++
 		// bracketIsControl has an element for each open bracket.
 		startsTopLevelLine := len(s.bracketIsControl) == 0 && strings.HasSuffix(code[:s.start], "\n")
-		if startsTopLevelLine && (name == "__export" || name == "__name") {
+		if startsTopLevelLine && slices.Contains(helpers, name) {
 			u.calls = append(u.calls, s.start)
 		}
 	}
@@ -138,10 +152,11 @@ func (t *functionTracker) follow(s *scanner, thisFree map[string]bool) {
 // esbuild bundle. Both would prevent tree shaking. The lines are overwritten with spaces, so the source map stays
 // valid.
 func pruneUnusedExports(code string) string {
-	if !strings.Contains(code, exportHelper) {
+	export := helperIn(code, exportDefinition)
+	if export == "" {
 		return code
 	}
-	u := usageOf(code)
+	u := usageOf(code, export, helperIn(code, nameDefinition))
 	if u == nil {
 		return code
 	}
