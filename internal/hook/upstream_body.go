@@ -301,7 +301,7 @@ func (up *upstreamResponse) replaceBody(data []byte) {
 	up.replacementBody = data
 	up.bodyReplaced = true
 	if up.isDecoded && up.partialResponse == nil {
-		// The original is freed, so that a slow client does not keep both bodies in memory.
+		// The hook may go on for long, so this does not wait for releaseOriginal.
 		up.load.raw = nil
 		up.decoded = nil
 	}
@@ -345,6 +345,7 @@ func (up *upstreamResponse) prepareForSending() {
 		resp.Header.Del("Content-Length")
 	case up.bodyReplaced:
 		up.closeOriginal()
+		up.releaseOriginal()
 		resp.Body = up.takeReplacement(bodyless || isHead)
 	case up.load != nil && up.originalBody != nil: // the script has read the body, or is still reading it
 		resp.Body = &loadedBody{load: up.load, src: up.originalBody}
@@ -390,6 +391,13 @@ func (up *upstreamResponse) closeOriginal() {
 	if up.originalBody != nil {
 		_ = up.originalBody.Close() // the body is discarded
 	}
+}
+
+// releaseOriginal lets go of all that was read of a replaced body, so that a slow client does not keep both in memory.
+// That includes a body that was too large or could not be decoded, and the range of a partial response.
+func (up *upstreamResponse) releaseOriginal() {
+	up.load = nil
+	up.decoded = nil
 }
 
 // loadedBody forwards a response body that a script has read or is still reading. It returns the buffered bytes first.

@@ -51,6 +51,8 @@ func (rn *Runner) callDestination(target hook.Target) error {
 	hasResponseModifier := rn.prog.HasHook(hook.ResponseModifier)
 	if hasResponseModifier || rn.prog.HasHook(hook.ErrorHandler) {
 		rn.scope.KeepBodyCopy()
+	} else {
+		rn.scope.ReleaseBody()
 	}
 	if !hasResponseModifier {
 		rn.releaseVM()

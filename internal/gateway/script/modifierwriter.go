@@ -274,6 +274,9 @@ func (sw *modifierWriter) sendModifiedResponse(run *hook.ResponseModifierRun, ov
 		res = &http.Response{StatusCode: sw.status}
 		bodyReplaced = false
 	}
+	if bodyReplaced {
+		sw.held = nil // so that a slow client does not keep both bodies in memory
+	}
 
 	// The hook must not change the headers that delimit the body, such as Content-Length.
 	sw.framing.restore(header, res, bodyReplaced)

@@ -155,6 +155,7 @@ func (rn *Runner) callNext(next Next) error {
 	case rn.prog.HasHook(hook.ErrorHandler):
 		rn.releaseVM()
 	default: // no hook follows
+		rn.scope.ReleaseBody()
 		rn.releaseVM()
 		return next(rn.w, rn.req)
 	}
