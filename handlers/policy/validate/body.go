@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"mime"
 	"net/http"
@@ -117,7 +116,7 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 
 // checkBody validates the body, and puts it back for later handlers. It rejects bodies that the upstream could parse
 // differently. Each violation is a field and its problem. If there are any, status is the status to respond with, where
-// zero means 400. The error is set only if the body cannot be read.
+// zero means 400. The error is set only if the body cannot be read, or the client has left.
 func (v *Validate) checkBody(r *http.Request) (status int, violations []violation, _ error) {
 	if httpmsg.IsWebSocketConnect(r) {
 		return 0, nil, nil
@@ -154,6 +153,13 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 		return http.StatusUnsupportedMediaType, []violation{{"headers.content-type", message}}, nil
 	}
 
+	if len(body) > memory.SmallBody {
+		if err := takeParser(r.Context()); err != nil {
+			return 0, nil, err
+		}
+		defer returnParser()
+	}
+
 	switch media {
 	case urlEncoded:
 		return 0, schema.checkURLEncoded(string(body), "form"), nil
@@ -180,7 +186,7 @@ func (v *Validate) readBody(r *http.Request) ([]byte, error) {
 
 // putBodyBack lets later handlers read a body that has been read in full.
 func putBodyBack(r *http.Request, body []byte) {
-	r.Body = io.NopCloser(bytes.NewReader(body))
+	r.Body = httpmsg.NewBufferedBody(body, nil)
 	r.ContentLength = int64(len(body))
 	r.TransferEncoding = nil
 	if len(body) == 0 {

@@ -6,6 +6,7 @@
 //   - lint.go: warnings about schemas. walk.go: visiting their subschemas
 //   - part.go: compiling the schema of one part of a request, and wording its violations
 //   - body.go: accepted media types, JSON bodies, and duplicate members
+//   - parsers.go: how many large bodies are parsed at once
 //   - form.go: queries, and URL-encoded and multipart forms
 //   - headers.go: headers, cookies and path parameters
 //   - decode.go: converting fields from strings to numbers, lists and objects. shape.go: which type a schema expects
