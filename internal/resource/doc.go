@@ -24,6 +24,7 @@
 //   - service_auth: the credential and the client certificate that a service presents to its upstream
 //   - service_identity: the field identityHeaders
 //   - service_altnames: the field subjectAltNames
+//   - service_window: the field http2Window
 //   - service_discovery, service_instances, service_socket: validating discovery, lists of instances and Unix sockets
 //   - module_limits: validating a module's field limits; the defaults are in js/limits.go
 //   - document_increment: adding to the numbers in a document

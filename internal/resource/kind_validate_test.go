@@ -215,7 +215,7 @@ func TestValidate(t *testing.T) {
 }
 
 func TestDecode(t *testing.T) {
-	const service = "name, urls, namespace, retries, retryTimeout, connectTimeout, requestTimeout, totalTimeout, retryOn, discovery, discoveryMaxAge, instances, credential, identityHeaders, clientCertificate, subjectAltNames, tlsSkipVerify, http2Only, preserveHost, hideDGateHeaders, literalPaths, disableQueryParams, tags, proxy, use"
+	const service = "name, urls, namespace, retries, retryTimeout, connectTimeout, requestTimeout, totalTimeout, retryOn, discovery, discoveryMaxAge, instances, credential, identityHeaders, clientCertificate, subjectAltNames, tlsSkipVerify, http2Only, http2Window, preserveHost, hideDGateHeaders, literalPaths, disableQueryParams, tags, proxy, use"
 	tests := map[string]struct {
 		json string
 		mode Mode

@@ -51,6 +51,7 @@ type Service struct {
 	SubjectAltNames    []string        `json:"subjectAltNames,omitempty" dgate:"level=16" help:"DNS names or URIs, such as SPIFFE IDs. The upstream's certificate must have one of them, in place of the server name."`
 	TLSSkipVerify      bool            `json:"tlsSkipVerify" label:"Skip TLS verification" help:"Do not verify the certificates of https upstreams."`
 	HTTP2Only          bool            `json:"http2Only" label:"HTTP/2 only" help:"Speak only HTTP/2 to the upstreams: h2 over TLS, h2c without."`
+	HTTP2Window        string          `json:"http2Window,omitempty" dgate:"level=21" label:"HTTP/2 window" help:"How much of a response an HTTP/2 upstream may send ahead of the client, such as 512KiB; at most 4MiB, which is the default. A smaller window saves memory with slow clients, but slows downloads from distant upstreams."`
 	PreserveHost       Toggle          `json:"preserveHost,omitzero" dgate:"level=15" help:"Send the client's Host header upstream instead of the URL's. If unset, the namespace decides. A route can override it."`
 	HideDGateHeaders   bool            `json:"hideDGateHeaders,omitempty" label:"Hide DGate headers" help:"Do not send X-DGate-* headers upstream."`
 	LiteralPaths       bool            `json:"literalPaths,omitempty" dgate:"level=14" help:"Set it if the upstream takes paths as sent, without decoding %2F, merging slashes or resolving dot segments. Turns off the checks for ambiguous paths, and forwards dot segments unless a guard depends on them."`
@@ -86,7 +87,7 @@ func (s *Service) Validate() error {
 		s.normalizeRetryOn(),
 		s.checkAuth(),
 		s.checkDiscovery(),
-		[]error{s.checkDiscoveryMaxAge()},
+		[]error{s.checkDiscoveryMaxAge(), s.checkHTTP2Window()},
 	)
 	return errors.Join(errs...)
 }

@@ -88,6 +88,7 @@ var fieldEdits = map[string]fieldEdit{
 	"service.subjectAltNames":    {"urls: ['https://$ADDR']", "[a.test]", "", fixture.SeenUpstream},
 	"service.tlsSkipVerify":      {"urls: ['https://$ADDR']", "true", "", fixture.SeenUpstream},
 	"service.http2Only":          {"", "true", "", fixture.SeenUpstream},
+	"service.http2Window":        {"", "512KiB", "", fixture.SeenUpstream},
 	"service.hideDGateHeaders":   {"", "true", "", fixture.SeenUpstream},
 	"service.preserveHost":       {"", "true", "", fixture.SeenUpstream},
 	"service.literalPaths":       {"", "true", "GET /r/..%2Fguarded", fixture.SeenByClient},

@@ -445,6 +445,12 @@ var leveledFeatures = []feature{
 		`"discoveryMaxAge":`,
 	},
 	{state.LevelBasicAuth, "/api/v1/namespace/staff", `{"use": [{"basic-auth": {"secret": "staff"}}]}`, `"basic-auth"`},
+	{
+		state.LevelHTTP2Window,
+		"/api/v1/service/default/window",
+		`{"urls": ["h2c://localhost:1"], "http2Window": "512KiB"}`,
+		`"http2Window":"512KiB"`,
+	},
 	// Newer spellings of durations are stored in a form that every release reads.
 	{
 		1,

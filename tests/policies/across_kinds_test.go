@@ -42,7 +42,7 @@ var crossedKinds = map[string]crossedKind{
 	"service": {
 		fields: `{"urls": ["https://localhost:1"], "retries": 2, "retryTimeout": "1s", "connectTimeout": "2s", "requestTimeout": "3s", "tlsSkipVerify": true,
 		"totalTimeout": "4s", "retryOn": [429, 503], "discovery": "dns", "discoveryMaxAge": "1h", "instances": "", "subjectAltNames": [], "credential": {"secret": "absent", "header": "X-Key"}, "clientCertificate": "absent",
-		"http2Only": true, "hideDGateHeaders": true, "literalPaths": true, "identityHeaders": {"X-User": "sub"}, "preserveHost": false, "disableQueryParams": true, "tags": ["a"], "proxy": {"flush_interval": -1}, "use": [{"cors": {"origins": "*"}}]}`,
+		"http2Only": true, "http2Window": "512KiB", "hideDGateHeaders": true, "literalPaths": true, "identityHeaders": {"X-User": "sub"}, "preserveHost": false, "disableQueryParams": true, "tags": ["a"], "proxy": {"flush_interval": -1}, "use": [{"cors": {"origins": "*"}}]}`,
 	},
 	"module": {
 		fields: `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "moduleType": "javascript", "edition": 2027, "imports": ["base"], "schedule": "@yearly", "limits": {"cpu": "1s"}, "tags": ["a"]}`,

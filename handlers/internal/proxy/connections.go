@@ -101,7 +101,11 @@ func (t *transports) poolFor(key upstream.TransportKey) (*connPool, error) {
 		return nil, err
 	}
 
-	http2Config := &http.HTTP2Config{SendPingTimeout: t.pingAfter, PingTimeout: t.pingAfter}
+	http2Config := &http.HTTP2Config{
+		SendPingTimeout:           t.pingAfter,
+		PingTimeout:               t.pingAfter,
+		MaxReceiveBufferPerStream: key.HTTP2Window,
+	}
 	if key.GRPC {
 		http2Config.SendPingTimeout = pingGRPCAfter
 	}

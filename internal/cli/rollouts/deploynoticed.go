@@ -17,7 +17,7 @@ import (
 var harmlessFields = []string{
 	"name", "project", "tags",
 	"connectTimeout", "requestTimeout", "totalTimeout", "retries", "retryTimeout", "retryOn", "limits", "schedule",
-	"discoveryMaxAge",
+	"discoveryMaxAge", "http2Window",
 	"hosts", "methods", "when", "public", "denyByDefault", "strictPaths", "errors", "ownRedirects", "foreignRedirects",
 }
 

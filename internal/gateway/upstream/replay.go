@@ -145,6 +145,7 @@ func (x *Exchange) resourceToCompare() resource.Service {
 	// The compiled targets, which SettingsToCompare adds, contain these.
 	service.URLs = nil
 	service.HTTP2Only = false
+	service.HTTP2Window = ""
 	service.TLSSkipVerify = false
 	service.ConnectTimeout = 0
 	if x.targets[0].Transport.Scripted { // a script has chosen a URL outside the service, which gets no credentials

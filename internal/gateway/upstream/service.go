@@ -70,6 +70,8 @@ type TransportKey struct {
 	SkipVerify bool
 	// HTTP2 speaks HTTP/2 and nothing else; without TLS that is h2c.
 	HTTP2 bool
+	// HTTP2Window is the flow control window for each HTTP/2 response, in bytes; 0 means Go's default.
+	HTTP2Window int
 	// ConnectTimeout bounds dialling; 0 means the proxy's default.
 	ConnectTimeout time.Duration
 	// Named is set if the target is dialled by a host name, whose addresses may change.
@@ -210,10 +212,14 @@ func cleanBasePath(path string) string {
 // newTarget turns a URL into a Target with the settings of s.
 func (s *Service) newTarget(u *url.URL) (*Target, error) {
 	t := &Target{
-		Host:      u.Host,
-		Transport: TransportKey{HTTP2: s.Resource.HTTP2Only, ConnectTimeout: time.Duration(s.Resource.ConnectTimeout)},
-		path:      cleanBasePath(u.EscapedPath()),
-		query:     u.RawQuery,
+		Host: u.Host,
+		Transport: TransportKey{
+			HTTP2:          s.Resource.HTTP2Only,
+			HTTP2Window:    resource.HTTP2WindowOf(s.Resource),
+			ConnectTimeout: time.Duration(s.Resource.ConnectTimeout),
+		},
+		path:  cleanBasePath(u.EscapedPath()),
+		query: u.RawQuery,
 	}
 
 	t.Scheme = "http"

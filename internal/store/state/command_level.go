@@ -131,6 +131,8 @@ const (
 	LevelDiscoveryMaxAge = 20
 	// LevelBasicAuth adds the basic-auth policy.
 	LevelBasicAuth = 20
+	// LevelHTTP2Window adds "http2Window" to services.
+	LevelHTTP2Window = 21
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that
