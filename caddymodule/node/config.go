@@ -195,6 +195,7 @@ func (n *Node) Configure(c *Config) error {
 	if err := n.Use(&c.Settings); err != nil {
 		return err
 	}
+	n.configureMemory(c.Memory)
 
 	c.Certs.Begin()
 	all := append(slices.Clone(*n.configs.Load()), c)
@@ -239,6 +240,7 @@ func (n *Node) restore(previous *Config, logger *zap.Logger) {
 	if err := n.Use(&previous.Settings); err != nil {
 		logger.Error("failed to restore the cluster settings after a failed config load", zap.Error(err))
 	}
+	n.configureMemory(previous.Memory)
 	n.Backups.Configure(previous.Backup)
 	n.Certs.Wake() // rechecks all certificates
 	if !n.Open() {
@@ -261,7 +263,6 @@ func (n *Node) Use(s *Settings) error {
 	n.settings.Store(s)
 	n.serving.Store(false) // a new join list may affect CheckServing, so make the next request check again
 	n.configureFetch()
-	configureMemory(s.Memory)
 	n.Gateway.Configure(s.Gateway)
 	n.Certs.Configure(s.Certificates)
 	return nil

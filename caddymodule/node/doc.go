@@ -11,6 +11,7 @@
 //   - lifecycle.go: opening, starting and closing, with their timeouts
 //   - exit.go: giving up leadership, or leaving the cluster, when Caddy exits
 //   - config.go: switching settings at a reload, and reporting which options have changed
+//   - memory.go: the limit of the memory signal
 //   - env.go: the environment variables that scripts see
 //   - forbidden.go: blocking the addresses of admin endpoints for scripts and services
 //   - ownhosts.go: whether a host or port is the gateway's own, and whether a proxy is trusted
@@ -44,5 +45,6 @@
 //   - events.go: the Caddy event for each changed resource
 //   - metrics.go: the Prometheus metrics of the node and the cluster; storemetrics.go: those of the store and its
 //     writes
+//   - memoryreport.go: the log entries and events about shortages of memory; memorymetrics.go: their metrics
 //   - undo.go: what an undo would drop from the storage of modules
 package node

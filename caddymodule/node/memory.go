@@ -25,8 +25,11 @@ var machineMemory = sync.OnceValue(func() uint64 {
 // initialSoftLimit returns Go's soft memory limit as Caddy or GOMEMLIMIT has set it.
 var initialSoftLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) }) // -1 only reads it
 
-// configureMemory applies [Settings.Memory].
-func configureMemory(size int64) {
+// configureMemory applies [Settings.Memory], and has shortages reported by this node. It is not part of [Node.Use],
+// because the signal belongs to the process, in which offline gateways can run beside the real one.
+func (n *Node) configureMemory(size int64) {
+	memory.Process.SetObserver(n.memoryReporter.observer())
+
 	softLimit := initialSoftLimit()
 	switch {
 	case size == memoryOff:

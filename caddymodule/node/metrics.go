@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
@@ -27,6 +28,7 @@ type metrics struct {
 	backups        backupMetrics
 	expiry         expiryMetrics
 	clientCerts    clientCertificateMetrics
+	memory         memoryMetrics
 	scriptFailures *prometheus.CounterVec
 
 	requests, requestDuration                  *prometheus.Desc
@@ -72,6 +74,7 @@ func newMetrics(n *Node) *metrics {
 	m.backups = newBackupMetrics(&m.descs)
 	m.expiry = newExpiryMetrics(&m.descs)
 	m.clientCerts = newClientCertificateMetrics(&m.descs)
+	m.memory = newMemoryMetrics(&m.descs)
 
 	m.registry.MustRegister(m)
 	return m
@@ -195,6 +198,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	m.collectServices(out)
 	m.collectScripts(out)
 	m.collectFailingProviders(out)
+	m.memory.collect(out, memory.Process.Read(), m.node.memoryReporter.shortTime())
 	for _, s := range m.node.Limiter.Stats() {
 		out <- gauge(m.limitCounters, float64(s.Counters), s.Pool.String())
 		out <- counter(m.limitEvictions, s.Evictions, s.Pool.String())

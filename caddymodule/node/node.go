@@ -71,6 +71,7 @@ type Node struct {
 	processID             string     // identifies this process in stored records
 	fetchMu               sync.Mutex // serializes calls to Fetch.Configure
 	metrics               *metrics
+	memoryReporter        *memoryReporter
 	peerCounts            peerCounts
 	lastReportByNamespace sync.Map                 // by namespace, the last *candidate.Report of its latest canary
 	settings              atomic.Pointer[Settings] // the settings in effect; set by Use and Prepare
@@ -117,6 +118,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.PolicyValues.Store(lease.ClientKey{}, n.Leases)
 	n.initDataAccess()
 	n.initGateway()
+	n.memoryReporter = &memoryReporter{events: n.Events(), logger: n.Events().Logger}
 	n.Stats = &traffic.Reporter{
 		Recorder: n.Gateway.Traffic,
 		Cluster:  messenger{n.Store, statsSubject},
