@@ -43,6 +43,9 @@ func TestRefusedOptions(t *testing.T) {
 		"a short key":                {`{"encryption_key": ["short"]}`, `encryption_key must be`},
 		"a negative limit":           {`{"limits": {"cpu": -1}}`, `limits: cpu must not be negative`},
 		"a policy that there is not": {`{"limits": {"fetch": "private"}}`, `limits: fetch: `},
+		"memory without its unit":    {`{"limits": {"memory": 512}}`, `limits: memory must be at least 16 MiB`},
+		"a negative memory":          {`{"limits": {"memory": -2}}`, `or -1 for off, not -2 bytes`},
+		"memory as a word":           {`{"limits": {"memory": "off"}}`, `limits.memory`},
 		"a header that is none": {
 			`{"global_headers": {"X Served": ["a"]}}`, `global_headers: "X Served" must be a header name`,
 		},
