@@ -78,6 +78,9 @@ func (s *State) failureReason(err error) string {
 
 // RedactedReason returns the reason of an event without credentials, query values or parts of bodies.
 func (s *State) RedactedReason(reason string, err error, m *gateway.Match, query string, header http.Header) string {
+	if s.failedForMemory(err) { // the reason is a constant
+		return reason
+	}
 	if scriptErr, ok := errors.AsType[*js.Error](cmp.Or(err, s.Script.FirstHookError)); ok {
 		return m.ScriptReason(scriptErr)
 	}

@@ -1,12 +1,14 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"net/http"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
@@ -52,7 +54,17 @@ func ReadBody(r *http.Request, policy string, limit int64) ([]byte, error) {
 	const unknownSize = -1 // a client must not get memory for what it has only announced
 	data, err := memory.ReadAll(body, unknownSize)
 	if errors.Is(err, memory.ErrShort) {
+		StateOf(r).wasBodyRefused = true
 		return nil, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: err}
 	}
 	return data, err
+}
+
+// failedForMemory reports whether the first failure of a request was a refusal by the node's memory signal, even if
+// errorHandler or a cache has hidden it. err is the request's error, and may be nil.
+func (s *State) failedForMemory(err error) bool {
+	if s.Attempts.Status != 0 && s.Outcome == tail.Upstream { // the upstream has failed first
+		return false
+	}
+	return s.wasBodyRefused || errors.Is(cmp.Or(s.Script.FirstHookError, err), memory.ErrShort)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -15,6 +16,11 @@ func (s *State) RecordOutcome(w *Writer, err error, runsModules bool) (status in
 	s.FinalOutcome, status = s.decideOutcome(w, err, runsModules)
 	if s.BodyTimeout || errors.Is(err, httpmsg.ErrBodyTimeout) {
 		s.Reason = httpmsg.ErrBodyTimeout.Error()
+	}
+
+	// The error itself may name a line of a module, which is not at fault.
+	if s.failedForMemory(err) {
+		s.Reason = memory.ErrShort.Error()
 	}
 	return status
 }
@@ -37,6 +43,10 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 	}
 
 	switch {
+	case s.failedForMemory(err) && aborted:
+		return tail.Gateway, http.StatusServiceUnavailable
+	case s.failedForMemory(err):
+		return tail.Gateway, status
 	case proxyStatus != 0 && (s.Outcome == tail.Upstream || s.Script.FirstHookError == nil):
 		// The proxy's verdict stands, unless a script has failed and the upstream is not to blame.
 		return s.Outcome, proxyStatus

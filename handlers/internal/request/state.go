@@ -60,7 +60,8 @@ type State struct {
 	CanaryID *string // the ID of the running canary, or nil
 	InCanary bool    // whether the canary serves this request
 
-	hasEntered bool // see Enter
+	hasEntered     bool // see Enter
+	wasBodyRefused bool // whether ReadBody has found no memory
 
 	FinalOutcome   tail.Outcome // of the whole request, once it has ended
 	WasRateLimited bool         // whether the last rate limit has rejected the request

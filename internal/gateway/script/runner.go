@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -99,7 +100,8 @@ func (rn *Runner) endHook(err error) {
 	stats := &rn.stats.hooks[rn.currentHook]
 	stats.CallDurations.Observe(time.Since(rn.began))
 	rn.state.Step(rn.began, rn.names.Module, hook.Hooks[rn.currentHook].Name) // for clients that watch requests live
-	if err != nil && rn.req.Context().Err() == nil {
+	// A hook that the node has stopped for lack of memory is not at fault.
+	if err != nil && rn.req.Context().Err() == nil && !errors.Is(err, memory.ErrShort) {
 		stats.Failures.Add(1)
 	}
 	telemetry.EndSpan(rn.span, err)
