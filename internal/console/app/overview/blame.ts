@@ -4,7 +4,7 @@ import { ended, type Period } from "../shared/filter.ts";
 import { clock } from "../shared/format.ts";
 import { changeList, ChangeLog, type Entry, isEvent, keyOf, timeOf } from "./changes.ts";
 import { bySubject, subjectOf } from "./events.ts";
-import type { Finding, Suspect } from "./findings.ts";
+import { type Finding, refusedByGateway, type Suspect } from "./findings.ts";
 import { anySecret, current, lastChanges } from "./lastchanges.ts";
 import { type Onset, onset } from "./onset.ts";
 
@@ -40,9 +40,15 @@ function concerns(entry: Entry, { route, service }: Suspect): boolean {
   return unmatched && entry.changes.some((c) => c.kind === "domain" || (c.kind === "route" && c.action !== "created"));
 }
 
-/** The name of the list of instances that a suspect's service uses, unless a step has caused the failure. */
-async function instancesOf({ namespace, service, policy, outcome }: Suspect, signal: AbortSignal): Promise<unknown> {
-  if (!namespace || !service || policy || outcome === "script") return undefined;
+/** Reports whether an entry is a shortage of memory that may have made the gateway refuse a suspect. */
+function explainsRefusal(entry: Entry, suspect: Suspect): boolean {
+  return isEvent(entry) && entry.task === "memory" && entry.type !== "recovered" && refusedByGateway(suspect);
+}
+
+/** The name of the list of instances that a suspect's service uses, unless a step or the gateway has failed. */
+async function instancesOf(suspect: Suspect, signal: AbortSignal): Promise<unknown> {
+  const { namespace, service, policy, outcome } = suspect;
+  if (!namespace || !service || policy || outcome === "script" || refusedByGateway(suspect)) return undefined;
   return (await current("service", namespace, service, signal))?.instances;
 }
 
@@ -88,6 +94,7 @@ export async function blame(
 
   /** The lower the rank of an entry, the earlier it is listed. */
   const rank = (entry: Entry) => {
+    if (finding && explainsRefusal(entry, finding.suspect)) return -1;
     if (isEvent(entry) && entry.task === "instances" && entry.name === instances) return -1;
     if (lastChangedBy(entry)) return lastChangedBy(entry) === anySecret ? 1 : 0;
     if (finding && concerns(entry, finding.suspect)) return 1;

@@ -8,7 +8,16 @@ import type { Seen } from "../shared/stream.ts";
 import type { Resource } from "../shared/registry.ts";
 import { servicesOf } from "../shared/use.ts";
 import { type Evidence, loadEvidence, lookback } from "./evidence.ts";
-import { delay, failures, type Finding, ranked, rise, slowInstances, slowRoutes } from "./findings.ts";
+import {
+  delay,
+  failures,
+  type Finding,
+  ranked,
+  refusedByGateway,
+  rise,
+  slowInstances,
+  slowRoutes,
+} from "./findings.ts";
 
 /** How many slow routes are examined. Each takes a request. */
 const maxSlowRoutes = 10;
@@ -89,8 +98,9 @@ export function causeEntry(finding: Finding, compared: boolean, open: () => void
 
   const line = (name: string, value: Child) => value && h("small", {}, `${name} `, h("b", {}, value));
   const reason = slow ? `${slow.percentile} ${took(slow.now)}; ${took(slow.usual)} ${slow.against}` : suspect.reason;
+  const mayBeUpstream = suspect.status! >= 400 && suspect.outcome !== "script" && !refusedByGateway(suspect);
   // With discovery, one URL has several addresses.
-  const addresses = suspect.status! >= 400 && suspect.outcome !== "script" && mostFrequentOf((seen) => seen.upstream);
+  const addresses = mayBeUpstream && mostFrequentOf((seen) => seen.upstream);
   const otherAddresses = addresses && !suspect.failedUpstream?.includes(addresses) && addresses;
   const addressLabel = reason || suspect.status === 499 ? "Address" : "Response from";
 

@@ -17,12 +17,18 @@ export interface Finding {
   slow?: { field: "p50" | "p95" | "p99"; percentile: string; now: number; usual: number; against: string };
 }
 
+/** Reports whether the gateway itself could not take a request, for example for lack of memory or of a free VM. */
+export function refusedByGateway({ status, outcome }: Suspect): boolean {
+  return status === 503 && outcome === "gateway";
+}
+
 /**
- * A key that is equal for requests that failed for the same reason. Only the reasons of guards are regular enough to
- * compare.
+ * A key that is equal for requests that failed for the same reason. Only the reasons of guards and of the gateway's
+ * refusals are regular enough to compare.
  */
 export function causeOf(seen: Suspect): string {
-  const reason = seen.policy && [401, 403].includes(seen.status!) && seen.reason?.replace(/\d+/g, "");
+  const refusedByGuard = seen.policy && [401, 403].includes(seen.status!);
+  const reason = (refusedByGuard || refusedByGateway(seen)) && seen.reason?.replace(/\d+/g, "");
   return JSON.stringify([
     seen.status,
     seen.namespace,
