@@ -45,6 +45,7 @@ func TestMonitoring(t *testing.T) {
 		"project=false",
 		"monitoring.serviceMonitor=true,monitoring.prometheusRule=true,monitoring.dashboard=true,monitoring.labels.release=watch",
 		"https.enabled=true,caddyfile.tls=ca https://127.0.0.1:1/directory",
+		"caddyfile.dgate=limits {\nmemory 128MiB\n}", // hoard.js soon fills that
 	)
 
 	awaitCluster(t, k.container, podNames(3)...)
@@ -98,7 +99,7 @@ func TestMonitoring(t *testing.T) {
 	t.Log("the alerts report the failures that the traffic provokes, and nothing else")
 	provoked := []string{
 		"DGateCertificateExpiring", "DGateCertificateFailing", "DGateHighErrorRate", "DGateHookFailures",
-		"DGateIdentityProviderFailing",
+		"DGateIdentityProviderFailing", "DGateMemoryShort",
 	}
 
 	awaitAlerts := func(want ...string) {
@@ -281,7 +282,7 @@ func (k *kubernetes) prepareTraffic() func() {
 	go getOverTLS(address, "failing.test", "/", nil) // the handshake waits while Caddy retries
 	writes := 0
 	return func() {
-		for _, path := range []string{"/hello", "/hello?fail", "/shop", "/limited", "/nowhere"} {
+		for _, path := range []string{"/hello", "/hello?fail", "/shop", "/limited", "/hoard", "/nowhere"} {
 			getOverTLS(address, "own.test", path, nil) // some of these must fail
 		}
 		getOverTLS(address, "own.test", "/login", http.Header{"Accept": {"text/html"}}) // only a browser begins a login

@@ -116,6 +116,15 @@ groups:
           summary: "{{ $labels.instance }} cannot save its usage, and a restart would lose it."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateusagenotsaved
 
+      # The range bridges the pauses of an overload that comes in waves. A single brief peak leaves it too soon to fire.
+      - alert: DGateMemoryShort
+        expr: rate(dgate_memory_short_seconds_total[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps running short of memory, and may refuse requests."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatememoryshort
+
       - alert: DGateBackupOverdue
         expr: time() - dgate_backup_last_success_timestamp_seconds > 2 * dgate_backup_interval_seconds
         for: 15m

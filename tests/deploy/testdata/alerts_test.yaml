@@ -230,6 +230,28 @@ tests:
               summary: a cannot save its usage, and a restart would lose it.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateusagenotsaved
 
+  - name: DGateMemoryShort for a lasting shortage and for waves, but not for one peak, a restart, or afterwards
+    interval: 1m
+    input_series:
+      - { series: 'dgate_memory_short_seconds_total{job="dgate", instance="lasting"}', values: 0+60x15 900x15 }
+      - { series: 'dgate_memory_short_seconds_total{job="dgate", instance="waves"}', values: 0 6x2 12x2 18x2 24x2 30x17 }
+      - { series: 'dgate_memory_short_seconds_total{job="dgate", instance="peak"}', values: 0 60 120x28 }
+      - { series: 'dgate_memory_short_seconds_total{job="dgate", instance="restarted"}', values: 300x5 0x24 }
+    alert_rule_test:
+      - { alertname: DGateMemoryShort, eval_time: 9m }
+      - alertname: DGateMemoryShort
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, instance: lasting }
+            exp_annotations:
+              summary: lasting keeps running short of memory, and may refuse requests.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatememoryshort
+          - exp_labels: { severity: warning, job: dgate, instance: waves }
+            exp_annotations:
+              summary: waves keeps running short of memory, and may refuse requests.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatememoryshort
+      - { alertname: DGateMemoryShort, eval_time: 22m }
+
   - name: DGateBackupOverdue, but not for a node that keeps its schedule
     interval: 1m
     input_series:

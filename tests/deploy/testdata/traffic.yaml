@@ -3,7 +3,10 @@ secrets:
   - { name: login, data: the client secret }
 services:
   - { name: shop, urls: ["http://10.1.0.1:9000"] }
+modules:
+  - { name: hoard, payloadFile: hoard.js }
 routes:
+  - { name: hoard, paths: [/hoard], methods: [GET], modules: [hoard], public: true }
   - name: shop
     paths: [/shop]
     methods: [GET]
