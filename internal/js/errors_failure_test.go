@@ -55,7 +55,7 @@ func TestEachFailureIsReportedOnce(t *testing.T) {
 			e := NewEngine(Options{
 				Hooks: testHooks, OnFailure: f.failed, Globals: []Global{{"limited", func(vm *VM) goja.Value {
 					return vm.NewFunction("limited", 0, func(goja.FunctionCall) goja.Value {
-						vm.Throw(fmt.Errorf("the request's %w", &LimitError{Body, "body is too large"}))
+						vm.Throw(fmt.Errorf("the request's %w", &LimitError{Kind: Body, Message: "body is too large"}))
 						return nil
 					})
 				}}},

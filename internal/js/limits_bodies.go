@@ -289,6 +289,7 @@ func (vm *VM) prepareToProcessBodies() bool {
 	b.returnUnusedReservation()
 	vm.watchdogSlot.heapGrowth.chargeBodies(uint64(b.size.Load()))
 	vm.takeBodyPermit(b)
+	vm.engine.memory.ReadBefore(uint64(b.size.Load())) // the permit may come from a call that has left much garbage
 	vm.watchdogSlot.enterScript()
 	if b.ctx.Err() != nil {
 		vm.watchdogSlot.interrupt(contextKind(b.ctx))

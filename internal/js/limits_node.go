@@ -1,6 +1,10 @@
 package js
 
-import "github.com/dgate-io/caddy-dgate/internal/lib/memory"
+import (
+	"runtime"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
+)
 
 // This file stops calls when the node as a whole is about to run out of memory, although each may be within its limits.
 
@@ -16,23 +20,38 @@ func (s *watchSlot) checkMemory() Kind {
 		return kind
 	}
 
-	s.isForNode = s.mustStopAt(memory.Level(s.watchdog.memoryLevel.Load()), s.heapGrowth.charged)
+	// Among many runaway scripts, each is charged for little. What gives it away is that it keeps computing.
+	growth := s.heapGrowth.charged
+	isSuspect := growth > someGrowth || (growth > 0 && s.timing.spent > 0)
+
+	s.isForNode = s.mustStopAt(memory.Level(s.watchdog.memoryLevel.Load()), growth, isSuspect)
 	if s.isForNode {
 		return Busy
 	}
 	return 0
 }
 
-// mustStopAt reports whether a call that has added growth bytes to the heap must stop at a level. Top-level code never
-// has to, because every node must be able to load a module that is committed.
-func (s *watchSlot) mustStopAt(level memory.Level, growth uint64) bool {
-	if level < memory.Critical || !s.isLoaded || s.watchdog.memory.IsAloneSince(s.began) {
+// mustStopAt reports whether a call that has added growth bytes to the heap must stop at a level. At Exhausted, it is
+// enough to be a suspect.
+func (s *watchSlot) mustStopAt(level memory.Level, growth uint64, isSuspect bool) bool {
+	signal := s.watchdog.memory
+	switch {
+	case level < memory.Critical, signal.IsAloneSince(s.began):
+		return false
+	case !s.isLoaded: // every node must be able to load a module that is committed
+		return false
+	case level == memory.Exhausted && isSuspect:
+		return true
+	case s.bufferedBytes.Load() > smallBody && growth <= growthPerProcessor(signal.Limit()):
 		return false
 	}
-	if level == memory.Critical {
-		return growth > largeGrowth
-	}
-	return growth > someGrowth || s.bufferedBytes.Load() > someGrowth
+	return growth > largeGrowth
+}
+
+// growthPerProcessor returns how much a call with a large body may add to the heap at Critical. The signal has admitted
+// that body, and only one call per processor works on one, so together they take at most a tenth of the limit.
+func growthPerProcessor(limit uint64) uint64 {
+	return limit / 10 / uint64(max(runtime.GOMAXPROCS(0), 2))
 }
 
 // beforeAllocating is called by a built-in that is about to allocate size bytes. Scripts can fill the memory with large
@@ -47,7 +66,7 @@ func (vm *VM) beforeAllocating(size int) {
 // stopUnlessNodeHasMemory stops the running script if size more bytes would endanger the node.
 func (vm *VM) stopUnlessNodeHasMemory(size uint64) {
 	s := &vm.watchdogSlot
-	if !s.isLoaded || !s.isInScript() {
+	if !s.isLoaded || !s.isInScript() || s.watchdog.memory.Limit() == 0 {
 		return
 	}
 
@@ -61,21 +80,11 @@ func (vm *VM) stopUnlessNodeHasMemory(size uint64) {
 	vm.stopIfInterrupted()
 }
 
-// mustStopBefore reports whether the call must stop instead of allocating size bytes. If only a collection can tell, it
-// waits for one.
+// mustStopBefore reports whether the call must stop instead of allocating size bytes. It may wait for a collection.
 func (s *watchSlot) mustStopBefore(size uint64) bool {
-	signal := s.watchdog.memory
-	r := signal.Read()
-	if r.Limit == 0 {
-		return false
-	}
-
-	r.WithGarbage += size
-	if r.MayBeCritical() {
-		signal.Collect()
-		r = signal.Read()
-	}
-
+	r := s.watchdog.memory.ReadBefore(size)
 	r.Used += size
-	return s.mustStopAt(r.Level(), max(s.allocated, s.heapGrowth.charged))
+
+	const isSuspect = true // only a call with large values gets here
+	return s.mustStopAt(r.Level(), max(s.allocated, s.heapGrowth.charged), isSuspect)
 }

@@ -64,7 +64,7 @@ func (p *Pool) mayGrow(loans *routeLoans, r memory.Reading) bool {
 // awaitMemory waits for a returned VM. It returns nil for both if the caller should try again. The caller must hold
 // p.mu, which is released during the wait.
 func (p *Pool) awaitMemory(ctx context.Context, loans *routeLoans, r memory.Reading, deadline time.Time) (*VM, *Error) {
-	if r.Level() > memory.Enough {
+	if r.IsShort() {
 		p.evictOneParkedCall()
 	}
 

@@ -51,6 +51,7 @@ func startInCgroup(t *testing.T, parent string, mib int) *fixture.Gateway {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		logPeak(t, cgroup)
 		if err := harness.Await(func() error { return os.Remove(cgroup) }); err != nil {
 			t.Error(err)
 		}
@@ -95,6 +96,17 @@ func limitCgroup(t *testing.T, cgroup string, mib int) {
 	}
 	set("memory.swappiness", "0")
 	set("memory.swap.max", "0")
+}
+
+// logPeak logs the most memory that a cgroup has had.
+func logPeak(t *testing.T, cgroup string) {
+	t.Helper()
+	for _, file := range []string{"memory.max_usage_in_bytes", "memory.peak"} {
+		text, _ := os.ReadFile(filepath.Join(cgroup, file))
+		if peak, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
+			t.Logf("peak %d MiB", peak>>20)
+		}
+	}
 }
 
 // statusCounts counts the results of requests. 0 stands for an error without a response.
@@ -158,7 +170,7 @@ func (l memoryLoad) run(g *fixture.Gateway) {
 	if !g.Running() {
 		t.Fatalf("the node was killed; the load had got %v", load.byStatus)
 	}
-	t.Logf("load %v, plain route %v, small hook %v, peak %.0f MiB", load.byStatus, plain.byStatus, small.byStatus, g.PeakMiB())
+	t.Logf("load %v, plain route %v, small hook %v", load.byStatus, plain.byStatus, small.byStatus)
 
 	if others := load.except(append(l.failures, http.StatusOK)...); len(others) > 0 {
 		t.Errorf("the load got %v, want only 200 and %v", others, l.failures)

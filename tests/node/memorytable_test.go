@@ -53,7 +53,7 @@ const (
 	};`
 	zodModule = `import { z } from "zod";
 	const query = z.object({ page: z.string().optional(), NAME: z.string().optional() });
-	export const requestModifier = (ctx) => { query.parse({ page: ctx.request().query.getting("page") ?? undefined }); };
+	export const requestModifier = (ctx) => { query.parse({ page: ctx.request().query.get("page") ?? undefined }); };
 	export const responseModifier = (ctx, upstream) => { upstream.headers.set("X-Checked", "yes"); };`
 )
 
@@ -71,7 +71,7 @@ func memoryLoads() []memoryLoad {
 			const text = "x".repeat(1 << 20);
 			for (let i = 0; ; i++) all.push(` + value + `);
 		};`
-		return memoryLoad{name: name, setUp: withModule(code), clients: 32, request: getting("/load"), failures: stopped}
+		return memoryLoad{name: name, setUp: withModule(code), clients: 32, request: getting("/load/run"), failures: stopped}
 	}
 
 	return []memoryLoad{
@@ -88,10 +88,18 @@ func memoryLoads() []memoryLoad {
 			request: posting("/load/slow", jsonList(8e6, 4000)),
 		},
 		{name: "growing map", setUp: withModule(growingMap), clients: 4, request: numbered("/load/%d")},
-		{name: "endless paging", setUp: withModule(endlessPaging), clients: 8, request: getting("/load"), failures: stopped},
+		{name: "endless paging", setUp: withModule(endlessPaging), clients: 8, request: getting("/load/run"), failures: stopped},
 		{
 			name: "mapped bodies", setUp: withModule(mapResponse), clients: 100, failures: refused,
 			request: getting("/load/records/5000000"),
+		},
+		{
+			name: "edits beside a plugin", clients: 32, request: getting("/edit/records/2000000"),
+			setUp: func(g *fixture.Gateway) { holdMemory(g, 87) },
+		},
+		{
+			name: "lone edits beside a plugin", clients: 1, request: getting("/edit/records/2000000"),
+			setUp: func(g *fixture.Gateway) { holdMemory(g, 93) },
 		},
 		loop("endless buffers", "new Uint8Array(1 << 20).fill(1)"),
 		loop("endless objects", "{ i, list: [i] }"),

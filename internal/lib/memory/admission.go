@@ -6,6 +6,9 @@ import (
 	"slices"
 )
 
+// bodyCopies is how often a body counts against the allowance: it is in memory as read, as parsed and as sent.
+const bodyCopies = 3
+
 // admission decides which claims may grow. With room, all may. Without, they share the allowance, the oldest first.
 //
 // Half-read bodies could use up the allowance and block each other. So one request at a time may go beyond it, in the
@@ -24,10 +27,9 @@ type admission struct {
 
 // waiter is a claim that waits for n bytes.
 type waiter struct {
-	claim      *Claim
-	n          uint64
-	decided    chan struct{} // closed when the waiter has been admitted or refused
-	isAdmitted bool
+	claim    *Claim
+	n        uint64
+	admitted chan struct{} // closed when it may have them
 }
 
 // admitOrQueue returns nil if a claim may grow by n bytes now, and otherwise queues it.
@@ -49,7 +51,7 @@ func (s *Signal) admitOrQueue(c *Claim, n uint64) *waiter {
 		return nil
 	}
 
-	w := &waiter{claim: c, n: n, decided: make(chan struct{})}
+	w := &waiter{claim: c, n: n, admitted: make(chan struct{})}
 	byAge := func(other *waiter, number uint64) int { return cmp.Compare(other.claim.number, number) }
 	i, _ := slices.BinarySearchFunc(s.waiting, c.number, byAge)
 	s.waiting = slices.Insert(s.waiting, i, w)
@@ -76,9 +78,9 @@ func (a *admission) admit(c *Claim, n uint64, r Reading) bool {
 	switch {
 	case r.HasRoom(), c.hasLane, c.isReleased:
 		return true
-	case r.Level() < Critical && a.shared+n <= r.Allowance():
-		a.shared += n
-		c.fromShared += n
+	case r.Level() < Critical && a.shared+bodyCopies*n <= r.Allowance():
+		a.shared += bodyCopies * n
+		c.fromShared += bodyCopies * n
 		return true
 	case a.laneRequest == nil, a.laneRequest == c.request():
 		a.laneRequest = c.request()
@@ -89,19 +91,17 @@ func (a *admission) admit(c *Claim, n uint64, r Reading) bool {
 	return false
 }
 
-// admitWaiting admits waiting claims in their order, as far as possible. If memory is exhausted, it refuses the others,
-// which frees what they have read.
+// admitWaiting admits waiting claims in their order, as far as possible.
 func (a *admission) admitWaiting(r Reading) {
-	decided := 0
+	admitted := 0
 	for _, w := range a.waiting {
-		w.isAdmitted = a.admit(w.claim, w.n, r)
-		if !w.isAdmitted && r.Used <= r.Limit {
+		if !a.admit(w.claim, w.n, r) {
 			break
 		}
-		close(w.decided)
-		decided++
+		close(w.admitted)
+		admitted++
 	}
-	a.waiting = slices.Delete(a.waiting, 0, decided)
+	a.waiting = slices.Delete(a.waiting, 0, admitted)
 }
 
 // leaveQueue ends a wait, and reports whether the waiter was admitted.
@@ -109,10 +109,12 @@ func (s *Signal) leaveQueue(w *waiter) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if i := slices.Index(s.waiting, w); i >= 0 {
-		s.waiting = slices.Delete(s.waiting, i, i+1)
+	i := slices.Index(s.waiting, w)
+	if i < 0 {
+		return true
 	}
-	return w.isAdmitted
+	s.waiting = slices.Delete(s.waiting, i, i+1)
+	return false
 }
 
 // release returns what a claim holds, and passes it on.

@@ -52,7 +52,7 @@ func (c *Claim) Grow(ctx context.Context, n int, patience time.Duration) error {
 	timer := time.NewTimer(patience - time.Duration(c.waited.Load()))
 	defer timer.Stop()
 	select {
-	case <-w.decided:
+	case <-w.admitted:
 	case <-timer.C:
 	case <-ctx.Done():
 	}
@@ -78,11 +78,11 @@ func (c *Claim) TryGrow(n int) bool {
 	s := c.Signal
 	timer := time.NewTimer(MaxWait)
 	defer timer.Stop()
-	for s.Read().Level() == Enough {
+	for !s.Read().IsShort() {
 		select {
 		case <-s.Changed():
 			continue
-		case <-w.decided:
+		case <-w.admitted:
 		case <-timer.C:
 		case <-c.Lifetime.Done():
 		}

@@ -21,7 +21,11 @@ const (
 	shortPercent     = 85
 	criticalPercent  = 92
 	allowancePercent = 5
+	overshootPercent = 3
 )
+
+// minOvershoot replaces overshootPercent for small limits. The collector misses its goal by about as much on any node.
+const minOvershoot = 12 << 20
 
 // Heap is a measurement of the process, in bytes.
 type Heap struct {
@@ -29,8 +33,8 @@ type Heap struct {
 	Used uint64
 	// WithGarbage is Used plus what has been allocated since. The next collection cannot find more.
 	WithGarbage uint64
-	// Goal is the value of WithGarbage at which the next collection should have ended.
-	Goal uint64
+	// Occupied is WithGarbage plus fragmentation and the runtime's own data. Go's soft limit applies to it.
+	Occupied uint64
 }
 
 // measureHeap measures the process. It takes about a microsecond.
@@ -38,17 +42,19 @@ func measureHeap() Heap {
 	samples := [...]metrics.Sample{
 		{Name: "/gc/heap/live:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"},
-		{Name: "/gc/heap/goal:bytes"},
 		{Name: "/memory/classes/heap/stacks:bytes"},
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
 	}
 	metrics.Read(samples[:])
 
-	stacks := samples[3].Value.Uint64()
-	return Heap{
-		Used:        samples[0].Value.Uint64() + stacks,
-		WithGarbage: samples[1].Value.Uint64() + stacks,
-		Goal:        samples[2].Value.Uint64() + stacks,
-	}
+	live := samples[0].Value.Uint64()
+	objects := samples[1].Value.Uint64()
+	stacks := samples[2].Value.Uint64()
+	mapped := samples[3].Value.Uint64()
+	unused := samples[4].Value.Uint64() + samples[5].Value.Uint64()
+	return Heap{Used: live + stacks, WithGarbage: objects + stacks, Occupied: mapped - unused}
 }
 
 // Reading is a measurement and the limit that applies to it. It is zero while the signal is off.
@@ -58,29 +64,32 @@ type Reading struct {
 }
 
 // Level returns the level of the reading.
+//
+// Go's collector keeps Occupied below the limit while it can. If it is well above, the heap grows faster than collections
+// end, so Used is out of date.
 func (r Reading) Level() Level {
-	hasOutrunCollector := r.WithGarbage > max(r.Limit, r.Goal)
+	overshoot := max(r.percent(overshootPercent), minOvershoot)
 	switch {
-	case r.Used > r.Limit, hasOutrunCollector:
+	case r.Used > r.Limit, r.Occupied > r.Limit+overshoot:
 		return Exhausted
 	case r.Used > r.percent(criticalPercent):
 		return Critical
-	case r.Used > r.percent(shortPercent):
+	case r.IsShort():
 		return Short
 	}
 	return Enough
 }
 
+// IsShort reports whether a collection has found a shortage.
+func (r Reading) IsShort() bool { return r.Used > r.percent(shortPercent) }
+
 // HasRoom reports whether memory is [Enough] even if nothing that was allocated since the last collection is garbage.
-func (r Reading) HasRoom() bool { return max(r.Used, r.WithGarbage) <= r.percent(shortPercent) }
+func (r Reading) HasRoom() bool {
+	return r.WithGarbage <= r.percent(shortPercent) && r.Level() == Enough
+}
 
 // Allowance is how much new work may take without room. It keeps a node useful whose tables fill most of its memory.
 func (r Reading) Allowance() uint64 { return r.percent(allowancePercent) }
-
-// MayBeCritical reports whether a collection could find a level of [Critical] or worse, and has much to examine.
-func (r Reading) MayBeCritical() bool {
-	return r.WithGarbage > r.percent(criticalPercent) && r.hasMuchGarbage()
-}
 
 // hasMuchGarbage reports whether so much has been allocated since the last collection that Go would soon start the next
 // by itself.

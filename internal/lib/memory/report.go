@@ -58,7 +58,7 @@ func (p *reporter) update(r Reading) {
 
 	wasShort := !p.lastShort.IsZero()
 	switch {
-	case r.Level() > Enough:
+	case r.IsShort(), r.Level() == Exhausted:
 		p.lastShort = time.Now()
 		if !wasShort || time.Since(p.lastReport) >= reportInterval {
 			p.lastReport = time.Now()

@@ -88,7 +88,7 @@ type shedder struct {
 // isDue reports whether a shortage has begun, or has become worse.
 func (d *shedder) isDue(r Reading) bool {
 	switch {
-	case r.Used <= r.percent(shortPercent):
+	case !r.IsShort():
 		d.lowest = Reading{}
 		return false
 	case r.Used < d.lowest.Used:

@@ -76,6 +76,20 @@ func (s *Signal) Read() Reading {
 	return r
 }
 
+// ReadBefore is [Signal.Read] for a caller that is about to allocate size bytes quickly. If they would take the heap
+// above the critical level, and much of it may be garbage, it first waits for a collection.
+func (s *Signal) ReadBefore(size uint64) Reading {
+	r := s.Read()
+	after := r
+	after.WithGarbage += size
+	if r.Limit == 0 || after.WithGarbage <= r.percent(criticalPercent) || !after.hasMuchGarbage() {
+		return r
+	}
+
+	s.Collect()
+	return s.Read()
+}
+
 func (s *Signal) read() Reading {
 	limit := s.limit.Load()
 	if limit == 0 {

@@ -1,0 +1,64 @@
+package js
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
+)
+
+func TestCallsAreStoppedForTheNode(t *testing.T) {
+	const (
+		buffers = `for (let i = 0; i < 12; i++) all.push(new Uint8Array(1 << 20));`
+		strings = `for (let i = 0; i < 12; i++) all.push("x".repeat(1 << 20));`
+		joins   = `for (let i = 0; i < 12; i++) all.push([long, i].join());`
+		concat  = `all.push(long + "!");`
+		objects = `for (;;) all.push({});`
+		small   = `all.push("x".repeat(1000));`
+	)
+	tests := map[string]struct {
+		code        string
+		usedMiB     uint64
+		isAlone     bool
+		wantStopped bool
+	}{
+		"buffers while short":           {code: buffers, usedMiB: 88},
+		"buffers while critical":        {code: buffers, usedMiB: 93, wantStopped: true},
+		"strings while critical":        {code: strings, usedMiB: 93, wantStopped: true},
+		"joins while critical":          {code: joins, usedMiB: 93, wantStopped: true},
+		"objects while critical":        {code: objects, usedMiB: 93, wantStopped: true},
+		"concatenation while critical":  {code: concat, usedMiB: 93},
+		"concatenation while exhausted": {code: concat, usedMiB: 110, wantStopped: true},
+		"small values while exhausted":  {code: small, usedMiB: 110},
+		"alone while exhausted":         {code: buffers + strings + concat, usedMiB: 110, isAlone: true},
+	}
+
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			node := newSmallNode(t, test.usedMiB)
+			node.BeginRequest()
+			if !test.isAlone {
+				node.BeginRequest()
+			}
+
+			// The top level is large too, and must load at any level.
+			e := NewEngine(Options{Hooks: testHooks, Memory: node.Signal})
+			code := `const long = "x".repeat(1 << 20), table = new Uint8Array(16 << 20);
+				export const requestHandler = () => { const all = [long, table]; ` + test.code + ` }`
+			pool := e.NewPool(mustCompile(t, e, unhurried, ts(code)), unhurried, nil)
+			defer pool.Close()
+			vm, err := pool.Get(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer pool.Put(vm)
+
+			_, err = vm.Start(t.Context(), slices.Index(testHooks, "requestHandler"), nil).Wait()
+			isStopped := KindOf(err) == Busy && errors.Is(err, memory.ErrShort)
+			if isStopped != test.wantStopped || (err != nil && !isStopped) {
+				t.Errorf("got the error %v, want stopped for the node's memory: %t", err, test.wantStopped)
+			}
+		})
+	}
+}

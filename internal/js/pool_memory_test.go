@@ -1,0 +1,121 @@
+package js
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
+)
+
+// smallNode is a signal whose reading tests set. Its limit is 100 MiB.
+type smallNode struct {
+	*memory.Signal
+	usedMiB atomic.Uint64
+}
+
+func newSmallNode(t *testing.T, usedMiB uint64) *smallNode {
+	n := &smallNode{}
+	n.usedMiB.Store(usedMiB)
+	measure := func() memory.Heap {
+		used := n.usedMiB.Load() << 20
+		return memory.Heap{Used: used, WithGarbage: used, Occupied: used}
+	}
+
+	n.Signal = memory.NewSignal(measure, func() {})
+	n.SetLimit(100 << 20)
+	t.Cleanup(func() { n.SetLimit(0) })
+	return n
+}
+
+// withShortPool runs a test on a fake clock, with a pool whose VMs count as 1 MiB each, on a node that has been at 87%
+// for some time.
+func withShortPool(t *testing.T, test func(*testing.T, *Pool, *smallNode)) {
+	t.Helper()
+	const code = `const table = new Uint8Array(2 << 20); export const requestHandler = () => table.length`
+	program := mustCompile(t, NewEngine(Options{Hooks: testHooks}), unhurried, ts(code))
+
+	synctest.Test(t, func(t *testing.T) {
+		node := newSmallNode(t, 87)
+		time.Sleep(time.Second)
+
+		pool := NewEngine(Options{Hooks: testHooks, Memory: node.Signal}).NewPool(program, unhurried, nil)
+		pool.vmSize = 1 << 20
+		defer pool.Close()
+		test(t, pool, node)
+	})
+}
+
+func TestPoolStopsGrowingDuringAShortage(t *testing.T) {
+	withShortPool(t, func(t *testing.T, pool *Pool, node *smallNode) {
+		vms := borrowAll(t, pool, "busy")
+		if len(vms) != 5 {
+			t.Errorf("the route got %d VMs, want the 5 that fit into the allowance", len(vms))
+		}
+		if _, err := pool.GetFor(t.Context(), "busy"); KindOf(err) != Busy || !errors.Is(err, memory.ErrShort) {
+			t.Errorf("got %v, want kind busy because of memory", err)
+		}
+
+		others := borrowAll(t, pool, "other")
+		if len(others) != guaranteedVMs {
+			t.Errorf("another route got %d VMs, want %d", len(others), guaranteedVMs)
+		}
+
+		time.AfterFunc(time.Second, func() { pool.Put(vms[0]) })
+		if vm, err := pool.GetFor(t.Context(), "busy"); vm != vms[0] {
+			t.Errorf("got %p and %v, want the returned VM", vm, err)
+		}
+
+		time.AfterFunc(time.Second, func() { node.usedMiB.Store(50) })
+		last, err := pool.GetFor(t.Context(), "busy")
+		if err != nil {
+			t.Fatalf("got %v, want a new VM once memory is enough", err)
+		}
+
+		for _, vm := range slices.Concat(vms, others, []*VM{last}) {
+			pool.Put(vm)
+		}
+	})
+}
+
+func TestParkedCallsGiveWayDuringAShortage(t *testing.T) {
+	withShortPool(t, func(t *testing.T, pool *Pool, _ *smallNode) {
+		var calls []*parkedTestCall
+		for range 5 {
+			calls = append(calls, parkCall(t, pool, "streams"))
+		}
+
+		vms := borrowAll(t, pool, "streams")
+		if want := 5 + guaranteedVMs; len(vms) != want {
+			t.Errorf("the route got %d VMs, want %d, which includes those of the parked calls", len(vms), want)
+		}
+
+		for _, vm := range vms {
+			pool.Put(vm)
+		}
+		endCalls(t, pool.engine, calls)
+	})
+}
+
+func TestWorseShortageReplacesAllVMs(t *testing.T) {
+	withShortPool(t, func(t *testing.T, pool *Pool, node *smallNode) {
+		calls := []*parkedTestCall{parkCall(t, pool, "streams")}
+		idle, _ := pool.Get(t.Context())
+		busy, _ := pool.Get(t.Context())
+		pool.Put(idle)
+
+		node.usedMiB.Store(95)
+		time.Sleep(time.Second)
+		if total, _ := pool.Stats(); total != 1 || evictedOf(calls) == nil {
+			t.Errorf("got %d VMs and the evictions %v, want only the busy VM left", total, evictedOf(calls))
+		}
+
+		pool.Put(busy)
+		if total, _ := pool.Stats(); total != 0 {
+			t.Errorf("got %d VMs, want the busy one discarded on its return", total)
+		}
+	})
+}
