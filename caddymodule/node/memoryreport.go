@@ -172,7 +172,7 @@ func (p *memoryReporter) log(level zapcore.Level, message string, fields ...zap.
 // used returns the figure that has made memory short.
 func (s *shortage) used() uint64 {
 	if s.reading.Level() == memory.Exhausted { // garbage alone can cause this level
-		return max(s.reading.Used, s.reading.WithGarbage)
+		return max(s.reading.Used, s.reading.Occupied)
 	}
 	return s.reading.Used
 }

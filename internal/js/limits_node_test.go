@@ -13,7 +13,7 @@ func TestCallsAreStoppedForTheNode(t *testing.T) {
 		buffers = `for (let i = 0; i < 12; i++) all.push(new Uint8Array(1 << 20));`
 		strings = `for (let i = 0; i < 12; i++) all.push("x".repeat(1 << 20));`
 		joins   = `for (let i = 0; i < 12; i++) all.push([long, i].join());`
-		concat  = `all.push(long + "!");`
+		concat  = `all.push(long + long);`
 		objects = `for (;;) all.push({});`
 		small   = `all.push("x".repeat(1000));`
 	)

@@ -55,6 +55,7 @@ type Pool struct {
 	waiting          waitQueue              // callers that wait for a returned VM or for their turn to create one
 	starved          waitQueue              // callers that wait for a returned VM, because there is no memory for another
 	vmSize           uint64                 // estimated size of a new VM, in bytes
+	growsAgainAt     time.Time              // see growthPause
 	handledBytes     uint64                 // estimate of the data that calls may have left in module variables
 	loansByRoute     map[string]*routeLoans // borrowed VMs, counted by route
 	trimmer          *time.Timer
@@ -293,7 +294,7 @@ func (p *Pool) Put(vm *VM) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.noteHandledBytes(vm)
+	p.noteLastCall(vm)
 
 	switch {
 	case mustDiscard:

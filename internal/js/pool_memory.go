@@ -16,6 +16,9 @@ const (
 	// guaranteedVMs is how many VMs a route gets however short memory is. A request needs a second one if a hook has
 	// left background work on the first.
 	guaranteedVMs = 2
+	// growthPause is how long a pool does not replace its VMs after a large call was stopped for the node. Its next
+	// calls are probably as large, and fewer of them at a time may fit.
+	growthPause = 5 * time.Second
 	// smallestVM is the least that a VM counts as. Go counts small objects only in batches.
 	smallestVM = 64 << 10
 	// bytesPerCall is what a call counts as having handled, beside its bodies and large values.
@@ -50,7 +53,12 @@ func (p *Pool) takeVMOrTurnWithinMemory(ctx context.Context, loans *routeLoans, 
 // mayGrow reports whether the node has memory for another VM of a route. Without room, a pool is limited by its size,
 // so that the small modules of other routes keep working. p.mu must be held.
 func (p *Pool) mayGrow(loans *routeLoans, r memory.Reading) bool {
-	if r.HasRoom() || loans.lent-loans.starved <= guaranteedVMs {
+	switch {
+	case loans.lent-loans.starved <= guaranteedVMs:
+		return true
+	case time.Now().Before(p.growsAgainAt):
+		return false
+	case r.HasRoom():
 		return true
 	}
 
@@ -68,8 +76,17 @@ func (p *Pool) awaitMemory(ctx context.Context, loans *routeLoans, r memory.Read
 		p.evictOneParkedCall()
 	}
 
+	var retry <-chan struct{}
+	if time.Now().Before(p.growsAgainAt) {
+		pause, cancel := context.WithDeadline(context.Background(), p.growsAgainAt)
+		defer cancel()
+		retry = pause.Done()
+	} else {
+		retry = p.engine.memory.Changed()
+	}
+
 	loans.starved++
-	vm, err := p.await(ctx, &p.starved, time.Until(deadline), p.engine.memory.Changed())
+	vm, err := p.await(ctx, &p.starved, time.Until(deadline), retry)
 	loans.starved--
 
 	if err != nil && err.Kind == Busy {
@@ -103,9 +120,14 @@ func (p *Pool) noteVMSize(allocated uint64) {
 	}
 }
 
-// noteHandledBytes records what the last call of a returned VM has handled. p.mu must be held.
-func (p *Pool) noteHandledBytes(vm *VM) {
-	p.handledBytes += bytesPerCall + vm.watchdogSlot.allocated + uint64(vm.watchdogSlot.bufferedBytes.Load())
+// noteLastCall records what the last call of a returned VM says about the pool's memory. p.mu must be held.
+func (p *Pool) noteLastCall(vm *VM) {
+	slot := &vm.watchdogSlot
+	p.handledBytes += bytesPerCall + slot.allocated + uint64(slot.bufferedBytes.Load())
+
+	if slot.isForNode && max(slot.allocated, slot.heapGrowth.charged) > someGrowth {
+		p.growsAgainAt = time.Now().Add(growthPause)
+	}
 }
 
 // Estimate implements [memory.Holder].

@@ -81,6 +81,26 @@ func TestPoolStopsGrowingDuringAShortage(t *testing.T) {
 	})
 }
 
+func TestPoolPausesAfterAStoppedCall(t *testing.T) {
+	withShortPool(t, func(t *testing.T, pool *Pool, node *smallNode) {
+		node.usedMiB.Store(10)
+		stopped, _ := pool.Get(t.Context())
+		stopped.unusable = true
+		stopped.watchdogSlot.isForNode = true
+		stopped.watchdogSlot.allocated = largeGrowth
+		pool.Put(stopped)
+
+		began := time.Now()
+		for i, want := range []time.Duration{0, 0, growthPause} {
+			vm, err := pool.Get(t.Context())
+			if err != nil || time.Since(began) != want {
+				t.Fatalf("VM %d: got %v after %v, want a VM after %v", i, err, time.Since(began), want)
+			}
+			defer pool.Put(vm)
+		}
+	})
+}
+
 func TestParkedCallsGiveWayDuringAShortage(t *testing.T) {
 	withShortPool(t, func(t *testing.T, pool *Pool, _ *smallNode) {
 		var calls []*parkedTestCall

@@ -84,6 +84,8 @@ func bufferBytes(obj *goja.Object) ([]byte, bool) {
 
 // ArrayBuffer returns an ArrayBuffer backed by b. The script takes ownership of b, which is not copied.
 func (vm *VM) ArrayBuffer(b []byte) goja.Value {
+	vm.beforeAllocating(len(b)) // late, but it stops a loop
+
 	vm.rt.Get("ArrayBuffer") // the lookup installs the size-limited constructor
 	vm.limitArrayBufferTransfer()
 	return vm.rt.ToValue(vm.rt.NewArrayBuffer(b))

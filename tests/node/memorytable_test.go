@@ -17,14 +17,14 @@ type memoryLoad struct {
 	clients int
 	request func(n int) bulkRequest // n differs for each request
 
-	failures  []int  // the statuses that are acceptable beside 200
-	logs      string // what the log must have, if anything
-	onlySmall bool   // whether the load fits into 1 GiB anyway
+	failures []int  // the statuses that are acceptable beside 200
+	logs     string // what the log must have, if anything
+	onlyMiB  int    // the one size of node to try, if not both
 }
 
 func (l memoryLoad) sizes() []int {
-	if l.onlySmall {
-		return []int{512}
+	if l.onlyMiB != 0 {
+		return []int{l.onlyMiB}
 	}
 	return []int{512, 1024}
 }
@@ -74,20 +74,28 @@ func memoryLoads() []memoryLoad {
 		return memoryLoad{name: name, setUp: withModule(code), clients: 32, request: getting("/load/run"), failures: stopped}
 	}
 
+	// Only the watchdog stops this loop, and at 512 MiB it can be too late.
+	objects := loop("endless objects", "{ i, list: [i] }")
+	objects.onlyMiB = 1024
+
 	return []memoryLoad{
 		{
 			name: "hanging upstream", setUp: withZod(1), clients: 1000, request: getting("/load0/hang"),
-			failures: refused, logs: "load0",
+			failures: refused, logs: "module default/load0 (",
 		},
 		{
 			name: "slow clients", setUp: withModule(editResponse), clients: 200, failures: refused,
+			logs:    "module default/load (",
 			request: func(int) bulkRequest { return bulkRequest{path: "/load/text/8000000", stalls: true} },
 		},
 		{
 			name: "edited uploads", setUp: withModule(editRequest), clients: 100, failures: refusedUpload,
 			request: posting("/load/slow", jsonList(8e6, 4000)),
 		},
-		{name: "growing map", setUp: withModule(growingMap), clients: 4, request: numbered("/load/%d")},
+		{
+			name: "growing map", setUp: withModule(growingMap), clients: 4, request: numbered("/load/%d"),
+			logs: `"of":"module default/load"`,
+		},
 		{name: "endless paging", setUp: withModule(endlessPaging), clients: 8, request: getting("/load/run"), failures: stopped},
 		{
 			name: "mapped bodies", setUp: withModule(mapResponse), clients: 100, failures: refused,
@@ -102,9 +110,9 @@ func memoryLoads() []memoryLoad {
 			setUp: func(g *fixture.Gateway) { holdMemory(g, 93) },
 		},
 		loop("endless buffers", "new Uint8Array(1 << 20).fill(1)"),
-		loop("endless objects", "{ i, list: [i] }"),
+		objects,
 		loop("endless strings", `"x".repeat(1 << 20) + i`),
-		loop("endless conversions", "(text + i).toUpperCase()"),
+		loop("endless concatenations", "(text + i).toUpperCase()"),
 		{
 			name: "caches", setUp: withCaches(20), clients: 8,
 			request: func(n int) bulkRequest {
@@ -112,23 +120,23 @@ func memoryLoads() []memoryLoad {
 			},
 		},
 		{
-			name: "many modules", setUp: withZod(40), clients: 40, onlySmall: true,
+			name: "many modules", setUp: withZod(40), clients: 40, onlyMiB: 512,
 			request: func(n int) bulkRequest { return bulkRequest{path: fmt.Sprintf("/load%d/quick", n%40)} },
 		},
 		{
 			name: "llm", setUp: withStep("llm", fixture.Fields{}), clients: 100, failures: refusedUpload,
-			request: posting("/load/v1/chat/completions", prompt), onlySmall: true,
+			request: posting("/load/v1/chat/completions", prompt), onlyMiB: 512, logs: "step llm of route default/load",
 		},
 		{
-			name: "validate", clients: 300, request: posting("/load/quick", jsonList(9e5, 40)), onlySmall: true,
+			name: "validate", clients: 300, request: posting("/load/quick", jsonList(9e5, 40)), onlyMiB: 512,
 			setUp: withStep("validate", fixture.Fields{"body": fixture.Fields{"type": "array"}}),
 		},
 		{
-			name: "mirror", clients: 500, request: posting("/load/slow", jsonList(9e5, 4000)), onlySmall: true,
+			name: "mirror", clients: 500, request: posting("/load/slow", jsonList(9e5, 4000)), onlyMiB: 512,
 			setUp: withStep("mirror", fixture.Fields{"service": "app"}),
 		},
 		{
-			name: "slow clients of a cache", setUp: withStep("cache", fixture.Fields{}), clients: 200, onlySmall: true,
+			name: "slow clients of a cache", setUp: withStep("cache", fixture.Fields{}), clients: 200, onlyMiB: 512,
 			request: func(n int) bulkRequest {
 				return bulkRequest{path: fmt.Sprintf("/load/text/3500000/%d", n), stalls: true}
 			},

@@ -30,11 +30,16 @@ func (s *State) Leave() {
 	memory.Process.EndRequest()
 }
 
+// MemoryOwner names a policy of the request's route in reports of the node's memory.
+func (s *State) MemoryOwner(policy string) memory.Owner {
+	return memory.Owner{Namespace: s.Names.Namespace, Route: s.Names.Route, Policy: policy}
+}
+
 // NewClaim returns a claim for a body that a policy keeps in memory until lifetime ends.
 func (s *State) NewClaim(lifetime context.Context, policy string) *memory.Claim {
 	return &memory.Claim{
 		Signal:   memory.Process,
-		Owner:    memory.Owner{Namespace: s.Names.Namespace, Route: s.Names.Route, Policy: policy},
+		Owner:    s.MemoryOwner(policy),
 		Request:  &s.Script, // as in the claims of hooks
 		Lifetime: lifetime,
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
-	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -150,7 +149,6 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	}
 	c.stores = policy.Shared(c.env, storeSetKey{}, func() *storeSet { return new(storeSet) })
 	c.stores.add(c.store)
-	memory.Process.Register(c.store, memory.Caches, memory.Owner{Policy: "cache"})
 	return nil
 }
 
@@ -188,7 +186,7 @@ func (c *Cache) resolveOptions() error {
 func (c *Cache) Cleanup() error {
 	if c.stores != nil {
 		c.stores.remove(c.store)
-		memory.Process.Unregister(c.store)
+		c.store.unregister()
 	}
 	return nil
 }

@@ -356,6 +356,7 @@ func (f *fetch) storeAndShare(e *entry, now time.Time) {
 		}
 	}
 
+	f.cache.store.noteGrowth(f.state)
 	f.cache.store.put(k, e, f.staleEntry, f.invalidated, now)
 	if e.isFresh(now) {
 		f.flight.complete(e, cacheHit)

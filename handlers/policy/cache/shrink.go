@@ -1,9 +1,11 @@
 package cache
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
@@ -14,6 +16,20 @@ const shrinkDuration = time.Minute
 type shrinker struct {
 	configured uint64       // the size of the store while memory is not short, in bytes
 	count      atomic.Int64 // how often the store has shrunk
+	register   sync.Once
+}
+
+// noteGrowth tells the node's memory signal that a request is about to store a response. Routes with the same step
+// share the store, and reports name the first of them.
+func (s *cacheStore) noteGrowth(state *request.State) {
+	s.shrinker.register.Do(func() { memory.Process.Register(s, memory.Caches, state.MemoryOwner("cache")) })
+	memory.Process.Read() // so that the signal reacts to a cache that fills quickly
+}
+
+// unregister removes the store from the signal for good, even if a late request still stores a response.
+func (s *cacheStore) unregister() {
+	s.shrinker.register.Do(func() {})
+	memory.Process.Unregister(s)
 }
 
 // Estimate implements [memory.Holder].

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/maypok86/otter/v2"
-
-	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // variants are the responses for one URL, the newest first. They never change.
@@ -101,8 +99,6 @@ func (s *cacheStore) find(k cacheKey) *variants {
 // put stores the entry e. It drops replaced, which may be nil, and any other entry for the same requests. It does
 // nothing if invalidated is set, which means that the URL was invalidated after the request was sent.
 func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Bool, now time.Time) {
-	memory.Process.Read() // so that the signal notices a cache that fills quickly
-
 	s.urls.Compute(k.slot, func(current *variants, _ bool) (*variants, otter.ComputeOp) {
 		// Index the slot before checking the flag, so that a concurrent invalidation either finds the slot or has set
 		// the flag. The slot is both the value in the index and the source of the URLs under which it is listed.

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -379,9 +380,8 @@ func (sw *modifierWriter) startPostponedHook() (err error) {
 func (sw *modifierWriter) hold(p []byte) {
 	limit := sw.runner.maxBody()
 	if sw.held == nil {
-		const maxInitialSize = 1 << 20
 		expectedSize := max(sw.res.ContentLength, int64(len(p)))
-		sw.held = make([]byte, 0, min(expectedSize, limit, maxInitialSize))
+		sw.held = make([]byte, 0, memory.Preallocation(min(expectedSize, limit)))
 	}
 
 	sw.held = append(sw.held, p...)

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxPreallocated is the largest declared size for which a buffer is allocated in advance.
+	// maxPreallocated is the most that is allocated for a body in advance.
 	maxPreallocated = 1 << 20
 	// maxChunk bounds the memory that a waiting body holds without having asked for it.
 	maxChunk = SmallBody
@@ -36,7 +36,7 @@ func (r *claimingReader) Read(p []byte) (int, error) {
 // data. io.ReadAll copies what it has read even after an error, so refusing many bodies would double their memory.
 func ReadAll(r io.Reader, size int64) ([]byte, error) {
 	first := bytes.MinRead
-	if mayPreallocate(size) {
+	if size >= 0 && Preallocation(size) == size {
 		first = int(size) + 1 // the extra byte leaves room for the read that finds the end
 	}
 
@@ -61,12 +61,13 @@ func ReadAll(r io.Reader, size int64) ([]byte, error) {
 	}
 }
 
-// mayPreallocate reports whether to allocate a body's buffer before it has arrived, and so before it is claimed.
-func mayPreallocate(size int64) bool {
-	if size <= SmallBody {
-		return size >= 0
+// Preallocation returns how much of a body's declared size to allocate before it has arrived, and so before it is
+// claimed.
+func Preallocation(size int64) int64 {
+	if size > SmallBody && !Process.read().HasRoom() {
+		return SmallBody
 	}
-	return size <= maxPreallocated && Process.read().HasRoom()
+	return min(size, maxPreallocated)
 }
 
 // join returns the chunks as one slice, to which an append copies.
