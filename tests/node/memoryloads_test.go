@@ -150,7 +150,8 @@ func (l memoryLoad) run(g *fixture.Gateway) {
 	repeat := func(counts *statusCounts, pause time.Duration, send func(n int) int) {
 		clients.Go(func() {
 			for n := 0; ctx.Err() == nil && g.Running(); n++ {
-				if status := send(n); ctx.Err() == nil {
+				status := send(n)
+				if wasCanceled := status == 0 && ctx.Err() != nil; !wasCanceled {
 					counts.add(status)
 				}
 				sleep(ctx, pause)
@@ -172,8 +173,9 @@ func (l memoryLoad) run(g *fixture.Gateway) {
 	}
 	t.Logf("load %v, plain route %v, small hook %v", load.byStatus, plain.byStatus, small.byStatus)
 
-	if others := load.except(append(l.failures, http.StatusOK)...); len(others) > 0 {
-		t.Errorf("the load got %v, want only 200 and %v", others, l.failures)
+	unexpected := load.except(append(l.failures, http.StatusOK)...)
+	if len(unexpected) > 0 || len(load.byStatus) == 0 {
+		t.Errorf("the load got %v, want only 200 and %v", load.byStatus, l.failures)
 	}
 	if len(plain.except(http.StatusOK)) > 0 || plain.byStatus[http.StatusOK] == 0 {
 		t.Errorf("the plain route got %v, want only 200", plain.byStatus)

@@ -119,6 +119,7 @@ func (b bulkRequest) send(ctx context.Context, client *http.Client, site string)
 
 	if b.stalls && res.StatusCode == http.StatusOK {
 		<-ctx.Done()
+		return res.StatusCode
 	}
 	if _, err := io.Copy(io.Discard, res.Body); err != nil {
 		return 0
