@@ -68,7 +68,10 @@ func (l *Limits) check() error {
 		err = errors.Join(err, errors.New("limits: max_cpu and max_timeout must not be negative"))
 	}
 	if l.Memory != 0 && l.Memory != memoryOff && l.Memory < minMemory {
-		err = errors.Join(err, fmt.Errorf("limits: memory must be at least 16 MiB, or -1 for off, not %d bytes", l.Memory))
+		err = errors.Join(
+			err,
+			fmt.Errorf("limits: memory must be at least 16 MiB, or -1 for off, not %d bytes", l.Memory),
+		)
 	}
 	if _, fetchErr := parseFetchPolicy(l.Fetch); fetchErr != nil {
 		err = errors.Join(err, fmt.Errorf("limits: fetch: %w", fetchErr))

@@ -31,10 +31,10 @@ func (n *Node) configureMemory(size int64) {
 	memory.Process.SetObserver(n.memoryReporter.observer())
 
 	softLimit := initialSoftLimit()
-	switch {
-	case size == memoryOff:
+	switch size {
+	case memoryOff:
 		memory.Process.SetLimit(0)
-	case size == 0:
+	case 0:
 		memory.Process.SetLimit(usablePart(machineMemory()))
 	default:
 		limit := usablePart(uint64(size))

@@ -28,7 +28,12 @@ type watched struct {
 
 func newWatched(cpu time.Duration) *watched {
 	w := &watched{
-		watchSlot: watchSlot{watchdog: newWatchdog(new(memory.Signal)), baseCPULimit: cpu, timeout: time.Hour, baseHeapLimit: 1 << 40},
+		watchSlot: watchSlot{
+			watchdog:      newWatchdog(new(memory.Signal)),
+			baseCPULimit:  cpu,
+			timeout:       time.Hour,
+			baseHeapLimit: 1 << 40,
+		},
 	}
 	w.interruptVM = func(k Kind) { w.kind = k }
 	w.watchdog.running.Store(true)

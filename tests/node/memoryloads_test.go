@@ -46,7 +46,7 @@ func TestMemoryLoads(t *testing.T) {
 // startInCgroup starts a node without any limits of its own, in a new cgroup.
 func startInCgroup(t *testing.T, parent string, mib int) *fixture.Gateway {
 	t.Helper()
-	cgroup, err := os.MkdirTemp(parent, "node")
+	cgroup, err := os.MkdirTemp(parent, "node") //nolint:usetesting // the directory is a cgroup
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -71,7 +71,13 @@ func memoryLoads() []memoryLoad {
 			const text = "x".repeat(1 << 20);
 			for (let i = 0; ; i++) all.push(` + value + `);
 		};`
-		return memoryLoad{name: name, setUp: withModule(code), clients: 32, request: getting("/load/run"), failures: stopped}
+		return memoryLoad{
+			name:     name,
+			setUp:    withModule(code),
+			clients:  32,
+			request:  getting("/load/run"),
+			failures: stopped,
+		}
 	}
 
 	// Only the watchdog stops this loop, and at 512 MiB it can be too late.
@@ -96,7 +102,13 @@ func memoryLoads() []memoryLoad {
 			name: "growing map", setUp: withModule(growingMap), clients: 4, request: numbered("/load/%d"),
 			logs: `"of":"module default/load"`,
 		},
-		{name: "endless paging", setUp: withModule(endlessPaging), clients: 8, request: getting("/load/run"), failures: stopped},
+		{
+			name:     "endless paging",
+			setUp:    withModule(endlessPaging),
+			clients:  8,
+			request:  getting("/load/run"),
+			failures: stopped,
+		},
 		{
 			name: "mapped bodies", setUp: withModule(mapResponse), clients: 100, failures: refused,
 			request: getting("/load/records/5000000"),
@@ -196,8 +208,14 @@ func withZod(count int) func(*fixture.Gateway) {
 		for i := range count {
 			name := fmt.Sprint("load", i)
 			fixture.WriteFile(g.T, g.Caddy, name+".ts", strings.Replace(zodModule, "NAME", name, 1))
-			fixture.WriteFile(g.T, g.Caddy, name+".yaml", fmt.Sprintf("modules: [{name: %s, payloadFile: %[1]s.ts}]", name))
-			if out, err := g.Command(g.T.Context(), "dgate-cli", "apply", "-f", name+".yaml").CombinedOutput(); err != nil {
+			fixture.WriteFile(
+				g.T,
+				g.Caddy,
+				name+".yaml",
+				fmt.Sprintf("modules: [{name: %s, payloadFile: %[1]s.ts}]", name),
+			)
+			if out, err := g.Command(g.T.Context(), "dgate-cli", "apply", "-f", name+".yaml").
+				CombinedOutput(); err != nil {
 				g.T.Fatalf("apply: %v: %s", err, out)
 			}
 			g.Route(name, "app", "", fixture.Use(fixture.Fields{"module": name}))

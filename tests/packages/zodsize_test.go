@@ -120,7 +120,7 @@ func borrowVMs(tb testing.TB, pool *js.Pool, count int) {
 func liveMiB() float64 {
 	stacks := make([]byte, 1<<20)
 	for bytes.Contains(stacks[:runtime.Stack(stacks, true /* all */)], []byte("evanw/esbuild")) {
-		time.Sleep(10 * time.Millisecond)
+		<-time.After(10 * time.Millisecond)
 	}
 
 	runtime.GC()

@@ -65,8 +65,8 @@ type Reading struct {
 
 // Level returns the level of the reading.
 //
-// Go's collector keeps Occupied below the limit while it can. If it is well above, the heap grows faster than collections
-// end, so Used is out of date.
+// Go's collector keeps Occupied below the limit while it can. If it is well above, the heap grows faster than
+// collections end, so Used is out of date.
 func (r Reading) Level() Level {
 	overshoot := max(r.percent(overshootPercent), minOvershoot)
 	switch {
