@@ -12,6 +12,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
@@ -131,6 +132,14 @@ func (f *frame) setStatus(what string, v goja.Value) {
 	}
 }
 
+// claimBeforeHeader claims the node's memory for the beginning of a body. Once the header has been sent, a refusal
+// could only cut the response.
+func (f *frame) claimBeforeHeader(data []byte) {
+	if !f.scope.headerWritten {
+		js.ClaimOutput(f.vm, len(data))
+	}
+}
+
 // write sends data to the client, after the header if that has not been sent.
 func (f *frame) write(data []byte) {
 	s := f.scope
@@ -235,6 +244,8 @@ var responseMethods = map[string]method{
 	"json": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
 		data := f.stringify("response.json", call.Argument(0)) // throws before anything is written
+		f.claimBeforeHeader(data)
+
 		isWholeBody := !f.scope.headerWritten
 		if isWholeBody {
 			f.scope.w.Header()["Content-Type"] = []string{"application/json"}
@@ -308,6 +319,7 @@ func sendBody(c *vmCache, what string, call goja.FunctionCall) goja.Value {
 		}
 	}
 
+	f.claimBeforeHeader(data)
 	f.write(data)
 	return f.response()
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -286,6 +287,7 @@ func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err erro
 // the whole response.
 func (up *upstreamResponse) write(f *frame, data []byte, contentType string) {
 	up.warnIfLossy(f.vm)
+	js.ClaimOutput(f.vm, len(data))
 
 	up.partialResponse.fetchMissingHeaders()
 	up.replaceBody(data)

@@ -84,6 +84,8 @@ type Bodies struct {
 	size     atomic.Int64 // total bytes buffered so far
 	hasGrown atomic.Bool  // whether a large body has grown since VM.prepareToProcessBodies last ran
 
+	claimedOutput int // the largest size that ClaimOutput has got; belongs to the VM's goroutine
+
 	// These are set only if the call has a large message; see CountMessage.
 	messageSize      atomic.Int64 // the part of size that needs no reservation
 	timesOutAt       time.Time    // not counting waitedForPermits
@@ -133,6 +135,38 @@ func (vm *VM) describeClaim(claim *memory.Claim) {
 	}
 	if claim.Lifetime == nil {
 		claim.Lifetime = vm.Context()
+	} else {
+		claim.Began = vm.watchdogSlot.began
+	}
+}
+
+// ClaimOutput claims the node's memory for a body that the running script has made, and that stays in memory until a
+// peer has received it. It may wait, and throws if there is no memory.
+func ClaimOutput(vm *VM, size int) {
+	if size <= smallBody {
+		return
+	}
+
+	// The claim for the bodies that the call has read covers an edited copy of them.
+	b := vm.Bodies()
+	more := size - max(b.claimedOutput, 2*int(b.size.Load()))
+	if more <= 0 {
+		return
+	}
+	b.claimedOutput = size
+
+	// The body is in memory already, so waiting for long would only let more of them pile up.
+	patience := b.maxWait
+	if vm.engine.memory.Read().Level() >= memory.Critical {
+		patience = 0
+	}
+
+	if slot := &vm.watchdogSlot; slot.isInScript() { // the wait is not the script's CPU time
+		slot.leaveScript()
+		defer slot.resumeScript()
+	}
+	if err := b.claim.Grow(b.ctx, more, patience); errors.Is(err, memory.ErrShort) {
+		vm.Throw(errNodeIsShort)
 	}
 }
 
@@ -289,7 +323,11 @@ func (vm *VM) prepareToProcessBodies() bool {
 	b.returnUnusedReservation()
 	vm.watchdogSlot.heapGrowth.chargeBodies(uint64(b.size.Load()))
 	vm.takeBodyPermit(b)
-	vm.engine.memory.ReadBefore(uint64(b.size.Load())) // the permit may come from a call that has left much garbage
+	// The permit may come from a call that has just filled the memory.
+	if b.ctx.Err() == nil && vm.watchdogSlot.mustStopBefore(0) {
+		b.failCall(errNodeIsShort)
+	}
+
 	vm.watchdogSlot.enterScript()
 	if b.ctx.Err() != nil {
 		vm.watchdogSlot.interrupt(contextKind(b.ctx))

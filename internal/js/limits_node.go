@@ -8,7 +8,7 @@ import (
 
 // This file stops calls when the node as a whole is about to run out of memory, although each may be within its limits.
 
-// These are the sizes above which a call is stopped, at the levels Critical and Exhausted.
+// These are sizes of heap growth above which a call can be stopped; see watchSlot.mustStopAt.
 const (
 	largeGrowth = 8 << 20
 	someGrowth  = 1 << 20
@@ -31,27 +31,39 @@ func (s *watchSlot) checkMemory() Kind {
 	return 0
 }
 
-// mustStopAt reports whether a call that has added growth bytes to the heap must stop at a level. At Exhausted, it is
-// enough to be a suspect.
+// mustStopAt reports whether a call that has added growth bytes to the heap must stop at a level. The larger a call is,
+// the earlier it stops, because one step of it can take more of what is left.
 func (s *watchSlot) mustStopAt(level memory.Level, growth uint64, isSuspect bool) bool {
-	signal := s.watchdog.memory
-	switch {
-	case level < memory.Critical, signal.IsAloneSince(s.began):
-		return false
-	case !s.isLoaded: // every node must be able to load a module that is committed
-		return false
-	case level == memory.Exhausted && isSuspect:
-		return true
-	case s.bufferedBytes.Load() > smallBody && growth <= growthPerProcessor(signal.Limit()):
+	if level < memory.Overrun || !s.mayStop() {
 		return false
 	}
-	return growth > largeGrowth
+
+	limit := s.watchdog.memory.Limit()
+	bodySize := uint64(s.bufferedBytes.Load())
+	hasBody := bodySize > smallBody
+	hasHugeBody := hasBody && bodySize > limit/100
+
+	switch {
+	case hasHugeBody:
+		return level >= memory.Critical || growth > largeGrowth
+	case hasBody && level == memory.Exhausted:
+		return growth > largeGrowth
+	case hasBody, level == memory.Overrun:
+		return growth > growthPerProcessor(limit)
+	case level == memory.Critical:
+		return growth > largeGrowth
+	}
+	return isSuspect
 }
 
-// growthPerProcessor returns how much a call with a large body may add to the heap at Critical. The signal has admitted
-// that body, and only one call per processor works on one, so together they take at most a tenth of the limit.
+// mayStop reports whether the node may stop the call at all. It never stops top-level code, because every node must be
+// able to load a module that is committed.
+func (s *watchSlot) mayStop() bool { return s.isLoaded && !s.watchdog.memory.IsAloneSince(s.began) }
+
+// growthPerProcessor divides a tenth of the limit among the processors. Only one call per processor works on a large
+// body, so calls of that size are safe together.
 func growthPerProcessor(limit uint64) uint64 {
-	return limit / 10 / uint64(max(runtime.GOMAXPROCS(0), 2))
+	return max(limit/10/uint64(max(runtime.GOMAXPROCS(0), 2)), largeGrowth)
 }
 
 // beforeAllocating is called by a built-in that is about to allocate size bytes. Scripts can fill the memory with large
@@ -82,7 +94,14 @@ func (vm *VM) stopUnlessNodeHasMemory(size uint64) {
 
 // mustStopBefore reports whether the call must stop instead of allocating size bytes. It may wait for a collection.
 func (s *watchSlot) mustStopBefore(size uint64) bool {
-	r := s.watchdog.memory.ReadBefore(size)
+	signal := s.watchdog.memory
+	r := signal.ReadBefore(size)
+
+	// Calls that were stopped may have left their memory behind. Each new call would add to that before it is stopped.
+	if level := r.Level(); (level == memory.Overrun || level == memory.Exhausted) && s.mayStop() {
+		signal.Collect()
+		r = signal.Read()
+	}
 	r.Used += size
 
 	const isSuspect = true // only a call with large values gets here

@@ -61,12 +61,7 @@ func (p *Pool) mayGrow(loans *routeLoans, r memory.Reading) bool {
 	case r.HasRoom():
 		return true
 	}
-
-	allowance := r.Allowance()
-	if r.Level() >= memory.Critical {
-		allowance /= 4
-	}
-	return uint64(p.count)*p.vmSize < allowance
+	return uint64(p.count)*p.vmSize < r.CurrentAllowance()
 }
 
 // awaitMemory waits for a returned VM. It returns nil for both if the caller should try again. The caller must hold

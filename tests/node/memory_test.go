@@ -96,6 +96,16 @@ func TestPluginHoldsMemoryAndLargeBodiesAreRefused(t *testing.T) {
 	g.Route("edit", "app", editResponse, nil)
 	g.Route("plain", "app", "", nil)
 	g.Route("cached", "app", "", fixture.Use(fixture.With("cache", fixture.Fields{})))
+	made := map[string]string{
+		"returned": `export default { fetch: () => new Response(page) };`,
+		"sent":     `export const requestModifier = (ctx) => { ctx.response().send(page); };`,
+		"request":  `export const requestModifier = (ctx) => { ctx.request().writeBody(page); };`,
+		"response": `export const responseModifier = (ctx, upstream) => { upstream.writeBody(page); };`,
+		"replaced": `export const responseModifier = () => new Response(page);`,
+	}
+	for name, code := range made {
+		g.Route(name, "app", `const page = "x".repeat(2e6);`+code, nil)
+	}
 	holdMemory(g, 93)
 
 	// The kernel's buffers take less than this body, so its request does not end.
@@ -105,13 +115,16 @@ func TestPluginHoldsMemoryAndLargeBodiesAreRefused(t *testing.T) {
 	}
 	defer endDownload()
 
-	large := bulkRequest{path: "/edit/text/1000000"}
+	large := bulkRequest{path: "/edit/text/2000000"}
 	wantStatus(g, large, http.StatusServiceUnavailable)
+	for name := range made {
+		wantStatus(g, bulkRequest{path: "/" + name + "/text/10"}, http.StatusServiceUnavailable)
+	}
 	wantStatus(g, bulkRequest{path: "/edit/text/10000"}, http.StatusOK)
 	wantStatus(g, bulkRequest{path: "/plain/text/9000000"}, http.StatusOK)
 	for range 2 {
-		got := g.Do(harness.Request{URL: g.Site + "/cached/text/1000000"})
-		if cacheStatus := got.Header.Get("Cache-Status"); len(got.Body) < 1e6 || strings.Contains(cacheStatus, "hit") {
+		got := g.Do(harness.Request{URL: g.Site + "/cached/text/2000000"})
+		if cacheStatus := got.Header.Get("Cache-Status"); len(got.Body) < 2e6 || strings.Contains(cacheStatus, "hit") {
 			t.Errorf("got %d bytes and %q, want the whole body from the upstream", len(got.Body), cacheStatus)
 		}
 	}

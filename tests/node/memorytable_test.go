@@ -39,6 +39,8 @@ const (
 	mapResponse = `export const responseModifier = async (ctx, upstream) => {
 		upstream.writeJson((await upstream.json()).map((item) => ({ ...item, gross: item.price * 1.2 })));
 	};`
+	largePage = `const page = "x".repeat(5e6);
+	export default { fetch: () => new Response(page) };`
 	growingMap = `import { service } from "dgate";
 	const products = new Map();
 	export const requestHandler = async (ctx) => {
@@ -93,6 +95,10 @@ func memoryLoads() []memoryLoad {
 			name: "slow clients", setUp: withModule(editResponse), clients: 200, failures: refused,
 			logs:    "module default/load (",
 			request: func(int) bulkRequest { return bulkRequest{path: "/load/text/8000000", stalls: true} },
+		},
+		{
+			name: "slow clients of a Worker", setUp: withModule(largePage), clients: 400, failures: refused,
+			request: func(int) bulkRequest { return bulkRequest{path: "/load/page", stalls: true} },
 		},
 		{
 			name: "edited uploads", setUp: withModule(editRequest), clients: 100, failures: refusedUpload,

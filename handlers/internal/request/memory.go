@@ -37,12 +37,16 @@ func (s *State) MemoryOwner(policy string) memory.Owner {
 
 // NewClaim returns a claim for a body that a policy keeps in memory until lifetime ends.
 func (s *State) NewClaim(lifetime context.Context, policy string) *memory.Claim {
-	return &memory.Claim{
+	claim := &memory.Claim{
 		Signal:   memory.Process,
 		Owner:    s.MemoryOwner(policy),
 		Request:  &s.Script, // as in the claims of hooks
 		Lifetime: lifetime,
 	}
+	if s.hasEntered {
+		claim.Began = memory.Process.Mark()
+	}
+	return claim
 }
 
 // MayBeLarge reports whether a body of a declared length, or -1, needs a claim.

@@ -4,15 +4,20 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 )
 
-// bodyCopies is how often a body counts against the allowance: it is in memory as read, as parsed and as sent.
-const bodyCopies = 3
+const (
+	// bodyCopies is how often a body counts against the allowance: it is in memory as read, as parsed and as sent.
+	bodyCopies = 3
+	// settleTime is how long after its last growth a claim's memory is taken to be part of [Heap.Used].
+	settleTime = 3 * time.Second
+)
 
 // admission decides which claims may grow. With room, all may. Without, they share the allowance, the oldest first.
 //
 // Half-read bodies could use up the allowance and block each other. So one request at a time may go beyond it, in the
-// lane. That is also how a request that is alone gets through at any level.
+// lane.
 //
 // Signal.mu guards the fields.
 type admission struct {
@@ -50,6 +55,9 @@ func (s *Signal) admitOrQueue(c *Claim, n uint64) *waiter {
 	if mayPassQueue && s.admit(c, n, r) {
 		return nil
 	}
+	if c.Began != 0 && s.IsAloneSince(c.Began) { // the lane is held by background work
+		return nil
+	}
 
 	w := &waiter{claim: c, n: n, admitted: make(chan struct{})}
 	byAge := func(other *waiter, number uint64) int { return cmp.Compare(other.claim.number, number) }
@@ -76,19 +84,50 @@ func (s *Signal) open(c *Claim) {
 // admit gives a claim n bytes if it may have them, and reports whether it did.
 func (a *admission) admit(c *Claim, n uint64, r Reading) bool {
 	switch {
-	case r.HasRoom(), c.hasLane, c.isReleased:
+	case r.HasRoom(), c.isReleased:
 		return true
-	case r.Level() < Critical && a.shared+bodyCopies*n <= r.Allowance():
+	case c.hasLane:
+	case r.Level() < Exhausted && a.shared+bodyCopies*n <= r.CurrentAllowance():
 		a.shared += bodyCopies * n
 		c.fromShared += bodyCopies * n
-		return true
 	case a.laneRequest == nil, a.laneRequest == c.request():
 		a.laneRequest = c.request()
 		a.laneClaims++
 		c.hasLane = true
-		return true
+	default:
+		return false
 	}
-	return false
+
+	c.lastGrowth = time.Now()
+	return true
+}
+
+// settle takes the allowance and the lane back from claims that have stopped growing, so that a stream which began with
+// a large body does not block others for hours. Call it after a collection, which has measured those claims. At
+// Critical they keep both, or slow clients could fill the node one after another.
+func (a *admission) settle(r Reading) {
+	if r.Level() >= Critical {
+		return
+	}
+	for c := range a.claims {
+		if time.Since(c.lastGrowth) > settleTime {
+			a.takeBack(c)
+		}
+	}
+}
+
+// takeBack returns a claim's part of the allowance, and the lane if it has that.
+func (a *admission) takeBack(c *Claim) {
+	a.shared -= c.fromShared
+	c.fromShared = 0
+
+	if c.hasLane {
+		c.hasLane = false
+		a.laneClaims--
+		if a.laneClaims == 0 {
+			a.laneRequest = nil
+		}
+	}
 }
 
 // admitWaiting admits waiting claims in their order, as far as possible.
@@ -128,14 +167,7 @@ func (s *Signal) release(c *Claim) {
 	c.isReleased = true
 	c.stopWatching()
 	delete(s.claims, c)
-
-	s.shared -= c.fromShared
-	if c.hasLane {
-		s.laneClaims--
-		if s.laneClaims == 0 {
-			s.laneRequest = nil
-		}
-	}
+	s.takeBack(c)
 
 	if len(s.waiting) > 0 {
 		s.admitWaiting(s.read())

@@ -28,6 +28,9 @@ type Claim struct {
 	// Lifetime ends the claim. It is normally the request's context, because a body stays in memory until the peer has
 	// received it.
 	Lifetime context.Context
+	// Began is a moment of the request, which gets all the memory that it asks for while it is alone. It is 0 for work
+	// that [Signal.BeginRequest] has not counted.
+	Began Mark
 
 	size   atomic.Uint64
 	waited atomic.Int64 // a time.Duration
@@ -37,6 +40,7 @@ type Claim struct {
 	stopWatching func() bool // unregisters the callback on Lifetime
 	fromShared   uint64      // bytes of the allowance
 	hasLane      bool
+	lastGrowth   time.Time // of the last growth that needed either
 	isReleased   bool
 }
 

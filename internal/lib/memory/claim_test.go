@@ -51,6 +51,22 @@ func TestClaimsWaitDuringAShortage(t *testing.T) {
 			t.Error("TryGrow has got memory beyond the allowance")
 		}
 
+		// The others have stopped growing, so what they hold has been measured.
+		began := time.Now()
+		err := claim.Grow(t.Context(), 20*percent, MaxWait)
+		if took := time.Since(began); err != nil || took < settleTime {
+			t.Errorf("Grow = %v after %v, want memory after %v", err, took, settleTime)
+		}
+	})
+}
+
+func TestClaimsAreRefusedWhileCritical(t *testing.T) {
+	withProcess(t, func(t *testing.T, p *fakeProcess) {
+		p.fill(93)
+		p.mustGrow(t, nil, percent)     // in the lane
+		p.mustGrow(t, nil, 2*SmallBody) // from the smaller allowance
+		claim, _ := p.newClaim(t, nil)
+
 		// The patience is that of the claim, not of each call.
 		began := time.Now()
 		first := claim.Grow(t.Context(), percent, MaxWait)
@@ -106,6 +122,25 @@ func TestOneRequestAlwaysGetsThrough(t *testing.T) {
 			}
 			endHook()
 			synctest.Wait()
+		}
+	})
+}
+
+func TestLoneRequestPassesBackgroundWork(t *testing.T) {
+	withProcess(t, func(t *testing.T, p *fakeProcess) {
+		p.fill(93)
+		p.mustGrow(t, nil, percent)
+
+		p.BeginRequest()
+		claim, _ := p.newClaim(t, "request")
+		claim.Began = p.Mark()
+		if !claim.TryGrow(percent) {
+			t.Error("the only request has got no memory")
+		}
+
+		p.BeginRequest()
+		if claim.TryGrow(percent) {
+			t.Error("it has got more beside another request")
 		}
 	})
 }

@@ -9,12 +9,15 @@ type Level int
 const (
 	Enough    Level = iota // nothing is refused, freed or stopped
 	Short                  // caches and VMs are freed, and new work shares the allowance
-	Critical               // one request at a time gets large bodies, and scripts that have grown are stopped
+	Overrun                // the heap grows faster than the collector can measure it; very large calls are stopped
+	Critical               // the allowance shrinks, and scripts that have grown are stopped
 	Exhausted              // the process is about to be killed
 )
 
 // String returns the name of the level in lower case.
-func (l Level) String() string { return [...]string{"enough", "short", "critical", "exhausted"}[l] }
+func (l Level) String() string {
+	return [...]string{"enough", "short", "overrun", "critical", "exhausted"}[l]
+}
 
 // These are percentages of the limit.
 const (
@@ -33,8 +36,10 @@ type Heap struct {
 	Used uint64
 	// WithGarbage is Used plus what has been allocated since. The next collection cannot find more.
 	WithGarbage uint64
-	// Occupied is WithGarbage plus fragmentation and the runtime's own data. Go's soft limit applies to it.
+	// Occupied is WithGarbage plus fragmentation and the runtime's own data.
 	Occupied uint64
+	// SoftLimit is Go's limit on Occupied. It is the signal's limit, unless GOMEMLIMIT sets another.
+	SoftLimit uint64
 }
 
 // measureHeap measures the process. It takes about a microsecond.
@@ -46,6 +51,7 @@ func measureHeap() Heap {
 		{Name: "/memory/classes/total:bytes"},
 		{Name: "/memory/classes/heap/free:bytes"},
 		{Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/gc/gomemlimit:bytes"},
 	}
 	metrics.Read(samples[:])
 
@@ -54,7 +60,12 @@ func measureHeap() Heap {
 	stacks := samples[2].Value.Uint64()
 	mapped := samples[3].Value.Uint64()
 	unused := samples[4].Value.Uint64() + samples[5].Value.Uint64()
-	return Heap{Used: live + stacks, WithGarbage: objects + stacks, Occupied: mapped - unused}
+	return Heap{
+		Used:        live + stacks,
+		WithGarbage: objects + stacks,
+		Occupied:    mapped - unused,
+		SoftLimit:   samples[6].Value.Uint64(),
+	}
 }
 
 // Reading is a measurement and the limit that applies to it. It is zero while the signal is off.
@@ -65,15 +76,18 @@ type Reading struct {
 
 // Level returns the level of the reading.
 //
-// Go's collector keeps Occupied below the limit while it can. If it is well above, the heap grows faster than
+// Go's collector keeps Occupied below the soft limit while it can. If it is above, the heap grows faster than
 // collections end, so Used is out of date.
 func (r Reading) Level() Level {
+	softLimit := max(r.Limit, r.SoftLimit)
 	overshoot := max(r.percent(overshootPercent), minOvershoot)
 	switch {
-	case r.Used > r.Limit, r.Occupied > r.Limit+overshoot:
+	case r.Used > r.Limit, r.Occupied > softLimit+overshoot:
 		return Exhausted
 	case r.Used > r.percent(criticalPercent):
 		return Critical
+	case r.Occupied > softLimit:
+		return Overrun
 	case r.IsShort():
 		return Short
 	}
@@ -90,6 +104,14 @@ func (r Reading) HasRoom() bool {
 
 // Allowance is how much new work may take without room. It keeps a node useful whose tables fill most of its memory.
 func (r Reading) Allowance() uint64 { return r.percent(allowancePercent) }
+
+// CurrentAllowance is the allowance, or a quarter of it from the level [Critical] on.
+func (r Reading) CurrentAllowance() uint64 {
+	if r.Level() >= Critical {
+		return r.Allowance() / 4
+	}
+	return r.Allowance()
+}
 
 // hasMuchGarbage reports whether so much has been allocated since the last collection that Go would soon start the next
 // by itself.

@@ -205,7 +205,11 @@ func (s *Signal) wakeWaiters(r Reading, hasCollected bool) (isOn bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	if hasCollected {
+		s.settle(r)
+	}
 	s.admitWaiting(r)
+
 	if hasCollected || r.HasRoom() {
 		s.isWanted.Store(len(s.waiting) > 0)
 		if s.changed != nil {

@@ -75,7 +75,7 @@ func TestLevels(t *testing.T) {
 		"garbage":             {used: 50, occupied: 97, want: Enough},
 		"short":               {used: 86, occupied: 90, want: Short},
 		"critical":            {used: 93, occupied: 95, want: Critical},
-		"collector is behind": {used: 50, occupied: 102, want: Enough},
+		"collector is behind": {used: 50, occupied: 102, want: Overrun},
 		"collector is outrun": {used: 50, occupied: 104, want: Exhausted},
 	}
 	for name, test := range tests {
@@ -86,6 +86,10 @@ func TestLevels(t *testing.T) {
 		}
 	}
 
+	garbage := Heap{Used: 70 * percent, WithGarbage: 105 * percent, Occupied: 110 * percent, SoftLimit: 111 * percent}
+	if got := (Reading{Heap: garbage, Limit: 100 * percent}).Level(); got != Enough {
+		t.Errorf("garbage within a higher GOMEMLIMIT: got %v, want enough", got)
+	}
 	if off := new(Signal).Read(); off.Level() != Enough || !off.HasRoom() {
 		t.Errorf("a signal that is off has %v and room %t, want enough and true", off.Level(), off.HasRoom())
 	}
