@@ -120,6 +120,10 @@ func memoryLoads() []memoryLoad {
 			request: getting("/load/records/5000000"),
 		},
 		{
+			name: "few mapped bodies", setUp: withModule(mapResponse), clients: 4, onlyMiB: 512,
+			request: getting("/load/records/5000000"),
+		},
+		{
 			name: "edits beside a plugin", clients: 32, request: getting("/edit/records/2000000"),
 			setUp: func(g *fixture.Gateway) { holdMemory(g, 87) },
 		},

@@ -9,7 +9,7 @@ type Level int
 const (
 	Enough    Level = iota // nothing is refused, freed or stopped
 	Short                  // caches and VMs are freed, and new work shares the allowance
-	Overrun                // the heap grows faster than the collector can measure it; very large calls are stopped
+	Overrun                // as Short, but the collector is falling behind, so very large calls are stopped
 	Critical               // the allowance shrinks, and scripts that have grown are stopped
 	Exhausted              // the process is about to be killed
 )
@@ -86,7 +86,7 @@ func (r Reading) Level() Level {
 		return Exhausted
 	case r.Used > r.percent(criticalPercent):
 		return Critical
-	case r.Occupied > softLimit:
+	case r.IsShort() && r.Occupied > softLimit:
 		return Overrun
 	case r.IsShort():
 		return Short

@@ -75,7 +75,8 @@ func TestLevels(t *testing.T) {
 		"garbage":             {used: 50, occupied: 97, want: Enough},
 		"short":               {used: 86, occupied: 90, want: Short},
 		"critical":            {used: 93, occupied: 95, want: Critical},
-		"collector is behind": {used: 50, occupied: 102, want: Overrun},
+		"collector is behind": {used: 50, occupied: 102, want: Enough},
+		"short and behind":    {used: 86, occupied: 102, want: Overrun},
 		"collector is outrun": {used: 50, occupied: 104, want: Exhausted},
 	}
 	for name, test := range tests {
