@@ -120,7 +120,10 @@ func (p *Pool) noteLastCall(vm *VM) {
 	slot := &vm.watchdogSlot
 	p.handledBytes += bytesPerCall + slot.allocated + uint64(slot.bufferedBytes.Load())
 
-	if slot.isForNode && max(slot.allocated, slot.heapGrowth.charged) > someGrowth {
+	// During the pause, runaway calls reach their own limits first, but many of them would fill the node again.
+	wasStopped := slot.isForNode && max(slot.allocated, slot.heapGrowth.charged) > someGrowth
+	ranAway := slot.interruptKind == CPU || slot.interruptKind == Heap
+	if wasStopped || (ranAway && time.Now().Before(p.growsAgainAt)) {
 		p.growsAgainAt = time.Now().Add(growthPause)
 	}
 }

@@ -90,6 +90,13 @@ func TestPoolPausesAfterAStoppedCall(t *testing.T) {
 		stopped.watchdogSlot.allocated = largeGrowth
 		pool.Put(stopped)
 
+		// A call that exceeds its own limit renews the pause.
+		time.Sleep(growthPause / 2)
+		runaway, _ := pool.Get(t.Context())
+		runaway.unusable = true
+		runaway.watchdogSlot.interruptKind = CPU
+		pool.Put(runaway)
+
 		began := time.Now()
 		for i, want := range []time.Duration{0, 0, growthPause} {
 			vm, err := pool.Get(t.Context())
