@@ -159,3 +159,44 @@ func TestShortageIsInTheStatusButLeavesTheNodeReady(t *testing.T) {
 	_, failing, _ := strings.Cut(g.CLI("status", "-o", "table"), "Failing:")
 	g.WantText("what is failing", failing, "memory failing: the node is short of memory")
 }
+
+func TestShortageReachesJobsAndScriptsOfSites(t *testing.T) {
+	t.Parallel()
+	text := harness.Replace(noticeCaddyfile("64MiB"), "\tlog\n", "\tlog\n\tdgate_js /site size.js\n")
+	g := &fixture.Gateway{Caddy: harness.New(t, text), T: t}
+	fixture.WriteFile(t, g.Caddy, "size.js", `export const requestHandler = async (ctx) => {
+		return new Response(String((await ctx.request().text()).length));
+	};`)
+	if err := g.Start(); err != nil {
+		t.Fatal(err)
+	}
+	g.ExhaustMemory()
+
+	g.Put("module", "large", fields{"schedule": "@every 1s", "payload": []byte(`import { service } from "dgate";
+		export const scheduled = async () => { await (await service("app").fetch("/")).text(); };`)})
+	g.Put("module", "small", fields{"schedule": "@every 1s", "payload": []byte(`export const scheduled = () => {};`)})
+
+	if got := g.Do(fixture.PostLargeJSON(g.Site + "/site")); got.Status != http.StatusServiceUnavailable {
+		t.Errorf("dgate_js responded to a large body with %s, want 503", got)
+	}
+	small := harness.Request{Method: http.MethodPost, URL: g.Site + "/site", Body: strings.NewReader("abc")}
+	if got := g.Do(small); got.Status != http.StatusOK || got.Body != "3" {
+		t.Errorf("dgate_js responded to a small body with %s, want 200 and its length", got)
+	}
+
+	lastRun := func(module string) (run event.Run) {
+		g.Eventually(func() error {
+			runs := fixture.QueryStats[traffic.Runs](g, "/runs?module="+module).Runs
+			if len(runs) == 0 {
+				return fmt.Errorf("the job %s has not run", module)
+			}
+			run = runs[0]
+			return nil
+		})
+		return run
+	}
+	g.WantText("the error of the job with a large body", lastRun("large").Error, "the node is short of memory")
+	if got := lastRun("small").Error; got != "" {
+		t.Errorf("the job without a body failed with %q, want success", got)
+	}
+}
