@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// lookupInterval is the time between two lookups of a name. Go's resolver does not report TTLs.
+	// lookupInterval is the time between the starts of two lookups. Go's resolver does not report TTLs.
 	lookupInterval = 5 * time.Second
 	// minLookupInterval applies after a failed lookup or connection.
 	minLookupInterval = time.Second
@@ -74,9 +74,12 @@ func (ps *Pools) startLookup(key lookupKey) *lookup {
 	l.result.Store(new(lookupResult))
 
 	go func() {
+		began := time.Now()
 		l.refresh(ctx, ps)
 		close(l.ready)
-		for l.sleep(ctx) {
+
+		for l.sleep(ctx, began) {
+			began = time.Now()
 			l.refresh(ctx, ps)
 		}
 	}()
@@ -91,15 +94,16 @@ func (l *lookup) refreshSoon() {
 	}
 }
 
-// sleep waits until the next lookup is due, and at least for minLookupInterval. It returns false if ctx ends.
-func (l *lookup) sleep(ctx context.Context) bool {
+// sleep waits until the next lookup is due, and returns false if ctx ends. It counts from when the last one began, so
+// that a slow lookup does not let the addresses age further.
+func (l *lookup) sleep(ctx context.Context, began time.Time) bool {
 	select {
-	case <-time.After(minLookupInterval):
+	case <-time.After(minLookupInterval - time.Since(began)):
 	case <-ctx.Done():
 	}
 
 	select {
-	case <-time.After(lookupInterval - minLookupInterval):
+	case <-time.After(lookupInterval - time.Since(began)):
 	case <-l.wake:
 	case <-ctx.Done():
 	}
