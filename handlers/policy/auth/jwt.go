@@ -320,7 +320,7 @@ func (j *JWT) checkValidity(r *http.Request, token string) (map[string]any, erro
 	return claims, err
 }
 
-// reportStaleKeys records that a rejected token may be signed with a new key that could not be fetched. It returns
+// reportStaleKeys records that a rejected token may be signed with a new key that has an old one's ID. It returns
 // rejected, wrapped with refreshErr, the error of that fetch. Those details are for the operator: the client sees only
 // the WWW-Authenticate header that is built from rejected.
 func (j *JWT) reportStaleKeys(r *http.Request, rejected *bearerError, refreshErr error) error {

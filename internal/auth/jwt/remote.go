@@ -84,7 +84,7 @@ func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // find implements [Keys]. It returns the key for a token with the given key ID and algorithm, or nil if there is none;
 // see findCached for accept. It fetches the key set if no cached key matches, or if the set is older than keysTTL. Old
-// keys are used until a refresh succeeds.
+// keys are used until a refresh succeeds. While refreshes fail, an unknown key is an error, because it may be new.
 func (s *Remote) find(ctx context.Context, keyID, algorithm string, accept func(key any) bool) (any, error) {
 	found, fetchedAt := s.findCached(keyID, algorithm, accept)
 	if run := rehearsal.RunOf(ctx); run != nil { // a replayed request must not cause a fetch
@@ -110,15 +110,17 @@ func (s *Remote) find(ctx context.Context, keyID, algorithm string, accept func(
 
 	s.mu.Lock()
 	renewed := !s.fetchedAt.Equal(fetchedAt)
-	hasNoKeys := s.keys == nil
+	keys := s.keys
 	lastErr := s.lastErr
 	s.mu.Unlock()
 
-	if hasNoKeys {
-		return nil, fmt.Errorf("the keys of the issuer cannot be read: %w", lastErr)
-	}
 	if renewed {
 		found, _ = s.findCached(keyID, algorithm, accept)
+	}
+
+	namesKnownKey := keyID != "" && slices.ContainsFunc(keys, func(key publishedKey) bool { return key.KeyID == keyID })
+	if found == nil && lastErr != nil && !namesKnownKey {
+		return nil, fmt.Errorf("the keys of the issuer cannot be read: %w", lastErr)
 	}
 	return found, nil
 }

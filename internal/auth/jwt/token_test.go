@@ -116,6 +116,50 @@ func TestKeysOfIssuer(t *testing.T) {
 	check(second, "1", "accepted") // while the issuer is away
 }
 
+// While the keys cannot be fetched, only a token that names a cached key can be found invalid.
+func TestUnknownKeyDuringOutage(t *testing.T) {
+	i := newIssuer(t)
+	old, rotated := newKey(t), newKey(t)
+	i.keys.Store(&jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: old.Public(), KeyID: "old"}}})
+	keys := NewRemoteKeySet("", i.URL, NewIssuerClient(http.DefaultTransport))
+	rules := Rules{Keys: keys, Issuer: i.URL}
+
+	const accepted, refused, undecided = "accepted", "refused", "undecided"
+	check := func(key any, id, want string) {
+		t.Helper()
+		claims := fmt.Appendf(nil, `{"iss": %q, "exp": %d}`, i.URL, time.Now().Add(time.Hour).Unix())
+		text, err := Sign(claims, jose.JSONWebKey{Key: key, KeyID: id}, jose.ES256)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := accepted
+		_, err = rules.Verify(t.Context(), text)
+		if _, isInvalid := errors.AsType[*InvalidError](err); isInvalid {
+			got = refused
+		} else if err != nil {
+			got = undecided
+		}
+		if got != want {
+			t.Errorf("a token with the key ID %q is %s (%v), want %s", id, got, err, want)
+		}
+	}
+
+	check(rotated, "new", refused)
+
+	published := i.keys.Swap(nil)
+	keys.attemptedAt = time.Time{}
+	check(rotated, "new", undecided)
+	check(rotated, "", undecided)
+	check(rotated, "old", refused)
+	check(old, "old", accepted)
+	check(old, "", accepted)
+
+	i.keys.Store(published)
+	keys.attemptedAt = time.Time{}
+	check(rotated, "new", refused)
+}
+
 // A forged token costs one check by each key, unless there are new ones.
 func TestForgedTokenIsCheckedOncePerKey(t *testing.T) {
 	i := newIssuer(t)
