@@ -28,7 +28,12 @@ func serviceHealth(found upstream.Health) adminext.ServiceHealth {
 	}
 	for _, up := range found.Upstreams {
 		health.Upstreams = append(health.Upstreams, adminext.UpstreamHealth{
-			URL: up.URL, Address: up.Address, Healthy: up.Healthy, Requests: up.Requests, Fails: up.Fails,
+			URL:        up.URL,
+			Address:    up.Address,
+			Healthy:    up.Healthy,
+			LastResort: up.LastResort,
+			Requests:   up.Requests,
+			Fails:      up.Fails,
 		})
 	}
 	return health

@@ -28,6 +28,7 @@ type Server struct {
 	URL    string
 	Health *health.Server
 	Left   chan struct{} // gets a value when the client of Hold has left
+	Stop   func()        // closes the connections, as a crash does
 
 	stopped <-chan struct{}
 }
@@ -45,6 +46,7 @@ func Start(t *testing.T) *Server {
 	server := grpc.NewServer(grpc.UnknownServiceHandler(s.serve))
 	grpc_health_v1.RegisterHealthServer(server, s.Health)
 	go func() { _ = server.Serve(listener) }()
+	s.Stop = server.Stop
 	t.Cleanup(server.Stop)
 	return s
 }

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -47,6 +48,7 @@ func TestGRPC(t *testing.T) {
 		"pages can read the gateway's errors": testGRPCWebErrors,
 		"an immediate error keeps metadata":   testGRPCWebMetadata,
 		"a deadline is no failure":            testGRPCDeadline,
+		"a lost stream is UNAVAILABLE":        testLostGRPCStream,
 		"native calls keep their status":      testNativeGRPCStatus,
 		"only SERVING is healthy":             func(t *testing.T, g *fixture.Gateway) { testGRPCHealth(t, g, server) },
 	} {
@@ -230,6 +232,39 @@ func testNativeGRPCStatus(t *testing.T, g *fixture.Gateway) {
 		err := conn.Invoke(t.Context(), "/flushed/shop.Orders/Fail", wrapperspb.String(""), wrapperspb.String(""))
 		if status.Code(err) != codes.NotFound {
 			t.Fatalf("call %d: got %v, want NotFound", i, err)
+		}
+	}
+}
+
+func testLostGRPCStream(t *testing.T, g *fixture.Gateway) {
+	address := strings.TrimPrefix(g.Site, "http://")
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+
+	// With flush_interval, a call takes Caddy's reverse proxy instead of the fast path.
+	for name, options := range map[string]fields{"lost": nil, "lost-flushed": {"proxy": fields{"flush_interval": -1}}} {
+		server := grpctest.Start(t)
+		g.Service(name, options, server.URL)
+		g.Route(name, name, "", nil)
+
+		stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, "/"+name+"/shop.Orders/Stall")
+		if err != nil {
+			t.Fatal(err)
+		}
+		message := wrapperspb.String("hi")
+		if err := errors.Join(stream.SendMsg(message), stream.RecvMsg(message)); err != nil {
+			t.Fatal(err)
+		}
+
+		server.Stop()
+		if err := stream.RecvMsg(message); status.Code(err) != codes.Unavailable {
+			t.Errorf("%s: got %v, want Unavailable", name, err)
+		}
+		if e := g.AwaitFailures("route="+name, 1)[0]; e.Status != http.StatusBadGateway || e.Outcome != "upstream" {
+			t.Errorf("the call is recorded as %+v, want 502 by the upstream", e)
 		}
 	}
 }

@@ -156,6 +156,39 @@ func TestPartialDiscovery(t *testing.T) {
 	}
 }
 
+// Some servers, such as those for WSGI, see no body in a chunked request.
+func TestBufferedBodyGetsItsLength(t *testing.T) {
+	t.Parallel()
+	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		fmt.Fprintf(w, "length %d, %q, sum %q", r.ContentLength, body, r.Trailer.Get("X-Sum"))
+	}))
+	t.Cleanup(up.Close)
+
+	g := fixture.Start(t, fixture.Caddyfile)
+	g.Service("s", fields{"proxy": fields{"request_buffers": 4}}, up.URL)
+	g.Route("s", "s", "", nil)
+
+	for rest, want := range map[string]string{
+		"\r\n1\r\na\r\n2\r\nbc\r\n0\r\n\r\n":                    `length 3, "abc", sum ""`,
+		"\r\n0\r\n\r\n":                                         `length 0, "", sum ""`,
+		"\r\n5\r\nabcde\r\n0\r\n\r\n":                           `length -1, "abcde", sum ""`,
+		"Trailer: X-Sum\r\n\r\n1\r\na\r\n0\r\nX-Sum: 7\r\n\r\n": `length -1, "a", sum "7"`,
+	} {
+		_, responses := sendRaw(g, "POST /s HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n%s", rest)
+		res, err := http.ReadResponse(responses, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got, err := io.ReadAll(res.Body)
+		_ = res.Body.Close()
+		if err != nil || string(got) != want {
+			t.Errorf("for %q, the upstream saw %s (%v), want %s", rest, got, err, want)
+		}
+	}
+}
+
 func TestBuffersPassStreams(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)

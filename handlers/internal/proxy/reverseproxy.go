@@ -61,7 +61,13 @@ func (viaExchange) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	// Use the context from before the reverse proxy, because Caddy's transport would dial the dummy address in ctx.
-	res, err := c.roundTrip(r.WithContext(c.upstreamRequest.Context()))
+	out := r.WithContext(c.upstreamRequest.Context())
+	// Caddy sets the length of a body that request_buffers holds whole, but a chunked one would still be sent in chunks.
+	if out.ContentLength >= 0 && len(out.Trailer) == 0 {
+		out.TransferEncoding = nil
+	}
+
+	res, err := c.roundTrip(out)
 	if info, ok := reverseproxy.GetDialInfo(ctx); ok {
 		info.Upstream.Dial = c.exchange.AttemptProgress().Address // for Caddy's log
 	}

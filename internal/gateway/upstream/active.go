@@ -244,6 +244,7 @@ func (c *checker) recordResult(ctx context.Context, result string, passed, conne
 		tr.setCondition(unready, !passed)
 	}
 	tr.lastCheck = result
+	tr.noteActiveCheck(passed)
 
 	// Requests skip this upstream because they could not connect, but the check could. So the next request may try it
 	// after the shortest wait.

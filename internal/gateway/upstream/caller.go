@@ -94,6 +94,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	exchange := c.pools.NewExchange(r.Context(), c.request)
 	forwarder := c.pools.options.Load().InternalForwarder
 	exchange.Attempts = new(Attempts)
+	exchange.isOwnCall = true
 	exchange.Traced = telemetry.TracedInBackground(r.Context()) // ctx.waitUntil outlives the span of its hook
 	if err := exchange.UseScriptURL(c.scriptURL); err != nil {
 		return nil, err

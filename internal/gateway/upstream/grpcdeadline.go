@@ -2,8 +2,6 @@ package upstream
 
 import (
 	"errors"
-	"fmt"
-	"io"
 	"math"
 	"net/http"
 	"strconv"
@@ -46,23 +44,23 @@ func grpcTimeout(h http.Header) (time.Duration, bool) {
 }
 
 // isResetAtDeadline reports whether err, which has just occurred, is the reset of a stream whose deadline has passed.
+// A zero deadline means none.
 func isResetAtDeadline(err error, deadline time.Time) bool {
 	_, isReset := errors.AsType[http2.StreamError](err)
-	return isReset && time.Until(deadline) <= grpcDeadlineSlack
+	return isReset && !deadline.IsZero() && time.Until(deadline) <= grpcDeadlineSlack
 }
 
-// applyGRPCDeadline takes the result of the attempt that has just sent the gRPC call req. It returns a result in which
-// a reset at the call's deadline, now or during the body, is the status DEADLINE_EXCEEDED.
-func (x *Exchange) applyGRPCDeadline(req *http.Request, res *http.Response, err error) (*http.Response, error) {
-	timeout, ok := grpcTimeout(req.Header)
-	if !ok {
-		return res, err
+// supplyGRPCStatus takes the result of the attempt that has just sent the gRPC call req. It returns a result in which
+// a reset at the call's deadline is the status DEADLINE_EXCEEDED. For what can happen later, see [grpcBody].
+func (x *Exchange) supplyGRPCStatus(req *http.Request, res *http.Response, err error) (*http.Response, error) {
+	var deadline time.Time
+	if timeout, ok := grpcTimeout(req.Header); ok {
+		deadline = x.began.Add(timeout) // each attempt sends the whole timeout
 	}
-	deadline := x.began.Add(timeout) // each attempt sends the whole timeout
 
 	if err == nil {
 		if isGRPCResponse(res) && res.Body != http.NoBody {
-			res.Body = &deadlineBody{ReadCloser: res.Body, res: res, deadline: deadline}
+			res.Body = &grpcBody{ReadCloser: res.Body, exchange: x, res: res, deadline: deadline}
 		}
 		return res, nil
 	}
@@ -106,55 +104,4 @@ func deadlineResponse(req *http.Request) *http.Response {
 func setDeadlineExceeded(h http.Header) {
 	h.Set("Grpc-Status", strconv.Itoa(grpcDeadlineExceeded))
 	h.Set("Grpc-Message", "The deadline has passed.")
-}
-
-// deadlineBody is the response body of a gRPC call with a deadline. If the stream is reset at that deadline, the body
-// ends normally, with the status in the trailers of res. In the middle of a message, it fails with errGRPCDeadline.
-type deadlineBody struct {
-	io.ReadCloser
-	res      *http.Response
-	deadline time.Time
-
-	prefixRead int    // how many bytes of the current message's prefix have passed
-	remaining  uint32 // of the current message; valid once its prefix is complete
-}
-
-// Read implements [io.Reader].
-func (b *deadlineBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	b.followMessages(p[:n])
-	if err == nil || !isResetAtDeadline(err, b.deadline) {
-		return n, err
-	}
-
-	// A Content-Length has promised the client more messages.
-	if b.prefixRead > 0 || b.res.ContentLength >= 0 {
-		return n, fmt.Errorf("%w: %w", errGRPCDeadline, err)
-	}
-
-	if b.res.Trailer == nil {
-		b.res.Trailer = http.Header{}
-	}
-	setDeadlineExceeded(b.res.Trailer)
-	return n, io.EOF
-}
-
-// followMessages advances the position within the current message by the next data of the body.
-func (b *deadlineBody) followMessages(data []byte) {
-	for len(data) > 0 {
-		if b.prefixRead < grpcPrefixSize {
-			// The length is big-endian. Its four bytes push out the flag that precedes them.
-			b.remaining = b.remaining<<8 | uint32(data[0])
-			b.prefixRead++
-			data = data[1:]
-		} else {
-			n := min(b.remaining, uint32(len(data)))
-			b.remaining -= n
-			data = data[n:]
-		}
-
-		if b.prefixRead == grpcPrefixSize && b.remaining == 0 {
-			b.prefixRead = 0
-		}
-	}
 }

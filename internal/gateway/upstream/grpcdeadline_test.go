@@ -73,6 +73,8 @@ func TestResetAtGRPCDeadline(t *testing.T) {
 	reset := http2.StreamError{Code: http2.ErrCodeCancel}
 	exceeded := result{ClientGot: "4", CountsAs: 504, Healthy: true}
 	cutOff := result{ClientGot: "broken body", CountsAs: 504, Healthy: true}
+	unavailable := result{ClientGot: "14", CountsAs: 502}
+	broken := result{ClientGot: "broken body", CountsAs: 502}
 	failed := result{ClientGot: "no response", Failures: 1}
 
 	for name, tt := range map[string]struct {
@@ -103,14 +105,22 @@ func TestResetAtGRPCDeadline(t *testing.T) {
 		"early, after the header": {
 			"1S",
 			resettingUpstream{after: deadline, err: reset, responds: true},
-			result{ClientGot: "broken body", CountsAs: 502},
+			broken,
 		},
-		"early":           {"400m", resettingUpstream{after: deadline, err: reset}, failed},
-		"lost connection": {"300m", resettingUpstream{after: deadline, err: io.ErrUnexpectedEOF}, failed},
-		"no timeout":      {"", resettingUpstream{after: deadline, err: reset}, failed},
-		"no unit":         {"300", resettingUpstream{after: deadline, err: reset}, failed},
-		"negative":        {"-1S", resettingUpstream{after: deadline, err: reset}, failed},
-		"overflow":        {"99999999H", resettingUpstream{after: deadline, err: reset}, failed},
+		"lost after the header": {"", resettingUpstream{err: io.ErrUnexpectedEOF, responds: true}, unavailable},
+		"lost between messages": {
+			"1S", resettingUpstream{err: http2.GoAwayError{}, responds: true, body: message + empty}, unavailable,
+		},
+		"lost in a message": {
+			"", resettingUpstream{err: io.ErrUnexpectedEOF, responds: true, body: message[:6]}, broken,
+		},
+		"reset between messages": {"", resettingUpstream{err: reset, responds: true, body: message}, broken},
+		"early":                  {"400m", resettingUpstream{after: deadline, err: reset}, failed},
+		"lost connection":        {"300m", resettingUpstream{after: deadline, err: io.ErrUnexpectedEOF}, failed},
+		"no timeout":             {"", resettingUpstream{after: deadline, err: reset}, failed},
+		"no unit":                {"300", resettingUpstream{after: deadline, err: reset}, failed},
+		"negative":               {"-1S", resettingUpstream{after: deadline, err: reset}, failed},
+		"overflow":               {"99999999H", resettingUpstream{after: deadline, err: reset}, failed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

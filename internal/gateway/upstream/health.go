@@ -30,6 +30,9 @@ type TargetHealth struct {
 	Healthy bool
 	// Ejected reports that it fails the service's health checks.
 	Ejected bool
+	// LastResort reports that it is ejected, but has since passed an active check, and gets the requests that no other
+	// upstream can take.
+	LastResort bool
 	// Error says why it is not healthy.
 	Error string
 	// Since is when it stopped being healthy, if that is known.

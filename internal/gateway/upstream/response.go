@@ -145,10 +145,15 @@ func (b *responseBody) Read(p []byte) (int, error) {
 		err = io.EOF
 	}
 
+	_, isLostStream := err.(*lostStreamError) //nolint:errorlint // grpcBody returns it unwrapped
 	switch {
 	case err == nil:
 		b.idleSince = time.Now()
 	case b.closed || b.progress.complete: // the body has ended, so ignore the error
+	case isLostStream:
+		b.progress.err = err
+		setUnavailable(b.grpcResponse)
+		err = io.EOF
 	case errors.Is(err, errGRPCDeadline):
 		b.progress.grpcFailure = &grpcCodes[grpcDeadlineExceeded]
 	case err != io.EOF: //nolint:errorlint // readers return it unwrapped

@@ -388,11 +388,14 @@ func (x *Exchange) recordPassiveFailure(result attemptResult) {
 	tr := x.tracker
 	switch {
 	case result.healthEvidence == unreachable:
-		tr.addPassiveFailure(x.passiveCheck(), true /* certain */)
+		tr.addPassiveFailure(x.passiveCheck(), connectionError)
 	case result.markedUnhealthy:
 		// The request may be the cause if it was only slow, or if it has already failed on another upstream.
-		certain := len(x.blamed) == 1 && x.passiveCheck().isUnhealthyStatus(result.status)
-		tr.addPassiveFailure(x.passiveCheck(), certain)
+		cause := doubtful
+		if len(x.blamed) == 1 && x.passiveCheck().isUnhealthyStatus(result.status) {
+			cause = unhealthyStatus
+		}
+		tr.addPassiveFailure(x.passiveCheck(), cause)
 	case result.healthEvidence == suspect:
 		x.suspects = append(x.suspects, tr)
 	}
@@ -403,7 +406,7 @@ func (x *Exchange) recordPassiveFailure(result attemptResult) {
 func (x *Exchange) chargeFailuresToUpstreams(responded bool) {
 	if responded || len(x.suspects) == 1 {
 		for _, tr := range x.suspects {
-			tr.addPassiveFailure(x.passiveCheck(), false /* certain */)
+			tr.addPassiveFailure(x.passiveCheck(), doubtful)
 		}
 	}
 	x.suspects = nil

@@ -24,15 +24,17 @@ const (
 type condition uint32
 
 const (
-	failing condition = 1 << iota // a streak of failures has begun; alone, this does not affect selection
-	skipped                       // it is tried only as a probe, or if no better upstream is left
-	demoted                       // it fails its passive checks, but requests may have caused that
-	ejected                       // it certainly fails its passive checks
-	down                          // it fails its active checks
-	unready                       // it has passed no active check, and has failed one or is new in its list
+	failing     condition = 1 << iota // a streak of failures has begun; alone, this does not affect selection
+	skipped                           // it is tried only as a probe, or if no better upstream is left
+	demoted                           // it fails its passive checks, but requests may have caused that
+	ejected                           // it certainly fails its passive checks
+	reconnected                       // it would be ejected for connection errors, but has passed an active check since
+	down                              // it fails its active checks
+	unready                           // it has passed no active check, and has failed one or is new in its list
 
-	outOfService = ejected | down         // it gets no requests
-	failsChecks  = outOfService | demoted // it fails its active or passive checks
+	outOfService = ejected | down                  // it gets no requests
+	failsPassive = demoted | ejected | reconnected // it fails its passive checks
+	failsChecks  = failsPassive | down             // it fails its active or passive checks
 )
 
 // trackerKey identifies an upstream across changes of its service.
@@ -66,6 +68,10 @@ type trackerKey struct {
 // are certain, it is ejected. A failure is certain if there was no connection, or if its status is in unhealthy_status
 // and the request had not yet failed at another upstream. Successes erase nothing: a timer lets the failures expire.
 //
+// A restart under load ejects an upstream for much longer than it takes, so a rolling one would eject them all. So an
+// upstream that only connection errors eject is reconnected instead, from a passed active check until its next
+// connection error or failed check. Its failures stay, because it may be crashing over and over.
+//
 // # Active checks
 //
 // A [checker] sends requests of its own. The upstream is down after as many failed checks in a row as the option fails
@@ -79,7 +85,8 @@ type trackerKey struct {
 //  1. upstreams in good standing, and skipped ones whose probe is due;
 //  2. other skipped ones;
 //  3. those at which it has already failed, if it may try them again;
-//  4. demoted and unready ones.
+//  4. demoted and unready ones;
+//  5. reconnected ones.
 //
 // It never goes to one that is ejected or down, or that has unhealthy_request_count requests in flight. If that leaves
 // none to try, the client gets 503.
@@ -126,18 +133,13 @@ type tracker struct {
 	lostAt       time.Time
 	servedAtLoss uint64
 
-	passiveFailures  []passiveFailure // within fail_duration, oldest first
-	certainFailures  int              // how many of passiveFailures are certain
+	passiveFailures  []passiveFailure      // within fail_duration, oldest first
+	failuresByCause  [numFailureCauses]int // counts passiveFailures
 	maxFails         int
 	expiry           *time.Timer // fires when passiveFailures[0] expires
 	lastCheck        string      // the result of the last active check, or ""
+	passedSinceError bool        // that check has passed, and no connection error has followed
 	failsChecksSince time.Time
-}
-
-// passiveFailure is a failure that passive checks remember.
-type passiveFailure struct {
-	expires time.Time
-	certain bool // false if the request may have caused it
 }
 
 // backOff doubles the time until the next probe. The caller holds mu.
@@ -148,13 +150,20 @@ func (tr *tracker) backOff(now time.Time) {
 
 func (tr *tracker) condition() condition { return condition(tr.state.Load()) }
 
-// setCondition adds or removes a condition. It reports and logs a resulting change of health. The caller holds mu.
+// setCondition adds or removes a condition. The caller holds mu.
 func (tr *tracker) setCondition(c condition, on bool) {
-	before := tr.condition()
-	after := before &^ c
 	if on {
-		after |= c
+		tr.replaceConditions(c, c)
+	} else {
+		tr.replaceConditions(c, 0)
 	}
+}
+
+// replaceConditions removes and adds conditions in one step. It reports and logs a resulting change of health. The
+// caller holds mu.
+func (tr *tracker) replaceConditions(remove, add condition) {
+	before := tr.condition()
+	after := before&^remove | add
 	tr.state.Store(uint32(after))
 
 	if changed := before ^ after; changed&(skipped|failsChecks) != 0 {
@@ -282,60 +291,13 @@ func (tr *tracker) recordFailure(began time.Time, cause error, unreachable bool)
 	}
 }
 
-// addPassiveFailure adds a failure to the passive checks.
-func (tr *tracker) addPassiveFailure(checks *passiveCheck, certain bool) {
-	if !checks.countsFailures() {
-		return
-	}
-
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-	tr.maxFails = max(checks.MaxFails, 1)
-	if certain {
-		tr.certainFailures++
-	}
-	failure := passiveFailure{expires: time.Now().Add(time.Duration(checks.FailDuration)), certain: certain}
-	tr.setPassiveFailures(append(tr.passiveFailures, failure))
-}
-
-// setPassiveFailures replaces the failures of the passive checks, updates the conditions that follow from them, and
-// sets the timer for the oldest. The caller holds mu.
-func (tr *tracker) setPassiveFailures(failures []passiveFailure) {
-	tr.passiveFailures = failures
-	tr.recentFailures.Store(int64(len(failures)))
-	tr.setCondition(demoted, len(failures) > 0 && len(failures) >= tr.maxFails)
-	tr.setCondition(ejected, tr.certainFailures > 0 && tr.certainFailures >= tr.maxFails)
-
-	if tr.expiry != nil {
-		tr.expiry.Stop()
-	}
-	if len(failures) > 0 {
-		tr.expiry = time.AfterFunc(time.Until(failures[0].expires), tr.expire)
-	}
-}
-
-// expire forgets the failures that are older than fail_duration.
-func (tr *tracker) expire() {
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-
-	now := time.Now()
-	left := tr.passiveFailures
-	for len(left) > 0 && !now.Before(left[0].expires) {
-		if left[0].certain {
-			tr.certainFailures--
-		}
-		left = left[1:]
-	}
-	tr.setPassiveFailures(left)
-}
-
 // forgetCheckResults drops the results of active and passive checks.
 func (tr *tracker) forgetCheckResults() {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	tr.lastCheck = ""
-	tr.certainFailures = 0
+	tr.passedSinceError = false
+	clear(tr.failuresByCause[:])
 	tr.setPassiveFailures(nil)
 	tr.setCondition(down|unready, false)
 }
@@ -370,6 +332,7 @@ func (tr *tracker) describe(to *TargetHealth) {
 	to.Fails = max(tr.streak, len(tr.passiveFailures))
 	to.Counted = len(tr.passiveFailures)
 	to.Ejected = c&failsChecks != 0
+	to.LastResort = c.isLastResort()
 	if c&(skipped|failsChecks) != 0 {
 		to.Healthy = false
 		to.Error, to.Since = tr.problem()
@@ -379,6 +342,10 @@ func (tr *tracker) describe(to *TargetHealth) {
 // problem says why and since when the upstream is unhealthy. It returns "" for a healthy one. The caller holds mu.
 func (tr *tracker) problem() (text string, since time.Time) {
 	c := tr.condition()
+	if c.isLastResort() {
+		return "has passed an active check since its connection errors, " +
+			"and is used as a last resort until fail_duration has passed", tr.failsChecksSince
+	}
 	if c&skipped != 0 {
 		return tr.lastError, tr.skipChangedAt
 	}
