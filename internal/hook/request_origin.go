@@ -28,6 +28,9 @@ func (f *frame) markHostAsRead() {
 			Service: s.ownHostTransport,
 			CDNLoop: f.cdnLoop,
 		}
+		if s.ownHostTransport != nil {
+			f.origin.ServiceName = s.serviceName()
+		}
 	}
 }
 

@@ -181,7 +181,13 @@ func (up *upstreamResponse) read(f *frame, convert func([]byte) (goja.Value, err
 // wakeWaitersWhenLoaded arranges for wakeWaiters to run once the body is loaded, and starts the load if necessary.
 func (up *upstreamResponse) wakeWaitersWhenLoaded(f *frame) {
 	// Pending keeps the script's call alive until settle is called. settle runs a function on the VM's event loop.
-	settle := f.vm.Pending()
+	resume := f.vm.Pending()
+	endWait := f.noteWaitForBody()
+	settle := func(fn func()) {
+		endWait()
+		resume(fn)
+	}
+
 	switch {
 	case up.originalBody == nil: // the body will come through ResponseModifierRun.DeliverBody
 		up.load = &bodyLoad{done: make(chan struct{})}

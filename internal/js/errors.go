@@ -74,6 +74,9 @@ type Error struct {
 	causedByStubImport bool
 	// properties is unexported so that no encoder logs it: the errors of SDKs can have credentials.
 	properties []Property
+	// awaited continues Message with the dependencies that have caused the failure; see [Waits]. It is apart because
+	// errorHandler may send Message to the client.
+	awaited string
 }
 
 // Error returns position, hook and message: "auth.ts:3:7: requestHandler: TypeError: x is not a function".
@@ -92,6 +95,7 @@ func (e *Error) Error() string {
 		b.WriteString(e.Hook + ": ")
 	}
 	b.WriteString(e.Message)
+	b.WriteString(e.awaited)
 	return b.String()
 }
 

@@ -166,6 +166,9 @@ func (vm *VM) contextError(ctx context.Context) *Error {
 	if e.Kind == Timeout && ctx == vm.callCtx && vm.ctx.Err() == nil { // the caller's own deadline has not passed
 		e.Message = vm.timeoutMessage()
 	}
+	if e.Kind == Timeout {
+		e.awaited = vm.waits.describe()
+	}
 	return e
 }
 

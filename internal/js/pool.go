@@ -146,6 +146,7 @@ func (p *Pool) awaitLoan(ctx context.Context, loans *routeLoans, limit time.Dura
 	_, err := p.await(ctx, &loans.waiting, limit, nil)
 	if err != nil && err.Kind == Busy {
 		err.Message = loans.describeWait(limit)
+		err.awaited = loans.waits.describe()
 	}
 	return time.Since(began), err
 }
@@ -278,6 +279,7 @@ func (p *Pool) Put(vm *VM) {
 	if vm.inCall {
 		vm.run.End()
 	}
+	vm.forgetWaits()
 
 	if vm.pendingWarning != "" {
 		if _, logged := p.warned.LoadOrStore(vm.pendingWarning, true); !logged {

@@ -87,6 +87,7 @@ func (p *Pool) awaitMemory(ctx context.Context, loans *routeLoans, r memory.Read
 	if err != nil && err.Kind == Busy {
 		err.Err = memory.ErrShort
 		err.Message = fmt.Sprintf("no memory for more than %d VMs of the module: %v", p.count, err.Err)
+		err.awaited = loans.waits.describe()
 	}
 	return vm, err
 }

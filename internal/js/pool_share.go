@@ -19,6 +19,7 @@ type routeLoans struct {
 	inBackground int // of those that are lent; see Pool.MoveToBackground
 	starved      int // of those that are lent; see Pool.starved
 	waiting      waitQueue
+	waits        routeWaits
 	parked       list.List // the route's parked calls, which have no loan; see parkedCalls
 }
 
@@ -47,7 +48,7 @@ func (p *Pool) reportBackgroundDelay(loans *routeLoans) {
 	p.mu.Unlock()
 
 	if isHeld {
-		p.OnBackgroundDelay(loans.route, errors.New(cause))
+		p.OnBackgroundDelay(loans.route, errors.New(cause+loans.waits.describe()))
 	}
 }
 

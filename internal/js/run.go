@@ -65,6 +65,7 @@ func (vm *VM) beginCall(ctx context.Context, hook string, scope any) *Run {
 		panic("js: Start before the End of the previous call")
 	}
 
+	vm.forgetWaits()
 	vm.ctx = ctx
 	vm.scope = scope
 	vm.inCall = true
@@ -309,6 +310,7 @@ func (vm *VM) clearCallState() {
 	vm.watchdogSlot.ctx = nil
 	vm.bodies = nil
 	vm.cpuResetPending = false
+	vm.forgetWaits()
 	vm.loop.reset()
 	if c := vm.asyncContext; c != nil {
 		*c = asyncContext{enqueue: c.enqueue}

@@ -57,6 +57,7 @@ func (rn *Runner) callDestination(target hook.Target) error {
 	if !hasResponseModifier {
 		rn.releaseVM()
 	}
+	rn.scope.NoteWaitForUpstream(rn.vm)
 
 	err := rn.destination.Forward(rn.w, rn.req, rn)
 	// Unlike in callNext, a failure of the upstream drops the headers that hooks have set, such as Cache-Control.

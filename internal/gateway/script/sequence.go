@@ -166,6 +166,7 @@ func (rn *Runner) callNext(next Next) error {
 	}
 
 	rn.scope.KeepBodyCopy()
+	rn.scope.NoteWaitForUpstream(rn.vm)
 	w := &modifierWriter{
 		runner:              rn,
 		w:                   rn.w,

@@ -32,6 +32,8 @@ type Origin struct {
 	Route *resource.Route
 	// Service is the transport of the service that the script runs in front of, or nil.
 	Service http.RoundTripper
+	// ServiceName is the name of that service.
+	ServiceName string
 	// CDNLoop is the CDN-Loop header of the incoming request.
 	CDNLoop []string
 

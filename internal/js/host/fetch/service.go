@@ -22,6 +22,7 @@ type Services func(ctx context.Context, namespace, name string) (base *url.URL, 
 
 // service is the destination of a request that a script sends with service(name).fetch.
 type service struct {
+	name      string
 	base      *url.URL
 	transport http.RoundTripper
 }
@@ -95,7 +96,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 
 	c.setForwarded(vm, req) // the X-Forwarded-* headers
 	req.addLoopHopOrThrow(vm, funcName)
-	return req, &service{base: base, transport: transport}
+	return req, &service{name: name, base: base, transport: transport}
 }
 
 // maxLoops is the maximum number of times that a chain of requests may pass through a gateway.

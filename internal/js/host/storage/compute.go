@@ -43,7 +43,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 	store := access.storeFor(vm, key)
 	caller := access.caller
-	value, flight, isLeader := store.flights().join(store, key)
+	value, flight, isLeader := store.flights().join(store, key, func() *js.Waits { return js.WaitsOf(vm) })
 
 	result := vm.Runtime().CreateObject(nil)
 	switch {
@@ -64,7 +64,9 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 // awaitFlight sets result.value to a promise for the value that another caller is computing in the given namespace. It
 // sets result.failure before that promise is fulfilled.
 func awaitFlight(vm *js.VM, result *goja.Object, f *flight, caller Caller, namespace string) {
+	stopFollowing := js.WaitsOf(vm).Follow(f.waits)
 	wait := func(ctx context.Context) (outcome, error) {
+		defer stopFollowing()
 		defer caller.reportSharedUse(namespace)
 		return f.wait(ctx)
 	}

@@ -3,6 +3,8 @@ package storage
 import (
 	"context"
 	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
 // flights tracks the values that getOrSetCache is computing. Package singleflight does not fit, because a computation
@@ -16,6 +18,7 @@ type flights struct {
 type flight struct {
 	key     key
 	leader  store
+	waits   *js.Waits // of the leader's call
 	once    sync.Once
 	done    chan struct{} // closed once outcome is set
 	outcome outcome
@@ -32,8 +35,8 @@ type outcome struct {
 }
 
 // join returns the value that s has cached for k, or else the flight that computes it. If isLeader is true, the flight
-// is new, and the caller must compute the value and end the flight.
-func (fs *flights) join(s store, k key) (value []byte, f *flight, isLeader bool) {
+// is new, and the caller must compute the value and end the flight. waits belongs to the caller.
+func (fs *flights) join(s store, k key, waits func() *js.Waits) (value []byte, f *flight, isLeader bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 
@@ -50,7 +53,7 @@ func (fs *flights) join(s store, k key) (value []byte, f *flight, isLeader bool)
 	if fs.running == nil {
 		fs.running = map[key]*flight{}
 	}
-	f = &flight{key: k, leader: s, done: make(chan struct{})}
+	f = &flight{key: k, leader: s, waits: waits(), done: make(chan struct{})}
 	fs.running[k] = f
 	return nil, f, true
 }

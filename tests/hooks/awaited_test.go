@@ -1,0 +1,148 @@
+package hooks
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// startHangingServer returns the URL of a server that responds to /ok, stalls in the body of /body, and otherwise before
+// the header. arrived gets a value for each request that it leaves waiting.
+func startHangingServer(t *testing.T) (url string, arrived <-chan struct{}) {
+	t.Helper()
+	arrivals := make(chan struct{}, 100)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/ok":
+			return
+		case "/body":
+			w.Header().Set("Content-Type", "application/json")
+			_ = http.NewResponseController(w).Flush()
+		}
+
+		arrivals <- struct{}{}
+		select {
+		case <-r.Context().Done():
+		case <-t.Context().Done():
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL, arrivals
+}
+
+func TestTimeoutNamesWhatTheHookAwaited(t *testing.T) {
+	t.Parallel()
+	url, _ := startHangingServer(t)
+	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 3s"))
+	g.Service("sessions", nil, url)
+	g.Service("quick", nil, url+"/ok")
+	g.Service("stalling", nil, url+"/body")
+
+	handler := func(body string) string {
+		return `import { service } from "dgate";
+		import { getOrSetCache } from "dgate/storage";
+		export const requestHandler = async () => { ` + body + ` };
+		export const errorHandler = (ctx, error) => new Response(error.message, { status: 504 });`
+	}
+	const (
+		ownTimeout = "the option timeout of fetch)"
+		sessions   = ", waiting for service sessions (to give up sooner, set its requestTimeout, or " + ownTimeout
+	)
+
+	tests := map[string]struct {
+		service, code string
+		want          string // the end of the reason
+	}{
+		"service": {
+			code: handler(`await service("quick").fetch("/"); await service("sessions").fetch("/?key=hidden")`),
+			want: sessions,
+		},
+		"body": {
+			code: handler(`await (await service("stalling").fetch("/")).text()`),
+			want: ", waiting for service stalling (to give up sooner, set " + ownTimeout,
+		},
+		"host": {
+			code: handler(`await fetch("` + url + `/hidden")`),
+			want: ", waiting for " + strings.TrimPrefix(url, "http://") + " (to give up sooner, set " + ownTimeout,
+		},
+		"shared": { // one of the two clients waits only for the other
+			code: handler(`await getOrSetCache("token", () => service("sessions").fetch("/"), { ttl: 60 })`),
+			want: sessions,
+		},
+		"unread": {
+			code: handler(`await service("stalling").fetch("/"); await new Promise((r) => setTimeout(r, 60000))`),
+		},
+		"worker": {
+			service: "sessions",
+			code:    `export default { fetch: (request) => fetch(request) };`,
+			want:    sessions,
+		},
+		"modifier": {
+			service: "stalling",
+			code:    `export const responseModifier = async (ctx, upstream) => { await upstream.json() };`,
+			want:    ", waiting for service stalling (to give up sooner, set its proxy.transport.read_timeout)",
+		},
+	}
+
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := &fixture.Gateway{Caddy: g.Caddy, T: t}
+			g.Route(name, tt.service, tt.code, nil)
+
+			// errorHandler may show its error to the client, who must not learn the names.
+			results := g.AtOnce(2, "/"+name, "", "took longer than 3s")
+			if tt.service == "" && results["ok"] != 2 {
+				t.Errorf("the clients got %v, want the message without what was awaited", results)
+			}
+
+			want := "took longer than 3s" + tt.want
+			for _, failure := range g.AwaitFailures("route="+name, 2) {
+				if !strings.HasSuffix(failure.Reason, want) {
+					t.Errorf("the reason is %q, want it to end with %q", failure.Reason, want)
+				}
+			}
+			if err := g.AwaitLog(`module.default.` + name + `.*` + regexp.QuoteMeta(want+`"`)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestLackOfVMsNamesWhatHooksAwait(t *testing.T) {
+	t.Parallel()
+	url, arrived := startHangingServer(t)
+	g := fixture.Start(t, fixture.WithLimits("cpu 5s,timeout 5m,vms 2"))
+	g.Service("events", nil, url)
+
+	const call = `service("events").fetch("/")`
+	for name, code := range map[string]string{
+		"awaited":    `export const requestHandler = () => ` + call,
+		"background": `export const requestHandler = (ctx) => { ctx.waitUntil(` + call + `); return new Response() }`,
+		"kept":       `export const requestModifier = () => {}; export const responseModifier = () => {};`,
+	} {
+		routeService := ""
+		if name == "kept" {
+			routeService = "events"
+		}
+		g.Route(name, routeService, `import { service } from "dgate";`+code, nil)
+
+		for range 2 {
+			go func() { _, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/" + name}) }()
+			<-arrived
+		}
+		g.Expect(fmt.Sprint(http.StatusServiceUnavailable, " GET /", name))
+
+		const want = "; hooks are waiting for service events (to give up sooner, set its requestTimeout"
+		g.WantText("the reason of "+name, g.AwaitFailures("route="+name, 1)[0].Reason, "(limit vms)", want)
+		if err := g.AwaitLog(regexp.QuoteMeta(want) + `.*"/` + name + `"`); err != nil {
+			t.Error(err)
+		}
+	}
+}
