@@ -154,3 +154,13 @@ func TestDeclarationsNeedTheirLevel(t *testing.T) {
 		}
 	}
 }
+
+func TestMaxWaitNeedsItsLevel(t *testing.T) {
+	spec, _ := policy.Lookup("cache")
+	for _, data := range []string{`{"max_wait": "5s"}`, `{"max_wait": "0s"}`, `{"max_wait": "5s", "share_public": true}`} {
+		_, traits, err := spec.Decode(new(policy.Env), []byte(data))
+		if err != nil || traits.Level != state.LevelCacheMaxWait {
+			t.Errorf("%s: got level %d, %v; want %d", data, traits.Level, err, state.LevelCacheMaxWait)
+		}
+	}
+}

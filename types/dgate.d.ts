@@ -316,6 +316,8 @@ declare namespace DGate {
 			ttl?: string | number;
 			/** How long stale responses are served during revalidation, or if the upstream fails. Default: their stale-while-revalidate and stale-if-error directives. */
 			stale?: string | number;
+			/** How long a request waits for the response that another request is fetching, before it goes to the upstream itself. Default: no limit. */
+			max_wait?: string | number;
 			/** Memory limit for stored responses. Default: 64 MiB. */
 			size?: string | number;
 			/** The largest body that is stored. Default: 4 MiB, and at most a quarter of the size. */

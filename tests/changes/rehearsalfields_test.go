@@ -114,6 +114,7 @@ var fieldEdits = map[string]fieldEdit{
 
 	"cache.ttl":      {"", "1m", "", fixture.NotDecided},
 	"cache.stale":    {"", "1m", "", fixture.NotDecided},
+	"cache.max_wait": {"", "5s", "", fixture.NotDecided},
 	"cache.size":     {"", "32MiB", "", fixture.NotDecided},
 	"cache.max_body": {"", "1KiB", "", fixture.NotDecided},
 	"cache.purge":    {"", "127.0.0.1", "", fixture.NotDecided},

@@ -451,6 +451,7 @@ var leveledFeatures = []feature{
 		`{"urls": ["h2c://localhost:1"], "http2Window": "512KiB"}`,
 		`"http2Window":"512KiB"`,
 	},
+	{state.LevelCacheMaxWait, "/api/v1/namespace/hasty", `{"use": [{"cache": {"max_wait": "5s"}}]}`, `"max_wait"`},
 	// Newer spellings of durations are stored in a form that every release reads.
 	{
 		1,

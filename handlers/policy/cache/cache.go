@@ -38,6 +38,10 @@ type Cache struct {
 	// stale-while-revalidate and stale-if-error directives.
 	Stale caddy.Duration `json:"stale,omitempty"`
 
+	// How long a request waits for the response that another request is fetching, before it goes to the upstream
+	// itself. Default: no limit.
+	MaxWait caddy.Duration `json:"max_wait,omitempty"`
+
 	// Memory limit for stored responses. Default: 64 MiB.
 	Size policy.Size `json:"size,omitempty"`
 
@@ -86,7 +90,7 @@ const (
 func Spec() policy.Spec {
 	return policy.Spec{
 		Name:    "cache",
-		Example: "cache: { ttl: 1m, stale: 1h }",
+		Example: "cache: { ttl: 1m, stale: 1h, max_wait: 5s }",
 		New:     func(env *policy.Env) policy.Handler { return &Cache{env: env} },
 		Traits: policy.Traits{
 			Phase:        policy.PhaseDelivery,
@@ -110,9 +114,15 @@ func (*Cache) CaddyModule() caddy.ModuleInfo {
 func (c *Cache) UnmarshalJSON(data []byte) error {
 	var present struct {
 		SharePublic json.RawMessage `json:"share_public"`
+		MaxWait     json.RawMessage `json:"max_wait"`
 	}
-	// An older node rejects share_public even if it is false.
-	if json.Unmarshal(data, &present) == nil && present.SharePublic != nil {
+	_ = json.Unmarshal(data, &present) // UnmarshalStrict reports the error
+
+	// An older node rejects these options whatever their value is.
+	switch {
+	case present.MaxWait != nil:
+		c.minFeatureLevel = state.LevelCacheMaxWait
+	case present.SharePublic != nil:
 		c.minFeatureLevel = state.LevelDeclared
 	}
 
@@ -160,6 +170,7 @@ func (c *Cache) resolveOptions() error {
 	}{
 		{"ttl", int64(c.TTL)},
 		{"stale", int64(c.Stale)},
+		{"max_wait", int64(c.MaxWait)},
 		{"size", int64(c.Size)},
 		{"max_body", int64(c.MaxBody)},
 	}
@@ -204,6 +215,7 @@ func (c *Cache) Bypassed() policy.Handler {
 //	dgate_cache [<matcher>] {
 //	    ttl      <duration>
 //	    stale    <duration>
+//	    max_wait <duration>
 //	    size     <size>
 //	    max_body <size>
 //	    purge    <ranges...>
@@ -213,6 +225,7 @@ func (c *Cache) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
 		"ttl":          options.Duration(d, &c.TTL),
 		"stale":        options.Duration(d, &c.Stale),
+		"max_wait":     options.Duration(d, &c.MaxWait),
 		"size":         options.Size(d, &c.Size),
 		"max_body":     options.Size(d, &c.MaxBody),
 		"purge":        options.Strings(d, &c.Purge),

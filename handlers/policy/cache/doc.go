@@ -34,6 +34,7 @@
 // Concurrent misses for one key form a flight: one request fetches, and the others wait for its entry. If there is
 // none, each is forwarded by itself. To spare later requests that useless wait, the key then has no flights for two
 // minutes, or until a fresh response is stored. A 5xx status or a body that breaks off does not have this effect.
+// Requests stop waiting after max_wait, or once the fetch has lost its client and its body has been silent for a minute.
 //
 // # Example
 //
@@ -51,7 +52,7 @@
 //   - site.go: bypassing the cache where a hit would skip a rule of the site
 //   - fetch.go: forwarding a miss or a revalidation, and collecting the body up to max_body
 //   - relay.go: sending that body to a slow client. headers.go: keeping the headers of earlier steps out of an entry
-//   - flight.go: collapsing concurrent misses into one request
+//   - flight.go: collapsing concurrent misses into one request. wait.go: waiting for it, and the limits of that
 //   - admission.go: whether a response is safe for other clients (stage 2), and when stale-if-error applies
 //   - rules.go: which statuses and headers may be stored (stage 3), the lifetime, ttl, stale windows, and updates by a
 //     304

@@ -20,6 +20,7 @@ type entry struct {
 	varyValues []string // their values in the request that fetched it
 
 	generatedAt          time.Time     // when the upstream generated the response
+	requestedAt          time.Time     // when its request was forwarded
 	timeToHeader         time.Duration // how long its header took to arrive
 	lifetime             time.Duration // the age at which it becomes stale
 	staleWhileRevalidate time.Duration // how long it may be served stale during a background refresh

@@ -30,6 +30,8 @@ type fetch struct {
 	state      *request.State
 	fwdReason  string // the fwd parameter of Cache-Status, such as "uri-miss"
 
+	endsWithClient bool // even if the response is being stored
+
 	r                      *http.Request      // the client's request
 	requestHeader          http.Header        // the headers of r, before later steps edit them
 	requestTime            time.Time          // when the request was forwarded
@@ -135,14 +137,6 @@ func (f *fetch) addValidators(h http.Header) {
 	}
 }
 
-// onClientGone is called when the client is gone. It cancels the upstream request, unless the response is being stored
-// or other requests wait for it.
-func (f *fetch) onClientGone() {
-	if !f.outlivesClient.Load() && (f.flight == nil || f.flight.waiting.Load() == 0) {
-		f.cancel()
-	}
-}
-
 // Header implements [http.ResponseWriter].
 func (f *fetch) Header() http.Header {
 	if f.status != 0 && f.disposition == passThrough {
@@ -163,6 +157,7 @@ func (f *fetch) WriteHeader(status int) {
 	}
 
 	f.status = status
+	f.flight.noteProgress()
 	now := clock.Now()
 	if (f.validating && status == http.StatusNotModified) || f.mayServeStale(status, now) {
 		f.disposition = useStored
@@ -175,7 +170,7 @@ func (f *fetch) WriteHeader(status int) {
 	cacheStatus := "dgate; fwd=" + f.fwdReason
 	if f.entry != nil {
 		f.disposition = storing
-		f.outlivesClient.Store(true)
+		f.outlivesClient.Store(!f.endsWithClient)
 		cacheStatus += "; stored"
 	} else if f.flight != nil && status < http.StatusInternalServerError {
 		// The response is uncacheable, so for a while, requests for this key should not wait for each other.
@@ -225,6 +220,9 @@ func (f *fetch) ensureHeader() {
 // Write implements [http.ResponseWriter].
 func (f *fetch) Write(p []byte) (int, error) {
 	f.ensureHeader()
+	if f.disposition != passThrough {
+		f.flight.noteProgress()
+	}
 	if f.disposition == storing && !f.makeRoom(len(p)) {
 		f.stopStoring()
 	}

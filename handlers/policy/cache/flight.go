@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // flightKey identifies requests that are expected to get the same response.
@@ -21,6 +22,12 @@ type flight struct {
 
 	// invalidated closes the flight to new requests, which must not get a response from before the invalidation.
 	invalidated atomic.Bool
+
+	lastData atomic.Pointer[time.Time] // when the response last made progress; nil before its header
+
+	closed     chan struct{} // closed once new requests no longer find the flight
+	isClosed   bool          // store.mu guards it
+	reportOnce sync.Once     // see fetch.reportIfSlow
 
 	once   sync.Once
 	done   chan struct{}
@@ -44,7 +51,7 @@ func (s *cacheStore) joinOrStartFlight(k cacheKey, v *variants, h http.Header) (
 		return f, false
 	}
 
-	f = &flight{store: s, key: key, done: make(chan struct{})}
+	f = &flight{store: s, key: key, closed: make(chan struct{}), done: make(chan struct{})}
 	s.flights[key] = f
 	return f, true
 }
@@ -58,13 +65,41 @@ func (f *flight) complete(e *entry, result string) {
 		return
 	}
 	f.once.Do(func() {
-		f.store.mu.Lock()
-		if f.store.flights[f.key] == f {
-			delete(f.store.flights, f.key)
-		}
-		f.store.mu.Unlock()
+		f.close()
 		f.entry = e
 		f.result = result
 		close(f.done)
 	})
+}
+
+// close lets new requests start another flight. Those that have joined this one go on waiting.
+func (f *flight) close() {
+	f.store.mu.Lock()
+	defer f.store.mu.Unlock()
+	if f.isClosed {
+		return
+	}
+
+	f.isClosed = true
+	close(f.closed)
+	if f.store.flights[f.key] == f {
+		delete(f.store.flights, f.key)
+	}
+}
+
+// noteProgress records that the header or a part of the body has arrived. f may be nil.
+func (f *flight) noteProgress() {
+	if f != nil {
+		f.lastData.Store(new(time.Now()))
+	}
+}
+
+func (f *flight) hasHeader() bool { return f.lastData.Load() != nil }
+
+// silence returns how long the body has made no progress. It is 0 before the header, for which the service has timeouts.
+func (f *flight) silence() time.Duration {
+	if !f.hasHeader() {
+		return 0
+	}
+	return time.Since(*f.lastData.Load())
 }

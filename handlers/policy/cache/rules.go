@@ -107,6 +107,7 @@ func (c *Cache) newEntry(
 
 	e := &entry{
 		status:              status,
+		requestedAt:         requestTime,
 		vary:                vary,
 		varyValues:          headerValues(requestHeader, vary),
 		allowsAuthorization: cc.hasAny("public", "must-revalidate", "s-maxage"),

@@ -108,7 +108,11 @@ func (c *Cache) serveSafe(
 		fwdReason:  forwardReason(stored, cached),
 		subject:    request.IdentityOf(r).Subject,
 	}
-	if isUncollapsible(r, cached) || (stored != nil && now.Before(stored.noCollapseUntil)) {
+	if stored != nil && now.Before(stored.noCollapseUntil) {
+		miss.endsWithClient = c.MaxWait > 0 // the URL may be a feed; see fetch.runAfterMaxWait
+		return miss.run(w, r, next)
+	}
+	if isUncollapsible(r, cached) {
 		return miss.run(w, r, next)
 	}
 	return miss.runCollapsed(w, r, next, stored, earlierHeader, now)
@@ -124,46 +128,6 @@ func forwardReason(stored *variants, cached *entry) string {
 		return "vary-miss"
 	}
 	return "uri-miss"
-}
-
-// runCollapsed is like [fetch.run], but collapses concurrent requests into a flight: the leader is forwarded, and the
-// others wait for its response. stored is what the cache had for the key at the time now, and earlierHeader has the
-// response headers of earlier steps.
-func (f *fetch) runCollapsed(
-	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
-	stored *variants, earlierHeader http.Header, now time.Time,
-) error {
-	store := f.cache.store
-
-	// The leader's response may turn out, by its Vary header, not to fit this request. The second round then joins the
-	// requests that have the same values of the varying headers.
-	for range 2 {
-		flight, isLeader := store.joinOrStartFlight(f.key, stored, r.Header)
-		if isLeader {
-			// Another flight may have stored the entry since the caller's lookup.
-			if e := store.find(f.key).match(r.Header, earlierHeader); e != nil && e.isFresh(now) {
-				flight.complete(e, cacheHit)
-				return serveEntry(f.state, e, w, r, now, cacheHit)
-			}
-			f.flight = flight
-			return f.run(w, r, next)
-		}
-
-		select {
-		case <-flight.done:
-		case <-r.Context().Done():
-			return caddyhttp.Error(statusClientLeft, context.Cause(r.Context()))
-		}
-
-		if flight.entry == nil { // nothing to share, so each request is forwarded
-			break
-		}
-		if flight.entry.matches(r.Header, earlierHeader) {
-			return serveEntry(f.state, flight.entry, w, r, clock.Now(), flight.result)
-		}
-		stored = store.find(f.key)
-	}
-	return f.run(w, r, next)
 }
 
 // isUncollapsible reports whether the response to a request is unlikely to serve other clients, so that they should not

@@ -97,7 +97,8 @@ func (s *cacheStore) find(k cacheKey) *variants {
 }
 
 // put stores the entry e. It drops replaced, which may be nil, and any other entry for the same requests. It does
-// nothing if invalidated is set, which means that the URL was invalidated after the request was sent.
+// nothing if invalidated is set, which means that the URL was invalidated after the request was sent, or if a
+// fresh response to a later request has overtaken e.
 func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Bool, now time.Time) {
 	s.urls.Compute(k.slot, func(current *variants, _ bool) (*variants, otter.ComputeOp) {
 		// Index the slot before checking the flag, so that a concurrent invalidation either finds the slot or has set
@@ -114,6 +115,13 @@ func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Boo
 		if current != nil && current.revision == k.revision {
 			older = current.entries
 		}
+		overtakes := func(other *entry) bool {
+			return other.requestedAt.After(e.requestedAt) && other.sameVariant(e) && other.isFresh(now)
+		}
+		if slices.ContainsFunc(older, overtakes) {
+			return nil, otter.CancelOp
+		}
+
 		next := &variants{revision: k.revision, entries: s.prependEntry(e, older, replaced)}
 		if !e.isFresh(now) { // the upstream wants every request revalidated
 			next.noCollapseUntil = now.Add(noCollapseDuration)

@@ -133,6 +133,8 @@ const (
 	LevelBasicAuth = 20
 	// LevelHTTP2Window adds "http2Window" to services.
 	LevelHTTP2Window = 21
+	// LevelCacheMaxWait adds "max_wait" to the cache policy.
+	LevelCacheMaxWait = 21
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that
