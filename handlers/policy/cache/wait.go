@@ -99,15 +99,17 @@ func (f *fetch) reportIfSlow(r *http.Request, joined *flight) {
 	url := f.key.host + f.key.clientPath // without the query, which may hold a key
 
 	limit := longWait
+	message := "requests have waited long for another's response (limit that with max_wait)"
 	if f.cache.MaxWait > 0 {
 		limit = min(limit, time.Duration(f.cache.MaxWait))
+		message = "requests have waited long for another's response, and go to the upstream after max_wait"
 	}
 
 	go func() {
 		select {
 		case <-joined.done:
 		case <-time.After(limit):
-			events.Warn(ctx, subject, "requests have waited long for another's response (limit that with max_wait)", url)
+			events.Warn(ctx, subject, message, url)
 		}
 	}()
 }
