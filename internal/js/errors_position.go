@@ -43,6 +43,9 @@ func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Er
 		if limit, ok := errors.AsType[*LimitError](cause.err); ok {
 			result.Kind = limit.Kind
 		}
+		if gaveUp, ok := errors.AsType[*gaveUpError](cause.err); ok {
+			result.awaited = ", waiting for " + gaveUp.name
+		}
 		if result.Line == 0 {
 			vm.setErrorPosition(result, cause.caller)
 		}

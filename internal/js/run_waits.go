@@ -138,6 +138,18 @@ func (w *Waits) describe() string {
 	return ", waiting for " + strings.Join(names, " and ")
 }
 
+// GaveUpOn wraps the error with which a script's own time limit ends a wait for d. If the script does not catch it, the
+// error of its call names d.
+func GaveUpOn(d Dependency, err error) error { return &gaveUpError{error: err, name: d.Name} }
+
+type gaveUpError struct {
+	error
+	name string
+}
+
+// Unwrap returns the cause.
+func (e *gaveUpError) Unwrap() error { return e.error }
+
 // routeWaits holds the records of the VMs that one route has borrowed.
 type routeWaits struct {
 	mu  sync.Mutex

@@ -115,6 +115,19 @@ func TestTimeoutNamesWhatTheHookAwaited(t *testing.T) {
 	}
 }
 
+func TestOwnTimeoutOfFetchNamesTheService(t *testing.T) {
+	t.Parallel()
+	url, _ := startHangingServer(t)
+	g := fixture.Start(t, fixture.WithLimits("cpu 5s,timeout 5m"))
+	g.Service("sessions", nil, url)
+	g.Route("login", "", `import { service } from "dgate";
+		export const requestHandler = () => service("sessions").fetch("/", { timeout: "100ms" });`, nil)
+
+	g.Expect("500 GET /login")
+	reason := g.AwaitFailures("route=login", 1)[0].Reason
+	g.WantText("the reason", reason, "TimeoutError: fetch timed out after 100ms, waiting for service sessions")
+}
+
 func TestLackOfVMsNamesWhatHooksAwait(t *testing.T) {
 	t.Parallel()
 	url, arrived := startHangingServer(t)
