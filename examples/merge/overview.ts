@@ -1,5 +1,5 @@
 const get = async (url: string) => {
-  const response = await fetch(url, { signal: AbortSignal.timeout(2000) });
+  const response = await fetch(url, { timeout: "2s" });
   if (!response.ok) throw new Error(`${url} responded with ${response.status}`);
   return response.json();
 };
