@@ -43,7 +43,8 @@ func TestMCPRecipeServesOfficialSDK(t *testing.T) {
 
 	const current = "2026-07-28"
 	revisions := []string{current, "2025-11-25", "2025-06-18", "2025-03-26"}
-	args := append([]string{g.Site + "/mcp", g.Consumer("ada")}, revisions...)
+	publicURL := harness.Replace(g.Site, "127.0.0.1", "mcp.example.com") + "/mcp"
+	args := append([]string{publicURL, g.Consumer("ada")}, revisions...)
 	client := fixture.Counterpart(t, "mcp/client.js", args...)
 	client.Stderr = t.Output()
 	report, err := client.Output()
@@ -53,16 +54,19 @@ func TestMCPRecipeServesOfficialSDK(t *testing.T) {
 	var got map[string]outcomes
 	must(t, json.Unmarshal(report, &got))
 
+	// The code of a JSON-RPC error. An HTTP status in its place would end the session of the Python client.
+	const refused = "-32601"
 	want := map[string]outcomes{}
 	for _, revision := range revisions {
 		want[revision] = outcomes{
 			"negotiated": revision,
 			"tools":      "search delete read",
 			"search":     "found",
-			"delete":     "403",
+			"delete":     refused,
+			"resources":  refused,
 		}
 	}
-	maps.Copy(want[current], outcomes{"read": "confirmed", "watchTools": "listening", "watchResource": "403"})
+	maps.Copy(want[current], outcomes{"read": "confirmed", "watchTools": "listening", "watchResource": refused})
 
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("outcomes of the client's actions (-want +got):\n%s", diff)

@@ -1,9 +1,14 @@
 // Uses an MCP server with the official SDK, and prints the outcome of each action by revision, as JSON.
 // Usage: node client.js URL KEY REVISION...
+import dns from "node:dns";
 import { Client, StreamableHTTPClientTransport } from "@modelcontextprotocol/client";
 
 const [url, key, ...revisions] = process.argv.slice(2);
 const current = "2026-07-28";
+
+// fetch cannot set Host, so the URL has a public name, which leads to this machine.
+const { lookup } = dns;
+dns.lookup = (_name, ...rest) => lookup("127.0.0.1", ...rest);
 
 /** @param {string} revision */
 async function connect(revision) {
@@ -17,9 +22,9 @@ async function connect(revision) {
   return client;
 }
 
-/** @param {Error & { status?: number }} error */
+/** @param {Error & { status?: number, code?: number | string }} error */
 function describe(error) {
-  return String(error.status ?? error);
+  return String(error.status ?? error.code ?? error);
 }
 
 /**
@@ -45,8 +50,9 @@ for (const revision of revisions) {
   const outcomes = {
     negotiated: client.getNegotiatedProtocolVersion(),
     tools: tools.map((tool) => tool.name).join(" "),
-    search: await call(client, "search"),
     delete: await call(client, "delete"),
+    resources: await client.request({ method: "resources/list" }).then(() => "listed", describe),
+    search: await call(client, "search"), // the session outlasts the refusals
   };
 
   if (revision === current) {

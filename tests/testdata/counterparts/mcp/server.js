@@ -1,6 +1,6 @@
 // An MCP server on the official SDK, for the current revision and the older ones.
 import { createServer } from "node:http";
-import { toNodeHandler } from "@modelcontextprotocol/node";
+import { localhostHostValidation, toNodeHandler } from "@modelcontextprotocol/node";
 import { createMcpHandler, inputRequired, McpServer } from "@modelcontextprotocol/server";
 
 /** @param {string} text */
@@ -25,4 +25,12 @@ function newServer() {
   return server;
 }
 
-createServer(toNodeHandler(createMcpHandler(newServer))).listen(Number(process.env.PORT), "127.0.0.1");
+// The SDK's adapters for Express and Hono check the host like this by default.
+const acceptsHost = localhostHostValidation();
+const handle = toNodeHandler(createMcpHandler(newServer));
+
+createServer((request, response) => {
+  if (acceptsHost(request, response)) {
+    void handle(request, response);
+  }
+}).listen(Number(process.env.PORT), "127.0.0.1");
