@@ -1,33 +1,46 @@
 project: portal
 edition: 2027
+# A customer's key opens every key-auth route of its namespace, so
+# keep your internal routes out of this one.
+namespaces:
+  - name: portal
 tokens:
   - name: portal
     role: keys
-    namespaces: [default]
+    namespaces: [portal]
     value: "{env.PORTAL_TOKEN}"
 secrets:
   - name: portal-token
+    namespace: portal
     data: "{env.PORTAL_TOKEN}"
   - name: portal-login
+    namespace: portal
     data: "{env.OIDC_CLIENT_SECRET}"
   - name: portal-cookies
+    namespace: portal
     data: "{env.COOKIE_SECRET}"
 services:
   - name: admin
+    namespace: portal
     urls: [http://localhost:8082]
     credential:
       secret: portal-token
   - name: api
+    namespace: portal
     urls: [http://localhost:8081]
+    requestTimeout: 10s
     identityHeaders:
       X-Consumer: consumer
 modules:
   - name: login
+    namespace: portal
     payloadFile: login.ts
   - name: portal
+    namespace: portal
     payloadFile: portal.ts
 routes:
   - name: account
+    namespace: portal
     paths: [/account, /account/*, /oauth2/*]
     methods: [GET, POST, DELETE]
     use:
@@ -43,6 +56,7 @@ routes:
           window: 1m
       - module: portal
   - name: api
+    namespace: portal
     paths: [/v1/*]
     service: api
     use:

@@ -2,6 +2,8 @@ package browser
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,11 +11,12 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
-// startPortal runs examples/portal on free ports.
-func startPortal(t *testing.T, id *openid.Provider) *harness.Caddy {
+// startPortal runs examples/portal on free ports. Edits are pairs of an old and a new text in its files.
+func startPortal(t *testing.T, id *openid.Provider, edits ...string) *harness.Caddy {
 	t.Helper()
 	example, err := filepath.Abs("../../examples/portal")
 	if err != nil {
@@ -24,10 +27,10 @@ func startPortal(t *testing.T, id *openid.Provider) *harness.Caddy {
 	}
 
 	c, dir := harness.New(t, ""), t.TempDir()
-	local := strings.NewReplacer(
+	local := strings.NewReplacer(append(edits,
 		"localhost:2019", strings.TrimPrefix(c.Admin, "http://"), "http://localhost:8080", c.Site,
 		"localhost:8081", ports.Free(t), "localhost:8082", ports.Free(t), "\troot ", "\troot * "+example+"/",
-	)
+	)...)
 
 	for _, name := range []string{"Caddyfile", "resources.yaml", "portal.ts", "admin.ts", "label.ts", "login.ts"} {
 		data, err := os.ReadFile(filepath.Join(example, name))
@@ -132,11 +135,11 @@ func TestPortal(t *testing.T) {
 		.then(s => s.sort().join())`),
 		"201,201,201,201,409,409")
 
-	want(t, get(t, c, "consumer/default/"+bob), `"plan":"free"`)
+	want(t, get(t, c, "consumer/portal/"+bob), `"plan":"free"`)
 	want(t, p.callAPI(key), "200 ")
 
 	// A suspension and a plan outlast a new login. Revoking still works.
-	put(t, c, "consumer/default/"+ada, `{"plan": "pro", "suspended": true}`)
+	put(t, c, "consumer/portal/"+ada, `{"plan": "pro", "suspended": true}`)
 	p.open(c.Site + "/oauth2/logout")
 	p.logIn("auth0|ada")
 	p.see("#suspended:not([hidden])", "suspended")
@@ -147,10 +150,10 @@ func TestPortal(t *testing.T) {
 	p.press("button", "Revoke key")
 	p.see("#count", "0 of 5")
 	want(t, p.callAPI(key), "401 ")
-	want(t, get(t, c, "consumer/default/"+ada), `"suspended":true`)
+	want(t, get(t, c, "consumer/portal/"+ada), `"suspended":true`)
 
 	// An outdated page does not revoke the next key of the same name.
-	put(t, c, "consumer/default/"+ada, `{"plan": "free", "suspended": false}`)
+	put(t, c, "consumer/portal/"+ada, `{"plan": "free", "suspended": false}`)
 	p.open(c.Site)
 	p.see("#plan", "free")
 	key = p.createKey("Production")
@@ -164,7 +167,7 @@ func TestPortal(t *testing.T) {
 	p.audit("the account")
 
 	// Without the admin API, no change appears to succeed, and keys and the reference still work.
-	put(t, c, "service/default/admin", fmt.Sprintf(`{"urls": ["http://%s"]}`, ports.Free(t)))
+	put(t, c, "service/portal/admin", fmt.Sprintf(`{"urls": ["http://%s"]}`, ports.Free(t)))
 	p.press("#keys button", "Revoke")
 	p.press("button", "Revoke key")
 	p.see("#failure:not([hidden])", "unavailable")
@@ -194,7 +197,7 @@ func TestPortalAccounts(t *testing.T) {
 
 	// Only a verified address is stored as one.
 	unverified := p.logIn("mallory")
-	want(t, get(t, c, "consumer/default/"+unverified), `"data":{"username":"ada@example.com"}`)
+	want(t, get(t, c, "consumer/portal/"+unverified), `"data":{"username":"ada@example.com"}`)
 	p.open(c.Site + "/oauth2/logout")
 	p.id.Claims = map[string]any{
 		"sub": "ada", "email": "ada@example.com", "email_verified": true, "preferred_username": "ada",
@@ -203,11 +206,11 @@ func TestPortalAccounts(t *testing.T) {
 	p.open(c.Site + "/account/login")
 	p.see("#person", "ada@example.com")
 	ada := p.run(`document.querySelector("#consumer").textContent`)
-	want(t, get(t, c, "consumer/default/"+ada), `"email":"ada@example.com"`, `"username":"ada"`)
+	want(t, get(t, c, "consumer/portal/"+ada), `"email":"ada@example.com"`, `"username":"ada"`)
 
 	// A label can have 40 characters of 4 bytes, and one in a single long tag is still read.
 	p.createKey(strings.Repeat("𠮷", 40))
-	put(t, c, "key/default/older", fmt.Sprintf(
+	put(t, c, "key/portal/older", fmt.Sprintf(
 		`{"consumer": %q, "value": "a-key-of-an-older-portal", "tags": ["label=More+than+ten+characters"]}`, ada,
 	))
 
@@ -226,4 +229,70 @@ func TestPortalAccounts(t *testing.T) {
 	})()`)
 
 	want(t, statuses, strings.Repeat("201/200 ", 19)+"429/200")
+}
+
+func TestPortalKeysDoNotOpenInternalRoutes(t *testing.T) {
+	t.Parallel()
+	p := portal{page{newBrowser(t)}, openid.New(t)}
+	c := startPortal(t, p.id)
+	p.addScript(stepsScript)
+
+	// The operator's other routes are where the guides put them: in the namespace default.
+	put(t, c, "route/default/internal", `{"paths": ["/internal"], "use": [
+		{"key-auth": {}}, {"rate-limit": {"name": "staff", "limit": 777, "window": "month"}}, {"caddy": "respond ok"}]}`)
+
+	p.open(c.Site)
+	ada := p.logIn("ada")
+	key := p.createKey("Production")
+	want(t, p.callAPI(key), "200 ")
+	want(t, p.fetch("/internal", fmt.Sprintf(`{headers: {"X-API-Key": %q}}`, key)), "404 ")
+	want(t, get(t, c, "consumer/default/"+ada), "404")
+	want(t, p.run(`fetch("/account").then(r => r.json()).then(a => "limits: " + a.quotas.map(q => q.limit) + ".")`),
+		"limits: 1000.")
+}
+
+// startHungServer returns the URL of a server that never finishes a response. If start is not empty, it sends the
+// header and that part of the body.
+func startHungServer(t *testing.T, start string) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if start != "" {
+			_, _ = fmt.Fprint(w, start)
+			_ = http.NewResponseController(w).Flush()
+		}
+
+		select {
+		case <-r.Context().Done():
+		case <-t.Context().Done():
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestPortalOutlastsHungServers(t *testing.T) {
+	mark.Thorough(t)
+	t.Parallel()
+	p := portal{page{newBrowser(t)}, openid.New(t)}
+	api := harness.NewUpstream(t, "api", harness.HTTP)
+	c := startPortal(t, p.id, "[http://localhost:8081]", "["+api.URL+"]")
+	p.addScript(stepsScript)
+	p.open(c.Site)
+	p.logIn("ada")
+	key := p.createKey("Production")
+
+	// A request that the API does not answer ends, and uses no quota.
+	want(t, p.fetch("/v1/weather?delay=1h", fmt.Sprintf(`{headers: {"X-API-Key": %q}}`, key)), "504 ")
+	want(t, p.fetch("/account", "{}"), `"used":0`)
+
+	// The page's own calls have a time limit, which here has expired at once.
+	p.run(`AbortSignal.timeout = () => AbortSignal.abort(); document.querySelector("#retry").click(); ""`)
+	p.see("#failure:not([hidden])", "The request failed")
+
+	// The admin API hangs before its header, and then in its body.
+	for _, start := range []string{"", `{"data":`} {
+		put(t, c, "service/portal/admin", fmt.Sprintf(`{"urls": [%q]}`, startHungServer(t, start)))
+		p.open(c.Site)
+		p.see("#failure:not([hidden])", "unavailable")
+		want(t, p.callAPI(key), "200 ")
+	}
 }
