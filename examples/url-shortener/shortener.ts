@@ -10,6 +10,8 @@ export const requestHandler: DGate.RequestHandler = async (ctx) => {
     try {
       await addDocument({ collection: "links", id, data: { url } });
     } catch (error: any) {
+      // Other errors are not the client's fault. Uncaught, a lost leader gets 503.
+      if (error.code !== "validation_failed") throw error;
       return Response.json({ error: error.message }, { status: 400 });
     }
     return Response.json({ id }, { status: 201 });
