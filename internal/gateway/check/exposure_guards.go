@@ -1,6 +1,8 @@
 package check
 
 import (
+	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -109,7 +111,7 @@ func (e *exposure) addLossOfGuard(l *loss, from *router.Route, i int, to *router
 	// The first comparison uses what conditions certainly read. If that finds nothing, and the condition is opaque
 	// (it reads something that is not recognized), the second assumes that it reads everything.
 	phrase, stillPresent := e.findWeakening(from, i, to, policyinfo.Reads.IsKnownToRead)
-	if stillPresent && phrase == "" && when.Reads(g.When).IsKnownToRead(policyinfo.Unknown) {
+	if stillPresent && phrase == "" && isOpaque(g.When) {
 		rule = lint.OpaqueCondition
 		phrase, _ = e.findWeakening(from, i, to, policyinfo.Reads.MayRead)
 	}
@@ -128,6 +130,18 @@ func (e *exposure) addLossOfGuard(l *loss, from *router.Route, i int, to *router
 	default:
 		l.add(lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", certainGuard)
 	}
+}
+
+// isOpaque reports whether the condition of a guard reads something that may depend on the route or on authentication,
+// without being known to.
+func isOpaque(condition string) bool {
+	// Caddy sets this variable before routing. It stays unknown to the other checks, because it tells clients apart.
+	const trustedProxy = "http.vars.trusted_proxy"
+
+	reads := when.Reads(condition)
+	return reads.UnknownExpression || slices.ContainsFunc(reads.Placeholders, func(name string) bool {
+		return name != trustedProxy && policyinfo.PartsOf(name) == policyinfo.Unknown
+	})
 }
 
 // isDeclaredNoGuard reports whether a route has steps for a module, and all of them say guard: never.
@@ -437,7 +451,7 @@ func (e *exposure) rewritingSteps(
 	program programOf,
 ) (found []router.Guard) {
 	for _, step := range steps {
-		if step.NeverGuards {
+		if step.NeverGuards || onlyLimitsBody(step) {
 			continue
 		}
 		g := asRouterGuard(step)
@@ -446,6 +460,21 @@ func (e *exposure) rewritingSteps(
 		}
 	}
 	return found
+}
+
+// bodyLimit matches the directive request_body with at most a comment, or a block with max_size.
+var bodyLimit = regexp.MustCompile(`^\s*request_body( +#.*| +\{\s+max_size +\w+\s+\})?\s*$`)
+
+// onlyLimitsBody reports whether a step is request_body without the option set. Its traits say that it may rewrite
+// requests, because they do not depend on the options of a directive.
+func onlyLimitsBody(step resource.Step) bool {
+	if step.Policy != "caddy" {
+		return false
+	}
+
+	var text string
+	err := json.Unmarshal(step.Options, &text)
+	return err == nil && bodyLimit.MatchString(text)
 }
 
 // canInterceptOn is like canIntercept, but also counts a Worker (a module with export default { fetch }) that runs in

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
@@ -29,6 +30,22 @@ func plannedExposure(t *testing.T, w *change.Writer, changes string) []string {
 		t.Fatal(err)
 	}
 	return exposureOnly(plan.Warnings.Messages())
+}
+
+func TestBodyLimitIsNoRewrite(t *testing.T) {
+	for text, want := range map[string]bool{
+		"request_body # a comment":                  true,
+		"request_body {\nmax_size 8MiB\n}":          true,
+		"request_body {\nset x\n}":                  false,
+		"request_body {\nmax_size 1\nset x\n}":      false,
+		"request_body # a comment\nrewrite * /":     false,
+		"method GET\nrequest_body {\nmax_size 1\n}": false,
+	} {
+		step := resource.Step{Policy: "caddy", Options: fmt.Appendf(nil, "%q", text)}
+		if got := onlyLimitsBody(step); got != want {
+			t.Errorf("onlyLimitsBody(%q) = %t, want %t", text, got, want)
+		}
+	}
 }
 
 func TestExposure(t *testing.T) {
@@ -110,6 +127,21 @@ func TestExposure(t *testing.T) {
 		"condition added":            {a + "login", a + when, weaker + "login now has a condition (route a)"},
 		"condition changed": {
 			a + when, a + `{"login":{},"when":"y"}`, weaker + "login has a different condition (route a)",
+		},
+		"a new route with a condition on the proxy": {
+			`route a * /* {"login":{},"when":"{vars.trusted_proxy}"}`,
+			`route b GET /a {"login":{},"when":"{vars.trusted_proxy}"}`,
+			"",
+		},
+		"a new route with a condition on another variable": {
+			`route a * /* {"login":{},"when":"{vars.trusted_proxy}=={vars.x}"}`,
+			`route b GET /a {"login":{},"when":"{vars.trusted_proxy}=={vars.x}"}`,
+			weaker + "the condition of login depends on the route (route b now takes it from route a)",
+		},
+		"a new route with a condition on an unknown function": {
+			`route a * /* {"login":{},"when":"{vars.trusted_proxy}==file('/a')"}`,
+			`route b GET /a {"login":{},"when":"{vars.trusted_proxy}==file('/a')"}`,
+			weaker + "the condition of login depends on the route (route b now takes it from route a)",
 		},
 		"condition removed": {a + when, a + "login", ""},
 		"rewrite before a condition": {

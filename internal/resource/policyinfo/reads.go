@@ -39,6 +39,8 @@ type Reads struct {
 	Params, QueryParams, Headers, Cookies []string
 	// ComputedNames is true if a matcher gets the name of a header or query parameter from the request.
 	ComputedNames bool
+	// UnknownExpression is true if something other than a placeholder, such as a function, is [Unknown].
+	UnknownExpression bool
 	// SetsCaptures is true if a regular expression sets the placeholders {re.*} for later steps.
 	SetsCaptures bool
 

@@ -55,7 +55,7 @@ type analysis struct{ policyinfo.Reads }
 func analyze(source string) policyinfo.Reads {
 	tree, err := Parse(source)
 	if err != nil {
-		return policyinfo.Reads{Parts: policyinfo.Unknown}
+		return policyinfo.Reads{Parts: policyinfo.Unknown, UnknownExpression: true}
 	}
 
 	var a analysis
@@ -92,9 +92,15 @@ func (a *analysis) visit(e ast.Expr) {
 	case ast.ListKind, ast.MapKind: // their items are visited
 	default:
 		if e.AsIdent() != RequestVar {
-			a.Parts |= policyinfo.Unknown
+			a.addUnknownExpression()
 		}
 	}
+}
+
+// addUnknownExpression records that the condition has something that may read anything.
+func (a *analysis) addUnknownExpression() {
+	a.Parts |= policyinfo.Unknown
+	a.UnknownExpression = true
 }
 
 // visitCall records what a placeholder, a matcher, an operator or a function reads, and which strings it compares.
@@ -145,7 +151,7 @@ func (a *analysis) visitFunction(function string, args []ast.Expr) {
 		"size", "int", "double":
 		// These read nothing but their operands, which are visited separately.
 	default:
-		a.Parts |= policyinfo.Unknown
+		a.addUnknownExpression()
 	}
 }
 
@@ -205,7 +211,7 @@ func (a *analysis) recordComparison(operand ast.Expr, values []string, whole boo
 // addComparisons records that an input is compared with each of the values.
 func (a *analysis) addComparisons(input string, parts policyinfo.Parts, values []string, whole bool) {
 	if len(a.Comparisons)+len(values) > maxComparisons {
-		a.Parts |= policyinfo.Unknown
+		a.addUnknownExpression()
 		return
 	}
 	for _, value := range values {
