@@ -135,6 +135,61 @@ func TestNginxRefusesByName(t *testing.T) {
 	f.want("/", "shop/a")
 }
 
+func TestNginxIgnoresEmptyAnnotationsExceptGuards(t *testing.T) {
+	f := startNginx(t)
+	for _, name := range []string{"custom-http-errors", "default-backend", "server-alias", "upstream-hash-by"} {
+		f.wantProblem(f.nginx("shop/i", "/", "a", name, " "), "")
+		f.want("/", "shop/a")
+	}
+
+	for _, name := range []string{
+		"auth-tls-secret", "auth-snippet", "configuration-snippet", "limit-rps", "global-rate-limit", "canary-weight",
+		"enable-owasp-core-rules",
+	} {
+		f.wantProblem(f.nginx("shop/i", "/", "a", name, ""), name)
+		f.want("/", "500")
+	}
+}
+
+func TestNginxBackendMayNameTargetPort(t *testing.T) {
+	f := startNginx(t)
+	f.put("Middleware", "edge/settings", "spec: {gateway: {trustedNamespaces: [shop]}}")
+	f.gateway("edge/main", "listeners: ["+httpListener+"], "+withSettings)
+
+	for _, c := range []struct{ service, port, want string }{
+		{"ports: [{name: web, port: 80, targetPort: 3000}]", "number: 3000", "a.shop.svc:80"},
+		{"ports: [{name: web, port: 80, targetPort: http}]", "name: http", "a.shop.svc:80"},
+		{"ports: [{name: x, port: 81, targetPort: 80}, {name: web, port: 80}]", "number: 80", "a.shop.svc:80"},
+		{"ports: [{name: web, port: 80, targetPort: 3000, protocol: UDP}]", "number: 3000", ""},
+		{"ports: [{name: web, port: 80, targetPort: 3000}]", "number: 3001", ""},
+		{"type: ExternalName, externalName: a.test, ports: [{port: 80, targetPort: 81}]", "number: 80", "a.test:80"},
+		{"type: ExternalName, externalName: a.test, ports: [{port: 80, targetPort: 81}]", "number: 81", "a.test:81"},
+	} {
+		f.put("Service", "shop/a", "spec: {"+c.service+"}")
+		backend := "{service: {name: a, port: {" + c.port + "}}}"
+
+		for _, spec := range []string{
+			"defaultBackend: " + backend, "rules: [{http: {paths: [{path: /, backend: " + backend + "}]}}]",
+		} {
+			f.ingress("shop/i", spec)
+			f.sync()
+
+			services := f.admin("GET", "api/v1/service?namespace=NS", "")
+			_, rest, _ := strings.Cut(services, `"http://`)
+			if got, _, _ := strings.Cut(rest, `"`); got != c.want {
+				t.Errorf("Service {%s}, Ingress {%s}: got the upstream %q, want %q", c.service, spec, got, c.want)
+			}
+		}
+	}
+
+	f.put("Service", "shop/a", "spec: {ports: [{name: web, port: 80, targetPort: 3000}]}")
+	f.ingress("shop/i", "defaultBackend: {service: {name: a, port: {number: 3000}}}")
+	f.sync()
+	f.want("/", "shop/a")
+	f.annotate(refOf("IngressClass", "dgate"), "dgate.io/mode", "")
+	f.want("/", "500")
+}
+
 func TestNginxExpressions(t *testing.T) {
 	f := startNginx(t)
 	f.nginx("web/site", "/", "site")

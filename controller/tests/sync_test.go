@@ -207,8 +207,13 @@ func TestRestoreIsNoticedAndRepaired(t *testing.T) {
 
 	f.admin("POST", "cluster/restore", backup)
 	f.want("/b", "shop/a")
-	if !f.syncer.BackupWasRestored(t.Context()) {
-		t.Error("the restore goes unnoticed")
+	for i := range 30 { // later transactions must not hide it
+		f.admin("PUT", fmt.Sprint("api/v1/namespace/other", i), "{}")
+	}
+	for poll := range 2 { // the audit after the first may fail
+		if !f.syncer.BackupWasRestored(t.Context()) {
+			t.Errorf("the restore goes unnoticed in poll %d", poll)
+		}
 	}
 
 	f.trySync(true)

@@ -1,6 +1,6 @@
 // Package dgate keeps a DGate cluster in the state that the translation asks for, through the admin API.
 //
-// sync.go translates the objects and stores the result, and also undoes manual changes and repairs after a restore.
+// sync.go translates the objects and stores the result, and also undoes manual changes. restore.go notices a restore.
 // project.go compares, stores and deletes the resources of one Gateway, and rejections.go finds the resource for which
 // DGate has rejected a change. instances.go copies the addresses of pods. client.go picks a node and a token for each
 // request, and oldservers.go reads the messages of older servers.

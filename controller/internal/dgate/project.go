@@ -42,6 +42,8 @@ type member struct {
 	wanted bool       // whether the latest translation has it
 	// payload is set only for [translate.LastValidModule], the module that records a Gateway's last valid Middleware.
 	payload []byte
+	// certificate is that of a domain.
+	certificate translate.StoredCertificate
 	// inUse is set if something outside the project prevents its deletion.
 	inUse bool
 }
@@ -77,11 +79,13 @@ func (p *project) deleteOperation(key translate.Key) operation {
 	return operation{Kind: key.Kind, Delete: target, key: key}
 }
 
-// storedResource has the fields of a listed resource that show whether it has changed.
+// storedResource has the fields of a listed resource that show whether it has changed, and those that a translation
+// reads.
 type storedResource struct {
 	Name, Project string
 	Version       uint64
 	Payload       []byte
+	translate.StoredCertificate
 }
 
 func lastValidModuleKey() translate.Key {
@@ -132,7 +136,21 @@ func (p *project) refreshedMember(key translate.Key, stored storedResource) *mem
 	if key == lastValidModuleKey() {
 		m.payload = stored.Payload
 	}
+	if key.Kind == "domain" {
+		m.certificate = stored.StoredCertificate
+	}
 	return m
+}
+
+// storedCertificates returns the certificates of the project's domains, by the names of the domains.
+func (p *project) storedCertificates() map[string]translate.StoredCertificate {
+	certificates := map[string]translate.StoredCertificate{}
+	for key, m := range p.storedResources {
+		if m.certificate.Cert != "" {
+			certificates[key.Name] = m.certificate
+		}
+	}
+	return certificates
 }
 
 // markAndDiff returns the operations that make the nodes serve the resources. It also marks the wanted members, and the
@@ -231,10 +249,14 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 // writtenMember returns the member for a resource that the controller has just stored.
 func writtenMember(r *translate.Resource, version uint64) *member {
 	m := &member{version: version, digest: r.Digest, source: r.Source, isStub: r.IsStub, wanted: true}
-	var record storedResource
-	if r.Key == lastValidModuleKey() && json.Unmarshal(r.Body, &record) == nil {
-		m.payload = record.Payload
+	if r.Key != lastValidModuleKey() && r.Kind != "domain" {
+		return m
 	}
+
+	var written storedResource
+	_ = json.Unmarshal(r.Body, &written) // the translation has encoded it
+	m.payload = written.Payload
+	m.certificate = written.StoredCertificate
 	return m
 }
 

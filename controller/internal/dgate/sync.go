@@ -6,8 +6,8 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
@@ -23,7 +23,7 @@ type Syncer struct {
 	// readIndex is DGate's transaction index at the last read. It is empty before the first read, and if a failure has
 	// left the stored state uncertain.
 	readIndex string
-	// polledIndex is the index when [Syncer.BackupWasRestored] last checked the history.
+	// polledIndex is the index up to which [Syncer.BackupWasRestored] has found no restore in the history.
 	polledIndex string
 }
 
@@ -73,10 +73,14 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, isAudit bool) Out
 	}
 
 	in.Rejected = s.rejected
+	in.Now = time.Now()
 	in.LastValidMiddleware = map[string][]byte{}
-	// The last valid version of each Gateway's Middleware objects is stored in DGate, as the payload of a module, so
-	// that it survives a restart of the controller.
+	in.StoredCertificates = map[string]map[string]translate.StoredCertificate{}
 	for namespace, p := range s.projects {
+		in.StoredCertificates[namespace] = p.storedCertificates()
+
+		// The last valid version of each Gateway's Middleware objects is stored in DGate, as the payload of a module,
+		// so that it survives a restart of the controller.
 		if record := p.storedResources[lastValidModuleKey()]; record != nil {
 			in.LastValidMiddleware[namespace] = record.payload
 		}
@@ -261,35 +265,4 @@ func (s *Syncer) readStoredState(ctx context.Context) error {
 	}
 	s.readIndex = response.index
 	return nil
-}
-
-// BackupWasRestored reports whether a backup has been restored since the stored state was last read. A restore brings
-// back old routes and the addresses of pods that are gone, so the repair cannot wait for the next audit. The method is
-// cheap enough to call every second.
-func (s *Syncer) BackupWasRestored(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-
-	// Only the index of the response matters: it shows whether anything has been written since the last poll.
-	response, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace", nil, nil)
-	if err != nil || response.index == s.polledIndex {
-		return false
-	}
-
-	var latest []struct {
-		Index   uint64
-		Changes []struct{} // only a restore has none
-	}
-	if _, err := s.client.call(ctx, http.MethodGet, "history?limit=5", nil, &latest); err != nil {
-		return false
-	}
-
-	s.polledIndex = response.index
-	readIndex, _ := strconv.ParseUint(s.readIndex, 10, 64) // 0 if s.readIndex is empty, so that every restore counts
-	for _, transaction := range latest {
-		if transaction.Index > readIndex && len(transaction.Changes) == 0 {
-			return true
-		}
-	}
-	return false
 }

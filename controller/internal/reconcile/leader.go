@@ -167,13 +167,13 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 // audit: a full comparison with what DGate has stored. An audit is due every auditInterval, and after a restore.
 func (l *leader) dueWork(ctx context.Context) (needsSync, isAudit bool) {
 	isAudit = time.Since(l.lastAudit) >= auditInterval
-	hasChanges := l.takeChanges()
-	if hasChanges || isAudit {
-		return true, isAudit
+	if !isAudit {
+		// This is asked even if objects have changed, because an ordinary sync sends only their resources.
+		isAudit = l.syncer.BackupWasRestored(ctx)
 	}
 
-	wasRestored := l.syncer.BackupWasRestored(ctx)
-	return wasRestored, wasRestored
+	hasChanges := l.takeChanges()
+	return hasChanges || isAudit, isAudit
 }
 
 type queue = workqueue.TypedRateLimitingInterface[object.Ref]

@@ -292,7 +292,7 @@ func (g *gateway) findPort(
 
 	var tcpPorts []int32
 	for i, port := range service.Spec.Ports {
-		if cmp.Or(port.Protocol, corev1.ProtocolTCP) != corev1.ProtocolTCP {
+		if !usesTCP(port) {
 			continue
 		}
 		if port.Port == ptr.Deref(to.Port, 0) {
@@ -305,6 +305,10 @@ func (g *gateway) findPort(
 		return service, &corev1.ServicePort{Port: *to.Port}, nil
 	}
 	return nil, nil, problemf("BackendNotFound", "%s does not have that port, only the TCP ports %v", ref, tcpPorts)
+}
+
+func usesTCP(port corev1.ServicePort) bool {
+	return cmp.Or(port.Protocol, corev1.ProtocolTCP) == corev1.ProtocolTCP
 }
 
 // proxyHeaders returns the header operations of Caddy's reverse proxy for f, or nil if there are none.

@@ -34,6 +34,12 @@ type hostOnPort struct {
 // certificateSource is the first object that has asked for a host's certificate, and its Secret, if it names one.
 type certificateSource struct{ owner, secret object.Ref }
 
+// wideCertificate is a certificate that serves all hosts that it covers below a wildcard, or on a whole port.
+type wideCertificate struct {
+	hostOnPort
+	pair *keyPair
+}
+
 // readKeyPair reads a certificate and its key from the Secret that to names. from is the object that has the reference.
 // reason is used for the problem if the Secret is invalid. If the translation reads no Secrets, a valid reference gives
 // no pair and no problem.
@@ -72,7 +78,7 @@ func (t *translation) readKeyPair(
 // all hosts.
 func (k *keyPair) isValidFor(host string) bool {
 	within := func(name string) bool { return hostCovers(host, strings.ToLower(name)) }
-	return host == "" || k.leaf.VerifyHostname(host) == nil || slices.ContainsFunc(k.leaf.DNSNames, within)
+	return host == "" || k.covers(host) || slices.ContainsFunc(k.leaf.DNSNames, within)
 }
 
 // prepareTLS checks the TLS settings of an HTTPS listener, and adds a domain for each of its certificates. It records
@@ -126,6 +132,12 @@ func (g *gateway) addListenerCertificate(l *listener, index int, ref gatewayv1.S
 		return rejected.withReason("InvalidCertificateRef") // DGate would reject it again
 	}
 	g.domains = append(g.domains, domain)
+
+	if !pair.isValidFor(l.host) { // its domain has the pattern *
+		g.wideCertificates = append(g.wideCertificates, wideCertificate{hostOnPort{port: l.port}, pair})
+	} else if !isExactHost(l.host) {
+		g.wideCertificates = append(g.wideCertificates, wideCertificate{hostOnPort{l.host, l.port}, pair})
+	}
 	return nil
 }
 
@@ -216,19 +228,38 @@ func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *k
 		)
 	}
 
-	name := fmt.Sprintf("port-%d-%s", target.port.Number, strings.Replace(target.host, "*", "_", 1))
+	name := automaticDomainName(target)
+	var tags []string
 	if pair != nil {
-		name = "ingress-" + name // DGate prefers it to an automatic one
+		name = secretDomainName(target)
+		tags = []string{secretTag(pair.secret)}
 	}
-	domain := g.buildResource("domain", name, owner, g.domainBody(target, pair))
+	domain := g.buildResource("domain", name, owner, g.domainBody(target, pair), tags...)
 	if rejected := g.earlierRejection(domain); rejected != nil {
 		return rejected
 	}
 
 	g.certificateSources[target] = source
 	g.domains = append(g.domains, domain)
+	if !isExactHost(target.host) {
+		g.wideCertificates = append(g.wideCertificates, wideCertificate{target, pair})
+	}
 	return nil
 }
+
+// automaticDomainName names the domain that gives a host an automatic certificate.
+func automaticDomainName(target hostOnPort) string {
+	return fmt.Sprintf("port-%d-%s", target.port.Number, strings.Replace(target.host, "*", "_", 1))
+}
+
+// secretDomainName names the domain that gives a host the certificate of an Ingress's Secret. A host can have both
+// domains, and DGate then prefers this one.
+func secretDomainName(target hostOnPort) string {
+	return ShortenName("ingress-"+automaticDomainName(target), maxNameLength)
+}
+
+// secretTag records in a domain which Secret its certificate comes from.
+func secretTag(secret object.Ref) string { return ShortenName("secret:"+secret.Key(), maxNameLength) }
 
 // isExactHost reports whether host is a single name, and not a wildcard or "" for all hosts.
 func isExactHost(host string) bool { return host != "" && host[0] != '*' }

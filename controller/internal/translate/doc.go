@@ -53,6 +53,8 @@
 //   - nginxannotations.go: the table of accepted annotations and their valid values, and the unimplemented ones
 //   - nginxreader.go: sorting an Ingress's annotations into valid, invalid, refused and unknown ones
 //   - nginx.go: path matching, what the Ingresses of a host share, and redirects to or from www
+//   - nginxbackend.go: backends that name a targetPort
+//   - nginxcertificates.go: certificates for hosts that tls omits, and keeping one after a bad renewal
 //   - anycase.go: making case-insensitive path expressions match in every letter case
 //   - nginxspellings.go: rejecting other spellings of a path, such as doubled slashes and %2F
 //   - nginxsteps.go: the steps for annotations and their order: redirects, source ranges, rewrites, forwarded headers

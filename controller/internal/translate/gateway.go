@@ -40,6 +40,8 @@ type gateway struct {
 	drafts             []*routeDraft
 	domains            []*Resource
 	certificateSources map[hostOnPort]certificateSource
+	wideCertificates   []wideCertificate
+	nginxSecrets       []nginxSecret // oldest Ingress first
 }
 
 func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
@@ -101,6 +103,7 @@ func (g *gateway) finish() *Gateway {
 	g.copyDraftsForOtherCases()
 	g.addNotFoundDrafts()
 	g.addWinningRoutes()
+	g.addNginxFallbackCertificates()
 
 	// Domains come last: if a new Gateway needs several transactions, it must not serve only some of its routes.
 	g.addResources(g.domains...)

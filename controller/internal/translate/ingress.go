@@ -202,45 +202,62 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 	if listeners == nil {
 		return
 	}
-	for i, entry := range r.tls {
-		for _, p := range g.addIngressCertificate(r, entry, listeners) {
-			g.ensureStatus(r.ref.Kind, r.object).addWarning("tls[%d]: %s", i, p.message)
-		}
+	for i := range r.tls {
+		g.addIngressCertificate(r, i, listeners)
 	}
 }
 
-// addIngressCertificate assigns the certificate of one TLS entry to its hosts, and returns the problems. A certificate
-// serves only the hosts of its own Ingress, even if it is a wildcard.
-func (g *gateway) addIngressCertificate(r *route, entry networkingv1.IngressTLS, listeners []*listener) []*problem {
-	var problems []*problem
+// addIngressCertificate assigns the certificate of the TLS entry at index to its hosts. A certificate serves only the
+// hosts of its own Ingress, even if it is a wildcard.
+func (g *gateway) addIngressCertificate(r *route, index int, listeners []*listener) {
+	secretName := r.tls[index].SecretName
+	mayServeOtherHosts := r.inNginxMode && secretName != ""
+
 	var pair *keyPair // nil if the certificate is to be obtained automatically
-	if entry.SecretName != "" {
+	if secretName != "" {
 		const noReason = "" // only conditions have reasons, and the problem becomes a warning
-		secret := gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)}
+		secret := gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(secretName)}
 		var invalid *problem
 		pair, invalid = g.readKeyPair(r.ref, secret, noReason)
-		if invalid != nil {
-			problems = append(problems, invalid)
+		g.warnOfTLSEntry(r, index, invalid)
+
+		if mayServeOtherHosts {
+			ref := object.Ref{Kind: "Secret", Namespace: r.ref.Namespace, Name: secretName}
+			g.nginxSecrets = append(g.nginxSecrets, nginxSecret{
+				route: r, index: index, listeners: listeners, ref: ref, pair: pair,
+			})
 		}
 		if pair == nil {
-			return problems
+			return
 		}
 	}
 
-	var hosts []string
-	for _, group := range r.ruleGroups {
-		hosts = append(hosts, tlsHosts(entry, group)...)
+	hosts := r.hostsOfTLSEntry(index)
+	if hosts == nil && !mayServeOtherHosts {
+		g.warnOfTLSEntry(r, index, tlsEntryWithoutEffect())
 	}
-	if len(hosts) == 0 {
-		return append(problems, unsupportedf("it has no effect: hosts must list the host of a rule"))
-	}
-
 	for _, host := range hosts {
-		if p := g.assignCertificateOnListeners(listeners, r.ref, host, pair); p != nil {
-			problems = append(problems, p)
-		}
+		g.warnOfTLSEntry(r, index, g.assignCertificateOnListeners(listeners, r.ref, host, pair))
 	}
-	return problems
+}
+
+// warnOfTLSEntry adds a warning about the TLS entry at index of an Ingress, unless p is nil.
+func (g *gateway) warnOfTLSEntry(r *route, index int, p *problem) {
+	if p != nil {
+		g.ensureStatus(r.ref.Kind, r.object).addWarning("tls[%d]: %s", index, p.message)
+	}
+}
+
+func tlsEntryWithoutEffect() *problem {
+	return unsupportedf("it has no effect: hosts must list the host of a rule")
+}
+
+// hostsOfTLSEntry returns the hosts of an Ingress's rules that its TLS entry at index lists, or nil.
+func (r *route) hostsOfTLSEntry(index int) (hosts []string) {
+	for _, group := range r.ruleGroups {
+		hosts = append(hosts, tlsHosts(r.tls[index], group)...)
+	}
+	return hosts
 }
 
 // tlsHosts returns the hosts that both a TLS entry and a group of rules match. It omits "", which stands for all hosts.
@@ -265,8 +282,7 @@ func (g *gateway) assignCertificateOnListeners(
 ) (firstProblem *problem) {
 	found := false
 	for _, l := range listeners {
-		canHaveCertificate := l.port.Protocol == "HTTPS" && l.isUsable() && (l.obtainsCertificates || pair != nil)
-		if canHaveCertificate && hostCovers(l.host, host) && g.isMostSpecificFor(l, host) {
+		if g.servesOverHTTPS(l, host) && (l.obtainsCertificates || pair != nil) {
 			found = true
 			firstProblem = cmp.Or(firstProblem, g.assignCertificate(owner, hostOnPort{host, l.port}, pair))
 		}
@@ -275,4 +291,9 @@ func (g *gateway) assignCertificateOnListeners(
 		return unsupportedf("%s needs an HTTPS listener of %s, which must be automatic without secretName", host, g.Ref)
 	}
 	return firstProblem
+}
+
+// servesOverHTTPS reports whether l is the listener that serves a host on an HTTPS port.
+func (g *gateway) servesOverHTTPS(l *listener, host string) bool {
+	return l.port.Protocol == "HTTPS" && l.isUsable() && hostCovers(l.host, host) && g.isMostSpecificFor(l, host)
 }

@@ -46,6 +46,7 @@ type nginxPath struct {
 // those hosts, so call [nginxIngress.applyAnnotations] only after all have been added.
 func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *nginxIngress {
 	n := &nginxIngress{Ingress: r.object.(*networkingv1.Ingress), class: class, gateway: g, route: r}
+	r.inNginxMode = true
 
 	annotations := readNginxAnnotations(n.Ingress, class)
 	n.nginxValues = annotations.values
@@ -140,6 +141,8 @@ func (n *nginxIngress) applyAnnotations() {
 			n.addRedirects(&n.route.ruleGroups[i], n.hosts[i])
 		}
 	}
+
+	n.route.omittedHosts = n.route.hostsOmittedFromTLS() // only now, because a redirect can add a host
 }
 
 // addRedirects implements the annotations app-root and from-to-www-redirect for a group of rules and its host. It may
@@ -217,6 +220,8 @@ func (n *nginxIngress) matchLikeNginx(r *rule) {
 	p := r.nginx
 	if p.redirect != nil {
 		r.BackendRefs = nil // it often names a Service that does not exist
+	} else if p.Backend.Service != nil {
+		r.BackendRefs[0].BackendObjectReference = p.backend()
 	}
 	if r.place == defaultBackendPlace || p.Backend.Service == nil {
 		return

@@ -100,7 +100,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	switch {
 	case namesService: // to is complete
 	case passThroughPath != nil:
-		to = g.ingressBackend(passThroughPath.ingress.Namespace, passThroughPath.Backend.Service)
+		to = passThroughPath.backend()
 		settings.protocol = passThroughPath.ingress.forwarding().protocol
 	case mayReachAnywhere:
 		origin := target.Scheme + "://" + target.Host

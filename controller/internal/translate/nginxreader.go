@@ -85,9 +85,19 @@ func (r *nginxAnnotations) readWithNginxPrefix(name, shortName string) {
 		r.readValue(name, shortName, syntax)
 	case shortName == "auth-snippet" && strings.TrimSpace(r.annotations[name]) == authentikSnippet: // ignored
 	case slices.Contains(unimplementedAnnotations, shortName):
-		r.refuse(name)
+		r.readUnimplemented(name, shortName)
 	case !listsAnnotation(r.ignored, name):
 		r.unknown = append(r.unknown, name)
+	}
+}
+
+// readUnimplemented refuses an annotation of ingress-nginx that DGate does not implement. As in
+// [nginxAnnotations.readValue], an empty one is ignored, unless it can keep clients out.
+func (r *nginxAnnotations) readUnimplemented(name, shortName string) {
+	isEmpty := strings.TrimSpace(r.annotations[name]) == ""
+	mayGuard := olderGuard.MatchString(shortName) || needsExplicitIgnore.MatchString(name)
+	if !isEmpty || mayGuard {
+		r.refuse(name)
 	}
 }
 

@@ -24,6 +24,9 @@ type route struct {
 	// pathlessProblem is the problem of an Ingress that has no rule on which to report it.
 	pathlessProblem *problem
 	tls             []networkingv1.IngressTLS
+	inNginxMode     bool
+	// omittedHosts has the hosts of an Ingress in [NginxMode] that no entry of tls lists.
+	omittedHosts []string
 }
 
 // ruleGroup is a list of rules for the same hosts.

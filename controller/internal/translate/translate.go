@@ -3,6 +3,7 @@ package translate
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -24,6 +25,10 @@ type Input struct {
 	Rejected map[Digest]string
 	// LastValidMiddleware has the stored payloads of [LastValidModule], by DGate namespace.
 	LastValidMiddleware map[string][]byte
+	// StoredCertificates has the certificates of the stored domains, by DGate namespace and the name of the domain.
+	StoredCertificates map[string]map[string]StoredCertificate
+	// Now decides which of StoredCertificates have expired.
+	Now time.Time
 	// WithoutSecrets assumes that all Secrets exist and reads none. Secrets get a stand-in, and certificates are left
 	// out.
 	WithoutSecrets bool
