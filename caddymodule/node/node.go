@@ -73,6 +73,7 @@ type Node struct {
 	metrics               *metrics
 	memoryReporter        *memoryReporter
 	peerCounts            peerCounts
+	incrementTurns        change.Turns
 	lastReportByNamespace sync.Map                 // by namespace, the last *candidate.Report of its latest canary
 	settings              atomic.Pointer[Settings] // the settings in effect; set by Use and Prepare
 
@@ -233,6 +234,7 @@ func (n *Node) Writer() *change.Writer {
 	return &change.Writer{
 		Trusted:             true,
 		Store:               n.measuredStore(),
+		Turns:               &n.incrementTurns,
 		Code:                changeChecks{Changes: check.Changes{Gateway: n.Gateway}, node: n},
 		Sealer:              n.Keys,
 		DescribeSecretNeeds: handlers.SecretNeeds,

@@ -15,6 +15,7 @@
 //   - attempt: one try, with its preconditions, feature level, compilation, commit and wait; also the number of tries
 //   - check: collecting the validation errors of all resources in a change
 //   - documents: checking documents against their schema
+//   - increments: keeping concurrent increments within a schema; turns: the queue in which they wait
 //   - schemachange: checking a new schema against stored documents
 //   - secrets: encrypting secrets, and keeping the stored value for a redacted one
 //   - secretuse: refusing to delete a secret that is in use, and warning about missing or unusable ones
