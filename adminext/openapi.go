@@ -67,6 +67,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"offset":         {"integer", "Number of documents to skip. Ignored if after is set."},
 	"by":             {"string", "plan lists a row of usage for each plan."},
 	"period":         {"string", "current (default), previous, or a month such as 2026-12."},
+	"prefix":         {"string", "Only documents whose id begins with this."},
 	"rehearse":       {"string", "Duration of a rehearsal, such as 60s."},
 	"route":          {"string", "Only this route. In statistics, (none) selects unmatched requests."},
 	"rules":          {"integer", "2 selects the current rules of the command deploy."},

@@ -536,13 +536,13 @@ func (d schemaDescriber) addDocumentOperations(all map[string]operation, kind *r
 	all["GET "+addr.base+"/{namespace}/{collection}"] = operation{
 		id:         "listDocuments",
 		summary:    "List documents in id order",
-		parameters: "limit offset after",
+		parameters: "limit offset after prefix",
 		responses:  responses{200: d.listContent(d.StoredResource(kind))},
 	}
 	all["GET "+addr.base] = operation{
 		id:         "listDocumentsByQuery",
 		summary:    "List public documents" + legacySuffix,
-		parameters: addr.scopeParams + " limit offset after",
+		parameters: addr.scopeParams + " limit offset after prefix",
 		responses:  responses{200: page},
 	}
 	all["PUT "+addr.base] = operation{

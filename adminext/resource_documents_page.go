@@ -20,10 +20,11 @@ const (
 type page struct {
 	limit, offset int
 	after         string // ID to continue after; overrides offset, which the CLI also sends for older servers
+	prefix        string // what the IDs must begin with
 	data          []json.RawMessage
 }
 
-// readPage reads the documents selected by the query parameters limit, offset and after.
+// readPage reads the documents selected by the query parameters limit, offset, after and prefix.
 func (c *call) readPage(collectionKey resource.Key) (page, error) {
 	p, err := c.requestedPage()
 	if err != nil {
@@ -63,7 +64,9 @@ func (c *call) requestedPage() (page, error) {
 	if limit > maxPageLimit {
 		return page{}, resource.Errorf(resource.BadRequest, "limit must not be more than %d", maxPageLimit)
 	}
-	return page{limit: limit, offset: offset, after: c.r.URL.Query().Get("after")}, nil
+
+	query := c.r.URL.Query()
+	return page{limit: limit, offset: offset, after: query.Get("after"), prefix: query.Get("prefix")}, nil
 }
 
 // eachDocument calls visit for each document in page p of the collection that key identifies, provided that the caller
@@ -74,7 +77,8 @@ func (c *call) eachDocument(key resource.Key, p page, visit func(state.Record) e
 	}
 
 	collection := c.kind.KeyValues(key)[1] // the values are namespace, collection and ID
-	prefix := resource.DocumentNamePrefix(collection)
+	prefix := resource.DocumentNamePrefix(collection) + p.prefix
+	after := resource.DocumentNamePrefix(collection) + p.after
 	remaining := p.limit
 	return c.db.View(func(r *state.Reader) error {
 		c.responseIndex = r.Index()
@@ -84,7 +88,7 @@ func (c *call) eachDocument(key resource.Key, p page, visit func(state.Record) e
 
 		documents := r.ListFromOffset(c.r.Context(), c.kind.Name, key.Namespace, prefix, p.offset)
 		if p.after != "" {
-			documents = r.ListAfter(c.r.Context(), c.kind.Name, key.Namespace, prefix, prefix+p.after)
+			documents = r.ListAfter(c.r.Context(), c.kind.Name, key.Namespace, prefix, after)
 		}
 
 		for record, err := range documents {

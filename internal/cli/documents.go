@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +21,10 @@ func (s *commands) addDocumentFlags(cmd *cobra.Command, v verb) {
 	case "list":
 		cmd.Flags().IntVar(&s.limit, "limit", 100, "maximum number of documents to list, up to 1000")
 		cmd.Flags().IntVar(&s.offset, "offset", 0, "number of documents to skip")
+		cmd.Flags().StringVar(&s.prefix, "prefix", "", "list only documents whose id begins with this")
+		cmd.Flags().StringVar(&s.after, "after", "", "list only documents whose id sorts after this one")
+		cmd.MarkFlagsMutuallyExclusive("offset", "prefix")
+		cmd.MarkFlagsMutuallyExclusive("offset", "after")
 	case "delete":
 		cmd.Flags().BoolVar(&s.allDocuments, "all", false, "delete all documents of the collection")
 	}
@@ -33,12 +38,20 @@ func (s *commands) requiredKeys(kind *resource.Kind, usual []string) []string {
 	return usual
 }
 
-// listDocuments prints one page of a collection, selected by --limit and --offset.
+// listDocuments prints one page of a collection, selected by --limit, and by --offset or by ID.
 func listDocuments(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	namespace, collection, err := in.collection()
 	if err != nil {
 		return err
 	}
+	if s.prefix != "" || s.after != "" {
+		data, err := client.ListDocumentsByID(ctx, namespace, collection, s.prefix, s.after, s.limit)
+		if err != nil {
+			return err
+		}
+		return s.printDocumentsByID(in.kind, data)
+	}
+
 	const afterID = "" // pages are selected by offset, not by the ID of the previous document
 	data, err := client.ListDocuments(ctx, namespace, collection, s.limit, s.offset, afterID)
 	if err != nil {
@@ -53,6 +66,30 @@ func listDocuments(ctx context.Context, s *commands, client *adminclient.Client,
 		fmt.Fprintf(s.Stderr, "there may be more: --offset %d\n", s.offset+s.limit)
 	}
 	return s.Print(in.kind, data)
+}
+
+// printDocumentsByID prints the page that the server has returned for --prefix and --after, unless it has ignored them.
+func (s *commands) printDocumentsByID(kind *resource.Kind, data json.RawMessage) error {
+	var documents []struct{ ID string }
+	if err := json.Unmarshal(data, &documents); err != nil {
+		return err
+	}
+
+	for _, doc := range documents {
+		if !strings.HasPrefix(doc.ID, s.prefix) {
+			return errors.New("the server is too old for --prefix: upgrade it")
+		}
+		if doc.ID <= s.after {
+			return errors.New("the server is too old for --after: upgrade it, or use --offset")
+		}
+	}
+
+	if len(documents) > 0 && len(documents) == s.limit {
+		// The ID is quoted for a shell, because it may contain almost anything.
+		lastID := documents[len(documents)-1].ID
+		fmt.Fprintf(s.Stderr, "there may be more: --after '%s'\n", strings.ReplaceAll(lastID, `'`, `'\''`))
+	}
+	return s.Print(kind, data)
 }
 
 // put stores body as the resource. A document expires at the expiresAt of the input, or else at that of storedFields,

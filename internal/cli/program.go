@@ -119,6 +119,7 @@ type commands struct {
 
 	// Flags of documents.
 	limit, offset int
+	prefix, after string
 	allDocuments  bool
 }
 

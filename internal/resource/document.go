@@ -16,7 +16,7 @@ var documentKind = Kind{
 		"create": {`alice collection=users data:='{"age":42}'`, "alice collection=users data@=alice.json"},
 		"set":    {`alice collection=users data:='{"age":43}'`},
 		"delete": {"alice collection=users", "--all collection=users"},
-		"list":   {"collection=users --limit 20 --offset 40"},
+		"list":   {"collection=users --limit 20 --offset 40", "collection=orders --prefix ada/ --after ada/17"},
 		"get":    {"alice collection=users"},
 	},
 	Stage: StageLast, AlwaysCopiedToTestRuns: true,

@@ -108,6 +108,15 @@ func (c *Client) ListDocuments(
 	return c.FetchData(ctx, Get(query, "api", "v1", "document", namespace, collection))
 }
 
+// ListDocumentsByID reads up to limit documents of a collection whose IDs begin with prefix and follow the ID after.
+// Older servers ignore these parameters, so the caller must check the IDs.
+func (c *Client) ListDocumentsByID(
+	ctx context.Context, namespace, collection, prefix, after string, limit int,
+) (json.RawMessage, error) {
+	query := url.Values{"limit": {strconv.Itoa(limit)}, "prefix": {prefix}, "after": {after}}
+	return c.FetchData(ctx, Get(query, "api", "v1", "document", namespace, collection))
+}
+
 // DeleteDocuments removes all documents of a collection.
 func (c *Client) DeleteDocuments(ctx context.Context, namespace, collection string) error {
 	response, err := c.Do(ctx, Call{

@@ -15,6 +15,19 @@ func documentKey(k hoststate.Key) resource.Key {
 	return resource.MustKind("document").KeyOf(k.Namespace, k.Collection, k.ID)
 }
 
+// CatchUp implements the host module's store.
+func (d *Data) CatchUp(ctx context.Context) error {
+	if rehearsal.RunOf(ctx) != nil {
+		return nil // a replay sees the documents as they were when its request began
+	}
+
+	w, err := d.writer(ctx)
+	if err != nil {
+		return err
+	}
+	return w.CatchUp(ctx)
+}
+
 // Document implements the host module's store. It returns a document and whether it exists, if callerNamespace may read
 // its collection.
 func (d *Data) Document(
@@ -50,7 +63,7 @@ func (d *Data) Documents(
 		}
 
 		var size int64
-		for rec, err := range r.page(ctx, collection, page.Offset) {
+		for rec, err := range r.page(ctx, collection, page) {
 			if err != nil {
 				return err
 			}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
+	hoststate "github.com/dgate-io/caddy-dgate/internal/js/host/state"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -59,21 +60,25 @@ func (r reader) replayDifferences(selected func(resource.Key) bool) map[resource
 	return records
 }
 
-// page lists the documents of a collection by id, without the first offset ones. Patches are the documents that the
-// request sees differently from the store, because of a candidate or a replay.
-func (r reader) page(ctx context.Context, collection resource.Key, offset int) iter.Seq2[state.Record, error] {
-	prefix := resource.DocumentNamePrefix(collection.Name)
-	patches, err := r.patches(collection, prefix)
+// page lists the documents of a collection that page selects, by id and regardless of its limits. Patches are the
+// documents that the request sees differently from the store, because of a candidate or a replay.
+func (r reader) page(ctx context.Context, collection resource.Key, page hoststate.Page) iter.Seq2[state.Record, error] {
+	prefix := resource.DocumentNamePrefix(collection.Name) + page.Prefix
+	after := resource.DocumentNamePrefix(collection.Name) + page.After
+	isSelected := func(key resource.Key) bool { return strings.HasPrefix(key.Name, prefix) && key.Name > after }
+
+	patches, err := r.patches(collection, isSelected)
 	if err != nil {
 		return func(yield func(state.Record, error) bool) { yield(state.Record{}, err) }
 	}
-	if len(patches) == 0 {
-		return r.stored.ListFromOffset(ctx, "document", collection.Namespace, prefix, offset)
+	if len(patches) == 0 && page.After == "" {
+		return r.stored.ListFromOffset(ctx, "document", collection.Namespace, prefix, page.Offset)
 	}
 
+	stored := r.stored.ListAfter(ctx, "document", collection.Namespace, prefix, after)
 	return func(yield func(state.Record, error) bool) {
-		toSkip := offset
-		r.yieldPatched(ctx, collection.Namespace, prefix, patches, func(rec state.Record, err error) bool {
+		toSkip := page.Offset
+		yieldPatched(stored, patches, func(rec state.Record, err error) bool {
 			if err == nil && toSkip > 0 {
 				toSkip--
 				return true
@@ -83,18 +88,17 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 	}
 }
 
-// yieldPatched yields the stored documents whose names begin with prefix, merged by name with patches. A patch replaces
-// the stored document with its key, and a nil patch deletes it.
-func (r reader) yieldPatched(
-	ctx context.Context, namespace, prefix string, patches map[resource.Key]*state.Record,
-	yield func(state.Record, error) bool,
+// yieldPatched yields the stored documents, merged by name with patches. A patch replaces the stored document with its
+// key, and a nil patch deletes it.
+func yieldPatched(
+	stored iter.Seq2[state.Record, error], patches map[resource.Key]*state.Record, yield func(state.Record, error) bool,
 ) {
 	pending := slices.SortedFunc(maps.Keys(patches), func(a, b resource.Key) int {
 		return strings.Compare(a.Name, b.Name)
 	})
 	pending = slices.DeleteFunc(pending, func(key resource.Key) bool { return patches[key] == nil })
 
-	for rec, err := range r.stored.ListFromOffset(ctx, "document", namespace, prefix, 0) {
+	for rec, err := range stored {
 		if err != nil {
 			yield(rec, err)
 			return
@@ -118,9 +122,17 @@ func (r reader) yieldPatched(
 }
 
 // patches returns the documents of a collection that the request sees differently from the store, with nil for those
-// that it does not see at all. prefix is the start of the names of the collection's documents.
-func (r reader) patches(collection resource.Key, prefix string) (patches map[resource.Key]*state.Record, err error) {
-	changed := r.view.ChangedDocuments(collection)
+// that it does not see at all. It considers only the selected ones, and isSelected must reject other collections.
+func (r reader) patches(
+	collection resource.Key, isSelected func(resource.Key) bool,
+) (patches map[resource.Key]*state.Record, err error) {
+	var changed []resource.Key
+	for _, key := range r.view.ChangedDocuments(collection) {
+		if isSelected(key) {
+			changed = append(changed, key)
+		}
+	}
+
 	r.view.RecordUse(changed...) // notes that the request depends on them
 	if !r.view.SeesChanges() {   // the request is not served by the candidate
 		changed = nil
@@ -143,7 +155,7 @@ func (r reader) patches(collection resource.Key, prefix string) (patches map[res
 
 	if r.run != nil {
 		maps.Copy(patches, r.replayDifferences(func(k resource.Key) bool {
-			return k.Kind == "document" && k.Namespace == collection.Namespace && strings.HasPrefix(k.Name, prefix)
+			return k.Kind == "document" && k.Namespace == collection.Namespace && isSelected(k)
 		}))
 	}
 	return patches, nil

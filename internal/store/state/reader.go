@@ -158,8 +158,9 @@ func (r *Reader) ListFromOffset(
 // ListAfter is like ListFromOffset, but starts after name, which need not exist. Paging this way misses nothing when
 // other resources are added or deleted between pages.
 func (r *Reader) ListAfter(ctx context.Context, kind, namespace, prefix, name string) iter.Seq2[Record, error] {
-	// Appending a zero byte gives the first possible key after name.
-	return r.list(ctx, kind, joinKey(namespace, prefix), append(joinKey(namespace, name), 0), 0, nil)
+	// Appending a zero byte gives the first possible key after name. That may come before all names with the prefix.
+	startKey := joinKey(namespace, max(prefix, name+"\x00"))
+	return r.list(ctx, kind, joinKey(namespace, prefix), startKey, 0, nil)
 }
 
 // keysPerContextCheck is how many keys are skipped between context checks.

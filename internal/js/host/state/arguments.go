@@ -184,6 +184,21 @@ func (p properties) versionCondition() *Condition {
 	return &Condition{Version: uint64(p.integerOr("ifVersion", 0, maxInteger))}
 }
 
+// conditionInOptions returns the condition for writing the document p, which is in the call's second argument, or nil.
+// Only changeDocuments takes ifVersion in the document. The other functions only warn of it, because released
+// modules with a stale one would begin to fail.
+func (p properties) conditionInOptions() *Condition {
+	cond := p.options(1, "ifVersion").versionCondition()
+	if cond == nil && p.get("ifVersion") != nil {
+		js.WarnOnce(p.vm, fmt.Sprintf(
+			"%[1]s: ifVersion is ignored in the document, so the write is unconditional: "+
+				"pass it as the second argument, as in %[1]s(document, { ifVersion })",
+			p.what,
+		))
+	}
+	return cond
+}
+
 // checkNamespace throws if the object's "namespace" property is set to a namespace other than the calling module's.
 func (p properties) checkNamespace(namespace string) {
 	if named := p.textOr("namespace", ""); named != "" && named != namespace {

@@ -21,9 +21,9 @@ const maxChanges = 1000
 func (m module) addDocument(a *arguments) goja.Value {
 	fields := a.object(0, "{ id, collection, data }")
 	c := fields.warnOfUnknownProperties("id", "collection", "namespace", "data", "expiresAt", "increment").parseWrite()
-	c.If = a.options(1, "ifVersion").versionCondition()
+	c.If = fields.conditionInOptions()
 
-	return startWrite(a, func(ctx context.Context) (*resource.Document, error) {
+	return startAsync(a, func(ctx context.Context) (*resource.Document, error) {
 		docs, err := m.store.ChangeDocuments(ctx, []Change{c})
 		if err != nil {
 			return nil, err
@@ -54,7 +54,7 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 	}
 
 	write := func(ctx context.Context) ([]*resource.Document, error) { return m.store.ChangeDocuments(ctx, changes) }
-	return startWrite(a, write, func(vm *js.VM, docs []*resource.Document) goja.Value {
+	return startAsync(a, write, func(vm *js.VM, docs []*resource.Document) goja.Value {
 		return changedDocumentsArray(vm, changes, docs)
 	})
 }

@@ -24,6 +24,14 @@ func documentObject(vm *js.VM, doc *resource.Document) goja.Value {
 	return b.obj
 }
 
+// documentOrNull is like documentObject, but converts nil to null.
+func documentOrNull(vm *js.VM, doc *resource.Document) goja.Value {
+	if doc == nil {
+		return goja.Null()
+	}
+	return documentObject(vm, doc)
+}
+
 // collectionObject converts a collection to the object that scripts get.
 func collectionObject(vm *js.VM, c *resource.Collection) goja.Value {
 	b := builder{vm, vm.Runtime().NewObject()}

@@ -1,5 +1,5 @@
-// Package state implements the module "dgate/state": documents and collections. A read uses no goroutine and returns a
-// settled promise. A write settles once the change is replicated and readable on this node.
+// Package state implements the module "dgate/state": documents and collections. An ordinary read uses no goroutine and
+// returns a settled promise. A write settles once the change is replicated and readable on this node.
 //
 // The package checks arguments, and converts between documents and objects. Storage, ownership and validation are up to
 // the [Store].
@@ -33,7 +33,9 @@ func Module(store Store) js.Module {
 
 	return js.Module{Name: "dgate/state", Exports: []js.Export{
 		function("getDocument", 2, m.getDocument),
+		function("getLatestDocument", 2, m.getLatestDocument),
 		function("getDocuments", 1, m.getDocuments),
+		function("listDocuments", 1, m.listDocuments),
 		function("addDocument", 1, m.addDocument),
 		function("deleteDocument", 1, m.deleteDocument),
 		function("changeDocuments", 1, m.changeDocuments),
@@ -47,34 +49,71 @@ type module struct{ store Store }
 
 // getDocument implements getDocument(id, collection, {namespace}), which resolves to the document or null.
 func (m module) getDocument(a *arguments) goja.Value {
-	key := Key{ID: a.stringArg(0, "id of a document"), Collection: a.stringArg(1, "name of a collection")}
-	key.Namespace = a.options(2, "namespace").textOr("namespace", a.namespace)
+	key := a.keyToRead()
 
 	var doc *resource.Document
-	var ok bool
 	a.readFromStore(func(ctx context.Context) (err error) {
-		doc, ok, err = m.store.Document(ctx, a.namespace, key)
+		doc, _, err = m.store.Document(ctx, a.namespace, key)
 		return err
 	})
+	return documentOrNull(a.vm, doc)
+}
 
-	if !ok {
-		return goja.Null()
-	}
-	return documentObject(a.vm, doc)
+// getLatestDocument implements getLatestDocument(id, collection, {namespace}), which is like getDocument, but first
+// catches up with the cluster. It is not an option of getDocument, because older nodes would ignore that.
+func (m module) getLatestDocument(a *arguments) goja.Value {
+	key := a.keyToRead()
+
+	return startAsync(a, func(ctx context.Context) (*resource.Document, error) {
+		if err := m.store.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+		doc, _, err := m.store.Document(ctx, a.namespace, key)
+		return doc, err
+	}, documentOrNull)
+}
+
+// keyToRead returns the key that the arguments (id, collection, {namespace}) name.
+func (a *arguments) keyToRead() Key {
+	key := Key{ID: a.stringArg(0, "id of a document"), Collection: a.stringArg(1, "name of a collection")}
+	key.Namespace = a.options(2, "namespace").textOr("namespace", a.namespace)
+	return key
 }
 
 // getDocuments implements getDocuments({collection, limit, offset, namespace}), which resolves to an array.
 func (m module) getDocuments(a *arguments) goja.Value {
 	query := a.object(0, "{ collection, limit, offset }").
 		warnOfUnknownProperties("collection", "namespace", "limit", "offset")
-	page := Page{
-		Collection: query.requiredText("collection"),
-		Namespace:  query.textOr("namespace", a.namespace),
-		Limit:      query.integerOr("limit", defaultLimit, maxLimit), // the default, and the maximum
-		Offset:     query.integerOr("offset", 0, maxInteger),
-		MaxBytes:   a.vm.Limits().Body,
-	}
 
+	page := query.firstPage()
+	page.Offset = query.integerOr("offset", 0, maxInteger)
+	return m.readPage(a, page)
+}
+
+// listDocuments implements listDocuments({collection, prefix, after, limit, namespace}), which resolves to an array.
+// prefix is not an option of getDocuments, because older nodes would ignore it, and return all documents.
+func (m module) listDocuments(a *arguments) goja.Value {
+	query := a.object(0, "{ collection, prefix, after, limit }").
+		warnOfUnknownProperties("collection", "namespace", "prefix", "after", "limit")
+
+	page := query.firstPage()
+	page.Prefix = query.textOr("prefix", "")
+	page.After = query.textOr("after", "")
+	return m.readPage(a, page)
+}
+
+// firstPage returns the page that the properties collection, namespace and limit select.
+func (p properties) firstPage() Page {
+	return Page{
+		Collection: p.requiredText("collection"),
+		Namespace:  p.textOr("namespace", p.namespace),
+		Limit:      p.integerOr("limit", defaultLimit, maxLimit), // the default, and the maximum
+		MaxBytes:   p.vm.Limits().Body,
+	}
+}
+
+// readPage returns the documents of a page as an array.
+func (m module) readPage(a *arguments, page Page) goja.Value {
 	var docs []*resource.Document
 	a.readFromStore(func(ctx context.Context) (err error) {
 		docs, err = m.store.Documents(ctx, a.namespace, page)
@@ -92,8 +131,8 @@ func (m module) getDocuments(a *arguments) goja.Value {
 func (m module) deleteDocument(a *arguments) goja.Value {
 	o := a.object(0, "{ id, collection }").warnOfUnknownProperties("id", "collection", "namespace", "data", "expiresAt")
 	key := o.key(a.namespace)
-	cond := a.options(1, "ifVersion").versionCondition()
-	return startWrite(a, func(ctx context.Context) (struct{}, error) {
+	cond := o.conditionInOptions()
+	return startAsync(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteDocument(ctx, key, cond)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
 }
@@ -124,7 +163,7 @@ func (m module) addCollection(a *arguments) goja.Value {
 		Visibility: o.textOr("visibility", ""),
 		Tags:       o.texts("tags"),
 	}
-	return startWrite(a, func(ctx context.Context) (*resource.Collection, error) {
+	return startAsync(a, func(ctx context.Context) (*resource.Collection, error) {
 		return m.store.PutCollection(ctx, c)
 	}, collectionObject)
 }
@@ -134,7 +173,7 @@ func (m module) deleteCollection(a *arguments) goja.Value {
 	o := a.object(0, "{ name }")
 	o.checkNamespace(a.namespace)
 	name := o.requiredText("name")
-	return startWrite(a, func(ctx context.Context) (struct{}, error) {
+	return startAsync(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteCollection(ctx, a.namespace, name)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
 }
@@ -149,8 +188,8 @@ func (a *arguments) readFromStore(fn func(context.Context) error) {
 	}
 }
 
-// startWrite runs work on a new goroutine, and returns a promise of the result.
-func startWrite[T any](
+// startAsync runs work on a new goroutine, and returns a promise of the result.
+func startAsync[T any](
 	a *arguments,
 	work func(context.Context) (T, error),
 	convert func(*js.VM, T) goja.Value,

@@ -10,7 +10,9 @@ import (
 // Store holds documents and collections. Its errors have a code; see package resource. Reads use this node's local
 // state without waiting for other nodes, and observe earlier writes through this Store.
 type Store interface {
-	// Document returns a document, or false if the document does not exist. reader is the namespace of the calling
+	// CatchUp waits until reads observe every write that any node had acknowledged before the call.
+	CatchUp(ctx context.Context) error
+	// Document returns a document, or nil and false if it does not exist. reader is the namespace of the calling
 	// module. Document fails if the collection does not exist or is private to another namespace.
 	Document(ctx context.Context, reader string, key Key) (*resource.Document, bool, error)
 	// Documents reads the documents of a collection, ordered by id.
@@ -33,6 +35,9 @@ type Key struct{ Namespace, Collection, ID string }
 // Page selects a range of a collection's documents.
 type Page struct {
 	Namespace, Collection string
+	// Prefix selects the documents whose IDs begin with it, and After those whose IDs sort after it. With either of
+	// them, Offset must be 0.
+	Prefix, After string
 	// Offset is the number of documents to skip. Limit is the maximum number to return.
 	Offset, Limit int
 	// MaxBytes limits the total size of the returned documents' data. Exceeding it is an error.
