@@ -2255,7 +2255,7 @@ declare module "dgate/secret" {
 declare module "dgate/state" {
 	/**
 	 * Reads a document, or null if it does not exist. Reads are local and do not wait for other
-	 * nodes; a node always sees its own writes.
+	 * nodes; a node always sees its own writes, and those of other nodes about 30 ms later.
 	 *
 	 * Rejects with `collection not found: …` if the collection does not exist.
 	 *
@@ -2263,6 +2263,21 @@ declare module "dgate/state" {
 	 * const link = await getDocument<{ url: string }>(ctx.pathParam("id"), "links");
 	 */
 	export function getDocument<T = any>(id: string, collection: string, options?: ReadOptions | null): Promise<Document<T> | null>;
+
+	/**
+	 * Like {@link getDocument}, but sees every write that any node has acknowledged. It asks the
+	 * cluster's leader, and rejects with code `no_leader` if there is none.
+	 */
+	export function getLatestDocument<T = any>(id: string, collection: string, options?: ReadOptions | null): Promise<Document<T> | null>;
+
+	/**
+	 * Like {@link getDocuments}, but selects by id. Paging with `after` skips no document, even if
+	 * others are deleted meanwhile.
+	 *
+	 * @example
+	 * const page = await listDocuments({ collection: "orders", prefix: "ada/", after: previous.at(-1)?.id });
+	 */
+	export function listDocuments<T = any>(query: DocumentRange): Promise<Document<T>[]>;
 
 	/**
 	 * Lists documents in a collection, in byte order of their ids. Their total size must not exceed
@@ -2386,6 +2401,16 @@ declare module "dgate/state" {
 		limit?: number | null;
 		/** Number of documents to skip. Default: 0. */
 		offset?: number | null;
+	}
+
+	export interface DocumentRange extends ReadOptions {
+		collection: string;
+		/** Only documents whose id begins with this. */
+		prefix?: string | null;
+		/** Only documents whose id sorts after this one, which need not exist. */
+		after?: string | null;
+		/** Maximum number of documents, up to 1000. Default: 100. */
+		limit?: number | null;
 	}
 
 	export interface ReadOptions {

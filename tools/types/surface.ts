@@ -29,6 +29,8 @@ void module2.deleteDocument;
 void module2.getCollection;
 void module2.getDocument;
 void module2.getDocuments;
+void module2.getLatestDocument;
+void module2.listDocuments;
 import * as module3 from "dgate/secret";
 void module3.getSecret;
 import * as module4 from "dgate/jwt";
