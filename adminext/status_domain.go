@@ -60,17 +60,17 @@ type NameStatus struct {
 	NotAfter  *time.Time `json:"notAfter,omitempty"`
 	// Storage is the directory of an issued certificate in Caddy's storage.
 	Storage string `json:"storage,omitempty"`
-	// Reason explains why no certificate is obtained for the name. Either another domain takes precedence, or this
-	// domain does not allow issuance.
+	// Reason explains why no certificate is obtained for the name, for example because another domain takes
+	// precedence. If Source is "own", it explains why clients do not get that certificate.
 	Reason string `json:"reason,omitempty"`
-	// Error is the issuer's message for the last failed attempt to obtain a certificate. ErrorType is its ACME
-	// problem type, and ErrorTime its time.
+	// Error is the issuer's message for the last failed attempt to obtain or renew a certificate, or says why the
+	// stored one cannot be used. ErrorType is its ACME problem type, and ErrorTime its time.
 	Error     string     `json:"error,omitempty"`
 	ErrorType string     `json:"errorType,omitempty"`
 	ErrorTime *time.Time `json:"errorTime,omitempty"`
 	// Obtaining is when this node started its current attempt.
 	Obtaining *time.Time `json:"obtaining,omitempty"`
-	// NextTry is the time of the next attempt. If it is unset, the next client triggers one.
+	// NextTry is the earliest time for another order. Renewals do not wait for it.
 	NextTry *time.Time `json:"nextTry,omitempty"`
 	// Lock is the ID of the node that is obtaining the certificate, if DGate's storage is used.
 	Lock string `json:"lock,omitempty"`

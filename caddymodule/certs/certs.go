@@ -9,6 +9,8 @@
 //
 //   - certs.go: the keeper, and waiting for the stored domains
 //   - config.go: what Caddy's own configuration provides for a name: its certificates and issuers
+//   - stored.go: finding the issued certificate of a name in storage
+//   - served.go: which certificate a handshake would get, and why not the custom one
 //   - ondemand.go: the warning for a domain whose site cannot obtain certificates
 //   - options.go: the certificates option, with the default limits on issuance. domaintls/limiter.go counts the orders.
 //   - permission.go: whether a name may get an automatic certificate now, given its domain, the limits and the backoff
@@ -19,9 +21,10 @@
 //   - events.go: receiving Caddy's certificate events
 //   - failures.go: recording the results of issuance, and sharing failures with other nodes. The delays of the backoff
 //     are in domaintls/log.go.
+//   - renewals.go: showing a failed renewal on all nodes
 //   - retryafter.go: reading a CA's Retry-After header
 //   - prefetch.go: obtaining certificates in advance
-//   - watch.go: the daily warning and event for a custom certificate that expires soon
+//   - watch.go: the warnings in the log for a custom certificate that expires soon or is not served
 //   - restore.go: reloading Caddy's CAs and cached certificates after a backup is restored
 //   - status.go: a domain's certificate status and warnings in the admin API
 //   - metrics.go: the Prometheus metrics
@@ -31,8 +34,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"path"
-	"slices"
 	"sync"
 	"time"
 
@@ -119,6 +120,7 @@ type Keeper struct {
 	workers        sync.WaitGroup
 	configChanged  chan struct{} // wakes the watch goroutine when the configuration changes
 	wakePrefetch   chan struct{} // wakes the prefetch goroutine when the configuration changes
+	restored       chan struct{} // wakes the prefetch goroutine when a restore has replaced the storage
 	domainsChanged chan struct{} // wakes the watch goroutine when the domains change
 }
 
@@ -131,6 +133,7 @@ func New(node Node) *Keeper {
 		issuances:      domaintls.NewLog(),
 		configChanged:  make(chan struct{}, 1),
 		wakePrefetch:   make(chan struct{}, 1),
+		restored:       make(chan struct{}, 1),
 		domainsChanged: make(chan struct{}, 1),
 	}
 }
@@ -205,25 +208,6 @@ func (w *warningThrottle) claimWarning(limit domaintls.Refusal, now time.Time) b
 	}
 	w.last[limit] = now
 	return true
-}
-
-// hasStoredCertificate reports whether there is a certificate for a name in storage, from any issuer.
-func hasStoredCertificate(ctx context.Context, storage certmagic.Storage, name string) bool {
-	return storage != nil && slices.ContainsFunc(issuersIn(ctx, storage), func(issuer string) bool {
-		return storage.Exists(ctx, certmagic.StorageKeys.SiteCert(issuer, name))
-	})
-}
-
-// issuersIn lists the issuers that have certificates in storage.
-func issuersIn(ctx context.Context, storage certmagic.Storage) []string {
-	paths, err := storage.List(ctx, "certificates", false)
-	if err != nil { // no certificates are stored, or storage is unavailable
-		return nil
-	}
-	for i := range paths {
-		paths[i] = path.Base(paths[i])
-	}
-	return paths
 }
 
 var _ gateway.Hosts = (*Keeper)(nil)

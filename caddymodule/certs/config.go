@@ -38,6 +38,7 @@ func (c *Config) Begin() {
 	}
 	if app, err := c.ctx.AppIfConfigured("http"); err == nil {
 		apps.sites = summarizeSites(app.(*caddyhttp.App))
+		apps.httpsServers = httpsServersOf(app.(*caddyhttp.App))
 	}
 	c.apps.Store(apps)
 }
@@ -47,7 +48,27 @@ type startedApps struct {
 	tls *caddytls.TLS
 	pki *caddypki.PKI
 
-	sites *siteSummary // of the HTTP app
+	// These describe the HTTP app.
+	sites        *siteSummary
+	httpsServers []*caddyhttp.Server
+}
+
+// httpsServersOf returns the servers of a provisioned HTTP app that use TLS.
+func httpsServersOf(app *caddyhttp.App) (servers []*caddyhttp.Server) {
+	for _, server := range app.Servers {
+		if len(server.TLSConnPolicies) > 0 {
+			servers = append(servers, server)
+		}
+	}
+	return servers
+}
+
+// listensOn reports whether one of a server's addresses includes port.
+func listensOn(server *caddyhttp.Server, port int) bool {
+	return slices.ContainsFunc(server.Listen, func(listen string) bool {
+		address, err := caddy.ParseNetworkAddress(listen)
+		return err == nil && address.StartPort <= uint(port) && uint(port) <= address.EndPort
+	})
 }
 
 // tls returns Caddy's TLS app, or nil if there is none. Call it only after the TLS app has been provisioned.
@@ -84,6 +105,16 @@ func (c *Config) caddyProvidesCertificate(name string) bool {
 func (c *Config) isOnDemand(name string) bool {
 	policy := c.automationPolicy(name)
 	return policy != nil && (policy.OnDemand || len(policy.Managers) > 0)
+}
+
+// usesManager reports whether the automation policy for name has [Manager], which serves custom certificates.
+func (c *Config) usesManager(name string) bool {
+	isOurs := func(m certmagic.Manager) bool {
+		_, ok := m.(*Manager)
+		return ok
+	}
+	policy := c.automationPolicy(name)
+	return policy != nil && slices.ContainsFunc(policy.Managers, isOurs)
 }
 
 // automationPolicy returns the automation policy for name, or nil if there is none.

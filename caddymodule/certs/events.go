@@ -48,7 +48,7 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 	case "cert_failed":
 		err, _ := event.Data["error"].(error)
 		issuers, _ := event.Data["issuers"].([]string)
-		k.recordIssuanceFailure(storage, subject, joinIssuerKeys(issuers), err)
+		c.recordIssuanceFailure(subject, joinIssuerKeys(issuers), err)
 		k.cancelHandshakes(subject)
 	case "cached_managed_cert":
 		names, _ := event.Data["sans"].([]string)

@@ -2,7 +2,6 @@ package certs
 
 import (
 	"crypto/x509"
-	"slices"
 
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 	"github.com/caddyserver/certmagic"
@@ -39,16 +38,12 @@ func (c *Config) evictIfSuperseded(name string) bool {
 	if len(c.byPortServers) > 0 && c.keeper.isAllowedOnlyOnPorts(name) {
 		return false // a port needs the managed one; certificateWithoutByPort hides it from other ports
 	}
-
-	isOurs := func(m certmagic.Manager) bool {
-		_, ok := m.(*Manager)
-		return ok
-	}
-	policy := c.automationPolicy(name)
-	if policy == nil || !slices.ContainsFunc(policy.Managers, isOurs) {
+	if !c.usesManager(name) {
 		return false
 	}
-	private.Cache(private.Config(policy)).RemoveManaged([]certmagic.SubjectIssuer{{Subject: name}})
+
+	cache := private.Cache(private.Config(c.automationPolicy(name)))
+	cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: name}})
 	return true
 }
 

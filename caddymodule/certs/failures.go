@@ -2,6 +2,7 @@ package certs
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -42,8 +43,9 @@ func failureKey(name string) string {
 	return failuresPrefix + "/" + certmagic.StorageKeys.Safe(name) + ".json"
 }
 
-func storeFailure(ctx context.Context, storage certmagic.Storage, name string, r domaintls.Record) error {
-	data, err := json.Marshal(failure{
+// failureOf returns the stored form of a record.
+func failureOf(r domaintls.Record) failure {
+	return failure{
 		Failed:   r.FailedAt,
 		Next:     r.RetryAt,
 		Failures: r.Failures,
@@ -51,8 +53,12 @@ func storeFailure(ctx context.Context, storage certmagic.Storage, name string, r
 		Type:     r.ProblemType,
 		Issuers:  r.Issuers,
 		Version:  r.Version,
-	})
-	if err != nil || storage == nil {
+	}
+}
+
+func storeFailure(ctx context.Context, storage certmagic.Storage, name string, r domaintls.Record) error {
+	data, err := json.Marshal(failureOf(r))
+	if err != nil {
 		return err
 	}
 	return storage.Store(ctx, failureKey(name), data)
@@ -145,21 +151,23 @@ const storeRetryDelay = 10 * time.Second
 
 // recordIssuanceFailure records that the given issuers failed to issue or renew the certificate for name, and starts a
 // backoff. If the CA has reported a rate limit, the backoff may cover a whole group of names.
-func (k *Keeper) recordIssuanceFailure(storage certmagic.Storage, name, issuers string, err error) {
+func (c *Config) recordIssuanceFailure(name, issuers string, err error) {
+	k := c.keeper
 	domain, notCoveredErr := k.Allow(name)
 	if notCoveredErr != nil {
 		return // no DGate domain covers the name, so it belongs to Caddy's own configuration
 	}
 
 	problem, _ := problemOf(err)
-	// reportResult must run after refreshFromStorage, because it looks up the certificate that the name has now.
+	// reportResult must run after recordNewest, because it looks up the certificate that the name has now.
 	defer k.reportResult(name, errors.New(problem))
 	k.limiter.ReleaseFailedOrder(name) // a retry will count as a new order against DGate's own rate limits
 
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
 	// Record the existing certificate, if any, so that it is not mistaken for a newly issued one later.
-	k.refreshFromStorage(ctx, storage, name)
+	stored := c.loadStored(ctx, name)
+	c.recordNewest(name, stored.leaf)
 
 	now := time.Now()
 	domainVersion := k.domainVersion(domain)
@@ -172,17 +180,39 @@ func (k *Keeper) recordIssuanceFailure(storage certmagic.Storage, name, issuers 
 	failure.Problem, failure.ProblemType = problemOf(err)
 	scope, record := k.startBackoff(name, now, failure)
 
-	// Share the failure with other nodes only if it is an ACME problem and the name has no certificate yet.
-	if failure.ProblemType == "" || record.Leaf != nil {
-		return
+	if errors.Is(err, context.Canceled) {
+		return // the client has left, or Caddy is stopping, which says nothing about the name
 	}
-	if err := storeFailure(ctx, storage, scope, record); err != nil {
+	if err := c.shareFailure(ctx, name, scope, stored, record); err != nil {
 		k.node.Logger().Warn(
 			"failed to share a certificate issuance error with other nodes",
 			zap.String("name", name),
 			zap.Error(err),
 		)
 	}
+}
+
+// shareFailure stores a failure for the other nodes. scope and record are the results of [Keeper.startBackoff], and
+// stored is the certificate that name has.
+func (c *Config) shareFailure(
+	ctx context.Context, name, scope string, stored storedCertificate, record domaintls.Record,
+) error {
+	storage := c.ctx.Storage()
+	if storage == nil {
+		return nil
+	}
+
+	var errs []error
+	isRenewal := stored.leaf != nil || record.Leaf != nil || wasEverIssued(ctx, storage, name)
+	if isRenewal {
+		errs = append(errs, c.storeRenewalFailure(ctx, name, stored, record))
+	}
+
+	// Other nodes back off only after an ACME problem with a first order, or with a whole group of names.
+	if record.ProblemType != "" && (!isRenewal || scope != name) {
+		errs = append(errs, storeFailure(ctx, storage, scope, record))
+	}
+	return errors.Join(errs...)
 }
 
 // startBackoff records a failure in k.issuances, and returns its scope and the record of that scope. The scope is name
@@ -206,15 +236,12 @@ func (k *Keeper) startBackoff(name string, now time.Time, failure domaintls.Fail
 	return scope, record
 }
 
-// refreshFromStorage loads the certificate for name from storage and records it in k.issuances. If it is newer than the
-// one recorded before, another node has completed the issuance, and any failure recorded for name is cleared.
-func (k *Keeper) refreshFromStorage(ctx context.Context, storage certmagic.Storage, name string) {
-	if storage == nil {
-		return
-	}
-
-	leaf, _ := loadCertificate(ctx, storage, issuersIn(ctx, storage), name)
-	k.issuances.RecordCertificate(name, leaf)
+// recordNewest records the newer of two certificates for name in the keeper's issuances: the cached one and stored,
+// which may be nil. If it is newer than the one recorded before, issuance has succeeded, possibly on another node, and
+// any failure recorded for name is cleared.
+func (c *Config) recordNewest(name string, stored *x509.Certificate) {
+	cached := c.servedIssued(name, nil, time.Now())
+	c.keeper.issuances.RecordCertificate(name, newest(cached, stored))
 }
 
 // onObtaining records the start of issuance for name. CertMagic holds the issuance lock during the call. Another node's

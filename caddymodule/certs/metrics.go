@@ -117,8 +117,8 @@ func newGauge(desc *prometheus.Desc, value float64, labels ...string) prometheus
 	return prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 }
 
-// refreshIssuances updates k.issuances with certificates that have been renewed. It also clears the issuance failures
-// of names for which another node has since stored a certificate.
+// refreshIssuances updates k.issuances with certificates that any node has renewed. It also clears the issuance
+// failures of names for which another node has since stored a certificate.
 func (k *Keeper) refreshIssuances() {
 	config := k.node.Config()
 	if config.tls() == nil {
@@ -127,12 +127,21 @@ func (k *Keeper) refreshIssuances() {
 
 	ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
 	defer cancel()
+	now := time.Now()
 	for name, record := range k.issuances.All() {
-		if record.Leaf != nil { // the certificate may have been renewed
-			k.issuances.RecordCertificate(name, cachedManagedCertificate(name))
+		// The cache learns of another node's renewal only at a handshake, so it can be behind the record.
+		leaf := record.Leaf
+		if leaf != nil {
+			leaf = newest(leaf, cachedManagedCertificate(name))
+			k.issuances.RecordCertificate(name, leaf)
 		}
-		if !record.FailedAt.IsZero() && ctx.Err() == nil {
-			k.refreshFromStorage(ctx, config.ctx.Storage(), name)
+
+		mayBeOutdated := !record.FailedAt.IsZero() || (leaf != nil && isRenewalOverdue(leaf, now))
+		if !mayBeOutdated || ctx.Err() != nil {
+			continue
+		}
+		if stored := config.loadStored(ctx, name); stored.leaf != nil {
+			config.recordNewest(name, stored.leaf)
 		}
 	}
 }

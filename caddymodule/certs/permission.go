@@ -105,7 +105,7 @@ func (e *backoffError) Error() string {
 }
 
 // admitCertificate lets Caddy load or order the certificate for name, or returns the reason why it may not. A domain
-// must allow the name. If storage has no certificate yet, admitCertificate also reserves an order within the issuance
+// must allow the name. If the name never had a certificate, admitCertificate also reserves an order within the issuance
 // limits.
 func (k *Keeper) admitCertificate(ctx context.Context, storage certmagic.Storage, name string) error {
 	domain, err := k.allowingDomain(ctx, name)
@@ -113,10 +113,16 @@ func (k *Keeper) admitCertificate(ctx context.Context, storage certmagic.Storage
 		return err
 	}
 
-	if !hasStoredCertificate(ctx, storage, name) {
+	// A name that had a certificate from a former issuer is exempt from the limits. Otherwise a change of CA would
+	// refuse most names of a large namespace for hours.
+	isNew := !wasEverIssued(ctx, storage, name)
+	if isNew {
 		if err := k.reserveNewOrder(ctx, storage, name, domain); err != nil {
 			return err
 		}
+	}
+
+	if config := k.node.Config(); isNew || (config != nil && config.needsOrder(ctx, name)) {
 		// Caddy now orders the certificate, and would keep the client waiting while it retries a failure.
 		k.cancelHandshakeIfIssuanceFails(ctx, storage, name)
 	}
@@ -143,7 +149,7 @@ func (k *Keeper) allowingDomain(ctx context.Context, name string) (resource.Key,
 }
 
 // reserveNewOrder counts an order for name against the issuance limits. It fails instead if the name is in backoff
-// after a failure, if the storage has no leader, or if a limit is reached.
+// after a failure, if the storage has no leader or no encryption key, or if a limit is reached.
 func (k *Keeper) reserveNewOrder(
 	ctx context.Context,
 	storage certmagic.Storage,
@@ -163,12 +169,12 @@ func (k *Keeper) reserveNewOrder(
 	// Refusals are recorded only for names that a domain lists literally, because clients can make up any number of
 	// names under a wildcard.
 	isExactName := k.Exact(name)
-	if !k.awaitLeader(ctx, storage) {
+	if err := k.checkStorage(ctx, storage); err != nil {
 		if isExactName {
 			retryAt := now // this refusal causes no backoff
-			k.issuances.RecordLocalRefusal(name, now, errNoLeader.Error(), retryAt, k.domainVersion(domain))
+			k.issuances.RecordLocalRefusal(name, now, err.Error(), retryAt, k.domainVersion(domain))
 		}
-		return errNoLeader
+		return err
 	}
 
 	order := domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuerKeysFor(name)}
@@ -177,6 +183,14 @@ func (k *Keeper) reserveNewOrder(
 		k.issuances.RecordLocalRefusal(name, now, err.Error(), limited.Until, k.domainVersion(domain))
 	}
 	return err
+}
+
+// checkStorage returns the reason why a new certificate could not be stored now, or nil.
+func (k *Keeper) checkStorage(ctx context.Context, storage certmagic.Storage) error {
+	if !k.awaitLeader(ctx, storage) {
+		return errNoLeader
+	}
+	return k.checkEncryption(ctx, storage)
 }
 
 // backoffOf reports whether issuance for name is in backoff, and returns the record of the failure.

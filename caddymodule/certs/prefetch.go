@@ -35,6 +35,8 @@ func (k *Keeper) prefetch(ctx context.Context) {
 		case <-timer.C:
 		case <-k.News(): // the domains have changed
 		case <-k.wakePrefetch:
+		case <-k.restored:
+			clear(attempts)
 		case <-ctx.Done():
 			return
 		}
@@ -89,7 +91,7 @@ func (k *Keeper) claimDueNames(
 
 		needsNoPrefetch := config.caddyProvidesCertificate(name) ||
 			!config.isOnDemand(name) ||
-			hasStoredCertificate(ctx, config.ctx.Storage(), name)
+			!config.needsOrder(ctx, name)
 		if needsNoPrefetch {
 			attempts[name] = prefetchAttempt{config: config, version: version}
 			continue
@@ -191,14 +193,14 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 	ctx, cancel := context.WithTimeout(ctx, prefetchTimeout)
 	defer cancel()
 	err := config.obtain(context.WithValue(ctx, cancelHandshakeKey{}, cancel), name)
-	if err == nil || hasStoredCertificate(context.WithoutCancel(ctx), config.ctx.Storage(), name) {
+	if err == nil || !config.needsOrder(context.WithoutCancel(ctx), name) {
 		k.node.Logger().Info("prefetched a certificate", zap.String("name", name))
 		return true
 	}
 
 	record, ok := k.issuances.Get(name)
 	if !ok || !time.Now().Before(record.RetryAt) { // the event handler has not recorded this failure
-		k.recordIssuanceFailure(config.ctx.Storage(), name, "", err) // "" means that the issuers are unknown
+		config.recordIssuanceFailure(name, "", err) // "" means that the issuers are unknown
 		record, _ = k.issuances.Get(name)
 	}
 	k.node.Logger().Warn(

@@ -100,6 +100,10 @@ func (c *Config) loadRestored(ctx context.Context) error {
 	}
 
 	k.restores.loadedID = lastRestore.ID
+
+	// The restore may have dropped certificates, or repaired the storage that made orders fail.
+	k.issuances.EndLocalBackoffs()
+	wake(k.restored)
 	return nil
 }
 

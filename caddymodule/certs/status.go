@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"iter"
 	"path"
 	"slices"
@@ -39,21 +38,29 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	if domain.CustomCert != nil {
 		status.Certificate = describeCertificate(domain.CustomCert)
 	}
-	for _, f := range c.keeper.domainFindings(key, domain, now) {
-		f.Resource = lint.Resource(key)
-		status.Findings = append(status.Findings, f)
-		status.Warnings = append(status.Warnings, f.Message)
-	}
 
-	storage := c.ctx.Storage()
-	issuers := issuersIn(ctx, storage)
-	names := c.statusNamesOf(ctx, domain, storage, issuers)
+	names := c.statusNamesOf(ctx, domain)
 	if len(names) > maxStatusNames {
 		status.More = len(names) - maxStatusNames // the number of names left out
 		names = names[:maxStatusNames]
 	}
+
+	var dateFindings lint.Findings
 	for _, name := range names {
-		status.Names = append(status.Names, c.nameStatus(ctx, name, domain, storage, issuers))
+		nameStatus, findings := c.nameStatus(ctx, name, domain, now)
+		status.Names = append(status.Names, nameStatus)
+		dateFindings = append(dateFindings, findings...)
+	}
+
+	findings := slices.Concat(
+		c.keeper.domainFindings(key, domain, now),
+		c.unservedFindings(domain, c.customObstacle),
+		dateFindings.LimitPerRule(),
+	)
+	for _, f := range findings {
+		f.Resource = lint.Resource(key)
+		status.Findings = append(status.Findings, f)
+		status.Warnings = append(status.Warnings, f.Message)
 	}
 	return status, ctx.Err()
 }
@@ -97,10 +104,9 @@ func describeCertificate(cert *x509.Certificate) *adminext.CertificateStatus {
 }
 
 // statusNamesOf returns the hostnames to show in the status of domain d. Its exact names come first. They are followed
-// by names that match its wildcards and have an issuance record on this node or a certificate in storage.
-func (c *Config) statusNamesOf(
-	ctx context.Context, d domaintls.Domain, storage certmagic.Storage, issuers []string,
-) []string {
+// by names that match its wildcards and have an issuance record on this node or a stored certificate from a
+// current issuer.
+func (c *Config) statusNamesOf(ctx context.Context, d domaintls.Domain) []string {
 	exact := slices.Clone(d.ExactNames)
 	if d.TLS != resource.TLSEach { // only in that mode do names under a wildcard get certificates
 		return exact
@@ -118,13 +124,19 @@ func (c *Config) statusNamesOf(
 			wildcardNames = append(wildcardNames, name)
 		}
 	}
-	for _, issuer := range issuers {
+
+	storage := c.ctx.Storage()
+	for _, issuer := range issuersIn(ctx, storage) {
 		certDirs, err := storage.List(ctx, certmagic.StorageKeys.CertsPrefix(issuer), false) // false: not recursive
 		if err != nil {
 			continue
 		}
 		for _, dir := range certDirs {
-			if name := path.Base(dir); isUnderWildcard(name) { // each directory is named after its host
+			name := path.Base(dir) // each directory is named after its host
+			if !isUnderWildcard(name) {
+				continue
+			}
+			if _, current := c.storageFor(ctx, name); slices.Contains(current, issuer) {
 				wildcardNames = append(wildcardNames, name)
 			}
 		}
@@ -134,55 +146,120 @@ func (c *Config) statusNamesOf(
 	return append(exact, slices.Compact(wildcardNames)...)
 }
 
-// nameStatus describes which certificate a name of domain d is served with, or why it has none.
+// nameStatus describes which certificate a name of domain d is served with, or why it has none. The findings are about
+// the dates of that certificate.
 func (c *Config) nameStatus(
-	ctx context.Context, name string, d domaintls.Domain, storage certmagic.Storage, issuers []string,
-) adminext.NameStatus {
-	k := c.keeper
-	status := adminext.NameStatus{Name: name, Source: "none"}
-	if customCert, customDomain := k.CertificateOn(d.Port, name); customCert != nil {
-		status.Source = "own"
-		status.Domain = customDomain.Namespace + "/" + customDomain.Name
-		setCertificate(&status, customCert.Leaf)
-		return status
+	ctx context.Context, name string, d domaintls.Domain, now time.Time,
+) (adminext.NameStatus, lint.Findings) {
+	customCert, provider := c.keeper.CertificateOn(d.Port, name)
+	if customCert == nil {
+		return c.issuedStatus(ctx, name, d, now)
 	}
 
-	// Without a custom certificate, one must be issued, which a domain has to allow.
-	allowingDomain, denialErr := k.AllowOn(d.Port, name)
-	allowed := denialErr == nil
-	if allowed {
-		status.Reason = c.issuanceObstacle(name, d.Key, allowingDomain)
-	} else {
-		status.Reason = denialErr.Error()
+	status := adminext.NameStatus{
+		Name:   name,
+		Source: "own",
+		Domain: provider.Namespace + "/" + provider.Name,
+		Reason: c.customObstacle(d, name),
+	}
+	setCertificate(&status, customCert.Leaf)
+
+	if provider == d.Key {
+		return status, nil // domainFindings covers its dates
+	}
+	return status, expiredFindings(name, customCert.Leaf, now)
+}
+
+// issuedStatus is [Config.nameStatus] for a name without a custom certificate.
+func (c *Config) issuedStatus(
+	ctx context.Context, name string, d domaintls.Domain, now time.Time,
+) (adminext.NameStatus, lint.Findings) {
+	stored := c.loadStored(ctx, name)
+	status := adminext.NameStatus{
+		Name:    name,
+		Source:  "none",
+		Storage: stored.dir,
+		Lock:    c.lockHolder("issue_cert_" + name), // CertMagic's name for the issuance lock
 	}
 
-	leaf, issuer := loadCertificate(ctx, storage, issuers, name)
-	if leaf != nil {
-		status.Storage = path.Dir(certmagic.StorageKeys.SiteCert(issuer, name))
+	allowingDomain, err := c.keeper.AllowOn(d.Port, name)
+	if err != nil {
+		status.Reason = err.Error()
+		setIssuance(&status, c.syncIssuance(ctx, name, stored, false))
+		return status, nil
 	}
 
-	record := k.syncIssuance(ctx, storage, name, leaf, allowed)
+	status.Reason = c.issuanceObstacle(name, d.Key, allowingDomain)
+	leaf := c.servedIssued(name, stored.leaf, now)
+	if obstacle := c.siteObstacle(d, name); leaf != nil && obstacle != "" {
+		status.Reason = obstacle
+		leaf = nil
+	}
+
+	record := c.syncIssuance(ctx, name, stored, true)
+	// The backoff after a failed issuance may apply to more names than this one.
+	if backoff, inBackoff := c.keeper.backoffOf(name, allowingDomain, now); inBackoff && leaf == nil {
+		record = backoff
+	}
+	setIssuance(&status, c.withStoredProblems(ctx, name, stored, record))
 	if leaf == nil {
-		leaf = record.Leaf // the issuer may use its own storage
-	}
-	switch {
-	case allowed && leaf != nil:
-		status.Source = "issued"
-		setCertificate(&status, leaf)
-	case allowed:
-		// The backoff after a failed issuance may apply to more names than this one.
-		if backoff, inBackoff := k.backoffOf(name, allowingDomain, time.Now()); inBackoff {
-			record = backoff
-		}
+		return status, nil
 	}
 
+	status.Source = "issued"
+	setCertificate(&status, leaf)
+	if !leaf.Equal(stored.leaf) {
+		status.Storage = c.findStorageDir(ctx, name, leaf)
+	}
+	return status, renewalFindings(name, leaf, stored.leaf, now)
+}
+
+// withStoredProblems returns this node's issuance record for name, with the problem that the storage shows instead, if
+// there is one: a certificate that cannot be loaded, or a later failure of another node to renew it.
+func (c *Config) withStoredProblems(
+	ctx context.Context, name string, stored storedCertificate, record domaintls.Record,
+) domaintls.Record {
+	if stored.err != nil {
+		return domaintls.Record{Failure: domaintls.Failure{Problem: stored.err.Error()}}
+	}
+
+	if renewal, ok := c.loadRenewalFailure(ctx, name, stored); ok && renewal.Failed.After(record.FailedAt) {
+		record.Problem = renewal.Problem
+		record.ProblemType = renewal.Type
+		record.FailedAt = renewal.Failed
+	}
+	return record
+}
+
+// expiredFindings warns if the certificate for name has expired.
+func expiredFindings(name string, leaf *x509.Certificate, now time.Time) (findings lint.Findings) {
+	if now.After(leaf.NotAfter) {
+		expiry := leaf.NotAfter.UTC().Format(time.RFC3339)
+		findings.Add(lint.CertificateDates, "patterns", "the certificate for %s expired at %s", name, expiry)
+	}
+	return findings
+}
+
+// renewalFindings warns if the issued certificate that is served for name has expired, or if no node has renewed it in
+// time. stored may be nil.
+func renewalFindings(name string, served, stored *x509.Certificate, now time.Time) lint.Findings {
+	findings := expiredFindings(name, served, now)
+	if len(findings) == 0 && isRenewalOverdue(newest(served, stored), now) {
+		findings.Add(
+			lint.CertificateDates, "patterns", "the certificate for %s is overdue for renewal, and expires at %s",
+			name, served.NotAfter.UTC().Format(time.RFC3339),
+		)
+	}
+	return findings
+}
+
+// setIssuance copies the last failure and the current attempt of record to status.
+func setIssuance(status *adminext.NameStatus, record domaintls.Record) {
 	status.Error = record.Problem
 	status.ErrorType = record.ProblemType
 	status.ErrorTime = optionalTime(record.FailedAt)
 	status.Obtaining = optionalTime(record.Obtaining) // when the current attempt began
 	status.NextTry = optionalTime(record.RetryAt)
-	status.Lock = c.lockHolder("issue_cert_" + name) // CertMagic's name for the issuance lock
-	return status
 }
 
 // setCertificate copies the issuer, serial number and validity period of leaf to status.
@@ -200,7 +277,7 @@ func setCertificate(status *adminext.NameStatus, leaf *x509.Certificate) {
 func (c *Config) issuanceObstacle(name string, domain, allowingDomain resource.Key) string {
 	switch {
 	case c.caddyProvidesCertificate(name):
-		return "Caddy's own configuration has a certificate for it"
+		return providedByCaddy
 	case !c.isOnDemand(name):
 		return "on-demand TLS is not enabled: a site for it needs tls { on_demand }"
 	case allowingDomain != domain:
@@ -209,16 +286,17 @@ func (c *Config) issuanceObstacle(name string, domain, allowingDomain resource.K
 	return ""
 }
 
-// syncIssuance updates this node's issuance record for name with what other nodes have stored, and returns it. stored
-// is the name's certificate in storage, or nil. Failures are loaded only if a domain has allowed the name.
-func (k *Keeper) syncIssuance(
-	ctx context.Context, storage certmagic.Storage, name string, stored *x509.Certificate, allowed bool,
+// syncIssuance updates this node's issuance record for name with what other nodes have stored, and returns it. Failures
+// are loaded only if a domain has allowed the name.
+func (c *Config) syncIssuance(
+	ctx context.Context, name string, stored storedCertificate, allowed bool,
 ) domaintls.Record {
+	k := c.keeper
 	record, _ := k.issuances.Get(name)
-	if stored != nil && !record.FailedAt.IsZero() {
-		k.issuances.RecordCertificate(name, stored) // maybe another node has succeeded
-	} else if stored == nil && allowed {
-		k.loadFailures(ctx, storage, name)
+	if stored.leaf != nil && !record.FailedAt.IsZero() {
+		c.recordNewest(name, stored.leaf) // maybe another node has succeeded
+	} else if stored.leaf == nil && allowed {
+		k.loadFailures(ctx, c.ctx.Storage(), name)
 	}
 
 	record, _ = k.issuances.Get(name)
@@ -232,29 +310,6 @@ func optionalTime(t time.Time) *time.Time {
 	}
 	t = t.UTC()
 	return &t
-}
-
-// loadCertificate returns the stored certificate for name that expires last, and its issuer.
-func loadCertificate(
-	ctx context.Context, storage certmagic.Storage, issuers []string, name string,
-) (leaf *x509.Certificate, issuer string) {
-	for _, candidate := range issuers {
-		data, err := storage.Load(ctx, certmagic.StorageKeys.SiteCert(candidate, name))
-		if err != nil {
-			continue
-		}
-		block, _ := pem.Decode(data)
-		if block == nil {
-			continue
-		}
-
-		cert, err := x509.ParseCertificate(block.Bytes)
-		if err == nil && (leaf == nil || cert.NotAfter.After(leaf.NotAfter)) {
-			leaf = cert
-			issuer = candidate
-		}
-	}
-	return leaf, issuer
 }
 
 // lockHolder returns the ID of the node that holds a certificate storage lock, or "".
@@ -282,7 +337,7 @@ func (c *Config) lockHolder(lock string) string {
 const maxListedNames = 10
 
 // Expiring yields the certificates in the selected namespaces that have expired or expire soon. It covers all custom
-// certificates. An issued certificate is included only if this node has served it and its renewal is overdue.
+// certificates. An issued certificate is included only if this node has served it, and no node has renewed it in time.
 func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic.Certificate] {
 	return func(yield func(traffic.Certificate) bool) {
 		now := time.Now()
@@ -321,10 +376,4 @@ func expiringCertificate(domain resource.Key, source string, cert *x509.Certific
 		Source:    source,
 		NotAfter:  cert.NotAfter.UTC(),
 	}
-}
-
-// isRenewalOverdue reports whether a certificate is more than halfway through its renewal window. The window is the
-// last third of the certificate's lifetime.
-func isRenewalOverdue(cert *x509.Certificate, now time.Time) bool {
-	return cert.NotAfter.Sub(now) < cert.NotAfter.Sub(cert.NotBefore)/6
 }

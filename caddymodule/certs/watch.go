@@ -23,16 +23,18 @@ const (
 // expiringEvent is emitted once a day, by one node, for a custom certificate that expires soon.
 const expiringEvent = "dgate.certificate_expiring"
 
-// watch periodically warns about expiring custom certificates and deletes old records of failed issuance, until ctx
-// is done.
+// watch periodically warns about expiring and unserved custom certificates, and deletes old records of failed issuance,
+// until ctx is done.
 func (k *Keeper) watch(ctx context.Context) {
 	lastWarned := map[resource.Key]time.Time{} // time of the last warning about each domain
+	var unserved map[unservedWarning]bool
 	var lastPruned time.Time
 
 	for {
 		if config := k.node.Config(); config != nil {
 			now := time.Now()
 			k.warnOfExpiry(ctx, config, now, lastWarned)
+			unserved = k.warnOfUnserved(config, unserved)
 			if now.Sub(lastPruned) >= watchInterval {
 				lastPruned = now
 				k.pruneFailures(ctx, config.ctx.Storage(), now)
@@ -91,6 +93,37 @@ func (k *Keeper) warnOfExpiry(
 			zap.Time("not_after", d.CustomCert.NotAfter), zap.Int("days_left", daysLeft(d.CustomCert.NotAfter, now)))
 		k.emitExpiringEvent(ctx, config, d, now)
 	}
+}
+
+// unservedWarning identifies a warning about a custom certificate that is not served. It is logged again after each
+// reload, and after each change to the domain.
+type unservedWarning struct {
+	config  *Config
+	domain  resource.Key
+	version uint64
+	message string
+}
+
+// warnOfUnserved logs the custom certificates that config does not serve, except for the warnings in logged. It returns
+// all current warnings.
+func (k *Keeper) warnOfUnserved(config *Config, logged map[unservedWarning]bool) map[unservedWarning]bool {
+	current := map[unservedWarning]bool{}
+	for d := range k.Domains() {
+		if !d.HasCustomCert {
+			continue
+		}
+
+		for _, finding := range config.unservedFindings(d, config.configObstacle) {
+			warning := unservedWarning{config: config, domain: d.Key, version: d.Version, message: finding.Message}
+			current[warning] = true
+			if !logged[warning] {
+				k.node.Logger().Warn("clients do not get a domain's certificate",
+					zap.String("namespace", d.Key.Namespace), zap.String("domain", d.Key.Name),
+					zap.String("detail", finding.Message))
+			}
+		}
+	}
+	return current
 }
 
 func daysLeft(expiry, now time.Time) int { return int(expiry.Sub(now) / (24 * time.Hour)) }

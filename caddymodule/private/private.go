@@ -27,6 +27,7 @@ var fields = []struct {
 	{reflect.TypeFor[caddytls.OnDemandConfig](), "permission", reflect.TypeFor[caddytls.OnDemandPermission]()},
 	{reflect.TypeFor[caddytls.ACMEIssuer](), "issuer", reflect.TypeFor[*certmagic.ACMEIssuer]()},
 	{reflect.TypeFor[caddytls.AutomationPolicy](), "magic", reflect.TypeFor[*certmagic.Config]()},
+	{reflect.TypeFor[caddytls.ConnectionPolicy](), "matchers", reflect.TypeFor[[]caddytls.ConnectionMatcher]()},
 	{reflect.TypeFor[caddytls.TLS](), "managing", reflect.TypeFor[map[string]string]()},
 	{reflect.TypeFor[certmagic.Cache](), "cache", reflect.TypeFor[map[string]certmagic.Certificate]()},
 	{reflect.TypeFor[certmagic.Cache](), "mu", reflect.TypeFor[sync.RWMutex]()},
@@ -94,6 +95,12 @@ func IsManaged(cert certmagic.Certificate) bool {
 // Config returns the CertMagic configuration of a provisioned automation policy.
 func Config(policy *caddytls.AutomationPolicy) *certmagic.Config {
 	return (*certmagic.Config)(reflect.ValueOf(policy).Elem().FieldByName("magic").UnsafePointer())
+}
+
+// Matchers returns the matchers of a provisioned connection policy.
+func Matchers(policy *caddytls.ConnectionPolicy) []caddytls.ConnectionMatcher {
+	field := reflect.ValueOf(policy).Elem().FieldByName("matchers")
+	return *(*[]caddytls.ConnectionMatcher)(field.Addr().UnsafePointer())
 }
 
 // Managing returns the names whose certificates a started TLS app manages.

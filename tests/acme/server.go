@@ -38,6 +38,8 @@ type Options struct {
 	// Old is how many certificates for each name are old when they are issued, so that they are due to be
 	// renewed at once. They are valid for months.
 	Old int
+	// Overdue makes those certificates so old that their renewal is overdue.
+	Overdue bool
 	// BadNonces is how many of a hundred good nonces are rejected.
 	BadNonces int
 }
@@ -53,6 +55,7 @@ type Server struct {
 	issuer *x509.Certificate // signs what is issued
 	signer *ca.CAImpl        // has its key
 	old    int               // of [Options]
+	years  int               // by which old certificates are backdated
 
 	mu      sync.Mutex
 	orders  map[string]int
@@ -95,7 +98,11 @@ func setenv(tb testing.TB, o Options) (restore func()) {
 // Start runs a server until the test ends.
 func Start(tb testing.TB, o Options) *Server {
 	tb.Helper()
-	s := &Server{old: o.Old, orders: map[string]int{}, revoked: map[string]bool{}}
+	s := &Server{old: o.Old, years: 1, orders: map[string]int{}, revoked: map[string]bool{}}
+	if o.Overdue {
+		s.years = 2
+	}
+
 	quiet := log.New(io.Discard, "", 0)
 	var address string
 	var err error
@@ -220,8 +227,8 @@ func (s *Server) age(w http.ResponseWriter, r *http.Request, next http.Handler) 
 	if block, chain := pem.Decode(body); block != nil {
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err == nil && s.Orders(cert.DNSNames[0]) <= s.old {
-			// three of 15 months are left; Caddy renews when a third is
-			cert.NotBefore = cert.NotBefore.AddDate(-1, 0, 0)
+			// three of 15 or 27 months are left; Caddy renews when a third is
+			cert.NotBefore = cert.NotBefore.AddDate(-s.years, 0, 0)
 			block.Bytes, err = x509.CreateCertificate(
 				rand.Reader, cert, s.issuer, cert.PublicKey, s.signer.GetIntermediateKey(0),
 			)

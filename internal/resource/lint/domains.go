@@ -26,11 +26,13 @@ var (
 	CertificateDates = define("certificate-dates",
 		"The certificate of a domain has expired, expires soon or is not valid yet. Clients reject it outside its "+
 			"validity period.",
-		"Store a current certificate, or remove `cert` and `key` so that Caddy obtains one.")
+		"Store a current certificate, or remove `cert` and `key` so that Caddy obtains one. An issued certificate is "+
+			"renewed at a handshake; if that fails, `domain status` shows the error.")
 	NoCertificate = define("no-certificate",
 		"No certificate is obtained or served for a host of the domain.",
 		"Write wildcards as `*.example.com`. For a host with an underscore, store a certificate, or set `tls: off`. "+
-			"If a stored certificate cannot be loaded, store it again with its key.")
+			"If a stored certificate cannot be loaded, store it again with its key. To serve it, the site needs "+
+			"`tls { get_certificate dgate }`, and no other certificate for the host.")
 	MissingOnDemand = define("missing-on-demand",
 		"An HTTPS site with `dgate` accepts a host of the domain, but has no certificate for it and cannot obtain "+
 			"one, so handshakes fail. Only a running server reports this.",

@@ -298,6 +298,8 @@ type Domain struct {
 	Version uint64
 	// Port is the first of its ports, or 0.
 	Port int
+	// Ports lists all its ports. The caller must not modify it.
+	Ports []int
 	// TLS is the domain's tls field.
 	TLS string
 	// ExactNames lists the domain's patterns that are plain hostnames, with no wildcard or port.
@@ -340,6 +342,7 @@ func (e *entry) describe() Domain {
 		Key:           e.res.Key(),
 		Version:       e.res.Version,
 		Port:          e.res.PortsOrZero()[0], // never empty: it is [0] for a domain without ports
+		Ports:         e.res.Ports,
 		TLS:           e.res.TLS,
 		Prefetch:      e.res.Prefetch,
 		HasCustomCert: e.res.Cert != "",

@@ -123,8 +123,8 @@ func (l *Log) RecordSuccess(name string) {
 }
 
 // RecordCertificate records leaf as the current certificate for name, after it was served in a handshake or found in
-// storage. If leaf is the first known certificate or expires later than the previous one, issuance has succeeded,
-// possibly on another node, so any recorded failure is cleared.
+// storage. If leaf is the first known certificate or begins or expires later than the previous one, issuance has
+// succeeded, possibly on another node, so any recorded failure is cleared.
 func (l *Log) RecordCertificate(name string, leaf *x509.Certificate) {
 	l.mu.RLock()
 	known := l.records[name].Leaf
@@ -134,7 +134,7 @@ func (l *Log) RecordCertificate(name string, leaf *x509.Certificate) {
 	}
 
 	l.update(name, func(r *Record) {
-		if r.Leaf == nil || leaf.NotAfter.After(r.Leaf.NotAfter) {
+		if r.Leaf == nil || leaf.NotAfter.After(r.Leaf.NotAfter) || leaf.NotBefore.After(r.Leaf.NotBefore) {
 			*r = Record{Obtaining: r.Obtaining}
 		}
 		r.Leaf = leaf

@@ -8,6 +8,7 @@ import { type ClientCertificates, clientCertificateSections } from "./clientcert
 /** The certificate of one host name: see `GET /dgate/api/v1/domain/<namespace>/<name>/status`. */
 interface Host {
   name: string;
+  source: "own" | "issued" | "none";
   issuer?: string;
   notAfter?: string;
   reason?: string;
@@ -51,8 +52,9 @@ function hostItem(host: Host): HTMLElement {
   );
 }
 
-function statusBadge({ notAfter, error, obtaining }: Host): HTMLElement {
+function statusBadge({ source, notAfter, reason, error, obtaining }: Host): HTMLElement {
   if (notAfter && Date.parse(notAfter) <= Date.now()) return badge("Expired", "bad");
+  if (source === "own" && reason) return badge("Valid, but not served", "bad");
   if (notAfter) return error ? badge("Renewal failed", "warn") : badge("Valid", "good");
   if (obtaining) return badge("Obtaining");
   return error ? badge("Failed", "bad") : badge("No certificate");
