@@ -85,6 +85,15 @@ func (c *Config) tls() *caddytls.TLS {
 	return nil
 }
 
+// cachedFor returns the certificates in Caddy's cache that cover name, those for the exact name first.
+func (c *Config) cachedFor(name string) []certmagic.Certificate {
+	app := c.tls()
+	if app == nil {
+		return nil
+	}
+	return private.MatchingCertificates(app, name)
+}
+
 // caddyProvidesCertificate reports whether Caddy's own configuration provides a certificate for name. Manually loaded
 // and managed certificates count, but on-demand certificates do not. DGate domains have no effect on such names.
 func (c *Config) caddyProvidesCertificate(name string) bool {
@@ -93,12 +102,12 @@ func (c *Config) caddyProvidesCertificate(name string) bool {
 		return false
 	}
 
-	for _, cert := range caddytls.AllMatchingCertificates(name) {
+	for _, cert := range c.cachedFor(name) {
 		if !private.IsManaged(cert) {
 			return true
 		}
 	}
-	return !c.isOnDemand(name) && app.HasCertificateForSubject(name)
+	return !c.isOnDemand(name) && private.HasCertificateFor(app, name)
 }
 
 // isOnDemand reports whether Caddy gets the certificate for name during a handshake.

@@ -3,7 +3,6 @@ package certs
 import (
 	"crypto/x509"
 
-	"github.com/caddyserver/caddy/v2/modules/caddytls"
 	"github.com/caddyserver/certmagic"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
@@ -51,13 +50,13 @@ func (c *Config) evictIfSuperseded(name string) bool {
 // the managed one is evicted. Otherwise, if it belongs to a domain, it is recorded in Keeper.issuances.
 func (c *Config) onCached(name string) {
 	if !c.evictIfSuperseded(name) && c.keeper.allowsIssuance(name) && !c.caddyProvidesCertificate(name) {
-		c.keeper.issuances.RecordCertificate(name, cachedManagedCertificate(name))
+		c.keeper.issuances.RecordCertificate(name, c.cachedManagedCertificate(name))
 	}
 }
 
 // cachedManagedCertificate returns the managed certificate for name in Caddy's cache, or nil.
-func cachedManagedCertificate(name string) *x509.Certificate {
-	for _, cert := range caddytls.AllMatchingCertificates(name) {
+func (c *Config) cachedManagedCertificate(name string) *x509.Certificate {
+	for _, cert := range c.cachedFor(name) {
 		if private.IsManaged(cert) {
 			return cert.Leaf
 		}

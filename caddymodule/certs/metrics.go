@@ -132,7 +132,7 @@ func (k *Keeper) refreshIssuances() {
 		// The cache learns of another node's renewal only at a handshake, so it can be behind the record.
 		leaf := record.Leaf
 		if leaf != nil {
-			leaf = newest(leaf, cachedManagedCertificate(name))
+			leaf = newest(leaf, config.cachedManagedCertificate(name))
 			k.issuances.RecordCertificate(name, leaf)
 		}
 

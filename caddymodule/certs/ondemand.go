@@ -7,7 +7,6 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
-	"github.com/caddyserver/caddy/v2/modules/caddytls"
 	"github.com/caddyserver/certmagic"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -36,7 +35,7 @@ func (c *Config) OnDemandFindings(domain *resource.Domain) lint.Findings {
 		}
 
 		// A site that names the host gets its own certificate, which may not have arrived yet, or is for plain HTTP.
-		if apps.sites.names(subject) || len(caddytls.AllMatchingCertificates(subject)) > 0 {
+		if apps.sites.names(subject) || len(c.cachedFor(subject)) > 0 {
 			continue
 		}
 

@@ -116,7 +116,7 @@ func (c *Config) reloadManagedCertificates() error {
 		}
 
 		certMagicConfig := private.Config(c.automationPolicy(name))
-		if cachedManagedCertificate(name) != nil {
+		if c.cachedManagedCertificate(name) != nil {
 			// The cached certificate stays in service. Make sure that the restored storage has one too, because
 			// CertMagic would otherwise have nothing to renew.
 			go certMagicConfig.ObtainCertAsync(c.ctx, name) //nolint:errcheck // it logs its failures, and retries

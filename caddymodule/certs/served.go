@@ -44,11 +44,7 @@ func (c *Config) servedIssued(name string, stored *x509.Certificate, now time.Ti
 
 // selectCached returns the certificate that CertMagic selects from its cache for name, and reports whether it has one.
 func (c *Config) selectCached(name string, now time.Time) (certmagic.Certificate, bool) {
-	if c.tls() == nil {
-		return certmagic.Certificate{}, false // there is no cache
-	}
-
-	matches := caddytls.AllMatchingCertificates(name)
+	matches := c.cachedFor(name)
 	isExact := func(cert certmagic.Certificate) bool { return slices.Contains(cert.Names, name) }
 	if slices.ContainsFunc(matches, isExact) {
 		matches = slices.DeleteFunc(matches, func(cert certmagic.Certificate) bool { return !isExact(cert) })
@@ -131,7 +127,7 @@ func (c *Config) configObstacle(d domaintls.Domain, name string) string {
 
 	switch {
 	// During a reload, the cache still has the previous configuration's certificates, which the second test excludes.
-	case c.caddyProvidesCertificate(name) && c.tls().HasCertificateForSubject(name):
+	case c.caddyProvidesCertificate(name) && private.HasCertificateFor(c.tls(), name):
 		return providedByCaddy
 	case !c.usesManager(name):
 		return "its site lacks tls { get_certificate dgate }"

@@ -29,12 +29,16 @@ var fields = []struct {
 	{reflect.TypeFor[caddytls.AutomationPolicy](), "magic", reflect.TypeFor[*certmagic.Config]()},
 	{reflect.TypeFor[caddytls.ConnectionPolicy](), "matchers", reflect.TypeFor[[]caddytls.ConnectionMatcher]()},
 	{reflect.TypeFor[caddytls.TLS](), "managing", reflect.TypeFor[map[string]string]()},
+	{reflect.TypeFor[caddytls.TLS](), "loaded", reflect.TypeFor[map[string]string]()},
+	{reflect.TypeFor[caddytls.AutomationConfig](), defaultPolicyField, reflect.TypeFor[*caddytls.AutomationPolicy]()},
 	{reflect.TypeFor[certmagic.Cache](), "cache", reflect.TypeFor[map[string]certmagic.Certificate]()},
 	{reflect.TypeFor[certmagic.Cache](), "mu", reflect.TypeFor[sync.RWMutex]()},
 	{reflect.TypeFor[certmagic.ACMEIssuer](), "httpClient", reflect.TypeFor[*http.Client]()},
 	{reflect.TypeFor[certmagic.Certificate](), "managed", reflect.TypeFor[bool]()},
 	{reflect.TypeFor[certmagic.Config](), "certCache", reflect.TypeFor[*certmagic.Cache]()},
 }
+
+const defaultPolicyField = "defaultPublicAutomationPolicy"
 
 // Check verifies that the linked versions of Caddy and CertMagic have every unexported field that this package
 // reads. If it returns an error, no other function of this package may be called.
@@ -109,6 +113,27 @@ func Managing(app *caddytls.TLS) (names []string) {
 		names = append(names, key.String())
 	}
 	return names
+}
+
+// MatchingCertificates is like [caddytls.AllMatchingCertificates] for a provisioned TLS app. That function panics if
+// background work calls it while Caddy exits, because Caddy sets its global cache to nil. The app's policies keep
+// their reference.
+func MatchingCertificates(app *caddytls.TLS, name string) []certmagic.Certificate {
+	field := reflect.ValueOf(app.Automation).Elem().FieldByName(defaultPolicyField)
+	policy := (*caddytls.AutomationPolicy)(field.UnsafePointer())
+	return Cache(Config(policy)).AllMatchingCertificates(name)
+}
+
+// HasCertificateFor is like [caddytls.TLS.HasCertificateForSubject], but also works while Caddy exits.
+func HasCertificateFor(app *caddytls.TLS, name string) bool {
+	hasKey := func(field, key string) bool {
+		return reflect.ValueOf(app).Elem().FieldByName(field).MapIndex(reflect.ValueOf(key)).IsValid()
+	}
+	isManaging := func(subject string) bool { return hasKey("managing", subject) }
+
+	return slices.ContainsFunc(MatchingCertificates(app, name), func(cert certmagic.Certificate) bool {
+		return hasKey("loaded", cert.Hash()) || slices.ContainsFunc(cert.Names, isManaging)
+	})
 }
 
 // Cached returns all certificates in cache.

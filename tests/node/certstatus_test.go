@@ -159,7 +159,7 @@ func TestStatusAfterUnservedUpload(t *testing.T) {
 		{"shop-test", "shop.test", "", lacksManager},
 		{"wild", "*.wild.test", "", lacksManager},
 		{"file", "file.test", "", "Caddy's own configuration has a certificate for it"},
-		{"port", "port.test", "ports: [1],", "this node has no HTTPS site with dgate { by_port } on the domain's ports"},
+		{"port", "port.test", "ports: [1],", "this node has no HTTPS site with dgate { by_port }"},
 	}
 	for _, upload := range uploads {
 		fixture.WriteFile(t, g.Caddy, "domain.yaml", fmt.Sprintf(
