@@ -38,6 +38,7 @@
 // The resource files that a node loads itself:
 //
 //   - load: [Writer.LoadFiles] and its modes
+//   - loaderrors: which resources the errors of a load name
 //   - loader: which edits a start or reload applies, so that it undoes no command and no newer files
 //   - listing: the stored record of the contents that a resource has had in files
 //   - loadproject: whether a node's version of a project is new enough to delete what it no longer lists
