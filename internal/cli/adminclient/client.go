@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
@@ -76,6 +77,8 @@ type Client struct {
 	options Options
 	address address
 	http    *http.Client
+
+	needsOrigin *atomic.Bool // see [originTransport]; shared with the copies of the client
 }
 
 // New makes a client. It does not connect yet.
@@ -99,7 +102,7 @@ func New(options Options) (*Client, error) {
 		// Do follows redirects itself, to decide for each whether credentials are sent.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	return &Client{options: options, address: addr, http: httpClient}, nil
+	return &Client{options: options, address: addr, http: httpClient, needsOrigin: new(atomic.Bool)}, nil
 }
 
 // newTransport returns the transport of a client. Unless socket is "", all connections go to that Unix socket.
@@ -248,8 +251,11 @@ func (c *Client) doOnce(
 
 // send sends a request and traces it.
 func (c *Client) send(client *http.Client, req *http.Request) (*http.Response, error) {
+	withOrigin := *client
+	withOrigin.Transport = c.withOriginIfNeeded(client.Transport)
+
 	start := time.Now()
-	resp, err := client.Do(req)
+	resp, err := withOrigin.Do(req)
 	if err != nil {
 		return nil, c.withConnectionHint(err)
 	}

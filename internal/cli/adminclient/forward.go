@@ -13,7 +13,7 @@ import (
 // must itself ensure that requests come from its own page.
 func (c *Client) ProxyHandler(errorLog *log.Logger) http.Handler {
 	return &httputil.ReverseProxy{
-		Transport:     c.http.Transport,
+		Transport:     c.withOriginIfNeeded(c.http.Transport),
 		FlushInterval: -1, // flush after each write
 		ErrorLog:      errorLog,
 		Rewrite:       c.rewriteForServer,

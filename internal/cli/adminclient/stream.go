@@ -36,6 +36,8 @@ func PostWithGetFallback[T any](send func(method string) (T, error)) (T, error) 
 // Upload sends a body of any length, and reads the response. It follows no redirects. If reading body fails, the server
 // sees a truncated request.
 func (c *Client) Upload(ctx context.Context, call Call, body io.Reader) (*Response, error) {
+	c.probeOrigin(ctx)
+
 	source := &errorRecorder{Reader: body}
 	resp, err := c.stream(ctx, call, source)
 	if source.err != nil {
