@@ -102,7 +102,7 @@ func leastTokenFor(endpoint string) string {
 		slices.Contains(
 			[]string{
 				"/cluster/token", "/cluster/backup", "/cluster/restore", "/cluster/restore/preview",
-				"/cluster/restore/keep-instances",
+				"/cluster/restore/keep-instances", "/cluster/restore/drop-unreadable",
 			}, path,
 		):
 		return "admin"

@@ -110,6 +110,12 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 		return c.operationReply(err)
 	}
 
+	c.noteRestore(warnings)
+	return c.operationReply(nil, warnings...)
+}
+
+// noteRestore sets the indexes of the response to a successful restore, and logs its warnings.
+func (c *call) noteRestore(warnings lint.Findings) {
 	c.responseIndex = c.app.Index()
 	// Report the restore's own log entry as the one that this request wrote.
 	if last, found, err := c.db.LastRestore(); err == nil && found {
@@ -117,7 +123,6 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 	}
 
 	c.logWarnings(warnings)
-	return c.operationReply(nil, warnings...)
 }
 
 // checkAndRestore replaces the state with backup, and returns the warnings of [call.restoreWarnings].

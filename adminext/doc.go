@@ -63,6 +63,7 @@
 //   - cluster.go: the endpoints for status, snapshot, join, leave, leadership transfer and recovery
 //   - cluster_members.go: listing and removing members, and the fault tolerance
 //   - cluster_backup.go: backup and restore, and the warnings before a restore
+//   - cluster_drop.go: a restore without what the node cannot decrypt
 //   - cluster_advice.go: the advice in "cluster status"; cluster_splitbrain.go: that for split or incompatible members
 //   - status_node.go: the table of fixed paths, healthz, readyz, the changelog, the audit and the list of policies
 //   - status_service.go: the health of a service's upstreams; status_domain.go: the certificates of a domain

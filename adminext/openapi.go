@@ -72,7 +72,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"route":          {"string", "Only this route. In statistics, (none) selects unmatched requests."},
 	"rules":          {"integer", "2 selects the current rules of the command deploy."},
 	"service":        {"string", "Only this service."},
-	"keepInstances":  {"boolean", "Preview a restore that keeps the lists of instances."},
+	"keepInstances":  {"boolean", "The restore keeps the lists of instances."},
 	"since":          {"string", "Start: a duration before now, such as 1h, or an RFC 3339 time."},
 	"sort":           {"string", "failures (default) or requests."},
 	"status":         {"string", "A status such as 429, or a class such as 5xx."},

@@ -395,6 +395,13 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"POST /cluster/restore/keep-instances": {
 			"restoreKeepingInstances", "Restore a backup, but keep the lists of instances", "", backupBody, status,
 		},
+		"POST /cluster/restore/drop-unreadable": {
+			"restoreDroppingUnreadable",
+			"Restore a backup without what the node cannot decrypt",
+			"dryRun keepInstances",
+			backupBody,
+			d.okResponses(adminapi.Dropped{}),
+		},
 		"POST /cluster/restore/preview": {
 			"previewRestore", "Get the warnings of a restore", "keepInstances", backupBody, d.okResponses(struct{}{}),
 		},

@@ -146,6 +146,12 @@ var fixedPathEndpoints = []struct {
 		},
 	},
 	{
+		[]string{"cluster", "restore", "drop-unreadable"},
+		methods{
+			http.MethodPost: {run: restoreDroppingUnreadable, requiredPermission: permAdmin, secretAction: "a restore"},
+		},
+	},
+	{
 		[]string{"cluster", "restore", "preview"},
 		methods{http.MethodPost: {run: previewRestore, requiredPermission: permAdmin, secretAction: "a restore"}},
 	},

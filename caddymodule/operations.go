@@ -169,6 +169,11 @@ func (o operations) CheckSecrets(backup io.Reader) (lint.Findings, error) {
 	return o.app.node.Keys.CheckSecrets(backup)
 }
 
+// DropUnreadable copies a backup to w without what this node cannot decrypt, and describes what it has left out.
+func (o operations) DropUnreadable(w io.Writer, backup io.Reader) (dropped []string, err error) {
+	return o.app.node.Keys.DropUnreadable(w, backup)
+}
+
 // Token implements [adminext.Cluster]. The token has the cluster's name and secret, and the addresses of this node and
 // the voters.
 func (o operations) Token(ctx context.Context) (string, error) {

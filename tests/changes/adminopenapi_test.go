@@ -245,7 +245,7 @@ func TestOpenAPI(t *testing.T) {
 		}
 	}
 
-	a.callAll(backup, "previewRestore", "restoreKeepingInstances", "restore")
+	a.callAll(backup, "previewRestore", "restoreKeepingInstances", "restoreDroppingUnreadable", "restore")
 
 	// These cannot succeed on a single node, so only their errors are checked.
 	failing := strings.Fields(

@@ -62,6 +62,12 @@ type BackupChecker interface {
 	CheckSecrets(backup io.Reader) (lint.Findings, error)
 }
 
+// UnreadableDropper is implemented by the app's cluster operations, and copies a backup without what this node cannot
+// decrypt. Without it, such a restore fails.
+type UnreadableDropper interface {
+	DropUnreadable(w io.Writer, backup io.Reader) (dropped []string, err error)
+}
+
 // Validator is the part of the app that the command check requires.
 type Validator interface {
 	CheckResources(ctx context.Context, resources manifest.Resources) (warnings lint.Findings, err error)

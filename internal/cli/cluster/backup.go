@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,17 +12,21 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // stdio is the file name that stands for standard input or output.
@@ -205,7 +210,11 @@ fails without restoring anything.
 
 To decrypt the restored secrets, a node needs the keys that were in use when the
 backup was made: list the old encryption_key after the new one, or put the old
-cluster secret in secret_previous.`,
+cluster secret in secret_previous.
+
+If those keys are lost, --drop-unreadable leaves out the secrets, certificates and
+CAs that the node cannot decrypt, and lists them. To repair a store that already
+has such values, back it up, and restore that backup with this flag.`,
 		Example: "  " + s.ProgramName + " restore dgate.backup --keep-instances --yes\n  " + s.ProgramName +
 			" restore dgate.backup.age --identity key.txt --yes",
 		Args:              cobra.ExactArgs(1),
@@ -227,6 +236,7 @@ cluster secret in secret_previous.`,
 
 	cmd.Flags().StringVar(&identityFile, "identity", "", "age identity `file` to decrypt the backup with")
 	cmd.Flags().Bool("keep-instances", false, "keep the lists of instances that have addresses now")
+	cmd.Flags().Bool("drop-unreadable", false, "leave out the secrets and certificates whose encryption key is lost")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all stored data is replaced")
 	_ = cmd.RegisterFlagCompletionFunc("identity", fileCompletion)
 	return cmd
@@ -287,10 +297,17 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, p
 	progress := s.newByteCounter(title)
 	defer progress.Clear()
 
-	keepInstances, _ := cmd.Flags().GetBool("keep-instances") // restoreCommand defines it
-	response, err := client.Upload(cmd.Context(), restoreCall(preview, keepInstances), io.TeeReader(plain, progress))
+	options := restoreOptions{preview: preview}
+	options.keepInstances, _ = cmd.Flags().GetBool("keep-instances") // restoreCommand defines both
+	options.dropUnreadable, _ = cmd.Flags().GetBool("drop-unreadable")
+
+	response, err := client.Upload(cmd.Context(), options.call(), io.TeeReader(plain, progress))
 	rejected, ok := errors.AsType[*adminclient.Error](err)
-	if ok && keepInstances && rejected.Status == http.StatusNotFound {
+	isUnknownPath := ok && rejected.Status == http.StatusNotFound
+	if isUnknownPath && options.dropUnreadable {
+		return errors.New("the server is too old for --drop-unreadable; upgrade it first")
+	}
+	if isUnknownPath && options.keepInstances {
 		return errors.New("the server is too old for --keep-instances; omit it, and update the lists afterwards")
 	}
 	if err != nil {
@@ -302,24 +319,74 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, p
 	} else {
 		progress.printTotal(", at index " + display.SafeLine(response.Header.Get("X-DGate-Index")))
 	}
-	for _, f := range response.Findings() {
-		f.Message = display.SafeLine(f.Message)
-		s.Warn(f)
+
+	s.printRestoreWarnings(response.Findings())
+	if options.dropUnreadable {
+		return s.printDropped(response, preview)
 	}
 	return nil
 }
 
-// restoreCall returns the call that restores a backup, or previews that. For a real restore, keepInstances selects a
-// path of its own instead of a query parameter, so that an older server responds with 404 and restores nothing.
-func restoreCall(preview, keepInstances bool) adminclient.Call {
+// printRestoreWarnings prints the warnings of a restore, and the way out if they are about a missing key.
+func (s *commands) printRestoreWarnings(warnings lint.Findings) {
+	for _, f := range warnings {
+		f.Message = display.SafeLine(f.Message)
+		s.Warn(f)
+	}
+
+	isAboutKey := func(f lint.Finding) bool { return f.Rule == lint.UnreadableBackup }
+	if slices.ContainsFunc(s.Flags.WarningOptions.WithoutAccepted(warnings), isAboutKey) {
+		fmt.Fprintln(s.Stderr, "note: if that key is lost, restore with --drop-unreadable")
+	}
+}
+
+// printDropped lists what a restore with --drop-unreadable has left out, or would.
+func (s *commands) printDropped(response *adminclient.Response, preview bool) error {
+	var body struct {
+		Data adminapi.Dropped `json:"data"`
+	}
+	if err := json.Unmarshal(response.Body, &body); err != nil {
+		return fmt.Errorf("read the list of what is dropped: %w", err)
+	}
+
+	if len(body.Data.Dropped) == 0 {
+		fmt.Fprintln(s.Stderr, "nothing in the backup is unreadable")
+	}
+
+	verb := "dropped"
+	if preview {
+		verb = "would drop"
+	}
+	for _, dropped := range body.Data.Dropped {
+		fmt.Fprintln(s.Stderr, verb, display.SafeLine(dropped))
+	}
+	return nil
+}
+
+// restoreOptions select the variant of a restore.
+type restoreOptions struct {
+	preview        bool
+	keepInstances  bool
+	dropUnreadable bool
+}
+
+// call returns the call that restores a backup, or previews that. The options of a real restore select a path of their
+// own, so that an older server responds with 404 and restores nothing.
+func (o restoreOptions) call() adminclient.Call {
 	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
 	switch {
-	case preview:
+	case o.dropUnreadable:
+		call.Path = append(call.Path, "drop-unreadable")
+		call.Query = url.Values{
+			"dryRun":        {strconv.FormatBool(o.preview)},
+			"keepInstances": {strconv.FormatBool(o.keepInstances)},
+		}
+	case o.preview:
 		call.Path = append(call.Path, "preview")
-		if keepInstances {
+		if o.keepInstances {
 			call.Query = url.Values{"keepInstances": {"true"}}
 		}
-	case keepInstances:
+	case o.keepInstances:
 		call.Path = append(call.Path, "keep-instances")
 	}
 	return call

@@ -41,7 +41,8 @@ var (
 		"Check that it is the right file.")
 	UnreadableBackup = define("unreadable-backup",
 		"The node cannot decrypt secrets in the backup, so whatever needs them fails after the restore.",
-		"Configure the encryption key that the backup was made with.")
+		"Configure the encryption key that the backup was made with. If it is lost, restore with "+
+			"[`--drop-unreadable`](../cluster.md#if-the-encryption-key-is-lost).")
 	ChangedBehavior = define("changed-behavior",
 		"This release handles some routes in the backup differently than the release that wrote it.",
 		"Read [Upgrading](../upgrading.md), and test those routes.")

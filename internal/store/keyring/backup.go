@@ -26,19 +26,25 @@ func (k *Keyring) CheckSecrets(backup io.Reader) (warnings lint.Findings, err er
 
 	keks, keysErr := k.source.listKEKs(existingKeysOnly)
 	for _, name := range slices.Sorted(maps.Keys(contents.recordsByDataKey)) {
-		dataKey := contents.dataKeys[name]
-		// This node may hold the decrypted key although it no longer has its KEK, as after a rotation without a
-		// restart.
-		k.mu.RLock()
-		alreadyDecrypted := k.decryptedDataKeys[string(dataKey)] != nil
-		k.mu.RUnlock()
-
-		_, err := decryptDataKey(dataKey, keks, contents.header.SealID, name)
-		if err != nil && !alreadyDecrypted {
+		if err := k.checkDataKey(contents.dataKeys[name], keks, contents.header.SealID, name); err != nil {
 			warnings = append(warnings, unreadableWarning(contents.recordsByDataKey[name], cmp.Or(keysErr, err)))
 		}
 	}
 	return warnings, nil
+}
+
+// checkDataKey returns an error unless this node can use a data key of a backup, whose seal ID is cluster.
+func (k *Keyring) checkDataKey(stored []byte, keks []*KEK, cluster, name string) error {
+	// This node may hold the decrypted key although it no longer has its KEK, as after a rotation without a restart.
+	k.mu.RLock()
+	alreadyDecrypted := k.decryptedDataKeys[string(stored)] != nil
+	k.mu.RUnlock()
+	if alreadyDecrypted {
+		return nil
+	}
+
+	_, err := decryptDataKey(stored, keks, cluster, name)
+	return err
 }
 
 // backupKeys describes how the values in a backup are encrypted.

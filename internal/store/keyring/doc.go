@@ -18,4 +18,5 @@
 //   - watch.go: following key changes in the background, and reporting secrets that cannot be read
 //   - rewrap_approval.go: postponing a rotation until all nodes have the new key
 //   - backup.go: warning of secrets in a backup that this node cannot decrypt
+//   - drop.go: leaving those out of a backup, when their key is lost
 package keyring

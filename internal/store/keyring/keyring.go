@@ -233,14 +233,18 @@ func checkUnused(db *state.DB, undecryptable []string, decryptErr error) error {
 	return nil
 }
 
+// DropSteps says how to delete the values whose key-encryption key is lost.
+const DropSteps = "run `dgate-cli backup -o FILE`, and then `dgate-cli restore --drop-unreadable FILE`"
+
 // unreadableError returns the error for a resource whose data key cannot be decrypted, with the remedy.
 func unreadableError(user resource.Key, decryptErr error) error {
 	return &resource.Error{
 		Code: resource.Conflict, Err: decryptErr,
 		Message: fmt.Sprintf(
-			"%s cannot be read: %v; give this node the encryption_key that was used, or delete what cannot be read",
+			"%s cannot be read: %v; give this node the encryption_key that was used, or delete what cannot be read: %s",
 			user,
 			decryptErr,
+			DropSteps,
 		),
 	}
 }
