@@ -17,6 +17,7 @@
 //   - ownhosts.go: whether a host or port is the gateway's own, and whether a proxy is trusted
 //   - keys.go: unlocking secrets with the encryption keys; rewrap.go: delaying a rotation until all nodes have the key
 //   - storage.go: the certificate storage, and access to it from `caddy storage`
+//   - storageimport.go: what `caddy storage import` takes from an archive
 //
 // Health:
 //

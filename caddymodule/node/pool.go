@@ -17,6 +17,13 @@ import (
 // nodes is the process-wide pool of nodes. It lets the new configuration reuse the running node after a reload.
 var nodes = caddy.NewUsagePool()
 
+const (
+	// defaultDirName is the name of the default data directory, inside Caddy's.
+	defaultDirName = "dgate"
+	// logFileName is a file that every data directory with a store has.
+	logFileName = "raft.db"
+)
+
 // Key identifies where a node keeps its data.
 type Key struct {
 	// Dir is the data directory, an absolute path.
@@ -27,7 +34,7 @@ type Key struct {
 
 // Used reports whether the data directory already contains a store, open or not.
 func (k Key) Used() bool {
-	_, err := os.Stat(filepath.Join(k.Dir, "raft.db"))
+	_, err := os.Stat(filepath.Join(k.Dir, logFileName))
 	return !k.Memory && !errors.Is(err, fs.ErrNotExist)
 }
 
@@ -94,7 +101,7 @@ func IsValidating() bool { return isCaddyCommand("validate", "adapt") }
 // KeyOf returns the key for a data_dir value, which may contain placeholders or be "" for the default.
 func KeyOf(dir string) (Key, error) {
 	if dir == "" {
-		dir, err := filepath.Abs(filepath.Join(caddy.AppDataDir(), "dgate"))
+		dir, err := filepath.Abs(filepath.Join(caddy.AppDataDir(), defaultDirName))
 		return Key{Dir: dir}, errors.Join(err, rejectShellExpansions("data_dir", dir))
 	}
 	dir, err := Directory("data_dir", dir)

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/caddyserver/certmagic"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/raftstorage/certstore"
 )
 
@@ -94,8 +96,9 @@ func checkStoreExists(location Key) error {
 	}
 	if !location.Used() {
 		return fmt.Errorf(
-			"there is no store in %s; if the dgate block has another data_dir, write `storage dgate { data_dir <path> }`",
+			"there is no store in %s; %s; if the dgate block has another data_dir, write `storage dgate { data_dir <path> }`",
 			location.Dir,
+			moveSteps,
 		)
 	}
 	return nil
@@ -134,6 +137,17 @@ func (s *Storage) close() error {
 
 // Store implements [certmagic.Storage].
 func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
+	imported, err := importedArchive()
+	if err != nil {
+		return err
+	}
+	if imported != nil {
+		return s.importFile(ctx, imported, key, value)
+	}
+	return s.store(ctx, key, value)
+}
+
+func (s *Storage) store(ctx context.Context, key string, value []byte) error {
 	b, err := s.selectBackend(ctx)
 	if err != nil {
 		return err
@@ -147,7 +161,16 @@ func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.Load(ctx, key)
+
+	value, err := b.Load(ctx, key)
+	// Caddy does not start without the keys of its CAs, and the repair needs its admin endpoint. `caddy storage` may
+	// lack a key only because it does not read the dgate block.
+	if keyring.IsMissingKEK(err) && strings.HasPrefix(key, "pki/") && !isCaddyCommand("storage") {
+		return nil, fmt.Errorf(
+			"%w; if that key is lost, start Caddy without `storage dgate`, %s", err, keyring.DropSteps,
+		)
+	}
+	return value, err
 }
 
 // Delete implements [certmagic.Storage].
