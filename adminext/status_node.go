@@ -147,9 +147,12 @@ var fixedPathEndpoints = []struct {
 	},
 	{
 		[]string{"cluster", "restore", "drop-unreadable"},
-		methods{
-			http.MethodPost: {run: restoreDroppingUnreadable, requiredPermission: permAdmin, secretAction: "a restore"},
-		},
+		methods{http.MethodPost: {
+			run:                restoreDroppingUnreadable,
+			requiredPermission: permAdmin,
+			dryRunPermission:   permAdmin,
+			secretAction:       "a restore",
+		}},
 	},
 	{
 		[]string{"cluster", "restore", "preview"},
