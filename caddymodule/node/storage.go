@@ -96,7 +96,8 @@ func checkStoreExists(location Key) error {
 	}
 	if !location.Used() {
 		return fmt.Errorf(
-			"there is no store in %s; %s; if the dgate block has another data_dir, write `storage dgate { data_dir <path> }`",
+			"there is no store in %s; %s; if the dgate block has another data_dir, "+
+				"write `storage dgate { data_dir <path> }`",
 			location.Dir,
 			moveSteps,
 		)

@@ -15,7 +15,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 
@@ -128,13 +127,14 @@ func (s *Storage) importFile(ctx context.Context, from *archive, key string, val
 		return err
 	}
 
-	// Caddy is not running, so this process has opened the store, without the options of the dgate block.
+	// Caddy is not running, so this process has opened the store, without the options of the dgate block. The store's
+	// own advice would be for a lost key or a lost cluster.
 	switch {
-	case keyring.IsMissingKEK(err): // its advice is for a key that is lost
+	case keyring.IsMissingKEK(err):
 		return fmt.Errorf("store %s: only a running Caddy has the encryption key; %s", key, moveSteps)
-	case resource.CodeOf(err) == resource.TooLarge:
-		return err
+	case s.node.Store.Status().Members > 1:
+		return fmt.Errorf("store %s: only a running Caddy can write to its cluster; %s", key, moveSteps)
 	default:
-		return fmt.Errorf("%w; %s", err, moveSteps)
+		return err
 	}
 }
