@@ -166,7 +166,7 @@ func (vm *VM) contextError(ctx context.Context) *Error {
 	if e.Kind == Timeout && ctx == vm.callCtx && vm.ctx.Err() == nil { // the caller's own deadline has not passed
 		e.Message = vm.timeoutMessage()
 	}
-	if e.Kind == Timeout {
+	if e.Kind != Busy { // clients often leave before the timeout
 		e.awaited = vm.waits.describe()
 	}
 	return e

@@ -1,6 +1,7 @@
 package hooks
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -126,6 +127,20 @@ func TestOwnTimeoutOfFetchNamesTheService(t *testing.T) {
 	g.Expect("500 GET /login")
 	reason := g.AwaitFailures("route=login", 1)[0].Reason
 	g.WantText("the reason", reason, "TimeoutError: fetch timed out after 100ms, waiting for service sessions")
+}
+
+func TestClientThatLeavesNamesWhatTheHookAwaited(t *testing.T) {
+	t.Parallel()
+	url, arrived := startHangingServer(t)
+	g := fixture.Start(t, fixture.WithLimits("cpu 5s,timeout 5m"))
+	g.Service("shop", nil, url)
+	g.Route("worker", "shop", `export default { fetch: (request) => fetch(request) };`, nil)
+
+	ctx, leave := context.WithCancel(t.Context())
+	go func() { _, _ = harness.Do(ctx, harness.Request{URL: g.Site + "/worker"}) }()
+	<-arrived
+	leave()
+	g.WantText("the reason", g.AwaitFailures("route=worker", 1)[0].Reason, "waiting for service shop")
 }
 
 func TestLackOfVMsNamesWhatHooksAwait(t *testing.T) {

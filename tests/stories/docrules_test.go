@@ -2,6 +2,7 @@ package stories
 
 import (
 	"cmp"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -44,6 +45,35 @@ func TestManualShowsNoScaffolding(t *testing.T) {
 		words := strings.Fields(comment.ReplaceAllString(namedBlocks(text)["Caddyfile"], ""))
 		if stock.MatchString(strings.Join(words, " ")) {
 			t.Errorf("%s repeats the shared Caddyfile: link to caddyfile.md#run-the-examples", page)
+		}
+	}
+}
+
+// TestStrain reaches only the calls that a page's requests cause.
+func TestExamplesLimitTheirCalls(t *testing.T) {
+	sources := map[string]string{}
+	for page, text := range manualPages(t) {
+		for i, b := range codeBlocks(text) {
+			if b.language == "ts" && !strings.HasSuffix(b.name, ".test.ts") {
+				sources[fmt.Sprintf("%s, block %d", page, i+1)] = b.text
+			}
+		}
+	}
+
+	files, _ := filepath.Glob("../../examples/*/*.ts") // the pattern is valid
+	for _, file := range files {
+		if !strings.HasSuffix(file, ".test.ts") {
+			sources[file] = read(t, file)
+		}
+	}
+
+	call := regexp.MustCompile(`(?:\bservice\(.*\)\.|await |return )fetch\(.*`)
+	passesRequestOn := regexp.MustCompile(`request(\(\))?\);$`) // so it may take as long as the route's own
+	for name, source := range sources {
+		for _, found := range call.FindAllString(source, -1) {
+			if !passesRequestOn.MatchString(found) && !strings.Contains(source, "timeout") {
+				t.Errorf("%s: give this call a timeout: %s", name, found)
+			}
 		}
 	}
 }

@@ -23,8 +23,18 @@ func TestDocs(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("the pages use curl: ", err)
 	}
-	ran := 0
 
+	for name, text := range runnablePages(t) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			runPage(t, text)
+		})
+	}
+}
+
+// runnablePages returns the text of each page that has a Caddyfile or tests of modules, by its base name.
+func runnablePages(t *testing.T) map[string]string {
+	pages := map[string]string{}
 	for _, page := range markdownFiles(t) {
 		name, inManual := strings.CutPrefix(page, "../../docs/")
 		if !inManual || page == tutorialPage { // see TestExamples and TestTutorial
@@ -41,15 +51,17 @@ func TestDocs(t *testing.T) {
 			continue
 		}
 
-		ran++
-		t.Run(strings.TrimSuffix(filepath.Base(name), ".md"), func(t *testing.T) {
-			t.Parallel()
-			runPage(t, text)
-		})
+		base := strings.TrimSuffix(filepath.Base(name), ".md")
+		for pages[base] != "" { // a guide and its reference have the same name
+			base += "+"
+		}
+		pages[base] = text
 	}
-	if ran == 0 {
-		t.Error("no page has a Caddyfile: has the form of the pages changed?")
+
+	if len(pages) == 0 {
+		t.Fatal("no page has a Caddyfile: has the form of the pages changed?")
 	}
+	return pages
 }
 
 // TestPages runs examples that have the form of a page, but are too detailed for the manual.
@@ -72,7 +84,10 @@ func TestPages(t *testing.T) {
 }
 
 // runPage saves the files of a page and runs its commands.
-func runPage(t *testing.T, text string) {
+func runPage(t *testing.T, text string) { runExample(t, savePage(t, text)) }
+
+// savePage turns a page into a directory like those in examples.
+func savePage(t *testing.T, text string) string {
 	dir := t.TempDir()
 	files := pageFiles(t, text)
 	if !loadsResources.MatchString(files["Caddyfile"]) {
@@ -87,8 +102,7 @@ func runPage(t *testing.T, text string) {
 		}
 		write(t, file, content)
 	}
-
-	runExample(t, dir)
+	return dir
 }
 
 var (

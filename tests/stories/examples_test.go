@@ -62,14 +62,7 @@ func runExample(t *testing.T, dir string) *harness.Caddy {
 // runExampleOn is runExample with a given Caddy.
 func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 	place := copyExample(t, dir, c)
-	c.Caddyfile = filepath.Join(place, "Caddyfile")
-	c.Setenv("CADDY_ADMIN", host(c.Admin)) // where the Caddyfile does not say
-	if env, err := os.ReadFile(filepath.Join(place, "example.env")); err == nil {
-		for line := range strings.Lines(string(env)) {
-			name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			c.Setenv(name, value)
-		}
-	}
+	useExample(c, place)
 
 	checkStrictly(t, c, place)
 	if lacksSibling(c.Caddyfile, "run.sh") && !lacksSibling(c.Caddyfile, "Caddyfile") { // run.sh starts what it needs
@@ -106,6 +99,18 @@ func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 	return c
 }
 
+// useExample gives c the Caddyfile and the environment of a copied example.
+func useExample(c *harness.Caddy, place string) {
+	c.Caddyfile = filepath.Join(place, "Caddyfile")
+	c.Setenv("CADDY_ADMIN", host(c.Admin)) // where the Caddyfile does not say
+	if env, err := os.ReadFile(filepath.Join(place, "example.env")); err == nil {
+		for line := range strings.Lines(string(env)) {
+			name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+			c.Setenv(name, value)
+		}
+	}
+}
+
 // misplacedGuard matches the log entries about guards that requests reach late or never.
 var misplacedGuard = regexp.MustCompile(`.*(avoidable-guard|module-before-guard|quota-before-authentication|` +
 	`withheld-response|host-taken|unreachable-directive|rule-after-dgate|hidden-proxy|unguarded-proxy|shared-by-sites).*`)
@@ -131,11 +136,26 @@ var localAddress = regexp.MustCompile(`localhost:\d+|:8080\b`)
 
 // copyExample copies an example, with addresses that are free.
 func copyExample(t *testing.T, dir string, c *harness.Caddy) string {
-	place := t.TempDir()
+	move := freeAddresses(t, c)
+	return copyAndEdit(t, dir, func(_, text string) string { return localAddress.ReplaceAllStringFunc(text, move) })
+}
+
+// freeAddresses returns a function that gives each address of an example a free one, and always the same.
+func freeAddresses(t *testing.T, c *harness.Caddy) func(address string) string {
 	addresses := map[string]string{
 		"localhost:2019": host(c.Admin), "localhost:8080": host(c.Site), ":8080": ":" + c.Env()["SITE_PORT"],
 	}
+	return func(address string) string {
+		if addresses[address] == "" {
+			addresses[address] = ports.Free(t)
+		}
+		return addresses[address]
+	}
+}
 
+// copyAndEdit copies a directory. edit gets the base name and the text of each file.
+func copyAndEdit(t *testing.T, dir string, edit func(name, text string) string) string {
+	place := t.TempDir()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -152,12 +172,7 @@ func copyExample(t *testing.T, dir string, c *harness.Caddy) string {
 		if d.IsDir() {
 			return os.MkdirAll(to, 0o700)
 		}
-		write(t, to, localAddress.ReplaceAllStringFunc(read(t, path), func(address string) string {
-			if addresses[address] == "" {
-				addresses[address] = ports.Free(t)
-			}
-			return addresses[address]
-		}))
+		write(t, to, edit(d.Name(), read(t, path)))
 
 		info, err := d.Info()
 		if err != nil {
