@@ -54,7 +54,8 @@ func (c *LogCache) StoreLogs(entries []*raft.Log) error {
 		slot := &c.ring[e.Index%cachedEntries]
 		*slot = nil
 		if len(e.Data) <= maxCachedSize {
-			*slot = e
+			// e points into Raft's future for the entry, and would keep the result of applying it in memory.
+			*slot = new(*e)
 		}
 	}
 	return nil

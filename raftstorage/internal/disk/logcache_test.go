@@ -2,7 +2,9 @@ package disk
 
 import (
 	"errors"
+	"runtime"
 	"testing"
+	"weak"
 
 	"github.com/hashicorp/raft"
 )
@@ -41,3 +43,31 @@ func TestLogCache(t *testing.T) {
 		t.Errorf("deleted: %v", err)
 	}
 }
+
+// Raft passes pointers into its futures, which also hold the results of the entries.
+func TestLogCacheDoesNotKeepFutures(t *testing.T) {
+	t.Parallel()
+	cache := NewLogCache(discardingStore{})
+	future := &struct {
+		entry  raft.Log
+		result *[1 << 20]byte
+	}{raft.Log{Index: 1}, new([1 << 20]byte)}
+	result := weak.Make(future.result)
+
+	if err := cache.StoreLog(&future.entry); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+
+	if result.Value() != nil {
+		t.Error("the result of a cached entry is still in memory, want it collected")
+	}
+	if err := cache.GetLog(1, new(raft.Log)); err != nil {
+		t.Errorf("GetLog of the cached entry: %v", err)
+	}
+}
+
+// discardingStore keeps no entry in memory, like the store on disk.
+type discardingStore struct{ raft.LogStore }
+
+func (discardingStore) StoreLogs([]*raft.Log) error { return nil }
