@@ -37,7 +37,7 @@ type metrics struct {
 	upstreamDuration, upstreamFailures         *prometheus.Desc
 	upstreamHealthy, addressFailures           *prometheus.Desc
 	inFlight, upstreamInFlight                 *prometheus.Desc
-	hookDuration, hookFailures                 *prometheus.Desc
+	hookDuration, hookFailures, jobFailing     *prometheus.Desc
 	vms, idleVMs                               *prometheus.Desc
 	tableIndex, buildDuration, buildSuccessful *prometheus.Desc
 	selfCheck                                  *prometheus.Desc
@@ -138,6 +138,10 @@ func (m *metrics) declareTrafficMetrics() {
 		"hook_duration_seconds", "Hook duration, including time spent waiting.", "namespace", "module", "hook",
 	)
 	m.hookFailures = descs.add("hook_failures_total", "Hooks that failed.", "namespace", "module", "hook")
+	m.jobFailing = descs.add(
+		"job_failing", "1 if the last run of the scheduled module, on any node, failed or was killed.",
+		"namespace", "module",
+	)
 	m.vms = descs.add("script_vms", "Number of JavaScript VMs.")
 	m.idleVMs = descs.add("script_vms_idle", "Number of idle JavaScript VMs.")
 
@@ -320,6 +324,10 @@ func (m *metrics) collectOpenNode(out chan<- prometheus.Metric) {
 		out <- gauge(m.selfCheck, boolToFloat(!slices.Contains(failedChecks, check)), check)
 	}
 	out <- gauge(m.usageSaved, boolToFloat(m.node.Limiter.FileError() == nil))
+
+	for module, status := range m.node.jobStatuses {
+		out <- gauge(m.jobFailing, boolToFloat(status.Failure != nil), module.Namespace, module.Name)
+	}
 
 	m.node.Certs.Collect(out)
 	m.expiry.collect(out, m.node)

@@ -121,10 +121,11 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.initGateway()
 	n.memoryReporter = &memoryReporter{events: n.Events(), logger: n.Events().Logger}
 	n.Stats = &traffic.Reporter{
-		Recorder: n.Gateway.Traffic,
-		Cluster:  messenger{n.Store, statsSubject},
-		Node:     &alertSource{node: n, scans: map[string]quotaScan{}},
-		InFlight: n.inFlight,
+		Recorder:   n.Gateway.Traffic,
+		Cluster:    messenger{n.Store, statsSubject},
+		Node:       &alertSource{node: n, scans: map[string]quotaScan{}},
+		InFlight:   n.inFlight,
+		FailedRuns: n.failedRuns,
 	}
 	n.Storage = newStorage(n)
 	n.Backups = backup.New(backupSource{n.Store}, n.logger)

@@ -131,27 +131,25 @@ func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
 	return err
 }
 
-// runJob runs a scheduled module, and adds the run to the events. The caller holds the job's lock.
+// runJob runs a scheduled module, and records the run in the events and the [jobStatus]. The caller holds the job's
+// lock.
 func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) error {
+	run := event.Run{Namespace: module.Namespace, Module: module.Name, Time: time.Now().UTC()}
+	previous := n.storeRunBegan(ctx, module, run.Time)
+
 	began := time.Now()
 	err := n.Gateway.RunScheduled(ctx, module, due)
-	// A module that was deleted meanwhile gets no event, because no later run could report its recovery.
-	if n.Gateway.CheckHasSchedule(module) != nil {
-		return err
+	run.Took = time.Since(began)
+
+	// A module that was deleted meanwhile gets no event and no failure, because no later run could report its recovery.
+	if n.Gateway.CheckHasSchedule(module) == nil {
+		if err != nil {
+			run.Error = n.Gateway.SafeScheduledReason(module, err)
+		}
+		run = n.Events().RecordRun(run, previous.Began, previous.Failure != nil)
 	}
 
-	run := event.Run{Namespace: module.Namespace, Module: module.Name, Time: began.UTC(), Took: time.Since(began)}
-	if err != nil {
-		run.Error = n.Gateway.SafeScheduledReason(module, err)
-	}
-
-	// RecordRun compares the result with that of the previous run on any node. If the store has no results or cannot be
-	// read, this node's own last run counts as the previous one.
-	lastDoneSlot, _, _ := n.Store.LastRun(doneRunPrefix + jobName(module))
-	lastFailedSlot, _, _ := n.Store.LastRun(failedRunPrefix + jobName(module))
-	previousDue, _ := time.Parse(time.RFC3339, max(lastDoneSlot, lastFailedSlot))
-	previousFailed := lastFailedSlot > lastDoneSlot // slots sort by time
-	n.Events().RecordRun(run, previousDue, previousFailed)
+	n.storeRunEnded(ctx, module, run)
 	return err
 }
 
@@ -214,17 +212,26 @@ func (n *Node) followSchedules(ctx context.Context) {
 		}
 	}
 
+	recording.Go(func() { n.watchJobs(ctx) })
 	n.scheduler().RunJobs(ctx)
 }
 
 // storeRunResult stores the result of a scheduled run for [Node.Schedules] to report. name is the job name prefixed
-// with doneRunPrefix or failedRunPrefix, and slot is the run's due time. It retries on errors, such as a missing
-// leader. After ctx is canceled, it makes one final attempt.
+// with doneRunPrefix or failedRunPrefix, and slot is the run's due time.
 func (n *Node) storeRunResult(ctx context.Context, name, slot string) {
+	n.retryStoringResult(ctx, name, func(ctx context.Context) error {
+		_, err := n.claimSlot(ctx, name, slot)
+		return err
+	})
+}
+
+// retryStoringResult calls store again after each error, such as a missing leader. After ctx is canceled, it makes one
+// final attempt. name identifies the result in the log.
+func (n *Node) retryStoringResult(ctx context.Context, name string, store func(context.Context) error) {
 	for {
 		isLastAttempt := ctx.Err() != nil
 		attemptCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
-		_, err := n.claimSlot(attemptCtx, name, slot)
+		err := store(attemptCtx)
 		cancel()
 
 		if err == nil {

@@ -25,12 +25,13 @@ type Run struct {
 func (r Run) Job() Subject { return Subject{Namespace: r.Namespace, Task: "job", Name: r.Module} }
 
 // RecordRun records a run. Jobs move between nodes, so the caller says when the previous run that the cluster knows of
-// was due, and whether it failed. A run with another result than its predecessor is an event.
-func (l *Log) RecordRun(run Run, previousDue time.Time, previousFailed bool) {
+// was due, and whether it failed. A run with another result than its predecessor is an event. It returns the run
+// as recorded, with an error that is safe to show.
+func (l *Log) RecordRun(run Run, previousDue time.Time, previousFailed bool) Run {
 	run.Error = sanitize(run.Error)
 
 	l.mu.Lock()
-	// This node's own last run may be newer than the cluster's, which does not record manual runs.
+	// This node's own last run may be newer than the cluster's, if it could not be stored.
 	if localRuns := l.runs[run.Job()]; len(localRuns) > 0 && !localRuns[len(localRuns)-1].Time.Before(previousDue) {
 		previousFailed = localRuns[len(localRuns)-1].Error != ""
 	}
@@ -43,6 +44,7 @@ func (l *Log) RecordRun(run Run, previousDue time.Time, previousFailed bool) {
 	if run.Error == "" && previousFailed {
 		l.Add(time.Now(), Recovered, run.Job(), "")
 	}
+	return run
 }
 
 // pushRun appends a run. The caller holds mu.

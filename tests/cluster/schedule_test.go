@@ -89,3 +89,43 @@ func TestScheduleNeverOverlaps(t *testing.T) {
 
 	t.Fatal("no node runs the job")
 }
+
+// The other nodes report a run whose node is killed and never returns.
+func TestKilledRunIsReported(t *testing.T) {
+	mark.Thorough(t)
+	rounds(t, 1, 1)
+	began := make(chan struct{}, 1)
+	upstream := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		began <- struct{}{}
+		<-r.Context().Done()
+	}))
+	t.Cleanup(upstream.Close)
+
+	c := startCluster(t, 3)
+	code := fmt.Appendf(nil, `export const scheduled = async () => { await fetch(%q) }`, upstream.URL)
+	c.put("module/default/job", map[string]any{"payload": code, "schedule": "@yearly"})
+
+	victim := c.nodes[0]
+	go victim.ask(t.Context(), http.MethodPost, "/api/v1/schedule/run", `{"module": "job"}`) // it gets no response
+	select {
+	case <-began:
+	case <-time.After(harness.Patience):
+		t.Fatal("the job does not run")
+	}
+	c.must(victim.kill())
+
+	for _, n := range c.running() {
+		c.must(await(harness.Patience+20*time.Second, func() error { // a dead node's lock lasts that long
+			runs, err := n.askOK(http.MethodGet, "/stats/runs", "")
+			if err != nil {
+				return err
+			}
+
+			got := string(runs.body)
+			if strings.Count(got, "did not finish") != 1 || !strings.Contains(got, `"node":"`+victim.name+`"`) {
+				return fmt.Errorf("runs on %s = %s, want one on %s that did not finish", n.name, got, victim.name)
+			}
+			return nil
+		}))
+	}
+}

@@ -99,7 +99,7 @@ func TestMonitoring(t *testing.T) {
 	t.Log("the alerts report the failures that the traffic provokes, and nothing else")
 	provoked := []string{
 		"DGateCertificateExpiring", "DGateCertificateFailing", "DGateHighErrorRate", "DGateHookFailures",
-		"DGateIdentityProviderFailing", "DGateMemoryShort",
+		"DGateIdentityProviderFailing", "DGateJobFailing", "DGateMemoryShort",
 	}
 
 	awaitAlerts := func(want ...string) {

@@ -216,6 +216,15 @@ groups:
           summary: "{{ $labels.hook }} of module {{ $labels.namespace }}/{{ $labels.module }} keeps failing."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatehookfailures
 
+      # Every node reports the same replicated result, which lasts until the job's next run ends.
+      - alert: DGateJobFailing
+        expr: max by (job, namespace, module) (dgate_job_failing) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last run of job {{ $labels.namespace }}/{{ $labels.module }} failed."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatejobfailing
+
       # Healthy connections rarely end, so the last line keeps one client that reconnects from outweighing them.
       - alert: DGateWebSocketsRejected
         expr: |

@@ -207,8 +207,12 @@ func (s *commands) printEvents(list traffic.Events) error {
 func (s *commands) printRuns(list traffic.Runs) error {
 	var rows [][]any
 	for _, r := range list.Runs {
+		took := "-" // nobody knows how long a killed run took
+		if r.Took > 0 {
+			took = shortDuration(r.Took)
+		}
 		rows = append(rows, []any{
-			display.LocalTime(r.Time), r.Module, r.Namespace, r.Node, shortDuration(r.Took), cmp.Or(r.Error, "ok"),
+			display.LocalTime(r.Time), r.Module, r.Namespace, r.Node, took, cmp.Or(r.Error, "ok"),
 		})
 	}
 	return s.printRows("TIME\tMODULE\tNAMESPACE\tNODE\tTOOK\tRESULT", "no runs", rows, list.More, list.Missing)

@@ -38,6 +38,8 @@ type Reporter struct {
 	Node     Node
 	// InFlight yields the routes of this node. It may be nil.
 	InFlight iter.Seq[InFlight]
+	// FailedRuns yields the last run of each failing job, as the replicated store has it. It may be nil.
+	FailedRuns iter.Seq[event.Run]
 }
 
 // topic is the subject of a request to a node.

@@ -78,7 +78,8 @@ func (r *Reporter) Events(ctx context.Context, q Query) Events {
 	all := cq.collectEventsAndRuns(ctx, topicEvents, q)
 
 	// A job is failing if its newest run on any node has failed.
-	runs, _ := newestRuns(all.Runs, len(all.Runs))
+	runs := slices.Concat(all.Runs, r.unreportedFailures(q, all.Runs))
+	runs, _ = newestRuns(runs, len(runs))
 	seen := map[event.Subject]bool{}
 	for _, run := range runs {
 		if !seen[run.Job()] && run.Error != "" {
@@ -98,7 +99,34 @@ func (r *Reporter) Runs(ctx context.Context, q Query) Runs {
 	cq := r.newClusterQuery()
 	all := cq.collectEventsAndRuns(ctx, topicRuns, q)
 	runs, more := newestRuns(all.Runs, q.Limit)
-	return Runs{Runs: runs, More: all.More + more, Missing: cq.missingNodes}
+	more += all.More
+
+	failures := r.unreportedFailures(q, all.Runs)
+	if more > 0 && len(runs) > 0 { // a failure beyond the end of the list is probably counted in more already
+		end := runs[len(runs)-1].Time
+		failures = slices.DeleteFunc(failures, func(run event.Run) bool { return run.Time.Before(end) })
+	}
+
+	runs, displaced := newestRuns(append(runs, failures...), q.Limit)
+	return Runs{Runs: runs, More: more + displaced, Missing: cq.missingNodes}
+}
+
+// unreportedFailures returns the failed last runs that no node has reported, because their node is down, or was killed
+// before it had saved them.
+func (r *Reporter) unreportedFailures(q Query, reported []event.Run) (failures []event.Run) {
+	if r.FailedRuns == nil {
+		return nil
+	}
+
+	for failure := range r.FailedRuns {
+		isKnownOrOutdated := slices.ContainsFunc(reported, func(run event.Run) bool {
+			return run.Job() == failure.Job() && !run.Time.Before(failure.Time)
+		})
+		if !isKnownOrOutdated && !q.excludesRun(failure) {
+			failures = append(failures, failure)
+		}
+	}
+	return failures
 }
 
 // collectEventsAndRuns concatenates the events and runs of the nodes, and adds the name of its node to each.
@@ -114,7 +142,7 @@ func (cq *clusterQuery) collectEventsAndRuns(ctx context.Context, t topic, q Que
 			all.Failing = append(all.Failing, e)
 		}
 		for _, run := range n.Runs {
-			run.Node = name
+			run.Node = cmp.Or(run.Node, name) // a killed run may have been recorded by another node
 			all.Runs = append(all.Runs, run)
 		}
 		all.More += n.More

@@ -381,6 +381,36 @@ tests:
               summary: requestHandler of module shop/pay keeps failing.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatehookfailures
 
+  - name: DGateJobFailing from one nightly failure until a success or the removal, but not for a quick recovery
+    interval: 1m
+    input_series:
+      - { series: 'dgate_job_failing{job="dgate", instance="a", namespace="shop", module="nightly"}', values: 0 1x1439 0x10 }
+      - { series: 'dgate_job_failing{job="dgate", instance="b", namespace="shop", module="nightly"}', values: 0 1x1439 0x10 }
+      - { series: 'dgate_job_failing{job="dgate", instance="a", namespace="shop", module="removed"}', values: 0 1x19 stale }
+      - { series: 'dgate_job_failing{job="dgate", instance="a", namespace="shop", module="frequent"}', values: 0 1x2 0x1447 }
+    alert_rule_test:
+      - { alertname: DGateJobFailing, eval_time: 5m }
+      - alertname: DGateJobFailing
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, module: nightly }
+            exp_annotations:
+              summary: The last run of job shop/nightly failed.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatejobfailing
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, module: removed }
+            exp_annotations:
+              summary: The last run of job shop/removed failed.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatejobfailing
+      - alertname: DGateJobFailing
+        eval_time: 21m
+        exp_alerts: &nightly
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, module: nightly }
+            exp_annotations:
+              summary: The last run of job shop/nightly failed.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatejobfailing
+      - { alertname: DGateJobFailing, eval_time: 24h, exp_alerts: *nightly }
+      - { alertname: DGateJobFailing, eval_time: 24h1m }
+
   - name: DGateWebSocketsRejected, but not for a minority, a few, or one client among many open connections
     interval: 1m
     input_series:

@@ -5,6 +5,7 @@ services:
   - { name: shop, urls: ["http://10.1.0.1:9000"] }
 modules:
   - { name: hoard, payloadFile: hoard.js }
+  - { name: export, payloadFile: export.js, schedule: "@every 5s" }
 routes:
   - { name: hoard, paths: [/hoard], methods: [GET], modules: [hoard], public: true }
   - name: shop

@@ -23,7 +23,8 @@ function item(run: Run): HTMLElement {
       run.error ? badge("failed", "bad") : badge("succeeded", "good"),
     ),
     run.error && h("span", { class: "reason" }, run.error),
-    h("small", {}, `${took(run.took)} on ${run.node}`),
+    // Nobody knows how long a killed run took.
+    h("small", {}, run.took ? `${took(run.took)} on ${run.node}` : `on ${run.node}`),
   );
 }
 
