@@ -105,6 +105,7 @@ func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Appl
 		effect.Uncompared = planned.UncomparedFields
 		effect.Uncompiled = planned.Uncompiled
 		effect.Copied = planned.CopiesManualChange
+		effect.Resets = planned.ResetsDocument
 		for _, key := range planned.DisplacedKeys {
 			effect.Displaces = append(effect.Displaces, key.Name)
 		}

@@ -34,6 +34,8 @@ type Effect struct {
 	Uncompiled bool `json:"uncompiled,omitempty"`
 	// Copied is set in a dry run if files agree with a manual change for the first time. Applying them records that.
 	Copied bool `json:"copied,omitempty"`
+	// Resets is set in a dry run if files replace the data of a document that a module or the plain API has changed.
+	Resets bool `json:"resets,omitempty"`
 	// Displaces names the stored resources of the same kind and namespace that conflict with this one; in comparisons
 	// only.
 	Displaces []string `json:"displaces,omitempty"`
