@@ -85,11 +85,15 @@ func (c *call) identifyCaller() error {
 		return resource.Errorf(resource.Unauthorized, "unknown or deleted bearer token")
 	}
 	if token.ExpiresAt.HasPassed(clock.Now()) {
-		return resource.Errorf(resource.Unauthorized, "the token %s has expired", token.Name)
+		return errTokenExpired(token)
 	}
 
 	c.rights = rights{Author: "token/" + token.Name, Role: token.Role, Namespaces: token.Namespaces, token: token}
 	return nil
+}
+
+func errTokenExpired(token *resource.Token) error {
+	return resource.Errorf(resource.Unauthorized, "the token %s has expired", token.Name)
 }
 
 // lookUpToken returns the stored token that matches a bearer token, or nil. In a cluster, it confirms a match after

@@ -1,6 +1,8 @@
 package adminext
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"math"
 	"net/http"
@@ -10,11 +12,13 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// streamTail streams events from all nodes, one JSON line per batch, until the client disconnects.
+// streamTail streams events from all nodes, one JSON line per batch, until the client disconnects or its token
+// becomes invalid.
 func streamTail(c *call) (*reply, error) {
 	query := c.r.URL.Query()
 	filter, err := c.parseTailFilter()
@@ -39,6 +43,9 @@ func streamTail(c *call) (*reply, error) {
 
 	controller := http.NewResponseController(c.w)
 	encoder := json.NewEncoder(c.w)
+	ctx, cancel := c.untilTokenExpires()
+	defer cancel()
+
 	send := func(b tail.Batch) error {
 		if err := c.recheckToken(); err != nil {
 			return err
@@ -51,10 +58,22 @@ func streamTail(c *call) (*reply, error) {
 		return controller.Flush()
 	}
 
-	// Ignore the error: the stream ends only when the client is gone or its token becomes invalid, and in both cases
-	// there is nothing more to send.
-	_ = c.app.Tail().WatchWithFirstBatch(c.r.Context(), filter, buildFirstBatch, send)
+	err = c.app.Tail().WatchWithFirstBatch(ctx, filter, buildFirstBatch, send)
+	reason := cmp.Or(err, context.Cause(ctx))
+	if reason != nil && resource.CodeOf(reason) == resource.Unauthorized {
+		_ = encoder.Encode(tail.Batch{Error: reason.Error()}) // the client may be gone
+	}
 	return &reply{alreadySent: true}, nil
+}
+
+// untilTokenExpires returns a context that ends with the request, or when the caller's token expires. A stream without
+// events would otherwise not notice that.
+func (c *call) untilTokenExpires() (context.Context, context.CancelFunc) {
+	token := c.rights.token
+	if token == nil || token.ExpiresAt.IsZero() {
+		return context.WithCancel(c.r.Context())
+	}
+	return context.WithTimeoutCause(c.r.Context(), token.ExpiresAt.Sub(clock.Now()), errTokenExpired(token))
 }
 
 // parseTailFilter returns the filter that the query describes, limited to the namespaces that the caller may see.

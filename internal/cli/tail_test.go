@@ -70,6 +70,20 @@ func TestTailReconnectsPastOldListener(t *testing.T) {
 	}
 }
 
+func TestTailSaysWhyTheServerEndsIt(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-DGate-Index", "1")
+		_ = json.NewEncoder(w).Encode(tail.Batch{Error: "the token me was changed"})
+	}))
+	defer srv.Close()
+
+	got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "tail -o json")
+	want := result{1, "", "the server ended the stream: the token me was changed\n"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("tail (-want +got):\n%s", diff)
+	}
+}
+
 func TestTailRejectsUnknownRouteOrNamespace(t *testing.T) {
 	sh := newShell(t, nil)
 	for line, want := range map[string]string{

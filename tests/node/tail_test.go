@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
@@ -97,6 +98,19 @@ func TestTailOfRouteShowsModuleLogs(t *testing.T) {
 	}
 	socket("info socket clientMessage")
 	socket("info socket upstreamMessage")
+}
+
+// A tail ends with an error when its token expires, also if there are no requests. On a slow machine, the token may
+// expire before the tail begins, which has the same message.
+func TestTailSaysThatItsTokenExpired(t *testing.T) {
+	mark.Thorough(t)
+	t.Parallel()
+	g := fixture.Start(t, fixture.GuardedSite)
+	const token = "text-of-a-brief-token"
+	expiry := time.Now().Add(4 * time.Second).Format(time.RFC3339)
+	g.CLI("token", "create", "brief", "role=read", "namespaces=*", "value="+token, "expiresAt="+expiry)
+
+	g.ExpectCLIError("the token brief has expired", "tail", "--admin", g.Site, "--token", token)
 }
 
 // watchTail begins to watch, and gives what compares the next event.

@@ -94,6 +94,10 @@ func followTail(ctx context.Context, client *adminclient.Client, query url.Value
 	for {
 		printer.reconnect = false
 		_, err := client.Download(ctx, adminclient.Get(query, "tail"), printer)
+		if printer.endReason != "" {
+			return fmt.Errorf("the server ended the stream: %s", display.SafeLine(printer.endReason))
+		}
+
 		query.Del("since") // a reconnection must not repeat the earlier failures
 		if printer.reconnect {
 			retriesLeft = tailReconnects - 1 // after the attempt that follows at once
@@ -125,7 +129,8 @@ type tailPrinter struct {
 	detailed           bool // lines also name the client and the upstream that has failed
 	awaitsPastFailures bool // with --since, the first batch must have the failures since then
 	warnMissing        func(nodes []string)
-	reconnect          bool // the server ends the stream because of a reload
+	reconnect          bool   // the server ends the stream because of a reload
+	endReason          string // why the server ends the stream for good, or ""
 }
 
 // Write implements [io.Writer]. It prints the batch on each complete line, and keeps the rest for the next call.
@@ -150,6 +155,11 @@ func (p *tailPrinter) Write(data []byte) (int, error) {
 		if err := json.Unmarshal(line, &batch); err != nil {
 			return 0, fmt.Errorf("read event stream: %w", err)
 		}
+		if batch.Error != "" {
+			p.endReason = batch.Error
+			continue
+		}
+
 		p.reconnect = batch.Reconnect
 		if err := p.printBatch(batch.Batch); err != nil {
 			return 0, err

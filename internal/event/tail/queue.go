@@ -18,6 +18,8 @@ type Batch struct {
 	// requests that batch lacks.
 	Since   time.Time `json:"since,omitzero"`
 	Missing []string  `json:"missing,omitempty"`
+	// Error is set on a last batch that says why the server ends the stream, such as an expired token.
+	Error string `json:"error,omitempty"`
 }
 
 // queue has the events that one reader waits for.
