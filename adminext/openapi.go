@@ -84,6 +84,8 @@ var parameters = map[string]struct{ typ, help string }{
 	"until":         {"string", "End, in the format of since."},
 	"If-Match":      {"string", "The resource must have one of these ETags."},
 	"If-None-Match": {"string", "ETags that the resource must not have; * if it must not exist."},
+
+	"keepCollections": {"boolean", "Keep the new collections that have gained documents."},
 }
 
 func resourceSchema(*call) (*reply, error) {

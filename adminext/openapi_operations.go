@@ -264,7 +264,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"POST /history/{index}/revert": {
 			"revert",
 			"Undo a transaction",
-			"credentials dryRun strict ignore",
+			"credentials keepCollections dryRun strict ignore",
 			nil,
 			applied,
 		},

@@ -82,7 +82,7 @@ func (s *commands) showUndoPreview(cmd *cobra.Command, effects *adminclient.Effe
 // revertCommand returns the command that undoes all changes of one transaction.
 func (s *commands) revertCommand() *cobra.Command {
 	var flags undoFlags
-	var credentials string
+	var choices adminclient.RevertChoices
 	cmd := &cobra.Command{
 		Use:     "revert <index>",
 		Short:   "Undo a transaction",
@@ -103,16 +103,20 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 			}
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				return flags.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
-					return revertTransaction(cmd.Context(), client, index, credentials, dryRun)
+					return revertTransaction(cmd.Context(), client, index, choices, dryRun)
 				})
 			})
 		},
 	}
 
-	cmd.Flags().
-		StringVar(&credentials, "credentials", "", "`restore|keep` changed and deleted secrets, keys and tokens")
-	choices := cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp)
-	_ = cmd.RegisterFlagCompletionFunc("credentials", choices) // the flag exists
+	cmd.Flags().BoolVar(
+		&choices.KeepCollections, "keep-collections", false, "keep new collections that have gained documents",
+	)
+	cmd.Flags().StringVar(
+		&choices.Credentials, "credentials", "", "`restore|keep` changed and deleted secrets, keys and tokens",
+	)
+	values := cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp)
+	_ = cmd.RegisterFlagCompletionFunc("credentials", values) // the flag exists
 	flags.addTo(s, cmd)
 	return cmd
 }
@@ -120,13 +124,15 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 // revertTransaction is like [adminclient.Client.Revert]. An older server skips credentials with a warning, which
 // becomes an error unless the user wants to keep them.
 func revertTransaction(
-	ctx context.Context, client *adminclient.Client, index uint64, credentials string, dryRun bool,
+	ctx context.Context, client *adminclient.Client, index uint64, choices adminclient.RevertChoices, dryRun bool,
 ) (*adminclient.Effects, error) {
-	effects, err := client.Revert(ctx, index, credentials, dryRun)
+	effects, err := client.Revert(ctx, index, choices, dryRun)
 	if err != nil {
 		return effects, err
 	}
-	if credentials != "keep" && slices.ContainsFunc(effects.Warnings, adminclient.IsSkippedCredentialWarning) {
+
+	skipsCredentials := slices.ContainsFunc(effects.Warnings, adminclient.IsSkippedCredentialWarning)
+	if skipsCredentials && choices.Credentials != "keep" {
 		return nil, errors.New("this server cannot restore credentials: use --credentials keep, and rollback for each")
 	}
 	return effects, nil

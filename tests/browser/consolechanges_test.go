@@ -54,6 +54,15 @@ func consoleHistory(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".panel .primary", "Revert")
 	p.see(".row", "reverted")
 	want(t, get(t, c, "secret/default/past"), `"old"`)
+
+	put(t, c, "collection/default/past", `{}`)
+	put(t, c, "document/default/past/first", `{}`)
+	p.show("#/collection/default/past")
+	p.press(".head a", "History")
+	p.press(".row", "created collection default/past")
+	p.press(".panel button", "Revert …")
+	p.press(".panel button", "Keep collections")
+	p.see(".panel [role=alert]", "collection default/past stays")
 }
 
 func consoleCandidate(t *testing.T, c *harness.Caddy, p page) {

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -40,16 +41,22 @@ const (
 // Revert plans the undoing of a whole transaction. It fails if one of the resources has changed since, if a later
 // resource needs one that the revert would delete, or if a restored resource needs one that is gone.
 func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) {
-	if credentials != "" && credentials != Restore && credentials != Keep {
-		return nil, resource.Errorf(resource.BadRequest, "credentials must be restore or keep, not %q", credentials)
+	return revert(db, index, &planner{credentials: credentials})
+}
+
+// revert plans a revert with p, which has only the caller's choices so far.
+func revert(db *state.DB, index uint64, p *planner) (*Undo, error) {
+	if p.credentials != "" && p.credentials != Restore && p.credentials != Keep {
+		return nil, resource.Errorf(resource.BadRequest, "credentials must be restore or keep, not %q", p.credentials)
 	}
 
-	undo := &Undo{Reverts: index}
+	p.undo = &Undo{Reverts: index}
+	p.afterIndex = index
 	err := db.View(func(r *state.Reader) error {
-		p := &planner{r: r, undo: undo, afterIndex: index, credentials: credentials}
+		p.r = r
 		return p.planRevert(index)
 	})
-	return undo, err
+	return p.undo, err
 }
 
 // planRevert adds to p.undo the steps that undo a transaction. Its error lists all that prevents them.
@@ -59,6 +66,7 @@ func (p *planner) planRevert(index uint64) error {
 		return err
 	}
 
+	p.createdCollections = collectionsCreatedBy(tx)
 	for _, rev := range tx.Changes {
 		if err := p.planRevertOf(rev); err != nil {
 			return err
@@ -68,17 +76,29 @@ func (p *planner) planRevert(index uint64) error {
 		return errUndecided(index, p.undecidedCredentials)
 	}
 
+	mustKeepCollections, err := p.spareUsedCollections()
+	if err != nil {
+		return err
+	}
 	if err := p.addDanglingReferenceProblems(); err != nil {
 		return err
 	}
 
-	// All that is left to revert are credentials, and those are to be kept.
+	// All that is left to revert are credentials or collections, and those are to be kept.
 	if len(p.undo.steps) == 0 && len(p.problems) == 0 && len(p.undo.Warnings) > 0 {
 		return resource.Errorf(
 			resource.Conflict, "nothing to revert: %s", strings.Join(p.undo.Warnings.Messages(), "; "),
 		)
 	}
-	return p.combinedError(fmt.Sprintf("transaction %d cannot be reverted", index))
+
+	err = p.combinedError(fmt.Sprintf("transaction %d cannot be reverted", index))
+	if refusal, ok := errors.AsType[*resource.Error](err); ok && mustKeepCollections {
+		// The field error lets the console offer the choice.
+		refusal.Fields = []*resource.FieldError{
+			resource.Invalid("keepCollections", "", "must be true, because a collection has gained documents"),
+		}
+	}
+	return err
 }
 
 // revertibleTransaction reads a transaction from the history. It fails unless the transaction has changed resources,
@@ -164,11 +184,14 @@ type planner struct {
 	r          *state.Reader
 	undo       *Undo
 	afterIndex uint64                              // only transactions after this one count as later changes
-	lastChange map[resource.Key]*state.Transaction // a cache for [planner.describeLastChange]
+	lastChange map[resource.Key]*state.Transaction // a cache for [planner.lastChangeOf]
 	problems   []string
 
 	credentials          Credentials
 	undecidedCredentials []string // the credentials for which a choice is missing
+
+	keepsCollections   bool
+	createdCollections []resource.Key // by the reverted transaction
 }
 
 func (p *planner) addProblem(format string, args ...any) {
@@ -208,6 +231,8 @@ func (p *planner) planRevertOf(rev state.Revision) error {
 			rev.Key, "", "%s %s, because credentials are kept", rev.Key, outcome,
 		))
 		return nil
+	case currentContent != rev.After && p.isInCreatedCollection(rev.Key):
+		return nil // like a new document, it stays with its collection; see [planner.spareUsedCollections]
 	case currentContent != rev.After:
 		p.addProblem(
 			"%s has changed again, %s",
@@ -303,11 +328,7 @@ func (p *planner) addProblemsOfRestoring(restored state.Record, existsAfter map[
 
 // describeLastChange returns the end of a message: the transaction that changed a resource last, followed by hint.
 func (p *planner) describeLastChange(key resource.Key, hint string) string {
-	if p.lastChange == nil {
-		p.lastChange = p.readLastChanges()
-	}
-
-	tx := p.lastChange[key]
+	tx := p.lastChangeOf(key)
 	if tx == nil {
 		return "which is not in the history"
 	}
@@ -317,6 +338,14 @@ func (p *planner) describeLastChange(key resource.Key, hint string) string {
 		by = " by " + tx.Author
 	}
 	return fmt.Sprintf("in transaction %d%s: %s", tx.Index, by, hint)
+}
+
+// lastChangeOf returns the transaction after p.afterIndex that changed a resource last, or nil.
+func (p *planner) lastChangeOf(key resource.Key) *state.Transaction {
+	if p.lastChange == nil {
+		p.lastChange = p.readLastChanges()
+	}
+	return p.lastChange[key]
 }
 
 // readLastChanges returns, for each resource that has changed after p.afterIndex, the transaction that changed it last.

@@ -16,8 +16,8 @@ var (
 		"A resource was removed from its files, but not from the gateway. A removed key or route keeps working.",
 		"Declare a [project](../resource-files.md#projects) and apply it with `--prune`, or delete the resource.")
 	StillNeeded = define("still-needed",
-		"A project no longer lists a resource, but it is not deleted because something else depends on it. For "+
-			"example, a collection still has documents, or a consumer still has an issued key.",
+		"A project no longer lists a resource, or a revert would delete it, but it stays because something else "+
+			"depends on it. For example, a collection still has documents, or a consumer still has an issued key.",
 		"Delete what depends on it and apply the project again, or list the resource again.")
 	ReplacedLeftover = define("replaced-leftover",
 		"Caddy deleted a resource that its files used to list, because it conflicts with one that they list now.",

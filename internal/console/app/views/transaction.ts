@@ -141,11 +141,16 @@ function changeSection(change: Change): HTMLElement {
   );
 }
 
-/** Shows what reverting would do, and asks for confirmation. */
-async function previewRevert(index: number, section: HTMLElement, reverted: () => void, credentials = "") {
+/** Shows what reverting would do, and asks for confirmation. `choices` are the query parameters chosen so far. */
+async function previewRevert(
+  index: number,
+  section: HTMLElement,
+  reverted: () => void,
+  choices: Record<string, string> = {},
+) {
   const revert = (query: string) =>
     withWarnings<{ results: Result[]; drops?: string[] }>(
-      `history/${index}/revert?credentials=${credentials}${query}`,
+      `history/${index}/revert?${new URLSearchParams(choices)}${query}`,
       { method: "POST", body: {} },
     );
 
@@ -156,12 +161,21 @@ async function previewRevert(index: number, section: HTMLElement, reverted: () =
       button("Try again", () => void previewRevert(index, section, reverted)),
     );
 
-  const refused = (error: Error) => {
-    const question = error instanceof ApiError && error.fields.find((field) => field.field === "credentials");
-    if (!question) return failed(error);
+  const choice = (label: string, chosen: Record<string, string>) =>
+    button(label, () => void previewRevert(index, section, reverted, { ...choices, ...chosen }));
 
-    const choice = (label: string, value: string) =>
-      button(label, () => void previewRevert(index, section, reverted, value));
+  const refused = (error: Error) => {
+    const fields = error instanceof ApiError ? error.fields : [];
+    if (fields.some((field) => field.field === "keepCollections")) {
+      return fill(
+        section,
+        h("p", { role: "alert" }, "A collection that this change created has gained documents."),
+        choice("Keep collections …", { keepCollections: "true" }),
+      );
+    }
+
+    const question = fields.find((field) => field.field === "credentials");
+    if (!question) return failed(error);
 
     fill(
       section,
@@ -171,7 +185,12 @@ async function previewRevert(index: number, section: HTMLElement, reverted: () =
         { class: "muted" },
         "Restoring makes revoked values valid again. Keeping gives the new values to the old resources.",
       ),
-      h("div", { class: "filters" }, choice("Restore credentials …", "restore"), choice("Keep credentials …", "keep")),
+      h(
+        "div",
+        { class: "filters" },
+        choice("Restore credentials …", { credentials: "restore" }),
+        choice("Keep credentials …", { credentials: "keep" }),
+      ),
     );
   };
 
