@@ -92,7 +92,6 @@ func TestScheduleNeverOverlaps(t *testing.T) {
 
 // The other nodes report a run whose node is killed and never returns.
 func TestKilledRunIsReported(t *testing.T) {
-	mark.Thorough(t)
 	rounds(t, 1, 1)
 	began := make(chan struct{}, 1)
 	upstream := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
