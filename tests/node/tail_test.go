@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"net/http"
 	"strings"
 	"testing"
@@ -111,7 +112,12 @@ func TestTailSaysThatItsTokenExpired(t *testing.T) {
 	expiry := time.Now().Add(4 * time.Second).Format(time.RFC3339)
 	g.CLI("token", "create", "brief", "role=read", "namespaces=*", "value="+token, "expiresAt="+expiry)
 
-	g.ExpectCLIError("the token brief has expired", "tail", "--admin", g.Site, "--token", token)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
+	defer cancel()
+	out, err := g.Command(ctx, "dgate-cli", "tail", "--admin", g.Site, "--token", token).CombinedOutput()
+	if want := "the token brief has expired"; err == nil || !strings.Contains(string(out), want) {
+		t.Errorf("tail = %q, %v, want the error %q", out, err, want)
+	}
 }
 
 // watchTail begins to watch, and gives what compares the next event.
