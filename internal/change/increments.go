@@ -30,6 +30,33 @@ func (c Change) needsGuard() bool {
 	return c.Increment != nil && c.If.Mode != state.Absent && c.If.Mode != state.AtVersion
 }
 
+// runInTurn calls run with new attempts at the changes until one does not fail by its guard. It returns that attempt
+// and its error, or nil and an error if it gives up.
+//
+// The turn ends before the caller handles a rejection. That may take a round trip to the leader, and a crowd of
+// rejected changes must not keep the others waiting.
+func (w *Writer) runInTurn(ctx context.Context, changes []Change, run func(*attempt) error) (*attempt, error) {
+	deadline := time.Now().Add(contentionTimeout)
+	endTurn, err := w.awaitTurn(ctx, changes, deadline)
+	if err != nil {
+		return nil, err
+	}
+	defer endTurn()
+
+	for losses := 1; ; losses++ {
+		current := w.newAttempt(changes)
+		err := run(current)
+
+		document, lost := current.failedGuard(err)
+		if !lost {
+			return current, err
+		}
+		if !current.awaitRetry(ctx, losses, deadline) {
+			return nil, contendedError(document)
+		}
+	}
+}
+
 // awaitTurn waits until no other change of this node increments a document for which changes need a guard. The caller
 // must call end after its last attempt.
 func (w *Writer) awaitTurn(ctx context.Context, changes []Change, deadline time.Time) (end func(), err error) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
@@ -220,4 +221,39 @@ func TestFollowerAfterLostPrecondition(t *testing.T) {
 			})
 		})
 	}
+}
+
+// distant is a follower that has all changes, but needs a round trip to the leader to know that.
+type distant struct{ *changetest.Store }
+
+func (distant) Leads() bool { return false }
+
+func (distant) Barrier(context.Context) error {
+	time.Sleep(50 * time.Millisecond)
+	return nil
+}
+
+func TestRejectedChangesDoNotHoldTheTurn(t *testing.T) {
+	store := newCounters(t, objects)
+	applyDirectly(t, store, booking("7a")...)
+
+	synctest.Test(t, func(t *testing.T) {
+		w := change.Writer{Trusted: true, Store: distant{store}, Turns: new(change.Turns)}
+		var wg sync.WaitGroup
+		for range 500 {
+			wg.Go(func() {
+				_, err := w.Apply(t.Context(), booking("7a")...)
+				if got := resource.CodeOf(err); got != resource.PreconditionFailed {
+					t.Errorf("booking of a taken seat = %v, want the code %s", err, resource.PreconditionFailed)
+				}
+			})
+		}
+		synctest.Wait()
+
+		if _, err := w.Apply(t.Context(), booking("7b")...); err != nil {
+			t.Errorf("booking of a free seat = %v, want success", err)
+		}
+		wg.Wait()
+	})
+	wantData(t, store.DB(), "sold", `{"n":2}`)
 }
