@@ -56,8 +56,12 @@ func (c *Config) loadRenewalFailure(ctx context.Context, name string, stored sto
 	return renewal.failure, renewal.Serial == stored.serial() && !issuersChanged
 }
 
-// isRenewalOverdue reports whether a certificate is more than halfway through its renewal window. The window is the
-// last third of the certificate's lifetime.
+// isRenewalDue reports whether a certificate is in its renewal window, which is the last third of its lifetime.
+func isRenewalDue(cert *x509.Certificate, now time.Time) bool {
+	return cert.NotAfter.Sub(now) < cert.NotAfter.Sub(cert.NotBefore)/3
+}
+
+// isRenewalOverdue reports whether a certificate is more than halfway through its renewal window.
 func isRenewalOverdue(cert *x509.Certificate, now time.Time) bool {
 	return cert.NotAfter.Sub(now) < cert.NotAfter.Sub(cert.NotBefore)/6
 }

@@ -32,7 +32,11 @@ func (c *Config) servedIssued(name string, stored *x509.Certificate, now time.Ti
 		return nil
 	case !private.IsManaged(cached) || !slices.Contains(cached.Names, name):
 		return nil // a certificate file or a site's wildcard takes its place
-	case stored == nil || !c.isOnDemand(name):
+	case !c.isOnDemand(name):
+		return cached.Leaf
+	case stored == nil && isRenewalDue(cached.Leaf, now):
+		return nil // CertMagic renews only what the current issuers have stored, so the handshake waits for a new order
+	case stored == nil:
 		return cached.Leaf
 	case cached.Expired():
 		return stored // the handshake waits for it

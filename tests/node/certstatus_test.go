@@ -276,6 +276,33 @@ func TestStatusAfterChangeOfCA(t *testing.T) {
 	c.checkStatusIsTrue("refused")
 }
 
+// A reload keeps a former CA's certificate in memory, but handshakes get it only until it is due for renewal.
+func TestStatusOfDueCertificateAfterChangeOfCA(t *testing.T) {
+	mark.Thorough(t)
+	mark.Racing(t)
+	t.Parallel()
+	c := startACME(t, 1, acme.Options{Old: 1}, "")
+	h := c.all[0]
+	c.addDomain("due", true)
+	c.awaitSource("due", "issued")
+
+	// The handshake loads the certificate, and the refusal keeps it old.
+	c.acme.Refuse(refusal("due.test", dnsProblem, "no renewal"))
+	if _, err := h.handshake("due.test"); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitError("due", "issued", "no renewal")
+	c.addDomain("due", false)
+
+	other := acme.Start(t, acme.Options{})
+	h.Setenv("ACME_URL", other.URL)
+	h.Setenv("ACME_ROOT", other.RootFile)
+	mustSucceed(t, h.Reload())
+	if got := h.domainStatus("default/due").Names[0]; got.Source != "none" {
+		t.Errorf("the status is %+v, want the source none", got)
+	}
+}
+
 func TestStatusAfterFailedRenewal(t *testing.T) {
 	mark.Thorough(t)
 	t.Parallel()
