@@ -3,6 +3,7 @@ package caddymodule
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -171,7 +172,25 @@ func (o operations) CheckSecrets(backup io.Reader) (lint.Findings, error) {
 
 // DropUnreadable copies a backup to w without what this node cannot decrypt, and describes what it has left out.
 func (o operations) DropUnreadable(w io.Writer, backup io.Reader) (dropped []string, err error) {
+	if o.hasWrongKey() {
+		return nil, errors.New("another node can decrypt what this one cannot, so the key is not lost: " +
+			"give this node the same encryption_key or cluster secret")
+	}
 	return o.app.node.Keys.DropUnreadable(w, backup)
+}
+
+// hasWrongKey reports whether this node cannot decrypt the store's secrets, although another node can.
+func (o operations) hasWrongKey() bool {
+	if o.app.node.Keys.LockedReason() == "" {
+		return false
+	}
+
+	for _, check := range o.app.node.PeerChecks(context.Background()) {
+		if check.Serving && !slices.Contains(check.Failed, adminapi.CheckSecrets) {
+			return true
+		}
+	}
+	return false
 }
 
 // Token implements [adminext.Cluster]. The token has the cluster's name and secret, and the addresses of this node and

@@ -67,6 +67,7 @@ func TestSelfCheck(t *testing.T) {
 	awaitBody(g, "cluster/status", http.StatusOK, "this node cannot load module default/port")
 	awaitBody(first, "cluster/status", http.StatusOK, failure)
 	g.ExpectCLIError("cannot decrypt secret default/upstream", "restore", backup)
+	g.ExpectCLIError("the key is not lost", "restore", backup, "--drop-unreadable", "--yes")
 	if out := first.CLI("restore", backup, "--yes"); strings.Contains(out, "decrypt") {
 		t.Errorf("with the right key: %s", out)
 	}
