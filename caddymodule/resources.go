@@ -39,6 +39,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 		Bundles:              bundles,
 		UnrestrictedEnvNames: a.Env,
 		AllowSeveralProjects: true,
+		NameResources:        true,
 		LookupEnv: func(name string) (string, bool) {
 			value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to environment variables
 			usesUnsetEnv = usesUnsetEnv || !set

@@ -238,6 +238,9 @@ func (l *loader) loadResource(kind *resource.Kind, item *yaml.Node) {
 		l.recordErrorAt(item.Line, "a %s must be a mapping from fields to values", kind.Name)
 		return
 	}
+	if l.reader.NameResources {
+		defer l.nameResourceInErrors(kind, item, len(l.errs))
+	}
 
 	// Splicing comes first, so that everything below sees a shared step as if it were written in place.
 	node, err := l.converter.spliceSteps(item)
@@ -418,6 +421,18 @@ func (l *loader) convertFields(kind *resource.Kind, node *yaml.Node) ([]member, 
 		}
 	}
 	return fields, nil
+}
+
+// nameResourceInErrors adds the name of a resource to the errors from the index first on, unless it has none.
+func (l *loader) nameResourceInErrors(kind *resource.Kind, item *yaml.Node, first int) {
+	_, name := childNode(item, "name")
+	if name == nil || name.Kind != yaml.ScalarNode {
+		return
+	}
+
+	for _, e := range l.errs[first:] {
+		e.Err = fmt.Errorf("%w (in %s %q)", e.Err, kind.Name, name.Value)
+	}
 }
 
 // reportInvalid records the validation errors of a resource, each at the line of its field.

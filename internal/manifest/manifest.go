@@ -42,6 +42,8 @@ type Reader struct {
 
 	// AllowSeveralProjects allows files to declare different projects: see [Files.Projects].
 	AllowSeveralProjects bool
+	// NameResources adds the name of the resource to its errors. Equal errors of several resources are then not merged.
+	NameResources bool
 	// MaxSize bounds each file, in bytes. Default: [MaxFile].
 	MaxSize int64
 	// Namespace is the namespace of resources that name none, and the name of a namespace that has none. Default:
