@@ -78,7 +78,7 @@ func TestTailSaysWhyTheServerEndsIt(t *testing.T) {
 	defer srv.Close()
 
 	got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "tail -o json")
-	want := result{1, "", "the server ended the stream: the token me was changed\n"}
+	want := result{0, "", "the server ended the stream: the token me was changed\n"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("tail (-want +got):\n%s", diff)
 	}

@@ -102,7 +102,7 @@ func TestTailOfRouteShowsModuleLogs(t *testing.T) {
 	socket("info socket upstreamMessage")
 }
 
-// A tail ends with an error when its token expires, also if there are no requests. On a slow machine, the token may
+// A tail ends with a message when its token expires, also if there are no requests. On a slow machine, the token may
 // expire before the tail begins, which has the same message.
 func TestTailSaysThatItsTokenExpired(t *testing.T) {
 	mark.Thorough(t)
@@ -115,8 +115,8 @@ func TestTailSaysThatItsTokenExpired(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	out, err := g.Command(ctx, "dgate-cli", "tail", "--admin", g.Site, "--token", token).CombinedOutput()
-	if want := "the token brief has expired"; err == nil || !strings.Contains(string(out), want) {
-		t.Errorf("tail = %q, %v, want the error %q", out, err, want)
+	if want := "the token brief has expired"; !strings.Contains(string(out), want) {
+		t.Errorf("tail = %q, %v, want the message %q", out, err, want)
 	}
 }
 

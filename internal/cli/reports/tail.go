@@ -77,6 +77,9 @@ func (s *commands) runTail(cmd *cobra.Command, client *adminclient.Client, filte
 	if cmd.Context().Err() != nil {
 		return nil // Ctrl+C is the normal way to stop
 	}
+	if printer.endReason != "" { // not an error, because released versions exit with 0
+		fmt.Fprintln(s.Stderr, "the server ended the stream:", display.SafeLine(printer.endReason))
+	}
 	return err
 }
 
@@ -95,7 +98,7 @@ func followTail(ctx context.Context, client *adminclient.Client, query url.Value
 		printer.reconnect = false
 		_, err := client.Download(ctx, adminclient.Get(query, "tail"), printer)
 		if printer.endReason != "" {
-			return fmt.Errorf("the server ended the stream: %s", display.SafeLine(printer.endReason))
+			return nil
 		}
 
 		query.Del("since") // a reconnection must not repeat the earlier failures
