@@ -67,13 +67,13 @@ func TestExamplesLimitTheirCalls(t *testing.T) {
 		}
 	}
 
-	call := regexp.MustCompile(`(?:\bservice\(.*\)\.|await |return )fetch\(.*`)
+	call := regexp.MustCompile(`(?:\bservice\(.*\)\.|await |return |[(\[=>] ?)fetch\(.*`)
 	passesRequestOn := regexp.MustCompile(`request(\(\))?\);$`) // so it may take as long as the route's own
+	option := regexp.MustCompile(`(?m)^[^/\n]*\btimeout: |\{.*\btimeout[:, ]`)
 	for name, source := range sources {
-		for _, found := range call.FindAllString(source, -1) {
-			if !passesRequestOn.MatchString(found) && !strings.Contains(source, "timeout") {
-				t.Errorf("%s: give this call a timeout: %s", name, found)
-			}
+		calls := slices.DeleteFunc(call.FindAllString(source, -1), passesRequestOn.MatchString)
+		if limits := option.FindAllString(source, -1); len(limits) < len(calls) {
+			t.Errorf("%s: got %d timeouts, want one for each of %q", name, len(limits), calls)
 		}
 	}
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// TestStrain replays the requests of each example with a crowd of clients, and while each address that the gateway calls
-// hangs or restarts. tests/README.md lists the invariants, and how an example declares an exception. It needs Linux,
-// where each client can have its own loopback address.
+// TestStrain replays the requests of each example with a crowd of clients, and while each address that the gateway
+// calls hangs or restarts. tests/README.md lists the invariants, and how an example declares an exception. It needs
+// Linux, where each client can have its own loopback address.
 //
 // The files of this test are:
 //

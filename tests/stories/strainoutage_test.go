@@ -123,8 +123,8 @@ func (o *outage) checkBystanders() {
 
 // checkNoticed checks that the operator can find the dependency that has made clients fail.
 func (o *outage) checkNoticed() {
-	// Another upstream may have served the clients, and a body that nobody needs may hang. But a dependency that does not
-	// respond has failed, even if the clients do without it.
+	// Another upstream may have served the clients, and a body that nobody needs may hang. But a dependency that does
+	// not respond has failed, even if the clients do without it.
 	allSucceeded := o.successes(o.clients) == o.clients.sent
 	if allSucceeded && (o.dependency.isUpstream || o.fault == hangsInBody) {
 		return

@@ -19,6 +19,7 @@ type invariant string
 
 const (
 	crowded   invariant = "crowd"
+	separate  invariant = "separate"
 	bounded   invariant = "bounded"
 	optional  invariant = "optional"
 	recovery  invariant = "recovery"
@@ -31,7 +32,7 @@ const (
 const (
 	crowdSize = 64
 
-	// An example's own limits are a few seconds, and a wait without one lasts until a hook's timeout of 30 s, or longer.
+	// An example's own limits are a few seconds, and a wait without one lasts at least a hook's timeout of 30 s.
 	// These times lie on either side of that timeout, so that a busy machine does not change a verdict.
 	beforeHookTimeout = 25 * time.Second
 	afterHookTimeout  = 40 * time.Second
@@ -191,14 +192,14 @@ func (sc *scenario) tryCrowd(inSequence tally) {
 	isShared := func(r reply) bool { return r.isShared }
 	mayShare := slices.ContainsFunc(inSequence.replies, isShared)
 	if slices.ContainsFunc(atOnce.replies, func(r reply) bool { return r.markers > 1 || (r.isShared && !mayShare) }) {
-		sc.violates(crowded, "a client of the crowd got the data of another")
+		sc.violates(separate, "a client of the crowd got the data of another")
 	}
 
 	upstreamCalls, wantUpstreamCalls := 0, 0
 	for _, d := range sc.dependencies {
 		got, want := atOnce.calls[d.name], inSequence.calls[d.name]
 		if slices.ContainsFunc(got, func(c relayedCall) bool { return len(c.markers) > 1 }) {
-			sc.violates(crowded, "%s got a request with the data of two clients", d.name)
+			sc.violates(separate, "%s got a request with the data of two clients", d.name)
 		}
 
 		// Calls may be sampled or balanced at random, but one that serves all clients must not be repeated.
