@@ -46,8 +46,8 @@ type UpstreamHealth struct {
 	Address string `json:"address"`
 	// Healthy is false while the upstream is skipped, or fails the service's health checks.
 	Healthy bool `json:"healthy"`
-	// LastResort is true if connection errors have made the upstream fail its passive checks, but it has since passed an
-	// active check. It then gets the requests that no other upstream can take.
+	// LastResort is true if connection errors have made the upstream fail its passive checks, but it has since passed
+	// an active check. It then gets the requests that no other upstream can take.
 	LastResort bool `json:"lastResort,omitempty"`
 	// Requests is the number of requests in flight.
 	Requests int `json:"requests"`

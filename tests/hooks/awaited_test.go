@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// startHangingServer returns the URL of a server that responds to /ok, stalls in the body of /body, and otherwise before
-// the header. arrived gets a value for each request that it leaves waiting.
+// startHangingServer returns the URL of a server that responds to /ok, stalls in the body of /body, and otherwise
+// before the header. arrived gets a value for each request that it leaves waiting.
 func startHangingServer(t *testing.T) (url string, arrived <-chan struct{}) {
 	t.Helper()
 	arrivals := make(chan struct{}, 100)

@@ -78,7 +78,7 @@ func TestRollingRestartFailsNoRequest(t *testing.T) {
 
 	for i, address := range addresses {
 		stops[i]()
-		// A connection that it had not accepted yet is lost, which ejects nothing. So this request is refused for certain.
+		// A connection that it had not accepted yet is lost, which ejects nothing. This request is certainly refused.
 		g.Do(harness.Request{URL: "/only?address=" + address})
 		await(i, "unhealthy and idle", func(up adminext.UpstreamHealth) bool { return !up.Healthy && up.Requests == 0 })
 

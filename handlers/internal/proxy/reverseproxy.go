@@ -62,7 +62,7 @@ func (viaExchange) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	// Use the context from before the reverse proxy, because Caddy's transport would dial the dummy address in ctx.
 	out := r.WithContext(c.upstreamRequest.Context())
-	// Caddy sets the length of a body that request_buffers holds whole, but a chunked one would still be sent in chunks.
+	// Caddy sets the length of a body that request_buffers holds whole, but would still send a chunked one in chunks.
 	if out.ContentLength >= 0 && len(out.Trailer) == 0 {
 		out.TransferEncoding = nil
 	}

@@ -34,7 +34,8 @@
 // Concurrent misses for one key form a flight: one request fetches, and the others wait for its entry. If there is
 // none, each is forwarded by itself. To spare later requests that useless wait, the key then has no flights for two
 // minutes, or until a fresh response is stored. A 5xx status or a body that breaks off does not have this effect.
-// Requests stop waiting after max_wait, or once the fetch has lost its client and its body has been silent for a minute.
+// Requests stop waiting after max_wait, or once the fetch has lost its client and its body has been silent for a
+// minute.
 //
 // # Example
 //

@@ -96,7 +96,8 @@ func (f *flight) noteProgress() {
 
 func (f *flight) hasHeader() bool { return f.lastData.Load() != nil }
 
-// silence returns how long the body has made no progress. It is 0 before the header, for which the service has timeouts.
+// silence returns how long the body has made no progress. It is 0 before the header, for which the service has
+// timeouts.
 func (f *flight) silence() time.Duration {
 	if !f.hasHeader() {
 		return 0

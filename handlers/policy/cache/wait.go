@@ -81,8 +81,8 @@ func (f *fetch) runAfterMaxWait(w http.ResponseWriter, r *http.Request, next cad
 		return serveEntry(f.state, e, w, r, now, cacheHit)
 	}
 
-	// The response may be an endless feed. A new flight would then be in vain too, and each client that left would leave
-	// a fetch behind.
+	// The response may be an endless feed. A new flight would then be in vain too, and each client that left would
+	// leave a fetch behind.
 	if overdue.hasHeader() {
 		store.pauseCollapsing(f.key, now)
 	}

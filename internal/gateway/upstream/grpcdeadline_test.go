@@ -109,7 +109,7 @@ func TestResetAtGRPCDeadline(t *testing.T) {
 		},
 		"lost after the header": {"", resettingUpstream{err: io.ErrUnexpectedEOF, responds: true}, unavailable},
 		"lost between messages": {
-			"1S", resettingUpstream{err: http2.GoAwayError{}, responds: true, body: message + empty}, unavailable,
+			"1S", resettingUpstream{err: io.ErrUnexpectedEOF, responds: true, body: message + empty}, unavailable,
 		},
 		"lost in a message": {
 			"", resettingUpstream{err: io.ErrUnexpectedEOF, responds: true, body: message[:6]}, broken,
