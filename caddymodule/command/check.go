@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -27,8 +26,9 @@ const (
 
 // checkFlags holds the values of the flags of check.
 type checkFlags struct {
-	paths, envNames, envfiles []string
-	options                   lint.Options
+	paths     []string
+	variables variables
+	options   lint.Options
 }
 
 // checkCommand validates resource files as a server would.
@@ -60,10 +60,10 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 		"resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(
-		&flags.envNames, "env", nil,
+		&flags.variables.allowed, "env", nil,
 		"environment `variable` that {env.…} may expand in any value, and that modules can read; may be repeated",
 	)
-	cmd.Flags().StringSliceVar(&flags.envfiles, "envfile", nil, envfileUsage)
+	flags.variables.addFlags(cmd, session.EnvironmentForFiles)
 	cmd.Flags().String(
 		settingsFlag, "",
 		"`fields` of the namespace of -n, if no file lists it: 'denyByDefault: true', or the output of namespace get",
@@ -82,17 +82,25 @@ func (f *checkFlags) run(cmd *cobra.Command, args []string) error {
 	if len(paths) == 0 {
 		paths = []string{"."}
 	}
+
+	if err := f.variables.environment.SelectNamespace(); err != nil {
+		return err
+	}
 	namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
 
 	var envWarnings lint.Findings
-	err := loadEnv(cmd, f.envfiles, paths[0], func(found lint.Findings) {
-		envWarnings = f.options.WithoutAccepted(found)
-		warningPrinter(cmd)(envWarnings)
+	err := f.variables.load(cmd, paths[0], func(found lint.Findings) {
+		found = f.options.WithoutAccepted(found)
+		envWarnings = append(envWarnings, found...)
+		warningPrinter(cmd)(found)
 	})
 	if err != nil {
 		return err
 	}
-	if err := runCheck(cmd, paths, f.envNames, namespace, f.options); err != nil {
+	if err := runCheck(cmd, paths, &f.variables, namespace, f.options); err != nil {
+		if hint := f.variables.environment.Hint(f.variables.allowed); hint != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), hint)
+		}
 		return err
 	}
 
@@ -103,10 +111,9 @@ func (f *checkFlags) run(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// runCheck validates the resource files at paths, or a single backup, and prints the findings. envNames lists the
-// environment variables that the files may expand, and namespace is the value of -n. If the check fails, the error
-// carries the exit code.
-func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, options lint.Options) error {
+// runCheck validates the resource files at paths, or a single backup, and prints the findings. namespace is the value
+// of -n. If the check fails, the error carries the exit code.
+func runCheck(cmd *cobra.Command, paths []string, vars *variables, namespace string, options lint.Options) error {
 	// Buffer stdin, so that isBackup can peek at it without consuming it.
 	stdin := bufio.NewReader(cmd.InOrStdin())
 	cmd.SetIn(stdin)
@@ -120,20 +127,25 @@ func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, op
 			continue
 		}
 
+		if vars.environment.File != "" {
+			return fmt.Errorf("%s is a backup, which is checked as a whole: omit --environment", name)
+		}
 		if len(paths) > 1 || cmd.Flags().Changed("namespace") {
 			return fmt.Errorf("%s is a backup, which is checked as a whole: omit other files and -n", name)
 		}
 		if cmd.Flags().Changed(settingsFlag) {
 			return fmt.Errorf("%s is a backup, which contains its namespaces: omit --%s", name, settingsFlag)
 		}
-		return checkBackup(cmd, name, envNames, options)
+		return checkBackup(cmd, name, vars.allowed, options)
 	}
-	return checkResourceFiles(cmd, paths, envNames, namespace, options)
+	return checkResourceFiles(cmd, paths, vars, namespace, options)
 }
 
 // checkResourceFiles is [runCheck] for paths that include no backup.
-func checkResourceFiles(cmd *cobra.Command, paths, envNames []string, namespace string, options lint.Options) error {
-	files, warnings, validationErr := validateFiles(cmd, paths, envNames, namespace)
+func checkResourceFiles(
+	cmd *cobra.Command, paths []string, vars *variables, namespace string, options lint.Options,
+) error {
+	files, warnings, validationErr := validateFiles(cmd, paths, vars, namespace)
 	warnings = append(warnings, manifest.UnreadFileWarnings(paths)...)
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
 	if validationErr == nil && len(files.ListedKinds) == 0 && !filesNamed {
@@ -209,23 +221,20 @@ func exitErrorFor(all []finding, options lint.Options) error {
 
 // validateFiles reads the files at paths and validates their resources against an empty store.
 func validateFiles(
-	cmd *cobra.Command, paths, envNames []string, namespace string,
+	cmd *cobra.Command, paths []string, vars *variables, namespace string,
 ) (files manifest.Files, warnings lint.Findings, err error) {
-	reader := manifest.Reader{
-		LookupEnv:            os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
-		UnrestrictedEnvNames: envNames,
-		Namespace:            namespace,
-		Stdin:                cmd.InOrStdin(),
-		AllowMissingSecrets:  true,
-		MaxSize:              manifest.MaxExportSize,
-		AllowSeveralProjects: true,
-	}
+	reader := vars.newReader()
+	reader.Namespace = namespace
+	reader.Stdin = cmd.InOrStdin()
+	reader.AllowMissingSecrets = true
+	reader.MaxSize = manifest.MaxExportSize
+	reader.AllowSeveralProjects = true
 
 	if files, err = reader.Read(paths); err != nil {
 		return files, nil, err
 	}
 
-	app, err := newValidator(envNames)
+	app, err := newValidator(vars.allowed)
 	if err != nil {
 		return files, nil, err
 	}

@@ -15,7 +15,7 @@
 //   - init.go: creating a project from the files in template
 //   - test.go: the flags and exit codes of test; testwatch.go: rerunning tests when files change
 //   - findings.go: printing errors and warnings, with excerpts unless a file may hold secrets
-//   - projectenv.go: finding and reading .env files, and --envfile
+//   - projectenv.go: finding and reading .env files, --envfile and --environment
 //   - tree.go: the commands, for generating their reference
 //
 // All other commands, and the prompts for confirmation, are in internal/cli and its subpackages. The tests of modules
@@ -32,8 +32,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/codeframe"
-	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 func init() {
@@ -63,19 +61,6 @@ func delegateToCLI(cmd *cobra.Command) {
 // commands returns the subcommands that `caddy dgate` offers in addition to those of dgate-cli.
 func commands() []*cobra.Command {
 	return []*cobra.Command{initCommand(), devCommand(), testCommand(), checkCommand()}
-}
-
-// loadEnvFiles loads env files into the process environment. It returns the effective value of each variable that the
-// files define.
-func loadEnvFiles(files []string, warn func(lint.Findings)) (map[string]string, error) {
-	values := map[string]string{}
-	warnings, err := envfile.Load(files, func(name, value string) error {
-		err := envfile.Setenv(name, value)
-		values[name] = os.Getenv(name) //nolint:forbidigo // the environment takes precedence over files
-		return err
-	})
-	warn(lint.FromMessages(lint.EnvFileSyntax, warnings))
-	return values, err
 }
 
 // styleOf returns the style for out. Color is used on terminals, unless NO_COLOR is set.

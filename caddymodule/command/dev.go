@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/watch"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 )
@@ -37,7 +38,7 @@ const devDataDir = ".dgate"
 // devCommand serves a directory and reloads it on changes.
 func devCommand() *cobra.Command {
 	var listen string
-	var env, envfiles []string
+	var vars variables
 	cmd := &cobra.Command{
 		Use:     "dev [directory]",
 		Short:   "Run a local development server with live reload",
@@ -60,7 +61,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 				return fmt.Errorf("%s is not a directory; caddy dgate init %s creates one", dir, dir)
 			}
 
-			if err := loadEnv(cmd, envfiles, dir, warningPrinter(cmd)); err != nil {
+			if err := vars.load(cmd, dir, warningPrinter(cmd)); err != nil {
 				return err
 			}
 
@@ -73,7 +74,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 				return err
 			}
 
-			d := &dev{dir: dir, env: env, site: site, admin: admin, screen: newScreen(cmd.OutOrStdout())}
+			d := &dev{dir: dir, vars: &vars, site: site, admin: admin, screen: newScreen(cmd.OutOrStdout())}
 			return d.run(cmd.Context())
 		},
 	}
@@ -83,10 +84,10 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 		"`address` to listen on; if the default port is in use, the next free one is chosen",
 	)
 	cmd.Flags().StringSliceVar(
-		&env, "env", nil,
+		&vars.allowed, "env", nil,
 		"environment `variable` that {env.…} may expand in any value, and that modules can read; may be repeated",
 	)
-	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
+	vars.addFlags(cmd, session.EnvironmentForValues)
 	return cmd
 }
 
@@ -131,8 +132,8 @@ func findFreeAddress(addr string, isExplicit bool) (string, error) {
 // dev holds the state of `caddy dgate dev`, which runs a local gateway from the resource files in dir.
 type dev struct {
 	dir         string
-	env         []string // the names given with --env
-	site, admin string   // listen addresses
+	vars        *variables
+	site, admin string // listen addresses
 	screen      *screen
 	imported    watch.Set // the files that resources name, and that modules import
 	hasApplied  bool      // whether the files have been applied at least once
@@ -207,7 +208,7 @@ func (d *dev) prepareConfig() ([]byte, error) {
 			},
 		},
 		"apps": object{
-			"dgate": object{"data_dir": filepath.Join(dataDir, "data"), "env": d.env},
+			"dgate": object{"data_dir": filepath.Join(dataDir, "data"), "env": d.vars.allowed},
 			"http":  object{"grace_period": "1s", "servers": object{"dev": server}},
 		},
 	})

@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -42,6 +41,8 @@ func (d *dev) apply(ctx context.Context) {
 		d.printChanges(changes, results, began)
 	} else if d.hasApplied {
 		d.printInColor(codeframe.Gray, "still serving the last working version")
+	} else if hint := d.vars.environment.Hint(d.vars.allowed); hint != "" {
+		d.printInColor(codeframe.Gray, hint)
 	}
 	d.screen.mu.Unlock()
 
@@ -85,8 +86,8 @@ func (d *dev) printInColor(color, line string) {
 func (d *dev) syncStore(
 	ctx context.Context,
 ) (files manifest.Files, results change.Results, changes []change.Change, err error) {
-	//nolint:forbidigo // secrets may refer to environment variables
-	reader := manifest.Reader{LookupEnv: os.LookupEnv, UnrestrictedEnvNames: d.env, OnDependency: d.imported.Add}
+	reader := d.vars.newReader()
+	reader.OnDependency = d.imported.Add
 	if files, err = reader.Read([]string{d.dir}); err != nil {
 		return files, results, nil, err
 	}

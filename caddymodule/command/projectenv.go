@@ -8,12 +8,28 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // envfileUsage is the help text of --envfile for commands that read the project's .env by default.
 const envfileUsage = envfile.Usage + ` (default: the project's .env; "" for none)`
+
+// variables holds the flags that supply environment variables, and what has been read for them.
+type variables struct {
+	allowed     []string // the names given with --env
+	envfiles    []string
+	environment session.Environment
+	loader      *envfile.Loader // set by loadEnvironment
+}
+
+// addFlags adds --envfile and --environment. environmentUsage is the help text of the latter.
+func (v *variables) addFlags(cmd *cobra.Command, environmentUsage string) {
+	cmd.Flags().StringSliceVar(&v.envfiles, "envfile", nil, envfileUsage)
+	v.environment.AddFlag(cmd, environmentUsage)
+}
 
 // findEnvFile returns the nearest .env file in dir or its ancestors, or "". A directory is searched only if it is
 // within one of roots, is within the working directory, or contains a resources.yaml.
@@ -56,13 +72,13 @@ func isProjectDir(dir string, roots []string) bool {
 
 // readProjectEnv reads the variables of a .env file found by [findEnvFile]. A variable that the process environment
 // already sets keeps that value. An invalid file causes only a warning, because it may be meant for another program.
-func readProjectEnv(file string, warn func(lint.Findings)) map[string]string {
+func readProjectEnv(loader *envfile.Loader, file string, warn func(lint.Findings)) map[string]string {
 	if file == "" {
 		return nil
 	}
 
 	values := map[string]string{}
-	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
+	warnings, err := loader.Load([]string{file}, func(name, value string) error {
 		//nolint:forbidigo // the environment takes precedence over files
 		if fromEnvironment, set := os.LookupEnv(name); set {
 			value = fromEnvironment
@@ -77,18 +93,64 @@ func readProjectEnv(file string, warn func(lint.Findings)) map[string]string {
 	return values
 }
 
-// loadEnv loads the files given with --envfile into the process environment. If the flag is absent and path is a
-// directory, it loads the nearest .env file instead.
-func loadEnv(cmd *cobra.Command, files []string, path string, warn func(lint.Findings)) error {
-	if info, err := os.Stat(path); err != nil || !info.IsDir() || cmd.Flags().Changed("envfile") {
-		_, err := loadEnvFiles(files, warn)
+// loadEnvironment reads the file of --environment, if the flag is given. It comes before the other files.
+func (v *variables) loadEnvironment(cmd *cobra.Command, warn func(lint.Findings)) error {
+	getenv := os.Getenv //nolint:forbidigo // files are compared with the shell
+	v.loader = envfile.NewLoader(getenv, cmd.ErrOrStderr())
+	warnings, err := v.environment.Load(v.loader, getenv)
+	warn(warnings)
+	return err
+}
+
+// loadEnvFiles loads the files of --envfile into the process environment. It returns the effective value of each
+// variable that the files define.
+func (v *variables) loadEnvFiles(warn func(lint.Findings)) (map[string]string, error) {
+	values := map[string]string{}
+	warnings, err := v.loader.Load(v.envfiles, func(name, value string) error {
+		err := envfile.Setenv(name, value)
+		values[name] = os.Getenv(name) //nolint:forbidigo // the environment takes precedence over files
+		return err
+	})
+	warn(lint.FromMessages(lint.EnvFileSyntax, warnings))
+	return values, err
+}
+
+// load reads the file of --environment, and loads the files of --envfile into the process environment. If that flag is
+// absent and path is a directory, it loads the nearest .env file instead.
+func (v *variables) load(cmd *cobra.Command, path string, warn func(lint.Findings)) error {
+	if err := v.loadEnvironment(cmd, warn); err != nil {
 		return err
 	}
 
-	for name, value := range readProjectEnv(findEnvFile(path, []string{path}), warn) {
+	// Modules read the variables of --env from the process, and should see the same values as the resource files.
+	for name, value := range v.environment.Values {
+		if !slices.Contains(v.allowed, name) {
+			continue
+		}
+		if err := os.Setenv(name, value); err != nil {
+			return fmt.Errorf("%s: %q: %w", v.environment.File, name, err)
+		}
+	}
+
+	if info, err := os.Stat(path); err != nil || !info.IsDir() || cmd.Flags().Changed("envfile") {
+		_, err := v.loadEnvFiles(warn)
+		return err
+	}
+
+	for name, value := range readProjectEnv(v.loader, findEnvFile(path, []string{path}), warn) {
 		if err := envfile.Setenv(name, value); err != nil {
 			return fmt.Errorf(".env: %q: %w", name, err)
 		}
 	}
 	return nil
+}
+
+// newReader returns a reader of resource files that expands the variables. Call it after [variables.load].
+func (v *variables) newReader() manifest.Reader {
+	reader := manifest.Reader{
+		LookupEnv:            os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
+		UnrestrictedEnvNames: v.allowed,
+		OnVariable:           v.loader.NoteUse,
+	}
+	return reader.WithPublicValues(v.environment.File, v.environment.Values)
 }

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"io"
+	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
@@ -27,7 +29,6 @@ const (
 // testCommand returns `caddy dgate test`, which runs the tests of modules.
 func testCommand() *cobra.Command {
 	var opts testOptions
-	var envfiles []string
 	cmd := &cobra.Command{
 		Use:     "test [file or directory...]",
 		Short:   "Run module tests without a server",
@@ -41,7 +42,7 @@ func testCommand() *cobra.Command {
 				args = []string{"."}
 			}
 
-			if err := opts.loadEnv(cmd, envfiles, args); err != nil {
+			if err := opts.loadEnv(cmd, args); err != nil {
 				return cli.Exit(exitMisuse, err.Error())
 			}
 			return opts.run(cmd, args)
@@ -53,7 +54,7 @@ func testCommand() *cobra.Command {
 	cmd.Flags().Var((*duration.Flag)(&opts.Timeout), "timeout", "timeout for each test")
 	cmd.Flags().StringVar(&opts.junitFile, "junit", "", "also write the results to this `file` as JUnit XML")
 	cmd.Flags().BoolVarP(&opts.watch, "watch", "w", false, "run tests again when files change, until Ctrl+C")
-	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
+	opts.vars.addFlags(cmd, session.EnvironmentForValues)
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.Exit(exitMisuse, err.Error()) })
 	return cmd
 }
@@ -63,21 +64,36 @@ type testOptions struct {
 	moduletest.Runner
 	junitFile string
 	watch     bool
-	envOf     func(file string) map[string]string // returns the environment variables for a test file; may be nil
+	vars      variables
+
+	// envOf returns the Env and OnVariable for a test file. It may be nil.
+	envOf func(file string) (env map[string]string, onVariable func(name string))
 }
 
-// loadEnv sets t.Env from envfiles. Without --envfile, it also sets t.envOf, so that each test file gets the variables
-// of the environment file that is found for its folder.
-func (t *testOptions) loadEnv(cmd *cobra.Command, envfiles, paths []string) error {
-	var err error
-	if t.Env, err = loadEnvFiles(envfiles, warningPrinter(cmd)); err != nil {
+// loadEnv sets t.Env from the files of --environment and --envfile. Without --envfile, it also sets t.envOf, so that
+// each test file gets the variables of the .env file that is found for its folder.
+func (t *testOptions) loadEnv(cmd *cobra.Command, paths []string) error {
+	warn := warningPrinter(cmd)
+	if err := t.vars.loadEnvironment(cmd, warn); err != nil {
 		return err
 	}
+	t.OnVariable = t.vars.loader.NoteUse
+
+	var err error
+	if t.Env, err = t.vars.loadEnvFiles(warn); err != nil {
+		return err
+	}
+	maps.Copy(t.Env, t.vars.environment.Values)
 
 	if !cmd.Flags().Changed("envfile") {
-		t.envOf = func(file string) map[string]string {
+		t.envOf = func(file string) (map[string]string, func(string)) {
+			loader := t.vars.loader.Clone() // the next test file may have another .env
 			envFile := findEnvFile(filepath.Dir(file), foldersOf(paths))
-			return readProjectEnv(envFile, warningPrinter(cmd))
+
+			env := map[string]string{}
+			maps.Copy(env, readProjectEnv(loader, envFile, warn))
+			maps.Copy(env, t.vars.environment.Values)
+			return env, loader.NoteUse
 		}
 	}
 	return nil
@@ -105,7 +121,7 @@ func (t testOptions) runOnce(ctx context.Context, out io.Writer, testFiles []str
 	var results []moduletest.File
 	for _, name := range testFiles {
 		if t.envOf != nil {
-			t.Env = t.envOf(name)
+			t.Env, t.OnVariable = t.envOf(name)
 		}
 		result := t.Run(ctx, name)
 		if ctx.Err() != nil {

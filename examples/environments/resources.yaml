@@ -1,7 +1,7 @@
 project: shop
 edition: 2027
 namespaces:
-  # Without a name, this is the namespace of -n.
+  # Without a name, this is the namespace of -e.
   - use: [key-auth: {}]
 domains:
   - { name: shop, patterns: "{env.HOSTS}", tls: "off" }

@@ -23,12 +23,13 @@
 //   - files: which files a directory or pattern stands for
 //   - skipped: warnings about files that are not read, such as those in subdirectories
 //   - parse: telling JSON from YAML, and explaining JSON syntax errors; yamlerrors: explaining those of YAML
+//   - anchorerrors: explaining an alias without an anchor
 //   - convert: YAML to JSON, with aliases, << and their limits; scalar: numbers and tags; yaml: JSON to YAML
 //   - shared: the top-level keys x-…, and splicing the lists within use
 //   - exclamation: the warning about a leading ! that YAML drops; joined: that about a caddy step without |
 //   - placeholder: expanding {env.NAME} and {file.PATH}, which fields accept them, missing values, and the key literal
 //   - standinca: the certificate that replaces a missing clientCA in checks and tests
-//   - variables: which variables are allowed outside secrets, and lists such as {env.ORIGINS...}
+//   - variables: which variables are allowed outside secrets, those of -e, and lists such as {env.ORIGINS...}
 //   - expandjson: variables within JSON fields such as use, and the type that an unquoted one gets
 //   - templates: keeping the values of variables out of plans
 //   - project: the line project, and refusing credentials in a project's files

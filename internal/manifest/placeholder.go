@@ -59,6 +59,7 @@ func (l *loader) expandFields(
 			continue
 		}
 
+		l.reportVariables(fields[i].value)
 		missingBefore := len(l.placeholdersWithoutValue)
 		value, err := l.expandField(f, fields[i].value)
 		if err != nil {
@@ -214,6 +215,7 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 	isData := f.Type == "json" && f.Name != useField
 	isFreeText := isData || (!l.reader.isUpload && (f.Name == "tags" || f.Name == useField))
 	bareName, isList := strings.CutSuffix(name, listSuffix) // as in {env.ORIGINS...}
+	_, isPublic := l.reader.publicValues[bareName]
 
 	switch {
 	case isFreeText && !isList && !l.allowsVariable(name):
@@ -224,7 +226,11 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 	case source == "file":
 		return l.readPlaceholderFile(f, name)
 	case !f.IsLargeOrSecret && !l.allowsVariable(name): // only a field whose value is never shown may use any variable
-		return "", errNotAllowed(bareName)
+		return "", l.refuseVariable(bareName)
+	case f.Secret && isPublic:
+		return "", fmt.Errorf(
+			"%s is a secret, but %s is public; move it to the shell or --envfile", bareName, l.reader.publicFile,
+		)
 	case isList:
 		return "", fmt.Errorf("{env.%s} is a list, but a single value is needed here; write {env.%s}", name, bareName)
 	}

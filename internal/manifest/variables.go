@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -38,6 +39,35 @@ func (c *converter) stringOrVariableToJSON(f *resource.Field, node *yaml.Node) (
 	return c.stringToJSON(f, node)
 }
 
+// WithPublicValues returns a reader for which any field except a secret may use values, which are from the named file.
+// They take precedence over [Reader.LookupEnv], so that the file cannot make another value readable by listing its
+// name.
+func (r Reader) WithPublicValues(file string, values map[string]string) Reader {
+	lookupOther := r.LookupEnv
+	r.LookupEnv = func(name string) (string, bool) {
+		if value, ok := values[name]; ok {
+			return value, true
+		}
+		return lookupOther(name)
+	}
+
+	r.UnrestrictedEnvNames = slices.Concat(r.UnrestrictedEnvNames, slices.Collect(maps.Keys(values)))
+	r.publicFile = file
+	r.publicValues = values
+	return r
+}
+
+// reportVariables calls [Reader.OnVariable] for the variables in the value of a field.
+func (l *loader) reportVariables(value json.RawMessage) {
+	if l.reader.OnVariable == nil {
+		return
+	}
+	for _, match := range variableUse.FindAllSubmatch(value, -1) {
+		name := string(match[1]) + string(match[2]) // one of them is empty
+		l.reader.OnVariable(strings.TrimSuffix(name, listSuffix))
+	}
+}
+
 // allowsVariable reports whether a variable is one of [Reader.UnrestrictedEnvNames].
 func (l *loader) allowsVariable(name string) bool {
 	return slices.Contains(l.reader.UnrestrictedEnvNames, strings.TrimSuffix(name, listSuffix))
@@ -61,7 +91,7 @@ func (l *loader) expandScalar(f *resource.Field, value json.RawMessage) (json.Ra
 func (l *loader) expandList(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	if name := strings.TrimSuffix(variableName(value), listSuffix); name != "" {
 		if !l.allowsVariable(name) && !l.reader.isUpload {
-			return nil, errNotAllowed(name)
+			return nil, l.refuseVariable(name)
 		}
 		value = mustMarshalJSON("{env." + name + listSuffix + "}")
 	}
@@ -99,6 +129,16 @@ func (l *loader) listVariableItems(f *resource.Field, name string, typed bool) (
 		}
 	}
 	return bytes.Join(items, []byte(",")), nil
+}
+
+// refuseVariable returns the error for a variable that a readable field may not use.
+func (l *loader) refuseVariable(name string) error {
+	if l.reader.publicFile == "" {
+		return errNotAllowed(name)
+	}
+	return fmt.Errorf(
+		"%s is not in %s; add it there, or allow a value from elsewhere with --env %[1]s", name, l.reader.publicFile,
+	)
 }
 
 func errNotAllowed(name string) error {

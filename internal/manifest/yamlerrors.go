@@ -120,8 +120,7 @@ func describeYAMLError(loadErr *yaml.LoadError, failure, start textPosition) (de
 
 	switch {
 	case mentions("unknown anchor"):
-		return "a string that begins with * needs quotes (or else an anchor of that name is missing); " +
-			"an anchor holds from its line to the next --- or the end of its file", false
+		return describeUnknownAnchor(failure), false
 	case mentions("escape"):
 		return `in double quotes, a backslash begins an escape; write '…' instead, or \\ for a backslash`, false
 	case mentions("end of stream") && strings.Contains(loadErr.ContextMsg, "quoted"):

@@ -19,11 +19,12 @@ import (
 
 // Input holds the flags of commands that read resource files.
 type Input struct {
-	fileNames []string
-	env       []string // the variables that --env allows in any value
-	envfiles  []string
-	Prune     bool
-	Adopt     bool
+	fileNames   []string
+	env         []string // the variables that --env allows in any value
+	envfiles    []string
+	environment session.Environment
+	Prune       bool
+	Adopt       bool
 
 	CheckFiles func(manifest.Files) error // if set, it can refuse the files before anything is sent
 
@@ -48,6 +49,7 @@ func (in *Input) AddSourceFlags(s *session.Session, cmd *cobra.Command) {
 		"environment `variable` that {env.…} may expand in any value, such as urls; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(&in.envfiles, "envfile", nil, envfile.Usage)
+	in.environment.AddFlag(cmd, session.EnvironmentForFiles)
 	cmd.Flags().BoolVar(&in.Adopt, "adopt", false, "take over listed resources that belong to another project")
 	s.AddShowValuesFlag(cmd)
 	cmd.Flags().BoolVar(
@@ -62,24 +64,9 @@ func (in *Input) AddSourceFlags(s *session.Session, cmd *cobra.Command) {
 func (in *Input) RunWithPlan(
 	s *session.Session, cmd *cobra.Command, args []string, use func(*adminclient.Client, *Plan) error,
 ) error {
-	names := append(in.fileNames, args...)
-	switch {
-	case len(names) == 0:
-		return errors.New("input error: no files; specify them with -f <file>")
-	case s.Flags.Namespace == session.AllNamespaces:
-		return session.ErrAllNamespaces
-	}
-	// These commands print no single resource, so there is no kind.
-	if err := s.CheckOutputFormat(nil); err != nil {
-		return err
-	}
-	if err := s.LoadEnv(cmd, in.envfiles); err != nil {
-		return err
-	}
-
-	files, err := in.readFiles(s, cmd, names)
+	files, err := in.load(s, cmd, args)
 	if err != nil {
-		return err
+		return in.withEnvironmentHint(err)
 	}
 
 	if in.CheckFiles != nil {
@@ -118,8 +105,56 @@ func (in *Input) RunWithPlan(
 	return use(client, p)
 }
 
-// readFiles reads the resource files with the given names, and tells the user about files that it has left out.
-func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []string) (manifest.Files, error) {
+// load reads the variables and the resource files that the flags and args name.
+func (in *Input) load(s *session.Session, cmd *cobra.Command, args []string) (manifest.Files, error) {
+	if err := in.environment.SelectNamespace(); err != nil {
+		return manifest.Files{}, err
+	}
+
+	names := slices.Concat(in.fileNames, args)
+	usesWorkingDirectory := len(names) == 0 && in.environment.IsSelected()
+	switch {
+	case usesWorkingDirectory:
+		names = []string{"."}
+	case len(names) == 0:
+		return manifest.Files{}, errors.New("input error: no files; specify them with -f <file>")
+	}
+	if s.Flags.Namespace == session.AllNamespaces {
+		return manifest.Files{}, session.ErrAllNamespaces
+	}
+	// These commands print no single resource, so there is no kind.
+	if err := s.CheckOutputFormat(nil); err != nil {
+		return manifest.Files{}, err
+	}
+
+	loader, err := in.loadVariables(s, cmd)
+	if err != nil {
+		return manifest.Files{}, err
+	}
+
+	files, err := in.readFiles(s, cmd, loader, names)
+	if err == nil && usesWorkingDirectory && len(files.ListedKinds) == 0 {
+		return files, errors.New("no resource files in this directory; specify them with -f <file>")
+	}
+	return files, err
+}
+
+// loadVariables reads the file of -e, and then those of --envfile.
+func (in *Input) loadVariables(s *session.Session, cmd *cobra.Command) (*envfile.Loader, error) {
+	loader := envfile.NewLoader(s.Getenv, s.Stderr)
+	warnings, err := in.environment.Load(loader, s.Getenv)
+	s.Warn(warnings...)
+	if err != nil {
+		return nil, err
+	}
+	return loader, s.LoadEnv(cmd, loader, in.envfiles)
+}
+
+// readFiles reads the resource files with the given names. It tells the user about files that it has left out, and
+// about damaged variables of loader that the files use.
+func (in *Input) readFiles(
+	s *session.Session, cmd *cobra.Command, loader *envfile.Loader, names []string,
+) (manifest.Files, error) {
 	readsStdin := slices.Contains(names, manifest.Stdin)
 	status := s.StatusLine()
 	if !readsStdin { // the user may be typing standard input on the same terminal
@@ -129,13 +164,15 @@ func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []strin
 		value := s.Getenv(name)
 		return value, value != ""
 	}
+	var usedVariables []string
 	reader := manifest.Reader{
 		LookupEnv:            getenv,
 		UnrestrictedEnvNames: in.env,
 		Namespace:            s.Flags.Namespace,
 		Stdin:                s.Stdin,
 		MaxSize:              manifest.MaxExportSize,
-	}
+		OnVariable:           func(name string) { usedVariables = append(usedVariables, name) },
+	}.WithPublicValues(in.environment.File, in.environment.Values)
 
 	files, err := reader.Read(names)
 	// The read may have failed only for lack of secret values, which a caller with a read-only token does not need.
@@ -144,6 +181,10 @@ func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []strin
 		files, err = rereadWithoutSecrets(s, cmd, reader, names, err)
 	}
 	status.Clear()
+
+	for _, name := range usedVariables {
+		loader.NoteUse(name)
+	}
 	// Warn about files that a directory or pattern seems to include, but does not.
 	s.Warn(manifest.UnreadFileWarnings(names)...)
 	if err != nil {
@@ -157,6 +198,14 @@ func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []strin
 		fmt.Fprintf(s.Stderr, "skipped: %s lists no resources\n", name)
 	}
 	return files, nil
+}
+
+// withEnvironmentHint suggests -e if --env seems to be meant for it.
+func (in *Input) withEnvironmentHint(err error) error {
+	if hint := in.environment.Hint(in.env); hint != "" {
+		return fmt.Errorf("%w\n%s", err, hint)
+	}
+	return err
 }
 
 // withEnvFileHint suggests --envfile if err is about a variable, and there is a .env file that has not been read. Local

@@ -86,7 +86,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		Short:   "Check, test and apply a project",
 		GroupID: session.GroupFiles,
 		Long:    deployHelp,
-		Example: "  " + s.ProgramName + " deploy -f gateway -n shop --envfile production.env\n  " +
+		Example: "  " + s.ProgramName + " deploy -e production\n  " +
 			s.ProgramName + " deploy -f gateway -n shop --dry-run",
 		PreRunE: func(*cobra.Command, []string) error { return d.checkFlags() },
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -1,6 +1,7 @@
 package envfile
 
 import (
+	"io"
 	"os"
 	"strings"
 	"testing"
@@ -15,7 +16,8 @@ func load(t *testing.T, content string) (values map[string]string, warnings []st
 		t.Fatal(err)
 	}
 	values = map[string]string{}
-	warnings, err = Load([]string{".env"}, func(name, value string) error { values[name] = value; return nil })
+	loader := NewLoader(func(string) string { return "" }, io.Discard)
+	warnings, err = loader.Load([]string{".env"}, func(name, value string) error { values[name] = value; return nil })
 	return values, warnings, err
 }
 
