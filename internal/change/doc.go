@@ -50,6 +50,7 @@
 //   - ownfiles: a command that applies the same edit as the node's files
 //   - withheld: keeping files from applying the change of a running or aborted canary
 //   - drift: warning that files undo a manual change, or will do so; driftfields: comparing the fields for that
+//   - driftpasswords: the same for the single lines of an htpasswd file
 //   - driftcopied: counting a manual change as deployed once the files have it too
 //   - adoption: warning that files take over a consumer with unlisted keys, and change its plan or tags
 //

@@ -18,6 +18,7 @@ type driftVersions struct {
 	next, current fieldValues
 	earlier       []fieldValues // newest first
 	restored      bool          // current comes from a revert or a rollback
+	undecrypted   bool          // a secret field of current still has its ciphertext
 }
 
 // decodeVersions decodes the versions of a resource that has been changed by hand: the stored one, those that the
@@ -25,7 +26,7 @@ type driftVersions struct {
 // if the deployment keeps its stored value, or if there is no sealer to decrypt that value.
 func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
 	v.restored = d.lastEdit.Reverts != 0 || d.lastEdit.Rollback // Reverts is the index of the undone change, or 0
-	if v.current, err = decryptedFieldValues(d.current, sealer); err != nil {
+	if v.current, v.undecrypted, err = decryptedFieldValues(d.current, sealer); err != nil {
 		return v, err
 	}
 	if v.next, err = fieldValuesOf(d.next); err != nil {
@@ -39,7 +40,7 @@ func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
 	}
 
 	for _, rec := range d.earlier {
-		values, err := decryptedFieldValues(rec, sealer)
+		values, _, err := decryptedFieldValues(rec, sealer)
 		if err != nil {
 			return v, err
 		}
@@ -65,25 +66,35 @@ func fieldValuesOf(obj resource.Object) (fieldValues, error) {
 }
 
 // decryptedFieldValues decodes a record and decrypts its secret fields. A value that cannot be decrypted keeps its
-// ciphertext, and so equals no plaintext. It returns nil for a record without data.
-func decryptedFieldValues(rec state.Record, sealer Sealer) (fieldValues, error) {
+// ciphertext, and so equals no plaintext; undecrypted is then true. values is nil for a record without data.
+func decryptedFieldValues(rec state.Record, sealer Sealer) (values fieldValues, undecrypted bool, _ error) {
 	if rec.Data == nil {
-		return nil, nil
+		return nil, false, nil
 	}
 	obj, err := rec.Object()
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 
 	for _, f := range resource.SecretFields(obj) {
-		if sealer == nil || *f.Value == "" {
+		if *f.Value == "" {
 			continue
 		}
-		if plain, err := sealer.Open(rec.Key, f.Name, *f.Value); err == nil {
-			*f.Value = plain
+		if sealer == nil {
+			undecrypted = true
+			continue
 		}
+
+		plain, err := sealer.Open(rec.Key, f.Name, *f.Value)
+		if err != nil {
+			undecrypted = true
+			continue
+		}
+		*f.Value = plain
 	}
-	return fieldValuesOf(obj)
+
+	values, err = fieldValuesOf(obj)
+	return values, undecrypted, err
 }
 
 // restoresOldValue reports whether the deployment gives a field a value that a manual change has replaced.

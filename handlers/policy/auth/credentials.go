@@ -8,7 +8,7 @@
 //
 // Passwords:
 //   - basicauth.go: the options of basic-auth, and the check of each request
-//   - htpasswd.go: parsing its file. htpasswdcache.go: reading its secret only when needed
+//   - htpasswd.go: the users of its file. htpasswdcache.go: reading its secret only when needed
 //
 // Tokens:
 //   - jwt.go: the options of jwt, where it finds the token, and its rejections
@@ -34,8 +34,8 @@
 //   - issuers.go: sharing an issuer's cached state, private CAs, and placeholders in the options of a site
 //   - encoding.go: the JSON form of the options claims and leeway. lint.go: warnings about options
 //
-// Signatures are verified, and an issuer's keys fetched, in internal/auth/jwt. Passwords are compared in
-// internal/auth/password.
+// Signatures are verified, and an issuer's keys fetched, in internal/auth/jwt. Passwords are compared, and
+// htpasswd files parsed, in internal/auth/password.
 package auth
 
 import "strings"

@@ -27,6 +27,11 @@ var (
 			"or by a PUT that omits `suspended`.",
 		"Delete, replace or restrict it in the files too. To keep a suspension, set `suspended` in the file or the "+
 			"PUT. If the credential is already back, revoke it again.")
+	RevivedPassword = define("revived-password",
+		"A resource file gives a secret a new htpasswd file, which still has a line that someone has removed or "+
+			"replaced manually. The password of that line works again.",
+		"Remove the line from the file too, or give that user a new password. If the line is already back, deploy "+
+			"the corrected file.")
 	LiftedSuspension = define("lifted-suspension",
 		"A consumer is suspended now, but not in the backup. After the restore, its keys work again. If the backup "+
 			"lacks the consumer, it can sign up again.",
