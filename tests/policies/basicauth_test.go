@@ -79,9 +79,10 @@ func TestBasicAuthOptions(t *testing.T) {
 	)
 	g.On("/twice", fixture.Use(key, basicAuth("staff"), key, basicAuth("staff")))
 	g.On("/admin", fixture.Use(basicAuth("staff"), basicAuth("admins")))
+	g.On("/public", fixture.Use(fields{"caddy": "request_header -Authorization"})) // the guide's step for other routes
 
 	login := http.Header{"Authorization": {fixture.AdaLogin}, "X-Api-Key": {fixture.AdaKey}}
-	for path, want := range map[string]string{"/forward": fixture.AdaLogin, "/twice": ""} {
+	for path, want := range map[string]string{"/forward": fixture.AdaLogin, "/twice": "", "/public": ""} {
 		if got := g.Echo(harness.Request{URL: path, Header: login}).Headers["Authorization"]; got != want {
 			t.Errorf("%s: the upstream got the Authorization %q, want %q", path, got, want)
 		}

@@ -20,10 +20,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
+// refusedUserField is the log field for a user of the file who has sent a wrong password.
+const refusedUserField = "refused_user"
+
 // basicAuth admits requests that have the name and password of a user in an htpasswd file. Other requests get 401, and
 // browsers ask for a password.
 //
-// Later steps can use the placeholder `{http.auth.user.id}` (the name). The access log records it as `user_id`.
+// Later steps can use the placeholder `{http.auth.user.id}` (the name). The access log records it as `user_id`. If
+// a user of the file sends a wrong password, the name is in `refused_user` in the object `dgate` instead.
 type basicAuth struct {
 	// Name of the secret that holds the htpasswd file. Hashes can be `$apr1$`, or bcrypt with a cost up to 14.
 	// Required.
@@ -106,6 +110,9 @@ func (b *basicAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	matches, err := file.queue.Matches(r.Context(), hash, login.User, []byte(login.Password))
 	if err != nil { // the request has ended while it waited
 		return caddyhttp.Error(httpmsg.StatusClientClosed, err)
+	}
+	if exists && !matches { // an unknown name stays out of the log, because it may be a password in the wrong field
+		reqState.SetField(refusedUserField, login.User)
 	}
 	if !exists || !matches {
 		return b.reject(w, errors.New("the name or the password is wrong"))

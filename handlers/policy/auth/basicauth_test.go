@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
@@ -137,6 +139,29 @@ func TestPluginReplacesBasicAuth(t *testing.T) {
 	}
 	if traits := policyinfo.TraitsOf("basic-auth", options); traits.Level != 0 || traits.AdmitsAsGuard {
 		t.Errorf("a step got the traits %+v, want the plugin's: no feature level, and no guard", traits)
+	}
+}
+
+func TestWrongPasswordLogsOnlyKnownNames(t *testing.T) {
+	b := &basicAuth{Secret: "staff", env: &policy.Env{Secrets: &trackedSecret{value: "ada:" + apr1Hash}}}
+	for _, tt := range []struct{ user, password, want string }{
+		{"ada", "a guess", "ada"},
+		{"open sesame", "ada", ""},
+		{"eve", "open sesame", ""},
+	} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
+		r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, nil)
+		r.SetBasicAuth(tt.user, tt.password)
+
+		if got := request.StatusOf(b.ServeHTTP(w, r, nil)); got != http.StatusUnauthorized {
+			t.Errorf("%s: got %d, want 401", tt.user, got)
+		}
+		if got := request.StateOf(r).Field("refused_user"); got != tt.want {
+			t.Errorf("%s: got the refused_user %q, want %q", tt.user, got, tt.want)
+		}
+		if got := request.IdentityOf(r).Subject; got != "" {
+			t.Errorf("%s: got the user_id %q, want none", tt.user, got)
+		}
 	}
 }
 
