@@ -160,6 +160,7 @@ var fieldEdits = map[string]fieldEdit{
 	"oidc.cookie_secret":          {aLogin, "b", "", fixture.NotDecided},
 	"oidc.max_session":            {aLogin, "8h", "", fixture.NotDecided},
 	"oidc.renew_after":            {aLogin, "5m", "", fixture.NotDecided},
+	"oidc.secret_in_body":         {aLogin, "true", "", fixture.NotDecided},
 	"oidc.send_issuer_host":       {aLogin + ", internal_url: '$ISSUER'", "true", "", fixture.NotDecided},
 	"oidc.internal_url":           {aLogin, "'$UP'", "", fixture.NotDecided},
 	"oidc.token_headers":          {aLogin, "{X-Token: id}", "", fixture.NotDecided},

@@ -452,6 +452,13 @@ var leveledFeatures = []feature{
 		`"http2Window":"512KiB"`,
 	},
 	{state.LevelCacheMaxWait, "/api/v1/namespace/hasty", `{"use": [{"cache": {"max_wait": "5s"}}]}`, `"max_wait"`},
+	{
+		state.LevelSecretInBody,
+		"/api/v1/namespace/oidc-posted",
+		`{"use": [{"oidc": {"issuer": "https://127.0.0.1:1", "client_id": "a", "secret": "k",
+			"secret_in_body": true}}]}`,
+		`"secret_in_body":true`,
+	},
 	// Newer spellings of durations are stored in a form that every release reads.
 	{
 		1,

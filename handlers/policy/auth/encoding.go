@@ -87,9 +87,13 @@ func requiredFeatureLevel(data []byte, nonStringClaims map[string]json.RawMessag
 		RenewAfter         json.RawMessage `json:"renew_after"`
 		MaxSession         json.RawMessage `json:"max_session"`
 		SendIssuerHost     json.RawMessage `json:"send_issuer_host"`
+		SecretInBody       json.RawMessage `json:"secret_in_body"`
 	}
 	_ = json.Unmarshal(data, &present) // the caller reports invalid JSON
 
+	if present.SecretInBody != nil {
+		return state.LevelSecretInBody
+	}
 	hasSessionOption := present.CookieSecret != nil || present.RenewAfter != nil || present.MaxSession != nil
 	if hasSessionOption || present.SendIssuerHost != nil {
 		return state.LevelSessions

@@ -65,6 +65,10 @@ type OIDC struct {
 	// cookie_secret is set.
 	ClientSecret string `json:"client_secret,omitempty" use:"-"`
 
+	// Send the client ID and secret in the body of token requests (`client_secret_post`), even if the provider lists
+	// `client_secret_basic`. LemonLDAP::NG needs this for a secret with characters such as `+`. Default: false.
+	SecretInBody bool `json:"secret_in_body,omitempty"`
+
 	// Name of the DGate secret that encrypts the cookies, with at least 16 random characters. On a site, it is the
 	// value, such as `{env.COOKIE_SECRET}`. Whoever knows the value can be any user, and a new value ends all sessions.
 	// Default: the client secret.
@@ -159,7 +163,7 @@ func OIDCSpec() policy.Spec {
 		Allow: []string{"claims", "tenants"},
 		Neutral: []string{
 			"secret", "scopes", "headers", "callback", "logout", "logged_out", "skip_revocation", "cookie",
-			"token_headers", "cookie_domain", "close_on_expiry", "send_issuer_host",
+			"token_headers", "cookie_domain", "close_on_expiry", "send_issuer_host", "secret_in_body",
 		},
 	}
 	access = policyinfo.WithSafeguards(access, "cookie_secret")
@@ -430,6 +434,7 @@ func (o *OIDC) AdjustTraits(t *policy.Traits) {
 //	    cookie_secret <secret>
 //	    renew_after   <duration>
 //	    max_session   <duration>
+//	    secret_in_body
 //	    send_issuer_host
 //	    trust_unverified_email
 //	    close_on_expiry
@@ -465,6 +470,7 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"close_on_expiry":        options.Flag(&o.CloseOnExpiry),
 		"skip_revocation":        options.Flag(&o.SkipRevocation),
 		"send_issuer_host":       options.Flag(&o.SendIssuerHost),
+		"secret_in_body":         options.Flag(&o.SecretInBody),
 	}, "param", "claim", "header", "token_header") // these options may be repeated
 }
 

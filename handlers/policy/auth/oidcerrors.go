@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 
 	"golang.org/x/oauth2"
@@ -24,10 +25,12 @@ var (
 type tokenError struct {
 	status            int
 	code, description string // may be empty
+	wasEscaped        bool   // see [escapesCredentials]
 }
 
 // asTokenError converts the library's error for a response of the token endpoint, and returns others unchanged.
-func asTokenError(err error) error {
+// config is that of the request.
+func asTokenError(err error, config *oauth2.Config) error {
 	failure, ok := errors.AsType[*oauth2.RetrieveError](err)
 	if !ok {
 		return err
@@ -36,7 +39,15 @@ func asTokenError(err error) error {
 		status:      failure.Response.StatusCode,
 		code:        failure.ErrorCode,
 		description: failure.ErrorDescription,
+		wasEscaped:  escapesCredentials(config),
 	}
+}
+
+// escapesCredentials reports whether the client's ID or secret is changed by the escaping that RFC 6749 requires in the
+// Authorization header. Some providers, such as LemonLDAP::NG, do not undo it.
+func escapesCredentials(config *oauth2.Config) bool {
+	credentials := config.ClientID + config.ClientSecret
+	return config.Endpoint.AuthStyle == oauth2.AuthStyleInHeader && url.QueryEscape(credentials) != credentials
 }
 
 // Error quotes the provider's own words, which may repeat a token. Events and statistics hide what is quoted.
@@ -53,6 +64,9 @@ func (e *tokenError) Error() string {
 
 	if e.code == "invalid_client" || (e.status == http.StatusUnauthorized && !e.endsGrant()) {
 		text += ": the client secret or client_id is wrong"
+		if e.wasEscaped {
+			text += ", or the provider needs the option secret_in_body"
+		}
 	}
 	return text
 }

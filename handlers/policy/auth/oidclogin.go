@@ -118,9 +118,15 @@ func (c *oauthClient) updateSession(w http.ResponseWriter, r *http.Request, s *s
 	return renewed, nil
 }
 
-// oauthConfig returns the OAuth configuration, without endpoints.
+// oauthConfig returns the OAuth configuration, without the URLs of the endpoints.
 func (c *oauthClient) oauthConfig(redirectURL string) *oauth2.Config {
+	authStyle := oauth2.AuthStyleInHeader
+	if c.SecretInBody {
+		authStyle = oauth2.AuthStyleInParams
+	}
+
 	return &oauth2.Config{
+		Endpoint:     oauth2.Endpoint{AuthStyle: authStyle},
 		ClientID:     c.ClientID,
 		ClientSecret: c.clientSecret,
 		RedirectURL:  redirectURL,

@@ -171,16 +171,16 @@ func (p *provider) clientContext(ctx context.Context) context.Context {
 	return oidc.ClientContext(ctx, p.client)
 }
 
-// discoverEndpoints adds the provider's endpoints and client authentication method to config.
+// discoverEndpoints adds the provider's endpoints to config. It keeps the client's authentication method, unless the
+// provider does not accept the secret in a header.
 func (p *provider) discoverEndpoints(ctx context.Context, config *oauth2.Config) (*metadata, error) {
 	meta, err := p.discover(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	config.Endpoint = meta.Endpoint()
-	config.Endpoint.AuthURL = p.toPublic.applyToText(config.Endpoint.AuthURL)
-	config.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
+	config.Endpoint.AuthURL = p.toPublic.applyToText(meta.Endpoint().AuthURL)
+	config.Endpoint.TokenURL = meta.Endpoint().TokenURL
 	if len(meta.AuthMethods) > 0 && !slices.Contains(meta.AuthMethods, "client_secret_basic") {
 		config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
 	}
@@ -203,7 +203,7 @@ func (p *provider) exchangeCode(
 	}
 	token, err := config.Exchange(p.clientContext(ctx), code, params...)
 	if err != nil {
-		err = asTokenError(err)
+		err = asTokenError(err, config)
 		p.reportTokenRequest(ctx, "OIDC login", err)
 		return nil, err
 	}
@@ -283,7 +283,7 @@ func (p *provider) postRefreshToken(
 	patientClient.Timeout = refreshTimeout
 
 	renewed, err := refresh.Token(oidc.ClientContext(ctx, &patientClient))
-	return renewed, asTokenError(err)
+	return renewed, asTokenError(err, config)
 }
 
 // redeemRefreshToken exchanges the refresh token of old for a renewed session. If the new ID token cannot be verified,

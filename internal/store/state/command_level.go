@@ -135,6 +135,8 @@ const (
 	LevelHTTP2Window = 21
 	// LevelCacheMaxWait adds "max_wait" to the cache policy.
 	LevelCacheMaxWait = 21
+	// LevelSecretInBody adds "secret_in_body" to the oidc policy.
+	LevelSecretInBody = 21
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that
