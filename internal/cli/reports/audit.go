@@ -27,7 +27,8 @@ func (s *commands) auditCommand() *cobra.Command {
 A guard is a step that can reject a client because of who it is. Modules and
 caddy steps may be guards, and are marked with a question mark unless they have
 guard: true. Notes name unguarded routes to a service that is guarded elsewhere,
-steps that can respond before a guard, paths that strictPaths would protect, what
+steps that can respond before a guard, hosts that avoid a guard, limits by a
+placeholder that no step sets, paths that strictPaths would protect, what
 denyByDefault rejects or would reject, and sites that let requests avoid a guard
 or one of their own rules.
 

@@ -55,7 +55,8 @@ type Endpoint struct {
 	// Public is the route's field of that name.
 	Public bool `json:"public,omitempty"`
 	// Caveat says why one of the guards may not run although its condition holds, or runs too late, which modules
-	// can serve refused requests, and which hosts serve the path without a guard.
+	// can serve refused requests, which hosts serve the path without a guard, and which placeholders of limits no
+	// step sets.
 	Caveat string `json:"caveat,omitempty"`
 	// Denial is set if denyByDefault rejects requests whatever their credentials, or would if the namespace had it.
 	Denial *Denial `json:"denial,omitempty"`

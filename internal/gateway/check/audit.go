@@ -40,14 +40,15 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		n := table.Namespaces[name]
 		namespaceHosts := append([]string{}, hosts[name]...) // not nil, so that it is encoded as []
 		slices.Sort(namespaceHosts)
+		namespaceHosts = slices.Compact(namespaceHosts)
 		report.Namespaces = append(report.Namespaces, audit.Namespace{
 			Name:          name,
-			Hosts:         slices.Compact(namespaceHosts),
+			Hosts:         namespaceHosts,
 			StrictPaths:   n.Resource.StrictPaths,
 			DenyByDefault: n.Resource.DenyByDefault,
 			StrictGuards:  n.Resource.StrictGuards,
 		})
-		report.Endpoints = append(report.Endpoints, traits.auditNamespace(n, program)...)
+		report.Endpoints = append(report.Endpoints, traits.auditNamespace(n, namespaceHosts, program)...)
 	}
 
 	leastProtectedFirst := []string{audit.Public, audit.Unknown, audit.Conditional, audit.Guarded, audit.Denied}
@@ -88,8 +89,10 @@ func hostsOf(d *resource.Domain) (hosts []string) {
 }
 
 // auditNamespace returns one endpoint for each path of each route, sorted by path. It says how well the endpoint is
-// guarded, and what weakens or avoids its guards.
-func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
+// guarded, and what weakens or avoids its guards. hosts are those that lead to the namespace.
+func (c traitCache) auditNamespace(
+	n *gateway.Namespace, hosts []string, program programOf,
+) (endpoints []audit.Endpoint) {
 	var routes []*router.Route // a route with a split has one entry for each share
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
 		routes = append(routes, n.Routes[name].ServingRoutes()...)
@@ -109,6 +112,7 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 	}
 
 	hostCaveat := c.hostCaveats(n)
+	hostlessCaveat := c.hostlessCaveats(n, hosts)
 	for _, route := range routes {
 		endpoint := c.auditRoute(n, route, program)
 		routeCaveat := endpoint.Caveat
@@ -119,10 +123,7 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 
 		for i, path := range route.Resource.Paths {
 			endpoint.Path = path
-			endpoint.Caveat = routeCaveat
-			if caveat := hostCaveat(route, i); caveat != "" {
-				endpoint.Caveat = strings.TrimPrefix(routeCaveat+"; "+caveat, "; ")
-			}
+			endpoint.Caveat = joinCaveats(routeCaveat, hostCaveat(route, i), hostlessCaveat(route, i))
 
 			// Without strictPaths, another spelling of the path may lead to a route without the guard.
 			if !n.Resource.StrictPaths && len(route.Guards) > 0 {
@@ -134,6 +135,12 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 
 	slices.SortStableFunc(endpoints, func(a, b audit.Endpoint) int { return strings.Compare(a.Path, b.Path) })
 	return endpoints
+}
+
+// joinCaveats joins the caveats that are not empty, and leaves out one that repeats its predecessor.
+func joinCaveats(caveats ...string) string {
+	caveats = slices.Compact(caveats)
+	return strings.Join(slices.DeleteFunc(caveats, func(caveat string) bool { return caveat == "" }), "; ")
 }
 
 // noteSharedService records in the endpoint of an unguarded route whether the route exposes a service that another
@@ -190,6 +197,7 @@ func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, progra
 	}
 
 	endpoint.Caveat = withServesRefused(endpoint.Caveat, route.Steps)
+	endpoint.Caveat = joinCaveats(endpoint.Caveat, c.unsetLimitKeyCaveat(route.Steps))
 	return endpoint
 }
 

@@ -49,6 +49,8 @@
 //   - explain.go: how a request is routed. explain_near.go: why similar routes and domains do not match
 //   - explain_canary.go: the canaries that affect a request
 //   - audit.go: the endpoints with their guards and levels of access
+//   - audit_hostless.go: routes without hosts beside a guard with hosts
+//   - audit_limitkeys.go: limits by a placeholder that no step sets
 //
 // Validation of a single resource is in internal/resource, and its warnings are in internal/resource/lint.
 package check

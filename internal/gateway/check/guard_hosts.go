@@ -135,20 +135,29 @@ func storedHostSearch(traits traitCache, n *gateway.Namespace) (search *hostSear
 	return newHostSearch(traits, func() *router.Router { return n.Router }, service), routes
 }
 
+const tooManyHostsCaveat = "some hosts may serve its paths without its guards, because there are too many to compare"
+
+// namedPath is one of the paths of a route.
+type namedPath struct {
+	route string
+	index int
+}
+
+// bypassesByPath groups bypasses by their guarded paths.
+func bypassesByPath(bypasses []hostBypass) map[namedPath][]hostBypass {
+	byPath := map[namedPath][]hostBypass{}
+	for _, b := range bypasses {
+		path := namedPath{b.guarded.route.Resource.Name, b.guarded.index}
+		byPath[path] = append(byPath[path], b)
+	}
+	return byPath
+}
+
 // hostCaveats returns a function that says which hosts serve the i-th path of a guarded route without its guards, or
 // returns "". It includes the hosts on which that path is declared public.
 func (c traitCache) hostCaveats(n *gateway.Namespace) func(route *router.Route, i int) string {
-	type namedPath struct {
-		route string
-		index int
-	}
-
 	search, routes := storedHostSearch(c, n)
-	bypasses := map[namedPath][]hostBypass{}
-	for _, b := range search.find(routes, routes) {
-		path := namedPath{b.guarded.route.Resource.Name, b.guarded.index}
-		bypasses[path] = append(bypasses[path], b)
-	}
+	bypasses := bypassesByPath(search.find(routes, routes))
 
 	return func(route *router.Route, i int) string {
 		found := bypasses[namedPath{route.Resource.Name, i}]
@@ -158,7 +167,7 @@ func (c traitCache) hostCaveats(n *gateway.Namespace) func(route *router.Route, 
 		case found != nil:
 			return describeHostBypasses(found)
 		case search.budget.Exhausted():
-			return "some hosts may serve its paths without its guards, because there are too many to compare"
+			return tooManyHostsCaveat
 		}
 		return ""
 	}

@@ -14,6 +14,7 @@ import (
 // the same application without one of the guards.
 type hostBypass struct {
 	guarded, open  endpoint
+	host           router.HostKey // that of open, or one of the namespace if open has none
 	method, path   string
 	missing        router.Guard
 	declaredPublic bool // the open route is public, and names the very same paths, which /* does not
@@ -34,6 +35,8 @@ type hostSearch struct {
 	service func(name string) *resource.Service
 	budget  overlap.Budget
 	paths   map[string]*overlap.Set // by pattern, so that each is compiled once
+
+	namespaceHosts []router.HostKey // the hosts on which open routes without hosts are tried
 }
 
 func newHostSearch(traits traitCache, rt func() *router.Router, service func(string) *resource.Service) *hostSearch {
@@ -61,7 +64,14 @@ func (s *hostSearch) findInvolving(routes []*router.Route, selected func(*router
 
 // find returns the bypasses of the routes in guarded through the routes in open. It ignores those of guarded that have
 // no guard, and those of open that have no hosts.
-func (s *hostSearch) find(guarded, open []*router.Route) (found []hostBypass) {
+func (s *hostSearch) find(guarded, open []*router.Route) []hostBypass {
+	return s.findThrough(guarded, slices.DeleteFunc(slices.Clone(open), lacksHosts))
+}
+
+func lacksHosts(route *router.Route) bool { return len(route.Resource.Hosts) == 0 }
+
+// findThrough is like find, but tries all routes in open.
+func (s *hostSearch) findThrough(guarded, open []*router.Route) (found []hostBypass) {
 	guarded, open = s.candidates(guarded, open)
 	groups := s.indexByApplication(guarded)
 	for _, route := range open {
@@ -88,7 +98,7 @@ func (s *hostSearch) find(guarded, open []*router.Route) (found []hostBypass) {
 // faster than comparing their paths.
 func (s *hostSearch) candidates(allGuarded, allOpen []*router.Route) (guarded, open []*router.Route) {
 	for _, route := range allOpen {
-		if len(route.Resource.Hosts) > 0 && !alwaysRedirects(route) {
+		if !alwaysRedirects(route) {
 			open = append(open, route)
 		}
 	}
@@ -158,7 +168,7 @@ func (s *hostSearch) indexByApplication(routes []*router.Route) map[string]*over
 	return indexes
 }
 
-// bypassesOf returns the bypasses of a group's endpoints through an endpoint with a host.
+// bypassesOf returns the bypasses of a group's endpoints through another endpoint.
 func (s *hostSearch) bypassesOf(group *guardedGroup, open endpoint) (found []hostBypass) {
 	first := group.members[0]
 	samePaths := open.pattern().Text == first.pattern().Text
@@ -182,7 +192,7 @@ func (s *hostSearch) bypassesOf(group *guardedGroup, open endpoint) (found []hos
 		return nil
 	}
 
-	method, path, ok := s.exampleRequest(first, open)
+	host, method, path, ok := s.exampleRequest(first, open)
 	if !ok {
 		return nil
 	}
@@ -196,7 +206,7 @@ func (s *hostSearch) bypassesOf(group *guardedGroup, open endpoint) (found []hos
 		}
 		if missing, ok := s.missingGuard(guarded.route, open.route); ok {
 			found = append(found, hostBypass{
-				guarded: guarded, open: open, method: method, path: path, missing: missing,
+				guarded: guarded, open: open, host: host, method: method, path: path, missing: missing,
 				declaredPublic: samePaths && open.route.Resource.Public && open.pattern().Text != "/*",
 			})
 		}
@@ -212,15 +222,33 @@ func (s *hostSearch) pathsOf(ep endpoint) *overlap.Set {
 	return s.paths[pattern.Text]
 }
 
-// exampleRequest returns a method and path of guarded that the router sends to open, on the host of open.
-func (s *hostSearch) exampleRequest(guarded, open endpoint) (method, path string, ok bool) {
+// exampleRequest returns a request for a method and path of guarded that the router sends to open.
+func (s *hostSearch) exampleRequest(guarded, open endpoint) (host router.HostKey, method, path string, ok bool) {
+	hosts := []router.HostKey{open.host}
+	if open.host == router.AnyHost {
+		hosts = s.namespaceHosts
+	}
+
+	for _, host := range hosts {
+		if method, path, ok := s.exampleOnHost(host, guarded, open); ok {
+			return host, method, path, true
+		}
+		if s.budget.Exhausted() {
+			break
+		}
+	}
+	return "", "", "", false
+}
+
+// exampleOnHost is exampleRequest for one host.
+func (s *hostSearch) exampleOnHost(host router.HostKey, guarded, open endpoint) (method, path string, ok bool) {
 	methods := commonMethods(guarded.route.Resource, open.route.Resource)
 	if slices.Contains(methods, "*") {
 		methods = slices.Concat([]string{http.MethodGet}, resource.Methods, s.router().Methods)
 	}
 
 	probe := router.Probe{
-		Host: open.host, TrueConditions: [2]string{guarded.route.Resource.When, open.route.Resource.When},
+		Host: host, TrueConditions: [2]string{guarded.route.Resource.When, open.route.Resource.When},
 	}
 	for _, method := range methods {
 		path, ok := overlap.FindExample(s.pathsOf(guarded), s.pathsOf(open), &s.budget, func(path string) *overlap.Set {

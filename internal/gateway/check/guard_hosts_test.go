@@ -144,6 +144,50 @@ func TestUnguardedHostAmongMany(t *testing.T) {
 	}
 }
 
+func TestAuditNotesRouteWithoutHosts(t *testing.T) {
+	const (
+		admin  = "route shop/admin * /admin/* >s login @a.io; "
+		site   = "route shop/site * /* >s public "
+		opens  = "requests such as GET /admin/ go to route site, which has no hosts"
+		onlyAB = "domain shop/d a.io b.io; "
+		all    = "domain shop/d *; "
+	)
+
+	for name, tt := range map[string]struct{ resources, want string }{
+		"any host":            {all + admin + site, "on other hosts, " + opens},
+		"a second host":       {onlyAB + admin + site, "on other hosts such as b.io, " + opens},
+		"a wildcard":          {"domain shop/d *.io; " + admin + site, "on other hosts such as *.io, " + opens},
+		"a prefix":            {"domain shop/d a.*; " + admin + site, "on other hosts, " + opens},
+		"only that host":      {"domain shop/d A.io; " + admin + site, ""},
+		"each host guarded":   {onlyAB + admin + "route shop/b * /admin/* >s address @b.io; " + site, ""},
+		"wildcard guarded":    {"domain shop/d *.io; route shop/admin * /admin/* >s login @*.io; " + site, ""},
+		"guard without hosts": {all + "route shop/admin * /admin/* >s login; " + site, ""},
+		"the same hosts":      {all + admin + site + "@a.io", ""},
+		"the same guard":      {all + admin + site + "login", ""},
+		"other paths":         {all + admin + "route shop/site * /blog/* >s public", ""},
+		"a staging host":      {all + "route shop/admin * /* >s login @a.io; " + site, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g, w := newFollowingGateway(t, 0)
+			gatewaytest.Apply(t, w, gatewaytest.ParseChanges("namespace shop; service shop/s")...)
+
+			changes := gatewaytest.ParseChanges(tt.resources)
+			if got := plannedHostWarnings(t, w, changes...); got != nil {
+				t.Errorf("got the warnings %q, want none", got)
+			}
+			gatewaytest.Apply(t, w, changes...)
+
+			var got string
+			for _, e := range Audit(g, func(string) bool { return true }).Endpoints {
+				got += e.Caveat
+			}
+			if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+				t.Errorf("got the caveat %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
 func TestAuditNamesUnguardedHosts(t *testing.T) {
 	g, w := newFollowingGateway(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(`route admin * /admin/*,/ops,/safe >s login;

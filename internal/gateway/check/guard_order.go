@@ -1,6 +1,7 @@
 package check
 
 import (
+	"crypto/sha256"
 	"slices"
 	"strings"
 
@@ -34,9 +35,15 @@ func (c *checker) lateGuardWarnings() {
 
 	var found lint.Findings
 	for _, draft := range c.exposure.changedDrafts() {
+		isNewLimit := draft.newNamespaceLimitsByUser()
 		for _, route := range draft.expandSplits(draft.affectedRouteNames()) {
 			key := route.Resource.Key()
-			for _, f := range c.exposure.lateGuardFindings(route, draft.namespaceAfter, c.exposure.programs.after) {
+			findings := c.exposure.lateGuardFindings(route, draft.namespaceAfter, c.exposure.programs.after)
+			if !c.changed[key] { // a changed route gets step-before-authentication for these limits
+				findings = append(findings, c.exposure.anonymousQuotaFindings(route, isNewLimit)...).Unique()
+			}
+
+			for _, f := range findings {
 				// A public route needs no guard, so it does not matter that one can be avoided.
 				if f.Rule != lint.AvoidableGuard || !route.Resource.Public {
 					found = append(found, f.Rule.At(key, "use", "route %s: %s", key.Name, f.Message))
@@ -45,6 +52,27 @@ func (c *checker) lateGuardWarnings() {
 		}
 	}
 	c.warn(found.LimitPerRule()...)
+}
+
+// newNamespaceLimitsByUser returns a function that reports whether a step is a limit by user that the change adds to
+// the namespace, or edits there. Other limits are left out, so that they stop no unrelated change.
+func (d *namespaceDraft) newNamespaceLimitsByUser() func(resource.Step) bool {
+	isNew := map[[sha256.Size]byte]bool{}
+	for _, step := range d.namespaceAfter.Steps() {
+		if d.traits.traitsOf(asRouterGuard(step)).IdentifiesClients {
+			// The namespace has its own login, so a limit before that gets step-before-authentication.
+			clear(isNew)
+			break
+		}
+		isNew[step.Digest()] = isLimitByUser(step)
+	}
+
+	if d.before != nil {
+		for _, step := range d.before.Resource.Steps() {
+			delete(isNew, step.Digest())
+		}
+	}
+	return func(step resource.Step) bool { return isNew[step.Digest()] }
 }
 
 // avoidedServiceGuards reports the modules that get around a guard of the route's service, or of a share of its split.
@@ -119,8 +147,8 @@ func (c traitCache) isUserQuota(step resource.Step) bool {
 	return calendar || c.traitsOf(asRouterGuard(step)).NeedsUsage
 }
 
-// isLimitByUser reports whether a step is a limit whose options depend on the user. Only the audit needs it, because a
-// change gets the warning step-before-authentication.
+// isLimitByUser reports whether a step is a limit whose options depend on the user. A change gets the warning
+// step-before-authentication for it, if the limit and the login are both among the steps of a changed resource.
 func isLimitByUser(step resource.Step) bool {
 	options := gjson.Parse(step.OptionsText())
 	by := options.Get("by").Str

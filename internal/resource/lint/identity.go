@@ -40,8 +40,8 @@ var (
 			"it prepares credentials, set `public: true` on its step.")
 	QuotaBeforeAuthentication = define("quota-before-authentication",
 		"A calendar quota or an LLM budget runs before authentication, so it counts by address and bills no consumer. "+
-			"The guards of a service run after all steps of the route.",
-		"Put the guard before the limit, on the namespace or the route. "+
+			"The steps of a namespace run before those of the route, and the guards of a service after them.",
+		"Put the guard before the limit, on the namespace or the route, or move the limit to the service. "+
 			"To count by address, set `by: \"{client_ip}\"`.")
 	UnusedAuthenticate = define("unused-authenticate",
 		"A route runs a module that exports `authenticate`, but that hook is never called. Only the policy "+
