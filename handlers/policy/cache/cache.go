@@ -90,7 +90,7 @@ const (
 func Spec() policy.Spec {
 	return policy.Spec{
 		Name:    "cache",
-		Example: "cache: { ttl: 1m, stale: 1h, max_wait: 5s }",
+		Example: "cache: { ttl: 1m, stale: 1h }",
 		New:     func(env *policy.Env) policy.Handler { return &Cache{env: env} },
 		Traits: policy.Traits{
 			Phase:        policy.PhaseDelivery,
