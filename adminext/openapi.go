@@ -50,6 +50,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"format":         {"string", "json (default) or csv."},
 	"id":             {"string", "ID of the candidate."},
 	"hold":           {"string", "Abort a canary with a token after this duration, unless it has been adjusted."},
+	"testFailed":     {"boolean", "Record in the history that the canary has failed a test."},
 	"tokenHash":      {"string", "SHA-256, in hex, of a token with which requests get the canary. Empty removes it."},
 	"index":          {"integer", "Wait until the node has applied this X-DGate-Index."},
 	"key":            {"string", "Only the key with this name."},

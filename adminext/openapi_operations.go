@@ -242,7 +242,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			batchBody,
 			report,
 		},
-		"DELETE /candidate": {"abortCandidate", "Abort a candidate", "id namespace", nil, report},
+		"DELETE /candidate": {"abortCandidate", "Abort a candidate", "id namespace testFailed", nil, report},
 		"GET /candidate/diff": {
 			"diffCandidate", "List a candidate's changes", "id namespace", nil, d.okResponses([]resource.Revision{}),
 		},

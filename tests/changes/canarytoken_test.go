@@ -65,7 +65,9 @@ func TestCanaryToken(t *testing.T) {
 		}
 	}
 
-	report := g.AwaitReport(id, func(r *candidate.Report) bool { return r.TokenRequests == 5 && r.TokenAffected == 4 })
+	report := g.AwaitReport(id, func(r *candidate.Report) bool {
+		return r.TokenRequests == 5 && r.TokenAffected == 4 && r.TokenFailed == 1
+	})
 	if report.Requests != 0 {
 		t.Errorf("the report counts %d requests of clients, want 0", report.Requests)
 	}
@@ -80,6 +82,30 @@ func TestCanaryToken(t *testing.T) {
 	g.Try("canary=0.0000001&tokenHash=", newPrefix(up))
 	if got := g.Echo(askingForCanary("/open/a")).Path; got != "/a" {
 		t.Errorf("a removed token gets %s, want /a", got)
+	}
+}
+
+func TestCanaryTokenShowsOriginalCacheControl(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, "")
+	up := harness.NewUpstream(t, "up", "http")
+	g.Service("up", nil, up.URL)
+	g.Route("open", "up", "", nil)
+	g.Route("default", "up", "", fixture.Use(fixture.With("caddy", "header ?Cache-Control max-age=5")))
+	g.Try("canary=0&tokenHash="+candidate.HashToken(canaryToken), newPrefix(up))
+
+	for path, want := range map[string]string{
+		"/open/a?header=Cache-Control:public,max-age=600": "public,max-age=600",
+		"/open/a?header=Cache-Control:no-store":           "no-store",
+		"/open/a":                                         "",
+		"/default/a":                                      "max-age=5",
+		"/no-route":                                       "",
+	} {
+		got := g.Do(askingForCanary(path))
+		original := strings.Join(got.Header.Values("X-Dgate-Original-Cache-Control"), "|")
+		if original != want || got.Header.Get("Cache-Control") != "no-store" {
+			t.Errorf("%s: got %v, want no-store, and the original %q", path, got.Header, want)
+		}
 	}
 }
 

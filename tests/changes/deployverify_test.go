@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -211,9 +212,26 @@ func TestDeployVerifyOutcomes(t *testing.T) {
 		name, script, flags string
 		wantCode            int
 		want                []string
+		wantInHistory       string
 	}{
 		{name: "no traffic", script: get + "/new", want: []string{verified, atOnce}},
 		{name: "unaffected", script: get + "/items", want: []string{"affected none of its requests", atOnce}},
+		{
+			name: "failed", script: get + "/new; false",
+			wantCode: 2, want: []string{"exit status 1", aborted}, wantInHistory: "its test has failed",
+		},
+		{
+			name: "ignored errors", script: get + "/new; " + get + "/broken; true",
+			want: []string{"1 of 2 requests with the token have failed", atOnce},
+		},
+		{
+			name: "reads the terminal", script: "kill -TTIN 0",
+			wantCode: 2, want: []string{"tried to use the terminal", aborted}, wantInHistory: "its test has failed",
+		},
+		{
+			name: "writes to the terminal", script: "kill -TTOU 0",
+			wantCode: 2, want: []string{"tried to use the terminal", aborted},
+		},
 		{name: "no token", script: "true", wantCode: 2, want: []string{"has carried the token", aborted}},
 		{
 			name: "timeout", script: "sleep 600", flags: "--verify-timeout 1s",
@@ -233,16 +251,48 @@ func TestDeployVerifyOutcomes(t *testing.T) {
 			t.Run(tt.name, func(t *testing.T) {
 				s := newVerifiedShop(t, g, fmt.Sprint("shop", i), "")
 				s.edit("routes: → routes: + {name: new, paths: [/new], service: app, public: true}")
+				s.edit("services: → services: + {name: dead, urls: [$UP/dead]}")
+				s.edit("routes: → routes: + {name: broken, paths: [/broken], service: dead, public: true}")
 
 				out, code := s.deploy(s.verifyFlag(tt.script) + " " + tt.flags)
 				s.WantText("the output", out, tt.want...)
 				if _, differs := s.cli("diff -f $NS"); code != tt.wantCode || differs != code {
 					t.Errorf("deploy exits with %d and diff with %d, want %d:\n%s", code, differs, tt.wantCode, out)
 				}
+
+				history, _ := s.cli("history -o table")
+				s.WantText("the history", history, tt.wantInHistory)
 			})
 		})
 	}
 	running.Wait()
+}
+
+// signalDuringTest runs deploy with a test, and sends it a signal once that has printed "began". wrapper is the start
+// of the command line. It returns the rest of the output, which ends only when all of the test's processes have.
+func (s *shopCopy) signalDuringTest(sent syscall.Signal, wrapper, test string) (output string, code int) {
+	args := append(strings.Fields(s.expand(wrapper+" dgate-cli deploy -f $NS -n $NS --rehearse 1s --verify")), test)
+	job := s.Command(s.T.Context(), args[0], args[1:]...)
+	pipe, _ := job.StdoutPipe()
+	job.Stderr = job.Stdout
+	if err := job.Start(); err != nil {
+		s.T.Fatal(err)
+	}
+
+	lines := bufio.NewReader(pipe)
+	for line := ""; line != "began\n"; {
+		var err error
+		if line, err = lines.ReadString('\n'); err != nil {
+			s.T.Fatal(err)
+		}
+	}
+	if err := job.Process.Signal(sent); err != nil {
+		s.T.Fatal(err)
+	}
+
+	rest, _ := io.ReadAll(lines)
+	_ = job.Wait()
+	return string(rest), job.ProcessState.ExitCode()
 }
 
 func TestDeployVerifyEndsOnSignal(t *testing.T) {
@@ -250,30 +300,81 @@ func TestDeployVerifyEndsOnSignal(t *testing.T) {
 	s := newVerifiedShop(t, fixture.Start(t, fixture.WithLimits("cpu 10s")), "shop", "")
 	s.edit("name: unused → name: spare")
 
-	args := append(strings.Fields("deploy -f shop -n shop --rehearse 1s --verify"), "sleep 600 & echo began; wait")
-	job := s.Command(t.Context(), "dgate-cli", args...)
-	pipe, _ := job.StdoutPipe()
-	job.Stderr = job.Stdout
-	if err := job.Start(); err != nil {
-		t.Fatal(err)
-	}
+	// If the tests run under nohup, their children ignore SIGHUP too, unless this process handles it.
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 
-	output := bufio.NewReader(pipe)
-	for line := ""; line != "began\n"; {
-		var err error
-		if line, err = output.ReadString('\n'); err != nil {
-			t.Fatal(err)
+	for _, sent := range []syscall.Signal{syscall.SIGTERM, syscall.SIGHUP} {
+		out, code := s.signalDuringTest(sent, "", "sleep 600 & echo began; wait")
+		s.WantText("the output", out, "was interrupted", aborted, "Nothing was deployed")
+		s.WantText("the candidates", s.CLI("candidate", "list"), "no candidates")
+		if code != 1 {
+			t.Errorf("%s: exit code %d, want 1", sent, code)
 		}
 	}
-	if err := job.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	s.WantText("the history", s.CLI("history", "-o", "table"), "on request, while it served only requests with")
 
-	rest, _ := io.ReadAll(output) // it ends only when sleep does
-	_ = job.Wait()
-	s.WantText("the output", string(rest), "was interrupted", aborted, "Nothing was deployed")
-	s.WantText("the candidates", s.CLI("candidate", "list"), "no candidates")
-	if code := job.ProcessState.ExitCode(); code != 1 {
-		t.Errorf("exit code %d, want 1", code)
+	out, _ := s.signalDuringTest(syscall.SIGHUP, "nohup", "echo began; sleep 2; exit 7")
+	s.WantText("the output under nohup", out, "exit status 7")
+}
+
+func TestDeployNamesWhatTestsMiss(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
+	const (
+		cacheNote  = "does not cover the changed cache step of "
+		hostNote   = "the test may not reach "
+		cookieNote = "the cookie_secret of route $NS/account changes"
+
+		verify          = "--verify false"
+		useTLS          = `tls: "off" → tls: auto`
+		addHost         = "[$NS.test, → [www.$NS.test, $NS.test,"
+		rotateClient    = "data: " + openid.ClientSecret + " → data: another-secret-of-the-client"
+		addCookieSecret = `secrets: → secrets: + {name: cookies, literal: true, data: first-key-of-the-cookies}
+			secret: login → secret: login, cookie_secret: cookies`
+	)
+
+	var running sync.WaitGroup
+	for i, tt := range []struct{ name, before, edits, flags, want string }{
+		{name: "changed cache", edits: "ttl: 1h → ttl: 2h", flags: verify, want: cacheNote + "route $NS/catalog"},
+		{
+			name: "new cache", edits: "a.test]}] → a.test]}, cache: {ttl: 1m}]",
+			flags: verify, want: cacheNote + "route $NS/web",
+		},
+		{name: "same cache", edits: "{ttl: 1h}] → {ttl: 1h}, module: trace]", flags: verify},
+		{name: "new host", before: useTLS, edits: addHost, flags: verify, want: hostNote + "www.$NS.test over"},
+		{name: "new host without TLS", edits: addHost, flags: verify},
+		{name: "new cookie secret", before: addLogin, edits: addCookieSecret, flags: "--dry-run", want: cookieNote},
+		{name: "new cookie secret at once", before: addLogin, edits: addCookieSecret, flags: "--now"},
+		{
+			name: "rotated cookie secret", before: addLogin + "\n" + addCookieSecret,
+			edits: "first-key → second-key", flags: verify, want: cookieNote,
+		},
+		{name: "client secret as key", before: addLogin, edits: rotateClient, flags: "--dry-run", want: cookieNote},
+		{
+			name: "only a client secret", before: addLogin + "\n" + addCookieSecret,
+			edits: rotateClient, flags: "--dry-run",
+		},
+	} {
+		running.Go(func() {
+			t.Run(tt.name, func(t *testing.T) {
+				s := newVerifiedShop(t, g, fmt.Sprint("shop", i), tt.before)
+				s.edit(tt.edits)
+
+				out, _ := s.deploy(tt.flags)
+				s.WantText("the output", out, s.expand(tt.want))
+				if tt.flags == verify {
+					s.WantText("the output", out, "verifying")
+				}
+
+				for _, note := range []string{cacheNote, hostNote, s.expand(cookieNote)} {
+					if tt.want == "" && strings.Contains(out, note) {
+						t.Errorf("got %q, want no such note:\n%s", note, out)
+					}
+				}
+			})
+		})
 	}
+	running.Wait()
 }

@@ -11,8 +11,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// canaryHeader has the ID of the canary in the response to a request with its token.
-const canaryHeader = "X-Dgate-Canary"
+// The headers of the response to a request with a canary's token.
+const (
+	// canaryHeader has the ID of the canary.
+	canaryHeader = "X-Dgate-Canary"
+	// originalCacheControlHeader has the Cache-Control that a client without the token would get.
+	originalCacheControlHeader = "X-Dgate-Original-Cache-Control"
+)
 
 // TakeCanaryToken removes the tokens for canaries from a request, and notes in its state which canaries they belong to.
 // It does so for all namespaces, because a browser may send its cookie to several. Unless a canary has a token, it does
@@ -65,12 +70,21 @@ func (s *State) HasTokenOf(id string) bool {
 
 // MarkCanaryResponse makes the response to a request with a canary's token name that canary, and keeps it out of
 // caches, from which other clients would get it.
-func (w *Writer) MarkCanaryResponse(id string) {
-	mark := func(header http.Header) {
+//
+// That happens when w sends the header, so that the route's steps see and make the same header as for any client. For a
+// response that does not pass w, call markNow. It does nothing if the header has been marked.
+func (w *Writer) MarkCanaryResponse(id string) (markNow func()) {
+	markNow = sync.OnceFunc(func() {
+		header := w.Header()
 		header.Set(canaryHeader, id)
-		ForbidCaching(header)
-	}
 
-	mark(w.Header()) // for the responses of Caddy's error routes and later handlers, which do not pass w
-	EditLast(w, mark)
+		original := header["Cache-Control"]
+		ForbidCaching(header)
+		if original != nil {
+			header[originalCacheControlHeader] = original
+		}
+	})
+
+	EditLast(w, func(http.Header) { markNow() })
+	return markNow
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 )
 
@@ -35,5 +36,12 @@ func (req *Request) countTokenIfAffected() {
 	}
 	if wasCounted := req.tokenCounted.Swap(true); !wasCounted {
 		req.candidate.Tally.CountTokenAffected()
+	}
+}
+
+// EndWithToken counts the outcome of a request with the token of a canary, also if the changes have not affected it.
+func EndWithToken(canary *gateway.Candidate, status int, state *request.State) {
+	if isFailure(state.FinalOutcome, status) {
+		canary.Tally.CountTokenFailed()
 	}
 }

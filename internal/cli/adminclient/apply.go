@@ -195,6 +195,13 @@ func (c *Client) AbortCandidate(ctx context.Context, id string) (*candidate.Repo
 	})
 }
 
+// AbortAfterFailedTest is [Client.AbortCandidate] for a canary that has failed the user's test. The history says so,
+// unless the server has release 0.10.0.
+func (c *Client) AbortAfterFailedTest(ctx context.Context, id string) (*candidate.Report, error) {
+	query := url.Values{"id": {id}, "testFailed": {"true"}}
+	return c.fetchReport(ctx, Call{Method: http.MethodDelete, Path: []string{"candidate"}, Query: query})
+}
+
 func (c *Client) fetchReport(ctx context.Context, call Call) (*candidate.Report, error) {
 	data, err := c.FetchData(ctx, call)
 	if err != nil {

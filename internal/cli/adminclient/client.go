@@ -78,6 +78,7 @@ type Client struct {
 	address address
 	http    *http.Client
 
+	asksLeader  bool         // see [Client.WithStrongConsistency]
 	needsOrigin *atomic.Bool // see [originTransport]; shared with the copies of the client
 }
 
@@ -140,6 +141,14 @@ func (c *Client) WithSource(source string) *Client {
 	return &other
 }
 
+// WithStrongConsistency returns a copy of the client whose reads and plans reflect all that the leader has committed.
+// Its calls fail if the node cannot reach a leader within five seconds.
+func (c *Client) WithStrongConsistency() *Client {
+	other := *c
+	other.asksLeader = true
+	return &other
+}
+
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
@@ -191,6 +200,12 @@ func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 		if call.Query, err = c.negotiateStrictQuery(ctx, call.Query); err != nil {
 			return nil, err
 		}
+	}
+
+	if c.asksLeader {
+		query := url.Values{"consistency": {"strong"}}
+		maps.Copy(query, call.Query)
+		call.Query = query
 	}
 
 	target, err := url.Parse(c.address.urlFor(call.Path, call.Query))

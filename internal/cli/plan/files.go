@@ -26,6 +26,9 @@ type Input struct {
 	Prune       bool
 	Adopt       bool
 
+	// Consistency says whether [Input.RunWithPlan] may rely on the data of the node that it reaches.
+	Consistency Consistency
+
 	CheckFiles func(manifest.Files) error // if set, it can refuse the files before anything is sent
 
 	// BeforePlan, if set, is called once the server is connected, with the project of the files.
@@ -86,13 +89,8 @@ func (in *Input) RunWithPlan(
 	if err := client.CheckUnattended(cmd.Context()); err != nil {
 		return err
 	}
-	if in.BeforePlan != nil {
-		if err := in.BeforePlan(cmd.Context(), client, files.Project); err != nil {
-			return err
-		}
-	}
 
-	p, err := in.Plan(cmd.Context(), s, client, files)
+	p, err := in.planConsistently(cmd.Context(), s, client, files)
 	if err != nil {
 		return err
 	}

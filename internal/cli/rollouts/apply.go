@@ -58,6 +58,9 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 			if flags.replace {
 				flags.input.BeforePlan = s.abortCandidatesOfProject
 			}
+			if !flags.dryRun {
+				flags.input.Consistency = plan.PreferLeader
+			}
 			return flags.input.RunWithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
 				return s.applyPlan(cmd, client, p, &flags)
 			})

@@ -15,6 +15,7 @@
 //   - deploydropped.go: finding the paths, methods and hosts that a route loses
 //   - deployaccept.go: comparing the reasons to stop with --accept, and printing the others
 //   - deployverify.go: holding the canary for the user's test (--verify). verifycommand.go: running that command
+//   - deploylimits.go: naming beforehand the changes that the user's test or a canary cannot try
 //   - deploygaps.go: saying what a successful deployment has not tested
 //   - deploycanary.go: running the canary, and giving up on one with too little traffic
 //   - deployupstreams.go: new upstream addresses and credentials, which only a canary can test

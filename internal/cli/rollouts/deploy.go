@@ -94,6 +94,7 @@ func (s *commands) deployCommand() *cobra.Command {
 			d.verifyEnv = withoutAdminCredentials(s.Environ())
 			if !d.dryRun {
 				input.BeforePlan = s.abortCandidatesOfProject
+				input.Consistency = plan.RequireLeader
 			}
 			err := input.RunWithPlan(s.Session, cmd, args, d.run)
 			return d.appendWhatIsLive(err)
@@ -191,6 +192,9 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	d.client = client.WithStrictness(rejectNewFindings(p))
 	d.plan = p
 	d.addReasonsForNewWarnings()
+	if !d.skipTrafficTests {
+		d.noteNewCookieSecrets(d.cmd.Context())
+	}
 	if !d.dryRun && !d.skipTrafficTests && p.HasChanges() {
 		return d.rollOut()
 	}
@@ -285,5 +289,5 @@ func (d *deployment) planIsOutdated() bool {
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.cmd.Context()), finalGrace)
 	defer cancel()
-	return d.plan.IsOutdated(ctx, d.client)
+	return d.plan.IsOutdated(ctx, d.client.WithStrongConsistency()) // a node that lags has other versions too
 }

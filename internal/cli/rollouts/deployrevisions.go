@@ -62,7 +62,12 @@ func (d *deployment) loadRevisions(ctx context.Context) error {
 }
 
 func (d *deployment) fetchLive(ctx context.Context, key resource.Key) (resource.Object, error) {
-	data, err := d.client.Get(ctx, key)
+	client := d.client
+	if !d.dryRun {
+		client = client.WithStrongConsistency() // as for the plan
+	}
+
+	data, err := client.Get(ctx, key)
 	if err != nil {
 		return nil, err
 	}

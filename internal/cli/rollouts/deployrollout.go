@@ -166,24 +166,40 @@ func (d *deployment) startCandidate(query url.Values) (*waiter, error) {
 
 // otherCandidate describes an active candidate that the plan has to wait for, or returns "".
 func (d *deployment) otherCandidate(ctx context.Context, ownID string) (string, error) {
-	reports, err := d.client.Candidates(ctx)
+	project := d.plan.Files.Project
+	other, err := d.findCandidateInTheWay(ctx, d.client, ownID)
+	if other != nil && other.Project == project { // a node that lags still lists those that this command has ended
+		other, err = d.findCandidateInTheWay(ctx, d.client.WithStrongConsistency(), ownID)
+	}
+
+	switch {
+	case other == nil:
+		return "", err
+	case other.Project == project: // earlier ones were aborted before the plan was made
+		d.overtaken = true
+		return "", fmt.Errorf("another deployment of project %s has begun meanwhile", project)
+	case other.Project == "":
+		return "the " + other.Mode + " in " + candidate.DescribeScope(other.Namespace), nil
+	default:
+		return "the " + other.Mode + " of project " + other.Project, nil
+	}
+}
+
+// findCandidateInTheWay returns the first active candidate of someone else whose requests the plan may affect, or nil.
+func (d *deployment) findCandidateInTheWay(
+	ctx context.Context, client *adminclient.Client, ownID string,
+) (*candidate.Report, error) {
+	reports, err := client.Candidates(ctx)
 	if err != nil {
-		return "", fmt.Errorf("list the candidates: %w", err)
+		return nil, fmt.Errorf("list the candidates: %w", err)
 	}
 
 	for _, r := range reports {
-		switch {
-		case r.ID == ownID || !isActive(&r) || !mayAffect(d.plan, r.Namespace): // not in the way
-		case r.Project == d.plan.Files.Project: // earlier ones were aborted before the plan was made
-			d.overtaken = true
-			return "", fmt.Errorf("another deployment of project %s has begun meanwhile", r.Project)
-		case r.Project == "":
-			return "the " + r.Mode + " in " + candidate.DescribeScope(r.Namespace), nil
-		default:
-			return "the " + r.Mode + " of project " + r.Project, nil
+		if r.ID != ownID && isActive(&r) && mayAffect(d.plan, r.Namespace) {
+			return &r, nil
 		}
 	}
-	return "", nil
+	return nil, nil
 }
 
 // mayAffect reports whether the changes can reach the requests of a namespace. "" stands for all namespaces.

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
@@ -59,6 +61,9 @@ func withoutAdminCredentials(environ []string) []string {
 // the test passes, the same canary goes on to serve clients, or is promoted at once if it affects no traffic.
 func (d *deployment) verifyAndRollOut(ctx context.Context) error {
 	d.noteNewCollections()
+	d.noteChangedCaches(ctx)
+	d.noteHostsWithoutCertificates(ctx)
+
 	token := rand.Text()
 	canary, err := d.startAfterOtherCandidates(ctx, d.rehearsal.ID, d.heldCanaryQuery(token))
 	if resource.CodeOf(err) == resource.BadRequest { // an older server knows no share of 0
@@ -69,10 +74,8 @@ func (d *deployment) verifyAndRollOut(ctx context.Context) error {
 	}
 
 	v := &verification{deployment: d, canary: canary, token: token}
-	// The command is stopped last, so that the abort does not wait for one that ignores the signal.
-	defer v.stopCommand()
-	if err := v.run(ctx); err != nil {
-		return v.abort(err)
+	if err := v.runOrAbort(ctx); err != nil {
+		return err
 	}
 
 	if affectsNothing(d.rehearsal) {
@@ -101,9 +104,28 @@ func (d *deployment) heldCanaryQuery(token string) url.Values {
 // verification is the part of a deployment in which its canary serves only the user's test.
 type verification struct {
 	*deployment
-	canary  *waiter
-	token   string
-	command *shellCommand // nil until it has started
+	canary     *waiter
+	token      string
+	command    *shellCommand // nil until it has started
+	testFailed bool
+}
+
+// runOrAbort runs the test. Unless that passes, it aborts the canary and stops the command.
+func (v *verification) runOrAbort(ctx context.Context) error {
+	// The command has its own process group, so after a hangup it would run on without a time limit. The rest of a
+	// deployment leaves SIGHUP alone, so that a canary outlives an SSH connection. nohup makes a program ignore it.
+	if !signal.Ignored(syscall.SIGHUP) {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+
+	// The command is stopped last, so that the abort does not wait for one that ignores the signal.
+	defer v.stopCommand()
+	if err := v.run(ctx); err != nil {
+		return v.abort(err)
+	}
+	return nil
 }
 
 // run runs the command, and returns nil if it has succeeded and has used the token.
@@ -133,17 +155,18 @@ func (v *verification) runCommand(ctx context.Context) (err error) {
 
 	v.canary.hidesProgress = true
 	defer func() { v.canary.hidesProgress = false }()
-	hasExited := func(*candidate.Report) bool { return v.command.hasExited() }
-	if err := v.watchCanary(ctx, v.verifyTimeout, hasExited); err != nil {
+	isOver := func(*candidate.Report) bool { return v.command.hasExited() || v.command.wantsTerminal.Load() }
+	if err := v.watchCanary(ctx, v.verifyTimeout, isOver); err != nil {
 		return err
 	}
 
-	if !v.command.hasExited() {
-		return verificationFailed("the command has not ended within " + display.Duration(v.verifyTimeout) +
-			" (--verify-timeout)")
-	}
-	if v.command.err != nil {
-		return verificationFailed("the command has ended with " + v.command.err.Error())
+	switch {
+	case v.command.wantsTerminal.Load():
+		return v.fail("the command has tried to use the terminal, as for a password; make it run without prompts")
+	case !v.command.hasExited():
+		return v.fail("the command has not ended within " + display.Duration(v.verifyTimeout) + " (--verify-timeout)")
+	case v.command.err != nil:
+		return v.fail("the command has ended with " + v.command.err.Error())
 	}
 	return nil
 }
@@ -151,16 +174,21 @@ func (v *verification) runCommand(ctx context.Context) (err error) {
 // checkTokenUse requires that a request has carried the token. Otherwise the command has tested the live version.
 func (v *verification) checkTokenUse(ctx context.Context) error {
 	began := time.Now()
-	hasCounts := func(r *candidate.Report) bool {
-		return r.TokenAffected > 0 || (r.TokenRequests > 0 && time.Since(began) > countsDelay)
-	}
+	hasCounts := func(r *candidate.Report) bool { return r.TokenRequests > 0 && time.Since(began) > countsDelay }
 	if err := v.watchCanary(ctx, finalGrace, hasCounts); err != nil {
 		return err
 	}
 
-	switch r := v.canary.report; {
+	// This stops nothing, because a test may provoke errors on purpose.
+	r := v.canary.report
+	if r.TokenFailed > 0 {
+		v.notef("%d of %d requests with the token have failed; check that the test expects that",
+			r.TokenFailed, r.TokenRequests)
+	}
+
+	switch {
 	case r.TokenRequests == 0:
-		return verificationFailed(fmt.Sprintf(
+		return v.fail(fmt.Sprintf(
 			"the command has succeeded, but no request for %s has carried the token; send the cookie %s=$%s",
 			candidate.DescribeScope(r.Namespace), candidate.TokenCookie, tokenVariable,
 		))
@@ -172,7 +200,9 @@ func (v *verification) checkTokenUse(ctx context.Context) error {
 	return nil
 }
 
-func verificationFailed(why string) error {
+// fail records that the test has failed, and returns the error for that.
+func (v *verification) fail(why string) error {
+	v.testFailed = true
 	return session.Exit(exitStopped, "the verification has failed: "+why)
 }
 
@@ -213,8 +243,13 @@ func (v *verification) abort(cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(v.cmd.Context()), maxOutage)
 	defer cancel()
 
+	abort := v.client.AbortCandidate
+	if v.testFailed {
+		abort = v.client.AbortAfterFailedTest
+	}
+
 	var outcome string
-	switch _, err := v.client.AbortCandidate(ctx, v.canary.report.ID); {
+	switch _, err := abort(ctx, v.canary.report.ID); {
 	case err == nil:
 		v.outcomeUnknown = false
 		outcome = "canary aborted"

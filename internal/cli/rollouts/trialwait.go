@@ -58,13 +58,11 @@ func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) boo
 			return ctx.Err()
 		}
 
-		latest, err := w.client.Candidate(ctx, w.report.ID)
-		code := resource.CodeOf(err)
-		isGone := code == resource.NotFound || (err == nil && latest.ID != w.report.ID)
+		latest, err := w.fetchReport(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case isGone:
+		case w.isGone(latest, err):
 			w.endedByOthers = true
 			return fmt.Errorf(
 				"the %s was promoted, aborted or replaced by someone else; see %s history",
@@ -74,11 +72,28 @@ func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) boo
 		case err == nil:
 			w.report = latest
 			lastResponse = time.Now()
-		case code == resource.Unauthorized || time.Since(lastResponse) > maxOutage:
+		case resource.CodeOf(err) == resource.Unauthorized || time.Since(lastResponse) > maxOutage:
 			return err
 		}
 	}
 	return nil
+}
+
+// fetchReport reads the candidate's report. A node that lags shows the time before this command started or adjusted
+// the candidate, which looks like the work of someone else. So the leader has to confirm such a result.
+func (w *waiter) fetchReport(ctx context.Context) (*candidate.Report, error) {
+	latest, err := w.client.Candidate(ctx, w.report.ID)
+	isStored := err == nil && !latest.Began.IsZero() // otherwise the history has recorded its end, which is final
+	hasOtherToken := isStored && latest.TokenHash != w.report.TokenHash
+	if w.isGone(latest, err) || hasOtherToken {
+		return w.client.WithStrongConsistency().Candidate(ctx, w.report.ID)
+	}
+	return latest, err
+}
+
+// isGone reports whether the result of a read says that the candidate does not exist.
+func (w *waiter) isGone(latest *candidate.Report, err error) bool {
+	return resource.CodeOf(err) == resource.NotFound || (err == nil && latest.ID != w.report.ID)
 }
 
 // showProgress replaces the last line of a terminal.
@@ -262,7 +277,7 @@ func (w *waiter) abortCanary(ctx context.Context) error {
 	defer cancel()
 	r, err := w.client.AbortCandidate(ctx, w.report.ID)
 	if resource.CodeOf(err) == resource.NotFound { // it has ended by itself meanwhile
-		ended, err := w.client.Candidate(ctx, w.report.ID)
+		ended, err := w.client.WithStrongConsistency().Candidate(ctx, w.report.ID)
 		if err != nil {
 			return err
 		}

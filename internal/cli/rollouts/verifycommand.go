@@ -1,9 +1,9 @@
 package rollouts
 
 import (
-	"errors"
 	"io"
 	"os/exec"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,6 +15,9 @@ type shellCommand struct {
 	cmd    *exec.Cmd
 	exited chan struct{}
 	err    error // why it has failed, or nil; set before exited is closed
+
+	// wantsTerminal is set if the system has stopped the command, because it has used the terminal from the background.
+	wantsTerminal atomic.Bool
 }
 
 // startShellCommand starts a command line without input, and sends both of its outputs to output.
@@ -31,9 +34,7 @@ func startShellCommand(line string, env []string, output io.Writer) (*shellComma
 	c := &shellCommand{cmd: cmd, exited: make(chan struct{})}
 	go func() {
 		defer close(c.exited)
-		if err := cmd.Wait(); !errors.Is(err, exec.ErrWaitDelay) {
-			c.err = err
-		}
+		c.err = c.wait()
 	}()
 	return c, nil
 }

@@ -3,6 +3,8 @@
 package rollouts
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"syscall"
@@ -16,13 +18,44 @@ func newShell(line string) *exec.Cmd {
 	return cmd
 }
 
+// wait waits until the command has exited, and returns why it has failed, or nil. Meanwhile it sets c.wantsTerminal.
+//
+// It calls wait4 itself, because [exec.Cmd.Wait] does not report a stopped process. Watching the shell is enough,
+// because the terminal signals the whole group.
+func (c *shellCommand) wait() error {
+	// Wait finds no process any more, but still has to finish copying the output.
+	defer func() { _ = c.cmd.Wait() }()
+
+	for {
+		var status syscall.WaitStatus
+		_, err := syscall.Wait4(c.cmd.Process.Pid, &status, syscall.WUNTRACED, nil)
+
+		switch {
+		case errors.Is(err, syscall.EINTR): // try again
+		case err != nil:
+			return err
+		case status.Signaled():
+			return fmt.Errorf("signal: %s", status.Signal())
+		case status.Exited() && status.ExitStatus() != 0:
+			return fmt.Errorf("exit status %d", status.ExitStatus())
+		case status.Exited():
+			return nil
+		case status.StopSignal() == syscall.SIGTTIN || status.StopSignal() == syscall.SIGTTOU:
+			c.wantsTerminal.Store(true)
+		}
+	}
+}
+
 // stopProcessTree sends SIGTERM to the group of a process, and SIGKILL to what remains of it after [stopGrace].
 func stopProcessTree(leader *os.Process) {
 	group := -leader.Pid
 	deadline := time.After(stopGrace)
 
-	// Kill fails once the group is empty. The signal 0 only tests for that.
-	for err := syscall.Kill(group, syscall.SIGTERM); err == nil; err = syscall.Kill(group, 0) {
+	_ = syscall.Kill(group, syscall.SIGTERM)
+
+	// A stopped process handles SIGTERM only after SIGCONT. Kill fails once the group is empty, and the signal 0 only
+	// tests for that.
+	for err := syscall.Kill(group, syscall.SIGCONT); err == nil; err = syscall.Kill(group, 0) {
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-deadline:

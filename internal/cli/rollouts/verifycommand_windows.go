@@ -2,6 +2,7 @@ package rollouts
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"strconv"
@@ -13,6 +14,14 @@ func newShell(line string) *exec.Cmd {
 	cmd := exec.Command("cmd") //nolint:noctx // stopProcessTree ends it, after the canary is aborted
 	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd /S /C "` + line + `"`}
 	return cmd
+}
+
+// wait waits until the command has exited, and returns why it has failed, or nil.
+func (c *shellCommand) wait() error {
+	if err := c.cmd.Wait(); !errors.Is(err, exec.ErrWaitDelay) {
+		return err
+	}
+	return nil
 }
 
 // stopProcessTree kills a process and its descendants.

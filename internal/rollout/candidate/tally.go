@@ -66,6 +66,8 @@ type Counts struct {
 	// count includes them.
 	TokenRequests uint64 `json:"tokenRequests,omitempty"`
 	TokenAffected uint64 `json:"tokenAffected,omitempty"`
+	// TokenFailed are the TokenRequests that have failed, in the sense of [Served.Failures].
+	TokenFailed uint64 `json:"tokenFailed,omitempty"`
 
 	// Exercised are the positions in [Record.Changes] of the changes that decided requests have used.
 	Exercised []int `json:"exercised,omitempty"`
@@ -99,12 +101,12 @@ type Tally struct {
 	// Judge decides on this node about a canary.
 	Judge Judge
 
-	requests, untouched, touched, skipped atomic.Uint64
-	tokenRequests, tokenAffected          atomic.Uint64
-	pending                               atomic.Int64 // between UnregisterRequest and DoneCounting
-	routes                                routeTallies
-	stopped                               atomic.Pointer[string]
-	restarted                             atomic.Bool
+	requests, untouched, touched, skipped     atomic.Uint64
+	tokenRequests, tokenAffected, tokenFailed atomic.Uint64
+	pending                                   atomic.Int64 // between UnregisterRequest and DoneCounting
+	routes                                    routeTallies
+	stopped                                   atomic.Pointer[string]
+	restarted                                 atomic.Bool
 
 	openMu   sync.Mutex // taken before mu
 	open     map[*OpenRequest]bool
@@ -259,6 +261,7 @@ func (t *Tally) Counts() Counts {
 
 		TokenRequests: t.tokenRequests.Load(),
 		TokenAffected: t.tokenAffected.Load(),
+		TokenFailed:   t.tokenFailed.Load(),
 	}
 
 	counts.Routes = t.routes.totalAndRouteCounts(t.countUnanswered()) // the first entry is the total
@@ -326,6 +329,7 @@ func Sum(all ...Counts) Counts {
 		sum.Skipped += c.Skipped
 		sum.TokenRequests += c.TokenRequests
 		sum.TokenAffected += c.TokenAffected
+		sum.TokenFailed += c.TokenFailed
 		sum.Live.add(c.Live)
 		sum.Canary.add(c.Canary)
 		sum.Rejected.add(c.Rejected)

@@ -36,3 +36,6 @@ func (t *Tally) CountTokenRequest() { t.tokenRequests.Add(1) }
 
 // CountTokenAffected notes that the changes have affected a request of [Tally.CountTokenRequest].
 func (t *Tally) CountTokenAffected() { t.tokenAffected.Add(1) }
+
+// CountTokenFailed notes that a request of [Tally.CountTokenRequest] has failed.
+func (t *Tally) CountTokenFailed() { t.tokenFailed.Add(1) }
