@@ -342,7 +342,7 @@ func TestDeployNamesWhatTestsMiss(t *testing.T) {
 			name: "new cache", edits: "a.test]}] → a.test]}, cache: {ttl: 1m}]",
 			flags: verify, want: cacheNote + "route $NS/web",
 		},
-		{name: "same cache", edits: "{ttl: 1h}] → {ttl: 1h}, module: trace]", flags: verify},
+		{name: "same cache", edits: "{ttl: 1h}] → {ttl: 1h}, cors: {origins: [https://b.test]}]", flags: verify},
 		{name: "new host", before: useTLS, edits: addHost, flags: verify, want: hostNote + "www.$NS.test over"},
 		{name: "new host without TLS", edits: addHost, flags: verify},
 		{name: "new cookie secret", before: addLogin, edits: addCookieSecret, flags: "--dry-run", want: cookieNote},
