@@ -106,6 +106,7 @@ func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Appl
 		effect.Uncompiled = planned.Uncompiled
 		effect.Copied = planned.CopiesManualChange
 		effect.Resets = planned.ResetsDocument
+		effect.Notes = planned.Notes
 		for _, key := range planned.DisplacedKeys {
 			effect.Displaces = append(effect.Displaces, key.Name)
 		}

@@ -208,13 +208,21 @@ func (m *twinMatcher) configureTwin() {
 	config := m.original.TLSConfig.Clone()
 	config.ClientAuth = tls.RequestClientCert
 	config.SessionTicketsDisabled = true // a resumed handshake cannot ask for a certificate
+
+	var addresses handshakeAddresses
+	getCertificate := config.GetCertificate
+	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		addresses.add(hello)
+		return getCertificate(hello)
+	}
+
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		if state.ServerName == "" {
 			return nil // only a request can tell the domain
 		}
 		_, err := m.verifierFor(state.ServerName).Admit(state.PeerCertificates)
 		if err != nil {
-			m.app.Gateway().Refusals.Record(err)
+			m.app.Gateway().Refusals.Record(clientcert.WithAddress(err, addresses.find(state)))
 		}
 		return err
 	}

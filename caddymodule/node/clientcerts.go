@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -84,12 +86,33 @@ func (n *Node) AddClientCertificateStatus(ctx context.Context, key resource.Key,
 
 	status.ClientCAs = domain.Verifier().CAs()
 	status.ClientCRLs = domain.Verifier().CRLs()
+	status.Notes = domain.Verifier().CoverageNotes(verifiersOf(domains))
 	status.Refusals, status.MissingNodes = n.gatherRefusals(ctx, key)
 
 	for _, f := range n.clientCertificateFindings(domain) {
 		f.Resource = lint.Resource(key)
 		status.Findings = append(status.Findings, f)
 		status.Warnings = append(status.Warnings, f.Message)
+	}
+}
+
+func verifiersOf(domains []*router.Domain) (verifiers []*clientcert.Verifier) {
+	for _, d := range domains {
+		verifiers = append(verifiers, d.Verifier())
+	}
+	return verifiers
+}
+
+// warnOfLockouts records an event for each domain that refuses its former clients. It is no failing task, because a
+// revoked partner can cause it on a quiet domain. The event has no text from the certificates, which anyone can choose.
+func (n *Node) warnOfLockouts() {
+	for _, lockout := range n.Gateway.Refusals.TakeLockouts() {
+		key := lockout.Domain
+		n.Events().Warn(
+			event.Subject{Namespace: key.Namespace, Task: "domain", Name: key.Name},
+			"it refuses the certificates of its clients, and admits none",
+			fmt.Sprintf("%s; see dgate-cli domain status %s -n %s", lockout.Reason, key.Name, key.Namespace),
+		)
 	}
 }
 

@@ -105,7 +105,7 @@ func (n *Node) checkClusterCertificate(now time.Time) error {
 }
 
 // watchExpiry logs each of [Node.ExpiryNotices] and [Node.ClientCertificatesOffNotices] when it appears, and then once
-// a day, until ctx is done.
+// a day, until ctx is done. It also reports the domains that refuse all their clients.
 func (n *Node) watchExpiry(ctx context.Context) {
 	ticker := time.NewTicker(expiryCheckInterval)
 	defer ticker.Stop()
@@ -115,6 +115,7 @@ func (n *Node) watchExpiry(ctx context.Context) {
 		expiring = n.logNotices("a certificate has expired or expires soon", n.ExpiryNotices(ctx), expiring)
 		unasked = n.logNotices("clients are not asked for certificates", n.ClientCertificatesOffNotices(), unasked)
 		n.forgetOldRefusals()
+		n.warnOfLockouts()
 
 		// Each node has its own cluster certificate. As a failing task, it shows in the status of the others too.
 		n.Events().RecordResult(event.Subject{Task: "cluster tls"}, n.checkClusterCertificate(time.Now()), nil)

@@ -45,6 +45,7 @@ func (m *Match) admitClient(all *router.Domains, r *http.Request) error {
 		return httpmsg.Errorf(http.StatusMisdirectedRequest, "%w: %w", ErrClientRefused, err)
 	}
 	m.Client = client
+	m.ClientDomain = domain
 	return nil
 }
 

@@ -22,6 +22,8 @@ type Match struct {
 	Route   *Route // nil with an error
 	Routing router.Match
 	Client  *clientcert.Client // nil unless the domain has verified a client certificate
+	// ClientDomain is the domain that has verified Client. It is set if Client is.
+	ClientDomain *router.Domain
 
 	namespace *Namespace // nil if the request has none
 	splitTurn uint64     // selects the share of a traffic split; see [Match.PickSplitShare]

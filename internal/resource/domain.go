@@ -55,7 +55,7 @@ type Domain struct {
 	TLS         string   `json:"tls" dgate:"default=auto,choices=auto|each|off" help:"On-demand certificates. auto: for exact names; each: also one per name under a wildcard such as *.example.com; off: none."`
 	Prefetch    bool     `json:"prefetch,omitempty" help:"Obtain certificates for exact names as soon as the domain is stored, instead of at the first TLS handshake."`
 	ClientCA    string   `json:"clientCA,omitempty" dgate:"quiet,level=19" label:"Client CAs" help:"Certificates of the CAs that issue client certificates: PEM or base64-encoded PEM. The site needs the option client_certificates."`
-	ClientCRL   string   `json:"clientCRL,omitempty" dgate:"quiet,level=20" label:"Revocation lists" help:"Certificate revocation lists (CRLs) of CAs in clientCA: PEM or base64-encoded PEM, or DER from a file. The certificates that they list are not valid."`
+	ClientCRL   string   `json:"clientCRL,omitempty" dgate:"quiet,level=20" label:"Revocation lists" help:"Certificate revocation lists (CRLs) of CAs in clientCA: PEM, base64-encoded PEM or DER, or DER from a file. The certificates that they list are not valid."`
 	ClientAuth  string   `json:"clientAuth,omitempty" dgate:"level=19,choices=required|optional|insecure" label:"Client certificates" help:"Needs clientCA. required (the default): admit only clients with a valid certificate; optional: also those without one; insecure: also those with an invalid one."`
 	Tags        []string `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Meta        `json:"-"`

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 const (
@@ -26,6 +24,11 @@ const (
 	removeFromCRL = 8
 	// issuingDistributionPoint is the OID of the extension that gives a list's scope (RFC 5280, section 5.2.5).
 	issuingDistributionPoint = "2.5.29.28"
+	// deltaCRLIndicator is the OID of the extension that marks a delta CRL (RFC 5280, section 5.2.4).
+	deltaCRLIndicator = "2.5.29.27"
+
+	// levelTolerantCRL introduced lists whose issuer is encoded differently than the subject of their CA.
+	levelTolerantCRL = 21
 )
 
 var errClientCRLTooLarge = fmt.Errorf(
@@ -51,6 +54,26 @@ func (l RevocationList) RevokedSerials() []string {
 	return serials
 }
 
+// IsDelta reports whether the list has only the changes since a base list.
+func (l RevocationList) IsDelta() bool {
+	return findExtension(l.RevocationList, deltaCRLIndicator) != nil
+}
+
+// Partition identifies the part of the CA's certificates that the list is for. It is "" for all of them.
+func (l RevocationList) Partition() string {
+	return string(findExtension(l.RevocationList, issuingDistributionPoint))
+}
+
+// findExtension returns the value of a list's extension, or nil.
+func findExtension(list *x509.RevocationList, oid string) []byte {
+	for _, extension := range list.Extensions {
+		if extension.Id.String() == oid {
+			return extension.Value
+		}
+	}
+	return nil
+}
+
 // RevocationLists parses and verifies the lists of clientCRL.
 func (d *Domain) RevocationLists() ([]RevocationList, error) {
 	if d.ClientCRL == "" {
@@ -58,7 +81,7 @@ func (d *Domain) RevocationLists() ([]RevocationList, error) {
 	}
 
 	// Other fields have a generic error for their size, but this one needs advice.
-	blocks, err := decodePEM("clientCRL", d.ClientCRL, MaxClientCRLFile)
+	blocks, err := decodePEM("clientCRL", base64ListsToPEM(d.ClientCRL), MaxClientCRLFile)
 	if err != nil {
 		return nil, err
 	}
@@ -104,6 +127,18 @@ func (d *Domain) normalizeClientCRL() error {
 	return nil
 }
 
+// levelOfLists returns the feature level that the lists of clientCRL need, or 0. A node that finds no signer for a list
+// refuses every certificate. Base64 needs no level, because it is stored as PEM.
+func (d *Domain) levelOfLists() int {
+	lists, _ := d.RevocationLists() // validation reports the error
+	for _, list := range lists {
+		if !bytes.Equal(list.RawIssuer, list.Signer.RawSubject) {
+			return levelTolerantCRL
+		}
+	}
+	return 0
+}
+
 func parseRevocationList(der []byte, cas []*x509.Certificate) (RevocationList, error) {
 	list, err := x509.ParseRevocationList(der)
 	switch {
@@ -127,11 +162,7 @@ func findSigner(list *x509.RevocationList, cas []*x509.Certificate) (*x509.Certi
 		issuer,
 	)
 
-	for _, ca := range cas {
-		if !bytes.Equal(ca.RawSubject, list.RawIssuer) {
-			continue
-		}
-
+	for _, ca := range casNamed(list.RawIssuer, cas) {
 		err := list.CheckSignatureFrom(ca)
 		if err == nil {
 			return ca, nil
@@ -144,6 +175,21 @@ func findSigner(list *x509.RevocationList, cas []*x509.Certificate) (*x509.Certi
 	return nil, problem
 }
 
+// casNamed returns the CAs that have a name, in any encoding: cfssl writes PrintableString where OpenSSL has written
+// UTF8String. Those with the same encoding come first, because they need no feature level.
+func casNamed(name []byte, cas []*x509.Certificate) []*x509.Certificate {
+	var identical, reencoded []*x509.Certificate
+	for _, ca := range cas {
+		switch {
+		case bytes.Equal(ca.RawSubject, name):
+			identical = append(identical, ca)
+		case DistinguishedName(ca.RawSubject) == DistinguishedName(name):
+			reencoded = append(reencoded, ca)
+		}
+	}
+	return append(identical, reencoded...)
+}
+
 // isVersion1 reports whether a list begins with its signature algorithm, where later versions have their number.
 func isVersion1(der []byte) bool {
 	var list struct{ Signed struct{ First asn1.RawValue } }
@@ -153,34 +199,13 @@ func isVersion1(der []byte) bool {
 
 // isIndirect reports whether a list may revoke certificates of other CAs than its issuer.
 func isIndirect(list *x509.RevocationList) bool {
+	scope := findExtension(list, issuingDistributionPoint)
+	if scope == nil {
+		return false
+	}
+
 	isIndirectFlag := func(field asn1.RawValue) bool { return field.Tag == 4 } // DER omits the flag if it is false
-	for _, extension := range list.Extensions {
-		if extension.Id.String() == issuingDistributionPoint {
-			var fields []asn1.RawValue
-			_, err := asn1.Unmarshal(extension.Value, &fields)
-			return err != nil || slices.ContainsFunc(fields, isIndirectFlag)
-		}
-	}
-	return false
-}
-
-// ClientCRLFromFile returns the content of a file for clientCRL as text. Most CAs publish DER, which becomes PEM.
-func ClientCRLFromFile(content []byte) ([]byte, error) {
-	var converted []byte
-	rest := content
-	for len(rest) > 0 {
-		var list asn1.RawValue
-		after, err := asn1.Unmarshal(rest, &list)
-		if err != nil || list.Tag != asn1.TagSequence || !list.IsCompound || list.Class != asn1.ClassUniversal {
-			return text.DecodeToUTF8(content)
-		}
-
-		converted = append(converted, pem.EncodeToMemory(&pem.Block{Type: crlBlockType, Bytes: list.FullBytes})...)
-		rest = after
-	}
-
-	if len(converted) > maxClientCRL {
-		return nil, errClientCRLTooLarge
-	}
-	return converted, nil
+	var fields []asn1.RawValue
+	_, err := asn1.Unmarshal(scope, &fields)
+	return err != nil || slices.ContainsFunc(fields, isIndirectFlag)
 }

@@ -88,6 +88,8 @@ func (k *Kind) levelOfContent(obj Object) int {
 		}
 	case *Service:
 		level = max(level, obj.levelOfValues())
+	case *Domain:
+		level = max(level, obj.levelOfLists())
 	case *Route:
 		if RepeatCount.MatchString(obj.When) {
 			level = max(level, levelDeny)

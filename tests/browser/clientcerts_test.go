@@ -128,4 +128,5 @@ func TestConsoleShowsRefusedCertificatesAsText(t *testing.T) {
 	p.see(`[aria-label="Client CAs"] .path`, "CN=partners")
 	p.see(`[aria-label="Refused handshakes"] .badge`, "Unknown CA")
 	p.see(`[aria-label="Refused handshakes"] .note`, `issued by CN=\<b\>other\</b\>`)
+	p.see(`[aria-label="Refused handshakes"] .note`, "from 127.0.0.1")
 }

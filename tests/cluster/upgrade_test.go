@@ -444,6 +444,29 @@ var leveledFeatures = []feature{
 		`{"urls": ["http://localhost:1"], "discovery": "dns", "discoveryMaxAge": "20s"}`,
 		`"discoveryMaxAge":`,
 	},
+	{
+		state.LevelTolerantCRL, // the CA's name is a UTF8String, and that in the list a PrintableString
+		"/api/v1/domain/partners/reencoded",
+		`{"patterns": ["reencoded.test"], "tls": "off", "clientCA": "` +
+			`-----BEGIN CERTIFICATE-----\n` +
+			`MIIBLjCB4aADAgECAhQxGvZOMMqNAOxsSMSRAwZDs92oyzAFBgMrZXAwDDEKMAgG\n` +
+			`A1UEAwwBYTAgFw0yNzAxMDQxODAwMjhaGA8yMTI2MTIxMTE4MDAyOFowDDEKMAgG\n` +
+			`A1UEAwwBYTAqMAUGAytlcAMhAEcyZfmpxONMbjsNuUXvzIJ8ZPJP0JYKVQ/CYnSc\n` +
+			`90W3o1MwUTAdBgNVHQ4EFgQUqFHHg8v4fv8fohtoH6XZxOujpR4wHwYDVR0jBBgw\n` +
+			`FoAUqFHHg8v4fv8fohtoH6XZxOujpR4wDwYDVR0TAQH/BAUwAwEB/zAFBgMrZXAD\n` +
+			`QQA5phs7bWmDtINIyGE3GhDODy9atyPYM8UR86PUOPgQMOz1o8LDpyQrpZhhGbRr\n` +
+			`klSw5AjD8EnZIlcBiklO1acD\n` +
+			`-----END CERTIFICATE-----\n` +
+			`", "clientCRL": "` +
+			`-----BEGIN X509 CRL-----\n` +
+			`MIGUMEgCAQEwBQYDK2VwMAwxCjAIBgNVBAMTAWEXDTI3MDEwNDE4MDAyOFoYDzIx\n` +
+			`MjYxMjExMTgwMDI4WqAOMAwwCgYDVR0UBAMCAQEwBQYDK2VwA0EAK7X3C3BUG8ug\n` +
+			`PWHith/Ig9mF0tC+yTl0mv4FxUuxkHppNjbfdz2Y19I1z0Oyob0rMwXr3BIkC+O9\n` +
+			`OFiQrDKcDw==\n` +
+			`-----END X509 CRL-----\n` +
+			`"}`,
+		`"clientCRL":`,
+	},
 	{state.LevelBasicAuth, "/api/v1/namespace/staff", `{"use": [{"basic-auth": {"secret": "staff"}}]}`, `"basic-auth"`},
 	{
 		state.LevelHTTP2Window,

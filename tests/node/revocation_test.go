@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
@@ -215,6 +216,53 @@ func TestRevocationWithOpenSSL(t *testing.T) {
 	})
 }
 
+func TestUncoveredCertificatesAreNoted(t *testing.T) {
+	t.Parallel()
+	const asFromCFSSL = "openssl base64 -A -in after.der -out after.b64"
+	g := startPartnerGateway(t, httpsOptions+clientCertificateSites, opensslFiles+asFromCFSSL)
+	g.CLI("domain", "create", "second", "patterns=second.test", "clientCA@=ca.pem")
+
+	const otherKey = "does not cover the certificates of that CA's other key"
+	const otherDomain = "revokes serial a1b of CN=partners, but domain default/second trusts that CA too"
+
+	g.writeDomain("ca.pem}{file.other.pem", "after.b64")
+	g.WantText("the plan", g.CLI("apply", "-f", "d.yaml", "--strict=all"), otherKey, otherDomain)
+	g.clientOf(t, "lost", "h2", partnerHost).want("after the deployment", partnerHost, noHandshake)
+	g.WantText("the status", g.CLI("domain", "status", "d", "-o", "table"), otherKey, otherDomain)
+	g.WantText("the other status", g.CLI("domain", "status", "second"), otherDomain)
+
+	if plan := g.CLI("domain", "set", "second", "clientCRL@=after.crl", "--dry-run"); strings.Contains(plan, "note:") {
+		t.Errorf("with the list on both domains: got %s, want no note", plan)
+	}
+}
+
+func TestRefusalsHaveAnAddress(t *testing.T) {
+	t.Parallel()
+	g := startPartnerGateway(t, httpsOptions+clientCertificateSites, opensslFiles)
+
+	for _, protocol := range []string{"tls1.2", "h2", "h3"} {
+		g.clientOf(t, "other", protocol, partnerHost).want(protocol, partnerHost, noHandshake)
+		if got := g.https.domainStatus("default/d").Refusals; len(got) != 1 || got[0].Address != "127.0.0.1" {
+			t.Errorf("%s: got the refusals %+v, want one from 127.0.0.1", protocol, got)
+		}
+	}
+}
+
+func TestLockedOutPartnersAreReported(t *testing.T) {
+	mark.Thorough(t)
+	t.Parallel()
+	g := startPartnerGateway(t, httpsOptions+clientCertificateSites, opensslFiles)
+	g.clientOf(t, "kept", "h2", partnerHost).want("before the change", partnerHost, "200")
+
+	g.set("clientCA@=other.pem")
+	for range 3 {
+		g.clientOf(t, "kept", "h2", partnerHost).want("after the change", partnerHost, noHandshake)
+	}
+
+	g.AwaitEvent("domain", event.Warning)
+	g.WantText("status", g.CLI("status"), "domain d: it refuses the certificates of its clients", "unknown_ca")
+}
+
 func TestRevocationWithEasyRSA(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("make-cadir"); err != nil {
@@ -237,8 +285,9 @@ func TestClientsWithoutSNIFollowDefaultSNI(t *testing.T) {
 
 	g.clientOf(t, "kept", "h2", "").want("a valid certificate", partnerHost, "200 CN=acme")
 	g.clientOf(t, "other", "h2", "").want("another CA", partnerHost, "421")
-	if got := g.https.domainStatus("default/d").Refusals; len(got) != 1 || got[0].Reason != "unknown_ca" {
-		t.Errorf("got the refusals %+v, want one for an unknown CA", got)
+	got := g.https.domainStatus("default/d").Refusals
+	if len(got) != 1 || got[0].Reason != "unknown_ca" || got[0].Address != "127.0.0.1" {
+		t.Errorf("got the refusals %+v, want one for an unknown CA, from 127.0.0.1", got)
 	}
 
 	g.set("clientAuth=optional")

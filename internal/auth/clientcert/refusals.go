@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -52,6 +53,8 @@ type Refusal struct {
 	Serial  string `json:"serial,omitempty"`
 	// Count is the number of these handshakes.
 	Count uint64 `json:"count"`
+	// Address is the IP address from which the latest came.
+	Address string `json:"address,omitempty"`
 	// Node is the name of the node that has refused them, in a cluster.
 	Node string `json:"node,omitempty"`
 	// Error is the latest error.
@@ -67,20 +70,35 @@ func (r Refusal) isSameClient(other Refusal) bool {
 type refusedError struct {
 	error
 	domain  resource.Key
-	refusal Refusal // without Time and Count
+	refusal Refusal    // without Time and Count
+	client  clientName // what the certificate claims
 }
 
 func (e *refusedError) Unwrap() error { return e.error }
 
+// WithAddress adds a client's remote address to an error that wraps one of [Verifier.Admit], for [Refusals.Record].
+func WithAddress(err error, remoteAddr string) error {
+	refused, ok := errors.AsType[*refusedError](err)
+	if !ok {
+		return err
+	}
+
+	located := *refused // the original is cached
+	located.refusal.Address, _, _ = net.SplitHostPort(remoteAddr)
+	return &located
+}
+
 // newRefusedError describes why a domain refuses a certificate, which is nil if the client has sent none.
 func newRefusedError(domain resource.Key, cert *x509.Certificate, cause error) error {
 	refusal := Refusal{Reason: reasonOf(cert, cause), Error: shorten(cause.Error())}
+	var client clientName
 	if cert != nil {
-		refusal.Subject = shorten(resource.DistinguishedName(cert.RawSubject))
+		client = clientName{subject: resource.DistinguishedName(cert.RawSubject), issuer: cert.Issuer.String()}
+		refusal.Subject = shorten(client.subject)
 		refusal.Issuer = shorten(resource.DistinguishedName(cert.RawIssuer))
 		refusal.Serial = shorten(cert.SerialNumber.Text(16))
 	}
-	return &refusedError{error: cause, domain: domain, refusal: refusal}
+	return &refusedError{error: cause, domain: domain, refusal: refusal, client: client}
 }
 
 func reasonOf(cert *x509.Certificate, err error) string {
@@ -127,6 +145,20 @@ type Refusals struct {
 type domainRefusals struct {
 	byReason map[string]uint64
 	latest   []Refusal // the newest first
+	partners partners
+}
+
+// of returns the entry of a domain, which it creates if needed. r.mu must be held.
+func (r *Refusals) of(domain resource.Key) *domainRefusals {
+	if r.domains == nil {
+		r.domains = map[resource.Key]*domainRefusals{}
+	}
+	d := r.domains[domain]
+	if d == nil {
+		d = &domainRefusals{byReason: map[string]uint64{}}
+		r.domains[domain] = d
+	}
+	return d
 }
 
 // Record records an error that wraps one of [Verifier.Admit], and ignores others.
@@ -138,14 +170,8 @@ func (r *Refusals) Record(err error) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.domains == nil {
-		r.domains = map[resource.Key]*domainRefusals{}
-	}
-	d := r.domains[refused.domain]
-	if d == nil {
-		d = &domainRefusals{byReason: map[string]uint64{}}
-		r.domains[refused.domain] = d
-	}
+	d := r.of(refused.domain)
+	d.partners.refuse(refused.client, refused.refusal.Reason)
 
 	refusal := refused.refusal
 	refusal.Time = time.Now().UTC()

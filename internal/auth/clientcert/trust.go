@@ -24,6 +24,8 @@ type CA struct {
 	Revoked bool `json:"revoked,omitempty"`
 
 	publicKey string
+	name      string // Subject in full
+	cert      *x509.Certificate
 }
 
 // CRL describes a revocation list of clientCRL.
@@ -40,6 +42,9 @@ type CRL struct {
 
 	signerKey string
 	number    *big.Int // may be nil
+	partition string   // "" if the list is for all certificates of its CA
+	isDelta   bool
+	serials   []string
 }
 
 // trust is the parsed form of a domain's clientCA and clientCRL.
@@ -105,6 +110,9 @@ func (t *trust) addList(list resource.RevocationList) {
 		Revoked:     len(serials),
 		signerKey:   key,
 		number:      list.Number,
+		partition:   list.Partition(),
+		isDelta:     list.IsDelta(),
+		serials:     serials,
 	})
 }
 
@@ -117,6 +125,8 @@ func (t *trust) addCA(cert *x509.Certificate) {
 		NotAfter:    cert.NotAfter.UTC(),
 		Revoked:     t.revokedCAs[string(cert.Raw)],
 		publicKey:   string(cert.RawSubjectPublicKeyInfo),
+		name:        resource.DistinguishedName(cert.RawSubject),
+		cert:        cert,
 	})
 }
 
@@ -158,45 +168,11 @@ func (t *trust) findRevoked(paths [][]*x509.Certificate) *x509.Certificate {
 	return nil
 }
 
-// newestCRL returns the newest list that a public key has signed, or nil.
-func (t *trust) newestCRL(signerKey string) (newest *CRL) {
-	for i, crl := range t.crls {
-		if crl.signerKey == signerKey && (newest == nil || newest.isOlderThan(&crl)) {
-			newest = &t.crls[i]
-		}
-	}
-	return newest
-}
-
-func (c *CRL) isOlderThan(other *CRL) bool {
-	if c.ThisUpdate.Equal(other.ThisUpdate) && c.number != nil && other.number != nil {
-		return c.number.Cmp(other.number) < 0 // a script can issue two lists in one second
-	}
-	return c.ThisUpdate.Before(other.ThisUpdate)
-}
-
 // CAs describes the certificates of clientCA. The result must not be modified.
 func (v *Verifier) CAs() []CA { return v.trust().cas }
 
 // CRLs describes the lists of clientCRL. The result must not be modified.
 func (v *Verifier) CRLs() []CRL { return v.trust().crls }
-
-// LostCRLs returns the names of the CAs that v trusts, but whose list it lacks, or has in an older version than before.
-// Either verifier may be nil. Missing serial numbers would prove nothing, because CAs drop those that have expired.
-func (v *Verifier) LostCRLs(before *Verifier) (issuers []string) {
-	if v == nil || before == nil || before.lists.Value() == "" || v.lists == before.lists {
-		return nil
-	}
-
-	for _, ca := range v.CAs() {
-		previous := before.trust().newestCRL(ca.publicKey)
-		current := v.trust().newestCRL(ca.publicKey)
-		if previous != nil && (current == nil || current.isOlderThan(previous)) {
-			issuers = append(issuers, ca.Subject)
-		}
-	}
-	return issuers
-}
 
 func fingerprintOf(der []byte) string {
 	sum := sha256.Sum256(der)

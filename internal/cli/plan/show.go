@@ -84,6 +84,7 @@ func withResults(data json.RawMessage, effects []adminapi.Effect) (json.RawMessa
 func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 	defer printReadTokenLimits(s, cmd, p)
 	defer printResetDocuments(s, p)
+	defer printNotes(s, p)
 	effects, data, err := p.maskVariables(s.Flags.ShowVariables)
 	if err != nil {
 		return err
@@ -110,6 +111,19 @@ func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 		countByAction[adminapi.Created], countByAction[adminapi.Changed], countByAction[adminapi.Deleted],
 		FormatUnchangedCount(s, countByAction[adminapi.Unchanged], "listed"))
 	return err
+}
+
+// printNotes prints the notes of all effects. Two domains can have the same one.
+func printNotes(s *session.Session, p *Plan) {
+	isPrinted := map[string]bool{}
+	for _, e := range p.Effects.PerOperation {
+		for _, note := range e.Notes {
+			if !isPrinted[note] {
+				fmt.Fprintf(s.Stderr, "note: %s\n", display.SafeLine(note))
+			}
+			isPrinted[note] = true
+		}
+	}
 }
 
 // printResetDocuments names the documents whose data the plan resets. This is a note and not a warning, because files

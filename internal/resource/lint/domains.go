@@ -53,6 +53,7 @@ var (
 		"Add the CA's successor, and remove the old CA once all clients have new certificates.")
 	RevocationUndone = define("revocation-undone",
 		"A CA stays in `clientCA`, but its list in `clientCRL` is removed, or replaced with an older one. "+
+			"That includes a base list or a partition, unless a newer complete list replaces it. "+
 			"Certificates that were revoked may be admitted again.",
 		"Store the CA's current list. After a revert, rollback or restore, store it again.")
 	ClientCertificateBypass = define("client-certificate-bypass",

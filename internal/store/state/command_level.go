@@ -129,6 +129,8 @@ const (
 	LevelRevocation = 20
 	// LevelDiscoveryMaxAge adds "discoveryMaxAge" to services.
 	LevelDiscoveryMaxAge = 20
+	// LevelTolerantCRL adds revocation lists whose issuer is encoded differently than the subject of their CA.
+	LevelTolerantCRL = 21
 	// LevelBasicAuth adds the basic-auth policy.
 	LevelBasicAuth = 20
 	// LevelHTTP2Window adds "http2Window" to services.

@@ -98,7 +98,8 @@ export class Preview {
 
     if (result) {
       const detailed = before ? withDetails(result, before, after) : result;
-      this.difference = h("div", {}, differences(detailed, { unsaved: true }));
+      const notes = (result.notes ?? []).map((text) => h("p", { class: "warn" }, text));
+      this.difference = h("div", {}, differences(detailed, { unsaved: true }), ...notes);
     }
 
     fill(this.warnings, ...warningLines(warnings));

@@ -18,6 +18,7 @@ export interface Result {
   key: Record<string, string>;
   action: "created" | "changed" | "unchanged" | "deleted";
   fields?: Difference[];
+  notes?: string[];
 }
 
 /** The differences of a change, field by field. */

@@ -37,7 +37,9 @@ export function summary(event: NodeEvent): string {
 
 /** The path of the page that says more about an event, if there is one. */
 function pageOf({ namespace, task, name }: NodeEvent): string[] | undefined {
-  return namespace && name && (task === "job" || task === "module") ? ["module", namespace, name] : undefined;
+  if (!namespace || !name) return undefined;
+  if (task === "domain") return ["domain", namespace, name];
+  return task === "job" || task === "module" ? ["module", namespace, name] : undefined;
 }
 
 /** Joins the reports that several nodes make of one subject. */

@@ -6,6 +6,7 @@ import { count, date } from "../shared/format.ts";
 export interface ClientCertificates {
   clientCAs?: CA[];
   clientCRLs?: CRL[];
+  notes?: string[];
   refusals?: Refusal[];
   missingNodes?: string[];
 }
@@ -30,6 +31,7 @@ interface Refusal {
   issuer?: string;
   serial?: string;
   count: number;
+  address?: string;
   node?: string;
   error: string;
 }
@@ -46,12 +48,13 @@ const reasonLabels: Record<string, string> = {
 
 /** Shows a domain's client CAs, their revocation lists, and the latest handshakes that any node has refused. */
 export function clientCertificateSections(status: ClientCertificates): Child[] {
-  const { clientCAs, clientCRLs = [], refusals = [], missingNodes } = status;
+  const { clientCAs, clientCRLs = [], notes = [], refusals = [], missingNodes } = status;
   if (!clientCAs) return [];
 
   return [
     ...section("Client CAs", clientCAs.map(caItem)),
     ...section("Revocation lists", clientCRLs.map(crlItem)),
+    ...notes.map((text) => note(h("span", { class: "warn" }, text))),
     ...section("Refused handshakes", refusals.map(refusalItem)),
     refusals.length === 0 && note("No refused handshake is recorded."),
     missingNodes && note(`The refusals of these nodes are missing: ${missingNodes.join(", ")}`),
@@ -97,6 +100,7 @@ function refusalItem(refusal: Refusal): HTMLElement {
   const name = refusal.subject || (refusal.serial ? "No subject" : "No certificate");
   const details = [
     `${count(refusal.count, "time")}, last at ${date(refusal.time)}`,
+    refusal.address && `from ${refusal.address}`,
     refusal.node && `on ${refusal.node}`,
     refusal.issuer && `issued by ${refusal.issuer}`,
     refusal.serial && `serial ${refusal.serial}`,

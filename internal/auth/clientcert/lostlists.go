@@ -1,0 +1,63 @@
+package clientcert
+
+import "slices"
+
+// LostCRLs returns the names of the CAs that v trusts, but of which it lacks a list, or has an older version than
+// before. Either verifier may be nil. Missing serial numbers would prove nothing, because CAs drop those that have
+// expired.
+func (v *Verifier) LostCRLs(before *Verifier) (issuers []string) {
+	if v == nil || before == nil || before.lists.Value() == "" || v.lists == before.lists {
+		return nil
+	}
+
+	isLost := func(list *CRL) bool { return !v.trust().replaces(list, before.trust()) }
+	for _, ca := range v.CAs() {
+		if slices.ContainsFunc(before.trust().listsOf(ca.publicKey), isLost) {
+			issuers = append(issuers, ca.Subject)
+		}
+	}
+	return issuers
+}
+
+// replaces reports whether t has a list of before, or one that takes its place. Base lists, deltas and partitions
+// complement each other (RFC 5280, sections 5.2.4 and 5.2.5), so the newest list of a CA does not suffice.
+func (t *trust) replaces(old *CRL, before *trust) bool {
+	for _, list := range t.listsOf(old.signerKey) {
+		if list.isOlderThan(old) || (list.isDelta && !old.isDelta) {
+			continue
+		}
+		if list.partition == "" || list.partition == old.partition {
+			return true
+		}
+
+		// A CA that moves or divides its list gives it another distribution point.
+		isNew := !slices.ContainsFunc(before.crls, func(c CRL) bool { return c.Fingerprint == list.Fingerprint })
+		if isNew && len(t.unrevoked(old.signerKey, old.serials)) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// listsOf returns the lists that a public key has signed.
+func (t *trust) listsOf(signerKey string) (lists []*CRL) {
+	for i := range t.crls {
+		if t.crls[i].signerKey == signerKey {
+			lists = append(lists, &t.crls[i])
+		}
+	}
+	return lists
+}
+
+// unrevoked returns those of serials that no list of a public key has.
+func (t *trust) unrevoked(signerKey string, serials []string) []string {
+	revoked := t.revoked[signerKey]
+	return slices.DeleteFunc(slices.Clone(serials), func(serial string) bool { return revoked[serial] })
+}
+
+func (c *CRL) isOlderThan(other *CRL) bool {
+	if c.ThisUpdate.Equal(other.ThisUpdate) && c.number != nil && other.number != nil {
+		return c.number.Cmp(other.number) < 0 // a script can issue two lists in one second
+	}
+	return c.ThisUpdate.Before(other.ThisUpdate)
+}
