@@ -73,6 +73,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"route":          {"string", "Only this route. In statistics, (none) selects unmatched requests."},
 	"rules":          {"integer", "2 selects the current rules of the command deploy."},
 	"service":        {"string", "Only this service."},
+	"shared":         {"boolean", "List the budgets that all clients share, instead of each consumer's usage."},
 	"keepInstances":  {"boolean", "The restore keeps the lists of instances."},
 	"since":          {"string", "Start: a duration before now, such as 1h, or an RFC 3339 time."},
 	"sort":           {"string", "failures (default) or requests."},

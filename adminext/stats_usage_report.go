@@ -24,6 +24,7 @@ import (
 // usageParams maps each query parameter of a usage report to its allowed values. A nil list allows any value.
 var usageParams = map[string][]string{
 	"period": nil, "by": {"plan"}, "format": {"json", "csv"}, "namespace": nil, "consistency": nil, "index": nil,
+	"shared": {"true", "false"},
 }
 
 func checkUsageParams(query url.Values) error {
@@ -31,7 +32,7 @@ func checkUsageParams(query url.Values) error {
 		choices, known := usageParams[name]
 		switch {
 		case !known:
-			return badParam("unknown parameter %q: use namespace, period, by or format", name)
+			return badParam("unknown parameter %q: use namespace, period, by, shared or format", name)
 		case len(query[name]) > 1:
 			return badParam("%s must be given only once", name)
 		case choices != nil && !slices.Contains(choices, query.Get(name)):
@@ -67,6 +68,10 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 
+	if query.Get("shared") == "true" {
+		return c.sharedBudgetReport(namespace, period)
+	}
+
 	// A report for a given month is not ordered by the stored consumers, because deleting a consumer would then reorder
 	// the report of a month that has ended. All of its rows come from report.RemainingRows.
 	var firstPage []resource.Consumer
@@ -90,6 +95,28 @@ func usageReport(c *call) (*reply, error) {
 	}
 
 	c.writeUsageReport(namespace, report, firstPage)
+	return &reply{alreadySent: true}, nil
+}
+
+// sharedBudgetReport sends the use of the budgets that all clients of a namespace share.
+func (c *call) sharedBudgetReport(namespace string, period ratelimit.Span) (*reply, error) {
+	if !period.Month.IsZero() {
+		return nil, badParam("shared budgets are not kept by month: use the period current or previous")
+	}
+	if c.r.URL.Query().Has("by") {
+		return nil, badParam("a shared budget has one count for all plans: list it without splitting by plan")
+	}
+
+	app, ok := c.app.(dgateapp.SharedBudgetReporter)
+	if !ok {
+		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
+	}
+	if err := c.db.View(func(r *state.Reader) error { return checkNamespaceExists(r, namespace) }); err != nil {
+		return nil, err
+	}
+
+	rows := app.SharedBudgets(namespace, period.Previous)
+	c.writeUsageReport(namespace, adminapi.UsageReport{RemainingRows: slices.Values(rows)}, nil) // nil: no consumers
 	return &reply{alreadySent: true}, nil
 }
 

@@ -31,4 +31,13 @@ func (a *App) GatherUsageIn(ctx context.Context, namespace string, span ratelimi
 	return report
 }
 
-var _ dgateapp.UsageReporter = (*App)(nil)
+// SharedBudgets lists the use of the budgets that all clients of a namespace share, in the current or the previous
+// period. It is for the admin API.
+func (a *App) SharedBudgets(namespace string, previous bool) []ratelimit.PeriodUsage {
+	return limits.SharedBudgets(a.node.Limiter, a.node.Gateway.Table(), namespace, previous)
+}
+
+var (
+	_ dgateapp.UsageReporter        = (*App)(nil)
+	_ dgateapp.SharedBudgetReporter = (*App)(nil)
+)

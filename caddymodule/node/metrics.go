@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
@@ -42,7 +43,7 @@ type metrics struct {
 	tableIndex, buildDuration, buildSuccessful *prometheus.Desc
 	selfCheck                                  *prometheus.Desc
 	limitCounters, limitEvictions              *prometheus.Desc
-	usageSaved, failingProviders               *prometheus.Desc
+	usageSaved, failingProviders, spentBudgets *prometheus.Desc
 }
 
 // descList collects the descriptors of the metrics whose values are read at scrape time.
@@ -174,6 +175,9 @@ func (m *metrics) declareNodeMetrics() {
 		"usage_save_ok",
 		"1 unless the last attempt to save the counts of quotas and usage has failed.",
 	)
+	m.spentBudgets = descs.add(
+		"shared_budget_spent", "1 while requests find a budget used up that all clients share.", "namespace", "budget",
+	)
 }
 
 // Metrics returns a gatherer with only this node's metrics.
@@ -202,6 +206,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	m.collectServices(out)
 	m.collectScripts(out)
 	m.collectFailingProviders(out)
+	m.collectSpentBudgets(out)
 	m.memory.collect(out, memory.Process.Read(), m.node.memoryReporter.shortTime())
 	for _, s := range m.node.Limiter.Stats() {
 		out <- gauge(m.limitCounters, float64(s.Counters), s.Pool.String())
@@ -308,6 +313,20 @@ func (m *metrics) collectFailingProviders(out chan<- prometheus.Metric) {
 
 	for l, count := range counts {
 		out <- gauge(m.failingProviders, float64(count), l.namespace, l.task)
+	}
+}
+
+// collectSpentBudgets sends a series for each shared budget that is used up.
+func (m *metrics) collectSpentBudgets(out chan<- prometheus.Metric) {
+	spent := map[event.Subject]bool{} // long names are truncated, and may then be equal
+	for _, e := range m.node.Events().Failing() {
+		if e.Task == "budget" {
+			spent[e.Subject] = true
+		}
+	}
+
+	for budget := range spent {
+		out <- gauge(m.spentBudgets, 1, budget.Namespace, budget.Name)
 	}
 }
 

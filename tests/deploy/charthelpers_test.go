@@ -88,10 +88,15 @@ func (k *kubernetes) awaitEmptyList(list string) {
 
 // getOverTLS returns an error unless the HTTPS port of a pod responds with 200 and a certificate for the host.
 func getOverTLS(address, host, path string, header http.Header) error {
+	return sendOverTLS(http.MethodGet, address, host, path, header, "")
+}
+
+// sendOverTLS is like getOverTLS for any method and body.
+func sendOverTLS(method, address, host, path string, header http.Header, body string) error {
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{ServerName: host, InsecureSkipVerify: true}, DisableKeepAlives: true,
 	}
-	req, _ := http.NewRequest(http.MethodGet, "https://"+address+":8443"+path, nil)
+	req, _ := http.NewRequest(method, "https://"+address+":8443"+path, strings.NewReader(body))
 	req.Host = host
 	maps.Copy(req.Header, header)
 

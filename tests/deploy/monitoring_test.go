@@ -99,7 +99,8 @@ func TestMonitoring(t *testing.T) {
 	t.Log("the alerts report the failures that the traffic provokes, and nothing else")
 	provoked := []string{
 		"DGateCertificateExpiring", "DGateCertificateFailing", "DGateHighErrorRate", "DGateHookFailures",
-		"DGateIdentityProviderFailing", "DGateJobFailing", "DGateMemoryShort",
+		"DGateIdentityProviderFailing", "DGateJobFailing", "DGateLLMProviderThrottling", "DGateMemoryShort",
+		"DGateSharedBudgetSpent",
 	}
 
 	awaitAlerts := func(want ...string) {
@@ -257,7 +258,11 @@ func (k *kubernetes) prepareTraffic() func() {
 	upstream, err := net.Listen("tcp", testAddress+":9000")
 	check(t, err)
 	t.Cleanup(func() { upstream.Close() })
-	go http.Serve(upstream, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	go http.Serve(upstream, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/completions" {
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	}))
 
 	key, keyPEM := newKey(t)
 	template := &x509.Certificate{
@@ -286,6 +291,9 @@ func (k *kubernetes) prepareTraffic() func() {
 			getOverTLS(address, "own.test", path, nil) // some of these must fail
 		}
 		getOverTLS(address, "own.test", "/login", http.Header{"Accept": {"text/html"}}) // only a browser begins a login
+		for _, path := range []string{"/v1/completions", "/v1/embeddings"} {
+			sendOverTLS(http.MethodPost, address, "own.test", path, nil, `{"model": "m", "input": "Hi"}`)
+		}
 
 		writes++
 		check(t, request(t.Context(), "PUT", "http://"+address+":8081/dgate/api/v1/namespace", bearer(g.token),

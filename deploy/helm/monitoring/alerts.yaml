@@ -208,6 +208,25 @@ groups:
           summary: "{{ $labels.task }} keeps failing at an identity provider."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateidentityproviderfailing
 
+      # A busy provider also responds with 429, but not to every request.
+      - alert: DGateLLMProviderThrottling
+        expr: |
+          sum by (job, namespace, route, entry) (rate(dgate_llm_throttled_total[5m])) > 0
+          unless sum by (job, namespace, route, entry) (rate(dgate_llm_successes_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The LLM requests of route {{ $labels.namespace }}/{{ $labels.route }} get 429 from {{ $labels.entry }}, and none succeeds."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatellmproviderthrottling
+
+      - alert: DGateSharedBudgetSpent
+        expr: max by (job, namespace, budget) (dgate_shared_budget_spent) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The shared budget {{ $labels.namespace }}/{{ $labels.budget }} is used up."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatesharedbudgetspent
+
       - alert: DGateHookFailures
         expr: sum by (job, namespace, module, hook) (rate(dgate_hook_failures_total[5m])) > 0
         for: 15m

@@ -30,6 +30,7 @@ type iteration struct {
 type responseCounts struct {
 	tokenCounts
 	model      string // the model that the response names, or ""
+	errorCode  string // the provider's code for the error that the response reports, or ""
 	iterations []iteration
 	stored     storedRefs // the IDs of objects that the provider has stored
 
@@ -53,6 +54,7 @@ func (c *responseCounts) updateFrom(doc gjson.Result) {
 	reportedError := firstOf(doc, "error", "response.error")
 	if reportedError.IsObject() || reportedError.Str != "" || doc.Get("type").Str == "error" {
 		c.failedBeforeOutput = c.streamedBytes == 0 // an error in the middle of a stream does not undo its usage
+		c.errorCode = errorCodeOf(doc)
 	}
 
 	c.stored.read(doc)

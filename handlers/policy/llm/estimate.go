@@ -78,8 +78,8 @@ func estimateInput(body []byte, root gjson.Result) int {
 func deltaOutputSize(event []byte) int {
 	delta := afterMemberName(event, `delta"`)
 	switch {
-	case delta == nil: // Completions
-		return outputSize(afterMemberName(event, `choices"`))
+	case delta == nil: // Completions, or Gemini's generateContent
+		return outputSize(afterMemberName(event, `choices"`)) + outputSize(afterMemberName(event, `candidates"`))
 	case len(delta) > 100 && delta[0] == '"' && bytes.Contains(event, []byte(`audio.delta"`)): // audio in Responses
 		return len(delta) / mediaBytesPerTextByte
 	}

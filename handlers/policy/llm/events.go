@@ -170,7 +170,7 @@ func hasOnlyUsage(chunk gjson.Result) bool {
 
 // mayHaveCounts reports whether an event mentions a field in which providers report tokens.
 func (e *eventReader) mayHaveCounts(event []byte) bool {
-	return hasMember(event, `usage"`) ||
+	return hasMember(event, `usage"`) || hasMember(event, `usageMetadata"`) ||
 		(e.isLineDelimited && (hasMember(event, `eval_count"`) || hasMember(event, `meta"`)))
 }
 

@@ -3,8 +3,6 @@ package llm
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -16,7 +14,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
-	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	services "github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
@@ -145,9 +142,6 @@ func (x *exchange) tryEntry(
 	began := time.Now()
 	attempt.Observe = func(res *http.Response) {
 		x.health.recordResponse(healthKey)
-		if res.StatusCode < http.StatusBadRequest {
-			x.reportEntryHealth(out.Context(), healthKey, nil)
-		}
 		x.provider.meterResponse(res)
 	}
 	defer func() { // also if the response is aborted with a panic
@@ -155,8 +149,8 @@ func (x *exchange) tryEntry(
 		noResponse := x.provider.meter == nil && out.Context().Err() == nil
 		newFailure := fault != earlierFault && fault != nil && fault.Err != nil
 		x.health.recordAttempt(healthKey, x.call, began, noResponse && newFailure)
-		if failed {
-			x.reportEntryHealth(out.Context(), healthKey, failoverCause(fault, earlierFault))
+		if failed { // the failover hides this from the client
+			x.reportEntry(out, failoverCause(fault, earlierFault))
 		}
 	}()
 	return x.sendToEntry(out, next, entry, attempt)
@@ -203,22 +197,6 @@ func (x *exchange) bodyFor(entry Entry) ([]byte, error) {
 	})
 	streamOptions := *cmp.Or(entry.StreamOptions, x.StreamOptions, new(true))
 	return x.call.setStreamOptions(body, streamOptions)
-}
-
-// reportEntryHealth records whether an entry works, because a failover hides its failure from clients.
-func (x *exchange) reportEntryHealth(ctx context.Context, key entryKey, err error) {
-	if !key.canary { // a canary has its own report
-		subject := event.Subject{Namespace: key.namespace, Task: "llm", Name: key.model + " of " + key.service}
-		x.eventReporter.RecordAttempt(ctx, subject, err)
-	}
-}
-
-// failoverCause says why an attempt has failed. earlier is the last fault before it.
-func failoverCause(fault, earlier *services.Fault) error {
-	if fault == nil || fault == earlier {
-		return errors.New("the service is unavailable")
-	}
-	return cmp.Or(fault.Err, fmt.Errorf("the provider responded with %d", fault.Status))
 }
 
 // chargeIfTimedOut charges the input of an attempt that was sent but got no response in time, because the provider has
@@ -317,11 +295,12 @@ func (x *exchange) modelIn(body []byte) string {
 	return x.entry.Model
 }
 
-// chargeCall runs when a call has ended. It records which user owns the objects that the provider has stored, and
-// charges the tokens if the provider may charge for them.
+// chargeCall runs when a call has ended. It records whether the entry has worked and which user owns the objects that
+// the provider has stored, and charges the tokens if the provider may charge for them.
 func (x *exchange) chargeCall(r *http.Request) {
 	providerMeter := x.provider.end() // the meter of the provider's response, or nil if there was none
 	x.client.end()
+	x.reportResponse(r, providerMeter)
 	x.recordObjectOwner(r, providerMeter)
 
 	counts := &cmp.Or(providerMeter, x.client).counts

@@ -10,6 +10,7 @@
 //   - exchange.go: failing over between entries, reserving budgets, and what is charged, also after a timeout or if the
 //     client leaves
 //   - health.go: skipping entries that do not respond, and for how long
+//   - failures.go: the events and counters that say whether an entry works
 //   - stored.go: who may use what the provider has stored
 //   - errors.go: error responses in the providers' formats
 //
@@ -66,7 +67,7 @@ type LLM struct {
 	AllowStored *bool `json:"allow_stored,omitempty"`
 
 	env                 *policy.Env
-	eventReporter       *request.Reporter // nil without Models
+	eventReporter       *request.Reporter
 	health              health
 	modelNamesForErrors string // the names of Models, for an error message
 
@@ -83,6 +84,9 @@ const (
 	consumerTokensCounter = "llm_consumer_tokens_total" //nolint:gosec // not a credential
 	estimatesCounter      = "llm_estimates_total"
 	failoversCounter      = "llm_failovers_total"
+	successesCounter      = "llm_successes_total"
+	throttledCounter      = "llm_throttled_total"
+	streamErrorsCounter   = "llm_stream_errors_total"
 )
 
 // Spec describes the policy llm.
@@ -111,6 +115,13 @@ func Spec() policy.Spec {
 				Name:  failoversCounter,
 				Label: "model",
 				Help:  "Requests that moved on to the next entry, by the model that failed.",
+			},
+			{Name: successesCounter, Label: "entry", Help: "Successful responses of the provider, by entry."},
+			{Name: throttledCounter, Label: "entry", Help: "Requests that ended with the provider's 429, by entry."},
+			{
+				Name:  streamErrorsCounter,
+				Label: "entry",
+				Help:  "Responses with a 2xx status that held only an error, by entry.",
 			},
 		},
 	}

@@ -292,6 +292,19 @@ func TestUnusualResponses(t *testing.T) {
 			),
 			policy.Usage{Input: 9, Output: 3},
 		},
+		"Gemini's stream": {
+			response{media: eventStream, body: []byte(
+				`data: {"candidates":[{"text":"a"}],"usageMetadata":{"promptTokenCount":9}}` + "\n\n" +
+					`data: {"candidates":[{"text":"b"}],"usageMetadata":{"promptTokenCount":9,"candidatesTokenCount":2}}`,
+			)},
+			policy.Usage{Input: 9, Output: 2},
+		},
+		"aborted Gemini": {
+			response{media: eventStream, body: []byte(
+				`data: {"candidates":[{"text":"a"}],"usageMetadata":{"promptTokenCount":9}}` + "\n\n",
+			)},
+			policy.Usage{Input: 9, Output: 5, Estimated: true},
+		},
 		"Ollama": {
 			object(`{"prompt_eval_count":9,"done":true,"eval_count":1}`), policy.Usage{Input: 9, Output: 1},
 		},

@@ -86,9 +86,7 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 		}
 	}
 
-	if l.Models != nil {
-		l.eventReporter = request.NewEventReporter(ctx, l.env.Site, l.env.Values)
-	}
+	l.eventReporter = request.NewEventReporter(ctx, l.env.Site, l.env.Values)
 
 	if len(names) > maxListedNames {
 		names = append(names[:maxListedNames], "…")

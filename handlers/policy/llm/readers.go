@@ -185,7 +185,10 @@ func readGemini(c *responseCounts, doc gjson.Result) {
 		highestCount(usage, "total_tokens", "totalTokenCount")-c.output,
 	)
 	c.cached = highestCount(usage, "total_cached_tokens", "cachedContentTokenCount")
-	c.hasFinalUsage = c.input > 0
+
+	// The chunks before the last one may count only the prompt.
+	omitsOutput := c.output == 0 && c.streamedBytes > 0
+	c.hasFinalUsage = c.input > 0 && !omitsOutput
 }
 
 // readOllama reads Ollama's own chat, generate and embed.

@@ -85,6 +85,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 		itemIndex: len(header["Ratelimit"]),
 	}
 	decision := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim)
+	l.reportSharedBudget(r, where, rule, decision)
 	// Only a rejection may add Retry-After, so describe the request as one that passes.
 	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: decision.Left, More: decision.More})
 

@@ -5,7 +5,7 @@
 //   - ratelimit.go: the options and their validation. encoding.go: their JSON and Caddyfile forms. lint.go: warnings
 //   - key.go: which requests share a counter, also during an upgrade
 //   - serve.go: limits on requests, the 429 response and the RateLimit headers
-//   - budget.go: limits on tokens and cost
+//   - budget.go: limits on tokens and cost. shared.go: the events and the report of budgets that all clients share
 //   - totals.go: what is billed. report.go: the usage report of a namespace
 //   - table.go: which quotas are listed for one consumer, and their state
 //   - nearquota.go: when a quota counts as nearly used up
@@ -25,6 +25,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -91,6 +92,8 @@ type RateLimit struct {
 
 	defaultRule limitRule
 	planRules   map[string]limitRule
+
+	eventReporter *request.Reporter // nil unless the limit is a shared budget
 }
 
 // limitRule is a limit with its header values.
@@ -98,6 +101,7 @@ type limitRule struct {
 	ratelimit.Rule
 	name, policyHeader string // for the headers; policyHeader lacks the length of a calendar period
 	budgetText         string // describes a budget in messages
+	plan               string // "" for the default rule
 }
 
 const policyName = "rate-limit"
@@ -123,7 +127,14 @@ func (*RateLimit) CaddyModule() caddy.ModuleInfo {
 func (l *RateLimit) Provision(ctx caddy.Context) error {
 	l.env.LogWarnings(ctx, l)
 	l.env = cmp.Or(l.env, policy.SiteEnv())
-	return l.validateAndDerive()
+	if err := l.validateAndDerive(); err != nil {
+		return err
+	}
+
+	if l.isSharedBudget() {
+		l.eventReporter = request.NewEventReporter(ctx, l.env.Site, l.env.Values)
+	}
+	return nil
 }
 
 var validName = regexp.MustCompile(`^[\w.-]{0,64}$`)
@@ -155,9 +166,12 @@ func (l *RateLimit) validateAndDerive() (err error) {
 	}
 	l.planRules = make(map[string]limitRule, len(l.Plans))
 	for plan, limit := range l.Plans {
-		if l.planRules[plan], err = l.newRule("plans."+plan, limit); err != nil {
+		rule, err := l.newRule("plans."+plan, limit)
+		if err != nil {
 			return err
 		}
+		rule.plan = plan
+		l.planRules[plan] = rule
 	}
 	return nil
 }

@@ -56,6 +56,11 @@ type UsageReporter interface {
 	GatherUsageIn(ctx context.Context, namespace string, span ratelimit.Span) adminapi.UsageReport
 }
 
+// SharedBudgetReporter is an app that can report the use of the budgets that all clients share.
+type SharedBudgetReporter interface {
+	SharedBudgets(namespace string, previous bool) []ratelimit.PeriodUsage
+}
+
 // BackupChecker is implemented by the app's cluster operations, and warns about secrets in a backup that this node
 // cannot decrypt. Without it, a restore warns only about revoked credentials.
 type BackupChecker interface {

@@ -26,7 +26,7 @@ import (
 // so it is streamed.
 func (s *commands) usageReportCommand() *cobra.Command {
 	var period string
-	var byPlan, strict bool
+	var byPlan, shared, strict bool
 	cmd := &cobra.Command{
 		Use:     "usage",
 		Short:   "List the quotas and LLM tokens of all consumers, for billing",
@@ -48,12 +48,16 @@ The output formats are table, json and csv.`,
 			if byPlan {
 				query.Set("by", "plan")
 			}
+			if shared {
+				query.Set("shared", "true")
+			}
 			return s.showUsageReport(cmd, query, strict)
 		},
 	}
 
 	cmd.Flags().StringVar(&period, "period", "current", "the `period`: current, previous, or a month such as 2026-12")
 	cmd.Flags().BoolVar(&byPlan, "by-plan", false, "list a row for each plan under which a quota or model was used")
+	cmd.Flags().BoolVar(&shared, "shared", false, "list the budgets that all clients share (by: all) instead")
 	cmd.Flags().BoolVar(&strict, "strict", false, "fail if the report is incomplete or mixes two months")
 	return cmd
 }

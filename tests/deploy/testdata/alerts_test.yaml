@@ -574,3 +574,39 @@ tests:
             exp_annotations:
               summary: The client certificate of service shop/bank expires soon or has expired.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclientcertificateexpiring
+
+  - name: DGateLLMProviderThrottling, but not for a busy provider or a short outage
+    interval: 1m
+    input_series:
+      - { series: 'dgate_llm_throttled_total{job="dgate", namespace="ai", route="chat", entry="m of broke"}', values: 0+2x20 }
+      - { series: 'dgate_llm_successes_total{job="dgate", namespace="ai", route="chat", entry="m of broke"}', values: 90x20 }
+      - { series: 'dgate_llm_throttled_total{job="dgate", namespace="ai", route="chat", entry="m of busy", instance="a"}', values: 0+50x20 }
+      - { series: 'dgate_llm_successes_total{job="dgate", namespace="ai", route="chat", entry="m of busy", instance="b"}', values: 0+1x20 }
+      - { series: 'dgate_llm_throttled_total{job="dgate", namespace="ai", route="chat", entry="m of brief"}', values: 0+50x3 150x17 }
+    alert_rule_test:
+      - { alertname: DGateLLMProviderThrottling, eval_time: 9m }
+      - alertname: DGateLLMProviderThrottling
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: ai, route: chat, entry: m of broke }
+            exp_annotations:
+              summary: The LLM requests of route ai/chat get 429 from m of broke, and none succeeds.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatellmproviderthrottling
+
+  - name: DGateSharedBudgetSpent, once for all nodes, until the limit is raised
+    interval: 1m
+    input_series:
+      - series: 'dgate_shared_budget_spent{job="dgate", instance="a", namespace="ai", budget="company (cost per month)"}'
+        values: 1x10 stale
+      - series: 'dgate_shared_budget_spent{job="dgate", instance="b", namespace="ai", budget="company (cost per month)"}'
+        values: 1x10 stale
+    alert_rule_test:
+      - { alertname: DGateSharedBudgetSpent, eval_time: 4m }
+      - alertname: DGateSharedBudgetSpent
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: ai, budget: company (cost per month) }
+            exp_annotations:
+              summary: The shared budget ai/company (cost per month) is used up.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatesharedbudgetspent
+      - { alertname: DGateSharedBudgetSpent, eval_time: 12m }

@@ -27,3 +27,12 @@ routes:
     use:
       # Nothing listens at the pod's port 1, so the identity provider fails.
       - oidc: { issuer: "https://127.0.0.1:1", client_id: shop, secret: login }
+  # The upstream responds with 429 to this path.
+  - { name: throttled, paths: [/v1/completions], methods: [POST], service: shop, public: true, use: [llm: {}] }
+  - name: spent
+    paths: [/v1/embeddings]
+    methods: [POST]
+    service: shop
+    use:
+      - rate-limit: { limit: 1, window: 24h, count: tokens, by: all }
+      - llm: {}
