@@ -295,7 +295,8 @@ func TestUnusualResponses(t *testing.T) {
 		"Gemini's stream": {
 			response{media: eventStream, body: []byte(
 				`data: {"candidates":[{"text":"a"}],"usageMetadata":{"promptTokenCount":9}}` + "\n\n" +
-					`data: {"candidates":[{"text":"b"}],"usageMetadata":{"promptTokenCount":9,"candidatesTokenCount":2}}`,
+					`data: {"candidates":[{"text":"b"}],"usageMetadata":{"promptTokenCount":9,` +
+					`"candidatesTokenCount":2}}`,
 			)},
 			policy.Usage{Input: 9, Output: 2},
 		},
