@@ -171,7 +171,7 @@ declare namespace DGate {
 		prefetch?: boolean;
 		/** Certificates of the CAs that issue client certificates: PEM or base64-encoded PEM. The site needs the option client_certificates. */
 		clientCA?: string;
-		/** Certificate revocation lists (CRLs) of CAs in clientCA: PEM or base64-encoded PEM, or DER from a file. The certificates that they list are not valid. */
+		/** Certificate revocation lists (CRLs) of CAs in clientCA: PEM, base64-encoded PEM or DER, or DER from a file. The certificates that they list are not valid. */
 		clientCRL?: string;
 		/** Needs clientCA. required (the default): admit only clients with a valid certificate; optional: also those without one; insecure: also those with an invalid one. */
 		clientAuth?: string;
@@ -467,6 +467,8 @@ declare namespace DGate {
 			client_id: string;
 			/** Name of the DGate secret that holds the client secret, of at least 16 characters unless cookie_secret is set. Required in resources, and not available on sites. Changes to the secret apply immediately. */
 			secret?: string;
+			/** Send the client ID and secret in the body of token requests (`client_secret_post`), even if the provider lists `client_secret_basic`. LemonLDAP::NG needs this for a secret with characters such as `+`. Default: false. */
+			secret_in_body?: boolean;
 			/** Name of the DGate secret that encrypts the cookies, with at least 16 random characters. On a site, it is the value, such as `{env.COOKIE_SECRET}`. Whoever knows the value can be any user, and a new value ends all sessions. Default: the client secret. */
 			cookie_secret?: string;
 			/** Renew a session at the latest after this time, and end it if the provider refuses or has issued no refresh token. Default: after three quarters of the access token's lifetime. */
