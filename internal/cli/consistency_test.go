@@ -62,7 +62,7 @@ func TestUnchangedFilesWithoutLeader(t *testing.T) {
 
 	for command, want := range map[string]result{
 		"deploy":             {Code: 1, Stderr: "no leader responded"},
-		"deploy --now":       {Code: 1, Stderr: "no leader responded"},
+		"deploy --now":       {Code: 1, Stderr: "Only a leader knows what is live"},
 		"apply --strict=all": {Code: 1, Stderr: "no leader responded"},
 		"apply":              {Stdout: "nothing to change", Stderr: "only with this node's data"},
 		"apply --replace":    {Stdout: "nothing to change", Stderr: "only with this node's data"},

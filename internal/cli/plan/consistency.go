@@ -9,6 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
@@ -45,6 +46,10 @@ func (in *Input) planConsistently(
 
 	// Each request asks for this, because a load balancer may send each to another node.
 	p, err := planWith(client.WithStrongConsistency())
+	if in.Consistency == RequireLeader && resource.CodeOf(err) == resource.NoLeader {
+		return nil, fmt.Errorf("%w\nOnly a leader knows what is live, so nothing was deployed; see dgate-cli status", err)
+	}
+
 	isStrict := s.Flags.WarningOptions.Strictness != lint.Lenient // the server then needs a leader for any plan
 	if in.Consistency == RequireLeader || isStrict || !mayLackLeader(err) {
 		return p, err

@@ -20,8 +20,8 @@ func newShell(line string) *exec.Cmd {
 
 // wait waits until the command has exited, and returns why it has failed, or nil. Meanwhile it sets c.wantsTerminal.
 //
-// It calls wait4 itself, because [exec.Cmd.Wait] does not report a stopped process. Watching the shell is enough,
-// because the terminal signals the whole group.
+// It calls wait4 itself, because [exec.Cmd.Wait] does not report a stopped process. The terminal signals a whole
+// group, so this misses only a program that makes its own, such as timeout. The test's time limit then ends it.
 func (c *shellCommand) wait() error {
 	// Wait finds no process any more, but still has to finish copying the output.
 	defer func() { _ = c.cmd.Wait() }()
