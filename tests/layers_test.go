@@ -2,6 +2,8 @@ package tests
 
 import (
 	"encoding/json"
+	"go/parser"
+	"go/token"
 	"os"
 	"os/exec"
 	"regexp"
@@ -30,7 +32,7 @@ var layers = [][]string{
 	{"raftstorage/internal/form"},
 	{"handlers/internal"},
 	{"handlers/policy"},
-	{"handlers/internal/chain", "handlers/internal/grpcweb", "handlers/internal/proxy", "handlers/internal/websocket"},
+	append(internalPolicies(), "handlers/internal/chain", "handlers/internal/proxy"),
 	{"handlers/internal/rollout"},
 	{"handlers", "adminext", "raftstorage"},
 	{"caddymodule"},
@@ -38,6 +40,22 @@ var layers = [][]string{
 
 	// Nobody imports these, but tests.
 	{"cmd", "examples", "internal/lib/benchtest", "internal/gen", "tests", "adminext/admintest"},
+}
+
+// internalPolicies returns the packages in handlers/internal that the list of built-in policies imports.
+func internalPolicies() (packages []string) {
+	list, err := parser.ParseFile(token.NewFileSet(), "../handlers/builtin.go", nil, parser.ImportsOnly)
+	if err != nil {
+		panic(err)
+	}
+
+	for _, imported := range list.Imports {
+		name := relative(strings.Trim(imported.Path.Value, `"`))
+		if below(name, "handlers/internal") {
+			packages = append(packages, name)
+		}
+	}
+	return packages
 }
 
 // forbidden says what packages must not be linked with, whoever in between imports it. Every name

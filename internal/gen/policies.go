@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -16,15 +17,27 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
+// policyDirs returns the directories of the policies' packages.
+func policyDirs(infos []handlers.PolicyInfo) []string {
+	var dirs []string
+	for _, info := range infos {
+		dirs = append(dirs, strings.TrimPrefix(info.Options.PkgPath(), "github.com/dgate-io/caddy-dgate/"))
+	}
+
+	slices.Sort(dirs)
+	return slices.Compact(dirs)
+}
+
 // loadPolicies describes the policies that resources can use, from the comments of their option structs.
 func loadPolicies() ([]policyinfo.Policy, error) {
-	structs, err := loadStructs("handlers/policy/*/", "handlers/internal/grpcweb", "handlers/internal/websocket")
+	infos := handlers.PolicyInfos()
+	structs, err := loadStructs(policyDirs(infos)...)
 	if err != nil {
 		return nil, err
 	}
 
 	var all []policyinfo.Policy
-	for _, info := range handlers.PolicyInfos() {
+	for _, info := range infos {
 		structName := info.Options.String()
 		if structs.types[structName] == nil {
 			return nil, fmt.Errorf("%s has no comment", structName)
