@@ -12,7 +12,7 @@ import (
 // the live domains, so neither a rehearsal nor a canary could test that.
 func (a *attempt) checkHandshakesUnchanged() error {
 	for _, op := range a.ops {
-		if op.Key.Kind != "domain" || op.Only {
+		if op.Key.Kind != "domain" || op.OnlyPrecondition {
 			continue
 		}
 

@@ -40,8 +40,8 @@ func (w *Writer) changesOfCandidate(stored *candidate.Record) ([]Change, error) 
 	var changes []Change
 	for _, op := range ops {
 		rec := state.Record{Key: op.Key, Data: op.Data}
-		// op.Only marks a mere precondition: the resource is listed but unchanged, so its data is the stored one.
-		if op.Only {
+		// The resource of a precondition is listed but unchanged, so its data is the stored one.
+		if op.OnlyPrecondition {
 			var found bool
 			if rec, found, err = w.Store.DB().Get(op.Key); err != nil {
 				return nil, err
@@ -77,7 +77,7 @@ func CandidateDiff(
 
 	revisions := []resource.Revision{}
 	for _, op := range ops {
-		if op.Only || !visible(op.Key) { // op.Only: a mere precondition
+		if op.OnlyPrecondition || !visible(op.Key) {
 			continue
 		}
 

@@ -35,7 +35,7 @@ func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state
 
 	l := &loader{attempt: a} // only collects the operations
 	for i, change := range a.changes {
-		if a.ops[i].Only { // a mere precondition
+		if a.ops[i].OnlyPrecondition {
 			continue
 		}
 		if err := l.setWithheld(ctx, change, c); err != nil {
@@ -74,7 +74,7 @@ func (a *attempt) withholdUnrecorded(ctx context.Context, c *Candidate, ops []st
 	for _, op := range ops {
 		list := withheldListings[withheldKey(op.Key)]
 		recorded := list != nil && slices.ContainsFunc(list.Editions, isOfCanary)
-		if recorded || op.Only || op.Delete { // with Only, the operation is just a precondition
+		if recorded || op.OnlyPrecondition || op.Delete {
 			continue
 		}
 

@@ -303,7 +303,7 @@ func (b *builder) applyCandidate(c *storedCandidate) error {
 
 	for _, op := range c.ops {
 		// An operation with Only set is just a precondition, and changes nothing.
-		if op.Only || !IsRoutedKind(op.Key.Kind) {
+		if op.OnlyPrecondition || !IsRoutedKind(op.Key.Kind) {
 			continue
 		}
 

@@ -54,7 +54,7 @@ func New(ops []state.Op, began time.Time) (*Overlay, error) {
 		changedKinds:  map[resource.Key]bool{},
 	}
 	for _, op := range ops {
-		if op.Only { // the operation only checks a precondition
+		if op.OnlyPrecondition {
 			continue
 		}
 		if err := o.add(op); err != nil {

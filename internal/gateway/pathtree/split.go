@@ -10,8 +10,8 @@ import (
 
 // newSplitter compiles the pattern after its literal prefix into one regular expression, with a group for each
 // parameter and for the wildcard. That is needed if the end of some parameter depends on a regular expression or on an
-// adjacent parameter, where backtracking over the possible ends would take polynomial time. Otherwise it returns nil,
-// and paths are matched by [Pattern.scan].
+// adjacent parameter, where backtracking over the possible ends would take polynomial time. Otherwise it returns nil.
+// [Pattern.Match] always tries [Pattern.scan] first, and falls back on the splitter.
 func (p *Pattern) newSplitter() *regexp.Regexp {
 	if !p.needsSplitter() {
 		return nil
@@ -42,7 +42,7 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 
 	splitter, err := regexp.Compile("^" + b.String() + "$")
 	if err != nil {
-		return nil // beyond the size limit of package regexp; scan still works
+		return nil // beyond the size limit of package regexp, so only the paths that scan finds match
 	}
 	return splitter
 }

@@ -70,9 +70,9 @@ type Op struct {
 	// Level is a feature level that the operation needs although its data does not show that. It only keeps the
 	// command from being proposed too early, and is not encoded.
 	Level int
-	// Only makes the operation a pure precondition: the command fails unless [Op.If] holds, and the resource is not
-	// changed. See [Require].
-	Only bool
+	// OnlyPrecondition means that the command fails unless [Op.If] holds, and that the resource is not changed. See
+	// [Require].
+	OnlyPrecondition bool
 }
 
 // Put returns the operation that stores an object.
@@ -94,7 +94,9 @@ func Delete(key resource.Key, cond Condition) Op { return Op{Delete: true, Key: 
 
 // Require returns an operation that changes nothing, but fails its whole command unless cond holds for the resource.
 // For example, a lock holder can require the lock's version, so that its writes fail once it has lost the lock.
-func Require(key resource.Key, cond Condition) Op { return Op{Only: true, Key: key, If: cond} }
+func Require(key resource.Key, cond Condition) Op {
+	return Op{OnlyPrecondition: true, Key: key, If: cond}
+}
 
 // Command is a group of changes that are applied atomically.
 type Command struct {
@@ -173,7 +175,7 @@ const (
 
 func (op Op) changeType() changeType {
 	switch {
-	case op.Only:
+	case op.OnlyPrecondition:
 		return requireResource
 	case op.Delete:
 		return deleteResource
@@ -245,7 +247,7 @@ func (c *Command) toChanges() ([]change, error) {
 // toChange converts op to its wire form. It decodes the object to extract its references, claims and fingerprint.
 func (op Op) toChange() (change, error) {
 	switch {
-	case op.Only:
+	case op.OnlyPrecondition:
 		return change{typ: requireResource, key: op.Key, cond: op.If}, nil
 	case op.Delete:
 		return change{typ: deleteResource, key: op.Key, cond: op.If}, nil
@@ -317,14 +319,14 @@ func needsToRefs(keys []resource.Key) (refs []resource.Reference) {
 // op converts a change back to an operation.
 func (c change) op() Op {
 	op := Op{
-		Delete:      c.typ == deleteResource,
-		Only:        c.typ == requireResource,
-		Key:         c.key,
-		Data:        c.data,
-		If:          c.cond,
-		Increment:   c.increment,
-		Pending:     c.pending,
-		Revalidated: c.revalidated,
+		Delete:           c.typ == deleteResource,
+		OnlyPrecondition: c.typ == requireResource,
+		Key:              c.key,
+		Data:             c.data,
+		If:               c.cond,
+		Increment:        c.increment,
+		Pending:          c.pending,
+		Revalidated:      c.revalidated,
 	}
 	if c.expires != 0 {
 		op.Expires = time.UnixMilli(c.expires).UTC()

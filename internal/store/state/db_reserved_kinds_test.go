@@ -92,7 +92,7 @@ func TestInternalOpsRoundTrip(t *testing.T) {
 	if needs := got.Ops[0].Needs; len(needs) != 1 || needs[0].Name != "s" {
 		t.Errorf("the decoded lock needs %v, want only session s", needs)
 	}
-	if !got.Ops[1].Only {
+	if !got.Ops[1].OnlyPrecondition {
 		t.Errorf("the decoded Require = %+v, want Only set", got.Ops[1])
 	}
 	if got.Ops[1].If.Mode != Present {

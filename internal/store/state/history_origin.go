@@ -65,7 +65,7 @@ func (o Origin) KeepsInHistory(ops []Op) bool {
 		return true
 	}
 	for _, op := range ops {
-		if op.Only || IsInternalKind(op.Key.Kind) { // op.Only: a mere precondition, which changes nothing
+		if op.OnlyPrecondition || IsInternalKind(op.Key.Kind) {
 			continue
 		}
 		if op.Key.Kind != "document" || o.Source != "" {

@@ -42,8 +42,7 @@ func (g *gatherer) copyChunks(body io.Reader) error {
 }
 
 // appendChunk appends data as a chunk. It appends nothing for empty data, because that would be the last chunk. The
-// data
-// may lie in the spare capacity of b, behind the room for longestSizeLine.
+// data may lie in the spare capacity of b, behind the room for longestSizeLine.
 func appendChunk(b, data []byte) []byte {
 	if len(data) == 0 {
 		return b
