@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // Code classifies an error for clients; the admin API turns it into an HTTP status.
@@ -132,9 +134,7 @@ func Invalid(field, value, format string, args ...any) *FieldError {
 	if hasPEM(field) { // an unknown field can have any name
 		field = "a field"
 	}
-	if len(value) > maxShownValue {
-		value = strings.ToValidUTF8(value[:maxShownValue], "") + "…"
-	}
+	value = text.Truncate(value, maxShownValue)
 	return &FieldError{Field: field, Problem: fmt.Sprintf(format, args...), Value: value}
 }
 

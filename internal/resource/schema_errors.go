@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // maxReportedErrors is how many errors of one document or schema are reported.
@@ -112,8 +114,5 @@ func memberSelector(name string) string {
 		return "." + name
 	}
 
-	if len(name) > MaxNameLength {
-		name = strings.ToValidUTF8(name[:MaxNameLength], "") + "…"
-	}
-	return "[" + strconv.Quote(name) + "]"
+	return "[" + strconv.Quote(text.Truncate(name, MaxNameLength)) + "]"
 }

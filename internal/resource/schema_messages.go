@@ -9,6 +9,8 @@ import (
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // maxMessageLength is the maximum length of a message that quotes parts of a schema, in bytes.
@@ -239,10 +241,7 @@ func pluralize(n int, noun string) string {
 	return strconv.Itoa(n) + " " + noun + "s"
 }
 
-// truncateMessage truncates text to maxMessageLength bytes, and marks the cut with an ellipsis.
-func truncateMessage(text string) string {
-	if len(text) <= maxMessageLength {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxMessageLength], "") + "…"
+// truncateMessage truncates a message to maxMessageLength bytes.
+func truncateMessage(message string) string {
+	return text.Truncate(message, maxMessageLength)
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -129,10 +128,7 @@ func reasonOf(cert *x509.Certificate, err error) string {
 
 // shorten makes foreign text one short, printable line, which shares no memory with a longer s.
 func shorten(s string) string {
-	if len(s) > maxTextSize {
-		s = strings.ToValidUTF8(s[:maxTextSize], "") + "…"
-	}
-	return text.PrintableLine(s)
+	return text.PrintableLine(text.Truncate(s, maxTextSize))
 }
 
 // Refusals records the handshakes that a node has refused. It outlives the versions of a domain. The zero value is

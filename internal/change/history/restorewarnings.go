@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/internal/auth/clientcert"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -20,13 +20,9 @@ import (
 // maxNamesInWarning is how many resources one warning names.
 const maxNamesInWarning = 20
 
-// joinFirstNames joins up to maxNamesInWarning names, and says how many more there are. It may overwrite an element of
-// names.
+// joinFirstNames joins the names for a warning.
 func joinFirstNames(names []string) string {
-	if more := len(names) - maxNamesInWarning; more > 0 {
-		names = append(names[:maxNamesInWarning], fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(names, ", ")
+	return text.JoinFirst(names, maxNamesInWarning)
 }
 
 // revival is a key, token or secret that a restore would bring back.

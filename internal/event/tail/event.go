@@ -92,14 +92,6 @@ type Step struct {
 // maxText bounds the texts of an event, in bytes.
 const maxText = 2 << 10
 
-// truncate shortens a text to maxText bytes.
-func truncate(text string) string {
-	if len(text) > maxText {
-		return text[:maxText] + "…"
-	}
-	return text
-}
-
 // Filter selects events. An empty field matches all.
 type Filter struct {
 	Namespace string `json:"namespace,omitempty"`

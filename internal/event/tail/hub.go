@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 const (
@@ -76,11 +78,11 @@ func (h *Hub) Watched() bool { return h != nil && h.queueCount.Load() > 0 }
 // Add passes an event to the watchers. It never waits for them.
 func (h *Hub) Add(e Event) {
 	e.Node = h.cluster.Self()
-	e.Path = truncate(e.Path)
-	e.Host = truncate(e.Host)
-	e.Reason = truncate(e.Reason)
-	e.Message = truncate(e.Message)
-	e.User = truncate(e.User)
+	e.Path = text.Truncate(e.Path, maxText)
+	e.Host = text.Truncate(e.Host, maxText)
+	e.Reason = text.Truncate(e.Reason, maxText)
+	e.Message = text.Truncate(e.Message, maxText)
+	e.User = text.Truncate(e.User, maxText)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for q := range h.queues {

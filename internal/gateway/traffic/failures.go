@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 const (
@@ -90,7 +91,7 @@ func detachStrings(e *tail.Event) {
 	size := 0
 	for _, f := range &fields {
 		if len(*f.value) > f.limit {
-			*f.value = strings.ToValidUTF8((*f.value)[:f.limit-len("…")], "") + "…"
+			*f.value = text.Truncate(*f.value, f.limit-len("…"))
 		}
 		size += len(*f.value)
 	}

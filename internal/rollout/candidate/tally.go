@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // Served counts the requests that have got a response.
@@ -214,8 +215,9 @@ func (t *Tally) CountUndecided(why string) {
 // difference. Once there are too many distinct differences, a new one is counted in the totals, and only its
 // [Effect] is kept.
 func (t *Tally) CountDifference(d Difference, e Example) {
-	e.URL = truncate(e.URL)
-	e.Detail = truncate(e.Detail)
+	// All nodes send each other their examples.
+	e.URL = text.Truncate(e.URL, maxText)
+	e.Detail = text.Truncate(e.Detail, maxText)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.decided++
@@ -240,14 +242,6 @@ func (t *Tally) CountDifference(d Difference, e Example) {
 	}
 	f.Count++
 	f.addExamples(e)
-}
-
-// truncate shortens a text to maxText bytes, because all nodes send each other their examples.
-func truncate(text string) string {
-	if len(text) <= maxText {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxText], "") + "…"
 }
 
 // Counts returns a copy of what has been counted so far.

@@ -2,7 +2,8 @@ package state
 
 import (
 	"context"
-	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // Origin identifies the author of a change and the client used.
@@ -99,7 +100,7 @@ func (o *Origin) encode() []byte {
 
 // truncateOrigin cuts name to maxOrigin bytes, and drops invalid UTF-8, such as a character that was cut in two.
 func truncateOrigin(name string) string {
-	return strings.ToValidUTF8(name[:min(len(name), maxOrigin)], "")
+	return text.Prefix(name, maxOrigin)
 }
 
 // decodeOrigin is the inverse of [Origin.encode], whose field numbers it uses. It returns a non-nil Origin even after
