@@ -87,8 +87,27 @@ func TestLLMThrottledProviderIsReported(t *testing.T) {
 	}
 
 	g.Put("route", "llm", fixture.LLMRoute(fastModelStep(fields{}, fields{"service": "spare"})))
-	wantCallStatus(g, g.Call(fixture.ChatPath, "fast", false, "status=429"), http.StatusTooManyRequests)
+	for range 5 {
+		wantCallStatus(g, g.Call(fixture.ChatPath, "fast", false, "status=429"), http.StatusTooManyRequests)
+	}
 	awaitFailing(g, "llm fast of main"+cause, "llm fast of spare"+cause)
+}
+
+func TestLLMBusyProviderIsNotReported(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartLLM(t)
+	g.Put("route", "llm", fixture.LLMRoute(fixture.With("llm", fields{})))
+
+	for round := 1; round <= 6; round++ {
+		wantCallStatus(g, g.Call(fixture.ChatPath, "m", false, ""), http.StatusOK)
+		awaitEntryCount(g, "successes", "service main", round)
+		wantCallStatus(g, g.Call(fixture.ChatPath, "m", false, "status=429"), http.StatusTooManyRequests)
+		awaitEntryCount(g, "throttled", "service main", round)
+	}
+
+	if got := fixture.QueryStats[traffic.Events](g.Gateway, "/events").Failing; len(got) != 0 {
+		t.Errorf("failing tasks: got %+v, want none", got)
+	}
 }
 
 // A stream with only an error is counted and reported. The client gets it unchanged, and no other entry is tried.

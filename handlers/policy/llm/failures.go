@@ -30,9 +30,9 @@ func (x *exchange) reportResponse(r *http.Request, providerMeter *meter) {
 	switch {
 	case status == http.StatusTooManyRequests:
 		policy.Count(r, throttledCounter, x.entryName())
-		x.reportEntry(r, statusError(status))
+		x.reportIfPersistent(r, status)
 	case status >= http.StatusInternalServerError:
-		x.reportEntry(r, statusError(status))
+		x.reportIfPersistent(r, status)
 	case status >= http.StatusBadRequest:
 		// The client may be at fault, so the entry neither fails nor recovers.
 	case providerMeter.counts.failedBeforeOutput:
@@ -40,7 +40,24 @@ func (x *exchange) reportResponse(r *http.Request, providerMeter *meter) {
 		x.reportEntry(r, streamError(status, providerMeter.counts.errorCode))
 	default:
 		policy.Count(r, successesCounter, x.entryName())
+		x.errorStreaks.end(x.streakKey(r))
 		x.reportEntry(r, nil)
+	}
+}
+
+// reportIfPersistent reports an error status once the entry has had minErrorStreak of them in a row.
+func (x *exchange) reportIfPersistent(r *http.Request, status int) {
+	length := x.errorStreaks.extend(x.streakKey(r))
+	if length >= minErrorStreak {
+		x.reportEntry(r, statusError(status))
+	}
+}
+
+func (x *exchange) streakKey(r *http.Request) streakKey {
+	return streakKey{
+		namespace: x.state.Namespace,
+		entry:     x.entryName(),
+		canary:    overlay.ViewOf(r.Context()).SeesChanges(),
 	}
 }
 

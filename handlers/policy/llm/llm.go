@@ -10,7 +10,7 @@
 //   - exchange.go: failing over between entries, reserving budgets, and what is charged, also after a timeout or if the
 //     client leaves
 //   - health.go: skipping entries that do not respond, and for how long
-//   - failures.go: the events and counters that say whether an entry works
+//   - failures.go, streaks.go: the events and counters that say whether an entry works
 //   - stored.go: who may use what the provider has stored
 //   - errors.go: error responses in the providers' formats
 //
@@ -69,6 +69,7 @@ type LLM struct {
 	env                 *policy.Env
 	eventReporter       *request.Reporter
 	health              health
+	errorStreaks        streaks
 	modelNamesForErrors string // the names of Models, for an error message
 
 	pricedEntries []Entry // the entries of Models that have a price, in the order of their names
