@@ -74,6 +74,7 @@ func TestListsThatComplementEachOther(t *testing.T) {
 		"complete after partitions":     {a + b, complete, false},
 		"a superseded list is dropped":  {base + complete, complete, false},
 		"the distribution point moves":  {a, ca.listOn(3, partition('c'), 7, 9), false},
+		"it moves after an expiry":      {ca.listOn(1, partition('a'), 6, 7), ca.listOn(3, partition('c'), 7), false},
 		"the list gains such a pointer": {base, ca.listOn(3, partition('c'), 7, 9), false},
 	} {
 		before := NewVerifier(&resource.Domain{ClientCA: ca.pem(), ClientCRL: tt.before})

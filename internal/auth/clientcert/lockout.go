@@ -74,7 +74,9 @@ func (p *partners) refuse(client clientName, reason string) {
 	streak.reason = reason
 	streak.isReported = false
 
-	concernsCA := slices.Contains([]string{reasonUnknownCA, reasonCAExpired, reasonInvalid}, reason)
+	// Trouble with a CA that nobody has used before, as when one partner moves too early, spares the others.
+	isAboutCA := slices.Contains([]string{reasonUnknownCA, reasonCAExpired, reasonInvalid}, reason)
+	concernsCA := isAboutCA && p.hasAdmittedIssuer(client.issuer)
 	streak.affectsOthers = streak.affectsOthers || concernsCA || client != streak.first
 }
 
@@ -82,6 +84,15 @@ func (p *partners) refuse(client clientName, reason string) {
 func (p *partners) recognizes(client clientName) bool {
 	for known := range p.admitted {
 		if known.issuer == client.issuer || known.subject == client.subject {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *partners) hasAdmittedIssuer(issuer string) bool {
+	for known := range p.admitted {
+		if known.issuer == issuer {
 			return true
 		}
 	}

@@ -15,6 +15,7 @@ func TestLockouts(t *testing.T) {
 	for name, tt := range map[string]struct{ steps, want string }{
 		"the CA is replaced":        {"ada bob replace ada ada ada wait", "unknown_ca"},
 		"a partner moves too early": {"ada moved moved moved wait", "unknown_ca"},
+		"one of two moves early":    {"ada bob moved moved moved wait", ""},
 		"all are revoked":           {"ada bob revoke-all ada bob ada wait", "revoked"},
 		"one of two is revoked":     {"ada bob revoke-ada ada ada ada wait", ""},
 		"another is admitted":       {"ada moved moved moved wait bob", ""},

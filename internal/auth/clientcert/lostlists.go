@@ -30,9 +30,12 @@ func (t *trust) replaces(old *CRL, before *trust) bool {
 			return true
 		}
 
-		// A CA that moves or divides its list gives it another distribution point.
+		// A CA that moves or divides its list gives it another distribution point. Partitions have no serial numbers
+		// in common, so one that is still listed shows such a move.
 		isNew := !slices.ContainsFunc(before.crls, func(c CRL) bool { return c.Fingerprint == list.Fingerprint })
-		if isNew && len(t.unrevoked(old.signerKey, old.serials)) == 0 {
+		missing := t.unrevoked(old.signerKey, old.serials)
+		continuesOld := len(old.serials) == 0 || len(missing) < len(old.serials)
+		if isNew && continuesOld {
 			return true
 		}
 	}
