@@ -467,7 +467,7 @@ declare namespace DGate {
 			client_id: string;
 			/** Name of the DGate secret that holds the client secret, of at least 16 characters unless cookie_secret is set. Required in resources, and not available on sites. Changes to the secret apply immediately. */
 			secret?: string;
-			/** Send the client ID and secret in the body of token requests (`client_secret_post`), even if the provider lists `client_secret_basic`. LemonLDAP::NG needs this for a secret with characters such as `+`. Default: false. */
+			/** Send the client ID and secret in the body of token requests, even if the provider offers Basic authentication. LemonLDAP::NG needs this for a secret with characters such as `+`. Default: false. */
 			secret_in_body?: boolean;
 			/** Name of the DGate secret that encrypts the cookies, with at least 16 random characters. On a site, it is the value, such as `{env.COOKIE_SECRET}`. Whoever knows the value can be any user, and a new value ends all sessions. Default: the client secret. */
 			cookie_secret?: string;

@@ -32,7 +32,7 @@ routes:
 	tests := []struct{ old, edited, want string }{
 		{"service: api", "service: apii", ":6: route default/books: service not found: apii; did you mean api?"},
 		{"[/hello]", "[/books]", ":7: route default/hello: paths[0]"},
-		{"[/hello]", "[]", `:7: route: paths are required (in route "hello")`},
+		{"[/hello]", "[]", `:7: route: paths are required (in route \\\"hello`}, // JSON within JSON
 		{"respond hello", "nonsense", ":7: route default/hello: use[0].caddy"},
 		{"api, public: true", "api", ":6: route default/books: use: denyByDefault"},
 		{

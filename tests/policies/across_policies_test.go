@@ -424,7 +424,7 @@ func TestAcrossPolicies(t *testing.T) {
 func (a *across) checkLogAndMetrics(t *testing.T, name string) {
 	p := crossedPolicies[name]
 	if p.logged == "" {
-		p.logged = `"policy":"` + name + `","reason":"[^"]+"`
+		p.logged = `"policy":"` + name + `",("refused_user":"ada",)?"reason":"[^"]+"`
 		p.metric = fmt.Sprintf(`dgate_policy_answers_total{code="%d",namespace="default",policy=%q,`, p.status, name)
 	}
 	if err := a.AwaitLog(`"route":"` + name + `","service":"up","module":"[a-z,]+",` + p.logged); err != nil {

@@ -183,7 +183,8 @@ func TestLLMSpentSharedBudgetIsReported(t *testing.T) {
 	awaitFailing(g)
 
 	spend(sharedBudget(10, "month"))
-	awaitFailing(g, "budget company (tokens per month) failing: the shared budget of 10 tokens in this month is used up")
+	const cause = "the shared budget of 10 tokens in this month is used up"
+	awaitFailing(g, "budget company (tokens per month) failing: "+cause)
 	g.WantText("status", g.CLI("status"), "company (tokens per month)")
 	g.Shows(t, "/dgate/metrics", `dgate_shared_budget_spent{budget="company (tokens per month)",namespace="default"} 1`)
 

@@ -157,7 +157,8 @@ func judge(t *testing.T, violations map[invariant][]string, exceptions map[invar
 	}
 
 	for exempt := range exceptions {
-		if violations[exempt] == nil {
+		// Whether a crowd's requests overlap enough to show a race is up to the scheduler.
+		if violations[exempt] == nil && exempt != crowded {
 			t.Errorf("it does not violate %s: remove the exception", exempt)
 		}
 	}

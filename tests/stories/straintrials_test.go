@@ -159,7 +159,8 @@ func (sc *scenario) runInSequence() tally {
 		isUniform = isUniform && len(calls)%crowdSize == 0
 
 		d := dependency{name: name, namespace: calls[0].namespace, service: calls[0].service}
-		d.isUpstream = calls[0].isForRoute || slices.ContainsFunc(replies, func(r reply) bool { return r.relay == name })
+		isRelayed := slices.ContainsFunc(replies, func(r reply) bool { return r.relay == name })
+		d.isUpstream = calls[0].isForRoute || isRelayed
 		d.hasAlternative = slices.ContainsFunc(upstreamsOf(s, d), func(up adminext.UpstreamHealth) bool {
 			return up.Address != s.relays[name].address
 		})

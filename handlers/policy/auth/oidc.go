@@ -65,8 +65,8 @@ type OIDC struct {
 	// cookie_secret is set.
 	ClientSecret string `json:"client_secret,omitempty" use:"-"`
 
-	// Send the client ID and secret in the body of token requests (`client_secret_post`), even if the provider lists
-	// `client_secret_basic`. LemonLDAP::NG needs this for a secret with characters such as `+`. Default: false.
+	// Send the client ID and secret in the body of token requests, even if the provider offers Basic authentication.
+	// LemonLDAP::NG needs this for a secret with characters such as `+`. Default: false.
 	SecretInBody bool `json:"secret_in_body,omitempty"`
 
 	// Name of the DGate secret that encrypts the cookies, with at least 16 random characters. On a site, it is the

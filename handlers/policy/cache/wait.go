@@ -133,8 +133,8 @@ func (f *fetch) onClientGone() {
 	}
 }
 
-// releaseWaitersAfterSilence releases the waiting requests once the body has been silent for maxSilence. It returns when
-// the flight is closed, for this or any other reason.
+// releaseWaitersAfterSilence releases the waiting requests once the body has been silent for maxSilence. It returns
+// when the flight is closed, for this or any other reason.
 func (f *flight) releaseWaitersAfterSilence() {
 	for f.silence() < maxSilence {
 		select {

@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+//nolint:dupword // a client's name stands once for each of its attempts
 func TestLockouts(t *testing.T) {
 	// A step is the name of a client, "wait", or a change of the domain.
 	for name, tt := range map[string]struct{ steps, want string }{

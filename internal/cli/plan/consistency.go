@@ -47,7 +47,8 @@ func (in *Input) planConsistently(
 	// Each request asks for this, because a load balancer may send each to another node.
 	p, err := planWith(client.WithStrongConsistency())
 	if in.Consistency == RequireLeader && resource.CodeOf(err) == resource.NoLeader {
-		return nil, fmt.Errorf("%w\nOnly a leader knows what is live, so nothing was deployed; see dgate-cli status", err)
+		const advice = "Only a leader knows what is live, so nothing was deployed; see dgate-cli status"
+		return nil, fmt.Errorf("%w\n%s", err, advice)
 	}
 
 	isStrict := s.Flags.WarningOptions.Strictness != lint.Lenient // the server then needs a leader for any plan
