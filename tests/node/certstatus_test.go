@@ -243,11 +243,20 @@ func TestStatusAfterChangeOfCA(t *testing.T) {
 		c.checkStatusIsTrue(domain)
 	}
 
+	// There may have been several orders, because the CA can challenge a node that has not been reloaded yet.
+	orders := c.acme.Orders("early.test")
 	c.editCaddyfiles("per_hour off", "per_hour 1")
 	c.restart()
 	c.awaitSource("early", "issued")
 	c.checkStatusIsTrue("early")
-	c.checkSameCertificate("early.test")
+	for i, h := range c.all {
+		if got, err := h.handshake("early.test"); err != nil || !c.acme.Issued(got) {
+			t.Errorf("handshake for early.test on node %d: %v, want a certificate from the new CA", i, err)
+		}
+	}
+	if got := c.acme.Orders("early.test"); got != orders {
+		t.Errorf("orders for early.test after the restart: got %d, want still %d", got, orders)
+	}
 	c.awaitStatus("each", "no names", func(s adminext.DomainStatus) bool { return len(s.Names) == 0 })
 
 	// Names that had a certificate are exempt from the limit.
