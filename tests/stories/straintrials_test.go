@@ -214,7 +214,9 @@ func (sc *scenario) tryCrowd(inSequence tally) {
 
 	// A balancer may have chosen other upstreams this time.
 	for name, calls := range atOnce.calls {
-		isOther := slices.ContainsFunc(sc.dependencies, func(d dependency) bool { return d.name == name && !d.isUpstream })
+		isOther := slices.ContainsFunc(sc.dependencies, func(d dependency) bool {
+			return d.name == name && !d.isUpstream
+		})
 		if !isOther {
 			upstreamCalls += len(calls)
 		}
@@ -252,7 +254,13 @@ func (sc *scenario) tryRestart(d dependency) (succeeded bool) {
 	o.relay.stop()
 	o.clients.add(crowdSize)
 	if !o.await(afterHookTimeout, o.clients.isDone) {
-		sc.violates(bounded, "%s, %d clients were still waiting after %s", o.what, o.clients.waiting(), afterHookTimeout)
+		sc.violates(
+			bounded,
+			"%s, %d clients were still waiting after %s",
+			o.what,
+			o.clients.waiting(),
+			afterHookTimeout,
+		)
 	}
 	succeeded = sc.successes(o.clients) == 2*crowdSize
 
