@@ -8,5 +8,5 @@
 //	bash .ci/faults                  all of them, long: hours
 //	bash .ci/faults KillLeader       those with KillLeader in their names
 //
-// Tests that cut links need Linux, root and the command ip, and are skipped elsewhere.
+// Tests that cut links need Linux, root and the commands unshare and ip, and are skipped elsewhere.
 package cluster

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"flag"
+	"log"
 	"os"
 	"strconv"
 	"testing"
@@ -10,6 +11,12 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if form == "short" || long {
+		if err := leaveMachineNetwork(); err != nil {
+			log.Fatalf("entering a network namespace: %v", err)
+		}
+	}
+
 	// As many tests beside each other as there are cores would leave these idle: see [rounds]. The
 	// command line wins.
 	_ = flag.Set("test.parallel", "4")

@@ -30,27 +30,50 @@ type host struct {
 	plug    string // the end of its cable that is in the bridge
 }
 
+// ownNamespace is set in the environment once this process has its own network namespace.
+const ownNamespace = "DGATE_OWN_NETWORK"
+
+// leaveMachineNetwork executes this process again in a new network namespace, if the machine allows that.
+// An address that appears in the machine's namespace would disturb other programs: Chromium aborts its
+// requests with ERR_NETWORK_CHANGED.
+func leaveMachineNetwork() error {
+	if os.Getenv(ownNamespace) != "" {
+		return nil
+	}
+
+	canLeave := run("unshare", "--net", "ip", "link", "set", "lo", "up") == nil
+	if !canLeave {
+		return nil // the tests that need a network are skipped
+	}
+
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+
+	const script = `exec unshare --net sh -c 'ip link set lo up && exec "$@"' sh "$@"`
+	command := append([]string{"sh", "-c", script, "sh", self}, os.Args[1:]...)
+	return syscall.Exec("/bin/sh", command, append(os.Environ(), ownNamespace+"=1"))
+}
+
 // newNetwork makes an empty network, which is gone after the test. Without the means for it the test
 // is skipped.
 func newNetwork(t testing.TB) *network {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("needs root: network namespaces cannot be made otherwise")
-	}
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skip("needs the command ip of iproute2")
+	if os.Getenv(ownNamespace) == "" {
+		t.Skip("needs a network namespace: root on Linux, and the commands unshare and ip")
 	}
 
 	removeLeftovers()
-	// 198.18.0.0/15 is for tests of networks: nobody else has an address there.
-	id := int(networks.Add(1)) + 7*os.Getpid()
+
+	number := networks.Add(1)
 	w := &network{
 		t:      t,
-		bridge: fmt.Sprintf("%s%s-%d", mark, strconv.FormatInt(int64(os.Getpid()), 36), networks.Load()),
+		bridge: fmt.Sprintf("%s%s-%d", mark, strconv.FormatInt(int64(os.Getpid()), 36), number),
+		prefix: fmt.Sprintf("198.%d.%d", 18+number/256%2, number%256), // 198.18.0.0/15 is for tests of networks
 		hosts:  map[*node]*host{},
 	}
 
-	w.prefix = fmt.Sprintf("198.%d.%d", 18+id/256%2, id%256)
 	if out, err := exec.Command("ip", "link", "add", w.bridge, "type", "bridge").CombinedOutput(); err != nil {
 		t.Skipf("needs a bridge: %v: %s", err, out)
 	}
@@ -67,7 +90,7 @@ const mark = "dgf"
 // networks counts those of this process.
 var networks atomic.Int64
 
-// removeLeftovers removes what a process has left that was killed.
+// removeLeftovers removes the namespaces of nodes whose test process was killed.
 func removeLeftovers() {
 	owned := func(name string) bool {
 		owner, _, ok := strings.Cut(strings.TrimPrefix(name, mark), "-")
@@ -79,13 +102,6 @@ func removeLeftovers() {
 	for _, space := range spaces {
 		if name := filepath.Base(space); owned(name) {
 			_ = exec.Command("ip", "netns", "del", name).Run()
-		}
-	}
-
-	links, _ := filepath.Glob("/sys/class/net/" + mark + "*")
-	for _, link := range links {
-		if name := filepath.Base(link); owned(name) {
-			_ = exec.Command("ip", "link", "del", name).Run()
 		}
 	}
 }
