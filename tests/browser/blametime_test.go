@@ -177,3 +177,29 @@ func TestBlameByTime(t *testing.T) {
 		}
 	}
 }
+
+// A later bar of an incident is compared with the time before the incident, and not with its first failures.
+func TestTrendOfOngoingIncident(t *testing.T) {
+	mark.Thorough(t)
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	put(t, c, "service/default/shop", `{"urls": ["`+harness.NewUpstream(t, "up", harness.HTTP).URL+`"]}`)
+	put(t, c, "route/default/orders", `{"paths": ["/orders"], "service": "shop"}`)
+
+	send(t, c, 20, "/orders", "", http.StatusOK)
+	nextBar(t, c)
+	send(t, c, 5, "/orders?status=500", "", http.StatusInternalServerError)
+	nextBar(t, c)
+	bar := time.Now().Truncate(barWidth)
+	send(t, c, 20, "/orders?status=500", "", http.StatusInternalServerError)
+
+	v := visitor{page: openConsole(t, b, c.Site)}
+	v.visit(fmt.Sprintf("#/overview/%d-%d", bar.UnixMilli(), time.Now().Add(barWidth).UnixMilli()))
+	v.clickSpike("tone-server")
+	v.see(".causes li", "Trend")
+
+	if got := v.run(`document.querySelector(".causes li").textContent`); !strings.Contains(got, "Trend new") {
+		t.Errorf("the cause is %q, want it to have the trend new", got)
+	}
+}

@@ -93,6 +93,7 @@ func TestConsole(t *testing.T) {
 		{"switcher", c.Site, consoleSwitcher},
 		{"relations", "http://" + c.Raft, consoleRelations},
 		{"accessibility", c.Site, consoleAccessibility},
+		{"skip link", c.Site, consoleSkipLink},
 		{"guard step", c.Site, consoleGuardStep},
 		{"lost server", c.Site, consoleLostServer},
 		{"many routes", c.Site, consoleManyRoutes},

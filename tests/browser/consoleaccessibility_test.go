@@ -9,6 +9,7 @@ import (
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
@@ -73,6 +74,14 @@ func consoleAccessibility(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".find", "Search")
 	p.see("dialog .row", "Routes")
 	p.audit("the search dialog")
+}
+
+// The first stop of the keyboard leads past the navigation.
+func consoleSkipLink(_ *testing.T, _ *harness.Caddy, p page) {
+	p.see("nav a", "Routes")
+	p.act("button", "Skip to content", `e === document.querySelector("a[href], button, select") && (e.focus(), true)`)
+	p.do(chromedp.KeyEvent(kb.Enter))
+	p.await(`document.activeElement.matches("main")`)
 }
 
 // visit goes to a page and waits until it has loaded.

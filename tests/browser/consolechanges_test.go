@@ -29,6 +29,7 @@ func consoleHistory(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".panel ins", "http://127.0.0.1:2")
 	p.press(".panel button", "Revert …")
 	p.see(".panel .primary", "Revert")
+	p.await(`document.activeElement.matches(".revert")`)
 
 	p.run(`(async () => {
 		document.querySelector(".rows").scrollTop = 1e6;

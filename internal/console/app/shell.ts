@@ -60,6 +60,8 @@ export function shell(access: Access) {
   const side = h(
     "header",
     { class: "side" },
+    // This is a button, because the fragment of a link would name a view.
+    button("Skip to content", () => main.focus(), { class: "skip" }),
     h("a", { class: "brand", href: "#/overview" }, "DGate"),
     namespaces.element,
     searchButton,

@@ -18,6 +18,7 @@ import {
   slowInstances,
   slowRoutes,
 } from "./findings.ts";
+import { onset } from "./onset.ts";
 
 /** How many slow routes are examined. Each takes a request. */
 const maxSlowRoutes = 10;
@@ -41,6 +42,19 @@ export async function diagnose(
   const from = now.from - Math.max(lookback, period.to - period.from);
   const before = await loadEvidence(subject, services, { from, to: now.from }, signal);
 
+  // If the incident began before the period, its own first failures must not count as the usual ones.
+  const failuresOfIncident = async () => {
+    const found = failures(now, before);
+    const [main] = ranked(found);
+    if (!main?.expected) return found;
+
+    const { healthy, began } = await onset(main, period, signal);
+    if (healthy === undefined || healthy < from || began > now.from) return found;
+
+    const whileHealthy = await loadEvidence(subject, services, { from, to: healthy + 1 }, signal);
+    return failures(now, whileHealthy);
+  };
+
   const instances = slowInstances(now, before);
   const keepIfUnexplained = async (route: Finding) => {
     const { namespace } = route.suspect;
@@ -53,7 +67,7 @@ export async function diagnose(
   };
 
   const routes = await Promise.all(ranked(slowRoutes(now, before)).slice(0, maxSlowRoutes).map(keepIfUnexplained));
-  return { findings: [...failures(now, before), ...instances, ...routes.flat()], now, before };
+  return { findings: [...(await failuresOfIncident()), ...instances, ...routes.flat()], now, before };
 }
 
 /** The three most frequent values, as in "globex (12), acme (3) and 2 more". */

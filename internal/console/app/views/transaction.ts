@@ -89,7 +89,7 @@ export async function changePanel(
 
 function details(transaction: Transaction, reverted: () => void): Child[] {
   const changes = changesOf(transaction);
-  const revert = h("section", { class: "revert" });
+  const revert = h("section", { class: "revert", tabindex: -1 });
   revert.append(button("Revert …", () => void previewRevert(transaction.index, revert, reverted)));
 
   return [
@@ -154,9 +154,14 @@ async function previewRevert(
       { method: "POST", body: {} },
     );
 
+  // The new content replaces the button that has the focus.
+  const show = (...content: Child[]) => {
+    fill(section, ...content);
+    section.focus({ preventScroll: true });
+  };
+
   const failed = (error: Error) =>
-    fill(
-      section,
+    show(
       h("p", { class: "bad", role: "alert" }, error.message),
       button("Try again", () => void previewRevert(index, section, reverted)),
     );
@@ -167,8 +172,7 @@ async function previewRevert(
   const refused = (error: Error) => {
     const fields = error instanceof ApiError ? error.fields : [];
     if (fields.some((field) => field.field === "keepCollections")) {
-      return fill(
-        section,
+      return show(
         h("p", { role: "alert" }, "A collection that this change created has gained documents."),
         choice("Keep collections …", { keepCollections: "true" }),
       );
@@ -177,8 +181,7 @@ async function previewRevert(
     const question = fields.find((field) => field.field === "credentials");
     if (!question) return failed(error);
 
-    fill(
-      section,
+    show(
       h("p", { role: "alert" }, `These credentials ${question.problem}.`),
       h(
         "p",
@@ -202,8 +205,7 @@ async function previewRevert(
 
   await revert("&dryRun=true").then(
     ({ results, drops = [], warnings }) =>
-      fill(
-        section,
+      show(
         h(
           "div",
           { class: "card" },
