@@ -36,7 +36,7 @@ type Effect struct {
 	Copied bool `json:"copied,omitempty"`
 	// Resets is set in a dry run if files replace the data of a document that a module or the plain API has changed.
 	Resets bool `json:"resets,omitempty"`
-	// Notes say in a dry run which certificates the revocation lists of a domain would not cover.
+	// Notes are advice of a dry run, such as the certificates that a revocation list would not cover.
 	Notes []string `json:"notes,omitempty"`
 	// Displaces names the stored resources of the same kind and namespace that conflict with this one; in comparisons
 	// only.

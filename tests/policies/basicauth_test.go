@@ -214,3 +214,28 @@ func TestBasicAuthNamesakesHaveOwnCacheEntries(t *testing.T) {
 		}
 	})
 }
+
+// Traefik's users keep their hashes in Compose files, where each dollar sign is doubled.
+func TestPlanNotesDoubledDollarSigns(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.Caddyfile)
+	fixture.WriteFile(t, g.Caddy, "staff.yaml", `secrets: [{name: staff, data: "{file.staff.htpasswd}"}]`)
+
+	const note = "note: the secret staff has password hashes with $$"
+	users := fixture.AdaHtpasswd + "\r\n" + fixture.Htpasswd(t, "bob", "sesame", "-B")
+	for _, tt := range []struct {
+		name, file string
+		notes      int
+	}{
+		{"doubled", strings.ReplaceAll(users, "$", "$$"), 1},
+		{"usable", users, 0},
+		{"no hash", "price:$$5", 0},
+	} {
+		fixture.WriteFile(t, g.Caddy, "staff.htpasswd", tt.file)
+
+		output := g.CLI("apply", "-f", "staff.yaml")
+		if got := strings.Count(output, note); got != tt.notes {
+			t.Errorf("%s: got %d notes, want %d:\n%s", tt.name, got, tt.notes, output)
+		}
+	}
+}

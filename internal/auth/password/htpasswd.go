@@ -68,3 +68,15 @@ func parseHtpasswdLine(line string) (user string, hash Hash, err error) {
 }
 
 func isStrayControl(r rune) bool { return unicode.IsControl(r) && r != '\t' }
+
+// HasDoubledDollars reports whether an htpasswd file has a line that is unusable only because each dollar sign of its
+// hash is written twice, as a Compose file requires.
+func HasDoubledDollars(text string) bool {
+	for line := range strings.Lines(text) {
+		_, hash, _ := strings.Cut(strings.TrimSpace(line), ":")
+		if strings.HasPrefix(hash, "$$") && wholeHash.MatchString(strings.ReplaceAll(hash, "$$", "$")) {
+			return true
+		}
+	}
+	return false
+}
