@@ -55,7 +55,7 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 }
 
 // authorizeChange returns an error if the caller is not allowed to make a change. It also sets requested.Confined if
-// the caller is limited to some namespaces, and may add a precondition (see [call.pinIfUnchanged]).
+// the caller is limited to some namespaces, and may add a precondition (see [call.pin]).
 //
 // Resource files usually include their namespace and domains, which the caller may have no permission to modify. A
 // caller with the write role may therefore submit any resource that it can read, as long as the resource is unchanged.
@@ -71,8 +71,11 @@ func (c *call) authorizeChange(requested *change.Change) error {
 
 	err := effectiveRights.checkResource(requested.TargetKey(), isChange)
 	mayOnlyRead := err != nil && requested.Object != nil && effectiveRights.checkRead(requested.TargetKey()) == nil
-	if mayOnlyRead && c.pinIfUnchanged(requested) {
-		return effectiveRights.require(permWrite)
+	if mayOnlyRead {
+		if compared, version, isSame := c.compareWithStored(requested.Object); isSame {
+			c.pin(requested, compared, version)
+			return effectiveRights.require(permWrite)
+		}
 	}
 
 	if err != nil {
@@ -85,10 +88,10 @@ func (c *call) authorizeChange(requested *change.Change) error {
 	return effectiveRights.checkTokenExpiry(requested.Object)
 }
 
-// pinIfUnchanged reports whether a change would leave the stored resource unmodified. If so, it puts the change in the
-// stored resource's project and adds a version precondition, so that the change cannot overwrite a concurrent update.
-func (c *call) pinIfUnchanged(requested *change.Change) bool {
-	obj := resource.Clone(requested.Object)
+// compareWithStored reports whether storing requested would leave the stored resource unmodified. If so, it returns the
+// object that was compared, which is in the stored resource's project, and the stored version.
+func (c *call) compareWithStored(requested resource.Object) (compared resource.Object, version uint64, isSame bool) {
+	obj := resource.Clone(requested)
 	// Redact a domain's private key, so that the comparison below ignores it. Validate checks that the key matches the
 	// certificate, so comparing the certificates is enough. In a dry run by a read token, skip that validation, because
 	// the caller must not learn whether the key is valid.
@@ -96,30 +99,32 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 		d.PrivateKey = resource.Redacted
 	}
 	if c.db == nil || obj.Validate() != nil {
-		return false
+		return nil, 0, false
 	}
 
 	stored, record, err := state.Load[resource.Object](c.db, obj.Key())
 	if err != nil || stored == nil {
-		return false
+		return nil, 0, false
 	}
 
 	obj.Metadata().Project = stored.Metadata().Project // moving it to another project would be a change
-	if !encodesAs(withSecretsOf(stored, obj), record.Data) {
-		return false
-	}
+	return obj, record.Version, encodesAs(withSecretsOf(stored, obj), record.Data)
+}
 
+// pin makes a change store the object that [call.compareWithStored] has compared, and only over the version that it
+// has compared it with, so that the change cannot overwrite a concurrent update.
+func (c *call) pin(requested *change.Change, compared resource.Object, version uint64) {
 	// In a dry run by a read token, leave requested.Object unredacted. Writer.Preview redacts the private key itself,
 	// and tells the caller that the key was not compared.
 	if !c.isDryRunByReader {
-		requested.Object = obj
+		requested.Object = compared
 	}
-	requested.Object = resource.InProject(requested.Object, stored.Metadata().Project)
+	requested.Object = resource.InProject(requested.Object, compared.Metadata().Project)
+
 	// A change that requires absence or a version already has a precondition.
 	if requested.If.Mode != state.Absent && requested.If.Mode != state.AtVersion {
-		requested.If = state.Condition{Mode: state.AtVersion, Version: record.Version}
+		requested.If = state.Condition{Mode: state.AtVersion, Version: version}
 	}
-	return true
 }
 
 // withSecretsOf returns a copy of obj in which each redacted secret has its value from stored.

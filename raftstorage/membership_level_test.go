@@ -125,7 +125,7 @@ func TestLevelBehindTheMembers(t *testing.T) {
 	if _, err := s.servePropose(
 		t.Context(), peer.Identity{ServerID: "test"}, httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(data)),
 	); err != nil {
-		t.Error(err)
+		t.Errorf("a write that needs a level which all members support: got %v, want it to be accepted", err)
 	}
 }
 

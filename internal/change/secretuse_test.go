@@ -83,7 +83,7 @@ func TestSecretWarnings(t *testing.T) {
 			}
 			plan, err := w.Plan(t.Context(), tt.changes...)
 			if err != nil || !slices.Equal(plan.Warnings.Messages(), tt.want) {
-				t.Errorf("got %q, %v", plan.Warnings.Messages(), err)
+				t.Errorf("got %q and the error %v, want %q", plan.Warnings.Messages(), err, tt.want)
 			}
 
 			bare := change.Writer{Trusted: true, Store: w.Store}
@@ -92,7 +92,7 @@ func TestSecretWarnings(t *testing.T) {
 				return strings.Contains(w, "must have")
 			})
 			if err != nil || !slices.Equal(plan.Warnings.Messages(), tt.want) {
-				t.Errorf("without a sealer: got %q, %v", plan.Warnings.Messages(), err)
+				t.Errorf("without a sealer: got %q and the error %v, want %q", plan.Warnings.Messages(), err, tt.want)
 			}
 		})
 	}

@@ -155,7 +155,7 @@ func TestHTTPSRefusedWildcardNamesAreNotRemembered(t *testing.T) {
 		t.Errorf("the names in the status are %s, want %s", got, want)
 	}
 	if n := strings.Count(h.Log(), "certificate issuance limit reached"); n != 1 {
-		t.Errorf("it was warned of %d times", n)
+		t.Errorf("the log names the issuance limit %d times, want once", n)
 	}
 }
 

@@ -86,7 +86,8 @@ func TestMemoryLimit(t *testing.T) {
 
 	for h, size := range peak {
 		if size < h.budget*3/4 || h.frames[0].Start != epoch {
-			t.Fatalf("%d of %d bytes were used, and the frames begin at %d", size, h.budget, h.frames[0].Start-epoch)
+			t.Fatalf("%d of %d bytes were used, and the frames begin at %d; want at least three quarters, and 0",
+				size, h.budget, h.frames[0].Start-epoch)
 		}
 	}
 
@@ -110,7 +111,7 @@ func TestMemoryLimit(t *testing.T) {
 		_, end := heapUsage()
 		t.Logf("%s allocates %.1f MiB", name, float64(end-start)/(1<<20))
 		if most+end-start > memoryLimit {
-			t.Errorf("%s exceeds the limit", name)
+			t.Errorf("with %s, the history takes %d bytes, want at most %d", name, most+end-start, memoryLimit)
 		}
 	}
 }

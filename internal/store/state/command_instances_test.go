@@ -19,7 +19,7 @@ func TestInstancesAndSocketsNeedTheirLevel(t *testing.T) {
 		put(t, &resource.Service{Name: "a", Namespace: "a", URLs: []string{"unix:/a.sock"}}),
 	} {
 		if got := (&Command{Ops: []Op{op}}).Level(); got != 16 {
-			t.Errorf("%s needs level %d", op.Data, got)
+			t.Errorf("%s needs level %d, want 16", op.Data, got)
 		}
 	}
 }

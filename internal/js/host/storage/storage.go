@@ -62,11 +62,14 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, "setCache", call.Argument(2))
 	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, "setCache", call.Argument(0))
-	// A value is "provided" if the script stores it without having looked it up, such as a ban.
+
+	// A request with a canary's token writes to the canary's own generation of the cache, unless the value is
+	// "provided": stored without having been looked up, such as a ban. Only the key tells that, so it is chosen again.
 	a.usesProvidedValue = isProvided(vm, k, call.Argument(2))
-	if a.caller.HasToken { // its generation depends on whether the value is provided
+	if a.caller.HasToken {
 		k = a.currentKey(k)
 	}
+
 	duration := parseTTL(vm, "setCache", ttl)
 	data := encodeValue(vm, "setCache", call.Argument(1))
 
