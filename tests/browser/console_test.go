@@ -68,6 +68,7 @@ func TestConsole(t *testing.T) {
 		{"menus", c.Site, consoleMenus},
 		{"order", c.Site, consoleOrder},
 		{"delete", c.Site, consoleDelete},
+		{"delete shared", c.Site, consoleDeleteShared},
 		{"exposure", c.Site, consoleExposure},
 		{"history", c.Site, consoleHistory},
 		{"candidate", c.Site, consoleCandidate},
@@ -99,6 +100,7 @@ func TestConsole(t *testing.T) {
 		{"many routes", c.Site, consoleManyRoutes},
 		{"token", "http://" + c.Raft, consoleToken},
 		{"reader", "http://" + c.Raft, consoleReader},
+		{"writer of one namespace", "http://" + c.Raft, consoleLimitedWriter},
 	} {
 		if !t.Run(story.name, func(t *testing.T) { story.test(t, c, openConsole(t, b, story.site)) }) {
 			return // the stories share a Caddy, where this one may have left a candidate or a domain
@@ -317,6 +319,27 @@ func consoleDelete(t *testing.T, c *harness.Caddy, p page) {
 	}
 }
 
+// Deleting a namespace or a service takes along nothing that also serves another.
+func consoleDeleteShared(t *testing.T, c *harness.Caddy, p page) {
+	put(t, c, "namespace/staging", `{}`)
+	put(t, c, "token/ci", `{"role": "read", "namespaces": ["default", "staging"], "value": "dgate_shared_0123456789"}`)
+	put(t, c, "service/default/stable", `{"urls": ["http://127.0.0.1:1"]}`)
+	put(t, c, "service/default/beta", `{"urls": ["http://127.0.0.1:2"]}`)
+	put(t, c, "route/default/shared",
+		`{"paths": ["/shared"], "split": [{"service": "stable", "weight": 100}, {"service": "beta", "weight": 0}]}`)
+
+	for _, tt := range []struct{ name, hash, refusal string }{
+		{"staging", "#/namespace/staging", "tokens still linked"},
+		{"beta", "#/service/default/beta", "routes still linked"},
+	} {
+		p.show(tt.hash)
+		p.see("h1", tt.name)
+		p.press("button", "Delete")
+		p.see("dialog [role=alert]", tt.refusal)
+		p.press("dialog button", "Cancel")
+	}
+}
+
 // The text of a key is shown once, and the server lets it through.
 func consoleKey(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "consumer/default/ada", `{}`)
@@ -411,6 +434,9 @@ func consoleManyRoutes(t *testing.T, c *harness.Caddy, p page) {
 }
 
 func consoleToken(_ *testing.T, _ *harness.Caddy, p page) {
+	p.act("dialog", "requires a token", `e.close(), true`) // as a second Escape does
+	p.await(`document.querySelector("dialog").open`)
+
 	p.do(chromedp.SendKeys("#token", "wrong"+kb.Enter))
 	p.see("dialog", "does not accept that token")
 	p.do(chromedp.SendKeys("#token", "abc"+kb.Enter))
@@ -422,6 +448,34 @@ func consoleToken(_ *testing.T, _ *harness.Caddy, p page) {
 }
 
 // Who may only read is offered nothing else.
+// A writer of one namespace is offered no change that needs access to all.
+func consoleLimitedWriter(t *testing.T, c *harness.Caddy, p page) {
+	const token = "dgate_writer_0123456789"
+	put(t, c, "namespace/team", `{}`)
+	put(t, c, "token/writer", `{"role": "write", "namespaces": ["team"], "value": "`+token+`"}`)
+	put(t, c, "domain/team/site", `{"patterns": ["team.test"]}`)
+	put(t, c, "consumer/team/partner", `{}`)
+	p.do(chromedp.SendKeys("#token", token+kb.Enter))
+
+	for _, tt := range []struct {
+		name, hash string
+		mayChange  bool
+	}{
+		{"partner", "#/consumer/team/partner", true},
+		{"site", "#/domain/team/site", false},
+		{"team", "#/namespace/team", false},
+	} {
+		p.show(tt.hash)
+		p.see("h1", tt.name)
+
+		buttons := p.run(`[...document.querySelectorAll("main button")].filter((b) => b.checkVisibility())
+			.map((b) => b.textContent).join()`)
+		if strings.Contains(buttons, "Save") != tt.mayChange || strings.Contains(buttons, "Delete") != tt.mayChange {
+			t.Errorf("%s has the buttons %s; want Save and Delete: %t", tt.hash, buttons, tt.mayChange)
+		}
+	}
+}
+
 func consoleReader(t *testing.T, c *harness.Caddy, p page) {
 	const token = "dgate_reader_0123456789"
 	put(t, c, "token/reader", `{"role": "read", "value": "`+token+`"}`)

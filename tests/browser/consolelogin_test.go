@@ -44,6 +44,16 @@ func TestConsoleBehindLogin(t *testing.T) {
 	p.show("#/history")
 	p.see("main", "ada")
 
+	// An edit outlasts the session if the user logs in from another tab.
+	p.show("#/route/default/orders")
+	p.see("h1", "orders")
+	want(t, b.open(c.Site+"/oauth2/logout"), loginPage)
+	p.fill("paths[1]", "/also")
+	p.see("main", "log in from another tab")
+	b.click("#ada")
+	p.save()
+	want(t, get(t, c, "route/default/orders"), `"/also"`)
+
 	want(t, b.open(c.Site+"/oauth2/logout"), loginPage)
 	p.show("#/module/default/login")
 	p.see("body", "Reload the page to log in")

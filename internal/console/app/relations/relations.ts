@@ -1,5 +1,5 @@
 import { busiestCard } from "../overview/busiest.ts";
-import { isEverywhere, mayWrite } from "../shared/access.ts";
+import { isEverywhere, mayWriteKind } from "../shared/access.ts";
 import type { Card } from "../shared/card.ts";
 import { link } from "../shared/dom.ts";
 import type { Kind, Resource } from "../shared/registry.ts";
@@ -22,7 +22,7 @@ export function relations(kind: Kind, resource: Resource): Card[] {
   const namespace = String(resource.namespace);
   const name = String(resource.name);
   const createLink = (other: string) =>
-    mayWrite(namespace) && link([other, "+", namespace, `${kind.name}=${name}`], `New ${other}`);
+    mayWriteKind(other, namespace) && link([other, "+", namespace, `${kind.name}=${name}`], `New ${other}`);
 
   switch (kind.name) {
     case "route": {

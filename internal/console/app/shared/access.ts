@@ -30,6 +30,11 @@ export function mayWrite(namespace?: string): boolean {
   return namespace === undefined || isEverywhere() || access.namespaces.includes(namespace);
 }
 
+/** Like `mayWrite`, for one kind. Domains and namespaces need access to all namespaces. */
+export function mayWriteKind(kind: string, namespace?: string): boolean {
+  return mayWrite(kind === "domain" || kind === "namespace" ? "*" : namespace);
+}
+
 /** Whether the user's access covers all namespaces, which the page of the cluster requires. */
 export function isEverywhere(): boolean {
   return access.namespaces.includes("*");

@@ -21,9 +21,9 @@ export class ApiError extends Error {
     this.fields = fields;
   }
 
-  /** Whether the same request may succeed later. */
+  /** Whether the same request may succeed later. After a 401, the user may log in from another tab. */
   get temporary(): boolean {
-    return this.status === 0 || this.status === 429 || this.status >= 500;
+    return [0, 401, 429].includes(this.status) || this.status >= 500;
   }
 }
 
@@ -90,7 +90,10 @@ function renewToken(refused: boolean): Promise<void> {
 async function errorOf(response: Response): Promise<ApiError> {
   const text = await response.text();
   // A login in front of the admin API, such as dgate_oidc, sends only a page load to its provider.
-  if (response.status === 401 && !text) return new ApiError(401, "Your session has ended. Reload the page to log in.");
+  if (response.status === 401 && !text) {
+    const advice = "Reload the page to log in, or log in from another tab to keep unsaved changes.";
+    return new ApiError(401, `Your session has ended. ${advice}`);
+  }
 
   try {
     const body = JSON.parse(text);

@@ -36,7 +36,10 @@ export interface Dependent {
   resource: Resource;
 }
 
-/** Finds the resources that depend on one, directly or indirectly. Each comes before those that it needs. */
+/**
+ * Finds the resources that depend on one, directly or indirectly. Each comes before those that it needs. It leaves out
+ * those that serve others too, so that the server refuses the deletion.
+ */
 export async function dependents(kind: Kind, resource: Resource): Promise<Dependent[]> {
   if (kind.name === "token") return [];
 
@@ -59,7 +62,7 @@ export async function dependents(kind: Kind, resource: Resource): Promise<Depend
   const found = new Set<Dependent>();
   const visit = (target: Dependent) => {
     for (const user of users.get(`${target.kind.name}/${target.resource.name}`) ?? []) {
-      if (found.has(user)) continue;
+      if (found.has(user) || servesOthers(user, target.kind)) continue;
       visit(user);
       found.add(user);
     }
@@ -70,6 +73,14 @@ export async function dependents(kind: Kind, resource: Resource): Promise<Depend
   const collections = [...found, { kind, resource }].filter((dependent) => dependent.kind.name === "collection");
   const contents = await Promise.all(collections.map((dependent) => documentsOf(dependent.resource)));
   return [...contents.flat(), ...found];
+}
+
+/** Reports whether a token has several namespaces, or a route several services, for a target of that kind. */
+function servesOthers({ kind, resource }: Dependent, target: Kind): boolean {
+  if (target.name !== "namespace" && target.name !== "service") return false;
+
+  const alternatives = references(kind, resource).filter((reference) => reference.startsWith(`${target.name}/`));
+  return new Set(alternatives).size > 1;
 }
 
 /** How many documents can be deleted with their collection. */

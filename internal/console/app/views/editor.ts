@@ -5,7 +5,7 @@ import { apply, fieldsOf, type Operation, Preview } from "../forms/change.ts";
 import { Form, mistakeOf } from "../forms/form.ts";
 import { finishCreating } from "../forms/references.ts";
 import { asChosen, same, written } from "../forms/values.ts";
-import { mayWrite } from "../shared/access.ts";
+import { mayWriteKind } from "../shared/access.ts";
 import { ApiError, api, exactData, type FieldError, request, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
 import { isRounded } from "../shared/json.ts";
@@ -62,7 +62,7 @@ export class Editor {
     this.exists = stored.version !== undefined;
 
     const rounded = isRounded(stored);
-    this.editable = !rounded && mayWrite(this.exists ? keyOf(kind, stored)[0] : undefined);
+    this.editable = !rounded && mayWriteKind(kind.name, this.exists ? keyOf(kind, stored)[0] : undefined);
 
     this.preview = new Preview(this.editable);
     this.save = button(this.exists ? "Save" : `Create ${kind.name}`, () => void this.submit(), {

@@ -11,9 +11,11 @@ export function askForToken(refused: boolean): Promise<string> {
       autofocus: true,
     });
 
-    const dialog = h(
+    // All requests wait for this dialog, so it must stay. Browsers close it on a second Escape, despite preventDefault.
+    const stayOpen = { cancel: (event: Event) => event.preventDefault(), close: () => dialog.showModal() };
+    const dialog: HTMLDialogElement = h(
       "dialog",
-      { class: "login", "aria-label": "Log in", on: { cancel: (event) => event.preventDefault() } },
+      { class: "login", "aria-label": "Log in", on: stayOpen },
       h(
         "form",
         {

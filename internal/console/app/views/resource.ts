@@ -1,6 +1,6 @@
 import { presets } from "../forms/presets.ts";
 import { relations } from "../relations/relations.ts";
-import { home, mayWrite } from "../shared/access.ts";
+import { home, mayWriteKind } from "../shared/access.ts";
 import { api, exactData } from "../shared/api.ts";
 import type { Card } from "../shared/card.ts";
 import { onReconnect } from "../shared/connection.ts";
@@ -121,6 +121,6 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
     ["route", "service", "consumer"].includes(kind.name) && action(["live", filter], "Requests"),
     kind.name === "collection" && action(["document", ...key], "Documents"),
     action(["history", kind.name, ...key], "History"),
-    mayWrite(key[0]) && button("Delete", () => void remove(kind, stored, deleted)),
+    mayWriteKind(kind.name, key[0]) && button("Delete", () => void remove(kind, stored, deleted)),
   );
 }

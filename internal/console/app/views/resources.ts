@@ -1,4 +1,4 @@
-import { mayWrite } from "../shared/access.ts";
+import { mayWrite, mayWriteKind } from "../shared/access.ts";
 import { onReconnect } from "../shared/connection.ts";
 import { type Child, fill, h, href, link } from "../shared/dom.ts";
 import { count } from "../shared/format.ts";
@@ -81,7 +81,7 @@ export function resources(kind: Kind, path: string[]): View {
   const element = h(
     "div",
     { class: "view list" },
-    head(path.length > 1 ? `Documents of ${path[1]}` : title(kind.plural), total, mayWrite() && create),
+    head(path.length > 1 ? `Documents of ${path[1]}` : title(kind.plural), total, mayWriteKind(kind.name) && create),
     h("p", { class: "help" }, kind.help),
     h("div", { class: "filters" }, search, status.element),
     h("div", { class: "live-list" }, headerRow, rows.element, state),

@@ -1,5 +1,5 @@
 import { differences, type Result } from "../forms/difference.ts";
-import { mayWrite } from "../shared/access.ts";
+import { mayWriteKind } from "../shared/access.ts";
 import { ApiError, exactData, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h, link } from "../shared/dom.ts";
 import { count, date } from "../shared/format.ts";
@@ -107,7 +107,7 @@ function details(transaction: Transaction, reverted: () => void): Child[] {
     ),
     transaction.canary && h("p", {}, title(canaryEvent(transaction))),
     transaction.canary && h("p", { class: "links" }, link(["candidate"], "Open Rollouts")),
-    changes.length > 0 && changes.every((change) => mayWrite(change.key.namespace ?? change.key.name)) && revert,
+    changes.length > 0 && changes.every(({ kind, key }) => mayWriteKind(kind, key.namespace ?? key.name)) && revert,
     ...changeList(changes),
   ];
 }
