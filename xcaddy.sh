@@ -144,7 +144,8 @@ released=${XCADDY_MODULE_VERSION:-${checkout%%+*}}
 if [ "$checkout" = dev ]; then
 	released=v0.0.0
 fi
-args=(build "$version" --with "$module@$released=$root" --output "$caddy")
+# A plugin may require a higher version of this module, which Go then selects. --replace covers every version.
+args=(build "$version" --with "$module@$released=$root" --replace "$module=$root" --output "$caddy")
 sources=("$root")
 for plugin in ${XCADDY_WITH:-}; do
 	if [[ $plugin == *=[./]* ]]; then # a directory, relative to the caller's

@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/caddyserver/caddy/v2 v2.11.9
-	github.com/dgate-io/caddy-dgate v0.0.0-00010101000000-000000000000
+	github.com/dgate-io/caddy-dgate v0.0.0
 )
 
 require (

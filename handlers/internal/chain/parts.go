@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,15 +25,8 @@ type part struct {
 	handler policy.Handler
 	traits  policyinfo.Traits
 	when    *condition.Condition
-	err     error // the path in a FieldError is relative to the step
-}
-
-// Destruct implements [caddy.Destructor].
-func (p *part) Destruct() error {
-	if cleaner, ok := p.handler.(caddy.CleanerUpper); ok {
-		return cleaner.Cleanup()
-	}
-	return nil
+	err     error           // the path in a FieldError is relative to the step
+	ctx     context.Context // of the configuration, if there is a handler
 }
 
 // Try checks that a step can be loaded. field is the step's path in its resource, such as "use[0]", with which
@@ -157,7 +151,7 @@ func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 	if err = s.provision(handler); err != nil {
 		err = policyError(spec.Name, err)
 	}
-	return &part{handler: handler, traits: policyinfo.TraitsOf(spec.Name, options), err: err}
+	return &part{handler: handler, traits: policyinfo.TraitsOf(spec.Name, options), err: err, ctx: s.ctx}
 }
 
 // provision provisions and then validates a handler, as far as it implements these steps.

@@ -2,7 +2,7 @@
 // traits.
 //
 // A [Set] (set.go) holds the compiled chains. compile.go builds one from the shared handlers and conditions in
-// parts.go, and these files analyze its steps:
+// parts.go, which cleanup.go disposes of. These files analyze its steps:
 //   - admission.go: which steps could respond before the guards have accepted a request
 //   - cachesafe.go and examine.go: when a cache is bypassed, and what it must know about earlier steps
 //   - setheaders.go: which headers steps have set, for the policy llm

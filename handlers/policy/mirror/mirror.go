@@ -154,7 +154,13 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 
 	m.MaxBody = cmp.Or(m.MaxBody, defaultMirrorBody)
 	m.Concurrency = cmp.Or(m.Concurrency, defaultConcurrency)
-	m.transport = m.env.Transport()
+
+	// By default, a transport keeps two connections to a host, so a burst would open one for almost every copy.
+	transport := m.env.Transport()
+	transport.MaxIdleConns = m.Concurrency
+	transport.MaxIdleConnsPerHost = m.Concurrency
+	m.transport = transport
+
 	m.timeout = mirrorTimeout
 	m.events = request.NewEventReporter(ctx, m.env.Site, m.env.Values)
 	m.logger = ctx.Logger()

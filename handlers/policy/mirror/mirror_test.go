@@ -169,3 +169,37 @@ func TestMirrorOfEvents(t *testing.T) {
 func droppedCopies(stats *gateway.RouteStats) uint64 {
 	return maps.Collect(stats.PolicyCounters())[gateway.Series{Counter: requestsCounter, Label: "dropped"}]
 }
+
+func TestMirrorReusesItsConnections(t *testing.T) {
+	const burst = 8
+	addresses := make(chan string)
+	respond := make(chan struct{})
+	to, _ := startMirrorTarget(t, func(_ http.ResponseWriter, r *http.Request) {
+		addresses <- r.RemoteAddr
+		<-respond
+	})
+	m := newMirror(t, &Mirror{To: to, Concurrency: burst})
+
+	connections := map[string]bool{}
+	for range 3 {
+		for range burst {
+			sendThroughMirror(t, m, newRequest("GET", "/", ""))
+			connections[<-addresses] = true
+		}
+		for range burst {
+			respond <- struct{}{}
+		}
+
+		// All slots are free once the copies have ended.
+		for range burst {
+			m.slots <- struct{}{}
+		}
+		for range burst {
+			<-m.slots
+		}
+	}
+
+	if len(connections) != burst {
+		t.Errorf("three bursts of %d copies used %d connections, want %d", burst, len(connections), burst)
+	}
+}
