@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
@@ -71,7 +72,7 @@ func (rn *Runner) logFailures(level zapcore.Level, message string) (hadFailures 
 			level = zapcore.ErrorLevel
 			message = msgFailedAfterResponse
 		}
-		rn.runtime.logFailure(level, message, rn.names, hook.Hooks[f.hook].Name, f.err)
+		rn.logFailure(level, message, hook.Hooks[f.hook].Name, f.err)
 	}
 	rn.failures = nil
 	return hadFailures
@@ -105,13 +106,13 @@ func (b *Bundle) reportUnawaitedWork(cause *js.Error) {
 // warnOnce logs a warning about the running hook, unless warned, a flag of the program, is set already.
 func (rn *Runner) warnOnce(warned *atomic.Bool, message string, err error) {
 	if !warned.Swap(true) {
-		rn.runtime.logFailure(zapcore.WarnLevel, message, rn.names, hook.Hooks[rn.currentHook].Name, err)
+		rn.logFailure(zapcore.WarnLevel, message, hook.Hooks[rn.currentHook].Name, err)
 	}
 }
 
 // logRescuedRequest logs a failure that no script has caused, and that the client does not see.
 func (rn *Runner) logRescuedRequest(err error) {
-	rn.runtime.logFailure(zapcore.WarnLevel, msgRequestRescued, rn.names, "", err)
+	rn.logFailure(zapcore.WarnLevel, msgRequestRescued, "", err)
 }
 
 // logAbortedResponse logs that the rest of a response could not be produced or sent.
@@ -120,12 +121,24 @@ func (rn *Runner) logAbortedResponse(err error) {
 	if js.KindOf(err) != 0 { // it is the error of a script
 		level = zapcore.ErrorLevel
 	}
-	rn.runtime.logFailure(level, msgResponseAborted, rn.names, hook.Hooks[rn.currentHook].Name, err)
+	rn.logFailure(level, msgResponseAborted, hook.Hooks[rn.currentHook].Name, err)
+}
+
+// logFailure is [Runtime.logFailure] for a request. It names the request's trace as Caddy's access log does, because
+// spans have no messages.
+func (rn *Runner) logFailure(level zapcore.Level, message, hookName string, err error) {
+	var fields []zap.Field
+	if rn.traced {
+		traceID := trace.SpanContextFromContext(rn.req.Context()).TraceID()
+		fields = append(fields, zap.Stringer("traceID", traceID))
+	}
+	rn.runtime.logFailure(level, message, rn.names, hookName, err, fields...)
 }
 
 // logFailure writes to the logger of a module's console. hookName is "" if no hook has failed.
-func (rt *Runtime) logFailure(level zapcore.Level, message string, names telemetry.Names, hookName string, err error) {
-	var fields []zap.Field
+func (rt *Runtime) logFailure(
+	level zapcore.Level, message string, names telemetry.Names, hookName string, err error, fields ...zap.Field,
+) {
 	if hookName != "" {
 		fields = append(fields, zap.String("hook", hookName))
 	}

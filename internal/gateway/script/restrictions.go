@@ -53,7 +53,7 @@ func (rn *Runner) warnOfLoss(what string) {
 		fix = "call ctx.upstream().headers.add in responseModifier"
 	}
 	message := "a hook's header has replaced the upstream's " + what + ": to send both, " + fix
-	rn.runtime.logFailure(zapcore.WarnLevel, message, rn.names, "", nil)
+	rn.logFailure(zapcore.WarnLevel, message, "", nil)
 }
 
 // describeLostCSP names the header if the client does not get one of the upstream's policies, and otherwise returns "".

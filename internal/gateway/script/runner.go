@@ -201,7 +201,7 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 		if !alreadyCounted {
 			rn.stats.hooks[hookIndex].Failures.Add(1)
 		}
-		rn.runtime.logFailure(zapcore.ErrorLevel, msgBackgroundFailed, rn.names, hook.Hooks[hookIndex].Name, err)
+		rn.logFailure(zapcore.ErrorLevel, msgBackgroundFailed, hook.Hooks[hookIndex].Name, err)
 		return true
 	})
 

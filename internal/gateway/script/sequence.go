@@ -118,7 +118,7 @@ func (rn *Runner) warnIfURLRepeatsRequest(target hook.Target) {
 	const message = "the URL from fetchUpstream has the request's path or query, which DGate appends again: " +
 		"return only url.origin"
 	if !rn.warnedOfURL.Swap(true) { // warnOnce would name the hook that has run last
-		rn.runtime.logFailure(zapcore.WarnLevel, message, rn.names, hook.Hooks[hook.FetchUpstream].Name, nil)
+		rn.logFailure(zapcore.WarnLevel, message, hook.Hooks[hook.FetchUpstream].Name, nil)
 	}
 }
 

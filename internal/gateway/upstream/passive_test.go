@@ -174,3 +174,22 @@ func TestCanaryHasLastResort(t *testing.T) {
 		}
 	})
 }
+
+func TestActiveCheckEndsSkippingOfIdleUpstream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newBreakerFleet(t, "", 2)
+		f.set(0, refuses)
+		f.getFrom(t, 0, "")
+
+		time.Sleep(2 * time.Minute)
+		if got := f.health(0); got.Healthy {
+			t.Errorf("while it refuses connections: got %+v, want it unhealthy", got)
+		}
+
+		f.set(0, responds)
+		time.Sleep(time.Minute)
+		if got := f.health(0); !got.Healthy {
+			t.Errorf("after passed checks, without a request: got %+v, want it healthy", got)
+		}
+	})
+}

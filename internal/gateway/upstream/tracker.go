@@ -59,7 +59,8 @@ type trackerKey struct {
 // skipped after one unreachable attempt, or after three failures (troubled or suspect) without a healthy attempt
 // between them. After 1s, one client request at a time may try it again; that attempt is called the probe. Each failed
 // probe doubles the wait, up to 30s. The header of a healthy response ends the skipping, if its attempt began at least
-// 1s after the skipping did. Only the end of that response resets the streak and the wait.
+// 1s after the skipping did. Only the end of that response resets the streak and the wait. If no request has taken the
+// probe of an unreachable upstream for 30s, a passed active check ends the skipping too.
 //
 // # Passive checks
 //
@@ -248,10 +249,15 @@ func (tr *tracker) recordResponseHeader(began time.Time) {
 	defer tr.mu.Unlock()
 	// Skipping lasts at least initialSkip, which also limits how often a flapping upstream is logged.
 	if tr.condition()&skipped != 0 && began.Sub(tr.skipChangedAt) >= initialSkip {
-		tr.log().Info("upstream is healthy again", zap.Duration("after", time.Since(tr.skipChangedAt)))
-		tr.skipChangedAt = began
-		tr.setCondition(skipped, false)
+		tr.endSkipping(began)
 	}
+}
+
+// endSkipping ends the skipping as of a time. Attempts that began earlier no longer affect it. The caller holds mu.
+func (tr *tracker) endSkipping(asOf time.Time) {
+	tr.log().Info("upstream is healthy again", zap.Duration("after", time.Since(tr.skipChangedAt)))
+	tr.skipChangedAt = asOf
+	tr.setCondition(skipped, false)
 }
 
 // recordSuccess records a complete response, which ends the streak of failures unless the upstream is skipped.
