@@ -36,7 +36,7 @@ func (e entryID) differsInSameTerm(other entryID) bool {
 // snapshot has replaced it. It does not wait for a failing disk.
 func (rn *raftNode) entryAt(index uint64) entryID {
 	var entry raft.Log
-	if disk.CatchPanic(func() error { return rn.retryingLog.Logs.GetLog(index, &entry) }) != nil {
+	if !rn.logs.GetCached(index, &entry) && !rn.readEntryOnce(index, &entry) {
 		return entryID{}
 	}
 
@@ -45,6 +45,15 @@ func (rn *raftNode) entryAt(index uint64) entryID {
 		id.Appended = entry.AppendedAt.UnixNano()
 	}
 	return id
+}
+
+// readEntryOnce reads an entry from the file, and reports whether it could. It does not try while an append hangs,
+// because that can block all reads of the file.
+func (rn *raftNode) readEntryOnce(index uint64, entry *raft.Log) bool {
+	if errors.Is(rn.retryingLog.CurrentFailures(), disk.ErrHung) {
+		return false
+	}
+	return disk.CatchPanic(func() error { return rn.retryingLog.Logs.GetLog(index, entry) }) == nil
 }
 
 // appliedEntry identifies the last entry that the state contains.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
+	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
@@ -110,7 +111,14 @@ func (s *store) checkWritable() error {
 	if err := s.db.HaltErr(); err != nil {
 		return &resource.Error{Code: resource.NoLeader, Message: "this node is read-only: " + err.Error(), Err: err}
 	}
-	return cmp.Or(s.membership.checkStillMember(), s.storageFailure())
+
+	// No other node can take a write that a sole server refuses. So it waits for a disk that hangs, as during a snapshot
+	// of its volume.
+	storageErr := s.storageFailure()
+	if errors.Is(storageErr, disk.ErrHung) && len(s.membership.servers()) <= 1 {
+		storageErr = nil
+	}
+	return cmp.Or(s.membership.checkStillMember(), storageErr)
 }
 
 // submit retries until the command is applied or time runs out. data is the encoded command. Retrying after an unknown

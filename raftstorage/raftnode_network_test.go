@@ -111,59 +111,6 @@ func TestSlowLink(t *testing.T) {
 	c.awaitSameState()
 }
 
-// TestLeaderWithHangingDiskIsReplaced has the disk of the leader hang: another one leads, and the first comes back.
-func TestLeaderWithHangingDiskIsReplaced(t *testing.T) {
-	t.Parallel()
-	disks := make([]*hanging, 3)
-	c := newCluster(t, 3, patientCalls, func(i int, cfg *Config) {
-		disks[i] = &hanging{}
-		cfg.injectFaults = disks[i].between
-		cfg.timing.stallTimeout = 300 * time.Millisecond
-	})
-
-	l := c.awaitLeaderAmong()
-	write(t, c.nodes[l], service("before", "http://a"))
-	release := disks[l].hang()
-	failed := make(chan error, 1)
-	go func() {
-		_, err := c.nodes[l].Propose(t.Context(), service("hangs", "http://a"))
-		failed <- err
-	}()
-
-	other := c.awaitLeaderAmong((l+1)%3, (l+2)%3)
-	write(t, c.nodes[other], service("meanwhile", "http://a"))
-	release()
-	if err := <-failed; err != nil {
-		t.Errorf("what hung: %v", err) // it was tried again with the new leader
-	}
-
-	c.awaitCaughtUp(l)
-	c.awaitSameState()
-}
-
-// hanging is a disk that hangs.
-type hanging struct {
-	raft.LogStore
-	raft.StableStore
-	mu sync.Mutex // held while it hangs
-}
-
-func (h *hanging) between(logs raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
-	h.LogStore, h.StableStore = logs, stable
-	return h, h
-}
-
-func (h *hanging) hang() (release func()) {
-	h.mu.Lock()
-	return h.mu.Unlock
-}
-
-func (h *hanging) StoreLogs(logs []*raft.Log) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.LogStore.StoreLogs(logs)
-}
-
 // TestMemberCatchesUpFromSnapshot lets a member catch up that needs a snapshot, and restarts it.
 func TestMemberCatchesUpFromSnapshot(t *testing.T) {
 	t.Parallel()

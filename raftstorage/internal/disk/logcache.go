@@ -29,14 +29,23 @@ func (c *LogCache) IsMonotonic() bool { return true }
 
 // GetLog implements raft.LogStore.
 func (c *LogCache) GetLog(index uint64, entry *raft.Log) error {
-	c.mu.RLock()
-	cached := c.ring[index%cachedEntries]
-	c.mu.RUnlock()
-	if cached != nil && cached.Index == index {
-		*entry = *cached
+	if c.GetCached(index, entry) {
 		return nil
 	}
 	return c.LogStore.GetLog(index, entry)
+}
+
+// GetCached is like GetLog, but never reads the disk. It reports whether the entry is in memory.
+func (c *LogCache) GetCached(index uint64, entry *raft.Log) bool {
+	c.mu.RLock()
+	cached := c.ring[index%cachedEntries]
+	c.mu.RUnlock()
+	if cached == nil || cached.Index != index {
+		return false
+	}
+
+	*entry = *cached
+	return true
 }
 
 // StoreLog implements raft.LogStore.

@@ -75,13 +75,13 @@ func (s *RetryingStore) currentFailuresLocked() error {
 	return errors.Join(errs...)
 }
 
-// UntilFailure returns a context that is canceled on the first storage failure, with the failure as its cause. It
-// supports one caller at a time.
+// UntilFailure returns a context that is canceled on the first storage failure, with the failure as its cause. A hung
+// append does not count, because it may still succeed. It supports one caller at a time.
 func (s *RetryingStore) UntilFailure(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.currentFailuresLocked(); err != nil {
+	if err := s.currentFailuresLocked(); err != nil && !errors.Is(err, ErrHung) {
 		cancel(err)
 	}
 	s.cancelWatcher = cancel
@@ -120,7 +120,7 @@ const failureStallDivisor = 8
 func (s *RetryingStore) RecordResult(operation string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil && s.cancelWatcher != nil {
+	if err != nil && !errors.Is(err, ErrHung) && s.cancelWatcher != nil {
 		s.cancelWatcher(fmt.Errorf("%s: %w", operation, err))
 	}
 
@@ -238,7 +238,10 @@ func (s *RetryingStore) StoreLogs(entries []*raft.Log) error {
 	s.appendStarted.Store(&began)
 	defer s.appendStarted.Store(nil)
 
-	err := s.callForRaft("write log", func() error { return s.Logs.StoreLogs(entries) })
+	err := s.callForRaft("write log", func() error {
+		defer s.watchForHang()()
+		return s.Logs.StoreLogs(entries)
+	})
 	if err == nil && s.OnAppend != nil {
 		var size int
 		for _, e := range entries {
@@ -247,6 +250,26 @@ func (s *RetryingStore) StoreLogs(entries []*raft.Log) error {
 		s.OnAppend(len(entries), size)
 	}
 	return err
+}
+
+// ErrHung is the failure of a disk while an append has taken longer than Options.StallTimeout.
+var ErrHung = errors.New("the disk does not respond")
+
+// watchForHang records [ErrHung] once StallTimeout has passed, until the returned function is called.
+func (s *RetryingStore) watchForHang() (stop func()) {
+	const operation = "wait for a write"
+	recorded := make(chan struct{})
+	timer := time.AfterFunc(s.StallTimeout, func() {
+		s.RecordResult(operation, ErrHung)
+		close(recorded)
+	})
+
+	return func() {
+		if !timer.Stop() {
+			<-recorded
+			s.RecordResult(operation, nil)
+		}
+	}
 }
 
 // DeleteRange implements raft.LogStore. It is not retried, because raft handles its errors without panicking.
