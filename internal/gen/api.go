@@ -60,7 +60,7 @@ func (n nameSet) add(words ...string) {
 
 // addConfigNames adds the Caddy modules, their JSON fields, and their Caddyfile options.
 func addConfigNames(set nameSet) error {
-	s, err := loadStructs(configPackages...)
+	s, err := loadStructs(configPackages()...)
 	if err != nil {
 		return err
 	}

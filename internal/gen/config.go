@@ -10,10 +10,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers"
 )
 
-// configPackages have the structs that Caddy's JSON configuration is read into.
-var configPackages = []string{
-	"caddymodule", "caddymodule/adminguard", "caddymodule/certs", "caddymodule/cluster", "caddymodule/storage",
-	"handlers", "handlers/internal/proxy", "handlers/policy/*/", "adminext",
+// configPackages returns the directories of the structs that Caddy's JSON configuration is read into.
+func configPackages() []string {
+	dirs := []string{
+		"caddymodule", "caddymodule/adminguard", "caddymodule/certs", "caddymodule/cluster", "caddymodule/storage",
+		"handlers", "handlers/internal/proxy", "adminext",
+	}
+	return append(dirs, policyDirs(handlers.PolicyInfos())...)
 }
 
 const configHead = `# JSON configuration
@@ -27,7 +30,7 @@ or integer nanoseconds. Fields that are not set have their defaults.
 
 // configPage returns the reference of the configurable Caddy modules and the structs that they contain.
 func configPage() ([]byte, error) {
-	docs, err := loadStructs(configPackages...)
+	docs, err := loadStructs(configPackages()...)
 	if err != nil {
 		return nil, err
 	}

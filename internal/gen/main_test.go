@@ -54,7 +54,7 @@ func TestDeclaredExportsExist(t *testing.T) {
 // TestEveryFieldIsExplained finds fields of the configuration and of resources that have no comment.
 func TestEveryFieldIsExplained(t *testing.T) {
 	t.Chdir("../..")
-	s, err := loadStructs(configPackages...)
+	s, err := loadStructs(configPackages()...)
 	if err != nil {
 		t.Fatal(err)
 	}
