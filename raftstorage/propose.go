@@ -112,10 +112,10 @@ func (s *store) checkWritable() error {
 		return &resource.Error{Code: resource.NoLeader, Message: "this node is read-only: " + err.Error(), Err: err}
 	}
 
-	// No other node can take a write that a sole server refuses. So it waits for a disk that hangs, as during a snapshot
+	// No other node can take a write that a sole voter refuses. So it waits for a disk that hangs, as during a snapshot
 	// of its volume.
 	storageErr := s.storageFailure()
-	if errors.Is(storageErr, disk.ErrHung) && len(s.membership.servers()) <= 1 {
+	if errors.Is(storageErr, disk.ErrHung) && s.isSoleVoter(raft.Configuration{Servers: s.membership.servers()}) {
 		storageErr = nil
 	}
 	return cmp.Or(s.membership.checkStillMember(), storageErr)
