@@ -189,6 +189,9 @@ func TestTrendOfOngoingIncident(t *testing.T) {
 
 	send(t, c, 20, "/orders", "", http.StatusOK)
 	nextBar(t, c)
+	send(t, c, 20, "/orders", "", http.StatusOK)
+	send(t, c, 1, "/orders?status=500", "", http.StatusInternalServerError) // too few to make this bar unhealthy
+	nextBar(t, c)
 	send(t, c, 5, "/orders?status=500", "", http.StatusInternalServerError)
 	nextBar(t, c)
 	bar := time.Now().Truncate(barWidth)

@@ -303,6 +303,9 @@ func consoleDelete(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "namespace/old", `{}`)
 	put(t, c, "service/old/up", `{"urls": ["http://127.0.0.1:1"]}`)
 	put(t, c, "route/old/older", `{"paths": ["/old"], "methods": ["GET"], "service": "up"}`)
+	put(t, c, "service/old/next", `{"urls": ["http://127.0.0.1:2"]}`)
+	put(t, c, "route/old/split",
+		`{"paths": ["/split"], "split": [{"service": "up", "weight": 1}, {"service": "next", "weight": 1}]}`)
 	put(t, c, "collection/old/notes", `{}`)
 	put(t, c, "document/old/notes/first", `{}`)
 	put(t, c, "token/older", `{"role": "read", "namespaces": ["old"], "value": "dgate_older_0123456789"}`)
@@ -311,6 +314,11 @@ func consoleDelete(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".dependents", "old/older")
 	p.see(".dependents", "token older")
 	p.see(".dependents", "old/notes/first")
+	commands := p.run(`document.querySelector("dialog .commands").textContent`)
+	if strings.LastIndex(commands, "route delete") > strings.Index(commands, "service delete") {
+		t.Errorf("the commands are in this order, want the routes before the services:\n%s", commands)
+	}
+
 	p.press("dialog button", "Delete")
 	p.see(".notice", "Namespace old is deleted")
 	p.see("h1", "Namespaces")
@@ -447,7 +455,6 @@ func consoleToken(_ *testing.T, _ *harness.Caddy, p page) {
 	p.await(`!focused.isConnected && document.activeElement.id === "nodes"`) // a refresh keeps the focus
 }
 
-// Who may only read is offered nothing else.
 // A writer of one namespace is offered no change that needs access to all.
 func consoleLimitedWriter(t *testing.T, c *harness.Caddy, p page) {
 	const token = "dgate_writer_0123456789"
@@ -476,6 +483,7 @@ func consoleLimitedWriter(t *testing.T, c *harness.Caddy, p page) {
 	}
 }
 
+// Who may only read is offered nothing else.
 func consoleReader(t *testing.T, c *harness.Caddy, p page) {
 	const token = "dgate_reader_0123456789"
 	put(t, c, "token/reader", `{"role": "read", "value": "`+token+`"}`)

@@ -49,10 +49,12 @@ export async function diagnose(
     if (!main?.expected) return found;
 
     const { healthy, began } = await onset(main, period, signal);
-    if (healthy === undefined || healthy < from || began > now.from) return found;
+    if (healthy === undefined || healthy <= from || began > now.from) return found;
 
-    const whileHealthy = await loadEvidence(subject, services, { from, to: healthy + 1 }, signal);
-    return failures(now, whileHealthy);
+    // The last healthy interval may end with a few of them, so it counts only if there is no earlier traffic.
+    const until = (to: number) => loadEvidence(subject, services, { from, to }, signal);
+    const earlier = await until(healthy);
+    return failures(now, earlier.requests ? earlier : await until(healthy + 1));
   };
 
   const instances = slowInstances(now, before);

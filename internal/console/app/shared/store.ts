@@ -62,7 +62,7 @@ export async function dependents(kind: Kind, resource: Resource): Promise<Depend
   const found = new Set<Dependent>();
   const visit = (target: Dependent) => {
     for (const user of users.get(`${target.kind.name}/${target.resource.name}`) ?? []) {
-      if (found.has(user) || servesOthers(user, target.kind)) continue;
+      if (found.has(user) || servesOthers(user, kind)) continue;
       visit(user);
       found.add(user);
     }
@@ -75,11 +75,11 @@ export async function dependents(kind: Kind, resource: Resource): Promise<Depend
   return [...contents.flat(), ...found];
 }
 
-/** Reports whether a token has several namespaces, or a route several services, for a target of that kind. */
-function servesOthers({ kind, resource }: Dependent, target: Kind): boolean {
-  if (target.name !== "namespace" && target.name !== "service") return false;
+/** Reports whether a token has other namespaces, or a route other services, than the one that is to be deleted. */
+function servesOthers({ kind, resource }: Dependent, deleted: Kind): boolean {
+  if (deleted.name !== "namespace" && deleted.name !== "service") return false;
 
-  const alternatives = references(kind, resource).filter((reference) => reference.startsWith(`${target.name}/`));
+  const alternatives = references(kind, resource).filter((reference) => reference.startsWith(`${deleted.name}/`));
   return new Set(alternatives).size > 1;
 }
 
