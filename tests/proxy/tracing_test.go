@@ -173,7 +173,12 @@ func testTracing(t *testing.T) {
 
 	// A span has no message, so the log of a failure must lead to it.
 	const failedTrace = "ffffffffffffffffffffffffffffff01"
-	g.Do(harness.Request{URL: "/throws", Header: http.Header{"Traceparent": {"00-" + failedTrace + "-00000000000000aa-01"}}})
+	g.Do(
+		harness.Request{
+			URL:    "/throws",
+			Header: http.Header{"Traceparent": {"00-" + failedTrace + "-00000000000000aa-01"}},
+		},
+	)
 	if err := g.AwaitLog(`a hook failed.*"traceID":"` + failedTrace + `".*planted`); err != nil {
 		t.Error(err)
 	}

@@ -247,7 +247,8 @@ func (c *checker) recordResult(ctx context.Context, result string, passed, conne
 	tr.noteActiveCheck(passed)
 
 	// Requests skip this upstream because they could not connect, but the check could. So the next request may try it
-	// after the shortest wait. If none comes, as for a standby, the check must end the skipping, or its alert would stay.
+	// after the shortest wait. If none comes, as for a standby, the check must end the skipping, or its alert would
+	// stay.
 	if connected && tr.condition()&skipped != 0 && tr.unreachable {
 		if passed && !tr.probing && time.Since(tr.nextProbeAt) >= maxSkip {
 			tr.endSkipping(time.Now())
