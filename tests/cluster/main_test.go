@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"flag"
-	"log"
 	"os"
 	"strconv"
 	"testing"
@@ -13,7 +12,7 @@ import (
 func TestMain(m *testing.M) {
 	if form == "short" || long {
 		if err := leaveMachineNetwork(); err != nil {
-			log.Fatalf("entering a network namespace: %v", err)
+			panic("entering a network namespace: " + err.Error())
 		}
 	}
 
