@@ -315,8 +315,8 @@ func consoleDelete(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".dependents", "token older")
 	p.see(".dependents", "old/notes/first")
 	commands := p.run(`document.querySelector("dialog .commands").textContent`)
-	if strings.LastIndex(commands, "route delete") > strings.Index(commands, "service delete") {
-		t.Errorf("the commands are in this order, want the routes before the services:\n%s", commands)
+	if strings.Index(commands, "route delete split") > strings.Index(commands, "service delete") {
+		t.Errorf("the commands are in this order, want the route split before both services:\n%s", commands)
 	}
 
 	p.press("dialog button", "Delete")
