@@ -116,7 +116,10 @@ func (s *store) rejoin(ctx context.Context, report nodeInfo) error {
 // leaveForRepair asks the leader that report names to remove this server, and then records that a repair is under way.
 func (s *store) leaveForRepair(ctx context.Context, report nodeInfo) error {
 	err := s.callPeer(ctx, report.LeaderAddress, "remove", serverRequest{ID: string(s.id())}, nil)
-	if err != nil && resource.CodeOf(err) != resource.NotFound {
+
+	// If a shutdown has cut the call off, the leader may have removed this server all the same.
+	mayHaveLeft := err == nil || resource.CodeOf(err) == resource.NotFound || errors.Is(ctx.Err(), context.Canceled)
+	if !mayHaveLeft {
 		return fmt.Errorf("leave the cluster: %w", err)
 	}
 
@@ -125,7 +128,7 @@ func (s *store) leaveForRepair(ctx context.Context, report nodeInfo) error {
 	if err := atomicfile.Write(s.cfg.path(repairingFile), nil, syncToDisk); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
-	return nil
+	return ctx.Err()
 }
 
 // abandonRepair takes this node out of service until it is restarted. It returns err, which is the reason.

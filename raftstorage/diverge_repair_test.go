@@ -350,3 +350,18 @@ func TestOlderSnapshotKeepsState(t *testing.T) {
 		t.Error("the state has moved backwards")
 	}
 }
+
+// A node that stops while it asks to be removed cannot know the outcome, so it resumes the repair after its restart.
+func TestRepairSurvivesShutdownWhileLeaving(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, joining)
+	leader := c.awaitLeaderAmong()
+	s := mustStore(t, c.nodes[c.follower()])
+
+	stopped, cancel := context.WithCancel(t.Context())
+	cancel()
+	err := s.leaveForRepair(stopped, nodeInfo{LeaderAddress: c.address(leader)})
+	if isMarked := s.hasMarker(repairingFile); err == nil || !isMarked {
+		t.Errorf("got the error %v and a marker: %t; want an error and a marker", err, isMarked)
+	}
+}
