@@ -114,8 +114,15 @@ func TestUsageOfPassingEdges(t *testing.T) {
 
 	// An edge that stays a member makes the report incomplete only if it has not handed over.
 	edges := b.startEdges(2, false)
-	b.must(edges[0].Stop())
-	b.must(await(harness.Patience, complete))
+	b.must(await(harness.Patience, func() error {
+		b.must(edges[0].Stop())
+		err := complete()
+		if err != nil { // a node ignores the farewell of a member that it has yet to notice, so try again
+			b.must(edges[0].Start())
+		}
+		return err
+	}))
+
 	b.must(edges[1].kill())
 	if err := complete(); err == nil || !strings.Contains(err.Error(), "the report is incomplete") {
 		t.Errorf("usage --strict after a crash: %v", err)
