@@ -53,6 +53,20 @@ func (h *jsonHost) CheckOutput(size int) {
 	}
 }
 
+// AwaitMemory waits for a collector that has fallen behind. A large output leaves more garbage than its own size, and
+// the node can refuse it only when it is complete.
+func (h *jsonHost) AwaitMemory(size int) {
+	if size <= smallBody || h.engine.memory.Limit() == 0 {
+		return
+	}
+
+	if slot := &h.watchdogSlot; slot.isInScript() { // the wait is not the script's CPU time
+		slot.leaveScript()
+		defer slot.resumeScript()
+	}
+	h.engine.memory.Throttle()
+}
+
 // PrepareForProxies installs the check for prototype cycles that proxies need, and reports whether that succeeded.
 func (h *jsonHost) PrepareForProxies() bool {
 	return h.runRecovering(func() { h.Must(h.rejectProxyPrototypeCycles()) }) == nil

@@ -166,6 +166,7 @@ func ClaimOutput(vm *VM, size int) {
 		defer slot.resumeScript()
 	}
 	if err := b.claim.Grow(b.ctx, more, patience); errors.Is(err, memory.ErrShort) {
+		vm.engine.memory.Throttle() // the next call on this VM would make another such body at once
 		vm.Throw(errNodeIsShort)
 	}
 }

@@ -3,7 +3,10 @@ package js
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
@@ -59,6 +62,67 @@ func TestCallsAreStoppedForTheNode(t *testing.T) {
 			if isStopped != test.wantStopped || (err != nil && !isStopped) {
 				t.Errorf("got the error %v, want stopped for the node's memory: %t", err, test.wantStopped)
 			}
+		})
+	}
+}
+
+// Scripts whose large output is refused can make the next at once, faster than the collector frees it.
+func TestLargeOutputWaitsOnlyForACollectorThatIsBehind(t *testing.T) {
+	const size = 5 << 20
+	claim := func(vm *VM) error {
+		ClaimOutput(vm, size)
+		return nil
+	}
+	stringify := func(length int) func(*VM) error {
+		return func(vm *VM) error {
+			_, err := vm.Stringify(vm.rt.ToValue(strings.Repeat("x", length)))
+			return err
+		}
+	}
+
+	// With 4 MiB of garbage, the process is above its limit.
+	tests := map[string]struct {
+		makeOutput  func(*VM) error
+		garbageMiB  uint64
+		wantErr     error
+		wantLeftMiB uint64
+	}{
+		"refusal within the limit":    {makeOutput: claim, garbageMiB: 2, wantErr: memory.ErrShort, wantLeftMiB: 2},
+		"refusal above the limit":     {makeOutput: claim, garbageMiB: 4, wantErr: memory.ErrShort, wantLeftMiB: 0},
+		"large JSON within the limit": {makeOutput: stringify(size), garbageMiB: 2, wantLeftMiB: 2},
+		"large JSON above the limit":  {makeOutput: stringify(size), garbageMiB: 4, wantLeftMiB: 0},
+		"small JSON above the limit":  {makeOutput: stringify(1000), garbageMiB: 4, wantLeftMiB: 4},
+	}
+
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			withShortPool(t, func(t *testing.T, pool *Pool, node *smallNode) {
+				slowClient := memory.Claim{Signal: node.Signal, Lifetime: t.Context()}
+				if err := slowClient.Grow(t.Context(), size, 0); err != nil {
+					t.Fatal(err)
+				}
+
+				// After a collection, the signal starts no other by itself until the clock has advanced.
+				node.usedMiB.Store(97)
+				time.Sleep(time.Second)
+				synctest.Wait()
+				node.Collect()
+				node.garbageMiB.Store(test.garbageMiB)
+
+				vm, err := pool.Get(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer pool.Put(vm)
+
+				run := vm.Start(t.Context(), slices.Index(testHooks, "requestHandler"), nil)
+				if err := run.Do(func() error { return test.makeOutput(vm) }); !errors.Is(err, test.wantErr) {
+					t.Errorf("got the error %v, want %v", err, test.wantErr)
+				}
+				if left := node.garbageMiB.Load(); left != test.wantLeftMiB {
+					t.Errorf("got %d MiB of garbage, want %d", left, test.wantLeftMiB)
+				}
+			})
 		})
 	}
 }

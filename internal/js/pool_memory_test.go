@@ -14,7 +14,8 @@ import (
 // smallNode is a signal whose reading tests set. Its limit is 100 MiB.
 type smallNode struct {
 	*memory.Signal
-	usedMiB atomic.Uint64
+	usedMiB    atomic.Uint64
+	garbageMiB atomic.Uint64 // a collection frees it
 }
 
 func newSmallNode(t *testing.T, usedMiB uint64) *smallNode {
@@ -22,10 +23,11 @@ func newSmallNode(t *testing.T, usedMiB uint64) *smallNode {
 	n.usedMiB.Store(usedMiB)
 	measure := func() memory.Heap {
 		used := n.usedMiB.Load() << 20
-		return memory.Heap{Used: used, WithGarbage: used, Occupied: used}
+		all := used + n.garbageMiB.Load()<<20
+		return memory.Heap{Used: used, WithGarbage: all, Occupied: all}
 	}
 
-	n.Signal = memory.NewSignal(measure, func() {})
+	n.Signal = memory.NewSignal(measure, func() { n.garbageMiB.Store(0) })
 	n.SetLimit(100 << 20)
 	t.Cleanup(func() { n.SetLimit(0) })
 	return n

@@ -41,6 +41,8 @@ const (
 	};`
 	largePage = `const page = "x".repeat(5e6);
 	export default { fetch: () => new Response(page) };`
+	largeList = `const list = Array.from({ length: 1250 }, (_, id) => ({ id, text: "x".repeat(4000) }));
+	export default { fetch: () => Response.json(list) };`
 	growingMap = `import { service } from "dgate";
 	const products = new Map();
 	export const requestHandler = async (ctx) => {
@@ -99,6 +101,10 @@ func memoryLoads() []memoryLoad {
 		{
 			name: "slow clients of a Worker", setUp: withModule(largePage), clients: 400, failures: refused,
 			request: func(int) bulkRequest { return bulkRequest{path: "/load/page", stalls: true} },
+		},
+		{
+			name: "slow clients of JSON", setUp: withModule(largeList), clients: 400, failures: refused, onlyMiB: 512,
+			request: func(int) bulkRequest { return bulkRequest{path: "/load/list", stalls: true} },
 		},
 		{
 			name: "edited uploads", setUp: withModule(editRequest), clients: 100, failures: refusedUpload,

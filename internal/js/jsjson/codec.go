@@ -15,6 +15,8 @@ type Host interface {
 	NoteFieldRead()
 	// CheckOutput is like StopIfInterrupted, and also throws if size bytes of output are too many.
 	CheckOutput(size int)
+	// AwaitMemory may wait before size bytes are allocated for output.
+	AwaitMemory(size int)
 	// CheckLength throws if an array is too long for the function what.
 	CheckLength(what string, array goja.Value)
 	// PrepareForProxies prepares the runtime for values that are proxies, and reports whether that was possible.

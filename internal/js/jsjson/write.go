@@ -165,6 +165,7 @@ func (w *writer) writePrimitive(v goja.Value) bool {
 	if s, ok := v.(goja.String); ok {
 		text := toWTF8(s)
 		w.checkpoint(len(text))
+		w.reserve(len(text))
 		w.writeQuoted(text)
 		return true
 	}

@@ -149,8 +149,13 @@ func (w *writer) copyText(text string, quirks jsonQuirks) {
 // reserve makes room for size bytes plus some slack, so that a large output is allocated once.
 func (w *writer) reserve(size int) {
 	if need := len(w.buf) + size; need > cap(w.buf) {
-		w.buf = append(make([]byte, 0, max(need+256, 2*cap(w.buf))), w.buf...)
+		w.growTo(max(need+256, 2*cap(w.buf)))
 	}
+}
+
+func (w *writer) growTo(capacity int) {
+	w.codec.host.AwaitMemory(capacity)
+	w.buf = append(make([]byte, 0, capacity), w.buf...)
 }
 
 // copyValueAt writes the JSON value that starts at offset pos of lv.src.text.

@@ -79,14 +79,13 @@ type Reading struct {
 // Go's collector keeps Occupied below the soft limit while it can. If it is above, the heap grows faster than
 // collections end, so Used is out of date.
 func (r Reading) Level() Level {
-	softLimit := max(r.Limit, r.SoftLimit)
 	overshoot := max(r.percent(overshootPercent), minOvershoot)
 	switch {
-	case r.Used > r.Limit, r.Occupied > softLimit+overshoot:
+	case r.Used > r.Limit, r.Occupied > r.softLimit()+overshoot:
 		return Exhausted
 	case r.Used > r.percent(criticalPercent):
 		return Critical
-	case r.IsShort() && r.Occupied > softLimit:
+	case r.IsShort() && r.exceedsSoftLimit():
 		return Overrun
 	case r.IsShort():
 		return Short
@@ -116,5 +115,9 @@ func (r Reading) CurrentAllowance() uint64 {
 // hasMuchGarbage reports whether so much has been allocated since the last collection that Go would soon start the next
 // by itself.
 func (r Reading) hasMuchGarbage() bool { return r.WithGarbage > r.Used+r.Allowance() }
+
+func (r Reading) exceedsSoftLimit() bool { return r.Occupied > r.softLimit() }
+
+func (r Reading) softLimit() uint64 { return max(r.Limit, r.SoftLimit) }
 
 func (r Reading) percent(n uint64) uint64 { return r.Limit / 100 * n }

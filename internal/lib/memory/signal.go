@@ -90,6 +90,14 @@ func (s *Signal) ReadBefore(size uint64) Reading {
 	return s.Read()
 }
 
+// Throttle waits for a collection if the collector has fallen behind. It is for work that leaves much garbage quickly.
+// Go's own limit does not slow that enough, because what is allocated during a collection survives it.
+func (s *Signal) Throttle() {
+	if s.read().exceedsSoftLimit() {
+		s.Collect()
+	}
+}
+
 func (s *Signal) read() Reading {
 	limit := s.limit.Load()
 	if limit == 0 {
