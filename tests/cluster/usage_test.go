@@ -48,16 +48,25 @@ func startBilling(t *testing.T, program string, random *rand.Rand) *billing {
 	return b
 }
 
-// change repeats a call, because the feature level is raised in the background.
+// change makes a write, and returns when all running nodes serve it.
 func (b *billing) change(method, path, body string) {
 	b.t.Helper()
-	b.must(await(harness.Patience, func() error {
-		_, err := b.nodes[0].askOK(method, "/api/v1/"+path, body)
+	var index string
+	b.must(await(harness.Patience, func() error { // the feature level is raised in the background
+		a, err := b.nodes[0].askOK(method, "/api/v1/"+path, body)
+		if err == nil {
+			index = a.header.Get("X-DGate-Index")
+		}
 		return err
 	}))
-	s, err := b.nodes[0].status() // after a restore, X-DGate-Index is ahead of the index of the table
-	b.must(err)
-	b.awaitServing(fmt.Sprint(s.Table.Index))
+
+	// awaitServing would not do: a write may change nothing, or follow a restore, and no table then gets its index.
+	b.must(each(b.running(), func(n *node) error {
+		return await(harness.Patience, func() error {
+			_, err := n.askOK(http.MethodGet, "/api/v1/namespace/default?index="+index, "")
+			return err
+		})
+	}))
 }
 
 func (b *billing) addConsumer(name string) {
