@@ -320,6 +320,7 @@ func TestDeployVerifyEndsOnSignal(t *testing.T) {
 }
 
 func TestDeployNamesWhatTestsMiss(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
 	const (

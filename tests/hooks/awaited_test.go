@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // startHangingServer returns the URL of a server that responds to /ok, stalls in the body of /body, and otherwise
@@ -38,6 +39,7 @@ func startHangingServer(t *testing.T) (url string, arrived <-chan struct{}) {
 }
 
 func TestTimeoutNamesWhatTheHookAwaited(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	url, _ := startHangingServer(t)
 	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 3s"))
@@ -144,6 +146,7 @@ func TestClientThatLeavesNamesWhatTheHookAwaited(t *testing.T) {
 }
 
 func TestLackOfVMsNamesWhatHooksAwait(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	url, arrived := startHangingServer(t)
 	g := fixture.Start(t, fixture.WithLimits("cpu 5s,timeout 5m,vms 2"))

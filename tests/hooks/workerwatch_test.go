@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // gate is an upstream whose responses begin with "first", and end with "last" once it has been opened.
@@ -114,6 +115,7 @@ func TestWatchedResponsesGiveWayToRequests(t *testing.T) {
 }
 
 func TestWatchedResponseWithOverdueWorkGivesWay(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "timeout 2s", "timeout 2s\nvms 1"))
 	streams := startGate(t)

@@ -154,6 +154,7 @@ func TestGrowingModuleVariableIsFreed(t *testing.T) {
 }
 
 func TestCachesShrinkTogether(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	g := startSmallNode(t, "")
 	const caches = 8 // of 64 MiB each

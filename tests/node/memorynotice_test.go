@@ -42,6 +42,7 @@ func TestMemoryOptionFollowsReloads(t *testing.T) {
 }
 
 func TestShortageNamesTheModuleThatKeptMemory(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	g := fixture.Start(t, noticeCaddyfile("128MiB"))
 	g.Route("hoard", "", `const kept = [];
@@ -82,6 +83,7 @@ func TestShortageNamesTheModuleThatKeptMemory(t *testing.T) {
 }
 
 func TestRefusalsForMemoryHaveTheirOwnReason(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	g := fixture.Start(t, noticeCaddyfile("64MiB"))
 	g.ExhaustMemory()
@@ -161,6 +163,7 @@ func TestShortageIsInTheStatusButLeavesTheNodeReady(t *testing.T) {
 }
 
 func TestShortageReachesJobsAndScriptsOfSites(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	text := harness.Replace(noticeCaddyfile("64MiB"), "\tlog\n", "\tlog\n\tdgate_js /site size.js\n")
 	g := &fixture.Gateway{Caddy: harness.New(t, text), T: t}

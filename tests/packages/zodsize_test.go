@@ -9,6 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // zodImports are the ways to import zod that the manual has figures for, with the most that each may take.
@@ -34,6 +35,7 @@ type moduleSize struct {
 // The compiler removes what a module does not use of zod, but silently gives up on a bundle that it does not
 // understand. So a new release of zod or esbuild can double the size.
 func TestZodSize(t *testing.T) {
+	mark.Thorough(t)
 	for _, tt := range zodImports {
 		t.Run(tt.name, func(t *testing.T) {
 			got := measureModule(t, tt.statement+zodModule)

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // startReplica serves empty responses at an address. Its stop is graceful: it refuses connections, but keeps those that
@@ -33,6 +34,7 @@ func startReplica(t *testing.T, address string) (stop func()) {
 }
 
 func TestRollingRestartFailsNoRequest(t *testing.T) {
+	mark.Thorough(t)
 	t.Parallel()
 	addresses := []string{ports.Free(t), ports.Free(t), ports.Free(t)}
 	var urls []string

@@ -24,7 +24,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, harness.Params("testdata/script", *update))
 }
 
-// TestSlowScripts runs the scripts that need several nodes or much data.
+// TestSlowScripts runs the scripts that take seconds.
 func TestSlowScripts(t *testing.T) {
 	mark.Thorough(t)
 	t.Parallel()
