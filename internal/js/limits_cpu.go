@@ -22,11 +22,13 @@ type clocks struct {
 	roundDone  bool          // whether a scheduler round has completed; see timeSchedulerRound
 }
 
+// readClocks takes the readings of a tick. w.mu must be held.
 func (w *watchdog) readClocks() clocks {
-	samples := []metrics.Sample{
-		{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"},
-	}
+	samples := w.scheduler[:] // a local array would be allocated on the heap
+	samples[0].Name = "/sched/goroutines/running:goroutines"
+	samples[1].Name = "/sched/goroutines/runnable:goroutines"
 	metrics.Read(samples)
+
 	return clocks{
 		wall:       time.Since(epoch),
 		cpu:        cpuTime(),

@@ -1,7 +1,9 @@
 package js
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
@@ -129,5 +131,72 @@ func TestOnlyWaitingRestartsCPULimit(t *testing.T) {
 				t.Errorf("interrupted for %v, want %v", w.kind, want)
 			}
 		})
+	}
+}
+
+// Among busy scripts, Go may leave the goroutine of a tick waiting for hundreds of milliseconds.
+func TestWatchdogOutlastsDelayedTicks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		w := newWatched(time.Hour)
+		w.ctx = ended
+		w.enterScript()
+
+		// A stopped timer stands for one whose goroutine is waiting. Only the last one gets through.
+		dog := w.watchdog
+		dog.lastTick = clocks{wall: time.Since(epoch), runnable: 32, processors: 2}
+		dog.scheduleTick()
+		dog.timer.Stop()
+		for _, backup := range dog.backups[:backupTicks-1] {
+			if backup != nil {
+				backup.Stop()
+			}
+		}
+
+		time.Sleep(tick + backupTicks*backupInterval)
+		synctest.Wait()
+		if got, want := w.leaveScript(), contextKind(ended); got != want {
+			t.Errorf("interrupted for %v, want %v", got, want)
+		}
+	})
+}
+
+// VM.RunBlocking measures time in ticks, so delayed ones must not count when they arrive together.
+func TestOvertakenTickDoesNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dog := newWatchdog(new(memory.Signal))
+		dog.wake()
+		time.Sleep(tick)
+		synctest.Wait()
+
+		dog.tick()
+		if got := dog.ticks.Load(); got != 1 {
+			t.Errorf("got %d ticks after %v, want 1", got, tick)
+		}
+
+		time.Sleep(time.Second)
+		before := dog.ticks.Load()
+		dog.tick()
+		if got := dog.ticks.Load(); got != before {
+			t.Errorf("a stopped watchdog went from %d to %d ticks, want no more", before, got)
+		}
+	})
+}
+
+// The garbage collector can suspend a goroutine that allocates, and then no script is stopped.
+func TestInspectionDoesNotAllocate(t *testing.T) {
+	signal := memory.Process
+	signal.SetLimit(1 << 50)
+	defer signal.SetLimit(0)
+
+	w := newWatched(time.Hour)
+	dog := w.watchdog
+	dog.memory = signal
+	w.enterScript()
+
+	allocations := testing.AllocsPerRun(1000, func() { dog.inspectScripts(dog.readClocks(), dog.readHeap()) })
+	if allocations != 0 {
+		t.Errorf("got %v allocations, want none", allocations)
 	}
 }

@@ -1,6 +1,9 @@
 package memory
 
-import "runtime/metrics"
+import (
+	"runtime/metrics"
+	"sync"
+)
 
 // Level says how much memory is left.
 type Level int
@@ -42,9 +45,19 @@ type Heap struct {
 	SoftLimit uint64
 }
 
-// measureHeap measures the process. It takes about a microsecond.
-func measureHeap() Heap {
-	samples := [...]metrics.Sample{
+// heapMeter measures the process without allocating, so that its callers never wait for the garbage collector.
+type heapMeter struct {
+	mu      sync.Mutex
+	samples [7]metrics.Sample
+}
+
+// measure takes about a microsecond.
+func (m *heapMeter) measure() Heap {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	samples := &m.samples
+	*samples = [...]metrics.Sample{
 		{Name: "/gc/heap/live:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"},
 		{Name: "/memory/classes/heap/stacks:bytes"},

@@ -21,7 +21,7 @@ const (
 )
 
 // Process is the signal of this process. It is off until it gets a limit.
-var Process = NewSignal(measureHeap, runtime.GC) //nolint:gochecknoglobals // a process has one heap
+var Process = NewSignal(new(heapMeter).measure, runtime.GC) //nolint:gochecknoglobals // a process has one heap
 
 // Signal compares the memory of a process with a limit, and decides which work may take more. The zero value is
 // a signal that stays off.

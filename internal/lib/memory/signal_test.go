@@ -97,7 +97,7 @@ func TestLevels(t *testing.T) {
 }
 
 func TestMeasureHeap(t *testing.T) {
-	if h := measureHeap(); h.WithGarbage == 0 || h.Occupied < h.WithGarbage {
+	if h := new(heapMeter).measure(); h.WithGarbage == 0 || h.Occupied < h.WithGarbage {
 		t.Errorf("got %+v, want a heap within the occupied memory", h)
 	}
 }
