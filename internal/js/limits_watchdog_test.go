@@ -145,6 +145,7 @@ func TestWatchdogOutlastsDelayedTicks(t *testing.T) {
 
 		// A stopped timer stands for one whose goroutine is waiting. Only the last one gets through.
 		dog := w.watchdog
+		dog.mu.Lock()
 		dog.lastTick = clocks{wall: time.Since(epoch), runnable: 32, processors: 2}
 		dog.scheduleTick()
 		dog.timer.Stop()
@@ -153,6 +154,7 @@ func TestWatchdogOutlastsDelayedTicks(t *testing.T) {
 				backup.Stop()
 			}
 		}
+		dog.mu.Unlock()
 
 		time.Sleep(tick + backupTicks*backupInterval)
 		synctest.Wait()
