@@ -18,6 +18,7 @@ func TestDynamicUpstreams(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, harness.Replace(fixture.Caddyfile, "dgate\n}", `reverse_proxy /plain {
 		dynamic dgate plain
+		lb_policy round_robin # by default, one upstream may get every request by chance
 	}
 	reverse_proxy /named {
 		dynamic dgate default/plain
