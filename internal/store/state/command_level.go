@@ -10,7 +10,7 @@ import (
 // FeatureLevel is the highest feature level that this release supports. The level increases whenever commands gain
 // something that older releases cannot apply correctly. Each command declares the level that it needs, and this node
 // stops applying the log at a command that needs more than FeatureLevel.
-const FeatureLevel = 21
+const FeatureLevel = 22
 
 // level returns the [FeatureLevel] that a change type needs. A new type gets the next level, so that it is not
 // proposed until all members understand it.
