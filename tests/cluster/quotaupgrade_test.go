@@ -77,11 +77,41 @@ func (c *cluster) awaitUsage(want int) {
 	}
 }
 
+// sharedQuota is the quota of a consumer, and what its client has counted.
+type sharedQuota struct {
+	t       *testing.T
+	cluster *cluster
+	sent    int
+}
+
+// addSharedQuota stores the route of [cluster.putQuota], and a key for it.
+func (c *cluster) addSharedQuota(t *testing.T) *sharedQuota {
+	t.Helper()
+	c.putQuota(1)
+	c.put("consumer/default/ada", map[string]any{"tags": []string{"quota"}})
+	c.put("key/default/k", map[string]any{"consumer": "ada", "value": quotaKey})
+	return &sharedQuota{t: t, cluster: c}
+}
+
+// check sends requests until each running node has learned of those that the one before it has admitted.
+func (q *sharedQuota) check() {
+	q.t.Helper()
+	running := q.cluster.running()
+	for _, n := range append(running, running[0]) {
+		q.cluster.must(await(harness.Patience, func() error {
+			q.sent++
+			if got := n.useQuota(q.t); got != q.sent {
+				return fmt.Errorf("%s counts %d requests, want %d", n.name, got, q.sent)
+			}
+			return nil
+		}))
+	}
+}
+
 // TestMixedVersionsShareQuotas counts one quota exactly through a rolling upgrade with a rollback, then moves it in its
 // list and resets it while a node is down.
 func TestMixedVersionsShareQuotas(t *testing.T) {
-	const current = ""
-	old, level := oldRelease(t)
+	old, _ := oldRelease(t)
 	rounds(t, 1, 1)
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
@@ -89,76 +119,48 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 	}
 
 	c.start()
-	c.putQuota(1)
-	c.put("consumer/default/ada", map[string]any{})
-	c.put("key/default/k", map[string]any{"consumer": "ada", "value": quotaKey})
-	c.awaitSameState()
-
-	sent := 0
-	shared := func() { // each node learns of the requests that the one before it has admitted
-		t.Helper()
-		for _, n := range append(c.nodes[:3:3], c.nodes[0]) {
-			c.must(await(harness.Patience, func() error {
-				sent++
-				if n.useQuota(t) != sent {
-					return fmt.Errorf("%s does not count exactly %d requests", n.name, sent)
-				}
-				return nil
-			}))
-		}
-	}
+	quota := c.addSharedQuota(t)
 
 	restartAll := func(programs ...string) { // no node can learn from the memory of another
-		c.must(each(c.nodes, func(n *node) error { return n.Stop() }))
+		c.must(each(c.nodes, (*node).Stop))
 		for i, n := range c.nodes {
 			n.Program = programs[i]
 		}
 		c.start()
-		c.awaitComplete(3)
 	}
-
-	shared()
-	restartAll(current, old, old)
-	shared()
-	if level < state.LevelQuotas {
-		if got, err := c.nodes[0].ask(t.Context(), http.MethodDelete, usagePath, ""); err != nil ||
-			got.status != http.StatusConflict {
-			t.Errorf("a reset that old nodes would miss: %s, %v", got, err)
-		}
-	} else {
-		c.awaitUsage(sent)
+	reset := func() {
 		c.must(await(harness.Patience, func() error {
 			_, err := c.nodes[0].askOK(http.MethodDelete, usagePath, "")
 			return err
 		}))
-		sent = 0
-		c.awaitUsage(0)
-		shared()
+		quota.sent = 0
 	}
 
-	restartAll(old, current, current)
-	shared()
+	quota.check()
+	restartAll(currentProgram, old, old)
+	quota.check()
+	c.awaitUsage(quota.sent)
+	reset()
+	c.awaitUsage(0)
+	quota.check()
+
+	restartAll(old, currentProgram, currentProgram)
+	quota.check()
 
 	c.must(c.nodes[0].Stop())
-	c.nodes[0].Program = current
-	c.must(c.nodes[0].start())
-	c.awaitComplete(3)
+	c.nodes[0].Program = currentProgram
+	c.start()
 	c.acceptsFeaturesUpTo(state.FeatureLevel, c.nodes[0])
 	c.putQuota(2)
-	c.awaitUsage(sent)
-	shared()
-	restartAll(current, current, current)
+	c.awaitUsage(quota.sent)
+	quota.check()
+	restartAll(currentProgram, currentProgram, currentProgram)
 	c.putQuota(0)
-	c.awaitUsage(sent)
+	c.awaitUsage(quota.sent)
 
 	c.must(c.nodes[2].Stop())
-	c.must(await(harness.Patience, func() error {
-		_, err := c.nodes[0].askOK(http.MethodDelete, usagePath, "")
-		return err
-	}))
-
+	reset()
 	c.nodes[0].useQuota(t)
-	c.must(c.nodes[2].start())
-	c.awaitComplete(3)
+	c.start()
 	c.awaitUsage(1)
 }

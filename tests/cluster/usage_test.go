@@ -106,7 +106,7 @@ func credentialOf(account string) http.Header {
 
 // sendRequests sends a request of each account to each node.
 func (b *billing) sendRequests(accounts ...string) {
-	for _, n := range b.nodes {
+	for _, n := range b.running() {
 		paths := []string{"chat/completions", "messages", "responses"}
 		if n.Program != "" { // an older node shares a count before it knows whether a later limit rejects the request
 			paths = paths[:2]
