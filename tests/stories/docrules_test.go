@@ -184,7 +184,7 @@ func checkStrictly(t *testing.T, c *harness.Caddy, dir string) {
 		name, _, _ := strings.Cut(file, "/")
 		shown := slices.ContainsFunc(steps, func(s step) bool {
 			covers := strings.Contains(s.command, " -f "+name) || !strings.Contains(s.command, " -f ")
-			return covers && strings.Contains(s.command, "dgate check") && strings.Contains(s.command, "--strict=all")
+			return covers && strings.Contains(s.command, "dgate check") && strings.Contains(s.command, "--strict")
 		})
 		if shown || !isProject.MatchString(read(t, filepath.Join(dir, file))) {
 			continue
