@@ -77,7 +77,7 @@ https:
   enabled: false
 
 # Whether the HTTPS sites ask for client certificates, for domains with clientCA and Gateways with tls.frontend.
-# The image must be newer than 0.8.0. A change restarts the pods.
+# A change restarts the pods.
 clientCertificates:
   enabled: false
 

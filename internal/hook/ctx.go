@@ -261,7 +261,7 @@ var ctxMethods = map[string]method{
 	"waitUntil":              {Arity: 1, Call: waitUntil},
 	"passThroughOnException": {Arity: 0, Call: passThroughOnException},
 
-	// Shorthands for the methods of ctx.response(), named as in the Rust version of DGate.
+	// Shorthands for the methods of ctx.response().
 	"status":    {Arity: 1, Call: delegateToResponse("status")},
 	"setStatus": {Arity: 1, Call: delegateToResponse("status")},
 	"json":      {Arity: 1, Call: delegateToResponse("json")},

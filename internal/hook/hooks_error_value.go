@@ -81,7 +81,7 @@ func (f *frame) setErrorProperty(obj *goja.Object, name string, value any) {
 }
 
 // causeText returns the message of an error that does not come from a script. If cause wraps a [net.OpError], it
-// returns only that error's message, which is what existing scripts expect.
+// returns only that error's message.
 func causeText(cause error) string {
 	if op, ok := errors.AsType[*net.OpError](cause); ok {
 		return op.Error()

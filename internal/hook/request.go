@@ -88,7 +88,7 @@ func (v *requestView) getClientSpecific(key string) goja.Value {
 		return f.cache.rt.ToValue(r.ContentLength)
 	case "tls":
 		return f.tls()
-	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
+	case "body": // the whole body as a string
 		data := f.scope.body.readOrThrow(f)
 		f.scope.body.noteTextRead(data)
 		return f.cache.rt.ToValue(string(data))

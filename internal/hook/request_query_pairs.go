@@ -175,8 +175,7 @@ func (p *queryParams) rawQuery() string {
 	return b.String()
 }
 
-// encode returns the query string sorted by name, like url.Values.Encode. Existing scripts expect this order from
-// query.encode().
+// encode returns the query string for query.encode(). It is sorted by name, like url.Values.Encode.
 func (p *queryParams) encode() string {
 	values := make(url.Values, len(p.list))
 	for _, q := range p.list {

@@ -82,7 +82,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 		return cache.rt.ToValue(resp.ContentLength)
 	case "transferEncoding":
 		return native.Strings(cache.vm, resp.TransferEncoding)
-	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
+	case "body": // the whole body as a string
 		data := up.readSync(f)
 		up.noteTextRead(data)
 		return cache.rt.ToValue(string(data))

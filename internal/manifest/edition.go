@@ -16,7 +16,7 @@ import (
 // editionKey is the top-level key that selects the edition of its own file. An edition is a set of defaults.
 const editionKey = "edition"
 
-// editions has the defaults of each edition, by kind. A released edition never changes.
+// editions has the defaults of each edition, by kind. There will be no further edition.
 var editions = map[string]map[string][]member{
 	"2027": {
 		"namespace": {

@@ -26,7 +26,7 @@ type Event struct {
 	// Status is that of the response, unless the request has failed in a way that this does not show: 499 if the client
 	// has left, 502 if the body broke off, or the equivalent of a gRPC status.
 	Status int `json:"status,omitempty"`
-	// Outcome is the name of an [Outcome]. Nodes of releases without outcomes leave it empty.
+	// Outcome is the name of an [Outcome].
 	Outcome string `json:"outcome,omitempty"`
 	// Took is how long the response took, until its end.
 	Took time.Duration `json:"took,omitempty"`

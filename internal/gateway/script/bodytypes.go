@@ -57,7 +57,7 @@ func bodyTypes(prog *js.Program, modules []*resource.Module) hook.BodyTypes {
 	return hook.BodyTypes{Mentioned: prog.HasHook(hook.ResponseModifier) && mentionsBodies(modules)}
 }
 
-// checkBodies warns about an invalid export `bodies`. It is no error, because older modules may use the name otherwise.
+// checkBodies warns about an invalid export `bodies`. It is no error, because a module may use the name otherwise.
 func checkBodies(prog *js.Program) lint.Findings {
 	export := prog.DataExportJSON("bodies")
 	if export == nil || !prog.HasHook(hook.ResponseModifier) {

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// Doubtful arguments that earlier releases accepted still work, with one warning that has the position.
+// Doubtful arguments work, with one warning that has the position.
 func TestDoubtfulArgumentsWarn(t *testing.T) {
 	for code, tt := range map[string]struct{ want, warning string }{
 		`new Response(md5("a", "hexa").byteLength)`:                    {"16", "unknown digest encoding"},

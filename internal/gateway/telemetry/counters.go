@@ -9,7 +9,7 @@ import (
 )
 
 // longBounds continue [traffic.Bounds] for slow responses, such as those of language models. Statistics cannot have
-// them, because nodes of different releases exchange their buckets.
+// them, because their buckets are part of a format that nodes store and exchange.
 var longBounds = [...]time.Duration{20 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute}
 
 // DurationBounds are the upper bounds of the buckets that durations are counted in. They cover a wide range, because

@@ -179,8 +179,7 @@ func (l *consumerList) addCountsTo(counts map[Key]uint64, serviceFilter string) 
 	return undercount
 }
 
-// Consumers returns the consumers that have sent the most requests, in a range that is extended to whole minutes. Nodes
-// of releases that do not count consumers are reported as missing.
+// Consumers returns the consumers that have sent the most requests, in a range that is extended to whole minutes.
 func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
 	from, to := q.unixRange()
 	q.From = unixTime(roundDown(from, minute))

@@ -27,7 +27,7 @@ func (r *Reporter) inFlight(q *Query) (routes []InFlight) {
 	return busiestFirst(routes)
 }
 
-// mergeInFlight adds up the lists of all nodes. Nodes of release 0.7.0 and earlier send none.
+// mergeInFlight adds up the lists of all nodes.
 func mergeInFlight(nodes []*nodeResponse) (merged []InFlight) {
 	sums := map[Key]int64{}
 	for _, n := range nodes {

@@ -18,7 +18,7 @@ func TestInFlightOfSeveralNodes(t *testing.T) {
 	got := mergeInFlight([]*nodeResponse{
 		node(q, InFlight{"shop", "cart", 2}, InFlight{"shop", "idle", 0}, InFlight{"shop", "search", 3}),
 		node(q, InFlight{"shop", "cart", 2}, InFlight{"secret", "cart", 9}),
-		{}, // an older node
+		{}, // a node without requests
 	})
 
 	want := []InFlight{{"shop", "cart", 4}, {"shop", "search", 3}}

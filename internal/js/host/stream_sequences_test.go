@@ -18,18 +18,18 @@ import (
 //go:embed testdata/stream_sequences.js
 var streamSequences string
 
-// releasedSequences is the response of release 0.8.0, whose streams were written in JavaScript, for a module that
+// recordedSequences is the response of commit cd4c28af, whose streams are written in JavaScript, for a module that
 // consists of streamSequences and this line:
 //
 //	export const requestHandler = async () => new Response((await record(0, 200)).join("\n"))
 //
 //go:embed testdata/stream_sequences.txt
-var releasedSequences string
+var recordedSequences string
 
-// Scripts see the same chunks, errors and callbacks as on 0.8.0, in the same order.
+// Scripts see the same chunks, errors and callbacks as in the recording, in the same order.
 func TestStreamSequences(t *testing.T) {
 	t.Parallel()
-	want := strings.Split(strings.TrimSpace(releasedSequences), "\n")
+	want := strings.Split(strings.TrimSpace(recordedSequences), "\n")
 	h := hosttest.Host{
 		Prelude: streamSequences,
 		Globals: slices.Concat(stream.Globals(), abort.Globals(), encoding.Globals(), fetch.Globals()),

@@ -60,8 +60,8 @@ func toNanoseconds(text string) string {
 	return n.Mul(n, big.NewRat(int64(unit), 1)).FloatString(0) + "ns"
 }
 
-// Portable returns a duration in Go's notation, for a stored text that older releases must read. It does not change a
-// text that has this notation already, or is invalid.
+// Portable returns a duration in Go's notation, which Caddy and the cron parser read. It does not change a text that
+// has this notation already, or is invalid.
 func Portable(text string) string {
 	if _, err := time.ParseDuration(text); err == nil {
 		return text

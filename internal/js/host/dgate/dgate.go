@@ -35,8 +35,8 @@ func Module(modules []js.Module, extra ...js.Export) js.Module {
 	return js.Module{Name: "dgate", Exports: exports}
 }
 
-// failure is the error that the script function fail() throws. For compatibility, scripts see it as a GoError, which is
-// goja's class for errors from Go.
+// failure is the error that the script function fail() throws. Scripts see it as a GoError, which is goja's
+// class for errors from Go.
 type failure string
 
 func (f failure) Error() string { return string(f) }

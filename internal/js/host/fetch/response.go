@@ -195,7 +195,7 @@ func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
 		r.header["Content-Type"] = []string{"application/json"}
 	}
 
-	// The standard requires a TypeError here, but that could break existing modules.
+	// The standard requires a TypeError here, but the response is valid without its body.
 	if slices.Contains(nullBodyStatuses, r.status) {
 		js.WarnOnce(
 			c.vm,

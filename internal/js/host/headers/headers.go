@@ -1,9 +1,9 @@
-// Package headers exposes an http.Header to scripts in two ways: as the standard Headers class, and as the objects that
-// hooks get before edition 2027 (a set of defaults that resource files select), which return "" instead of null for a
-// missing header. Both are live views; nothing is copied. The package does not decide which headers may be changed or
+// Package headers exposes an http.Header to scripts in two ways: as the standard Headers class, and as the objects of
+// the original DGate's API, which return "" instead of null for a missing header. Hooks get those unless their module
+// has edition 2027. Both are live views; nothing is copied. The package does not decide which headers may be changed or
 // sent.
 //
-// headers.go has the [View] behind both, class.go the methods of Headers, and methods.go those of the older objects.
+// headers.go has the [View] behind both, class.go the methods of Headers, and methods.go those of the original's API.
 // host.go makes a request's Host look like a header. cache.go validates and converts names and values.
 package headers
 
@@ -253,7 +253,7 @@ func (v *View) Delete(key string) bool {
 }
 
 // Keys implements goja.DynamicObject. It returns the sorted header names. A standard Headers object has them in lower
-// case, and for a request includes host. The objects of hooks before edition 2027 have them as they are stored.
+// case, and for a request includes host. The objects of the original DGate's API have them as they are stored.
 func (v *View) Keys() []string {
 	v.checkAccess()
 

@@ -6,9 +6,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// methods holds the methods of a hook's headers before edition 2027, which is a set of defaults that resource files can
-// select. The standard Headers class uses webMethods. The map is assigned in init, because the clone method refers back
-// to it, which would be an initialization cycle.
+// methods holds the methods of a hook's headers in the original DGate's API. The standard Headers class uses
+// webMethods. The map is assigned in init, because the clone method refers back to it, which would be an initialization
+// cycle.
 var methods map[string]native.Method[*cache]
 
 func init() {

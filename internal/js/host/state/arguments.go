@@ -185,8 +185,7 @@ func (p properties) versionCondition() *Condition {
 }
 
 // conditionInOptions returns the condition for writing the document p, which is in the call's second argument, or nil.
-// Only changeDocuments takes ifVersion in the document. The other functions only warn of it, because released
-// modules with a stale one would begin to fail.
+// Only changeDocuments takes ifVersion in the document. The other functions only warn of it.
 func (p properties) conditionInOptions() *Condition {
 	cond := p.options(1, "ifVersion").versionCondition()
 	if cond == nil && p.get("ifVersion") != nil {

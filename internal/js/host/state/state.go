@@ -60,7 +60,7 @@ func (m module) getDocument(a *arguments) goja.Value {
 }
 
 // getLatestDocument implements getLatestDocument(id, collection, {namespace}), which is like getDocument, but first
-// catches up with the cluster. It is not an option of getDocument, because older nodes would ignore that.
+// catches up with the cluster.
 func (m module) getLatestDocument(a *arguments) goja.Value {
 	key := a.keyToRead()
 
@@ -91,7 +91,6 @@ func (m module) getDocuments(a *arguments) goja.Value {
 }
 
 // listDocuments implements listDocuments({collection, prefix, after, limit, namespace}), which resolves to an array.
-// prefix is not an option of getDocuments, because older nodes would ignore it, and return all documents.
 func (m module) listDocuments(a *arguments) goja.Value {
 	query := a.object(0, "{ collection, prefix, after, limit }").
 		warnOfUnknownProperties("collection", "namespace", "prefix", "after", "limit")
