@@ -139,7 +139,7 @@ declare namespace DGate {
 		split?: any;
 		/** Namespace of the route, its service and its modules. */
 		namespace: string;
-		/** The older way to run a module; prefer a module step in the use list. Only the first module's hooks run, and it can import the others. */
+		/** The original DGate's way to run a module; prefer a module step in the use list. Only the first module's hooks run, and it can import the others. */
 		modules?: string[];
 		/** Free-form labels, visible to modules. */
 		tags?: string[];

@@ -52,7 +52,7 @@ type Route struct {
 	Service          string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
 	Split            json.RawMessage `json:"split,omitempty" dgate:"quiet,level=16" label:"Traffic split" help:"Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own use list."`
 	Namespace        string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`
-	Modules          []string        `json:"modules,omitempty" help:"The older way to run a module; prefer a module step in the use list. Only the first module's hooks run, and it can import the others."`
+	Modules          []string        `json:"modules,omitempty" help:"The original DGate's way to run a module; prefer a module step in the use list. Only the first module's hooks run, and it can import the others."`
 	Tags             []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Use              json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
 	Meta             `json:"-"`
