@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
-	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
-	"github.com/dgate-io/caddy-dgate/caddymodule/scratch"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/offline"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/scratch"
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"

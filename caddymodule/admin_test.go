@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
-	"github.com/dgate-io/caddy-dgate/caddymodule/node"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/node"
 )
 
 // TestReady: a node whose storage fails is not ready, and says why.

@@ -1,10 +1,10 @@
 package caddymodule
 
 import (
-	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
-	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
 	_ "github.com/dgate-io/caddy-dgate/caddymodule/command" // caddy dgate
-	"github.com/dgate-io/caddy-dgate/caddymodule/storage"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/certs"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/cluster"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/storage"
 )
 
 // Aliases for the options and modules that are defined in subpackages.

@@ -13,7 +13,7 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
-	"github.com/dgate-io/caddy-dgate/caddymodule/node"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/node"
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 	"github.com/dgate-io/caddy-dgate/internal/store/backup"

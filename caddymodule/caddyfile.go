@@ -11,8 +11,8 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
-	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/certs"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/cluster"
 	"github.com/dgate-io/caddy-dgate/handlers"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/cluster"
 )
 
 // selfSignedClusterTLS writes a certificate that is its own authority.

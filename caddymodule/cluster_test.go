@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/cluster"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/cluster"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 

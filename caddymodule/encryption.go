@@ -7,7 +7,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/cluster"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
-	"github.com/dgate-io/caddy-dgate/caddymodule/node"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/node"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )

@@ -3,7 +3,7 @@ package caddymodule
 import (
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/offline"
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 

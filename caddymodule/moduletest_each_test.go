@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/moduletest"
 )
 
 func TestEach(t *testing.T) {

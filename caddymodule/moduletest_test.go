@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/moduletest"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
@@ -31,7 +31,7 @@ func runPassingFile(t *testing.T, path string) {
 
 // TestFiles runs tests of what tests can do, and those of the examples.
 func TestFiles(t *testing.T) {
-	files, err := moduletest.Find([]string{"moduletest/testdata", "../examples"})
+	files, err := moduletest.Find([]string{"internal/moduletest/testdata", "../examples"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
-	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/offline"
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/resource"

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
-	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
-	"github.com/dgate-io/caddy-dgate/caddymodule/node"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/cluster"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/node"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"

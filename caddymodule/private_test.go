@@ -7,7 +7,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 	"github.com/caddyserver/certmagic"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/private"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/private"
 )
 
 // A new version of Caddy may have other private fields. The error names the one that is gone.

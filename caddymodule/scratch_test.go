@@ -10,7 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
-	"github.com/dgate-io/caddy-dgate/caddymodule/scratch"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/scratch"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"

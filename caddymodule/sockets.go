@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/adminguard"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/adminguard"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )

@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/node"
-	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/node"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/offline"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"

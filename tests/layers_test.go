@@ -87,7 +87,7 @@ var forbidden = []struct {
 		},
 	},
 	{
-		who:   "caddymodule/certs/internal",
+		who:   "caddymodule/internal/certs/internal",
 		names: []string{"github.com/caddyserver"},
 	},
 	{

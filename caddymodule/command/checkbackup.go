@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"

@@ -19,7 +19,7 @@
 //   - tree.go: the commands, for generating their reference
 //
 // All other commands, and the prompts for confirmation, are in internal/cli and its subpackages. The tests of modules
-// run in caddymodule/moduletest.
+// run in caddymodule/internal/moduletest.
 package command
 
 import (

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/moduletest"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"

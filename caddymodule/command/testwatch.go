@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/moduletest"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/codeframe"
 	"github.com/dgate-io/caddy-dgate/internal/lib/watch"
 )

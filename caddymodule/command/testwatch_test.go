@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
+	"github.com/dgate-io/caddy-dgate/caddymodule/internal/moduletest"
 )
 
 // TestWatch: a file that changes runs again, alone if it is a test.

@@ -13,7 +13,8 @@ import (
 // configPackages returns the directories of the structs that Caddy's JSON configuration is read into.
 func configPackages() []string {
 	dirs := []string{
-		"caddymodule", "caddymodule/adminguard", "caddymodule/certs", "caddymodule/cluster", "caddymodule/storage",
+		"caddymodule", "caddymodule/internal/adminguard", "caddymodule/internal/certs",
+		"caddymodule/internal/cluster", "caddymodule/internal/storage",
 		"handlers", "handlers/internal/proxy", "adminext",
 	}
 	return append(dirs, policyDirs(handlers.PolicyInfos())...)

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/cors"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/handlers/policy/cors"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/directives"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )

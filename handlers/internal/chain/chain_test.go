@@ -16,11 +16,11 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/cache"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/ip"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/handlers/policy/cache"
-	"github.com/dgate-io/caddy-dgate/handlers/policy/ip"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
