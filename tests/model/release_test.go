@@ -27,18 +27,12 @@ func oldBuild() build {
 	return build{programs, filepath.Join(programs, "_source")}
 }
 
-// newBuild returns the programs to compare with it: those of this checkout, or of a later release.
-func newBuild() build {
-	programs := os.Getenv("DGATE_PROGRAMS")
-	if os.Getenv("DGATE_KNOWN_BREAKS") != "" {
-		return build{programs: programs}
-	}
-	return build{programs, currentSource}
-}
+// newBuild returns the programs of this checkout, which .ci/compat has built.
+func newBuild() build { return build{os.Getenv("DGATE_PROGRAMS"), currentSource} }
 
 func (b build) program(name string) string { return filepath.Join(b.programs, name) }
 
-// refuses notes input that should be valid. Only an old build may refuse it, or a typo would drop cases unnoticed.
+// refuses notes input that should be valid. Only the old build may refuse it, or a typo would drop cases unnoticed.
 func (b build) refuses(t *testing.T, input string) {
 	t.Helper()
 	t.Log(b.programs, "refuses", input)
@@ -115,6 +109,24 @@ func differences(before, after transcript) (found []difference) {
 	}
 
 	return found
+}
+
+func TestComparisonFindsChanges(t *testing.T) {
+	t.Parallel()
+	play := func(_ *testing.T, b build) transcript {
+		if b == oldBuild() {
+			return transcript{"same": "200\n", "changed": "200\n", "refused": "200\n"}
+		}
+		return transcript{"same": "200\n", "changed": "403\n", "new": "200\n"}
+	}
+
+	want := []difference{
+		{name: "changed", diff: "@@ -1,1 +1,1 @@\n-200\n+403\n"},
+		{name: "refused", diff: "@@ -1,1 +1,1 @@\n-200\n+the input is refused\n"},
+	}
+	if got := compareBuilds(t, play); !slices.Equal(got, want) {
+		t.Errorf("got the differences %q, want %q", got, want)
+	}
 }
 
 // unstable matches what varies between two runs of one build. The group is the part that stays.

@@ -21,7 +21,7 @@ type acceptances []acceptance
 type differenceList struct {
 	release  string
 	accepted acceptances
-	actions  []string // what users must do, other than nothing
+	steps    []string // what users must do to upgrade
 
 	needs string // the keyword with which the entry that is being read must go on, or ""
 }
@@ -32,20 +32,20 @@ func readAccepted(t *testing.T) acceptances {
 		t.Fatal(err)
 	}
 
-	guide, err := os.ReadFile("../../docs/upgrading.md")
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	accepted, err := parseAccepted(string(text), version.Release, string(guide))
+	accepted, err := parseAccepted(string(text), version.Release, string(changelog))
 	if err != nil {
 		t.Fatalf(".ci/differences.txt: %v", err)
 	}
 	return accepted
 }
 
-// parseAccepted reads the list of differences from a release, and checks that the upgrade guide has its actions.
-func parseAccepted(text, release, guide string) (acceptances, error) {
+// parseAccepted reads the list of differences from a release, and checks that the changelog has its upgrade steps.
+func parseAccepted(text, release, changelog string) (acceptances, error) {
 	var list differenceList
 	for i, line := range strings.Split(text+"\n", "\n") {
 		if err := list.readLine(line); err != nil {
@@ -56,12 +56,11 @@ func parseAccepted(text, release, guide string) (acceptances, error) {
 		return nil, fmt.Errorf("each release starts a new list: delete the entries, and write \"release %s\"", release)
 	}
 
-	heading := "## From " + release
-	_, section, _ := strings.Cut(guide, heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, action := range list.actions {
-		if !strings.Contains(section, action) {
-			return nil, fmt.Errorf("the section %q of docs/upgrading.md must say: %s", heading, action)
+	_, unreleased, _ := strings.Cut(changelog, "## Unreleased\n")
+	unreleased, _, _ = strings.Cut(unreleased, "\n## ")
+	for _, step := range list.steps {
+		if !strings.Contains(unreleased, step) {
+			return nil, fmt.Errorf("the section Unreleased of CHANGELOG.md must say: %s", step)
 		}
 	}
 
@@ -78,23 +77,23 @@ func (l *differenceList) readLine(line string) error {
 		l.release = rest
 		return nil
 
-	case keyword == "because" && l.needs == "because" && rest != "":
-		l.needs = "action"
+	case keyword == "gain" && l.needs == "gain" && rest != "":
+		l.needs = "step"
 		return nil
 
-	case keyword == "action" && l.needs == "action" && rest != "":
-		if rest != "nothing" {
-			l.actions = append(l.actions, rest)
+	case keyword == "step" && l.needs == "step" && rest != "":
+		if rest != "none" {
+			l.steps = append(l.steps, rest)
 		}
 		l.needs = ""
 		return nil
 
-	case keyword == "test" && l.needs != "action" && rest != "": // .ci/compat reads these
-		l.needs = "because"
+	case keyword == "test" && l.needs != "step" && rest != "": // .ci/compat reads these
+		l.needs = "gain"
 		return nil
 
-	case keyword == "case" && l.needs != "action" && strings.Contains(rest, " "):
-		l.needs = "because"
+	case keyword == "case" && l.needs != "step" && strings.Contains(rest, " "):
+		l.needs = "gain"
 		return l.readCase(rest)
 
 	case l.needs != "":
@@ -126,7 +125,7 @@ func (accepted acceptances) covers(d difference) bool {
 
 func TestAcceptingOneDifferenceAcceptsNoOther(t *testing.T) {
 	t.Parallel()
-	accepted, err := parseAccepted("release 1.0.0\ncase a/.* ^.Host:\nbecause it says so\naction nothing", "1.0.0", "")
+	accepted, err := parseAccepted("release 1.0.0\ncase a/.* ^.Host:\ngain the right host\nstep none", "1.0.0", "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,28 +148,28 @@ func TestListOfDifferences(t *testing.T) {
 	readAccepted(t)
 
 	const (
-		guide = "## From 1.0.0\nIf a route has a, set `b` on it.\n## From 0.9.0\nRemove c."
-		entry = "release 1.0.0\ntest TestA\nbecause why\n"
+		changelog = "## Unreleased\n### Upgrading\n- If a route has a, set `b` on it.\n## 1.0.0 (abc)\n- Remove c."
+		entry     = "release 1.0.0\ntest TestA\ngain safety\n"
 	)
 
 	tests := map[string]struct{ text, wantErr string }{
-		"no action needed":           {text: entry + "action nothing"},
-		"action in the guide":        {text: entry + "action set `b` on it"},
-		"action not in the guide":    {entry + "action Restart.", "docs/upgrading.md must say: Restart."},
-		"action for another release": {entry + "action Remove c.", "docs/upgrading.md must say: Remove c."},
-		"no action":                  {entry, `line 4: the entry must go on with a line "action"`},
-		"no action before an entry":  {entry + "test TestB", `line 4: the entry must go on with a line "action"`},
-		"no reason": {
-			"release 1.0.0\ntest TestA\naction nothing",
-			`line 3: the entry must go on with a line "because"`,
+		"no step needed":            {text: entry + "step none"},
+		"step in the changelog":     {text: entry + "step set `b` on it"},
+		"step not in the changelog": {entry + "step Restart.", "CHANGELOG.md must say: Restart."},
+		"step of another release":   {entry + "step Remove c.", "CHANGELOG.md must say: Remove c."},
+		"no step":                   {entry, `line 4: the entry must go on with a line "step"`},
+		"no step before an entry":   {entry + "test TestB", `line 4: the entry must go on with a line "step"`},
+		"no gain": {
+			"release 1.0.0\ntest TestA\nstep none",
+			`line 3: the entry must go on with a line "gain"`,
 		},
-		"earlier release":      {"release 0.9.0", "starts a new list"},
-		"no pattern for lines": {"release 1.0.0\ncase a\nbecause why", "line 2: want"},
-		"invalid pattern":      {"release 1.0.0\ncase a (\nbecause why", "line 2: error parsing regexp"},
+		"another release":      {"release 0.9.0", "starts a new list"},
+		"no pattern for lines": {"release 1.0.0\ncase a\ngain safety", "line 2: want"},
+		"invalid pattern":      {"release 1.0.0\ncase a (\ngain safety", "line 2: error parsing regexp"},
 	}
 
 	for name, tt := range tests {
-		_, err := parseAccepted(tt.text, "1.0.0", guide)
+		_, err := parseAccepted(tt.text, "1.0.0", changelog)
 		failed := err != nil
 		if failed != (tt.wantErr != "") || !strings.Contains(fmt.Sprint(err), tt.wantErr) {
 			t.Errorf("%s: got %v, want %q", name, err, tt.wantErr)

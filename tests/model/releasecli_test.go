@@ -53,13 +53,15 @@ var pipelineCommands = []pipelineCommand{
 	{"deploy-accepted", "dgate-cli deploy $NEXT --envfile production.env --dry-run $ACCEPT", 0},
 }
 
+// commonFiles are the flags for the files that both commits have.
+const commonFiles = "-n shop --env STAGE,TIMEOUT,REQUESTS,ORIGIN,OFFICE -f shop.yaml -f prices.yaml"
+
 // pipeline is a gateway with the project of testdata/pipeline.
 type pipeline struct {
 	t     *testing.T
 	build build
 	caddy *harness.Caddy
 
-	commonFiles string // the flags for the files of both commits
 	acceptances []string
 }
 
@@ -109,31 +111,17 @@ func startPipeline(t *testing.T, b build) *pipeline {
 	return &pipeline{t: t, build: b, caddy: c}
 }
 
-// applyProject applies the first commit. A release that has no prices gets it without them.
+// applyProject applies the first commit.
 func (p *pipeline) applyProject() {
 	const apply = "dgate-cli apply $LIVE --envfile production.env --yes"
-
-	p.commonFiles = "-n shop --env STAGE,TIMEOUT,REQUESTS,ORIGIN,OFFICE -f shop.yaml"
 	if got := p.run(apply); got.exitCode != 0 {
 		p.t.Fatalf("%s exited with %d, want 0:\n%s", apply, got.exitCode, got.stderr)
 	}
-
-	if got := p.run(apply + " -f prices.yaml"); got.exitCode != 0 {
-		p.build.refuses(p.t, "prices.yaml: "+got.stderr)
-		return
-	}
-
-	p.commonFiles += " -f prices.yaml"
 }
 
 // sendRequests gives the report of usage a row for each consumer, limit and model.
 func (p *pipeline) sendRequests() {
-	paths := []string{"/v1/embeddings"}
-	if strings.Contains(p.commonFiles, "prices.yaml") {
-		paths = append(paths, "/v1/chat/completions")
-	}
-
-	for _, path := range paths {
+	for _, path := range []string{"/v1/embeddings", "/v1/chat/completions"} {
 		for _, consumer := range []string{"ada", "ada", "bob"} {
 			got, err := harness.Do(p.t.Context(), harness.Request{
 				Method: http.MethodPost,
@@ -153,8 +141,8 @@ var printedAcceptance = regexp.MustCompile(`(?m)^ +(--accept \S+)$`)
 // run runs a line as in [pipelineCommand], with pipes for its output.
 func (p *pipeline) run(line string) commandResult {
 	args := strings.Fields(strings.NewReplacer(
-		"$LIVE", p.commonFiles+" -f live.yaml",
-		"$NEXT", p.commonFiles+" -f next.yaml",
+		"$LIVE", commonFiles+" -f live.yaml",
+		"$NEXT", commonFiles+" -f next.yaml",
 		"$ACCEPT", strings.Join(p.acceptances, " "),
 	).Replace(line))
 

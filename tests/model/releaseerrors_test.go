@@ -83,7 +83,7 @@ var waysToThrow = map[string]string{
 	"fetch":           failing(`await fetch("DOWN")`),
 	"service":         failing(`await service("down").fetch("/")`),
 
-	// The script catches an error of DGate. The upgrade guide relies on these.
+	// The script catches an error of DGate.
 	"rethrown":    failing(`try { JSON.parse("{") } catch (error) { throw error }`),
 	"with-status": failing(`try { JSON.parse("{") } catch (error) { throw Object.assign(error, { status: 400 }) }`),
 	"replaced":    failing(`try { JSON.parse("{") } catch (error) { throw new Error(error.message) }`),

@@ -20,18 +20,19 @@ import (
 // ruleSet has the names of warning rules.
 type ruleSet map[string]bool
 
+// ruleHeading matches the heading of a rule in the reference of warnings.
+var ruleHeading = regexp.MustCompile(`(?m)^## ([a-z0-9-]+)$`)
+
 // readRules returns the rules of the release whose source is in a directory.
 func readRules(t *testing.T, source string) ruleSet {
-	names, err := os.ReadFile(filepath.Join(source, "docs/reference/api.txt"))
+	page, err := os.ReadFile(filepath.Join(source, "docs/reference/findings.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	rules := ruleSet{}
-	for line := range strings.Lines(string(names)) {
-		if name, ok := strings.CutPrefix(line, "rule "); ok {
-			rules[strings.TrimSpace(name)] = true
-		}
+	for _, match := range ruleHeading.FindAllStringSubmatch(string(page), -1) {
+		rules[match[1]] = true
 	}
 	if len(rules) == 0 {
 		t.Fatalf("%s lists no rules", source)
