@@ -174,7 +174,7 @@ var (
 )
 
 // TestLinks follows the links of all Markdown files to other files of this repository, and to their headings.
-// Every page of docs must be linked from another file, or from a released program.
+// Every page of docs must be linked from another file.
 func TestLinks(t *testing.T) {
 	pages, linked := markdownFiles(t), map[string]bool{}
 	for _, page := range pages {
@@ -196,43 +196,11 @@ func TestLinks(t *testing.T) {
 		}
 	}
 
-	for page := range releasedLinks(t) {
-		linked[page] = true
-	}
 	for _, page := range pages {
 		if strings.HasPrefix(page, "../../docs/") && !linked[page] {
 			t.Errorf("no page links to %s", page)
 		}
 	}
-}
-
-// Released consoles, alerts and messages link to the newest manual, and their links cannot be corrected.
-func TestReleasedLinksKeepWorking(t *testing.T) {
-	for page, wanted := range releasedLinks(t) {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Errorf("a release links to %s, so keep a page there: %v", page, err)
-			continue
-		}
-
-		headings := anchors(string(text))
-		for _, anchor := range wanted {
-			if anchor != "" && !slices.Contains(headings, anchor) {
-				t.Errorf("a release links to %s#%s, so keep that heading; there are %q", page, anchor, headings)
-			}
-		}
-	}
-}
-
-// releasedLinks returns the anchors that released programs link to, by page. A link to a whole page has an empty one.
-func releasedLinks(t *testing.T) map[string][]string {
-	links := map[string][]string{}
-	for target := range strings.FieldsSeq(read(t, "testdata/released-links.txt")) {
-		name, anchor, _ := strings.Cut(target, "#")
-		page := "../../docs/" + name
-		links[page] = append(links[page], anchor)
-	}
-	return links
 }
 
 // markdownFiles lists the repository's Markdown files, without those of dependencies and build output.

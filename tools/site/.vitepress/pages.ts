@@ -10,9 +10,6 @@ export const repository = "https://github.com/dgate-io/caddy-dgate";
 const home = "README.md";
 const reference = "docs/reference/README.md";
 
-/** Pages that only point to their successor, because a released program links to them. */
-const moved = ["docs/console.md"];
-
 /** Paths from the root of the repository. */
 export const pages = [
   home,
@@ -49,7 +46,7 @@ function groups(page: string) {
 export function sidebars(): DefaultTheme.SidebarMulti {
   const all = { [address(home)]: groups(home), [address(reference)]: groups(reference) };
   const listed = Object.values(all).flatMap((sidebar) => sidebar.flatMap((group) => group.items));
-  const required = pages.filter((page) => page !== home && !moved.includes(page));
+  const required = pages.filter((page) => page !== home);
   const unlisted = required.filter((page) => !listed.some(({ link }) => link === address(page)));
   if (unlisted.length > 0) throw new Error(`add ${unlisted.join(", ")} to the table in ${home} or ${reference}`);
   return all;
