@@ -130,6 +130,7 @@ func testFormat(t *testing.T, dir, source string) {
 	hasPolicies, hasUsage, hasDeny, hasProject := format >= 2, format >= 3, format >= 4, format >= 5
 	hasSteps, hasDeclared := format >= 6, format >= 7
 	hasLimits, hasPartners, hasStaff := format >= 8, format >= 9, format >= 10
+	hasReports := format >= 11
 
 	if source == "backup" {
 		if hasProject {
@@ -216,6 +217,9 @@ func testFormat(t *testing.T, dir, source string) {
 			s.checkCanaryToken()
 		}
 	}
+	if hasReports {
+		s.checkReports()
+	}
 
 	if hasPolicies {
 		s.checkPolicies()
@@ -229,6 +233,9 @@ func testFormat(t *testing.T, dir, source string) {
 		}
 	}
 
+	if hasReports {
+		s.checkMaxWait()
+	}
 	s.changeAndRevert(t)
 
 	// The log now has entries of both versions. The state must be rebuilt from it after a crash.
@@ -286,6 +293,7 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "limits.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "partners.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "staff.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "reports.yaml"))
 
 	// A deployment records that its files agree with a manual change.
 	s.run(cli, "route", "set", "wiki", "tags=manual")
@@ -336,6 +344,8 @@ func writeFormats(t *testing.T, dir string) {
 	s.checkCanaryByAttempts()
 	s.checkStaff()
 	s.checkCanaryToken()
+	s.failJob(cli)
+	s.checkReports()
 	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
 
 	text, err := json.MarshalIndent(s.readResources(), "", "\t")

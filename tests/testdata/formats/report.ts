@@ -1,0 +1,3 @@
+export const scheduled = () => {
+  throw new Error("the printer is on fire");
+};
