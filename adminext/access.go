@@ -9,7 +9,6 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -107,12 +106,11 @@ func (c *call) lookUpToken(bearer string) (*resource.Token, error) {
 	}
 
 	token, err := findStoredToken(db, bearer)
-	app, clustered := c.app.(dgateapp.Clustered)
-	if token == nil || !clustered {
+	if token == nil {
 		return token, err
 	}
 
-	if err := app.AwaitResources(ctx); err != nil {
+	if err := c.app.AwaitResources(ctx); err != nil {
 		return nil, resource.Errorf(resource.Overloaded, "stored tokens cannot be verified: %v", err)
 	}
 	return findStoredToken(db, bearer)

@@ -9,8 +9,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -27,6 +30,14 @@ type App interface {
 	Writer() *change.Writer
 	// Barrier returns once this node has applied everything committed before the call.
 	Barrier(ctx context.Context) error
+	// AwaitResources returns nil once the routing table has the cluster's resources. The store of a node that is joining
+	// is open before that. It may fail without waiting.
+	AwaitResources(ctx context.Context) error
+
+	// Started returns nil once the node has started, so that a rolling restart can go on.
+	Started(ctx context.Context) error
+	// ReadyForTraffic returns nil if a load balancer should send requests to this node.
+	ReadyForTraffic(ctx context.Context) error
 	// Ready returns nil if requests can be served. If the error has the code no_leader, /readyz reports the status "no
 	// leader" instead of "not ready".
 	Ready(ctx context.Context) error
@@ -36,15 +47,26 @@ type App interface {
 	// Operations returns the cluster operations. It is called after State.
 	Operations() Cluster
 
-	// Health returns the health of a service's upstreams. It is called after State.
-	Health(namespace, service string) (ServiceHealth, error)
+	// Gateway returns the gateway that routes requests.
+	Gateway() *gateway.Gateway
+	// Health returns this node's view of a service's upstreams, and the problems that each node reports. It is called
+	// after State.
+	Health(ctx context.Context, namespace, service string) (ServiceHealth, error)
 	// DomainStatus describes a domain's certificates. It is called after State.
 	DomainStatus(ctx context.Context, domain resource.Key) (DomainStatus, error)
+
+	// Stats returns a reporter that queries the statistics of all nodes. It is called after State.
+	Stats() *traffic.Reporter
 	// Usage lists the quotas of a consumer. If reset is true, it first clears their counters. It is called after State.
 	Usage(consumer *resource.Consumer, reset bool) ([]Quota, error)
 	// TokenUsage lists the LLM tokens that a consumer has used, by model. If reset is true, it first clears the
 	// counters.
 	TokenUsage(consumer *resource.Consumer, reset bool) []ModelUsage
+	// GatherUsage asks all nodes for what the consumers of a namespace have used in a span.
+	GatherUsage(ctx context.Context, namespace string, span ratelimit.Span) adminapi.UsageReport
+	// SharedBudgets lists the use of the budgets that all clients of a namespace share, in the current or the previous
+	// period.
+	SharedBudgets(namespace string, previous bool) []ratelimit.PeriodUsage
 
 	// Explain describes how a request would be routed. It is called after State.
 	Explain(ctx context.Context, request explain.Request) (*explain.Answer, error)
@@ -59,9 +81,12 @@ type App interface {
 	// TestModule runs a module against a request, without side effects. It is called after State.
 	TestModule(ctx context.Context, test ModuleTest) (*ModuleTestResult, error)
 
-	// Candidate returns the cluster-wide report of the newest rehearsal or canary, or nil if there is none. It is
-	// called after State.
-	Candidate() *candidate.Report
+	// CandidateReport returns the cluster-wide report of a rehearsal or canary, or nil if this node does not have it. It
+	// is called after State.
+	CandidateReport(id string) *candidate.Report
+	// DroppedByUndo describes the values in dgate/storage that an undo of the changed resources would drop.
+	DroppedByUndo(changed map[resource.Key]bool) []string
+
 	// Tail returns the hub that streams events from all nodes.
 	Tail() *tail.Hub
 	// Snapshot writes a snapshot of the store now.

@@ -1,7 +1,6 @@
 package adminext
 
 import (
-	"context"
 	"encoding/json"
 	"net/http"
 
@@ -9,7 +8,6 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -90,21 +88,13 @@ func (p *Probes) runRedacted(probe func(*call) (*reply, error), r *http.Request)
 // statusNotReady is the default status text of a failed probe.
 const statusNotReady = "not ready"
 
-// TrafficReporter is an [App] that reports whether it is ready to serve client requests.
-type TrafficReporter interface {
-	// ReadyForTraffic returns nil if a load balancer should send requests to this node.
-	ReadyForTraffic(ctx context.Context) error
-}
-
 // readyForTraffic is the probe for load balancers. Unlike readyz, it needs neither a leader nor a writable disk.
 func readyForTraffic(c *call) (*reply, error) {
 	if c.isDraining() {
 		return shuttingDownReply(), nil
 	}
-	if app, ok := c.app.(TrafficReporter); ok {
-		if err := app.ReadyForTraffic(c.r.Context()); err != nil {
-			return c.notReady(resource.Errorf(resource.Overloaded, "%v", err)), nil
-		}
+	if err := c.app.ReadyForTraffic(c.r.Context()); err != nil {
+		return c.notReady(resource.Errorf(resource.Overloaded, "%v", err)), nil
 	}
 	return healthz(c)
 }
@@ -112,8 +102,8 @@ func readyForTraffic(c *call) (*reply, error) {
 // startupProbe fails while the node has not rejoined its cluster, or while its self-check finds more faults than a
 // peer's. A failing probe pauses a rolling restart.
 func startupProbe(c *call) (*reply, error) {
-	if app, ok := c.app.(dgateapp.StartupReporter); ok && !caddy.Exiting() {
-		if err := app.Started(c.r.Context()); err != nil {
+	if !caddy.Exiting() {
+		if err := c.app.Started(c.r.Context()); err != nil {
 			return c.notReady(resource.Errorf(resource.Overloaded, "%v", err)), nil
 		}
 	}

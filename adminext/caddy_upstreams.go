@@ -9,7 +9,6 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
@@ -86,7 +85,7 @@ func serviceUpstreams() map[string]upstreamStatus {
 	}
 
 	found, _ := active.AppIfConfigured("dgate")
-	if app, ok := found.(dgateapp.GatewayHolder); ok {
+	if app, ok := found.(App); ok { // found is nil without a dgate app
 		for up := range app.Gateway().Addresses() {
 			sum := all[up.Address]
 			all[up.Address] = upstreamStatus{

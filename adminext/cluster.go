@@ -34,6 +34,10 @@ type Cluster interface {
 	Backup(ctx context.Context, w io.Writer) error
 	// Restore replaces everything that users have stored, on all nodes.
 	Restore(ctx context.Context, r io.Reader) error
+	// CheckSecrets warns about the secrets in a backup that this node cannot decrypt.
+	CheckSecrets(backup io.Reader) (lint.Findings, error)
+	// DropUnreadable copies a backup to w without what this node cannot decrypt, and describes what it has left out.
+	DropUnreadable(w io.Writer, backup io.Reader) (dropped []string, err error)
 	// Token returns the join token, which is a secret.
 	Token(ctx context.Context) (string, error)
 }

@@ -11,7 +11,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -147,18 +146,13 @@ func (c *call) checkAndRestore(backup io.Reader, keepInstances bool) (lint.Findi
 // restoreWarnings warns about secrets in a backup that this node cannot decrypt, and about revoked credentials that a
 // restore would make valid again.
 func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findings, error) {
-	checker, ok := c.app.Operations().(dgateapp.BackupChecker)
-	if !ok {
-		return history.RestoreWarnings(c.db, backup, keepInstances)
-	}
-
 	// Both checks read the whole backup, so one of them gets a copy through a pipe.
 	var secretWarnings lint.Findings
 	var secretsErr error
 	var wg sync.WaitGroup
 	backupCopy, copyWriter := io.Pipe()
 	wg.Go(func() {
-		secretWarnings, secretsErr = checker.CheckSecrets(backupCopy)
+		secretWarnings, secretsErr = c.app.Operations().CheckSecrets(backupCopy)
 		_, _ = io.Copy(io.Discard, backupCopy) // drain the pipe, so that an early error does not block the writer
 	})
 

@@ -7,7 +7,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
@@ -55,15 +54,10 @@ func restoreDroppingUnreadable(c *call) (*reply, error) {
 // withoutUnreadable calls read with a copy of backup that lacks what this node cannot decrypt, and describes what it
 // lacks. If backup is damaged, the copy fails before its end.
 func (c *call) withoutUnreadable(backup io.Reader, read func(io.Reader) error) (dropped []string, err error) {
-	dropper, ok := c.app.Operations().(dgateapp.UnreadableDropper)
-	if !ok {
-		return nil, resource.Errorf(resource.BadRequest, "this server cannot drop unreadable values")
-	}
-
 	readable, readableWriter := io.Pipe()
 	result := make(chan []string, 1)
 	go func() {
-		dropped, err := dropper.DropUnreadable(readableWriter, backup)
+		dropped, err := c.app.Operations().DropUnreadable(readableWriter, backup)
 		if err != nil {
 			err = &resource.Error{
 				Code: resource.ValidationFailed, Message: "nothing was restored: " + err.Error(), Err: err,

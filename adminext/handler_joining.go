@@ -1,19 +1,15 @@
 package adminext
 
-import (
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
-)
+import "github.com/dgate-io/caddy-dgate/internal/resource"
 
 // requireClusterData rejects reads on a node that has not yet received its cluster's data. Such a node would return an
 // empty list, export or backup, which the client could mistake for a valid result.
 func (c *call) requireClusterData(e endpoint) error {
-	app, ok := c.app.(dgateapp.Clustered)
-	if !ok || !c.readsLocalData(e) {
+	if !c.readsLocalData(e) {
 		return nil
 	}
 
-	if err := app.AwaitResources(c.r.Context()); err != nil {
+	if err := c.app.AwaitResources(c.r.Context()); err != nil {
 		return resource.Errorf(resource.Overloaded, "%v; use another node, or see dgate-cli cluster status", err)
 	}
 	return nil

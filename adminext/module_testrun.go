@@ -23,11 +23,6 @@ type ModuleTest struct {
 	SkipGuards bool
 }
 
-// ModuleAnswer is the former name of [ModuleTestResult].
-//
-// Deprecated: Use [ModuleTestResult].
-type ModuleAnswer = ModuleTestResult
-
 // ModuleTestResult is the outcome of a [ModuleTest].
 type ModuleTestResult struct {
 	Status int `json:"status"`

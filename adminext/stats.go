@@ -16,12 +16,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// StatsReporter is an [App] that keeps request statistics.
-type StatsReporter interface {
-	// Stats returns a reporter that queries all nodes. Call [App.State] first.
-	Stats() *traffic.Reporter
-}
-
 // Default values of the "limit" query parameter.
 const (
 	defaultRows     = 20
@@ -55,11 +49,7 @@ func (c *call) serveStats(run statsQuery, allowedParams []string) (*reply, error
 	}
 	q.NodeEvents = c.rights.coversAllNamespaces() // problems of nodes belong to no namespace
 
-	reporter, err := c.statsReporter()
-	if err != nil {
-		return nil, err
-	}
-	return okReply(run(c.r.Context(), reporter, q))
+	return okReply(run(c.r.Context(), c.app.Stats(), q))
 }
 
 // checkStatsParams rejects unknown and repeated query parameters.
@@ -73,14 +63,6 @@ func checkStatsParams(values url.Values, allowed []string) error {
 		}
 	}
 	return nil
-}
-
-func (c *call) statsReporter() (*traffic.Reporter, error) {
-	app, ok := c.app.(StatsReporter)
-	if !ok {
-		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no statistics")
-	}
-	return app.Stats(), nil
 }
 
 // visibleNamespaces resolves the "namespace" query parameter to the namespaces that the caller may see. A nil result

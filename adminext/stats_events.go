@@ -30,14 +30,9 @@ func statsRuns(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, 
 
 // eventSummaries describes the failing tasks and the last events of all nodes, for the status.
 func (c *call) eventSummaries() (failing, recent []string) {
-	app, ok := c.app.(StatsReporter)
-	if !ok {
-		return nil, nil
-	}
-
 	ctx, cancel := context.WithTimeout(c.r.Context(), statusTimeout)
 	defer cancel()
-	found := app.Stats().Events(ctx, traffic.Query{NodeEvents: true, Limit: maxStatusEvents})
+	found := c.app.Stats().Events(ctx, traffic.Query{NodeEvents: true, Limit: maxStatusEvents})
 
 	failing = eventLines(found.Failing[:min(len(found.Failing), maxStatusFailing)])
 	if more := len(found.Failing) - maxStatusFailing; more > 0 {

@@ -30,10 +30,7 @@ func streamTail(c *call) (*reply, error) {
 		return nil, err
 	}
 
-	setNodeNames := func([]tail.Event) {}
-	if app, ok := c.app.(StatsReporter); ok {
-		setNodeNames = app.Stats().NodeNamer()
-	}
+	setNodeNames := c.app.Stats().NodeNamer()
 
 	header := c.w.Header()
 	header.Set("Content-Type", "application/x-ndjson")
@@ -109,11 +106,9 @@ func (c *call) earlierFailuresBatch(filter tail.Filter, since string) (func(unre
 	if since == "" {
 		return nil, nil
 	}
-	reporter, err := c.statsReporter()
-	if err != nil {
-		return nil, err
-	}
 
+	reporter := c.app.Stats()
+	var err error
 	failuresQuery := traffic.Query{Route: filter.Route, Limit: math.MaxInt32}
 	if failuresQuery.Namespaces, err = c.visibleNamespaces(filter.Namespace); err != nil {
 		return nil, err

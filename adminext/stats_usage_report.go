@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -81,11 +80,7 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 
-	app, ok := c.app.(dgateapp.UsageReporter)
-	if !ok {
-		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
-	}
-	report := app.GatherUsageIn(c.r.Context(), namespace, period)
+	report := c.app.GatherUsage(c.r.Context(), namespace, period)
 	// RemainingRows is nil if nothing was used. Only then must the namespace exist, because stored totals outlive their
 	// namespace.
 	if report.RemainingRows == nil {
@@ -107,15 +102,11 @@ func (c *call) sharedBudgetReport(namespace string, period ratelimit.Span) (*rep
 		return nil, badParam("a shared budget has one count for all plans: list it without splitting by plan")
 	}
 
-	app, ok := c.app.(dgateapp.SharedBudgetReporter)
-	if !ok {
-		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
-	}
 	if err := c.db.View(func(r *state.Reader) error { return checkNamespaceExists(r, namespace) }); err != nil {
 		return nil, err
 	}
 
-	rows := app.SharedBudgets(namespace, period.Previous)
+	rows := c.app.SharedBudgets(namespace, period.Previous)
 	c.writeUsageReport(namespace, adminapi.UsageReport{RemainingRows: slices.Values(rows)}, nil) // nil: no consumers
 	return &reply{alreadySent: true}, nil
 }

@@ -1,7 +1,6 @@
 package adminext
 
 import (
-	"context"
 	"net/http"
 	"time"
 )
@@ -32,12 +31,6 @@ type HealthProblem struct {
 	Error string `json:"error"`
 }
 
-// ClusterHealthReporter is an [App] that can ask other nodes about a service.
-type ClusterHealthReporter interface {
-	// ClusterHealth is like [App.Health], but also lists the problems that each node reports.
-	ClusterHealth(ctx context.Context, namespace, service string) (ServiceHealth, error)
-}
-
 // UpstreamHealth describes the health of one upstream, as seen by this node.
 type UpstreamHealth struct {
 	// URL is the service URL that the upstream belongs to.
@@ -66,9 +59,5 @@ func getServiceHealth(c *call) (*reply, error) {
 	if _, err := c.readRecord(key); err != nil {
 		return nil, err
 	}
-
-	if cluster, ok := c.app.(ClusterHealthReporter); ok {
-		return okReply(cluster.ClusterHealth(c.r.Context(), key.Namespace, key.Name))
-	}
-	return okReply(c.app.Health(key.Namespace, key.Name))
+	return okReply(c.app.Health(c.r.Context(), key.Namespace, key.Name))
 }

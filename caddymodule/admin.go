@@ -12,7 +12,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/scratch"
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
@@ -144,14 +143,10 @@ func (a *App) TestModule(ctx context.Context, test adminext.ModuleTest) (*admine
 // Tail implements [adminext.App].
 func (a *App) Tail() *tail.Hub { return a.node.Gateway.Tail }
 
-// Candidate implements [adminext.App].
-func (a *App) Candidate() *candidate.Report { return a.node.Candidate() }
-
-// CandidateReport returns the results of the rehearsal or canary with the given ID, summed over all nodes. It
-// returns nil if this node does not know that ID.
+// CandidateReport implements [adminext.App].
 func (a *App) CandidateReport(id string) *candidate.Report { return a.node.CandidateReport(id) }
 
-// DroppedByUndo describes the values of dgate/storage that an undo of the given resources would drop.
+// DroppedByUndo implements [adminext.App].
 func (a *App) DroppedByUndo(changed map[resource.Key]bool) []string {
 	return a.node.DroppedByUndo(changed)
 }
@@ -176,14 +171,8 @@ func (a *App) Logger() *zap.Logger { return a.logger.Named("admin") }
 // Version implements [adminext.App]. It returns the version of the plugin in this build of Caddy.
 func (a *App) Version() string { return version.Get().Version }
 
-// Stats implements [adminext.StatsReporter].
+// Stats implements [adminext.App].
 func (a *App) Stats() *traffic.Reporter { return a.node.Stats }
-
-var (
-	_ adminext.StatsReporter     = (*App)(nil)
-	_ dgateapp.CandidateReporter = (*App)(nil)
-	_ dgateapp.UndoPlanner       = (*App)(nil)
-)
 
 // Usage implements [adminext.App].
 func (a *App) Usage(consumer *resource.Consumer, reset bool) ([]adminext.Quota, error) {

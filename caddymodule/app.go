@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
+	_ "github.com/dgate-io/caddy-dgate/caddymodule/command" // caddy dgate
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/adminguard"
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/certs"
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/cluster"
@@ -18,6 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/private"
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/storage"
 	"github.com/dgate-io/caddy-dgate/handlers"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -246,7 +248,7 @@ func (a *App) provisionNode(ctx caddy.Context, key node.Key) (err error) {
 	}
 	a.nodeKey = key
 	a.holdsNode = true
-	if a.config, err = a.node.NewConfigFor(ctx, a); err != nil {
+	if a.config, err = a.node.NewConfig(ctx, a); err != nil {
 		return err
 	}
 
@@ -407,7 +409,7 @@ func (a *App) PrepareServer(ctx caddy.Context) {
 	}
 }
 
-// CertConfig returns the certificate settings of the app's configuration, which the TLS modules need for by_port.
+// CertConfig implements [certs.App].
 func (a *App) CertConfig() *certs.Config { return a.config.Certs }
 
 // Certs implements [certs.App].
@@ -426,7 +428,7 @@ func (a *App) Proxy() *handlers.Proxy { return a.proxy }
 func (a *App) Policies() *handlers.Policies { return a.policies }
 
 // Consumers looks up API keys for the directive dgate_key_auth.
-func (a *App) Consumers() handlers.Consumers { return servingConsumers{a} }
+func (a *App) Consumers() policy.Consumers { return servingConsumers{a} }
 
 // GlobalHeaderList implements [handlers.App].
 func (a *App) GlobalHeaderList() handlers.GlobalHeaders { return a.headers }
@@ -451,16 +453,14 @@ func (a *App) Wait(ctx context.Context) error {
 }
 
 var (
-	_ caddy.Provisioner      = (*App)(nil)
-	_ caddy.App              = (*App)(nil)
-	_ caddy.CleanerUpper     = (*App)(nil)
-	_ handlers.App           = (*App)(nil)
-	_ adminext.App           = (*App)(nil)
-	_ certs.App              = (*App)(nil)
-	_ storage.App            = (*App)(nil)
-	_ dgateapp.GatewayHolder = (*App)(nil)
-	_ dgateapp.StoreHolder   = (*App)(nil)
+	_ caddy.Provisioner    = (*App)(nil)
+	_ caddy.App            = (*App)(nil)
+	_ caddy.CleanerUpper   = (*App)(nil)
+	_ handlers.App         = (*App)(nil)
+	_ adminext.App         = (*App)(nil)
+	_ certs.App            = (*App)(nil)
+	_ storage.App          = (*App)(nil)
+	_ dgateapp.StoreHolder = (*App)(nil)
 
-	_ dgateapp.CertConfigHolder[*certs.Config]    = (*App)(nil)
-	_ dgateapp.ConsumerHolder[handlers.Consumers] = (*App)(nil)
+	_ dgateapp.ConsumerHolder[policy.Consumers] = (*App)(nil)
 )

@@ -31,7 +31,7 @@
 //   - leases.go: how oidc in a site reaches the leader for a renewal
 //   - usage.go: the quota usage of consumers
 //
-// aliases.go has aliases for the types of subpackages, and version.go extends the output of `caddy version`.
+// version.go extends the output of `caddy version`.
 //
 // # Subpackages
 //

@@ -6,7 +6,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers"
 )
 
-// FirstLoadDone implements [handlers.FileLoader]. After a start, requests are held back until the resource files have
+// FirstLoadDone implements [handlers.App]. After a start, requests are held back until the resource files have
 // been loaded for the first time, because they would match no route.
 func (a *App) FirstLoadDone() <-chan struct{} {
 	if len(a.fileResources) == 0 {
@@ -55,5 +55,3 @@ func (a *App) finishFileLoad(ctx context.Context) {
 	handlers.WarnOfOpenSites(a.ctx, a.logger)
 	a.warnOfMissingOnDemand()
 }
-
-var _ handlers.FileLoader = (*App)(nil)

@@ -15,12 +15,6 @@ import (
 // Events returns the node's events, for the directives of sites.
 func (a *App) Events() *event.Log { return a.node.Events() }
 
-// Health implements [adminext.App].
-func (a *App) Health(namespace, service string) (adminext.ServiceHealth, error) {
-	found, err := a.node.Gateway.Health(context.Background(), namespace, service)
-	return serviceHealth(found), err
-}
-
 // serviceHealth converts a service's health to its form in the admin API.
 func serviceHealth(found upstream.Health) adminext.ServiceHealth {
 	health := adminext.ServiceHealth{
@@ -39,10 +33,10 @@ func serviceHealth(found upstream.Health) adminext.ServiceHealth {
 	return health
 }
 
-// ClusterHealth implements [adminext.ClusterHealthReporter]. It returns this node's view of the service's upstreams. To
-// that it adds the problems that any node reports, and the number of requests that all nodes still have in flight to
-// upstreams that have been removed.
-func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adminext.ServiceHealth, error) {
+// Health implements [adminext.App]. It returns this node's view of the service's upstreams. To that it adds the
+// problems that any node reports, and the number of requests that all nodes still have in flight to upstreams that have
+// been removed.
+func (a *App) Health(ctx context.Context, namespace, service string) (adminext.ServiceHealth, error) {
 	// The first result is this node's.
 	reports := a.node.Health(ctx, namespace, service)
 	if reports[0].Err != nil {
@@ -87,7 +81,4 @@ func healthProblemsOf(report node.ServiceHealth) []adminext.HealthProblem {
 	return problems
 }
 
-var (
-	_ adminext.ClusterHealthReporter = (*App)(nil)
-	_ event.LogHolder                = (*App)(nil)
-)
+var _ event.LogHolder = (*App)(nil)

@@ -12,7 +12,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/cluster"
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/node"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
@@ -165,12 +164,12 @@ func (o operations) Restore(ctx context.Context, r io.Reader) error {
 	return nil
 }
 
-// CheckSecrets returns warnings about the secrets of a backup that this node cannot decrypt.
+// CheckSecrets implements [adminext.Cluster].
 func (o operations) CheckSecrets(backup io.Reader) (lint.Findings, error) {
 	return o.app.node.Keys.CheckSecrets(backup)
 }
 
-// DropUnreadable copies a backup to w without what this node cannot decrypt, and describes what it has left out.
+// DropUnreadable implements [adminext.Cluster].
 func (o operations) DropUnreadable(w io.Writer, backup io.Reader) (dropped []string, err error) {
 	if o.hasWrongKey() {
 		return nil, errors.New("another node can decrypt what this one cannot, so the key is not lost: " +
@@ -231,7 +230,4 @@ func (o operations) Token(ctx context.Context) (string, error) {
 	return token.String(), nil
 }
 
-var (
-	_ adminext.Cluster       = operations{}
-	_ dgateapp.BackupChecker = operations{}
-)
+var _ adminext.Cluster = operations{}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
@@ -100,7 +99,7 @@ func (a *App) checkCaughtUp(ctx context.Context, wait time.Duration) error {
 	return a.node.Store.Behind(ctx) // an error if the node is still behind when ctx ends
 }
 
-// ReadyForTraffic implements [adminext.TrafficReporter]. A node is not ready if it no longer receives changes that
+// ReadyForTraffic implements [adminext.App]. A node is not ready if it no longer receives changes that
 // other nodes have, because it would keep accepting revoked credentials.
 func (a *App) ReadyForTraffic(ctx context.Context) error {
 	if storeIsOpen := a.node.Open(); !a.opensStoreAtStart && !storeIsOpen {
@@ -139,7 +138,7 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	return nil
 }
 
-// Started is the startup probe. It returns nil if a rolling restart may continue with the next node.
+// Started implements [adminext.App]. It is the startup probe.
 func (a *App) Started(ctx context.Context) error {
 	if storeIsOpen := a.node.Open(); !a.opensStoreAtStart && !storeIsOpen {
 		return nil // the configuration has only scripts, which open the store on demand
@@ -163,5 +162,3 @@ func (a *App) Started(ctx context.Context) error {
 func selfCheckError(faults adminapi.Faults) error {
 	return resource.Errorf(resource.Overloaded, "%s", adminapi.DescribeFailedChecks(faults.FailedChecks()))
 }
-
-var _ dgateapp.StartupReporter = (*App)(nil)

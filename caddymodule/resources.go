@@ -13,8 +13,6 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/adminext"
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event"
@@ -420,15 +418,10 @@ func (a *App) AwaitResources(ctx context.Context) error {
 // rejected as unknown.
 type servingConsumers struct{ app *App }
 
-// Consumer implements [handlers.Consumers].
+// Consumer implements [policy.Consumers].
 func (c servingConsumers) Consumer(ctx context.Context, namespace, key string) (*identity.Consumer, error) {
 	if err := c.app.AwaitResources(ctx); err != nil {
 		return nil, err
 	}
 	return c.app.node.Data.Consumer(ctx, namespace, key)
 }
-
-var (
-	_ adminext.TrafficReporter = (*App)(nil)
-	_ dgateapp.Clustered       = (*App)(nil)
-)

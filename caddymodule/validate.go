@@ -51,12 +51,6 @@ func (a *App) validateResourceFiles() error {
 	return nil
 }
 
-// TryResources is like [App.CheckResources], with only the messages of the warnings.
-func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error) {
-	findings, err := a.CheckResources(ctx, resources)
-	return findings.Messages(), err
-}
-
 // CheckResources applies resources to an empty store and returns the warnings and errors. Redacted secret values are
 // assumed to be stored already. It uses the same batches as dgate-cli apply, and stops at the first batch with errors.
 func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) (warnings lint.Findings, err error) {

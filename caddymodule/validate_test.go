@@ -15,7 +15,7 @@ import (
 )
 
 // More resources than fit in one transaction are checked, also against those of earlier batches.
-func TestTryResourcesInBatches(t *testing.T) {
+func TestCheckResourcesInBatches(t *testing.T) {
 	mark.Thorough(t)
 	mark.Bulky(t)
 	if testing.Short() {
@@ -49,13 +49,13 @@ func TestTryResourcesInBatches(t *testing.T) {
 		add(key(fmt.Sprint("k", i), i))
 	}
 
-	if warnings, err := app.(*App).TryResources(t.Context(), all); err != nil || len(warnings) > 0 {
-		t.Errorf("TryResources with 10,000 distinct keys = %v, %v, want no warnings and no error", warnings, err)
+	if warnings, err := app.(*App).CheckResources(t.Context(), all); err != nil || len(warnings) > 0 {
+		t.Errorf("CheckResources with 10,000 distinct keys = %v, %v, want no warnings and no error", warnings, err)
 	}
 	add(key("again", 0))
-	if _, err := app.(*App).TryResources(t.Context(), all); err == nil ||
+	if _, err := app.(*App).CheckResources(t.Context(), all); err == nil ||
 		!strings.HasPrefix(err.Error(), "f.yaml:10003: key default/again: ") {
-		t.Errorf("TryResources with a repeated hash = %v, want an error for key default/again at f.yaml:10003", err)
+		t.Errorf("CheckResources with a repeated hash = %v, want an error for key default/again at f.yaml:10003", err)
 	}
 }
 

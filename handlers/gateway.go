@@ -6,7 +6,7 @@
 //     byport.go finds the local port for by_port. clientcerts.go makes handshakes ask for client certificates.
 //   - The directive dgate_js: script.go runs and reloads the modules, files.go reads them, and limits.go bounds them.
 //   - caddyfile.go parses both directives, and upstreams.go provides services to Caddy's reverse_proxy.
-//   - builtin.go registers the policies, and policies.go runs them. Each policy is a package below policy.
+//   - builtin.go registers the policies, and policies.go runs them. Each is a package below internal or policy.
 //   - explain.go explains how a request would be routed, and unservedhost.go whether any site with dgate serves its
 //     host.
 //
@@ -48,6 +48,11 @@ type App interface {
 	Gateway() *gateway.Gateway
 	// Wait blocks until the stored resources can be served, or ctx is done.
 	Wait(ctx context.Context) error
+	// AwaitResources returns nil once the routing table has the cluster's resources. It may fail without waiting.
+	AwaitResources(ctx context.Context) error
+	// FirstLoadDone returns a channel that is closed once the routing table no longer waits for the resource files, or
+	// nil if there are none.
+	FirstLoadDone() <-chan struct{}
 	// Proxy returns the proxy for the upstreams of services.
 	Proxy() *Proxy
 	// Policies returns the compiled policies of the resources.
@@ -107,7 +112,7 @@ type Gateway struct {
 	placeInSite      func() *site.Place // the handler's position in its site; nil if offline
 	offline          bool               // whether it runs outside a Caddy server, and must log errors itself
 
-	firstLoadDone <-chan struct{} // see FileLoader
+	firstLoadDone <-chan struct{} // see App.FirstLoadDone
 }
 
 // CaddyModule implements [caddy.Module].
@@ -135,9 +140,7 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	h.headers = h.app.GlobalHeaderList()
 	h.serverClosingCtx = serverClosingContext(ctx)
 	h.placeInSite = site.PlaceFinder(ctx, h)
-	if loader, ok := app.(FileLoader); ok {
-		h.firstLoadDone = loader.FirstLoadDone()
-	}
+	h.firstLoadDone = h.app.FirstLoadDone()
 
 	h.app.PrepareServer(ctx)
 	request.PrepareBodyIdleTimeout(ctx)

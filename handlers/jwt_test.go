@@ -23,6 +23,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/auth"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -283,7 +284,7 @@ func TestJWTKeyFile(t *testing.T) {
 	}
 
 	key := "{file." + file + "}"
-	if err := (&JWT{Key: key}).Provision(caddy.Context{}); err != nil {
+	if err := (&auth.JWT{Key: key}).Provision(caddy.Context{}); err != nil {
 		t.Error(err)
 	}
 	p := testPolicies(t)
@@ -294,7 +295,7 @@ func TestJWTKeyFile(t *testing.T) {
 }
 
 func TestJWTSiteSecrets(t *testing.T) {
-	for want, j := range map[string]*JWT{
+	for want, j := range map[string]*auth.JWT{
 		"secret is for resources": {Secret: "a"}, "32 bytes": {SharedSecret: "short"},
 	} {
 		if err := j.Provision(caddy.Context{}); err == nil || !strings.Contains(err.Error(), want) {

@@ -9,7 +9,6 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/web/drain"
 )
 
@@ -26,18 +25,7 @@ func awaitResources(ctx context.Context, app App) error {
 			return err
 		}
 	}
-
-	if clustered, ok := app.(dgateapp.Clustered); ok {
-		return clustered.AwaitResources(ctx)
-	}
-	return nil
-}
-
-// FileLoader is an [App] that loads resource files when it starts.
-type FileLoader interface {
-	// FirstLoadDone returns a channel that is closed once the routing table no longer waits for the files, or nil if
-	// there are none.
-	FirstLoadDone() <-chan struct{}
+	return app.AwaitResources(ctx)
 }
 
 // awaitRoutes is like awaitResources, but on a node with an empty store it also waits for the resource files.

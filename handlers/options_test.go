@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/cache"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -108,7 +109,7 @@ func TestOptionWarnings(t *testing.T) {
 		}
 	}
 
-	if got := options.SiteWarnings(&Cache{TTL: 60, Stale: caddy.Duration(time.Second / 2)}); len(got) != 1 ||
+	if got := options.SiteWarnings(&cache.Cache{TTL: 60, Stale: caddy.Duration(time.Second / 2)}); len(got) != 1 ||
 		!strings.Contains(got[0].Message, "ttl as 60ns") {
 		t.Errorf("warnings for a site's cache = %q, want one that reads ttl as 60ns", got)
 	}

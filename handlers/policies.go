@@ -10,6 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/rollout"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -40,7 +41,7 @@ type Policies struct {
 }
 
 // NewPolicies returns Policies with the default settings, and with no policy loaded yet.
-func NewPolicies(ctx caddy.Context, guard Guard, secrets Secrets, consumers Consumers) *Policies {
+func NewPolicies(ctx caddy.Context, guard egress.Filter, secrets policy.Secrets, consumers policy.Consumers) *Policies {
 	p := &Policies{
 		Limiter: ratelimit.Process,
 		Values:  new(sync.Map),

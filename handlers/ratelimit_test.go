@@ -83,7 +83,7 @@ func TestRateLimitClients(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			l := new(RateLimit)
+			l := new(limitpolicy.RateLimit)
 			// it has counts of its own
 			text := fmt.Sprintf("dgate_rate_limit {\nlimit 1\nwindow 1h\nplan %s 1\n%s\n}", rand.Text(), tt.options)
 			if err := l.UnmarshalCaddyfile(caddyfile.NewTestDispenser(text)); err != nil {
@@ -128,7 +128,7 @@ func TestRateLimitEncoding(t *testing.T) {
 		"window week":                       {`{"window":"week"}`, state.LevelQuotas},
 		"window month\ntimezone Asia/Tokyo": {`{"timezone":"Asia/Tokyo","window":"month"}`, state.LevelQuotas},
 	} {
-		l := new(RateLimit)
+		l := new(limitpolicy.RateLimit)
 		if err := l.UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_rate_limit {\n" + text + "\n}")); err != nil {
 			t.Fatal(err)
 		}
@@ -203,7 +203,7 @@ func TestRateLimitCaddyfile(t *testing.T) {
 		"limit 10 per":             "wrong argument count or unexpected line ending after '10', at Testfile:2",
 		"limits 10":                `unrecognized dgate_rate_limit option "limits"; there are burst, by, limit, name, plan, skip_gateway_errors, timezone, window, at Testfile:2`,
 	} {
-		err := new(RateLimit).UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_rate_limit {\n" + text + "\n}"))
+		err := new(limitpolicy.RateLimit).UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_rate_limit {\n" + text + "\n}"))
 		if fmt.Sprint(err) != want {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}

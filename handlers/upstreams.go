@@ -15,6 +15,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/proxy"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -36,8 +37,8 @@ type Upstreams struct {
 	Namespace string `json:"namespace,omitempty"`
 
 	app          App
-	hasTransport bool  // the reverse proxy configures a transport
-	egressFilter Guard // set if the transport cannot check addresses when it dials
+	hasTransport bool          // the reverse proxy configures a transport
+	egressFilter egress.Filter // set if the transport cannot check addresses when it dials
 }
 
 // CaddyModule implements [caddy.Module].
@@ -126,7 +127,7 @@ func (u *Upstreams) applyEgressFilter(ctx caddy.Context, h *reverseproxy.Handler
 
 // resolveAllowed resolves the host:port in dial and checks each of its IP addresses with filter. It returns the first
 // as ip:port, because the name could resolve differently when it is dialed.
-func resolveAllowed(ctx context.Context, filter Guard, dial string) (string, error) {
+func resolveAllowed(ctx context.Context, filter egress.Filter, dial string) (string, error) {
 	host, port, err := net.SplitHostPort(dial)
 	if err != nil {
 		return "", fmt.Errorf("upstream: %w", err)

@@ -47,7 +47,7 @@ func TestReportKeepsTermsOfPreviousPeriod(t *testing.T) {
 	} {
 		consumer := &resource.Consumer{Name: "ada", Plan: "free"}
 		consumer.UpdatedAt = time.Date(2030, tt.moved, 15, 1, 0, 0, 0, time.UTC)
-		of, _ := limits.Report(limiter, table, "default", tt.previous)
+		of := limits.Report(limiter, table, "default", ratelimit.Span{Previous: tt.previous}).RowsOfConsumer
 		got := make([]string, 0, len(tt.want))
 		for _, row := range of(consumer) {
 			got = append(got, fmt.Sprintf("%s,%s,%d", row.Quota, row.Plan, row.Limit))

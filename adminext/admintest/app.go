@@ -1,5 +1,5 @@
-// Package admintest provides an [adminext.App] for tests, backed by any store. It has no gateway, so it compiles and
-// routes nothing.
+// Package admintest provides an [adminext.App] for tests, backed by any store. Its gateway is empty, so it compiles
+// and routes nothing.
 package admintest
 
 import (
@@ -16,12 +16,16 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
@@ -116,6 +120,15 @@ func (a *App) Writer() *change.Writer {
 // Barrier implements [adminext.App].
 func (a *App) Barrier(context.Context) error { return a.BarrierError }
 
+// AwaitResources implements [adminext.App]: the store has all resources.
+func (a *App) AwaitResources(context.Context) error { return nil }
+
+// Started implements [adminext.App].
+func (a *App) Started(context.Context) error { return nil }
+
+// ReadyForTraffic implements [adminext.App].
+func (a *App) ReadyForTraffic(context.Context) error { return nil }
+
 // Ready implements [adminext.App].
 func (a *App) Ready(context.Context) error { return a.ReadyError }
 
@@ -138,8 +151,11 @@ func (a *App) Status(context.Context) (adminext.Status, error) {
 // Operations implements [adminext.App].
 func (a *App) Operations() adminext.Cluster { return a.Others }
 
+// Gateway implements [adminext.App]. The gateway has no routing table.
+func (a *App) Gateway() *gateway.Gateway { return gateway.New(js.Options{}, gateway.Options{}) }
+
 // Health implements [adminext.App]: every service has one upstream, which is down.
-func (a *App) Health(namespace, service string) (adminext.ServiceHealth, error) {
+func (a *App) Health(_ context.Context, namespace, service string) (adminext.ServiceHealth, error) {
 	return adminext.ServiceHealth{
 		Checks: []string{"active"},
 		Upstreams: []adminext.UpstreamHealth{
@@ -168,6 +184,14 @@ func (a *App) Usage(_ *resource.Consumer, reset bool) ([]adminext.Quota, error) 
 
 // TokenUsage implements [adminext.App]: no consumer has used a model.
 func (a *App) TokenUsage(*resource.Consumer, bool) []adminext.ModelUsage { return nil }
+
+// GatherUsage implements [adminext.App]: nothing was used.
+func (a *App) GatherUsage(context.Context, string, ratelimit.Span) adminapi.UsageReport {
+	return adminapi.UsageReport{RowsOfConsumer: func(*resource.Consumer) []ratelimit.PeriodUsage { return nil }}
+}
+
+// SharedBudgets implements [adminext.App]: there are none.
+func (a *App) SharedBudgets(string, bool) []ratelimit.PeriodUsage { return nil }
 
 // Audit implements [adminext.App]. There is no routing table, so the report is empty.
 func (a *App) Audit(func(string) bool) *audit.Report { return &audit.Report{} }
@@ -199,17 +223,23 @@ func (a *App) TestModule(_ context.Context, test adminext.ModuleTest) (*adminext
 	return &adminext.ModuleTestResult{Status: http.StatusOK, Body: test.Module.Name}, nil
 }
 
-// Candidate implements [adminext.App]. It reports the newest stored candidate, with no requests counted.
-func (a *App) Candidate() *candidate.Report {
+// CandidateReport implements [adminext.App]. It reports a stored candidate, with no requests counted.
+func (a *App) CandidateReport(id string) *candidate.Report {
 	all, err := change.StoredCandidates(a.Store.DB())
 	if err != nil {
 		panic(err)
 	}
-	if len(all) == 0 {
-		return nil
+
+	for _, stored := range all {
+		if stored.Record.ID == id {
+			return candidate.NewReport(stored.Record, time.Now())
+		}
 	}
-	return candidate.NewReport(all[len(all)-1].Record, time.Now())
+	return nil
 }
+
+// DroppedByUndo implements [adminext.App]: no module has stored a value.
+func (a *App) DroppedByUndo(map[resource.Key]bool) []string { return nil }
 
 // Tail implements [adminext.App]. The hub never has any events.
 func (a *App) Tail() *tail.Hub { return tail.New(singleNode{}) }
@@ -238,7 +268,7 @@ func (a *App) Logger() *zap.Logger { return a.log }
 
 var _ adminext.App = (*App)(nil)
 
-// Stats implements [adminext.StatsReporter]. The statistics are empty.
+// Stats implements [adminext.App]. The statistics are empty.
 func (a *App) Stats() *traffic.Reporter {
 	return &traffic.Reporter{Recorder: traffic.NewRecorder(), Cluster: singleNode{}, Node: singleNode{}}
 }

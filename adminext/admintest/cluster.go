@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Cluster is a fake that records its calls. Set its fields before first use, and read them only while no call is
@@ -15,7 +16,7 @@ type Cluster struct {
 	List []adminext.Member
 	// Calls records each call, such as "remove n2 force=false".
 	Calls []string
-	// Err is returned by all methods except Members.
+	// Err is returned by the methods that record their calls.
 	Err error
 	// Data is written by Backup and set by Restore.
 	Data string
@@ -73,6 +74,15 @@ func (c *Cluster) Restore(_ context.Context, r io.Reader) error {
 	}
 	c.Data = string(data)
 	return c.record("restore")
+}
+
+// CheckSecrets implements [adminext.Cluster]: every secret can be decrypted.
+func (c *Cluster) CheckSecrets(io.Reader) (lint.Findings, error) { return nil, nil }
+
+// DropUnreadable implements [adminext.Cluster]: it drops nothing.
+func (c *Cluster) DropUnreadable(w io.Writer, backup io.Reader) (dropped []string, err error) {
+	_, err = io.Copy(w, backup)
+	return nil, err
 }
 
 // Token implements [adminext.Cluster].

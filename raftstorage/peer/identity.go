@@ -20,10 +20,6 @@ type Identity struct {
 	// ServerID is the peer's server ID. If a certificate from a custom PKI contains no ID, it is taken from the request
 	// header [ServerIDHeader].
 	ServerID string
-	// Edge is always false.
-	//
-	// Deprecated: Nodes with the role edge have the same certificates as other members.
-	Edge bool
 }
 
 // ServerIDHeader is the request header that carries the sender's server ID. It is used only if the sender's certificate

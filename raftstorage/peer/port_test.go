@@ -23,7 +23,7 @@ func TestRPC(t *testing.T) {
 	a := listen(t, credentials(t, "a", secret), Options{})
 	b := listen(t, credentials(t, "b", secret), Options{Handler: http.HandlerFunc(whoami)})
 	answer, err := call(t, a, b, "")
-	if want := "{Cluster:prod ServerID:a Edge:false} HTTP/2.0"; err != nil || answer != want {
+	if want := "{Cluster:prod ServerID:a} HTTP/2.0"; err != nil || answer != want {
 		t.Fatalf("got %q, %v; want %q", answer, err, want)
 	}
 

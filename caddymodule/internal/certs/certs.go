@@ -53,6 +53,8 @@ import (
 type App interface {
 	// Certs returns the node's certificate keeper.
 	Certs() *Keeper
+	// CertConfig returns the certificate settings of the app's configuration.
+	CertConfig() *Config
 	// RequireStore declares, during provisioning, that the store must be opened.
 	RequireStore() error
 	// Wait blocks until the stored domains are known, or ctx is done.

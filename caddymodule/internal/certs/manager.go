@@ -122,9 +122,8 @@ func (*anyHandshake) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("dgate app: %w", err)
 	}
 
-	if app, ok := app.(configuredApp); ok {
-		app.CertConfig().interceptPortPolicies(app)
-	}
+	dgateApp := app.(App)
+	dgateApp.CertConfig().interceptPortPolicies(dgateApp)
 	return nil
 }
 

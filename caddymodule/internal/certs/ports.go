@@ -11,7 +11,6 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/private"
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/localaddr"
 )
 
@@ -20,12 +19,6 @@ import (
 // in configurations that use by_port, this file selects a certificate before CertMagic does.
 
 type getCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error)
-
-// configuredApp is an [App] that supports by_port.
-type configuredApp interface {
-	App
-	dgateapp.CertConfigHolder[*Config]
-}
 
 // SeparatePorts limits the handshakes of a server to the domains of their port. ctx is the provisioning context of one
 // of its handlers. The first call also adds the TLS connection policies of all servers to c.pendingPolicies, for

@@ -63,15 +63,6 @@ func (p *peerCounts) prune(table *gateway.Table) {
 	})
 }
 
-// Candidate returns the results of the newest rehearsal or canary, summed over all nodes, or nil if there is none.
-func (n *Node) Candidate() *candidate.Report {
-	all := n.Gateway.Table().Candidates()
-	if len(all) == 0 {
-		return nil
-	}
-	return n.judgedReport(all[len(all)-1])
-}
-
 // CandidateReport returns the results of the rehearsal or canary with the given ID, summed over all nodes. It
 // returns nil if this node does not know that ID. For a canary that was removed, it is the last report of its run.
 func (n *Node) CandidateReport(id string) *candidate.Report {

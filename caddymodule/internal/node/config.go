@@ -81,12 +81,8 @@ type Config struct {
 }
 
 // NewConfig returns the Config for ctx and registers its metrics and event handlers. It does not change the node's
-// settings.
-func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) { return n.NewConfigFor(ctx, struct{}{}) }
-
-// NewConfigFor is like [Node.NewConfig]. It also keeps the options of the dgate app, so that the event for a reload can
-// say which options have changed.
-func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
+// settings. It keeps the options of the dgate app, so that the event for a reload can say which have changed.
+func (n *Node) NewConfig(ctx caddy.Context, app any) (*Config, error) {
 	if err := ctx.GetMetricsRegistry().Register(n.metrics); err != nil {
 		return nil, err
 	}

@@ -40,13 +40,9 @@ type totalsRequest struct {
 }
 
 // GatherTotals brings this node's usage totals of a namespace up to date, by asking each other node to send what it has
-// counted. It returns the names of the nodes that have not sent theirs.
-func (n *Node) GatherTotals(ctx context.Context, namespace string) (missing []string) {
-	return n.GatherTotalsIn(ctx, namespace, counts.Span{})
-}
-
-// GatherTotalsIn is like [Node.GatherTotals], but also gathers the totals of an earlier month if span names one.
-func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts.Span) (missing []string) {
+// counted. It returns the names of the nodes that have not sent theirs. If span names an earlier month, it also
+// gathers the totals of that month.
+func (n *Node) GatherTotals(ctx context.Context, namespace string, span counts.Span) (missing []string) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 

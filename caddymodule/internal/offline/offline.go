@@ -237,6 +237,8 @@ func (a app) Gateway() *gateway.Gateway              { return a.g.node.Gateway }
 func (a app) Proxy() *handlers.Proxy                 { return a.g.proxy }
 func (a app) Policies() *handlers.Policies           { return a.g.policies }
 func (app) Wait(context.Context) error               { return nil }
+func (app) AwaitResources(context.Context) error     { return nil }
+func (app) FirstLoadDone() <-chan struct{}           { return nil }
 func (app) GlobalHeaderList() handlers.GlobalHeaders { return nil }
 func (app) RequireStore() error                      { return nil }
 func (app) PrepareServer(caddy.Context)              {}

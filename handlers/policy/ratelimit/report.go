@@ -2,7 +2,6 @@ package ratelimit
 
 import (
 	"cmp"
-	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -43,21 +42,13 @@ func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
 	}
 }
 
-// Report returns the rows of [ReportIn] for the current or the previous period.
-func Report(
-	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, previous bool,
-) (rowsOfConsumer func(*resource.Consumer) []ratelimit.PeriodUsage, remainingRows iter.Seq[ratelimit.PeriodUsage]) {
-	r := ReportIn(limiter, table, namespace, ratelimit.Span{Previous: previous})
-	return r.RowsOfConsumer, r.RemainingRows
-}
-
-// ReportIn returns the usage report of a namespace for a span: the current period, the previous one, or a named month.
+// Report returns the usage report of a namespace for a span: the current period, the previous one, or a named month.
 // The dgate app calls it for the admin API. The rows come from the limiter's totals, which record each account's use.
 //
 // For the current period, the rows of an existing consumer show its present plan and limits, and include the quotas
 // that it has not used. For the previous period, unused quotas are included if the consumer existed then. A named month
 // comes from the totals alone, so that no later change of a resource alters its report.
-func ReportIn(
+func Report(
 	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, span ratelimit.Span,
 ) adminapi.UsageReport {
 	now := clock.Now()
@@ -78,7 +69,7 @@ func ReportIn(
 	return adminapi.UsageReport{RowsOfConsumer: r.rowsOfConsumer, RemainingRows: r.remainingRows, Gaps: gaps}
 }
 
-// report has the data of one call of [ReportIn].
+// report has the data of one call of [Report].
 type report struct {
 	quotas          []*billedQuota
 	totals          map[ratelimit.Account][]ratelimit.Total
