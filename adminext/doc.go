@@ -9,6 +9,8 @@
 // package stores nothing. It treats all resource kinds alike, except for the original DGate's quirks
 // (compat_quirks.go), documents (resource_documents.go) and permissions (access_rights.go).
 //
+// This package is not a public API: only DGate itself should import it, and any release may change it.
+//
 // # Source files
 //
 // Mounting the API in Caddy:

@@ -2,6 +2,8 @@
 // block, and the `caddy dgate` command. Routing, scripts and storage are implemented in the packages that it
 // imports.
 //
+// This package is not a public API: only DGate itself should import it, and any release may change it.
+//
 // # Source files
 //
 // Options:
@@ -35,10 +37,11 @@
 //
 // # Subpackages
 //
+// Package command has `caddy dgate check`, `dev`, `init` and `test`. The others are in the folder internal:
+//
 //   - node: what survives a reload, and its background work, such as canaries, schedules and backups
 //   - certs and storage: the certificates of domains, and Caddy's storage for them
 //   - cluster: the cluster option. Joining and replication are in package raftstorage.
-//   - command: `caddy dgate check`, `dev`, `init` and `test`
 //   - offline, moduletest and scratch: an in-memory gateway, and the tests and trial runs of modules that use it
 //   - adminguard: keeping scripts and services away from Caddy's admin endpoint
 //   - private: reading unexported fields of Caddy

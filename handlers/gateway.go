@@ -20,6 +20,8 @@
 //
 // The packages below handlers/internal do the rest: proxy sends requests upstream, chain runs the steps of a route, and
 // rollout applies canaries and rehearsals.
+//
+// This package is not a public API: only DGate itself should import it, and any release may change it.
 package handlers
 
 import (

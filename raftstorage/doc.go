@@ -17,6 +17,8 @@
 //
 // DESIGN.md in this directory explains the design.
 //
+// This package is not a public API: only DGate itself should import it, and any release may change it.
+//
 // # Source files
 //
 // The node, its options and its state:

@@ -10,6 +10,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
 const module = "github.com/dgate-io/caddy-dgate"
@@ -112,9 +115,54 @@ var forbidden = []struct {
 	},
 }
 
+// importers lists the only packages that may import the context of a rehearsal and the overlay of a candidate. Each of
+// them has to hold back side effects or select a canary's data, and one omission lets a rehearsal write live data.
+var importers = map[string][]string{
+	"internal/rollout/rehearsal": {
+		"caddymodule/internal/node",
+		"handlers/internal/auth",
+		"handlers/internal/chain",
+		"handlers/internal/llm",
+		"handlers/internal/request",
+		"handlers/internal/rollout",
+		"handlers/policy",
+		"handlers/policy/ratelimit",
+		"internal/auth/jwt",
+		"internal/gateway/moduledata",
+		"internal/js",
+		"internal/js/host/limit",
+		"internal/js/host/storage",
+	},
+	"internal/change/overlay": {
+		"handlers/internal/auth",
+		"handlers/internal/llm",
+		"handlers/internal/rollout",
+		"handlers/policy/ratelimit",
+		"internal/change",
+		"internal/gateway",
+		"internal/gateway/moduledata",
+		"internal/gateway/script",
+		"internal/gateway/upstream",
+	},
+}
+
+// importable lists the packages that other modules can import, except for those in tests.
+var importable = []string{
+	// These are the Go API.
+	"", "handlers/policy", "handlers/policy/policytest",
+
+	// Other top-level folders import these. Their comments say that they are not a public API.
+	"adminext", "adminext/admintest",
+	"caddymodule", "caddymodule/command",
+	"handlers", "handlers/policy/directives", "handlers/policy/ratelimit",
+	"raftstorage", "raftstorage/certstore", "raftstorage/peer",
+	"types",
+}
+
 // pkg is what `go list` says of a package.
 type pkg struct {
 	ImportPath string
+	Name       string
 	Doc        string
 	GoFiles    []string
 	Imports    []string
@@ -165,6 +213,43 @@ func TestLayers(t *testing.T) {
 	}
 }
 
+// TestRestrictedImports keeps the lists in importers equal to the code, so that the importers do not multiply unseen.
+func TestRestrictedImports(t *testing.T) {
+	t.Parallel()
+	packages := listPackages(t)
+	for restricted, want := range importers {
+		var got []string
+		for _, p := range packages {
+			if slices.Contains(p.Imports, module+"/"+restricted) {
+				got = append(got, relative(p.ImportPath))
+			}
+		}
+
+		if diff := cmp.Diff(want, got, inAnyOrder); diff != "" {
+			t.Errorf("the importers of %s differ from the list in layers_test.go (-want +got):\n%s", restricted, diff)
+		}
+	}
+}
+
+// TestImportablePackages keeps new packages from becoming public by accident.
+func TestImportablePackages(t *testing.T) {
+	t.Parallel()
+	var got []string
+	for _, p := range listPackages(t) {
+		name := relative(p.ImportPath)
+		isInternal := slices.Contains(strings.Split(name, "/"), "internal")
+		if !isInternal && !below(name, "tests") && p.Name != "main" {
+			got = append(got, name)
+		}
+	}
+
+	if diff := cmp.Diff(importable, got, inAnyOrder); diff != "" {
+		t.Errorf("a new package belongs in an internal folder, or else in layers_test.go (-want +got):\n%s", diff)
+	}
+}
+
+var inAnyOrder = cmpopts.SortSlices(strings.Compare)
+
 // The diagram in docs/architecture.md has every folder of internal, in the order of the layers. Below that level,
 // package comments are the map.
 func TestArchitectureShowsFolders(t *testing.T) {
@@ -203,7 +288,7 @@ func listPackages(t *testing.T) []pkg {
 		t.Skip("starts a process")
 	}
 
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Doc,GoFiles,Imports,Deps", "./...")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Name,Doc,GoFiles,Imports,Deps", "./...")
 	cmd.Dir = ".." // the root of the module
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

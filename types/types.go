@@ -1,4 +1,6 @@
 // Package types has the TypeScript declarations for authors of modules. `dgate-cli types` prints them.
+//
+// This package is not a public API: only DGate itself should import it, and any release may change it.
 package types
 
 import _ "embed"

@@ -1,5 +1,7 @@
 // Package admintest provides an [adminext.App] for tests, backed by any store. Its gateway is empty, so it compiles
 // and routes nothing.
+//
+// This package is not a public API: only DGate itself should import it, and any release may change it.
 package admintest
 
 import (

@@ -2,6 +2,8 @@
 //
 // It adds four commands: check, dev, init and test.
 //
+// This package is not a public API: only DGate itself should import it, and any release may change it.
+//
 // # Source files
 //
 //   - command.go: registering the commands

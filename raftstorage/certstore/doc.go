@@ -9,6 +9,8 @@
 //
 // The package does not open the store and does not depend on Caddy.
 //
+// This package is not a public API: only DGate itself should import it, and any release may change it.
+//
 // # Source files
 //
 //   - storage.go: storing, loading and deleting values; tree.go: listing them like directories

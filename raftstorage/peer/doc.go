@@ -14,6 +14,8 @@
 //
 // The package does not interpret raft messages or RPCs, does not track membership, and stores nothing.
 //
+// This package is not a public API: only DGate itself should import it, and any release may change it.
+//
 // # Source files
 //
 //   - port.go: the [Port]: accepting connections, limiting their number, and dropping those no longer trusted

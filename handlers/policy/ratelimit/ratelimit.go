@@ -11,6 +11,8 @@
 //   - nearquota.go: when a quota counts as nearly used up
 //
 // The counting itself, and its sharing between nodes, is in internal/ratelimit. The policy llm reports the tokens.
+//
+// This package is not a public API: only DGate itself should import it, and any release may change it.
 package ratelimit
 
 import (
