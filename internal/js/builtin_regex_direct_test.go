@@ -52,7 +52,7 @@ func regexWork(rt *goja.Runtime, expr string) func() {
 
 func TestRegexesBuildNoObjectPerMatch(t *testing.T) {
 	vm, _, _ := jsonVM(t)
-	vm.installRegExpLimits()
+	vm.rt.Get("RegExp") // the lookup installs the limits
 	for _, expr := range []string{`s.replace(/_(\w)/g, "$1")`, `s.split(/\s+/)`} {
 		if n := testing.AllocsPerRun(3, regexWork(vm.rt, expr)); n > 3000 {
 			t.Errorf("%s: %v allocations for 1,000 matches", expr, n)
@@ -63,7 +63,7 @@ func TestRegexesBuildNoObjectPerMatch(t *testing.T) {
 // BenchmarkRegexes compares the interruptible replace and split with goja's own.
 func BenchmarkRegexes(b *testing.B) {
 	vm, _, _ := jsonVM(b)
-	vm.installRegExpLimits()
+	vm.rt.Get("RegExp") // the lookup installs the limits
 	for _, work := range [][2]string{
 		{"replace", `s.replace(/_(\w)/g, "-$1")`},
 		{"replacer", `s.replace(/_(\w)/g, (_, c) => c)`},

@@ -10,6 +10,8 @@ import (
 
 	"github.com/dlclark/regexp2/v2"
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/builtin"
 )
 
 // endless are expressions that would match, if there were time.
@@ -87,7 +89,7 @@ func TestMatchOutOfTimeCannotBeCaught(t *testing.T) {
 // A repeated group takes backtracking stack for each repetition, more than regexp2 has by default.
 func TestMatchOfLongInput(t *testing.T) {
 	regexp2.DefaultMatchTimeout = time.Hour // the subject is the stack, and a slow machine would run out of time first
-	t.Cleanup(func() { regexp2.DefaultMatchTimeout = matchLimit })
+	t.Cleanup(func() { regexp2.DefaultMatchTimeout = builtin.MatchLimit })
 	got := eval(t, `export const requestHandler = () => /^(?:([a-z])|\d-)*$/.test("a".repeat(30000))`)
 	if got != "true" {
 		t.Errorf("got %s", got)

@@ -42,7 +42,7 @@ func TestPatternsOfEarlierReleases(t *testing.T) {
 func TestPatternBuiltAtRunTimeWarns(t *testing.T) {
 	e := newTestEngine()
 	src := ts(`export const requestHandler = () => RegExp(String("a") + "\\z").source`)
-	if res := call(t, e, unhurried, src); res.err != nil || !res.vm.prog.regexes.warned.Load() {
+	if res := call(t, e, unhurried, src); res.err != nil || !res.vm.prog.patternWarned.Load() {
 		t.Errorf("no warning; error %v", res.err)
 	}
 }

@@ -11,9 +11,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/maypok86/otter/v2"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/builtin"
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
@@ -43,9 +45,10 @@ type Program struct {
 	unsetVariables []unsetVariable   // the variables that the run did not find in process.env
 
 	// All VMs of the program share these.
-	regexes              *sharedRegexes
-	unknownLocaleWarning *sync.Once // warns once that Intl lacks a locale
-	warned               *sync.Map  // the messages that WarnOnce has logged
+	regexes              *builtin.SharedRegexes
+	patternWarned        *atomic.Bool // whether a pattern that was built at run time has caused a warning
+	unknownLocaleWarning *sync.Once   // warns once that Intl lacks a locale
+	warned               *sync.Map    // the messages that WarnOnce has logged
 }
 
 // HasHook reports whether the program defines the hook at the given index of Options.Hooks.
@@ -258,7 +261,8 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 		entryName:            sources[0].Name,
 		entryFile:            sources[0].File(),
 		standardObjects:      sources[0].StandardObjects,
-		regexes:              new(sharedRegexes),
+		regexes:              new(builtin.SharedRegexes),
+		patternWarned:        new(atomic.Bool),
 		unknownLocaleWarning: new(sync.Once),
 		warned:               new(sync.Map),
 	}, nil

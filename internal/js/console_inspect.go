@@ -25,7 +25,7 @@ func (vm *VM) FormatUpTo(args []goja.Value, limit int) string {
 // inspectHost implements [inspect.VM]. It holds only a pointer, so converting it to the interface does not allocate.
 type inspectHost struct{ *VM }
 
-func (h inspectHost) Builtin(name string) *goja.Object { return h.builtin(name) }
+func (h inspectHost) Builtin(name string) *goja.Object { return h.realm.Original(name) }
 
 func (inspectHost) InstanceData(obj *goja.Object) goja.DynamicObject { return InstanceData(obj) }
 

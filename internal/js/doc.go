@@ -13,8 +13,7 @@
 // limit, heap limit or timeout, or whose context is canceled.
 //
 // goja checks for interrupts only between instructions. Built-ins that could run or allocate without bound in a single
-// call are limited separately, in builtin_*.go: sizes are bounded, and native functions check
-// for an interrupt as they traverse an array or consume an iterator. Package jsjson replaces goja's JSON.
+// call are limited separately, by package builtin. Package jsjson replaces goja's JSON.
 //
 // Overload is not a script's fault: calls queue for VMs (pool.go, pool_share.go) and for memory for large bodies
 // (limits_bodies.go), and fail with kind Busy if that takes too long.
@@ -40,7 +39,7 @@
 //
 // Both goja.Parse and esbuild would open the file that a sourceMappingURL comment names; neither is allowed to. goja's
 // job queue is lost when an interrupt or a stack overflow unwinds an async function. goja throws a catchable RangeError
-// when a regular expression match exceeds a limit; builtin_regex_limit.go stops the script instead. The parsers are
+// when a regular expression match exceeds a limit; package builtin stops the script instead. The parsers are
 // recursive and some take quadratic time, so [compiler.CheckSizeAndNesting] checks a source before it is parsed. A
 // native function costs 0.75 KiB per VM, so globals are created on first use.
 //
@@ -82,22 +81,15 @@
 //   - limits_allowance: raising a call's limits for large bodies and streams
 //   - limits_bodies: the memory that all calls share for bodies, and how long a call waits for it
 //   - limits_watchdog: interrupting scripts; limits_watchdog_slot: its state for one VM
+//   - limits_interrupt: stopping a script within a native function
 //   - limits_cpu: estimating a script's CPU time
 //   - limits_heap: measuring the heap; limits_heap_growth: which call is charged for its growth
 //   - limits_node: stopping calls before the node runs out of memory
 //   - json: the connection to package jsjson; json_limits: how much JSON work is exempt from the CPU limit
 //
-// Built-ins:
+// Values:
 //
-//   - builtin_limits: the list of those that are limited; builtin_checks: the maximum lengths of strings and arrays
-//   - builtin_strings, builtin_arrays, builtin_buffers, builtin_bigint: the size checks for each type
-//   - builtin_calls: the checks of call, apply and bind
-//   - builtin_interrupt: stopping loops within built-ins; builtin_iterators: those that consume an iterator
-//   - builtin_regex: wrapping exec; builtin_regex_limit: the time limit of a match
-//   - builtin_regex_direct: fast replace and split; builtin_regex_shared: patterns that a program's VMs share
-//   - builtin_regex_translated: patterns with syntax that goja lacks, which package regex translates
-//   - builtin_date, builtin_date_parse, builtin_intl, builtin_weakref: Date, Date.parse, Intl and WeakRef
-//   - builtin_polyfill: loading the built-ins that are written in JavaScript
+//   - builtin: the connection to package builtin
 //   - value_*: JavaScript values that are backed by Go data
 //
 // Package host has fetch, dgate/state, dgate/storage and the other APIs of scripts. host/secret/reads.go discards a VM

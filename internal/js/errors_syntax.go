@@ -18,7 +18,7 @@ func (vm *VM) ThrewSyntaxError(err error) bool {
 	if !ok || thrown.ClassName() != "Error" { // a Proxy would run its trap
 		return false
 	}
-	return thrown.Prototype() == vm.builtin("SyntaxError").ToObject(vm.rt).Get("prototype")
+	return thrown.Prototype() == vm.realm.Original("SyntaxError").ToObject(vm.rt).Get("prototype")
 }
 
 // InvalidJSONError is a [SyntaxError] with the text that has caused it, which tells who is to blame.

@@ -3,6 +3,7 @@ package js
 import (
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/builtin"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 )
 
@@ -49,7 +50,7 @@ func (h *jsonHost) SetExempt(exempt bool) (was bool) {
 func (h *jsonHost) CheckOutput(size int) {
 	h.stopIfInterrupted()
 	if uint64(size) > h.limits.Heap {
-		h.Throw(tooLong("JSON.stringify", int(h.limits.Heap)))
+		h.Throw(builtin.TooLong("JSON.stringify", int(h.limits.Heap)))
 	}
 }
 
@@ -69,12 +70,14 @@ func (h *jsonHost) AwaitMemory(size int) {
 
 // PrepareForProxies installs the check for prototype cycles that proxies need, and reports whether that succeeded.
 func (h *jsonHost) PrepareForProxies() bool {
-	return h.runRecovering(func() { h.Must(h.rejectProxyPrototypeCycles()) }) == nil
+	return h.runRecovering(func() { h.Must(h.realm.RejectProxyPrototypeCycles()) }) == nil
 }
 
-func (h *jsonHost) StopIfInterrupted()                        { h.stopIfInterrupted() }
-func (h *jsonHost) NoteFieldRead()                            { h.watchdogSlot.lazyFieldsRead.Add(1) }
-func (h *jsonHost) CheckLength(what string, array goja.Value) { h.checkLengthProperty(what, array) }
-func (h *jsonHost) Builtin(name string) *goja.Object          { return h.builtin(name) }
-func (h *jsonHost) ThrowRange(message string)                 { h.Throw(&RangeError{message}) }
-func (h *jsonHost) Warn(message string)                       { WarnOnce(h.VM, message) }
+func (h *jsonHost) StopIfInterrupted() { h.stopIfInterrupted() }
+func (h *jsonHost) NoteFieldRead()     { h.watchdogSlot.lazyFieldsRead.Add(1) }
+func (h *jsonHost) CheckLength(what string, array goja.Value) {
+	h.realm.CheckLengthProperty(what, array)
+}
+func (h *jsonHost) Builtin(name string) *goja.Object { return h.realm.Original(name) }
+func (h *jsonHost) ThrowRange(message string)        { h.Throw(&RangeError{Message: message}) }
+func (h *jsonHost) Warn(message string)              { WarnOnce(h.VM, message) }

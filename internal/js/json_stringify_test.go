@@ -10,7 +10,7 @@ import (
 func TestStringifyArguments(t *testing.T) {
 	vm, _, _ := jsonVM(t)
 	rt := vm.Runtime()
-	theirs, _ := goja.AssertFunction(vm.builtin("JSON").Get("stringify"))
+	theirs, _ := goja.AssertFunction(vm.realm.Original("JSON").Get("stringify"))
 	ours, _ := goja.AssertFunction(vm.newJSONStringify())
 	const value = `{ b: 1.5, a: [1, "x", null, undefined, () => 1, Symbol()], c: { d: { e: "é\ud83d\ude00\udead\u0001\t\"" } }, n: new Number(3), s: new String("s"), t: new Boolean(false), u: undefined, f() {}, 2: 2, 1: -0, date: new Date(0), m: Object.assign(new Map(), { k: 1 }), x: Infinity, j: { toJSON(k) { return k } }, z: Object.assign(Object.create({ inherited: 1 }), { own: 1 }), g: { get a() { return 1 } }, arr: Object.assign([1], { x: 1 }), p: new Proxy([1, 2], {}), q: new Proxy({ a: 1 }, {}) }`
 

@@ -15,7 +15,7 @@ func jsonVM(t testing.TB) (vm *VM, parse, stringify func(v goja.Value) (goja.Val
 	t.Helper()
 	vm = newTestVM(t, newTestEngine(), Limits{}, `export const requestHandler = () => {}`)
 	get := func(name string) func(goja.Value) (goja.Value, error) {
-		fn, ok := goja.AssertFunction(vm.builtin("JSON").Get(name))
+		fn, ok := goja.AssertFunction(vm.realm.Original("JSON").Get(name))
 		if !ok {
 			t.Fatal("no JSON." + name)
 		}

@@ -4,6 +4,8 @@ import (
 	"math"
 	"runtime/debug"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/builtin"
 )
 
 // The limits of a call grow with the size of its input, so that a script whose work is linear in that size stays within
@@ -57,7 +59,7 @@ func (s *watchSlot) heapLimit() uint64 {
 
 // arrayLimit returns the maximum number of elements that one call of a built-in may process. The limit grows with the
 // buffered bodies, because JSON can encode an array element in two bytes.
-func (s *watchSlot) arrayLimit() int64 { return max(maxArrayLength, s.bufferedBytes.Load()/2) }
+func (s *watchSlot) arrayLimit() int64 { return max(builtin.MaxArrayLength, s.bufferedBytes.Load()/2) }
 
 // spareHeap returns the heap size below which the process has memory to spare. This is half of Go's memory limit, which
 // Caddy derives from the container or the machine. It returns 0 if no memory limit is set.

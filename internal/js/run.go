@@ -317,9 +317,7 @@ func (vm *VM) clearCallState() {
 	}
 
 	clear(vm.args[:])
-	if vm.heldWeakRefs != nil {
-		vm.releaseWeakRefs()
-	}
+	vm.realm.ReleaseWeakRefs()
 	if len(vm.goCauses) > 0 {
 		clear(vm.goCauses)
 		vm.goCauses = vm.goCauses[:0]

@@ -1,7 +1,6 @@
 package js
 
 import (
-	"reflect"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -46,13 +45,9 @@ func (vm *VM) BytesOf(v goja.Value) ([]byte, bool) {
 	return data[offset : offset+length : offset+length], true
 }
 
-var utf16Type = reflect.TypeOf(goja.StringFromUTF16([]uint16{'é'})) //nolint:gochecknoglobals // it never changes
-
-func isUTF16(s goja.String) bool { return reflect.TypeOf(s) == utf16Type }
-
 // utf8Bytes is []byte(s.String()). For a UTF-16 string, that would grow a slice of runes and copy it twice.
 func utf8Bytes(s goja.String) []byte {
-	if !isUTF16(s) {
+	if !jsval.IsUTF16(s) {
 		return []byte(s.String())
 	}
 
@@ -87,6 +82,6 @@ func (vm *VM) ArrayBuffer(b []byte) goja.Value {
 	vm.beforeAllocating(len(b)) // late, but it stops a loop
 
 	vm.rt.Get("ArrayBuffer") // the lookup installs the size-limited constructor
-	vm.limitArrayBufferTransfer()
+	vm.realm.LimitArrayBufferTransfer()
 	return vm.rt.ToValue(vm.rt.NewArrayBuffer(b))
 }

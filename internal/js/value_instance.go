@@ -49,12 +49,12 @@ func instanceOf(target *goja.Object) *instance { return target.Export().(*instan
 
 // callReflect calls the named function of JavaScript's Reflect object.
 func (vm *VM) callReflect(name string, args ...goja.Value) goja.Value {
-	return jsval.NativeFunc(vm.builtin("Reflect").Get(name))(goja.FunctionCall{Arguments: args})
+	return jsval.NativeFunc(vm.realm.Original("Reflect").Get(name))(goja.FunctionCall{Arguments: args})
 }
 
 // Freeze calls Object.freeze, and returns v.
 func (vm *VM) Freeze(v goja.Value) goja.Value {
-	return jsval.NativeFunc(vm.builtin("Object").Get("freeze"))(goja.FunctionCall{Arguments: []goja.Value{v}})
+	return jsval.NativeFunc(vm.realm.Original("Object").Get("freeze"))(goja.FunctionCall{Arguments: []goja.Value{v}})
 }
 
 // lookupStart returns the object at which a property lookup on the target of an instance begins: the one that holds the

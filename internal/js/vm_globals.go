@@ -1,14 +1,13 @@
 package js
 
 import (
-	"math"
 	"os"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/builtin"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
@@ -22,19 +21,7 @@ func init() {
 		{"global", newGlobalThis},
 		{"console", newConsole},
 		{"process", newProcess},
-		{"DataView", newDataView},
-		{"Date", newDate(time.Local)},
-		{"Iterator", newIterator},
-		{"Symbol", newSymbol},
 		{"JSON", newJSON},
-		{"Math", newMath},
-		{"BigInt", newBigInt},
-		{"Intl", newIntl},
-		{"WeakRef", newWeakRef},
-		{"FinalizationRegistry", newFinalizationRegistry},
-		{"Reflect", newReflect},
-		{"RegExp", newRegExp},
-		{"Proxy", newProxy},
 		{"queueMicrotask", newQueueMicrotask},
 		{"setTimeout", newTimer("setTimeout", true /* hasDelay */, false /* repeat */)},
 		{"setInterval", newTimer("setInterval", true /* hasDelay */, true /* repeat */)},
@@ -44,14 +31,8 @@ func init() {
 		{"clearImmediate", newClearTimer("clearImmediate")},
 	}
 
-	for _, name := range [...]string{"encodeURI", "encodeURIComponent", "escape"} {
-		builtinGlobals = append(builtinGlobals, Export{name, newEncode(name)})
-	}
-	for _, name := range errorNames {
-		builtinGlobals = append(builtinGlobals, Export{name, newErrorClass(name)})
-	}
-	for _, name := range bufferNames {
-		builtinGlobals = append(builtinGlobals, Export{name, newBuffer(name)})
+	for _, global := range builtin.Globals() {
+		builtinGlobals = append(builtinGlobals, exportOfBuiltin(global))
 	}
 }
 
@@ -113,7 +94,6 @@ func (g *lazyGlobals) Keys() []string     { return nil }
 // installGlobals replaces goja's global object with one that creates globals on demand, and limits the built-ins.
 func (vm *VM) installGlobals() error {
 	original := vm.rt.GlobalObject()
-	vm.originalGlobals = original
 	lazy := vm.rt.NewDynamicObject(&lazyGlobals{vm: vm, original: original})
 	global := vm.rt.CreateObject(lazy)
 	// These are neither writable, configurable nor enumerable.
@@ -121,44 +101,17 @@ func (vm *VM) installGlobals() error {
 		_ = global.DefineDataProperty(name, original.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 	}
 	vm.rt.SetGlobalObject(global)
-	return vm.installBuiltinLimits()
-}
-
-// builtin returns one of goja's original globals, even if the script has replaced it.
-func (vm *VM) builtin(name string) *goja.Object {
-	obj, _ := vm.originalGlobals.Get(name).(*goja.Object)
-	return obj
+	return vm.installBuiltins(original)
 }
 
 func newGlobalThis(vm *VM) goja.Value { return vm.rt.GlobalObject() }
 
 // newJSON creates the global JSON object, using this package's implementations of JSON.parse and JSON.stringify.
 func newJSON(vm *VM) goja.Value {
-	obj := vm.builtin("JSON")
+	obj := vm.realm.Original("JSON")
 	_ = obj.DefineDataProperty("parse", vm.newJSONParse(), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	_ = obj.DefineDataProperty("stringify", vm.newJSONStringify(), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	return obj
-}
-
-// newMath returns Math with a log10 that is exact for powers of ten, on which code that counts digits relies.
-func newMath(vm *VM) goja.Value {
-	obj := vm.builtin("Math")
-	_ = vm.defineMethod(obj, "log10", 1, func(call goja.FunctionCall) goja.Value {
-		x := call.Argument(0).ToFloat()
-		log := math.Log10(x)
-		if n := math.Round(log); math.Pow10(int(n)) == x {
-			log = n
-		}
-		return vm.rt.ToValue(log)
-	})
-	return obj
-}
-
-// newDataView returns the DataView constructor. It first initializes the BigInt global, because DataView methods can
-// return BigInt values.
-func newDataView(vm *VM) goja.Value {
-	vm.rt.Get("BigInt")
-	return vm.builtin("DataView")
 }
 
 // newProcess creates the global "process" object. Its only properties are process.env (the environment variables) and

@@ -139,8 +139,8 @@ func (b *bundleObject) run() (goja.Value, error) {
 	}
 
 	if vm.prog.NeedsConcatCheck {
-		template := vm.NewFunction("template literal", 0, vm.joinTemplate)
-		return bundle(goja.Undefined(), b.obj, vm.rt.ToValue(vm.checkConcatenation), template)
+		template := vm.NewFunction("template literal", 0, vm.realm.JoinTemplate)
+		return bundle(goja.Undefined(), b.obj, vm.rt.ToValue(vm.realm.CheckConcatenation), template)
 	}
 	return bundle(goja.Undefined(), b.obj)
 }
@@ -154,7 +154,7 @@ func (b *bundleObject) setHelpers() error {
 		}
 	}
 	if vm.prog.NeedsShiftCheck {
-		if err := b.obj.Set("shift", vm.checkShiftOperand); err != nil {
+		if err := b.obj.Set("shift", vm.realm.CheckShiftOperand); err != nil {
 			return err
 		}
 	}
@@ -164,7 +164,7 @@ func (b *bundleObject) setHelpers() error {
 		}
 	}
 	if vm.prog.NeedsPowCheck {
-		return b.obj.Set("pow", vm.newPow())
+		return b.obj.Set("pow", vm.realm.NewPow())
 	}
 	return nil
 }

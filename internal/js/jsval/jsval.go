@@ -31,6 +31,17 @@ func NativeFunc(v goja.Value) Func {
 	return v.Export().(func(goja.FunctionCall) goja.Value)
 }
 
+// NewFunction returns a native function with the name and length that a built-in would have.
+func NewFunction(rt *goja.Runtime, name string, arity int, fn func(goja.FunctionCall) goja.Value) *goja.Object {
+	f := rt.ToValue(fn).(*goja.Object)
+	// As for built-ins, name and length are configurable, but neither writable nor enumerable.
+	_ = f.DefineDataProperty("name", rt.ToValue(name), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+	if arity > 0 {
+		_ = f.DefineDataProperty("length", rt.ToValue(arity), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+	}
+	return f
+}
+
 // Must returns the result of a call, or throws its exception again.
 func Must(v goja.Value, err error) goja.Value {
 	if err != nil {
@@ -101,3 +112,8 @@ func Integer(v goja.Value) int64 {
 	}
 	return v.ToInteger()
 }
+
+var utf16Type = reflect.TypeOf(goja.StringFromUTF16([]uint16{'é'})) //nolint:gochecknoglobals // it never changes
+
+// IsUTF16 reports whether goja stores s as UTF-16 code units.
+func IsUTF16(s goja.String) bool { return reflect.TypeOf(s) == utf16Type }

@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"math"
@@ -14,32 +14,32 @@ const (
 	maxTimeValue = 8.64e15 // the range of a Date, in milliseconds on either side of 1970
 )
 
-// newDate returns a function that creates the Date constructor for a time zone. It replaces goja's constructor, which
+// NewDate returns a function that creates the Date constructor for a time zone. It replaces goja's constructor, which
 // accepts invalid date strings and does not follow ECMA-262 around daylight saving transitions.
-func newDate(zone *time.Location) func(*VM) goja.Value {
-	return func(vm *VM) goja.Value {
-		original := vm.builtin("Date")
+func NewDate(zone *time.Location) func(*Realm) goja.Value {
+	return func(r *Realm) goja.Value {
+		original := r.Original("Date")
 		proto := original.Get("prototype").(*goja.Object)
 
 		bindZone := func(fn func(float64, *time.Location) float64) func(goja.FunctionCall) goja.Value {
 			return func(call goja.FunctionCall) goja.Value {
-				return vm.rt.ToValue(fn(call.Argument(0).ToFloat(), zone))
+				return r.rt.ToValue(fn(call.Argument(0).ToFloat(), zone))
 			}
 		}
 
-		parse := vm.NewFunction("parse", 1, func(call goja.FunctionCall) goja.Value {
-			return vm.rt.ToValue(parseDate(vm.toString(call.Argument(0)).String(), zone))
+		parse := r.newFunction("parse", 1, func(call goja.FunctionCall) goja.Value {
+			return r.rt.ToValue(parseDate(r.ToString(call.Argument(0)).String(), zone))
 		})
 
 		// host holds what date.js needs from Go. host, class and proto are ordinary objects, so setting their
 		// properties cannot fail.
-		host := vm.rt.NewObject()
+		host := r.rt.NewObject()
 		_ = host.Set("Original", original)
 		_ = host.Set("parse", parse)
 		_ = host.Set("instant", bindZone(toUTC))
 		_ = host.Set("wall", bindZone(toLocalTime))
 
-		exports := vm.runPolyfill("date.js", host).(*goja.Object)
+		exports := r.runPolyfill("date.js", host).(*goja.Object)
 		class := exports.Get("Date").(*goja.Object)
 
 		// The three flags say whether a property is writable, configurable and enumerable.
@@ -52,12 +52,12 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		_ = proto.DefineDataProperty("constructor", class, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 
 		for _, name := range [...]string{"toLocaleString", "toLocaleDateString", "toLocaleTimeString"} {
-			_ = vm.defineMethod(proto, name, 0, localePolyfill.method(vm, name))
+			_ = r.defineMethod(proto, name, 0, localePolyfill.method(r, name))
 		}
 
 		// Date's built-in setHours etc. are correct only if the zone's UTC offset never changes.
 		if start, end := time.Unix(0, 0).In(zone).ZoneBounds(); !start.IsZero() || !end.IsZero() {
-			vm.replaceDateSetters(proto, exports)
+			r.replaceDateSetters(proto, exports)
 		}
 		return class
 	}
@@ -65,12 +65,12 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 
 // replaceDateSetters replaces the setters of Date's prototype with those from the exports of date.js, and keeps their
 // original lengths.
-func (vm *VM) replaceDateSetters(proto, exports *goja.Object) {
+func (r *Realm) replaceDateSetters(proto, exports *goja.Object) {
 	for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
 		newSetter := jsval.NativeFunc(exports.Get("setter"))
-		setter := newSetter(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
+		setter := newSetter(goja.FunctionCall{Arguments: []goja.Value{r.rt.ToValue(part)}})
 		arity := int(jsval.Integer(proto.Get("set" + part).(*goja.Object).Get("length")))
-		_ = vm.defineMethod(proto, "set"+part, arity, jsval.NativeFunc(setter)) // proto is an ordinary object
+		_ = r.defineMethod(proto, "set"+part, arity, jsval.NativeFunc(setter)) // proto is an ordinary object
 	}
 }
 

@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"regexp"
@@ -94,13 +94,13 @@ type directMatches struct {
 
 // findDirectly returns the first match of re in s, or every match if findAll is true or re is global. It returns nil if
 // the search must be left to goja.
-func (vm *VM) findDirectly(re *goja.Object, s goja.String, findAll bool) *directMatches {
-	if vm.translatedMatcherOf(re) != nil { // a translated pattern needs the wrapped exec
+func (r *Realm) findDirectly(re *goja.Object, s goja.String, findAll bool) *directMatches {
+	if r.translatedMatcherOf(re) != nil { // a translated pattern needs the wrapped exec
 		return nil
 	}
 
-	pattern, _ := vm.originalPattern(re)
-	rx := vm.prog.regexes.direct.get(pattern)
+	pattern, _ := r.originalPattern(re)
+	rx := r.regexes.direct.get(pattern)
 	if rx == nil {
 		return nil
 	}
@@ -115,9 +115,9 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, findAll bool) *direct
 	const startAt = 0
 	err := rx.FindRunesMatches(textUnits, startAt, func(m regexp2.MatchView) bool {
 		found.add(m)
-		return (findAll || found.global) && !vm.interrupted.Load() // whether to continue
+		return (findAll || found.global) && !r.interrupted.Load() // whether to continue
 	})
-	vm.stopIfInterrupted()
+	r.stopIfInterrupted()
 	if err != nil {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, findAll bool) *direct
 // codeUnits returns the UTF-16 code units of s, one in each rune.
 func codeUnits(s goja.String) []rune {
 	units := make([]rune, s.Length())
-	if !isUTF16(s) {
+	if !jsval.IsUTF16(s) {
 		if text := s.String(); len(text) == len(units) { // ASCII, which needs no method call for each character
 			for i, c := range text {
 				units[i] = c
@@ -161,14 +161,14 @@ func (d *directMatches) add(m regexp2.MatchView) {
 }
 
 // splitDirectly implements RegExp.prototype[Symbol.split] without a limit. It returns nil to leave the call to exec.
-func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value {
+func (r *Realm) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value {
 	s, ok := call.Argument(0).(goja.String)
 	if !ok || s.Length() == 0 || !goja.IsUndefined(call.Argument(1)) { // the second argument is the limit
 		return nil
 	}
 
 	const findAll = true // even without the g flag
-	found := vm.findDirectly(re, s, findAll)
+	found := r.findDirectly(re, s, findAll)
 	if found == nil {
 		return nil
 	}
@@ -176,7 +176,7 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 	parts := make([]any, 0, len(found.captures)+1)
 	partStart := 0
 	for match := range slices.Chunk(found.captures, found.perMatch) {
-		vm.stopIfInterrupted()
+		r.stopIfInterrupted()
 		if match[0].end == partStart || match[0].start == s.Length() {
 			continue // an empty match does not separate at the start of a part or at the end of the text
 		}
@@ -188,11 +188,11 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 		}
 	}
 
-	return vm.rt.NewArray(append(parts, s.Substring(partStart, s.Length()))...)
+	return r.rt.NewArray(append(parts, s.Substring(partStart, s.Length()))...)
 }
 
 // replaceDirectly implements RegExp.prototype[Symbol.replace]. It returns nil to leave the call to exec.
-func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Value {
+func (r *Realm) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Value {
 	s, isText := call.Argument(0).(goja.String)
 	template, isTemplate := call.Argument(1).(goja.String)
 	replacer, isFunction := goja.AssertFunction(call.Argument(1))
@@ -201,7 +201,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 	}
 
 	const findAll = false // unless re is global
-	found := vm.findDirectly(re, s, findAll)
+	found := r.findDirectly(re, s, findAll)
 	if found == nil {
 		return nil
 	}
@@ -217,14 +217,14 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 	b.Grow(s.Length())
 	copied := 0 // the offset in s up to which b has the result
 	for match := range slices.Chunk(found.captures, found.perMatch) {
-		vm.stopIfInterrupted()
+		r.stopIfInterrupted()
 		b.WriteSubstring(s, copied, match[0].start)
 		copied = match[0].end
 
 		if isTemplate {
-			vm.writeReplacement(&b, template, s, match)
+			r.writeReplacement(&b, template, s, match)
 		} else {
-			b.WriteString(vm.callReplacer(replacer, s, match))
+			b.WriteString(r.callReplacer(replacer, s, match))
 		}
 	}
 
@@ -233,24 +233,24 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 }
 
 // callReplacer calls a replacer function with a match, its groups, its offset and the whole string s.
-func (vm *VM) callReplacer(replacer goja.Callable, s goja.String, match []capture) goja.String {
+func (r *Realm) callReplacer(replacer goja.Callable, s goja.String, match []capture) goja.String {
 	args := make([]goja.Value, 0, len(match)+2)
 	for _, group := range match {
 		args = append(args, group.textIn(s))
 	}
-	args = append(args, vm.rt.ToValue(match[0].start), s)
-	return vm.toString(jsval.Must(replacer(goja.Undefined(), args...)))
+	args = append(args, r.rt.ToValue(match[0].start), s)
+	return r.ToString(jsval.Must(replacer(goja.Undefined(), args...)))
 }
 
 // writeReplacement writes template to b, with references such as $1 replaced by the parts of s that match describes.
-func (vm *VM) writeReplacement(b *goja.StringBuilder, template, s goja.String, match []capture) {
+func (r *Realm) writeReplacement(b *goja.StringBuilder, template, s goja.String, match []capture) {
 	copied := 0
 	n := template.Length()
 	for i := 0; i+1 < n; i++ {
 		if template.CharAt(i) != '$' {
 			continue
 		}
-		vm.stopIfInterrupted()
+		r.stopIfInterrupted()
 
 		source, part, end := resolveReference(template, i, s, match)
 		if source == nil { // not a reference, so the $ stays

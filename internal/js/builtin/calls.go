@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"fmt"
@@ -23,49 +23,49 @@ var arrayMethods = map[string]bool{
 }
 
 // checkCall checks the receiver that Function.prototype.call, apply or bind passes to a function.
-func (vm *VM) checkCall(_ string, call *goja.FunctionCall) {
-	vm.checkReceiver(call.This, call.Argument(0))
+func (r *Realm) checkCall(_ string, call *goja.FunctionCall) {
+	r.checkReceiver(call.This, call.Argument(0))
 }
 
 // checkApply is like checkCall, but also checks the argument list.
-func (vm *VM) checkApply(name string, call *goja.FunctionCall) {
-	vm.checkCall(name, call)
-	vm.checkArguments(call.Argument(1))
+func (r *Realm) checkApply(name string, call *goja.FunctionCall) {
+	r.checkCall(name, call)
+	r.checkArguments(call.Argument(1))
 }
 
 // newReflect creates Reflect, with the same checks as its counterparts on Function.prototype and Object. Reflect is an
 // ordinary built-in object, so adding them cannot fail.
-func newReflect(vm *VM) goja.Value {
-	obj := vm.builtin("Reflect")
-	_ = vm.limitRecursion(obj, "apply", func(_ string, call *goja.FunctionCall) {
-		vm.checkReceiver(call.Argument(0), call.Argument(1))
-		vm.checkArguments(call.Argument(2))
+func newReflect(r *Realm) goja.Value {
+	obj := r.Original("Reflect")
+	_ = r.limitRecursion(obj, "apply", func(_ string, call *goja.FunctionCall) {
+		r.checkReceiver(call.Argument(0), call.Argument(1))
+		r.checkArguments(call.Argument(2))
 	})
-	_ = vm.addCheckToMethod(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) {
-		vm.checkPrototype(call.Argument(0), call.Argument(1))
+	_ = r.addCheckToMethod(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) {
+		r.checkPrototype(call.Argument(0), call.Argument(1))
 	})
-	_ = vm.addCheckToMethod(obj, "ownKeys", vm.revealAll)
-	_ = vm.addCheckToMethod(obj, "getOwnPropertyDescriptor", vm.revealOne)
-	_ = vm.skipLazyBuiltins(obj, "getPrototypeOf")
-	_ = vm.addCheckToMethod(
+	_ = r.addCheckToMethod(obj, "ownKeys", r.revealAll)
+	_ = r.addCheckToMethod(obj, "getOwnPropertyDescriptor", r.revealOne)
+	_ = r.skipLazyBuiltins(obj, "getPrototypeOf")
+	_ = r.addCheckToMethod(
 		obj,
 		"construct",
-		func(_ string, call *goja.FunctionCall) { vm.checkArguments(call.Argument(1)) },
+		func(_ string, call *goja.FunctionCall) { r.checkArguments(call.Argument(1)) },
 	)
 	return obj
 }
 
 // checkArguments throws if an argument list is too long.
-func (vm *VM) checkArguments(list goja.Value) {
+func (r *Realm) checkArguments(list goja.Value) {
 	if obj, ok := list.(*goja.Object); ok {
 		if n := obj.Get("length"); n != nil && n.ToFloat() > maxArguments {
-			vm.Throw(&RangeError{fmt.Sprintf("more than %d arguments", maxArguments)})
+			r.host.Throw(&RangeError{fmt.Sprintf("more than %d arguments", maxArguments)})
 		}
 	}
 }
 
 // checkReceiver throws if fn is an array method and its receiver is a non-array object with too large a length.
-func (vm *VM) checkReceiver(fn, this goja.Value) {
+func (r *Realm) checkReceiver(fn, this goja.Value) {
 	obj, ok := this.(*goja.Object)
 	if !ok || obj.ClassName() == "Array" {
 		return
@@ -73,29 +73,29 @@ func (vm *VM) checkReceiver(fn, this goja.Value) {
 
 	if f, ok := fn.(*goja.Object); ok {
 		if name := f.Get("name"); name != nil && arrayMethods[name.String()] {
-			vm.checkLengthProperty(name.String(), obj)
+			r.CheckLengthProperty(name.String(), obj)
 		}
 	}
 }
 
 // newProxy returns the global Proxy, after it has installed the check for prototype cycles that proxies make necessary.
-func newProxy(vm *VM) goja.Value {
-	if err := vm.rejectProxyPrototypeCycles(); err != nil {
+func newProxy(r *Realm) goja.Value {
+	if err := r.RejectProxyPrototypeCycles(); err != nil {
 		panic(err) // only possible with an incompatible version of goja
 	}
-	return vm.builtin("Proxy")
+	return r.Original("Proxy")
 }
 
-// rejectProxyPrototypeCycles makes assignments to __proto__ reject prototype cycles that pass through a proxy; see
+// RejectProxyPrototypeCycles makes assignments to __proto__ reject prototype cycles that pass through a proxy; see
 // checkPrototype.
-func (vm *VM) rejectProxyPrototypeCycles() error {
-	object := vm.builtin("Object")
+func (r *Realm) RejectProxyPrototypeCycles() error {
+	object := r.Original("Object")
 	proto := object.Get("prototype").(*goja.Object)
 	describe := jsval.NativeFunc(object.Get("getOwnPropertyDescriptor"))
-	accessor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue("__proto__")}}).(*goja.Object)
+	accessor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, r.rt.ToValue("__proto__")}}).(*goja.Object)
 
-	checkSetter := func(_ string, call *goja.FunctionCall) { vm.checkPrototype(call.This, call.Argument(0)) }
-	if err := vm.addCheckToMethod(accessor, "set", checkSetter); err != nil {
+	checkSetter := func(_ string, call *goja.FunctionCall) { r.checkPrototype(call.This, call.Argument(0)) }
+	if err := r.addCheckToMethod(accessor, "set", checkSetter); err != nil {
 		return err
 	}
 
@@ -106,7 +106,7 @@ func (vm *VM) rejectProxyPrototypeCycles() error {
 // checkPrototype throws if making proto the prototype of v would create a cycle through the target or handler of a
 // proxy. A property lookup would then recurse forever without running any JavaScript. goja itself rejects only cycles
 // that contain no proxy.
-func (vm *VM) checkPrototype(v, proto goja.Value) {
+func (r *Realm) checkPrototype(v, proto goja.Value) {
 	firstProxy := firstProxyInChain(proto)
 	target := objectBehindProxies(v)
 
@@ -116,14 +116,14 @@ func (vm *VM) checkPrototype(v, proto goja.Value) {
 	for len(queue) > 0 {
 		obj := queue[0]
 		queue = queue[1:]
-		vm.stopIfInterrupted()
+		r.stopIfInterrupted()
 		if obj == nil || seen[obj] {
 			continue
 		}
 		seen[obj] = true
 
 		if obj == target {
-			vm.ThrowType("cyclic prototype: the target or handler of a proxy cannot inherit from that proxy")
+			r.host.ThrowType("cyclic prototype: the target or handler of a proxy cannot inherit from that proxy")
 		}
 		if p, ok := jsval.ProxyOf(obj); ok {
 			queue = append(queue, p.Target(), p.Handler())

@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"errors"
@@ -13,24 +13,24 @@ import (
 
 // Wrapping RegExp.prototype.exec is enough to limit all regular expression matching, because ECMA-262 requires the
 // other built-ins to call it. goja has fast paths that bypass exec, but it disables them once RegExp.prototype is
-// modified. builtin_regex_direct.go has interruptible substitutes for two of them.
+// modified. regex_direct.go has interruptible substitutes for two of them.
 
-// installMatching wraps RegExp.prototype.exec to enforce the limits in builtin_regex_limit.go, and gives split and
+// installMatching wraps RegExp.prototype.exec to enforce the limits in regex_limit.go, and gives split and
 // replace shortcuts that avoid calling exec. It also removes the legacy method compile.
-func (vm *VM) installMatching() error {
-	proto := vm.regexPrototype()
-	exec := vm.newLimitedExec(jsval.NativeFunc(proto.Get("exec")))
-	execFn := vm.NewFunction("exec", 1, exec)
+func (r *Realm) installMatching() error {
+	proto := r.regexPrototype()
+	exec := r.newLimitedExec(jsval.NativeFunc(proto.Get("exec")))
+	execFn := r.newFunction("exec", 1, exec)
 	shortcuts := &regexShortcuts{
-		vm:             vm,
+		realm:          r,
 		proto:          proto,
 		exec:           exec,
 		execFn:         execFn,
 		genericSplit:   jsval.NativeFunc(proto.GetSymbol(goja.SymSplit)),
 		genericReplace: jsval.NativeFunc(proto.GetSymbol(goja.SymReplace)),
 	}
-	split := vm.NewFunction("[Symbol.split]", 2, shortcuts.split)
-	replace := vm.NewFunction("[Symbol.replace]", 2, shortcuts.replace)
+	split := r.newFunction("[Symbol.split]", 2, shortcuts.split)
+	replace := r.newFunction("[Symbol.replace]", 2, shortcuts.replace)
 
 	const writable, configurable, enumerable = goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE
 	return errors.Join(
@@ -42,19 +42,19 @@ func (vm *VM) installMatching() error {
 }
 
 // newLimitedExec wraps goja's RegExp.prototype.exec, so that it enforces the limits and supports translated patterns.
-func (vm *VM) newLimitedExec(original func(goja.FunctionCall) goja.Value) func(goja.FunctionCall) goja.Value {
-	limited := vm.limitMatch(original)
+func (r *Realm) newLimitedExec(original func(goja.FunctionCall) goja.Value) func(goja.FunctionCall) goja.Value {
+	limited := r.limitMatch(original)
 	return func(call goja.FunctionCall) goja.Value {
-		m := vm.translatedMatcherOf(call.This)
+		m := r.translatedMatcherOf(call.This)
 		if m == nil { // goja runs this pattern as it was written
 			return limited(call)
 		}
-		if vm.isRuledOutInLinearTime(m, call.This.(*goja.Object), call.Argument(0)) {
+		if r.isRuledOutInLinearTime(m, call.This.(*goja.Object), call.Argument(0)) {
 			return goja.Null()
 		}
 
 		found := limited(call)
-		vm.addIndicesAndGroupNames(m, call.Argument(0), found)
+		r.addIndicesAndGroupNames(m, call.Argument(0), found)
 		return found
 	}
 }
@@ -62,7 +62,7 @@ func (vm *VM) newLimitedExec(original func(goja.FunctionCall) goja.Value) func(g
 // regexShortcuts implements the methods split and replace of RegExp.prototype. Its shortcuts are only correct if the
 // script has overridden nothing that these methods would call. Otherwise it uses goja's generic versions.
 type regexShortcuts struct {
-	vm     *VM
+	realm  *Realm
 	proto  *goja.Object // RegExp.prototype
 	exec   func(goja.FunctionCall) goja.Value
 	execFn *goja.Object // exec, as it was installed on proto
@@ -73,23 +73,23 @@ type regexShortcuts struct {
 // asUnmodified returns v if it is a plain RegExp whose method exec has not been replaced by the script.
 func (s *regexShortcuts) asUnmodified(v goja.Value) (*goja.Object, bool) {
 	re, ok := v.(*goja.Object)
-	return re, ok && s.vm.isPlainRegExp(re) && s.proto.Get("exec") == s.execFn
+	return re, ok && s.realm.isPlainRegExp(re) && s.proto.Get("exec") == s.execFn
 }
 
 func (s *regexShortcuts) split(call goja.FunctionCall) goja.Value {
 	re, ok := s.asUnmodified(call.This)
-	if !ok || s.proto.Get("constructor") != s.vm.regexpConstructor {
+	if !ok || s.proto.Get("constructor") != s.realm.regexpConstructor {
 		return s.genericSplit(call)
 	}
-	if parts := s.vm.splitDirectly(re, call); parts != nil {
+	if parts := s.realm.splitDirectly(re, call); parts != nil {
 		return parts
 	}
-	return s.vm.splitWithExec(s.exec, re, call)
+	return s.realm.splitWithExec(s.exec, re, call)
 }
 
 func (s *regexShortcuts) replace(call goja.FunctionCall) goja.Value {
 	if re, ok := s.asUnmodified(call.This); ok {
-		if text := s.vm.replaceDirectly(re, call); text != nil {
+		if text := s.realm.replaceDirectly(re, call); text != nil {
 			return text
 		}
 	}
@@ -98,11 +98,11 @@ func (s *regexShortcuts) replace(call goja.FunctionCall) goja.Value {
 
 // splitWithExec implements RegExp.prototype[Symbol.split] for an unmodified RegExp. goja's version is too slow once
 // exec has been replaced: it tries to match at every position, and decodes the whole string each time.
-func (vm *VM) splitWithExec(
+func (r *Realm) splitWithExec(
 	exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall,
 ) goja.Value {
-	s := vm.toString(call.Argument(0))
-	splitter, unicode := vm.newSplitter(re)
+	s := r.ToString(call.Argument(0))
+	splitter, unicode := r.newSplitter(re)
 	limit := uint32(math.MaxUint32)
 	if v := call.Argument(1); !goja.IsUndefined(v) {
 		limit = uint32(v.ToInteger())
@@ -119,7 +119,7 @@ func (vm *VM) splitWithExec(
 		matchStart := int(found.Get("index").ToInteger())
 		matchEnd := int(splitter.Get("lastIndex").ToInteger())
 		if s.Length() == 0 { // a pattern that matches the empty text splits it into nothing
-			return vm.rt.NewArray()
+			return r.rt.NewArray()
 		}
 		if matchStart >= s.Length() { // a match at the end of the text separates nothing
 			break
@@ -135,7 +135,7 @@ func (vm *VM) splitWithExec(
 		parts = append(parts, s.Substring(partStart, matchStart))
 		groupCount := found.Get("length").ToInteger() - 1
 		for group := int64(1); group <= groupCount; group++ { // capture groups become parts too
-			parts = append(parts, found.Get(vm.rt.ToValue(group).String()))
+			parts = append(parts, found.Get(r.rt.ToValue(group).String()))
 		}
 		partStart = matchEnd
 	}
@@ -143,14 +143,14 @@ func (vm *VM) splitWithExec(
 	if uint32(len(parts)) < limit {
 		parts = append(parts, s.Substring(partStart, s.Length()))
 	}
-	return vm.rt.NewArray(parts[:min(len(parts), int(limit))]...)
+	return r.rt.NewArray(parts[:min(len(parts), int(limit))]...)
 }
 
 // newSplitter returns a global (g), non-sticky (y) copy of re, so that each exec finds the next separator. It needs no
 // indices (d), and has the flag u in place of v. unicode is true if it has that flag.
-func (vm *VM) newSplitter(re *goja.Object) (splitter *goja.Object, unicode bool) {
+func (r *Realm) newSplitter(re *goja.Object) (splitter *goja.Object, unicode bool) {
 	flags := strings.NewReplacer("y", "", "g", "", "d", "", "v", "u").Replace(re.Get("flags").String()) + "g"
-	splitter, err := vm.rt.New(vm.builtin("RegExp"), re, vm.rt.ToValue(flags))
+	splitter, err := r.rt.New(r.Original("RegExp"), re, r.rt.ToValue(flags))
 	if err != nil {
 		panic(err)
 	}
@@ -171,52 +171,52 @@ func nextIndex(s goja.String, i int, unicode bool) int {
 const maxPattern = 64 << 10
 
 // throwIfPatternTooComplex throws if a pattern is too long or too deeply nested to compile safely.
-func (vm *VM) throwIfPatternTooComplex(v goja.Value) {
+func (r *Realm) throwIfPatternTooComplex(v goja.Value) {
 	s := v.String()
 	if len(s) > maxPattern {
-		vm.Throw(&RangeError{"RegExp: the pattern is too long"})
+		r.host.Throw(&RangeError{"RegExp: the pattern is too long"})
 	}
 	if compiler.TooDeepGroupOffset(s) >= 0 {
-		vm.Throw(&RangeError{"RegExp: groups are nested too deeply"})
+		r.host.Throw(&RangeError{"RegExp: groups are nested too deeply"})
 	}
 }
 
-func newRegExp(vm *VM) goja.Value { return vm.installRegExpLimits() }
+func newRegExp(r *Realm) goja.Value { return r.installRegExpLimits() }
 
 // installRegExpLimits returns a RegExp constructor that checks patterns before compiling them. Its first call creates
 // the constructor and limits matching. That is deferred, because goja's RegExp built-ins take 15 KiB per VM.
-func (vm *VM) installRegExpLimits() *goja.Object {
-	if vm.regexpConstructor == nil {
-		vm.regexpConstructor = vm.checkedConstructor("RegExp", vm.translatePattern)
-		escapeErr := vm.addCheckToMethod(vm.regexpConstructor, "escape", func(name string, call *goja.FunctionCall) {
+func (r *Realm) installRegExpLimits() *goja.Object {
+	if r.regexpConstructor == nil {
+		r.regexpConstructor = r.checkedConstructor("RegExp", r.translatePattern)
+		escapeErr := r.addCheckToMethod(r.regexpConstructor, "escape", func(name string, call *goja.FunctionCall) {
 			s, _ := call.Argument(0).(goja.String)
-			vm.checkLength(name, s, maxStringLength)
+			r.checkLength(name, s, maxStringLength)
 		})
 
-		if err := errors.Join(escapeErr, vm.installMatching()); err != nil {
+		if err := errors.Join(escapeErr, r.installMatching()); err != nil {
 			panic(err) // only possible with an incompatible version of goja
 		}
-		if vm.prog.UsesTranslatedRegex {
-			vm.installOriginalGetters()
+		if r.script.UsesTranslatedRegex {
+			r.installOriginalGetters()
 		}
 	}
-	return vm.regexpConstructor
+	return r.regexpConstructor
 }
 
-func (vm *VM) regexPrototype() *goja.Object {
-	return vm.builtin("RegExp").Get("prototype").(*goja.Object)
+func (r *Realm) regexPrototype() *goja.Object {
+	return r.Original("RegExp").Get("prototype").(*goja.Object)
 }
 
 // isPlainRegExp reports whether obj is a direct instance of RegExp whose only property is lastIndex.
-func (vm *VM) isPlainRegExp(obj *goja.Object) bool {
-	return isRegExp(obj) && obj.Prototype() == vm.regexPrototype() && len(obj.GetOwnPropertyNames()) == 1
+func (r *Realm) isPlainRegExp(obj *goja.Object) bool {
+	return isRegExp(obj) && obj.Prototype() == r.regexPrototype() && len(obj.GetOwnPropertyNames()) == 1
 }
 
 // capturesWithinMatch reports whether re certainly has no lookaround, in which a group can extend beyond the match.
-func (vm *VM) capturesWithinMatch(re *goja.Object) bool {
-	if !vm.isPlainRegExp(re) {
+func (r *Realm) capturesWithinMatch(re *goja.Object) bool {
+	if !r.isPlainRegExp(re) {
 		return false
 	}
-	pattern, _ := vm.originalPattern(re)
+	pattern, _ := r.originalPattern(re)
 	return !strings.Contains(pattern.Source, "(?=") && !strings.Contains(pattern.Source, "(?<=")
 }

@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"fmt"
@@ -9,46 +9,46 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
-// checkConcatenation receives the result of + or += and returns it unchanged. It stops the script if the result is a
+// CheckConcatenation receives the result of + or += and returns it unchanged. It stops the script if the result is a
 // string longer than the heap limit. The watchdog cannot detect such a string, because it is a rope: goja only links
 // the parts, and allocates the whole on the first read.
-func (vm *VM) checkConcatenation(call goja.FunctionCall) goja.Value {
+func (r *Realm) CheckConcatenation(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	if s, ok := v.(goja.String); ok {
-		vm.checkStringFitsHeap(s)
+		r.checkStringFitsHeap(s)
 	}
 	return v
 }
 
 // checkStringFitsHeap stops the script if s is longer than the heap limit.
-func (vm *VM) checkStringFitsHeap(s goja.String) {
-	if float64(s.Length()) > float64(vm.limits.Heap) {
-		vm.watchdogSlot.interrupt(Heap)
-		vm.stopIfInterrupted()
+func (r *Realm) checkStringFitsHeap(s goja.String) {
+	if float64(s.Length()) > float64(r.heapLimit) {
+		r.host.StopForHeapLimit()
 	}
 
 	// A loop that appends to a long string gets here often, and allocates next to nothing.
-	if s.Length() > smallBody && vm.watchdogSlot.watchdog.isHalfFull.Load() {
-		vm.stopUnlessNodeHasMemory(0)
+	if s.Length() > memory.SmallBody {
+		r.host.CheckNodeMemory()
 	}
 }
 
 // maxFlatTemplate is the length up to which copying the parts of a template literal is cheaper than building a rope.
 const maxFlatTemplate = 1 << 10
 
-// joinTemplate converts the parts of a template literal to strings and joins them. A long result is a rope, and has the
+// JoinTemplate converts the parts of a template literal to strings and joins them. A long result is a rope, and has the
 // same limit as the result of +.
-func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
+func (r *Realm) JoinTemplate(call goja.FunctionCall) goja.Value {
 	if len(call.Arguments) == 1 {
-		return vm.templateText(call.Arguments[0])
+		return r.templateText(call.Arguments[0])
 	}
 
 	parts := make([]goja.String, 0, 16)
 	length := 0
 	for _, v := range call.Arguments {
-		s := vm.templateText(v)
+		s := r.templateText(v)
 		parts = append(parts, s)
 		length += s.Length()
 	}
@@ -65,14 +65,14 @@ func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
 	rope := parts[0]
 	for _, s := range parts[1:] {
 		rope = rope.Concat(s)
-		vm.checkStringFitsHeap(rope)
+		r.checkStringFitsHeap(rope)
 	}
 	return rope
 }
 
 // templateText implements ToString of ECMA-262. goja's method of that name returns all primitives unchanged, even those
 // that are not strings.
-func (vm *VM) templateText(v goja.Value) goja.String {
+func (r *Realm) templateText(v goja.Value) goja.String {
 	if s, ok := v.(goja.String); ok { // ToString would allocate
 		return s
 	}
@@ -80,36 +80,36 @@ func (vm *VM) templateText(v goja.Value) goja.String {
 	case goja.String:
 		return v
 	case *goja.Symbol:
-		panic(vm.rt.NewTypeError("Cannot convert a Symbol value to a string"))
+		panic(r.rt.NewTypeError("Cannot convert a Symbol value to a string"))
 	default:
-		return vm.rt.ToValue(v.String()).(goja.String)
+		return r.rt.ToValue(v.String()).(goja.String)
 	}
 }
 
 // repeat implements String.prototype.repeat.
-func (vm *VM) repeat(call goja.FunctionCall) goja.Value {
-	s := vm.thisString("repeat", call)
+func (r *Realm) repeat(call goja.FunctionCall) goja.Value {
+	s := r.thisString("repeat", call)
 	count := math.Trunc(call.Argument(0).ToFloat())
 	if count != count { // NaN
 		count = 0
 	}
 	if count < 0 || math.IsInf(count, 1) {
-		vm.Throw(&RangeError{"Invalid count value"})
+		r.host.Throw(&RangeError{"Invalid count value"})
 	}
 
 	if count == 0 || s.Length() == 0 {
-		return vm.rt.ToValue("")
+		return r.rt.ToValue("")
 	}
 	if count*float64(s.Length()) > maxStringLength {
-		vm.Throw(tooLong("repeat", maxStringLength))
+		r.host.Throw(TooLong("repeat", maxStringLength))
 	}
-	return vm.repeated(s, int(count))
+	return r.repeated(s, int(count))
 }
 
-func (vm *VM) repeated(s goja.String, n int) goja.String {
-	vm.beforeAllocating(s.Length() * n)
+func (r *Realm) repeated(s goja.String, n int) goja.String {
+	r.host.BeforeAllocating(s.Length() * n)
 	if text := s.String(); len(text) == s.Length() { // ASCII
-		return vm.rt.ToValue(strings.Repeat(text, n)).(goja.String)
+		return r.rt.ToValue(strings.Repeat(text, n)).(goja.String)
 	}
 
 	var b goja.StringBuilder
@@ -121,27 +121,27 @@ func (vm *VM) repeated(s goja.String, n int) goja.String {
 }
 
 // pad implements String.prototype.padStart and padEnd.
-func (vm *VM) pad(method string, call goja.FunctionCall, atStart bool) goja.Value {
-	s := vm.thisString(method, call)
+func (r *Realm) pad(method string, call goja.FunctionCall, atStart bool) goja.Value {
+	s := r.thisString(method, call)
 	length := call.Argument(0).ToFloat()
 	if !(length >= float64(s.Length()+1)) { // also true for NaN
 		return s
 	}
 
-	padding := vm.rt.ToValue(" ").(goja.String)
+	padding := r.rt.ToValue(" ").(goja.String)
 	if v := call.Argument(1); !goja.IsUndefined(v) {
-		padding = vm.toString(v)
+		padding = r.ToString(v)
 	}
 	if padding.Length() == 0 {
 		return s
 	}
 
 	if length > maxStringLength {
-		vm.Throw(tooLong(method, maxStringLength))
+		r.host.Throw(TooLong(method, maxStringLength))
 	}
 
 	n := int(length) - s.Length()
-	fill := vm.repeated(padding, n/padding.Length()+1).Substring(0, n)
+	fill := r.repeated(padding, n/padding.Length()+1).Substring(0, n)
 	if atStart {
 		return fill.Concat(s)
 	}
@@ -149,19 +149,19 @@ func (vm *VM) pad(method string, call goja.FunctionCall, atStart bool) goja.Valu
 }
 
 // limitReplace limits the length of the result of String.prototype.replace or replaceAll.
-func (vm *VM) limitReplace(proto *goja.Object, name string) error {
+func (r *Realm) limitReplace(proto *goja.Object, name string) error {
 	original, _ := goja.AssertFunction(proto.Get(name))
-	return vm.defineMethod(proto, name, 2, func(call goja.FunctionCall) goja.Value {
+	return r.defineMethod(proto, name, 2, func(call goja.FunctionCall) goja.Value {
 		if mayDelegate(call) {
 			return jsval.Must(original(call.This, call.Arguments...))
 		}
 
-		s := vm.thisString(name, call)
+		s := r.thisString(name, call)
 		if jsval.IsObject(call.Argument(1)) {
-			vm.checkLength(name, s, maxArrayLength) // goja collects all matches before it calls the replacer function
+			r.checkLength(name, s, MaxArrayLength) // goja collects all matches before it calls the replacer function
 		}
-		if vm.maxReplacedLength(name, original, s, call) > maxStringLength {
-			vm.Throw(tooLong(name, maxStringLength))
+		if r.maxReplacedLength(name, original, s, call) > maxStringLength {
+			r.host.Throw(TooLong(name, maxStringLength))
 		}
 		return jsval.Must(original(s, call.Arguments...))
 	})
@@ -177,7 +177,7 @@ func mayDelegate(call goja.FunctionCall) bool {
 // maxReplacedLength returns an upper bound on the length of s.replace(pattern, replacement), whose arguments are in
 // call. It returns 0 if the result is certain to fit, or if the replacement is a function, which can be interrupted.
 // name is "replace" or "replaceAll", and replace is the original method.
-func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.String, call goja.FunctionCall) float64 {
+func (r *Realm) maxReplacedLength(name string, replace goja.Callable, s goja.String, call goja.FunctionCall) float64 {
 	replacement, ok := call.Argument(1).(goja.String)
 	if !ok {
 		return 0
@@ -196,7 +196,7 @@ func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.Strin
 	pattern, ok := call.Argument(0).(*goja.Object)
 	// A pattern that is not an object is plain text, whose occurrences can be counted.
 	if !ok {
-		text := vm.toString(call.Argument(0))
+		text := r.ToString(call.Argument(0))
 		matches := 1
 		if name == "replaceAll" {
 			matches = strings.Count(s.String(), text.String())
@@ -205,29 +205,32 @@ func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.Strin
 		return length + float64(matches)*(perMatch+(groupRefs-1)*float64(text.Length()))
 	}
 
-	vm.checkLength(name, s, maxArrayLength)
-	if (length+1)*perMatch+(groupRefs+1)*length <= maxStringLength && vm.capturesWithinMatch(pattern) {
+	r.checkLength(name, s, MaxArrayLength)
+	if (length+1)*perMatch+(groupRefs+1)*length <= maxStringLength && r.capturesWithinMatch(pattern) {
 		return 0 // matches do not overlap, so each reference to a group adds the text at most once
 	}
 
-	return vm.measureReplacedLength(replace, s, pattern, perMatch, groupRefs)
+	return r.measureReplacedLength(replace, s, pattern, perMatch, groupRefs)
 }
 
-// measureReplacedLength is for [VM.maxReplacedLength] when its estimates are too coarse. It finds the matches of
+// measureReplacedLength is for [Realm.maxReplacedLength] when its estimates are too coarse. It finds the matches of
 // pattern in a dry run of replace, and returns the length of s plus the most that each replacement can add: perMatch,
 // and the longest group for each of the groupRefs references to a group.
-func (vm *VM) measureReplacedLength(
+func (r *Realm) measureReplacedLength(
 	replace goja.Callable, s goja.String, pattern *goja.Object, perMatch, groupRefs float64,
 ) float64 {
 	bound := float64(s.Length())
 	lastIndex := pattern.Get("lastIndex")
 	addReplacement := func(match goja.FunctionCall) goja.Value {
 		bound += perMatch + groupRefs*float64(longestGroup(match))
-		return vm.rt.ToValue("")
+		return r.rt.ToValue("")
 	}
-	jsval.Must(replace(s, pattern, vm.rt.ToValue(addReplacement)))
+	jsval.Must(replace(s, pattern, r.rt.ToValue(addReplacement)))
 	if lastIndex != nil {
-		vm.Must(pattern.Set("lastIndex", lastIndex)) // undo the change that matching makes to a sticky pattern
+		// Undo the change that matching makes to a sticky pattern.
+		if err := pattern.Set("lastIndex", lastIndex); err != nil {
+			r.host.Throw(err)
+		}
 	}
 	return bound
 }
@@ -249,50 +252,50 @@ func longestGroup(match goja.FunctionCall) int {
 
 // coerceThis converts the receiver of a string method to a string in place and returns it. It returns nil for null and
 // undefined, for which the method itself throws.
-func (vm *VM) coerceThis(call *goja.FunctionCall) goja.String {
+func (r *Realm) coerceThis(call *goja.FunctionCall) goja.String {
 	if call.This == nil || goja.IsUndefined(call.This) || goja.IsNull(call.This) {
 		return nil
 	}
-	s := vm.toString(call.This)
+	s := r.ToString(call.This)
 	call.This = s
 	return s
 }
 
 // checkLength throws if s, which may be nil, is longer than limit. It also stops a script that has been interrupted.
-func (vm *VM) checkLength(name string, s goja.String, limit int) {
-	vm.stopIfInterrupted()
+func (r *Realm) checkLength(name string, s goja.String, limit int) {
+	r.stopIfInterrupted()
 	if s != nil && s.Length() > limit {
-		vm.Throw(&RangeError{fmt.Sprintf("%s: the string is longer than %d", name, limit)})
+		r.host.Throw(&RangeError{fmt.Sprintf("%s: the string is longer than %d", name, limit)})
 	}
 }
 
 // checkNormalizable throws if the receiver of a string method is too long for Unicode normalization.
-func (vm *VM) checkNormalizable(name string, call *goja.FunctionCall) {
-	vm.checkLength(name, vm.coerceThis(call), maxNormalizedLength)
+func (r *Realm) checkNormalizable(name string, call *goja.FunctionCall) {
+	r.checkLength(name, r.coerceThis(call), maxNormalizedLength)
 }
 
 // checkSearch applies size limits to the string methods that take a regular expression or a pattern string. It may
 // replace the pattern string in call with a RegExp.
-func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
+func (r *Realm) checkSearch(name string, call *goja.FunctionCall) {
 	if mayDelegate(*call) {
 		return
 	}
 
-	vm.checkLength(name, vm.coerceThis(call), maxArrayLength) // there may be a match for every character
+	r.checkLength(name, r.coerceThis(call), MaxArrayLength) // there may be a match for every character
 	pattern := call.Argument(0)
 	if goja.IsUndefined(pattern) || jsval.IsObject(pattern) {
 		return
 	}
 
-	vm.throwIfPatternTooComplex(pattern)
+	r.throwIfPatternTooComplex(pattern)
 	// A pattern that goja cannot run as written must go through this VM's RegExp constructor, which translates it.
-	if regex.NeedsTranslation(regex.OriginalPattern{Source: vm.patternText(pattern)}) {
+	if regex.NeedsTranslation(regex.OriginalPattern{Source: r.patternText(pattern)}) {
 		flags := ""
 		if name == "matchAll" {
 			flags = "g"
 		}
 
-		re, err := vm.rt.New(vm.regexpConstructor, pattern, vm.rt.ToValue(flags))
+		re, err := r.rt.New(r.regexpConstructor, pattern, r.rt.ToValue(flags))
 		if err != nil {
 			panic(err)
 		}
@@ -302,56 +305,56 @@ func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 
 // checkSplit throws if String.prototype.split would return too many parts. It may convert the receiver and the limit in
 // call.
-func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
+func (r *Realm) checkSplit(name string, call *goja.FunctionCall) {
 	if mayDelegate(*call) {
 		return
 	}
 
-	s := vm.coerceThis(call)
-	if s == nil || s.Length() <= maxArrayLength { // too short to have too many parts
+	s := r.coerceThis(call)
+	if s == nil || s.Length() <= MaxArrayLength { // too short to have too many parts
 		return
 	}
 
 	separator := call.Argument(0)
 	if jsval.IsObject(separator) {
-		vm.checkLength(name, s, maxArrayLength) // a pattern's matches cannot be counted in advance
+		r.checkLength(name, s, MaxArrayLength) // a pattern's matches cannot be counted in advance
 	}
 
 	if limit := call.Argument(1); !goja.IsUndefined(limit) {
 		limit = limit.ToNumber() // only once, because valueOf may return a different number each time
 		call.Arguments = []goja.Value{separator, limit}
-		if n := limit.ToInteger(); n >= 0 && n <= maxArrayLength {
+		if n := limit.ToInteger(); n >= 0 && n <= MaxArrayLength {
 			return
 		}
 	}
 
-	if !goja.IsUndefined(separator) && strings.Count(s.String(), separator.String()) > maxArrayLength {
-		vm.Throw(&RangeError{fmt.Sprintf("split: more than %d parts", maxArrayLength)})
+	if !goja.IsUndefined(separator) && strings.Count(s.String(), separator.String()) > MaxArrayLength {
+		r.host.Throw(&RangeError{fmt.Sprintf("split: more than %d parts", MaxArrayLength)})
 	}
 }
 
 // checkStringArguments throws if a string argument is too long. It protects built-ins such as Object.keys, which treat
 // each character of a string as a property.
-func (vm *VM) checkStringArguments(name string, call *goja.FunctionCall) {
+func (r *Realm) checkStringArguments(name string, call *goja.FunctionCall) {
 	for _, v := range call.Arguments {
 		if obj, ok := v.(*goja.Object); ok && obj.ClassName() == "String" {
-			v = vm.toString(obj)
+			v = r.ToString(obj)
 		}
-		if s, ok := v.(goja.String); ok && s.Length() > maxArrayLength {
-			vm.Throw(&RangeError{name + ": the string is too long"})
+		if s, ok := v.(goja.String); ok && s.Length() > MaxArrayLength {
+			r.host.Throw(&RangeError{name + ": the string is too long"})
 		}
 	}
 }
 
 // newEncode returns a function that creates a limited version of encodeURI or a similar global. The input length is
 // limited because the output can be several times longer.
-func newEncode(name string) func(*VM) goja.Value {
-	return func(vm *VM) goja.Value {
-		original := jsval.NativeFunc(vm.builtin(name))
-		return vm.NewFunction(name, 1, func(call goja.FunctionCall) goja.Value {
-			text := vm.toString(call.Argument(0))
+func newEncode(name string) func(*Realm) goja.Value {
+	return func(r *Realm) goja.Value {
+		original := jsval.NativeFunc(r.Original(name))
+		return r.newFunction(name, 1, func(call goja.FunctionCall) goja.Value {
+			text := r.ToString(call.Argument(0))
 			if text.Length() > maxStringLength {
-				vm.Throw(&RangeError{name + ": the string is too long"})
+				r.host.Throw(&RangeError{name + ": the string is too long"})
 			}
 			return original(goja.FunctionCall{Arguments: []goja.Value{text}})
 		})

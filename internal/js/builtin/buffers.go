@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"fmt"
@@ -16,64 +16,63 @@ var bufferNames = []string{
 }
 
 // newBuffer returns a function that creates a size-limited version of the named buffer constructor.
-func newBuffer(name string) func(*VM) goja.Value {
-	return func(vm *VM) goja.Value { return vm.limitedBufferConstructor(name) }
+func newBuffer(name string) func(*Realm) goja.Value {
+	return func(r *Realm) goja.Value { return r.limitedBufferConstructor(name) }
 }
 
 // limitedBufferConstructor returns the named buffer constructor, wrapped so that it refuses excessive sizes.
-func (vm *VM) limitedBufferConstructor(name string) goja.Value {
-	vm.limitArrayBufferTransfer()
+func (r *Realm) limitedBufferConstructor(name string) goja.Value {
+	r.LimitArrayBufferTransfer()
 	if strings.HasPrefix(name, "Big") {
-		vm.rt.Get("BigInt") // initializes the lazy global, whose methods the elements can reach
+		r.rt.Get("BigInt") // initializes the lazy global, whose methods the elements can reach
 	}
 
 	// Typed arrays have the property BYTES_PER_ELEMENT, and ArrayBuffer does not.
 	elementSize := 1.0
-	if bytesPerElement := vm.builtin(name).Get("BYTES_PER_ELEMENT"); bytesPerElement != nil {
+	if bytesPerElement := r.Original(name).Get("BYTES_PER_ELEMENT"); bytesPerElement != nil {
 		elementSize = bytesPerElement.ToFloat()
-		vm.limitTypedArrayMethods(vm.builtin(name))
+		r.limitTypedArrayMethods(r.Original(name))
 	}
 
-	return vm.checkedConstructor(name, func(call *goja.ConstructorCall) {
-		elementCount := vm.requestedElements(call.Argument(0))
-		if elementCount*elementSize > float64(vm.limits.Heap) {
-			vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, vm.limits.Heap)})
+	return r.checkedConstructor(name, func(call *goja.ConstructorCall) {
+		elementCount := r.requestedElements(call.Argument(0))
+		if elementCount*elementSize > float64(r.heapLimit) {
+			r.host.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, r.heapLimit)})
 		}
 		if elementCount > maxUninterruptedElements {
-			vm.makeArrayIteratorsInterruptible()
+			r.makeArrayIteratorsInterruptible()
 		}
 		if elementCount > maxElements {
-			vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", name, maxElements)})
+			r.host.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", name, maxElements)})
 		}
 		if size := elementCount * elementSize; size > 0 { // false for NaN
-			vm.beforeAllocating(int(size))
+			r.host.BeforeAllocating(int(size))
 		}
 	})
 }
 
-// transferLimitedKey is the [VM.CachedValue] key that records that limitArrayBufferTransfer has run.
-type transferLimitedKey struct{}
-
-// limitArrayBufferTransfer bounds the size of the ArrayBuffer that transfer and transferToFixedLength create. Only its
+// LimitArrayBufferTransfer bounds the size of the ArrayBuffer that transfer and transferToFixedLength create. Only its
 // first call on a VM does anything.
-func (vm *VM) limitArrayBufferTransfer() {
-	vm.CachedValue(transferLimitedKey{}, func(*VM) any {
-		proto := vm.builtin("ArrayBuffer").Get("prototype").(*goja.Object)
-		for _, name := range [...]string{"transfer", "transferToFixedLength"} {
-			_ = vm.addCheckToMethod(proto, name, func(name string, call *goja.FunctionCall) {
-				if goja.IsUndefined(call.Argument(0)) {
-					return
-				}
+func (r *Realm) LimitArrayBufferTransfer() {
+	if r.transferLimited {
+		return
+	}
 
-				newLength := call.Argument(0).ToNumber()
-				if newLength.ToFloat() > float64(min(vm.limits.Heap, maxElements)) {
-					vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, min(vm.limits.Heap, maxElements))})
-				}
-				call.Arguments = []goja.Value{newLength} // pass the checked number, so that it is not converted again
-			})
-		}
-		return nil
-	})
+	proto := r.Original("ArrayBuffer").Get("prototype").(*goja.Object)
+	for _, name := range [...]string{"transfer", "transferToFixedLength"} {
+		_ = r.addCheckToMethod(proto, name, func(name string, call *goja.FunctionCall) {
+			if goja.IsUndefined(call.Argument(0)) {
+				return
+			}
+
+			newLength := call.Argument(0).ToNumber()
+			if newLength.ToFloat() > float64(min(r.heapLimit, maxElements)) {
+				r.host.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, min(r.heapLimit, maxElements))})
+			}
+			call.Arguments = []goja.Value{newLength} // pass the checked number, so that it is not converted again
+		})
+	}
+	r.transferLimited = true
 }
 
 // maxElements is the maximum length of a new typed array. Several built-ins allocate a key or a value per element.
@@ -82,33 +81,33 @@ const maxElements = 32 << 20
 // limitTypedArrayMethods adds limits to the methods that all typed arrays inherit from %TypedArray%. That class has no
 // global name, so it is reached through constructor, which may be that of any typed array. Only the first call on a VM
 // changes anything.
-func (vm *VM) limitTypedArrayMethods(constructor *goja.Object) {
+func (r *Realm) limitTypedArrayMethods(constructor *goja.Object) {
 	sharedProto := constructor.Get("prototype").(*goja.Object).Prototype()
-	if vm.typedArraysLimited {
+	if r.typedArraysLimited {
 		return
 	}
-	vm.typedArraysLimited = true
+	r.typedArraysLimited = true
 
 	// Get the built-in getter of length, which an own property of an array cannot override.
-	getDescriptor := jsval.NativeFunc(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
-	descriptor := getDescriptor(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}})
+	getDescriptor := jsval.NativeFunc(r.Original("Object").Get("getOwnPropertyDescriptor"))
+	descriptor := getDescriptor(goja.FunctionCall{Arguments: []goja.Value{sharedProto, r.rt.ToValue("length")}})
 	getLength := jsval.NativeFunc(descriptor.(*goja.Object).Get("get"))
 
-	_ = vm.limitJoin(sharedProto, func(o *goja.Object) goja.Value { return getLength(goja.FunctionCall{This: o}) })
-	_ = vm.addCheckToMethod(sharedProto, "sort", vm.keepSortStable)
-	_ = vm.addCheckToMethod(sharedProto, "toSorted", vm.keepSortStable)
-	_ = vm.addCheckToMethod(constructor.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
+	_ = r.limitJoin(sharedProto, func(o *goja.Object) goja.Value { return getLength(goja.FunctionCall{This: o}) })
+	_ = r.addCheckToMethod(sharedProto, "sort", r.keepSortStable)
+	_ = r.addCheckToMethod(sharedProto, "toSorted", r.keepSortStable)
+	_ = r.addCheckToMethod(constructor.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
 		if s, ok := call.Argument(0).(goja.String); ok { // goja cannot create a typed array from a primitive string
-			call.Arguments = append([]goja.Value{s.ToObject(vm.rt)}, call.Arguments[1:]...)
+			call.Arguments = append([]goja.Value{s.ToObject(r.rt)}, call.Arguments[1:]...)
 		}
 	})
 }
 
 // checkedConstructor wraps a constructor so that check runs first. check may modify the arguments.
-func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall)) *goja.Object {
-	original := vm.builtin(name)
+func (r *Realm) checkedConstructor(name string, check func(*goja.ConstructorCall)) *goja.Object {
+	original := r.Original(name)
 	construct, _ := goja.AssertConstructor(original)
-	wrapper := vm.rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
+	wrapper := r.rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
 		check(&call)
 		obj, err := construct(call.NewTarget, call.Arguments...)
 		if err != nil {
@@ -124,7 +123,7 @@ func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall))
 	const writable, configurable, enumerable = goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE
 	if wrapper.GetSymbol(goja.SymSpecies) == nil { // typed arrays inherit Symbol.species
 		returnThis := func(call goja.FunctionCall) goja.Value { return call.This }
-		getter := vm.NewFunction("get [Symbol.species]", 0, returnThis)
+		getter := r.newFunction("get [Symbol.species]", 0, returnThis)
 		_ = wrapper.DefineAccessorPropertySymbol(goja.SymSpecies, getter, nil, configurable, enumerable)
 	}
 
@@ -153,7 +152,7 @@ func copyStaticProperties(wrapper, original *goja.Object) {
 
 // requestedElements returns the number of elements that a buffer constructor's argument specifies. An ArrayBuffer
 // counts as 0, since a view of it allocates nothing. If that buffer is large, array iterators are made interruptible.
-func (vm *VM) requestedElements(v goja.Value) float64 {
+func (r *Realm) requestedElements(v goja.Value) float64 {
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		return v.ToFloat()
@@ -162,7 +161,7 @@ func (vm *VM) requestedElements(v goja.Value) float64 {
 		return length.ToFloat()
 	}
 	if size := obj.Get("byteLength"); size != nil && size.ToFloat() > maxUninterruptedElements {
-		vm.makeArrayIteratorsInterruptible()
+		r.makeArrayIteratorsInterruptible()
 	}
 	return 0
 }

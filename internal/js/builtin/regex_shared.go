@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"strings"
@@ -12,12 +12,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
-// sharedRegexes caches the regular expressions that a program's top-level code compiles from strings. All VMs of the
+// SharedRegexes caches the regular expressions that a program's top-level code compiles from strings. All VMs of the
 // program share the cache. For example, the semver package builds 40 expressions, which would cost 50 ms per VM.
-type sharedRegexes struct {
+type SharedRegexes struct {
 	programs sync.Map // compiled literals, by flags and source
 	count    atomic.Int32
-	warned   atomic.Bool // whether warnAboutPattern has logged its warning
 	direct   directRegexes
 }
 
@@ -26,7 +25,7 @@ const maxShared = 1000
 
 // literal returns a compiled program that evaluates to /source/flags. It returns nil if the cache is full, or if the
 // pattern is empty, is invalid or contains U+FFFD.
-func (s *sharedRegexes) literal(source, flags string) *goja.Program {
+func (s *SharedRegexes) literal(source, flags string) *goja.Program {
 	key := flags + "/" + source
 	if p, ok := s.programs.Load(key); ok {
 		return p.(*goja.Program)
@@ -54,12 +53,12 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 
 // useSharedRegex replaces the arguments of a RegExp constructor call with a cached regular expression, so that the
 // pattern is not compiled again.
-func (vm *VM) useSharedRegex(call *goja.ConstructorCall, source, flags string) {
-	// Share only in top-level code, during which vm.hooks is still nil, and not for subclasses.
-	if vm.hooks != nil || (call.NewTarget != nil && call.NewTarget != vm.regexpConstructor) {
+func (r *Realm) useSharedRegex(call *goja.ConstructorCall, source, flags string) {
+	// Share only in top-level code, and not for subclasses.
+	if r.host.HasLoaded() || (call.NewTarget != nil && call.NewTarget != r.regexpConstructor) {
 		return
 	}
-	if p := vm.prog.regexes.literal(source, flags); p != nil {
-		call.Arguments = []goja.Value{jsval.Must(vm.rt.RunProgram(p))}
+	if p := r.regexes.literal(source, flags); p != nil {
+		call.Arguments = []goja.Value{jsval.Must(r.rt.RunProgram(p))}
 	}
 }

@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"github.com/dop251/goja"
@@ -7,11 +7,11 @@ import (
 )
 
 // A built-in that consumes an iterator can be interrupted only if the iterator's next method calls
-// VM.stopIfInterrupted. Wrapping that method slows down iteration, because goja then allocates a result object per
+// Realm.stopIfInterrupted. Wrapping that method slows down iteration, because goja then allocates a result object per
 // element.
 //
 // Most iterators need no wrapper: a dense array ends quickly, and reading a hole in a sparse array already calls
-// VM.stopIfInterrupted. The wrapper is therefore installed only after a script creates an iterator that yields many
+// Realm.stopIfInterrupted. The wrapper is therefore installed only after a script creates an iterator that yields many
 // elements from little memory.
 
 // maxUninterruptedElements is the maximum number of elements that a built-in may read from an iterator without checking
@@ -20,40 +20,41 @@ const maxUninterruptedElements = 1 << 16
 
 // makeIteratorInterruptible makes the iterator's next method check for interrupts. It changes the prototype, so it
 // affects all iterators of the same class.
-func (vm *VM) makeIteratorInterruptible(iterator goja.Value) {
+func (r *Realm) makeIteratorInterruptible(iterator goja.Value) {
 	obj, ok := iterator.(*goja.Object)
 	if !ok || obj.Prototype() == nil {
 		return
 	}
 
 	proto := obj.Prototype()
-	vm.CachedValue(interruptibleIteratorKey{proto}, func(*VM) any {
-		if !isFunction(proto.Get("next")) {
-			return nil
-		}
-		return vm.addCheckToMethod(proto, "next", func(string, *goja.FunctionCall) { vm.stopIfInterrupted() })
-	})
+	if r.interruptibleIterators[proto] {
+		return
+	}
+	if isFunction(proto.Get("next")) {
+		_ = r.addCheckToMethod(proto, "next", func(string, *goja.FunctionCall) { r.stopIfInterrupted() })
+	}
+
+	if r.interruptibleIterators == nil {
+		r.interruptibleIterators = map[*goja.Object]bool{}
+	}
+	r.interruptibleIterators[proto] = true
 }
 
-// interruptibleIteratorKey is the [VM.CachedValue] key that records that makeIteratorInterruptible has changed a
-// prototype.
-type interruptibleIteratorKey struct{ proto *goja.Object }
-
 // makeArrayIteratorsInterruptible makes iteration over arrays, array-like objects and typed arrays interruptible.
-func (vm *VM) makeArrayIteratorsInterruptible() {
-	list := vm.rt.NewArray()
+func (r *Realm) makeArrayIteratorsInterruptible() {
+	list := r.rt.NewArray()
 	if values, ok := goja.AssertFunction(jsval.OrUndefined(list.GetSymbol(goja.SymIterator))); ok {
-		vm.makeIteratorInterruptible(jsval.Must(values(list)))
+		r.makeIteratorInterruptible(jsval.Must(values(list)))
 	}
 }
 
 // checkKeys runs before Array.prototype.keys, and makes array iterators interruptible if the receiver may be long.
 // Other loops over a sparse array check for an interrupt when they read a missing element, but the keys iterator never
 // reads elements.
-func (vm *VM) checkKeys(_ string, call *goja.FunctionCall) {
+func (r *Realm) checkKeys(_ string, call *goja.FunctionCall) {
 	obj, ok := call.This.(*goja.Object)
 	if !ok || !isPlainArray(obj) || obj.Get("length").ToInteger() > maxUninterruptedElements {
-		vm.makeArrayIteratorsInterruptible()
+		r.makeArrayIteratorsInterruptible()
 	}
 }
 
@@ -64,13 +65,13 @@ func isPlainArray(obj *goja.Object) bool {
 }
 
 // interruptLongStringIteration makes string iterators interruptible once a script iterates over a long string.
-func (vm *VM) interruptLongStringIteration(proto *goja.Object) error {
+func (r *Realm) interruptLongStringIteration(proto *goja.Object) error {
 	original := jsval.NativeFunc(proto.GetSymbol(goja.SymIterator))
-	fn := vm.NewFunction("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
-		s := vm.coerceThis(&call)
+	fn := r.newFunction("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
+		s := r.coerceThis(&call)
 		iterator := original(call)
 		if s.Length() > maxUninterruptedElements {
-			vm.makeIteratorInterruptible(iterator)
+			r.makeIteratorInterruptible(iterator)
 		}
 		return iterator
 	})
@@ -79,14 +80,14 @@ func (vm *VM) interruptLongStringIteration(proto *goja.Object) error {
 
 // newIterator creates the global Iterator. Iterator.concat and Iterator.zip loop without running JavaScript, so they
 // need explicit interrupt checks.
-func newIterator(vm *VM) goja.Value {
-	class := vm.builtin("Iterator")
+func newIterator(r *Realm) goja.Value {
+	class := r.Original("Iterator")
 	for _, name := range [...]string{"concat", "zip", "zipKeyed"} {
 		fn := class.Get(name).(*goja.Object)
 		original := jsval.NativeFunc(fn)
-		_ = vm.defineMethod(class, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
+		_ = r.defineMethod(class, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
 			helper := original(call)
-			vm.makeIteratorInterruptible(helper)
+			r.makeIteratorInterruptible(helper)
 			return helper
 		})
 	}

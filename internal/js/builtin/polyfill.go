@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"embed"
@@ -21,7 +21,7 @@ var polyfillPrograms sync.Map //nolint:gochecknoglobals // a cache
 
 // runPolyfill runs a polyfill file as a function body and returns its result. The file can access the given value as
 // the variable "host".
-func (vm *VM) runPolyfill(file string, host goja.Value) goja.Value {
+func (r *Realm) runPolyfill(file string, host goja.Value) goja.Value {
 	prog, ok := polyfillPrograms.Load(file)
 	if !ok {
 		code, err := polyfillFiles.ReadFile("polyfill/" + file)
@@ -31,21 +31,33 @@ func (vm *VM) runPolyfill(file string, host goja.Value) goja.Value {
 		prog, _ = polyfillPrograms.LoadOrStore(file, goja.MustCompile(file, "((host) => {"+string(code)+"})", true))
 	}
 
-	fn, _ := goja.AssertFunction(jsval.Must(vm.rt.RunProgram(prog.(*goja.Program))))
+	fn, _ := goja.AssertFunction(jsval.Must(r.rt.RunProgram(prog.(*goja.Program))))
 	return jsval.Must(fn(goja.Undefined(), host))
 }
 
-// polyfill is the name of a JavaScript file that returns an object of methods. It also serves as the [VM.CachedValue]
-// key under which that object is cached.
+// polyfill is the name of a JavaScript file that returns an object of methods.
 type polyfill string
 
 // method returns a native function that forwards to the polyfill's method named key. The polyfill is loaded on the
 // first call.
-func (p polyfill) method(vm *VM, key string) func(goja.FunctionCall) goja.Value {
+func (p polyfill) method(r *Realm, key string) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
-		methods := vm.CachedValue(p, func(vm *VM) any { return vm.runPolyfill(string(p), goja.Undefined()) }).(*goja.Object)
-		return jsval.NativeFunc(methods.Get(key))(call)
+		return jsval.NativeFunc(r.methodsOf(p).Get(key))(call)
 	}
+}
+
+// methodsOf returns the object of methods that a polyfill defines. It runs the polyfill on first use.
+func (r *Realm) methodsOf(p polyfill) *goja.Object {
+	if methods, ok := r.polyfills[p]; ok {
+		return methods
+	}
+
+	methods := r.runPolyfill(string(p), goja.Undefined()).(*goja.Object)
+	if r.polyfills == nil {
+		r.polyfills = map[polyfill]*goja.Object{}
+	}
+	r.polyfills[p] = methods
+	return methods
 }
 
 const (
@@ -57,12 +69,12 @@ const (
 
 // newSymbol creates the global Symbol. It adds the well-known symbols that esbuild needs to implement "using"
 // declarations.
-func newSymbol(vm *VM) goja.Value {
-	class := vm.builtin("Symbol")
+func newSymbol(r *Realm) goja.Value {
+	class := r.Original("Symbol")
 	for _, name := range [...]string{"dispose", "asyncDispose"} {
 		if class.Get(name) == nil {
 			symbol := jsval.NativeFunc(class.Get("for"))(goja.FunctionCall{
-				Arguments: []goja.Value{vm.rt.ToValue("Symbol." + name)},
+				Arguments: []goja.Value{r.rt.ToValue("Symbol." + name)},
 			})
 			_ = class.DefineDataProperty(name, symbol, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 		}
@@ -76,21 +88,21 @@ var errorNames = []string{
 }
 
 // newErrorClass returns a function that sets up the named error class, including V8's Error.captureStackTrace.
-func newErrorClass(name string) func(*VM) goja.Value {
-	return func(vm *VM) goja.Value {
-		if base := vm.builtin("Error"); base.Get("captureStackTrace") == nil {
-			_ = vm.defineMethod(base, "captureStackTrace", 2, errorPolyfill.method(vm, "captureStackTrace"))
+func newErrorClass(name string) func(*Realm) goja.Value {
+	return func(r *Realm) goja.Value {
+		if base := r.Original("Error"); base.Get("captureStackTrace") == nil {
+			_ = r.defineMethod(base, "captureStackTrace", 2, errorPolyfill.method(r, "captureStackTrace"))
 			_ = base.Set("stackTraceLimit", 10)
 		}
-		return vm.builtin(name)
+		return r.Original(name)
 	}
 }
 
 // addLegacyAccessors adds __defineGetter__, __defineSetter__, __lookupGetter__ and __lookupSetter__ to
 // Object.prototype.
-func (vm *VM) addLegacyAccessors(proto *goja.Object) error {
+func (r *Realm) addLegacyAccessors(proto *goja.Object) error {
 	add := func(name string, arity int) error {
-		return vm.defineMethod(proto, name, arity, accessorPolyfill.method(vm, name))
+		return r.defineMethod(proto, name, arity, accessorPolyfill.method(r, name))
 	}
 	return errors.Join(
 		add("__defineGetter__", 2), add("__defineSetter__", 2), add("__lookupGetter__", 1), add("__lookupSetter__", 1),
@@ -99,36 +111,36 @@ func (vm *VM) addLegacyAccessors(proto *goja.Object) error {
 
 // replaceToLocaleString replaces the toLocaleString method of Number or BigInt with a version based on Intl. goja's
 // version wrongly treats the locale argument as a radix.
-func (vm *VM) replaceToLocaleString(class string) error {
-	return vm.defineMethod(
-		vm.builtin(class).Get("prototype").(*goja.Object), "toLocaleString", 0, localePolyfill.method(vm, class),
+func (r *Realm) replaceToLocaleString(class string) error {
+	return r.defineMethod(
+		r.Original(class).Get("prototype").(*goja.Object), "toLocaleString", 0, localePolyfill.method(r, class),
 	)
 }
 
 // wrapLocaleCompare wraps String.prototype.localeCompare to limit the length of its receiver, and to use Intl when
 // given locales or options.
-func (vm *VM) wrapLocaleCompare(proto *goja.Object, name string) error {
+func (r *Realm) wrapLocaleCompare(proto *goja.Object, name string) error {
 	plain := jsval.NativeFunc(proto.Get(name))
-	localized := localePolyfill.method(vm, name)
-	return vm.defineChecked(proto, name, 1, func(call goja.FunctionCall) goja.Value {
+	localized := localePolyfill.method(r, name)
+	return r.defineChecked(proto, name, 1, func(call goja.FunctionCall) goja.Value {
 		if goja.IsUndefined(call.Argument(1)) && goja.IsUndefined(call.Argument(2)) {
 			return plain(call)
 		}
 
-		call.This = vm.thisString(name, call)
+		call.This = r.thisString(name, call)
 		return localized(call)
-	}, vm.checkNormalizable)
+	}, r.checkNormalizable)
 }
 
 // replaceArrayToLocaleString replaces Array.prototype.toLocaleString with a version that passes its arguments on to the
 // elements, and that limits the array's length and nesting depth.
-func (vm *VM) replaceArrayToLocaleString(proto *goja.Object, name string) error {
-	if err := vm.defineMethod(proto, name, 0, localePolyfill.method(vm, "Array")); err != nil {
+func (r *Realm) replaceArrayToLocaleString(proto *goja.Object, name string) error {
+	if err := r.defineMethod(proto, name, 0, localePolyfill.method(r, "Array")); err != nil {
 		return err
 	}
-	return vm.limitRecursion(proto, name, vm.checkElements)
+	return r.limitRecursion(proto, name, r.checkElements)
 }
 
-func (vm *VM) addFromAsync(class *goja.Object, name string) error {
-	return vm.defineMethod(class, name, 1, arrayPolyfill.method(vm, name))
+func (r *Realm) addFromAsync(class *goja.Object, name string) error {
+	return r.defineMethod(class, name, 1, arrayPolyfill.method(r, name))
 }

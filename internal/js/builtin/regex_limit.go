@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"io"
@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// matchLimit is the maximum wall time of one match, regardless of the script's CPU limit. It applies to the whole
+	// MatchLimit is the maximum wall time of one match, regardless of the script's CPU limit. It applies to the whole
 	// process: goja compiles with regexp2's package-level defaults.
-	matchLimit = 2 * DefaultCPU
-	// matchPeriod is the resolution of regexp2's timeout clock. A match may exceed matchLimit by this much. The clock
+	MatchLimit = 200 * time.Millisecond
+	// matchPeriod is the resolution of regexp2's timeout clock. A match may exceed MatchLimit by this much. The clock
 	// runs only during a match and for a second afterwards.
 	matchPeriod = 20 * time.Millisecond
 	// matchStack is the maximum size of a match's backtracking stack, in machine words. regexp2's default is too small:
@@ -26,7 +26,7 @@ const (
 func init() {
 	// These must be set before any pattern is compiled.
 	regexp2.SetTimeoutCheckPeriod(matchPeriod)
-	regexp2.DefaultMatchTimeout = matchLimit
+	regexp2.DefaultMatchTimeout = MatchLimit
 	regexp2.DefaultOptimizationOptions.MaxBacktrackingStackSize = matchStack
 }
 
@@ -34,36 +34,28 @@ func init() {
 // script that checks requests against a deny pattern could catch that error and let the request pass.
 //
 // regexp2's timeout is in wall time, so a match can time out merely because the process was stopped or starved. A match
-// that timed out is therefore retried until the attempts have used a quarter of matchLimit in CPU time.
-func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.FunctionCall) goja.Value {
+// that timed out is therefore retried until the attempts have used a quarter of MatchLimit in CPU time.
+func (r *Realm) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
-		cpuAtStart := vm.watchdogSlot.cpuUsed()
+		cpuAtStart := r.host.CPUUsed()
 		for {
 			v, err := tryMatch(exec, call)
 			switch {
 			case err == nil:
-				vm.stopIfInterrupted()
+				r.stopIfInterrupted()
 				return v
 			case err == regexp2.ErrBacktrackingStackLimit: //nolint:errorlint // tryMatch does not wrap
-				vm.stopForMatchLimit("the backtracking limit")
-			case vm.watchdogSlot.cpuUsed()-cpuAtStart >= matchLimit/4:
-				vm.stopForMatchLimit(matchTimeLimit())
+				r.host.StopForMatchLimit("the backtracking limit")
+			case r.host.CPUUsed()-cpuAtStart >= MatchLimit/4:
+				r.host.StopForMatchLimit(matchTimeLimit())
 			}
-			vm.stopIfInterrupted()
+			r.stopIfInterrupted()
 		}
 	}
 }
 
-// matchTimeLimit describes matchLimit for use in an error message.
-func matchTimeLimit() string { return "the time limit of " + matchLimit.String() }
-
-// stopForMatchLimit stops the script because a match exceeded the named limit.
-func (vm *VM) stopForMatchLimit(limit string) {
-	if vm.watchdogSlot.interrupt(CPU) {
-		vm.exceededMatchLimit = limit
-	}
-	vm.stopIfInterrupted()
-}
+// matchTimeLimit describes MatchLimit for use in an error message.
+func matchTimeLimit() string { return "the time limit of " + MatchLimit.String() }
 
 // tryMatch calls goja's exec and returns regexp2's error, if any. goja reports such an error by panicking with the
 // message in an unexported string type. All other panics, including script exceptions, are propagated.
@@ -98,39 +90,39 @@ func matchLimitErrorOf(recovered any) error {
 
 // isRuledOutInLinearTime reports whether re is certain not to match text. It uses m.linear, a version of re for Go's
 // linear-time regexp engine; see [regex.CompileLinear].
-func (vm *VM) isRuledOutInLinearTime(m *regexMatcher, re *goja.Object, text goja.Value) bool {
+func (r *Realm) isRuledOutInLinearTime(m *regexMatcher, re *goja.Object, text goja.Value) bool {
 	s, ok := text.(goja.String)
 	// Skip the check if lastIndex is not zero. Otherwise, each step of a global search would rescan the whole string.
-	if m.linear == nil || !ok || !re.Get("lastIndex").StrictEquals(vm.rt.ToValue(0)) {
+	if m.linear == nil || !ok || !re.Get("lastIndex").StrictEquals(r.rt.ToValue(0)) {
 		return false
 	}
 
-	r := &textReader{vm: vm, text: s, unicode: m.unicode}
-	return !m.linear.MatchReader(r) && !r.foldsDifferently
+	reader := &textReader{realm: r, text: s, unicode: m.unicode}
+	return !m.linear.MatchReader(reader) && !reader.foldsDifferently
 }
 
 // textReader reads the code units or code points of a string, and stops if the script is interrupted.
 type textReader struct {
-	vm               *VM
+	realm            *Realm
 	text             goja.String
 	pos              int
 	unicode          bool
 	foldsDifferently bool // saw U+017F or U+212A, which Go and JavaScript may case-fold differently
 }
 
-func (r *textReader) ReadRune() (c rune, size int, err error) {
-	r.vm.stopIfInterrupted()
-	if r.pos >= r.text.Length() {
+func (t *textReader) ReadRune() (c rune, size int, err error) {
+	t.realm.stopIfInterrupted()
+	if t.pos >= t.text.Length() {
 		return 0, 0, io.EOF
 	}
 
-	c = rune(r.text.CharAt(r.pos))
-	size = nextIndex(r.text, r.pos, r.unicode) - r.pos
+	c = rune(t.text.CharAt(t.pos))
+	size = nextIndex(t.text, t.pos, t.unicode) - t.pos
 	if size == 2 {
-		c = utf16.DecodeRune(c, rune(r.text.CharAt(r.pos+1)))
+		c = utf16.DecodeRune(c, rune(t.text.CharAt(t.pos+1)))
 	}
 
-	r.pos += size
-	r.foldsDifferently = r.foldsDifferently || c == '\u017f' || c == '\u212a'
+	t.pos += size
+	t.foldsDifferently = t.foldsDifferently || c == '\u017f' || c == '\u212a'
 	return c, size, nil
 }

@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
 )
@@ -32,7 +33,7 @@ const maxMatchers = 100
 
 // translatePattern rewrites the arguments of the RegExp constructor if they use syntax that goja lacks. It throws a
 // SyntaxError for an invalid pattern.
-func (vm *VM) translatePattern(call *goja.ConstructorCall) {
+func (r *Realm) translatePattern(call *goja.ConstructorCall) {
 	pattern := call.Argument(0)
 	flags := call.Argument(1)
 	var written regex.OriginalPattern // the pattern and flags as the script has written them
@@ -41,10 +42,10 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 		if !isRegExp(obj) || goja.IsUndefined(flags) {
 			return
 		}
-		written, source = vm.originalPattern(obj)
+		written, source = r.originalPattern(obj)
 	} else if !goja.IsUndefined(pattern) {
-		vm.throwIfPatternTooComplex(pattern)
-		written.Source = vm.patternText(pattern)
+		r.throwIfPatternTooComplex(pattern)
+		written.Source = r.patternText(pattern)
 		source = written.Source
 	}
 
@@ -54,42 +55,29 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 
 	translated, gojaFlags, err := regex.Translate(written)
 	if err != nil {
-		vm.Throw(&SyntaxError{
+		r.host.Throw(&jsjson.SyntaxError{
 			Message: "Invalid regular expression: /" + written.Source + "/" + written.Flags + ": " + err.Error(),
 		})
 	}
-	vm.warnAboutPattern(written)
+	r.host.WarnAboutPattern(written)
 
 	if translated != source || gojaFlags != written.Flags {
-		vm.installOriginalGetters()
-		call.Arguments = []goja.Value{vm.rt.ToValue(translated), vm.rt.ToValue(gojaFlags)}
+		r.installOriginalGetters()
+		call.Arguments = []goja.Value{r.rt.ToValue(translated), r.rt.ToValue(gojaFlags)}
 	}
-	vm.useSharedRegex(call, translated, gojaFlags)
-}
-
-// warnAboutPattern logs the warning, if any, for a pattern that was built at run time. It logs at most once per
-// program. The pattern may contain a secret, so the log shows its position instead of its text.
-func (vm *VM) warnAboutPattern(pattern regex.OriginalPattern) {
-	if vm.prog.regexes.warned.Load() || vm.prog.inTrialRun {
-		return
-	}
-	if warning := regex.Warning(pattern); warning != "" && !vm.prog.regexes.warned.Swap(true) {
-		located := &Error{Message: warning}
-		vm.setErrorPosition(located, vm.rt.CaptureCallStack(maxFrames, nil))
-		vm.Logger().Warn(located.Error())
-	}
+	r.useSharedRegex(call, translated, gojaFlags)
 }
 
 // patternText returns a pattern with its lone surrogates escaped: a Go string cannot hold them.
-func (vm *VM) patternText(pattern goja.Value) string {
-	s := vm.toString(pattern)
+func (r *Realm) patternText(pattern goja.Value) string {
+	s := r.ToString(pattern)
 	if text := s.String(); !strings.ContainsRune(text, '\ufffd') {
 		return text
 	}
 
 	var b strings.Builder
-	for r := (textReader{vm: vm, text: s, unicode: true}); r.pos < s.Length(); {
-		if c, _, _ := r.ReadRune(); utf16.IsSurrogate(c) {
+	for reader := (textReader{realm: r, text: s, unicode: true}); reader.pos < s.Length(); {
+		if c, _, _ := reader.ReadRune(); utf16.IsSurrogate(c) {
 			fmt.Fprintf(&b, `\u%x`, c)
 		} else {
 			b.WriteRune(c)
@@ -104,9 +92,9 @@ func isRegExp(obj *goja.Object) bool {
 }
 
 // originalPattern returns the original form of a regular expression, and the source that goja compiled.
-func (vm *VM) originalPattern(obj *goja.Object) (original regex.OriginalPattern, source string) {
-	if vm.translation != nil {
-		source = vm.translation.source(goja.FunctionCall{This: obj}).String()
+func (r *Realm) originalPattern(obj *goja.Object) (original regex.OriginalPattern, source string) {
+	if r.translation != nil {
+		source = r.translation.source(goja.FunctionCall{This: obj}).String()
 		if w, ok := regex.RecoverOriginal(source); ok {
 			return w, source
 		}
@@ -118,35 +106,35 @@ func (vm *VM) originalPattern(obj *goja.Object) (original regex.OriginalPattern,
 
 // installOriginalGetters makes the RegExp.prototype getters report the original source and flags instead of the
 // translated ones.
-func (vm *VM) installOriginalGetters() {
-	if vm.translation != nil {
+func (r *Realm) installOriginalGetters() {
+	if r.translation != nil {
 		return
 	}
-	vm.translation = &translationState{matchers: map[string]*regexMatcher{}}
+	r.translation = &translationState{matchers: map[string]*regexMatcher{}}
 
-	proto := vm.regexPrototype()
-	describe := jsval.NativeFunc(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
+	proto := r.regexPrototype()
+	describe := jsval.NativeFunc(r.Original("Object").Get("getOwnPropertyDescriptor"))
 	// override returns goja's getter, or one that yields false if goja has none.
 	override := func(name string, get patternGetter) func(goja.FunctionCall) goja.Value {
-		original := func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(false) }
-		descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue(name)}})
+		original := func(goja.FunctionCall) goja.Value { return r.rt.ToValue(false) }
+		descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, r.rt.ToValue(name)}})
 		if d, ok := descriptor.(*goja.Object); ok {
 			original = jsval.NativeFunc(d.Get("get"))
 		}
-		vm.definePatternGetter(proto, name, get, original)
+		r.definePatternGetter(proto, name, get, original)
 		return original
 	}
 
-	vm.translation.source = override("source", func(p regex.OriginalPattern) goja.Value {
-		return vm.rt.ToValue(p.Escaped())
+	r.translation.source = override("source", func(p regex.OriginalPattern) goja.Value {
+		return r.rt.ToValue(p.Escaped())
 	})
 	override("flags", func(p regex.OriginalPattern) goja.Value {
 		flags := []byte(p.Flags)
 		slices.Sort(flags)
-		return vm.rt.ToValue(string(flags))
+		return r.rt.ToValue(string(flags))
 	})
-	override("hasIndices", func(p regex.OriginalPattern) goja.Value { return vm.rt.ToValue(p.HasFlag('d')) })
-	override("unicodeSets", func(p regex.OriginalPattern) goja.Value { return vm.rt.ToValue(p.HasFlag('v')) })
+	override("hasIndices", func(p regex.OriginalPattern) goja.Value { return r.rt.ToValue(p.HasFlag('d')) })
+	override("unicodeSets", func(p regex.OriginalPattern) goja.Value { return r.rt.ToValue(p.HasFlag('v')) })
 }
 
 // patternGetter computes a property of a translated regular expression from its original form.
@@ -154,12 +142,12 @@ type patternGetter func(regex.OriginalPattern) goja.Value
 
 // definePatternGetter defines a getter on proto that calls get for translated expressions, and fallback for all other
 // values.
-func (vm *VM) definePatternGetter(
+func (r *Realm) definePatternGetter(
 	proto *goja.Object, name string, get patternGetter, fallback func(goja.FunctionCall) goja.Value,
 ) {
-	fn := vm.NewFunction("get "+name, 0, func(call goja.FunctionCall) goja.Value {
+	fn := r.newFunction("get "+name, 0, func(call goja.FunctionCall) goja.Value {
 		if obj, ok := call.This.(*goja.Object); ok && isRegExp(obj) {
-			if pattern, ok := regex.RecoverOriginal(vm.translation.source(call).String()); ok {
+			if pattern, ok := regex.RecoverOriginal(r.translation.source(call).String()); ok {
 				return get(pattern)
 			}
 		}
@@ -171,42 +159,42 @@ func (vm *VM) definePatternGetter(
 
 // translatedMatcherOf returns the cached regexMatcher for re, creating it if necessary. It returns nil unless re is a
 // RegExp whose pattern [regex.Translate] has rewritten.
-func (vm *VM) translatedMatcherOf(re goja.Value) *regexMatcher {
+func (r *Realm) translatedMatcherOf(re goja.Value) *regexMatcher {
 	obj, ok := re.(*goja.Object)
-	if vm.translation == nil || !ok || !isRegExp(obj) {
+	if r.translation == nil || !ok || !isRegExp(obj) {
 		return nil
 	}
 
-	source := vm.translation.source(goja.FunctionCall{This: obj}).String()
-	m, ok := vm.translation.matchers[source]
+	source := r.translation.source(goja.FunctionCall{This: obj}).String()
+	m, ok := r.translation.matchers[source]
 	if !ok {
 		m = newRegexMatcher(source)
-		if len(vm.translation.matchers) >= maxMatchers {
-			clear(vm.translation.matchers)
+		if len(r.translation.matchers) >= maxMatchers {
+			clear(r.translation.matchers)
 		}
-		vm.translation.matchers[source] = m
+		r.translation.matchers[source] = m
 	}
 	return m
 }
 
 // addIndicesAndGroupNames adds the features that goja lacks to a match result: match indices and duplicate named
 // groups.
-func (vm *VM) addIndicesAndGroupNames(m *regexMatcher, text, found goja.Value) {
+func (r *Realm) addIndicesAndGroupNames(m *regexMatcher, text, found goja.Value) {
 	match, ok := found.(*goja.Object)
 	if !ok {
 		return
 	}
 
 	if groups, ok := match.Get("groups").(*goja.Object); ok {
-		merged := vm.rt.CreateObject(nil)
+		merged := r.rt.CreateObject(nil)
 		for _, name := range groups.Keys() {
-			vm.setGroup(merged, name, groups.Get(name))
+			r.setGroup(merged, name, groups.Get(name))
 		}
 		_ = match.Set("groups", merged)
 	}
 
 	if m.Matcher != nil {
-		_ = match.Set("indices", vm.matchIndices(m, vm.toString(text), int(match.Get("index").ToInteger())))
+		_ = match.Set("indices", r.matchIndices(m, r.ToString(text), int(match.Get("index").ToInteger())))
 	}
 }
 
@@ -226,7 +214,7 @@ func newRegexMatcher(source string) *regexMatcher {
 }
 
 // setGroup stores a capture group under its original name. Among groups with the same name, the one that matched wins.
-func (vm *VM) setGroup(groups *goja.Object, name string, v goja.Value) {
+func (r *Realm) setGroup(groups *goja.Object, name string, v goja.Value) {
 	name = regex.OriginalGroupName(name)
 	if old := groups.Get(name); old == nil || goja.IsUndefined(old) {
 		_ = groups.Set(name, v)
@@ -235,7 +223,7 @@ func (vm *VM) setGroup(groups *goja.Object, name string, v goja.Value) {
 
 // matchIndices builds the indices array, which the d flag adds to a match: the start and end of each group. It runs the
 // match again from matchStart to find them.
-func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) goja.Value {
+func (r *Realm) matchIndices(m *regexMatcher, text goja.String, matchStart int) goja.Value {
 	// The matcher counts characters, but JavaScript counts code units.
 	var characters []rune
 	var offsets []int // code unit offset of each character, and of the end
@@ -250,9 +238,9 @@ func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) go
 	start := max(slices.Index(offsets, matchStart), 0) // 0 if it is not the offset of a character
 	groups, err := m.Groups(characters, start)
 	if err != nil { // the match has timed out
-		vm.stopForMatchLimit(matchTimeLimit())
+		r.host.StopForMatchLimit(matchTimeLimit())
 	}
-	return vm.indicesArray(groups, offsets)
+	return r.indicesArray(groups, offsets)
 }
 
 // characterAt returns the character at a code unit offset, and its length in code units. Only with unicode is a
@@ -268,25 +256,25 @@ func characterAt(text goja.String, offset int, unicode bool) (c rune, units int)
 }
 
 // indicesArray converts the groups of a match to the indices array. offsets maps their positions to code units.
-func (vm *VM) indicesArray(groups []regex.Group, offsets []int) goja.Value {
+func (r *Realm) indicesArray(groups []regex.Group, offsets []int) goja.Value {
 	var indices []any
 	var named *goja.Object
 	for _, g := range groups {
 		v := goja.Undefined()
 		if g.Begin >= 0 { // the group has matched
-			v = vm.rt.NewArray(offsets[g.Begin], offsets[g.End])
+			v = r.rt.NewArray(offsets[g.Begin], offsets[g.End])
 		}
 		indices = append(indices, v)
 
 		if g.Name != "" && strings.Trim(g.Name, "0123456789") != "" { // unnamed groups have their number as a name
 			if named == nil {
-				named = vm.rt.CreateObject(nil)
+				named = r.rt.CreateObject(nil)
 			}
-			vm.setGroup(named, g.Name, v)
+			r.setGroup(named, g.Name, v)
 		}
 	}
 
-	list := vm.rt.NewArray(indices...)
+	list := r.rt.NewArray(indices...)
 	_ = list.Set("groups", goja.Undefined())
 	if named != nil {
 		_ = list.Set("groups", named)

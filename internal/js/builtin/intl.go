@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"os"
@@ -11,7 +11,6 @@ import (
 	"unicode"
 
 	"github.com/dop251/goja"
-	"go.uber.org/zap"
 	"golang.org/x/text/collate"
 	"golang.org/x/text/feature/plural"
 	"golang.org/x/text/language"
@@ -43,49 +42,38 @@ var readLocales = sync.OnceValue(func() localeData {
 })
 
 // newIntl creates the global Intl from intl.js, and gives that script the native functions that it needs.
-func newIntl(vm *VM) goja.Value {
+func newIntl(r *Realm) goja.Value {
 	data := readLocales()
-	host := vm.rt.NewObject()
+	host := r.rt.NewObject()
 	locales := make([]any, len(data.locales))
 	for i, l := range data.locales {
 		locales[i] = l
 	}
-	_ = host.Set("locales", vm.rt.NewArray(locales...))
+	_ = host.Set("locales", r.rt.NewArray(locales...))
 
 	natives := map[string]func(goja.FunctionCall) goja.Value{
 		// data(locale, key) returns a value from intl.txt.
 		"data": func(call goja.FunctionCall) goja.Value {
-			return vm.rt.ToValue(data.values[call.Argument(0).String()+" "+call.Argument(1).String()])
+			return r.rt.ToValue(data.values[call.Argument(0).String()+" "+call.Argument(1).String()])
 		},
-		"zone":     func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(localZone()) },
-		"fields":   vm.timeFields,
-		"plural":   vm.plural,
-		"collator": vm.collator,
+		"zone":     func(goja.FunctionCall) goja.Value { return r.rt.ToValue(localZone()) },
+		"fields":   r.timeFields,
+		"plural":   r.plural,
+		"collator": r.collator,
 		// ignored(option) and unknown(locale) log warnings about what Intl does not support.
 		"ignored": func(call goja.FunctionCall) goja.Value {
-			WarnOnce(vm, "Intl ignores the option "+call.Argument(0).String())
+			r.host.Warn("Intl ignores the option " + call.Argument(0).String())
 			return goja.Undefined()
 		},
 		"unknown": func(call goja.FunctionCall) goja.Value {
-			vm.warnOfUnknownLocale(call.Argument(0))
+			r.host.WarnOfUnknownLocale(call.Argument(0))
 			return goja.Undefined()
 		},
 	}
 	for name, fn := range natives {
 		_ = host.Set(name, fn)
 	}
-	return vm.runPolyfill("intl.js", host)
-}
-
-// warnOfUnknownLocale logs that Intl has no data for a locale. It does so only once for each program.
-func (vm *VM) warnOfUnknownLocale(locale goja.Value) {
-	vm.prog.unknownLocaleWarning.Do(func() {
-		quoted := strconv.Quote(inspect.Truncate(locale.String(), maxQuoted))
-		vm.Logger().Warn(
-			"Intl has no data for the locale "+quoted+"; falling back to English",
-			zap.String("module", vm.prog.entryName),
-		)
-	})
+	return r.runPolyfill("intl.js", host)
 }
 
 // localZone returns the name of the default time zone.
@@ -103,16 +91,16 @@ var localZone = sync.OnceValue(func() string {
 
 // timeFields returns the calendar and clock fields of a time value (argument 0) in a named time zone (argument 1). They
 // end with the zone's offset in minutes and its abbreviation.
-func (vm *VM) timeFields(call goja.FunctionCall) goja.Value {
+func (r *Realm) timeFields(call goja.FunctionCall) goja.Value {
 	name := call.Argument(1).String()
 	zone, err := loadZone(name)
 	if err != nil {
-		vm.Throw(&RangeError{"Invalid time zone specified: " + inspect.Truncate(name, maxQuoted)})
+		r.host.Throw(&RangeError{"Invalid time zone specified: " + inspect.Truncate(name, MaxQuoted)})
 	}
 
 	t := time.UnixMilli(call.Argument(0).ToInteger()).In(zone)
 	abbreviation, offset := t.Zone()
-	return vm.rt.NewArray(t.Year(), int(t.Month()), t.Day(), int(t.Weekday()), t.Hour(), t.Minute(), t.Second(),
+	return r.rt.NewArray(t.Year(), int(t.Month()), t.Day(), int(t.Weekday()), t.Hour(), t.Minute(), t.Second(),
 		t.Nanosecond()/int(time.Millisecond), offset/60, abbreviation)
 }
 
@@ -147,7 +135,7 @@ func loadZone(name string) (*time.Location, error) {
 
 // plural returns the CLDR plural category of a number. Its arguments are the locale, the type of rules, and the digits
 // before and after the decimal point.
-func (vm *VM) plural(call goja.FunctionCall) goja.Value {
+func (r *Realm) plural(call goja.FunctionCall) goja.Value {
 	rules := plural.Cardinal
 	if call.Argument(1).String() == "ordinal" {
 		rules = plural.Ordinal
@@ -180,7 +168,7 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 		plural.Few:   "few",
 		plural.Many:  "many",
 	}
-	return vm.rt.ToValue(categories[form])
+	return r.rt.ToValue(categories[form])
 }
 
 // withoutMarks removes accents and other nonspacing marks from s.
@@ -198,7 +186,7 @@ var digitRun = regexp.MustCompile(`0*(\d+)`)
 
 // collator returns a function that compares strings in a locale's collation order. Its arguments are the locale and
 // the options sensitivity and numeric of Intl.Collator.
-func (vm *VM) collator(call goja.FunctionCall) goja.Value {
+func (r *Realm) collator(call goja.FunctionCall) goja.Value {
 	locale := call.Argument(0)
 	sensitivity := call.Argument(1)
 	numeric := call.Argument(2)
@@ -225,11 +213,11 @@ func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 
 	c := collate.New(language.Make(locale.String()), options...)
 	const name, arity = "", 2
-	return vm.NewFunction(name, arity, func(call goja.FunctionCall) goja.Value {
-		a := vm.toString(call.Argument(0))
-		b := vm.toString(call.Argument(1))
-		vm.checkLength("compare", a, maxNormalizedLength)
-		vm.checkLength("compare", b, maxNormalizedLength)
-		return vm.rt.ToValue(c.CompareString(prepare(a.String()), prepare(b.String())))
+	return r.newFunction(name, arity, func(call goja.FunctionCall) goja.Value {
+		a := r.ToString(call.Argument(0))
+		b := r.ToString(call.Argument(1))
+		r.checkLength("compare", a, maxNormalizedLength)
+		r.checkLength("compare", b, maxNormalizedLength)
+		return r.rt.ToValue(c.CompareString(prepare(a.String()), prepare(b.String())))
 	})
 }

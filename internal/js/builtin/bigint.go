@@ -1,4 +1,4 @@
-package js
+package builtin
 
 import (
 	"math/big"
@@ -8,6 +8,7 @@ import (
 	"github.com/dop251/goja"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/inspect"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
@@ -19,7 +20,7 @@ import (
 // maxBigInt is the maximum size, in bits, of the result of a checked operation.
 const maxBigInt = 1 << 20
 
-func (vm *VM) throwBigIntTooLarge() { vm.Throw(&RangeError{"Maximum BigInt size exceeded"}) }
+func (r *Realm) throwBigIntTooLarge() { r.host.Throw(&RangeError{"Maximum BigInt size exceeded"}) }
 
 // bigIntOf returns the value of v if it is a BigInt, or nil.
 func bigIntOf(v goja.Value) *big.Int {
@@ -31,14 +32,14 @@ func bigIntOf(v goja.Value) *big.Int {
 }
 
 // toPrimitive implements ToPrimitive with the hint "number".
-func (vm *VM) toPrimitive(v goja.Value) goja.Value {
+func (r *Realm) toPrimitive(v goja.Value) goja.Value {
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		return v
 	}
 
 	if fn, ok := goja.AssertFunction(jsval.OrUndefined(obj.GetSymbol(goja.SymToPrimitive))); ok {
-		v = jsval.Must(fn(obj, vm.rt.ToValue("number")))
+		v = jsval.Must(fn(obj, r.rt.ToValue("number")))
 	} else {
 		// Call each method in turn, as long as there is no primitive yet.
 		for _, name := range [...]string{"valueOf", "toString"} {
@@ -49,46 +50,46 @@ func (vm *VM) toPrimitive(v goja.Value) goja.Value {
 	}
 
 	if jsval.IsObject(v) {
-		vm.ThrowType("Cannot convert object to primitive value")
+		r.host.ThrowType("Cannot convert object to primitive value")
 	}
 	return v
 }
 
 // toNumeric converts v to a number or a BigInt.
-func (vm *VM) toNumeric(v goja.Value) goja.Value {
-	v = vm.toPrimitive(v)
+func (r *Realm) toNumeric(v goja.Value) goja.Value {
+	v = r.toPrimitive(v)
 	if v.ExportType() == jsval.BigIntType {
 		return v
 	}
 	return v.ToNumber()
 }
 
-// checkShiftOperand returns the right operand of a shift operator, after checking that it cannot produce an oversized
+// CheckShiftOperand returns the right operand of a shift operator, after checking that it cannot produce an oversized
 // BigInt.
-func (vm *VM) checkShiftOperand(call goja.FunctionCall) goja.Value {
+func (r *Realm) CheckShiftOperand(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	// Converting an object can run script code, and JavaScript converts the left operand first. To keep that order,
 	// return a wrapper whose valueOf converts and checks v when the operator needs it.
 	if jsval.IsObject(v) {
-		wrapper := vm.rt.CreateObject(nil)
+		wrapper := r.rt.CreateObject(nil)
 		_ = wrapper.Set("valueOf", func(goja.FunctionCall) goja.Value {
-			return vm.checkShiftOperand(goja.FunctionCall{Arguments: []goja.Value{vm.toPrimitive(v)}})
+			return r.CheckShiftOperand(goja.FunctionCall{Arguments: []goja.Value{r.toPrimitive(v)}})
 		})
 		return wrapper
 	}
 
 	if n := bigIntOf(v); n != nil && n.CmpAbs(big.NewInt(maxBigInt)) > 0 {
-		vm.throwBigIntTooLarge()
+		r.throwBigIntTooLarge()
 	}
 	return v
 }
 
-// newPow returns the implementation of the ** operator.
-func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
-	mathPow := jsval.NativeFunc(vm.builtin("Math").Get("pow"))
+// NewPow returns the implementation of the ** operator.
+func (r *Realm) NewPow() func(goja.FunctionCall) goja.Value {
+	mathPow := jsval.NativeFunc(r.Original("Math").Get("pow"))
 	return func(call goja.FunctionCall) goja.Value {
-		x := vm.toNumeric(call.Argument(0))
-		y := vm.toNumeric(call.Argument(1))
+		x := r.toNumeric(call.Argument(0))
+		y := r.toNumeric(call.Argument(1))
 		base := bigIntOf(x)
 		exponent := bigIntOf(y)
 
@@ -96,9 +97,9 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 		case base == nil && exponent == nil:
 			return mathPow(goja.FunctionCall{Arguments: []goja.Value{x, y}})
 		case base == nil || exponent == nil:
-			vm.ThrowType("Cannot mix BigInt and other types, use explicit conversions")
+			r.host.ThrowType("Cannot mix BigInt and other types, use explicit conversions")
 		case exponent.Sign() < 0:
-			vm.Throw(&RangeError{"Exponent must be non-negative"})
+			r.host.Throw(&RangeError{"Exponent must be non-negative"})
 		case base.BitLen() <= 1: // 0, 1 or -1
 			// Only the parity of the exponent matters, so 1 or 2 gives the same result.
 			if exponent.Sign() > 0 {
@@ -107,21 +108,21 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 		case exponent.BitLen() > 32 || (uint64(base.BitLen())-1)*exponent.Uint64() > maxBigInt:
 			// The result has at least (base.BitLen()-1) * exponent bits. The first test keeps that product from
 			// overflowing.
-			vm.throwBigIntTooLarge()
+			r.throwBigIntTooLarge()
 		}
 
-		return vm.rt.ToValue(new(big.Int).Exp(base, exponent, nil))
+		return r.rt.ToValue(new(big.Int).Exp(base, exponent, nil))
 	}
 }
 
 // newBigInt creates the global BigInt, with size limits on its conversions.
-func newBigInt(vm *VM) goja.Value {
-	original := vm.builtin("BigInt")
+func newBigInt(r *Realm) goja.Value {
+	original := r.Original("BigInt")
 	convert := jsval.NativeFunc(original)
-	fn := vm.NewFunction("BigInt", 1, func(call goja.FunctionCall) goja.Value {
-		v := vm.toPrimitive(call.Argument(0))
+	fn := r.newFunction("BigInt", 1, func(call goja.FunctionCall) goja.Value {
+		v := r.toPrimitive(call.Argument(0))
 		if s, ok := v.(goja.String); ok {
-			return vm.parseBigInt(s)
+			return r.parseBigInt(s)
 		}
 		return convert(goja.FunctionCall{Arguments: []goja.Value{v}})
 	})
@@ -131,20 +132,20 @@ func newBigInt(vm *VM) goja.Value {
 	_ = fn.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 	_ = proto.DefineDataProperty("constructor", fn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 
-	_ = vm.replaceToLocaleString("BigInt")
-	_ = vm.defineMethod(fn, "asUintN", 2, func(call goja.FunctionCall) goja.Value {
-		return vm.truncateBigInt(call, false /* signed */)
+	_ = r.replaceToLocaleString("BigInt")
+	_ = r.defineMethod(fn, "asUintN", 2, func(call goja.FunctionCall) goja.Value {
+		return r.truncateBigInt(call, false /* signed */)
 	})
-	_ = vm.defineMethod(fn, "asIntN", 2, func(call goja.FunctionCall) goja.Value {
-		return vm.truncateBigInt(call, true /* signed */)
+	_ = r.defineMethod(fn, "asIntN", 2, func(call goja.FunctionCall) goja.Value {
+		return r.truncateBigInt(call, true /* signed */)
 	})
 	return fn
 }
 
 // parseBigInt implements BigInt(string). Parsing takes quadratic time, so the length of s is limited.
-func (vm *VM) parseBigInt(s goja.String) goja.Value {
+func (r *Realm) parseBigInt(s goja.String) goja.Value {
 	if s.Length() > maxBigInt/3 { // a decimal digit is worth a little more than 3 bits
-		vm.throwBigIntTooLarge()
+		r.throwBigIntTooLarge()
 	}
 
 	text := strings.Trim(s.String(), whiteSpace)
@@ -159,13 +160,14 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 	n, ok := new(big.Int).SetString(digits, base)
 	validOnlyInGo := ok && (digits[0] == '-' || digits[0] == '+' || strings.Contains(digits, "_"))
 	if !ok || validOnlyInGo {
-		vm.Throw(&SyntaxError{Message: "Cannot convert " + inspect.Truncate(s.String(), maxQuoted) + " to a BigInt"})
+		quoted := inspect.Truncate(s.String(), MaxQuoted)
+		r.host.Throw(&jsjson.SyntaxError{Message: "Cannot convert " + quoted + " to a BigInt"})
 	}
 
 	if strings.HasPrefix(text, "-") {
 		n.Neg(n)
 	}
-	return vm.rt.ToValue(n)
+	return r.rt.ToValue(n)
 }
 
 // splitRadixPrefix removes 0x, 0o or 0b from text if more follows, and returns the base for the rest.
@@ -186,21 +188,21 @@ func splitRadixPrefix(text string) (digits string, base int) {
 const (
 	// whiteSpace holds the characters that string-to-number conversions trim.
 	whiteSpace = "\t\n\v\f\r \u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a\u2028\u2029\u202f\u205f\u3000\ufeff"
-	// maxQuoted is the maximum length of a string quoted in a message.
-	maxQuoted = 100
+	// MaxQuoted is the maximum length of a string quoted in a message.
+	MaxQuoted = 100
 )
 
 // truncateBigInt implements BigInt.asIntN(bits, value) if signed is true, and otherwise BigInt.asUintN.
-func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
+func (r *Realm) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 	bits := call.Argument(0).ToNumber().ToFloat()
 	if bits != bits { // NaN
 		bits = 0
 	}
 	if bits <= -1 || bits > 1<<53-1 {
-		vm.Throw(&RangeError{"Invalid value: not (convertible to) a safe integer"})
+		r.host.Throw(&RangeError{"Invalid value: not (convertible to) a safe integer"})
 	}
 
-	x := vm.toBigInt(call.Argument(1))
+	x := r.toBigInt(call.Argument(1))
 	usedBits := x.BitLen() // excluding the sign
 	if x.Sign() < 0 {
 		usedBits = new(big.Int).Not(x).BitLen()
@@ -212,11 +214,11 @@ func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 		availableBits-- // one bit holds the sign
 	}
 	if int64(usedBits) <= availableBits && (signed || x.Sign() >= 0) {
-		return vm.rt.ToValue(x)
+		return r.rt.ToValue(x)
 	}
 
 	if bits > maxBigInt {
-		vm.throwBigIntTooLarge()
+		r.throwBigIntTooLarge()
 	}
 
 	modulus := new(big.Int).Lsh(big.NewInt(1), uint(bits))
@@ -225,12 +227,12 @@ func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 	if signed && bits >= 1 && n.Bit(int(bits)-1) == 1 {
 		n.Sub(n, modulus)
 	}
-	return vm.rt.ToValue(n)
+	return r.rt.ToValue(n)
 }
 
 // toBigInt implements ToBigInt, which, unlike BigInt(), rejects numbers.
-func (vm *VM) toBigInt(v goja.Value) *big.Int {
-	v = vm.toPrimitive(v)
+func (r *Realm) toBigInt(v goja.Value) *big.Int {
+	v = r.toPrimitive(v)
 	if n := bigIntOf(v); n != nil {
 		return n
 	}
@@ -238,8 +240,8 @@ func (vm *VM) toBigInt(v goja.Value) *big.Int {
 	_, isString := v.(goja.String)
 	isBool := v.ExportType() != nil && v.ExportType().Kind() == reflect.Bool
 	if !isString && !isBool {
-		vm.ThrowType("Cannot convert %s to a BigInt", v.String())
+		r.host.ThrowType("Cannot convert %s to a BigInt", v.String())
 	}
-	fn, _ := goja.AssertFunction(vm.rt.GlobalObject().Get("BigInt"))
+	fn, _ := goja.AssertFunction(r.rt.GlobalObject().Get("BigInt"))
 	return bigIntOf(jsval.Must(fn(goja.Undefined(), v)))
 }
