@@ -13,7 +13,6 @@
 //   - docs/reference/findings.md, the rules of warnings, from the package lint
 //   - docs/reference/cli.md, the commands and their flags, from their help
 //   - the table of roles in docs/reference/admin.md, from what each endpoint of the admin API needs
-//   - docs/reference/api.txt, every name that others can rely on
 //
 // It must be run at the root of the repository. The variable generators names the function for each file, and
 // structs.go reads the comments of structs for several of them.
@@ -40,7 +39,6 @@ var generators = map[string]func() ([]byte, error){
 	"docs/reference/policies.md":                 policyPage,
 	"docs/reference/findings.md":                 findingsPage,
 	"docs/reference/cli.md":                      cliPage,
-	"docs/reference/api.txt":                     apiList,
 	"docs/reference/admin.md":                    adminPage,
 	"internal/resource/policyinfo/policies.json": policyList,
 }

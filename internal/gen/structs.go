@@ -18,7 +18,6 @@ import (
 // "handlers.Limits".
 type structDocs struct {
 	types             map[string]*doc.Type
-	funcs             map[string]string // comments of functions, and of methods as "handlers.Limits.Set"
 	structsByModuleID map[string]string // struct names, by Caddy module ID
 }
 
@@ -32,7 +31,7 @@ type field struct {
 
 // loadStructs reads the packages that match some patterns.
 func loadStructs(patterns ...string) (*structDocs, error) {
-	s := &structDocs{types: map[string]*doc.Type{}, funcs: map[string]string{}, structsByModuleID: map[string]string{}}
+	s := &structDocs{types: map[string]*doc.Type{}, structsByModuleID: map[string]string{}}
 	for _, pattern := range patterns {
 		files, _ := filepath.Glob(filepath.Join(pattern, "*.go"))
 		if files == nil {
@@ -73,7 +72,7 @@ func parsePackage(fileSet *token.FileSet, dir string) ([]*ast.File, error) {
 	return files, nil
 }
 
-// loadPackage adds the types, function comments and Caddy modules of the package in dir.
+// loadPackage adds the types and Caddy modules of the package in dir.
 func (s *structDocs) loadPackage(dir string) error {
 	fileSet := token.NewFileSet()
 	files, err := parsePackage(fileSet, dir)
@@ -85,7 +84,6 @@ func (s *structDocs) loadPackage(dir string) error {
 	for _, file := range files {
 		for _, decl := range file.Decls {
 			s.recordModule(pkg, decl)
-			s.recordFuncDoc(pkg, decl)
 		}
 	}
 
@@ -119,32 +117,6 @@ func (s *structDocs) recordModule(pkg string, decl ast.Decl) {
 		}
 		return true
 	})
-}
-
-// recordFuncDoc records the doc comment of decl, if it is a function or method.
-func (s *structDocs) recordFuncDoc(pkg string, decl ast.Decl) {
-	f, ok := decl.(*ast.FuncDecl)
-	if !ok {
-		return
-	}
-
-	name := pkg
-	if f.Recv != nil {
-		name = typeName(pkg, f.Recv.List[0].Type)
-	}
-	s.funcs[name+"."+f.Name.Name] = f.Doc.Text()
-}
-
-// caddyfileGrammar returns the Caddyfile syntax in a function's comment, which is its indented lines. owner is the
-// function's package, or the struct of a method.
-func (s *structDocs) caddyfileGrammar(owner, function string) string {
-	var b strings.Builder
-	for line := range strings.Lines(s.funcs[owner+"."+function]) {
-		if strings.HasPrefix(line, "\t") {
-			b.WriteString(line)
-		}
-	}
-	return b.String()
 }
 
 // typeName returns the qualified name of the type in expr, or of its elements for a pointer or a list. It returns "" if

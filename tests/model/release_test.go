@@ -55,7 +55,7 @@ type scenario func(*testing.T, build) transcript
 
 // scenarios are named as the first segment of their cases.
 var scenarios = map[string]scenario{
-	"hooks": playHooks, "errors": playErrors, "model": playModel, "cli": playCLI, "wording": playWording,
+	"hooks": playHooks, "errors": playErrors, "model": playModel, "cli": playCLI,
 	"render": playRender, "chart": playChart, "timers": playTimers, "vms": playVMs,
 }
 

@@ -28,8 +28,8 @@
 //
 // To add a rule, call define in the file of its family and run go generate. It then fails only --strict=all.
 //
-// Never reword a released message, or a phrase that is inserted into one: the values of deploy --accept end with its
-// digest. docs/reference/api.txt lists these texts. The explanations that define takes are free to change.
+// The values of deploy --accept end with a digest of the message. After a rewording, deploy stops and prints the new
+// value. docs/pipeline.md shows the digest of guard-weakened.
 package lint
 
 import (
