@@ -45,8 +45,8 @@ If the files refer to another project, name its files too: -f shop -f platform.
 Without arguments, checks the current directory. For a directory, .env is read too.
 
 Before an upgrade, run the new binary on a backup. It lists the resources that it
-would reject, warn about or handle differently. It needs no encryption key, and
-does not check secret values or documents.
+would reject or warn about. It needs no encryption key, and does not check
+secret values or documents.
 
 Exits with 0 if everything is valid, 1 if there are errors, and 2 if there are
 only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.

@@ -46,7 +46,7 @@ func isBackup(name string, stdin *bufio.Reader) (bool, error) {
 	return state.IsBackup(start), nil
 }
 
-// checkBackup reports what this version rejects, warns about or handles differently in the resources of a backup.
+// checkBackup reports what this version rejects or warns about in the resources of a backup.
 func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Options) error {
 	in := cmd.InOrStdin()
 	if name != manifest.Stdin {
@@ -58,36 +58,22 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 		in = f
 	}
 
-	objs, featureLevel, err := readBackup(in)
+	objs, err := readBackup(in)
 	if err != nil {
 		// An unreadable backup is reported as one error, with 0 resources.
 		return printReport(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options)
 	}
 
-	findings := findingsOf(nil, upgradeWarnings(objs, featureLevel), nil) // a backup has no files to locate them in
-	validationFindings, err := validateBackupResources(cmd.Context(), objs, env)
-	findings = append(findings, validationFindings...)
+	findings, err := validateBackupResources(cmd.Context(), objs, env)
 	if err != nil {
 		message := "the remaining resources were not checked: " + err.Error()
 		findings = append(findings, finding{Level: "error", Message: message})
 	}
-
-	// The backup's feature level tells which release wrote it.
-	if latestChange := behaviorChanges[len(behaviorChanges)-1]; featureLevel < latestChange.level {
-		// The note is deferred, so that it follows the report.
-		defer fmt.Fprintln(
-			cmd.ErrOrStderr(),
-			"the backup is from an earlier release: for changes that affect all routes, see docs/upgrading.md",
-		)
-	}
 	return printReport(cmd, findings, len(objs), options)
 }
 
-// readBackup returns the resources of a backup in dependency order, without documents and secret values. It also
-// returns a lower bound for the feature level of the release that wrote the backup. The feature level is a number that
-// grows whenever a release can store something new.
-func readBackup(in io.Reader) (objs []resource.Object, featureLevel int, err error) {
-	var levelInUse int // the highest feature level that a resource needs
+// readBackup returns the resources of a backup in dependency order, without documents and secret values.
+func readBackup(in io.Reader) ([]resource.Object, error) {
 	byKind := map[string][]resource.Object{}
 	isResourceKind := func(kind string) bool { return !state.IsInternalKind(kind) }
 	header, err := state.ScanBackup(in, isResourceKind, func(rec state.Record) error {
@@ -105,27 +91,21 @@ func readBackup(in io.Reader) (objs []resource.Object, featureLevel int, err err
 				*field.Value = resource.Redacted
 			}
 		}
-		levelInUse = max(levelInUse, kind.LevelOf(rec.Data))
 		byKind[kind.Name] = append(byKind[kind.Name], obj)
 		return nil
 	})
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	if header.WriterLevel > state.FeatureLevel {
-		return nil, 0, errors.New("it was written by a newer release; check it with that release or a later one")
+		return nil, errors.New("it was written by a newer release; check it with that release or a later one")
 	}
 
+	var objs []resource.Object
 	for _, kind := range resource.AllKinds {
 		objs = append(objs, byKind[kind.Name]...)
 	}
-
-	featureLevel = header.WriterLevel
-	if featureLevel == 0 {
-		// Only releases up to LevelLLMTokens write no level. Estimate it from the fields that the resources use.
-		featureLevel = min(levelInUse, state.LevelLLMTokens)
-	}
-	return objs, featureLevel, nil
+	return objs, nil
 }
 
 // validateBackupResources validates the resources of a backup in batches. Later batches may refer to earlier ones, so a
@@ -135,6 +115,8 @@ func validateBackupResources(
 	objs []resource.Object,
 	env []string,
 ) (findings []finding, err error) {
+	findings = []finding{} // -o json prints [] for none
+
 	batches, err := divide.SplitObjects(objs)
 	if err != nil {
 		return nil, err

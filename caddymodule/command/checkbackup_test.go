@@ -83,68 +83,13 @@ func TestCheckBackup(t *testing.T) {
 }
 
 func TestCheckReleasedBackups(t *testing.T) {
-	for format := 1; format <= 8; format++ {
+	for format := 1; format <= 10; format++ {
 		backup, err := os.ReadFile(fmt.Sprintf("../../tests/testdata/formats/%d/backup", format))
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, changed := checkInput(t, backup), format < 7
-		if strings.Contains(got, "error: ") || strings.Contains(got, "from an earlier release") != changed {
-			t.Errorf("format %d: %s", format, got)
-		}
-		if !changed && strings.Contains(got, "changed behavior") {
-			t.Errorf("format %d needs no action: %s", format, got)
-		}
-	}
-}
-
-func TestUpgradeWarnings(t *testing.T) {
-	const guard = `[{"key-auth":{}}]`
-	guarded, pdf := routeWith("version", "/npm/{package}/{version}", guard), routeWith("pdf", "/{name}.pdf", "[]")
-	strict := &resource.Namespace{Name: "default", StrictPaths: true}
-	pattern := routeWith("all", "/*", `[{"key-auth":{},"when":"path_regexp('^/(a|b)/')"}]`)
-
-	for name, tt := range map[string]struct {
-		level int
-		objs  []resource.Object
-		want  string
-	}{
-		"public sibling": {
-			state.LevelLLMTokens,
-			[]resource.Object{guarded, routeWith("package", "/npm/{package}", "[]")},
-			"literally. This may affect route default/version",
-		},
-		"guarded sibling": {
-			state.LevelLLMTokens, []resource.Object{guarded, routeWith("package", "/npm/{package}", guard)}, "",
-		},
-		"before the change": {
-			state.LevelCandidates, []resource.Object{pdf}, "final.pdf. This may affect route default/pdf",
-		},
-		"pattern under strictPaths": {
-			state.LevelDeny, []resource.Object{strict, pattern}, "gets 400. This may affect route default/all",
-		},
-		"enforced login parameter": {
-			state.LevelDeny,
-			[]resource.Object{routeWith("all", "/*", `[{"oidc":{"params":{"acr_values":"otp"}}}]`)},
-			"acr_values. This may affect route default/all",
-		},
-		"Worker with a service": {
-			state.LevelDeny,
-			[]resource.Object{
-				&resource.Module{Name: "w", Namespace: "default", Payload: []byte("export default { fetch() {} }")},
-				&resource.Route{Name: "site", Namespace: "default", Service: "up", Modules: []string{"w"}},
-			},
-			"route's service. This may affect route default/site",
-		},
-		"pattern without it": {state.LevelDeny, []resource.Object{pattern}, ""},
-		"after the change":   {state.LevelLLMTokens, []resource.Object{pdf}, ""},
-	} {
-		got := strings.Join(upgradeWarnings(tt.objs, tt.level).Messages(), "\n")
-		if !strings.Contains(got+"\n", tt.want+"\n") {
-			t.Errorf("%s: the upgrade warnings are %q, want one ending in %q", name, got, tt.want)
-		}
-		if tt.want == "" && got != "" {
-			t.Errorf("%s: the upgrade warnings are %q, want none", name, got)
+		if got := checkInput(t, backup); strings.Contains(got, "error: ") {
+			t.Errorf("format %d: got %q, want no error", format, got)
 		}
 	}
 }

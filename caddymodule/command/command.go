@@ -9,8 +9,6 @@
 //   - command.go: registering the commands
 //   - check.go: checking resource files, and the exit codes; checkbackup.go: checking a backup
 //   - checknamespace.go: the namespace that check assumes for -n and --namespace-settings
-//   - upgrade.go: the behavior changes between releases that check reports for a backup
-//   - storedroutes.go: the steps, guards and limits of each route, for upgrade.go; storedcode.go: its modules
 //   - dev.go: starting the development server, choosing its addresses, and watching the files
 //   - devapply.go: what dev stores and deletes when the files change; devlog.go: which log entries it prints, and how
 //   - devurl.go: the URL that dev suggests

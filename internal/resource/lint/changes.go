@@ -43,11 +43,4 @@ var (
 		"The node cannot decrypt secrets in the backup, so whatever needs them fails after the restore.",
 		"Configure the encryption key that the backup was made with. If it is lost, restore with "+
 			"[`--drop-unreadable`](../cluster.md#if-the-encryption-key-is-lost).")
-	ChangedBehavior = define("changed-behavior",
-		"This release handles some routes in the backup differently than the release that wrote it.",
-		"Read [Upgrading](../upgrading.md), and test those routes.")
-	UpgradeAffectsRoute = define("upgrade-affects-route",
-		"This release handles some routes in the backup differently than the release that wrote it, as with "+
-			"[`changed-behavior`](#changed-behavior).",
-		"Find the remedy in [Upgrading](../upgrading.md), and test those routes.")
 )

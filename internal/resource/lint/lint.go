@@ -19,7 +19,7 @@
 //   - limits.go: the keys of limits, quotas and plans
 //   - headers.go: request headers that Caddy drops, and placeholders in literal values
 //   - sites.go: the Caddyfile's sites around DGate
-//   - changes.go: edits of a node's files, rehearsals, canaries, undos, backups and upgrades
+//   - changes.go: edits of a node's files, rehearsals, canaries, undos and backups
 //   - drift.go: manual changes to resources that come from files
 //   - projects.go: pruning, adopting, skipped files and mixed editions
 //   - environments.go: applying the same files to several namespaces
@@ -43,7 +43,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Rule is the name of a kind of warning. Users write it in their pipelines, so a released name never changes.
+// Rule is the name of a kind of warning. Users write it in their pipelines, so it never changes. See also
+// [retiredRules].
 type Rule string
 
 // Doc explains a rule in the reference. Its texts are Markdown.

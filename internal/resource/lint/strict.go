@@ -46,7 +46,7 @@ func CheckIgnore(entry string) error {
 	}
 
 	name, target, hasTarget := strings.Cut(entry, ":")
-	if _, isRule := docsByRule[Rule(name)]; !isRule && !strings.HasPrefix(name, pluginRulePrefix) {
+	if !canBeIgnored(Rule(name)) {
 		return unknownRuleError(name)
 	}
 
@@ -59,6 +59,12 @@ func CheckIgnore(entry string) error {
 		)
 	}
 	return nil
+}
+
+// canBeIgnored reports whether a name is that of a rule, of a plugin's rule, or of a retired one.
+func canBeIgnored(name Rule) bool {
+	_, isDefined := docsByRule[name]
+	return isDefined || strings.HasPrefix(string(name), pluginRulePrefix) || slices.Contains(retiredRules, name)
 }
 
 // unknownRuleError returns the error for a name that is not a rule. It suggests a similar one, if there is any.
@@ -122,7 +128,6 @@ var strictRules = []Rule{
 	anyAudience, unusableIssuer, unusedKey, unroutedPath, ineffectiveScope, brokenLogout, publicClientSecret,
 	claimValue, claimHeader,
 	DefinedInFile, StaleRehearsal, CanaryNewCollection, CanaryStillRunning, CredentialNotReverted, NothingToUndo,
-	ChangedBehavior,
 	unknownPlaceholder, deadComparison, conditionTooEarly, encodedInput, listAsString,
 	corsWildcard,
 	GuessableCredential, MissingSecret, UnusableSecret, alreadyExpired,

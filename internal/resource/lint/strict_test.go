@@ -84,6 +84,8 @@ func TestCheckIgnore(t *testing.T) {
 		"guard-removed:route/orders":         "",
 		"deny-turned-off:namespace/shop":     "",
 		"plugin-signed:route/shop/orders":    "",
+		"changed-behavior":                   "",
+		"upgrade-affects-route:route/orders": "",
 		"":                                   "is not a rule",
 		"guard-remove":                       "did you mean guard-removed?",
 		"guard-removed:route/a,first-domain": "is a list",

@@ -1,0 +1,9 @@
+package lint
+
+// retiredRules are the names of warnings that no longer exist. Pipelines may still pass them to --ignore, which rejects
+// an unknown name. When you delete a rule, add its name here.
+var retiredRules = []Rule{
+	"changed-behavior",
+	"project-not-recorded",
+	"upgrade-affects-route",
+}
