@@ -94,8 +94,7 @@ func parseRehearsalQuery(query url.Values) (*candidate.Record, error) {
 	return record, parsePercentageParam(query, "maxUndecided", &record.MaxUndecided)
 }
 
-// ignoredParameterWarnings warns about the parameters of a rehearsal or canary that have no effect. They are not
-// errors, because earlier releases accepted them.
+// ignoredParameterWarnings warns about the parameters of a rehearsal or canary that have no effect.
 func ignoredParameterWarnings(query url.Values) (warnings lint.Findings) {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch name {

@@ -48,7 +48,7 @@ func (c *call) readBatch() ([]change.Change, error) {
 	if c.origin().Source == "" && slices.ContainsFunc(changes, namesProject) {
 		c.r = c.r.WithContext(state.AsDeployment(c.r.Context()))
 	}
-	return changes, c.rejectPruneByOldCLI(changes)
+	return changes, nil
 }
 
 // applyOrPlan applies the changes, or only reports their effects if dryRun is set.

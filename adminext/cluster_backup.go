@@ -92,8 +92,7 @@ func (w *lazyHeaderWriter) Write(data []byte) (int, error) {
 // clusterRestore replaces the state with the backup in the request body.
 func clusterRestore(c *call) (*reply, error) { return c.restore(false) }
 
-// restoreKeepingInstances is like [clusterRestore], but keeps the current lists of registered instances. It has its own
-// path because earlier releases would ignore a parameter and replace the lists.
+// restoreKeepingInstances is like [clusterRestore], but keeps the current lists of registered instances.
 func restoreKeepingInstances(c *call) (*reply, error) { return c.restore(true) }
 
 // restore replaces the state with the backup in the request body, and responds with the node's status and the warnings
@@ -176,8 +175,7 @@ func (s *stickyErrorReader) Read(p []byte) (n int, err error) {
 	return n, s.err
 }
 
-// previewRestore responds with the warnings that a restore would produce, and changes nothing. It has its own path
-// because earlier releases would ignore a dry-run parameter and restore the backup.
+// previewRestore responds with the warnings that a restore would produce, and changes nothing.
 func previewRestore(c *call) (*reply, error) {
 	var warnings lint.Findings
 	err := c.readBackup(func(body io.Reader) (err error) {

@@ -12,7 +12,7 @@ import (
 )
 
 // restoreDroppingUnreadable is like [clusterRestore], but leaves out what this node cannot decrypt, and responds with a
-// list of that. It has its own path because earlier releases would ignore a parameter.
+// list of that.
 func restoreDroppingUnreadable(c *call) (*reply, error) {
 	keepInstances, err := c.boolParam("keepInstances")
 	if err != nil {

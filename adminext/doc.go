@@ -78,7 +78,6 @@
 //
 //   - compat_v1.go: the original DGate's resource endpoints; compat_quirks.go: how they differ by kind
 //   - compat_raftadmin.go: its /raftadmin/ commands
-//   - compat_oldcli.go: listings and pruning for a dgate-cli before 0.5.0
 //   - openapi.go: building the API's description; openapi_operations.go: the entry of each endpoint
 //   - console.go: serving the web console
 //

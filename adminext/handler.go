@@ -180,15 +180,14 @@ func (c *call) prepareContext() {
 	ctx := state.WithOrigin(c.r.Context(), c.origin())
 	ctx = change.WithAuthorizer(ctx, c.authorizeChange)
 
-	// A plan is the list of changes that apply shows. The client asks for the changed values in it with a header,
-	// because older servers warn about an unknown query parameter, and so fail in strict mode.
+	// A plan is the list of changes that apply shows. This header asks for the changed values in it.
 	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
 		ctx = change.WithPlanDetails(ctx)
 	}
 	// An unattended change is made by a program, so no person reads its warnings.
 	if c.r.Header.Get("X-DGate-Unattended") == "true" {
 		ctx = change.WithUnattended(ctx)
-		c.w.Header().Set("X-DGate-Unattended", "true") // so that clients can detect an older server
+		c.w.Header().Set("X-DGate-Unattended", "true") // the CLI of 0.11.0 refuses to deploy without it
 	}
 	c.r = c.r.WithContext(ctx)
 }

@@ -2,7 +2,6 @@ package adminext
 
 import (
 	"encoding/json"
-	"strings"
 
 	"go.uber.org/zap"
 
@@ -12,8 +11,7 @@ import (
 )
 
 // applyLintOptions parses the query parameters strict and ignore, which say what to do about warnings, into
-// c.lintOptions and the request's context. In strict mode, the X-DGate-Strict response headers list the values of
-// strict that this server supports, so that clients can detect an older server.
+// c.lintOptions and the request's context.
 func (c *call) applyLintOptions() error {
 	query := c.r.URL.Query()
 	strictness, err := lint.ParseStrictness(query.Get("strict"))
@@ -29,6 +27,7 @@ func (c *call) applyLintOptions() error {
 	c.lintOptions = lint.Options{Strictness: strictness, Ignore: query["ignore"]}
 	c.r = c.r.WithContext(change.WithStrictness(c.r.Context(), c.lintOptions))
 
+	// Without these headers, the CLI of 0.11.0 refuses --strict, or does not send its --ignore.
 	if c.lintOptions.Strictness != lint.Lenient {
 		c.w.Header().Set("X-DGate-Strict", "true")
 		c.w.Header().Add("X-DGate-Strict", "all")
@@ -38,21 +37,9 @@ func (c *call) applyLintOptions() error {
 
 // reportedFindings returns the findings that the request does not ignore, and their messages for the JSON field
 // "warnings".
-//
-// Before 0.5.0, dgate-cli --strict fails on each of those messages. So for dgate-cli, the messages leave out the rules
-// that are newer than 0.4.0. Later versions of dgate-cli read the findings instead.
 func (c *call) reportedFindings(all lint.Findings) (findings lint.Findings, messages []string) {
 	findings = c.lintOptions.WithoutAccepted(all)
-	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
-	for _, f := range findings {
-		// The rule itself is older, but is new for changes that come from resource files.
-		isNewInDeployments := f.Rule == lint.RevivedCredential && c.origin().IsFromResourceFiles()
-		isNew := f.Rule.IsNew() || isNewInDeployments
-		if !isCLI || !isNew {
-			messages = append(messages, f.Message)
-		}
-	}
-	return findings, messages
+	return findings, findings.Messages()
 }
 
 // replyWithWarnings is like [dataReply], with warnings.

@@ -41,7 +41,7 @@ func (c *call) replyWithResource(key resource.Key) (*reply, error) {
 
 	rep := emptyReply(http.StatusNotModified)
 	if !unchanged {
-		if rep, err = okReply(c.marshalSingleRecord(record)); err != nil {
+		if rep, err = okReply(marshalRecord(record)); err != nil {
 			return nil, err
 		}
 	}
@@ -106,7 +106,7 @@ func (c *call) listRecords(namespace string) ([]json.RawMessage, error) {
 				continue
 			}
 
-			encoded, err := c.marshalListedRecord(record)
+			encoded, err := marshalRecord(record)
 			if err != nil {
 				return err
 			}

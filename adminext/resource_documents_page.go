@@ -19,7 +19,7 @@ const (
 // page holds the pagination parameters of a document listing, and the documents that they select.
 type page struct {
 	limit, offset int
-	after         string // ID to continue after; overrides offset, which the CLI also sends for older servers
+	after         string // ID to continue after; overrides offset
 	prefix        string // what the IDs must begin with
 	data          []json.RawMessage
 }
@@ -34,7 +34,7 @@ func (c *call) readPage(collectionKey resource.Key) (page, error) {
 	p.data = []json.RawMessage{}
 	size := 0
 	err = c.eachDocument(collectionKey, p, func(record state.Record) error {
-		encoded, err := c.marshalListedRecord(record)
+		encoded, err := marshalRecord(record)
 		if err != nil {
 			return err
 		}

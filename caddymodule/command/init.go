@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
-	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
 	"github.com/dgate-io/caddy-dgate/types"
@@ -31,13 +30,7 @@ const declarationsFile = "dgate.d.ts"
 // the .env file.
 const gitignore = devDataDir + "/\nnode_modules/\n.env\n"
 
-// howToDeploy explains the two ways to deploy, because a project must not mix them.
-const howToDeploy = `
-note: this project's Caddyfile loads resources.yaml at each start and reload.
-To deploy with dgate-cli apply instead, as the guides do, remove its option resources.
-`
-
-// howToContinue takes the place of howToDeploy on a terminal. The tutorial explains deployment when it is needed.
+// howToContinue ends the output of init.
 const howToContinue = `
 The tutorial takes this project to production:
 https://github.com/dgate-io/caddy-dgate/blob/main/docs/tutorial.md
@@ -85,11 +78,7 @@ func runInit(cmd *cobra.Command, args []string) error {
 	files := strings.Join(fileNames, ", ")
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s has %s\n%s\nnext:\n%s", dir, files, note, nextCommands(dir))
 
-	closing := howToDeploy // scripts may match the output of earlier releases
-	if session.IsTerminal(cmd.ErrOrStderr()) {
-		closing = howToContinue
-	}
-	fmt.Fprint(cmd.ErrOrStderr(), closing)
+	fmt.Fprint(cmd.ErrOrStderr(), howToContinue)
 	return err
 }
 

@@ -210,8 +210,8 @@ func TestRehearse(t *testing.T) {
 		upstream.Findings[0], {Text: "a body", Count: 1},
 	}
 
-	const two, timeout = "rehearsal over\nof 9 requests 2 would change:\n", "2 differ only in the upstream request or a setting\n      2  a timeout\n"
-	const report = `of 12400 requests 37 would change:
+	const two, timeout = "rehearsal over\n2 of 9 requests would change:\n", "2 differ only in the upstream request or a setting\n      2  a timeout\n"
+	const report = `37 of 12400 requests would change:
      37  200 → 401, route orders, response from the policy jwt
          GET shop.example/orders/7: the request has no token
 2 more cannot be decided: the policy oidc may have side effects
@@ -229,13 +229,12 @@ func TestRehearse(t *testing.T) {
 		"accept, undecided": {
 			unsure, unsure, false, 4, two + timeout + "responses may change too: why\nverdict: changed\n",
 		},
-		"accept, old server": {over, over, false, 2, "rehearsal over\n" + report},
 		"accept, response": {
 			both,
 			both,
 			false,
 			2,
-			"rehearsal over\nof 9 requests 3 would change:\n1 would get a different response or write different data\n      1  a body\n" + timeout + "verdict: changed\n",
+			"rehearsal over\n3 of 9 requests would change:\n1 would get a different response or write different data\n      1  a body\n" + timeout + "verdict: changed\n",
 		},
 		"to its end": {over, over, false, 2, "rehearsal over\n" + report},
 		"no requests": {
@@ -246,9 +245,9 @@ func TestRehearse(t *testing.T) {
 			same,
 			false,
 			0,
-			"rehearsal over\nof 9 requests none would change\nnot exercised by any request: route a/b\nverdict: unchanged\n",
+			"rehearsal over\n0 of 9 requests would change\nnot exercised by any request: route a/b\nverdict: unchanged\n",
 		},
-		"interrupted": {running, running, true, 1, "rehearsal running\nof 0 requests none would change\n"},
+		"interrupted": {running, running, true, 1, "rehearsal running\n0 of 0 requests would change\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			app := admintest.New(t)

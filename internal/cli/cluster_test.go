@@ -226,7 +226,7 @@ func TestBackupBreaksOff(t *testing.T) {
 // A node accepts writes before it votes, when stopping the next node would still lose the quorum.
 func TestReadyNeedsStartupProbe(t *testing.T) {
 	admin := admintest.New(t).Handler()
-	for status, want := range map[int]int{200: 0, 401: 0, 404: 0, 503: 1} {
+	for status, want := range map[int]int{200: 0, 404: 1, 503: 1} {
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if status != http.StatusOK && strings.HasSuffix(r.URL.Path, "/readyz/startup") {
 				w.WriteHeader(status)

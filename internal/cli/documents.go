@@ -52,8 +52,7 @@ func listDocuments(ctx context.Context, s *commands, client *adminclient.Client,
 		return s.printDocumentsByID(in.kind, data)
 	}
 
-	const afterID = "" // pages are selected by offset, not by the ID of the previous document
-	data, err := client.ListDocuments(ctx, namespace, collection, s.limit, s.offset, afterID)
+	data, err := client.ListDocuments(ctx, namespace, collection, s.limit, s.offset)
 	if err != nil {
 		return err
 	}
@@ -68,20 +67,11 @@ func listDocuments(ctx context.Context, s *commands, client *adminclient.Client,
 	return s.Print(in.kind, data)
 }
 
-// printDocumentsByID prints the page that the server has returned for --prefix and --after, unless it has ignored them.
+// printDocumentsByID prints the page that the server has returned for --prefix and --after.
 func (s *commands) printDocumentsByID(kind *resource.Kind, data json.RawMessage) error {
 	var documents []struct{ ID string }
 	if err := json.Unmarshal(data, &documents); err != nil {
 		return err
-	}
-
-	for _, doc := range documents {
-		if !strings.HasPrefix(doc.ID, s.prefix) {
-			return errors.New("the server is too old for --prefix: upgrade it")
-		}
-		if doc.ID <= s.after {
-			return errors.New("the server is too old for --after: upgrade it, or use --offset")
-		}
 	}
 
 	if len(documents) > 0 && len(documents) == s.limit {

@@ -26,7 +26,7 @@ func (s *commands) printStored(ctx context.Context, client *adminclient.Client, 
 	var uses traffic.KeyUses
 	query := url.Values{"namespace": {in.key().Namespace}, "key": {in.stringValue("name")}}
 	response, err := client.WithoutTracing().FetchData(ctx, adminclient.Get(query, "stats", "keys"))
-	if err != nil || json.Unmarshal(response, &uses) != nil || len(uses.Keys) == 0 { // older servers lack the endpoint
+	if err != nil || json.Unmarshal(response, &uses) != nil || len(uses.Keys) == 0 { // the keys matter more
 		return s.Print(in.kind, data)
 	}
 

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -93,19 +92,5 @@ func TestTailRejectsUnknownRouteOrNamespace(t *testing.T) {
 		if diff := cmp.Diff(result{1, "", want}, sh.run(t, line)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", line, diff)
 		}
-	}
-}
-
-// A server of an older release ignores the parameter, which must not look as if nothing had failed.
-func TestTailSinceNeedsSupport(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("X-DGate-Index", "1")
-		_ = json.NewEncoder(w).Encode(tail.Batch{})
-	}))
-	defer srv.Close()
-	if got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "tail --since 1h"); !strings.Contains(
-		got.Stderr, "does not support --since",
-	) {
-		t.Errorf("tail --since on an older server = %+v, want 'does not support --since'", got)
 	}
 }

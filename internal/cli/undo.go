@@ -2,11 +2,9 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -103,7 +101,7 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 			}
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				return flags.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
-					return revertTransaction(cmd.Context(), client, index, choices, dryRun)
+					return client.Revert(cmd.Context(), index, choices, dryRun)
 				})
 			})
 		},
@@ -119,23 +117,6 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 	_ = cmd.RegisterFlagCompletionFunc("credentials", values) // the flag exists
 	flags.addTo(s, cmd)
 	return cmd
-}
-
-// revertTransaction is like [adminclient.Client.Revert]. An older server skips credentials with a warning, which
-// becomes an error unless the user wants to keep them.
-func revertTransaction(
-	ctx context.Context, client *adminclient.Client, index uint64, choices adminclient.RevertChoices, dryRun bool,
-) (*adminclient.Effects, error) {
-	effects, err := client.Revert(ctx, index, choices, dryRun)
-	if err != nil {
-		return effects, err
-	}
-
-	skipsCredentials := slices.ContainsFunc(effects.Warnings, adminclient.IsSkippedCredentialWarning)
-	if skipsCredentials && choices.Credentials != "keep" {
-		return nil, errors.New("this server cannot restore credentials: use --credentials keep, and rollback for each")
-	}
-	return effects, nil
 }
 
 // rollbackCommand returns the command that restores an earlier version of one resource.

@@ -38,7 +38,7 @@
 //   - bundle: adding the files and packages that a module imports
 //   - errors: merging equal errors of a file; locate: adding the file and line to errors about storing resources
 //   - fieldline: finding the field that a message names; fieldpath: following a path such as urls[0] to its line
-//   - oldservers: finding the resources in an error from a server that does not list its problems
+//   - keysinmessage: finding the resources in an error that does not list its problems
 //   - digest: detecting that the files have changed
 //   - write: writing resource files, as export does
 //

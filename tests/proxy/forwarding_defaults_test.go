@@ -77,23 +77,6 @@ func TestPreserveHostSurvivesEdits(t *testing.T) {
 	run(false, false, "route", "set", "unset", "preserveHost=false")
 	run(false, true, "route", "set", "off", "preserveHost:=null")
 	run(true, false, "apply", "-f", file)
-
-	list := g.Do(harness.Request{
-		URL: g.Admin + "/dgate/api/v1/route", Header: http.Header{"User-Agent": {"DGate CLI v0.4.0"}},
-	})
-	if strings.Count(list.Body, `"preserveHost":false`) != 3 || strings.Contains(list.Body, "preserveHostSet") {
-		t.Errorf("dgate-cli 0.4.0 gets %s", list)
-	}
-
-	for _, inheritable := range []bool{true, false} {
-		g.SetNamespace(fmt.Sprintf(`"preserveHost": %t`, inheritable))
-		one := g.Do(harness.Request{
-			URL: g.Admin + "/dgate/api/v1/route/default/off", Header: http.Header{"User-Agent": {"DGate CLI v0.4.0"}},
-		})
-		if strings.Contains(one.Body, "preserveHostSet") != inheritable {
-			t.Errorf("with preserveHost %t on the namespace, dgate-cli 0.4.0 gets %s", inheritable, one)
-		}
-	}
 }
 
 // clientLocation returns what the client gets when the upstream of a path responds with a Location.

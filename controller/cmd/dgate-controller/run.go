@@ -91,7 +91,7 @@ func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, 
 		return opts, fmt.Errorf("--service: %w", err)
 	}
 
-	opts.AdminSecret = os.Getenv("DGATE_ADMIN_SECRET") // not a flag, which an older image would reject
+	opts.AdminSecret = os.Getenv("DGATE_ADMIN_SECRET")
 	namespace, name, _ := strings.Cut(*adminService, "/")
 	opts.AdminService = object.Ref{Kind: "Service", Namespace: namespace, Name: name}
 	opts.ServiceType = corev1.ServiceType(*serviceType)

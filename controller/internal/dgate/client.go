@@ -3,7 +3,7 @@
 // sync.go translates the objects and stores the result, and also undoes manual changes. restore.go notices a restore.
 // project.go compares, stores and deletes the resources of one Gateway, and rejections.go finds the resource for which
 // DGate has rejected a change. instances.go copies the addresses of pods. client.go picks a node and a token for each
-// request, and oldservers.go reads the messages of older servers.
+// request.
 package dgate
 
 import (

@@ -290,15 +290,11 @@ func (p *project) addWarnings(findings []finding) {
 // messageForManifests returns the message of a finding. It replaces the advice to use identityHeaders, because
 // manifests lack that field.
 func (f finding) messageForManifests() string {
-	remedy := f.Remedy
-	if remedy == "" {
-		remedy = remedyFromMessage(f.Message)
-	}
-	if f.Rule != "forgeable-identity" || remedy == "" {
+	if f.Rule != "forgeable-identity" || f.Remedy == "" {
 		return f.Message
 	}
 
-	fact, _, _ := strings.Cut(f.Message, remedy)
+	fact, _, _ := strings.Cut(f.Message, f.Remedy)
 	return fact + translate.IdentityRemedy
 }
 

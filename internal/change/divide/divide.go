@@ -35,8 +35,6 @@ type Op struct {
 	// Displaces are the stored resources that conflict with Put, such as the same route under its former name. If the
 	// change deletes them, it does so in the same batch.
 	Displaces []resource.Key
-	// GoesBeforePuts moves a deletion before all puts, for callers that cannot find out what those displace.
-	GoesBeforePuts bool
 }
 
 // Batch is one transaction. It refers to operations by their indexes in the argument of [Limits.Split].
@@ -65,17 +63,13 @@ var referencedKinds = []string{"consumer", "collection", "service", "module", "s
 // nothing uses their resources any more.
 func (op Op) applyOrder() int {
 	const (
-		firstDeletions = 0
-		firstPuts      = 1
-		routingPuts    = 2
-		bulkPuts       = 3 // and the following positions, one for each kind
+		firstPuts   = 0
+		routingPuts = 1
+		bulkPuts    = 2 // and the following positions, one for each kind
 	)
 	lastPuts := bulkPuts + len(resource.AllKinds)
 	deletions := lastPuts + 1
 
-	if op.GoesBeforePuts {
-		return firstDeletions
-	}
 	if op.Put == nil {
 		// Kinds that nothing uses come first, with the index -1. The others follow in the order of referencedKinds.
 		return deletions + 1 + slices.Index(referencedKinds, op.Delete.Kind)
@@ -108,8 +102,7 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 			continue
 		}
 		group := d.withInseparable(i)
-		// The deletions that go before the puts all stay in the first batch.
-		if !ops[i].GoesBeforePuts && !d.fitsLastBatch(group) {
+		if !d.fitsLastBatch(group) {
 			d.startBatch()
 		}
 		for _, member := range group {
@@ -250,7 +243,7 @@ func (d *divider) addToLastBatch(i int) {
 		d.inLastBatch[n] = true
 		d.lastBatchBytes += d.sizes[n]
 		// The dry run omits the deletion of a resource that may still be in use until earlier batches are applied.
-		if op := d.ops[n]; op.GoesBeforePuts || !slices.Contains(referencedKinds, op.Delete.Kind) {
+		if !slices.Contains(referencedKinds, d.ops[n].Delete.Kind) {
 			last.DryRunIndexes = append(last.DryRunIndexes, n)
 		}
 	}

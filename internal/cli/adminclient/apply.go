@@ -104,12 +104,6 @@ func (c *Client) FetchUnlistedMembers(
 	return effects, err
 }
 
-// IsUnsupportedEndpoint reports whether [Client.Compare] or [Client.FetchUnlistedMembers] failed because the server
-// lacks the endpoint.
-func IsUnsupportedEndpoint(err error) bool {
-	return err != nil && resource.CodeOf(err) == resource.NotFound
-}
-
 // postOperations posts operations to an endpoint, and checks that the response has an effect for each.
 func (c *Client) postOperations(
 	ctx context.Context,
@@ -195,8 +189,7 @@ func (c *Client) AbortCandidate(ctx context.Context, id string) (*candidate.Repo
 	})
 }
 
-// AbortAfterFailedTest is [Client.AbortCandidate] for a canary that has failed the user's test. The history says so,
-// unless the server has release 0.10.0.
+// AbortAfterFailedTest is [Client.AbortCandidate] for a canary that has failed the user's test. The history says so.
 func (c *Client) AbortAfterFailedTest(ctx context.Context, id string) (*candidate.Report, error) {
 	query := url.Values{"id": {id}, "testFailed": {"true"}}
 	return c.fetchReport(ctx, Call{Method: http.MethodDelete, Path: []string{"candidate"}, Query: query})
@@ -209,13 +202,7 @@ func (c *Client) fetchReport(ctx context.Context, call Call) (*candidate.Report,
 	}
 
 	r := new(candidate.Report)
-	if err := json.Unmarshal(data, r); err != nil {
-		return r, err
-	}
-	if r.Causes == nil {
-		r.Causes = causesFromReason(r)
-	}
-	return r, nil
+	return r, json.Unmarshal(data, r)
 }
 
 // RevertChoices say what a revert does where the server would otherwise refuse it.

@@ -195,11 +195,8 @@ func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 			return nil, err
 		}
 	}
-	// In strict mode, a write first asks whether the server supports that mode. call.Query then gets its parameters.
 	if call.Method != http.MethodGet {
-		if call.Query, err = c.negotiateStrictQuery(ctx, call.Query); err != nil {
-			return nil, err
-		}
+		call.Query = c.withStrictParams(call.Query)
 	}
 
 	if c.asksLeader {
@@ -311,8 +308,7 @@ func (c *Client) newRequest(
 	req.Header.Set("User-Agent", fmt.Sprintf(
 		"DGate CLI %s;os=%s;arch=%s", c.options.Version, runtime.GOOS, runtime.GOARCH,
 	))
-	// Tell the server that this client understands the JSON member that distinguishes a route's explicit
-	// preserveHost=false from an unset one.
+	// Without this header, a server of 0.11.0 omits projects and the marker of preserveHost from its listings.
 	req.Header.Set("X-DGate-Accept", resource.PreserveHostMarker)
 	if c.options.Unattended {
 		req.Header.Set("X-DGate-Unattended", "true")

@@ -181,7 +181,7 @@ func TestRequests(t *testing.T) {
 		},
 		"list documents": {
 			func(ctx context.Context, c *Client) error {
-				_, err := c.ListDocuments(ctx, "ns1", "c", 10, 20, "")
+				_, err := c.ListDocuments(ctx, "ns1", "c", 10, 20)
 				return err
 			}, request{Method: "GET", Path: "/dgate/api/v1/document/ns1/c", Query: "limit=10&offset=20"},
 		},

@@ -7,6 +7,6 @@
 // address.go parses --admin. client.go sends requests with credentials and follows redirects, and errors.go decodes
 // error responses. resources.go reads and writes single resources. apply.go plans and applies several changes, starts
 // rehearsals and canaries, and reverts. findings.go has --strict and the server's warnings, stream.go the downloads and
-// uploads of any size, and forward.go the proxy of the command console. oldservers.go recognizes the messages of older
-// servers, and origin.go satisfies Caddy's enforce_origin. Package original reads from an original DGate.
+// uploads of any size, and forward.go the proxy of the command console. origin.go satisfies Caddy's enforce_origin.
+// Package original reads from an original DGate.
 package adminclient

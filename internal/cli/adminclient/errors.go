@@ -109,10 +109,6 @@ func parseError(status int, contentType string, body []byte) *Error {
 	}
 
 	decoded.Error = cmp.Or(decoded.Error, strings.Join(decoded.Errors, "; "))
-	// Older servers send no cause.
-	if decoded.Cause == "" {
-		decoded.Cause = causeFromMessage(decoded.Code, decoded.Error)
-	}
 	return &Error{
 		Status:   status,
 		Code:     decoded.Code,

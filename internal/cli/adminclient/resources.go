@@ -96,20 +96,15 @@ func (c *Client) List(ctx context.Context, kind *resource.Kind, scope ...string)
 	return c.FetchData(ctx, Get(query, "api", "v1", kind.Name))
 }
 
-// ListDocuments reads up to limit documents of a collection that follow the ID after. If after is "", or the server
-// does not support it, the first offset documents are skipped instead.
+// ListDocuments reads up to limit documents of a collection, after skipping the first offset.
 func (c *Client) ListDocuments(
-	ctx context.Context, namespace, collection string, limit, offset int, after string,
+	ctx context.Context, namespace, collection string, limit, offset int,
 ) (json.RawMessage, error) {
 	query := url.Values{"limit": {strconv.Itoa(limit)}, "offset": {strconv.Itoa(offset)}}
-	if after != "" {
-		query.Set("after", after)
-	}
 	return c.FetchData(ctx, Get(query, "api", "v1", "document", namespace, collection))
 }
 
 // ListDocumentsByID reads up to limit documents of a collection whose IDs begin with prefix and follow the ID after.
-// Older servers ignore these parameters, so the caller must check the IDs.
 func (c *Client) ListDocumentsByID(
 	ctx context.Context, namespace, collection, prefix, after string, limit int,
 ) (json.RawMessage, error) {
@@ -160,7 +155,6 @@ func (c *Client) FetchData(ctx context.Context, call Call) (json.RawMessage, err
 type envelope struct {
 	Data     json.RawMessage `json:"data"`
 	Warnings lint.Findings   `json:"findings"`
-	Messages []string        `json:"warnings"` // all that a server before 0.5.0 sends
 }
 
 // fetchEnvelope sends a call and decodes the response.
@@ -171,7 +165,7 @@ func (c *Client) fetchEnvelope(ctx context.Context, call Call) (body envelope, r
 	if json.Unmarshal(response.Body, &body) != nil {
 		return body, nil, unexpectedResponse(response)
 	}
-	body.Warnings = printableFindings(body.Warnings, body.Messages)
+	body.Warnings = printableFindings(body.Warnings)
 	return body, response, nil
 }
 

@@ -23,16 +23,6 @@ func (c *Client) Download(ctx context.Context, call Call, w io.Writer) (http.Hea
 	return resp.Header, nil
 }
 
-// PostWithGetFallback calls send for an endpoint that returns secrets. It tries POST, and then GET if the server does
-// not allow POST.
-func PostWithGetFallback[T any](send func(method string) (T, error)) (T, error) {
-	result, err := send(http.MethodPost)
-	if apiErr, ok := errors.AsType[*Error](err); ok && apiErr.Status == http.StatusMethodNotAllowed {
-		return send(http.MethodGet)
-	}
-	return result, err
-}
-
 // Upload sends a body of any length, and reads the response. It follows no redirects. If reading body fails, the server
 // sees a truncated request.
 func (c *Client) Upload(ctx context.Context, call Call, body io.Reader) (*Response, error) {

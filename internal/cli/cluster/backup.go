@@ -116,14 +116,9 @@ func (s *commands) downloadBackup(
 		out = encrypted
 	}
 
-	// A backup has secrets, so it is requested with POST. GET is the fallback for a server that does not allow POST.
-	header, err := adminclient.PostWithGetFallback(func(method string) (http.Header, error) {
-		return client.Download(
-			cmd.Context(),
-			adminclient.Call{Method: method, Path: []string{"cluster", "backup"}},
-			io.MultiWriter(out, progress),
-		)
-	})
+	// A backup has secrets, so it is requested with POST.
+	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "backup"}}
+	header, err := client.Download(cmd.Context(), call, io.MultiWriter(out, progress))
 	if err == nil {
 		err = out.Close() // this writes the end of the encryption
 	}
@@ -250,9 +245,6 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identityFile string)
 
 	const preview = true
 	err := s.uploadBackup(cmd, name, identityFile, preview)
-	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusNotFound {
-		err = errors.New("the server is too old to list the keys and tokens that a restore revives")
-	}
 
 	// Standard input cannot deliver the backup a second time, and only a terminal can confirm.
 	if err != nil || name == stdio || !session.IsTerminal(s.Stdin) {
@@ -302,14 +294,6 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, p
 	options.dropUnreadable, _ = cmd.Flags().GetBool("drop-unreadable")
 
 	response, err := client.Upload(cmd.Context(), options.call(), io.TeeReader(plain, progress))
-	rejected, ok := errors.AsType[*adminclient.Error](err)
-	isUnknownPath := ok && rejected.Status == http.StatusNotFound
-	if isUnknownPath && options.dropUnreadable {
-		return errors.New("the server is too old for --drop-unreadable; upgrade it first")
-	}
-	if isUnknownPath && options.keepInstances {
-		return errors.New("the server is too old for --keep-instances; omit it, and update the lists afterwards")
-	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -371,7 +355,7 @@ type restoreOptions struct {
 }
 
 // call returns the call that restores a backup, or previews that. The options of a real restore select a path of their
-// own, so that an older server responds with 404 and restores nothing.
+// own.
 func (o restoreOptions) call() adminclient.Call {
 	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
 	switch {

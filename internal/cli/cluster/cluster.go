@@ -96,10 +96,6 @@ func checkNodeReady(cmd *cobra.Command, client *adminclient.Client) error {
 	}
 
 	_, err = client.Do(cmd.Context(), adminclient.Get(nil, "readyz", "startup"))
-	rejected, ok := errors.AsType[*adminclient.Error](err)
-	if ok && rejected.Status < http.StatusInternalServerError {
-		return nil // earlier releases lack this probe and respond with 4xx, so the first probe decides
-	}
 	return explainUnavailable(err)
 }
 
@@ -258,9 +254,8 @@ Only local or authenticated requests may read it.
 
 // printJoinToken fetches the join token. With -o, it prints the whole response, and otherwise the bare token.
 func (s *commands) printJoinToken(cmd *cobra.Command, client *adminclient.Client) error {
-	data, err := adminclient.PostWithGetFallback(func(method string) (json.RawMessage, error) {
-		return client.FetchData(cmd.Context(), adminclient.Call{Method: method, Path: []string{"cluster", "token"}})
-	})
+	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "token"}}
+	data, err := client.FetchData(cmd.Context(), call)
 	if err != nil {
 		return err
 	}

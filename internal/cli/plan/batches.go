@@ -14,21 +14,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Values of the parameter deleteFirst of [Plan.splitIntoBatches].
-const (
-	usualOrder     = false
-	deletionsFirst = true
-)
-
 // splitIntoBatches divides the operations at the given indexes of p.Ops into batches that each fit in one transaction.
-// The batches also hold indexes of p.Ops. If deleteFirst is true, deletions other than those of documents come first.
-func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst bool) ([]divide.Batch, error) {
+// The batches also hold indexes of p.Ops.
+func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int) ([]divide.Batch, error) {
 	ops := make([]divide.Op, len(indexes))
 	for i, opIndex := range indexes {
 		op := p.Ops[opIndex]
 		ops[i] = divide.Op{Put: op.Put, Delete: op.Delete}
 		if op.Put == nil {
-			ops[i].GoesBeforePuts = deleteFirst && op.Delete.Kind != "document"
 			continue
 		}
 		// A put displaces the stored resources that conflict with it, such as the same route under its former name.
@@ -60,7 +53,7 @@ func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) err
 
 	p.Effects = &adminclient.Effects{PerOperation: make([]adminapi.Effect, len(p.Ops))}
 	all := p.allOpIndexes()
-	batches, err := p.splitIntoBatches(p.limits, all, usualOrder)
+	batches, err := p.splitIntoBatches(p.limits, all)
 	if err != nil {
 		return err
 	}
@@ -71,12 +64,10 @@ func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) err
 	}
 
 	changed, err := p.findChangedOps(ctx, client, batches)
-	if adminclient.IsUnsupportedEndpoint(err) {
-		// The server cannot say which operations change nothing, so all are sent.
-		batches, err = p.splitIntoBatches(p.limits, all, deletionsFirst)
-	} else if err == nil {
-		batches, err = p.splitIntoBatches(p.limits, changed, usualOrder)
+	if err != nil {
+		return err
 	}
+	batches, err = p.splitIntoBatches(p.limits, changed)
 	if err != nil {
 		return err
 	}
@@ -179,7 +170,7 @@ func (p *Plan) warningsOfOmitted(
 	}
 
 	// Half of a transaction is for the changed operations, and half for a batch of unchanged ones.
-	changedBatches, err := p.splitIntoBatches(p.limits.Half(), changed, usualOrder)
+	changedBatches, err := p.splitIntoBatches(p.limits.Half(), changed)
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +178,7 @@ func (p *Plan) warningsOfOmitted(
 		changed = nil
 	}
 
-	batches, err := p.splitIntoBatches(p.limits.Half(), p.omitted, usualOrder)
+	batches, err := p.splitIntoBatches(p.limits.Half(), p.omitted)
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +209,7 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 		return nil
 	}
 
-	batches, err := p.splitIntoBatches(p.limits, indexes, usualOrder)
+	batches, err := p.splitIntoBatches(p.limits, indexes)
 	if err != nil {
 		return err
 	}
@@ -278,7 +269,7 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 		return nil, nil // the plans of the parts have said everything
 	}
 
-	batches, err := p.splitIntoBatches(p.limits, routingOps, usualOrder)
+	batches, err := p.splitIntoBatches(p.limits, routingOps)
 	if err != nil {
 		return nil, err
 	}

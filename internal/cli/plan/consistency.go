@@ -51,7 +51,7 @@ func (in *Input) planConsistently(
 		return nil, fmt.Errorf("%w\n%s", err, advice)
 	}
 
-	isStrict := s.Flags.WarningOptions.Strictness != lint.Lenient // the server then needs a leader for any plan
+	isStrict := s.Flags.WarningOptions.Strictness != lint.Lenient // outdated data could hide a warning
 	if in.Consistency == RequireLeader || isStrict || !mayLackLeader(err) {
 		return p, err
 	}

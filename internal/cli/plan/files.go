@@ -85,10 +85,6 @@ func (in *Input) RunWithPlan(
 	}
 	defer client.Close()
 	client = client.WithSource(adminclient.FromFile)
-	// The deploy command runs unattended, and needs a server that supports that. Other commands pass this check.
-	if err := client.CheckUnattended(cmd.Context()); err != nil {
-		return err
-	}
 
 	p, err := in.planConsistently(cmd.Context(), s, client, files)
 	if err != nil {

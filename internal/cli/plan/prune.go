@@ -126,9 +126,6 @@ func pruneProject(
 	prune bool,
 ) (ops []adminclient.Operation, warnings lint.Findings, err error) {
 	members, err := client.FetchUnlistedMembers(ctx, project, maps.Keys(listed))
-	if adminclient.IsUnsupportedEndpoint(err) {
-		return nil, nil, fmt.Errorf("the files declare a project, which needs a server of 0.5.0 or later: %w", err)
-	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -207,7 +204,7 @@ func originWarnings(
 ) (warnings lint.Findings, _ error) {
 	// The empty project selects the resources that came from files without a project.
 	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed))
-	if adminclient.IsUnsupportedEndpoint(err) || resource.CodeOf(err) == resource.TooLarge {
+	if resource.CodeOf(err) == resource.TooLarge {
 		return nil, nil // only the advice is missing
 	}
 	if err != nil {

@@ -53,13 +53,14 @@ func EachResource(
 const documentPageSize = 50
 
 // EachDocument calls visit with each document of a collection. Others may write documents meanwhile, so each page
-// begins after the last ID. The offset is for servers that do not support that.
+// begins after the last ID.
 func EachDocument(
 	ctx context.Context, client *adminclient.Client, namespace, collection string, visit func(json.RawMessage) error,
 ) error {
 	var last struct{ ID string }
-	for offset := 0; ; offset += documentPageSize {
-		data, err := client.ListDocuments(ctx, namespace, collection, documentPageSize, offset, last.ID)
+	for {
+		const anyPrefix = ""
+		data, err := client.ListDocumentsByID(ctx, namespace, collection, anyPrefix, last.ID, documentPageSize)
 		if err != nil {
 			return err
 		}

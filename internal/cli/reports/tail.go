@@ -65,12 +65,11 @@ func (s *commands) runTail(cmd *cobra.Command, client *adminclient.Client, filte
 	}
 
 	printer := &tailPrinter{
-		out:                s.Stdout,
-		asJSON:             s.WantsMachineOutput(cmd),
-		useNodeNames:       s.StdoutIsTerminal,
-		detailed:           since != "" || s.StdoutIsTerminal,
-		awaitsPastFailures: since != "",
-		warnMissing:        s.WarnOfMissingNodes,
+		out:          s.Stdout,
+		asJSON:       s.WantsMachineOutput(cmd),
+		useNodeNames: s.StdoutIsTerminal,
+		detailed:     since != "" || s.StdoutIsTerminal,
+		warnMissing:  s.WarnOfMissingNodes,
 	}
 	if !printer.asJSON {
 		printer.hints = s.Stderr
@@ -80,7 +79,7 @@ func (s *commands) runTail(cmd *cobra.Command, client *adminclient.Client, filte
 	if cmd.Context().Err() != nil {
 		return nil // Ctrl+C is the normal way to stop
 	}
-	if printer.endReason != "" { // not an error, because released versions exit with 0
+	if printer.endReason != "" { // an orderly end is not an error
 		fmt.Fprintln(s.Stderr, "the server ended the stream:", display.SafeLine(printer.endReason))
 	}
 	return err
@@ -131,12 +130,11 @@ type tailPrinter struct {
 	asJSON      bool
 	partialLine []byte // the received part of an incomplete line
 
-	useNodeNames       bool // lines have the name of a node instead of its ID
-	detailed           bool // lines also name the client and the upstream that has failed
-	awaitsPastFailures bool // with --since, the first batch must have the failures since then
-	warnMissing        func(nodes []string)
-	reconnect          bool   // the server ends the stream because of a reload
-	endReason          string // why the server ends the stream for good, or ""
+	useNodeNames bool // lines have the name of a node instead of its ID
+	detailed     bool // lines also name the client and the upstream that has failed
+	warnMissing  func(nodes []string)
+	reconnect    bool   // the server ends the stream because of a reload
+	endReason    string // why the server ends the stream for good, or ""
 }
 
 // Write implements [io.Writer]. It prints the batch on each complete line, and keeps the rest for the next call.
@@ -175,11 +173,6 @@ func (p *tailPrinter) Write(data []byte) (int, error) {
 
 // printBatch prints the events of a batch in one write, as JSON or text, followed by the number that were dropped.
 func (p *tailPrinter) printBatch(batch tail.Batch) error {
-	// An older server ignores the parameter since, and so does not set Since in its first batch.
-	if p.awaitsPastFailures && batch.Since.IsZero() {
-		return errors.New("this server does not support --since: upgrade it")
-	}
-	p.awaitsPastFailures = false
 	p.warnMissing(batch.Missing) // the nodes whose events are absent
 
 	var out bytes.Buffer

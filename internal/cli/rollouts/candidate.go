@@ -109,7 +109,11 @@ func (s *commands) checkRunningCanaries(
 	p *plan.Plan,
 	prune, failIfFound bool,
 ) error {
-	reports, _ := client.Candidates(ctx) // older servers lack the endpoint
+	reports, err := client.Candidates(ctx)
+	if err != nil {
+		return fmt.Errorf("list the candidates: %w", err)
+	}
+
 	listed := map[string]bool{}
 	namespaces := map[string]bool{s.Flags.Namespace: true}
 	for _, e := range p.Effects.PerOperation {
@@ -207,14 +211,14 @@ func (s *commands) formatReport(r *candidate.Report) string {
 	}
 
 	if r.Mode == candidate.Canary {
-		return text + "\n" + s.canaryLines(r) + missingNodesLine(r)
+		return text + "\n" + canaryLines(r) + missingNodesLine(r)
 	}
-	return text + "\n" + s.rehearsalLines(r) + missingNodesLine(r) + verdictLine(r)
+	return text + "\n" + rehearsalLines(r) + missingNodesLine(r) + verdictLine(r)
 }
 
 // canaryLines formats the counts of a canary and, while it runs on a schedule, its next stage. In a report, Canary is
 // the traffic that is served with the changes, and Live the traffic without them.
-func (s *commands) canaryLines(r *candidate.Report) string {
+func canaryLines(r *candidate.Report) string {
 	if r.Began.IsZero() && r.Share == 0 { // only the history knows this canary, and it has no counts
 		return ""
 	}
@@ -222,13 +226,9 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 		return "only requests with the token get the changes\n" + tokenLine(r)
 	}
 
-	// A pipe gets the wording of earlier releases, which scripts may match.
-	format := s.ForTerminalOrPipe(
-		"%s; %[3]d of %[2]d requests are affected\n",
-		"%s; of %d requests, the changes touch %d\n",
-	)
-	text := fmt.Sprintf(format, candidate.DescribeShare(r.Share, r.By), r.Requests, r.Touched)
-	text += comparisonLines(r) + s.rejectedLine(r.Rejected, r.Max4xx)
+	share := candidate.DescribeShare(r.Share, r.By)
+	text := fmt.Sprintf("%s; of %d requests, the changes touch %d\n", share, r.Requests, r.Touched)
+	text += comparisonLines(r) + rejectedLine(r.Rejected, r.Max4xx)
 
 	if r.Unanswered.Canary > 0 {
 		text += fmt.Sprintf(
@@ -315,7 +315,7 @@ func emptyStageWarnings(r *candidate.Report, minShare float64) string {
 }
 
 // rejectedLine formats the numbers of 4xx responses. limit is their allowed increase, or nil if they are not judged.
-func (s *commands) rejectedLine(n candidate.ByGroup, limit *float64) string {
+func rejectedLine(n candidate.ByGroup, limit *float64) string {
 	if n.Canary == 0 {
 		return ""
 	}
@@ -326,20 +326,15 @@ func (s *commands) rejectedLine(n candidate.ByGroup, limit *float64) string {
 			n.Canary, n.Live,
 		)
 	}
-	label := s.ForTerminalOrPipe(
-		"4xx responses (not counted as errors)",
-		"responses with status 4xx, which are no failures",
-	)
-	return fmt.Sprintf("%s: %d with the changes, %d without\n", label, n.Canary, n.Live)
+	return fmt.Sprintf("4xx responses (not counted as errors): %d with the changes, %d without\n", n.Canary, n.Live)
 }
 
 // maxUntestedShown is how many untested resources a report names.
 const maxUntestedShown = 50
 
 // rehearsalLines formats what a rehearsal has found, and what it could not decide or test. A request is decided if the
-// rehearsal knows whether it would change, and touched if the changes affect it. Where there are two wordings, a pipe
-// gets that of earlier releases.
-func (s *commands) rehearsalLines(r *candidate.Report) string {
+// rehearsal knows whether it would change, and touched if the changes affect it.
+func rehearsalLines(r *candidate.Report) string {
 	var text strings.Builder
 	switch {
 	case r.State == candidate.Over && r.Decided+r.Skipped == 0 && len(r.Undecided) == 0:
@@ -347,11 +342,9 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 	case r.Decided == 0 && r.Touched > 0:
 		text.WriteString("no request was decided\n")
 	case r.Changed == 0:
-		format := s.ForTerminalOrPipe("0 of %d requests would change\n", "of %d requests none would change\n")
-		fmt.Fprintf(&text, format, r.Decided)
+		fmt.Fprintf(&text, "0 of %d requests would change\n", r.Decided)
 	default:
-		format := s.ForTerminalOrPipe("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n")
-		fmt.Fprintf(&text, format, r.Decided, r.Changed)
+		fmt.Fprintf(&text, "%d of %d requests would change:\n", r.Changed, r.Decided)
 	}
 
 	text.WriteString(findingLines(r))
@@ -389,8 +382,7 @@ func changeLines(label string, changes []candidate.Change) string {
 }
 
 // findingLines lists the differences that a rehearsal has found, with examples: first those that clients would notice,
-// then those that are only in upstream requests or settings. An older server does not tell the two apart, so all its
-// findings go in the first section.
+// then those that are only in upstream requests or settings.
 func findingLines(r *candidate.Report) string {
 	var responseLines, upstreamLines strings.Builder
 	if r.Impact == candidate.ImpactResponse {

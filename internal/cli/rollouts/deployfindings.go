@@ -21,9 +21,7 @@ func (d *deployment) addReasonsForNewWarnings() {
 			continue
 		}
 
-		acceptValue := d.acceptValueOf(f, d.withoutHosts(f.Message))
-		oldAcceptValue := d.acceptValueOf(f, f.Message) // what version 0.7.0 printed, which is accepted too
-		d.addStopReason(acceptValue, f.String(), oldAcceptValue)
+		d.addStopReason(d.acceptValueOf(f), f.String())
 	}
 
 	if preexisting > 0 {
@@ -64,7 +62,8 @@ func effectOn(p *plan.Plan, key resource.Key) adminapi.Effect {
 // acceptValueOf returns the value of --accept for a finding. It ends with a digest of the message, so that it does not
 // cover another finding of the same rule about the same resource. Like the resource's name in the value, the digest
 // omits the namespace of -n.
-func (d *deployment) acceptValueOf(f lint.Finding, message string) string {
+func (d *deployment) acceptValueOf(f lint.Finding) string {
+	message := d.withoutHosts(f.Message)
 	namespace := regexp.QuoteMeta(d.namespace())
 	detail := regexp.MustCompile(` `+namespace+`/|namespace `+namespace+`\b`).ReplaceAllString(message, " ")
 
@@ -76,11 +75,10 @@ func (d *deployment) acceptValueOf(f lint.Finding, message string) string {
 }
 
 // rejectNewFindings returns options that make the server refuse a change that has gained a finding since its plan, as
-// it can through another project. Three rules are always ignored. The two about rehearsals and canaries appear in no
-// plan, so they could not be accepted. The third is how an older server warns that it does not know the parameter
-// "rules".
+// it can through another project. The two rules about rehearsals and canaries are always ignored. They appear in no
+// plan, so they could not be accepted.
 func rejectNewFindings(p *plan.Plan) lint.Options {
-	ignore := []string{string(lint.RehearsedOwnFiles), string(lint.CanaryNewCollection), string(lint.UnknownParameter)}
+	ignore := []string{string(lint.RehearsedOwnFiles), string(lint.CanaryNewCollection)}
 	for _, f := range p.Effects.Warnings {
 		entry := string(f.Rule) + ":" + f.Resource.String()
 		if lint.CheckIgnore(entry) != nil { // the server would not accept the entry, so ignore the whole rule

@@ -46,7 +46,7 @@ func (d *deployment) rollOut() error {
 	}
 
 	d.removeBodyExcerpts(report)
-	fmt.Fprint(d.NotesWriter(d.cmd), d.rehearsalLines(report), missingNodesLine(report))
+	fmt.Fprint(d.NotesWriter(d.cmd), rehearsalLines(report), missingNodesLine(report))
 	d.addReasonsForChangedResponses(report)
 	d.addReasonsForUntestedChanges(report)
 	d.addReasonsForStandbys()
@@ -154,12 +154,6 @@ func (d *deployment) startCandidate(query url.Values) (*waiter, error) {
 		// A canary that did start would already serve requests.
 		d.outcomeUnknown = query.Has("canary") && !certainlyHadNoEffect(err)
 		return nil, err
-	}
-
-	// Only a node that supports deploy sets Unattended. A load balancer may have chosen an older node this time.
-	if !report.Unattended {
-		_, err := d.client.AbortCandidate(d.cmd.Context(), report.ID)
-		return nil, errors.Join(errors.New("this server is too old for deploy: upgrade it, or use apply"), err)
 	}
 	return &waiter{commands: d.commands, cmd: d.cmd, client: d.client, report: report}, nil
 }

@@ -66,9 +66,6 @@ func (d *deployment) verifyAndRollOut(ctx context.Context) error {
 
 	token := rand.Text()
 	canary, err := d.startAfterOtherCandidates(ctx, d.rehearsal.ID, d.heldCanaryQuery(token))
-	if resource.CodeOf(err) == resource.BadRequest { // an older server knows no share of 0
-		return fmt.Errorf("--verify needs a release after 0.9.0 on all nodes; the server has responded: %w", err)
-	}
 	if err != nil {
 		return fmt.Errorf("start the canary for --verify: %w", err)
 	}

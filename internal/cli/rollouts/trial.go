@@ -194,23 +194,6 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 	return query
 }
 
-// flagIgnoredByServer returns a flag of a canary that an older server has ignored, as its report shows, or "".
-func (t *trial) flagIgnoredByServer(cmd *cobra.Command, r *candidate.Report) string {
-	switch {
-	case cmd.Flags().Changed("max-4xx") && r.Max4xx == nil:
-		return "--max-4xx"
-	case cmd.Flags().Changed("max-latency") && r.MaxLatency == 0:
-		return "--max-latency"
-	case t.canaryBy == candidate.ByRequest && r.By != t.canaryBy:
-		return "--canary-by"
-	case t.conclusive && !r.Conclusive:
-		return "--conclusive"
-	case t.wantsToken && r.TokenHash == "":
-		return "--canary-token"
-	}
-	return ""
-}
-
 // run starts a rehearsal or a canary of a plan. It waits for the end of a rehearsal, and with --wait for that of a
 // canary.
 func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client, p *plan.Plan) error {
@@ -237,15 +220,6 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 		return w.awaitRehearsal(ctx, t.acceptedImpact)
 	}
 
-	if flag := t.flagIgnoredByServer(cmd, report); flag != "" {
-		if _, err := client.AbortCandidate(cmd.Context(), report.ID); err != nil {
-			return fmt.Errorf("this server does not support %s, and the canary could not be aborted: %w", flag, err)
-		}
-		return fmt.Errorf(
-			"this server does not support %s, so the canary was aborted: upgrade the server or omit the flag", flag,
-		)
-	}
-
 	share := candidate.DescribeShare(report.Share, report.By)
 	notes := s.NotesWriter(cmd)
 	_, err = fmt.Fprintf(notes, "%s are served by these changes; see %s candidate status\n", share, s.ProgramName)
@@ -256,11 +230,6 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 		fmt.Fprintf(notes, "to get the canary, send the cookie %s=%s\n", candidate.TokenCookie, t.token)
 	}
 
-	if t.stageDuration != 0 && report.Schedule == nil {
-		return errors.New(
-			"this server does not support --step: the canary stays at its share until it is promoted or aborted",
-		)
-	}
 	if t.wait {
 		return w.awaitCanary(ctx, t.deadline)
 	}

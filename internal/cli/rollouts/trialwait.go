@@ -163,11 +163,7 @@ func rehearsalExit(r *candidate.Report, accept string) error {
 	case r.State != candidate.Over:
 		return errors.New("the rehearsal was ended: " + r.Reason)
 	case r.Impact == candidate.ImpactResponse && accept == r.Impact:
-		// The responses differ, and the user accepts that. Doubts list what the rehearsal has not tested. Only an older
-		// server leaves them nil.
-		if r.Doubts == nil {
-			return errors.New("this server does not support --accept response: upgrade the server")
-		}
+		// The responses differ, and the user accepts that. Doubts list what the rehearsal has not tested.
 		if len(r.Doubts) > 0 {
 			return session.Exit(exitInconclusive, "inconclusive: "+display.SafeLine(strings.Join(r.Doubts, "; ")))
 		}
@@ -179,7 +175,7 @@ func rehearsalExit(r *candidate.Report, accept string) error {
 		}
 	case r.Changed > 0: // requests that would be handled differently
 		return session.Exit(exitDifferences, "")
-	case r.Verdict != candidate.Unchanged: // also if an older server has no verdicts
+	case r.Verdict != candidate.Unchanged:
 		return session.Exit(exitInconclusive, "")
 	}
 	return nil
@@ -318,7 +314,7 @@ func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	if r.State == candidate.Promoted {
 		fmt.Fprint(
 			w.NotesWriter(w.cmd),
-			w.rejectedLine(lastRunning.Rejected, lastRunning.Max4xx),
+			rejectedLine(lastRunning.Rejected, lastRunning.Max4xx),
 			latencyLine(lastRunning),
 		)
 		for _, doubt := range lastRunning.Doubts {

@@ -113,7 +113,7 @@ func UnknownSubcommandError(parent *cobra.Command, word string) error {
 		suggestion = resource.ClosestMatch(word, names)
 	}
 
-	if !IsTerminal(parent.ErrOrStderr()) { // scripts may match the message of earlier releases
+	if !IsTerminal(parent.ErrOrStderr()) { // scripts get the message of the original DGate's CLI
 		return Exit(exitUnknownSubcommand, withSuggestion("No help topic for '"+word+"'", suggestion))
 	}
 	return Exit(exitUnknownSubcommand, UnknownCommandMessage(parent, word, suggestion))

@@ -131,12 +131,3 @@ func (s *Session) SetDefaultOutput(cmd *cobra.Command) {
 		s.Flags.Output = FormatTable
 	}
 }
-
-// ForTerminalOrPipe chooses between two forms of a message. A pipe gets the form of earlier releases, which scripts may
-// match.
-func (s *Session) ForTerminalOrPipe(terminal, pipe string) string {
-	if s.StdoutIsTerminal {
-		return terminal
-	}
-	return pipe
-}

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -84,19 +83,14 @@ func (s *Session) FailIfStrictWarnings() error {
 		return nil
 	}
 
-	const rejected = "--strict: there are warnings; nothing was stored"
 	first := failing[0]
-	if first.Rule == "" { // the server is too old to name rules
-		return errors.New(rejected)
-	}
-
 	ignoreArg := string(first.Rule)
 	if first.Resource.Kind != "" {
 		ignoreArg += ":" + first.Resource.String()
 	}
 	return fmt.Errorf(
-		"%s\nfix them, or accept each that is intended, as with --ignore %s",
-		rejected,
+		"--strict: there are warnings; nothing was stored\n"+
+			"fix them, or accept each that is intended, as with --ignore %s",
 		display.SafeLine(ignoreArg),
 	)
 }

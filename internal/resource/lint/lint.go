@@ -71,7 +71,6 @@ func Docs() []Doc {
 
 // Finding is one warning.
 type Finding struct {
-	// Rule is empty if a server older than 0.5.0 has sent the warning.
 	Rule Rule `json:"rule"`
 	// Resource is missing if the finding is about a whole change, a file or a command.
 	Resource Resource `json:"resource,omitzero"`
@@ -167,7 +166,7 @@ func (fs Findings) Unique() (unique Findings) {
 	return unique
 }
 
-// Messages returns only the messages, for the interfaces that are older than rules.
+// Messages returns only the messages, for the interfaces that take no rules.
 func (fs Findings) Messages() (messages []string) {
 	for _, f := range fs {
 		messages = append(messages, f.Message)

@@ -214,14 +214,6 @@ func TestFaultsPromoteNoBrokenCanary(t *testing.T) {
 	}
 }
 
-func TestCountsOfOlderNode(t *testing.T) {
-	r := newRun(1, 0, 1)
-	d := r.judge.Observe(r.rec, Sum(r.nodes[0].Counts(), Counts{Canary: Served{20, 20}}), 2, r.now)
-	if d.AbortReason == "" {
-		t.Error("its failures are ignored")
-	}
-}
-
 func TestReportIsBounded(t *testing.T) {
 	r := newRun(1, 0, 0.5)
 	r.play(1000, func(int) { r.send("r", true, 1, 0, 0) })

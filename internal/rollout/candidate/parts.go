@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Nodes and clients of several releases exchange [Difference.Parts] as text. Only the functions in this file read it.
+// Nodes and clients exchange [Difference.Parts] as text. Only the functions in this file read it.
 
 // PartResponseBody is the name of the response's body in [Difference.Parts].
 const PartResponseBody = "response body"

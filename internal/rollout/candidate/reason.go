@@ -20,8 +20,8 @@ const (
 )
 
 // The reason of an aborted canary is all that nodes store and exchange about the abort, so its causes can be read only
-// from that text. The judge writes it with these constants, and only the functions below search it. Stored reasons and
-// older clients depend on the values.
+// from that text. The judge writes it with these constants, and only the functions below search it. Stored reasons
+// depend on the values.
 const (
 	inconclusivePrefix = Inconclusive + ": "
 	rejectedVerb       = "got a 4xx status"

@@ -69,7 +69,6 @@ type Report struct {
 	TokenHash  string        `json:"tokenHash,omitempty"`
 
 	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a canary is not known to keep.
-	// For a rehearsal, it is nil only if the server is too old to tell.
 	Doubts []string `json:"doubts,omitzero"`
 	// EmptySteps are the shares of the finished steps in which the canary served no affected request.
 	EmptySteps []float64 `json:"emptySteps,omitempty"`
@@ -178,7 +177,7 @@ func (r *Report) concludeRehearsal(rec *Record) {
 	r.InUse = nil
 	r.Unanswered = ByGroup{}
 	reasons := r.inconclusiveReasons(rec, untestedReason)
-	r.Doubts = append([]string{}, reasons...) // not nil even if empty: see Doubts
+	r.Doubts = append([]string{}, reasons...) // the CLI of 0.11.0 refuses --accept response if it is nil
 
 	if r.Counts.Changed > r.ChangedUpstream { // some difference reaches clients, not just the upstream
 		r.Verdict = Changed

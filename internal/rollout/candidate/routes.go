@@ -396,22 +396,6 @@ func sumRoutes(all []Counts) []RouteCounts {
 	var list []RouteCounts
 	for _, c := range all {
 		list = append(list, c.Routes...)
-		if len(c.Routes) == 0 { // an older node sends only totals
-			list = append(list, RouteCounts{Groups: Groups{
-				Live: Group{
-					Served:     c.Live,
-					Rejected:   c.Rejected.Live,
-					Unanswered: c.Unanswered.Live,
-					Judged:     [numSignals]Served{sigFailures: c.Live},
-				},
-				Canary: Group{
-					Served:     c.Canary,
-					Rejected:   c.Rejected.Canary,
-					Unanswered: c.Unanswered.Canary,
-					Judged:     [numSignals]Served{sigFailures: c.Canary},
-				},
-			}})
-		}
 	}
 	return mergeRoutes(list)
 }

@@ -53,7 +53,7 @@ export class Form {
 
     const shown = this.controls.filter(([field]) => !(stored && isKey(field))).sort(([a], [b]) => rank(a) - rank(b));
 
-    // A route's field `modules` is the older way to run a module. New routes list theirs in `use`.
+    // A route's field `modules` is the original DGate's way to run a module. New routes list theirs in `use`.
     const isUsual = (field: Field) =>
       (field.refers && field.name !== "modules") || prominent[kind.name]?.includes(field.name);
 

@@ -13,7 +13,7 @@ export const requestHandler: DGate.RequestHandler = (ctx) => {
 };
 `;
 
-/** The initial values of new resources, by kind. The API's own defaults are older ones, for compatibility. */
+/** The initial values of new resources, by kind. The API's own defaults are those of the original DGate. */
 export const presets: Record<string, Resource> = {
   namespace: registry.safeNamespace,
   service: { requestTimeout: "15m", retries: 1 }, // the timeout outlasts a ten-minute poll

@@ -121,7 +121,7 @@ async function exactBody<T>(path: string, options?: Options) {
   return parse(text) as { data: T } & Warned;
 }
 
-/** A warning. `rule` is missing if a node older than 0.5.0 has sent it. */
+/** A warning. `rule` is missing in the status of a domain. */
 export interface Finding {
   rule?: string;
   message: string;
@@ -133,7 +133,7 @@ export interface Warned {
   warnings?: string[] | null;
 }
 
-/** The warnings of a response. During an upgrade, a load balancer may also lead to nodes that send only messages. */
+/** The warnings of a response. The status of a domain has only messages. */
 export function findingsOf({ findings, warnings }: Warned): Finding[] {
   return findings ?? warnings?.map((message) => ({ message })) ?? [];
 }

@@ -11,12 +11,7 @@ func TestMessageForManifests(t *testing.T) {
 	const replaced = "forgeable: " + translate.IdentityRemedy
 
 	for _, tt := range []struct{ name, finding, want string }{
-		{"reworded", `{"rule":"forgeable-identity","message":"forgeable: list it","remedy":"list it"}`, replaced},
-		{
-			"old server",
-			`{"rule":"forgeable-identity","message":"forgeable: add it to identityHeaders of service s"}`,
-			replaced,
-		},
+		{"remedy", `{"rule":"forgeable-identity","message":"forgeable: list it","remedy":"list it"}`, replaced},
 		{"no remedy", `{"rule":"forgeable-identity","message":"forgeable: keep it"}`, "forgeable: keep it"},
 		{"another rule", `{"rule":"guard-removed","message":"open: close it","remedy":"close it"}`, "open: close it"},
 	} {

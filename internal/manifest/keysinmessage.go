@@ -7,15 +7,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Servers and leaders up to 0.7.0 do not list the problems of a rejected change, so the functions in this file recover
-// them from the message. Their texts are those of released versions, and must not follow a rewording in the server.
-// They also place the two other texts that come without such a list: warnings that --strict has turned into an error,
-// and the lines of a log.
+// Some texts name resources, but come without a list of problems: warnings that --strict has turned into an error, and
+// the lines of a log. The functions in this file find the resources in such a text, so that it can be given places.
 
-const (
-	oldProblemSeparator = "; "
-	oldKeySeparator     = ": "
-)
+// keySeparator stands between a resource's key and its problem.
+const keySeparator = ": "
 
 // problemsInMessage is like [problemsInFiles], for an error that does not list its problems.
 func problemsInMessage(message string, listed map[resource.Key]Resource) (prefix string, problems []resource.Problem) {
@@ -24,17 +20,17 @@ func problemsInMessage(message string, listed map[resource.Key]Resource) (prefix
 		keys[key.String()] = key
 	}
 
-	for i, part := range strings.Split(message, oldProblemSeparator) {
+	for i, part := range strings.Split(message, resource.ProblemSeparator) {
 		before, key, text := findKey(part, keys)
 		hasKey := key != resource.Key{}
 
 		if len(problems) > 0 && (!hasKey || before != "") { // the previous problem goes on
-			problems[len(problems)-1].Text += oldProblemSeparator + part
+			problems[len(problems)-1].Text += resource.ProblemSeparator + part
 			continue
 		}
 
 		if len(problems) == 0 && i > 0 {
-			prefix += oldProblemSeparator
+			prefix += resource.ProblemSeparator
 		}
 		if !hasKey {
 			prefix += part
@@ -55,22 +51,22 @@ const maxKeyTextLength = 1000
 func findKey(text string, keys map[string]resource.Key) (before string, key resource.Key, after string) {
 	// Try each possible start, and for each of them every later separator as the end.
 	for start := 0; ; {
-		for end := start; end-start < maxKeyTextLength; end += len(oldKeySeparator) {
-			i := strings.Index(text[end:], oldKeySeparator)
+		for end := start; end-start < maxKeyTextLength; end += len(keySeparator) {
+			i := strings.Index(text[end:], keySeparator)
 			if i < 0 {
 				break
 			}
 			end += i
 			if key, known := keys[text[start:end]]; known {
-				return text[:start], key, text[end+len(oldKeySeparator):]
+				return text[:start], key, text[end+len(keySeparator):]
 			}
 		}
 
-		next := strings.Index(text[start:], oldKeySeparator)
+		next := strings.Index(text[start:], keySeparator)
 		if next < 0 {
 			return "", resource.Key{}, ""
 		}
-		start += next + len(oldKeySeparator)
+		start += next + len(keySeparator)
 	}
 }
 
