@@ -12,18 +12,16 @@ import (
 
 var awaitedURLSyntax = regexp.MustCompile(`^(service/.+):(\d{1,4})$`)
 
-// parseAttemptParams parses byAttempts and awaitUrl into a record that has its awaited changes already.
-func parseAttemptParams(query url.Values, record *candidate.Record) (err error) {
+// parseAttemptParams parses awaitUrl into a record that has its awaited changes already. It only validates byAttempts,
+// which the CLI of 0.11.0 sends, because attempts always decide.
+func parseAttemptParams(query url.Values, record *candidate.Record) error {
 	if text := query.Get("byAttempts"); query.Has("byAttempts") {
-		if record.ByAttempts, err = strconv.ParseBool(text); err != nil {
+		if _, err := strconv.ParseBool(text); err != nil {
 			return resource.Errorf(resource.BadRequest, "byAttempts must be true or false, not %q", text)
 		}
 	}
 	if !query.Has("awaitUrl") {
 		return nil
-	}
-	if !record.ByAttempts {
-		return resource.Errorf(resource.BadRequest, "awaitUrl has no effect without byAttempts=true")
 	}
 
 	record.AwaitedURLs = map[string][]int{}

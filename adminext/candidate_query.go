@@ -69,7 +69,6 @@ func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 		return nil, err
 	}
 
-	// A client can opt in to the second version of the rules by which candidates pass or fail.
 	if text := query.Get("rules"); query.Has("rules") {
 		if text != strconv.Itoa(candidate.Rules2) {
 			return nil, resource.Errorf(resource.BadRequest, "rules must be %d, not %q", candidate.Rules2, text)

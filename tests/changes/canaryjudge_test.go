@@ -194,9 +194,8 @@ func TestCanaryParameters(t *testing.T) {
 
 	for _, tt := range [][2]string{
 		{awaiting + "&byAttempts=maybe", "byAttempts must be true or false"},
-		{awaiting + "&awaitUrl=service/default/s:0", "awaitUrl has no effect without byAttempts"},
 		{awaiting + "&byAttempts=true&awaitUrl=service/default/other:0", "awaitUrl must be a service of await"},
-		{awaiting + "&byAttempts=true&awaitUrl=service/default/s:1", "has no urls[1]"},
+		{awaiting + "&awaitUrl=service/default/s:1", "has no urls[1]"},
 		{"PUT /candidate?canary=5&dryRun=true", "does not support dryRun"},
 		{"PUT /candidate?rehearse=1h&maxErrors=5&strict=true", "strict mode rejects"},
 		{"PUT /candidate?rehearse=1h&maxErrors=5", "maxErrors has no effect without canary"},

@@ -22,9 +22,7 @@ func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, i
 	// List unused routes too, because the next rehearsal may see their first request.
 	coverage.Routes = map[string]uint64{}
 	addRoute := func(key resource.Key) {
-		if cand.Record.Rules >= candidate.Rules2 { // the first version of the rules counts no routes
-			coverage.Routes[key.Namespace+"/"+key.Name] = 0 // the route's request count, filled in later
-		}
+		coverage.Routes[key.Namespace+"/"+key.Name] = 0 // the route's request count, filled in later
 	}
 	for _, key := range cand.ChangedRoutes(n.Gateway.Table()) {
 		addRoute(key)

@@ -20,7 +20,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
-	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
@@ -98,8 +97,8 @@ type replayer struct {
 func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
 	result := new(outcome)
 	recorder := newResponseRecorder(http.Header{})
-	// From version 2 of the rules for judging a candidate, bodies are compared after decompression.
-	recorder.compareDecoded = rp.candidate.Record.Rules >= candidate.Rules2
+	// By the rules of deploy, bodies are compared after decompression.
+	recorder.compareDecoded = rp.candidate.Record.UsesDeployRules()
 
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()

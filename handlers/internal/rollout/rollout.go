@@ -2,7 +2,7 @@
 // with the change, and a rehearsal replays requests without side effects and compares the results.
 //
 // rollout.go follows a live request: it assigns the client to the canary or its control group, and counts the result.
-// upstreamcalls.go counts what only a canary can show, and trials.go what upstreams respond to each change. token.go
+// trials.go counts what upstreams respond to each change. token.go
 // serves the requests that ask for the canary.
 //
 // For a rehearsal, recording.go records the request, queue.go schedules its replays, and replay.go and replayproxy.go
@@ -346,8 +346,6 @@ func (req *Request) endInCanary(status int, state *request.State) {
 	}
 
 	failed := isFailure(state.FinalOutcome, status)
-	succeeded := !failed && status < http.StatusBadRequest && !req.tallyEntry.Redirected
-	req.countAwaitedChanges(state, succeeded || req.tallyEntry.HasExpectedResponse)
 	req.countTrials(status, state)
 
 	// Tasks of ctx.waitUntil may still fail, so the request is counted when they have ended.
@@ -365,9 +363,8 @@ func (req *Request) endInCanary(status int, state *request.State) {
 func (req *Request) endInRehearsal(sentStatus int, state *request.State) {
 	tally := req.candidate.Tally
 
-	// Coverage says which routes and changes the requests have reached. Candidates that are judged by rules older than
-	// version 2 do not count it.
-	if req.candidate.Record.Rules >= candidate.Rules2 && req.affected() {
+	// Coverage says which routes and changes the requests have reached.
+	if req.candidate.Record.UsesDeployRules() && req.affected() {
 		// The live route comes first, because reports name that route.
 		tally.CountCoverage(countedRoute(req.live, req.candidateMatch), req.reachableChanges())
 	}

@@ -23,7 +23,7 @@ type attemptLog struct {
 
 // watchAttempts returns a context whose attempts are counted, if the candidate is judged by them.
 func (req *Request) watchAttempts(ctx context.Context) context.Context {
-	if !req.candidate.Record.ByAttempts {
+	if !req.candidate.Record.UsesDeployRules() {
 		return ctx
 	}
 
@@ -137,6 +137,13 @@ func (req *Request) countTrials(status int, state *request.State) {
 		}
 		req.candidate.Tally.CountTrial(name, trial)
 	}
+}
+
+// wasRedirected reports whether an upstream has redirected the request, and the canary treats redirects like
+// rejections.
+func (req *Request) wasRedirected(status int, state *request.State) bool {
+	isRedirect := status/100 == 3 && status != http.StatusNotModified
+	return isRedirect && req.candidate.Record.UsesDeployRules() && state.CalledService() != ""
 }
 
 // judgedStatus returns a status of the class as which a canary judges the client's response.

@@ -146,11 +146,8 @@ func (d *deployment) expectationOf(value string) (string, bool) {
 		routeAndStatus = d.namespace() + "/" + routeAndStatus
 	}
 	text, _ := url.QueryUnescape("route/" + routeAndStatus) // empty, and so invalid, after an error
-	expectation, isValid := candidate.ParseExpectation(text)
-
-	// A server of release 0.7.0, which lacks the revised rules, does not check redirects, and refuses to expect one.
-	isRedirect := strings.HasPrefix(expectation.Status, "3")
-	return text, isValid && (!isRedirect || d.usesRevisedRules())
+	_, isValid := candidate.ParseExpectation(text)
+	return text, isValid
 }
 
 // expectedFromDeletions returns the expectations for accepted deletions: a deleted route rejects its requests, and a

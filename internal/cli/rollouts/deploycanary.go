@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -79,10 +78,6 @@ func (d *deployment) stopAfterAbortedCanary(report *candidate.Report) error {
 	// broken canary no longer applies to the stored resources, so someone has changed those.
 	d.overtaken = report.Began.IsZero() || report.State == candidate.Broken
 
-	// A precaution suggests accepting a change untested, which would be wrong for one that has just failed.
-	if !report.ByAttempts {
-		d.dropPrecautionsOfFailedChanges(report)
-	}
 	if report.Waiting != "" { // the canary was still waiting for requests when it ended
 		d.stopReasons = append(d.stopReasons, d.reasonsForWaiting(report)...)
 	}
@@ -107,18 +102,9 @@ func (d *deployment) canaryQuery() url.Values {
 	if len(d.changesNeedingRequests()) == 0 {
 		query.Set("minRequests", "0")
 	}
-	if !d.usesRevisedRules() {
-		return query
-	}
 
-	// Rules2 are the revised rules for judging a canary, which servers after 0.7.0 have. With them, the parameter await
-	// makes the canary wait for a request that uses a change. Ask for that if the change gives requests another
-	// upstream address or credential.
-	query.Set("rules", strconv.Itoa(candidate.Rules2))
-	if d.rehearsal.ByAttempts {
-		query.Set("byAttempts", "true")
-	}
-
+	// The parameter await makes the canary wait for a request that uses a change. Ask for that if the change gives
+	// requests another upstream address or credential.
 	for _, i := range d.reachedAndUnaccepted() {
 		if !d.changesUpstream(i) {
 			continue
@@ -169,10 +155,6 @@ func (d *deployment) reasonsForWaiting(r *candidate.Report) (reasons []stopReaso
 		}
 
 		untested := d.untestedReason(keyOfChange(c), c.Action)
-		// The change did get requests, so the canary is waiting for a successful one.
-		if !r.ByAttempts && r.Calls[c.Name()].Requests > 0 {
-			untested.text = keyOfChange(c).String() + " has had only errors or redirects with the change"
-		}
 		reasons = append(reasons, untested)
 
 		for _, u := range d.untriedURLs(c, r) {

@@ -26,7 +26,7 @@ type observation struct {
 	place string
 }
 
-// failuresIn returns the failures in the report of a canary. A node of 0.8.0 reports none.
+// failuresIn returns the failures in the report of a canary.
 func (d *deployment) failuresIn(canary *candidate.Report) (failures []failure) {
 	// If the canary was waiting when it ended, this command has given up on it.
 	abortedByJudge := canary.State == candidate.Aborted && canary.Waiting == ""

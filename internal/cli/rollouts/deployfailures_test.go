@@ -32,7 +32,7 @@ func TestFailedChangeIsNotOfferedAsUntested(t *testing.T) {
 			}
 			d := &deployment{
 				commands:  &commands{Session: new(session.Session)},
-				rehearsal: &candidate.Report{Rules: candidate.Rules2, ByAttempts: true, Changes: changes},
+				rehearsal: &candidate.Report{Changes: changes},
 			}
 			d.rehearsal.Coverage = &candidate.Coverage{Reached: []int{0}, InUse: []int{0}}
 			d.rehearsal.Coverage.Requests = map[int]uint64{0: 100}
@@ -41,7 +41,7 @@ func TestFailedChangeIsNotOfferedAsUntested(t *testing.T) {
 			d.addPrecaution("quiet:route/a", quietRouteExplanation)
 			d.addStopReason("response:route/b:4xx", "route default/b rejects more requests")
 
-			report := &candidate.Report{State: candidate.Aborted, ByAttempts: true, Changes: changes}
+			report := &candidate.Report{State: candidate.Aborted, Changes: changes}
 			report.Trials = map[string]candidate.Trial{
 				"route/default/a": {Responses: candidate.Evidence{Live: tt.live, Canary: tt.canary}},
 			}

@@ -13,7 +13,7 @@ import (
 )
 
 // harmlessFields cannot make an upstream refuse a request that it accepts now. --await-upstreams awaits all others, so
-// a field that a later release adds is awaited too.
+// a new field is awaited too.
 var harmlessFields = []string{
 	"name", "project", "tags",
 	"connectTimeout", "requestTimeout", "totalTimeout", "retries", "retryTimeout", "retryOn", "limits", "schedule",
@@ -23,9 +23,6 @@ var harmlessFields = []string{
 
 // replayedFields are harmless if the rehearsal shows that upstreams get the same requests as before.
 var replayedFields = []string{"paths", "use", "modules", "strictGuards", "payload", "moduleType", "edition", "imports"}
-
-// awaitsAllNoticed reports whether --await-upstreams is set, and all nodes support it.
-func (d *deployment) awaitsAllNoticed() bool { return d.awaitUpstreams && d.rehearsal.ByAttempts }
 
 // mayBeNoticed reports whether an upstream may notice a change.
 func (d *deployment) mayBeNoticed(c candidate.Change) bool {

@@ -20,12 +20,6 @@ const fewRequests = 6
 const quietRouteExplanation = "each route with a value quiet:route/… has too few requests for a reliable test; " +
 	"that value accepts it untested, and with any new headers and bodies, but with no new status"
 
-// usesRevisedRules reports whether all nodes have [candidate.Rules2], the rules for judging candidates that releases
-// after 0.7.0 have. Only with them does the report of a rehearsal count the requests of each change and route.
-func (d *deployment) usesRevisedRules() bool {
-	return d.rehearsal != nil && d.rehearsal.Rules >= candidate.Rules2
-}
-
 func (d *deployment) quietAcceptValue(route resource.Key) string {
 	return "quiet:" + d.nameForAccept(route)
 }
@@ -34,7 +28,7 @@ func (d *deployment) quietAcceptValue(route resource.Key) string {
 // rehearsal, or the canary, which has until d.deadline to get enough requests.
 func (d *deployment) isTooFewRequests(requests uint64) bool {
 	expectedByDeadline := float64(requests) * float64(d.deadline) / float64(d.rehearsalDuration)
-	return d.usesRevisedRules() && (requests < fewRequests || expectedByDeadline < 2*candidate.EnoughRequests)
+	return requests < fewRequests || expectedByDeadline < 2*candidate.EnoughRequests
 }
 
 func (d *deployment) isQuietRoute(route resource.Key) bool {
@@ -86,7 +80,7 @@ func (d *deployment) addPrecautionsForChange(position int) {
 	// The resource was in use before the rehearsal, or a request of the rehearsal has exercised the change.
 	hasRequests := slices.Contains(coverage.InUse, position) || slices.Contains(coverage.Reached, position)
 	// A new service has no requests of its own yet, but is awaited as soon as a rehearsal reaches it.
-	isNewService := d.awaitsAllNoticed() && change.Kind == "service" && change.Action == adminapi.Created
+	isNewService := d.awaitUpstreams && change.Kind == "service" && change.Action == adminapi.Created
 	if !hasRequests && !isNewService {
 		return
 	}
@@ -104,22 +98,6 @@ func (d *deployment) addPrecautionsForChange(position int) {
 
 func (d *deployment) addPrecaution(acceptValue, text string) {
 	d.stopReasons = append(d.stopReasons, stopReason{text: text, acceptValue: acceptValue, isPrecaution: true})
-}
-
-// dropPrecautionsOfFailedChanges removes the precautions for changes whose requests have all failed in the canary, so
-// that a stopped deployment does not suggest skipping the test of a change that has just failed it. It stands in
-// for [applyFailures] while a node has release 0.8.0.
-func (d *deployment) dropPrecautionsOfFailedChanges(canary *candidate.Report) {
-	for _, c := range d.rehearsal.Changes {
-		if calls := canary.Calls[c.Name()]; calls.Requests == 0 || calls.Succeeded > 0 {
-			continue
-		}
-
-		value := d.untestedReason(keyOfChange(c), c.Action).acceptValue
-		d.stopReasons = slices.DeleteFunc(d.stopReasons, func(r stopReason) bool {
-			return r.isPrecaution && r.acceptValue == value
-		})
-	}
 }
 
 // changeAtOnlyAdds is [onlyAdds] for the change at a position of the rehearsal's report.

@@ -199,14 +199,9 @@ func (d *deployment) untestedReason(key resource.Key, action string) stopReason 
 		return reason
 	}
 
-	// For a route, both "untested:" and "quiet:" accept the reason. "quiet:" is the printed value if all nodes run a
-	// release after 0.7.0, which has the revised rules for evaluating a deployment.
-	if d.usesRevisedRules() {
-		reason.alternatives = []string{reason.acceptValue}
-		reason.acceptValue = d.quietAcceptValue(key)
-	} else {
-		reason.alternatives = []string{d.quietAcceptValue(key)}
-	}
+	// For a route, both "untested:" and "quiet:" accept the reason. "quiet:" is the printed value.
+	reason.alternatives = []string{reason.acceptValue}
+	reason.acceptValue = d.quietAcceptValue(key)
 	return reason
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
 	"os/signal"
@@ -70,26 +71,13 @@ func (d *deployment) rollOut() error {
 // rehearse runs a rehearsal of the plan to its end, and returns its report. If it fails because of changes by others,
 // it sets d.overtaken.
 func (d *deployment) rehearse(ctx context.Context) (*candidate.Report, error) {
-	query := url.Values{
-		"rehearse":   {d.rehearsalDuration.String()},
-		"rules":      {strconv.Itoa(candidate.Rules2)}, // the checks of a deployment in releases after 0.7.0
-		"byAttempts": {"true"},                         // and those after 0.8.0
-	}
+	query := url.Values{"rehearse": {d.rehearsalDuration.String()}}
 	const noOwnRehearsal = ""
 	rehearsal, err := d.startAfterOtherCandidates(ctx, noOwnRehearsal, query)
 	if err != nil {
 		return nil, err
 	}
 
-	if rehearsal.report.Rules < candidate.Rules2 {
-		d.notef("a node has release 0.7.0, so its rules apply: new addresses and redirects may pass untested")
-	} else if !rehearsal.report.ByAttempts {
-		d.notef("a node has release 0.8.0, so its rules apply: " +
-			"an added URL may pass untested, and a change that fails may be called untested")
-	}
-	if d.awaitUpstreams && !rehearsal.report.ByAttempts {
-		d.notef("--await-upstreams has no effect until all nodes are upgraded")
-	}
 	if d.describeUnacceptedStopReasons() != "" {
 		d.notef("the new warnings will stop this deployment; the rehearsal may find more reasons")
 	}
@@ -149,13 +137,22 @@ func (d *deployment) startAfterOtherCandidates(
 // startCandidate makes one attempt to start a candidate. A signal does not interrupt it, because that could leave the
 // candidate behind.
 func (d *deployment) startCandidate(query url.Values) (*waiter, error) {
-	report, err := startCandidate(d.cmd.Context(), d.plan, d.client, query)
+	report, err := startCandidate(d.cmd.Context(), d.plan, d.client, withDeployRules(query))
 	if err != nil {
 		// A canary that did start would already serve requests.
 		d.outcomeUnknown = query.Has("canary") && !certainlyHadNoEffect(err)
 		return nil, err
 	}
 	return &waiter{commands: d.commands, cmd: d.cmd, client: d.client, report: report}, nil
+}
+
+// withDeployRules returns a copy of a candidate's options that asks for the rules of deploy. A server of 0.11.0 applies
+// them only with these parameters.
+func withDeployRules(query url.Values) url.Values {
+	query = maps.Clone(query)
+	query.Set("rules", strconv.Itoa(candidate.Rules2))
+	query.Set("byAttempts", "true")
+	return query
 }
 
 // otherCandidate describes an active candidate that the plan has to wait for, or returns "".

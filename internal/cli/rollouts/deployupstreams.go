@@ -19,7 +19,7 @@ func (d *deployment) changesUpstream(index int) bool {
 	change := d.rehearsal.Changes[index]
 	key := keyOfChange(change)
 	switch {
-	case d.awaitsAllNoticed():
+	case d.awaitUpstreams:
 		return d.mayBeNoticed(change)
 	case change.Kind == "service" && change.Action == adminapi.Changed:
 		return slices.ContainsFunc(effectOn(d.plan, key).Fields, func(diff resource.Difference) bool {

@@ -22,10 +22,10 @@ func (u addedURL) String() string {
 	return text
 }
 
-// addedURLs returns the URLs that a change adds. There are none if a node cannot count the attempts at them.
+// addedURLs returns the URLs that a change adds.
 func (d *deployment) addedURLs(key resource.Key) (added []addedURL) {
 	service, ok := d.revisions.next[key].(*resource.Service)
-	if !ok || !d.rehearsal.ByAttempts {
+	if !ok {
 		return nil
 	}
 
@@ -112,10 +112,10 @@ func (d *deployment) addReasonsForStandbys() {
 // requestsSeenFor returns the requests so far by which to predict those that can still test an awaited change.
 func (d *deployment) requestsSeenFor(position int, canary *candidate.Report) uint64 {
 	c := d.rehearsal.Changes[position]
-	seen := d.rehearsal.Coverage.Requests[position] + canary.Calls[c.Name()].Requests
+	trial := canary.Trials[c.Name()]
+	seen := d.rehearsal.Coverage.Requests[position] + trial.Attempts.Canary.Total() + trial.Local.Canary.Total()
 
 	// Once each URL could have had many turns, the traffic of the others says nothing about one that is passed over.
-	trial := canary.Trials[c.Name()]
 	for _, u := range d.untriedURLs(c, canary) {
 		if trial.Attempts.Canary.Total() >= candidate.EnoughRequests*uint64(len(u.service.URLs)) {
 			seen = min(seen, trial.URLs[u.position].Total())

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os/signal"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -92,9 +91,6 @@ func (d *deployment) heldCanaryQuery(token string) url.Values {
 		"canaryBy":  {d.canaryBy},
 		"tokenHash": {candidate.HashToken(token)},
 		"hold":      {(d.verifyTimeout + holdMargin).String()},
-		// With these, the canary inherits the baseline of the rehearsal, which it can do only at its start.
-		"rules":      {strconv.Itoa(candidate.Rules2)},
-		"byAttempts": {"true"},
 	}
 }
 
@@ -270,7 +266,7 @@ func (v *verification) stopCommand() {
 // serveClients gives the verified canary its stages, and removes its token, which the test may have put into logs.
 // Starting a canary anew would instead revive one that someone has just aborted.
 func (v *verification) serveClients() error {
-	query := v.canaryQuery()
+	query := withDeployRules(v.canaryQuery())
 	query.Set("tokenHash", "")
 
 	report, err := v.client.AdjustCanary(v.cmd.Context(), v.canary.report.ID, query)

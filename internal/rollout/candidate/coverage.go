@@ -17,10 +17,9 @@ type Coverage struct {
 	// Shadowing are the routes that can take requests from one that is used too rarely for a rehearsal to show it.
 	Shadowing []int `json:"shadowing,omitempty"`
 
-	// Requests says how many requests have reached each change. It needs [Rules2].
+	// Requests says how many requests have reached each change.
 	Requests map[int]uint64 `json:"requests,omitempty"`
-	// Routes has the routes that the changes affect, as NAMESPACE/NAME, with their affected requests. It needs
-	// [Rules2].
+	// Routes has the routes that the changes affect, as NAMESPACE/NAME, with their affected requests.
 	Routes map[string]uint64 `json:"routes,omitempty"`
 
 	// Uncompared has the routes with affected requests whose responses were not compared, with the number of those.

@@ -51,7 +51,7 @@ type Decision struct {
 //     elevated for up to 4 more step durations, and a burst in progress for the sum of both. The last step also waits,
 //     without a time limit, for [Schedule.MinRequests], for [Record.Awaited], and for [EnoughRequests] requests if its
 //     rate is elevated. Earlier steps advance even without any request, because a small share may have no clients.
-//     With [Record.ByAttempts], the last step is aborted instead if a change only fails; see [Evidence.ShowsFailure].
+//     By the rules of deploy, the last step is aborted instead if a change only fails; see [Evidence.ShowsFailure].
 //  4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
 //     also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
 //     it needs less evidence, and 3 failures can be enough. With [Record.Conclusive], doubt is enough, once it has
@@ -75,7 +75,6 @@ type Judge struct {
 	timeline       Timeline
 
 	doubtNeedsEvidence bool // whether doubt counts only with statistical evidence against the canary
-	weighsRoutes       bool // whether that evidence must be stronger if there are many routes
 	needsSuccess       bool // whether latency is limited, and the canary is not meant to reject every request
 
 	share           float64   // the share of the traffic in the current step
@@ -155,12 +154,11 @@ func (j *Judge) applyRecord(rec *Record) {
 		j.limits[sigRejections].margin = *rec.Max4xx
 	}
 	j.limits[sigRedirects].margin = 1
-	if rec.Rules >= Rules2 {
+	if rec.UsesDeployRules() {
 		j.limits[sigRedirects].margin = j.limits[sigRejections].margin
 	}
 
 	j.doubtNeedsEvidence = rec.Unattended && !rec.Conclusive
-	j.weighsRoutes = j.doubtNeedsEvidence && rec.Rules >= Rules2
 	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
 
 	// Latency is judged by the fraction of requests that are slower than the baseline's median and 95th percentile.

@@ -35,7 +35,7 @@ func (j *Judge) isExpectedAmongQuietRoutes(r *judgedRoute, signal int) bool {
 // mayBeChance reports whether the number of routes may explain a result. That is never so for the total or for latency.
 func (j *Judge) mayBeChance(r *judgedRoute, signal int) bool {
 	isTotal := r == j.routes[0]
-	return j.weighsRoutes && !isTotal && !isLatency(signal)
+	return j.doubtNeedsEvidence && !isTotal && !isLatency(signal)
 }
 
 func (j *Judge) countRoutes(wanted func(*judgedRoute) bool) (n float64) {

@@ -29,7 +29,6 @@ type noisyRollout struct {
 func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason string, seconds int) {
 	r := newRun(1, 5*time.Minute, 0.05, 0.25, 0.9)
 	r.rec.By, r.rec.Max4xx, r.rec.MaxLatency, r.rec.Unattended = ByRequest, new(0.05), 200*time.Millisecond, true
-	r.rec.Rules = Rules2
 	if n.route == nil {
 		n.route = func(random *rand.Rand) int { return min(4, int(random.ExpFloat64()/math.Log(3))) }
 	}

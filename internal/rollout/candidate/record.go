@@ -1,14 +1,14 @@
 // Package candidate describes a change that is tested on live requests before it is made: its stored record, what nodes
 // count and find, and the report that sums that up.
 //
-// record.go has the stored candidate, the steps of a canary, and which clients it serves. expected.go has the errors
-// that a change is meant to cause. token.go has the token with which a request asks for a canary.
+// record.go has the stored candidate, the steps of a canary, and which clients it serves. encode.go writes it.
+// deployrules.go says which candidates are judged by the rules of the command deploy. expected.go has the errors that a
+// change is meant to cause. token.go has the token with which a request asks for a canary.
 //
 // What each node counts:
 //   - tally.go: the totals, and their sum over nodes. timeline.go: a canary's requests over time
 //   - routes.go: the failures of each route, and the clients that are left out. latency.go: latency, and what is slow
 //   - open.go: requests that have no response yet
-//   - awaited.go: how many upstream calls it takes to test a new address or credential
 //   - trials.go: the responses and attempts of each change. evidence.go: whether they show that it works
 //   - unjudged.go: what a canary reports, but does not judge
 //
@@ -53,14 +53,6 @@ const (
 	ByRequest = "request"
 )
 
-// Rules2 is the second version of the rules by which the command deploy is judged. A client asks for it, so that older
-// ones get the verdicts that they know. It adds these rules:
-//
-//   - A rehearsal compares decoded bodies, and counts the requests in its [Coverage].
-//   - A canary judges the redirects of upstreams like rejections.
-//   - A canary allows for the failures that chance brings to some of many routes.
-const Rules2 = 2
-
 // Record is a candidate as it is stored. A namespace has one at a time.
 type Record struct {
 	// ID distinguishes it from earlier and later candidates.
@@ -102,12 +94,10 @@ type Record struct {
 	// Unattended is set by the command deploy. A rehearsal then reports its [Coverage]. A canary is not promoted above
 	// a limit, as with Conclusive, unless chance explains the excess.
 	Unattended bool `json:"unattended,omitempty"`
-	// Rules is 0 or [Rules2].
+	// Rules is [Rules2] if the request has asked for the rules of deploy, or else 0; see [Record.UsesDeployRules].
 	Rules int `json:"rules,omitempty"`
 	// Awaited names changes, as [Change.Name] does, that a canary must have tried on an upstream before its promotion.
 	Awaited []string `json:"awaited,omitempty"`
-	// ByAttempts counts [Counts.Trials], and lets the attempts at upstreams decide whether a change has been tried.
-	ByAttempts bool `json:"byAttempts,omitempty"`
 	// AwaitedURLs has, for services in Awaited, the positions of the URLs that each need an attempt of their own.
 	AwaitedURLs map[string][]int `json:"awaitedUrls,omitempty"`
 	// Expected are the responses that do not count against a canary.
@@ -180,7 +170,6 @@ func (r *Record) InheritUnsetLimits(running *Record) {
 	r.Conclusive = r.Conclusive || running.Conclusive
 	r.Unattended = r.Unattended || running.Unattended
 	r.Rules = max(r.Rules, running.Rules)
-	r.ByAttempts = r.ByAttempts || running.ByAttempts
 
 	if r.Awaited == nil {
 		r.Awaited = running.Awaited

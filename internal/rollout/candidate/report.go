@@ -58,15 +58,17 @@ type Report struct {
 	MaxErrors float64    `json:"maxErrors,omitempty"`
 	Max4xx    *float64   `json:"max4xx,omitempty"`
 
-	// By, MaxLatency, Conclusive, Unattended, Rules, ByAttempts, Project and TokenHash are those of the [Record].
+	// By, MaxLatency, Conclusive, Unattended, Project and TokenHash are those of the [Record].
 	By         string        `json:"by,omitempty"`
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
 	Conclusive bool          `json:"conclusive,omitempty"`
 	Unattended bool          `json:"unattended,omitempty"`
-	Rules      int           `json:"rules,omitempty"`
-	ByAttempts bool          `json:"byAttempts,omitempty"`
 	Project    string        `json:"project,omitempty"`
 	TokenHash  string        `json:"tokenHash,omitempty"`
+
+	// Rules is [Rules2], and ByAttempts is true, if [Record.UsesDeployRules]. The CLI of 0.11.0 needs both.
+	Rules      int  `json:"rules,omitempty"`
+	ByAttempts bool `json:"byAttempts,omitempty"`
 
 	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a canary is not known to keep.
 	Doubts []string `json:"doubts,omitzero"`
@@ -127,11 +129,13 @@ func NewReport(rec *Record, now time.Time) *Report {
 		Missing:    []string{},
 		Counts:     Sum(), // the sum of no counts has empty lists and maps
 		Unattended: rec.Unattended,
-		Rules:      rec.Rules,
-		ByAttempts: rec.ByAttempts,
 		TokenHash:  rec.TokenHash,
 	}
 
+	if rec.UsesDeployRules() {
+		r.Rules = Rules2
+		r.ByAttempts = true
+	}
 	if !rec.Ends.IsZero() {
 		r.Ends = &rec.Ends
 	}

@@ -78,8 +78,6 @@ type Counts struct {
 	InUse []int `json:"inUse,omitempty"`
 	// Coverage is set for an unattended rehearsal.
 	Coverage *Coverage `json:"coverage,omitempty"`
-	// Calls has the requests for each of [Record.Awaited].
-	Calls map[string]Calls `json:"calls,omitempty"`
 	// Trials has the results of each change and each affected route, by KIND/NAMESPACE/NAME.
 	Trials map[string]Trial `json:"trials,omitempty"`
 	// Restarted is set if a node has started after the candidate.
@@ -122,7 +120,6 @@ type Tally struct {
 	inUse     []int
 	reached   map[int]bool
 	coverage  *Coverage
-	calls     map[string]Calls
 	trials    trials
 	unjudged  map[string]Unjudged
 
@@ -143,7 +140,6 @@ func NewTally() *Tally {
 		open:      map[*OpenRequest]bool{},
 		exercised: map[int]bool{},
 		reached:   map[int]bool{},
-		calls:     map[string]Calls{},
 		trials:    trials{},
 		unjudged:  map[string]Unjudged{},
 
@@ -286,7 +282,6 @@ func (t *Tally) Counts() Counts {
 		})
 	}
 
-	counts.Calls = maps.Clone(t.calls)
 	counts.Unjudged = maps.Clone(t.unjudged)
 	counts.Trials = withTrials(nil, t.trials)
 	counts.Decided = t.decided + t.untouched.Load()
@@ -310,7 +305,6 @@ func Sum(all ...Counts) Counts {
 		Findings:  sumFindings(all),
 		Routes:    sumRoutes(all),
 		Latency:   sumLatencies(all),
-		Calls:     map[string]Calls{},
 		Unjudged:  map[string]Unjudged{},
 	}
 	for _, c := range all {
@@ -336,9 +330,6 @@ func Sum(all ...Counts) Counts {
 		sum.Coverage = sum.Coverage.union(c.Coverage)
 		sum.Trials = withTrials(sum.Trials, c.Trials)
 
-		for name, calls := range c.Calls {
-			sum.Calls[name] = sum.Calls[name].plus(calls)
-		}
 		for route, counts := range c.Unjudged {
 			sum.Unjudged[route] = sum.Unjudged[route].plus(counts)
 		}

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Trial says how the requests have fared that use one resource. It is counted only with [Record.ByAttempts].
+// Trial says how the requests have fared that use one resource. It is counted only by the rules of deploy.
 type Trial struct {
 	// Responses are what clients have got.
 	Responses Evidence `json:"responses,omitzero"`
@@ -100,6 +100,11 @@ func (r *Record) IsRehearsalOf(next *Record) bool {
 	return r.Mode == Rehearsal && next.Mode == Canary && slices.EqualFunc(r.Changes, next.Changes, sameResource)
 }
 
+// stillAwaited returns the awaited changes that have not been tried yet.
+func (r *Record) stillAwaited(counts *Counts) []string {
+	return slices.DeleteFunc(slices.Clone(r.Awaited), func(name string) bool { return r.isTried(name, counts) })
+}
+
 // isTried reports whether an awaited change, and each of its awaited URLs, has had sufficient attempts.
 func (r *Record) isTried(name string, counts *Counts) bool {
 	trial := counts.Trials[name]
@@ -135,7 +140,7 @@ func (r *Record) describeFailedAttempts(all trials) string {
 
 // describeFailedTrial returns why the last step is aborted instead of waiting for more requests, or "".
 func (j *Judge) describeFailedTrial(rec *Record, all trials) string {
-	if !rec.ByAttempts || rec.hasWiderShare() {
+	if !rec.UsesDeployRules() || rec.hasWiderShare() {
 		return ""
 	}
 

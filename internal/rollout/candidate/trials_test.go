@@ -13,14 +13,12 @@ func TestAddedURLIsJudgedByItsOwnAttempts(t *testing.T) {
 
 	for name, tt := range map[string]struct {
 		live, added ResultCounts
-		oldRules    bool
 		want        string
 	}{
 		"no attempt":        {live: works, want: Running},
 		"one success":       {live: works, added: ResultCounts{Succeeded: 1, Failed: 3}, want: Promoted},
 		"two failures":      {live: works, added: ResultCounts{Failed: 2}, want: Running},
 		"three failures":    {live: works, added: ResultCounts{Failed: 3}, want: Aborted},
-		"only rules=2":      {live: works, added: ResultCounts{Failed: 3}, oldRules: true, want: Promoted},
 		"an outage":         {live: ResultCounts{Failed: 1}, added: ResultCounts{Failed: 3}, want: Promoted},
 		"a login":           {live: ResultCounts{Redirected: 1}, added: ResultCounts{Redirected: 3}, want: Promoted},
 		"a dead login":      {live: ResultCounts{Redirected: 1}, added: ResultCounts{Failed: 3}, want: Aborted},
@@ -30,15 +28,12 @@ func TestAddedURLIsJudgedByItsOwnAttempts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRun(2, time.Second, 0.5)
-			r.rec.Rules = Rules2
-			r.rec.ByAttempts = !tt.oldRules
 			r.rec.Awaited = []string{service}
 			r.rec.AwaitedURLs = map[string][]int{service: {1}}
 
 			rehearsal := NewTally()
 			rehearsal.CountTrial(service, Trial{Attempts: Evidence{Live: tt.live}})
 			r.nodes[0].InheritBaseline(rehearsal)
-			r.nodes[0].CountUpstreamCall([]string{service}, true)
 			for i, counts := range []ResultCounts{works, tt.added} {
 				trial := Trial{Attempts: Evidence{Canary: counts}, URLs: map[int]ResultCounts{i: counts}}
 				r.nodes[i].CountTrial(service, trial)

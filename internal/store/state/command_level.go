@@ -181,7 +181,7 @@ func levelOfCandidate(data []byte) int {
 	switch {
 	case record.TokenHash != "" || !record.HoldUntil.IsZero():
 		level = LevelCanaryToken
-	case record.ByAttempts || record.AwaitedURLs != nil:
+	case record.AwaitedURLs != nil:
 		level = LevelAttempts
 	case record.Rules != 0 || record.Awaited != nil:
 		level = LevelRules

@@ -1,0 +1,18 @@
+package candidate
+
+import "encoding/json"
+
+// Encode returns the JSON with which a candidate is stored.
+func (r *Record) Encode() ([]byte, error) {
+	// A node of 0.11.0 applies the rules of deploy only if rules and byAttempts are both set.
+	stored := struct {
+		Record
+		ByAttempts bool `json:"byAttempts,omitempty"`
+	}{Record: *r}
+
+	if r.UsesDeployRules() {
+		stored.Rules = Rules2
+		stored.ByAttempts = true
+	}
+	return json.Marshal(stored)
+}
