@@ -229,7 +229,7 @@ func (c *call) openStoreAndCatchUp() error {
 func (c *call) awaitConsistency(ctx context.Context, mode string) error {
 	// Strict mode, in which warnings are errors, defaults to strong consistency, because a follower with stale data
 	// could miss a warning.
-	if mode == "" && c.lintOptions.Strictness != lint.Lenient {
+	if mode == "" && c.lintOptions.Strict {
 		mode = "strong"
 	}
 

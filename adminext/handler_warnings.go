@@ -14,7 +14,7 @@ import (
 // c.lintOptions and the request's context.
 func (c *call) applyLintOptions() error {
 	query := c.r.URL.Query()
-	strictness, err := lint.ParseStrictness(query.Get("strict"))
+	strict, err := lint.ParseStrict(query.Get("strict"))
 	if err != nil {
 		return resource.Errorf(resource.BadRequest, "strict %v", err)
 	}
@@ -24,11 +24,11 @@ func (c *call) applyLintOptions() error {
 		}
 	}
 
-	c.lintOptions = lint.Options{Strictness: strictness, Ignore: query["ignore"]}
+	c.lintOptions = lint.Options{Strict: strict, Ignore: query["ignore"]}
 	c.r = c.r.WithContext(change.WithStrictness(c.r.Context(), c.lintOptions))
 
 	// Without these headers, the CLI of 0.11.0 refuses --strict, or does not send its --ignore.
-	if c.lintOptions.Strictness != lint.Lenient {
+	if c.lintOptions.Strict {
 		c.w.Header().Set("X-DGate-Strict", "true")
 		c.w.Header().Add("X-DGate-Strict", "all")
 	}

@@ -79,13 +79,10 @@ var parameters = map[string]struct{ typ, help string }{
 	"sort":           {"string", "failures (default) or requests."},
 	"status":         {"string", "A status such as 429, or a class such as 5xx."},
 	"step":           {"string", "Duration of each stage of a canary, or of each point of a time series, such as 5m."},
-	"strict": {
-		"string",
-		"all rejects a change that has any warning, and true one that has a warning of 0.4.0.",
-	},
-	"until":         {"string", "End, in the format of since."},
-	"If-Match":      {"string", "The resource must have one of these ETags."},
-	"If-None-Match": {"string", "ETags that the resource must not have; * if it must not exist."},
+	"strict":         {"string", "true rejects a change that has any warning."},
+	"until":          {"string", "End, in the format of since."},
+	"If-Match":       {"string", "The resource must have one of these ETags."},
+	"If-None-Match":  {"string", "ETags that the resource must not have; * if it must not exist."},
 
 	"keepCollections": {"boolean", "Keep the new collections that have gained documents."},
 }

@@ -33,7 +33,7 @@ type checkFlags struct {
 
 // checkCommand validates resource files as a server would.
 func checkCommand() *cobra.Command {
-	flags := &checkFlags{options: lint.Options{Strictness: lint.Strict}}
+	flags := &checkFlags{options: lint.Options{Strict: true}}
 	cmd := &cobra.Command{
 		Use: "check [-f <file>…]", Short: "Validate resource files and modules, or a backup", GroupID: cli.GroupAuthors,
 		Long: `Validate resource files and modules without a server, reporting the same errors
@@ -49,8 +49,7 @@ would reject or warn about. It needs no encryption key, and does not check
 secret values or documents.
 
 Exits with 0 if everything is valid, 1 if there are errors, and 2 if there are
-only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
--o json lists all with their names and locations.`,
+only warnings. -o json lists all with their names and locations.`,
 		Example: "  caddy dgate check\n  caddy dgate check -f gateway.yaml\n  caddy dgate check -f dgate.backup",
 		RunE:    flags.run,
 	}
@@ -68,9 +67,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 		settingsFlag, "",
 		"`fields` of the namespace of -n, if no file lists it: 'denyByDefault: true', or the output of namespace get",
 	)
-	session.AddWarningFlags(
-		cmd, &flags.options, "use --strict=all to exit with 2 on any warning; the default misses the newer ones",
-	)
+	session.AddWarningFlags(cmd, &flags.options, "exit with 2 on any warning")
 	cmd.Flags().Bool("follow", false, "")
 	_ = cmd.Flags().MarkHidden("follow") // shadows the global --follow, so that -f can mean --file
 	return cmd
@@ -104,8 +101,7 @@ func (f *checkFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 
-	// For compatibility with 0.4.0, warnings about an environment file fail the check only with --strict=all.
-	if len(envWarnings) > 0 && f.options.Strictness == lint.StrictAll {
+	if len(envWarnings) > 0 && f.options.Strict {
 		return cli.Exit(exitWarnings, "")
 	}
 	return nil
@@ -181,8 +177,7 @@ func refersToUnlisted(resources manifest.Resources) bool {
 }
 
 // printReport prints the findings. In text output, it adds the number of valid resources unless a finding fails the
-// check. Scripts read that line, so a warning that does not change the exit code must not hide it. The returned error
-// carries the exit code.
+// check. The returned error carries the exit code.
 func printReport(cmd *cobra.Command, findings []finding, resourceCount int, options lint.Options) error {
 	findings = slices.DeleteFunc(findings, func(f finding) bool { return options.Accepts(f.asWarning()) })
 	exitErr := exitErrorFor(findings, options)

@@ -55,7 +55,7 @@ func checkInput(t *testing.T, input []byte) string {
 	cmd.SetIn(bytes.NewReader(input))
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	err := runCheck(cmd, []string{"-"}, &variables{}, "default", lint.Options{Strictness: lint.Strict})
+	err := runCheck(cmd, []string{"-"}, &variables{}, "default", lint.Options{Strict: true})
 	return fmt.Sprint(out.String(), err)
 }
 

@@ -54,7 +54,7 @@ func TestRenderAndCheck(t *testing.T) {
 		}
 
 		// As in a pipe, the check runs even if render has failed, and its exit code counts.
-		check := exec.Command(caddy, "dgate", "check", "--strict=all", "-f", "-")
+		check := exec.Command(caddy, "dgate", "check", "-f", "-")
 		check.Stdin = &rendered
 		output, failed := check.CombinedOutput()
 		if err != nil {

@@ -321,7 +321,7 @@ func TestFileWarnings(t *testing.T) {
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1", "s2=1")
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1")
 	_, err := f.Plan(
-		change.WithStrictness(f.adminContext(), lint.Options{Strictness: lint.Strict}), fleetChanges([]string{"k"})...,
+		change.WithStrictness(f.adminContext(), lint.Options{Strict: true}), fleetChanges([]string{"k"})...,
 	)
 	if err == nil || !strings.Contains(err.Error(), "f.yaml") {
 		t.Errorf("a strict plan returns %v", err)

@@ -42,8 +42,7 @@ func RejectWarningsIfStrict(ctx context.Context, warnings lint.Findings) error {
 // canary), so that its later stages use them too.
 func recordStrictness(ctx context.Context, c *candidate.Record) {
 	options := strictOptions(ctx)
-	c.Strict = options.Strictness != lint.Lenient
-	c.StrictAll = options.Strictness == lint.StrictAll
+	c.Strict = options.Strict
 	c.Ignore = nil
 	if c.Strict {
 		c.Ignore = options.Ignore
@@ -54,11 +53,7 @@ func recordStrictness(ctx context.Context, c *candidate.Record) {
 // ignores the warnings that those options ignore.
 func withCandidateStrictness(ctx context.Context, c *candidate.Record) context.Context {
 	options := strictOptions(ctx)
-	if c.StrictAll {
-		options.Strictness = lint.StrictAll
-	} else if c.Strict {
-		options.Strictness = max(options.Strictness, lint.Strict)
-	}
+	options.Strict = options.Strict || c.Strict
 	options.Ignore = slices.Concat(options.Ignore, c.Ignore)
 	return WithStrictness(ctx, options)
 }

@@ -97,7 +97,7 @@ func TestApplyOwnFiles(t *testing.T) {
 	}
 
 	ctx := state.WithOrigin(
-		change.WithStrictness(f.adminContext(), lint.Options{Strictness: lint.Strict}), state.Origin{Source: "file"},
+		change.WithStrictness(f.adminContext(), lint.Options{Strict: true}), state.Origin{Source: "file"},
 	)
 	for _, other := range []string{"s=3", "x=3", "x"} {
 		if _, err := f.Plan(ctx, fleetChanges([]string{other})...); err == nil ||
@@ -177,7 +177,7 @@ func TestPromotionChecks(t *testing.T) {
 		f.must(f.StartCandidate(
 			change.WithStrictness(
 				f.adminContext(),
-				lint.Options{Strictness: lint.Strict},
+				lint.Options{Strict: true},
 			),
 			rec,
 			change.Change{Object: service},
@@ -243,16 +243,16 @@ func TestStartWithDependentEdit(t *testing.T) {
 
 // The leader promotes a canary long after the command that started it, with that command's --strict and --ignore.
 func TestPromotionKeepsItsFindingOptions(t *testing.T) {
-	const recent = "dropped-header"
+	const dropped = "dropped-header"
 	for name, tt := range map[string]struct {
 		options  lint.Options
 		appears  lint.Rule // while the canary runs
 		promoted bool
 	}{
-		"strict":  {lint.Options{Strictness: lint.Strict}, recent, true},
-		"all":     {lint.Options{Strictness: lint.StrictAll}, recent, false},
-		"ignored": {lint.Options{Strictness: lint.Strict, Ignore: []string{"guard-removed"}}, lint.GuardRemoved, true},
-		"other":   {lint.Options{Strictness: lint.Strict, Ignore: []string{recent}}, lint.GuardRemoved, false},
+		"strict":  {lint.Options{Strict: true}, dropped, false},
+		"lenient": {lint.Options{}, dropped, true},
+		"ignored": {lint.Options{Strict: true, Ignore: []string{"guard-removed"}}, lint.GuardRemoved, true},
+		"other":   {lint.Options{Strict: true, Ignore: []string{dropped}}, lint.GuardRemoved, false},
 	} {
 		f := newFleet(t, state.FeatureLevel)
 		service := fleetObject("s=1")
@@ -274,9 +274,9 @@ func TestPromotionKeepsItsFindingOptions(t *testing.T) {
 
 // A command that adjusts a canary cannot make it less strict, so it must keep what the first command has accepted.
 func TestAdjustedCanaryKeepsIgnoredRules(t *testing.T) {
-	adjusted := &candidate.Record{Strict: true, Ignore: []string{"unknown-method"}}
-	adjusted.InheritUnsetLimits(&candidate.Record{Strict: true, StrictAll: true, Ignore: []string{"dropped-header"}})
-	if !adjusted.StrictAll || !slices.Equal(adjusted.Ignore, []string{"dropped-header", "unknown-method"}) {
+	adjusted := &candidate.Record{Ignore: []string{"unknown-method"}}
+	adjusted.InheritUnsetLimits(&candidate.Record{Strict: true, Ignore: []string{"dropped-header"}})
+	if !adjusted.Strict || !slices.Equal(adjusted.Ignore, []string{"dropped-header", "unknown-method"}) {
 		t.Errorf("got %+v", adjusted)
 	}
 }

@@ -61,14 +61,14 @@ func TestUnchangedFilesWithoutLeader(t *testing.T) {
 	lagging, _ := newLaggingShell(t, hasLeader)
 
 	for command, want := range map[string]result{
-		"deploy":             {Code: 1, Stderr: "no leader responded"},
-		"deploy --now":       {Code: 1, Stderr: "Only a leader knows what is live"},
-		"apply --strict=all": {Code: 1, Stderr: "no leader responded"},
-		"apply":              {Stdout: "nothing to change", Stderr: "only with this node's data"},
-		"apply --replace":    {Stdout: "nothing to change", Stderr: "only with this node's data"},
-		"apply --dry-run":    {Stdout: "nothing to change"},
-		"deploy --dry-run":   {Stdout: "The checks have passed"},
-		"diff":               {Stdout: "nothing to change"},
+		"deploy":           {Code: 1, Stderr: "no leader responded"},
+		"deploy --now":     {Code: 1, Stderr: "Only a leader knows what is live"},
+		"apply --strict":   {Code: 1, Stderr: "no leader responded"},
+		"apply":            {Stdout: "nothing to change", Stderr: "only with this node's data"},
+		"apply --replace":  {Stdout: "nothing to change", Stderr: "only with this node's data"},
+		"apply --dry-run":  {Stdout: "nothing to change"},
+		"deploy --dry-run": {Stdout: "The checks have passed"},
+		"diff":             {Stdout: "nothing to change"},
 	} {
 		got := lagging.run(t, command+" -f FILES/good.yaml")
 		has := func(text, part string) bool { return strings.Contains(text, part) && (part != "" || text == "") }

@@ -117,7 +117,7 @@ func TestImportKongWorkspaces(t *testing.T) {
 		"payroll.yml":  teamFile("payroll", "_workspace: TEAM,"),
 	})
 	sh.expectOutput(t, "import FILES/partners.yml FILES/payroll.yml", 1, "into its own namespace")
-	sh.expectOutput(t, "import FILES/partners.yml --strict", 0, "[kong-workspace]")
+	sh.expectOutput(t, "import FILES/partners.yml", 0, "[kong-workspace]")
 	sh.expectOutput(t, "import FILES/partners.yml", 0, "nothing to change")
 	sh.expectOutput(t, "import FILES/payroll.yml", 1, "route default/partners is from the workspace partners")
 	sh.expectOutput(t, "import FILES/payroll.yml -n payroll", 0, "imported", "![kong-workspace]")

@@ -27,7 +27,7 @@ func TestImportProjectsShareNames(t *testing.T) {
 		)
 		sh.expectOutput(t, users+"users", 0, "nothing to change")
 		sh.expectOutput(t, users+"people", 1)
-		sh.expectOutput(t, users+"people --adopt --strict=all", 0, "0 to create", "0 to delete")
+		sh.expectOutput(t, users+"people --adopt --strict", 0, "0 to create", "0 to delete")
 		sh.expectOutput(t, users+"people", 0, "nothing to change")
 		sh.expectOutput(t, "import FILES/orders.yml --preflight"+first, 0, "nothing to change")
 	}

@@ -51,7 +51,7 @@ func TestProjectMatchesLastVersion(t *testing.T) {
 			if diff := cmp.Diff(changetest.ContentsOf(t, objs), changetest.Contents(t, sh.store.DB())); diff != "" {
 				t.Fatalf("limit %d (-want +got):\n%s", limit, diff)
 			}
-			sh.mustRun(t, "diff -f - --prune --strict=all")
+			sh.mustRun(t, "diff -f - --prune --strict")
 		}
 	}
 }
@@ -126,9 +126,9 @@ func TestProjectOwnership(t *testing.T) {
 	sh.mustRun(t, "key create issued consumer=ada", "namespace create prod")
 	sh.applyText(t, "project: billing", "--prune", 0, "keeps its access through key default/issued", "[still-needed]")
 	sh.mustRun(t, "key delete issued")
-	sh.applyText(t, "project: billing", "--strict", 0, "consumer default/ada is no longer listed")
+	sh.applyText(t, "project: billing", "", 0, "consumer default/ada is no longer listed")
 	sh.applyText(t, "project: billing"+ada, "--prune -n prod", 0, "1 to create, 0 to change, 0 to delete")
-	sh.applyText(t, "project: billing", "--prune --strict=all", 1, "[namespace-vacated]")
+	sh.applyText(t, "project: billing", "--prune --strict", 1, "[namespace-vacated]")
 }
 
 func TestAdoptionNamesWhatItLeaves(t *testing.T) {
@@ -137,12 +137,12 @@ func TestAdoptionNamesWhatItLeaves(t *testing.T) {
 	sh.applyText(t, "consumers: [{name: ada}, {name: removed}]", "", 0)
 	sh.applyText(t, "namespaces: [{name: team}]\nconsumers: [{name: elsewhere, namespace: team}]", "", 0)
 	sh.mustRun(t, "consumer create issued")
-	sh.applyText(t, project, "--prune --strict=all", 1, "[still-in-effect]")
+	sh.applyText(t, project, "--prune --strict", 1, "[still-in-effect]")
 	got := sh.applyText(t, project, "--prune", 0, "consumer default/removed came from a file")
 	if strings.Count(got.Stderr, "[still-in-effect]") != 1 {
 		t.Errorf("want one warning, got %s", got.Stderr)
 	}
-	sh.applyText(t, project, "--prune --strict=all", 0, "nothing to change")
+	sh.applyText(t, project, "--prune --strict", 0, "nothing to change")
 }
 
 func TestProjectKeepsWhatOthersNeed(t *testing.T) {
@@ -161,10 +161,10 @@ func TestPruneWithoutProject(t *testing.T) {
 	sh.applyText(t, "consumers: [{name: ada}, {name: bob}]\ncollections: [{name: c}]", "", 0)
 	sh.mustRun(t, "consumer create customer", "namespace create prod", "consumer create ada -n prod")
 	sh.applyText(t, sh.run(t, "export -n default").Stdout, "--prune -n prod", 1, "list nothing in prod")
-	got := sh.applyText(t, "consumers: [{name: ada}]", "--prune --strict=all", 1,
+	got := sh.applyText(t, "consumers: [{name: ada}]", "--prune --strict", 1,
 		"collection default/c came from a file", "--prune deletes consumer default/customer")
 	if strings.Contains(got.Stderr, "bob") {
 		t.Errorf("a warning about an intended deletion: %s", got.Stderr)
 	}
-	sh.applyText(t, "consumers: [{name: ada}]", "--prune --strict", 0, "2 to delete")
+	sh.applyText(t, "consumers: [{name: ada}]", "--prune", 0, "2 to delete")
 }

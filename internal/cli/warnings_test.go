@@ -3,6 +3,7 @@ package cli_test
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -15,6 +16,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
+
+// A server of 0.11.0 rejects only some warnings with strict=true.
+func TestStrictAsksForAllWarnings(t *testing.T) {
+	sh := newInterceptedShell(t, func(_ *admintest.App, _ http.ResponseWriter, r *http.Request) bool {
+		const want = "ignore=changed-behavior&strict=all"
+		if r.Method == http.MethodDelete && r.URL.RawQuery != want {
+			t.Errorf("the server got the query %q, want %q", r.URL.RawQuery, want)
+		}
+		return false
+	})
+	sh.mustRun(t, "route create a paths=/a methods=GET", "route delete a --strict --ignore changed-behavior")
+}
 
 // combinationApp warns about a change that includes both the resource "guarded" and the resource "wide".
 type combinationApp struct{ *admintest.App }

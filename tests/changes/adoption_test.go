@@ -22,7 +22,7 @@ func TestFilesAdoptCustomer(t *testing.T) {
 		return []string{name, "-f", filepath.Join(g.Dir, "shop.yaml")}
 	}
 
-	strictly := func(consumers string) []string { return append(command("apply", consumers), "--strict=all") }
+	strictly := func(consumers string) []string { return append(command("apply", consumers), "--strict") }
 
 	for _, billing := range []string{"{name: billing, plan: gold, tags: [staff]}", "{name: billing, plan: pro}"} {
 		g.ExpectCLIError("[adopted-consumer]", strictly(billing)...)

@@ -67,7 +67,7 @@ func TestCanaryInDoubt(t *testing.T) {
 		"":             {"new", "promoted although 1 of 20 requests have failed", "exit 0"},
 	} {
 		g := startPriceProject(t)
-		_, wait := deployJob(g, "--canary 100% --canary-by request --step 1s --wait --strict=all "+flag)
+		_, wait := deployJob(g, "--canary 100% --canary-by request --step 1s --wait --strict "+flag)
 		awaitRunningCandidate(g)
 		g.AsClient(0, "/r/bad")
 		for range 19 {

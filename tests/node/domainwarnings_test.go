@@ -36,11 +36,10 @@ func TestDomainWithoutOnDemandGetsWarning(t *testing.T) {
 	_, key := resourcetest.Certificate(t)
 	cert := resourcetest.Until(t, key, time.Now().AddDate(1, 0, 0), "own.test")
 
-	// apply stores a domain with --strict, which this warning must not fail.
 	apply := func(when, fields string, wantWarning bool) {
 		t.Helper()
 		fixture.WriteFile(t, g.Caddy, "domain.yaml", "domains: [{name: shop, "+fields+"}]")
-		cmd := g.Command(t.Context(), "dgate-cli", "apply", "--strict", "-f", filepath.Join(g.Dir, "domain.yaml"))
+		cmd := g.Command(t.Context(), "dgate-cli", "apply", "-f", filepath.Join(g.Dir, "domain.yaml"))
 		output, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("apply %s: %v, want success:\n%s", when, err, output)

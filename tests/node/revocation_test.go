@@ -152,7 +152,7 @@ func TestRevocationWithOpenSSL(t *testing.T) {
 		g.writeDomain("ca.pem", "after.der")
 		g.ExpectCLIError("cannot test a change to client certificates", "apply", "-f", "d.yaml", "--canary", "5%")
 
-		plan := g.CLI("apply", "-f", "d.yaml", "--dry-run", "--strict=all", "--ignore", "first-domain")
+		plan := g.CLI("apply", "-f", "d.yaml", "--dry-run", "--strict", "--ignore", "first-domain")
 		g.WantText("a revocation", plan, "+ list of CN=partners, 1 revoked", "+ revoked serial a1b of CN=partners")
 
 		g.CLI("apply", "-f", "d.yaml")
@@ -226,7 +226,7 @@ func TestUncoveredCertificatesAreNoted(t *testing.T) {
 	const otherDomain = "revokes serial a1b of CN=partners, but domain default/second trusts that CA too"
 
 	g.writeDomain("ca.pem}{file.other.pem", "after.b64")
-	g.WantText("the plan", g.CLI("apply", "-f", "d.yaml", "--strict=all"), otherKey, otherDomain)
+	g.WantText("the plan", g.CLI("apply", "-f", "d.yaml", "--strict"), otherKey, otherDomain)
 	g.clientOf(t, "lost", "h2", partnerHost).want("after the deployment", partnerHost, noHandshake)
 	g.WantText("the status", g.CLI("domain", "status", "d", "-o", "table"), otherKey, otherDomain)
 	g.WantText("the other status", g.CLI("domain", "status", "second"), otherDomain)

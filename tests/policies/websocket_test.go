@@ -183,7 +183,7 @@ func (g *socketGateway) warnsOfIdleHooks(t *testing.T) {
 		fixture.WriteFile(t, g.Caddy, "idle.yaml", "modules: [{name: idle, payloadFile: idle.js}]\n"+
 			"routes: [{name: idle, paths: [/idle], service: up, public: true, use: ["+c.steps+"]}]")
 
-		out := g.CLI("apply", "--strict", "-f", g.Dir+"/idle.yaml")
+		out := g.CLI("apply", "-f", g.Dir+"/idle.yaml")
 		if got := rules.FindString(out); got != c.want {
 			t.Errorf("%+v: got\n%s", c, out)
 		}

@@ -161,7 +161,7 @@ func TestGRPCWebWarnsOfHTTP1Service(t *testing.T) {
 		t.Helper()
 		t.Logf("applying\n%s", resources)
 		write(resources)
-		expectWarning(g, "grpc-web-without-http2", want, "apply", "-n", "web", "-f", file, "--dry-run", "--strict")
+		expectWarning(g, "grpc-web-without-http2", want, "apply", "-n", "web", "-f", file, "--dry-run")
 	}
 
 	write("namespaces: [{name: web}]")

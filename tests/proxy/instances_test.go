@@ -278,7 +278,7 @@ func TestWarningsAboutAddresses(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		expectWarning(g, rule, want, "apply", "-f", file, "--strict")
+		expectWarning(g, rule, want, "apply", "-f", file)
 	}
 
 	const service = "services: [{name: a, urls: [http://a], %s}, {name: b, urls: [http://b]}]"

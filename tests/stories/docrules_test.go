@@ -161,7 +161,7 @@ func listedNamespaces(t *testing.T, page, text string, defaults map[string]any) 
 	return all
 }
 
-// checkStrictly runs check --strict=all on the resource files of a page or an example, which are in dir. The files
+// checkStrictly runs check on the resource files of a page or an example, which are in dir. The files
 // resources*.yaml belong together, and any other may rely on them. A page that shows its own check of a file can add
 // flags, or demonstrate a finding.
 func checkStrictly(t *testing.T, c *harness.Caddy, dir string) {
@@ -169,7 +169,7 @@ func checkStrictly(t *testing.T, c *harness.Caddy, dir string) {
 		return
 	}
 	check := func(files ...string) ([]byte, error) {
-		args := []string{"dgate", "check", "--strict=all"}
+		args := []string{"dgate", "check"}
 		for _, file := range files {
 			args = append(args, "-f", file)
 		}
@@ -184,7 +184,7 @@ func checkStrictly(t *testing.T, c *harness.Caddy, dir string) {
 		name, _, _ := strings.Cut(file, "/")
 		shown := slices.ContainsFunc(steps, func(s step) bool {
 			covers := strings.Contains(s.command, " -f "+name) || !strings.Contains(s.command, " -f ")
-			return covers && strings.Contains(s.command, "dgate check") && strings.Contains(s.command, "--strict")
+			return covers && strings.Contains(s.command, "dgate check")
 		})
 		if shown || !isProject.MatchString(read(t, filepath.Join(dir, file))) {
 			continue
@@ -201,7 +201,7 @@ func checkStrictly(t *testing.T, c *harness.Caddy, dir string) {
 			out = append(out, more...)
 		}
 		if err != nil {
-			t.Errorf("%s fails check --strict=all: %v\n%s", file, err, out)
+			t.Errorf("%s fails check: %v\n%s", file, err, out)
 		}
 	}
 }

@@ -21,14 +21,12 @@ func (c *Client) WithStrictness(warningOptions lint.Options) *Client {
 // change with warnings. A dry run does not get them, so that it still returns its plan and warnings.
 func (c *Client) withStrictParams(query url.Values) url.Values {
 	options := c.options.WarningOptions
-	if options.Strictness == lint.Lenient || query.Has("dryRun") {
+	if !options.Strict || query.Has("dryRun") {
 		return query // the command filters out ignored warnings itself
 	}
 
-	params := url.Values{"strict": {"true"}, "ignore": options.Ignore}
-	if options.Strictness == lint.StrictAll {
-		params.Set("strict", "all")
-	}
+	// With the value true, a server of 0.11.0 would reject only some warnings.
+	params := url.Values{"strict": {"all"}, "ignore": options.Ignore}
 	maps.Copy(params, query)
 	return params
 }

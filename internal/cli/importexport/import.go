@@ -15,7 +15,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 const importHelp = `Import an OpenAPI description, a Kong configuration, or an original DGate.
@@ -308,7 +307,7 @@ func skippedGroupKey(u original.Unread) original.Unread {
 // failIfStrictAndIncomplete fails if --strict is set and there are warnings or skipped resources. In that case, it also
 // prints the skipped ones.
 func (im *importer) failIfStrictAndIncomplete() error {
-	if im.session.Flags.WarningOptions.Strictness != lint.Lenient && im.reportSkipped() != nil {
+	if im.session.Flags.WarningOptions.Strict && im.reportSkipped() != nil {
 		return errors.New("--strict: the import would be incomplete; nothing was stored")
 	}
 	return im.session.FailIfStrictWarnings()

@@ -10,7 +10,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Consistency says how recent the data behind a plan must be.
@@ -51,7 +50,7 @@ func (in *Input) planConsistently(
 		return nil, fmt.Errorf("%w\n%s", err, advice)
 	}
 
-	isStrict := s.Flags.WarningOptions.Strictness != lint.Lenient // outdated data could hide a warning
+	isStrict := s.Flags.WarningOptions.Strict // outdated data could hide a warning
 	if in.Consistency == RequireLeader || isStrict || !mayLackLeader(err) {
 		return p, err
 	}

@@ -86,5 +86,5 @@ func rejectNewFindings(p *plan.Plan) lint.Options {
 		}
 		ignore = append(ignore, entry)
 	}
-	return lint.Options{Strictness: lint.StrictAll, Ignore: slices.Compact(slices.Sorted(slices.Values(ignore)))}
+	return lint.Options{Strict: true, Ignore: slices.Compact(slices.Sorted(slices.Values(ignore)))}
 }

@@ -13,7 +13,7 @@ import (
 
 // AddWarningFlags adds --strict and --ignore to a command. strictUsage is the help text of --strict.
 func AddWarningFlags(cmd *cobra.Command, options *lint.Options, strictUsage string) {
-	cmd.Flags().VarPF((*strictValue)(&options.Strictness), "strict", "", strictUsage).NoOptDefVal = "true"
+	cmd.Flags().VarPF((*strictValue)(&options.Strict), "strict", "", strictUsage).NoOptDefVal = "true"
 	cmd.Flags().Var(
 		(*ignoreValue)(&options.Ignore), "ignore",
 		"accept the warnings with this `name`, or with name:route/orders those about one resource; may be repeated",
@@ -21,18 +21,18 @@ func AddWarningFlags(cmd *cobra.Command, options *lint.Options, strictUsage stri
 }
 
 // strictValue is a boolean flag that also takes the value all.
-type strictValue lint.Strictness
+type strictValue bool
 
 func (v *strictValue) Type() string { return "bool" }
 
-func (v *strictValue) String() string { return [...]string{"false", "true", "all"}[*v] }
+func (v *strictValue) String() string { return strconv.FormatBool(bool(*v)) }
 
 func (v *strictValue) Set(text string) error {
 	if on, err := strconv.ParseBool(text); err == nil {
 		text = strconv.FormatBool(on)
 	}
-	strictness, err := lint.ParseStrictness(text)
-	*v = strictValue(strictness)
+	strict, err := lint.ParseStrict(text)
+	*v = strictValue(strict)
 	return err
 }
 
@@ -50,10 +50,7 @@ func (v *ignoreValue) Set(entry string) error {
 
 // AddStrictFlags adds --strict and --ignore to a command that changes resources or plans a change.
 func (s *Session) AddStrictFlags(cmd *cobra.Command) {
-	AddWarningFlags(
-		cmd, &s.Flags.WarningOptions,
-		"use --strict=all to fail on any warning before anything is stored; plain --strict misses the newer ones",
-	)
+	AddWarningFlags(cmd, &s.Flags.WarningOptions, "fail on any warning before anything is stored")
 }
 
 // Warn prints warnings, except ignored ones and those of earlier calls: a change repeats the warnings of its plan.
@@ -75,7 +72,7 @@ func (s *Session) WarnAt(warnings lint.Findings, locate func(lint.Finding) lint.
 	}
 }
 
-// FailIfStrictWarnings fails if --strict covers a warning that was printed. The server checks again when it stores a
+// FailIfStrictWarnings fails if --strict is set and a warning was printed. The server checks again when it stores a
 // change.
 func (s *Session) FailIfStrictWarnings() error {
 	failing := s.Flags.WarningOptions.FailingFindings(s.Warnings)

@@ -11,8 +11,7 @@ import (
 const droppedFix = "Use a name with hyphens, or list the header in `expected_underscore_headers` or " +
 	"`expected_dot_headers` of Caddy's global option `servers`. DGate cannot see that option, so then ignore this warning."
 
-// DroppedHeaderOption is the rule droppedHeader for the options of key-auth and validate. The two are separate because
-// this one is older, and fails --strict.
+// DroppedHeaderOption is the rule droppedHeader for the options of key-auth and validate.
 var DroppedHeaderOption = define("dropped-header-option",
 	"`key-auth` or `validate` expects a header with an underscore or a dot in its name. Caddy drops such headers, so "+
 		"the step rejects every request.",

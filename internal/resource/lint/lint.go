@@ -5,7 +5,7 @@
 // link this package. Analyses that need the routing table, the store, the compiler or a foreign file are in those
 // packages, and report with the rules that are defined here.
 //
-// Which warnings fail --strict, and how --ignore accepts them, is in strict.go. To find a rule, search for its name,
+// strict.go has --strict and --ignore, and retired.go the names of deleted rules. To find a rule, search for its name,
 // such as "guard-bypass". The families whose file names do not say it all:
 //
 //   - auth.go: the options of authentication policies, such as audiences, issuers, login paths and claims
@@ -26,7 +26,7 @@
 //   - imports.go: imports from OpenAPI and Kong
 //   - input.go: flags, parameters and fields that have no effect
 //
-// To add a rule, call define in the file of its family and run go generate. It then fails only --strict=all.
+// To add a rule, call define in the file of its family and run go generate.
 //
 // The values of deploy --accept end with a digest of the message. After a rewording, deploy stops and prints the new
 // value. docs/pipeline.md shows the digest of guard-weakened.

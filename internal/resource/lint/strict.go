@@ -8,32 +8,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Strictness says which findings fail a change.
-type Strictness int
-
-// The values of --strict.
-const (
-	Lenient   Strictness = iota // none
-	Strict                      // those that did in 0.4.0, so that a new rule breaks no pipeline
-	StrictAll                   // all
-)
-
-// ParseStrictness reads the value of the query parameter strict.
-func ParseStrictness(value string) (Strictness, error) {
+// ParseStrict reads the value of --strict, or of the query parameter strict. "all" is a synonym of "true".
+func ParseStrict(value string) (bool, error) {
 	switch value {
 	case "", "false":
-		return Lenient, nil
-	case "true":
-		return Strict, nil
-	case "all":
-		return StrictAll, nil
+		return false, nil
+	case "true", "all":
+		return true, nil
 	}
-	return Lenient, fmt.Errorf("must be all, true or false, not %q", value)
+	return false, fmt.Errorf("must be true or false, not %q", value)
 }
 
-// Options say which findings fail a change, and which the user accepts.
+// Options say whether findings fail a change, and which the user accepts.
 type Options struct {
-	Strictness Strictness
+	// Strict makes each finding fail a change, unless the user accepts it.
+	Strict bool
 	// Ignore lists the findings that the user accepts, each in a form that [CheckIgnore] allows.
 	Ignore []string
 }
@@ -98,52 +87,10 @@ func (o Options) WithoutAccepted(findings Findings) Findings {
 
 // Fails reports whether a finding fails a change.
 func (o Options) Fails(f Finding) bool {
-	covered := o.Strictness == StrictAll || (o.Strictness == Strict && f.Rule.FailsStrict())
-	return covered && !o.Accepts(f)
+	return o.Strict && !o.Accepts(f)
 }
 
 // FailingFindings returns the findings that fail a change.
 func (o Options) FailingFindings(findings Findings) Findings {
 	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return !o.Fails(f) })
-}
-
-// FailsStrict reports whether the rule fails --strict, and not only --strict=all. In 0.4.0, that included all warnings
-// of plugins. A finding without a rule comes from a server of that release or an earlier one.
-func (r Rule) FailsStrict() bool {
-	return r == "" || strings.HasPrefix(string(r), pluginRulePrefix) || slices.Contains(strictRules, r)
-}
-
-// IsNew reports whether the rule is newer than 0.4.0.
-func (r Rule) IsNew() bool { return !r.FailsStrict() && !slices.Contains(toleratedRules, r) }
-
-// toleratedRules had warnings in 0.4.0, but did not fail --strict. Like strictRules, the list is final.
-var toleratedRules = []Rule{
-	RehearsedOwnFiles, FileEditSkipped, FileNotChecked, EmptyBackup, UnreadableBackup,
-	RevivedCredential,
-	IneffectiveFlag, ExportTooLarge, IncompleteReport, RepeatedOption,
-}
-
-// strictRules failed --strict in 0.4.0. The list is final: one more rule would break the pipelines of users.
-var strictRules = []Rule{
-	anyAudience, unusableIssuer, unusedKey, unroutedPath, ineffectiveScope, brokenLogout, publicClientSecret,
-	claimValue, claimHeader,
-	DefinedInFile, StaleRehearsal, CanaryNewCollection, CanaryStillRunning, CredentialNotReverted, NothingToUndo,
-	unknownPlaceholder, deadComparison, conditionTooEarly, encodedInput, listAsString,
-	corsWildcard,
-	GuessableCredential, MissingSecret, UnusableSecret, alreadyExpired,
-	HostSyntax, HostInOtherNamespace, FirstDomain, CertificateDates, NoCertificate,
-	GuardRemoved, GuardWeakened, GuardBypass, GuardDetour, DenyTurnedOff, DeniedByDefault, ExposureUnchecked,
-	DroppedHeaderOption,
-	OpenAPIUnchecked, OpenAPIIgnored, OpenAPISecurity, OpenAPIServer, KongDiffers, KongOmitted, KongBlocked,
-	ImportConflict, ImportKeepsEdit, ImportLeftover, ImportChangesAccess, ImportResetsConsumer, ImportKeepsRevocation,
-	UnknownParameter, NothingPruned, NoFileMatches, EnvFileSyntax, unknownField,
-	constantLimitKey, unstableLimitKey, misspelledPlan,
-	llmUnknownEndpoint, llmNoFailover,
-	AmbiguousHook, UndefinedGlobal, RegexpSyntax, WorkersDifference, TopLevelWork, noHooks, hookNotCalled,
-	OptionUnit, EmptyOption, UnexpandedVariable, literalValue, addressRange,
-	allowedButDenied, redirectMatcher,
-	noTarget, pathSyntax, unknownMethod, rewriteSyntax, missingParameter, shadowedParameter,
-	ignoredKeyword, bodyWithoutSchema,
-	urlSyntax, fallbackWeights, passiveCheckOff, MissingService,
-	cacheBypassed, stepBeforeAuthentication, stepBeforeCORS, repeatedStep,
 }

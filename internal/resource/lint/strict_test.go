@@ -1,35 +1,25 @@
 package lint
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// The file never changes. One more rule would break the pipelines of users, and one fewer would open their gateways.
-func TestStrictFailsOnTheSameRulesForever(t *testing.T) {
-	released, err := os.ReadFile("testdata/strict-0.4.0.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	var failing []string
-	for _, doc := range Docs() {
-		if (Options{Strictness: Strict}).Fails(Finding{Rule: doc.Rule}) {
-			failing = append(failing, string(doc.Rule))
+func TestStrictFailsOnEveryRule(t *testing.T) {
+	for _, value := range []string{"true", "all"} {
+		strict, err := ParseStrict(value)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if !(Options{Strictness: StrictAll}).Fails(Finding{Rule: doc.Rule}) {
-			t.Errorf("%s passes --strict=all", doc.Rule)
-		}
-	}
 
-	if diff := cmp.Diff(strings.Fields(string(released)), failing); diff != "" {
-		t.Errorf("(-0.4.0 +now):\n%s", diff)
+		for _, doc := range Docs() {
+			if !(Options{Strict: strict}).Fails(Finding{Rule: doc.Rule}) {
+				t.Errorf("%s passes strict=%s, want it to fail", doc.Rule, value)
+			}
+		}
 	}
 }
 
@@ -45,35 +35,32 @@ func TestRulesAreExplained(t *testing.T) {
 	}
 }
 
-func TestFindingFailsByStrictnessUnlessIgnored(t *testing.T) {
+func TestFindingFailsIfStrictUnlessIgnored(t *testing.T) {
 	orders := resource.Key{Kind: "route", Namespace: "shop", Name: "orders"}
-	old, recent := GuardRemoved.At(orders, "use", "old"), droppedHeader.At(orders, "when", "recent")
+	removed := GuardRemoved.At(orders, "use", "it is open")
 	for name, tt := range map[string]struct {
-		finding    Finding
-		strictness Strictness
-		ignore     string
-		want       bool
+		finding Finding
+		strict  bool
+		ignore  string
+		want    bool
 	}{
-		"lenient":             {old, Lenient, "", false},
-		"strict":              {old, Strict, "", true},
-		"strict, newer rule":  {recent, Strict, "", false},
-		"strict, future rule": {Finding{Rule: "not-invented-yet"}, Strict, "", false},
-		"all, future rule":    {Finding{Rule: "not-invented-yet"}, StrictAll, "", true},
-		"older server":        {Finding{Message: "m"}, Strict, "guard-removed", true},
-		"plugin":              {PluginRule("signed").New("m"), Strict, "", true},
-		"plugin ignored":      {PluginRule("signed").New("m"), Strict, "plugin-signed", false},
-		"rule ignored":        {old, StrictAll, "guard-removed", false},
-		"other rule":          {old, StrictAll, "dropped-header", true},
-		"by name":             {old, Strict, "guard-removed:route/orders", false},
-		"by namespace":        {old, Strict, "guard-removed:route/shop/orders", false},
-		"other name":          {old, Strict, "guard-removed:route/order", true},
-		"other namespace":     {old, Strict, "guard-removed:route/default/orders", true},
-		"other kind":          {old, Strict, "guard-removed:service/orders", true},
-		"no resource":         {GuardRemoved.New("and 3 more"), Strict, "guard-removed:route/orders", true},
+		"lenient":         {removed, false, "", false},
+		"strict":          {removed, true, "", true},
+		"unknown rule":    {Finding{Rule: "not-invented-yet"}, true, "", true},
+		"plugin":          {PluginRule("signed").New("m"), true, "", true},
+		"plugin ignored":  {PluginRule("signed").New("m"), true, "plugin-signed", false},
+		"rule ignored":    {removed, true, "guard-removed", false},
+		"other rule":      {removed, true, "dropped-header", true},
+		"by name":         {removed, true, "guard-removed:route/orders", false},
+		"by namespace":    {removed, true, "guard-removed:route/shop/orders", false},
+		"other name":      {removed, true, "guard-removed:route/order", true},
+		"other namespace": {removed, true, "guard-removed:route/default/orders", true},
+		"other kind":      {removed, true, "guard-removed:service/orders", true},
+		"no resource":     {GuardRemoved.New("and 3 more"), true, "guard-removed:route/orders", true},
 	} {
-		options := Options{tt.strictness, strings.Fields(tt.ignore)}
+		options := Options{Strict: tt.strict, Ignore: strings.Fields(tt.ignore)}
 		if got := options.Fails(tt.finding); got != tt.want {
-			t.Errorf("%s: fails is %t", name, got)
+			t.Errorf("%s: fails is %t, want %t", name, got, tt.want)
 		}
 	}
 }

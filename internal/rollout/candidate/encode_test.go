@@ -42,6 +42,17 @@ func TestDeployRulesAreStoredAndReported(t *testing.T) {
 	}
 }
 
+// Without strictAll, a leader of 0.11.0 would promote the canary despite some warnings.
+func TestStrictIsStoredAsAll(t *testing.T) {
+	type strictness struct{ Strict, StrictAll bool }
+	for _, strict := range []bool{false, true} {
+		want := strictness{Strict: strict, StrictAll: strict}
+		if got := decodeEncoded[strictness](t, &Record{Strict: strict}); got != want {
+			t.Errorf("the stored canary has %+v, want %+v", got, want)
+		}
+	}
+}
+
 // decodeEncoded returns the fields of T as a node reads them from a stored record.
 func decodeEncoded[T any](t *testing.T, record *Record) (fields T) {
 	t.Helper()

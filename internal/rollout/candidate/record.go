@@ -115,8 +115,6 @@ type Record struct {
 	Deployment bool `json:"deployment,omitempty"`
 	// Strict is set if a warning prevents its automatic promotion.
 	Strict bool `json:"strict,omitempty"`
-	// StrictAll extends Strict to the warnings of all rules.
-	StrictAll bool `json:"strictAll,omitempty"`
 	// Ignore lists the warnings that Strict accepts, as the flag --ignore does.
 	Ignore []string `json:"ignore,omitempty"`
 
@@ -183,7 +181,6 @@ func (r *Record) InheritUnsetLimits(running *Record) {
 	r.By = cmp.Or(r.By, running.By)
 	r.MaxLatency = cmp.Or(r.MaxLatency, running.MaxLatency)
 	r.Strict = r.Strict || running.Strict
-	r.StrictAll = r.StrictAll || running.StrictAll
 	r.Ignore = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Ignore, running.Ignore))))
 }
 

@@ -191,7 +191,7 @@ func levelOfCandidate(data []byte) int {
 		level = LevelConclusive
 	case record.By == candidate.ByRequest || record.MaxLatency != 0 || record.AcceptUntested != nil:
 		level = LevelByRequest
-	case record.Schedule != nil && (record.StrictAll || record.Ignore != nil):
+	case record.Schedule != nil && record.Ignore != nil:
 		// An older leader would drop these when it advances the canary, and judge the promotion by other warnings.
 		level = LevelFindings
 	case record.Max4xx != nil || (record.Strict && record.Schedule != nil):
