@@ -16,12 +16,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// A listing keeps at most maxEditions editions (see [loader] for both terms), and fewer if the files have many
-// resources: totalEditions bounds the size of a command that changes all listings. An edition that has been dropped
+// A listing keeps at most maxRevisions revisions (see [loader] for both terms), and fewer if the files have many
+// resources: totalRevisions bounds the size of a command that changes all listings. A revision that has been dropped
 // counts as an edit if a node loads it again.
 const (
-	maxEditions   = 200
-	totalEditions = 50_000
+	maxRevisions   = 200
+	totalRevisions = 50_000
 )
 
 // joinGracePeriod is how long the record of a node that is not a cluster member is kept. The node may still be joining.
@@ -39,8 +39,8 @@ const joinGracePeriod = time.Hour
 //
 // # The records
 //
-// An [edition] is one content that a resource has had in some node's files. The resource's [listing], which all nodes
-// share, holds its recent editions, each with a serial number. The highest serial is the latest edition. In addition,
+// A [revision] is one content that a resource has had in some node's files. The resource's [listing], which all nodes
+// share, holds its recent revisions, each with a serial number. The highest serial is the latest revision. In addition,
 // each node has its own record, with the highest serial that it has loaded of each resource.
 //
 // A command changes the resource, but not these records. The exception is a command that applies an edit which the
@@ -50,11 +50,11 @@ const joinGracePeriod = time.Hour
 //
 // [loader.decideAndRecord] looks up the file's content in the listing:
 //
-//   - It is not there. This is an edit: it is applied, whatever is stored, and becomes the latest edition.
-//   - Its serial is lower than the node's. The node has gone back to an earlier file, which is a rollback: the edition
+//   - It is not there. This is an edit: it is applied, whatever is stored, and becomes the latest revision.
+//   - Its serial is lower than the node's. The node has gone back to an earlier file, which is a rollback: the revision
 //     is applied, at a start as well as a reload, and becomes the latest under a new serial. So the same old file is a
 //     rollback on a node that has loaded a newer one, but only lags on a node that has not.
-//   - It is the latest edition. A start (mode [LoadEdits]) leaves the store alone. A reload (mode [LoadAndRestore])
+//   - It is the latest revision. A start (mode [LoadEdits]) leaves the store alone. A reload (mode [LoadAndRestore])
 //     applies it again, which undoes commands. Credentials and suspended consumers are exempt, so that a reload does
 //     not restore revoked access.
 //   - Otherwise, the node lags behind another node's files. Neither a start nor a reload applies it.
@@ -83,7 +83,7 @@ const joinGracePeriod = time.Hour
 // and the same four cases give the files a [projectAge]:
 //
 //   - Outdated files, those of a node that lags, apply and delete nothing.
-//   - Edited or rolled back files also apply each resource whose edition is not the latest, and delete unlisted
+//   - Edited or rolled back files also apply each resource whose revision is not the latest, and delete unlisted
 //     members.
 //   - The latest files delete unlisted members on a reload. A start keeps those that a command has created.
 //
@@ -97,7 +97,7 @@ const joinGracePeriod = time.Hour
 // # Canaries
 //
 // A canary serves a change to a share of the requests. The files may already contain a change that a canary is still
-// testing, or that was aborted. Loading it would give it all traffic. Such an edition is withheld: neither a start nor
+// testing, or that was aborted. Loading it would give it all traffic. Such a revision is withheld: neither a start nor
 // a reload applies or records it, until the canary is promoted or a command applies it. Edits of unrelated resources
 // still apply. See [loader.markWithheld].
 //
@@ -112,8 +112,8 @@ type loader struct {
 	projects map[string]*projectStatus // by declared project, or under "" for files without one
 	mode     LoadMode
 
-	editionsToKeep int // how many editions each listing keeps
-	maxSerials     int // once newSerials has this size, serials of removed resources are dropped
+	revisionsToKeep int // how many revisions each listing keeps
+	maxSerials      int // once newSerials has this size, serials of removed resources are dropped
 
 	// The serials that the node loaded last time and this time, by listing name.
 	oldSerials, newSerials map[string]uint64
@@ -137,7 +137,7 @@ type resourceDecision struct {
 	Listed
 	*projectStatus
 
-	// The results of [editionDigests]. They are empty until they are known.
+	// The results of [revisionDigests]. They are empty until they are known.
 	digest       string
 	secretDigest string
 
@@ -163,7 +163,7 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		return err
 	}
 	l.newSerials = make(map[string]uint64, len(l.files.Listed))
-	l.editionsToKeep, l.maxSerials = recordLimits(len(l.files.Listed), len(l.oldSerials))
+	l.revisionsToKeep, l.maxSerials = recordLimits(len(l.files.Listed), len(l.oldSerials))
 
 	if err := l.readItems(); err != nil {
 		return err
@@ -205,16 +205,16 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	return l.deleteFormerNodeRecords(node)
 }
 
-// recordLimits returns how many editions each listing keeps, and how many serials the node's record keeps. listed is
+// recordLimits returns how many revisions each listing keeps, and how many serials the node's record keeps. listed is
 // the number of resources in the files, and recorded the number of serials from the last load.
-func recordLimits(listed, recorded int) (editions, serials int) {
-	// Share totalEditions among the listings that one command can change. A command has at most state.MaxOps
+func recordLimits(listed, recorded int) (revisions, serials int) {
+	// Share totalRevisions among the listings that one command can change. A command has at most state.MaxOps
 	// operations.
 	listings := min(max(listed, recorded, 1), state.MaxOps)
-	editions = min(maxEditions, totalEditions/listings)
+	revisions = min(maxRevisions, totalRevisions/listings)
 	// Leave room for the serials of at least state.MaxOps resources that are no longer listed.
 	serials = max(listed, state.MaxOps) + state.MaxOps
-	return editions, serials
+	return revisions, serials
 }
 
 // planItem decides whether to apply one listed resource, and updates its listing and the node's serial for it.
@@ -228,7 +228,7 @@ func (l *loader) planItem(ctx context.Context, item *resourceDecision) error {
 	}
 
 	return l.updateListing(listingKey(key), func(list *listing, name string) (err error) {
-		// The latest edition has no digest if no file has listed the resource, or the files have removed it.
+		// The latest revision has no digest if no file has listed the resource, or the files have removed it.
 		wasDeleted := item.version == 0 && list.latest().Digest != ""
 		item.apply, err = l.decideAndRecord(ctx, *item, list, name)
 		if item.apply && wasDeleted && resource.MustKind(key.Kind).IsCredential {
@@ -281,11 +281,11 @@ func (l *loader) readItem(listed Listed, moduleHashes map[resource.Key]hashedMod
 		suspended:     isSuspendedConsumer(rec),
 	}
 
-	// A module's cached hashes avoid encoding it. They are the edition's digest, and a hash of the form that is stored.
+	// A module's cached hashes avoid encoding it. They are the revision's digest, and a hash of the form that is stored.
 	if cached, ok := moduleHashes[listed.Object.Key()]; ok {
 		item.digest = cached.digest
 		item.matchesStored = maphash.Bytes(cached.seed, rec.Data) == cached.hash
-	} else if item.digest, item.secretDigest, err = editionDigests(listed.Object); err != nil {
+	} else if item.digest, item.secretDigest, err = revisionDigests(listed.Object); err != nil {
 		return resourceDecision{}, err
 	}
 	if !item.matchesStored { // not known to match, so compare in full
@@ -294,7 +294,7 @@ func (l *loader) readItem(listed Listed, moduleHashes map[resource.Key]hashedMod
 	return item, err
 }
 
-// updateListing lets edit change the listing at key, drops its oldest editions, and adds the operation that stores it.
+// updateListing lets edit change the listing at key, drops its oldest revisions, and adds the operation that stores it.
 // edit also gets the listing's name, which is the key of l.oldSerials and l.newSerials.
 func (l *loader) updateListing(key resource.Key, edit func(list *listing, name string) error) error {
 	var list listing
@@ -304,16 +304,16 @@ func (l *loader) updateListing(key resource.Key, edit func(list *listing, name s
 	}
 
 	latestBefore := list.latest()
-	keep := l.editionsToKeep
+	keep := l.revisionsToKeep
 	if parseListingName(key.Name).Kind == projectKind { // the listing of a whole project
-		keep = maxEditions
+		keep = maxRevisions
 	}
 
 	if err := edit(&list, key.Name); err != nil {
 		return err
 	}
-	if list.latest() != latestBefore { // only a new edition drops old ones
-		list.Editions = list.Editions[max(len(list.Editions)-keep, 0):]
+	if list.latest() != latestBefore { // only a new revision drops old ones
+		list.Revisions = list.Revisions[max(len(list.Revisions)-keep, 0):]
 	}
 	return l.addRecordOp(key, rec, list)
 }
@@ -336,38 +336,38 @@ func (l *loader) decideAndRecord(
 	name string,
 ) (apply bool, err error) {
 	if item.digest == "" {
-		if item.digest, item.secretDigest, err = editionDigests(item.Object); err != nil {
+		if item.digest, item.secretDigest, err = revisionDigests(item.Object); err != nil {
 			return false, err
 		}
 	}
-	match := editionMatch{list: list, name: name, key: listingKey(parseListingName(name))}
-	match.index, match.isCertain = l.findEdition(match.key, list, item.digest, item.secretDigest)
+	match := revisionMatch{list: list, name: name, key: listingKey(parseListingName(name))}
+	match.index, match.isCertain = l.findRevision(match.key, list, item.digest, item.secretDigest)
 
 	if item.filesAge == outdatedFiles { // the whole project lags behind another node's files
 		serial := l.oldSerials[name]
 		if match.index >= 0 {
-			serial = max(serial, list.Editions[match.index].Serial)
+			serial = max(serial, list.Revisions[match.index].Serial)
 		}
 		l.newSerials[name] = serial
 		return false, nil
 	}
 	if match.index < 0 || l.isRollback(item, match) {
-		return l.recordNewEdition(ctx, item, match)
+		return l.recordNewRevision(ctx, item, match)
 	}
-	return l.recordKnownEdition(ctx, item, match), nil
+	return l.recordKnownRevision(ctx, item, match), nil
 }
 
-// editionMatch is the result of looking up the content of a listed resource in its listing.
-type editionMatch struct {
+// revisionMatch is the result of looking up the content of a listed resource in its listing.
+type revisionMatch struct {
 	list      *listing
 	name      string       // of the listing
 	key       resource.Key // of the listing
-	index     int          // in list.Editions, or -1 if the listing does not have the content
-	isCertain bool         // false if the edition's secret digest cannot be decrypted
+	index     int          // in list.Revisions, or -1 if the listing does not have the content
+	isCertain bool         // false if the revision's secret digest cannot be decrypted
 }
 
-// isRollback reports whether the node has gone back to the matched edition from a later one.
-func (l *loader) isRollback(item resourceDecision, match editionMatch) bool {
+// isRollback reports whether the node has gone back to the matched revision from a later one.
+func (l *loader) isRollback(item resourceDecision, match revisionMatch) bool {
 	if l.mode == LoadRecordOnly { // this mode only records files that were applied earlier
 		return false
 	}
@@ -375,43 +375,43 @@ func (l *loader) isRollback(item resourceDecision, match editionMatch) bool {
 	if item.filesAge == editedFiles {
 		current = match.list.latest().Serial // this node may have missed versions of the project
 	}
-	return match.list.Editions[match.index].Serial < current
+	return match.list.Revisions[match.index].Serial < current
 }
 
-// recordNewEdition is [loader.decideAndRecord] for an edit or a rollback.
-func (l *loader) recordNewEdition(ctx context.Context, item resourceDecision, match editionMatch) (bool, error) {
+// recordNewRevision is [loader.decideAndRecord] for an edit or a rollback.
+func (l *loader) recordNewRevision(ctx context.Context, item resourceDecision, match revisionMatch) (bool, error) {
 	secrets, err := l.sealDigest(ctx, match.key, item.secretDigest)
 	if err != nil {
 		return false, err
 	}
-	newEdition := edition{Digest: item.digest, Secrets: secrets}
+	newRevision := revision{Digest: item.digest, Secrets: secrets}
 	list := match.list
 
-	// Another node's edition is in use, so record this one as the oldest, without a serial.
-	if l.mode == LoadRecordOnly && !item.matchesStored && len(list.Editions) > 0 {
-		list.Editions = slices.Insert(list.Editions, 0, newEdition)
+	// Another node's revision is in use, so record this one as the oldest, without a serial.
+	if l.mode == LoadRecordOnly && !item.matchesStored && len(list.Revisions) > 0 {
+		list.Revisions = slices.Insert(list.Revisions, 0, newRevision)
 		l.newSerials[match.name] = l.oldSerials[match.name]
 		return false, nil
 	}
 
 	replaced := match.index
 	if !match.isCertain {
-		replaced = -1 // append without replacing the match, which may be another node's edition
+		replaced = -1 // append without replacing the match, which may be another node's revision
 	}
 	list.File = item.File
-	l.newSerials[match.name] = list.appendEdition(newEdition, replaced)
+	l.newSerials[match.name] = list.appendRevision(newRevision, replaced)
 	return true, nil
 }
 
-// recordKnownEdition is [loader.decideAndRecord] for the latest edition, or for one of a node that lags.
-func (l *loader) recordKnownEdition(ctx context.Context, item resourceDecision, match editionMatch) (apply bool) {
-	matched := &match.list.Editions[match.index]
+// recordKnownRevision is [loader.decideAndRecord] for the latest revision, or for one of a node that lags.
+func (l *loader) recordKnownRevision(ctx context.Context, item resourceDecision, match revisionMatch) (apply bool) {
+	matched := &match.list.Revisions[match.index]
 	oldSerial := l.oldSerials[match.name]
 
 	if !match.isCertain {
 		l.newSerials[match.name] = oldSerial
 		if matched.Serial == oldSerial {
-			// This is the edition that the node loaded last, but its secret digest was encrypted with a key that is
+			// This is the revision that the node loaded last, but its secret digest was encrypted with a key that is
 			// gone, so encrypt it again. That fails while the keys of a restored backup are missing. The reload that
 			// adds them tries again.
 			if sealed, err := l.sealDigest(ctx, match.key, item.secretDigest); err == nil {
@@ -433,18 +433,18 @@ func (l *loader) recordKnownEdition(ctx context.Context, item resourceDecision, 
 	return l.mode == LoadAndRestore && restorable
 }
 
-// findEdition returns the index of the edition with the given digests, or -1. After a restore, the key that
-// [edition.Secrets] was encrypted with may be gone, so that the secret digest cannot be compared. If no edition is
-// known to match, findEdition returns one that may match, with isCertainMatch false: the one that the node loaded last,
-// or else the latest. key is that of the listing.
-func (l *loader) findEdition(
+// findRevision returns the index of the revision with the given digests, or -1. After a restore, the key that
+// [revision.Secrets] was encrypted with may be gone, so that the secret digest cannot be compared. If no revision is
+// known to match, findRevision returns one that may match, with isCertainMatch false: the one that the node loaded
+// last, or else the latest. key is that of the listing.
+func (l *loader) findRevision(
 	key resource.Key,
 	list *listing,
 	publicDigest, secretDigest string,
 ) (index int, isCertainMatch bool) {
 	index = -1
-	for i, e := range slices.Backward(list.Editions) {
-		if e.Digest != publicDigest || (e.Secrets == "") != (secretDigest == "") {
+	for i, known := range slices.Backward(list.Revisions) {
+		if known.Digest != publicDigest || (known.Secrets == "") != (secretDigest == "") {
 			continue
 		}
 		if secretDigest == "" {
@@ -454,21 +454,22 @@ func (l *loader) findEdition(
 		if l.writer.Sealer == nil {
 			break
 		}
-		plain, err := l.writer.Sealer.Open(key, secretsField, e.Secrets) // decrypts
+		plain, err := l.writer.Sealer.Open(key, secretsField, known.Secrets) // decrypts
 		if err == nil && plain == secretDigest {
 			return i, true
 		}
-		if err != nil && (index < 0 || e.Serial == l.oldSerials[key.Name]) {
+		if err != nil && (index < 0 || known.Serial == l.oldSerials[key.Name]) {
 			index = i
 		}
 	}
 	return index, false
 }
 
-// secretsField is the field name to which the ciphertext in [edition.Secrets] is bound, besides the key of its listing.
+// secretsField is the field name to which the ciphertext in [revision.Secrets] is bound, besides the key of its
+// listing.
 const secretsField = "secrets"
 
-// sealDigest encrypts the digest of a resource's secret fields for [edition.Secrets].
+// sealDigest encrypts the digest of a resource's secret fields for [revision.Secrets].
 func (l *loader) sealDigest(ctx context.Context, key resource.Key, secretDigest string) (string, error) {
 	if secretDigest == "" {
 		return "", nil
@@ -477,15 +478,15 @@ func (l *loader) sealDigest(ctx context.Context, key resource.Key, secretDigest 
 	return l.writer.sealerFor(ctx)(key, secretsField, noStoredCiphertext, secretDigest)
 }
 
-// recordRemoval records that the node's files no longer list a resource. If their edition, which has the given serial,
+// recordRemoval records that the node's files no longer list a resource. If their revision, which has the given serial,
 // was the latest, no file defines it any more. The node keeps the serial, so that listing it again counts as an edit.
 func (l *loader) recordRemoval(list *listing, name string, serial uint64) {
-	// A removal is recorded as an edition without a digest. A listing has at most one.
-	removalIndex := slices.IndexFunc(list.Editions, func(e edition) bool { return e.Digest == "" })
+	// A removal is recorded as a revision without a digest. A listing has at most one.
+	removalIndex := slices.IndexFunc(list.Revisions, func(r revision) bool { return r.Digest == "" })
 	if latest := list.latest(); latest.Digest != "" && latest.Serial == serial {
-		serial = list.appendEdition(edition{}, removalIndex)
+		serial = list.appendRevision(revision{}, removalIndex)
 	} else if removalIndex >= 0 {
-		serial = max(serial, list.Editions[removalIndex].Serial)
+		serial = max(serial, list.Revisions[removalIndex].Serial)
 	}
 
 	if len(l.newSerials) < l.maxSerials {

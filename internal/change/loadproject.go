@@ -12,7 +12,7 @@ import (
 )
 
 // projectAge is how a node's version of a whole project relates to those that the cluster has loaded. The cluster keeps
-// a "listing" for each resource and project: the contents ("editions") that files have had for it, each with a serial
+// a "listing" for each resource and project: the contents ("revisions") that files have had for it, each with a serial
 // number. l.oldSerials and l.newSerials have the serials that this node loaded last time and loads now. See [loader].
 type projectAge int
 
@@ -31,7 +31,7 @@ const (
 // projectStatus is what a load has found out about the files of one project.
 type projectStatus struct {
 	filesAge            projectAge
-	hasOutdatedResource bool // the cluster has a later edition of a resource
+	hasOutdatedResource bool // the cluster has a later revision of a resource
 	hasWithheldResource bool // a resource has the changes of a canary
 }
 
@@ -58,15 +58,15 @@ func projectListingKey(project string) resource.Key {
 	return listingKey(resource.Key{Kind: projectKind, Name: project})
 }
 
-// planProject sets the age of a project's files, and records their content as an edition in the project's listing.
+// planProject sets the age of a project's files, and records their content as a revision in the project's listing.
 func (l *loader) planProject(ctx context.Context, project string) error {
 	whole := l.projectAsResource(project)
 	key := projectListingKey(project)
 	return l.updateListing(key, func(list *listing, listingName string) error {
-		editionIndex, _ := l.findEdition(key, list, whole.digest, whole.secretDigest)
-		filesAge := ageOfEdition(list, editionIndex, l.oldSerials[listingName])
+		revisionIndex, _ := l.findRevision(key, list, whole.digest, whole.secretDigest)
+		filesAge := ageOfRevision(list, revisionIndex, l.oldSerials[listingName])
 
-		// Files that cannot be applied as a whole are not recorded as an edition.
+		// Files that cannot be applied as a whole are not recorded as a revision.
 		partial := l.files.MayBeIncomplete || whole.hasWithheldResource
 		if partial && filesAge != outdatedFiles {
 			l.newSerials[listingName] = l.oldSerials[listingName] // keep the serial that this node loaded last time
@@ -102,13 +102,13 @@ func (l *loader) projectAsResource(project string) resourceDecision {
 	return whole
 }
 
-// ageOfEdition returns the age of files whose content is list.Editions[index]. index is negative if the content is
+// ageOfRevision returns the age of files whose content is list.Revisions[index]. index is negative if the content is
 // unknown. lastLoaded is the serial that this node loaded last time; going back before it is a rollback.
-func ageOfEdition(list *listing, index int, lastLoaded uint64) projectAge {
+func ageOfRevision(list *listing, index int, lastLoaded uint64) projectAge {
 	switch {
-	case index < 0 || list.Editions[index].Serial < lastLoaded:
+	case index < 0 || list.Revisions[index].Serial < lastLoaded:
 		return editedFiles
-	case index == len(list.Editions)-1:
+	case index == len(list.Revisions)-1:
 		return latestFiles
 	}
 	return outdatedFiles
@@ -194,12 +194,12 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	}
 
 	status := l.statusOf(owner)
-	latestEdition := list.latest()
-	// An edition without a digest records that the resource was removed from the files. If the latest edition has
+	latestRevision := list.latest()
+	// A revision without a digest records that the resource was removed from the files. If the latest revision has
 	// content and this node loaded it last time, then this node's files are the ones that have removed the resource.
-	removedHere := latestEdition.Digest != "" && latestEdition.Serial == l.oldSerials[listingKey(key).Name]
+	removedHere := latestRevision.Digest != "" && latestRevision.Serial == l.oldSerials[listingKey(key).Name]
 	// The resource has been stored again since its removal from the files was recorded.
-	broughtBack := latestEdition.Digest == "" && latestEdition.Serial != 0
+	broughtBack := latestRevision.Digest == "" && latestRevision.Serial != 0
 
 	switch {
 	// A resource that conflicts with a listed one cannot be in a missing file: it was renamed.
@@ -226,7 +226,7 @@ func isKeyOrToken(key resource.Key) bool { return key.Kind == "key" || key.Kind 
 //
 // It is deleted if it conflicts with a resource that is being applied. For example, after a route is renamed in the
 // file, the old route has the same paths as the new one. But a leftover that a command has taken over is not deleted.
-// That is the case if its content matches none of the editions in list, and its removal from the files was recorded by
+// That is the case if its content matches none of the revisions in list, and its removal from the files was recorded by
 // an earlier load. justRemoved is true if this load has recorded the removal.
 func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved bool) error {
 	obj, rec, err := state.Load[resource.Object](l.db, key)
@@ -239,16 +239,16 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 		return nil
 	}
 
-	publicDigest, _, err := editionDigests(obj)
-	matchesAnEdition := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == publicDigest })
+	publicDigest, _, err := revisionDigests(obj)
+	matchesARevision := slices.ContainsFunc(list.Revisions, func(r revision) bool { return r.Digest == publicDigest })
 	message := fmt.Sprintf("%s is no longer in %s", key, list.File)
 	switch {
-	case l.conflictsWithEdits[key] && (matchesAnEdition || justRemoved):
+	case l.conflictsWithEdits[key] && (matchesARevision || justRemoved):
 		l.removals = append(l.removals, Change{Key: key, If: state.IfVersion(rec.Version)})
 		l.unlistedWarnings = append(l.unlistedWarnings, lint.ReplacedLeftover.At(
 			key, "", "%s, and is deleted because it conflicts with a listed %s", message, key.Kind,
 		))
-	case matchesAnEdition || key != defaultNamespace: // the default namespace can only be edited, not deleted
+	case matchesARevision || key != defaultNamespace: // the default namespace can only be edited, not deleted
 		l.unlistedWarnings = append(l.unlistedWarnings, lint.StillInEffect.At(
 			key, "", "%s, but is still in effect; delete it with dgate-cli %s delete", message, key.Kind,
 		))
@@ -324,8 +324,8 @@ func (l *loader) recordOneUnlisted(name string, isPruned, usesProjects bool) err
 // recordLeftover records in list, the listing with the given name, that this node's files no longer have the resource
 // at key, although this load does not prune it. If no other node's files list the resource, it calls handleLeftover.
 func (l *loader) recordLeftover(key resource.Key, list *listing, name string) error {
-	// An edition without a digest records a removal. recordRemoval appends one only if this node had the latest
-	// edition.
+	// A revision without a digest records a removal. recordRemoval appends one only if this node had the latest
+	// revision.
 	wasListed := list.latest().Digest != ""
 	l.recordRemoval(list, name, l.oldSerials[name])
 	if list.latest().Digest != "" {

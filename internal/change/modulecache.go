@@ -18,7 +18,7 @@ type ModuleCache struct {
 
 type hashedModule struct {
 	module resource.Module
-	digest string // see [edition.Digest]
+	digest string // see [revision.Digest]
 	seed   maphash.Seed
 	hash   uint64 // of the encoding, to compare it with the stored one
 }
@@ -61,7 +61,7 @@ func hashModule(m *resource.Module) hashedModule {
 	hashed := hashedModule{digest: digest(data), seed: seed, hash: maphash.Bytes(seed, data)}
 	// The digest must leave out the project, so that declaring a project does not count as an edit of the module.
 	if m.Project != "" {
-		hashed.digest, _, _ = editionDigests(m) // only encoding could fail
+		hashed.digest, _, _ = revisionDigests(m) // only encoding could fail
 	}
 	return hashed
 }

@@ -151,7 +151,7 @@ func (l *loader) decideRequirement(ctx context.Context, namespace required.Names
 		mustApply, err = l.decideAndRecord(ctx, decision, list, name)
 		return err
 	})
-	// A reload (LoadAndRestore) also undoes what commands have changed, unless the cluster has a later edition.
+	// A reload (LoadAndRestore) also undoes what commands have changed, unless the cluster has a later revision.
 	return mustApply || (l.mode == LoadAndRestore && !decision.hasOutdatedResource), err
 }
 

@@ -13,12 +13,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// maxWithheld is how many editions of a resource are remembered from canaries that were not promoted. An edition is one
-// content of a resource, identified by its digests, and a listing is a stored record with the editions of one resource.
-// A withheld edition is not applied when a node loads its resource files; see [loader].
+// maxWithheld is how many revisions of a resource are remembered from canaries that were not promoted. A revision is
+// one content of a resource, identified by its digests, and a listing is a stored record with the revisions of one
+// resource. A withheld revision is not applied when a node loads its resource files; see [loader].
 const maxWithheld = 20
 
-// withheldKey returns the key of the listing with a resource's editions from canaries that were not promoted.
+// withheldKey returns the key of the listing with a resource's revisions from canaries that were not promoted.
 func withheldKey(resourceKey resource.Key) resource.Key {
 	key := listingKey(resourceKey)
 	key.Namespace = withheldNamespace
@@ -68,12 +68,12 @@ func (a *attempt) withholdUnrecorded(ctx context.Context, c *Candidate, ops []st
 	if err != nil {
 		return err
 	}
-	isOfCanary := func(e edition) bool { return e.Canary == c.ID }
+	isOfCanary := func(r revision) bool { return r.Canary == c.ID }
 
 	l := &loader{attempt: a} // only collects the operations
 	for _, op := range ops {
 		list := withheldListings[withheldKey(op.Key)]
-		recorded := list != nil && slices.ContainsFunc(list.Editions, isOfCanary)
+		recorded := list != nil && slices.ContainsFunc(list.Revisions, isOfCanary)
 		if recorded || op.OnlyPrecondition || op.Delete {
 			continue
 		}
@@ -115,21 +115,21 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 		return err
 	}
 
-	if i, found := l.findEdition(key, &list, publicDigest, secretDigest); found {
-		list.Editions = slices.Delete(list.Editions, i, i+1)
+	if i, found := l.findRevision(key, &list, publicDigest, secretDigest); found {
+		list.Revisions = slices.Delete(list.Revisions, i, i+1)
 	}
 	if c != nil {
-		e := edition{Digest: publicDigest, Canary: c.ID}
-		if e.Secrets, err = l.sealDigest(ctx, key, secretDigest); err != nil {
+		withheld := revision{Digest: publicDigest, Canary: c.ID}
+		if withheld.Secrets, err = l.sealDigest(ctx, key, secretDigest); err != nil {
 			return err
 		}
-		list.Editions = append(list.Editions, e)
-		if excess := len(list.Editions) - maxWithheld; excess > 0 {
-			list.Editions = list.Editions[excess:] // drops the oldest
+		list.Revisions = append(list.Revisions, withheld)
+		if excess := len(list.Revisions) - maxWithheld; excess > 0 {
+			list.Revisions = list.Revisions[excess:] // drops the oldest
 		}
 	}
 
-	if len(list.Editions) > 0 {
+	if len(list.Revisions) > 0 {
 		return l.addRecordOp(key, stored, list)
 	}
 	if stored.Version != 0 { // the listing is stored, but now empty
@@ -138,17 +138,17 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 	return nil
 }
 
-// digestsOfChange returns the digests that identify the edition that a change stores, or its deletion. public is empty
+// digestsOfChange returns the digests that identify the revision that a change stores, or its deletion. public is empty
 // for a deletion that files cannot make.
 func (l *loader) digestsOfChange(change Change) (public, secret string, err error) {
 	if change.Object != nil {
-		return editionDigests(change.Object)
+		return revisionDigests(change.Object)
 	}
 	public, err = l.removalDigest(change.Key)
 	return public, "", err
 }
 
-// removalDigest returns the text that stands in [edition.Digest] for deleting the stored version of a resource. It is
+// removalDigest returns the text that stands in [revision.Digest] for deleting the stored version of a resource. It is
 // empty unless the resource has a project, because files delete nothing else.
 func (l *loader) removalDigest(key resource.Key) (string, error) {
 	rec, _, err := l.db.Get(key)
@@ -173,14 +173,14 @@ func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, isFixed f
 		if err != nil {
 			return err
 		}
-		l.withheldRemovals[key] = slices.ContainsFunc(list.Editions, func(e edition) bool {
-			return e.Digest == removal && !isFixed(e.Canary)
+		l.withheldRemovals[key] = slices.ContainsFunc(list.Revisions, func(r revision) bool {
+			return r.Digest == removal && !isFixed(r.Canary)
 		})
 	}
 	return nil
 }
 
-// readWithheld returns the editions of all canaries that were not promoted.
+// readWithheld returns the revisions of all canaries that were not promoted.
 func readWithheld(db *state.DB) (map[resource.Key]*listing, error) {
 	lists := map[resource.Key]*listing{}
 	return lists, db.View(func(r *state.Reader) error {
@@ -236,8 +236,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	return l.markWithheldRemovals(withheldListings, isFixed)
 }
 
-// groupByCanary returns, by the ID of a canary, the items that have that canary's edition, and the items that it
-// changed and that have a new edition. It also releases the editions that a command has applied since.
+// groupByCanary returns, by the ID of a canary, the items that have that canary's revision, and the items that it
+// changed and that have a new revision. It also releases the revisions that a command has applied since.
 func (l *loader) groupByCanary(
 	ctx context.Context, withheldListings map[resource.Key]*listing,
 ) (asInCanary, edited map[string][]*resourceDecision, _ error) {
@@ -251,31 +251,31 @@ func (l *loader) groupByCanary(
 			continue
 		}
 
-		editionIndex, found := l.findEdition(key, list, item.digest, item.secretDigest)
+		revisionIndex, found := l.findRevision(key, list, item.digest, item.secretDigest)
 		switch {
 		case found && item.matchesStored:
-			// A command has applied the canary's edition since. Passing no canary removes the mark.
+			// A command has applied the canary's revision since. Passing no canary removes the mark.
 			if err := l.setWithheld(ctx, Change{Object: item.Object}, nil); err != nil {
 				return nil, nil, err
 			}
 		case found:
-			canaryID := list.Editions[editionIndex].Canary
+			canaryID := list.Revisions[revisionIndex].Canary
 			asInCanary[canaryID] = append(asInCanary[canaryID], item)
-		case !item.matchesStored && l.isNewEdition(item, item.digest, item.secretDigest):
-			for _, e := range list.Editions {
-				edited[e.Canary] = append(edited[e.Canary], item)
+		case !item.matchesStored && l.isNewRevision(item, item.digest, item.secretDigest):
+			for _, r := range list.Revisions {
+				edited[r.Canary] = append(edited[r.Canary], item)
 			}
 		}
 	}
 	return asInCanary, edited, nil
 }
 
-// isNewEdition reports whether no file has had the edition with these digests before.
-func (l *loader) isNewEdition(it *resourceDecision, public, secret string) bool {
+// isNewRevision reports whether no file has had the revision with these digests before.
+func (l *loader) isNewRevision(it *resourceDecision, public, secret string) bool {
 	var list listing
 	key := listingKey(it.Object.Key())
 	_, err := readJSON(l.db, key, &list) // plan reads it again, and returns the error
-	i, _ := l.findEdition(key, &list, public, secret)
+	i, _ := l.findRevision(key, &list, public, secret)
 	return err == nil && i < 0
 }
 
