@@ -56,8 +56,7 @@ type importResult struct {
 }
 
 // importFile atomically creates the resources in an uploaded file. Of the existing resources it replaces only
-// namespaces, because replacing a route could drop its access control policies. Only dgate-cli import can merge a file
-// with existing routes while keeping those policies.
+// namespaces, because replacing a route could drop its access control policies.
 func importFile(c *call) (*reply, error) {
 	dryRun, err := c.boolParam("dryRun")
 	if err != nil {
@@ -219,9 +218,7 @@ func (u upload) convert() (conversion, error) {
 		// The source is recorded as "upload" rather than the file name, because two uploads with the same name may be
 		// unrelated.
 		newImport := reimport.New(conv.format, "upload", nil, conv.objects) // nil: no resources of an earlier import
-		for _, obj := range conv.objects {
-			newImport.MarkOwned(obj)
-		}
+		newImport.Mark(conv.objects)
 	}
 	return conv, nil
 }
@@ -282,7 +279,7 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 		conv.objects = append(conv.objects, service)
 	}
 
-	api.Merge(nil, nil) // an upload has no existing routes to merge with
+	api.RecordGuards()
 	if u.storedNamespace.DenyByDefault {
 		// The namespace refuses routes without a guard, unless it has a guard of its own. The callback reports whether
 		// the routes of a service inherit a guard.

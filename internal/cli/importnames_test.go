@@ -1,9 +1,6 @@
 package cli_test
 
-import (
-	"regexp"
-	"testing"
-)
+import "testing"
 
 // The APIs have the same title and operation IDs, as generated ones do.
 func TestImportProjectsShareNames(t *testing.T) {
@@ -31,15 +28,4 @@ func TestImportProjectsShareNames(t *testing.T) {
 		sh.expectOutput(t, users+"people", 0, "nothing to change")
 		sh.expectOutput(t, "import FILES/orders.yml --preflight"+first, 0, "nothing to change")
 	}
-}
-
-// Imports up to 0.5.0 removed all of X-Consumer-*. The narrower step replaces that one, so no route inherits it.
-func TestImportNarrowsKongIdentity(t *testing.T) {
-	t.Parallel()
-	sh := newShell(t, map[string]string{"kong.yml": teamFile("shop", "")})
-	sh.mustRun(t, "import FILES/kong.yml", "route create mine paths=/mine service=shop")
-	narrow := regexp.MustCompile(`(?s)-X-Consumer-ID.*?-X-Consumer-Groups`)
-	sh.writeFile(t, "old.yml", narrow.ReplaceAllString(sh.run(t, "export").Stdout, "-X-Consumer-*"))
-	sh.mustRun(t, "apply -f FILES/old.yml")
-	sh.expectOutput(t, "import FILES/kong.yml --strict", 0, "~ service default/shop", "!default/mine")
 }

@@ -42,29 +42,6 @@ func TestImportOpenAPI(t *testing.T) {
 		t.Fatalf("the first import (-want +got):\n%s", diff)
 	}
 
-	// Importing again keeps what was added.
-	sh.mustRun(
-		t,
-		"service set Orders -n shop urls=http://localhost:1",
-		`route set listOrders -n shop tags=mine use:=[{"ip":{"deny":"192.0.2.1"}},{"validate":{"query":{"type":"object"}}}]`,
-	)
-
-	if got := sh.run(t, "import FILES/api.yaml -n shop"); got.Code != 0 ||
-		!strings.Contains(got.Stdout, "0 to create, 1 to change, 0 to delete") {
-		t.Errorf("import after manual edits = %+v, want exit code 0 and a plan with only 1 to change", got)
-	}
-	if got := sh.run(t, "import FILES/api.yaml -n shop"); got.Code != 0 ||
-		!strings.HasPrefix(got.Stdout, "nothing to change;") {
-		t.Errorf("the repeated import = %+v, want exit code 0 and nothing to change", got)
-	}
-
-	got := sh.run(t, "export -n shop").Stdout
-	for _, want := range []string{"http://localhost:1\n", "mine\n", "deny: 192.0.2.1", "type: integer"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("%s is not in\n%s", want, got)
-		}
-	}
-
 	if got := sh.run(t, "import FILES/api.yaml -n shop --verbose"); !strings.Contains(
 		got.Stderr, "parameters[2].schema.format is not checked",
 	) {

@@ -136,11 +136,7 @@ plugins:
 // importKong runs the import of a file, and returns its exit code and output.
 func importKong(g *fixture.Gateway, text string, args ...string) (int, string) {
 	g.T.Helper()
-	return importKongAt(g, filepath.Join(g.T.TempDir(), "kong.yml"), text, args...)
-}
-
-func importKongAt(g *fixture.Gateway, file, text string, args ...string) (int, string) {
-	g.T.Helper()
+	file := filepath.Join(g.T.TempDir(), "kong.yml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		g.T.Fatal(err)
 	}
@@ -395,74 +391,6 @@ func TestImportKongBehindProxy(t *testing.T) {
 				harness.Request{URL: "/a", Header: header},
 			); strings.Contains(response.Body, `"443"`) != trusted {
 				t.Errorf("/a, trusted %t = %s, want the port 443 forwarded exactly if trusted", trusted, response)
-			}
-		}
-	}
-}
-
-// The steps that move to a route must leave the credentials for those of its service.
-func TestImportKongKeepsOwnRoute(t *testing.T) {
-	t.Parallel()
-	up, g := harness.NewUpstream(t, "up", harness.HTTP), fixture.Start(t, fixture.Caddyfile)
-	for _, version := range []string{"1", "2"} {
-		code, out := importKong(
-			g,
-			`{_format_version: "3.0", consumers: [{username: a, basicauth_credentials: [{username: a, password: b}]}],
-  services: [{name: s, url: "`+up.URL+
-				`", routes: [{paths: [/a]}], plugins: [{name: basic-auth, config: {hide_credentials: true}},
-    {name: request-transformer, config: {remove: {headers: [authorization, X-V`+version+`]}}}]}]}`,
-		)
-		if code != 0 {
-			t.Fatalf("import %s exited with %d, want 0:\n%s", version, code, out)
-		}
-		if version == "1" {
-			g.CLI("route", "create", "mine", "paths=/mine", "service=s")
-		}
-
-		response := g.Do(harness.Request{URL: "/mine", Header: http.Header{"Authorization": {"Basic YTpi"}}})
-		if response.Status != http.StatusOK {
-			t.Errorf("after import %s, GET /mine with a login = %s, want 200", version, response)
-			continue
-		}
-		if strings.Contains(response.Body, "YTpi") {
-			t.Errorf("after import %s, the upstream got %s, want the login removed", version, response.Body)
-			continue
-		}
-
-		if got := g.Do(harness.Request{URL: "/mine"}); got.Status != http.StatusUnauthorized {
-			t.Errorf("after import %s, GET /mine without a login = %s, want 401", version, got)
-		}
-	}
-}
-
-// A credential that is removed from the file must not stay valid in the steps that have moved to other routes.
-func TestImportKongRevokesLogins(t *testing.T) {
-	mark.Long(t)
-	t.Parallel()
-	up := harness.NewUpstream(t, "up", harness.HTTP)
-	const ada = `{username: ada, basicauth_credentials: [{username: ada, password: b}], jwt_secrets: [{key: ada, secret: ` + kongSecret + `}]}`
-	const limited = `{name: a, paths: [/a], plugins: [{name: rate-limiting, config: {hour: 99}}]}`
-
-	bob := strings.ReplaceAll(ada, "ada", "bob")
-	for plugin, credential := range map[string]string{
-		"basic-auth": "Basic YWRhOmI=", "jwt": strings.TrimPrefix(kongToken("ada", kongSecret), "Authorization: "),
-	} {
-		g, file := fixture.Start(t, fixture.Caddyfile), filepath.Join(t.TempDir(), "kong.yml")
-		for i, c := range [][2]string{
-			{"{name: a, paths: [/a]}, {name: old, paths: [/old]}", ada + ", " + bob},
-			{limited, ada + ", " + bob},
-			{limited, bob},
-		} {
-			code, out := importKongAt(g, file, `{_format_version: "3.0", consumers: [`+c[1]+`],
-  services: [{name: s, url: "`+up.URL+`", plugins: [{name: `+plugin+`}], routes: [`+c[0]+`]}]}`)
-			if i == 0 {
-				g.CLI("route", "create", "mine", "paths=/mine", "service=s")
-			}
-			for _, path := range []string{"/a", "/old", "/mine"} {
-				status := g.Do(harness.Request{URL: path, Header: http.Header{"Authorization": {credential}}}).Status
-				if removed := c[1] == bob; (status != http.StatusOK) != removed || (code == 2) != removed {
-					t.Errorf("%s, import %d: exit code %d, and %s responds %d\n%s", plugin, i, code, path, status, out)
-				}
 			}
 		}
 	}

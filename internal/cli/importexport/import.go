@@ -23,9 +23,8 @@ Given a Swagger 2.0 or OpenAPI 3.0 or 3.1 file (YAML or JSON), each operation
 becomes a route in the namespace selected by -n, with a validate policy for its
 parameters and body. Warnings name what is not checked. References may lead to
 local files, but not to the network. Routes proxy to --service, or to a service
-created from the first server, whose path prefixes the route paths. On an existing
-route, the first validate step is replaced, and with --security the imported
-authentication too. --verbose lists every occurrence of a warning.
+created from the first server, whose path prefixes the route paths.
+--verbose lists every occurrence of a warning.
 --security turns security schemes into key-auth, jwt and auth steps.
 --preflight passes CORS preflight requests to an API that handles them itself.
 
@@ -37,8 +36,8 @@ a terminal. It stores resources in one transaction, then documents in batches.
 
 To repeat an import, pass --project. It works like apply --prune: it replaces the
 members of that project, including your edits, and deletes those that the source
-no longer has. Without a project, the command lists the resources that were
-removed from the files since the last import, and --prune deletes them.
+no longer has. Without --project, an import of files only creates resources. If it
+would replace one, it stores nothing, and prints the command with --project.
 
 Resources that are invalid here or that the original does not expose (secret
 values, documents in private collections) are skipped and listed with the reason.
@@ -66,6 +65,8 @@ type importer struct {
 	source    string                            // the first argument
 	positions map[resource.Object]kong.Position // where in the Kong files each resource is defined
 
+	displacedRoutes []resource.Key // routes of an import without a project that the project's routes replace
+
 	security, preflight bool // for an OpenAPI document
 	issuer, audience    string
 
@@ -82,7 +83,7 @@ func (s *commands) importCommand() *cobra.Command {
 		GroupID: session.GroupFiles,
 		Long:    importHelp + kongHelp,
 		Example: session.SafeDefaultsExample(s.ProgramName) + "\n" +
-			"  " + s.ProgramName + " import openapi.yaml --security\n" +
+			"  " + s.ProgramName + " import openapi.yaml --project orders --security\n" +
 			"  " + s.ProgramName + " import kong.yml --project shop --dir ./dgate\n" +
 			"  " + s.ProgramName + " import --from http://10.0.0.1:9080 --dry-run\n" +
 			"  " + s.ProgramName + " import --from http://10.0.0.1:9080 --from-auth admin --dir ./dgate",
@@ -117,9 +118,7 @@ func (im *importer) addFlags(cmd *cobra.Command) {
 		&im.preflight, "preflight", false,
 		"add routes that pass CORS preflight requests to the API of an OpenAPI document",
 	)
-	flags.BoolVar(
-		&im.prune, "prune", false, "delete the resources that were removed from the files since the last import",
-	)
+	flags.BoolVar(&im.prune, "prune", false, "accept files without resources, and so empty the project")
 	flags.StringVar(&im.project, "project", "", "`name` of the project whose members the import replaces")
 	flags.BoolVar(&im.adopt, "adopt", false, "take over resources that belong to another project")
 	flags.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")

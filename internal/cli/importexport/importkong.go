@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -185,8 +184,8 @@ func alsoAtSuffix(lines []string) string {
 	return " (also at " + strings.Join(lines, ", ") + more + ")"
 }
 
-// storeKong converts Kong files, reconciles the result with what earlier imports have stored, and stores it. It stores
-// all resources or none: if a route with an access check were skipped, a wider route would get its requests.
+// storeKong converts Kong files, and stores the result. It stores all resources or none: if a route with an access
+// check were skipped, a wider route would get its requests.
 func (im *importer) storeKong(
 	cmd *cobra.Command, source string, files []kong.File, options kong.Options,
 ) (*kong.Result, error) {
@@ -228,9 +227,16 @@ func (im *importer) storeKong(
 		return nil, err
 	}
 
+	im.positions = result.Positions
+	im.session.Warn(reimport.CopyStoredSettings(target.stored, result.Objects, result.Usernames)...)
 	if im.project != "" {
-		return result, im.storeKongProject(cmd, target, result)
+		return result, im.storeProject(cmd, target, result.Objects)
 	}
+	return result, im.createKong(cmd, target, result)
+}
+
+// createKong creates the converted resources outside any project.
+func (im *importer) createKong(cmd *cobra.Command, target *importTarget, result *kong.Result) error {
 	if result.SuggestedProject != "" {
 		fmt.Fprintf(
 			im.session.Stderr,
@@ -238,71 +244,24 @@ func (im *importer) storeKong(
 			result.SuggestedProject,
 		)
 	}
-	return im.storeKongWithoutProject(cmd, client, target, result, options.Namespace)
-}
 
-// storeKongWithoutProject stores converted resources that belong to no project, in place of those of earlier imports of
-// the same source. It returns result if they were stored, along with an error if the import is incomplete.
-func (im *importer) storeKongWithoutProject(
-	cmd *cobra.Command, client *adminclient.Client, target *importTarget, result *kong.Result, namespace string,
-) (*kong.Result, error) {
-	if err := target.checkUnsetKeys(result); err != nil {
-		return nil, err
-	}
-	target.kongUsernames = result.Usernames
-	changes, err := im.reconcile(cmd.Context(), target, result.Objects)
+	reimport.RecordUsernames(result.Objects, result.Usernames)
+	c := creation{importer: im, cmd: cmd, target: target, projectName: cmp.Or(result.SuggestedProject, "kong")}
+	objs, err := c.prepare(result.Objects)
 	if err != nil {
-		return nil, err
+		return err
 	}
-
-	ops := putAndDeleteOperations(changes.Put, changes.Delete)
-	if err := checkKongOperations(cmd.Context(), client, ops, result); err != nil {
-		return nil, err
+	if err := checkKongOperations(cmd.Context(), target.client, putOperations(objs), result); err != nil {
+		return err
 	}
-	if err := im.planAndStore(cmd, changes.Put, changes.Delete...); err != nil {
-		return nil, err
+	if err := c.store(objs); err != nil {
+		return err
 	}
 
 	if target.namespace.Errors == "" {
-		im.suggestJSONErrors(namespace)
+		im.suggestJSONErrors(target.namespace.Name)
 	}
-	if err := im.reportSkipped(); err != nil {
-		return result, err
-	}
-
-	// If a route that cannot be imported now responds with 501 (BlocksRoute), the import is incomplete too. Report that
-	// here only if the conversion was complete, because importKong reports an incomplete conversion.
-	if changes.BlocksRoute && result.CountUnconverted() == 0 {
-		return result, session.Exit(exitIncomplete, "")
-	}
-	return result, nil
-}
-
-// checkUnsetKeys prevents a forgotten environment variable from revoking a key. It fails if a consumer whose key comes
-// from an unset variable would end up with fewer valid keys.
-func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
-	keyBalance := map[string]int{} // by consumer: imported keys minus stored ones
-	for _, k := range reimport.OfType[*resource.APIKey](result.Objects) {
-		keyBalance[k.Consumer]++
-	}
-
-	for _, k := range reimport.OfType[*resource.APIKey](t.stored) {
-		// Only keys that an earlier import of these files has made, and that are still valid, can be lost.
-		unsetVariable := result.UnsetKeyVariables[k.Consumer]
-		if unsetVariable == "" || !t.Owns(k.Key()) || k.ExpiresAt.HasPassed(time.Now()) {
-			continue
-		}
-
-		keyBalance[k.Consumer]--
-		if keyBalance[k.Consumer] < 0 {
-			return fmt.Errorf(
-				"consumer %s would lose a key, and the environment variable %s is not set; export it, or remove it from the file",
-				k.Consumer,
-				unsetVariable,
-			)
-		}
-	}
-	return nil
+	return im.reportSkipped()
 }
 
 // checkKongOperations has the server plan the operations, and returns its objections with their lines in the Kong
@@ -330,12 +289,7 @@ func checkKongOperations(
 	var errs []error
 	for _, i := range slices.Sorted(maps.Keys(reasonsByIndex)) {
 		op := ops[min(i, len(ops)-1)] // the index comes from the server, so keep it in range
-		key := op.Delete
-		if op.Put != nil {
-			key = op.Put.Key()
-		}
-
-		err := errors.New(display.SafeLine(key.String() + ": " + strings.Join(reasonsByIndex[i], "; ")))
+		err := errors.New(display.SafeLine(op.Put.Key().String() + ": " + strings.Join(reasonsByIndex[i], "; ")))
 		if at, ok := result.Positions[op.Put]; ok {
 			err = &manifest.Error{File: at.File, Line: at.Line, Err: err}
 		}

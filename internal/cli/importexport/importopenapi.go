@@ -58,7 +58,7 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 }
 
 // storeOpenAPI stores the routes and services of an OpenAPI description on the server: as the members of the project,
-// if there is one, or else merged with what is stored.
+// if there is one, or else as new resources.
 func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *openapi.Result) error {
 	s := im.session
 	client, err := s.NewClient(cmd.Flags().Changed)
@@ -79,78 +79,74 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 	if im.project != "" {
 		return im.storeOpenAPIProject(cmd, target, converted)
 	}
-	return im.storeOpenAPIMerged(cmd, target, file, converted)
+	return im.createOpenAPI(cmd, target, converted)
 }
 
-// storeOpenAPIMerged merges the converted routes and services with those that exist already, so that the user's edits
-// are kept, and creates the others. It sets converted.IsIncomplete if that blocks a route.
-func (im *importer) storeOpenAPIMerged(
-	cmd *cobra.Command, target *importTarget, file string, converted *openapi.Result,
-) error {
-	storedRoutes := reimport.OfType[*resource.Route](target.stored)
-	isReimport, err := im.mergeRoutes(target, converted, storedRoutes)
+// createOpenAPI creates the converted services and routes outside any project.
+func (im *importer) createOpenAPI(cmd *cobra.Command, target *importTarget, converted *openapi.Result) error {
+	services, err := im.servicesToCreate(target, converted)
 	if err != nil {
 		return err
 	}
-	services, err := im.mergeServices(target, converted, isReimport)
+	if err := im.completeRoutes(target, converted, services); err != nil {
+		return err
+	}
+
+	c := creation{importer: im, cmd: cmd, target: target, projectName: strings.ToLower(converted.Service.Name)}
+	// A project would replace the service that the routes use, along with its steps, unless --service selects it.
+	usesOneStoredService := len(services) == 0 && len(converted.OtherServices) == 0
+	if im.service == "" && usesOneStoredService && !target.hasNamesakeOfOtherAPI(converted.Service) {
+		c.projectFlags = []string{"--service", converted.Service.Name}
+	}
+
+	objs, err := c.prepare(servicesAndRoutes(services, converted))
 	if err != nil {
 		return err
 	}
-
-	if im.preflight {
-		converted.AddPreflights(storedRoutes)
-	}
-	target.applyDenyByDefault(converted, services)
-	im.printWarnings(file, converted.Warnings)
-
-	reconciled, err := im.reconcile(cmd.Context(), target, servicesAndRoutes(services, converted))
-	if err != nil {
+	if err := c.store(objs); err != nil {
 		return err
 	}
-	if err := im.planAndStore(cmd, reconciled.Put, reconciled.Delete...); err != nil {
-		return err
-	}
-	// The import is also incomplete if a route that it could not convert begins to respond with 501.
-	converted.IsIncomplete = converted.IsIncomplete || reconciled.BlocksRoute
 
-	if !isReimport {
-		im.suggestPreflight()
-	}
+	im.suggestPreflight()
 	return im.reportSkipped()
 }
 
-// mergeRoutes merges the converted routes with the stored routes for the same requests, and reports whether there are
-// any such stored routes.
-func (im *importer) mergeRoutes(
-	target *importTarget, converted *openapi.Result, storedRoutes []*resource.Route,
-) (isReimport bool, _ error) {
-	// With --prune, the resources of an earlier import of this API are updated to match the description, even if they
-	// lose their authentication that way. A service that the user has edited is exempt.
-	followsDescription := func(key resource.Key) bool {
-		if !im.prune || !target.Owns(key) {
-			return false
-		}
-		service, isService := target.StoredResource(key).(*resource.Service)
-		return !isService || !converted.HasUserEdits(service)
+// hasNamesakeOfOtherAPI reports whether another import or a project has a service with the name of the described one,
+// and another URL.
+func (t *importTarget) hasNamesakeOfOtherAPI(described *resource.Service) bool {
+	stored, exists := t.StoredResource(described.Key()).(*resource.Service)
+	if !exists || !leadsElsewhere(stored, described) {
+		return false
+	}
+	return t.IsFromOtherImport(stored.Key()) || stored.Project != ""
+}
+
+// leadsElsewhere reports whether a stored service lacks the URL of the described one.
+func leadsElsewhere(stored, described *resource.Service) bool {
+	return described.URLs != nil && !slices.Contains(stored.URLs, described.URLs[0])
+}
+
+// completeRoutes makes the converted routes ready for the target namespace, and prints the warnings of the conversion.
+// It fails if a forgotten --security would leave routes unguarded. services are those to be stored.
+func (im *importer) completeRoutes(
+	target *importTarget, converted *openapi.Result, services []*resource.Service,
+) error {
+	isFromEarlierImport := func(key resource.Key) bool {
+		isMember := im.project != "" && target.StoredResource(key).Metadata().Project == im.projectID
+		return isMember || target.Owns(key)
+	}
+	storedRoutes := reimport.OfType[*resource.Route](target.stored)
+	if err := converted.CheckSecurity(storedRoutes, isFromEarlierImport); err != nil {
+		return err
 	}
 
-	// Leave out the operations whose requests already belong to the import of another API.
-	converted.SkipForeignOperations(storedRoutes, target.IsFromOtherImport)
-	isReimport = converted.Merge(storedRoutes, followsDescription)
-
-	if !target.namespace.DenyByDefault { // applyDenyByDefault would close unguarded routes anyway
-		// This fails if a forgotten --security would leave routes unguarded.
-		if err := converted.CheckSecurity(storedRoutes, target.Owns); err != nil {
-			return false, err
-		}
+	converted.RecordGuards()
+	if im.preflight {
+		converted.AddPreflights()
 	}
-
-	// Disown the existing routes that the merge has left as they are, so that they do not count as leftovers of an
-	// earlier import.
-	for _, key := range converted.UnchangedRoutes {
-		target.Disown(key)
-	}
-	return isReimport, nil
+	target.applyDenyByDefault(converted, services)
+	im.printWarnings(im.source, converted.Warnings)
+	return nil
 }
 
 // applyDenyByDefault prepares the routes for the namespace's denyByDefault setting, if it is on. services are those to
@@ -178,46 +174,38 @@ func (im *importer) suggestPreflight() {
 	}
 }
 
-// mergeServices returns the services to store, and adds warnings about them to converted. A stored service that no
-// import of this API has created stays as it is.
-func (im *importer) mergeServices(
-	target *importTarget, converted *openapi.Result, isReimport bool,
+// servicesToCreate returns the services of an import without a project, and adds warnings about them to converted. It
+// leaves out a stored service that no import of this API has created: the routes use that one as it is.
+func (im *importer) servicesToCreate(
+	target *importTarget, converted *openapi.Result,
 ) (services []*resource.Service, _ error) {
-	withSteps := target.serviceWithSteps(converted.Service.Name)
-	for _, service := range converted.Services() {
-		effective, exists := target.StoredResource(service.Key()).(*resource.Service)
-		// A new server or title must not let requests bypass the steps that the user has put on the API's service.
-		if !exists && withSteps != nil {
-			service.Use = withSteps.Use
-			converted.Warnings = append(converted.Warnings, inheritedStepsWarning(service, withSteps))
-		}
+	main, _ := target.StoredResource(converted.Service.Key()).(*resource.Service)
+	mainHasUserSteps := main != nil && !target.Owns(main.Key()) && len(main.Steps()) > 0
 
-		if !exists && service.URLs == nil {
+	for _, service := range converted.Services() {
+		stored, exists := target.StoredResource(service.Key()).(*resource.Service)
+		if exists && !target.Owns(service.Key()) {
+			// The service is named after the API's title, and generators give many APIs the same one.
+			if leadsElsewhere(stored, service) {
+				converted.Warnings = append(converted.Warnings, otherURLsWarning(service))
+			}
+			continue
+		}
+		if service.URLs == nil && exists { // the description names no host, or --service selects it
+			continue
+		}
+		if service.URLs == nil {
 			return nil, im.missingServiceError(service)
 		}
-		if !exists || target.Owns(service.Key()) {
-			effective = converted.MergeService(effective, service, im.prune)
-			services = append(services, effective)
-		}
 
-		// The service is named after the API's title, and generators give many APIs the same one. So on a first import,
-		// warn if the existing service has other URLs. On a later import, such URLs are the user's edit.
-		if !isReimport && service.URLs != nil && !slices.Contains(effective.URLs, service.URLs[0]) {
-			converted.Warnings = append(converted.Warnings, otherURLsWarning(service))
+		// An operation with a server of its own must not bypass the steps that the user has put on the API's service.
+		if mainHasUserSteps {
+			service.Use = main.Use
+			converted.Warnings = append(converted.Warnings, inheritedStepsWarning(service, main))
 		}
+		services = append(services, service)
 	}
 	return services, nil
-}
-
-// serviceWithSteps returns the first stored service that has steps, and either has the given name or comes from an
-// earlier import of this API. It returns nil if there is none.
-func (t *importTarget) serviceWithSteps(name string) *resource.Service {
-	for _, s := range reimport.OfType[*resource.Service](t.stored) {
-		if len(s.Steps()) > 0 && (s.Name == name || t.Owns(s.Key())) {
-			return s
-		}
-	}
-	return nil
 }
 
 // inheritedStepsWarning says that a new service gets the steps of a stored one.
@@ -356,12 +344,10 @@ func (im *importer) writeOpenAPI(file string, converted *openapi.Result) error {
 		return err
 	}
 
-	// Files are written without asking a server, so the nil arguments say that no stored routes and no guards are
-	// known.
 	if im.preflight {
-		converted.AddPreflights(nil)
+		converted.AddPreflights()
 	}
-	converted.AdaptToDenyByDefault(nil)
+	converted.AdaptToDenyByDefault(nil) // nil: without a server, no guards are known
 	im.printWarnings(file, converted.Warnings)
 	im.suggestPreflight()
 

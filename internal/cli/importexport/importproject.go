@@ -10,9 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
-	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
 	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
-	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -38,7 +36,8 @@ func (im *importer) planProject(
 		files.Resources = append(files.Resources, manifest.Resource{Object: obj, Place: place})
 	}
 
-	return (&plan.Input{Prune: true, Adopt: im.adopt}).Plan(ctx, im.session.Session, client, files)
+	input := plan.Input{Prune: true, Adopt: im.adopt, AlsoDelete: im.displacedRoutes}
+	return input.Plan(ctx, im.session.Session, client, files)
 }
 
 // storeProject stores the imported resources objs as the members of the project. It also creates their namespace if
@@ -46,20 +45,14 @@ func (im *importer) planProject(
 func (im *importer) storeProject(cmd *cobra.Command, target *importTarget, objs []resource.Object) error {
 	// Warn about resources of an earlier import that the project does not list, and so will never delete.
 	im.session.Warn(target.UnadoptedWarnings(objs)...)
+	im.displacedRoutes = target.DisplacedRoutes(objs)
 	if !target.exists {
 		objs = append(objs, target.namespace)
 	}
 	return im.planAndStore(cmd, objs)
 }
 
-func (im *importer) storeKongProject(cmd *cobra.Command, target *importTarget, result *kong.Result) error {
-	im.positions = result.Positions
-	im.session.Warn(reimport.CopyStoredSettings(target.stored, result.Objects, result.Usernames)...)
-	return im.storeProject(cmd, target, result.Objects)
-}
-
-// storeOpenAPIProject makes the services and routes of an OpenAPI description the members of the project. Unlike
-// storeOpenAPI, it does not merge them with stored routes, so the user's edits are replaced.
+// storeOpenAPIProject makes the services and routes of an OpenAPI description the members of the project.
 func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget, described *openapi.Result) error {
 	services, err := im.describedServices(described)
 	if err != nil {
@@ -69,24 +62,11 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 		return fmt.Errorf("%s has no operations; to delete the routes of the project, add --prune", im.source)
 	}
 
-	isFromEarlierImport := func(key resource.Key) bool {
-		return target.Owns(key) || target.StoredResource(key).Metadata().Project == im.projectID
-	}
-	storedRoutes := reimport.OfType[*resource.Route](target.stored)
 	names := projectNames{target: target, project: im.projectID, adopt: im.adopt}
 	names.renameClashing(services, described.Routes)
-	// No stored routes are passed, so Merge only records each route's authentication, for CheckSecurity in the next
-	// import.
-	described.Merge(nil, nil)
-	if err := described.CheckSecurity(storedRoutes, isFromEarlierImport); err != nil {
+	if err := im.completeRoutes(target, described, services); err != nil {
 		return err
 	}
-
-	if im.preflight {
-		described.AddPreflights(nil) // nil: no stored routes to consider
-	}
-	target.applyDenyByDefault(described, services)
-	im.printWarnings(im.source, described.Warnings)
 	return im.storeProject(cmd, target, servicesAndRoutes(services, described))
 }
 

@@ -19,9 +19,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// planAndStore plans storing objs and deleting the resources in deleted, shows the changes, and applies them once they
-// are confirmed. The first plan has all resources except documents, which follow in batches.
-func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, deleted ...resource.Key) error {
+// planAndStore plans storing objs, shows the changes, and applies them once they are confirmed. The first plan has all
+// resources except documents, which follow in batches.
+func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object) error {
 	client, err := im.session.NewClient(cmd.Flags().Changed)
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 		client = client.WithSource(adminclient.FromFile)
 		resourcePlan, err = im.planProject(cmd.Context(), client, resources)
 	} else {
-		resourcePlan, err = im.planSkippingRejected(cmd.Context(), client, resources, deleted...)
+		resourcePlan, err = im.planSkippingRejected(cmd.Context(), client, resources)
 	}
 	if err != nil {
 		return err
@@ -186,9 +186,9 @@ func splitDocuments(documents []documentWithParents) (batches [][]resource.Objec
 // and plans again. The server then rejects the resources that refer to the skipped ones, so this may take several
 // rounds.
 func (im *importer) planSkippingRejected(
-	ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key,
+	ctx context.Context, client *adminclient.Client, objs []resource.Object,
 ) (*plan.Plan, error) {
-	ops := putAndDeleteOperations(objs, deleted)
+	ops := putOperations(objs)
 	// With --adopt, the import takes over resources of other projects. A batch of documents needs that too, because it
 	// is planned before its collections have been adopted.
 	for i := range ops {
@@ -205,8 +205,8 @@ func (im *importer) planSkippingRejected(
 
 		reasons := rejectionReasons(err)
 		// Nothing can be skipped if the plan was sent in several parts, because the server numbers the operations of
-		// each part anew. Nor with deletions: a deleted route may be the one that a skipped route replaces.
-		if len(reasons) == 0 || wasPlannedInParts(trial) || deleted != nil {
+		// each part anew.
+		if len(reasons) == 0 || wasPlannedInParts(trial) {
 			return nil, err
 		}
 
@@ -221,8 +221,7 @@ func (im *importer) planSkippingRejected(
 	return &plan.Plan{Effects: noEffects}, nil
 }
 
-// skipRejected records as skipped the operations whose indexes are in reasons, and returns the others. All operations
-// must be puts.
+// skipRejected records as skipped the operations whose indexes are in reasons, and returns the others.
 func (im *importer) skipRejected(ops []adminclient.Operation, reasons map[int][]string) []adminclient.Operation {
 	var remaining []adminclient.Operation
 	for i, op := range ops {
@@ -235,12 +234,9 @@ func (im *importer) skipRejected(ops []adminclient.Operation, reasons map[int][]
 	return remaining
 }
 
-func putAndDeleteOperations(objs []resource.Object, deleted []resource.Key) (ops []adminclient.Operation) {
+func putOperations(objs []resource.Object) (ops []adminclient.Operation) {
 	for _, obj := range objs {
 		ops = append(ops, adminclient.Operation{Put: obj})
-	}
-	for _, key := range deleted {
-		ops = append(ops, adminclient.Operation{Delete: key})
 	}
 	return ops
 }

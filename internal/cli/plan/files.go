@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
@@ -25,6 +26,9 @@ type Input struct {
 	environment session.Environment
 	Prune       bool
 	Adopt       bool
+
+	// AlsoDelete are resources outside the files' project that the plan deletes too.
+	AlsoDelete []resource.Key
 
 	// Consistency says whether [Input.RunWithPlan] may rely on the data of the node that it reaches.
 	Consistency Consistency
@@ -232,6 +236,9 @@ func (in *Input) Plan(
 	removals, err := planRemovals(ctx, s, client, files, requiredNamespaces, in.Prune)
 	if err != nil {
 		return nil, err
+	}
+	for _, key := range in.AlsoDelete {
+		removals = append(removals, adminclient.Operation{Delete: key})
 	}
 	if p.Ops, err = planRequiredNamespaces(ctx, s, client, requiredNamespaces, removals); err != nil {
 		return nil, err

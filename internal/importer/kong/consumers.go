@@ -164,7 +164,6 @@ func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines
 			key.unsetVariable,
 		)
 	case key.unsetVariable != "":
-		c.UnsetKeyVariables[cons.name] = key.unsetVariable
 		c.report(
 			Omitted, o.startLine, "a key of consumer %s is left out, because the environment variable %s is not set",
 			cons.name, key.unsetVariable,

@@ -94,8 +94,6 @@ type Result struct {
 	Findings []*Finding
 	// Positions says where each resource comes from.
 	Positions map[resource.Object]Position
-	// UnsetKeyVariables has, by consumer, a variable without a value that should hold one of its keys.
-	UnsetKeyVariables map[string]string
 	// Usernames has the username, or else the custom ID, of each consumer, by its name.
 	Usernames map[string]string
 	// Workspace is the value of _workspace, or "".
@@ -164,9 +162,8 @@ func newConverter(options Options) *converter {
 	return &converter{
 		Options: options,
 		Result: &Result{
-			Positions:         map[resource.Object]Position{},
-			UnsetKeyVariables: map[string]string{},
-			sourceVariables:   map[resource.Key]string{},
+			Positions:       map[resource.Object]Position{},
+			sourceVariables: map[resource.Key]string{},
 		},
 		seenErrors:              map[messageKey]bool{},
 		seenFindings:            map[messageKey]*Finding{},

@@ -14,8 +14,6 @@ const (
 	// closedByDefaultDirective is the first step of a route that denyByDefault would reject. If the route were left out
 	// instead, a wider one could get its requests.
 	closedByDefaultDirective = `error "the route has no guard and is not public" 501`
-	// publicTag marks a route that an import has made public.
-	publicTag = "import-public"
 )
 
 // isDirective returns a predicate for the caddy step with this text.
@@ -57,7 +55,6 @@ func (f *Result) AdaptToDenyByDefault(serviceHasGuard func(service string) bool)
 		case isAcceptable: // it needs no change
 		case f.openToEveryone[route]:
 			route.Public = true
-			route.Tags = append(slices.Clip(route.Tags), publicTag)
 		case guardsAreKnown:
 			f.closeUnguardedRoute(route, steps)
 		}

@@ -13,6 +13,7 @@
 //
 //   - security.go: the key-auth and jwt steps of --security, and 501 for a requirement that no policy can express
 //   - extensions.go: whether an operation counts as open, and x-kong extensions that may be guards
+//   - secured.go: noticing that a repeated import has lost --security
 //   - deny.go: adapting routes to a namespace with denyByDefault
 //
 // The options of validate:
@@ -22,9 +23,7 @@
 //   - discriminator.go: discriminators and subtypes; inspect.go: questions about converted schemas
 //   - assemble.go: cutting off schemas that are too large or deep for a route
 //
-// When importing again, merge.go updates stored routes and skips the operations of other APIs, and edits.go detects the
-// guards and URLs that the user has edited. Package reimport decides what to delete, and internal/cli/importexport has
-// the command.
+// steps.go reads the steps of a route. internal/cli/importexport has the command.
 package openapi
 
 import (
@@ -65,17 +64,14 @@ type Result struct {
 	OtherServices []*resource.Service
 	// Routes have one method each, and are in the order of their paths.
 	Routes []*resource.Route
-	// UnchangedRoutes are the existing routes that Merge has left as they are, although they serve operations.
-	UnchangedRoutes []resource.Key
 	// Warnings say what is not checked or not imported.
 	Warnings []Warning
 	// IsIncomplete is true if an operation has no route or one that responds 501, or if an extension is not converted.
 	IsIncomplete bool
 
-	enforcesSecurity   bool                     // Options.ImportSecurity
-	openToEveryone     map[*resource.Route]bool // those that admit everyone on purpose
-	hasRequirements    map[*resource.Route]bool // those with security requirements
-	hasQueryInTemplate map[*resource.Route]bool // those with a query in their path template
+	enforcesSecurity bool                     // Options.ImportSecurity
+	openToEveryone   map[*resource.Route]bool // those that admit everyone on purpose
+	hasRequirements  map[*resource.Route]bool // those with security requirements
 }
 
 // Warning is about one place of a description.
@@ -155,10 +151,9 @@ func newReader(root any, options Options) *reader {
 		options: options,
 		files:   map[string]file{"": {root: root}}, // "" is the main file
 		result: &Result{
-			enforcesSecurity:   options.ImportSecurity,
-			openToEveryone:     map[*resource.Route]bool{},
-			hasRequirements:    map[*resource.Route]bool{},
-			hasQueryInTemplate: map[*resource.Route]bool{},
+			enforcesSecurity: options.ImportSecurity,
+			openToEveryone:   map[*resource.Route]bool{},
+			hasRequirements:  map[*resource.Route]bool{},
 		},
 		serviceNamesByOrigin: map[string]string{},
 		serviceNames:         nameSet{},
@@ -302,14 +297,13 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 
 	if err := route.Validate(); err != nil { // the schemas can be nested too deeply
 		r.warn(lint.OpenAPIUnchecked, place, "is not checked: "+err.Error())
-		route.Use = replaceValidateStep(encode(steps), nil) // nil removes the step
+		route.Use = withoutValidateStep(route.Use)
 	}
 
 	// A template may have a query and a fragment, as in /items?type=a#x.
 	afterPath := template[len(withoutQuery(template)):]
 	query, _, _ := strings.Cut(strings.TrimPrefix(afterPath, "?"), "#")
 	r.drafts = append(r.drafts, routeDraft{Route: route, place: place, query: query})
-	r.result.hasQueryInTemplate[route] = query != ""
 }
 
 // addOrMergeRoute adds a route to the result, or merges it into an earlier one that matches the same requests. A route
@@ -359,9 +353,8 @@ func (r *reader) mergeCollidingRoutes(place string, first, second *resource.Rout
 		return
 	}
 
-	// Replacing the validate step with nil removes it, so that only the guards remain.
-	guards := replaceValidateStep(first.Use, nil)
-	secondGuards := replaceValidateStep(second.Use, nil)
+	guards := withoutValidateStep(first.Use)
+	secondGuards := withoutValidateStep(second.Use)
 	first.Use = guards
 	if string(guards) != string(secondGuards) {
 		first.Use = encode(append(stepsOf(guards), stepsOf(secondGuards)...))

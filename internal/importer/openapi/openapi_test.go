@@ -414,7 +414,7 @@ func BenchmarkImport(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				found.Merge(found.Routes, never)
+				found.RecordGuards()
 			}
 		})
 	}

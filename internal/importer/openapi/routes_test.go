@@ -7,11 +7,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
-
-func never(resource.Key) bool { return false }
 
 func TestServersAndVariants(t *testing.T) {
 	found := readWith(t, withFiles(t, nil), `{openapi: 3.0.3, servers: [{url: "http://a/v1"}], paths: {
@@ -37,22 +33,6 @@ func TestServersAndVariants(t *testing.T) {
 	}
 	if found.Warnings != nil {
 		t.Errorf("Read gave the warnings %v, want none", found.Warnings)
-	}
-
-	guarded := *found.Routes[2]
-	guarded.Hosts, guarded.Use = []string{"a.test"}, jsonOf(t, "[{module: login}]")
-	found.Merge([]*resource.Route{&guarded}, never)
-
-	variant := found.Routes[4]
-	if variant.When != both {
-		t.Errorf("after Merge, the new variant has the condition %q, want %q", variant.When, both)
-	}
-	if variant.Hosts == nil {
-		t.Errorf("after Merge, the new variant has no hosts, want the existing route's %q", guarded.Hosts)
-	}
-	if string(variant.Use) != string(guarded.Use) {
-		t.Errorf("after Merge, the new variant has the steps %s, want the existing route's %s",
-			variant.Use, guarded.Use)
 	}
 }
 

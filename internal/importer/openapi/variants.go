@@ -82,24 +82,13 @@ func implies(conditions, others []string) bool {
 const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'})"
 
 // AddPreflights adds, for each path, a route that passes CORS preflight requests to the upstream. These routes have no
-// guard, because such requests have no credentials. existing are the routes that are stored already.
-func (f *Result) AddPreflights(existing []*resource.Route) {
+// guard, because such requests have no credentials.
+func (f *Result) AddPreflights() {
 	// The token of a route's claim is equal for routes that match the same requests.
-	routesByClaim := map[string]*resource.Route{}
-	takenNames := nameSet{}
 	claimsWithPreflight := map[string]bool{}
-
-	previousServices := map[string]string{} // by the name of the route
-	for _, route := range existing {
-		previousServices[route.Name] = route.Service
-	}
-
-	for _, route := range slices.Concat(existing, f.Routes) {
-		routesByClaim[route.Claims()[0].Token] = route
-		takenNames[route.Name] = 1                          // 1: no number has been appended to it yet
-		if indexOfPolicy(stepsOf(route.Use), "cors") >= 0 { // the cors step responds to preflights itself
-			claimsWithPreflight[preflightFor(route).Claims()[0].Token] = true
-		}
+	takenNames := nameSet{}
+	for _, route := range f.Routes {
+		takenNames[route.Name] = 1 // 1: no number has been appended to it yet
 	}
 
 	for _, route := range f.Routes {
@@ -111,16 +100,7 @@ func (f *Result) AddPreflights(existing []*resource.Route) {
 		}
 		claimsWithPreflight[token] = true
 
-		// An existing preflight route is kept. It follows the operation's route if that moves to another service.
-		if routesByClaim[token] != nil {
-			added = new(*routesByClaim[token])
-			if added.Service == previousServices[route.Name] {
-				added.Service = route.Service
-			}
-		} else {
-			added.Name = takenNames.reserveUnique(resourceNameOr(route.Name+"-preflight", ""))
-		}
-
+		added.Name = takenNames.reserveUnique(resourceNameOr(route.Name+"-preflight", ""))
 		f.Routes = append(f.Routes, added)
 		f.openToEveryone[added] = true
 	}

@@ -1,16 +1,15 @@
-// Package reimport records which import made a resource, and decides what becomes of leftovers: the resources of an
-// import that its files no longer have.
+// Package reimport relates imported resources to those that an earlier import of the same files has stored. Only a
+// project replaces resources, and the server knows its members. An import without a project marks what it creates, so
+// that a project can adopt it later.
 //
-// owner.go marks resources with the name of their import, usually in a tag, and recognizes those of an earlier import
-// of the same files. plan.go decides what to store, keep, revoke or delete (--prune), and names.go refuses to take
-// names from other imports. project.go has what an import with --project needs instead. routes.go keeps leftover routes
-// from admitting more than before, and shares.go does so for the entries of a split.
+// marks.go writes and reads the marks, and owner.go recognizes an earlier import by them. leftovers.go finds its
+// resources that the files no longer have. settings.go keeps the settings that a Kong file cannot express.
 package reimport
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
+	"net/url"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Kinds are the kinds that imports make. A resource uses only those of later kinds.
+// Kinds are the kinds that imports make.
 var Kinds = []string{"route", "service", "module", "secret", "key", "consumer"}
 
 // The formats of imports.
@@ -27,8 +26,6 @@ const (
 	Kong    = "kong"
 	OpenAPI = "openapi"
 )
-
-const tagPrefix = "import:"
 
 var notInNames = regexp.MustCompile(`[^\w./-]+`)
 
@@ -39,11 +36,10 @@ type Import struct {
 	storedByKey       map[resource.Key]resource.Object
 	ownedByThisImport map[resource.Key]bool
 	alsoInFiles       map[resource.Key]bool // the stored resources that the files also have
-	doubtful          map[resource.Key]bool // those that may or may not be from an earlier version of the files
 }
 
-// New starts an import, and finds the stored resources that belong to it. stored must be valid and in the order of
-// [Kinds]. source is an absolute path, or a word such as stdin for a channel that can carry any file.
+// New starts an import, and finds the stored resources that belong to it. stored must be valid.
+// source is an absolute path, or a word such as stdin for a channel that can carry any file.
 //
 // Each import marks its resources with its name. The resources of an earlier import belong to this one if the files
 // mostly repeat that import. An equal source is not enough, because one path can hold the files of several teams in
@@ -56,7 +52,6 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		stored:            stored,
 		storedByKey:       indexByKey(stored),
 		ownedByThisImport: map[resource.Key]bool{},
-		doubtful:          map[resource.Key]bool{},
 	}
 
 	im.findShared(imported)
@@ -82,13 +77,13 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		isOurs[earlierName] = strings.HasPrefix(earlierName, format+":") && (isRepeated || isEdited)
 	}
 
-	// An empty file removes the earlier import of its path, unless a second import, named "…-2", has used that path
-	// too.
+	// An empty file continues the earlier import of its path, unless a second import, named "…-2", has used that
+	// path too.
 	if len(imported) == 0 {
 		isOurs[sourceName] = byImportName[sourceName+"-2"] == nil
 	}
 
-	im.adopt(unowned, isOurs, sourceName)
+	im.adopt(unowned, isOurs)
 	return im
 }
 
@@ -100,20 +95,12 @@ func (im *Import) repeats(earlier []resource.Object, importedCount int, sameLabe
 	return 2*shared > total || (sameLabel && halfShared)
 }
 
-// adopt takes over the name and the resources of the earlier imports in isOurs. The origin of any other resource is
-// uncertain if it comes from the same source, or if it has no mark and the files have some of the unmarked resources.
-func (im *Import) adopt(stored []resource.Object, isOurs map[string]bool, sourceName string) {
-	// Releases before 0.4.0 did not mark what they imported.
-	sharesUnmarked := slices.ContainsFunc(stored, func(obj resource.Object) bool {
-		return importNameOf(obj) == "" && im.alsoInFiles[obj.Key()] && (im.format == Kong || obj.Key().Kind == "route")
-	})
-
+// adopt takes over the name and the resources of the earlier imports in isOurs.
+func (im *Import) adopt(stored []resource.Object, isOurs map[string]bool) {
 	for _, obj := range stored {
 		if markedName := importNameOf(obj); isOurs[markedName] {
 			im.name = markedName
 			im.ownedByThisImport[obj.Key()] = true
-		} else {
-			im.doubtful[obj.Key()] = strings.HasPrefix(markedName, sourceName) || (markedName == "" && sharesUnmarked)
 		}
 	}
 }
@@ -224,75 +211,8 @@ func (im *Import) IsFromOtherImport(key resource.Key) bool {
 	return !im.ownedByThisImport[key] && importNameOf(im.storedByKey[key]) != ""
 }
 
-// Disown makes the import treat a resource like one that it has not made.
-func (im *Import) Disown(key resource.Key) { delete(im.ownedByThisImport, key) }
-
 // StoredResource returns a stored resource, or nil.
 func (im *Import) StoredResource(key resource.Key) resource.Object { return im.storedByKey[key] }
-
-// Others names the other imports of the same format in the namespace.
-func (im *Import) Others() (sources []string) {
-	for _, obj := range im.stored {
-		if source, ok := strings.CutPrefix(importNameOf(obj), im.format+":"); ok && !im.ownedByThisImport[obj.Key()] {
-			sources = append(sources, source)
-		}
-	}
-	return slices.Compact(slices.Sorted(slices.Values(sources)))
-}
-
-// tagsOf returns a pointer to the tags that hold an import's mark. A consumer has its mark in its data instead, because
-// its tags grant access, so it gets a pointer to an unused list.
-func tagsOf(obj resource.Object) *[]string {
-	switch obj := obj.(type) {
-	case *resource.Route:
-		return &obj.Tags
-	case *resource.Service:
-		return &obj.Tags
-	case *resource.Module:
-		return &obj.Tags
-	case *resource.Secret:
-		return &obj.Tags
-	case *resource.APIKey:
-		return &obj.Tags
-	}
-	return new([]string)
-}
-
-// importNameOf returns the name of the import that has marked a resource, or "".
-func importNameOf(obj resource.Object) string {
-	var data struct{ Import string }
-	if consumer, ok := obj.(*resource.Consumer); ok {
-		_ = json.Unmarshal(consumer.Data, &data) // other data has no mark
-	}
-	for _, tag := range *tagsOf(obj) {
-		if name, ok := strings.CutPrefix(tag, tagPrefix); ok {
-			return name
-		}
-	}
-	return data.Import
-}
-
-// MarkOwned records that the import has made a resource.
-func (im *Import) MarkOwned(obj resource.Object) {
-	if consumer, ok := obj.(*resource.Consumer); ok {
-		setData(consumer, "import", im.name)
-	}
-	if tags := tagsOf(obj); importNameOf(obj) != im.name {
-		*tags = append(
-			slices.DeleteFunc(slices.Clone(*tags), func(tag string) bool { return strings.HasPrefix(tag, tagPrefix) }),
-			tagPrefix+im.name,
-		)
-	}
-}
-
-// setData sets a member of a consumer's data, unless that is not an object.
-func setData(consumer *resource.Consumer, name, value string) {
-	data := map[string]json.RawMessage{}
-	if consumer.Data == nil || (json.Unmarshal(consumer.Data, &data) == nil && data != nil) {
-		data[name], _ = resource.MarshalUnescaped(value)
-		consumer.Data, _ = resource.MarshalUnescaped(data) // it comes from JSON
-	}
-}
 
 func indexByKey(objs []resource.Object) map[resource.Key]resource.Object {
 	byKey := make(map[resource.Key]resource.Object, len(objs))
@@ -309,6 +229,13 @@ func groupBy[T any, K comparable](items []T, keyOf func(T) K) map[K][]T {
 		groups[key] = append(groups[key], item)
 	}
 	return groups
+}
+
+func firstURL(service *resource.Service) *url.URL {
+	if u, err := url.Parse(service.URLs[0]); err == nil {
+		return u
+	}
+	return &url.URL{Path: service.URLs[0]}
 }
 
 func serviceOf(route *resource.Route) resource.Key {

@@ -30,24 +30,9 @@ var (
 			"give access to its routes.",
 		"Pass the workspace's name with `-n`, or remove `_workspace` from the file.")
 
-	ImportUnknownOrigin = define("import-unknown-origin",
-		"A route or key stays in effect, although it may come from an earlier version of the imported files.",
-		"Delete it if it does. Import with `--project`, so that the server records what belongs to the files.")
-	ImportConflict = define("import-conflict",
-		"An import skips or takes over a resource that a user or another import created.",
-		"Import files that belong together in one command, or into separate namespaces.")
-	ImportKeepsEdit = define("import-keeps-edit",
-		"A stored resource keeps a value that differs from the imported file.",
-		"Edit the resource, or pass `--prune` to replace the value.")
-	ImportLeftover = define("import-leftover",
-		"A resource from an earlier import is no longer in the file, but still exists.",
-		"Delete it, or pass `--prune`.")
 	ImportChangesAccess = define("import-changes-access",
-		"An import changes who may use a route: the route becomes public, gets other steps, or responds with 501.",
-		"Review the route's `use`.")
-	ImportResetsConsumer = define("import-resets-consumer",
-		"An import gives a consumer a different username or another consumer's key, so its plan and data are reset.",
-		"Set its plan again. Do not reorder consumers that have numbered names.")
+		"An import gives a new service the steps of an existing one, so that its routes do not bypass them.",
+		"Review the new service's `use`.")
 	ImportKeepsRevocation = define("import-keeps-revocation",
 		"A key in the imported file was revoked in DGate, and stays revoked.",
 		"Remove it from the file, or clear its `expiresAt`.")

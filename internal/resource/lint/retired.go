@@ -4,6 +4,11 @@ package lint
 // an unknown name. When you delete a rule, add its name here.
 var retiredRules = []Rule{
 	"changed-behavior",
+	"import-conflict",
+	"import-keeps-edit",
+	"import-leftover",
+	"import-resets-consumer",
+	"import-unknown-origin",
 	"project-not-recorded",
 	"upgrade-affects-route",
 }

@@ -2,7 +2,6 @@ package reimport
 
 import (
 	"cmp"
-	"encoding/json"
 	"regexp"
 	"time"
 
@@ -13,9 +12,12 @@ import (
 // derivedKeyName matches the names that the conversion for a project gives to keys.
 var derivedKeyName = regexp.MustCompile(`-[0-9a-f]{8}(-\d+)?$`)
 
+// importRevocationTime is found in old data: it is the expiry, in Unix time, that imports up to 0.11.0 gave to a key
+// that the files no longer had. Any other expiry was set by the user.
+const importRevocationTime = 1
+
 // CopyStoredSettings copies from stored to imported resources the settings that a Kong file cannot express: the expiry
-// of a key, and the plan, data and suspension of a consumer. It warns about keys that therefore stay expired. An import
-// for a project needs nothing else from the stored resources, because the server knows the project's members.
+// of a key, and the plan, data and suspension of a consumer. It warns about keys that therefore stay expired.
 // usernames maps the name of each imported consumer to its username in Kong.
 func CopyStoredSettings(stored, imported []resource.Object, usernames map[string]string) lint.Findings {
 	warnings := copyKeySettings(stored, imported)
@@ -43,8 +45,9 @@ func copyKeySettings(stored, imported []resource.Object) (warnings lint.Findings
 			k.ExpiresAt = old.ExpiresAt
 		}
 		if k.ExpiresAt.HasPassed(time.Now()) {
-			warning := lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpiredMessage)
-			warnings = append(warnings, warning)
+			warnings = append(warnings, lint.ImportKeepsRevocation.At(
+				k.Key(), "", "%s stays expired; remove it from the file, or clear its expiresAt", k.Key(),
+			))
 		}
 	}
 	return warnings
@@ -69,34 +72,4 @@ func copyConsumerSettings(stored, imported []resource.Object, usernames map[stri
 			c.Suspended = old.Suspended
 		}
 	}
-}
-
-// dataWithoutImportMark returns the data of a consumer without what an import has recorded there.
-func dataWithoutImportMark(consumer *resource.Consumer) json.RawMessage {
-	var members map[string]json.RawMessage
-	if importNameOf(consumer) == "" || json.Unmarshal(consumer.Data, &members) != nil {
-		return consumer.Data
-	}
-
-	delete(members, "import")
-	delete(members, "importUsername")
-	if len(members) == 0 {
-		return nil
-	}
-	data, _ := resource.MarshalUnescaped(members) // it comes from JSON
-	return data
-}
-
-// UnadoptedWarnings warns about the resources of an earlier import that a project does not list, and so will never
-// delete.
-func (im *Import) UnadoptedWarnings(imported []resource.Object) (warnings lint.Findings) {
-	listed := indexByKey(imported)
-	for _, obj := range im.stored {
-		if key := obj.Key(); im.ownedByThisImport[key] && listed[key] == nil {
-			warnings = append(warnings, lint.StillInEffect.At(
-				key, "", "%s is from an import without a project, and stays until you delete it", key,
-			))
-		}
-	}
-	return warnings.LimitPerRule()
 }
