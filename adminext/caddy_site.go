@@ -90,15 +90,21 @@ func (s *Site) Provision(ctx caddy.Context) error {
 // error names the placeholder. Errors never include a token's value.
 func (s *Site) hashTokens(ctx caddy.Context) error {
 	repl := caddy.NewReplacer()
-	for _, token := range s.Tokens {
+	for i, configured := range s.Tokens {
 		const errOnEmpty, errOnUnknown = true, true
-		token, err := repl.ReplaceOrErr(token, errOnEmpty, errOnUnknown)
+		token, err := repl.ReplaceOrErr(configured, errOnEmpty, errOnUnknown)
 		if err != nil {
 			return fmt.Errorf("token: %w", err)
 		}
 
 		// Remove any spaces, quotes and byte-order mark around the token, as bearerToken does for requests.
-		token = text.CleanCredential(token)
+		token, err = text.DecodeCredential(token)
+		if err != nil && strings.HasPrefix(configured, "{file.") {
+			return fmt.Errorf("token %s: %w", configured, err)
+		}
+		if err != nil {
+			return fmt.Errorf("token %d: %w", i+1, err)
+		}
 		if token == "" || strings.ContainsAny(token, " \t\r\n") {
 			return errors.New("a token must not be empty or contain spaces")
 		}

@@ -262,3 +262,18 @@ func TestTokenForms(t *testing.T) {
 		})
 	}
 }
+
+func TestSiteRefusesTokenFileThatIsNotText(t *testing.T) {
+	ctx, cancel := caddy.NewContext(caddy.Context{Context: t.Context()})
+	t.Cleanup(cancel)
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("a\x00b\x00c\x00"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	site := &adminext.Site{Tokens: []string{"{file." + file + "}"}}
+	want := file + "}: line 1: this has a zero byte, like UTF-32 or UTF-16 without a byte order mark"
+	if err := site.Provision(ctx); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("Provision = %v, want an error with %q", err, want)
+	}
+}

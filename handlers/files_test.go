@@ -15,7 +15,7 @@ func TestReadScript(t *testing.T) {
 		"marked.ts":  {"\xef\xbb\xbflet a", "let a"},
 		"windows.ts": {"\xff\xfel\x00e\x00t\x00 \x00a\x00", "let a"},
 		"old.ts": {
-			"\n// f\xfcr", "old.ts: line 2: this is not valid UTF-8 (it has the byte 0xfc); save the file as UTF-8",
+			"\n// f\xfcr", "old.ts: line 2: this is not valid UTF-8; save the file as UTF-8",
 		},
 	} {
 		file := filepath.Join(dir, name)

@@ -22,7 +22,6 @@ type variables struct {
 	allowed     []string // the names given with --env
 	envfiles    []string
 	environment session.Environment
-	loader      *envfile.Loader // set by loadEnvironment
 }
 
 // addFlags adds --envfile and --environment. environmentUsage is the help text of the latter.
@@ -72,13 +71,13 @@ func isProjectDir(dir string, roots []string) bool {
 
 // readProjectEnv reads the variables of a .env file found by [findEnvFile]. A variable that the process environment
 // already sets keeps that value. An invalid file causes only a warning, because it may be meant for another program.
-func readProjectEnv(loader *envfile.Loader, file string, warn func(lint.Findings)) map[string]string {
+func readProjectEnv(file string, warn func(lint.Findings)) map[string]string {
 	if file == "" {
 		return nil
 	}
 
 	values := map[string]string{}
-	warnings, err := loader.Load([]string{file}, func(name, value string) error {
+	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
 		//nolint:forbidigo // the environment takes precedence over files
 		if fromEnvironment, set := os.LookupEnv(name); set {
 			value = fromEnvironment
@@ -94,10 +93,8 @@ func readProjectEnv(loader *envfile.Loader, file string, warn func(lint.Findings
 }
 
 // loadEnvironment reads the file of --environment, if the flag is given. It comes before the other files.
-func (v *variables) loadEnvironment(cmd *cobra.Command, warn func(lint.Findings)) error {
-	getenv := os.Getenv //nolint:forbidigo // files are compared with the shell
-	v.loader = envfile.NewLoader(getenv, cmd.ErrOrStderr())
-	warnings, err := v.environment.Load(v.loader, getenv)
+func (v *variables) loadEnvironment(warn func(lint.Findings)) error {
+	warnings, err := v.environment.Load(os.Getenv) //nolint:forbidigo // files are compared with the shell
 	warn(warnings)
 	return err
 }
@@ -106,7 +103,7 @@ func (v *variables) loadEnvironment(cmd *cobra.Command, warn func(lint.Findings)
 // variable that the files define.
 func (v *variables) loadEnvFiles(warn func(lint.Findings)) (map[string]string, error) {
 	values := map[string]string{}
-	warnings, err := v.loader.Load(v.envfiles, func(name, value string) error {
+	warnings, err := envfile.Load(v.envfiles, func(name, value string) error {
 		err := envfile.Setenv(name, value)
 		values[name] = os.Getenv(name) //nolint:forbidigo // the environment takes precedence over files
 		return err
@@ -118,7 +115,7 @@ func (v *variables) loadEnvFiles(warn func(lint.Findings)) (map[string]string, e
 // load reads the file of --environment, and loads the files of --envfile into the process environment. If that flag is
 // absent and path is a directory, it loads the nearest .env file instead.
 func (v *variables) load(cmd *cobra.Command, path string, warn func(lint.Findings)) error {
-	if err := v.loadEnvironment(cmd, warn); err != nil {
+	if err := v.loadEnvironment(warn); err != nil {
 		return err
 	}
 
@@ -137,7 +134,7 @@ func (v *variables) load(cmd *cobra.Command, path string, warn func(lint.Finding
 		return err
 	}
 
-	for name, value := range readProjectEnv(v.loader, findEnvFile(path, []string{path}), warn) {
+	for name, value := range readProjectEnv(findEnvFile(path, []string{path}), warn) {
 		if err := envfile.Setenv(name, value); err != nil {
 			return fmt.Errorf(".env: %q: %w", name, err)
 		}
@@ -150,7 +147,6 @@ func (v *variables) newReader() manifest.Reader {
 	reader := manifest.Reader{
 		LookupEnv:            os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
 		UnrestrictedEnvNames: v.allowed,
-		OnVariable:           v.loader.NoteUse,
 	}
 	return reader.WithPublicValues(v.environment.File, v.environment.Values)
 }

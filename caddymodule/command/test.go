@@ -66,18 +66,17 @@ type testOptions struct {
 	watch     bool
 	vars      variables
 
-	// envOf returns the Env and OnVariable for a test file. It may be nil.
-	envOf func(file string) (env map[string]string, onVariable func(name string))
+	// envOf returns the Env for a test file. It may be nil.
+	envOf func(file string) map[string]string
 }
 
 // loadEnv sets t.Env from the files of --environment and --envfile. Without --envfile, it also sets t.envOf, so that
 // each test file gets the variables of the .env file that is found for its folder.
 func (t *testOptions) loadEnv(cmd *cobra.Command, paths []string) error {
 	warn := warningPrinter(cmd)
-	if err := t.vars.loadEnvironment(cmd, warn); err != nil {
+	if err := t.vars.loadEnvironment(warn); err != nil {
 		return err
 	}
-	t.OnVariable = t.vars.loader.NoteUse
 
 	var err error
 	if t.Env, err = t.vars.loadEnvFiles(warn); err != nil {
@@ -86,14 +85,13 @@ func (t *testOptions) loadEnv(cmd *cobra.Command, paths []string) error {
 	maps.Copy(t.Env, t.vars.environment.Values)
 
 	if !cmd.Flags().Changed("envfile") {
-		t.envOf = func(file string) (map[string]string, func(string)) {
-			loader := t.vars.loader.Clone() // the next test file may have another .env
+		t.envOf = func(file string) map[string]string {
 			envFile := findEnvFile(filepath.Dir(file), foldersOf(paths))
 
 			env := map[string]string{}
-			maps.Copy(env, readProjectEnv(loader, envFile, warn))
+			maps.Copy(env, readProjectEnv(envFile, warn))
 			maps.Copy(env, t.vars.environment.Values)
-			return env, loader.NoteUse
+			return env
 		}
 	}
 	return nil
@@ -121,7 +119,7 @@ func (t testOptions) runOnce(ctx context.Context, out io.Writer, testFiles []str
 	var results []moduletest.File
 	for _, name := range testFiles {
 		if t.envOf != nil {
-			t.Env, t.OnVariable = t.envOf(name)
+			t.Env = t.envOf(name)
 		}
 		result := t.Run(ctx, name)
 		if ctx.Err() != nil {

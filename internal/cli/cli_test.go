@@ -520,7 +520,7 @@ func TestCommands(t *testing.T) {
 			want: result{
 				1,
 				"",
-				"error reading file: FILES/bytes: line 1: this is not valid UTF-8 (it has the byte 0x89); save the file as UTF-8, or binary data as base64\n",
+				"error reading file: FILES/bytes: line 1: this is not valid UTF-8; save the file as UTF-8, or binary data as base64\n",
 			},
 		},
 		"a secret": {line: "secret mk k data=hunter2", want: result{0, redacted, ""}},

@@ -157,13 +157,13 @@ func TestEnvironmentRevealsNoOtherValue(t *testing.T) {
 	}
 }
 
-func TestDamagedVariableGetsNote(t *testing.T) {
-	sh := newProject(t, map[string]string{"staging.env": "TEAM=blue\n\ufeffTEAM=green\nUNUSED=K\xf6ln\n"})
+func TestEnvFileThatIsNotTextIsRefused(t *testing.T) {
+	sh := newProject(t, map[string]string{"staging.env": "TEAM=blue\nUNUSED=K\xf6ln\n"})
 	for _, flags := range []string{"-e staging", "-f . -n staging --envfile staging.env --env TEAM"} {
-		got := sh.run(t, "apply --strict "+flags)
-		const want = "note: staging.env:2: TEAM is ignored here"
-		if got.Code != 0 || !strings.HasPrefix(got.Stderr, want) || strings.Count(got.Stderr, "note:") != 1 {
-			t.Errorf("%s: got %+v, want exit code 0 and only the note %q", flags, got, want)
+		got := sh.run(t, "apply "+flags)
+		const want = "staging.env: line 2: this is not valid UTF-8; save the file as UTF-8"
+		if got.Code != 1 || !strings.Contains(got.Stderr, want) {
+			t.Errorf("%s: got %+v, want exit code 1 and %q", flags, got, want)
 		}
 	}
 }

@@ -143,17 +143,17 @@ func TestBadlySavedFilesAreRejected(t *testing.T) {
 		"an old encoding": {
 			"f.yaml",
 			func(s string) string { return old(strings.ReplaceAll(s, " 😀", "")) },
-			"f.yaml:12: this is not valid UTF-8 (it has the byte 0xeb); save the file as UTF-8",
+			"f.yaml:12: this is not valid UTF-8; save the file as UTF-8",
 		},
 		"code in one": {
 			"m.ts",
 			old,
-			"f.yaml:20: module: payloadFile: line 1: this is not valid UTF-8 (it has the byte 0xeb); save the file as UTF-8",
+			"f.yaml:20: module: payloadFile: line 1: this is not valid UTF-8; save the file as UTF-8",
 		},
 		"a secret of bytes": {
 			"key.txt",
 			func(string) string { return "\x00\xff\x01" },
-			"f.yaml:17: secret: data: line 1: this is not valid UTF-8 (it has the byte 0x00); save the file as UTF-8",
+			"f.yaml:17: secret: data: line 1: this has a zero byte, like UTF-32 or UTF-16 without a byte order mark; save the file as UTF-8",
 		},
 		"Markdown": {
 			"f.yaml",

@@ -59,8 +59,6 @@ type Reader struct {
 	// OnDependency is called with each file that a resource names, and with each path that a bundle depends on, also if
 	// reading fails. Calls may be concurrent. Optional.
 	OnDependency func(path string)
-	// OnVariable is called with each variable that a resource uses, also if it is not allowed or not set. Optional.
-	OnVariable func(name string)
 	// Bundles caches bundled modules. Optional, and not for use with OnDependency.
 	Bundles *npm.Cache
 

@@ -59,7 +59,6 @@ func (l *loader) expandFields(
 			continue
 		}
 
-		l.reportVariables(fields[i].value)
 		missingBefore := len(l.placeholdersWithoutValue)
 		value, err := l.expandField(f, fields[i].value)
 		if err != nil {

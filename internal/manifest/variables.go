@@ -57,17 +57,6 @@ func (r Reader) WithPublicValues(file string, values map[string]string) Reader {
 	return r
 }
 
-// reportVariables calls [Reader.OnVariable] for the variables in the value of a field.
-func (l *loader) reportVariables(value json.RawMessage) {
-	if l.reader.OnVariable == nil {
-		return
-	}
-	for _, match := range variableUse.FindAllSubmatch(value, -1) {
-		name := string(match[1]) + string(match[2]) // one of them is empty
-		l.reader.OnVariable(strings.TrimSuffix(name, listSuffix))
-	}
-}
-
 // allowsVariable reports whether a variable is one of [Reader.UnrestrictedEnvNames].
 func (l *loader) allowsVariable(name string) bool {
 	return slices.Contains(l.reader.UnrestrictedEnvNames, strings.TrimSuffix(name, listSuffix))

@@ -186,7 +186,11 @@ func applyJoinToken(cluster *raftstorage.Cluster, given credentials) (secret str
 		return given.secret, nil
 	}
 
-	token, err := peer.ParseToken(text.CleanCredential(given.token)) // CleanCredential strips spaces and quotes
+	decoded, err := text.DecodeCredential(given.token) // it also strips spaces and quotes
+	if err != nil {
+		return "", fmt.Errorf("cluster: the file or variable of token: %w", err)
+	}
+	token, err := peer.ParseToken(decoded)
 	if err != nil {
 		return "", fmt.Errorf("cluster: %w", err)
 	}

@@ -39,8 +39,6 @@ type file struct {
 	vm        *js.VM
 	gateways  []*gateway
 
-	onVariable func(name string) // see [Runner.OnVariable]
-
 	mu                  sync.Mutex
 	missingPlaceholders []string // the placeholders of secrets and keys that had no value
 

@@ -137,7 +137,6 @@ func (r resourceArgs) read(reader manifest.Reader, patterns ...string) (manifest
 		return value, ok
 	}
 	reader.UnrestrictedEnvNames = slices.Collect(maps.Keys(r.env))
-	reader.OnVariable = r.testFile.onVariable
 	reader.AllowMissingSecrets = true
 	reader.Bundles = &r.testFile.bundles
 

@@ -40,8 +40,6 @@ type Runner struct {
 	Timeout time.Duration
 	// Env holds the environment variables of every gateway. A gateway's env option takes precedence.
 	Env map[string]string
-	// OnVariable is called with each variable that the resources of a gateway use. Optional.
-	OnVariable func(name string)
 }
 
 // Result is the result of one test.
@@ -66,7 +64,7 @@ type File struct {
 func (r Runner) Run(ctx context.Context, path string) (result File) {
 	began := time.Now()
 	core, logs := observer.New(zap.DebugLevel)
-	f := &file{path: path, dir: filepath.Dir(path), log: zap.New(core), env: r.Env, onVariable: r.OnVariable}
+	f := &file{path: path, dir: filepath.Dir(path), log: zap.New(core), env: r.Env}
 	result.Path = path
 	defer func() {
 		if err := f.close(); result.Err == nil {

@@ -166,7 +166,10 @@ func readKeyFile(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return text.DecodeToUTF8(data)
+	if data, err = text.DecodeToUTF8(data); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return data, nil
 }
 
 // writeAtomically creates a file with the output of write. After an error, it leaves no partial file. It replaces an

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -20,22 +22,14 @@ type Member struct {
 
 // ParseObject reads an object, and keeps the order of its members. It makes their names safe for a terminal.
 func ParseObject(data json.RawMessage) ([]Member, error) {
-	dec := json.NewDecoder(bytes.NewReader(data))
-	if start, err := dec.Token(); err != nil || start != json.Delim('{') {
-		return nil, errors.Join(errors.New("not a JSON object"), err)
+	object := gjson.ParseBytes(data)
+	if !object.IsObject() || !gjson.ValidBytes(data) {
+		return nil, errors.New("not a JSON object")
 	}
 
 	var members []Member
-	for dec.More() {
-		name, err := dec.Token()
-		if err != nil {
-			return nil, err
-		}
-		m := Member{Name: SafeLine(fmt.Sprint(name))}
-		if err := dec.Decode(&m.Value); err != nil {
-			return nil, err
-		}
-		members = append(members, m)
+	for name, value := range object.ForEach {
+		members = append(members, Member{Name: SafeLine(name.Str), Value: json.RawMessage(value.Raw)})
 	}
 	return members, nil
 }

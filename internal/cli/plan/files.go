@@ -125,12 +125,11 @@ func (in *Input) load(s *session.Session, cmd *cobra.Command, args []string) (ma
 		return manifest.Files{}, err
 	}
 
-	loader, err := in.loadVariables(s, cmd)
-	if err != nil {
+	if err := in.loadVariables(s, cmd); err != nil {
 		return manifest.Files{}, err
 	}
 
-	files, err := in.readFiles(s, cmd, loader, names)
+	files, err := in.readFiles(s, cmd, names)
 	if err == nil && usesWorkingDirectory && len(files.ListedKinds) == 0 {
 		return files, errors.New("no resource files in this directory; specify them with -f <file>")
 	}
@@ -138,21 +137,17 @@ func (in *Input) load(s *session.Session, cmd *cobra.Command, args []string) (ma
 }
 
 // loadVariables reads the file of -e, and then those of --envfile.
-func (in *Input) loadVariables(s *session.Session, cmd *cobra.Command) (*envfile.Loader, error) {
-	loader := envfile.NewLoader(s.Getenv, s.Stderr)
-	warnings, err := in.environment.Load(loader, s.Getenv)
+func (in *Input) loadVariables(s *session.Session, cmd *cobra.Command) error {
+	warnings, err := in.environment.Load(s.Getenv)
 	s.Warn(warnings...)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return loader, s.LoadEnv(cmd, loader, in.envfiles)
+	return s.LoadEnv(cmd, in.envfiles)
 }
 
-// readFiles reads the resource files with the given names. It tells the user about files that it has left out, and
-// about damaged variables of loader that the files use.
-func (in *Input) readFiles(
-	s *session.Session, cmd *cobra.Command, loader *envfile.Loader, names []string,
-) (manifest.Files, error) {
+// readFiles reads the resource files with the given names. It tells the user about files that it has left out.
+func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []string) (manifest.Files, error) {
 	readsStdin := slices.Contains(names, manifest.Stdin)
 	status := s.StatusLine()
 	if !readsStdin { // the user may be typing standard input on the same terminal
@@ -162,14 +157,12 @@ func (in *Input) readFiles(
 		value := s.Getenv(name)
 		return value, value != ""
 	}
-	var usedVariables []string
 	reader := manifest.Reader{
 		LookupEnv:            getenv,
 		UnrestrictedEnvNames: in.env,
 		Namespace:            s.Flags.Namespace,
 		Stdin:                s.Stdin,
 		MaxSize:              manifest.MaxExportSize,
-		OnVariable:           func(name string) { usedVariables = append(usedVariables, name) },
 	}.WithPublicValues(in.environment.File, in.environment.Values)
 
 	files, err := reader.Read(names)
@@ -180,9 +173,6 @@ func (in *Input) readFiles(
 	}
 	status.Clear()
 
-	for _, name := range usedVariables {
-		loader.NoteUse(name)
-	}
 	// Warn about files that a directory or pattern seems to include, but does not.
 	s.Warn(manifest.UnreadFileWarnings(names)...)
 	if err != nil {

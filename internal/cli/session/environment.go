@@ -74,7 +74,7 @@ func (e *Environment) SelectNamespace() error {
 
 // Load reads the file of the environment, if one is selected, and returns the warnings about it. getenv reads the
 // variables of the shell, so call Load before other files are added to those.
-func (e *Environment) Load(loader *envfile.Loader, getenv func(string) string) (lint.Findings, error) {
+func (e *Environment) Load(getenv func(string) string) (lint.Findings, error) {
 	if !e.IsSelected() {
 		return nil, nil
 	}
@@ -85,7 +85,7 @@ func (e *Environment) Load(loader *envfile.Loader, getenv func(string) string) (
 
 	e.File = file
 	e.Values = map[string]string{}
-	warnings, err := loader.Load([]string{file}, func(name, value string) error {
+	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
 		e.Values[name] = value
 		return nil
 	})

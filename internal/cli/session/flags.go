@@ -69,8 +69,8 @@ func (f *Flags) Register(flags *pflag.FlagSet, getenv func(string) string) {
 }
 
 // LoadEnv adds the variables of files to the environment.
-func (s *Session) LoadEnv(cmd *cobra.Command, loader *envfile.Loader, files []string) error {
-	warnings, err := loader.Load(files, s.Setenv)
+func (s *Session) LoadEnv(cmd *cobra.Command, files []string) error {
+	warnings, err := envfile.Load(files, s.Setenv)
 	s.Warn(lint.FromMessages(lint.EnvFileSyntax, warnings)...)
 	if !cmd.Flags().Changed("follow") { // its default was read before the files
 		s.Flags.Follow, _ = strconv.ParseBool(s.Getenv("DGATE_FOLLOW_REDIRECTS"))

@@ -75,7 +75,7 @@ func TestBundle(t *testing.T) {
 		},
 		"an older encoding": {
 			code:    `import { old } from "./lib/old"; export default old;`,
-			problem: "main.ts:1:21: old.ts: line 2: this is not valid UTF-8 (it has the byte 0xfc); save the file as UTF-8",
+			problem: "main.ts:1:21: old.ts: line 2: this is not valid UTF-8; save the file as UTF-8",
 		},
 		"for workers": {code: `import { big } from "@my/big"; export default big;`, has: []string{"xxx"}},
 		"what is not used": {

@@ -13,8 +13,6 @@ import (
 
 	"golang.org/x/crypto/argon2"
 	"golang.org/x/crypto/chacha20poly1305"
-
-	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 const (
@@ -56,8 +54,8 @@ type wrapper struct {
 // or added is rejected, because it would work as a passphrase only until someone corrects it. The error does not repeat
 // the text.
 //
-// Quotes, a comma or a byte-order mark around a key count as part of the KEK, because nodes that are not upgraded yet
-// treat them so, and must be able to read what it encrypts. For decryption, the forms with and without them are
+// Quotes, a comma or a byte-order mark around a key count as part of the KEK, because data keys may be encrypted under
+// that text. For decryption, the forms with and without them are
 // interchangeable.
 func ParseKEK(key string) (*KEK, error) {
 	key = strings.TrimSpace(key)
@@ -65,32 +63,8 @@ func ParseKEK(key string) (*KEK, error) {
 	if err != nil {
 		return nil, err
 	}
-
-	// Remove quotes, a byte-order mark, and a comma such as that between two keys in a Caddyfile.
-	bareKey := strings.TrimSuffix(text.CleanCredential(key), ",")
-	if bareKEK, err := parseLiteralKEK(bareKey); err == nil && bareKey != key {
-		kek.spellingVariants = append(kek.spellingVariants, bareKEK)
-	}
-	forms := [...]string{
-		`"` + bareKey + `"`,
-		"'" + bareKey + "'",
-		"\ufeff" + bareKey,
-		bareKey + ",",
-		fromPowerShell(bareKey),
-	}
-	for _, form := range forms {
-		if form != key {
-			kek.spellingVariants = append(kek.spellingVariants, &KEK{passphrase: []byte(form)})
-		}
-	}
+	kek.spellingVariants = spellingVariantsOf(key)
 	return kek, nil
-}
-
-// fromPowerShell returns what `"key" > file` writes in Windows PowerShell for an ASCII key: a byte-order mark, and then
-// the key and a line ending in UTF-16LE.
-func fromPowerShell(key string) string {
-	// Replacing "" puts a zero byte around each character. [1:] drops the first.
-	return "\xff\xfe" + strings.ReplaceAll(key+"\r\n", "", "\x00")[1:]
 }
 
 // parseLiteralKEK is like [ParseKEK], but takes text literally and adds no variants.

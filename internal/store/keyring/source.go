@@ -64,7 +64,12 @@ func readKey(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	key := parseKey(text.CleanCredential(string(content)))
+	decoded, err := text.DecodeCredential(string(content))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w, or restore it from a backup", path, err)
+	}
+
+	key := parseKey(decoded)
 	if key == nil {
 		return nil, fmt.Errorf("%s does not hold 32 bytes as hex or base64; restore it from a backup", path)
 	}

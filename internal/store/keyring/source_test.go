@@ -95,6 +95,8 @@ func TestFormsOfOneKey(t *testing.T) {
 	forms := map[string]string{
 		"in quotes, as docker leaves them": quoted, "in single quotes": "'" + key + "'", "before a comma": key + ",",
 		"with a byte-order mark": "\ufeff" + key, "in UTF-16": fromWindows,
+		"in UTF-16 without a mark": utf16.String(),
+		"in UTF-32":                "\xff\xfe\x00\x00" + strings.ReplaceAll(utf16.String(), "\x00", "\x00\x00\x00"),
 	}
 
 	reads := func(t *testing.T, store *changetest.Store, with, text string) {
@@ -121,6 +123,32 @@ func TestFormsOfOneKey(t *testing.T) {
 			store := changetest.New(t)
 			reads(t, store, key, seal(t, withKey(t, store, form), plain))
 		})
+	}
+}
+
+func TestKeyFileEncodings(t *testing.T) {
+	const key = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
+	wide := strings.ReplaceAll(key+"\r\n", "", "\x00")[1:] // UTF-16LE without a mark
+	store := changetest.New(t)
+	sealed := seal(t, withKey(t, store, key), plain)
+
+	keyringWithFile := func(content string) (_ *keyring.Keyring, path string) {
+		path = filepath.Join(t.TempDir(), keyring.FileName)
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return keyring.New(store, keyring.Source{File: path}), path
+	}
+
+	for _, content := range []string{"\ufeff" + key + "\r\n", "\xff\xfe" + wide} {
+		k, _ := keyringWithFile(content)
+		expectDecrypts(t, k, sealed)
+	}
+
+	k, path := keyringWithFile(wide)
+	want := path + ": line 1: this has a zero byte, like UTF-32 or UTF-16 without a byte order mark; save the file as"
+	if _, err := k.Open(secret, "data", sealed); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("Open with a key file in UTF-16 without a mark = %v, want an error with %q", err, want)
 	}
 }
 

@@ -1,14 +1,15 @@
-// Package envfile reads the files of --envfile. A file that Caddy accepts gives the same values here, so that one file
-// can serve caddy run and dgate-cli. That rules out dotenv libraries, which expand variables and escapes.
-// Errors, warnings and notes never contain a value.
+// Package envfile reads the files of --envfile. A text file that Caddy accepts gives the same values here, so that
+// one file can serve caddy run and dgate-cli. That rules out dotenv libraries, which expand variables and escapes.
+// Errors and warnings never contain a value.
 package envfile
 
 import (
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // Usage is the help of the flag.
@@ -25,89 +26,50 @@ func Setenv(name, value string) error {
 	return os.Setenv(name, value)
 }
 
-// Loader loads files, and remembers which variables their encodings have damaged. It mentions such a variable only if
-// it is used, because a file may serve other programs too.
-type Loader struct {
-	getenv func(name string) string
-	notes  io.Writer
-	loaded map[string]bool   // the variables of the files so far
-	damage map[string]string // the notes that have not been printed yet, by variable
-}
-
-// NewLoader returns a loader that prints to notes. getenv reads the variables that take precedence over files.
-func NewLoader(getenv func(name string) string, notes io.Writer) *Loader {
-	return &Loader{getenv: getenv, notes: notes, loaded: map[string]bool{}, damage: map[string]string{}}
-}
-
-// Clone returns a loader that continues from the files of l, without affecting it.
-func (l *Loader) Clone() *Loader {
-	return &Loader{getenv: l.getenv, notes: l.notes, loaded: maps.Clone(l.loaded), damage: maps.Clone(l.damage)}
-}
-
 // Load calls set with the variables of each file in turn. With [Setenv], the first file that has a variable wins.
 // The warnings are about lines that probably do not mean what their author intended.
-func (l *Loader) Load(files []string, set func(name, value string) error) (warnings []string, err error) {
+func Load(files []string, set func(name, value string) error) (warnings []string, err error) {
 	for _, file := range files {
 		data, err := readFile(file)
 		if err != nil {
 			return warnings, fmt.Errorf("--envfile: %w", err)
 		}
-
-		content, isMixed := decode(data)
-		p, err := parse(file, content)
-		if isMixed {
-			p.findDamageOfMixing(data)
-		}
-		if err == nil {
-			warnings = append(warnings, p.warnings...)
-			err = l.setVariables(p, set)
-		}
-
+		p, err := parse(file, data)
 		if err != nil {
-			l.printNote(p.explainFailure(isMixed))
 			return warnings, err
+		}
+
+		warnings = append(warnings, p.warnings...)
+		for name, value := range p.values {
+			if err := set(name, value); err != nil {
+				return warnings, fmt.Errorf("%s: %q: %w", file, name, err)
+			}
 		}
 	}
 	return warnings, nil
 }
 
-// setVariables calls set with the variables of a file. It remembers the damage to those that have no value yet.
-func (l *Loader) setVariables(p *parser, set func(name, value string) error) error {
-	for name, note := range p.damage {
-		if !l.loaded[name] && l.getenv(name) == "" {
-			l.damage[name] = note
+// parse parses the content of a file. The result holds its values and warnings.
+func parse(file string, data []byte) (*parser, error) {
+	content, err := text.DecodeToUTF8(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+
+	lines := strings.Split(strings.TrimSuffix(string(content), "\n"), "\n")
+	// Joining two files leaves a mark in the middle, where it would become part of a name or a value.
+	for i, line := range lines {
+		if strings.Contains(line, "\ufeff") {
+			return nil, fmt.Errorf(
+				"%s:%d: this line has a byte order mark (BOM); save the file as UTF-8 without any", file, i+1,
+			)
 		}
 	}
 
-	for name, value := range p.values {
-		l.loaded[name] = true
-		if err := set(name, value); err != nil {
-			return fmt.Errorf("%s: %q: %w", p.file, name, err)
-		}
-	}
-	return nil
-}
-
-// NoteUse prints a note, once, if the encoding of a file has damaged the variable.
-func (l *Loader) NoteUse(name string) {
-	l.printNote(l.damage[name])
-	delete(l.damage, name)
-}
-
-// printNote prints a note unless it is empty. It is no warning, because that would fail --strict and deploy.
-func (l *Loader) printNote(note string) {
-	if note != "" {
-		fmt.Fprintln(l.notes, "note:", note)
-	}
-}
-
-// parse parses the content of a file up to the first error. The parser holds the values and warnings so far.
-func parse(file, content string) (*parser, error) {
-	lines := strings.Split(strings.TrimSuffix(content, "\n"), "\n")
-	p := &parser{file: file, lines: lines, values: map[string]string{}, damage: map[string]string{}}
+	p := &parser{file: file, lines: lines, values: map[string]string{}}
 	for p.hasMoreLines() {
 		if err := p.parseAssignment(); err != nil {
-			return p, err
+			return nil, err
 		}
 	}
 	return p, nil
@@ -137,7 +99,6 @@ type parser struct {
 	lineNumber int // the number of lines read so far
 	values     map[string]string
 	warnings   []string
-	damage     map[string]string // a note for each variable that the encoding has damaged
 }
 
 func (p *parser) hasMoreLines() bool { return p.lineNumber < len(p.lines) }
@@ -176,7 +137,6 @@ func (p *parser) parseAssignment() error {
 	}
 
 	p.values[name] = p.readValue(name, value, line, place)
-	p.findDamage(name, line, place)
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package envfile
 
 import (
-	"io"
 	"os"
 	"strings"
 	"testing"
@@ -16,8 +15,7 @@ func load(t *testing.T, content string) (values map[string]string, warnings []st
 		t.Fatal(err)
 	}
 	values = map[string]string{}
-	loader := NewLoader(func(string) string { return "" }, io.Discard)
-	warnings, err = loader.Load([]string{".env"}, func(name, value string) error { values[name] = value; return nil })
+	warnings, err = Load([]string{".env"}, func(name, value string) error { values[name] = value; return nil })
 	return values, warnings, err
 }
 
@@ -42,7 +40,6 @@ func TestSyntax(t *testing.T) {
 		},
 		"byte order mark": {"\ufeffA=1", values{"A": "1"}, ""},
 		"UTF-16":          {"\xff\xfeA\x00=\x001\x00", values{"A": "1"}, ""},
-		"Latin-1 comment": {"# f\xfcr\nA=1", values{"A": "1"}, ""},
 		"# in a value":    {"\nA=hunter#2", values{"A": "hunter"}, ".env:2: the value of A is cut off at #"},
 		"# in quotes":     {`A="hunter #2"`, values{"A": "hunter"}, ".env:1: the value of A is cut off at #"},
 		"comment past quote": {
@@ -81,11 +78,15 @@ func TestSyntax(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	for file, want := range map[string]string{
-		"A=1\nhunter2":                 ".env:2: expected KEY=VALUE",
-		"=hunter2":                     ".env:1: expected KEY=VALUE",
-		"A = hunter2":                  ".env:1: the key contains a space",
-		"A= hunter2":                   ".env:1: there is whitespace after =",
-		strings.Repeat("#", maxSize+1): "--envfile: .env is larger than",
+		"A=1\nhunter2":           ".env:2: expected KEY=VALUE",
+		"=hunter2":               ".env:1: expected KEY=VALUE",
+		"A = hunter2":            ".env:1: the key contains a space",
+		"A= hunter2":             ".env:1: there is whitespace after =",
+		"A=1\nB=hunter\xfc":      ".env: line 2: this is not valid UTF-8; save the file as UTF-8",
+		"A=1\r\nB\x00=\x002\x00": ".env: line 2: this has a zero byte",
+		"\xff\xfeA\x00=\x001\x00\n\x00B=hunter\r\n": ".env:2: expected KEY=VALUE",
+		"\ufeffA=1\n\ufeffB=hunter2":                ".env:2: this line has a byte order mark",
+		strings.Repeat("#", maxSize+1):              "--envfile: .env is larger than",
 	} {
 		got, _, err := load(t, file)
 		if err == nil {
