@@ -76,7 +76,7 @@ func TestV1Answers(t *testing.T) {
 		"all service fields": {
 			"PUT",
 			"/service",
-			`{"name":"s","urls":["http://a"],"retryTimeout":"50ms","request_timeout_ms":5,"hideDGateHeaders":true,"disableQueryParams":true,"tags":["x"]}`,
+			`{"name":"s","urls":["http://a"],"retryTimeout":"50ms","requestTimeout":5000000,"hideDGateHeaders":true,"disableQueryParams":true,"tags":["x"]}`,
 			201,
 			`{"count":1,"data":[{"name":"s","urls":["http://a"],"namespace":"default","retries":3,"retryTimeout":50000000,"connectTimeout":0,"requestTimeout":5000000,"tlsSkipVerify":false,"http2Only":false,"hideDGateHeaders":true,"disableQueryParams":true,"tags":["x"]}],"status_code":201}`,
 		},

@@ -192,7 +192,7 @@ func FuzzBodies(f *testing.F) {
 	for _, seed := range []string{
 		`{}`, ``, `[`, `{"name":"a"}`, `{"name":"a","urls":["http://a"]}`, `{"name":"a","payload":"ZQ=="}`,
 		`{"name":"a","paths":["/{id}"],"methods":["*"]}`, `{"name":"\u0000"}`, "\xff", `{"name":"a","name":"b"}`,
-		`{"a":{"a":{"a":[[[[]]]]}}}`, `{"name":"a","tags":null,"retryTimeout":"1h"}`, `{"retry_timeout_ms":1e400}`,
+		`{"a":{"a":{"a":[[[[]]]]}}}`, `{"name":"a","tags":null,"retryTimeout":"1h"}`, `{"retryTimeout":1e400}`,
 	} {
 		for i := range resource.AllKinds {
 			f.Add(i, seed)

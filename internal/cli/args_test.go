@@ -14,7 +14,7 @@ import (
 func FuzzArgs(f *testing.F) {
 	for _, seed := range []string{
 		"name=a", "name=a urls=http://a,http://b", "retries:=1e400", "retries:=1.5", "retryTimeout=1h",
-		"retry_timeout_ms=9223372036854775807",
+		"retryTimeout:=9223372036854775807",
 		"retryTimeout:=99999999999999999999", "tags:=[]", "payload@=f", "=x", ":=", "@=", "a", "name:=\"\\ud800\"",
 		"tags:=\"a,b\"", "http2Only=T",
 		"name=\xff", "connectTimeout:=-1e18", "name:={}", "paths:=[1,\"/\"]",

@@ -179,12 +179,6 @@ func TestCommands(t *testing.T) {
 				1, "", "input error: error decoding 'retries': \"99999999999999999999\": value out of range\n",
 			},
 		},
-		"no milliseconds": {
-			line: "svc mk s urls=http://a retry_timeout_ms=1s",
-			want: result{
-				1, "", "input error: retry_timeout_ms must be an integer number of milliseconds, not \"1s\"\n",
-			},
-		},
 		"spaces in a list": {
 			line: "ns mk a tags=␣x,␣y␣",
 			want: result{0, "{\n  \"name\": \"a\",\n  \"tags\": [\n    \"x\",\n    \"y\"\n  ]\n}\n\n", ""},
@@ -359,7 +353,7 @@ func TestCommands(t *testing.T) {
 			line: "mod mk m payload=eA==", want: result{0, "{\n  \"name\": \"m\",\n  \"namespace\": \"\"\n}\n\n", ""},
 		},
 		"fractions are cut off": {
-			line: "svc mk s urls:=\"http://a,http://b\" retries:=1.5 retry_timeout_ms=5 -n default",
+			line: "svc mk s urls:=\"http://a,http://b\" retries:=1.5 retryTimeout:=5000000.5 -n default",
 			want: result{
 				0,
 				"{\n  \"name\": \"s\",\n  \"urls\": [\n    \"http://a\",\n    \"http://b\"\n  ],\n  \"namespace\": \"default\",\n  \"retries\": 1,\n  \"retryTimeout\": 5000000\n}\n\n",

@@ -150,20 +150,8 @@ func fromIntList(p keyValuePair, text string) (json.RawMessage, error) {
 	return resource.MarshalUnescaped(numbers)
 }
 
-// fromDuration converts a duration such as 5s to JSON. With a key such as timeout_ms, text is a plain number of
-// milliseconds instead.
+// fromDuration converts a duration such as 5s to JSON.
 func fromDuration(p keyValuePair, text string) (json.RawMessage, error) {
-	if strings.HasSuffix(p.key, "_ms") {
-		ms, err := strconv.ParseInt(text, 10, 64)
-		if errors.Is(err, strconv.ErrSyntax) {
-			return nil, fmt.Errorf("input error: %s must be an integer number of milliseconds, not %q", p.key, text)
-		}
-		if err != nil {
-			return nil, decodingError(p, err)
-		}
-		return fromMilliseconds(float64(ms), p)
-	}
-
 	d, err := duration.Parse(text)
 	if err != nil {
 		return nil, decodingError(p, err)
@@ -204,10 +192,7 @@ func fromJSON(field *resource.Field, p keyValuePair) (json.RawMessage, error) {
 			return fromText(field, p, v)
 		}
 	case float64:
-		switch {
-		case field.Type == "duration" && strings.HasSuffix(p.key, "_ms"):
-			return fromMilliseconds(v, p)
-		case field.Type == "int" || field.Type == "duration":
+		if field.Type == "int" || field.Type == "duration" {
 			return truncateNumber(p)
 		}
 	}
@@ -236,14 +221,6 @@ func truncateNumber(p keyValuePair) (json.RawMessage, error) {
 		return nil, decodingError(p, strconv.ErrRange)
 	}
 	return resource.MarshalUnescaped(int64(f))
-}
-
-// fromMilliseconds converts milliseconds to the JSON of a duration, in nanoseconds.
-func fromMilliseconds(ms float64, p keyValuePair) (json.RawMessage, error) {
-	if math.Abs(ms) >= float64(math.MaxInt64/int64(time.Millisecond)) {
-		return nil, decodingError(p, strconv.ErrRange)
-	}
-	return resource.MarshalUnescaped(int64(ms * float64(time.Millisecond)))
 }
 
 // decodingError returns the error for a value of p that cannot be parsed. It omits the function name that package

@@ -66,7 +66,7 @@ var forms = map[string]func(string) string{
 	"as two documents": func(s string) string { return strings.Replace(s, "documents:", "---\ndocuments:", 1) },
 	"joined":           func(s string) string { return strings.Replace(s, "documents:", "---\n\ufeffdocuments:", 1) },
 	"with other names": func(s string) string {
-		return strings.NewReplacer("payloadFile", "payload_file", "requestTimeout", "request_timeout").Replace(s)
+		return strings.ReplaceAll(s, "payloadFile", "payload_file")
 	},
 }
 

@@ -325,8 +325,8 @@ func TestLoadErrorsNamePlaceAndCause(t *testing.T) {
 			"f.yaml:5: service: urls[1] must have the scheme http, https, h2c, ws or wss",
 		},
 		"another spelling": {
-			"services:\n  - name: s\n    urls: [http://a]\n    retry_timeout: -1s\n",
-			"f.yaml:4: service: retryTimeout must not be negative",
+			"modules:\n  - name: m\n    payload: eA==\n    type: lua\n",
+			"f.yaml:4: module: moduleType must be typescript or javascript",
 		},
 		"a key that is a mapping": {
 			"documents:\n  - id: d\n    collection: c\n    data:\n      ? {a: b}\n      : 1\n",

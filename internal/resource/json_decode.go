@@ -341,17 +341,6 @@ func setField(target reflect.Value, field *Field, m member, isHandWritten bool) 
 	}
 
 	value := m.value
-	// An alias that ends in _ms gives the duration in milliseconds.
-	if strings.HasSuffix(m.name, "_ms") && field.Type == "duration" {
-		const maxMillis = int64(1<<63-1) / int64(time.Millisecond)
-		var ms int64
-		if json.Unmarshal(value, &ms) != nil || ms > maxMillis || ms < -maxMillis {
-			return Invalid(m.name, string(value), "must be an integer number of milliseconds")
-		}
-		target.SetInt(ms * int64(time.Millisecond))
-		return nil
-	}
-
 	if err := json.Unmarshal(value, target.Addr().Interface()); err != nil {
 		shown := string(value)
 		if field.IsLargeOrSecret { // large or secret values are not repeated in errors

@@ -273,7 +273,6 @@ func fieldsFromStructTags(t reflect.Type) []Field {
 			Label: structField.Tag.Get("label"),
 			index: structField.Index,
 		}
-		f.Aliases = legacyAliases(name, f.Type)
 		f.IsToggle = structField.Type == reflect.TypeFor[Toggle]()
 		for opt := range strings.SplitSeq(structField.Tag.Get("dgate"), ",") {
 			if err := f.applyTagOption(opt); err != nil {
@@ -338,35 +337,4 @@ func fieldTypeName(t reflect.Type) string {
 		return "string"
 	}
 	panic("resource: no name for field type " + t.String())
-}
-
-// legacyAliases returns the names that the Rust successor of DGate gave to a field: its name in snake case and, for a
-// duration, also one that ends in _ms and takes milliseconds.
-func legacyAliases(name, typ string) []string {
-	snake := snakeCase(name)
-	if typ == "duration" {
-		return []string{snake, snake + "_ms"}
-	}
-	if snake == name {
-		return nil
-	}
-	return []string{snake}
-}
-
-// snakeCase turns "hideDGateHeaders" into "hide_dgate_headers".
-func snakeCase(s string) string {
-	var b strings.Builder
-	for i, r := range s {
-		upper := r >= 'A' && r <= 'Z'
-		afterUpper := i > 0 && s[i-1] >= 'A' && s[i-1] <= 'Z'
-		// A run of capitals, as in DGate, starts only one word.
-		if upper && i > 0 && !afterUpper {
-			b.WriteByte('_')
-		}
-		if upper {
-			r += 'a' - 'A'
-		}
-		b.WriteRune(r)
-	}
-	return b.String()
 }

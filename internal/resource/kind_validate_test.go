@@ -232,7 +232,7 @@ func TestDecode(t *testing.T) {
 			`{"name":"s","urls":null,"namespace":"","retries":3,"retryTimeout":0,"connectTimeout":0,"requestTimeout":0,"tlsSkipVerify":false,"http2Only":false}`,
 		},
 		"durations of all kinds": {
-			`{"name":"s","retryTimeout":1000000,"connectTimeout":"1m","request_timeout_ms":3}`,
+			`{"name":"s","retryTimeout":1000000,"connectTimeout":"1m","requestTimeout":"3ms"}`,
 			Strict,
 			`{"name":"s","urls":null,"namespace":"","retries":3,"retryTimeout":1000000,"connectTimeout":60000000000,"requestTimeout":3000000,"tlsSkipVerify":false,"http2Only":false}`,
 		},
@@ -251,15 +251,15 @@ func TestDecode(t *testing.T) {
 			Strict,
 			`{"name":"s","urls":null,"namespace":"","retries":3,"retryTimeout":0,"connectTimeout":0,"requestTimeout":5,"tlsSkipVerify":false,"http2Only":false}`,
 		},
-		"the successor's names": {
-			`{"name":"s","tls_skip_verify":true,"http2_only":true,"hide_dgate_headers":true,"disable_query_params":true}`,
+		"a name in snake case": {
+			`{"name":"s","urls":["http://a"],"tls_skip_verify":true}`,
 			Strict,
-			`{"name":"s","urls":null,"namespace":"","retries":3,"retryTimeout":0,"connectTimeout":0,"requestTimeout":0,"tlsSkipVerify":true,"http2Only":true,"hideDGateHeaders":true,"disableQueryParams":true}`,
+			"tls_skip_verify is not a field of service; did you mean tlsSkipVerify?",
 		},
 		"two spellings of one field": {
-			`{"name":"s","retryTimeout":"1s","retry_timeout_ms":2}`,
+			`{"name":"s","retryTimeout":"1s","RetryTimeout":"2s"}`,
 			Lenient,
-			"retry_timeout_ms is given twice: it is the same as retryTimeout; urls are required",
+			"RetryTimeout is given twice: it is the same as retryTimeout; urls are required",
 		},
 		"one field twice": {
 			`{"name":"s","name":"t"}`, Lenient, "name is given twice; urls are required",
@@ -284,11 +284,6 @@ func TestDecode(t *testing.T) {
 			`{"name":7,"urls":"a","retries":1.5,"retryTimeout":"soon","http2Only":"yes","connectTimeout":-1}`,
 			Strict,
 			`name must be a string; urls must be a list of strings; retries must be an integer; retryTimeout must be a number of nanoseconds or a duration such as "50ms"; http2Only must be true or false; connectTimeout must not be negative`,
-		},
-		"milliseconds beyond all bounds": {
-			`{"name":"s","retry_timeout_ms":9223372036854775807}`,
-			Strict,
-			"retry_timeout_ms must be an integer number of milliseconds; urls are required",
 		},
 		"nothing": {
 			``, Strict, "error unmarshalling body: it is empty; a JSON object is expected",

@@ -150,12 +150,9 @@ func (s *Service) checkProxyTransport(proxy map[string]any) (errs []error) {
 	return errs
 }
 
-// SharedStickyCookie is Caddy's default name for the cookie of sticky sessions. Up to 0.4.0, all services used it.
-const SharedStickyCookie = "lb"
-
 // DefaultStickyCookie returns the name of the service's cookie, for a selection policy that sets none.
 func (s *Service) DefaultStickyCookie() string {
-	return SharedStickyCookie + "_" + s.Namespace + "_" + s.Name
+	return "lb_" + s.Namespace + "_" + s.Name
 }
 
 // activeCheckScheme returns proxy.health_checks.active.scheme, or "".

@@ -61,13 +61,6 @@ func refusalCases() map[string]refusal {
 			fields: []string{"urls"},
 			says:   "urls is given twice",
 		},
-		"a member twice, spelled otherwise": {
-			path:   "service",
-			body:   `{"name":"x","urls":["http://a"],"retryTimeout":"1s","retry_timeout_ms":2}`,
-			code:   "validation_failed",
-			fields: []string{"retry_timeout_ms"},
-			says:   "the same as retryTimeout",
-		},
 		"a member twice, in other case": {
 			path:   "service",
 			body:   `{"name":"x","urls":["http://a"],"NAME":"y"}`,

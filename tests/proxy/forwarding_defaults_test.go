@@ -167,7 +167,7 @@ func TestStickyServicesHaveOwnCookies(t *testing.T) {
 		if err != nil || cookie.Name != "lb_default_"+name {
 			t.Fatalf("%s sets %v: %v", name, cookie, err)
 		}
-		for _, sent := range []string{cookie.Name, "lb", "lb=other;" + cookie.Name} {
+		for _, sent := range []string{cookie.Name, "lb=other;" + cookie.Name} {
 			if got := g.Send("GET /" + name + " Cookie=" + sent + "=" + cookie.Value); got.Header["Set-Cookie"] != nil {
 				t.Errorf("%s begins a new session despite the cookie %s", name, sent)
 			}

@@ -15,7 +15,6 @@ import (
 type selectionPolicy struct {
 	reverseproxy.Selector
 	lastFallback policyOptions
-	cookieName   string // the name that nameCookiePolicies has chosen, or ""
 }
 
 type policyOptions struct {
@@ -88,11 +87,6 @@ func (s *selector) poolFor(eligible []*upstream.Target) reverseproxy.UpstreamPoo
 // pick returns the eligible target that the policy selects, or nil. The eligible targets are those that may receive
 // this request. The policy may set a cookie on w.
 func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.ResponseWriter) *upstream.Target {
-	if s.policy.cookieName != "" {
-		// Continue a sticky session whose cookie has the name that all services shared in earlier releases.
-		r = adoptSharedCookie(r, s.policy.cookieName)
-	}
-
 	pool := s.poolFor(eligible)
 	// Policies such as least_conn read the load of an upstream from Caddy's counter.
 	if s.counter != nil {

@@ -76,36 +76,18 @@ func keyFuncOf(selector reverseproxy.Selector) func(*http.Request) string {
 }
 
 // nameCookiePolicies gives each cookie policy without a name, also among the fallbacks, a name that is unique to the
-// service. It returns the changed JSON and that name, or "" if no policy needs it.
-func nameCookiePolicies(raw json.RawMessage, service *resource.Service) (_ json.RawMessage, name string, err error) {
+// service. It returns the changed JSON.
+func nameCookiePolicies(raw json.RawMessage, service *resource.Service) (json.RawMessage, error) {
 	var outermost map[string]any
 	if err := json.Unmarshal(raw, &outermost); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 
 	for p := outermost; p != nil; p, _ = p["fallback"].(map[string]any) {
 		if p["policy"] == "cookie" && p["name"] == nil {
-			name = service.DefaultStickyCookie()
-			p["name"] = name
+			p["name"] = service.DefaultStickyCookie()
 		}
 	}
 
-	raw, err = json.Marshal(outermost)
-	return raw, name, err
-}
-
-// adoptSharedCookie continues a session that began with an earlier release, in which all services shared one cookie.
-// If r has only that cookie, it returns a copy of r that also has the value under the given name.
-func adoptSharedCookie(r *http.Request, name string) *http.Request {
-	if _, err := r.Cookie(name); err == nil {
-		return r
-	}
-	shared, err := r.Cookie(resource.SharedStickyCookie)
-	if err != nil {
-		return r
-	}
-
-	r = r.Clone(r.Context())
-	r.Header.Add("Cookie", name+"="+shared.Value)
-	return r
+	return json.Marshal(outermost)
 }

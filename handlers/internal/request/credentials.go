@@ -142,18 +142,17 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 
 	pairs := func(h http.Header) []string { return strings.Split(strings.Join(h["Cookie"], ";"), ";") }
 
-	var stickyNames []string
+	stickyName := ""
 	if selection := cookieSelectionPolicy(service); selection.Exists() {
-		name := selection.Get("name").Str
-		// Unless the policy names the cookie, both the service's default name and Caddy's count.
-		stickyNames = []string{cmp.Or(name, service.DefaultStickyCookie()), cmp.Or(name, resource.SharedStickyCookie)}
+		stickyName = cmp.Or(selection.Get("name").Str, service.DefaultStickyCookie())
 	}
 
 	withheld := map[string]bool{"": true} // by name=value; empty pairs are dropped too
 	for _, pair := range pairs(e.ClientHeader) {
 		pair = strings.TrimSpace(pair)
 		name, _, _ := strings.Cut(pair, "=")
-		withheld[pair] = !slices.Contains(stickyNames, name)
+		isSticky := stickyName != "" && name == stickyName
+		withheld[pair] = !isSticky
 	}
 
 	remaining := slices.DeleteFunc(pairs(h), func(pair string) bool { return withheld[strings.TrimSpace(pair)] })

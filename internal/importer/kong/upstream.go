@@ -124,7 +124,7 @@ func (u *upstream) hashPolicy(hashOn string) options {
 	case "cookie":
 		u.converter.report(
 			Omitted, u.line("hash_on"),
-			"%s: hash_on cookie; clients stay with an upstream by the cookie lb, which the gateway sets", u.label,
+			"%s: hash_on cookie; clients stay with an upstream by a cookie that the gateway sets", u.label,
 		)
 		// Do not use the name of Kong's cookie: Caddy would overwrite the application's cookie with that name.
 		return options{{"policy", "cookie"}}
