@@ -143,8 +143,8 @@ func TestImportSuggestsSafeCommand(t *testing.T) {
 		"route set get-a -n eu tags=mine",
 	)
 
-	const command = "import FILES/api.yml -n eu --ignore still-in-effect --strict"
-	const want = "import FILES/api.yml --ignore=still-in-effect --namespace=eu --strict --service Shop --project shop-2"
+	const command = "import FILES/api.yml -n eu --ignore import-leftover --strict" // a retired warning
+	const want = "import FILES/api.yml --ignore=import-leftover --namespace=eu --strict --service Shop --project shop-2"
 	if got := sh.expectRefusedImport(t, command, "replace route eu/get-a"); got != want {
 		t.Fatalf("the suggested command is %q, want %q", got, want)
 	}
