@@ -1,9 +1,9 @@
 // Package importexport has the commands import and export, which share the code that writes resource files.
 //
 // import.go has the command and reads an original DGate. importkong.go and importopenapi.go read files, which the
-// packages under internal/importer convert. importtarget.go reconciles the result with what the server has, and
-// importproject.go and importnames.go make it a project. importstore.go stores it on the server, and importdir.go
-// writes it to a directory instead.
+// packages under internal/importer convert. importtarget.go reads what the server has. importproject.go and
+// importnames.go make the result a project, and without one, importcreate.go makes sure that it replaces nothing.
+// importstore.go stores it on the server, and importdir.go writes it to a directory instead.
 //
 // export.go reads the resources of a server, and exportfile.go writes them to files.
 package importexport
