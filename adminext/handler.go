@@ -72,12 +72,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // indexForHeader returns the value of the X-DGate-Index header, which clients pass back as ?index= to read their own
-// writes. The value normally uses the numbering of resource versions and the history, which differs from the Raft log
-// index after a restore. Nodes of earlier releases can only wait for a log index, so the log index is returned until
-// all nodes are upgraded, which the cluster's feature level tells.
+// writes. The value uses the numbering of resource versions and the history, which differs from the Raft log
+// index after a restore.
 func (c *call) indexForHeader() uint64 {
 	index := cmp.Or(c.writtenIndex, c.responseIndex)
-	if c.db == nil || c.db.VersionOfEntry(index) == index || c.db.EnabledFeatureLevel() < state.LevelRollouts {
+	if c.db == nil {
 		return index
 	}
 	return c.db.VersionOfEntry(index)

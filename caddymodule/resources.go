@@ -123,7 +123,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 
 	// An error that is written to this logger also marks filesTask as failing.
 	log := a.node.Events().RecordingLogger(a.logger).With(event.TaskStateField(filesTask))
-	hasLoadRecord, err := a.storeResourceFiles(ctx, mode)
+	err := a.storeResourceFiles(ctx, mode)
 
 	if mode == change.LoadEdits && a.conflictsOnlyWithStore(ctx, err) {
 		// Caddy has to start, because only its admin API can remove the conflicting resources.
@@ -155,7 +155,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 		if err != nil {
 			followErr = a.retryFileLoad(background, mode, restoreID)
 		} else {
-			followErr = a.maintainLoadRecord(background, hasLoadRecord, restoreID)
+			followErr = a.maintainLoadRecord(background, restoreID)
 		}
 		if followErr != nil && background.Err() == nil && !errors.Is(followErr, state.ErrClosed) {
 			log.Error("resource files were rejected", zap.Error(followErr))
@@ -167,7 +167,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 // storeRevocations applies only those edits of the resource files that replace or delete keys and tokens. It logs a
 // failure, without marking filesTask as failing.
 func (a *App) storeRevocations(ctx context.Context) {
-	if _, err := a.storeResourceFiles(ctx, change.LoadRevocationsOnly); err != nil {
+	if err := a.storeResourceFiles(ctx, change.LoadRevocationsOnly); err != nil {
 		a.node.Events().RecordingLogger(a.logger).Error(
 			"keys and tokens that the resource files have replaced are still valid", zap.Error(err),
 		)
@@ -176,12 +176,12 @@ func (a *App) storeRevocations(ctx context.Context) {
 
 // retryFileLoad completes a load that has failed with a temporary error, and then runs [App.maintainLoadRecord].
 func (a *App) retryFileLoad(ctx context.Context, mode change.LoadMode, seenRestoreID string) error {
-	hasLoadRecord, err := a.storeFilesWithRetries(ctx, mode)
+	err := a.storeFilesWithRetries(ctx, mode)
 	a.finishFileLoad(ctx)
 	if err != nil {
 		return err
 	}
-	return a.maintainLoadRecord(ctx, hasLoadRecord, seenRestoreID)
+	return a.maintainLoadRecord(ctx, seenRestoreID)
 }
 
 // conflictsOnlyWithStore reports whether err rejects resource files that an empty store would accept.
@@ -200,31 +200,27 @@ const retryPause = 2 * time.Second
 
 // storeFilesWithRetries calls [App.storeResourceFiles] until it succeeds, it fails with a permanent error, or ctx is
 // done.
-func (a *App) storeFilesWithRetries(ctx context.Context, mode change.LoadMode) (hasLoadRecord bool, err error) {
+func (a *App) storeFilesWithRetries(ctx context.Context, mode change.LoadMode) error {
 	pause := time.NewTicker(retryPause)
 	defer pause.Stop()
 	for {
-		if hasLoadRecord, err = a.storeResourceFiles(ctx, mode); !resource.IsTemporary(err) {
-			return hasLoadRecord, err
+		if err := a.storeResourceFiles(ctx, mode); !resource.IsTemporary(err) {
+			return err
 		}
 		a.releaseRequestsIfRoutable() // a new node may have received its cluster's routes by now
 
 		select {
 		case <-pause.C:
 		case <-ctx.Done():
-			return false, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }
 
 // maintainLoadRecord keeps the load record up to date until ctx ends. That record tells the next start which versions
-// of the resource files were already applied. It has to be written in two cases:
-//
-//   - A rolling upgrade completes. While some nodes are too old, the record cannot be stored, and hasLoadRecord is
-//     false. Only in this case are the files applied too, so that their projects take ownership of their resources.
-//   - A backup is restored, because that replaces the data keys that encrypt the record. seenRestoreID is the ID of
-//     the last restore that the caller saw.
-func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, seenRestoreID string) error {
+// of the resource files were already applied. It has to be written again after a restore, which replaces the data keys
+// that encrypt it. seenRestoreID is the ID of the last restore that the caller saw.
+func (a *App) maintainLoadRecord(ctx context.Context, seenRestoreID string) error {
 	if len(a.fileResources) == 0 {
 		return nil
 	}
@@ -232,20 +228,9 @@ func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, seenRe
 	db := a.node.Store.DB()
 	changes := db.Subscribe(db.AppliedIndex())
 	for {
-		var err error
-		// The upgrade is complete when the feature level that all nodes support has reached the one that the files
-		// need.
-		justUpgraded := !hasLoadRecord && db.EnabledFeatureLevel() >= a.files.Level()
-		latestRestoreID := a.lastRestoreID()
-		justRestored := hasLoadRecord && latestRestoreID != seenRestoreID
-		if justUpgraded || justRestored {
+		if latestRestoreID := a.lastRestoreID(); latestRestoreID != seenRestoreID {
 			seenRestoreID = latestRestoreID
-			if hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.LoadRecordOnly); err != nil {
-				return err
-			}
-		}
-		if justUpgraded && len(a.files.Projects) > 0 { // the projects can own their resources now
-			if hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.LoadEdits); err != nil {
+			if err := a.storeFilesWithRetries(ctx, change.LoadRecordOnly); err != nil {
 				return err
 			}
 		}
@@ -256,8 +241,7 @@ func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, seenRe
 	}
 }
 
-// awaitSettingChange returns when a cluster-wide setting, such as the feature level or the last restore, may have
-// changed.
+// awaitSettingChange returns when a cluster-wide setting, such as the last restore, may have changed.
 func awaitSettingChange(ctx context.Context, sub *state.Subscription) error {
 	isSetting := func(key resource.Key) bool { return key.Kind == state.Setting }
 	changesSetting := func(c state.Change) bool { return slices.ContainsFunc(c.Keys, isSetting) }
@@ -280,8 +264,8 @@ func (a *App) lastRestoreID() string {
 }
 
 // storeResourceFiles applies the resource files to the store, and logs the warnings and any resources that were
-// skipped. hasLoadRecord reports whether the store has a record of the applied versions; see [App.maintainLoadRecord].
-func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (hasLoadRecord bool, err error) {
+// skipped.
+func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) error {
 	files := a.files
 	files.Listed = withFileNames(a.fileResources)
 	for i := range files.Listed {
@@ -296,7 +280,7 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (has
 		a.logSkipped(loaded.Skipped)
 	}
 	if err != nil {
-		return false, a.locateError(err)
+		return a.locateError(err)
 	}
 
 	// RecordResult with a nil error marks filesTask as working, and returns true if the task had been failing.
@@ -306,7 +290,7 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (has
 	}
 
 	a.logLoadWarnings(loaded.Warnings)
-	return loaded.Recorded, nil
+	return nil
 }
 
 // logLoadWarnings logs the warnings of a load, and may overwrite that slice. A load checks only what has changed, but a

@@ -23,14 +23,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/directives"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // init registers the built-in policies, and a directive for each one that is also a Caddy module.
 func init() {
-	llmSpec := llm.Spec()
-	llmSpec.Traits.Level = state.LevelLLMTokens // the cluster feature level that an llm step requires
-
 	builtin := []policy.Spec{
 		auth.Spec(),
 		auth.JWTSpec(),
@@ -44,7 +40,7 @@ func init() {
 		grpcweb.Spec(),
 		headers.Spec(),
 		ip.Spec(),
-		llmSpec,
+		llm.Spec(),
 		mirror.Spec(),
 		ratelimit.Spec(),
 		ratelimit.ConcurrencySpec(),
@@ -56,6 +52,7 @@ func init() {
 	// Caddy's directives are ordered as they are registered, so the policies are sorted by phase first.
 	slices.SortStableFunc(builtin, func(a, b policy.Spec) int { return cmp.Compare(a.Traits.Phase, b.Traits.Phase) })
 	for _, spec := range builtin {
+		spec.Builtin = true
 		policy.Register(spec)
 		// An empty instance shows whether the policy is a Caddy module.
 		if module, ok := spec.New(new(policy.Env)).(caddy.Module); ok {

@@ -15,7 +15,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func stepOf(text string) resource.Step {
@@ -23,7 +22,7 @@ func stepOf(text string) resource.Step {
 	return resource.Step{Policy: name, Options: json.RawMessage(data)}
 }
 
-// A converted form means the same as the plain one, and only it needs the new feature level.
+// A converted form means the same as the plain one.
 func TestOptionConversions(t *testing.T) {
 	for text, plain := range map[string]string{
 		`rate-limit {"limit":"100","window":"1\u00a0day","plans":{"a":5.0}}`: `{"limit":100,"window":"24h","plans":{"a":5}}`,
@@ -34,23 +33,17 @@ func TestOptionConversions(t *testing.T) {
 		`oidc {"client_id":7,"params":{"max_age":0}}`:                        `{"client_id":"7","params":{"max_age":"0"}}`,
 	} {
 		spec, _ := policy.Lookup(stepOf(text).Policy)
-		got, traits, err := spec.Decode(nil, stepOf(text).Options)
+		got, _, err := spec.Decode(nil, stepOf(text).Options)
 		if err != nil {
 			t.Errorf("decoding %s: %v", text, err)
 			continue
 		}
 
-		want, plainTraits, _ := spec.Decode(nil, []byte(plain))
+		want, _, _ := spec.Decode(nil, []byte(plain))
 		gotJSON, _ := json.Marshal(got)
 		wantJSON, _ := json.Marshal(want)
 		if string(gotJSON) != string(wantJSON) {
 			t.Errorf("%s decodes to %s, want %s", text, gotJSON, wantJSON)
-		}
-		if traits.Level != state.LevelAccess {
-			t.Errorf("%s needs feature level %d, want %d", text, traits.Level, state.LevelAccess)
-		}
-		if plainTraits.Level != 0 {
-			t.Errorf("the plain form %s needs feature level %d, want 0", plain, plainTraits.Level)
 		}
 	}
 
@@ -136,32 +129,5 @@ func TestOptionSpellings(t *testing.T) {
 	r.Header = http.Header{"Origin": {"https://a.test"}, "Access-Control-Request-Method": {"PUT"}}
 	if got := serveSteps(t, r, "", step).Header(); got.Get("Access-Control-Allow-Methods") != "put, PUT" {
 		t.Errorf("preflight: %v", got)
-	}
-}
-
-// An older node rejects an option that it does not know, whatever its value is.
-func TestDeclarationsNeedTheirLevel(t *testing.T) {
-	for name, option := range map[string]string{"cache": "share_public", "oidc": "skip_revocation"} {
-		spec, _ := policy.Lookup(name)
-		for data, want := range map[string]int{
-			`{}`:                        0,
-			`{"` + option + `": true}`:  state.LevelDeclared,
-			`{"` + option + `": false}`: state.LevelDeclared,
-			`{"` + option + `": null}`:  state.LevelDeclared,
-		} {
-			if _, traits, err := spec.Decode(new(policy.Env), []byte(data)); err != nil || traits.Level != want {
-				t.Errorf("%s %s: got level %d, %v; want %d", name, data, traits.Level, err, want)
-			}
-		}
-	}
-}
-
-func TestMaxWaitNeedsItsLevel(t *testing.T) {
-	spec, _ := policy.Lookup("cache")
-	for _, data := range []string{`{"max_wait": "5s"}`, `{"max_wait": "0s"}`, `{"max_wait": "5s", "share_public": true}`} {
-		_, traits, err := spec.Decode(new(policy.Env), []byte(data))
-		if err != nil || traits.Level != state.LevelCacheMaxWait {
-			t.Errorf("%s: got level %d, %v; want %d", data, traits.Level, err, state.LevelCacheMaxWait)
-		}
 	}
 }

@@ -19,7 +19,6 @@ import (
 	limitpolicy "github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // TestRateLimitClients: requests count together by user, else by address, or by what the options say, and users
@@ -117,16 +116,13 @@ func TestRateLimitClients(t *testing.T) {
 	}
 }
 
-// The option window keeps its JSON, and only new options need the new feature level.
+// The option window keeps its JSON.
 func TestRateLimitEncoding(t *testing.T) {
-	for text, want := range map[string]struct {
-		json  string
-		level int
-	}{
-		"window 1 min":                      {`{"window":60000000000}`, 0},
-		"window 1d\nname api":               {`{"name":"api","window":86400000000000}`, state.LevelQuotas},
-		"window week":                       {`{"window":"week"}`, state.LevelQuotas},
-		"window month\ntimezone Asia/Tokyo": {`{"timezone":"Asia/Tokyo","window":"month"}`, state.LevelQuotas},
+	for text, want := range map[string]string{
+		"window 1 min":                      `{"window":60000000000}`,
+		"window 1d\nname api":               `{"name":"api","window":86400000000000}`,
+		"window week":                       `{"window":"week"}`,
+		"window month\ntimezone Asia/Tokyo": `{"timezone":"Asia/Tokyo","window":"month"}`,
 	} {
 		l := new(limitpolicy.RateLimit)
 		if err := l.UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_rate_limit {\n" + text + "\n}")); err != nil {
@@ -134,22 +130,19 @@ func TestRateLimitEncoding(t *testing.T) {
 		}
 
 		data, _ := json.Marshal(l)
-		if string(data) != want.json {
-			t.Errorf("%q encodes as %s, want %s", text, data, want.json)
+		if string(data) != want {
+			t.Errorf("%q encodes as %s, want %s", text, data, want)
 		}
 
-		decoded, traits, err := limitpolicy.Spec().Decode(new(policy.Env), data)
+		decoded, _, err := limitpolicy.Spec().Decode(new(policy.Env), data)
 		if err != nil {
 			t.Errorf("%q: decoding %s: %v", text, data, err)
 			continue
 		}
 
 		again, _ := json.Marshal(decoded)
-		if string(again) != want.json {
-			t.Errorf("%q encodes as %s after a round trip, want %s", text, again, want.json)
-		}
-		if traits.Level != want.level {
-			t.Errorf("%q needs feature level %d, want %d", text, traits.Level, want.level)
+		if string(again) != want {
+			t.Errorf("%q encodes as %s after a round trip, want %s", text, again, want)
 		}
 	}
 

@@ -89,7 +89,7 @@ func TestOneCounterForEachUser(t *testing.T) {
 	}
 }
 
-// A count of 0.5.0 is continued where its nodes see it, and still counts when the last of them has gone.
+// A count of 0.5.0 still counts.
 func TestCountsUnderFormerNames(t *testing.T) {
 	t.Parallel()
 	const limit = `, {"rate-limit": {"limit": 3, "window": "month", "name": "q"}}`
@@ -100,15 +100,11 @@ func TestCountsUnderFormerNames(t *testing.T) {
 		{authOf(anyKey, jwtOf("a", "staff")), token, "staff ada"},
 		{authOf(anyKey, jwtOf("a", "")), token, "any[1].jwt ada"},
 	} {
-		u, mixed := newUserTest(t), true
-		limiter := u.policies.Limiter
-		limiter.UseFormerNamesWhile(func() bool { return mixed })
-		u.want(200, c.method+limit, c.bearer)
+		u := newUserTest(t)
 		key := ratelimit.NewKey("named", "", "q", "month", "this user", c.former)
-		if used := limiter.Take(key, ratelimit.Months().Rule(3)).Used; used != 2 {
-			t.Errorf("%s: an older node counts %d requests, want 2", c.method, used)
+		for range 2 {
+			u.policies.Limiter.Take(key, ratelimit.Months().Rule(3))
 		}
-		mixed = false
 		u.want(200, c.method+limit, c.bearer)
 		u.want(429, c.method+limit, c.bearer)
 	}

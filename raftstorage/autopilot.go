@@ -117,7 +117,7 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 }
 
 // pulseValidity is how long this leader assumes that a member can reach it after the member's last pulse (periodic
-// status report). It must allow for members at feature level 1, which send a pulse only every 30 s.
+// status report).
 const pulseValidity = 2 * time.Minute
 
 // collectCandidates returns the health of each server, as a candidate for promotion or demotion. It comes from the
@@ -396,8 +396,15 @@ func (a *autopilot) raiseFeatureLevel(
 	servers []raft.Server,
 	records map[string]memberRecord,
 ) error {
-	common := a.commonFeatureLevel(servers, records)
-	if common <= a.usedFeatureLevel() {
+	stored, err := a.storedFeatureLevel()
+	if err != nil {
+		return err
+	}
+
+	// The record of a member that has never returned may name a level below the base. The base is stored all the same,
+	// or a node of the previous release would take the cluster for an older one.
+	common := max(a.commonFeatureLevel(servers, records), state.BaseLevel)
+	if common <= stored {
 		return nil
 	}
 

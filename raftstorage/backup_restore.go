@@ -68,11 +68,7 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		return err
 	}
 
-	// Wait until the cluster's feature level (the version of its log format) covers the backup. An ordinary restore
-	// needs the backup's own level. One that keeps the current lists of service instances may need a higher one.
-	if state.KeepsInstances(ctx) {
-		header.Level = max(header.Level, state.LevelKeepInstances)
-	}
+	// Wait until the cluster's feature level (the version of its log format) covers the backup.
 	if err := s.membership.awaitFeatureLevel(ctx, header.Level); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
@@ -280,12 +276,12 @@ func (r *restorer) retryTransient(ctx context.Context, do func(context.Context) 
 // take longer than the proposal timeout, so after an error, commitRestore checks whether the restore has succeeded
 // anyway.
 func (n *Node) commitRestore(ctx context.Context, s *store, restore *state.Restore) error {
-	origin := state.OriginOf(ctx).ForFeatureLevel(s.db.EnabledFeatureLevel())
+	origin := state.OriginOf(ctx)
 	return s.restorer.retryTransient(ctx, func(ctx context.Context) error {
 		_, err := s.propose(ctx, state.Command{
 			Restore: restore,
 			// Resource versions jump past all earlier ones, so that no version is reused for other contents.
-			Anew:          s.membership.allSupportLevel(state.LevelAnew),
+			Anew:          true,
 			Origin:        &origin,
 			KeepInstances: state.KeepsInstances(ctx),
 		})

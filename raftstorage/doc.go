@@ -65,6 +65,7 @@
 //   - membership_stray.go: detecting a member that has lost its data and started a cluster of its own
 //   - membership_othercluster.go: noticing that members have moved to a recovered cluster, and moving an edge there
 //   - membership_level.go: refusing new features until all nodes are upgraded
+//   - membership_outdated.go: refusing to run beside a release that is older than the previous one
 //
 // What the leader decides:
 //
@@ -96,7 +97,7 @@
 //   - raftnode_leader.go: what a new leader does, and choosing a successor when it steps down
 //   - raftnode_commit_notify.go: telling a follower at once that its write is committed
 //   - raftnode_departed.go: dropping the connections to former members
-//   - rpc.go: calls between members; rpc_errors.go: their errors; rpc_level1.go: calls from the oldest releases
+//   - rpc.go: calls between members; rpc_errors.go: their errors
 //   - rpc_listen.go: opening the cluster port, and choosing the default advertised address
 //   - rpc_messages.go: messages that bypass the log
 //   - logger.go: filtering and rate-limiting raft's log output; logger_events.go: logging leader changes and outages

@@ -117,7 +117,6 @@ type membership struct {
 	removed                 bool
 	confirmed               bool   // a leader has confirmed membership since this process started
 	replacedReason          string // why this process must stop using its server ID, or ""
-	sawReplacedBy           bool   // a peer has sent pulseResponse.ReplacedBy; a second one sets replacedReason
 	problemReportedByLeader string // why the leader cannot reach or does not promote this server, or ""
 
 	// decidedAt is when a leader last said whether this server is a member.

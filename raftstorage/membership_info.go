@@ -43,17 +43,16 @@ type nodeInfo struct {
 	Replaced string            `json:"replaced,omitempty"` // why the process has given up its server ID, or ""
 	Removed  bool              `json:"removed,omitempty"`
 	Problems map[string]string `json:"problems,omitempty"` // by server ID; set only by the leader
-	// AppliedEntry and LastEntry identify the ends of the server's state and log, and Clock is its time. They are zero
-	// up to DGate 0.4.0.
+	// AppliedEntry and LastEntry identify the ends of the server's state and log, and Clock is its time.
 	AppliedEntry entryID   `json:"applied_entry,omitzero"`
 	LastEntry    entryID   `json:"last_entry,omitzero"`
 	Clock        time.Time `json:"clock,omitzero"`
-	// TermStarts has the first entry of each term after AppliedEntry's. DGate 0.4.0 does not report it.
+	// TermStarts has the first entry of each term after AppliedEntry's.
 	TermStarts []entryID `json:"term_starts,omitempty"`
-	// Exiting is true if the server's process is shutting down. DGate 0.4.0 does not report it.
+	// Exiting is true if the server's process is shutting down.
 	Exiting bool `json:"exiting,omitempty"`
 	// Ephemeral is true for an edge with LeaveOnExit. It may be removed after a short silence, because it rejoins if it
-	// was only cut off. DGate 0.5.0 neither reports it nor rejoins.
+	// was only cut off.
 	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 

@@ -216,6 +216,9 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	if member.Servers == 0 || config == nil {
 		return errors.New("it is not in a cluster")
 	}
+	if member.isOutdated() {
+		return outdatedError(member)
+	}
 	if err := ms.checkSameCluster(member); err != nil {
 		return err
 	}

@@ -27,29 +27,27 @@ func featureLevelOp(level int) (state.Op, error) {
 
 // usedFeatureLevel returns the cluster's feature level. Commands of a higher level must not be proposed.
 func (ms *membership) usedFeatureLevel() int {
-	level, _ := ms.readFeatureLevel() //nolint:errcheck // fails only after close
-	return level
+	stored, _ := ms.storedFeatureLevel() //nolint:errcheck // fails only after close
+	return max(stored, state.BaseLevel)
 }
 
-// readFeatureLevel reads the cluster's feature level from the state. It is 1 if none is stored.
-func (ms *membership) readFeatureLevel() (int, error) {
-	level := 1
-	err := ms.db.View(func(r *state.Reader) error {
-		if rec, ok, err := r.Get(levelKey()); err == nil && ok {
-			_ = json.Unmarshal(rec.Data, &level) // featureLevelOp wrote valid JSON; on error, level stays 1
-		}
-		return nil
-	})
-	return max(level, 1), err
+// storedFeatureLevel reads the feature level that a leader has stored, or 0. It is below [state.BaseLevel] from the
+// upgrade of a stopped cluster of an older release until the first leader has raised it.
+func (ms *membership) storedFeatureLevel() (level int, err error) {
+	rec, found, err := ms.db.Get(levelKey())
+	if found {
+		_ = json.Unmarshal(rec.Data, &level) // featureLevelOp wrote valid JSON
+	}
+	return level, err
 }
 
 // requireFeatureLevel returns an error if commands of this level cannot be proposed yet; see [state.Command.Level].
 func (ms *membership) requireFeatureLevel(level int) error {
-	if level <= 1 {
-		return nil // every member supports level 1
+	if level <= state.BaseLevel {
+		return nil // whatever level is stored
 	}
 
-	used, err := ms.readFeatureLevel()
+	used, err := ms.storedFeatureLevel()
 	if err != nil {
 		return closedError()
 	}
@@ -131,13 +129,6 @@ func (ms *membership) levelMayRise(level int) bool {
 	}
 	common := ms.commonFeatureLevel(ms.servers(), records)
 	return common == 0 || common >= level
-}
-
-// allSupportLevel reports whether all members currently support the given feature level. Checking the cluster's level
-// is not enough, because that level is not lowered when a member is downgraded.
-func (ms *membership) allSupportLevel(level int) bool {
-	records, _, err := ms.readMemberRecords()
-	return err == nil && ms.usedFeatureLevel() >= level && ms.commonFeatureLevel(ms.servers(), records) >= level
 }
 
 // commonFeatureLevel returns the highest feature level that all servers support, or 0 if one has no member record yet.

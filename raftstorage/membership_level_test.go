@@ -2,6 +2,7 @@ package raftstorage
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
@@ -28,9 +30,6 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	c.grow(3, 3, newer)
 	s := mustStore(t, c.nodes[1])
 	err := s.membership.requireFeatureLevel(next)
-	if s.membership.allSupportLevel(next) {
-		t.Errorf("allSupportLevel(%d) with an older member = true, want false", next)
-	}
 	if got := s.membership.usedFeatureLevel(); got != state.FeatureLevel {
 		t.Errorf("with an older member the cluster uses level %d, want %d", got, state.FeatureLevel)
 	}
@@ -87,7 +86,7 @@ func TestLevelOfANewCluster(t *testing.T) {
 	c.openAll(0)
 	for i, n := range c.nodes {
 		name := numbered("ada", i)
-		op := consumer(t, name)
+		op := withNewPolicy(t, name)
 		c.eventually("take a change", func() bool {
 			_, err := n.Propose(state.WithOrigin(t.Context(), state.Origin{Author: name}), op)
 			if resource.CodeOf(err) == resource.Conflict {
@@ -107,14 +106,14 @@ func TestLevelBehindTheMembers(t *testing.T) {
 	t.Parallel()
 	c := newSingleNodeCluster(t)
 	s := mustStore(t, c.nodes[0])
-	old, err := featureLevelOp(1)
+	old, err := featureLevelOp(state.BaseLevel)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	write(t, c.nodes[0], old)
 	cmd := state.Command{
-		ID: s.inFlight.nextID(s.session), Time: time.Now(), Proposer: "test", Ops: []state.Op{consumer(t, "ada")},
+		ID: s.inFlight.nextID(s.session), Time: time.Now(), Proposer: "test", Ops: []state.Op{withNewPolicy(t, "a")},
 	}
 	data, err := cmd.Encode()
 	if err != nil {
@@ -129,9 +128,54 @@ func TestLevelBehindTheMembers(t *testing.T) {
 	}
 }
 
-func consumer(t *testing.T, name string) state.Op {
+// A member that is lost for good, with the record of an old release, holds back neither writes nor the base level.
+func TestLevelWithALostOutdatedMember(t *testing.T) {
+	t.Parallel()
+	c := newSingleNodeCluster(t)
+	c.grow(3, 3)
+	lost := c.follower()
+	lostID := c.nodes[lost].Status().ID
+	stop(t, c.nodes[lost])
+
+	leader := c.nodes[c.leader()]
+	ms := mustStore(t, leader).membership
+	oldLevel, err := featureLevelOp(7)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, leader, oldLevel, state.Op{Key: memberKey(lostID), Data: []byte(`{"name": "lost", "level": 7}`)})
+	write(t, leader, service("a", "http://a"))
+
+	wake(ms.autopilot.wake)
+	c.eventually("store the base level", func() bool {
+		stored, _ := ms.storedFeatureLevel()
+		return stored == state.BaseLevel
+	})
+	if err := ms.requireFeatureLevel(state.FeatureLevel); !strings.Contains(fmt.Sprint(err), "upgrade lost") {
+		t.Errorf("requireFeatureLevel of the open level = %v, want an error that names the lost member", err)
+	}
+}
+
+// A node of 0.11.0 gives up its locks if this call fails with not_found.
+func TestKeepAliveOfPreviousRelease(t *testing.T) {
+	t.Parallel()
+	s := mustStore(t, newSingleNodeCluster(t).nodes[0])
+	if err := s.rpc.callLeader(t.Context(), "keepalive", map[string]string{"session": "a"}, nil); err != nil {
+		t.Errorf("keepalive = %v, want no error", err)
+	}
+}
+
+func init() {
+	policyinfo.Register(policyinfo.Entry{
+		Policy: policyinfo.Policy{Name: "new"},
+		Traits: func(json.RawMessage) policyinfo.Traits { return policyinfo.Traits{Level: state.FeatureLevel} },
+	})
+}
+
+// withNewPolicy stores a namespace that needs [state.FeatureLevel].
+func withNewPolicy(t *testing.T, name string) state.Op {
 	t.Helper()
-	op, err := state.Put(&resource.Consumer{Name: name, Namespace: "default"}, state.Condition{})
+	op, err := state.Put(&resource.Namespace{Name: name, Use: []byte(`[{"new":{}}]`)}, state.Condition{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -100,6 +100,8 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 		m.Problem = info.Replaced
 	case info.Removed:
 		m.Problem = "it was removed from the cluster"
+	case info.isOutdated():
+		m.Problem = outdatedProblem
 	case leader.ID != "" && info.Leader != leader.ID:
 		m.Problem = adminapi.NotFollowing
 	}

@@ -18,8 +18,7 @@ import (
 // to all members and to the join list. This lets servers find each other even if every address has changed and no
 // configuration change can be committed.
 
-// methodPulse is the RPC name of the pulse. Members at feature level 1 send a pulse only every 30 s and with fewer
-// fields, so the leader queries them for the missing fields.
+// methodPulse is the RPC name of the pulse.
 const methodPulse = "announce"
 
 // pulseResponse is the response to a pulse, a member's periodic status report. The embedded nodeInfo describes the
@@ -40,10 +39,10 @@ type pulseResponse struct {
 	// ReplacedBy says why the calling process must stop using its server ID, or is "".
 	ReplacedBy string `json:"replaced_by,omitempty"`
 	// Compared is true if the leader could compare the caller's state with its own. Diverged says why the caller's
-	// files must be replaced, or is "". It takes precedence over ReplacedBy, except up to DGate 0.4.0.
+	// files must be replaced, or is "". It takes precedence over ReplacedBy.
 	Compared bool   `json:"compared,omitempty"`
 	Diverged string `json:"diverged,omitempty"`
-	// JobTime is the leader's [Node.JobTime]. Other responders, and releases up to 0.7.0, leave it zero.
+	// JobTime is the leader's [Node.JobTime]. Other responders leave it zero.
 	JobTime time.Time `json:"job_time,omitzero"`
 
 	dialed string // the address that the pulse was sent to
@@ -214,17 +213,13 @@ func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) 
 			"this server was removed from its cluster; serving its last known state",
 			zap.String("cluster", res.Cluster),
 		)
-	case res.ReplacedBy != "" && !before.sawReplacedBy:
-		// This is the first response to say that this process must give up its server ID. Ask again before stopping
-		// raft, because a leader that runs DGate 0.1.0 sometimes sets ReplacedBy wrongly.
-		wake(ms.wakeMaintenance)
 	case res.ReplacedBy != "":
 		ms.giveUpServerID(res.ReplacedBy)
 	}
 }
 
 // memberStanding is a copy of the fields of [membership] that a leader's decision updates.
-type memberStanding struct{ removed, confirmed, sawReplacedBy bool }
+type memberStanding struct{ removed, confirmed bool }
 
 // recordDecision stores the decision in a pulse response that was received at now, and returns this server's standing
 // before it. isEdge says that this server is configured not to vote.
@@ -240,11 +235,10 @@ func (ms *membership) recordDecision(res pulseResponse, now time.Time, isEdge bo
 		ms.confirmed = false
 	}
 
-	before := memberStanding{removed: ms.removed, confirmed: ms.confirmed, sawReplacedBy: ms.sawReplacedBy}
+	before := memberStanding{removed: ms.removed, confirmed: ms.confirmed}
 	ms.decidedAt = now
 	ms.removed = res.Gone
 	ms.confirmed = ms.confirmed || !res.Gone
-	ms.sawReplacedBy = res.ReplacedBy != ""
 	return before
 }
 

@@ -10,7 +10,7 @@ import (
 type appliedByProcess map[string]uint64
 
 // withProcess returns a copy of a, updated with the applied index of the process identified by nonce, or a itself if
-// nothing changes. Nodes that run DGate 0.1.0 send no nonce, so their reports are ignored.
+// nothing changes. A report without a nonce is ignored.
 func (a appliedByProcess) withProcess(nonce string, applied uint64) appliedByProcess {
 	if nonce == "" || applied <= a[nonce] {
 		return a

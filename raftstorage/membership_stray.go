@@ -38,7 +38,7 @@ func (ms *membership) notifyIfStrayCluster(ctx context.Context, info nodeInfo) {
 
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.queryTimeout)
 	defer cancel()
-	_ = ms.callPeer(ctx, info.Address, methodStray, ms.nodeInfo(), nil) // earlier releases lack the method
+	_ = ms.callPeer(ctx, info.Address, methodStray, ms.nodeInfo(), nil) // best effort
 }
 
 // serveStray records a former peer's notice that this node is a stray.

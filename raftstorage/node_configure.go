@@ -267,7 +267,7 @@ func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
 }
 
 // startNetwork opens the cluster port, unless c is nil, and starts raft. It runs once, when the store is opened.
-func (s *store) startNetwork(c *Cluster) error {
+func (s *store) startNetwork(ctx context.Context, c *Cluster) error {
 	s.configureMu.Lock()
 	defer s.configureMu.Unlock()
 
@@ -276,6 +276,9 @@ func (s *store) startNetwork(c *Cluster) error {
 		return err
 	}
 
+	if err := s.checkNoOutdatedMembers(ctx, c, ep.port); err != nil {
+		return errors.Join(err, ep.closeUnlessReused(endpoint{}))
+	}
 	if _, err := s.startRaftNode(c, ep); err != nil {
 		return errors.Join(err, ep.closeUnlessReused(endpoint{}))
 	}

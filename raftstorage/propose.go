@@ -39,7 +39,6 @@ func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, err
 	cmd := state.Command{Ops: ops}
 	// The origin says who made the change. It is attached only to changes that are kept in the history.
 	if origin := state.OriginOf(ctx); origin.KeepsInHistory(ops) {
-		origin = origin.ForFeatureLevel(s.db.EnabledFeatureLevel())
 		cmd.Origin = &origin
 	}
 	return s.propose(ctx, cmd)
@@ -58,9 +57,6 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	}
 
 	// The feature level is the version of the log's format that all members understand.
-	if s.membership.usedFeatureLevel() < state.LevelCandidates {
-		cmd.Origin = nil // members below this level cannot store the author of a change
-	}
 	if err := s.membership.awaitFeatureLevel(ctx, cmd.Level()); err != nil {
 		return state.Outcome{}, err
 	}

@@ -28,16 +28,10 @@ func authors(t testing.TB, n *Node) (all []string) {
 	return all
 }
 
-// What a follower is asked to change is in the history of all nodes, once none of them has an older program.
+// What a follower is asked to change is in the history of all nodes.
 func TestHistoryOfCluster(t *testing.T) {
 	t.Parallel()
-	older := func(i int, cfg *Config) {
-		if i == 0 {
-			cfg.level = state.LevelCandidates - 1
-		}
-	}
-
-	c := newCluster(t, 1, joining, older)
+	c := newCluster(t, 1, joining)
 	c.grow(3, 3)
 	by := func(i int, author string, ops ...state.Op) {
 		t.Helper()
@@ -45,16 +39,6 @@ func TestHistoryOfCluster(t *testing.T) {
 		c.eventually("change something", func() bool {
 			_, err := c.nodes[i].Propose(ctx, ops...)
 			return err == nil
-		})
-	}
-
-	by(1, "nobody", service("a", "http://1"))
-	stop(t, c.nodes[0])
-	c.cfgs[0].level = state.LevelCandidates
-	c.open(0)
-	for _, n := range c.nodes { // each decides by what it has applied
-		c.eventually("use the level", func() bool {
-			return mustStore(t, n).membership.usedFeatureLevel() == state.LevelCandidates
 		})
 	}
 

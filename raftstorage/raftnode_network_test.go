@@ -195,7 +195,7 @@ func TestOtherClusterCannotTakeOver(t *testing.T) {
 		t.Errorf("%d services, status %+v", len(got), a.nodes[1].Status())
 	}
 
-	err := b.nodes[0].store.rpc.callPeer(t.Context(), st.Address, "compare", comparisonRequest{}, nil)
+	err := b.nodes[0].store.rpc.callPeer(t.Context(), st.Address, "barrier", nil, nil)
 	if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), b.nodes[0].Status().ClusterID) {
 		t.Errorf("asked: %v", err)
 	}

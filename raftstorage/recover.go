@@ -162,7 +162,7 @@ func (s *store) finishRecovery(ctx context.Context) error {
 			ClusterID: id,
 			ReplaceID: true,
 			// Resource versions jump past all earlier ones, which the lost servers may have assigned too.
-			Anew: ms.allSupportLevel(state.LevelAnew),
+			Anew: true,
 			Ops:  []state.Op{{Key: recoveredKey(s.db.ClusterID()), Data: []byte("true")}},
 		}
 		if _, err := s.propose(ctx, cmd); err != nil {

@@ -73,7 +73,7 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	s.rpc = s.newRPC()
 	s.restorer = &restorer{data: &s.data, propose: s.propose}
 
-	if err := s.startNetwork(c); err != nil {
+	if err := s.startNetwork(ctx, c); err != nil {
 		return nil, err
 	}
 	s.startLocking()

@@ -58,14 +58,9 @@ func TestExpiredAreRemoved(t *testing.T) {
 func TestRestoreNeedsLevel(t *testing.T) {
 	t.Parallel()
 	n := start(t, withoutLogs(Config{Memory: true, timing: quickTiming()}))
-	op, err := state.Put(&resource.Consumer{Name: "ada", Namespace: "default"}, state.Condition{})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	write(t, n, op)
+	write(t, n, withNewPolicy(t, "a"))
 	data := backup(t, n)
-	older := start(t, withoutLogs(Config{Memory: true, timing: quickTiming(), level: state.LevelKeys - 1}))
+	older := start(t, withoutLogs(Config{Memory: true, timing: quickTiming(), level: state.BaseLevel}))
 	hash := older.Status().Hash
 	if err := older.Restore(t.Context(), bytes.NewReader(data)); resource.CodeOf(err) != resource.Conflict ||
 		older.Status().Hash != hash {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func TestPluginKeepsItsName(t *testing.T) {
@@ -22,7 +21,7 @@ func checkPluginKeepsName(t *testing.T, name string) {
 	before := maps.Clone(registry)
 	t.Cleanup(func() { registry = before })
 	plugin := Spec{Name: name, Help: "plugin", New: func(*Env) Handler { return new(namesake) }}
-	builtin := Spec{Name: plugin.Name, New: plugin.New, Traits: Traits{Level: state.LevelFindings}}
+	builtin := Spec{Name: plugin.Name, New: plugin.New, Builtin: true}
 
 	for _, order := range [][2]Spec{{plugin, builtin}, {builtin, plugin}} {
 		delete(registry, plugin.Name)

@@ -30,7 +30,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/memoize"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Handler is a policy with its options: a pointer to a struct into which they are decoded from JSON. Steps with equal
@@ -56,6 +55,8 @@ type Spec struct {
 	Traits Traits
 	// Counters are the metrics that the policy increments with [Count].
 	Counters []Counter
+	// Builtin is set for DGate's own policies. A plugin leaves it false.
+	Builtin bool
 }
 
 // Counter is the Prometheus counter dgate_<Name>, with the labels namespace, route and Label.
@@ -193,16 +194,15 @@ func (s Spec) traitsFor(data json.RawMessage) policyinfo.Traits {
 	return traits
 }
 
-// lateBuiltinNames are the names of the built-in policies that were added after plugins could already register them.
+// lateBuiltinNames are the names of the built-in policies that a plugin may replace. Stored steps may mean the plugin,
+// because it could register the name first.
 var lateBuiltinNames = []string{
 	policyinfo.Authenticate, policyinfo.BasicAuth, "concurrency", "grpc-web", "headers", "redirect", "websocket",
 }
 
 // yieldsToPlugin reports whether s is a built-in policy that leaves its name to a plugin, in whichever order the two
-// are registered. Only built-in policies set [Traits.Level].
-func (s Spec) yieldsToPlugin() bool {
-	return slices.Contains(lateBuiltinNames, s.Name) && s.Traits.Level > 0
-}
+// are registered.
+func (s Spec) yieldsToPlugin() bool { return s.Builtin && slices.Contains(lateBuiltinNames, s.Name) }
 
 // Lookup returns a registered policy.
 func Lookup(name string) (Spec, bool) {
@@ -216,18 +216,12 @@ func Names() []string { return slices.Sorted(maps.Keys(registry)) }
 // Decode returns a handler with the given options, not yet provisioned, and its traits.
 func (s Spec) Decode(env *Env, data json.RawMessage) (Handler, Traits, error) {
 	handler := s.New(env)
-	notes, err := options.Decode(s.Name, data, handler)
-	if err != nil {
+	if _, err := options.Decode(s.Name, data, handler); err != nil {
 		return nil, Traits{}, err
 	}
 
 	if adjuster, ok := handler.(TraitsAdjuster); ok {
 		adjuster.AdjustTraits(&s.Traits)
-	}
-	// A value was converted to its option's type, such as "5" to 5. Nodes below the feature level LevelAccess reject
-	// that.
-	if notes.HasConvertedValue {
-		s.Traits.Level = max(s.Traits.Level, state.LevelAccess)
 	}
 	return handler, s.Traits, nil
 }

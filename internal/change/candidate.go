@@ -83,9 +83,9 @@ func putCandidateOp(c *candidate.Record, version uint64) (state.Op, error) {
 }
 
 // withCanaryEvent returns a context whose commands appear in the history as an action on the canary c. It returns ctx
-// itself if c is no canary, or if some node is too old to record such events (the cluster's feature level is too low).
-func withCanaryEvent(ctx context.Context, db *state.DB, c *candidate.Record, action, detail string) context.Context {
-	if c.Mode != candidate.Canary || db.EnabledFeatureLevel() < state.LevelRollouts {
+// itself if c is no canary.
+func withCanaryEvent(ctx context.Context, c *candidate.Record, action, detail string) context.Context {
+	if c.Mode != candidate.Canary {
 		return ctx
 	}
 

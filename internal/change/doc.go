@@ -12,7 +12,7 @@
 // Making a change:
 //
 //   - writer: [Writer.Apply] and its retries; start here
-//   - attempt: one try, with its preconditions, feature level, compilation, commit and wait; also the number of tries
+//   - attempt: one try, with its preconditions, compilation, commit and wait; also the number of tries
 //   - check: collecting the validation errors of all resources in a change
 //   - documents: checking documents against their schema
 //   - increments: keeping concurrent increments within a schema; turns: the queue in which they wait

@@ -27,20 +27,11 @@ type fleet struct {
 	store *changetest.Store
 }
 
-func newFleet(t *testing.T, level int) *fleet {
+func newFleet(t *testing.T) *fleet {
 	t.Helper()
 	store, kek := changetest.New(t), keyring.NewKEK()
 	keys := keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }})
-	f := &fleet{t, &change.Writer{Trusted: true, Store: store, Sealer: keys}, store}
-	f.setLevel(level)
-	return f
-}
-
-func (f *fleet) setLevel(level int) {
-	f.Helper()
-	f.propose(state.Command{
-		Ops: []state.Op{{Key: resource.Key{Kind: state.Setting, Name: "level"}, Data: fmt.Append(nil, level)}},
-	})
+	return &fleet{t, &change.Writer{Trusted: true, Store: store, Sealer: keys}, store}
 }
 
 func (f *fleet) propose(cmd state.Command) {
@@ -193,7 +184,7 @@ func TestLoad(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newFleet(t, state.LevelRollouts)
+			f := newFleet(t)
 			for i, step := range steps {
 				action, want, _ := strings.Cut(step, " -> ")
 				switch words := strings.Fields(action); words[0] {
@@ -217,7 +208,7 @@ func TestLoad(t *testing.T) {
 
 func TestLoadReportsSkipped(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, state.LevelRollouts)
+	f := newFleet(t)
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1")
 	f.command("k")
 	skipped := f.load("A", change.LoadEdits, "s=1", "k=1", "x=1").Skipped
@@ -226,33 +217,17 @@ func TestLoadReportsSkipped(t *testing.T) {
 	}
 }
 
-// Nothing is recorded while a member runs the previous release, and recording afterwards applies nothing.
-func TestLoadDuringUpgrade(t *testing.T) {
+// Recording applies nothing, not even at the next start.
+func TestLoadRecordOnly(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, state.LevelRollouts-1)
-	if f.load("A", change.LoadEdits, "s=1", "k=1").Recorded {
-		t.Fatal("a load during the upgrade reports that it was recorded, want it unrecorded")
-	}
-	if got := f.stored(); got != "s=1 k=1" {
-		t.Fatalf("after a load during the upgrade, the store has %q, want s=1 k=1", got)
-	}
-	if records := f.records(); len(records) > 0 {
-		t.Fatalf("a load during the upgrade left the records %s, want none", records)
-	}
-
-	f.command("k")
-	f.setLevel(state.LevelRollouts)
+	f := newFleet(t)
+	f.command("s=1")
 	f.load("A", change.LoadRecordOnly, "s=1", "k=1")
 	f.load("B", change.LoadRecordOnly, "s=0", "k=1")
 	f.load("A", change.LoadEdits, "s=1", "k=1")
 	f.load("B", change.LoadEdits, "s=0", "k=1")
 	if got := f.stored(); got != "s=1" {
 		t.Errorf("after recording and loading the same files, the store has %q, want s=1", got)
-	}
-
-	cmd := state.Command{Ops: []state.Op{{Key: resource.Key{Kind: state.Listed, Name: "a"}}}}
-	if cmd.Level() != state.LevelRollouts {
-		t.Errorf("a record needs level %d, want %d", cmd.Level(), state.LevelRollouts)
 	}
 }
 
@@ -279,7 +254,7 @@ func TestRecordsHideSecrets(t *testing.T) {
 	t.Parallel()
 	var plain []string
 	for _, word := range []string{"x=one", "x=two"} {
-		f := newFleet(t, state.LevelRollouts)
+		f := newFleet(t)
 		f.load("A", change.LoadEdits, word)
 		before, sealed, found := strings.Cut(string(f.records()), `"dg1.`)
 		_, after, _ := strings.Cut(sealed, `"`)
@@ -302,7 +277,7 @@ func TestLoadAtLimit(t *testing.T) {
 	}
 
 	t.Parallel()
-	f := newFleet(t, state.LevelRollouts)
+	f := newFleet(t)
 	words := make([]string, state.MaxOps)
 	for i := range words {
 		words[i] = fmt.Sprintf("s%d=1", i)
@@ -317,7 +292,7 @@ func TestLoadAtLimit(t *testing.T) {
 
 func TestFileWarnings(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, state.LevelRollouts)
+	f := newFleet(t)
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1", "s2=1")
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1")
 	_, err := f.Plan(
@@ -350,7 +325,7 @@ func TestFileWarnings(t *testing.T) {
 
 // A reload restores what commands have changed, but no credential, and nothing from an outdated file.
 func TestReload(t *testing.T) {
-	f, file := newFleet(t, state.LevelRollouts), []string{"s=1", "r=1", "k=1", "x=1"}
+	f, file := newFleet(t), []string{"s=1", "r=1", "k=1", "x=1"}
 	f.load("a", change.LoadEdits, file...)
 	f.load("b", change.LoadEdits, file...)
 	f.command("s=2", "r", "k", "x=2")
@@ -367,7 +342,7 @@ func TestReload(t *testing.T) {
 }
 
 func TestRevivedCredentialWarns(t *testing.T) {
-	f := newFleet(t, state.LevelRollouts)
+	f := newFleet(t)
 	f.load("a", change.LoadEdits, "k=1")
 	f.command("k")
 	if warnings := f.load("a", change.LoadEdits, "k=2").Warnings.Messages(); len(warnings) != 1 ||
@@ -378,7 +353,7 @@ func TestRevivedCredentialWarns(t *testing.T) {
 
 // Loads with a cache store the same resources and records as loads without one.
 func TestModuleCache(t *testing.T) {
-	plain, cached := newFleet(t, state.LevelRollouts), newFleet(t, state.LevelRollouts)
+	plain, cached := newFleet(t), newFleet(t)
 	cached.ModuleCache = new(change.ModuleCache)
 	for i, step := range []string{
 		"load a", "load a", "load b", "load b tag", "apply c", "load b tag", "delete c", "load b tag", "load a",

@@ -21,26 +21,24 @@ func (c *countingCode) Check(_ context.Context, _ *state.DB, changes []change.Ch
 func (*countingCode) WaitUntilLive(context.Context, uint64) error { return nil }
 
 func TestLoadChecksOnlyEdits(t *testing.T) {
-	for _, level := range []int{state.LevelRollouts - 1, state.LevelRollouts} {
-		f, code := newFleet(t, level), new(countingCode)
-		f.load("A", change.LoadEdits, "s=1", "r=1")
-		f.Code = code
-		f.load("A", change.LoadEdits, "s=1", "r=1")
-		f.load("B", change.LoadEdits, "s=1", "r=1")
-		f.load("A", change.LoadAndRestore, "s=1", "r=2")
-		if code.checked != 1 {
-			t.Errorf("level %d: checked %d resources after one edit", level, code.checked)
-		}
+	f, code := newFleet(t), new(countingCode)
+	f.load("A", change.LoadEdits, "s=1", "r=1")
+	f.Code = code
+	f.load("A", change.LoadEdits, "s=1", "r=1")
+	f.load("B", change.LoadEdits, "s=1", "r=1")
+	f.load("A", change.LoadAndRestore, "s=1", "r=2")
+	if code.checked != 1 {
+		t.Errorf("checked %d resources after one edit, want 1", code.checked)
+	}
 
-		_, err := f.LoadFiles(
-			t.Context(),
-			"A",
-			change.Files{Listed: []change.Listed{{Object: fleetObject("s=1"), MustRevalidate: true}}},
-			change.LoadAndRestore,
-		)
-		if err != nil || code.checked != 2 {
-			t.Errorf("level %d: no check for a new configuration: %v", level, err)
-		}
+	_, err := f.LoadFiles(
+		t.Context(),
+		"A",
+		change.Files{Listed: []change.Listed{{Object: fleetObject("s=1"), MustRevalidate: true}}},
+		change.LoadAndRestore,
+	)
+	if err != nil || code.checked != 2 {
+		t.Errorf("no check for a new configuration: %v", err)
 	}
 }
 
@@ -59,7 +57,7 @@ func (c *interruptingCode) Check(context.Context, *state.DB, []change.Change) (l
 
 func TestLoadAfterInterruption(t *testing.T) {
 	for _, v := range []string{"1", "2", "3"} {
-		f := newFleet(t, state.LevelRollouts)
+		f := newFleet(t)
 		f.Limits.Operations = 1
 		f.load("A", change.LoadEdits, "s=1", "r=1")
 		f.Code = &interruptingCode{stop: func() bool { return f.stored() == "s=2 r=1" }}
@@ -82,7 +80,7 @@ func TestLoadAfterInterruption(t *testing.T) {
 }
 
 func TestLoadInBatches(t *testing.T) {
-	f := newFleet(t, state.LevelRollouts)
+	f := newFleet(t)
 	f.Limits.Operations = 1
 	before := f.store.DB().AppliedIndex()
 	_, err := f.LoadFiles(

@@ -17,7 +17,7 @@ func TestPackagedDefaultsAreOnlyForNewGateways(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		f, listed := newFleet(t, state.LevelProjects), read.Resources[0].Object
+		f, listed := newFleet(t), read.Resources[0].Object
 		if !isNew {
 			f.command("s=1", "r=1")
 		}

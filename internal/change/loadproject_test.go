@@ -63,7 +63,7 @@ func TestSeveralProjects(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newFleet(t, state.LevelProjects)
+			f := newFleet(t)
 			for _, step := range steps {
 				text, want, isLoad := strings.Cut(step, " -> ")
 				switch words := strings.Fields(text); {
@@ -90,7 +90,7 @@ func TestSeveralProjects(t *testing.T) {
 func TestProjectsHaveTheirOwnAges(t *testing.T) {
 	t.Parallel()
 	rnd := seedtest.Rand(1, 85)
-	f := newFleet(t, state.LevelProjects)
+	f := newFleet(t)
 	var has [3][2]int // by node and team
 	var latest [2]int
 	f.loadProjects("0", change.LoadEdits, "a: sa0 b: sb0")

@@ -27,7 +27,7 @@ func filesOf(project string, objs []resource.Object) change.Files {
 
 func newFleetWithOutsiders(t *testing.T) *fleet {
 	t.Helper()
-	f := newFleet(t, state.LevelProjects)
+	f := newFleet(t)
 	for _, obj := range changetest.Outsiders() {
 		f.must(f.Put(t.Context(), obj, state.Condition{}))
 	}
@@ -111,7 +111,7 @@ func TestProjectLoads(t *testing.T) {
 		"removal without a project": {"none s=1 k=1", "none s=1 -> k s still-in-effect", "cli k", "none s=1 -> s"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFleet(t, state.LevelProjects)
+			f := newFleet(t)
 			for _, step := range steps {
 				line, want, checked := strings.Cut(step, "->")
 				words := strings.Fields(line)
@@ -172,27 +172,8 @@ func (f *fleet) projectStep(action string, changes []change.Change) lint.Finding
 	return loaded.Warnings
 }
 
-func TestProjectWaitsForUpgrade(t *testing.T) {
-	f := newFleet(t, state.LevelProjects-1)
-	key := fleetObject("s").Key()
-	for _, want := range []string{"", "shop"} {
-		found := f.projectStep("shop", fleetChanges([]string{"s=1"}))
-		stored := changetest.Contents(t, f.store.DB())[key]
-		switch {
-		case stored == "":
-			t.Errorf("the service is missing, want it stored with the project %q; findings: %v", want, found)
-		case resource.ProjectOf([]byte(stored)) != want:
-			t.Errorf("stored service = %s, want the project %q; findings: %v", stored, want, found)
-		case (len(found) == 1) != (want == ""):
-			t.Errorf("findings with the project %q = %v, want a single one before the upgrade only", want, found)
-		}
-
-		f.setLevel(state.LevelProjects)
-	}
-}
-
 func TestProjectKeepsDocumentsOfModules(t *testing.T) {
-	f := newFleet(t, state.LevelProjects)
+	f := newFleet(t)
 	doc := &resource.Document{ID: "d", Collection: "c", Namespace: "default", Data: []byte("1")}
 	collection := resource.MustKind("collection").New()
 	collection.SetKey(doc.References()[0].Target)

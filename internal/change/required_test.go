@@ -24,7 +24,7 @@ func TestLoadMeetsRequirements(t *testing.T) {
 		"the line returns": {"a start line safe", "a start neither safe", "off", "a start line safe"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFleet(t, 16)
+			f := newFleet(t)
 			for _, step := range steps {
 				if step == "off" {
 					f.must(f.Apply(f.adminContext(), change.Change{Object: resource.InitialNamespace()}))
@@ -48,7 +48,7 @@ func TestLoadMeetsRequirements(t *testing.T) {
 
 func TestLoadLeavesOtherRoutesAlone(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 16)
+	f := newFleet(t)
 	f.command("s=1", "r=1")
 	_, err := f.LoadFiles(t.Context(), "a", shopFiles("line"), change.LoadEdits)
 	if resource.CodeOf(err) != resource.Conflict {

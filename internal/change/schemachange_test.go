@@ -22,7 +22,7 @@ const smallCounts = `{"properties":{"n":{"type":"integer","maximum":9}}}`
 // newFleetWithDocument returns a store with the collection c, which has no schema, and its document d.
 func newFleetWithDocument(t *testing.T) *fleet {
 	t.Helper()
-	f := newFleet(t, state.LevelSchemas)
+	f := newFleet(t)
 	f.must(f.Apply(t.Context(), put(collection("c", "")), put(document("c", "d", `{"n":1}`))))
 	return f
 }

@@ -29,7 +29,7 @@ func withheldKey(resourceKey resource.Key) resource.Key {
 // stored when the canary starts, so they hold while it runs and however it ends. A promotion passes nil for c, which
 // releases the changes.
 func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state.Op, error) {
-	if (c != nil && c.Mode != candidate.Canary) || a.db.EnabledFeatureLevel() < state.LevelRollouts {
+	if c != nil && c.Mode != candidate.Canary {
 		return nil, nil
 	}
 

@@ -43,7 +43,7 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f, rec := newFleet(t, state.FeatureLevel), &candidate.Record{Mode: candidate.Canary}
+			f, rec := newFleet(t), &candidate.Record{Mode: candidate.Canary}
 			f.load("A", change.LoadEdits, "s=1", "x=1")
 			for _, step := range steps {
 				action, want, checked := strings.Cut(step, " -> ")
@@ -86,7 +86,7 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 // Applying the node's own edited files gets no warning, and counts as loading them.
 func TestApplyOwnFiles(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, state.FeatureLevel)
+	f := newFleet(t)
 	f.load("A", change.LoadEdits, "s=1", "r=1", "x=1")
 	f.load("B", change.LoadEdits, "s=1", "r=1", "x=1")
 
@@ -122,7 +122,7 @@ func TestApplyOwnFiles(t *testing.T) {
 func TestRehearsalOfOwnFilesWarns(t *testing.T) {
 	t.Parallel()
 	for route, want := range map[string]int{"r=1": 1, "r=2": 0} {
-		f := newFleet(t, state.FeatureLevel)
+		f := newFleet(t)
 		f.load("A", change.LoadEdits, "s=1")
 		f.ReadFiles = func() (string, []change.Listed, error) {
 			return "A", []change.Listed{{Object: fleetObject("s=1")}, {Object: fleetObject("r=1")}}, nil
@@ -159,7 +159,7 @@ func TestPromotionChecks(t *testing.T) {
 		{change.Change{Key: fleetObject("k").Key()}, "was deleted or has expired"},
 		{change.Change{Key: fleetObject("x").Key()}, "secret x does not exist"},
 	} {
-		f := newFleet(t, state.FeatureLevel)
+		f := newFleet(t)
 		f.must(f.Apply(
 			t.Context(), change.Change{Object: &resource.Namespace{Name: "other"}}, token("write", "*"),
 			change.Change{Object: fleetObject("x=1")},
@@ -197,7 +197,7 @@ func TestPromotionChecks(t *testing.T) {
 // An edit that is valid only together with a withheld one does not keep the node from starting.
 func TestStartWithDependentEdit(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, state.FeatureLevel)
+	f := newFleet(t)
 	collection := func(typ string) resource.Object {
 		obj, err := resource.Decode(
 			resource.MustKind("collection"),
@@ -254,7 +254,7 @@ func TestPromotionKeepsItsFindingOptions(t *testing.T) {
 		"ignored": {lint.Options{Strict: true, Ignore: []string{"guard-removed"}}, lint.GuardRemoved, true},
 		"other":   {lint.Options{Strict: true, Ignore: []string{dropped}}, lint.GuardRemoved, false},
 	} {
-		f := newFleet(t, state.FeatureLevel)
+		f := newFleet(t)
 		service := fleetObject("s=1")
 		rec := &candidate.Record{
 			Mode: candidate.Canary, Share: 1, Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second},

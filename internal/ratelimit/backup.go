@@ -10,7 +10,7 @@ func (l *Limiter) Backup(add func(record []byte) error) error {
 		return add(append(binary.AppendUvarint(record, uint64(len(message))), message...))
 	}
 
-	if err := l.encodeSnapshot(kindSnapshot, allProcesses, (*counter).isDurable, addMessage); err != nil {
+	if err := l.encodeSnapshot(allProcesses, (*counter).isDurable, addMessage); err != nil {
 		return err
 	}
 	return l.totals.encode(addMessage, allParts())
@@ -25,11 +25,7 @@ func (l *Limiter) Restore(record []byte) error {
 // saveAndResendAll schedules all counts to be saved and sent to the other nodes.
 func (l *Limiter) saveAndResendAll() {
 	l.saveSoon()
-	l.resendAll()
-}
 
-// resendAll schedules a full snapshot for each other node.
-func (l *Limiter) resendAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, o := range l.peers {

@@ -6,33 +6,24 @@ import (
 	"slices"
 )
 
-// bundler packs several messages for another node into one, a bundle, if all nodes can read bundles. Without them, each
-// process that has ever counted would cost a round trip.
+// bundler packs several messages for another node into one, a bundle. Otherwise, each process that has ever counted
+// would cost a round trip.
 type bundler struct {
-	level      int    // the cluster's feature level: what all its nodes support
 	targetSize int    // the size at which a bundle is sent
 	pending    []byte // the bundle that is being filled
 	send       func(message []byte) error
 }
 
-func (l *Limiter) newBundler(cluster Cluster, send func(message []byte) error) *bundler {
+func (l *Limiter) newBundler(send func(message []byte) error) *bundler {
 	return &bundler{
-		level:      cluster.Level(),
 		targetSize: maxMessage,
 		pending:    newMessage(kindBundle, l.processID),
 		send:       send,
 	}
 }
 
-// add appends a message to the pending bundle, and sends that if it is full. A message that some nodes could not read
-// in a bundle is sent by itself.
+// add appends a message to the pending bundle, and sends that if it is full.
 func (b *bundler) add(message []byte) error {
-	// A message begins with its kind.
-	canBundle := b.level >= levelSums || (b.level >= levelBundles && kind(message[0]) == kindTotalParts)
-	if !canBundle {
-		return b.send(message)
-	}
-
 	b.pending = append(binary.AppendUvarint(b.pending, uint64(len(message))), message...)
 	if len(b.pending) < b.targetSize {
 		return nil

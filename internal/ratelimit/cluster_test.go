@@ -46,8 +46,6 @@ type view struct {
 	self int
 }
 
-func (view) Level() int { return levelSums }
-
 func (l *Limiter) emitSnapshot(tell func(message []byte) error) error {
 	return l.encodeCountsOf(allProcesses, tell)
 }

@@ -282,7 +282,7 @@ func (c *counter) refund(r Receipt, now int64) bool {
 	// Other nodes ignore a message unless its total is higher than the last. So the total may shrink only if no other
 	// node has seen the count. Otherwise it must grow, so that they accept the lower counts of the parts.
 	if c.unsentCount >= int64(r.cost) && !c.unsentInSnapshot {
-		c.ownTally.total -= uint64(r.cost) // earlier releases take any growth for new requests
+		c.ownTally.total -= uint64(r.cost)
 	} else {
 		c.ownTally.total++
 		c.refunded = true
@@ -304,8 +304,6 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew
 		return // the message is late or repeated
 	}
 
-	growth := entry.total - remote.total
-	isFirstMessage := remote.total == 0
 	received := c.tallyOfEntry(entry, writtenAt, skew)
 	remote.total = entry.total
 	remote.sum = received.sum
@@ -325,9 +323,6 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew
 	case c.expires != 0: // a calendar period has no bucket
 	case from.kind == kindUpdate: // entry.unsent is what the sender has admitted since its last update
 		c.takeFromBucket(entry.unsent, maxDebtWindows, now)
-	case from.kind == kindLegacy && !isFirstMessage && writtenAt == now:
-		// An earlier release sends only its total. The debt that its growth can cause is limited to one window.
-		c.takeFromBucket(int64(min(growth, remote.sum)), 1, now) //nolint:gosec // at most keptParts<<32
 	}
 }
 

@@ -37,9 +37,9 @@
 //   - totalsreport.go: the periods of a report, its sums and its gaps. totalsseal.go: compacting old months
 //   - totalsfile.go: their file. totalsmessage.go: their messages
 //
-// Older releases:
-//   - upgrade.go: the keys of 0.2.0. formernames.go: the names of users up to 0.5.0
-//   - carry.go: copying their counts into the totals
+// Counts that old releases have saved:
+//   - olddata_positions.go: finding those that format 2 keys by the position of a step
+//   - olddata_totals.go: copying those of formats 3 and 4 into the totals
 //
 // The policy rate-limit, with its options, keys and headers, is in handlers/policy/ratelimit.
 package ratelimit

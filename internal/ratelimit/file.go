@@ -19,8 +19,8 @@ import (
 // saveInterval is the time between two saves of the counts.
 const saveInterval = time.Minute
 
-// extraSuffix names a second file. While the cluster is mixed, which means that it has older nodes that use format 2 of
-// the messages, this file has what they cannot read, so that a node can be rolled back.
+// extraSuffix names a second file of counters, which is only read. Releases from 0.3.0 to 0.11.0 wrote it while their
+// cluster had a node of 0.2.0, for what format 2 cannot hold.
 const extraSuffix = ".extra"
 
 // Keep loads the counts of long windows and the usage totals from the files at a path, if there are any. The function
@@ -172,28 +172,21 @@ func (l *Limiter) saveAll(path string) (err error) {
 	return errors.Join(err, l.saveCounters(path))
 }
 
-// saveCounters writes the durable counters, which are those of long windows. While the cluster is mixed, those that
-// format 2 cannot read go to a second file.
+// saveCounters writes the durable counters, which are those of long windows.
 func (l *Limiter) saveCounters(path string) error {
-	if l.Mixed() {
-		fitsFormat2 := func(c *counter) bool { return c.isDurable() && c.fitsLegacy() }
-		needsExtraFile := func(c *counter) bool { return c.isDurable() && !c.fitsLegacy() }
-		extraErr := l.writeFile(path+extraSuffix, kindSnapshot, needsExtraFile)
-		return errors.Join(extraErr, l.writeFile(path, kindLegacy, fitsFormat2))
-	}
-	if err := l.writeFile(path, kindSnapshot, (*counter).isDurable); err != nil {
+	if err := l.writeFile(path); err != nil {
 		return err
 	}
-	return atomicfile.Remove(path + extraSuffix)
+	return atomicfile.Remove(path + extraSuffix) // its counters are in the file now
 }
 
-// writeFile atomically replaces a file with the selected counters, as messages of kind k. The file begins with the time
-// when it was saved (see [Limiter.now]). The messages follow, each preceded by its length.
-func (l *Limiter) writeFile(path string, k kind, selected func(*counter) bool) error {
+// writeFile atomically replaces a file with the durable counters. The file begins with the time when it was saved (see
+// [Limiter.now]). The messages follow, each preceded by its length.
+func (l *Limiter) writeFile(path string) error {
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
 		w := bufio.NewWriter(f)         // Flush returns the first error
 		_, _ = w.Write(make([]byte, 8)) // room for the time, which is written last
-		_ = l.encodeSnapshot(k, allProcesses, selected, func(message []byte) error {
+		_ = l.encodeSnapshot(allProcesses, (*counter).isDurable, func(message []byte) error {
 			_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
 			_, err := w.Write(message)
 			return err
@@ -232,7 +225,7 @@ func (l *Limiter) mergeFile(saved []byte) error {
 			return errDamagedFile
 		}
 		if header.kind == kindLegacy {
-			l.upgrade.loadedLegacy.Store(true) // the file is from an older release
+			l.old.loadedLegacy.Store(true)
 		}
 	}
 	return nil

@@ -136,24 +136,19 @@ func TestQuotaRenewsDespiteFrequentRestarts(t *testing.T) {
 }
 
 func TestFailedSaveLeavesNoTemporaryFile(t *testing.T) {
-	for _, mixed := range []bool{false, true} {
-		dir := t.TempDir()
-		path := filepath.Join(dir, "limits")
-		for _, obstacle := range []string{path, path + extraSuffix} { // no file can replace a directory
-			if err := os.Mkdir(obstacle, 0o700); err != nil {
-				t.Fatal(err)
-			}
-		}
+	dir := t.TempDir()
+	path := filepath.Join(dir, "limits")
+	if err := os.Mkdir(path, 0o700); err != nil { // no file can replace a directory
+		t.Fatal(err)
+	}
 
-		l := New()
-		l.SetMixed(mixed)
-		l.Take(NewKey("a"), NewRule(10, 0, 2*time.Hour))
-		if err := l.saveAll(path); err == nil {
-			t.Error("the save has not failed")
-		}
-		if files, err := os.ReadDir(dir); err != nil || len(files) != 2 {
-			t.Errorf("mixed %t: the directory has %v, %v", mixed, files, err)
-		}
+	l := New()
+	l.Take(NewKey("a"), NewRule(10, 0, 2*time.Hour))
+	if err := l.saveAll(path); err == nil {
+		t.Error("the save has not failed")
+	}
+	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
+		t.Errorf("the directory has %v (%v), want only the obstacle", files, err)
 	}
 }
 

@@ -18,7 +18,7 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 	var wg sync.WaitGroup
 	for i, name := range names {
 		wg.Go(func() {
-			bundler := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, name, message) })
+			bundler := l.newBundler(func(message []byte) error { return cluster.Tell(ctx, name, message) })
 			encodeErr := l.totals.encode(bundler.add, partsOfProcess(l.processID))
 			failures[i] = bundler.flushUnlessFailed(encodeErr)
 			if failures[i] == nil {
@@ -37,7 +37,7 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 }
 
 // handOverRest sends this node's counters, and the totals that it has from its earlier starts and from other nodes.
-// Then it sends the farewell, if all nodes can read that.
+// Then it sends the farewell.
 func (l *Limiter) handOverRest(b *bundler) error {
 	if err := b.flushUnlessFailed(l.encodeCountersOf(l.processID, b.add)); err != nil {
 		return err
@@ -47,7 +47,7 @@ func (l *Limiter) handOverRest(b *bundler) error {
 	relayed := partsWhere(
 		func(key *totalKey, p *totalPart) bool { return p.node() != l.processID && !key.isPastNextPeriod(now) },
 	)
-	if err := b.flushUnlessFailed(l.totals.encode(b.add, relayed)); err != nil || b.level < levelBundles {
+	if err := b.flushUnlessFailed(l.totals.encode(b.add, relayed)); err != nil {
 		return err
 	}
 	return b.send(newMessage(kindFarewell, l.processID))

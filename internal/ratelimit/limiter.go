@@ -32,16 +32,14 @@ type Limiter struct {
 	shards    [shardCount]shard
 	hasPeers  atomic.Bool   // whether there are other nodes to send counts to
 	saveNow   chan struct{} // has a value if the file should be saved now
-	upgrade   upgrade
+	old       oldPositions
 	models    modelNames
 	totals    totals
 	unbilled  unbilled
 
 	reservations reservations
-	formerNames  atomic.Pointer[func() bool] // see [Limiter.UseFormerNamesWhile]
-	skipOwners   atomic.Pointer[func() bool] // see [Limiter.SkipOwnersWhile]
-	fileError    atomic.Pointer[error]       // see [Limiter.FileError]
-	totalsUnread atomic.Bool                 // the file of the totals exists, but cannot be read
+	fileError    atomic.Pointer[error] // see [Limiter.FileError]
+	totalsUnread atomic.Bool           // the file of the totals exists, but cannot be read
 
 	mu    sync.Mutex
 	peers map[string]*peer // by name
@@ -164,9 +162,6 @@ func (l *Limiter) mergeRemote(sender *header, entry *counterEntry, writtenAt, sk
 	s := l.shard(entry.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if known := s.counters[entry.key]; known != nil && sender.kind == kindLegacy {
-		entry.pool = known.pool // a legacy message does not have the pool
-	}
 
 	now := l.now()
 	c := s.findOrCreateCounter(entry.key, entry.partLength, entry.expires, entry.pool, now)
@@ -175,8 +170,8 @@ func (l *Limiter) mergeRemote(sender *header, entry *counterEntry, writtenAt, sk
 	}
 
 	c.mergeRemote(sender, entry, min(writtenAt, now), skew, now)
-	// Only the counters of calendar periods expire. If the sender is of an older release that keeps no billing totals,
-	// its counts must be copied to the totals; see carry.go.
+	// Only the counters of calendar periods expire. If an old release without billing totals has counted them, they
+	// must be copied to the totals; see olddata_totals.go.
 	if entry.expires != 0 && !keepsTotals(sender.node) {
 		l.totals.carryDue.Store(true)
 	}

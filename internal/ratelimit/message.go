@@ -15,15 +15,15 @@ import (
 type kind byte
 
 const (
-	kindLegacy     kind = 1 + iota // the only kind that format 2 reads, for updates and snapshots
+	kindLegacy     kind = 1 + iota // the counts in files of format 2; sent only as a greeting
 	kindUpdate                     // what the sender has admitted in the last interval
 	kindSnapshot                   // counts of any age
 	kindPositions                  // not counts, but entries of [position]
 	kindModels                     // the same entries, for the names of models
-	kindTotalParts                 // usage totals, which releases up to 0.4.0 cannot read
+	kindTotalParts                 // usage totals
 	kindBundle                     // other messages, each after its length; never stored
 	kindFarewell                   // no entries: the sender has sent all that it has, and stops
-	kindTotalSums                  // the final sums of a total of an old month, which releases up to 0.6.0 cannot read
+	kindTotalSums                  // the final sums of a total of an old month
 )
 
 // maxMessage is the approximate maximum size of a message.
@@ -48,9 +48,6 @@ func newMessage(k kind, node uint64) []byte {
 	return binary.LittleEndian.AppendUint64([]byte{byte(k)}, node)
 }
 
-// fitsLegacy reports whether the legacy kind can describe the counter.
-func (c *counter) fitsLegacy() bool { return c.expires == 0 && c.resetAt == 0 }
-
 // appendTally appends the entry for one tally (the counts of one node) of the counter to a message. The counter must
 // have been advanced to now.
 //
@@ -71,10 +68,7 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 		message = binary.AppendUvarint(message, uint64(*t.countOfPart(c.currentPart - age)))
 	}
 
-	if kind(message[0]) == kindLegacy {
-		return message
-	}
-	message = append(message, byte(min(c.pool, ShortWindowPool))) // older nodes know no later pool
+	message = append(message, byte(min(c.pool, ShortWindowPool))) // the format has no later pool
 	message = binary.AppendUvarint(message, uint64(c.expires))
 	message = binary.AppendUvarint(message, uint64(c.resetAt))
 	return binary.AppendVarint(message, c.unsentCount)

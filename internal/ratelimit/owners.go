@@ -16,15 +16,8 @@ func ownerKeys(namespace, id, user string) (owned, byUser Key) {
 	return owned, byUser
 }
 
-// SkipOwnersWhile makes [Limiter.AddOwner] do nothing as long as hasOlderNodes reports that the cluster has nodes
-// without a pool for owners. Those nodes would evict the counters of limits to make room for owners.
-func (l *Limiter) SkipOwnersWhile(hasOlderNodes func() bool) { l.skipOwners.Store(&hasOlderNodes) }
-
 // AddOwner records that some IDs belong to a user.
 func (l *Limiter) AddOwner(namespace, user string, ids []string) {
-	if skip := l.skipOwners.Load(); len(ids) == 0 || (skip != nil && (*skip)()) {
-		return
-	}
 	for _, id := range ids {
 		owned, byUser := ownerKeys(namespace, id, user)
 		for _, key := range []Key{byUser, owned} { // in this order, the user is never locked out in between

@@ -2,9 +2,7 @@ package ratelimit
 
 import (
 	"encoding/binary"
-	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,31 +95,28 @@ func TestFullPoolsEvictNoUserQuotas(t *testing.T) {
 
 // A refund reaches other nodes, also after the count has, and leaves nothing in their buckets.
 func TestRefund(t *testing.T) {
-	for _, mixed := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			a, b, q := limiterWithPeers(), limiterWithPeers(), Claim{
-				Key:  NewKey("a"),
-				Rule: NewRule(100, 10, time.Hour),
-				Cost: 2,
-			}
-			a.SetMixed(mixed)
-			a.Decide(&q)
-			for i := range 50 {
-				d := a.Decide(&q)
-				if i%2 == 0 && !mixed {
-					sendUpdates(t, a, b)
-				}
-				a.Refund(d.Receipt)
+	synctest.Test(t, func(t *testing.T) {
+		a, b, q := limiterWithPeers(), limiterWithPeers(), Claim{
+			Key:  NewKey("a"),
+			Rule: NewRule(100, 10, time.Hour),
+			Cost: 2,
+		}
+		a.Decide(&q)
+		for i := range 50 {
+			d := a.Decide(&q)
+			if i%2 == 0 {
 				sendUpdates(t, a, b)
 			}
+			a.Refund(d.Receipt)
+			sendUpdates(t, a, b)
+		}
 
-			for _, l := range []*Limiter{a, b} {
-				if d := peek(l, q); d.Used != 2 || d.Left < 8 {
-					t.Errorf("mixed %t: %+v", mixed, d)
-				}
+		for _, l := range []*Limiter{a, b} {
+			if d := peek(l, q); d.Used != 2 || d.Left < 8 {
+				t.Errorf("decision after the refunds = %+v, want 2 used and at least 8 left", d)
 			}
-		})
-	}
+		}
+	})
 }
 
 // Counts from before a reset do not come back from a node that has missed it.
@@ -199,52 +194,6 @@ func TestBurstAfterRestart(t *testing.T) {
 			if d := peek(l, q); !d.Pass || d.Used != 600 {
 				t.Errorf("decision of a node that has just learned the counts = %+v, want a pass with 600 used", d)
 			}
-		}
-	})
-}
-
-// While the cluster is mixed, messages and the main file have only the legacy kind, and nothing else is lost.
-func TestOlderNodesGetOnlyLegacyFormat(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		daily, err := LoadCalendar("day", "")
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		l, key, path := limiterWithPeers(), NewKey("a"), filepath.Join(t.TempDir(), "limits")
-		l.SetMixed(true)
-		l.AddPosition(key, "first", time.Hour)
-		time.Sleep(5 * time.Hour)
-		l.Take(key, NewRule(1, 0, time.Hour))
-		l.Take(key, daily.Rule(1))
-
-		check := func(message []byte) error {
-			if kind(message[0]) != kindLegacy {
-				t.Errorf("a message has the kind %d", message[0])
-			}
-			return nil
-		}
-
-		l.encodeChanges(func(message []byte) { _ = check(message) })
-		_, _ = l.emitSnapshot(check), l.saveAll(path)
-		saved, _ := os.ReadFile(path)
-		_ = check(saved[9:])
-		if len(saved) != 9+int(saved[8]) {
-			t.Errorf("the file has several messages: %x", saved)
-		}
-
-		l = reloadedFromDisk(t, l)
-		l.SetMixed(true)
-		l.SetMixed(false)
-		joined := New()
-		sendSnapshot(t, reloadedFromDisk(t, l), joined)
-		if joined.Take(key, daily.Rule(1)).Pass || !slices.Equal(joined.AppendPositions(nil, key), []string{"first"}) {
-			t.Error("a node that joins after the upgrade lacks a count or the position")
-		}
-
-		time.Sleep(3 * time.Hour)
-		if joined.HasPositions() {
-			t.Error("the position outlives its counts")
 		}
 	})
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 )
 
 // peer is another node of the cluster.
@@ -63,17 +61,8 @@ type sender struct {
 	name    string
 }
 
-// send sends one message, unless the node's release cannot read it. After a failure, the node needs a full snapshot.
+// send sends one message. After a failure, the node needs a full snapshot.
 func (s sender) send(message []byte) error {
-	messageKind := kind(message[0])
-	receiverID := s.processID.Load()
-	receiverLacksTotals := receiverID != 0 && !keepsTotals(receiverID)
-	// Older releases reject these two kinds of usage totals, and get them after their upgrade. Once the cluster has the
-	// feature level levelSums, sums are sent inside bundles instead.
-	if messageKind == kindTotalSums || (messageKind == kindTotalParts && receiverLacksTotals) {
-		return nil
-	}
-
 	ctx, cancel := context.WithTimeout(s.ctx, sendTimeout*time.Duration(1+len(message)/bytesPerSendTimeout))
 	defer cancel()
 	err := s.cluster.Tell(ctx, s.name, message)
@@ -114,21 +103,15 @@ func (s sender) sendUpdates() {
 	}
 }
 
-// sendBundled packs messages into bundles, so that one request carries them all, and returns the first error. Older
-// releases need several requests, which are sent concurrently to save round trips.
+// sendBundled packs messages into bundles, so that one request carries them all, and returns the first error.
 func (s sender) sendBundled(messages [][]byte) error {
-	var sends errgroup.Group
-	bundler := s.limiter.newBundler(s.cluster, func(message []byte) error {
-		sends.Go(func() error { return s.send(message) })
-		return nil
-	})
-
-	// The bundler fails only if its callback does.
+	bundler := s.limiter.newBundler(s.send)
 	for _, message := range messages {
-		_ = bundler.add(message)
+		if err := bundler.add(message); err != nil {
+			return err
+		}
 	}
-	_ = bundler.flushUnlessFailed(nil)
-	return sends.Wait()
+	return bundler.flushUnlessFailed(nil)
 }
 
 // sendSnapshots sends a full snapshot at first and after each lost message, and relays the counts of other processes.
@@ -141,7 +124,7 @@ func (s sender) sendSnapshots() {
 		case <-s.ctx.Done():
 			return
 		case <-s.needsSnapshot:
-			greeting := newMessage(kindLegacy, s.limiter.processID) // only a header, which every release can read
+			greeting := newMessage(kindLegacy, s.limiter.processID) // only a header
 			if err = s.send(greeting); err == nil {
 				err = s.sendSnapshot(allProcesses)
 			}
@@ -173,7 +156,7 @@ func (s sender) sendSnapshot(node uint64) error {
 		return nil // a full snapshot follows
 	}
 
-	b := s.limiter.newBundler(s.cluster, nil) // its send function is set below, because it refers to b
+	b := s.limiter.newBundler(nil) // its send function is set below, because it refers to b
 	b.targetSize = snapshotMessageSize
 	b.send = func(message []byte) error {
 		if s.processID.Load() != receiver {

@@ -24,20 +24,12 @@ const (
 	maxWaiting = 32
 )
 
-// The feature levels that change what nodes send.
-const (
-	levelBundles = 16 // 0.6.0 reads bundles of totals, and the farewell
-	levelSums    = 17 // later releases read sealed sums, and bundles of any kind
-)
-
 // Cluster is the transport between the limiters of a cluster.
 type Cluster interface {
 	// Others returns the names of the other nodes.
 	Others() []string
 	// Tell sends a message to another node, which passes it to [Limiter.Hear].
 	Tell(ctx context.Context, to string, message []byte) error
-	// Level returns the feature level that all nodes support. No node below it can join.
-	Level() int
 }
 
 // Share sends this node's counts to the other nodes until ctx ends. It also seals old months: it replaces their totals
@@ -48,11 +40,6 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 	defer ticker.Stop()
 
 	for ctx.Err() == nil {
-		allReadSums := cluster.Level() >= levelSums
-		if before := l.totals.maySeal.Swap(allReadSums); before != allReadSums {
-			l.resendAll() // sums were held back until now
-		}
-
 		names := cluster.Others()
 		l.hasPeers.Store(len(names) > 0)
 		for name, added := range l.syncPeers(names) {
@@ -125,9 +112,7 @@ func (l *Limiter) broadcast(messages ...[]byte) {
 // have reached only some nodes. l.mu is held.
 func (l *Limiter) relayCountsOf(gone *peer) {
 	id := gone.processID.Load()
-	// Without an ID, the process has sent no update. That is not certain while the cluster is mixed, that is, has nodes
-	// of older releases, whose updates do not identify their sender.
-	if id == 0 && !l.Mixed() {
+	if id == 0 { // the process has sent no update
 		return
 	}
 	for _, p := range l.peers {
@@ -176,17 +161,12 @@ func (l *Limiter) Hear(from string, message []byte) error {
 
 // encodeChanges encodes the counters that this node has changed since the last call, and passes the messages to emit.
 func (l *Limiter) encodeChanges(emit func(message []byte)) {
-	messageKind := kindUpdate
-	if l.Mixed() { // the cluster has older nodes
-		messageKind = kindLegacy
-	}
-
-	message := newMessage(messageKind, l.processID)
+	message := newMessage(kindUpdate, l.processID)
 	for i := range l.shards {
-		message = l.appendUnsent(message, messageKind, &l.shards[i])
+		message = l.appendUnsent(message, &l.shards[i])
 		if len(message) >= maxMessage {
 			emit(message)
-			message = newMessage(messageKind, l.processID)
+			message = newMessage(kindUpdate, l.processID)
 		}
 	}
 	if len(message) > headerSize {
@@ -194,9 +174,8 @@ func (l *Limiter) encodeChanges(emit func(message []byte)) {
 	}
 }
 
-// appendUnsent appends this node's tallies of the queued counters of s to a message of kind k, and empties the queue. A
-// legacy message omits the counters that do not fit its format.
-func (l *Limiter) appendUnsent(message []byte, k kind, s *shard) []byte {
+// appendUnsent appends this node's tallies of the queued counters of s to a message, and empties the queue.
+func (l *Limiter) appendUnsent(message []byte, s *shard) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -207,9 +186,7 @@ func (l *Limiter) appendUnsent(message []byte, k kind, s *shard) []byte {
 		}
 
 		c.advanceWindowTo(l.now())
-		if k != kindLegacy || c.fitsLegacy() {
-			message = c.appendTally(message, &c.ownTally)
-		}
+		message = c.appendTally(message, &c.ownTally)
 		c.isQueued = false
 		c.unsentInSnapshot = false
 		c.unsentCount = 0

@@ -2,7 +2,6 @@ package ratelimit
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,37 +13,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 )
 
-// readableAtLevel reports whether the release of a feature level accepts a message. The numbers are those of the
-// releases.
-func readableAtLevel(level int, message []byte) bool {
-	switch {
-	case level >= 17 || message[0] <= 6:
-		return true
-	case level < 16 || message[0] > 8:
-		return false
-	}
-
-	return unbundle(message, func(inner []byte) error {
-		if inner[0] != 6 {
-			return errMessage
-		}
-		return nil
-	}) == nil
-}
-
-// network connects limiters in virtual time. It fails the test if the oldest release would reject a message.
+// network connects limiters in virtual time.
 type network struct {
-	t            *testing.T
-	roundTrip    time.Duration
-	nodes        sync.Map // of *Limiter by name
-	links        sync.Map // of a semaphore by sender and receiver, whose messages share one connection
-	level, bytes atomic.Int64
+	t         *testing.T
+	roundTrip time.Duration
+	nodes     sync.Map // of *Limiter by name
+	links     sync.Map // of a semaphore by sender and receiver, whose messages share one connection
+	bytes     atomic.Int64
 }
 
-func newNetwork(t *testing.T, level int, roundTrip time.Duration) *network {
-	n := &network{t: t, roundTrip: roundTrip}
-	n.level.Store(int64(level))
-	return n
+func newNetwork(t *testing.T, roundTrip time.Duration) *network {
+	return &network{t: t, roundTrip: roundTrip}
 }
 
 func (n *network) join(name string, l *Limiter) (kill func()) {
@@ -65,8 +44,6 @@ type member struct {
 	name string
 }
 
-func (m member) Level() int { return int(m.level.Load()) }
-
 func (m member) Others() (names []string) {
 	for name := range m.nodes.Range {
 		if name != m.name {
@@ -77,9 +54,6 @@ func (m member) Others() (names []string) {
 }
 
 func (m member) Tell(ctx context.Context, to string, message []byte) error {
-	if !readableAtLevel(m.Level(), message) {
-		m.t.Errorf("level %d cannot read a message of the kind %d", m.Level(), message[0])
-	}
 	m.bytes.Add(int64(len(message)))
 	link, _ := m.links.LoadOrStore([2]string{m.name, to}, make(chan bool, 1))
 	link.(chan bool) <- true
@@ -129,15 +103,15 @@ func limiterAfterStarts(starts int) *Limiter {
 // during a full exchange.
 func TestSharingKeepsUp(t *testing.T) {
 	t.Parallel()
-	for i := range 6 {
-		random, level, roundTrip := seedtest.Rand(1, uint64(i)), 15+i%3, 300*time.Millisecond
-		if i >= 3 {
+	for i := range 4 {
+		random, roundTrip := seedtest.Rand(1, uint64(i)), 300*time.Millisecond
+		if i > 0 {
 			roundTrip = time.Duration(1+random.IntN(300)) * time.Millisecond
 		}
 
-		t.Run(fmt.Sprintf("level %d, %s", level, roundTrip), func(t *testing.T) {
+		t.Run(roundTrip.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n, a, b := newNetwork(t, level, roundTrip), limiterAfterStarts(50+random.IntN(100)), New()
+				n, a, b := newNetwork(t, roundTrip), limiterAfterStarts(50+random.IntN(100)), New()
 				for user := range 2500 { // a snapshot that takes over a second
 					e := quotaEntry(Account{User: strconv.Itoa(user)}, Months())
 					e.Namespace = strings.Repeat("n", 500)
@@ -154,7 +128,7 @@ func TestSharingKeepsUp(t *testing.T) {
 					time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
 					switch random.IntN(40) {
 					case 0:
-						a.resendAll()
+						a.saveAndResendAll()
 					case 1:
 						kill()
 						kill = n.join(strconv.Itoa(random.IntN(2)), New())
@@ -183,7 +157,7 @@ func TestSharingKeepsUp(t *testing.T) {
 func TestEdgeComesAndGoes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, edge := newNetwork(t, levelSums, 80*time.Millisecond), New()
+		n, edge := newNetwork(t, 80*time.Millisecond), New()
 		n.join("a", limiterAfterStarts(100))
 		n.join("b", New())
 		time.Sleep(learned)

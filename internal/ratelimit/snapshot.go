@@ -5,47 +5,34 @@ import "slices"
 // allProcesses selects the counts of every process, in place of the ID of one.
 const allProcesses = 0
 
-// encodeCountsOf encodes the counters and usage totals of a process, as far as the other nodes can read them. A cluster
-// that is mixed, because it has nodes of older releases, gets no totals.
+// encodeCountsOf encodes the counters and usage totals of a process.
 func (l *Limiter) encodeCountsOf(node uint64, emit func(message []byte) error) error {
-	if err := l.encodeCountersOf(node, emit); err != nil || l.Mixed() {
+	if err := l.encodeCountersOf(node, emit); err != nil {
 		return err
 	}
 	return l.totals.encode(emit, partsOfProcess(node))
 }
 
-// encodeCountersOf encodes the counters of a process, in the format that the other nodes can read.
+// encodeCountersOf encodes the counters of a process that the other nodes still need.
 func (l *Limiter) encodeCountersOf(node uint64, emit func(message []byte) error) error {
-	if l.Mixed() { // the cluster has older nodes
-		return l.encodeSnapshot(kindLegacy, node, (*counter).fitsLegacy, emit)
-	}
 	now := l.now()
-	allNodesReadTotals := l.totals.maySeal.Load()
-	isNeeded := func(c *counter) bool { return !allNodesReadTotals || !c.isSettled(now) }
-	return l.encodeSnapshot(kindSnapshot, node, isNeeded, emit)
+	isNeeded := func(c *counter) bool { return !c.isSettled(now) }
+	return l.encodeSnapshot(node, isNeeded, emit)
 }
 
-// isSettled reports whether the counter's period has ended, and the totals have all its counts. Only releases without
-// totals read such a counter.
+// isSettled reports whether the counter's period has ended, and the totals have all its counts.
 func (c *counter) isSettled(now int64) bool {
 	ended := c.expires != 0 && now >= c.expires
 	return ended && !slices.ContainsFunc(c.others, func(o otherTally) bool { return !keepsTotals(o.node) })
 }
 
-// encodeSnapshot passes to emit messages of messageKind with the counts that one process has in the selected counters.
-// source is the ID of that process, or [allProcesses]. It also drops idle counters. Unless messageKind is kindLegacy,
-// it first emits the positions of limits (see upgrade.go) and the names of models.
-func (l *Limiter) encodeSnapshot(
-	messageKind kind,
-	source uint64,
-	selected func(*counter) bool,
-	emit func(message []byte) error,
-) error {
-	if messageKind != kindLegacy {
-		for _, message := range append(l.positionMessages(), l.modelMessages()...) {
-			if err := emit(message); err != nil {
-				return err
-			}
+// encodeSnapshot passes to emit messages with the counts that one process has in the selected counters. source is the
+// ID of that process, or [allProcesses]. It also drops idle counters. It first emits the positions of limits (see
+// olddata_positions.go) and the names of models.
+func (l *Limiter) encodeSnapshot(source uint64, selected func(*counter) bool, emit func(message []byte) error) error {
+	for _, message := range append(l.positionMessages(), l.modelMessages()...) {
+		if err := emit(message); err != nil {
+			return err
 		}
 	}
 
@@ -53,7 +40,7 @@ func (l *Limiter) encodeSnapshot(
 	for i := range l.shards {
 		l.visitAndDropIdle(&l.shards[i], func(c *counter) {
 			if selected(c) {
-				l.appendCounter(messages, messageKind, source, c)
+				l.appendCounter(messages, source, c)
 			}
 		})
 
@@ -66,12 +53,12 @@ func (l *Limiter) encodeSnapshot(
 }
 
 // appendCounter appends the counts that the process source, or [allProcesses], has in c to the messages of those
-// processes. It begins a message of messageKind where there is none. The caller holds the lock of c's shard.
-func (l *Limiter) appendCounter(messages map[uint64][]byte, messageKind kind, source uint64, c *counter) {
+// processes. It begins a message where there is none. The caller holds the lock of c's shard.
+func (l *Limiter) appendCounter(messages map[uint64][]byte, source uint64, c *counter) {
 	wanted := func(node uint64) bool { return source == allProcesses || source == node }
 	add := func(node uint64, t tally) {
 		if messages[node] == nil {
-			messages[node] = newMessage(messageKind, node)
+			messages[node] = newMessage(kindSnapshot, node)
 		}
 		messages[node] = c.appendTally(messages[node], &t)
 	}

@@ -92,7 +92,6 @@ type totals struct {
 	userTotals  atomic.Int64  // how many totals have a User
 	changeCount atomic.Uint64 // see [Limiter.changeVersion]
 
-	maySeal    atomic.Bool  // whether all nodes read sealed sums: see totalsseal.go
 	nextSealAt atomic.Int64 // when to seal next, in Unix seconds
 
 	// See [Limiter.CarryIfDue].
@@ -143,10 +142,9 @@ type allowance struct {
 
 // totalPart is what one start of a node has counted under one plan.
 //
-// Its ID is that of the node, XORed with the [planMask]. Release 0.5.0 knows no such mask. It takes each plan for
-// another node, and so stores, relays and adds up the parts correctly. But it replaces their terms with the latest of
-// the total, after which the plan no longer fits the ID; see [totalPart.hasOwnPlan]. The parts that it counts itself
-// have no mask, and count for the last plan that it knew.
+// Its ID is that of the node, XORed with the [planMask]. The parts that 0.5.0 has counted have no mask, and count
+// for the last plan that it knew. In those that it has saved for later releases, it has replaced the terms with the
+// latest of the total, so their plan no longer fits the ID; see [totalPart.hasOwnPlan].
 type totalPart struct {
 	id uint64
 	terms

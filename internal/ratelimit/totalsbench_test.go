@@ -15,7 +15,7 @@ import (
 // It ends on the last day of a month, when two whole months are unsealed.
 func BenchmarkTotalsOfStarts(b *testing.B) {
 	defer clock.Reset()
-	l, path := sealingLimiter(), filepath.Join(b.TempDir(), "totals")
+	l, path := New(), filepath.Join(b.TempDir(), "totals")
 	first := time.Date(time.Now().Year()+1, time.July, 1, 14, 0, 0, 0, time.UTC)
 	for day := first; day.Before(first.AddDate(0, 14, 0)); day = day.AddDate(0, 0, 1) {
 		if day.Day() > 1 && day.Before(first.AddDate(1, 0, 0)) {

@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 )
 
-// totalsSuffix names the file of the usage totals, which an older release leaves alone after a rollback.
+// totalsSuffix names the file of the usage totals.
 //
 // The file has the format of the counters' file, but is wrapped in gzip for the checksum. A damaged count would spread
 // to all nodes, and nothing could lower it again.

@@ -32,7 +32,6 @@ type totalsEncoder struct {
 	full    [][]byte          // messages that are ready to be sent
 	size    int               // bytes added since pending was last emptied
 	now     time.Time
-	maySeal bool
 }
 
 // add appends a part to the pending message for its ID.
@@ -128,7 +127,7 @@ func partsWhere(selected func(*totalKey, *totalPart) bool) picker {
 	return func(s *totalShard, e *totalsEncoder) {
 		for key, stored := range s.totalsByKey {
 			t := *stored
-			if e.maySeal && key.isPastNextPeriod(e.now) {
+			if key.isPastNextPeriod(e.now) {
 				t.seal() // otherwise, nodes would keep returning the parts to those that have dropped them
 			}
 			if t.sums != nil && selected(&key, &t.sums[0]) {
@@ -160,7 +159,7 @@ func unsentParts(s *totalShard, e *totalsEncoder) {
 
 // encode passes to emit the messages for the parts that pick adds from each shard. No shard is locked while emit runs.
 func (t *totals) encode(emit func(message []byte) error, pick picker) error {
-	e := &totalsEncoder{pending: map[uint64][]byte{}, now: clock.Now(), maySeal: t.maySeal.Load()}
+	e := &totalsEncoder{pending: map[uint64][]byte{}, now: clock.Now()}
 	for i := range t.shards {
 		s := &t.shards[i]
 		t.lockAndDropExpired(s, e.now)
@@ -188,7 +187,7 @@ func (t *totals) encode(emit func(message []byte) error, pick picker) error {
 // its report names this node as missing instead of being too low without a warning.
 func (l *Limiter) SendTotals(ctx context.Context, cluster Cluster, to, namespace string, span Span) error {
 	now := clock.Now()
-	b := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, to, message) })
+	b := l.newBundler(func(message []byte) error { return cluster.Tell(ctx, to, message) })
 	inReport := partsWhere(func(key *totalKey, _ *totalPart) bool {
 		return key.namespace == namespace && span.needsTotal(key, now)
 	})

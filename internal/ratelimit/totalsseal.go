@@ -13,10 +13,7 @@ import (
 //
 // Sums do not record which parts they contain, so they are never added to parts or to other sums. Each is a lower
 // bound of the true total, and the greatest counts. Nodes therefore need not agree on when to seal. Totals are compared
-// as a whole, not plan by plan, because 0.5.0 relays parts under another plan, and those would count under both.
-//
-// Release 0.6.0 would add sums to the parts that it has. So nothing is sealed while the cluster may have such a node,
-// and sums have a kind of message that it rejects.
+// as a whole, not plan by plan, because 0.5.0 has saved parts under another plan, and those would count under both.
 
 // sealDelay is how long sealing waits after a part of an old month has arrived. The parts of a total are spread over
 // many messages or backup records, and sealing between two of them would keep only the greater half.
@@ -26,7 +23,7 @@ const sealDelay = 5 * time.Minute
 func (t *totals) sealIfDue() {
 	now := clock.Now()
 	due := t.nextSealAt.Load()
-	if !t.maySeal.Load() || now.Unix() < due {
+	if now.Unix() < due {
 		return
 	}
 

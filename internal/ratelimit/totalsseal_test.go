@@ -57,27 +57,18 @@ func backupOf(l *Limiter) (records [][]byte) {
 	return records
 }
 
-func sealingLimiter() *Limiter {
-	l := New()
-	l.totals.maySeal.Store(true)
-	return l
-}
-
-// Sealing changes no report, also with a restored backup, nodes of 0.6.0, or a node that returns within a month. The
+// Sealing changes no report, also with a restored backup, or a node that returns within a month. The
 // reference is one process that bills every request, and never seals.
 func TestSealingChangesNoReport(t *testing.T) {
 	t.Parallel()
 	for i := range 6 {
 		random := seedtest.Rand(2, uint64(i))
 		synctest.Test(t, func(t *testing.T) {
-			n, path := newNetwork(t, levelBundles, 10*time.Millisecond), filepath.Join(t.TempDir(), "counts")
-			reference, nodes, upgrade := New(), []*Limiter{New(), New(), New()}, random.IntN(14)
+			n, path := newNetwork(t, 10*time.Millisecond), filepath.Join(t.TempDir(), "counts")
+			reference, nodes := New(), []*Limiter{New(), New(), New()}
 			var backups [][][]byte
 			for step := range 16 {
 				time.Sleep(time.Duration(10*24+random.IntN(5*24)) * time.Hour)
-				if step == upgrade {
-					n.level.Store(levelSums)
-				}
 
 				for range 10 {
 					time.Sleep(time.Second)
@@ -133,7 +124,7 @@ func TestSealingChangesNoReport(t *testing.T) {
 func TestSealingWaitsForRestore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		source, l := limiterAfterStarts(10), sealingLimiter()
+		source, l := limiterAfterStarts(10), New()
 		time.Sleep(untilOld)
 		for _, record := range backupOf(source) {
 			l.Restore(record)
@@ -155,7 +146,7 @@ func TestSealingWaitsForRestore(t *testing.T) {
 func TestSealingWithPlansOfOlderRelease(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l, older := sealingLimiter(), New()
+		l, older := New(), New()
 		billPlan(l, "gold", 50)
 		billPlan(l, "free", 1)
 		want := monthlyReports(l)
@@ -169,36 +160,18 @@ func TestSealingWithPlansOfOlderRelease(t *testing.T) {
 			}
 		})
 
-		for _, sealed := range []bool{false, true} {
-			time.Sleep(untilOld)
-			l.totals.sealIfDue()
-			older.totals.maySeal.Store(sealed)
-			older.Backup(l.Restore)
-			wantReports(t, l, want)
-		}
-	})
-}
-
-// A backup can bring sums into a cluster that has nodes of 0.6.0. Those never take them for parts.
-func TestSumsWaitForUpgrade(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		source, a, b, month := sealingLimiter(), New(), New(), Span{Month: time.Now().UTC()}
-		billPlan(source, "gold", 50)
+		unsealed := backupOf(older)
 		time.Sleep(untilOld)
-		source.Backup(a.Restore)
-		n := newNetwork(t, levelBundles, time.Millisecond)
-		n.join("a", a)
-		n.join("b", b)
-		time.Sleep(learned)
-		if a.SendTotals(t.Context(), heirs{b, levelBundles}, "up", "a", month) == nil {
-			t.Error("the older node's report lacks the month without a warning")
+		for _, records := range [][][]byte{unsealed, backupOf(older)} {
+			l.totals.sealIfDue()
+			for _, record := range records {
+				if err := l.Restore(record); err != nil {
+					t.Fatal(err)
+				}
+			}
+			wantReports(t, l, want)
+			time.Sleep(untilOld)
 		}
-
-		wantReports(t, b, nil)
-		n.level.Store(levelSums)
-		time.Sleep(learned)
-		wantReports(t, b, monthlyReports(source))
 	})
 }
 
@@ -207,7 +180,7 @@ func TestSumsWaitForUpgrade(t *testing.T) {
 func TestSealingKeepsLargeCosts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l, e := sealingLimiter(), quotaEntry(Account{Consumer: "ada"}, Months())
+		l, e := New(), quotaEntry(Account{Consumer: "ada"}, Months())
 		e.Count, e.Limit = Cost, 50_000*Million
 		claim := Claim{
 			Key:  NewKey("ada"),
@@ -217,7 +190,7 @@ func TestSealingKeepsLargeCosts(t *testing.T) {
 			Mode: ModeCharge,
 		}
 		restart := func() {
-			next := sealingLimiter()
+			next := New()
 			if err := l.Backup(next.Restore); err != nil {
 				t.Fatal(err)
 			}
@@ -281,7 +254,7 @@ func TestUnsealedMonthsAreCompact(t *testing.T) {
 func TestSnapshotOmitsSettledCounters(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l, older, month := sealingLimiter(), New(), Months().Period(time.Now(), false)
+		l, older, month := New(), New(), Months().Period(time.Now(), false)
 		older.processID = 1
 		for name, process := range map[string]*Limiter{"ada": New(), "bob": older} {
 			process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100), Cost: 1, Pool: UserPool})
@@ -301,8 +274,6 @@ func TestSnapshotOmitsSettledCounters(t *testing.T) {
 		wantSent([2]int64{1, 1})
 		time.Sleep(24 * time.Hour)
 		wantSent([2]int64{0, 1})
-		l.totals.maySeal.Store(false)
-		wantSent([2]int64{1, 1})
 	})
 }
 
@@ -310,7 +281,7 @@ func TestSnapshotOmitsSettledCounters(t *testing.T) {
 func TestSealingByWrongClockIsReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		ahead, other := sealingLimiter(), New()
+		ahead, other := New(), New()
 		month := Span{Month: time.Now().UTC()}
 		trueTime := time.Now().AddDate(0, 1, 5) // the month has closed, but is too young to be sealed
 		billPlan(ahead, "gold", 50)

@@ -136,10 +136,6 @@ func TestPreviousPeriod(t *testing.T) {
 func TestOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, other, restarted, path := New(), New(), New(), filepath.Join(t.TempDir(), "counts")
-		older := true
-		l.SkipOwnersWhile(func() bool { return older })
-		l.AddOwner("a", "bob", []string{"id"}) // without effect
-		older = false
 		l.AddOwner("a", "ada", []string{"id"})
 		time.Sleep(ownerWindow - time.Hour) // virtual time
 		if err := l.emitSnapshot(func(message []byte) error { return other.Hear("l", message) }); err != nil {

@@ -3,7 +3,7 @@ package resource
 import "errors"
 
 var apiKeyKind = Kind{
-	Name: "key", Plural: "keys", Scope: InNamespace, IsCredential: true, Level: 4, MaxBody: defaultMaxBody,
+	Name: "key", Plural: "keys", Scope: InNamespace, IsCredential: true, MaxBody: defaultMaxBody,
 	Help: "An API key that identifies a consumer to the key-auth policy. Only its hash is stored.",
 	New:  func() Object { return new(APIKey) },
 	Examples: map[string][]string{

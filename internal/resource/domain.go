@@ -47,16 +47,16 @@ type Domain struct {
 	Name        string   `json:"name" dgate:"required" help:"Name of the domain."`
 	Namespace   string   `json:"namespace" dgate:"default=default" help:"Namespace whose routes serve the hosts."`
 	Patterns    []string `json:"patterns" dgate:"required" label:"Hosts" help:"Hosts: example.com, *.example.com, api.*, *shop*, * or /regular expression/. Case-insensitive."`
-	Ports       []int    `json:"ports,omitempty" dgate:"level=16" help:"Local ports of the server. If set, the domain applies only to sites with by_port on these ports."`
+	Ports       []int    `json:"ports,omitempty" help:"Local ports of the server. If set, the domain applies only to sites with by_port on these ports."`
 	Priority    int      `json:"priority" help:"If several domains match a host, the highest priority wins; ties go to the name that sorts last."`
 	Cert        string   `json:"cert" dgate:"quiet" label:"Certificate" help:"Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. It replaces automatic certificates for the domain's hosts that it covers."`
 	PrivateKey  string   `json:"key" dgate:"secret" label:"Private key" help:"Private key: PEM or base64-encoded PEM. Returned as **redacted**; sending that back keeps the stored key."`
-	DefaultCert bool     `json:"defaultCert,omitempty" dgate:"level=16" label:"Default certificate" help:"Also serve cert in handshakes without a server name, or with one that gets no other certificate. Among several such domains, priority decides."`
+	DefaultCert bool     `json:"defaultCert,omitempty" label:"Default certificate" help:"Also serve cert in handshakes without a server name, or with one that gets no other certificate. Among several such domains, priority decides."`
 	TLS         string   `json:"tls" dgate:"default=auto,choices=auto|each|off" help:"On-demand certificates. auto: for exact names; each: also one per name under a wildcard such as *.example.com; off: none."`
 	Prefetch    bool     `json:"prefetch,omitempty" help:"Obtain certificates for exact names as soon as the domain is stored, instead of at the first TLS handshake."`
-	ClientCA    string   `json:"clientCA,omitempty" dgate:"quiet,level=19" label:"Client CAs" help:"Certificates of the CAs that issue client certificates: PEM or base64-encoded PEM. The site needs the option client_certificates."`
-	ClientCRL   string   `json:"clientCRL,omitempty" dgate:"quiet,level=20" label:"Revocation lists" help:"Certificate revocation lists (CRLs) of CAs in clientCA: PEM, base64-encoded PEM or DER, or DER from a file. The certificates that they list are not valid."`
-	ClientAuth  string   `json:"clientAuth,omitempty" dgate:"level=19,choices=required|optional|insecure" label:"Client certificates" help:"Needs clientCA. required (the default): admit only clients with a valid certificate; optional: also those without one; insecure: also those with an invalid one."`
+	ClientCA    string   `json:"clientCA,omitempty" dgate:"quiet" label:"Client CAs" help:"Certificates of the CAs that issue client certificates: PEM or base64-encoded PEM. The site needs the option client_certificates."`
+	ClientCRL   string   `json:"clientCRL,omitempty" dgate:"quiet" label:"Revocation lists" help:"Certificate revocation lists (CRLs) of CAs in clientCA: PEM, base64-encoded PEM or DER, or DER from a file. The certificates that they list are not valid."`
+	ClientAuth  string   `json:"clientAuth,omitempty" dgate:"choices=required|optional|insecure" label:"Client certificates" help:"Needs clientCA. required (the default): admit only clients with a valid certificate; optional: also those without one; insecure: also those with an invalid one."`
 	Tags        []string `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Meta        `json:"-"`
 }

@@ -2,7 +2,6 @@ package resource_test
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -35,10 +34,6 @@ func TestClientCAIsValidatedAndNormalized(t *testing.T) {
 
 		if err != nil || d.ClientCA != cert {
 			t.Errorf("%s: got %q, %v; want the canonical PEM", name, d.ClientCA, err)
-		}
-		data, _ := json.Marshal(d)
-		if level := resource.MustKind("domain").LevelOf(data); level != 19 {
-			t.Errorf("%s: got the feature level %d, want 19", name, level)
 		}
 	}
 }

@@ -26,9 +26,6 @@ const (
 	issuingDistributionPoint = "2.5.29.28"
 	// deltaCRLIndicator is the OID of the extension that marks a delta CRL (RFC 5280, section 5.2.4).
 	deltaCRLIndicator = "2.5.29.27"
-
-	// levelTolerantCRL introduced lists whose issuer is encoded differently than the subject of their CA.
-	levelTolerantCRL = 21
 )
 
 var errClientCRLTooLarge = fmt.Errorf(
@@ -127,18 +124,6 @@ func (d *Domain) normalizeClientCRL() error {
 	return nil
 }
 
-// levelOfLists returns the feature level that the lists of clientCRL need, or 0. A node that finds no signer for a list
-// refuses every certificate. Base64 needs no level, because it is stored as PEM.
-func (d *Domain) levelOfLists() int {
-	lists, _ := d.RevocationLists() // validation reports the error
-	for _, list := range lists {
-		if !bytes.Equal(list.RawIssuer, list.Signer.RawSubject) {
-			return levelTolerantCRL
-		}
-	}
-	return 0
-}
-
 func parseRevocationList(der []byte, cas []*x509.Certificate) (RevocationList, error) {
 	list, err := x509.ParseRevocationList(der)
 	switch {
@@ -176,7 +161,7 @@ func findSigner(list *x509.RevocationList, cas []*x509.Certificate) (*x509.Certi
 }
 
 // casNamed returns the CAs that have a name, in any encoding: cfssl writes PrintableString where OpenSSL has written
-// UTF8String. Those with the same encoding come first, because they need no feature level.
+// UTF8String. Those with the same encoding come first.
 func casNamed(name []byte, cas []*x509.Certificate) []*x509.Certificate {
 	var identical, reencoded []*x509.Certificate
 	for _, ca := range cas {

@@ -56,8 +56,8 @@ type Kind struct {
 	// IsCredential is set for kinds that grant access. A revoked resource of such a kind must not come back by
 	// accident.
 	IsCredential bool
-	// Level is the feature level that introduced the kind, or 0 if every version knows it. Feature levels number the
-	// releases' features, and one can be used once all nodes of the cluster support it.
+	// Level is the feature level that all nodes need before a resource of the kind can be stored, or 0 if the previous
+	// release knows the kind.
 	Level int
 	// MaxBody is the maximum size of one resource's JSON in a request, in bytes.
 	MaxBody int64
@@ -190,7 +190,7 @@ type Field struct {
 	IsLargeOrSecret bool
 	// Secret fields are encrypted at rest, and shown as [Redacted] in responses. They also have IsLargeOrSecret set.
 	Secret bool
-	// Level is the feature level that introduced the field, or 0 if it is as old as its kind.
+	// Level is like [Kind.Level], for a resource that sets the field.
 	Level int
 
 	index []int // of the struct field, for [reflect.Value.FieldByIndex]
@@ -284,7 +284,7 @@ func fieldsFromStructTags(t reflect.Type) []Field {
 	return fields
 }
 
-// applyTagOption applies one option of the struct tag dgate, such as required or level=3.
+// applyTagOption applies one option of the struct tag dgate, such as required or level=22.
 func (f *Field) applyTagOption(option string) error {
 	key, value, _ := strings.Cut(option, "=")
 	switch key {

@@ -6,9 +6,6 @@ import (
 	"strings"
 )
 
-// levelProjects introduced [Meta.Project].
-const levelProjects = 15
-
 // PackagedProject is declared by the resource file that a new installation of the Linux packages gets.
 const PackagedProject = "dgate-package"
 

@@ -16,9 +16,6 @@ func TestProjectOf(t *testing.T) {
 			if got := resource.ProjectOf(data); err != nil || got != project {
 				t.Errorf("%s has the project %q: %v", data, got, err)
 			}
-			if level := resource.MustKind("document").LevelOf(data); (level == 15) != (project != "") {
-				t.Errorf("%s needs level %d", data, level)
-			}
 		}
 	}
 }

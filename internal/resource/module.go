@@ -61,10 +61,10 @@ type Module struct {
 	Namespace string          `json:"namespace" dgate:"default=default" help:"Namespace of the module."`
 	Payload   []byte          `json:"payload" dgate:"required,quiet" label:"Code" help:"Source code, base64 in JSON; payload@=<file> on the command line."`
 	Type      string          `json:"moduleType" dgate:"default=typescript,alias=type,choices=typescript|javascript" label:"Language" help:"Language: typescript or javascript."`
-	Edition   int             `json:"edition,omitempty" dgate:"level=17" help:"With 2027, hooks get standard Headers, null for a missing query parameter, and a numeric upstream.status. Also applies to the code that the module imports. Default: 2026."`
-	Imports   []string        `json:"imports,omitempty" dgate:"level=16" help:"Stored modules that this one can import by name. A change to one of them takes effect here too."`
-	Schedule  string          `json:"schedule,omitempty" dgate:"level=6" help:"Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin."`
-	Limits    json.RawMessage `json:"limits,omitempty" dgate:"quiet,level=15" help:"Limits for this module's hooks and the code that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits."`
+	Edition   int             `json:"edition,omitempty" help:"With 2027, hooks get standard Headers, null for a missing query parameter, and a numeric upstream.status. Also applies to the code that the module imports. Default: 2026."`
+	Imports   []string        `json:"imports,omitempty" help:"Stored modules that this one can import by name. A change to one of them takes effect here too."`
+	Schedule  string          `json:"schedule,omitempty" help:"Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin."`
+	Limits    json.RawMessage `json:"limits,omitempty" dgate:"quiet" help:"Limits for this module's hooks and the code that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits."`
 	Tags      []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Meta      `json:"-"`
 }
@@ -103,7 +103,7 @@ func (m *Module) Validate() error {
 
 // normalizeSchedule validates the schedule, and rewrites it in a form that older releases parse too.
 func (m *Module) normalizeSchedule() error {
-	m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule))
+	m.Schedule = schedule.Canonical(strings.TrimSpace(m.Schedule))
 	if m.Schedule == "" {
 		return nil
 	}

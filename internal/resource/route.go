@@ -38,23 +38,23 @@ const MaxConditionLength = 4096
 // Route connects requests to a service, to modules, or to both. Its fields are described by their help tags.
 type Route struct {
 	Name             string          `json:"name" dgate:"required" help:"Name of the route."`
-	Hosts            []string        `json:"hosts,omitempty" dgate:"level=12" help:"Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace."`
+	Hosts            []string        `json:"hosts,omitempty" help:"Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace."`
 	Paths            []string        `json:"paths" dgate:"required" help:"Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*. The pattern / matches only the root; /* matches every path."`
 	Methods          []string        `json:"methods" dgate:"default=*" help:"HTTP methods, such as GET or PROPFIND, or * alone for any method."`
-	When             string          `json:"when,omitempty" dgate:"level=12" label:"Condition" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
-	Public           bool            `json:"public,omitempty" dgate:"level=14" help:"The route is meant to be reachable without a guard. denyByDefault requires this of routes that have none."`
+	When             string          `json:"when,omitempty" label:"Condition" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
+	Public           bool            `json:"public,omitempty" help:"The route is meant to be reachable without a guard. denyByDefault requires this of routes that have none."`
 	PreserveHost     Toggle          `json:"preserveHost" help:"Send the client's Host header upstream instead of the service's. If unset, the service or the namespace decides."`
 	StripPath        bool            `json:"stripPath" help:"Send upstream only the part of the path that * matched."`
-	ForwardPrefix    bool            `json:"forwardPrefix,omitempty" dgate:"level=15" help:"Send the prefix that stripPath removes as X-Forwarded-Prefix. Also rewrite redirects whose Location lacks the prefix or names the upstream."`
-	OwnRedirects     bool            `json:"ownRedirects,omitempty" dgate:"level=17" help:"Set it if the upstream never redirects to another application on the same host. forwardPrefix then also rewrites a Location that matches another route."`
-	ForeignRedirects bool            `json:"foreignRedirects,omitempty" dgate:"level=18" help:"Set it if the upstream redirects to other applications on the same host. forwardPrefix then does not rewrite an absolute URL that matches another route, unless the redirect only adds a slash."`
-	Rewrite          string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
+	ForwardPrefix    bool            `json:"forwardPrefix,omitempty" help:"Send the prefix that stripPath removes as X-Forwarded-Prefix. Also rewrite redirects whose Location lacks the prefix or names the upstream."`
+	OwnRedirects     bool            `json:"ownRedirects,omitempty" help:"Set it if the upstream never redirects to another application on the same host. forwardPrefix then also rewrites a Location that matches another route."`
+	ForeignRedirects bool            `json:"foreignRedirects,omitempty" help:"Set it if the upstream redirects to other applications on the same host. forwardPrefix then does not rewrite an absolute URL that matches another route, unless the redirect only adds a slash."`
+	Rewrite          string          `json:"rewrite,omitempty" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
 	Service          string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
-	Split            json.RawMessage `json:"split,omitempty" dgate:"quiet,level=16" label:"Traffic split" help:"Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own use list."`
+	Split            json.RawMessage `json:"split,omitempty" dgate:"quiet" label:"Traffic split" help:"Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own use list."`
 	Namespace        string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`
 	Modules          []string        `json:"modules,omitempty" help:"The original DGate's way to run a module; prefer a module step in the use list. Only the first module's hooks run, and it can import the others."`
 	Tags             []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
-	Use              json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Use              json.RawMessage `json:"use,omitempty" dgate:"quiet" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
 	Meta             `json:"-"`
 }
 

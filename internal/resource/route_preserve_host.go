@@ -9,8 +9,6 @@ import (
 // Up to release 0.4.0, a route without the field has "preserveHost": false in the store, in responses, and in the
 // requests of dgate-cli apply. These forms are kept, so a false in them counts only together with the marker. What a
 // user writes needs no marker; it is recognized by its lack of a version.
-//
-// The marker needs no feature level, because a route has nothing to inherit until all nodes know it.
 const PreserveHostMarker = "preserveHostSet"
 
 // markedRoute is the JSON of a route together with [PreserveHostMarker].

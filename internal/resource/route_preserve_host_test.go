@@ -31,16 +31,6 @@ func TestStoredPreserveHost(t *testing.T) {
 			if got.(*Route).PreserveHost != want {
 				t.Errorf("%s is read with PreserveHost %v, want %v", data, got.(*Route).PreserveHost, want)
 			}
-			if level := kind.LevelOf(data); level != 1 {
-				t.Errorf("%s needs feature level %d, want 1", data, level)
-			}
 		}
-	}
-}
-
-func TestLevelOfCheckScheme(t *testing.T) {
-	data := []byte(`{"proxy":{"health_checks":{"active":{"scheme":"http"}}}}`)
-	if got := MustKind("service").LevelOf(data); got != levelCheckScheme {
-		t.Errorf("level %d, want %d", got, levelCheckScheme)
 	}
 }

@@ -90,32 +90,3 @@ func TestRouteConflicts(t *testing.T) {
 		}
 	}
 }
-
-func TestLevelOfRoutes(t *testing.T) {
-	module := []byte(`[{"module":"m"}]`)
-	for i, tt := range []struct {
-		obj  Object
-		want int
-	}{
-		{testRoute(t, `"paths":["/"],"hosts":[]`), 1},
-		{testRoute(t, `"paths":["/"],"use":[{"module":"m","when":"{path.file} == ''"}]`), 3},
-		{testRoute(t, `"paths":["/"],"hosts":["a"]`), 12},
-		{testRoute(t, `"paths":["/"],"when":"true"`), 12},
-		{testRoute(t, `"paths":["/"],"rewrite":"/a"`), 12},
-		{testRoute(t, `"paths":["/{id}"],"use":[{"module":"m","when":"{path.id} == ''"}]`), 12},
-		{&Namespace{Name: "n", Errors: ErrorsJSON}, 12},
-		{&Namespace{Name: "n", Use: module}, 12},
-		{&Service{Name: "s", Namespace: "n", URLs: []string{"http://a"}, Use: module}, 12},
-	} {
-		if err := tt.obj.Validate(); err != nil {
-			t.Fatal(err)
-		}
-		data, err := Encode(tt.obj)
-		if got := MustKind(tt.obj.Key().Kind).LevelOf(data); err != nil || got != tt.want {
-			t.Errorf("%s: level %d, want %d (%v)", data, got, tt.want, err)
-		}
-		if i == 0 && !strings.Contains(string(data), `"methods":["*"]`) {
-			t.Errorf("an older node would match no method: %s", data)
-		}
-	}
-}

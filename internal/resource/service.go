@@ -40,25 +40,25 @@ type Service struct {
 	RetryTimeout       Duration        `json:"retryTimeout" label:"Retry delay" help:"Delay between attempts."`
 	ConnectTimeout     Duration        `json:"connectTimeout" help:"Timeout for connecting to an upstream, and for the TLS handshake; 0 means 3s."`
 	RequestTimeout     Duration        `json:"requestTimeout" help:"Timeout for receiving the response headers, per attempt; 0 means no limit."`
-	TotalTimeout       Duration        `json:"totalTimeout,omitempty" dgate:"level=10" help:"Timeout for receiving the response headers, for all attempts together; 0 means no limit."`
-	RetryOn            []int           `json:"retryOn,omitempty" dgate:"level=10" help:"Response statuses, such as 429 and 503, after which a request of any method is sent to the next URL."`
-	Discovery          string          `json:"discovery,omitempty" dgate:"level=10,choices=dns|srv" help:"How to find upstreams from a URL's host: dns uses each of its addresses, and srv each of its SRV records."`
-	DiscoveryMaxAge    Duration        `json:"discoveryMaxAge,omitempty" dgate:"level=20" help:"How long an address from discovery stays in use after DNS has last confirmed it; at least 10s, and 0 means no limit. Set it where addresses are reused, as in Docker."`
-	Instances          string          `json:"instances,omitempty" dgate:"level=16" help:"Name of a list of addresses, which dgate-cli instance updates. The service must have one URL, whose host and port they replace."`
-	Credential         json.RawMessage `json:"credential,omitempty" dgate:"level=10" help:"Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header."`
-	IdentityHeaders    json.RawMessage `json:"identityHeaders,omitempty" dgate:"level=15" help:"Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each value is the name of a verified claim, or one of consumer, plan, tags and key. For a claim that is a list, you can set the separator, as in {claim: groups, join: ','}. The client's own values are removed on every route."`
-	ClientCertificate  string          `json:"clientCertificate,omitempty" dgate:"level=10" help:"Name of a secret with a certificate and its private key in PEM, for mutual TLS."`
-	SubjectAltNames    []string        `json:"subjectAltNames,omitempty" dgate:"level=16" help:"DNS names or URIs, such as SPIFFE IDs. The upstream's certificate must have one of them, in place of the server name."`
+	TotalTimeout       Duration        `json:"totalTimeout,omitempty" help:"Timeout for receiving the response headers, for all attempts together; 0 means no limit."`
+	RetryOn            []int           `json:"retryOn,omitempty" help:"Response statuses, such as 429 and 503, after which a request of any method is sent to the next URL."`
+	Discovery          string          `json:"discovery,omitempty" dgate:"choices=dns|srv" help:"How to find upstreams from a URL's host: dns uses each of its addresses, and srv each of its SRV records."`
+	DiscoveryMaxAge    Duration        `json:"discoveryMaxAge,omitempty" help:"How long an address from discovery stays in use after DNS has last confirmed it; at least 10s, and 0 means no limit. Set it where addresses are reused, as in Docker."`
+	Instances          string          `json:"instances,omitempty" help:"Name of a list of addresses, which dgate-cli instance updates. The service must have one URL, whose host and port they replace."`
+	Credential         json.RawMessage `json:"credential,omitempty" help:"Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header."`
+	IdentityHeaders    json.RawMessage `json:"identityHeaders,omitempty" help:"Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each value is the name of a verified claim, or one of consumer, plan, tags and key. For a claim that is a list, you can set the separator, as in {claim: groups, join: ','}. The client's own values are removed on every route."`
+	ClientCertificate  string          `json:"clientCertificate,omitempty" help:"Name of a secret with a certificate and its private key in PEM, for mutual TLS."`
+	SubjectAltNames    []string        `json:"subjectAltNames,omitempty" help:"DNS names or URIs, such as SPIFFE IDs. The upstream's certificate must have one of them, in place of the server name."`
 	TLSSkipVerify      bool            `json:"tlsSkipVerify" label:"Skip TLS verification" help:"Do not verify the certificates of https upstreams."`
 	HTTP2Only          bool            `json:"http2Only" label:"HTTP/2 only" help:"Speak only HTTP/2 to the upstreams: h2 over TLS, h2c without."`
-	HTTP2Window        string          `json:"http2Window,omitempty" dgate:"level=21" label:"HTTP/2 window" help:"How much of a response an HTTP/2 upstream may send ahead of the client, such as 512KiB; at most 4MiB, which is the default. A smaller window saves memory with slow clients, but slows downloads from distant upstreams."`
-	PreserveHost       Toggle          `json:"preserveHost,omitzero" dgate:"level=15" help:"Send the client's Host header upstream instead of the URL's. If unset, the namespace decides. A route can override it."`
+	HTTP2Window        string          `json:"http2Window,omitempty" label:"HTTP/2 window" help:"How much of a response an HTTP/2 upstream may send ahead of the client, such as 512KiB; at most 4MiB, which is the default. A smaller window saves memory with slow clients, but slows downloads from distant upstreams."`
+	PreserveHost       Toggle          `json:"preserveHost,omitzero" help:"Send the client's Host header upstream instead of the URL's. If unset, the namespace decides. A route can override it."`
 	HideDGateHeaders   bool            `json:"hideDGateHeaders,omitempty" label:"Hide DGate headers" help:"Do not send X-DGate-* headers upstream."`
-	LiteralPaths       bool            `json:"literalPaths,omitempty" dgate:"level=14" help:"Set it if the upstream takes paths as sent, without decoding %2F, merging slashes or resolving dot segments. Turns off the checks for ambiguous paths, and forwards dot segments unless a guard depends on them."`
+	LiteralPaths       bool            `json:"literalPaths,omitempty" help:"Set it if the upstream takes paths as sent, without decoding %2F, merging slashes or resolving dot segments. Turns off the checks for ambiguous paths, and forwards dot segments unless a guard depends on them."`
 	DisableQueryParams bool            `json:"disableQueryParams,omitempty" label:"Drop query" help:"Drop the client's query parameters."`
 	Tags               []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Proxy              json.RawMessage `json:"proxy,omitempty" dgate:"quiet" help:"A subset of Caddy's reverse_proxy JSON: load_balancing, health_checks, transport, headers, flush_interval, request_buffers, response_buffers, stream_timeout, stream_buffer_size, stream_close_delay. Overrides the other fields."`
-	Use                json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Use                json.RawMessage `json:"use,omitempty" dgate:"quiet" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
 	Meta               `json:"-"`
 }
 

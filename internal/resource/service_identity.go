@@ -37,15 +37,6 @@ func IdentityHeadersOf(s *Service) map[string]IdentityHeader {
 	return headers
 }
 
-func (s *Service) joinsIdentityHeaders() bool {
-	for _, entry := range IdentityHeadersOf(s) {
-		if entry.Join != "" {
-			return true
-		}
-	}
-	return false
-}
-
 // checkIdentityHeaders validates and normalizes `identityHeaders`.
 func (s *Service) checkIdentityHeaders() []error {
 	const at = "identityHeaders"

@@ -53,7 +53,7 @@ func (s *Service) normalizeProxy() []error {
 // lists.
 var durationMember = regexp.MustCompile(`(?:timeout|duration|interval|delay|latency|max_age)":"[^"\\]*`)
 
-// respellDurations rewrites forms such as 1d in Go's notation, which Caddy and all releases read.
+// respellDurations rewrites forms such as 1d in Go's notation, which Caddy reads.
 func respellDurations(proxy []byte) []byte {
 	return durationMember.ReplaceAllFunc(proxy, func(member []byte) []byte {
 		name, text, _ := strings.Cut(string(member), `":"`)
@@ -162,13 +162,6 @@ func (s *Service) activeCheckScheme() string {
 	}
 	_ = json.Unmarshal(s.Proxy, &proxy) // there may be none
 	return proxy.Checks.Active.Scheme
-}
-
-// hasGRPCCheck reports whether proxy.health_checks.active.grpc is set.
-func (s *Service) hasGRPCCheck() bool {
-	var proxy map[string]any
-	_ = json.Unmarshal(s.Proxy, &proxy) // there may be none
-	return memberAt(proxy, "health_checks", "active", "grpc") != nil
 }
 
 func usesTLS(raw string) bool {

@@ -7,9 +7,6 @@ import (
 	"strings"
 )
 
-// levelSockets is the feature level that introduced Unix sockets in the URLs of services.
-const levelSockets = 16
-
 // SocketPathOf returns the path of the Unix socket that a service's URL names, or "" if it is no valid URL of a socket.
 func SocketPathOf(raw string) string {
 	if !strings.HasPrefix(raw, "unix:/") || strings.ContainsAny(raw, "?#") {

@@ -46,13 +46,6 @@ type Step struct {
 	// the request.
 	ServesRefused bool
 
-	// These record that a member is present in the JSON, even as false, because an older release cannot read it then
-	// either.
-	hasServesRefusedField bool
-	hasOriginField        bool
-	hasPublicField        bool
-	hasGuardField         bool
-
 	derived *derivedFromStep // nil unless the step comes from [PolicyHolder.Steps]
 }
 
@@ -338,7 +331,6 @@ func (step *Step) takeCommonMembers(at string, members map[string]json.RawMessag
 		if errs := step.readGuard(at+".guard", guard, isModule); errs != nil {
 			return errs
 		}
-		step.hasGuardField = true
 		delete(members, "guard")
 	}
 
@@ -346,7 +338,6 @@ func (step *Step) takeCommonMembers(at string, members map[string]json.RawMessag
 		if json.Unmarshal(public, &step.Public) != nil {
 			return errorListAt(at+".public", "must be true or false")
 		}
-		step.hasPublicField = true
 		delete(members, "public")
 	}
 	return nil
@@ -405,13 +396,11 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 	}
 
 	if origin, ok := members["origin"]; ok {
-		step.hasOriginField = true
 		if json.Unmarshal(origin, &step.Origin) != nil {
 			errs = append(errs, errorListAt(at+".origin", "must be true or false")...)
 		}
 	}
 	if serves, ok := members["servesRefused"]; ok {
-		step.hasServesRefusedField = true
 		if json.Unmarshal(serves, &step.ServesRefused) != nil {
 			errs = append(errs, errorListAt(at+".servesRefused", "must be true or false")...)
 		}

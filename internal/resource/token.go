@@ -11,7 +11,6 @@ var tokenKind = Kind{
 	Plural:       "tokens",
 	Scope:        Global,
 	IsCredential: true,
-	Level:        7,
 	MaxBody:      defaultMaxBody,
 	Help:         "A bearer token for the admin API, with a role (RBAC). Only its hash is stored.",
 	New:          func() Object { return &Token{Namespaces: []string{AllNamespaces}} },
@@ -33,9 +32,6 @@ var Roles = []string{RoleRead, RoleWrite, RoleAdmin}
 
 // RoleKeys manages consumers and their keys. It is not one of the ordered [Roles], because it can read nothing else.
 const RoleKeys = "keys"
-
-// levelKeysRole is the feature level that introduced [RoleKeys].
-const levelKeysRole = 17
 
 // AllNamespaces stands for all namespaces.
 const AllNamespaces = "*"

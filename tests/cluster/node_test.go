@@ -113,18 +113,12 @@ type node struct {
 	*harness.Caddy
 	settings
 
-	name   string
-	space  string // its network namespace, or ""
-	wasOld bool   // whether it began with an earlier release
-	ext4   bool   // whether its data directory is a mounted image
+	name  string
+	space string // its network namespace, or ""
+	ext4  bool   // whether its data directory is a mounted image
 
 	mu     sync.Mutex
 	paused bool
-}
-
-// failedInOldShutdown reports whether a response can be the 500 that releases up to 0.3.0 give while they shut down.
-func (n *node) failedInOldShutdown(code string) bool {
-	return n.wasOld && code == "internal" && strings.Contains(n.Log(), `"error":"the state is closed"`)
 }
 
 // caddyfileText returns the Caddyfile.

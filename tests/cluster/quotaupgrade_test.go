@@ -111,7 +111,7 @@ func (q *sharedQuota) check() {
 // TestMixedVersionsShareQuotas counts one quota exactly through a rolling upgrade with a rollback, then moves it in its
 // list and resets it while a node is down.
 func TestMixedVersionsShareQuotas(t *testing.T) {
-	old, _ := oldRelease(t)
+	old := previousRelease(t)
 	rounds(t, 1, 1)
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {

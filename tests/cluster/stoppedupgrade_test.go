@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -161,7 +163,85 @@ func TestUpgradeOfStoppedCluster(t *testing.T) {
 				c.must(each(upgraded, (*node).Stop))
 				c.upgrade(upgraded...)
 				c.useAndCheck("a restart")
+
+				// These releases stop at the line of the pledge that names the level, which they cannot parse.
+				c.must(upgraded[0].kill())
+				c.checkRefusedBy(release.program(t), upgraded[0], "pledge: invalid character '#'")
 			})
 		}
 	}
+}
+
+// A rolling upgrade from an old release stops at the first node, which says what to do. Nothing is lost, whether the
+// user goes back or follows the advice.
+func TestUpgradeBesideOutdatedMembers(t *testing.T) {
+	rounds(t, 1, 1)
+	const advice = "stop all nodes, upgrade them, and start them again"
+	for _, release := range oldestReleases {
+		t.Run(release.number, func(t *testing.T) {
+			rounds(t, 1, 1)
+			c := startOldCluster(t, release)
+			first := c.nodes[2] // the others have all its counts, so a crash loses none
+
+			// After a crash, the new release rebuilds the state before it asks the others.
+			for _, end := range []func() error{first.Stop, first.kill} {
+				c.must(end())
+				c.checkRefusedBy(currentProgram, first, advice)
+				first.Program = release.program(t)
+				c.start()
+				c.noneHalted()
+				c.useAndCheck("going back")
+			}
+
+			joiner := c.add()
+			joiner.Join = []string{first.Raft}
+			c.must(joiner.start())
+			c.must(await(harness.Patience, func() error {
+				s, err := joiner.status()
+				if err == nil && !strings.Contains(s.Joining, advice) {
+					err = fmt.Errorf("a new node says %q about joining, want %q in it", s.Joining, advice)
+				}
+				return err
+			}))
+			c.remove(joiner)
+
+			c.must(each(c.nodes, (*node).Stop))
+			c.upgrade(c.nodes...)
+			c.useAndCheck("the upgrade")
+		})
+	}
+}
+
+// A member that was forgotten in the upgrade halts, and keeps no other from restarting. Once it is upgraded too, it
+// catches up, and what it has served meanwhile is billed.
+func TestUpgradeOfForgottenMember(t *testing.T) {
+	rounds(t, 1, 1)
+	c := startOldCluster(t, oldestReleases[1])
+	upgraded, forgotten := c.nodes[:2], c.nodes[2]
+	c.must(each(c.nodes, (*node).Stop))
+	c.upgrade(upgraded...)
+
+	c.must(forgotten.start())
+	c.must(await(harness.Patience, func() error {
+		s, err := forgotten.status()
+		if err == nil && s.Halted == "" {
+			err = fmt.Errorf("%s applies changes, want it halted", forgotten.name)
+		}
+		return err
+	}))
+	c.billing.sendRequests("ada", "bob")
+
+	c.must(upgraded[0].Stop())
+	c.must(upgraded[0].start())
+	s, err := upgraded[0].status()
+	c.must(err)
+	asksForUpgrade := func(m member) bool { return m.Address == forgotten.Raft && strings.Contains(m.Problem, "upgrade it") }
+	if !slices.ContainsFunc(s.Members, asksForUpgrade) {
+		t.Errorf("the members are %+v, want %s with the advice to upgrade it", s.Members, forgotten.name)
+	}
+
+	c.must(forgotten.Stop())
+	c.upgrade(forgotten)
+	c.noneHalted()
+	c.useAndCheck("its upgrade")
 }

@@ -108,7 +108,7 @@ func credentialOf(account string) http.Header {
 func (b *billing) sendRequests(accounts ...string) {
 	for _, n := range b.running() {
 		paths := []string{"chat/completions", "messages", "responses"}
-		if n.Program != "" { // an older node shares a count before it knows whether a later limit rejects the request
+		if n.Program != "" { // 0.4.0 shares a count before it knows whether a later limit rejects the request
 			paths = paths[:2]
 		}
 
@@ -308,9 +308,10 @@ func TestUsageEqualsAccessLog(t *testing.T) {
 	}
 }
 
-// TestUpgradeKeepsUsage: what older nodes count before and during an upgrade with a rollback is billed once.
+// TestUpgradeKeepsUsage: what nodes of the previous release count before and during an upgrade, with a rollback and
+// under writes, is billed once.
 func TestUpgradeKeepsUsage(t *testing.T) {
-	old, _ := oldRelease(t)
+	old := previousRelease(t)
 	rounds(t, 1, 1)
 	b := startBilling(t, old, seedtest.Rand(6, 8))
 	b.addConsumer("gone")
@@ -331,13 +332,16 @@ func TestUpgradeKeepsUsage(t *testing.T) {
 	replace(b.nodes[0], "")
 	file := filepath.Join(t.TempDir(), "backup")
 	b.must(b.nodes[0].cli("backup", "-o", file))
-	b.must(b.nodes[1].cli("restore", file, "--yes")) // the older release can still read it
+	b.must(b.nodes[1].cli("restore", file, "--yes")) // the previous release can still read it
 	replace(b.nodes[0], old)
+
+	b.putCollection(collection)
+	writes := startWorkload(t, b.nodes, 3)
 	for _, n := range b.nodes {
 		replace(n, "")
+		writes.awaitMoreWrites(20)
 	}
+	b.stopAndCheck(writes)
 
-	// This needs the feature level with which backups have usage.
-	b.change(http.MethodPut, "namespace/upgraded", `{"preserveHost": true}`)
 	b.disturb()
 }

@@ -40,7 +40,7 @@ func (n *node) askAs(t *testing.T, user, method, path, body string) *harness.Ans
 
 // TestMixedVersionsKnowUsers keeps a user's monthly count and stored responses through a rolling upgrade.
 func TestMixedVersionsKnowUsers(t *testing.T) {
-	old, level := oldRelease(t)
+	old := previousRelease(t)
 	rounds(t, 1, 1)
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -65,13 +65,8 @@ func TestMixedVersionsKnowUsers(t *testing.T) {
 
 	c.put("secret/default/users", fields{"data": userSecret})
 	c.put("service/default/provider", fields{"urls": []string{provider.URL}})
-	hasOwners, window := level >= state.LevelFindings, "30d"
-	if hasOwners {
-		window = "month"
-		route("v1", fields{"llm": fields{}})
-	}
-
-	route("quota", fields{"rate-limit": fields{"limit": quotaLimit, "window": window}})
+	route("v1", fields{"llm": fields{}})
+	route("quota", fields{"rate-limit": fields{"limit": quotaLimit, "window": "month"}})
 
 	left, stored := quotaLimit, 0
 	shared := func() {
@@ -85,12 +80,11 @@ func TestMixedVersionsKnowUsers(t *testing.T) {
 				}
 				return nil
 			}))
-			if hasOwners {
-				c.awaitOwner(t, n, stored)
-				body := fmt.Sprintf(`{"model":"m","object":"response","id":"r%d"}`, stored)
-				n.askAs(t, "ada", http.MethodPost, "/v1/responses", body)
-				stored++
-			}
+
+			c.awaitOwner(t, n, stored)
+			body := fmt.Sprintf(`{"model":"m","object":"response","id":"r%d"}`, stored)
+			n.askAs(t, "ada", http.MethodPost, "/v1/responses", body)
+			stored++
 		}
 	}
 

@@ -186,10 +186,8 @@ func (s *session) put(n *node, id, value string, condition ...string) (out outco
 		s.ambiguous++
 		return unknown, ""
 	}
-	if !n.failedInOldShutdown(a.code()) {
-		s.strange = append(s.strange, fmt.Sprintf("PUT %s on %s: %s", id, n.name, a))
-	}
 
+	s.strange = append(s.strange, fmt.Sprintf("PUT %s on %s: %s", id, n.name, a))
 	s.ambiguous++
 	return unknown, ""
 }
@@ -213,7 +211,7 @@ func (s *session) get(n *node, id string) (v version, err error) {
 	}
 
 	if code := a.code(); code != "no_leader" && code != "overloaded" && code != "index_timeout" &&
-		code != "outcome_unknown" && !n.failedInOldShutdown(code) {
+		code != "outcome_unknown" {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.strange = append(s.strange, fmt.Sprintf("GET %s on %s: %s", id, n.name, a))

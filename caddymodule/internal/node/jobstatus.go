@@ -19,8 +19,6 @@ const jobStatusPrefix = "status/"
 
 // jobStatus is the replicated record of how a job's runs went, scheduled or manual. A run writes it when it begins and
 // when it ends, both while it holds the job's lock. Unlike the runs in a node's events, it outlives the node.
-//
-// It needs no feature level: older releases store it like any record of a job, and never read it.
 type jobStatus struct {
 	// Began is when the latest run began, and Node is the name of its node.
 	Began time.Time `json:"began,omitzero"`
@@ -29,8 +27,8 @@ type jobStatus struct {
 	Running bool `json:"running,omitempty"`
 	// Failure is the last run that has ended, if it failed.
 	Failure *event.Run `json:"failure,omitempty"`
-	// Slot is the last scheduled run that the record accounts for. A result for a later slot comes from a node of an
-	// older release, or from one that was killed before it wrote this record.
+	// Slot is the last scheduled run that the record accounts for. A result for a later slot was stored by a release
+	// before 0.11.0, or by a node that was killed before it wrote this record.
 	Slot string `json:"slot,omitempty"`
 
 	version uint64 // of the stored record, or 0 if there is none

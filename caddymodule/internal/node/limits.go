@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -15,12 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
-
-// levelUserKeys is the feature level from which all nodes identify a user by the same key in rate limits and in the llm
-// policy. A cluster's feature level is the newest set of formats that all of its nodes support.
-const levelUserKeys = 16
 
 // loadLimits loads the saved rate limit counters and usage totals. It returns the function that keeps saving them.
 //
@@ -51,19 +45,12 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 	return keepSaving, nil
 }
 
-// startLimits starts the goroutines that save the counters (keepSaving) and exchange them with other nodes. It also
-// keeps the limiter compatible with older releases for as long as the cluster has any.
+// startLimits starts the goroutines that save the counters (keepSaving) and exchange them with other nodes.
 func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)) {
-	// Owner records say which IDs belong to a user. Nodes below state.LevelDeny would evict counters to store them, so
-	// none are made until all nodes are upgraded.
-	n.Limiter.SkipOwnersWhile(n.isBelowLevel(ctx, state.LevelDeny))
+	n.adoptOldCounts()
 
 	// Usage totals are saved and shared for longer than ctx lasts, until they are final.
 	billingCtx := n.contextUntilTotalsFinal(ctx)
-
-	// Nodes below levelUserKeys count users under other names, which all nodes must use until then.
-	n.Limiter.UseFormerNamesWhile(n.isBelowLevel(billingCtx, levelUserKeys))
-	n.supportLegacyLimits(ctx)
 
 	n.background.Go(func() { keepSaving(billingCtx) })
 	n.background.Go(func() {
@@ -73,41 +60,10 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 	})
 }
 
-// isBelowLevel returns a function that reports whether the cluster's feature level is below level. It reports false
-// once ctx is done.
-func (n *Node) isBelowLevel(ctx context.Context, level int) func() bool {
-	return func() bool { return ctx.Err() == nil && n.Store.DB().EnabledFeatureLevel() < level }
-}
-
-// supportLegacyLimits makes the limiter work with members and files of releases before [state.LevelQuotas], and
-// imports legacy counts. Its goroutines stop when ctx is done, at the latest.
-func (n *Node) supportLegacyLimits(ctx context.Context) {
-	hasLegacyMembers := n.hasLegacyMembers()
-	n.Limiter.SetMixed(hasLegacyMembers) // if so, messages and the file use the older format
-	// Older releases, and the files that they have saved, identify a rate limit by its position in a list of steps.
-	if hasLegacyMembers || n.Limiter.LoadedLegacy() {
-		ratelimit.RecordPositions(n.Limiter, n.Gateway.Table())
-	}
-	if hasLegacyMembers {
-		n.background.Go(func() { n.followUpgrade(ctx) })
-	}
-
-	n.importLegacyCounts()
-	n.background.Go(func() { n.followLegacyCounts(ctx) })
-}
-
 // limitCluster connects the limiter to those of the other nodes.
 type limitCluster struct{ messenger }
 
 func (n *Node) limitCluster() limitCluster { return limitCluster{messenger{n.Store, limitsSubject}} }
-
-// Level returns the feature level that all nodes support.
-func (c limitCluster) Level() int {
-	if db := c.store.DB(); db != nil {
-		return db.EnabledFeatureLevel()
-	}
-	return 1 // the lowest level
-}
 
 // limitPeers is a limitCluster that reports the nodes that do not receive this node's counts, and that therefore admit
 // too many requests.
@@ -153,44 +109,8 @@ func (p limitPeers) recordResult(to string, err error) {
 	p.node.logger().Info(message, zap.String("node", p.NameOf(to)), zap.Error(err))
 }
 
-// hasLegacyMembers reports whether the cluster may have members whose release predates [state.LevelQuotas]. Those
-// members identify a rate limit by its position in a resource's list of policy steps.
-func (n *Node) hasLegacyMembers() bool { return n.Store.DB().EnabledFeatureLevel() < state.LevelQuotas }
-
-// followUpgrade runs until all members are upgraded. Whenever the routing table changes, it records the position of
-// each rate limit in its list of steps, because older releases identify rate limits by position.
-func (n *Node) followUpgrade(ctx context.Context) {
-	ticker := time.NewTicker(100 * time.Millisecond)
-	defer ticker.Stop()
-
-	var recordedIndex uint64
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
-
-		table := n.Gateway.Table()
-		if !n.hasLegacyMembers() {
-			n.Limiter.SetMixed(false) // the cluster no longer mixes releases
-			return
-		}
-		if table.Index != recordedIndex {
-			recordedIndex = table.Index
-			ratelimit.RecordPositions(n.Limiter, table)
-		}
-	}
-}
-
 // Usage lists the quotas of a consumer. If reset is true, it first clears their counters.
 func (n *Node) Usage(consumer *resource.Consumer, reset bool) ([]adminext.Quota, error) {
-	if reset && n.hasLegacyMembers() {
-		return nil, resource.Errorf(
-			resource.Conflict, "resetting usage needs feature level %d: upgrade all nodes first", state.LevelQuotas,
-		)
-	}
-
 	if reset {
 		n.importLegacyCounts()
 	}

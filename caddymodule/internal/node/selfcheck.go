@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 const (
@@ -90,8 +88,7 @@ type PeerCheck struct {
 	Applied uint64 `json:"applied"`
 	// Serving is false if the node cannot take traffic for a reason other than its faults, such as starting or exiting.
 	Serving bool `json:"serving"`
-	// Pool names the group of nodes that are assumed to share a load balancer. It is empty for nodes of an earlier
-	// release.
+	// Pool names the group of nodes that are assumed to share a load balancer.
 	Pool string `json:"pool"`
 	// WithoutJoin is true if the node has no join list.
 	WithoutJoin bool `json:"without_join,omitempty"`
@@ -127,9 +124,7 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	return check, nil
 }
 
-// PeerChecks returns the self-checks of the peers that respond, by node ID. A peer that runs a release without
-// self-checks is reported as having no faults. As a result, a newly upgraded node with any fault fails its startup
-// probe, which stops the rolling upgrade.
+// PeerChecks returns the self-checks of the peers that respond, by node ID.
 func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
@@ -139,8 +134,8 @@ func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	var wg sync.WaitGroup
 	for _, id := range n.Store.Others() {
 		wg.Go(func() {
-			check, err := n.askSelfCheck(ctx, id)
-			if err != nil {
+			var check PeerCheck
+			if err := n.Store.Ask(ctx, id, selfCheckSubject, nil, &check); err != nil {
 				return // the peer is left out
 			}
 
@@ -151,16 +146,6 @@ func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	}
 	wg.Wait()
 	return checks
-}
-
-// askSelfCheck asks a peer for its self-check. A peer whose release has none counts as up to date and healthy.
-func (n *Node) askSelfCheck(ctx context.Context, id string) (PeerCheck, error) {
-	var check PeerCheck
-	err := n.Store.Ask(ctx, id, selfCheckSubject, nil, &check)
-	if err != nil && resource.CodeOf(err) == resource.NotFound {
-		return PeerCheck{Applied: math.MaxUint64, Serving: true}, nil
-	}
-	return check, err
 }
 
 // Comparison is the result of comparing this node's faults with those of its peers.

@@ -10,22 +10,15 @@ import (
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
-	"github.com/tidwall/gjson"
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	counts "github.com/dgate-io/caddy-dgate/internal/ratelimit"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 const (
 	totalsSubject = "totals"
 	// gatherTimeout is how long another node may take to send its totals.
 	gatherTimeout = 10 * time.Second
-	// legacyImportInterval is how often the counts of nodes of an older release are copied to the totals.
-	legacyImportInterval = 5 * time.Second
 	// settleTimeout is how long an exit waits for requests to be billed. llm may wait 2 seconds for a provider's
 	// counts.
 	settleTimeout = 3 * time.Second
@@ -106,73 +99,4 @@ func (n *Node) contextUntilTotalsFinal(ctx context.Context) context.Context {
 		}
 	})
 	return settledCtx
-}
-
-// followLegacyCounts runs importLegacyCounts periodically until ctx is done, so that few counts are lost if a limit is
-// renamed during an upgrade.
-func (n *Node) followLegacyCounts(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(legacyImportInterval):
-			n.importLegacyCounts()
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// importLegacyCounts copies the counts of releases up to 0.4.0 to the totals, if new ones have arrived.
-func (n *Node) importLegacyCounts() {
-	n.Limiter.CarryIfDue(func() {
-		db := n.Store.DB()
-		if db == nil { // the node is closing
-			return
-		}
-
-		table := n.Gateway.Table()
-		plans := map[resource.Key]string{}
-		if err := db.View(func(r *state.Reader) error { return readPlans(r, table, plans) }); err != nil {
-			n.logger().Error("failed to carry over the usage that an older release has counted", zap.Error(err))
-		}
-		ratelimit.CarryOver(n.Limiter, table, plans)
-	})
-}
-
-// readPlans adds to plans the plan of each consumer that exists, or whose deletion is in the history. A consumer is a
-// client with API keys, and its plan is the label that selects its limits.
-func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]string) error {
-	for namespace := range table.Namespaces {
-		const anyPrefix, fromStart = "", ""
-		for record, err := range r.ListAfter(context.Background(), "consumer", namespace, anyPrefix, fromStart) {
-			if err != nil {
-				return err
-			}
-			plans[record.Key] = gjson.GetBytes(record.Data, "plan").Str
-		}
-	}
-	return readDeletedPlans(r, plans)
-}
-
-// readDeletedPlans adds to plans the consumers that it lacks and whose deletion is in the history. The history is read
-// newest first, so each gets the plan that it had last.
-func readDeletedPlans(r *state.Reader, plans map[resource.Key]string) error {
-	for tx, err := range r.History(0) {
-		if err != nil {
-			return err
-		}
-		for _, change := range tx.Changes {
-			_, isKnown := plans[change.Key]
-			isDeletedConsumer := change.Key.Kind == "consumer" && !change.After.Exists()
-			if isKnown || !isDeletedConsumer {
-				continue
-			}
-
-			record, _, err := r.Content(change.Key, change.Before)
-			if err != nil {
-				return err
-			}
-			plans[change.Key] = gjson.GetBytes(record.Data, "plan").Str
-		}
-	}
-	return nil
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func init() { caddy.RegisterModule(new(Auth)) }
@@ -84,7 +83,6 @@ func Spec() policy.Spec {
 			Rehearsal:    policy.Run,
 			KeepsRequest: true,
 			Access:       policy.Access{Allow: []string{"any"}, Neutral: []string{"optional"}},
-			Level:        state.LevelAccess,
 		},
 	}
 }

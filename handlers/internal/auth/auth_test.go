@@ -19,7 +19,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -220,7 +219,7 @@ func TestAuthTraits(t *testing.T) {
 		}
 
 		want := Spec().Traits
-		want.Guard, want.Level, want.IdentityHeaders = guard, state.LevelAccess, []string{"X-Plan", "X-User"}
+		want.Guard, want.IdentityHeaders = guard, []string{"X-Plan", "X-User"}
 		want.CredentialHeaders, want.CredentialParams = []string{"X-Key", "Authorization"}, []string{"key"}
 		if diff := cmp.Diff(want, traits, cmp.AllowUnexported(traits.Access)); diff != "" {
 			t.Errorf("optional %t (-want +got):\n%s", optional, diff)

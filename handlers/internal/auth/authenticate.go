@@ -18,7 +18,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // authenticate admits a request if the hook `authenticate` of a module returns the claims of a user: an object with a
@@ -65,7 +64,6 @@ func AuthenticateSpec() policy.Spec {
 		Traits: policy.Traits{
 			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, Rehearsal: policy.Run,
 			Access: policy.Access{Allow: []string{"claims", "plans"}, Neutral: []string{"headers", "close_on_expiry"}},
-			Level:  state.LevelFindings,
 		},
 	}
 }
@@ -92,11 +90,6 @@ func (a *authenticate) Provision(caddy.Context) (err error) {
 
 // AdjustTraits implements [policy.TraitsAdjuster]. The policy auth also calls it with its own traits.
 func (a *authenticate) AdjustTraits(t *policy.Traits) {
-	t.Level = max(t.Level, state.LevelFindings)
-	if a.CloseOnExpiry != nil { // an older node rejects the option even if it is false
-		t.Level = max(t.Level, state.LevelLogins)
-	}
-
 	t.KeepsRequest = false // the hook can change the request
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(a.Headers))
 }

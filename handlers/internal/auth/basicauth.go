@@ -16,7 +16,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -58,7 +57,6 @@ func BasicAuthSpec() policy.Spec {
 			KeepsRequest:      true,
 			Access:            policy.Access{Neutral: []string{"realm", "forward"}},
 			CredentialHeaders: []string{authorization},
-			Level:             state.LevelBasicAuth,
 		},
 	}
 }

@@ -137,8 +137,8 @@ func TestPluginReplacesBasicAuth(t *testing.T) {
 	if _, isOwn := handler.(*ownBasicAuth); !isOwn {
 		t.Errorf("a step got the handler %T and the error %v, want the plugin's", handler, err)
 	}
-	if traits := policyinfo.TraitsOf("basic-auth", options); traits.Level != 0 || traits.AdmitsAsGuard {
-		t.Errorf("a step got the traits %+v, want the plugin's: no feature level, and no guard", traits)
+	if traits := policyinfo.TraitsOf("basic-auth", options); traits.AdmitsAsGuard {
+		t.Errorf("a step got the traits %+v, want the plugin's, which is no guard", traits)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // The option claims has two Go fields, because the type of Claims cannot hold lists. The methods in this file map both
@@ -24,9 +23,7 @@ func (j JWT) MarshalJSON() ([]byte, error) {
 	return json.Marshal(fields(j))
 }
 
-// UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields, and records the feature level that the
-// options need: see [requiredFeatureLevel]. Each state.Level constant is named after the main feature of its level,
-// which may be unrelated to the option that came with it.
+// UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
 func (j *JWT) UnmarshalJSON(data []byte) error {
 	type fields JWT
 	if err := resource.UnmarshalStrict(data, (*fields)(j)); err != nil {
@@ -34,21 +31,11 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 	}
 
 	moveStringClaims(&j.Claims, j.ClaimValues)
-	j.minFeatureLevel = requiredFeatureLevel(data, j.ClaimValues)
 
-	// Decode again, to distinguish options that are present but empty from absent ones.
-	var present struct {
-		Leeway           *caddy.Duration
-		Resource, Scopes json.RawMessage
-	}
+	// Decode again, to distinguish a leeway of 0 from none.
+	var present struct{ Leeway *caddy.Duration }
 	if json.Unmarshal(data, &present) == nil && present.Leeway != nil && j.Leeway == 0 {
 		j.Leeway = noLeeway
-	}
-	if present.Resource != nil {
-		j.minFeatureLevel = max(j.minFeatureLevel, state.LevelLLMTokens)
-	}
-	if present.Scopes != nil {
-		j.minFeatureLevel = max(j.minFeatureLevel, state.LevelDeny)
 	}
 	return nil
 }
@@ -68,50 +55,7 @@ func (o *OIDC) UnmarshalJSON(data []byte) error {
 	type fields OIDC
 	err := resource.UnmarshalStrict(data, (*fields)(o))
 	moveStringClaims(&o.Claims, o.ClaimValues)
-	o.minFeatureLevel = requiredFeatureLevel(data, o.ClaimValues)
 	return err
-}
-
-// requiredFeatureLevel returns the feature level that a node needs to load the options in data, or 0 if any node can. A
-// feature level numbers what a version of DGate understands. An older node rejects a new option even if it is empty.
-func requiredFeatureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
-	var present struct {
-		Tenants, CA, Hints json.RawMessage
-		TrustEmail         json.RawMessage `json:"trust_unverified_email"`
-		SkipRevocation     json.RawMessage `json:"skip_revocation"`
-		TokenHeaders       json.RawMessage `json:"token_headers"`
-		InternalURL        json.RawMessage `json:"internal_url"`
-		CookieDomain       json.RawMessage `json:"cookie_domain"`
-		CloseOnExpiry      json.RawMessage `json:"close_on_expiry"`
-		CookieSecret       json.RawMessage `json:"cookie_secret"`
-		RenewAfter         json.RawMessage `json:"renew_after"`
-		MaxSession         json.RawMessage `json:"max_session"`
-		SendIssuerHost     json.RawMessage `json:"send_issuer_host"`
-		SecretInBody       json.RawMessage `json:"secret_in_body"`
-	}
-	_ = json.Unmarshal(data, &present) // the caller reports invalid JSON
-
-	if present.SecretInBody != nil {
-		return state.LevelSecretInBody
-	}
-	hasSessionOption := present.CookieSecret != nil || present.RenewAfter != nil || present.MaxSession != nil
-	if hasSessionOption || present.SendIssuerHost != nil {
-		return state.LevelSessions
-	}
-	hasLoginOption := present.TokenHeaders != nil || present.InternalURL != nil || present.CookieDomain != nil
-	if hasLoginOption || present.CloseOnExpiry != nil {
-		return state.LevelLogins
-	}
-	if present.SkipRevocation != nil {
-		return state.LevelDeclared
-	}
-	if present.TrustEmail != nil || present.Hints != nil {
-		return state.LevelFindings
-	}
-	if len(nonStringClaims) > 0 || present.Tenants != nil || present.CA != nil {
-		return state.LevelAccess
-	}
-	return 0
 }
 
 // mergeClaims returns the required claims of both maps in a new one. A string claim wins over another of the same name.

@@ -99,9 +99,8 @@ type JWT struct {
 	// Other responses are not interrupted. Default: false.
 	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
 
-	env             *policy.Env
-	requiredClaims  claimRules
-	minFeatureLevel int // what a node must support to load these options: see requiredFeatureLevel
+	env            *policy.Env
+	requiredClaims claimRules
 
 	issuerRef      issuerRef
 	events         *request.Reporter
@@ -350,7 +349,6 @@ func (j *JWT) readsCookie(r *http.Request) bool {
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (j *JWT) AdjustTraits(t *policy.Traits) {
-	t.Level = max(t.Level, j.minFeatureLevel)
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(j.Headers))
 	t.CredentialHeaders = append(t.CredentialHeaders, authorization)
 

@@ -18,7 +18,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 const hmacKey = "0123456789abcdef0123456789abcdef"
@@ -155,23 +154,6 @@ func TestInvalidJWTOptions(t *testing.T) {
 		_, err := provisionJWT(t, testEnv(), `{"issuer": "https://a.test", `+options+`}`)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", options, err, want)
-		}
-	}
-}
-
-func TestFeatureLevels(t *testing.T) {
-	for _, spec := range []policy.Spec{JWTSpec(), OIDCSpec()} {
-		for options, want := range map[string]int{
-			`{"claims": {"a": "b", "c": null}}`: 0,
-			`{"claims": {"a": ["b"]}}`:          state.LevelAccess,
-			`{"claims": {"a": true}}`:           state.LevelAccess,
-			`{"tenants": "a"}`:                  state.LevelAccess,
-			`{"ca": "a"}`:                       state.LevelAccess,
-			`{"ca": ""}`:                        state.LevelAccess,
-		} {
-			if _, traits, err := spec.Decode(testEnv(), []byte(options)); err != nil || traits.Level != want {
-				t.Errorf("%s %s: got level %d, %v", spec.Name, options, traits.Level, err)
-			}
 		}
 	}
 }

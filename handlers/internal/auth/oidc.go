@@ -142,7 +142,6 @@ type OIDC struct {
 
 	env             *policy.Env
 	requiredClaims  claimRules
-	minFeatureLevel int // see requiredFeatureLevel
 	issuerRef       issuerRef
 	provider        *provider
 	assurance       assurance // how recent and how strong a login must be
@@ -400,7 +399,6 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (o *OIDC) AdjustTraits(t *policy.Traits) {
-	t.Level = max(t.Level, o.minFeatureLevel)
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(o.Headers))
 	// Token headers are no identity headers: if the step is skipped, a client may send a token of its own.
 	t.CredentialHeaders = slices.AppendSeq(t.CredentialHeaders, maps.Keys(o.TokenHeaders))

@@ -16,7 +16,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/event"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -77,12 +76,9 @@ func TestInvalidSessionOptionsAreRejected(t *testing.T) {
 		`"send_issuer_host": true`:       "needs internal_url",
 	} {
 		text := `{"issuer": "https://a.test", "client_id": "a", "secret": "a", ` + options + "}"
-		handler, traits, err := OIDCSpec().Decode(testEnv(), []byte(text))
+		handler, _, err := OIDCSpec().Decode(testEnv(), []byte(text))
 		if err != nil {
 			t.Fatal(err)
-		}
-		if traits.Level != state.LevelSessions {
-			t.Errorf("%s: got level %d, want %d", options, traits.Level, state.LevelSessions)
 		}
 
 		err = handler.(*OIDC).Provision(caddy.Context{})

@@ -11,7 +11,6 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -27,12 +26,9 @@ func TestInvalidLoginOptionsAreRejected(t *testing.T) {
 		`"cookie_domain": "a.test", "cookie": "__Host-a"`:       "cannot have a domain",
 	} {
 		text := `{"issuer": "https://a.test", "client_id": "a", "secret": "a", ` + options + "}"
-		handler, traits, err := OIDCSpec().Decode(testEnv(), []byte(text))
+		handler, _, err := OIDCSpec().Decode(testEnv(), []byte(text))
 		if err != nil {
 			t.Fatal(err)
-		}
-		if traits.Level != state.LevelLogins {
-			t.Errorf("%s: got level %d, want %d", options, traits.Level, state.LevelLogins)
 		}
 
 		err = handler.(*OIDC).Provision(caddy.Context{})

@@ -1,12 +1,10 @@
 package auth
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -66,15 +64,5 @@ func TestRefusedSecretNamesSecretInBody(t *testing.T) {
 				t.Errorf("got %q, want a wrong secret, and the option named: %t", got, tt.want)
 			}
 		})
-	}
-}
-
-func TestSecretInBodyNeedsItsLevel(t *testing.T) {
-	for _, value := range []bool{true, false} {
-		options := fmt.Appendf(nil, `{"cookie_secret": "a", "secret_in_body": %t}`, value)
-		_, traits, err := OIDCSpec().Decode(testEnv(), options)
-		if err != nil || traits.Level != state.LevelSecretInBody {
-			t.Errorf("%s: got level %d, %v; want %d", options, traits.Level, err, state.LevelSecretInBody)
-		}
 	}
 }

@@ -18,9 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func init() { caddy.RegisterModule(new(Cache)) }
@@ -57,17 +55,16 @@ type Cache struct {
 	// be right for every user whom the earlier steps admit. Default: false.
 	SharePublic bool `json:"share_public,omitempty"`
 
-	env             *policy.Env
-	minFeatureLevel int            // what a node must support to load these options
-	optionsHash     string         // equal on all nodes
-	purgeRanges     []netip.Prefix // the parsed option purge
-	store           *cacheStore
-	stores          *storeSet             // the stores of all caches
-	bypassed        bool                  // whether it neither serves nor stores responses: see Bypassed
-	placeInSite     func() *site.Place    // where the handler is in its site; nil for a step
-	routingTable    func() *gateway.Table // returns nil if there is no gateway; nil for a step
-	logger          *zap.Logger
-	events          *request.Reporter
+	env          *policy.Env
+	optionsHash  string         // equal on all nodes
+	purgeRanges  []netip.Prefix // the parsed option purge
+	store        *cacheStore
+	stores       *storeSet             // the stores of all caches
+	bypassed     bool                  // whether it neither serves nor stores responses: see Bypassed
+	placeInSite  func() *site.Place    // where the handler is in its site; nil for a step
+	routingTable func() *gateway.Table // returns nil if there is no gateway; nil for a step
+	logger       *zap.Logger
+	events       *request.Reporter
 }
 
 const (
@@ -109,29 +106,6 @@ func Spec() policy.Spec {
 func (*Cache) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_cache", New: func() caddy.Module { return new(Cache) }}
 }
-
-// UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
-func (c *Cache) UnmarshalJSON(data []byte) error {
-	var present struct {
-		SharePublic json.RawMessage `json:"share_public"`
-		MaxWait     json.RawMessage `json:"max_wait"`
-	}
-	_ = json.Unmarshal(data, &present) // UnmarshalStrict reports the error
-
-	// An older node rejects these options whatever their value is.
-	switch {
-	case present.MaxWait != nil:
-		c.minFeatureLevel = state.LevelCacheMaxWait
-	case present.SharePublic != nil:
-		c.minFeatureLevel = state.LevelDeclared
-	}
-
-	type fields Cache // drops the methods, which avoids recursion
-	return resource.UnmarshalStrict(data, (*fields)(c))
-}
-
-// AdjustTraits implements [policy.TraitsAdjuster].
-func (c *Cache) AdjustTraits(t *policy.Traits) { t.Level = max(t.Level, c.minFeatureLevel) }
 
 // Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and creates an empty
 // store, which it registers so that purges reach it.
@@ -242,7 +216,6 @@ func (c *Cache) Findings(policy.LintContext) lint.Findings {
 }
 
 var (
-	_ policy.TraitsAdjuster           = (*Cache)(nil)
 	_ policy.Linter                   = (*Cache)(nil)
 	_ policy.Cacher                   = (*Cache)(nil)
 	_ policy.Receiver                 = (*Cache)(nil)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // The media types. Each may be followed by the format of the messages, such as +proto.
@@ -35,7 +34,6 @@ func Spec() policy.Spec {
 			Exclusive: true,
 			CacheSafe: true,
 			Rehearsal: policy.Run,
-			Level:     state.LevelGRPC,
 		},
 	}
 }

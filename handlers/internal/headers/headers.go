@@ -14,7 +14,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
@@ -47,7 +46,7 @@ func Spec() policy.Spec {
 	return policy.Spec{
 		Name: "headers", Example: "headers: { response_set: { X-Frame-Options: DENY } }",
 		New:    func(*policy.Env) policy.Handler { return new(Headers) },
-		Traits: policy.Traits{Guard: policy.NoGuard, Rehearsal: policy.Run, CacheSafe: true, Level: state.LevelSteps},
+		Traits: policy.Traits{Guard: policy.NoGuard, Rehearsal: policy.Run, CacheSafe: true},
 	}
 }
 

@@ -210,7 +210,6 @@ func upstreamPaths(r *http.Request) (paths []string) {
 }
 
 var (
-	_ policy.TraitsAdjuster           = (*LLM)(nil)
 	_ policy.Linter                   = (*LLM)(nil)
 	_ policy.ErrorWriter              = (*LLM)(nil)
 	_ lint.Linter[policy.LintContext] = (*LLM)(nil)

@@ -9,12 +9,10 @@ import (
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
-	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 const (
@@ -119,33 +117,6 @@ func (l *LLM) prepareModel(name string) error {
 		}
 	}
 	return nil
-}
-
-// AdjustTraits implements [policy.TraitsAdjuster].
-func (l *LLM) AdjustTraits(t *policy.Traits) {
-	if l.StreamOptions != nil || l.AllowStored != nil {
-		t.Level = state.LevelDeny
-	}
-	for _, entries := range l.Models {
-		for _, e := range entries {
-			t.Level = max(t.Level, e.featureLevel())
-		}
-	}
-}
-
-// featureLevel returns the feature level that the members of an entry need, or 0. A step is stored only if all nodes
-// have reached its level, so that older nodes never get options that they do not understand. A level is named after
-// one of the features that it adds, which may be unrelated to this policy.
-func (e Entry) featureLevel() int {
-	switch {
-	case gjson.GetBytes(e.Price, "tiers").Exists():
-		return state.LevelTiers
-	case e.Price != nil:
-		return state.LevelDeclared
-	case e.StreamOptions != nil:
-		return state.LevelDeny
-	}
-	return 0
 }
 
 // Lint implements [policy.Linter].

@@ -71,19 +71,15 @@ func appendID(ids []string, id string) []string {
 	return append(ids, strings.Clone(id))
 }
 
-// owner identifies the user of stored data. A user's name has two forms: that of releases up to 0.5.0, and the current
-// one. name is the form under which IDs are recorded now, and otherName is the other form, which may have recorded IDs
-// too. Both are "" for an anonymous client.
+// owner identifies the user of stored data. IDs are recorded under name. otherName is the user's name in formats up to
+// 5, under which IDs may have been recorded too. Both are "" for an anonymous client.
 type owner struct{ name, otherName string }
 
 // objectOwnerOf returns the request's user as an owner of the objects that a provider stores.
 func (l *LLM) objectOwnerOf(r *http.Request) owner {
 	id := request.IdentityOf(r)
-	switch {
-	case id.Subject == "":
+	if id.Subject == "" {
 		return owner{}
-	case l.env.Limiter.UsesFormerNames():
-		return owner{name: id.LegacyOwnerName(), otherName: id.Key().String()}
 	}
 	return owner{name: id.Key().String(), otherName: id.LegacyOwnerName()}
 }

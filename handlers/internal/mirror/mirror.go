@@ -27,7 +27,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func init() { caddy.RegisterModule(new(Mirror)) }
@@ -200,13 +199,6 @@ func (m *Mirror) checkTarget() (err error) {
 		return fmt.Errorf("to: %q must be a URL without a query, such as http://staging:8080", m.To)
 	}
 	return nil
-}
-
-// AdjustTraits implements [policy.TraitsAdjuster].
-func (m *Mirror) AdjustTraits(t *policy.Traits) {
-	if m.Service != "" {
-		t.Level = max(t.Level, state.LevelServices)
-	}
 }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
@@ -410,7 +402,6 @@ func (m *Mirror) Findings(policy.LintContext) lint.Findings {
 }
 
 var (
-	_ policy.TraitsAdjuster           = (*Mirror)(nil)
 	_ policy.Linter                   = (*Mirror)(nil)
 	_ lint.Linter[policy.LintContext] = (*Mirror)(nil)
 )

@@ -17,9 +17,6 @@ import (
 
 // Notes are what decoding found out about valid options.
 type Notes struct {
-	// HasConvertedValue is true if a value had to be converted to its option's type, such as "5" to 5. Older nodes,
-	// below the feature level state.LevelAccess, reject such values.
-	HasConvertedValue bool
 	// Warnings name values that probably do not mean what was intended.
 	Warnings lint.Findings
 }
@@ -91,6 +88,8 @@ type decoder struct {
 	Notes
 	root    string // the field that contains the options
 	forSite bool   // the options are those of a site's handler, not of a step
+
+	hasConverted bool // a value had to be converted to its option's type, such as "5" to 5
 }
 
 func (d *decoder) warn(rule lint.Rule, field, format string, args ...any) {
@@ -128,12 +127,12 @@ func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type
 		if err != nil {
 			return nil, resource.Invalid(field, "", "%s", err)
 		}
-		d.HasConvertedValue = true
+		d.hasConverted = true
 		return json.Marshal(span.String())
 	}
 
 	if converted := convertScalar(data, t); json.Unmarshal(converted, reflect.New(t).Interface()) == nil {
-		d.HasConvertedValue = true
+		d.hasConverted = true
 		return converted, nil
 	}
 	return nil, err
@@ -151,7 +150,7 @@ func (d *decoder) decodeObject(field string, data json.RawMessage, t reflect.Typ
 		}
 	}
 
-	if !d.HasConvertedValue {
+	if !d.hasConverted {
 		return data, nil
 	}
 	return json.Marshal(members)

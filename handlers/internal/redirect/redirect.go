@@ -20,7 +20,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
@@ -51,7 +50,7 @@ func Spec() policy.Spec {
 	return policy.Spec{
 		Name: "redirect", Example: "redirect: { host: shop.example, status: 301 }",
 		New:    func(*policy.Env) policy.Handler { return &Redirect{Status: http.StatusFound} },
-		Traits: policy.Traits{Rehearsal: policy.Run, KeepsRequest: true, CacheSafe: true, Level: state.LevelSteps},
+		Traits: policy.Traits{Rehearsal: policy.Run, KeepsRequest: true, CacheSafe: true},
 	}
 }
 

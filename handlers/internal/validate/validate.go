@@ -27,9 +27,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func init() { caddy.RegisterModule(new(Validate)) }
@@ -75,31 +73,6 @@ type Validate struct {
 	env                                 *policy.Env
 	body, query, headers, cookies, path *partSchema
 	bodySchemas                         map[string]*partSchema // by lowercase media range; nil accepts a body unread
-	minFeatureLevel                     int                    // what a node must support to load these options
-}
-
-// UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields, and records the feature level that the
-// options need. Feature levels number the releases, so that a cluster stores only what all of its nodes can load.
-func (v *Validate) UnmarshalJSON(data []byte) error {
-	type fields Validate // the same fields, without this method
-	if err := resource.UnmarshalStrict(data, (*fields)(v)); err != nil {
-		return err
-	}
-
-	// An older node rejects a new option even if it is empty.
-	var present struct{ Content, Cookies, Path, Styles, OpenAPI json.RawMessage }
-	_ = json.Unmarshal(data, &present) // it is an object
-	if len(present.Content)+len(present.Cookies)+len(present.Path)+len(present.Styles)+len(present.OpenAPI) > 0 {
-		v.minFeatureLevel = state.LevelRoutes // the level that added these options
-	}
-
-	for _, style := range v.Styles {
-		var members map[string]json.RawMessage
-		if json.Unmarshal(style, &members) == nil && members["allow_reserved"] != nil {
-			v.minFeatureLevel = state.LevelDeny // the level that added allow_reserved
-		}
-	}
-	return nil
 }
 
 // defaultMaxBody is how much of a request is held in memory to be compared with a schema.
@@ -215,7 +188,6 @@ func reject(w http.ResponseWriter, r *http.Request, status int, violations []vio
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (v *Validate) AdjustTraits(t *policy.Traits) {
 	t.CacheSafe = v.Headers == nil && v.Cookies == nil
-	t.Level = max(t.Level, v.minFeatureLevel)
 }
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:

@@ -20,7 +20,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // load provisions the policy with options in YAML.
@@ -414,21 +413,13 @@ func TestLint(t *testing.T) {
 }
 
 func TestTraits(t *testing.T) {
-	for option, want := range map[string]int{
-		"max_body: 1": 0, "openapi: false": state.LevelRoutes, "styles: {}": state.LevelRoutes,
-		"content: null": state.LevelRoutes,
-		"path: {}":      state.LevelRoutes, "cookies: {}": state.LevelRoutes,
-		"query: {properties: {a: {}}}, styles: {query.a: {allow_reserved: false}}": state.LevelDeny,
-	} {
+	for _, option := range []string{"max_body: 1", "path: {}", "cookies: {}"} {
 		_, traits, err := load("{body: {}, " + option + "}")
 		if err != nil {
 			t.Errorf("loading the option %s: %v", option, err)
 			continue
 		}
 
-		if traits.Level != want {
-			t.Errorf("%s needs feature level %d, want %d", option, traits.Level, want)
-		}
 		if traits.CacheSafe == (option == "cookies: {}") {
 			t.Errorf("%s: CacheSafe = %t, want %t", option, traits.CacheSafe, !traits.CacheSafe)
 		}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -59,7 +58,6 @@ func Spec() policy.Spec {
 			KeepsRequest: true,
 			CacheSafe:    true,
 			Rehearsal:    policy.Undecided,
-			Level:        state.LevelWebSocket,
 		},
 	}
 }

@@ -32,7 +32,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -114,16 +113,9 @@ func (h *Handler) Cleanup() error {
 	return nil
 }
 
-// AdjustTraits implements [policy.TraitsAdjuster]. It derives the traits from the directives that the text uses,
-// including the feature level: what a node's version must support to load the step.
+// AdjustTraits implements [policy.TraitsAdjuster]. It derives the traits from the directives that the text uses.
 func (h *Handler) AdjustTraits(t *policy.Traits) {
 	t.IdentityHeaders = identityHeaders(h.text)
-	if resource.PathParams(h.text) != nil {
-		t.Level = max(t.Level, state.LevelRoutes)
-	}
-	if resource.RepeatCount.MatchString(h.text) {
-		t.Level = max(t.Level, state.LevelRepeatCounts)
-	}
 
 	usedDirectives, _ := Allowlist{"*"}.checkText(h.text) // Provision reports the error
 	usesAny := func(names ...string) bool {

@@ -72,7 +72,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 		return next.ServeHTTP(w, r)
 	}
 
-	claim, _ := l.newClaim(where, requester, rule)
+	claim := l.newClaim(where, requester, rule)
 	claim.Mode = ratelimit.ModePeekBelow // a budget admits a request while its count is below the limit
 	header := w.Header()
 	rejecter := budgetRejecter{

@@ -22,7 +22,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Concurrency limits the requests that each client has in flight on a node. Excess requests get 429. A stream or a
@@ -51,7 +50,7 @@ func ConcurrencySpec() policy.Spec {
 		New: func(env *policy.Env) policy.Handler { return &Concurrency{env: env} },
 		Traits: policy.Traits{
 			Phase: policy.PhaseLimit, Guard: policy.NoGuard, KeepsRequest: true, CacheSafe: true,
-			Rehearsal: policy.Skip, Level: state.LevelConcurrency,
+			Rehearsal: policy.Skip,
 		},
 	}
 }

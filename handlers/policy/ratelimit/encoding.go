@@ -9,7 +9,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // The option window has two Go fields, because the type of Window cannot hold a calendar period. The methods in this
@@ -49,7 +48,6 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 	}
 
 	l.decodeWindow(in.Window)
-	l.raiseFeatureLevel(data)
 	return nil
 }
 
@@ -71,30 +69,6 @@ func (l *RateLimit) decodeWindow(window json.RawMessage) {
 	l.Window = sliding.Window
 	l.windowErr = err
 	l.warnings = notes.Warnings
-	if notes.HasConvertedValue { // the duration is in a form that older nodes cannot read
-		l.minFeatureLevel = state.LevelAccess
-	}
-}
-
-// raiseFeatureLevel sets minFeatureLevel to what the newest option in data needs, if any needs one. Feature levels
-// number the versions of DGate by what they understand. An older node rejects a new option even if it is empty.
-func (l *RateLimit) raiseFeatureLevel(data []byte) {
-	var present struct {
-		Name, Timezone, Count json.RawMessage
-		SkipGatewayErrors     json.RawMessage `json:"skip_gateway_errors"`
-	}
-	err := json.Unmarshal(data, &present)
-
-	switch { // from the highest level to the lowest
-	case present.SkipGatewayErrors != nil:
-		l.minFeatureLevel = state.LevelGatewayErrors
-	case l.Count == ratelimit.Cost:
-		l.minFeatureLevel = state.LevelDeclared
-	case present.Count != nil:
-		l.minFeatureLevel = state.LevelLLMTokens
-	case err == nil && (present.Name != nil || present.Timezone != nil || l.Period != ""):
-		l.minFeatureLevel = state.LevelQuotas
-	}
 }
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:

@@ -11,9 +11,6 @@ import (
 )
 
 // Keys are saved and sent to other nodes: what this file puts into them must not change.
-//
-// Older releases, which use the limiter's format 2, key a counter by its position: the ID of its step in a chain. Newer
-// ones key it by the resource that owns the limit.
 
 // place is where a limit is used: the resource that lists it, and the condition and ID of its step. It is empty on a
 // site.
@@ -66,68 +63,29 @@ func (l *RateLimit) keyOf(where place, clientParts ...string) ratelimit.Key {
 	return ratelimit.NewKey(append(parts, clientParts...)...)
 }
 
-// counterKeys returns the key of the counter in which a client counts now. A user's name has two forms: that of
-// releases up to 0.5.0, and the current one. If the client is a user, otherKeys holds the key with the other form,
-// whose counter may have counts too.
-func (l *RateLimit) counterKeys(where place, cl client) (key ratelimit.Key, otherKeys []ratelimit.Key) {
-	formerKey := l.keyByClientID(where, cl)
-	if cl.user.Subject == "" {
-		return formerKey, nil
-	}
-
-	key = l.keyOf(where, cl.user.Kind, cl.user.Issuer, cl.user.Subject)
-	if l.env.Limiter.UsesFormerNames() {
-		return formerKey, []ratelimit.Key{key} // another node may learn first that the upgrade is complete
-	}
-	return key, []ratelimit.Key{formerKey}
-}
-
-// positionKey returns the key that format 2 uses at a step.
-func (l *RateLimit) positionKey(step string, cl client) ratelimit.Key {
-	return ratelimit.NewKey(step, l.counterID, cl.kind, cl.id)
-}
-
-// supportsPosition reports whether nodes of format 2 can run the limit as a step.
-func (l *RateLimit) supportsPosition() bool {
-	return !l.env.Site && l.Name == "" && l.Period == "" && !l.isBudget()
-}
-
-// countsByPosition reports whether requests must be counted where nodes of format 2 look for them.
-func (l *RateLimit) countsByPosition() bool { return l.supportsPosition() && l.env.Limiter.Mixed() }
-
-// newClaim returns the claim with which the limiter decides on one request, and the client's key from counterKeys. The
-// limiter increments the counter claim.Key, and adds the counts of claim.Also to it when it checks the limit. claim.Key
-// differs from the client's key only while the cluster may have nodes of format 2 (see the top of this file).
-func (l *RateLimit) newClaim(where place, cl client, rule limitRule) (ratelimit.Claim, ratelimit.Key) {
-	key, also := l.counterKeys(where, cl)
-	claim := ratelimit.Claim{Key: key, Also: also, Rule: rule.Rule, Cost: 1, Pool: l.pool}
+// newClaim returns the claim with which the limiter decides on one request. The limiter increments the counter
+// claim.Key, and adds the counts of claim.Also to it when it checks the limit.
+func (l *RateLimit) newClaim(where place, cl client, rule limitRule) ratelimit.Claim {
+	claim := ratelimit.Claim{Key: l.counterKey(where, cl), Rule: rule.Rule, Cost: 1, Pool: l.pool}
+	claim.Also = l.oldCounterKeys(where, cl)
 	if cl.kind == byAddress {
 		claim.Pool = ratelimit.AddressPool
 	}
+	return claim
+}
 
-	if !l.supportsPosition() || !l.env.Limiter.HasPositions() {
-		return claim, key
+// counterKey returns the key of the counter in which a client counts.
+func (l *RateLimit) counterKey(where place, cl client) ratelimit.Key {
+	if cl.user.Subject == "" {
+		return l.keyByClientID(where, cl)
 	}
-
-	if l.countsByPosition() {
-		claim.Key = l.positionKey(where.step, cl)
-		claim.Also = append(also, key)
-	}
-
-	// The limit may have been at other positions earlier, and their counters may still have counts.
-	limitKey := l.keyByClientID(where, client{})
-	for _, step := range l.env.Limiter.AppendPositions(make([]string, 0, 2), limitKey) {
-		if positionKey := l.positionKey(step, cl); positionKey != claim.Key {
-			claim.Also = append(claim.Also, positionKey)
-		}
-	}
-	return claim, key
+	return l.keyOf(where, cl.user.Kind, cl.user.Issuer, cl.user.Subject)
 }
 
 // burstClaim returns a separate claim for the burst of a step that shares its counter with an earlier step. The token
 // bucket of that counter enforces only the earlier step's burst.
 func (l *RateLimit) burstClaim(shared *ratelimit.Claim, where place, cl client) *ratelimit.Claim {
-	if cl.user.Subject != "" && !l.env.Limiter.UsesFormerNames() {
+	if cl.user.Subject != "" {
 		cl.id = cl.user.String()
 	}
 	key := ratelimit.NewKey("burst", where.step, l.counterID, strconv.Itoa(l.Burst), cl.kind, cl.id)

@@ -72,7 +72,7 @@ func (qs Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
 		consumerClient, _ := limit.clientOfConsumer(consumer)
 		rule := limit.ruleOf(consumer.Plan)
 		// A claim is a request to the limiter. This one only reads the count.
-		claim, _ := limit.newClaim(limit.place, consumerClient, rule)
+		claim := limit.newClaim(limit.place, consumerClient, rule)
 		claim.Mode = limit.decideOnlyMode()
 		used := limit.env.Limiter.Decide(&claim).Used
 		if used == 0 || float64(used) < nearFraction*float64(rule.Limit()) {

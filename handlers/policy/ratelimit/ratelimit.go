@@ -80,9 +80,8 @@ type RateLimit struct {
 	SkipGatewayErrors bool `json:"skip_gateway_errors,omitempty"`
 
 	// UnmarshalJSON sets these.
-	minFeatureLevel int
-	warnings        lint.Findings
-	windowErr       error
+	warnings  lint.Findings
+	windowErr error
 
 	env        *policy.Env
 	windowText string // the window as messages show it
@@ -306,7 +305,6 @@ func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error)
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (l *RateLimit) AdjustTraits(t *policy.Traits) {
 	t.NeedsIdentity = len(l.Plans) > 0 || strings.Contains(l.By, "{http.auth.user.")
-	t.Level = max(t.Level, l.minFeatureLevel)
 	t.NeedsUsage = l.isBudget()
 }
 

@@ -167,27 +167,6 @@ func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
 	return rows
 }
 
-// CarryOver copies the counts that older releases have stored to the totals. Those counts have hashes as their keys and
-// cannot be listed by consumer, so it tries each quota and model for each consumer. plans maps the consumers to their
-// plans. The dgate app calls it.
-func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resource.Key]string) {
-	now := clock.Now()
-	for _, previous := range []bool{true, false} {
-		quotas := billedQuotas(limiter, table, now, previous)
-		month := ratelimit.Months().Period(now, previous)
-		for consumer, plan := range plans {
-			for _, q := range quotas[consumer.Namespace] {
-				counted, _ := q.clientOfConsumer(&resource.Consumer{Name: consumer.Name, Plan: plan})
-				limiter.CarryQuota(q.entryOf(consumer.Name, plan), q.period, q.keyByClientID(q.place, counted))
-			}
-			account := ratelimit.Account{Consumer: consumer.Name}
-			for _, model := range limiter.Models(consumer.Namespace) {
-				limiter.CarryModel(ratelimit.ModelEntry(consumer.Namespace, account, plan, model), month)
-			}
-		}
-	}
-}
-
 // billedQuotas returns the calendar quotas of a routing table by namespace, for the current or the previous period.
 // Limits that share a counter form one quota, which embeds the highest of them.
 func billedQuotas(

@@ -74,24 +74,13 @@ func (l *RateLimit) decide(
 	r *http.Request, where place, requester client, rule limitRule,
 ) (ratelimit.Decision, ratelimit.Key) {
 	// A claim asks the limiter to admit and count one request.
-	claim, counterKey := l.newClaim(where, requester, rule)
-	if request.StateOf(r).CountedLimits.Has(counterKey) {
-		return l.decideAlreadyCounted(r, &claim, where, requester), counterKey
+	claim := l.newClaim(where, requester, rule)
+	if request.StateOf(r).CountedLimits.Has(claim.Key) {
+		return l.decideAlreadyCounted(r, &claim, where, requester), claim.Key
 	}
 
-	if claim.Key != counterKey { // the cluster has older nodes
-		l.recordPosition(where)
-	}
 	// If the request is a replay for a rehearsal, the live request's decision is reused.
-	return rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim), counterKey
-}
-
-// recordPosition records the position of this limit's step in its use list. Older nodes key a counter by that position,
-// and the record keeps their counts valid after the upgrade. It is made for each request, because the request's routing
-// table may be one whose positions have not been recorded.
-func (l *RateLimit) recordPosition(where place) {
-	limitKey := l.keyByClientID(where, client{}) // without a client, it identifies the limit itself
-	l.env.Limiter.AddPosition(limitKey, where.step, time.Duration(l.Window))
+	return rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim), claim.Key
 }
 
 // addHeaders adds the headers RateLimit-Policy, RateLimit and Retry-After for a decision. It returns the item that it
@@ -118,11 +107,6 @@ func (l *RateLimit) decideAlreadyCounted(
 	where place,
 	requester client,
 ) ratelimit.Decision {
-	if l.countsByPosition() { // for older nodes in the cluster, each step has its own counter after all
-		claim.Also = nil // do not add the counts of other counters
-		return rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, claim)
-	}
-
 	claim.Mode = ratelimit.ModePeekCounted
 	decision := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, claim)
 	if !decision.Pass {
@@ -153,9 +137,9 @@ func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 		}
 	}
 
-	claim, counterKey := l.newClaim(where, requester, rule)
+	claim := l.newClaim(where, requester, rule)
 	claim.Mode = l.decideOnlyMode()
-	if state.CountedLimits.Has(counterKey) && !l.countsByPosition() {
+	if state.CountedLimits.Has(claim.Key) {
 		claim.Mode = ratelimit.ModePeekCounted
 	}
 

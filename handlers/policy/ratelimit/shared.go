@@ -68,8 +68,8 @@ func SharedBudgets(
 			continue
 		}
 
-		claim, key := limit.newClaim(limit.place, client{kind: byValue, id: limit.By}, limit.defaultRule)
-		id := quotaKey{key: key, limit: limit.defaultRule.Limit(), timezone: limit.Timezone}
+		claim := limit.newClaim(limit.place, client{kind: byValue, id: limit.By}, limit.defaultRule)
+		id := quotaKey{key: claim.Key, limit: limit.defaultRule.Limit(), timezone: limit.Timezone}
 		rows[id] = limit.sharedBudgetRow(claim, now, previous)
 	}
 

@@ -68,19 +68,6 @@ func (d limitDecoder) limitOf(step resource.Step) *RateLimit {
 	return limit
 }
 
-// RecordPositions tells a limiter the position of each limit of a table, which is the ID of its step. Older nodes,
-// which use the limiter's format 2, key their counters by that position. It is for the dgate app.
-func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
-	seen := map[ratelimit.Key]bool{} // two steps with the same key have counted the same requests
-	for limit := range limitsInChains(limiter, table) {
-		key := limit.keyByClientID(limit.place, client{}) // without a client, the key identifies the limit
-		if limit.supportsPosition() && !seen[key] {
-			seen[key] = true
-			limiter.AddPosition(key, limit.step, time.Duration(limit.Window))
-		}
-	}
-}
-
 // Usage lists the limits of a table that count a consumer's requests in a window of an hour or more. With reset, it
 // clears their counters first. It is for the dgate app.
 func Usage(
@@ -97,8 +84,8 @@ func Usage(
 		rule := limit.ruleOf(consumer.Plan)
 		// A claim is a request to the limiter. Below, its mode is changed so that it reads the counter without
 		// counting.
-		claim, key := limit.newClaim(limit.place, consumerClient, rule)
-		id := quotaKey{key: key, limit: rule.Limit(), timezone: limit.Timezone}
+		claim := limit.newClaim(limit.place, consumerClient, rule)
+		id := quotaKey{key: claim.Key, limit: rule.Limit(), timezone: limit.Timezone}
 		if quotas[id] == nil {
 			claim.Mode = limit.decideOnlyMode()
 			if !limit.afterKeyAuth && limiter.Decide(&claim).Used == 0 {

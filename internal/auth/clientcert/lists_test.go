@@ -6,7 +6,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/base64"
-	"encoding/json"
 	"encoding/pem"
 	"math/big"
 	"strings"
@@ -94,21 +93,18 @@ func TestFormsOfLists(t *testing.T) {
 		return base64.StdEncoding.EncodeToString(block.Bytes)
 	}
 
-	for name, tt := range map[string]struct {
-		value, want string
-		level       int
-	}{
-		"base64":           {bare(first) + "\n", first, 20},
-		"wrapped":          {bare(first)[:60] + "\r\n" + bare(first)[60:], first, 20},
-		"joined":           {bare(first) + bare(second), first + second, 20},
-		"below a title":    {"The lists:\n" + bare(first) + "\n" + bare(second), first + second, 20},
-		"after PEM":        {first + bare(second), first + second, 20},
-		"before PEM":       {bare(first) + second, first + second, 20},
-		"in a comment":     {"# " + bare(first) + "\n" + second, second, 20},
-		"PEM on one line":  {"-----BEGIN X509 CRL-----" + bare(first) + "-----END X509 CRL-----", first, 20},
-		"base64 of PEM":    {base64.StdEncoding.EncodeToString([]byte(first)), first, 20},
-		"another encoding": {reencoded, reencoded, 21},
-		"as from cfssl":    {bare(reencoded), reencoded, 21},
+	for name, tt := range map[string]struct{ value, want string }{
+		"base64":           {bare(first) + "\n", first},
+		"wrapped":          {bare(first)[:60] + "\r\n" + bare(first)[60:], first},
+		"joined":           {bare(first) + bare(second), first + second},
+		"below a title":    {"The lists:\n" + bare(first) + "\n" + bare(second), first + second},
+		"after PEM":        {first + bare(second), first + second},
+		"before PEM":       {bare(first) + second, first + second},
+		"in a comment":     {"# " + bare(first) + "\n" + second, second},
+		"PEM on one line":  {"-----BEGIN X509 CRL-----" + bare(first) + "-----END X509 CRL-----", first},
+		"base64 of PEM":    {base64.StdEncoding.EncodeToString([]byte(first)), first},
+		"another encoding": {reencoded, reencoded},
+		"as from cfssl":    {bare(reencoded), reencoded},
 	} {
 		domain := &resource.Domain{
 			Name: "d", Namespace: "n", Patterns: []string{"d.test"}, TLS: "off", ClientCA: ca.pem(),
@@ -116,11 +112,6 @@ func TestFormsOfLists(t *testing.T) {
 		}
 		if err := domain.Validate(); err != nil || domain.ClientCRL != tt.want {
 			t.Errorf("%s: got %q and %v, want %q", name, domain.ClientCRL, err, tt.want)
-		}
-
-		stored, _ := json.Marshal(domain)
-		if got := resource.MustKind("domain").LevelOf(stored); got != tt.level {
-			t.Errorf("%s: got the level %d, want %d", name, got, tt.level)
 		}
 	}
 

@@ -10,7 +10,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // routeEntry is a module whose hooks run on a route.
@@ -210,12 +209,6 @@ func (c *checker) changedModuleOrHolder(holder resource.Key, modules []*resource
 // checkModuleStep checks a step against the hooks and the options schema of its module. The errors are reported for
 // the resource that holds the step if it changes, and otherwise for culprit, the changed module.
 func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, prog *js.Program) {
-	// Older versions of DGate would not run this hook in a step, so the changes require a feature level that they lack.
-	// It is enough to mark one change.
-	if !use.RunsByPolicy() && prog.HasHook(hook.FetchUpstream) {
-		c.changes[0].Level = state.LevelSteps
-	}
-
 	for _, p := range append(use.missingHooks(prog), use.invalidOptions(prog)...) {
 		field := use.field(p.field)
 		if c.changed[holder] {

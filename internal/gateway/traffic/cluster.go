@@ -61,15 +61,15 @@ const (
 type nodeRequest struct {
 	Topic topic
 	Query Query
-	Fine  bool // whether the sender accepts fine latency buckets; older nodes expect [coarseCounts]
+	Fine  bool // always true; without it, a node of 0.11.0 responds with [coarseCounts]
 }
 
-// responseOf is a node's response, in which only the fields for the topic are set. C is the type of its counts. It is
-// sent as a gob, whose size does not depend on what JSON would escape.
-type responseOf[C any] struct {
-	Timeline     timelineOf[C]
+// nodeResponse is a node's response, in which only the fields for the topic are set. It is sent as a gob, whose size
+// does not depend on what JSON would escape.
+type nodeResponse struct {
+	Timeline     timeline
 	InFlight     []InFlight // with Timeline
-	Ranking      rankingOf[C]
+	Ranking      ranking
 	KeysUsed     []int64 // in Unix seconds, or 0, for each of Query.KeyIDs
 	Consumers    Consumers
 	Failures     []tail.Event
@@ -95,13 +95,8 @@ func (r *Reporter) Respond(request []byte) ([]byte, error) {
 		return nil, fmt.Errorf("statistics query: unknown topic %q", req.Topic)
 	}
 
-	var message any = res
-	if !req.Fine { // an older node, which knows only coarse latency buckets
-		message = convertCounts(res, (*Counts).toCoarse)
-	}
-
 	var out bytes.Buffer
-	err := gob.NewEncoder(&out).Encode(message)
+	err := gob.NewEncoder(&out).Encode(res)
 	return out.Bytes(), err
 }
 
@@ -201,16 +196,10 @@ func (cq *clusterQuery) askRemote(ctx context.Context, id string, req nodeReques
 	}
 
 	res := &nodeResponse{id: id}
-	if gob.NewDecoder(bytes.NewReader(data)).Decode(res) == nil {
-		return res
+	if gob.NewDecoder(bytes.NewReader(data)).Decode(res) != nil {
+		return nil
 	}
-
-	// A node of an older release responds with coarse counts.
-	coarse := &responseOf[coarseCounts]{id: id}
-	if gob.NewDecoder(bytes.NewReader(data)).Decode(coarse) == nil {
-		return convertCounts(coarse, (*coarseCounts).toFine)
-	}
-	return nil
+	return res
 }
 
 // Range is the time that a result covers, and the nodes that it lacks.

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// coarseCounts are [Counts] with fewer latency buckets: those of [Bounds], and one without an upper bound. The files of
-// older releases (format 1) have them, and the nodes of those releases exchange them.
+// coarseCounts are [Counts] with fewer latency buckets: those of [Bounds], and one without an upper bound. Reports show
+// them as a histogram, and files of the statistics' format 1 have them.
 type coarseCounts [firstBucket + len(Bounds) + 1]uint64
 
 // toCoarse merges the fine latency buckets into those of [Bounds].
@@ -72,27 +72,4 @@ func (w *recordWriter) upgradeFrame(f *frame) bool {
 	}
 	f.Data = w.finish()
 	return !r.damaged
-}
-
-// convertCounts returns a copy of a node's response in which convert has replaced each value of the counts.
-func convertCounts[A, B any](in *responseOf[A], convert func(*A) B) *responseOf[B] {
-	out := &responseOf[B]{
-		Timeline:     timelineOf[B]{Start: in.Timeline.Start, Step: in.Timeline.Step},
-		Ranking:      rankingOf[B]{From: in.Ranking.From, To: in.Ranking.To, Truncated: in.Ranking.Truncated},
-		Failures:     in.Failures,
-		Upstreams:    in.Upstreams,
-		Certificates: in.Certificates,
-		KeysUsed:     in.KeysUsed,
-		More:         in.More,
-		id:           in.id,
-	}
-
-	for i := range in.Timeline.Points {
-		out.Timeline.Points = append(out.Timeline.Points, convert(&in.Timeline.Points[i]))
-	}
-	for i := range in.Ranking.Rows {
-		row := &in.Ranking.Rows[i]
-		out.Ranking.Rows = append(out.Ranking.Rows, rowOf[B]{row.Key, convert(&row.Counts)})
-	}
-	return out
 }

@@ -32,7 +32,7 @@ func queryForLast(seconds, now int64) *Query {
 	return &Query{From: unixTime(now - seconds), To: unixTime(now + 1)}
 }
 
-func (t timelineOf[C]) requests() (n uint64) {
+func (t timeline) requests() (n uint64) {
 	for i := range t.Points {
 		n += any(&t.Points[i]).(*Counts).requests()
 	}

@@ -90,18 +90,10 @@ func (h *history) scan(frames []frame, selected func(Key) bool, visit func(*fram
 	}
 }
 
-// These are the results of this node. The results of older nodes have [coarseCounts] in place of Counts.
-type (
-	timeline     = timelineOf[Counts]
-	ranking      = rankingOf[Counts]
-	rankedRow    = rowOf[Counts]
-	nodeResponse = responseOf[Counts]
-)
-
-// timelineOf is a time series of one node.
-type timelineOf[C any] struct {
+// timeline is a time series of one node.
+type timeline struct {
 	Start, Step int64
-	Points      []C
+	Points      []Counts
 }
 
 // timeline returns this node's time series for a query. A frame holds the stored counts of one interval, and older
@@ -159,16 +151,16 @@ func (h *history) stepFor(from, to int64, wanted time.Duration) int64 {
 	return frameWidths[len(frameWidths)-1]
 }
 
-// rankingOf has the highest ranking series of one node.
-type rankingOf[C any] struct {
+// ranking has the highest ranking series of one node.
+type ranking struct {
 	From, To  int64 // the range, extended to whole frames
-	Rows      []rowOf[C]
+	Rows      []rankedRow
 	Truncated bool
 }
 
-type rowOf[C any] struct {
+type rankedRow struct {
 	Key    Key
-	Counts C
+	Counts Counts
 }
 
 // score holds the counts by which series are ranked, the most significant first.

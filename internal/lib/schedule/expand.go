@@ -8,25 +8,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
-// UsesExtendedSyntax reports whether a valid schedule needs [rewriteForCron], as for an interval in days or a step over
-// a whole field. Older nodes, those below feature level 12, cannot parse that.
-func UsesExtendedSyntax(text string) bool {
-	expanded, err := rewriteForCron(text)
-	return err == nil && expanded != text
-}
-
 var (
 	// daysPattern matches an interval that has days or weeks.
 	daysPattern = regexp.MustCompile(`(?i)[\d. ][dw]`)
-	// olderDaysPattern matches the intervals in days that the first releases with such intervals (feature level 12)
-	// parse, such as 1d and 1d12h.
-	olderDaysPattern = regexp.MustCompile(`^@every\s+[\d.]+d([\d.]+([nuµμm]?s|m|h))*$`)
+	// plainDaysPattern matches the intervals in days that are stored as they are written, such as 1d and 1d12h.
+	plainDaysPattern = regexp.MustCompile(`^@every\s+[\d.]+d([\d.]+([nuµμm]?s|m|h))*$`)
 )
 
-// Portable returns a schedule in a form that older releases parse: "@every 1 week" becomes "@every 168h0m0s".
-func Portable(text string) string {
+// Canonical returns a schedule in the form in which it is stored: "@every 1 week" becomes "@every 168h0m0s". With
+// another form, unchanged resource files would differ from the store.
+func Canonical(text string) string {
 	expanded, err := rewriteForCron(text)
-	if err == nil && strings.Contains(text, "@every") && !olderDaysPattern.MatchString(text) {
+	if err == nil && strings.Contains(text, "@every") && !plainDaysPattern.MatchString(text) {
 		return expanded
 	}
 	return text

@@ -80,9 +80,6 @@ func TestExtendedSyntaxEqualsPlainForm(t *testing.T) {
 		"TZ=Asia/Tokyo  5 0-23/24 * * *": "TZ=Asia/Tokyo 5  0 * * *",
 		"0/60 */24 1 */12 *":             "@yearly",
 	} {
-		if !UsesExtendedSyntax(text) || UsesExtendedSyntax(plain) {
-			t.Errorf("Extended: %t for %s, %t for %s", UsesExtendedSyntax(text), text, UsesExtendedSyntax(plain), plain)
-		}
 		if got, want := mustParse(t, text).Next(now), mustParse(t, plain).Next(now); !got.Equal(want) {
 			t.Errorf("%s: next %v, want %v", text, got, want)
 		}

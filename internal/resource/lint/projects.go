@@ -44,10 +44,6 @@ var (
 	AdoptionMovesRoute = define("adoption-moves-route",
 		"Files take over another project's route and change its paths. Two unrelated routes may just share a name.",
 		"Rename your route, and omit `--adopt`.")
-	ProjectNotRecorded = define("project-not-recorded",
-		"Some nodes run a release that does not support projects, so Caddy applies its files without deleting "+
-			"anything.",
-		"Finish the upgrade.")
 )
 
 // maxPerRule is how many findings of one rule [Findings.LimitPerRule] keeps.

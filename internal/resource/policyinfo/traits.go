@@ -90,8 +90,7 @@ type Traits struct {
 	// ReportsUsage is true if the step counts tokens, and NeedsUsage if it requires such a step on its routes.
 	ReportsUsage, NeedsUsage bool
 
-	// Level is the feature level that all nodes need for these options, or 0 if the first level with policies is
-	// enough.
+	// Level is the feature level that all nodes need for these options, or 0 if the previous release knows them.
 	Level int
 }
 

@@ -265,7 +265,8 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 	if err := b.applyCommand(e.Index, &envelope.command, outcome); err != nil || outcome.Err != nil {
 		return err
 	}
-	return b.meta.noteCommandLevel(b.tx, envelope)
+	b.meta.requireLevel(envelope.level)
+	return nil
 }
 
 // applyCommand applies a decoded command, unless it is a duplicate. A rejection is stored in outcome.Err, and only

@@ -2,7 +2,6 @@ package state
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -58,63 +57,5 @@ func TestForgottenCommand(t *testing.T) {
 	}
 	if o := apply(20, index, "new"); o.Err != nil {
 		t.Errorf("a new one: %v", o.Err)
-	}
-}
-
-// Every change has a level that this version of the program has.
-func TestEveryChangeHasASupportedLevel(t *testing.T) {
-	t.Parallel()
-	for typ := putResource; typ <= lastKnownChange; typ++ {
-		if l := typ.level(); l < 1 || l > FeatureLevel {
-			t.Errorf("change %d needs level %d", typ, l)
-		}
-	}
-	if got := levelOf([]change{{typ: putResource}, {typ: lastKnownChange + 1}}); got != FeatureLevel {
-		t.Errorf("a change that is unknown: level %d", got)
-	}
-}
-
-// A resource with policies is kept from nodes whose program would pass over them.
-func TestLevelOfPolicies(t *testing.T) {
-	route := &resource.Route{
-		Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Tags: []string{`"use":[`},
-	}
-	if got := (&Command{Ops: []Op{put(t, route)}}).Level(); got != 1 {
-		t.Errorf("without policies: got %d", got)
-	}
-	route.Use = []byte(`[{"ip":{"deny":"192.0.2.1"}}]`)
-	if got := (&Command{Ops: []Op{put(t, route)}}).Level(); got != LevelUse {
-		t.Errorf("got %d, want %d", got, LevelUse)
-	}
-}
-
-// A schedule is kept from nodes whose program would lose it with the next change of the module.
-func TestLevelOfSchedules(t *testing.T) {
-	module := &resource.Module{
-		Name:      "m",
-		Namespace: "default",
-		Type:      resource.JavaScript,
-		Payload:   []byte("1"),
-		Tags:      []string{`"schedule":"`},
-	}
-	if got := (&Command{Ops: []Op{put(t, module)}}).Level(); got != 1 {
-		t.Errorf("without a schedule: got %d", got)
-	}
-
-	module.Schedule = "@daily"
-	if got := (&Command{Ops: []Op{put(t, module)}}).Level(); got != LevelSchedules {
-		t.Errorf("got %d, want %d", got, LevelSchedules)
-	}
-}
-
-// Consumers and keys are kept from nodes whose program does not know them.
-func TestLevelOfKeys(t *testing.T) {
-	for _, obj := range []resource.Object{
-		&resource.Consumer{Name: "c", Namespace: "default"},
-		&resource.APIKey{Name: "k", Namespace: "default", Consumer: "c", Hash: strings.Repeat("0", 64)},
-	} {
-		if got := (&Command{Ops: []Op{put(t, obj)}}).Level(); got != LevelKeys {
-			t.Errorf("%s: got %d, want %d", obj.Key(), got, LevelKeys)
-		}
 	}
 }

@@ -27,8 +27,5 @@ func TestSchemaChangeOnTheWire(t *testing.T) {
 		if diff := cmp.Diff(cmd.Ops, got.Ops); diff != "" {
 			t.Errorf("operations (-want +got):\n%s", diff)
 		}
-		if cmd.Level() != LevelSchemas || levelOf(got.changes) != LevelSchemas {
-			t.Errorf("%+v needs level %d, and %d when decoded", op, cmd.Level(), levelOf(got.changes))
-		}
 	}
 }

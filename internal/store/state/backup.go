@@ -18,16 +18,11 @@ func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
 	return db.BackupWith(w, at, nil)
 }
 
-// levelUsage is the [FeatureLevel] that adds usage records to backups.
-const levelUsage = 15
-
 // BackupWith is like [DB.Backup], but also appends the usage records that writeUsage passes to add. [ScanUsage] reads
-// them. They are omitted until all members are upgraded, because older releases could not restore the backup.
-// writeUsage may be nil.
+// them. writeUsage may be nil.
 func (db *DB) BackupWith(
 	w io.Writer, takenAt time.Time, writeUsage func(add func(record []byte) error) error,
 ) (SnapshotHeader, error) {
-	withUsage := writeUsage != nil && db.EnabledFeatureLevel() >= levelUsage
 	s, err := db.beginSnapshot()
 	if err != nil {
 		return SnapshotHeader{}, err
@@ -43,11 +38,7 @@ func (db *DB) BackupWith(
 
 	backupMeta.takenAt = takenAt.UnixNano()
 	backupMeta.writerFeatureLevel = FeatureLevel
-
-	// A backup has no log, so only its own resources decide which releases may restore it.
-	if backupMeta.requiredLevel, err = levelToRecord(s.tx, isUserData); err != nil {
-		return SnapshotHeader{}, fmt.Errorf("write backup: %w", err)
-	}
+	backupMeta.requireLevel(BaseLevel) // also if this release has not written anything yet
 
 	err = writeFramed(w, backupMagic, &backupMeta, func(out *recordWriter) error {
 		if err := s.writeResources(out, isUserData); err != nil {
@@ -56,7 +47,7 @@ func (db *DB) BackupWith(
 		if err := s.writeHistory(out); err != nil {
 			return err
 		}
-		if !withUsage {
+		if writeUsage == nil {
 			return nil
 		}
 		return writeUsage(func(record []byte) error {
@@ -77,16 +68,11 @@ func isUserData(kind string) bool { return !slices.Contains(clusterSpecificKinds
 func IsBackup(start []byte) bool { return strings.HasPrefix(string(start), backupMagic) }
 
 // VerifyBackup reads a whole backup and checks that it is complete and undamaged, and that this version understands
-// every resource in it. It returns the number of resources by kind. The header's Level is the feature level (format
-// version) that a cluster needs to restore the backup.
+// every resource in it. It returns the number of resources by kind.
 func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	counts := map[string]int{}
-	level := 1
 	visitResource := func(key resource.Key, value []byte) error {
 		counts[key.Kind]++
-		if key.Kind == Instances {
-			level = max(level, LevelInstances)
-		}
 		if IsInternalKind(key.Kind) {
 			return nil
 		}
@@ -95,30 +81,16 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 		if err != nil {
 			return err
 		}
-		level = max(level, levelOfData(key, stored.data), levelOfExpiry(stored.expires))
 		_, err = stored.record(key).Object() // fails if this release cannot decode the resource
 		return err
 	}
-	visitHistoryOrUsage := func(s section, _, _ []byte) error {
-		level = max(level, LevelCandidates) // history was added to backups at this level
-		if s == sectionUsage {
-			level = max(level, levelUsage)
-		}
-		return nil
-	}
+	skipOthers := func(section, []byte, []byte) error { return nil }
 
-	m, err := readBackup(r, visitResource, visitHistoryOrUsage)
+	m, err := readBackup(r, visitResource, skipOthers)
 	if err != nil {
 		return SnapshotHeader{}, nil, fmt.Errorf("read backup: %w", err)
 	}
-
-	if m.requiredLevel != 0 {
-		level = max(level, levelRecording) // every member reads the backup's metadata
-	}
-
-	header := m.header()
-	header.Level = level
-	return header, counts, nil
+	return m.header(), counts, nil
 }
 
 // ScanBackup calls visit for each resource of a backup whose kind is wanted. It returns the backup's header, with

@@ -247,9 +247,6 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	}
 
 	r.updateMeta(backup)
-	if err := r.meta.noteStoredLevels(out.tx); err != nil {
-		return err
-	}
 	if err := r.meta.recountHistory(out.tx); err != nil {
 		return err
 	}
@@ -385,6 +382,7 @@ func (r *replacement) updateMeta(backup meta) {
 	m.latestCommandID = r.cmd.ID
 	m.latestIndex = r.entry.Index
 	m.changeCount += r.changedCount
+	m.requireLevel(backup.requiredLevel)
 
 	// The backup's secrets are bound to the ID of the cluster that encrypted them (its seal ID), so remember that ID.
 	m.originalID = backup.sealID()

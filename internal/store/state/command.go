@@ -67,9 +67,6 @@ type Op struct {
 	// Increment adds to numbers in the document instead of replacing it. Data is the initial value if the document
 	// does not exist.
 	Increment resource.Increment
-	// Level is a feature level that the operation needs although its data does not show that. It only keeps the
-	// command from being proposed too early, and is not encoded.
-	Level int
 	// OnlyPrecondition means that the command fails unless [Op.If] holds, and that the resource is not changed. See
 	// [Require].
 	OnlyPrecondition bool
@@ -126,11 +123,10 @@ type Command struct {
 	KeepInstances bool
 	// Anew makes resource versions jump ahead, past any version that this or another cluster has assigned. It is set
 	// when restoring a backup or recovering a cluster. Versions are derived from log indexes, which can repeat after
-	// those operations, so without the jump a client could see one version with two different contents. All members
-	// must support feature level [LevelAnew].
+	// those operations, so without the jump a client could see one version with two different contents.
 	Anew bool
 	// Origin identifies the author of the changes. The history records only commands that have an Origin; see
-	// [Origin.KeepsInHistory]. Origin needs [LevelCandidates].
+	// [Origin.KeepsInHistory].
 	Origin *Origin
 
 	// changes holds the operations of a decoded command in wire form, including their references and claims.
@@ -168,7 +164,7 @@ const (
 	// replaceClusterID overwrites an existing cluster ID, which setClusterID may not do.
 	replaceClusterID changeType = 5
 	restoreBackup    changeType = 6
-	// incrementResource adds to numbers in a document. It needs [LevelCounts].
+	// incrementResource adds to numbers in a document.
 	incrementResource changeType = 7
 	lastKnownChange              = incrementResource
 )

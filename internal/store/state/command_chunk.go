@@ -27,9 +27,6 @@ const (
 	chunkAge = 65_536
 	// maxChunks limits the number of chunks in a command.
 	maxChunks = MaxCommandSize/chunkSize + 1
-	// levelSplit is the feature level that the log entries of a split command declare. The level that the command
-	// itself needs is checked after its chunks are reassembled.
-	levelSplit = 1
 )
 
 // ErrChunksMissing is wrapped by an outcome's error when chunks of a large command were dropped before its final
@@ -55,13 +52,14 @@ func SplitIntoEntries(command []byte) [][]byte {
 	for rest := command; len(rest) > 0; {
 		n := min(chunkSize, len(rest))
 		// An entry is an envelope of protobuf fields, whose numbers have the prefix env; see command_envelope.go.
-		entry := appendVarint([]byte{formatPlain}, envMinVersion, levelSplit)
+		// The level that the command itself needs is checked after its chunks are reassembled.
+		entry := appendVarint([]byte{formatPlain}, envMinVersion, BaseLevel)
 		entries = append(entries, appendChecksum(appendString(entry, envChunk, rest[:n])))
 		l.sums = append(l.sums, sha256.Sum256(rest[:n]))
 		rest = rest[n:]
 	}
 
-	last := appendVarint([]byte{formatPlain}, envMinVersion, levelSplit)
+	last := appendVarint([]byte{formatPlain}, envMinVersion, BaseLevel)
 	return append(entries, appendChecksum(appendString(last, envLarge, l.encode())))
 }
 

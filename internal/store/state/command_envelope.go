@@ -27,9 +27,9 @@ const formatPlain byte = 0x01
 //	  bytes  chunk       = 6;  // a part of a large command; excludes the command fields
 //	  Large  large       = 7;  // the list of a command's chunks; excludes the command fields
 //	  uint64 since       = 8;  // the proposer's applied index at its first attempt
-//	  bool   anew        = 9;  // since level 2: resource versions jump; see Command.Anew
-//	  Origin origin      = 10; // since level 7: the command is part of the history
-//	  bool   keep        = 11; // since level 17: see Command.KeepInstances
+//	  bool   anew        = 9;  // resource versions jump; see Command.Anew
+//	  Origin origin      = 10; // the command is part of the history
+//	  bool   keep        = 11; // see Command.KeepInstances
 //	  fixed32 checksum   = 15;
 //	}
 const (
@@ -94,7 +94,7 @@ func (c *Command) Encode() ([]byte, error) {
 		b = appendString(b, envID, c.ID[:])
 	}
 	b = appendVarint(b, envTime, uint64(c.Time.UnixNano()))
-	b = appendVarint(b, envMinVersion, uint64(c.requiredFeatureLevel(changes)))
+	b = appendVarint(b, envMinVersion, uint64(c.Level()))
 	b = appendString(b, envProposer, c.Proposer)
 	b = appendVarint(b, envSince, c.Since)
 	if c.Anew {

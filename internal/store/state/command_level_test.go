@@ -14,7 +14,7 @@ func init() {
 	policyinfo.Register(policyinfo.Entry{
 		Policy: policyinfo.Policy{Name: "extended"}, Traits: func(options json.RawMessage) policyinfo.Traits {
 			if string(options) == `{"new":true}` {
-				return policyinfo.Traits{Level: LevelAccess}
+				return policyinfo.Traits{Level: FeatureLevel}
 			}
 			return policyinfo.Traits{}
 		},
@@ -27,19 +27,16 @@ func TestLevelFromRegistry(t *testing.T) {
 		obj  resource.Object
 		want int
 	}{
-		"field names as values": {&resource.Namespace{Name: "use", Tags: []string{"strictPaths"}}, 1},
-		"a new field":           {&resource.Namespace{Name: "n", StrictPaths: true}, LevelAccess},
-		"its name in options": {
-			&resource.Namespace{Name: "n", Use: []byte(`[{"extended":{"strictPaths":true}}]`)}, LevelUse,
-		},
+		"no steps":      {&resource.Namespace{Name: "use"}, BaseLevel},
+		"an old option": {&resource.Namespace{Name: "n", Use: []byte(`[{"extended":{"old":true}}]`)}, BaseLevel},
 		"a new option": {
-			&resource.Namespace{Name: "n", Use: []byte(`[{"ip":{}},{"extended":{"new":true}}]`)}, LevelAccess,
+			&resource.Namespace{Name: "n", Use: []byte(`[{"ip":{}},{"extended":{"new":true}}]`)}, FeatureLevel,
 		},
 		"a new option on a service": {
 			&resource.Service{
 				Name: "s", Namespace: "n", URLs: []string{"http://up"}, Use: []byte(`[{"extended":{"new":true}}]`),
 			},
-			LevelAccess,
+			FeatureLevel,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -58,26 +55,24 @@ func TestLevelFromRegistry(t *testing.T) {
 			}
 
 			record, _ := json.Marshal(candidate.Record{Command: entry})
-			got, want := levelOfData(
-				resource.Key{Kind: Candidate}, record,
-			), max(
-				tt.want, LevelCandidates,
-			)
-			if got != want {
-				t.Errorf("as a candidate: level %d, want %d", got, want)
+			if got := levelOfData(resource.Key{Kind: Candidate}, record); got != tt.want {
+				t.Errorf("as a candidate: level %d, want %d", got, tt.want)
 			}
 		})
 	}
 }
 
-func TestRegistryLevelsAreSupported(t *testing.T) {
-	for _, kind := range resource.AllKinds {
-		level := kind.Level
-		for _, f := range kind.Fields {
-			level = max(level, f.Level)
+// A gate lives for one release, so its level is that of the release in progress.
+func TestRegistryHasOnlyTheOpenLevel(t *testing.T) {
+	check := func(name string, level int) {
+		if level != 0 && level != FeatureLevel {
+			t.Errorf("%s needs level %d, want none or %d", name, level, FeatureLevel)
 		}
-		if level > FeatureLevel {
-			t.Errorf("%s needs level %d: raise FeatureLevel", kind.Name, level)
+	}
+	for _, kind := range resource.AllKinds {
+		check(kind.Name, kind.Level)
+		for _, f := range kind.Fields {
+			check(kind.Name+"."+f.Name, f.Level)
 		}
 	}
 }

@@ -3,19 +3,18 @@ package state
 import (
 	"bytes"
 	"errors"
-	"strconv"
 	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// guardedDomain stores a field of level 19.
-func guardedDomain() Op {
-	return Op{
-		Key:  key("domain", "partners"),
-		Data: []byte(`{"name":"partners","namespace":"default","patterns":["a.test"],"clientAuth":"required"}`),
-	}
+// newOption stores a step that needs [FeatureLevel].
+func newOption(t *testing.T, namespace string) Op {
+	t.Helper()
+	return put(t, &resource.Service{
+		Name: "new", Namespace: namespace, URLs: []string{"http://a.test"}, Use: []byte(`[{"extended":{"new":true}}]`),
+	})
 }
-
-func enableLevel(level int) Op { return Op{Key: enabledLevelKey(), Data: []byte(strconv.Itoa(level))} }
 
 // recordedLevel returns the required level in the header of a snapshot or backup.
 func recordedLevel(t *testing.T, magic string, file []byte) int {
@@ -28,21 +27,14 @@ func recordedLevel(t *testing.T, magic string, file []byte) int {
 }
 
 func TestRequiredLevel(t *testing.T) {
-	rejected := guardedDomain()
-	rejected.Key.Namespace = "missing"
-	rejected.Data = bytes.Replace(rejected.Data, []byte("default"), []byte("missing"), 1)
-
 	for name, tt := range map[string]struct {
-		ops           []Op
-		state, backup int
+		ops  []Op
+		want int
 	}{
-		"a member of level 19 remains": {ops: []Op{enableLevel(19), guardedDomain()}},
-		"no new field":                 {ops: []Op{enableLevel(20), put(t, service("a", "http://a.test"))}},
-		"a rejected field":             {ops: []Op{enableLevel(20), rejected}},
-		"deleted before the upgrade":   {ops: []Op{guardedDomain(), del("domain", "partners"), enableLevel(20)}},
-		"stored before the upgrade":    {ops: []Op{guardedDomain(), enableLevel(20)}, state: 19, backup: 19},
-		"stored after the upgrade":     {ops: []Op{enableLevel(20), guardedDomain()}, state: 19, backup: 19},
-		"deleted after the upgrade":    {ops: []Op{enableLevel(20), guardedDomain(), del("domain", "partners")}, state: 19},
+		"no new option":     {[]Op{put(t, service("a", "http://a.test"))}, BaseLevel},
+		"a rejected option": {[]Op{newOption(t, "missing")}, BaseLevel},
+		"a stored option":   {[]Op{newOption(t, "default")}, FeatureLevel},
+		"a deleted option":  {[]Op{newOption(t, "default"), del("service", "new")}, FeatureLevel},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := open(t)
@@ -51,8 +43,8 @@ func TestRequiredLevel(t *testing.T) {
 			}
 
 			s.reopen()
-			if got := s.RequiredLevel(); got != tt.state {
-				t.Errorf("the database requires level %d, want %d", got, tt.state)
+			if got := s.RequiredLevel(); got != tt.want {
+				t.Errorf("the database requires level %d, want %d", got, tt.want)
 			}
 
 			var snapshot, backup bytes.Buffer
@@ -61,28 +53,36 @@ func TestRequiredLevel(t *testing.T) {
 			if err := errors.Join(snapshotErr, backupErr); err != nil {
 				t.Fatal(err)
 			}
-			if got := recordedLevel(t, snapshotMagic, snapshot.Bytes()); got != tt.state {
-				t.Errorf("a snapshot requires level %d, want %d", got, tt.state)
+			if got := recordedLevel(t, snapshotMagic, snapshot.Bytes()); got != tt.want {
+				t.Errorf("a snapshot requires level %d, want %d", got, tt.want)
 			}
-			if got := recordedLevel(t, backupMagic, backup.Bytes()); got != tt.backup {
-				t.Errorf("a backup requires level %d, want %d", got, tt.backup)
+			if got := recordedLevel(t, backupMagic, backup.Bytes()); got != tt.want {
+				t.Errorf("a backup requires level %d, want %d", got, tt.want)
 			}
 		})
 	}
 }
 
-// A member of level 19 would stop applying the log at the restore of such a backup.
-func TestBackupWithRequiredLevelNeedsUpgradedMembers(t *testing.T) {
+// A member of the previous release would stop applying the log at the restore of such a backup.
+func TestBackupPassesOnItsLevel(t *testing.T) {
 	s := open(t)
-	s.mustApply(enableLevel(levelRecording), guardedDomain())
+	s.mustApply(newOption(t, "default"))
 	var backup bytes.Buffer
 	if _, err := s.Backup(&backup, testTime); err != nil {
 		t.Fatal(err)
 	}
 
-	header, _, err := VerifyBackup(&backup)
-	if err != nil || header.Level != levelRecording {
-		t.Errorf("VerifyBackup = level %d, %v; want level %d", header.Level, err, levelRecording)
+	header, _, err := VerifyBackup(bytes.NewReader(backup.Bytes()))
+	if err != nil || header.Level != FeatureLevel {
+		t.Errorf("VerifyBackup = level %d, %v; want level %d", header.Level, err, FeatureLevel)
+	}
+
+	restored := open(t)
+	if err := restored.restore(restoreCommands("r", backup.Bytes(), 1<<20)).Err; err != nil {
+		t.Fatal(err)
+	}
+	if got := restored.RequiredLevel(); got != FeatureLevel {
+		t.Errorf("after the restore, the database requires level %d, want %d", got, FeatureLevel)
 	}
 }
 

@@ -22,13 +22,13 @@ const (
 	Setting = "setting"
 	// Candidate is a pending change that is being tested before it takes effect. Package change manages it.
 	Candidate = "candidate"
-	// Listed records which resources the nodes' resource files declare. It needs feature level [LevelRollouts]. Package
+	// Listed records which resources the nodes' resource files declare. Package
 	// change manages it.
 	Listed = "listed"
 	// Part is a piece of a backup that is about to be restored, see [Restore].
 	Part = "part"
-	// PendingSchema is the schema that a collection is about to get, see [PendingSchemaKey]. It needs feature level
-	// [LevelSchemas]. Package change manages it.
+	// PendingSchema is the schema that a collection is about to get, see [PendingSchemaKey].
+	// Package change manages it.
 	PendingSchema = "pending-schema"
 	// Instances is a list of addresses that services use by name. It has no references in either direction, so it never
 	// blocks a change of other resources. Package change manages it.

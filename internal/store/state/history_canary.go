@@ -1,7 +1,7 @@
 package state
 
 // CanaryEvent records that a canary started, ended, or got a new share of the traffic. A command with such an event is
-// added to the history even if it changes no resource. CanaryEvent needs [LevelRollouts].
+// added to the history even if it changes no resource.
 type CanaryEvent struct {
 	// ID identifies the candidate, the pending change that the canary tests. It is empty if there is no event.
 	ID string

@@ -10,33 +10,23 @@ import (
 type Origin struct {
 	// Author is the token, user or certificate subject that the server authenticated, or "" if there was none.
 	Author string
-	// Person is a readable name for an Author that is the subject of a login. It needs [LevelPersons].
+	// Person is a readable name for an Author that is the subject of a login.
 	Person string
 	// Source is the kind of client: command, file, console, or "" for any other client of the admin API.
 	Source string
 	// Reverts is the [Transaction.Index] of the earlier change that this change undoes, or 0.
 	Reverts uint64
-	// Rollback is set if the change restores an earlier version of a resource. It needs [LevelRollback].
+	// Rollback is set if the change restores an earlier version of a resource.
 	Rollback bool
 	// Canary is set if the change starts, adjusts, promotes or aborts a canary.
 	Canary CanaryEvent
 	// Deployment is set if the change comes from resource files although Source is not "file", as when a CLI command
-	// promotes a rehearsal of those files. It needs [LevelDeployments].
+	// promotes a rehearsal of those files.
 	Deployment bool
 }
 
 // IsFromResourceFiles reports whether the change comes from resource files. Any other change is a manual one.
 func (o Origin) IsFromResourceFiles() bool { return o.Source == "file" || o.Deployment }
-
-// ForFeatureLevel returns o without the details that nodes of a feature level cannot decode. A change is valid without
-// them.
-func (o Origin) ForFeatureLevel(level int) Origin {
-	o.Deployment = o.Deployment && level >= LevelDeployments
-	if level < LevelPersons {
-		o.Person = ""
-	}
-	return o
-}
 
 // AsDeployment returns a context whose changes count as coming from resource files.
 func AsDeployment(ctx context.Context) context.Context {

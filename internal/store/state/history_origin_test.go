@@ -31,13 +31,8 @@ func TestOriginIsKeptOnlyForHistory(t *testing.T) {
 	}
 }
 
-// Whoever reads the log with an older program must not pass over what it does not know.
-func TestOriginNeedsItsLevel(t *testing.T) {
+func TestLongAuthorIsTruncated(t *testing.T) {
 	cmd := Command{Time: testTime, Ops: []Op{del("service", "s")}}
-	if level := cmd.Level(); level != 1 {
-		t.Errorf("without: level %d", level)
-	}
-
 	cmd.Origin = &Origin{Author: strings.Repeat("é", maxOrigin)}
 	data, err := cmd.Encode()
 	if err != nil {
@@ -48,7 +43,7 @@ func TestOriginNeedsItsLevel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.Level() != LevelCandidates || got.Origin.Author != strings.Repeat("é", maxOrigin/2) {
-		t.Errorf("level %d, author %q", got.Level(), got.Origin.Author)
+	if want := strings.Repeat("é", maxOrigin/2); got.Origin.Author != want {
+		t.Errorf("the decoded author is %q, want %q", got.Origin.Author, want)
 	}
 }

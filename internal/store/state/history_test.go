@@ -118,10 +118,6 @@ func TestHistory(t *testing.T) {
 	}
 
 	// The history of a backup goes on with its restoration, in another cluster whose log is shorter.
-	if header, _, err := VerifyBackup(bytes.NewReader(backup)); err != nil || header.Level != LevelCandidates {
-		t.Errorf("the backup needs level %d: %v", header.Level, err)
-	}
-
 	other := open(t)
 	other.applyAs("eve", put(t, service("gone", "http://1")))
 	cmds := restoreCommands("r", backup, 1<<20)

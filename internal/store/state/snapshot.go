@@ -42,9 +42,9 @@ const (
 	sectionResource  section = 1 // key: kind, namespace and name, separated by zero bytes
 	sectionCommandID section = 2
 	sectionChunk     section = 3
-	sectionHistory   section = 4 // since feature level 7
-	sectionContent   section = 5 // since feature level 7
-	sectionUsage     section = 6 // only in backups, since levelUsage; key: a sequence number
+	sectionHistory   section = 4
+	sectionContent   section = 5
+	sectionUsage     section = 6 // only in backups; key: a sequence number
 )
 
 // SnapshotHeader describes a snapshot or a backup.
@@ -57,7 +57,7 @@ type SnapshotHeader struct {
 	SealID string
 	// Taken is when a backup was made, UTC. It is zero for a snapshot.
 	Taken time.Time
-	// Level is the [FeatureLevel] that the resources of a backup need. Only [VerifyBackup] sets it.
+	// Level is the feature level that all members need before a backup can be restored, or 0.
 	Level int
 	// WriterLevel is the [FeatureLevel] of the release that made a backup. It is 0 for releases below level 14.
 	WriterLevel int
@@ -121,6 +121,7 @@ func (m *meta) header() SnapshotHeader {
 	h := SnapshotHeader{Index: m.index, Term: m.term, ClusterID: m.clusterID, SealID: m.sealID()}
 	if m.takenAt != 0 {
 		h.Taken = time.Unix(0, m.takenAt).UTC()
+		h.Level = int(m.requiredLevel)
 		h.WriterLevel = int(m.writerFeatureLevel)
 	}
 	return h
@@ -181,6 +182,7 @@ func writeFramed(w io.Writer, magic string, m *meta, writeSections func(*recordW
 }
 
 func (s *Snapshot) writeSections(out *recordWriter) error {
+	anyKind := func(string) bool { return true }
 	if err := s.writeResources(out, anyKind); err != nil {
 		return err
 	}

@@ -32,7 +32,6 @@ func (m *Manager) ExpireSessions(stop <-chan struct{}) {
 // tracks the records, but only the leader deletes them. Each deletion requires the version that this node saw, so a
 // session that was renewed meanwhile survives. Failures are retried at the next tick.
 func (m *Manager) expireUnrenewed(now time.Time) {
-	usesKeepAlive := m.group.NeedsKeepAlive()
 	sightings := map[string]sighting{}
 	// The callback runs for every stored session. It updates the sighting, and reports whether the session has expired.
 	ops, err := m.opsToEndSessions(func(rec state.Record, data sessionData) bool {
@@ -41,11 +40,7 @@ func (m *Manager) expireUnrenewed(now time.Time) {
 			seen = sighting{version: rec.Version, since: now}
 		}
 		sightings[rec.Key.Name] = seen
-
-		// A renewal normally increments Beat. If it is 0, the session may be renewed by the RPC KeepAlive instead,
-		// which leaves its record unchanged.
-		renewsByRPC := data.Beat == 0 && usesKeepAlive
-		return now.Sub(seen.since) > m.timing.TTL && !renewsByRPC
+		return now.Sub(seen.since) > m.timing.TTL
 	})
 	if err != nil {
 		return

@@ -31,7 +31,6 @@ type fakeCluster struct {
 
 	mu    sync.Mutex
 	index uint64
-	older atomic.Bool  // there is a member that writes no beats
 	hours atomic.Int64 // what the wall clocks of proposers are off by, another way for each command
 }
 
@@ -81,7 +80,6 @@ type side struct {
 	behind  atomic.Bool   // the next change happens, and times out waiting for the local state
 	holding chan struct{} // if not nil, changes wait for it
 	changes atomic.Int64
-	kept    atomic.Int64 // calls to the leader
 }
 
 func (s *side) CommitOps(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
@@ -118,13 +116,6 @@ func (s *side) CatchUp(context.Context) error {
 func (s *side) Database() *state.DB { return s.db }
 
 func (s *side) Leads() bool { return true }
-
-func (s *side) NeedsKeepAlive() bool { return s.older.Load() }
-
-func (s *side) KeepAlive(context.Context, string) error {
-	s.kept.Add(1)
-	return nil
-}
 
 // node makes a locker for a server.
 func (c *fakeCluster) node(server string) (*Manager, *side) {

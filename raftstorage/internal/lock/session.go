@@ -49,11 +49,6 @@ type Group interface {
 	Database() *state.DB
 	// Leads reports whether this node is the leader, which alone expires sessions.
 	Leads() bool
-	// NeedsKeepAlive reports whether sessions must be renewed with KeepAlive in addition to rewriting their records.
-	// Members at feature level 1 (the oldest protocol version) require that. KeepAlive fails with the code not_found if
-	// the session has ended.
-	NeedsKeepAlive() bool
-	KeepAlive(ctx context.Context, session string) error
 }
 
 // Manager owns this node's session and its locks.
@@ -285,7 +280,7 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	return interval / 6 // retry soon after a failure
 }
 
-// rewriteRecord stores the next heartbeat of a session, and also sends KeepAlive if the group needs that.
+// rewriteRecord stores the next heartbeat of a session.
 func (m *Manager) rewriteRecord(ctx context.Context, s *session) error {
 	s.numWrites++
 	data, err := json.Marshal(sessionData{Server: m.serverID(), Beat: s.numWrites})
@@ -294,13 +289,8 @@ func (m *Manager) rewriteRecord(ctx context.Context, s *session) error {
 	}
 
 	op := state.Op{Key: s.key, Data: data, If: state.Condition{Mode: state.Present}}
-	if _, err := m.group.CommitOps(ctx, op); err != nil {
-		return err
-	}
-	if m.group.NeedsKeepAlive() {
-		return m.group.KeepAlive(ctx, s.key.Name)
-	}
-	return nil
+	_, err = m.group.CommitOps(ctx, op)
+	return err
 }
 
 // startGoroutine runs a goroutine that Close waits for. It returns false if the Manager is closed.

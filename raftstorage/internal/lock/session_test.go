@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/waittest"
 )
@@ -103,35 +102,6 @@ func TestLockOfEndedSession(t *testing.T) {
 			t.Errorf("lost because %v", cause)
 		}
 		mustUnlock(t, mustLock(t, a, "x"))
-	})
-}
-
-// TestSessionsWorkWithOlderMembers: while there are members that only call the leader, it is called, and their
-// sessions are not ended for records that do not change.
-func TestSessionsWorkWithOlderMembers(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := newFakeCluster(t, quickTiming())
-		c.older.Store(true)
-		theirs := resource.Key{Kind: state.Session, Name: "old-1"}
-		if _, err := c.apply(state.Op{Key: theirs, Data: []byte(`{"server":"old"}`)}); err != nil {
-			t.Fatal(err)
-		}
-
-		a, side := c.node("a")
-		k := mustLock(t, a, "x")
-		waittest.Until(t, "lock state", func() bool { return side.kept.Load() > 3 }) // longer than a session lasts
-		lives := func() (found bool) {
-			_ = c.db.View(func(r *state.Reader) error { _, found, _ = r.Get(theirs); return nil })
-			return found
-		}
-		if !lives() {
-			t.Error("the session of an older member was ended")
-		}
-
-		c.older.Store(false)
-		waittest.Until(t, "lock state", func() bool { return !lives() })
-		mustUnlock(t, k)
 	})
 }
 

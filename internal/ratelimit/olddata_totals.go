@@ -1,11 +1,12 @@
 package ratelimit
 
-// A total is what a consumer has used in a period, for usage reports. Releases up to 0.4.0 keep no totals, so their
+// A total is what a consumer has used in a period, for usage reports. Formats 3 and 4 have no totals, so their
 // counts are copied ("carried") from the counters of limits. Like totals, those counters have a separate part for each
 // start of a node. Any node can therefore copy the parts of older nodes, as often as it likes.
 
-// The ID of a node that keeps totals begins with keepsTotalsMark. Older nodes relay and save counts under the IDs of
-// the nodes that counted them, so the mark reaches wherever the counts do.
+// The ID of a process that keeps totals begins with keepsTotalsMark. Counts are relayed and saved under the ID of the
+// process that counted them, so the mark reaches wherever they do. Without it, this release and 0.11.0 would copy a
+// process's counts to the totals a second time, and bill them twice.
 const (
 	keepsTotalsMark = 0xb111e
 	randomIDBits    = 44
