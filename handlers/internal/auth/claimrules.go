@@ -50,6 +50,23 @@ func compileClaims(claims map[string]json.RawMessage) (rules claimRules, _ error
 	return rules, nil
 }
 
+// stringClaims returns the required claims that are written as one string.
+func stringClaims(claims map[string]json.RawMessage) map[string]string {
+	found := map[string]string{}
+	for name, data := range claims {
+		if value, isString := claimString(data); isString {
+			found[name] = value
+		}
+	}
+	return found
+}
+
+// claimString returns the value of a required claim, if it is written as one string.
+func claimString(data json.RawMessage) (value string, isString bool) {
+	err := json.Unmarshal(data, &value)
+	return value, err == nil
+}
+
 // decodeValues returns the elements of a JSON array, or else the one value. Invalid JSON is treated as null.
 func decodeValues(data json.RawMessage) []any {
 	var value any

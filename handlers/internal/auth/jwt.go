@@ -75,10 +75,7 @@ type JWT struct {
 	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must
 	// equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words
 	// must be granted. Dots select nested claims, as in `realm_access.roles`.
-	ClaimValues map[string]json.RawMessage `json:"claims,omitempty"`
-
-	// Claims holds the required claims whose value is a single string. In JSON they are members of `claims`.
-	Claims map[string]string `json:"-"`
+	Claims map[string]json.RawMessage `json:"claims,omitempty"`
 
 	// Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default:
 	// false.
@@ -148,7 +145,7 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 		return errors.New("leeway must not be negative")
 	}
 
-	if j.requiredClaims, err = compileClaims(mergeClaims(j.Claims, j.ClaimValues)); err != nil {
+	if j.requiredClaims, err = compileClaims(j.Claims); err != nil {
 		return err
 	}
 	if err := checkClaimHeaders(j.Headers); err != nil {
@@ -393,7 +390,7 @@ func (j *JWT) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"jwks":          options.String(d, &j.JWKS),
 		"key":           options.String(d, &j.Key),
 		"shared_secret": options.String(d, &j.SharedSecret),
-		"claim":         claimOption(d, &j.Claims, &j.ClaimValues),
+		"claim":         func() error { return parseClaim(d, &j.Claims) },
 		"header":        options.Pair(d, &j.Headers),
 		"cookie":        options.String(d, &j.Cookie),
 		"leeway": func() error {

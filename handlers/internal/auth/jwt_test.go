@@ -165,16 +165,31 @@ func TestClaimsEncoding(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	j.Claims["team"] = "x"
-	const want = `{"claims":{"role":["a","b"],"scope":"read write","team":"x"}}`
+	const want = `{"claims":{"role":["a","b"],"scope":"read write"}}`
 	var o OIDC
-	if err := json.Unmarshal([]byte(want), &o); err != nil || o.Claims["team"] != "x" {
-		t.Errorf("got %v, %v", o.Claims, err)
+	if err := json.Unmarshal([]byte(want), &o); err != nil {
+		t.Fatal(err)
 	}
 
 	for _, value := range []any{j, &j, o} {
 		if got, err := json.Marshal(value); string(got) != want {
 			t.Errorf("%T: got %s, %v", value, got, err)
+		}
+	}
+}
+
+// A stored step may have a claim without a value, and must still load.
+func TestNullClaimRequiresEmptyString(t *testing.T) {
+	var j JWT
+	var o OIDC
+	options := []byte(`{"claims": {"team": null}}`)
+	if err := errors.Join(json.Unmarshal(options, &j), json.Unmarshal(options, &o)); err != nil {
+		t.Fatal(err)
+	}
+
+	for name, claims := range map[string]map[string]json.RawMessage{"jwt": j.Claims, "oidc": o.Claims} {
+		if got := string(claims["team"]); got != `""` {
+			t.Errorf("%s requires %s, want the empty string", name, got)
 		}
 	}
 }

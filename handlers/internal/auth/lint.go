@@ -3,7 +3,6 @@ package auth
 import (
 	"cmp"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 
@@ -20,7 +19,7 @@ func (j *JWT) Findings(where policy.LintContext) lint.Findings {
 	step := lint.JWT{
 		Tokens: withIssuer(j.Issuer, lint.Tokens{
 			Tenants: j.Tenants, Scopes: j.Scopes, Headers: j.Headers,
-			Claims: j.Claims, ClaimValues: decodeClaims(j.ClaimValues), Place: placeOf(j.env, where),
+			Claims: stringClaims(j.Claims), ClaimValues: decodeClaims(j.Claims), Place: placeOf(j.env, where),
 		}),
 		Audience: j.Audience, Resource: j.Resource, JWKS: j.JWKS, Key: j.Key, Cookie: j.Cookie,
 	}
@@ -38,7 +37,7 @@ func (o *OIDC) Findings(where policy.LintContext) lint.Findings {
 	return lint.OIDC{
 		Tokens: withIssuer(o.Issuer, lint.Tokens{
 			Tenants: o.Tenants, Scopes: o.Scopes, Headers: o.Headers,
-			Claims: o.Claims, ClaimValues: decodeClaims(o.ClaimValues), Place: placeOf(o.env, where),
+			Claims: stringClaims(o.Claims), ClaimValues: decodeClaims(o.Claims), Place: placeOf(o.env, where),
 		}),
 		ClientID: o.ClientID, LoggedOut: o.LoggedOut, Params: o.Params,
 		MalformedMaxAge: o.Params[paramMaxAge] != "" && assuranceOf(o.Params, nil).MaxAge == nil,
@@ -50,9 +49,8 @@ func (o *OIDC) Findings(where policy.LintContext) lint.Findings {
 // Findings returns the warnings about the options.
 func (a *authenticate) Findings(where policy.LintContext) lint.Findings {
 	step := lint.Authenticate{Plans: a.Plans, Tokens: lint.Tokens{Headers: a.Headers, Place: placeOf(a.env, where)}}
-	otherClaims := maps.Clone(a.Claims)
-	moveStringClaims(&step.Claims, otherClaims)
-	step.ClaimValues = decodeClaims(otherClaims)
+	step.Claims = stringClaims(a.Claims)
+	step.ClaimValues = decodeClaims(a.Claims)
 	return step.Findings()
 }
 
@@ -71,11 +69,15 @@ func placeOf(env *policy.Env, where policy.LintContext) lint.Place {
 	return lint.Place{Site: env == nil || env.Site, HasRouteForPath: where.Routed}
 }
 
-// decodeClaims returns the values of each required claim, for package lint. Of the numbers, it keeps only those that
-// are too large for a float64 to hold exactly.
+// decodeClaims returns the values of the required claims that [stringClaims] omits, for package lint. Of the numbers,
+// it keeps only those that are too large for a float64 to hold exactly.
 func decodeClaims(claims map[string]json.RawMessage) map[string][]any {
 	decoded := make(map[string][]any, len(claims))
 	for name, data := range claims {
+		if _, isString := claimString(data); isString {
+			continue
+		}
+
 		decoded[name] = slices.DeleteFunc(decodeValues(data), func(value any) bool {
 			number, isNumber := value.(json.Number)
 			if !isNumber {

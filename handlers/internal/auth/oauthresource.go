@@ -52,7 +52,8 @@ func newProtectedResource(options *JWT) (*protectedResource, error) {
 		Methods:  []string{"header"},
 	}
 	// Advertise the scopes that the "claims" option requires, unless the "scopes" option lists others.
-	metadata.Scopes = strings.Fields(options.Claims["scope"] + " " + options.Claims["scp"])
+	required := stringClaims(options.Claims)
+	metadata.Scopes = strings.Fields(required["scope"] + " " + required["scp"])
 	if options.Scopes != nil {
 		metadata.Scopes = strings.Fields(strings.Join(options.Scopes, " "))
 	}

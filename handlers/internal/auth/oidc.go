@@ -96,10 +96,7 @@ type OIDC struct {
 	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must
 	// equal the whole claim, or an element if the claim is a list. Dots select nested claims, as in
 	// `realm_access.roles`. ID tokens usually have no `scope`: check that with token_headers and a `jwt` step.
-	ClaimValues map[string]json.RawMessage `json:"claims,omitempty"`
-
-	// Claims holds the required claims whose value is a single string. In JSON they are members of `claims`.
-	Claims map[string]string `json:"-"`
+	Claims map[string]json.RawMessage `json:"claims,omitempty"`
 
 	// Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default:
 	// false.
@@ -207,7 +204,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 
-	if o.requiredClaims, err = compileClaims(mergeClaims(o.Claims, o.ClaimValues)); err != nil {
+	if o.requiredClaims, err = compileClaims(o.Claims); err != nil {
 		return err
 	}
 	if err := cmp.Or(checkClaimHeaders(o.Headers), jwt.CheckTenants(o.Issuer, o.Tenants)); err != nil {
@@ -451,7 +448,7 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"scopes":        options.Strings(d, &o.Scopes),
 		"param":         options.Pair(d, &o.Params),
 		"hints":         options.Strings(d, &o.Hints),
-		"claim":         claimOption(d, &o.Claims, &o.ClaimValues),
+		"claim":         func() error { return parseClaim(d, &o.Claims) },
 		"header":        options.Pair(d, &o.Headers),
 		"callback":      options.String(d, &o.Callback),
 		"logout":        options.String(d, &o.Logout),
