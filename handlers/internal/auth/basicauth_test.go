@@ -123,9 +123,12 @@ type ownBasicAuth struct {
 }
 
 var registerOwnBasicAuth = sync.OnceFunc(func() {
-	policy.Register(BasicAuthSpec())
+	builtin := BasicAuthSpec()
+	builtin.Builtin = true // as package handlers registers it
+
+	policy.Register(builtin)
 	policy.Register(policy.Spec{Name: "basic-auth", New: func(*policy.Env) policy.Handler { return new(ownBasicAuth) }})
-	policy.Register(BasicAuthSpec()) // the order of init functions does not matter
+	policy.Register(builtin) // the order of init functions does not matter
 })
 
 func TestPluginReplacesBasicAuth(t *testing.T) {
