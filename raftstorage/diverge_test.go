@@ -57,16 +57,17 @@ func TestCompareStates(t *testing.T) {
 	n = start(t, Config{Dir: dir}) // it remembers what its state is, not what it was
 	must(t, n.Barrier(t.Context()))
 	for what, test := range map[string]struct {
-		theirs            comparisonRequest
+		index             uint64
+		hash              string
 		diverged, unknown bool
 	}{
-		"the same":              {comparisonRequest{index, hash}, false, false},
-		"one change behind":     {comparisonRequest{index, old}, true, false},
-		"another state":         {comparisonRequest{index, "0123"}, true, false},
-		"before what it knows":  {comparisonRequest{before, old}, false, true},
-		"after what it applied": {comparisonRequest{index + 1000, hash}, false, true},
+		"the same":              {index, hash, false, false},
+		"one change behind":     {index, old, true, false},
+		"another state":         {index, "0123", true, false},
+		"before what it knows":  {before, old, false, true},
+		"after what it applied": {index + 1000, hash, false, true},
 	} {
-		compared, diverged := compareStates(n.store.db, test.theirs.Index, test.theirs.Hash)
+		compared, diverged := compareStates(n.store.db, test.index, test.hash)
 		if (diverged != "") != test.diverged {
 			t.Errorf("%s: compareStates reports the difference %q, want one: %t", what, diverged, test.diverged)
 		}
