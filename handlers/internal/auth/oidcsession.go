@@ -28,7 +28,7 @@ type session struct {
 	// ignored, because a provider may omit a list such as groups once it is empty.
 	Renewable []string `json:",omitempty"`
 
-	// Releases up to 0.8.0 ignore the remaining fields, and drop them at a renewal.
+	// A cookie that a release up to 0.8.0 has written lacks the remaining fields.
 
 	// ID stays the same from the login to the logout, and Renewals counts the renewals between them.
 	ID       string `json:",omitempty"`
@@ -39,7 +39,7 @@ type session struct {
 	Access   string `json:",omitempty"`
 	Resource string `json:",omitempty"`
 
-	// Releases up to 0.9.0 do the same with the following fields.
+	// One of 0.9.0 lacks the following fields.
 
 	// LoggedIn is the time of the login, and Confirmed that of the login or the last successful renewal.
 	LoggedIn  time.Time `json:",omitzero"`

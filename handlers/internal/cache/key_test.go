@@ -141,7 +141,7 @@ func TestCacheInvalidatesAcrossRoutesAndUsers(t *testing.T) {
 		{"/a", "PURGE /v1/a", ""},
 		{"/a", "PURGE /v1/*", "/other"},
 		{"/a", `{"host":"shop.test","path":"/a"}`, ""},
-		{"/a", `{"host":"shop.test","path":"/v1/*"}`, ""}, // from an older node
+		{"/a", `{"host":"shop.test","path":"/v1/*"}`, ""}, // without clientPath
 	} {
 		ct := newCacheTest(t, `"purge":"192.0.2.1"`)
 		ct.responds(200, "Cache-Control: max-age=60")

@@ -22,7 +22,7 @@ type purge struct {
 	Namespace  string   `json:"namespace"`
 	Host       string   `json:"host,omitempty"`
 	Path       string   `json:"path,omitempty"`       // after any rewrite; can end in *
-	ClientPath string   `json:"clientPath,omitempty"` // before any rewrite; older nodes neither send nor read this
+	ClientPath string   `json:"clientPath,omitempty"` // before any rewrite; default: Path
 	Tags       []string `json:"tags,omitempty"`       // in place of host and path
 }
 

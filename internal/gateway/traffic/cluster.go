@@ -48,7 +48,7 @@ type topic string
 const (
 	topicTimeline     topic = "timeline"
 	topicRanking      topic = "ranking"
-	topicInstances    topic = "instances" // a ranking by address, which older nodes must reject
+	topicInstances    topic = "instances" // a ranking by address
 	topicKeys         topic = "keys"
 	topicConsumers    topic = "consumers"
 	topicFailures     topic = "failures"
