@@ -65,7 +65,7 @@ func clusterRemove(c *call) (*reply, error) {
 	return c.removeMember(request.ID, request.Force)
 }
 
-// deleteMember handles DELETE /cluster/members/<id>, for compatibility with clients of the Rust version of DGate.
+// deleteMember handles DELETE /cluster/members/<id>.
 func deleteMember(c *call) (*reply, error) {
 	return c.removeMember(c.pathParams[0], c.r.URL.Query().Get("force") == "true")
 }

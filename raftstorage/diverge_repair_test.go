@@ -213,7 +213,7 @@ func TestFindConflict(t *testing.T) {
 		applied, last entryID
 		conflict      bool
 	}{
-		"an earlier release":                    {},
+		"no entries":                            {},
 		"the same":                              {e, e, false},
 		"applied from a snapshot":               {entryID{e.Index, e.Term, 0}, entryID{}, false},
 		"applied more":                          {beyond, entryID{}, true},

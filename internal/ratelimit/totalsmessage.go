@@ -183,8 +183,7 @@ func (t *totals) encode(emit func(message []byte) error, pick picker) error {
 	return nil
 }
 
-// SendTotals sends another node the totals that it needs for a report. A node of 0.6.0 rejects sealed sums, so that
-// its report names this node as missing instead of being too low without a warning.
+// SendTotals sends another node the totals that it needs for a report.
 func (l *Limiter) SendTotals(ctx context.Context, cluster Cluster, to, namespace string, span Span) error {
 	now := clock.Now()
 	b := l.newBundler(func(message []byte) error { return cluster.Tell(ctx, to, message) })

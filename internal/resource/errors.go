@@ -42,7 +42,7 @@ type Error struct {
 	Code    Code
 	Message string
 	Fields  []*FieldError
-	// Problems are the parts of Message, if the error rejects a change. A leader up to 0.7.0 does not send them.
+	// Problems are the parts of Message, if the error rejects a change.
 	Problems []Problem
 	// Cause is empty for most errors. It is sent to clients, but not to other nodes.
 	Cause Cause

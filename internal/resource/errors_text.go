@@ -2,7 +2,7 @@ package resource
 
 import "strings"
 
-// This file writes the parts of messages that older clients take apart again, so their wording must not change.
+// This file writes the parts of messages that several packages share, or that clients take apart again.
 
 const linkedSuffix = " still linked"
 

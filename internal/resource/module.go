@@ -101,7 +101,7 @@ func (m *Module) Validate() error {
 	return errors.Join(append(errs, m.normalizeLimits()...)...)
 }
 
-// normalizeSchedule validates the schedule, and rewrites it in a form that older releases parse too.
+// normalizeSchedule validates the schedule, and rewrites it in its stored form.
 func (m *Module) normalizeSchedule() error {
 	m.Schedule = schedule.Canonical(strings.TrimSpace(m.Schedule))
 	if m.Schedule == "" {

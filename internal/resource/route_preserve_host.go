@@ -29,7 +29,7 @@ func (r *Route) fromResponse(members []member) {
 	}
 }
 
-// toRequest returns the route as a user writes it, because older servers reject the marker.
+// toRequest returns the route as a user writes it, which is without the marker.
 func (r *Route) toRequest() any {
 	return struct {
 		*Route

@@ -20,10 +20,9 @@ func TestFaultsLeaveEnoughNodes(t *testing.T) {
 			out := 0
 			for self, count := range faults {
 				peers := map[string]PeerCheck{
-					"lagging":         {Serving: true, Applied: 6, Pool: "edges"},
-					"starting":        {Applied: 7, Pool: "edges"},
-					"voter":           {Serving: true, Applied: 7, Pool: "voters"},
-					"earlier release": {Serving: true, Applied: 7},
+					"lagging":  {Serving: true, Applied: 6, Pool: "edges"},
+					"starting": {Applied: 7, Pool: "edges"},
+					"voter":    {Serving: true, Applied: 7, Pool: "voters"},
 				}
 
 				for i, count := range faults {

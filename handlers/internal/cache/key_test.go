@@ -141,13 +141,13 @@ func TestCacheInvalidatesAcrossRoutesAndUsers(t *testing.T) {
 		{"/a", "PURGE /v1/a", ""},
 		{"/a", "PURGE /v1/*", "/other"},
 		{"/a", `{"host":"shop.test","path":"/a"}`, ""},
-		{"/a", `{"host":"shop.test","path":"/v1/*"}`, ""}, // without clientPath
+		{"/a", `{"host":"shop.test","path":"/other","clientPath":"/v1/*"}`, ""},
 	} {
 		ct := newCacheTest(t, `"purge":"192.0.2.1"`)
 		ct.responds(200, "Cache-Control: max-age=60")
 		ct.cache.env.Broadcast = func(_ context.Context, message []byte) error {
 			if !strings.Contains(string(message), `"path":"`+tt.rewrite) {
-				t.Errorf("older nodes need the rewritten path: %s", message)
+				t.Errorf("broadcast %s, want the rewritten path %q in it", message, tt.rewrite)
 			}
 			return nil
 		}

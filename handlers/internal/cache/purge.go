@@ -1,7 +1,6 @@
 package cache
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,7 +21,7 @@ type purge struct {
 	Namespace  string   `json:"namespace"`
 	Host       string   `json:"host,omitempty"`
 	Path       string   `json:"path,omitempty"`       // after any rewrite; can end in *
-	ClientPath string   `json:"clientPath,omitempty"` // before any rewrite; default: Path
+	ClientPath string   `json:"clientPath,omitempty"` // before any rewrite
 	Tags       []string `json:"tags,omitempty"`       // in place of host and path
 }
 
@@ -34,7 +33,7 @@ func (p *purge) matches(k slot, e *entry) bool {
 	case len(p.Tags) > 0:
 		return e.hasAnyTag(p.Tags)
 	}
-	return k.host == p.Host && (matchPath(p.Path, k.path) || matchPath(cmp.Or(p.ClientPath, p.Path), k.clientPath))
+	return k.host == p.Host && (matchPath(p.Path, k.path) || matchPath(p.ClientPath, k.clientPath))
 }
 
 func matchPath(pattern, path string) bool {

@@ -274,7 +274,7 @@ func (c *checks) encodeDeepestFitting() (options *encodedOptions, depth int) {
 }
 
 // dialectKeywords are the keywords that need the option openapi of validate. Alternatives need it because a subtype may
-// include the schema that lists the subtype, and URIs because older servers check them more strictly with the option.
+// include the schema that lists the subtype, and URIs have it so that a repeated import changes no stored route.
 var dialectKeywords = []string{
 	`"nullable":`, `"readOnly":`, `"discriminator":`, `"pattern`, `"oneOf":`, `"anyOf":`, `"allOf":`, `"format":"uri`,
 	`"format":"iri`,

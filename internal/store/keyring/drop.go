@@ -11,7 +11,7 @@ import (
 )
 
 // DropUnreadable copies a backup to w without the values that this node cannot decrypt, and describes each thing that
-// it has left out. The result is an ordinary backup, so nodes of earlier releases can restore it too.
+// it has left out. The result is an ordinary backup.
 //
 // The data keys stay, because the history refers to them by name. Once no value uses them, they block nothing.
 func (k *Keyring) DropUnreadable(w io.Writer, backup io.Reader) (dropped []string, err error) {

@@ -6,7 +6,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Older nodes would halt at these operations, or ignore a pending schema.
 func TestSchemaChangeOnTheWire(t *testing.T) {
 	c := collection("c", `{"type":"object"}`)
 	revalidated, validated, violating := put(t, c), document(t, "c", "d", `{}`, c), document(t, "c", "d", `{}`, c)
