@@ -29,7 +29,13 @@ type pipelineCommand struct {
 // pipelineCommands run in this order, each as it is and with -o json.
 var pipelineCommands = []pipelineCommand{
 	{"check", "caddy dgate check $LIVE --envfile production.env", 2},
-	{"check-ignoring", "caddy dgate check $LIVE --envfile production.env --ignore denied-by-default", 0},
+	{"check-ignoring-some", "caddy dgate check $LIVE --envfile production.env --ignore denied-by-default", 2},
+	{
+		"check-ignoring-all",
+		"caddy dgate check $LIVE --envfile production.env " +
+			"--ignore denied-by-default --ignore unpriced-calls --ignore module-before-guard",
+		0,
+	},
 	{"check-next", "caddy dgate check $NEXT --envfile production.env --strict=all", 2},
 
 	{"diff-unchanged", "dgate-cli diff $LIVE --envfile production.env --prune", 0},
