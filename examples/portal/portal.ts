@@ -71,9 +71,8 @@ async function signUp(namespace: string, name: string, profile: Profile): Promis
   return get<Consumer>(path);
 }
 
-async function keysOf({ namespace, name }: Consumer): Promise<StoredKey[]> {
-  const keys = await get<StoredKey[]>(`api/v1/key?namespace=${namespace}&consumer=${name}`);
-  return keys.filter((key) => key.consumer === name); // older gateways ignore the parameter
+function keysOf({ namespace, name }: Consumer): Promise<StoredKey[]> {
+  return get<StoredKey[]>(`api/v1/key?namespace=${namespace}&consumer=${name}`);
 }
 
 async function account(consumer: Consumer, person: string): Promise<Account> {

@@ -54,7 +54,7 @@ func TestPreserveHostSurvivesEdits(t *testing.T) {
 	g := fixture.StartWithKey(t, fixture.Caddyfile)
 	g.On("/unset", nil)
 	g.On("/off", fields{"preserveHost": false})
-	g.On("/old", fields{"preserveHost": false, "version": 0}) // as dgate-cli 0.4.0 applies a route without the field
+	g.On("/old", fields{"preserveHost": false, "version": 0}) // as a response shows a route without the field
 	g.SetNamespace(`"preserveHost": true`)
 
 	run := func(unset, off bool, args ...string) {

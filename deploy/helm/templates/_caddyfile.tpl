@@ -172,8 +172,6 @@ http://:8081 {
 http://:9180 {
 	route {
 		dgate_probes
-		# For an older image, which has no startup probe.
-		respond /dgate/readyz/startup 200
 		metrics /metrics
 		respond 404
 	}

@@ -45,12 +45,11 @@ lookup of a list returns nothing, not even an empty list.
 {{- $declared := dig "spec" "template" "metadata" "annotations" "dgate.io/resources" "" $running -}}
 {{- if not (kindIs "bool" $wanted) -}}
 {{- $ownFiles := regexMatch `(?m)^\s*resources\s` .Values.caddyfile.dgate -}}
-{{- $beforeProjects := regexMatch `^v?0\.[1-4]\.0(@|$)` .Values.image.tag -}}
-{{- $wanted = and (or $new $declared) (not $ownFiles) (not $beforeProjects) -}}
+{{- $wanted = and (or $new $declared) (not $ownFiles) -}}
 {{- end -}}
 {{- $strict := .Values.strictGuards -}}
 {{- if not (kindIs "bool" $strict) -}}
-{{- $strict = and (or $new (contains "strictGuards" $declared)) (not (regexMatch `^v?0\.5\.0(@|$)` .Values.image.tag)) -}}
+{{- $strict = or $new (contains "strictGuards" $declared) -}}
 {{- end -}}
 {{- $file := .Files.Get "resources.yaml" | trim -}}
 {{- if not $strict }}{{ $file = replace "    strictGuards: true\n" "" $file }}{{ end -}}
