@@ -28,7 +28,8 @@ func startAlone(t *testing.T, program string) (*cluster, *node) {
 // store writes a feature, after the rows that it may refer to.
 func (c *cluster) store(n *node, wanted feature) {
 	c.t.Helper()
-	referable := slices.DeleteFunc(slices.Clone(leveledFeatures), func(f feature) bool { return f.level > state.BaseLevel })
+	isNew := func(f feature) bool { return f.level > state.BaseLevel }
+	referable := slices.DeleteFunc(slices.Clone(leveledFeatures), isNew)
 	for _, f := range append(referable, wanted) {
 		c.must(await(harness.Patience, func() error { // the leader raises the feature level in the background
 			_, err := n.askOK(http.MethodPut, f.path, f.body)

@@ -235,7 +235,9 @@ func TestUpgradeOfForgottenMember(t *testing.T) {
 	c.must(upgraded[0].start())
 	s, err := upgraded[0].status()
 	c.must(err)
-	asksForUpgrade := func(m member) bool { return m.Address == forgotten.Raft && strings.Contains(m.Problem, "upgrade it") }
+	asksForUpgrade := func(m member) bool {
+		return m.Address == forgotten.Raft && strings.Contains(m.Problem, "upgrade it")
+	}
 	if !slices.ContainsFunc(s.Members, asksForUpgrade) {
 		t.Errorf("the members are %+v, want %s with the advice to upgrade it", s.Members, forgotten.name)
 	}
