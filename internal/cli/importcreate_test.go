@@ -48,7 +48,7 @@ func TestImportWithoutProjectReplacesNothing(t *testing.T) {
 		},
 		"removed route with --prune": {
 			first: shopFile(routeA+", "+routeB, ""), second: shopFile(routeA, ""), flags: " --prune",
-			wantRefusal: "remove route default/b", wantOfProject: "route default/b is from an import without a project",
+			wantRefusal: "remove route default/b", wantOfProject: "- route default/b",
 		},
 		"changed secret": {
 			first: shopFile(secretA+`one"]}}}]}`, ""), second: shopFile(secretA+`two"]}}}]}`, ""),
@@ -58,14 +58,18 @@ func TestImportWithoutProjectReplacesNothing(t *testing.T) {
 			first: shopFile(routeA, oldKey), second: shopFile(routeA, "{key: new}, "+oldKey),
 			wantRefusal: "replace key default/ada", wantOfProject: "+ key default/ada-",
 		},
+		"replaced key": {
+			first: shopFile(routeA, oldKey), second: shopFile(routeA, "{key: new}"),
+			wantRefusal: "replace key default/ada", wantOfProject: "- key default/ada",
+		},
 		"removed key": {
 			first: shopFile(routeA, oldKey), second: shopFile(routeA, ""),
-			wantRefusal: "remove key default/ada", wantOfProject: "key default/ada is from an import without a project",
+			wantRefusal: "remove key default/ada", wantOfProject: "- key default/ada",
 		},
 		"name of a consumer passes to another": {
 			first:       `{_format_version: "3.0", consumers: [{username: α}, {username: β}]}`,
 			second:      `{_format_version: "3.0", consumers: [{username: β}]}`,
-			wantRefusal: "replace consumer default/consumer", wantOfProject: "+ consumer default/consumer-",
+			wantRefusal: "replace consumer default/consumer", wantOfProject: "consumer default/consumer is from an import",
 		},
 		"new server": {
 			first: apiFile("Shop", "http://a", getA), second: apiFile("Shop", "http://b", getA),
@@ -102,6 +106,22 @@ func TestImportWithoutProjectReplacesNothing(t *testing.T) {
 			sh.expectOutput(t, suggested, 0, "nothing to change")
 		})
 	}
+}
+
+// Quotas and usage belong to a consumer's name, so a project keeps the names of the import that it adopts.
+func TestProjectKeepsNamesOfImportedConsumers(t *testing.T) {
+	const consumers = `{username: ada@example.com, keyauth_credentials: [{key: a}]}, {custom_id: c42}`
+	sh := newShell(t, map[string]string{"kong.yml": `{_format_version: "3.0", consumers: [` + consumers + `]}`})
+	sh.mustRun(t, "import FILES/kong.yml")
+
+	const command = "import FILES/kong.yml --project kong"
+	sh.expectOutput(t, command, 0, "0 to create", "0 to delete", "!stays until")
+	sh.expectOutput(t, command, 0, "nothing to change")
+
+	// Someone whose username happens to be that name does not inherit it.
+	sh.writeFile(t, "kong.yml", `{_format_version: "3.0", consumers: [{username: ada-example.com}, `+consumers+`]}`)
+	sh.expectOutput(t, command, 0, "+ consumer default/ada-example.com-", "1 to create, 0 to change, 0 to delete")
+	sh.expectOutput(t, command, 0, "nothing to change")
 }
 
 func TestImportWithoutProjectAddsAndNamesLeftovers(t *testing.T) {

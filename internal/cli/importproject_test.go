@@ -124,14 +124,10 @@ func TestImportProjectAdopts(t *testing.T) {
 	sh := newShell(t, map[string]string{"kong.yml": strings.Replace(file, "{", "{_info: {select_tags: [shop]}, ", 1)})
 	sh.expectOutput(t, "import FILES/kong.yml", 0, "--project shop")
 	sh.mustRun(t, "key set ada-shop expiresAt=2020-01-01T00:00:00Z", "consumer set ada-shop plan=gold")
-	sh.expectOutput(
-		t, "import FILES/kong.yml --project shop", 0, "key default/ada-shop stays expired",
-		"consumer default/ada-shop is from an import without a project",
-	)
+	sh.expectOutput(t, "import FILES/kong.yml --project shop", 0, "key default/ada-shop stays expired", "0 to create")
 
-	sh.mustRun(t, "consumer delete ada-shop")
 	sh.expectOutput(t, "import FILES/kong.yml --project shop", 0, "nothing to change")
-	sh.expectOutput(t, "export", 0, "plan: gold", "!import")
+	sh.expectOutput(t, "export", 0, "plan: gold", "!import:")
 	sh.expectOutput(t, "import FILES/kong.yml", 1, "belongs to the project shop")
 	sh.expectOutput(t, "import FILES/kong.yml --project other", 1, "belongs to the project shop")
 	sh.mustRun(t, "import FILES/kong.yml --project other --adopt")

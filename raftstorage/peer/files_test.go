@@ -190,9 +190,9 @@ func TestOwnPKI(t *testing.T) {
 				return
 			}
 
-			want := "{Cluster:prod ServerID: "
+			want := "{Cluster:prod ServerID:}"
 			if strings.Contains(name, "id") {
-				want = "{Cluster:prod ServerID:a "
+				want = "{Cluster:prod ServerID:a}"
 			}
 			if err != nil || !strings.HasPrefix(answer, want) {
 				t.Errorf("calling the peer = %q, %v, want an identity that starts with %q", answer, err, want)

@@ -65,7 +65,7 @@ type importer struct {
 	source    string                            // the first argument
 	positions map[resource.Object]kong.Position // where in the Kong files each resource is defined
 
-	displacedRoutes []resource.Key // routes of an import without a project that the project's routes replace
+	removals []resource.Key // what the project deletes of an import without a project
 
 	security, preflight bool // for an OpenAPI document
 	issuer, audience    string
@@ -118,7 +118,7 @@ func (im *importer) addFlags(cmd *cobra.Command) {
 		&im.preflight, "preflight", false,
 		"add routes that pass CORS preflight requests to the API of an OpenAPI document",
 	)
-	flags.BoolVar(&im.prune, "prune", false, "accept files without resources, and so empty the project")
+	flags.BoolVar(&im.prune, "prune", false, "accept empty files, and delete what an import without a project has left")
 	flags.StringVar(&im.project, "project", "", "`name` of the project whose members the import replaces")
 	flags.BoolVar(&im.adopt, "adopt", false, "take over resources that belong to another project")
 	flags.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")

@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -43,11 +42,11 @@ func (c creation) prepare(imported []resource.Object) ([]resource.Object, error)
 		}
 	}
 
-	c.session.Warn(c.target.UnadoptedWarnings(imported)...)
+	c.session.Warn(c.target.UnadoptedWarnings(imported, c.prune)...)
 	if len(replaced) > 0 {
 		return nil, c.refuse("replace", replaced)
 	}
-	if removed := c.expectedRemovals(imported); len(removed) > 0 {
+	if removed := c.target.Removals(imported, c.prune); len(removed) > 0 {
 		return nil, c.refuse("remove", removed)
 	}
 
@@ -64,19 +63,6 @@ func hasOtherHash(stored, imported resource.Object) bool {
 	storedKey, isKey := stored.(*resource.APIKey)
 	importedKey, _ := imported.(*resource.APIKey)
 	return isKey && storedKey.Hash != importedKey.Hash
-}
-
-// expectedRemovals returns the leftovers of an earlier import that the user expects to stop working: all with --prune,
-// and otherwise the valid keys, because whoever removes a key from the files means to revoke it.
-func (c creation) expectedRemovals(imported []resource.Object) (keys []resource.Key) {
-	for _, obj := range c.target.Leftovers(imported) {
-		apiKey, isKey := obj.(*resource.APIKey)
-		isValidKey := isKey && !apiKey.ExpiresAt.HasPassed(time.Now())
-		if c.prune || isValidKey {
-			keys = append(keys, obj.Key())
-		}
-	}
-	return keys
 }
 
 // store plans the result of [creation.prepare], and applies the plan unless it changes a stored resource.
@@ -116,8 +102,7 @@ func (c creation) refuse(verb string, keys []resource.Key) error {
 	return fmt.Errorf(
 		"an import without --project only creates resources, but this one would %s %s; nothing was stored\n"+
 			"if the files are a new version of what is stored, import them as a project, which replaces your edits:\n"+
-			"  %s\n"+
-			"then delete any resource that its warnings call still in effect",
+			"  %s",
 		verb, display.JoinFirstFew(names), c.commandWith(project),
 	)
 }

@@ -202,6 +202,7 @@ func (im *importer) storeKong(
 
 	options.DenyByDefault = target.namespace.DenyByDefault
 	options.PreserveHost = target.namespace.PreserveHost == resource.ToggleOn
+	options.SetStoredConsumers(reimport.StoredUsernames(target.stored))
 	// The converter gets the password hashes that an earlier import has stored, so that it can reuse them.
 	for _, holder := range reimport.OfType[resource.PolicyHolder](target.stored) {
 		for _, step := range holder.Steps() {
@@ -230,6 +231,7 @@ func (im *importer) storeKong(
 	im.positions = result.Positions
 	im.session.Warn(reimport.CopyStoredSettings(target.stored, result.Objects, result.Usernames)...)
 	if im.project != "" {
+		reimport.RecordAdopted(result.Objects, result.Adopted)
 		return result, im.storeProject(cmd, target, result.Objects)
 	}
 	return result, im.createKong(cmd, target, result)

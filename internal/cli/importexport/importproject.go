@@ -36,16 +36,16 @@ func (im *importer) planProject(
 		files.Resources = append(files.Resources, manifest.Resource{Object: obj, Place: place})
 	}
 
-	input := plan.Input{Prune: true, Adopt: im.adopt, AlsoDelete: im.displacedRoutes}
+	input := plan.Input{Prune: true, Adopt: im.adopt, AlsoDelete: im.removals}
 	return input.Plan(ctx, im.session.Session, client, files)
 }
 
 // storeProject stores the imported resources objs as the members of the project. It also creates their namespace if
 // that does not exist.
 func (im *importer) storeProject(cmd *cobra.Command, target *importTarget, objs []resource.Object) error {
-	// Warn about resources of an earlier import that the project does not list, and so will never delete.
-	im.session.Warn(target.UnadoptedWarnings(objs)...)
-	im.displacedRoutes = target.DisplacedRoutes(objs)
+	// Warn about resources of an earlier import that the project neither lists nor deletes now.
+	im.session.Warn(target.UnadoptedWarnings(objs, im.prune)...)
+	im.removals = target.Removals(objs, im.prune)
 	if !target.exists {
 		objs = append(objs, target.namespace)
 	}

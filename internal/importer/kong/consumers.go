@@ -33,6 +33,7 @@ var credentialLists = []string{aclList, keyList, jwtList, basicList}
 func (c *converter) loadConsumers(file *object) {
 	c.consumersByList = map[string][]*consumer{}
 	c.Usernames = map[string]string{}
+	c.Adopted = map[string]string{}
 	for _, o := range file.children("consumers", "consumer") {
 		c.consumers = append(c.consumers, c.loadConsumer(o))
 	}

@@ -35,6 +35,8 @@ type Options struct {
 	// earlierHashesByUser has the stored bcrypt hashes by user name. One that still matches is reused, so that
 	// repeating an import changes nothing.
 	earlierHashesByUser map[string][]string
+	// storedUsernames and storedNames relate the stored consumers to Kong's; see [Options.SetStoredConsumers].
+	storedUsernames, storedNames map[string]string
 }
 
 // Severity says what a [Finding] means for the imported routes.
@@ -96,6 +98,8 @@ type Result struct {
 	Positions map[resource.Object]Position
 	// Usernames has the username, or else the custom ID, of each consumer, by its name.
 	Usernames map[string]string
+	// Adopted is the part of Usernames for the consumers that keep a stored name in place of the project's.
+	Adopted map[string]string
 	// Workspace is the value of _workspace, or "".
 	Workspace string
 	// SuggestedProject is a valid name for a project, made from the first of decK's select_tags, or "".

@@ -4,26 +4,53 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+// SetStoredConsumers lets a project keep the names that an import without a project has given to consumers, and so
+// their quotas and usage. usernames has each stored consumer's username in Kong by its name, or "" if it is not from
+// such an import.
+func (o *Options) SetStoredConsumers(usernames map[string]string) {
+	o.storedUsernames = usernames
+	o.storedNames = map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(usernames)) {
+		if username := usernames[name]; username != "" && o.storedNames[username] == "" {
+			o.storedNames[username] = name
+		}
+	}
+}
+
 // consumerName names a consumer. In a project (resource files that own their resources), the name depends on no other
 // consumer. So an edit of the file cannot pass a consumer's usage, or its keys from "key create", to someone else.
 func (c *converter) consumerName(o *object, wanted string) string {
-	hasValidName := o.text("username") == validName("consumer", wanted)
-	if !c.ForProject || hasValidName {
+	name := validName("consumer", wanted)
+	hasValidName := o.text("username") == name
+	isOfAnother := c.storedUsernames[name] != "" && c.storedUsernames[name] != wanted
+	if !c.ForProject || (hasValidName && !isOfAnother) {
 		return c.uniqueNameReported("consumer", wanted, o.startLine)
 	}
 
 	// A custom ID may equal the username of another consumer.
-	name := withDigest(validName("consumer", wanted), cmp.Or(o.text("username"), "\x00"+wanted))
+	name = withDigest(name, cmp.Or(o.text("username"), "\x00"+wanted))
+
+	// A stored consumer with that name is the project's own, even if an earlier import has left another.
+	_, isStored := c.storedUsernames[name]
+	if earlier := c.storedNames[wanted]; earlier != "" && !isStored && c.Usernames[earlier] == "" {
+		name = earlier
+		c.Adopted[name] = wanted
+	}
+
 	if c.uniqueName("consumer", name) != name {
 		o.reportInvalid("custom_id", "or username is already used by another consumer")
 	}
-	c.report(Differs, o.startLine, "consumer %.128q is named %s here", wanted, name)
+	if name != wanted {
+		c.report(Differs, o.startLine, "consumer %.128q is named %s here", wanted, name)
+	}
 	return name
 }
 

@@ -2,6 +2,7 @@ package reimport
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -38,11 +39,30 @@ func (im *Import) DisplacedRoutes(imported []resource.Object) (displaced []resou
 	return displaced
 }
 
-// UnadoptedWarnings warns about the leftovers that no import will delete, which are all but the displaced routes.
-func (im *Import) UnadoptedWarnings(imported []resource.Object) (warnings lint.Findings) {
+// Removals returns the leftovers that the user expects to stop working, which the first import with a project deletes.
+// With prune, those are all. Otherwise they are the displaced routes, and the valid keys, because whoever removes a key
+// from the files means to revoke it.
+func (im *Import) Removals(imported []resource.Object, prune bool) (keys []resource.Key) {
 	displaced := im.DisplacedRoutes(imported)
 	for _, obj := range im.Leftovers(imported) {
-		if key := obj.Key(); !slices.Contains(displaced, key) {
+		apiKey, isKey := obj.(*resource.APIKey)
+		isValidKey := isKey && !apiKey.ExpiresAt.HasPassed(time.Now())
+		if prune || isValidKey || slices.Contains(displaced, obj.Key()) {
+			keys = append(keys, obj.Key())
+		}
+	}
+	return keys
+}
+
+// UnadoptedWarnings warns about the leftovers that are not among [Import.Removals].
+func (im *Import) UnadoptedWarnings(imported []resource.Object, prune bool) (warnings lint.Findings) {
+	isRemoved := map[resource.Key]bool{}
+	for _, key := range im.Removals(imported, prune) {
+		isRemoved[key] = true
+	}
+
+	for _, obj := range im.Leftovers(imported) {
+		if key := obj.Key(); !isRemoved[key] {
 			warnings = append(warnings, lint.StillInEffect.At(
 				key, "", "%s is from an import without a project, and stays until you delete it", key,
 			))

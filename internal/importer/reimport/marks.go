@@ -42,14 +42,38 @@ func withoutMarks(tags []string) []string {
 	return slices.DeleteFunc(withoutImportName(tags), func(tag string) bool { return strings.HasPrefix(tag, "import-") })
 }
 
-// RecordUsernames records the username in Kong of each imported consumer that has another name here. A project names
-// such a consumer differently, and finds it by that record. usernames is as for [CopyStoredSettings].
+// RecordUsernames records the username in Kong of each imported consumer that has another name here. A project would name
+// such a consumer differently, and adopts it by that record. usernames is as for [CopyStoredSettings].
 func RecordUsernames(imported []resource.Object, usernames map[string]string) {
 	for _, consumer := range OfType[*resource.Consumer](imported) {
 		if username := usernames[consumer.Name]; username != consumer.Name {
 			setData(consumer, "importUsername", username)
 		}
 	}
+}
+
+// RecordAdopted records the usernames of the consumers that keep their names in a project, for its later imports.
+// adopted has those usernames by name.
+func RecordAdopted(imported []resource.Object, adopted map[string]string) {
+	for _, consumer := range OfType[*resource.Consumer](imported) {
+		if username, ok := adopted[consumer.Name]; ok {
+			setData(consumer, "importUsername", username)
+		}
+	}
+}
+
+// StoredUsernames has an entry for each stored consumer, by its name: the username in Kong for which an import without
+// a project has made it, or "" if none has.
+func StoredUsernames(stored []resource.Object) map[string]string {
+	usernames := map[string]string{}
+	for _, consumer := range OfType[*resource.Consumer](stored) {
+		username := usernameOf(consumer)
+		if username == "" && importNameOf(consumer) != "" {
+			username = consumer.Name
+		}
+		usernames[consumer.Name] = username
+	}
+	return usernames
 }
 
 // usernameOf returns the username that an import has recorded because it differs from the name, or "".
