@@ -21,7 +21,7 @@ import (
 
 func init() { caddy.RegisterModule(new(IP)) }
 
-// IP filters requests by client IP address, as Caddy determines it with trusted_proxies and trusted_proxies_strict.
+// IP filters requests by client IP address. Behind trusted_proxies, that is the rightmost untrusted forwarded one.
 // Rejected clients get 403. HTTP/3 early data gets 425, because its address is not verified yet.
 type IP struct {
 	// Allowed IP addresses and CIDR ranges, such as 192.0.2.7 and 10.0.0.0/8. Default: all.

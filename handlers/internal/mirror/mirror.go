@@ -26,6 +26,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
@@ -339,7 +340,8 @@ func (m *Mirror) copyForURL(r *http.Request) *http.Request {
 
 	request.StateOf(r).WithholdSessionTokens(mirrored.Header)
 	mirrored.Header.Set(mirrorHeader, "true")
-	mirrored.Header.Set("X-Forwarded-Host", r.Host)
+	request.SetForwarded(mirrored.Header, r)
+	upstream.RemoveRoutingHeaders(mirrored.Header)
 	if user := m.to.User; user != nil && mirrored.Header["Authorization"] == nil {
 		password, _ := user.Password()
 		mirrored.SetBasicAuth(user.Username(), password)

@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
@@ -21,13 +22,10 @@ type scriptForwarder struct{ *Proxy }
 // Scripted returns the forwarder for requests that scripts make.
 func (p *Proxy) Scripted() upstream.Forwarder { return scriptForwarder{p} }
 
-// inProcessAddr is the remote address of a request from this process. As for a Unix socket, X-Forwarded-For omits it.
-const inProcessAddr = "@"
-
 // prepareScriptRequest gives r the context that Caddy's proxy and transport expect. A request that mirrors a client's
 // request keeps that client's address. w is nil for [scriptForwarder.Send], which bypasses Caddy's proxy.
 func prepareScriptRequest(w http.ResponseWriter, r *http.Request) *http.Request {
-	r.RemoteAddr = cmp.Or(r.RemoteAddr, inProcessAddr)
+	r.RemoteAddr = cmp.Or(r.RemoteAddr, request.InProcessAddr)
 	r.Host = cmp.Or(r.Host, r.URL.Host)
 	if r.ProtoMajor == 0 { // net/http leaves it unset when it follows a redirect
 		r.Proto = "HTTP/1.1"
@@ -35,7 +33,7 @@ func prepareScriptRequest(w http.ResponseWriter, r *http.Request) *http.Request 
 		r.ProtoMinor = 1
 	}
 
-	if w == nil && r.RemoteAddr == inProcessAddr { // there is no client to look up, and nothing reads placeholders
+	if w == nil && r.RemoteAddr == request.InProcessAddr { // there is no client to look up, and nothing reads placeholders
 		ctx := context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer())
 		vars := map[string]any{caddyhttp.TrustedProxyVarKey: true}
 		return r.WithContext(context.WithValue(ctx, caddyhttp.VarsCtxKey, vars))
@@ -47,7 +45,7 @@ func prepareScriptRequest(w http.ResponseWriter, r *http.Request) *http.Request 
 	}
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, server)
 	redact.MarkScripted(r)
-	if r.RemoteAddr == inProcessAddr {
+	if r.RemoteAddr == request.InProcessAddr {
 		caddyhttp.SetVar(r.Context(), caddyhttp.TrustedProxyVarKey, true) // the script may set X-Forwarded-*
 	}
 	return r

@@ -12,7 +12,7 @@
 //   - identity.go: the verified user and {http.auth.user.*}. claims.go: the user's claims
 //   - login.go: noticing that a handler has identified a user. passidentity.go: passing the user on for identity
 //     headers
-//   - address.go: the client's address for access decisions
+//   - address.go: the client's address, also for access decisions; forwarded.go: the headers that pass it on
 //   - credentials.go: keeping the client's credentials from LLM providers
 //   - canarytoken.go: the token with which a client asks for a canary. cookies.go: reading and removing cookies
 //
@@ -157,7 +157,7 @@ func (s *State) IsModuleHeader(name string) bool { return s.Script.WroteHeader(n
 
 // StateOf returns the state of a request. The first call creates the state, and registers it with Caddy's variables and
 // placeholders. The state is added to the log fields only if the server has an access log, because a field is
-// expensive.
+// expensive. That call is the request's entry into DGate, so it also corrects the client's address.
 func StateOf(r *http.Request) *State {
 	ctx := r.Context()
 	vars, _ := ctx.Value(caddyhttp.VarsCtxKey).(map[string]any)
@@ -168,6 +168,7 @@ func StateOf(r *http.Request) *State {
 	s := new(State)
 	if vars != nil {
 		vars[stateKey] = s
+		correctClientIP(r, vars)
 	}
 
 	if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
@@ -181,12 +182,6 @@ func StateOf(r *http.Request) *State {
 		extra.Add(zap.Object("dgate", s))
 	}
 	return s
-}
-
-// ClientIP returns the client's address as Caddy determined it with trusted_proxies.
-func ClientIP(r *http.Request) string {
-	ip, _ := caddyhttp.GetVar(r.Context(), caddyhttp.ClientIPVarKey).(string)
-	return ip
 }
 
 func (s *State) ensureOptional() *optionalState {
