@@ -30,8 +30,8 @@ type App interface {
 	Writer() *change.Writer
 	// Barrier returns once this node has applied everything committed before the call.
 	Barrier(ctx context.Context) error
-	// AwaitResources returns nil once the routing table has the cluster's resources. The store of a node that is joining
-	// is open before that. It may fail without waiting.
+	// AwaitResources returns nil once the routing table has the cluster's resources. The store of a node that is
+	// joining is open before that. It may fail without waiting.
 	AwaitResources(ctx context.Context) error
 
 	// Started returns nil once the node has started, so that a rolling restart can go on.

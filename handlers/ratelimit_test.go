@@ -196,7 +196,8 @@ func TestRateLimitCaddyfile(t *testing.T) {
 		"limit 10 per":             "wrong argument count or unexpected line ending after '10', at Testfile:2",
 		"limits 10":                `unrecognized dgate_rate_limit option "limits"; there are burst, by, limit, name, plan, skip_gateway_errors, timezone, window, at Testfile:2`,
 	} {
-		err := new(limitpolicy.RateLimit).UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_rate_limit {\n" + text + "\n}"))
+		tokens := caddyfile.NewTestDispenser("dgate_rate_limit {\n" + text + "\n}")
+		err := new(limitpolicy.RateLimit).UnmarshalCaddyfile(tokens)
 		if fmt.Sprint(err) != want {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}

@@ -288,7 +288,8 @@ func listPackages(t *testing.T) []pkg {
 		t.Skip("starts a process")
 	}
 
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Name,Doc,GoFiles,Imports,Deps", "./...")
+	const fields = "ImportPath,Name,Doc,GoFiles,Imports,Deps"
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json="+fields, "./...")
 	cmd.Dir = ".." // the root of the module
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

@@ -281,7 +281,7 @@ func (l *loader) readItem(listed Listed, moduleHashes map[resource.Key]hashedMod
 		suspended:     isSuspendedConsumer(rec),
 	}
 
-	// A module's cached hashes avoid encoding it. They are the revision's digest, and a hash of the form that is stored.
+	// A module's cached hashes avoid encoding it. They are the revision's digest, and a hash of the stored form.
 	if cached, ok := moduleHashes[listed.Object.Key()]; ok {
 		item.digest = cached.digest
 		item.matchesStored = maphash.Bytes(cached.seed, rec.Data) == cached.hash

@@ -33,7 +33,8 @@ func prepareScriptRequest(w http.ResponseWriter, r *http.Request) *http.Request 
 		r.ProtoMinor = 1
 	}
 
-	if w == nil && r.RemoteAddr == request.InProcessAddr { // there is no client to look up, and nothing reads placeholders
+	if w == nil && r.RemoteAddr == request.InProcessAddr {
+		// There is no client to look up, and nothing reads placeholders.
 		ctx := context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer())
 		vars := map[string]any{caddyhttp.TrustedProxyVarKey: true}
 		return r.WithContext(context.WithValue(ctx, caddyhttp.VarsCtxKey, vars))

@@ -34,7 +34,8 @@ func (c creation) prepare(imported []resource.Object) ([]resource.Object, error)
 		stored := c.target.StoredResource(obj.Key())
 		if stored != nil && stored.Metadata().Project != "" {
 			return nil, fmt.Errorf(
-				"%s belongs to the project %s; pass --project, or use another name", obj.Key(), stored.Metadata().Project,
+				"%s belongs to the project %s; pass --project, or use another name",
+				obj.Key(), stored.Metadata().Project,
 			)
 		}
 		if hasOtherHash(stored, obj) {

@@ -39,7 +39,8 @@ func withoutImportName(tags []string) []string {
 
 // withoutMarks returns tags without those that imports add for their own use, such as import-digest.
 func withoutMarks(tags []string) []string {
-	return slices.DeleteFunc(withoutImportName(tags), func(tag string) bool { return strings.HasPrefix(tag, "import-") })
+	isMark := func(tag string) bool { return strings.HasPrefix(tag, "import-") }
+	return slices.DeleteFunc(withoutImportName(tags), isMark)
 }
 
 // RecordUsernames records the username in Kong of each imported consumer that has another name here. A project would name

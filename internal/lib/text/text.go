@@ -41,7 +41,7 @@ func checkDecoded(data, decoded []byte) error {
 	isUTF16 := bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff"))
 	for i := 0; i < len(decoded); {
 		r, size := utf8.DecodeRune(decoded[i:])
-		problem := ""
+		var problem string
 		switch {
 		case r == 0:
 			problem = "this has a zero byte, like UTF-32 or UTF-16 without a byte order mark; save the file as UTF-8"
