@@ -1,7 +1,7 @@
 # A Caddy with DGate, and the Kubernetes controller, built from this checkout. See docs/install.md.
 #
 #   docker build -t dgate .
-#   docker run -p 8080:8080 -v dgate-data:/data -v dgate-config:/config dgate
+#   docker run -p 0.0.0.0:8080:8080 -v dgate-data:/data -v dgate-config:/config dgate
 #
 # To add Caddy plugins, list their Go modules, separated by spaces:
 #

@@ -127,7 +127,7 @@ func TestContainersRestore(t *testing.T) {
 func TestContainersClientAddresses(t *testing.T) {
 	for _, directory := range []string{"single", "cluster"} {
 		t.Run(directory, func(t *testing.T) {
-			sh, m := startCompose(t, directory)
+			sh, _ := startCompose(t, directory)
 			sh.run(`dgate-cli apply -f "$tests/containers/testdata/addresses.yaml"`)
 			addOutsider(sh)
 			outsider := func(curlArguments string) string { return "ip netns exec outside " + status(curlArguments) }
@@ -138,14 +138,7 @@ func TestContainersClientAddresses(t *testing.T) {
 			sh.await(outsider("--header 'X-Forwarded-For: 10.0.0.1' 203.0.113.1:8080/private"), "403")
 			sh.want(outsider("203.0.113.1:8081"), "000")
 
-			t.Log("an IPv6 client looks private, as the manual warns")
-			sh.await(outsider("'[2001:db8::1]:8080/private'"), "200")
-
-			t.Log("the manual's remedy closes that way, and keeps IPv4")
-			sh.edit("compose.yaml", `      - "8080:8080"`+"\n", m.onlyIPv4)
-			sh.run("docker compose up --detach --wait")
-			sh.await(outsider("203.0.113.1:8080/outsider"), "200")
-			sh.want(outsider("203.0.113.1:8080/private"), "403")
+			t.Log("an IPv6 client, which would look private, cannot connect")
 			sh.want(outsider("'[2001:db8::1]:8080/private'"), "000")
 		})
 	}

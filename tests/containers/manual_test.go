@@ -21,7 +21,6 @@ type manual struct {
 	buildSecond, upgradeEnv, upgrade string
 	replaceBalancer                  string
 	backUp, restoreSecret, restore   string
-	onlyIPv4                         string
 }
 
 func readManual(t *testing.T) manual {
@@ -50,7 +49,6 @@ func readManual(t *testing.T) manual {
 		backUp:          production.block("compose cp"),
 		restoreSecret:   production.block("< cluster-secret"),
 		restore:         production.block("dgate-cli restore"),
-		onlyIPv4:        production.block("0.0.0.0"),
 	}
 
 	// The images are built once for all tests.

@@ -45,7 +45,7 @@ services:
     volumes:
       - ./balancer.Caddyfile:/etc/caddy/Caddyfile:ro
     ports:
-      - "8080:8080"
+      - "0.0.0.0:8080:8080" # only IPv4, because Docker would give IPv6 clients a private address
       - "127.0.0.1:8081:8081" # the admin API
 
 volumes:

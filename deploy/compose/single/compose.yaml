@@ -20,7 +20,7 @@ services:
       - ./Caddyfile:/etc/caddy/Caddyfile:ro
       - data:/data
     ports:
-      - "8080:8080"
+      - "0.0.0.0:8080:8080" # only IPv4, because Docker would give IPv6 clients a private address
       - "127.0.0.1:8081:8081" # the admin API
 
 volumes:
