@@ -81,8 +81,8 @@ type App interface {
 	// TestModule runs a module against a request, without side effects. It is called after State.
 	TestModule(ctx context.Context, test ModuleTest) (*ModuleTestResult, error)
 
-	// CandidateReport returns the cluster-wide report of a rehearsal or canary, or nil if this node does not have it. It
-	// is called after State.
+	// CandidateReport returns the cluster-wide report of a rehearsal or canary, or nil if this node does not have it.
+	// It is called after State.
 	CandidateReport(id string) *candidate.Report
 	// DroppedByUndo describes the values in dgate/storage that an undo of the changed resources would drop.
 	DroppedByUndo(changed map[resource.Key]bool) []string

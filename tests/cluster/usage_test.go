@@ -335,7 +335,7 @@ func TestUpgradeKeepsUsage(t *testing.T) {
 	b.must(b.nodes[1].cli("restore", file, "--yes")) // the previous release can still read it
 	replace(b.nodes[0], old)
 
-	b.putCollection(collection)
+	b.change(http.MethodPut, "collection/default/"+collection, `{}`)
 	writes := startWorkload(t, b.nodes, 3)
 	for _, n := range b.nodes {
 		replace(n, "")

@@ -43,8 +43,8 @@ func withoutMarks(tags []string) []string {
 	return slices.DeleteFunc(withoutImportName(tags), isMark)
 }
 
-// RecordUsernames records the username in Kong of each imported consumer that has another name here. A project would name
-// such a consumer differently, and adopts it by that record. usernames is as for [CopyStoredSettings].
+// RecordUsernames records the username in Kong of each imported consumer that has another name here. A project would
+// name such a consumer differently, and adopts it by that record. usernames is as for [CopyStoredSettings].
 func RecordUsernames(imported []resource.Object, usernames map[string]string) {
 	for _, consumer := range OfType[*resource.Consumer](imported) {
 		if username := usernames[consumer.Name]; username != consumer.Name {
