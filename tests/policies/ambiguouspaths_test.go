@@ -14,7 +14,7 @@ func TestAmbiguousPathsInConditions(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("s", fields{}, harness.NewUpstream(t, "up", harness.HTTP).URL)
-	for when, tt := range map[string]struct{ public, ambiguous, strictOnly string }{
+	for when, tt := range map[string]struct{ public, ambiguous, loose string }{
 		`path('/admin/*') && !path('/admin/login')`: {
 			"/ /a/ /a//b /a%2Fb /A;b /admin/login", "/admin/..%2Fx /admin%5Cx /a/..;/admin/x",
 			"/admin /ADMIN /admin;a/x",
@@ -35,27 +35,13 @@ func TestAmbiguousPathsInConditions(t *testing.T) {
 			"use":     []fields{{"key-auth": fields{}, "when": when}},
 		})
 
-		for _, strict := range []string{"false", "true"} {
-			g.Apply(
-				`{"operations": [{"kind": "namespace", "put": {"name": "default", "strictPaths": ` + strict + `}}]}`,
-			)
-			paths := map[int]string{http.StatusOK: tt.public + " " + tt.strictOnly, http.StatusBadRequest: tt.ambiguous}
-			if strict == "true" {
-				paths = map[int]string{
-					http.StatusOK: tt.public, http.StatusBadRequest: tt.ambiguous + " " + tt.strictOnly,
-				}
-			}
-
-			for want, list := range paths {
-				for path := range strings.FieldsSeq(list) {
-					got := g.Fate(http.MethodGet, "localhost", path, http.Header{})
-					explained, body := g.Explained(http.MethodGet, "localhost", path, nil)
-					if got.Status != want || explained.Status != want {
-						t.Errorf(
-							"%s, strictPaths %s: %s is %d, want %d; explained as %s", when, strict, path, got.Status,
-							want, body,
-						)
-					}
+		paths := map[int]string{http.StatusOK: tt.public, http.StatusBadRequest: tt.ambiguous + " " + tt.loose}
+		for want, list := range paths {
+			for path := range strings.FieldsSeq(list) {
+				got := g.Fate(http.MethodGet, "localhost", path, http.Header{})
+				explained, body := g.Explained(http.MethodGet, "localhost", path, nil)
+				if got.Status != want || explained.Status != want {
+					t.Errorf("%s: %s is %d, want %d; explained as %s", when, path, got.Status, want, body)
 				}
 			}
 		}

@@ -47,8 +47,8 @@ var guardedPaths = []string{
 	"/admin/", "/admin/users/7", "/account/apiKeys", "/reports/q3.final.pdf", "/files/private/payroll.txt",
 }
 
-// TestExpress puts the gateway in front of an Express application. With strictPaths, no spelling of a path reaches the
-// guarded part without credentials, whether a route or a condition selects that part.
+// TestExpress puts the gateway in front of an Express application. No spelling of a path reaches the guarded part
+// without credentials, whether a route or a condition selects that part.
 func TestExpress(t *testing.T) {
 	mark.Huge(t)
 	only := mark.Sample(t, "routes", "")
@@ -112,13 +112,6 @@ func TestExpress(t *testing.T) {
 				put("route/default/"+name, body)
 			}
 
-			leaked := leaks(t, c.Site, spellings)
-			t.Logf("without strictPaths, %d requests reach the guarded part", len(leaked))
-			if !slices.Contains(leaked, "GET /account/apiKeys/") {
-				t.Errorf("without strictPaths, a trailing slash should get through; these do: %q", leaked)
-			}
-
-			put("namespace/default", `{"strictPaths": true}`)
 			if leaked := leaks(t, c.Site, generated); len(leaked) > 0 {
 				t.Errorf("reached the guarded part without credentials: %q", leaked)
 			}

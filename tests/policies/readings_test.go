@@ -100,7 +100,6 @@ func TestReadingsOfMethodsAndRepeatedValues(t *testing.T) {
 func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartWithKey(t, harness.Replace(fixture.Caddyfile, "\tdgate\n", "\tlog\n\tdgate\n"))
-	g.SetNamespace(`"strictPaths": true`)
 	g.Module("check", `export const requestModifier = (ctx) => { if (ctx.request().query.has("bad")) throw 1 }`)
 	g.On("/*", fixture.Use(fixture.With("cors", fields{"origins": "*"}), fixture.With("cache", fields{"ttl": "1h"})))
 	g.On("/npm/{package}/{version}", fixture.Use(fixture.With("key-auth", fields{"headers": fields{"X-User": "id"}})))
@@ -196,7 +195,6 @@ func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 	))
 
 	g.Expect("200 GET /a/..%2Fb")
-	g.SetNamespace(`"strictPaths": true`)
 	g.On("/admin/*", fields{"methods": []string{"GET"}, "use": []any{fixture.With("key-auth", fields{})}})
 	g.Expect(`
 		200 GET /shop

@@ -49,5 +49,5 @@ func (p *nginxPath) isBelow(other *nginxPath) bool {
 	return strings.HasPrefix(p.foldedPath(), other.foldedPath())
 }
 
-// foldedPath returns the path without the differences that strictPaths ignores.
+// foldedPath returns the path in lower case, and without a trailing slash.
 func (p *nginxPath) foldedPath() string { return strings.ToLower(strings.TrimRight(p.Path, "/")) }

@@ -102,20 +102,24 @@ func (t *Tree[T]) updateChild(k key, edit func([]T) []T) {
 	}
 }
 
-// VisitCandidates calls visit for the values of all patterns that may match a folded path in some letter case, longer
-// literal prefixes first. [Pattern.Match] decides whether they do. Each node is entered at most once.
+// VisitCandidates calls visit for the values of all patterns that may match a folded path in some letter case, or
+// without its trailing slash. Longer literal prefixes come first. [Pattern.Match] decides whether they do match. Each
+// node is entered at most once.
 func (t *Tree[T]) VisitCandidates(folded []byte, visit func(T)) {
 	if t == nil || len(folded) < len(t.label) || string(folded[:len(t.label)]) != t.label {
 		return
 	}
 
 	folded = folded[len(t.label):]
-	if len(folded) == 0 {
+	if len(folded) > 0 {
+		if i := strings.IndexByte(t.initials, folded[0]); i >= 0 {
+			t.children[i].VisitCandidates(folded, visit)
+		}
+	}
+	if len(folded) == 0 || string(folded) == "/" {
 		for _, value := range t.exact {
 			visit(value)
 		}
-	} else if i := strings.IndexByte(t.initials, folded[0]); i >= 0 {
-		t.children[i].VisitCandidates(folded, visit)
 	}
 
 	if t.param != nil {

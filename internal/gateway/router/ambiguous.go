@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"unsafe"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
@@ -158,6 +157,7 @@ func (s *search) checkPathReadings(
 			)
 		}
 
+		s.isLooseReading = strings.Count(s.pathOverride, ";") < strings.Count(path, ";") // it drops parameters
 		if err := s.checkReading(m, servingEntry, method, s.pathOverride); err != nil {
 			return err
 		}
@@ -220,21 +220,12 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 
 // checkReading checks one reading of the request. servingEntry is the entry that would serve it, or nil.
 func (s *search) checkReading(m *Match, servingEntry *Entry, method, path string) *httpmsg.StatusError {
-	if err := s.requireMissingSteps(m, servingEntry, method, path); err != nil {
+	err := s.requireMissingSteps(m, servingEntry, method, path)
+	s.isLooseReading = false
+	if err != nil || !s.strictPaths || m.Route.LiteralPaths {
 		return err
 	}
-	if !s.strictPaths || m.Route.LiteralPaths {
-		return nil
-	}
-
-	// Under strictPaths, upstreams may also ignore letter case and a trailing slash.
-	if err := s.checkLooseMatches(m, servingEntry, method, path); err != nil {
-		return err
-	}
-	if len(s.pathConditions) == 0 {
-		return nil
-	}
-	return s.checkSpellings(m, method, path)
+	return s.checkLooseSpellings(m, servingEntry, method, path)
 }
 
 // requireMissingSteps makes a request meet those steps of servingEntry, which may be nil, that its own route lacks. If
@@ -264,7 +255,10 @@ func (s *search) requireSteps(
 
 	for _, g := range steps {
 		alreadyRequired := g.runsOnCopy && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, servingEntry.Route)
-		if alreadyRequired || m.Route.Enforces(g) || s.isHarmlessToSkip(m, servingEntry, g) {
+		if alreadyRequired || m.Route.Enforces(g) {
+			continue
+		}
+		if s.isExcused(servingEntry.Route, g) || s.isHarmlessToSkip(m, servingEntry, g) {
 			continue
 		}
 
@@ -317,110 +311,6 @@ func (s *search) missingStepError(m *Match, other *Route, g Guard, method, readi
 		)
 	}
 	return ambiguousPath(problem, m.Path, cmp.Or(method, "*"), reading, other.Resource.Name, g)
-}
-
-// checkSpellings repeats a lookup for each spelling of the path that a route's condition names: with another letter
-// case or trailing slash. Only the conditions see these spellings; checkLooseMatches covers the patterns.
-func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusError {
-	defer func(reading string) { s.pathOverride = reading }(s.pathOverride)
-	spellings := []string{cmp.Or(s.pathOverride, s.request.URL.Path)}
-	for _, cond := range s.pathConditions {
-		for _, spelling := range cond.spellings(spellings[0]) {
-			if len(spellings) <= maxSpellings && !slices.Contains(spellings, spelling) {
-				spellings = append(spellings, spelling)
-			}
-		}
-	}
-
-	if len(spellings) > maxSpellings && s.hasGuardMissingFrom(m.Route) {
-		return ambiguousPath("upstreams may read %q in too many ways", m.Path)
-	}
-
-	for _, spelling := range spellings[1:] { // the first has been checked already
-		s.pathOverride = spelling // what conditions see
-		if err := s.requireMissingSteps(m, s.lookup(method, path), method, spelling); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkLooseMatches requires the steps of the entries that would compete with servingEntry for the path if letter case
-// and a trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*. It must
-// follow a lookup of the same path, because it takes the case-folded path from s.
-func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path string) *httpmsg.StatusError {
-	var err *httpmsg.StatusError // the first error; VisitCandidates cannot be stopped
-	visit := func(entry *Entry) {
-		if err == nil && lacksGuardOf(m.Route, entry.Route) {
-			err = s.checkLooseMatch(m, entry, servingEntry, method, path)
-		}
-	}
-
-	for tree := range s.treesForHost(s.host) {
-		tree.VisitCandidates(s.folded, visit)
-	}
-
-	// Visit again with the trailing slash toggled.
-	if strings.HasSuffix(path, "/") {
-		s.folded = s.folded[:len(s.folded)-1]
-	} else {
-		s.folded = append(s.folded, '/')
-	}
-	for tree := range s.treesForHost(s.host) {
-		tree.VisitCandidates(s.folded, visit)
-	}
-	return err
-}
-
-// checkLooseMatch requires the steps of entry if it competes with servingEntry, which may be nil, for the case-folded
-// path in s.folded.
-func (s *search) checkLooseMatch(m *Match, entry, servingEntry *Entry, method, path string) *httpmsg.StatusError {
-	isWider := servingEntry != nil && compareSpecificity(entry, servingEntry) > 0
-	if isWider {
-		return nil
-	}
-	if !entry.serves(method) && (method != http.MethodHead || !entry.serves(http.MethodGet)) {
-		return nil
-	}
-
-	// No copy of the buffer is needed: nothing reads the values that this match captures.
-	folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded))
-	if !s.matchAndCapture(entry.foldedPattern(), folded) {
-		return nil
-	}
-	if s.matchAndCapture(entry.matcher, path) { // it matches exactly, so the lookup has considered it
-		return nil
-	}
-	if !s.conditionMayHold(entry, method, path) {
-		return nil
-	}
-
-	pattern := entry.Route.Resource.Paths[entry.Index]
-	if servingEntry != nil && areTwins(entry, servingEntry) {
-		return s.requireSteps(m, entry, entry.Route.accessChecks, method, pattern) // only the guards; see areTwins
-	}
-	return s.requireMissingSteps(m, entry, method, pattern)
-}
-
-// areTwins reports whether two patterns without a wildcard differ only in letter case or a trailing slash. A user who
-// lists both /items and /items/ means them to differ, so they need each other's guards, but not each other's validation
-// and limits. Otherwise one of them could never be reached.
-func areTwins(a, b *Entry) bool {
-	loose := func(entry *Entry) resource.Pattern {
-		return resource.ParsePattern(strings.ToLower(strings.TrimSuffix(entry.Pattern().Text, "/")))
-	}
-	return !a.matcher.EndsWithWildcard() && !b.matcher.EndsWithWildcard() && loose(a).Equivalent(loose(b))
-}
-
-// conditionMayHold reports whether the condition of an entry can hold for some spelling of a path that its pattern does
-// not match.
-func (s *search) conditionMayHold(entry *Entry, method, path string) bool {
-	when := entry.Route.condition
-	if when == nil || when.pathCondition != nil {
-		return true
-	}
-	holds, err := s.holds(entry, method, path)
-	return holds || err != nil || (method == http.MethodHead && s.conditionMayHold(entry, http.MethodGet, path))
 }
 
 // lacksGuardOf reports whether other can reject a request with a step that route lacks.

@@ -13,7 +13,7 @@ import (
 )
 
 // guardedRoutes makes routes from lines of the form "name method pattern [strip] [key] [admin] [identify]
-// [check] [public] [>service]". If one is public, all are under denyByDefault.
+// [check] [body] [module] [public] [>service]". If one is public, all are under denyByDefault.
 func guardedRoutes(t *testing.T, lines ...string) map[string]*Route {
 	t.Helper()
 	var routes []*resource.Route
@@ -29,6 +29,10 @@ func guardedRoutes(t *testing.T, lines ...string) map[string]*Route {
 				r.Use = []byte(`[{"key-auth":{}}]`)
 			case "identify":
 				r.Use = []byte(`[{"identify":{}}]`)
+			case "body":
+				r.Use = []byte(`[{"caddy":"request_body"}]`)
+			case "module":
+				r.Modules = []string{"m"}
 			case "check":
 				r.Use = []byte(`[{"check":{}}]`)
 			case "public":
@@ -73,29 +77,28 @@ func TestAmbiguousPaths(t *testing.T) {
 	tests := map[string]struct {
 		literal bool
 		routes  []string
-		want    map[string]string // results without and with strictPaths -> requests
+		want    map[string]string // result -> requests
 	}{
 		"guarded part of a public site": {
 			routes: []string{"open * /*", "admin GET /admin/* key", "login GET /admin/login"},
 			want: map[string]string{
-				"400/400": `//admin/x ///admin//x /admin%2Fx /%2fadmin/x /a/..%2Fadmin/x /a%2F%2e%2E%2Fadmin/x /.%2Fadmin/x /admin\x
+				"400": `//admin/x ///admin//x /admin%2Fx /%2fadmin/x /a/..%2Fadmin/x /a%2F%2e%2E%2Fadmin/x /.%2Fadmin/x /admin\x
 					/a/..%5cadmin/x /a/..;/admin/x /a/%2e.;v=1/admin;w/x /a/..%3B/admin/x /a//..%2Fadmin/x /a%2Fb/..%5Cadmin/x
 					/admin/..%2Fx /a/..%2Fb /a/..%2FAdmin //host/admin/x /a/..//admin/x HEAD//admin/x get/admin/x ` +
-					tangled,
-				"open/302":    "/admin HEAD/admin",
-				"open/400":    "/Admin/x /ADM%C4%B0N/x /Admin /admin;v=1/x /;/admin/x //ADMIN;x HEAD/Admin/x /ADMIN/LOGIN",
-				"open/open":   "/ /a//b /a%2Fb /a/...%2F..b /a;.. /a;b /A/ /administrator /a/admin/x /admin%252Fx POST//admin/x //admin/login HEAD/admin/login",
-				"admin/admin": "/admin/x /admin//x /%61dmin/X/ HEAD/admin/x",
-				"login/login": "/admin/login",
+					tangled + " /Admin/x /ADM%C4%B0N/x /Admin /admin;v=1/x /;/admin/x //ADMIN;x HEAD/Admin/x /ADMIN/LOGIN",
+				"302":   "/admin HEAD/admin",
+				"open":  "/ /a//b /a%2Fb /a/...%2F..b /a;.. /a;b /A/ /administrator /a/admin/x /admin%252Fx POST//admin/x //admin/login HEAD/admin/login",
+				"admin": "/admin/x /admin//x /%61dmin/X/ HEAD/admin/x",
+				"login": "/admin/login",
 			},
 		},
 		"public part of a guarded site": {
 			routes: []string{"site * /* key", "health GET /health", "files GET /Files/*"},
 			want: map[string]string{
-				"health/health": "/health",
-				"files/files":   "/Files/ /Files/A/ /Files//a /Files/a%2Fb /Files/a;b",
-				"site/site":     "/health/ /HEALTH //health HEAD/health",
-				"400/400":       `/Files/..%2Fx /Files/..\x /Files/..;/x`,
+				"health": "/health",
+				"files":  "/Files/ /Files/A/ /Files//a /Files/a%2Fb /Files/a;b",
+				"site":   "/health/ /HEALTH //health HEAD/health",
+				"400":    `/Files/..%2Fx /Files/..\x /Files/..;/x`,
 			},
 		},
 		"letter case and slashes of patterns": {
@@ -104,19 +107,19 @@ func TestAmbiguousPaths(t *testing.T) {
 				"d * /o/{id:[A-F]+} key", "e * /über key",
 			},
 			want: map[string]string{
-				"open/400":  "/users/7/keys /Users/7/Keys/ /dir /r/a.b.PDF /r/a.pdf/ /r/a.pdf;.png /r/a.pdf;/x /o/ab /%C3%9Cber",
-				"open/open": "/users/7 /dir/x /r/a.png /o/xy",
+				"400":  "/users/7/keys /Users/7/Keys/ /dir /r/a.b.PDF /r/a.pdf/ /r/a.pdf;.png /r/a.pdf;/x /o/ab /%C3%9Cber",
+				"open": "/users/7 /dir/x /r/a.png /o/xy",
 			},
 		},
 		"list beside its items": {
 			routes: []string{"list * /a", "item * /a/* key", "closed * /b key", "below * /b/*"},
-			want:   map[string]string{"list/list": "/a", "below/400": "/b/", "below/below": "/b/c"},
+			want:   map[string]string{"list": "/a", "400": "/b/", "below": "/b/c"},
 		},
 		"twins": {
 			routes: []string{
 				"a * /a/{id} check", "a2 * /A/{n}/", "b * /b key", "b2 * /b/", "c * /c/* check", "c2 * /C/*",
 			},
-			want: map[string]string{"a/a": "/a/1", "a2/a2": "/A/1/", "b2/400": "/b/", "c2/400": "/C/x"},
+			want: map[string]string{"a": "/a/1", "a2": "/A/1/", "400": "/b/ /C/x"},
 		},
 		"public part of a service": {
 			routes: []string{
@@ -124,42 +127,42 @@ func TestAmbiguousPaths(t *testing.T) {
 				"bio * /users/{id}/bio/* public strip", "local * /local/{id} public >",
 			},
 			want: map[string]string{
-				"user/user":   "/users/1 /users/1%2Fposts",
-				"400/400":     "/users/1%2Fsecret /users/1%2Fkeys /users/1%2Fbio%2Fx",
-				"local/local": "/local/a%2Fb",
+				"user":  "/users/1 /users/1%2Fposts",
+				"400":   "/users/1%2Fsecret /users/1%2Fkeys /users/1%2Fbio%2Fx",
+				"local": "/local/a%2Fb",
 			},
 		},
 		"options of guards": {
 			routes: []string{"site * /* key", "same * /same/* key", "admin * /admin/* admin"},
-			want:   map[string]string{"site/site": "//same/x /SAME/x", "400/400": "//admin/x"},
+			want:   map[string]string{"site": "//same/x /SAME/x", "400": "//admin/x"},
 		},
 		"identity headers without a guard": {
 			routes: []string{"open * /*", "shop GET /shop/* identify", "cart GET /shop/cart identify"},
 			want: map[string]string{
-				"400/400": "//shop/x", "open/400": "/Shop/x", "shop/shop": "HEAD/shop/x /shop//cart",
+				"400": "//shop/x", "open": "/Shop/x", "shop": "HEAD/shop/x /shop//cart",
 			},
 		},
 		"HEAD on the same pattern": {
 			routes: []string{"head HEAD /a/*", "get GET /a/* key"},
-			want:   map[string]string{"head/head": "HEAD/a/x HEAD/a//X/"},
+			want:   map[string]string{"head": "HEAD/a/x HEAD/a//X/"},
 		},
 		"stripPath": {
 			routes: []string{"api * /api/* strip", "a * /api/admin/* key", "v * /v* strip", "b * /v/admin/* key"},
 			want: map[string]string{
-				"400/400": "/api//admin/x /api/..%2Fadmin/x /api/..%2F..%2Fadmin/x /vadmin/x /v../admin/x /v..%2Fx",
-				"api/api": "/api/a//b", "v/v": "/v /vx /v/x",
+				"400": "/api//admin/x /api/..%2Fadmin/x /api/..%2F..%2Fadmin/x /vadmin/x /v../admin/x /v..%2Fx",
+				"api": "/api/a//b", "v": "/v /vx /v/x",
 			},
 		},
 		"no/guards": {
 			routes: []string{"open * /*", "admin GET /admin/*"},
 			want: map[string]string{
-				"open/open": "//admin/x /Admin/x HEAD/admin/x", "400/400": "/..%2Fx /a/.;/b /a%5c%2E%2e " + tangled,
+				"open": "//admin/x /Admin/x HEAD/admin/x", "400": "/..%2Fx /a/.;/b /a%5c%2E%2e " + tangled,
 			},
 		},
 		"literalPaths": {
 			literal: true, routes: []string{"open * /*", "admin GET /admin/* key"},
 			want: map[string]string{
-				"open/open": "//admin/x /Admin/x /admin " + tangled, "400/400": "get/admin/x /a/../admin/x",
+				"open": "//admin/x /Admin/x /admin " + tangled, "400": "get/admin/x /a/../admin/x",
 			},
 		},
 	}
@@ -171,11 +174,10 @@ func TestAmbiguousPaths(t *testing.T) {
 				r.LiteralPaths = tt.literal
 			}
 
-			plain := New(routes, nil, nil, false)
-			strict := New(routes, routes, plain, true)
+			rt := New(routes, nil, nil, false)
 			for want, requests := range tt.want {
 				for request := range strings.FieldsSeq(requests) {
-					if got := routeOrStatus(t, plain, request) + "/" + routeOrStatus(t, strict, request); got != want {
+					if got := routeOrStatus(t, rt, request); got != want {
 						t.Errorf("%s: %s, want %s", request, got, want)
 					}
 				}
@@ -191,7 +193,7 @@ func TestAmbiguityFollowsChanges(t *testing.T) {
 	var before map[string]*Route
 	for _, guard := range []string{"", "key", ""} {
 		routes := guardedRoutes(t, "open * /*", "admin * /admin/* "+guard)
-		n, before = New(routes, before, n, true), routes
+		n, before = New(routes, before, n, false), routes
 		versions = append(versions, n)
 	}
 
@@ -200,13 +202,13 @@ func TestAmbiguityFollowsChanges(t *testing.T) {
 			t.Errorf("version %d: %s, want %s", i, got, want)
 		}
 	}
-	if len(n.guards) > 0 {
-		t.Errorf("guards left: %v", n.guards)
+	if len(n.guards) > 0 || n.strictPaths {
+		t.Errorf("got the guards %v and strictPaths %t, want neither", n.guards, n.strictPaths)
 	}
 }
 
 func TestOrdinaryPathsAllocateNothing(t *testing.T) {
-	rt := New(guardedRoutes(t, "open * /*", "admin * /admin/* key", "pdf * /r/{name}.pdf key"), nil, nil, true)
+	rt := New(guardedRoutes(t, "open * /*", "admin * /admin/* key", "pdf * /r/{name}.pdf key"), nil, nil, false)
 	b := rt.searchForProbe(Probe{}) // the race detector empties pools at random
 	for _, path := range []string{"/", "/Users/AbC/", "/admin/x", "/r/a.b.pdf", "/r/A.b.png"} {
 		if allocs := testing.AllocsPerRun(100, func() {

@@ -3,6 +3,7 @@ package router
 import (
 	"cmp"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -27,6 +28,11 @@ const anyMethod = ""
 
 func (e *Entry) serves(method string) bool {
 	return method == anyMethod || e.Route.Resource.MatchesMethod(method)
+}
+
+// servesOrImplies is like serves, but a route for GET counts for HEAD too, as upstreams run the same handler.
+func (e *Entry) servesOrImplies(method string) bool {
+	return e.serves(method) || (method == http.MethodHead && e.serves(http.MethodGet))
 }
 
 // compareSpecificity orders entries that match the same request by host, then by pattern.

@@ -26,7 +26,7 @@ type Match struct {
 	rewritten      string // the result of the route's rewrite, escaped
 	strippedLength int32  // length of the prefix of Path that stripPath or rewrite replaces before a wildcard
 	wildcard       bool
-	strict         bool // strictPaths of the namespace
+	strict         bool // whether loose spellings are checked; see loose.go
 
 	// HasDotSegments reports that Path has dot segments, which only literalPaths allows.
 	HasDotSegments bool

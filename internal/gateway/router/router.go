@@ -16,24 +16,30 @@ type Router struct {
 	tree                *pathtree.Tree[*Entry] // of the routes without hosts
 	hosts               map[HostKey]*pathtree.Tree[*Entry]
 	guards              map[Guard]int // how many routes have each guard
-	strictPaths         bool          // strictPaths of the namespace
+	guardedRoutes       int           // how many routes are closed to some clients, or may be
+	strictPaths         bool          // whether loose spellings of a path are checked; see loose.go
+	strictPathsSet      bool          // strictPaths of the namespace
 	hasRespelledPattern bool          // a route has had a pattern with escapes, which can cause clashes
 	Methods             []string      // nonstandard methods that routes name
 	Clashes             []string      // method and pattern pairs that several routes have
 }
 
 // New returns the router for routes, which are keyed by name. If prev is not nil, it is the router for oldRoutes, and
-// only the routes that differ from those are indexed again. strictPaths is the setting of the namespace.
+// only the routes that differ from those are indexed again. strictPaths is the setting of the namespace, which
+// a guard on any route implies.
 func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths bool) *Router {
 	rt := &Router{guards: map[Guard]int{}}
 	if prev != nil {
 		*rt = *prev
 	}
 	rt.hosts = maps.Clone(rt.hosts)
-	rt.strictPaths = strictPaths
 
 	changes := reindex(rt, routes, oldRoutes)
 	rt.countGuards(changes.guardDelta)
+	rt.guardedRoutes += changes.guardedDelta
+	rt.strictPathsSet = strictPaths
+	rt.strictPaths = strictPaths || rt.guardedRoutes > 0
+
 	// Routes can clash only if a pattern is written with escapes, so that two spellings stand for the same path.
 	if changes.requests && rt.hasRespelledPattern {
 		rt.Clashes = findClashes(routes)
@@ -49,12 +55,17 @@ type routeChanges struct {
 	requests   bool          // whether the requests that some route matches change
 	methods    bool          // whether an added or removed route has a nonstandard method
 	guardDelta map[Guard]int // the change in the number of routes with each guard
+
+	guardedDelta int // the change in [Router.guardedRoutes]
 }
 
 // count records that a route was added (delta 1) or removed (delta -1).
 func (c *routeChanges) count(route *Route, delta int) {
 	for _, g := range route.guardsToCheck {
 		c.guardDelta[g] += delta
+	}
+	if len(route.Guards) > 0 || route.denyByDefault {
+		c.guardedDelta += delta
 	}
 	c.methods = c.methods || nonstandardMethods(route.Resource) != nil
 }

@@ -164,12 +164,11 @@ func BenchmarkRouter(b *testing.B) {
 		})
 	}
 
-	for _, mode := range []string{"open", "guards", "strict"} {
+	for _, mode := range []string{"open", "guards"} {
 		if mode != "open" {
 			routes[0].Use = []byte(`[{"key-auth":{}}]`)
 		}
 		rt := testRouter(b, routes...)
-		rt.strictPaths = mode == "strict"
 
 		for name, path := range map[string]string{"fixed": "/api/r5000", "parameter": "/api/r5000/0A1b2C3d4E5f"} {
 			b.Run(mode+"/"+name, func(b *testing.B) {

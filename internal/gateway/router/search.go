@@ -3,6 +3,7 @@ package router
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
@@ -27,7 +28,10 @@ type search struct {
 	pathConditions      []*pathCondition     // those that the last lookup has evaluated, with strictPaths
 	conditionTestedPath bool                 // in any lookup of this search
 
-	folded         []byte   // the case-folded path of the last lookup
+	isLooseReading bool // whether the reading that is being checked is a loose spelling; see loose.go
+
+	folded         []byte   // the case-folded path of the last lookup; with strictPaths, it ends in a slash
+	rivals         []*Entry // with strictPaths, the candidates of the last lookup whose routes can reject requests
 	capturedValues []string // of the last successful call of matchAndCapture
 	conditional    []*Entry // scratch space for the entries with a condition
 }
@@ -64,6 +68,7 @@ func (s *search) release() {
 	s.repeatedValueNumber = 0
 	s.maxRepeatCount = 0
 	s.conditionTestedPath = false
+	s.isLooseReading = false
 	searchPool.Put(s)
 }
 
@@ -80,7 +85,11 @@ func (s *search) matchAndCapture(p *pathtree.Pattern, path string) (ok bool) {
 // take HEAD from a GET route whose guards (steps that admit only some clients) it lacks.
 func (s *search) lookup(method, path string) *Entry {
 	s.folded = pathtree.AppendFolded(s.folded[:0], path)
+	if s.strictPaths && !strings.HasSuffix(path, "/") {
+		s.folded = append(s.folded, '/') // so that one walk finds the candidates with and without it
+	}
 	s.pathConditions = s.pathConditions[:0]
+	s.rivals = s.rivals[:0]
 
 	entry := s.bestEntry(method, path)
 	if method != http.MethodHead {
@@ -105,6 +114,9 @@ func (s *search) bestEntry(method, path string) *Entry {
 		var best *Entry
 		s.conditional = s.conditional[:0]
 		tree.VisitCandidates(s.folded, func(entry *Entry) {
+			if entry.foldedPattern != nil && s.strictPaths {
+				s.rivals = append(s.rivals, entry)
+			}
 			if entry.Route.condition != nil {
 				s.conditional = append(s.conditional, entry)
 				return

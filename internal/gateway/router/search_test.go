@@ -71,7 +71,6 @@ func TestHostsAndConditions(t *testing.T) {
 	const preflight = " Origin Access-Control-Request-Method=POST"
 	for name, tt := range map[string]struct {
 		routes string
-		strict bool
 		want   map[string]string
 	}{
 		"the host comes before the path": {
@@ -121,12 +120,11 @@ func TestHostsAndConditions(t *testing.T) {
 			want: map[string]string{
 				"GET a.io//h/x": "400", "GET b.io//h/x": "open", "GET //b/x B": "400", "GET //b/x": "open",
 				"GET //p/x": "400", "GET /x/../p/x": "400",
-				"GET /x/..%2Fp/x": "400", "GET /P/x": "open", "GET a.io/H/x": "open",
+				"GET /x/..%2Fp/x": "400",
 			},
 		},
-		"strictPaths": {
+		"loose spellings": {
 			routes: "route open * /*; route host * /h/* @a.io login; route beta * /b/* ?header('B') login; route path * /* ?{path}.startsWith('/p/') login",
-			strict: true,
 			want: map[string]string{
 				"GET a.io/H/x": "400", "GET b.io/H/x": "open", "GET /B/x B": "400", "GET /b B": "302",
 				"GET /B/x": "open", "GET /P/x": "400", "GET /p": "400", "GET /x/": "open",
@@ -134,7 +132,6 @@ func TestHostsAndConditions(t *testing.T) {
 		},
 		"a public route with a negated condition": {
 			routes: "route open * /* ?!{path}.startsWith('/admin/'); route closed * /* login",
-			strict: true,
 			want: map[string]string{
 				"GET /Admin/x": "400", "GET /admin%2Fx": "closed", "GET /x/..%2Fadmin/x": "400", "GET /Other/": "open",
 			},
@@ -142,7 +139,6 @@ func TestHostsAndConditions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := routesOf(t, tt.routes)
-			n.strictPaths = tt.strict
 			for request, want := range tt.want {
 				if _, _, got := send(t, n, request); got != want {
 					t.Errorf("%.60s: got %s, want %s", request, got, want)

@@ -1,0 +1,69 @@
+package router
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+func init() {
+	policyinfo.Register(policyinfo.Entry{
+		Policy: policyinfo.Policy{Name: "caddy"},
+		Traits: func(options json.RawMessage) policyinfo.Traits {
+			if strings.Contains(string(options), "request_body") {
+				return policyinfo.Traits{Guard: policyinfo.NoGuard}
+			}
+			return policyinfo.Traits{}
+		},
+	})
+}
+
+func TestWhereLooseSpellingsCount(t *testing.T) {
+	const spellings = "/Docs /docs/ /docs;v=1"
+	tests := map[string]struct {
+		routes      []string
+		strictPaths bool
+		want        map[string]string // result -> requests
+	}{
+		"no guard": {
+			routes: []string{"docs * /docs check"},
+			want:   map[string]string{"open": spellings, "400": "//docs"},
+		},
+		"no guard, but the setting": {
+			routes:      []string{"docs * /docs body"},
+			strictPaths: true,
+			want:        map[string]string{"400": spellings},
+		},
+		"a module, which may be a guard": {
+			routes: []string{"docs * /docs module"},
+			want:   map[string]string{"400": spellings},
+		},
+		"validation, and a guard elsewhere": {
+			routes: []string{"docs * /docs check", "admin * /admin key"},
+			want:   map[string]string{"400": spellings},
+		},
+		"a limit on the body, and a guard elsewhere": {
+			routes: []string{"docs * /docs body", "admin * /admin key"},
+			want:   map[string]string{"open": spellings, "400": "//docs /Admin"},
+		},
+		"no steps, and a guard elsewhere": {
+			routes: []string{"docs * /docs", "upper * /DOCS", "admin * /admin key"},
+			want:   map[string]string{"open": spellings, "docs": "/docs", "upper": "/DOCS"},
+		},
+	}
+
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			rt := New(guardedRoutes(t, append(tt.routes, "open * /*")...), nil, nil, tt.strictPaths)
+			for want, requests := range tt.want {
+				for request := range strings.FieldsSeq(requests) {
+					if got := routeOrStatus(t, rt, request); got != want {
+						t.Errorf("%s: got %s, want %s", request, got, want)
+					}
+				}
+			}
+		})
+	}
+}
