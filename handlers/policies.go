@@ -9,6 +9,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/auth"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/rollout"
@@ -57,6 +58,7 @@ func NewPolicies(ctx caddy.Context, guard egress.Filter, secrets policy.Secrets,
 		env.Isolated = p.Isolated
 		return &env
 	})
+	p.chains.UserLists = &auth.UserLists{Secrets: secrets}
 	return p
 }
 

@@ -28,8 +28,8 @@ type Traits struct {
 	NeedsIdentity bool
 	// ReportsUsage says that the policy calls [Env.ReportUsage]. A route with a step that has NeedsUsage must have one.
 	ReportsUsage, NeedsUsage bool
-	// IdentityHeaders are request headers that the policy sets from verified credentials. The client's own are removed,
-	// even if the step is skipped.
+	// IdentityHeaders are request headers that the policy sets from verified credentials. The client's own are removed
+	// on every route of the namespace.
 	IdentityHeaders []string
 	// CredentialHeaders and CredentialParams are request headers and query parameters from which the policy reads
 	// credentials. Their values are redacted in logs.
@@ -53,6 +53,12 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 		removed = remover.RemovedHeaders()
 	}
 
+	var login policyinfo.Login
+	if withLogin, ok := handler.(policyinfo.LoginHandler); ok {
+		login = withLogin.Login()
+	}
+	checker, declaresChecks := handler.(policyinfo.PasswordChecker)
+
 	server, declaresMayServe := handler.(policyinfo.ContentServer)
 	responder, declaresServes := handler.(policyinfo.Responder)
 
@@ -61,6 +67,8 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 		Access:               t.Access,
 		NeverRewritesRequest: t.KeepsRequest,
 		IdentityHeaders:      t.IdentityHeaders,
+		Login:                login,
+		MayCheckPasswords:    declaresChecks && checker.MayCheckPasswords(),
 		Level:                t.Level,
 		RemovedHeaders:       removed,
 		RewritesPath:         t.RewritesPath,

@@ -55,7 +55,7 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 
 	n.scheduled = scheduledOf(objs, prev, bundles)
 	n.cors = corsChain(n.Resource)
-	n.reservedHeaders = reservedHeaders(n)
+	n.collectIdentity(prev)
 	n.Router = router.New(n.Routes, prev.Routes, prev.Router, n.Resource.StrictPaths)
 	return n, nil
 }
@@ -188,6 +188,7 @@ func (n *Namespace) compileRoute(
 	if compiled.Chain != nil {
 		steps = compiled.Chain.Steps
 		owners = compiled.Chain.StepOwners
+		compiled.identity = identityUseOf(steps)
 	}
 	if compiled.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault, owners...); err != nil {
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)

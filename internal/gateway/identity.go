@@ -5,6 +5,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // PassesIdentity reports whether the request can reach a service with identity headers. Steps and hooks can send it to
@@ -24,37 +30,142 @@ func (m Match) DropIdentityHeaders(h http.Header, credentials []string) {
 	}
 }
 
-// reservedHeaders returns the headers that no client of a namespace may send. An application often has several
-// services, such as one with a longer timeout, and trusts its identity headers through all of them.
-func reservedHeaders(n *Namespace) []string {
-	if !n.Resource.StrictGuards {
-		return nil
-	}
-
-	names := []string{"X-Forwarded-Prefix"}
-	for _, s := range n.Services {
-		names = slices.AppendSeq(names, maps.Keys(s.IdentityHeaders))
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
+// ReservesHeaders reports whether the request's namespace has identity headers.
+func (m *Match) ReservesHeaders() bool {
+	return m.namespace != nil && len(m.namespace.identity.reservedHeaders) > 0
 }
 
-// DropReservedHeaders removes the headers that strictGuards keeps clients from sending. It returns those that it has
-// left because a step reads credentials from them.
-func (m Match) DropReservedHeaders(h http.Header, credentials []string) (remaining []string) {
-	if m.namespace == nil {
-		return nil
-	}
-	for _, name := range m.namespace.reservedHeaders {
-		if listsHeader(credentials, name) {
-			remaining = append(remaining, name)
-		} else {
-			delete(h, name)
-		}
-	}
-	return remaining
+// IsReservedHeader reports whether a service or a step of the request's namespace uses a header, given by its canonical
+// name, to tell an upstream who the client is. No client may send it on any route: an application often has several
+// routes and services, and trusts its identity headers through all of them.
+func (m *Match) IsReservedHeader(name string) bool {
+	return m.namespace != nil && m.namespace.identity.reservedHeaders[hyphenated(name)]
+}
+
+// ReadsCredentialsFrom reports whether a step of the route, which may be nil, reads credentials from a header.
+func (rt *Route) ReadsCredentialsFrom(header string) bool {
+	return rt != nil && rt.identity != nil && listsHeader(rt.identity.credentialHeaders, header)
 }
 
 func listsHeader(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(name, other) })
+}
+
+// hyphenated turns a canonical name such as X_user or X.user into X-User, because CGI and PHP cannot tell them apart.
+func hyphenated(name string) string {
+	if strings.IndexByte(name, '_') < 0 && strings.IndexByte(name, '.') < 0 {
+		return name
+	}
+	return http.CanonicalHeaderKey(strings.ReplaceAll(strings.ReplaceAll(name, "_", "-"), ".", "-"))
+}
+
+// identityUse is what a route or a service does with the identity of clients.
+type identityUse struct {
+	identityHeaders   []string
+	credentialHeaders []string
+	logins            []policyinfo.Login
+}
+
+// identityUseOf returns what steps do with the identity of clients, or nil if they do nothing.
+func identityUseOf(steps []resource.Step) *identityUse {
+	var use identityUse
+	for _, step := range steps {
+		traits := step.Traits()
+		use.identityHeaders = append(use.identityHeaders, traits.IdentityHeaders...)
+		use.credentialHeaders = append(use.credentialHeaders, traits.CredentialHeaders...)
+		if traits.Login != (policyinfo.Login{}) {
+			use.logins = append(use.logins, traits.Login)
+		}
+	}
+
+	if use.identityHeaders == nil && use.credentialHeaders == nil && use.logins == nil {
+		return nil
+	}
+	return new(use)
+}
+
+// identityUseOfService returns what a service and its steps do with the identity of clients.
+func identityUseOfService(service *resource.Service) *identityUse {
+	use := identityUseOf(service.Steps())
+	if use == nil {
+		use = new(identityUse)
+	}
+	use.identityHeaders = slices.AppendSeq(use.identityHeaders, maps.Keys(resource.IdentityHeadersOf(service)))
+
+	for _, operation := range []string{"set", "add"} {
+		for name, values := range gjson.GetBytes(service.Proxy, "headers.request."+operation).Map() {
+			if strings.Contains(values.Raw, "{"+policyinfo.UserPrefix) {
+				use.identityHeaders = append(use.identityHeaders, name)
+			}
+		}
+	}
+	return use
+}
+
+// namespaceIdentity sums up the [identityUse] of all routes and services of a namespace.
+type namespaceIdentity struct {
+	reservedHeaders map[string]bool // by the result of hyphenated
+	logins          loginsByHost
+	ofServices      map[*resource.Service]*identityUse // saves the next version of the namespace from decoding them
+}
+
+// neverReserved are the headers that stay a client's own, even if a step sets them from the identity. They carry
+// credentials that an upstream verifies itself, or belong to HTTP or the proxy.
+var neverReserved = []string{
+	"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key",
+	"Connection", "Content-Length", "Content-Type", "Host", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
+	"Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto",
+}
+
+// collectIdentity sets n.identity. The routes and services of n must be up to date. prev is its previous version.
+func (n *Namespace) collectIdentity(prev *Namespace) {
+	all := &n.identity
+	all.ofServices = map[*resource.Service]*identityUse{}
+	all.reservedHeaders = map[string]bool{}
+
+	// A hook can choose a service that no route names, on any host.
+	unroutedLogins := map[string][]policyinfo.Login{}
+	for name, service := range n.Services {
+		res := service.Resource
+		if res.Use == nil && res.IdentityHeaders == nil && res.Proxy == nil {
+			continue
+		}
+
+		use := prev.identity.ofServices[res]
+		if use == nil {
+			use = identityUseOfService(res)
+		}
+		all.ofServices[res] = use
+		all.reserve(use.identityHeaders)
+		if use.logins != nil {
+			unroutedLogins[name] = use.logins
+		}
+	}
+
+	addRoute := func(route *Route) {
+		if route.identity != nil {
+			all.reserve(route.identity.identityHeaders)
+			all.logins.add(route.identity.logins, route.HostKeys())
+			delete(unroutedLogins, route.Names.Service)
+		}
+	}
+	for _, route := range n.Routes {
+		addRoute(route)
+		for _, share := range route.shares {
+			addRoute(share)
+		}
+	}
+	for _, logins := range unroutedLogins {
+		all.logins.add(logins, []router.HostKey{router.AnyHost})
+	}
+
+	for _, name := range neverReserved {
+		delete(all.reservedHeaders, name)
+	}
+}
+
+func (all *namespaceIdentity) reserve(headers []string) {
+	for _, name := range headers {
+		all.reservedHeaders[hyphenated(http.CanonicalHeaderKey(name))] = true
+	}
 }

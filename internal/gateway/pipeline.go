@@ -63,12 +63,6 @@ func (g *Gateway) Serve(
 		traced:    telemetry.Traced(r.Context()),
 	}
 
-	// The setting strictGuards reserves some headers for steps. If the route has a chain, that chain has dropped the
-	// client's values already, and its steps may have set new ones.
-	if route.Chain == nil && !decisions.FinalModuleHasRun {
-		m.DropReservedHeaders(r.Header, nil) // nil: without steps, no header carries credentials
-	}
-
 	if route.FinalModule == nil || decisions.FinalModuleHasRun {
 		return dest.Forward(w, r, nil) // nil: no hooks on the response
 	}

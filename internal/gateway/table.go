@@ -72,8 +72,7 @@ type Namespace struct {
 	variants  *variants
 
 	passesIdentity bool // a service has identity headers
-	// reservedHeaders holds the request headers that strictGuards removes. It is nil without that setting.
-	reservedHeaders []string
+	identity       namespaceIdentity
 }
 
 // Route is a compiled route.
@@ -91,8 +90,9 @@ type Route struct {
 	namespace        *resource.Namespace
 	routeHeaderValue []string // the value of X-DGate-Route
 	stats            *RouteStats
-	base             *Route     // the route of the table, if this is a copy for another service; see [variants]
-	rehearser        *Rehearser // set in a copy for replays
+	identity         *identityUse // of its steps; may be nil
+	base             *Route       // the route of the table, if this is a copy for another service; see [variants]
+	rehearser        *Rehearser   // set in a copy for replays
 }
 
 // Scripts returns the modules of the route's steps, those of its shares, and its final module.

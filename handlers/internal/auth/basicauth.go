@@ -89,7 +89,7 @@ func (b *basicAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	reqState := request.StateOf(r)
 	reqState.MarkUncacheable() // the response depends on the user, so caches must not share it
 
-	file, err := b.files.get(r, b.env, b.Secret)
+	file, err := b.files.get(r.Context(), b.env.Secrets, reqState.Namespace, b.Secret)
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
@@ -121,6 +121,7 @@ func (b *basicAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	user.Method = &b.identityMethod
 	request.SetIdentity(r, b, user)
 
+	reqState.ForwardsPassword = b.Forward
 	if !b.Forward && r.Header[authorization] != nil {
 		delete(r.Header, authorization)
 		reqState.SetRemovedLogin(&login)
@@ -150,4 +151,10 @@ func (b *basicAuth) reject(w http.ResponseWriter, reason error) error {
 // SecretNeeds implements [policy.SecretChecker].
 func (*basicAuth) SecretNeeds(secret string) string { return parseHtpasswd(secret).needs() }
 
-var _ policy.SecretChecker = (*basicAuth)(nil)
+// Login implements [policyinfo.LoginHandler].
+func (b *basicAuth) Login() policyinfo.Login { return policyinfo.Login{Htpasswd: b.Secret} }
+
+var (
+	_ policy.SecretChecker    = (*basicAuth)(nil)
+	_ policyinfo.LoginHandler = (*basicAuth)(nil)
+)

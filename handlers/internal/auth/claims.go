@@ -54,6 +54,7 @@ func setClaimHeaders(r *http.Request, claims identity.Claims, headers map[string
 	request.DropConnectionFields(r.Header)
 	for header, claim := range headers {
 		r.Header.Del(header)
+		request.StateOf(r).NoteVerifiedHeader(header)
 		if text, ok := identity.Format(claims.Lookup(claim)); ok {
 			r.Header.Set(header, text)
 		}

@@ -9,6 +9,7 @@
 // Passwords:
 //   - basicauth.go: the options of basic-auth, and the check of each request
 //   - htpasswd.go: the users of its file. htpasswdcache.go: reading its secret only when needed
+//   - userlists.go: looking up a name, to keep its password from the upstreams of other routes
 //
 // Tokens:
 //   - jwt.go: the options of jwt, where it finds the token, and its rejections

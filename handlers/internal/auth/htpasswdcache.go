@@ -2,10 +2,10 @@ package auth
 
 import (
 	"context"
-	"net/http"
+	"errors"
+	"fmt"
 	"sync"
 
-	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
@@ -27,18 +27,19 @@ type htpasswdReading struct {
 	second     int64 // the secret is read again each second, because that records its last use
 }
 
+var errNoSecret = errors.New("there is no secret")
+
 // secretTracker is a source of secrets that knows when they change.
 type secretTracker interface {
 	SecretGeneration(ctx context.Context) (uint64, error)
 }
 
-// get returns the current content of a secret in the namespace of a request.
-func (c *htpasswdCache) get(r *http.Request, env *policy.Env, secret string) (*htpasswd, error) {
-	ctx := r.Context()
-	tracker, tracksChanges := env.Secrets.(secretTracker)
+// get returns the current content of a secret of a namespace.
+func (c *htpasswdCache) get(ctx context.Context, secrets policy.Secrets, namespace, secret string) (*htpasswd, error) {
+	tracker, tracksChanges := secrets.(secretTracker)
 	// A canary or a rehearsal may have another value than the store, and must learn that the request depends on it.
 	if !tracksChanges || overlay.ViewOf(ctx) != nil || rehearsal.RunOf(ctx) != nil {
-		return c.read(r, env, secret)
+		return c.read(ctx, secrets, namespace, secret)
 	}
 
 	generation, err := tracker.SecretGeneration(ctx)
@@ -46,14 +47,14 @@ func (c *htpasswdCache) get(r *http.Request, env *policy.Env, secret string) (*h
 		return nil, err
 	}
 
-	namespace, second := request.StateOf(r).Namespace, clock.Now().Unix()
+	second := clock.Now().Unix()
 	if cached, found := c.byNamespace.Load(namespace); found {
 		if last := cached.(*htpasswdReading); last.generation == generation && last.second == second {
 			return last.file, nil
 		}
 	}
 
-	file, err := c.read(r, env, secret)
+	file, err := c.read(ctx, secrets, namespace, secret)
 	if err == nil {
 		c.byNamespace.Store(namespace, &htpasswdReading{file: file, generation: generation, second: second})
 	}
@@ -61,10 +62,16 @@ func (c *htpasswdCache) get(r *http.Request, env *policy.Env, secret string) (*h
 }
 
 // read decrypts the secret, and parses it if its value is new.
-func (c *htpasswdCache) read(r *http.Request, env *policy.Env, secret string) (*htpasswd, error) {
-	value, err := env.Secret(r, secret)
+func (c *htpasswdCache) read(ctx context.Context, secrets policy.Secrets, namespace, secret string) (*htpasswd, error) {
+	if secrets == nil {
+		return nil, fmt.Errorf("%w %s: secrets are available only to the policies of resources", errNoSecret, secret)
+	}
+	value, exists, err := secrets.Secret(ctx, namespace, secret)
 	if err != nil {
 		return nil, err
+	}
+	if !exists {
+		return nil, fmt.Errorf("%w %s in the namespace %s", errNoSecret, secret, namespace)
 	}
 	return c.byValue.Get([]byte(value), func() *htpasswd { return parseHtpasswd(value) }), nil
 }

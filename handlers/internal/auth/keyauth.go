@@ -300,6 +300,7 @@ func (k *KeyAuth) admit(
 
 	request.DropConnectionFields(r.Header)
 	for header, field := range k.Headers {
+		request.StateOf(r).NoteVerifiedHeader(header)
 		r.Header.Del(header)
 		if value := consumerFields[field](consumer); value != "" {
 			r.Header.Set(header, value)

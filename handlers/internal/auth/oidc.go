@@ -347,6 +347,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
 
+	request.RestoreLoginCookies(r, policyinfo.Login{Cookie: o.Cookie})
 	switch originalURL(r).Path {
 	case o.Callback:
 		return client.finishLogin(w, r)
@@ -404,6 +405,13 @@ func (o *OIDC) AdjustTraits(t *policy.Traits) {
 	if jwt.IsMultiTenant(o.Issuer) {
 		t.Access = policyinfo.WithDefault(t.Access, "tenants")
 	}
+}
+
+// Login implements [policyinfo.LoginHandler]. It does not need Provision.
+func (o *OIDC) Login() policyinfo.Login {
+	domain := normalizeCookieDomain(o.CookieDomain)
+	name := cmp.Or(o.Cookie, defaultCookieName(o.Issuer, o.ClientID, domain))
+	return policyinfo.Login{Cookie: name, CookieDomain: domain}
 }
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:
@@ -471,6 +479,7 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 
 var (
 	_ policy.TraitsAdjuster           = (*OIDC)(nil)
+	_ policyinfo.LoginHandler         = (*OIDC)(nil)
 	_ policy.Linter                   = (*OIDC)(nil)
 	_ policy.SecretChecker            = (*OIDC)(nil)
 	_ lint.Linter[policy.LintContext] = (*OIDC)(nil)

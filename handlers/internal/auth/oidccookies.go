@@ -102,7 +102,7 @@ func defaultCookieName(issuer, clientID, domain string) string {
 }
 
 // clientCookies reads and writes the cookies of one OIDC client: name, name.1 and so on for the session, the logout
-// marker, and those of pending logins.
+// marker, and those of pending logins. policyinfo.Login.HasCookie must know all their names.
 type clientCookies struct {
 	name   string
 	cipher cookieCipher

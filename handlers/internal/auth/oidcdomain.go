@@ -19,7 +19,7 @@ func (o *OIDC) provisionCookieDomain() error {
 	}
 
 	cookie := http.Cookie{Name: "session", Domain: o.CookieDomain}
-	domain := strings.ToLower(strings.TrimPrefix(o.CookieDomain, "."))
+	domain := normalizeCookieDomain(o.CookieDomain)
 	if cookie.Valid() != nil || net.ParseIP(domain) != nil || strings.HasSuffix(domain, ".") {
 		return fmt.Errorf("cookie_domain: %q must be a domain name such as example.com", o.CookieDomain)
 	}
@@ -32,6 +32,10 @@ func (o *OIDC) provisionCookieDomain() error {
 
 	o.CookieDomain = domain
 	return nil
+}
+
+func normalizeCookieDomain(domain string) string {
+	return strings.ToLower(strings.TrimPrefix(domain, "."))
 }
 
 // checkCookieHost fails if a browser would drop the session cookie from the requested host, and log in endlessly.

@@ -31,6 +31,9 @@ type compiled struct {
 	credentials                     request.Credentials
 	reportsUsage                    bool
 
+	// These are the positions after the last steps that need the cookie of a login, and a Basic login; 0 without any.
+	cookiesNeededUntil, passwordsNeededUntil int
+
 	params        router.ParamReader
 	readsCaptures bool // whether a step has a placeholder such as {re.1}
 
@@ -87,6 +90,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c.steps = groupExclusiveSteps(chain, steps)
 	c.bypassUnsafeCaches(chain)
 	c.collectHeaders()
+	c.findLastLoginSteps(chain)
 	c.planAdmission(chain)
 	c.markStepsBeforeCaches(chain)
 
@@ -170,7 +174,9 @@ func groupExclusiveSteps(chain *gateway.Chain, steps []step) []step {
 func (c *compiled) collectHeaders() {
 	for _, st := range c.steps {
 		redact.AddCredentialNames(st.traits.CredentialHeaders, st.traits.CredentialParams)
-		c.credentials.Headers = append(c.credentials.Headers, st.traits.CredentialHeaders...)
+		for _, name := range st.traits.CredentialHeaders {
+			c.credentials.Headers = append(c.credentials.Headers, http.CanonicalHeaderKey(name))
+		}
 		c.credentials.Params = append(c.credentials.Params, st.traits.CredentialParams...)
 	}
 

@@ -35,6 +35,11 @@ func (e *FinalHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
+	// A chain would have withheld them. Once the final module has run, the request's headers may be its own.
+	if e.Match.Chain() == nil && !state.Script.Decisions().FinalModuleHasRun {
+		e.Chains.WithholdLogins(&e.Match, r, r.Header["Authorization"])
+	}
 	return e.Gateway.Serve(w, request.WithUpstreamIdentity(&m, r), m, request.ClientIP(r), &state.Trace, e.Forwarder, e)
 }
 
@@ -93,6 +98,7 @@ func (s *Set) resumeChain(
 	state.Names = m.Names()
 	state.RouteRevision = m.Revision()
 	if m.Chain() == nil {
+		s.WithholdLogins(&m, r, previous.clientAuthorization)
 		return last.ServeHTTP(w, r)
 	}
 
@@ -125,6 +131,7 @@ func (s *Set) resumeChain(
 		}
 	}
 
+	run.resumeLogins(previous, int(entry.resumeAt), r)
 	run.prepareResumedRequest(state, r)
 	return run.noteOutcome(state, r, entry.ServeHTTP(w, r))
 }

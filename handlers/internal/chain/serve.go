@@ -26,9 +26,10 @@ type run struct {
 	inlineLinks   [3]link     // holds the links of up to two steps, which saves an allocation
 	clientHeaders http.Header // the headers as the client sent them; see saveClientRequest
 
-	// reservedHeaders are the headers that the setting strictGuards reserves for steps, but that carry credentials, and
-	// so are removed only after the last step.
-	reservedHeaders []string
+	// reservedHeaders are identity headers of the namespace that carry credentials on this route, and so are removed
+	// only after the last step.
+	reservedHeaders     []string
+	clientAuthorization []string // the values of Authorization before the first step
 
 	route              admission.Route
 	ambiguousPreflight bool  // a CORS preflight that skips VerifyAmbiguousPath, and must not reach the upstream
@@ -63,6 +64,7 @@ func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request,
 
 	run := s.newRun(compiledChain, match, state, last)
 	run.reservedHeaders = s.prepareRequest(compiledChain, &run.chain, state, r)
+	run.clientAuthorization = r.Header["Authorization"]
 	run.saveClientRequest(state, r)
 
 	// A CORS preflight is not checked against the other routes: a browser sends it without credentials, and a step
@@ -160,8 +162,8 @@ func (c *compiled) errorWriter(r *http.Request) *step {
 func (c *compiled) Formatted(r *http.Request) bool { return c.errorWriter(r) != nil }
 
 // prepareRequest prepares a request for the first step: it sets the placeholders of the route, and removes the identity
-// and reserved headers that the client has sent. It returns the reserved headers that must stay until the last step,
-// because they carry credentials.
+// headers of its steps and its service, even if the site has set them. It returns the identity headers of the namespace
+// that must stay until the last step, because they carry credentials.
 func (s *Set) prepareRequest(
 	c *compiled,
 	chain *request.Chain,
@@ -178,7 +180,16 @@ func (s *Set) prepareRequest(
 	for _, name := range c.identityHeaders {
 		delete(r.Header, name)
 	}
-	return chain.Match.DropReservedHeaders(r.Header, c.credentials.Headers)
+
+	if !chain.Match.ReservesHeaders() {
+		return nil
+	}
+	for _, name := range c.credentials.Headers {
+		if chain.Match.IsReservedHeader(name) {
+			reserved = append(reserved, name)
+		}
+	}
+	return reserved
 }
 
 // ServeHTTP runs the next step that applies, or finishes the chain. Package [admission] tracks whether a guard has
@@ -198,6 +209,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	for i := int(l.resumeAt); i < len(l.steps); i++ {
+		l.withholdLoginsAt(i, r)
 		st := &l.steps[i]
 		next := &l.links[i+1]
 		// A step also applies if its condition holds only for another way in which an upstream may read the request. If
@@ -233,6 +245,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		return next.runStep(st, w, r, state, ambiguityErr)
 	}
 
+	l.withholdLoginsAt(len(l.steps), r)
 	admissionState.EndSteps(l.route)
 	return l.finishChain(w, r, state)
 }

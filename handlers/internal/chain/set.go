@@ -11,6 +11,7 @@
 //   - select.go: which steps apply, by their `when`
 //   - gate.go: withholding early responses under strictGuards
 //   - detour.go: switching to the steps of the service that fetchUpstream has chosen
+//   - logins.go: withholding the cookies and passwords of logins that the route does not need
 //   - verify.go: the guards of other routes, for a path that an upstream may interpret differently
 //
 // route.go evaluates the conditions of routes. explain.go and lint.go describe steps without running them.
@@ -27,6 +28,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -36,6 +38,9 @@ import (
 // Set holds the compiled chains of one configuration. Chains share equal handlers and conditions, so a change
 // compiles only what is new.
 type Set struct {
+	// UserLists tells which Basic logins are withheld from other routes. Set it before the first request.
+	UserLists request.UserLists
+
 	ctx            caddy.Context
 	env            func() *policy.Env
 	isForRehearsal bool
@@ -72,6 +77,7 @@ func (s *Set) ForRehearsal() *Set {
 		return env
 	})
 	set.isForRehearsal = true
+	set.UserLists = s.UserLists
 	return set
 }
 

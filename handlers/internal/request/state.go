@@ -13,7 +13,8 @@
 //   - login.go: noticing that a handler has identified a user. passidentity.go: passing the user on for identity
 //     headers
 //   - address.go: the client's address, also for access decisions; forwarded.go: the headers that pass it on
-//   - credentials.go: keeping the client's credentials from LLM providers
+//   - claimedaddress.go: whether X-Real-IP and Forwarded are true. siteheaders.go: what DGate's directives have set
+//   - credentials.go: keeping the client's credentials from LLM providers. withheld.go: its logins from other routes
 //   - canarytoken.go: the token with which a client asks for a canary. cookies.go: reading and removing cookies
 //
 // Requests:
@@ -63,6 +64,8 @@ type State struct {
 	hasEntered     bool // see Enter
 	wasBodyRefused bool // whether ReadBody has found no memory
 
+	ForwardsPassword bool // whether the Basic login in the request is meant for the upstream; see [WithholdPasswords]
+
 	FinalOutcome   tail.Outcome // of the whole request, once it has ended
 	WasRateLimited bool         // whether the last rate limit has rejected the request
 	idle           idleSetting  // see LimitBodyIdleTime
@@ -102,6 +105,8 @@ type optionalState struct {
 
 	removedCredential *RemovedCredential
 	removedLogin      *PasswordLogin
+	withheld          *withheldLogins // never modified, so that copies of the request can share it
+	verifiedHeaders   []string        // see NoteVerifiedHeader
 	liveConsumer      *LiveConsumer
 	sessionTokens     []string
 	canariesOfTokens  []string // IDs; see TakeCanaryToken
@@ -132,6 +137,8 @@ func (f *optionalState) clone() *optionalState {
 	}
 	out := &optionalState{
 		removedCredential: f.removedCredential,
+		withheld:          f.withheld,
+		verifiedHeaders:   slices.Clip(f.verifiedHeaders),
 		sessionTokens:     f.sessionTokens,
 		canariesOfTokens:  slices.Clip(f.canariesOfTokens),
 		isRefresh:         f.isRefresh,

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -283,6 +284,11 @@ func (rp *replayer) serveRecovering(
 			err = fmt.Errorf("the response was aborted: %v", panicValue)
 		}
 	}()
+
+	// The recording is from before the gateway removed the client's identity headers.
+	maps.DeleteFunc(r.Header, func(name string, _ []string) bool {
+		return m.IsReservedHeader(name) && !m.Route.ReadsCredentialsFrom(name)
+	})
 
 	if !m.HasSteps() {
 		return next.ServeHTTP(w, r)

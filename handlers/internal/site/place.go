@@ -8,6 +8,7 @@
 //
 //   - place.go: finding the place of a handler. intercept.go: a handler that an earlier directive hides
 //   - earlier.go: whether earlier directives examine the client, which matters to a cache
+//   - requestheaders.go: the request headers that other directives set or need. branch.go: whether they run
 //   - later.go: the rules that run after a handler, and advice on moving them. matchers.go: what their matchers read
 //   - site.go: the sites and their samples. follow.go: the handlers that a sample meets. match.go: whether it matches
 //   - role.go: which handlers authenticate, reject or proxy. accessrule.go: the strictest rule on the way to a handler
@@ -35,6 +36,9 @@ type Place struct {
 
 	forwardsAuth bool // an earlier directive may ask another server about the client
 	personalizes bool // an earlier directive changes the request depending on the client
+
+	headerEdits    []headerEdits // of the earlier directives, for each position of the handler
+	passwordChecks []branches    // the ways to the later directives that may need a Basic login
 }
 
 // PlaceFinder returns a function that finds the place of a handler on its first call. Call PlaceFinder from Provision,
@@ -52,6 +56,8 @@ func PlaceFinder(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() 
 			all.LaterRules = append(all.LaterRules, place.LaterRules...)
 			all.forwardsAuth = all.forwardsAuth || place.forwardsAuth
 			all.personalizes = all.personalizes || place.personalizes
+			all.headerEdits = append(all.headerEdits, place.headerEdits...)
+			all.passwordChecks = append(all.passwordChecks, place.passwordChecks...)
 		}
 		return all
 	})
@@ -70,6 +76,8 @@ func FindPlaces(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandl
 		later.collectRoutes(walk, pos.later, nil)
 		place := Place{Hosts: pos.hosts, LaterRules: later.rules, Unreachable: walk.blocksAll(pos.earlier)}
 		place.noteEarlier(walk, pos.earlier, false) // false: all clients reach these routes
+		place.headerEdits = []headerEdits{walk.findHeaderEdits(pos.earlier)}
+		place.passwordChecks = walk.findPasswordChecks(pos.later)
 		places = append(places, place)
 	}
 	return places

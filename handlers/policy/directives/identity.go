@@ -2,13 +2,17 @@ package directives
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // identityHeaders returns the request headers that the Caddyfile directives in text set from the user's identity: those
-// in copy_headers of forward_auth, and those that request_header sets to an {http.auth.user.*} placeholder.
+// in copy_headers of forward_auth, and those that request_header or header_up sets to an {http.auth.user.*}
+// placeholder.
 func identityHeaders(text string) (names []string) {
 	// "use" is the file name for error messages. Provision reports any syntax error.
 	tokens, _ := caddyfile.Tokenize([]byte(text), "use")
@@ -16,7 +20,7 @@ func identityHeaders(text string) (names []string) {
 		switch d.Val() {
 		case "copy_headers":
 			names = append(names, copiedHeaders(d)...)
-		case "request_header":
+		case "request_header", "header_up":
 			if name, ok := headerSetFromUser(d.RemainingArgs()); ok {
 				names = append(names, name)
 			}
@@ -49,6 +53,14 @@ func headerSetFromUser(args []string) (name string, ok bool) {
 	}
 	return strings.Trim(args[0], "+:"), true // as in +Name, which appends, or Name:
 }
+
+// MayCheckPasswords implements [policyinfo.PasswordChecker]. forward_auth shows a Basic login to its server.
+func (h *Handler) MayCheckPasswords() bool {
+	used, _ := Allowlist{"*"}.checkText(h.text) // Provision reports the error
+	return slices.Contains(used, "basic_auth") || slices.Contains(used, "forward_auth")
+}
+
+var _ policyinfo.PasswordChecker = (*Handler)(nil)
 
 // RemovedHeaders returns the request headers that the directives remove from every request: with request_header,
 // outside any block and without a matcher.

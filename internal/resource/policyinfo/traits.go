@@ -74,6 +74,10 @@ type Traits struct {
 
 	// IdentityHeaders are the request headers that the step keeps clients from forging.
 	IdentityHeaders []string
+	// Login describes the cookies or passwords that the step checks, if browsers send them to other routes too.
+	Login Login
+	// MayCheckPasswords is true if the step may need a Basic login, although it is not known to authenticate clients.
+	MayCheckPasswords bool
 	// RemovedHeaders are the request headers that the step always removes. They may have the wildcard *.
 	RemovedHeaders []string
 	// CredentialHeaders and CredentialParams are the request headers and query parameters from which the step reads
