@@ -87,6 +87,8 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 		NeedsAdmission:   caches || (t.Phase == PhaseDelivery && t.Guard == NoGuard),
 		MayReachUpstream: t.Guard == UnknownGuard && t.Rehearsal != Run,
 
+		ServesOnlyConstantText: declaresServes && responder.ServesOnlyConstantText(),
+
 		NeedsIdentity:     t.NeedsIdentity,
 		Exclusive:         t.Exclusive,
 		CacheSafe:         t.CacheSafe,

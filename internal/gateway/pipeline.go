@@ -158,11 +158,8 @@ func (m Match) DenyByDefaultError(trace *Trace) error {
 
 // Admission returns the settings by which the route admits requests.
 func (rt *Route) Admission() admission.Route {
-	return admission.Route{NeedsGuard: rt.NeedsGuard(), StrictGuards: rt.StrictGuards()}
+	return admission.Route{NeedsGuard: rt.NeedsGuard()}
 }
-
-// StrictGuards returns that setting of the route's namespace.
-func (rt *Route) StrictGuards() bool { return rt.namespace != nil && rt.namespace.StrictGuards }
 
 // HookInfo returns what scripts see of the request's route.
 func (m Match) HookInfo(clientIP string, trace *Trace) hook.Info {

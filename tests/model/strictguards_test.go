@@ -42,35 +42,41 @@ type orderedStep struct {
 	fields     object
 	credential string // the header that an unconditional guard needs
 	responds   bool   // it responds with content as soon as it runs, if it is asked to
+	public     bool   // it may do so before the guards
 }
 
 func drawOrderedStep(t *rapid.T, id string) orderedStep {
 	module := func(name string) object { return object{"module": name, "options": object{"id": id}} }
 	asked := "header({'X-Act': '" + id + "'})"
 	step := pick(t, "step",
-		orderedStep{object{"key-auth": object{"forward": true}}, "X-Api-Key", false},
-		orderedStep{object{"authenticate": object{"module": "session"}}, "X-Session", false},
-		orderedStep{object{"module": "check", "options": object{"id": id}, "guard": true}, "X-Signed", true},
-		orderedStep{module("early"), "", true},
-		orderedStep{module("sends"), "", true},
-		orderedStep{module("picks"), "", true},
-		orderedStep{object{"module": "whole", "when": asked}, "", true},
-		orderedStep{object{"caddy": "respond content", "when": asked}, "", true},
-		orderedStep{module("late"), "", false},
-		orderedStep{module("saves"), "", false},
-		orderedStep{object{"caddy": "respond /case/missing 404"}, "", false},
-		orderedStep{object{"cache": object{"ttl": "1h"}}, "", false},
+		orderedStep{fields: object{"key-auth": object{"forward": true}}, credential: "X-Api-Key"},
+		orderedStep{fields: object{"authenticate": object{"module": "session"}}, credential: "X-Session"},
+		orderedStep{
+			fields:     object{"module": "check", "options": object{"id": id}, "guard": true},
+			credential: "X-Signed",
+			responds:   true,
+		},
+		orderedStep{fields: module("early"), responds: true},
+		orderedStep{fields: module("sends"), responds: true},
+		orderedStep{fields: module("picks"), responds: true},
+		orderedStep{fields: object{"module": "whole", "when": asked}, responds: true},
+		orderedStep{fields: object{"caddy": "respond content{header.X-Act}", "when": asked}, responds: true},
+		orderedStep{fields: object{"caddy": "respond content", "when": asked}, responds: true, public: true},
+		orderedStep{fields: module("late")},
+		orderedStep{fields: module("saves")},
+		orderedStep{fields: object{"caddy": "respond /case/missing 404"}},
+		orderedStep{fields: object{"cache": object{"ttl": "1h"}}},
 	)
 	if step.responds && oneIn(t, "public", 5) {
 		step.fields["public"] = true
+		step.public = true
 	}
 
 	return step
 }
 
-// Under strictGuards, no client gets a successful response until every guard has admitted it, except from a public
-// step, and no upstream gets its value of another service's identity header. With or without that setting, the former
-// holds for every route that audit calls guarded.
+// No client gets a successful response until every guard has admitted it, except from a public step, and no upstream
+// gets its value of another service's identity header.
 func TestStrictGuardsModel(t *testing.T) {
 	count := mark.Sample(t, sampleCount, caseCount)
 	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -99,9 +105,8 @@ func TestStrictGuardsModel(t *testing.T) {
 			}
 		}
 
-		strict := !oneIn(t, "released", 4)
 		s.admin(t, http.MethodPost, "/apply", toJSON(object{"operations": []object{
-			{"kind": "namespace", "put": object{"name": "default", "strictGuards": strict, "use": uses[0]}},
+			{"kind": "namespace", "put": object{"name": "default", "strictGuards": true, "use": uses[0]}},
 			{"kind": "service", "put": object{"name": "second", "namespace": "default", "urls": urls, "use": uses[2]}},
 			{"kind": "route", "put": object{
 				"name": "case", "namespace": "default", "paths": []string{"/case/*"}, "service": "second",
@@ -109,7 +114,7 @@ func TestStrictGuardsModel(t *testing.T) {
 			}},
 		}}))
 
-		promised := strict || s.accessOf(t, "case") == audit.Guarded
+		promised := s.accessOf(t, "case") == audit.Guarded
 		for act := range len(steps) + 1 { // in the last round, no step acts
 			for _, lacks := range []string{"nothing", "X-Api-Key", "X-Session", "X-Signed"} {
 				header := http.Header{
@@ -119,7 +124,7 @@ func TestStrictGuardsModel(t *testing.T) {
 
 				delete(header, lacks)
 				rejecter := slices.IndexFunc(steps, func(step orderedStep) bool { return step.credential == lacks })
-				public := act < len(steps) && steps[act].fields["public"] == true
+				public := act < len(steps) && steps[act].public
 				exempt := public && act < rejecter
 				early := act < len(steps) && steps[act].responds && !public &&
 					slices.ContainsFunc(steps[act+1:], func(step orderedStep) bool { return step.credential != "" })
@@ -133,18 +138,18 @@ func TestStrictGuardsModel(t *testing.T) {
 					served := got.Status < 300 || strings.Contains(got.Body+got.Header.Get("X-Leak"), "content")
 					var problem string
 					switch {
-					case strict && strings.Contains(got.Body, "forged"):
+					case strings.Contains(got.Body, "forged"):
 						problem = "the upstream got a forged header"
-					case rejecter >= 0 && !exempt:
-						if promised && served {
+					case rejecter >= 0 && (!exempt || promised):
+						if served {
 							problem = "a guard was avoided"
 						}
-					case path == "/case/page" && served == (strict && early):
-						problem = "only early responses under strictGuards should be withheld"
+					case path == "/case/page" && served == early:
+						problem = "only early responses should be withheld"
 					}
 					if problem != "" {
-						t.Fatalf("%s: %s, strict %t, step %d, no %s, %s\n%s",
-							problem, path, strict, act, lacks, toJSON(uses), got)
+						t.Fatalf("%s: %s, step %d, no %s, %s\n%s",
+							problem, path, act, lacks, toJSON(uses), got)
 					}
 				}
 			}

@@ -16,7 +16,7 @@ import (
 func TestAuditOfLateGuards(t *testing.T) {
 	t.Parallel()
 	g, up := fixture.Start(t, fixture.Caddyfile), harness.NewUpstream(t, "up", harness.HTTP)
-	g.SetNamespace(`"denyByDefault": true, "strictGuards": true`)
+	g.SetNamespace(`"denyByDefault": true`)
 	g.Service("open", nil, up.URL)
 	g.Service("locked", fixture.Use(fixture.With("key-auth", fields{})), up.URL)
 
@@ -55,10 +55,11 @@ func TestAuditOfLateGuards(t *testing.T) {
 		{"locked", quota + ", by: '{client_ip}'}", 401, ""},
 		{"locked", key + ", " + quota + "}", 401, ""},
 		{"locked", "rate-limit: {limit: 99, window: 1m}", 401, ""},
-		{"locked", "caddy: respond /r 200", 403, "withheld-response"},
+		{"locked", "caddy: respond /r 200", 200, ""},
+		{"locked", "caddy: 'respond /r {header.X-Token}'", 403, "withheld-response"},
 		{"locked", "{caddy: respond /r ok, public: true}", 200, ""},
 		{"locked", "caddy: respond /old gone 410", 401, ""},
-		{"locked", `{caddy: respond 204, when: "method('OPTIONS')"}`, 401, ""},
+		{"locked", `{caddy: "respond {query.a} 200", when: "method('OPTIONS')"}`, 401, ""},
 		{"locked", local + `, {module: page, when: "path('/r')"}`, 403, "withheld-response"},
 		{"open", "module: health, " + key, 403, "withheld-response"},
 		{"open", "authenticate: {module: form}, " + key, 403, "withheld-response"},

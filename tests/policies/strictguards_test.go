@@ -17,7 +17,7 @@ import (
 func TestStrictGuards(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartWithKey(t, harness.Replace(withDirectives("reverse_proxy"), "\tdgate\n", "\tlog\n\tdgate\n"))
-	g.SetNamespace(`"denyByDefault": true, "strictGuards": true, "errors": "json"`)
+	g.SetNamespace(`"denyByDefault": true, "errors": "json"`)
 	other := harness.NewUpstream(t, "other", harness.HTTP)
 	key, local := fixture.With("key-auth", fields{}), fixture.With("ip", fields{"allow": "127.0.0.0/8"})
 	memo := fields{"module": "memo"}
@@ -47,7 +47,7 @@ func TestStrictGuards(t *testing.T) {
 		200 GET /site/robots.txt
 		401 GET /site/other`)
 
-	if err := g.AwaitLog(`"reason":"[^"]*strictGuards: module memo has responded before`); err != nil {
+	if err := g.AwaitLog(`"reason":"[^"]*module memo has responded before`); err != nil {
 		t.Error(err)
 	}
 	got := g.Do(harness.Request{Method: http.MethodOptions, URL: "/memo", Header: http.Header{
@@ -76,6 +76,39 @@ func TestStrictGuards(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "use[0].public") {
 		t.Errorf("public on a policy that serves nothing: %v", err)
 	}
+}
+
+func TestConstantTextIsPublic(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	key := fixture.With("key-auth", fields{})
+
+	for text, want := range map[string]int{
+		"respond /r 200":          200,
+		`respond "{host} is up"`:  200,
+		`respond {time.now.unix}`: 200,
+		"header Content-Type application/json\nrespond `{\"ok\": true}`": 200,
+
+		"respond {header.X-Token}":                   403,
+		"respond {uri}":                              403,
+		"respond {http.vars.a:b}":                    403,
+		"header X-Copy {header.X-Token}\nrespond ok": 403,
+	} {
+		g.On("/r", fixture.Use(fixture.With("caddy", text), key))
+		if got := g.Send("GET /r").Status; got != want {
+			t.Errorf("%q before a guard: got status %d, want %d", text, got, want)
+		}
+	}
+
+	// denyByDefault still covers a route whose only guard is skipped.
+	g.SetNamespace(`"denyByDefault": true`)
+	health := fixture.With("caddy", "respond /site/healthz 200")
+	g.On("/site/*", fixture.Use(health, key))
+	g.On("/r", fixture.Use(fields{"key-auth": fields{}, "when": "method('POST')"}, fixture.With("caddy", "respond ok")))
+	g.Expect(`
+		200 GET /site/healthz
+		401 GET /site/other
+		403 GET /r`)
 }
 
 func TestWarningsOfSecondServicesAndLoginModules(t *testing.T) {

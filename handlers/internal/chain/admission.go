@@ -29,14 +29,17 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 		servesLogin := st.traits.IdentifiesClients && definition.Modules() == nil
 		guardPending = guardPending || (st.traits.AdmitsAsGuard && router.CoversAllRequests(chain.Steps, st.index))
 
+		// Without a later guard, only denyByDefault can withhold constant text, and then the route is not public.
+		isPublic := definition.Public || (st.traits.ServesOnlyConstantText && laterStepIsGuard)
+
 		c.steps[i].admission = admission.Step{
 			Kind:             kindOf(st.traits),
 			NeedsAdmission:   st.traits.NeedsAdmission,
 			MayReachUpstream: st.traits.MayReachUpstream,
-			Public:           definition.Public,
+			Public:           isPublic,
 			LaterStepIsGuard: laterStepIsGuard,
 			GuardPending:     guardPending,
-			MayAlwaysRespond: definition.Public || isLastGuard || servesLogin,
+			MayAlwaysRespond: isPublic || isLastGuard || servesLogin,
 		}
 		laterStepIsGuard = laterStepIsGuard || st.traits.AdmitsAsGuard
 	}
@@ -50,7 +53,7 @@ func (c *compiled) gateSteps(chain *gateway.Chain) {
 	for i, st := range c.steps {
 		if st.admission.MayAlwaysRespond {
 			c.steps[i].admission.Gated = behindGate
-		} else if !servesNoContent(st.traits, chain.Steps[st.index]) {
+		} else if !st.traits.NeverServesContent && !servesNoContent(st.traits, chain.Steps[st.index]) {
 			c.steps[i].admission.Gated = true
 			behindGate = true
 		}

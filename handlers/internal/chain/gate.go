@@ -17,9 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// serveGated calls serve with a [gate] as the response writer of a step, so that under strictGuards the step cannot
-// respond with a success before the guards (the steps that admit only some clients) have accepted the request. If the
-// gate withholds the response, the headers that the step has set are undone and the result is an error with status 403.
+// serveGated calls serve with a [gate] as the response writer of a step, so that the step cannot respond with a
+// success before the guards (the steps that admit only some clients) have accepted the request. If the gate withholds
+// the response, the headers that the step has set are undone and the result is an error with status 403.
 func (run *run) serveGated(
 	st *step, w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter) error,
 ) (err error) {
@@ -59,18 +59,18 @@ func (run *run) withheldError(st *step) error {
 	source := run.chain.Source.Steps[st.index]
 	name := cmp.Or(source.Policy, "module "+source.Module)
 	return httpmsg.Errorf(http.StatusForbidden,
-		"strictGuards: %s has responded before the guards have accepted the request: "+
+		"%s has responded before the guards have accepted the request: "+
 			"move it after them, or set public: true on its step", name)
 }
 
 // errWithheld stops a step from writing a withheld body, which may be an endless stream.
-var errWithheld = errors.New("strictGuards withholds the response")
+var errWithheld = errors.New("the response is withheld, because a guard has yet to accept the request")
 
 // gate is the response writer of a step that runs while a guard has yet to accept the request.
 type gate struct {
 	httpwriter.Interceptor
 	state          *admission.State // whether the guards have accepted the request
-	step           admission.Step   // whether this step is exempt from strictGuards
+	step           admission.Step   // whether this step may respond before that
 	earlierHeaders http.Header      // the response headers of earlier steps
 	isPreflight    bool
 	decided        bool // BeforeHeader has seen the final status

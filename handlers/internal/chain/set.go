@@ -9,7 +9,7 @@
 //
 // serve.go runs a request through a chain, with the help of:
 //   - select.go: which steps apply, by their `when`
-//   - gate.go: withholding early responses under strictGuards
+//   - gate.go: withholding responses that come before a guard
 //   - detour.go: switching to the steps of the service that fetchUpstream has chosen
 //   - logins.go: withholding the cookies and passwords of logins that the route does not need
 //   - verify.go: the guards of other routes, for a path that an upstream may interpret differently

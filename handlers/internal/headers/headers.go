@@ -69,6 +69,9 @@ func (h *Headers) AdjustTraits(t *policy.Traits) {
 	t.KeepsRequest = len(h.RequestSet)+len(h.RequestAdd)+len(h.RequestRemove) == 0
 }
 
+// MayServe reports that the policy never responds with content, which later guards would have to protect.
+func (*Headers) MayServe() bool { return false }
+
 // HasLiteralOptions tells the gateway that braces in the options are not placeholders.
 func (*Headers) HasLiteralOptions() {}
 

@@ -12,13 +12,14 @@
 // such as cache. At a step that may reach an upstream by itself, it gets 403 unless that step is marked public.
 // Likewise, the requestHandler of a step does run if that step is public or is itself the guard.
 //
-// # strictGuards
+// # Early responses
 //
 // No client gets a successful response while its request is denied, or has yet to pass a guard that every request
 // meets. Nothing predicts which steps respond. Instead, a step that runs in that state writes through a gate, which
 // asks [State.MaySend] when the response begins. So it makes no difference whether the step responds by itself, or
-// turns the failure of a later one into a success. Public steps, login policies and the last guard are exempt.
-// The gate (gate.go in the chain) also lets the response to a CORS preflight pass, without its body.
+// turns the failure of a later one into a success. Public steps, login policies and the last guard are exempt. A step
+// that sends only constant text before a guard counts as public. The gate (gate.go in the chain) also lets the response
+// to a CORS preflight pass, without its body.
 //
 // # Refusals
 //
@@ -31,8 +32,7 @@ package admission
 
 // Route has the settings that apply to a request's route.
 type Route struct {
-	NeedsGuard   bool // the namespace has denyByDefault, and the route is not public
-	StrictGuards bool
+	NeedsGuard bool // the namespace has denyByDefault, and the route is not public
 }
 
 // Step describes a step and its place in a chain.
@@ -40,11 +40,11 @@ type Step struct {
 	Kind             Kind
 	NeedsAdmission   bool // it serves or copies admitted requests
 	MayReachUpstream bool // it may reach an upstream by itself
-	Public           bool // the user lets it respond before the guards
+	Public           bool // it may respond before the guards
 	LaterStepIsGuard bool // a later step is a guard
 	GuardPending     bool // this step or a later one is a guard that every request meets
-	Gated            bool // under strictGuards, its responses need a gate, or open that of an earlier step
-	MayAlwaysRespond bool // strictGuards allows its own responses
+	Gated            bool // its responses need a gate, or open that of an earlier step
+	MayAlwaysRespond bool // its own responses pass the gates
 }
 
 // Decision says what to do with a step that applies to a request.
@@ -63,7 +63,7 @@ type State struct {
 	current    Kind // of the step that the request has entered and not yet passed
 	accepted   bool // by a guard of the current route
 	guardAhead bool // a guard follows the current step, or denyByDefault has yet to see one
-	withheld   bool // strictGuards allows no successful response yet
+	withheld   bool // no successful response is allowed yet
 }
 
 // BeginRoute reports that the request has matched a route. The guards of an earlier handler's route do not count.
@@ -74,7 +74,7 @@ func (s *State) BeginStep(route Route, step Step) Decision {
 	denied := s.LacksRequiredGuard(route)
 	s.current = step.Kind
 	s.guardAhead = step.LaterStepIsGuard || denied
-	s.withheld = route.StrictGuards && (step.GuardPending || denied)
+	s.withheld = step.GuardPending || denied
 
 	switch {
 	case denied && step.NeedsAdmission:
@@ -95,7 +95,7 @@ func (s *State) Accept() { s.accepted = true }
 func (s *State) MarkGuardsUnknown() { s.current = Guard }
 
 // EndSteps reports that no step remains in the chain. The chain of a service that a hook has chosen may still follow.
-func (s *State) EndSteps(route Route) { s.withheld = route.StrictGuards && s.LacksRequiredGuard(route) }
+func (s *State) EndSteps(route Route) { s.withheld = s.LacksRequiredGuard(route) }
 
 // LeaveChain reports that no other chain follows. Only the checks that policies have deferred remain, such as budgets.
 func (s *State) LeaveChain() {
@@ -120,8 +120,8 @@ func (s *State) BeginHandler() { s.guardAhead = false }
 // LacksRequiredGuard reports whether denyByDefault keeps the request from being served.
 func (s *State) LacksRequiredGuard(route Route) bool { return route.NeedsGuard && !s.accepted }
 
-// MaySend reports whether strictGuards lets a response pass the gate of a step. Once an exempt step has responded, the
-// gates of earlier steps are open too.
+// MaySend reports whether a response may pass the gate of a step. Once an exempt step has responded, the gates of
+// earlier steps are open too.
 func (s *State) MaySend(step Step, status int) bool {
 	if !isSuccess(status) {
 		return true

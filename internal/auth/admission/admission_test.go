@@ -12,23 +12,23 @@ func statusesWhere(holds func(status int) bool) []int {
 }
 
 func TestVerdicts(t *testing.T) {
-	deny, strict, both := Route{NeedsGuard: true}, Route{StrictGuards: true}, Route{true, true}
+	deny := Route{NeedsGuard: true}
 	for name, c := range map[string]struct {
 		route         Route
 		step          Step
 		before, after Decision // a guard has accepted the request
 	}{
 		"open route": {
-			Route{}, Step{NeedsAdmission: true, MayReachUpstream: true, Gated: true, GuardPending: true}, Run, Run,
+			Route{}, Step{NeedsAdmission: true, MayReachUpstream: true, Gated: true}, Run, Run,
 		},
-		"policy":           {both, Step{GuardPending: true}, Run, Run},
+		"policy":           {deny, Step{GuardPending: true}, Run, Run},
 		"cache":            {deny, Step{NeedsAdmission: true}, Skip, Run},
 		"public cache":     {deny, Step{NeedsAdmission: true, Public: true}, Skip, Run},
 		"directive":        {deny, Step{MayReachUpstream: true}, Deny, Run},
 		"public directive": {deny, Step{MayReachUpstream: true, Public: true}, Run, Run},
-		"module":           {both, Step{Gated: true}, RunGated, Run},
-		"between guards":   {strict, Step{Gated: true, GuardPending: true}, RunGated, RunGated},
-		"no guard pending": {strict, Step{Gated: true, LaterStepIsGuard: true}, Run, Run},
+		"module":           {deny, Step{Gated: true}, RunGated, Run},
+		"between guards":   {Route{}, Step{Gated: true, GuardPending: true}, RunGated, RunGated},
+		"no guard pending": {Route{}, Step{Gated: true, LaterStepIsGuard: true}, Run, Run},
 	} {
 		var s State
 		got := []Decision{s.BeginStep(c.route, c.step)}
@@ -43,7 +43,7 @@ func TestVerdicts(t *testing.T) {
 }
 
 func TestGatedStepSendsNoSuccessBeforeAdmission(t *testing.T) {
-	route, failures := Route{true, true}, statuses[2:]
+	route, failures := Route{NeedsGuard: true}, statuses[2:]
 	for name, c := range map[string]struct {
 		events func(*State)
 		want   []int

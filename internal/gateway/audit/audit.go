@@ -33,7 +33,7 @@ const (
 	Conditional = "conditional"
 	// Guarded endpoints have a guard that always runs.
 	Guarded = "guarded"
-	// Denied endpoints get 403 from denyByDefault or strictGuards for all requests.
+	// Denied endpoints get 403 for all requests: from denyByDefault, or because a module responds before a guard.
 	Denied = "denied"
 )
 

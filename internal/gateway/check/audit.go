@@ -206,7 +206,7 @@ func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, progra
 func (c traitCache) accessWithFindings(
 	route *router.Route, n *resource.Namespace, program programOf,
 ) (access, caveat string) {
-	access, caveat = c.accessInOrder(route, n, program)
+	access, caveat = c.accessInOrder(route, program)
 
 	findings := c.lateGuardFindings(route, n, program)
 	findings = append(findings, c.anonymousQuotaFindings(route, isLimitByUser)...)
@@ -241,13 +241,11 @@ func withServesRefused(caveat string, steps []resource.Step) string {
 
 // accessInOrder is like accessOf, but takes into account that a step may respond before a guard has run. caveat says
 // why a guard may not take effect, or is "".
-func (c traitCache) accessInOrder(
-	route *router.Route, n *resource.Namespace, program programOf,
-) (access, caveat string) {
+func (c traitCache) accessInOrder(route *router.Route, program programOf) (access, caveat string) {
 	steps := route.Steps
 	// The fields of order are indexes of steps, or -1 for none. A responder is a step before the last guard that can
 	// respond, and a required guard is one that every request must pass.
-	order := c.stepOrderOf(route, n.StrictGuards, program)
+	order := c.stepOrderOf(route, program)
 
 	describeEarly := func(i int, verb string) string {
 		return fmt.Sprintf(
@@ -258,15 +256,12 @@ func (c traitCache) accessInOrder(
 	switch {
 	case order.responderBlocked && order.firstPublic < 0:
 		caveat = describeEarly(order.unconditionalResponder, "responds")
-		return audit.Denied, caveat + ", which strictGuards turns into 403"
+		return audit.Denied, caveat + ", so clients get 403"
 	case order.unconditionalResponder >= 0:
 		steps = steps[:order.unconditionalResponder+1] // the later steps never run
 		caveat = describeEarly(order.unconditionalResponder, "responds")
 	case order.firstPossibleResponder >= 0:
 		caveat = describeEarly(order.firstPossibleResponder, "can respond")
-		if order.lastRequiredGuard >= 0 {
-			caveat += "; set strictGuards on namespace " + n.Name
-		}
 	case order.firstPublic >= 0:
 		caveat = describeEarly(order.firstPublic, "is public, and can respond")
 	case slices.ContainsFunc(steps[:order.lastGuard+1], func(step resource.Step) bool { return step.ServesRefused }):

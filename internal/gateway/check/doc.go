@@ -21,7 +21,7 @@
 //
 // Steps:
 //   - step.go: invalid options and conditions of steps, invalid `proxy` objects, and warnings about a list of steps
-//   - step_responder.go: steps that respond before a guard, and routes that need strictGuards
+//   - step_responder.go: steps that respond before a guard
 //   - step_oidc_paths.go: callback and logout paths that go to the wrong route. step_plans.go: misspelled plans
 //   - step_oidc_scopes.go: steps that share a login session, but ask for different scopes
 //   - step_grpcweb.go: grpc-web in front of a service without HTTP/2

@@ -143,24 +143,27 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 			guards + "module app requestHandler;" + a + marked, app, "error: not even with guard: true",
 		},
 
-		"guard after a handler":       {modules, a + `{"module":"respond"} login`, "route a: login never runs"},
+		"guard after a handler":       {modules, a + `{"module":"respond"} login`, "error: login never runs"},
 		"guard before a handler":      {modules, a + `login {"module":"respond"}`, ""},
-		"guard after a modifier":      {modules, a + `{"module":"check"} login`, "set strictGuards on namespace default"},
+		"guard after a modifier":      {modules, a + `{"module":"check"} login`, ""},
 		"guard after a response hook": {modules, a + `{"module":"tag"} login`, ""},
-		"modifier under strictGuards": {modules + guards, a + `{"module":"check"} login`, ""},
 		"public modifier":             {modules, a + `{"module":"check","public":true} login`, ""},
 		"public handler":              {modules + deny, a + `{"module":"respond","public":true,"when":"x"} login`, ""},
-		"handler of a public route":   {modules + deny, a + `{"module":"respond"} login public`, "login never runs"},
-		"handler under strictGuards":  {modules + guards, a + `{"module":"respond"} login public`, "error: login never"},
-		"strictGuards closes a route": {
-			modules + a + `{"module":"respond"} login`, "namespace default guards", "turns its responses into 403",
+		"handler of a public route":   {modules + deny, a + `{"module":"respond"} login public`, "error: login never"},
+		"module becomes a handler before a guard": {
+			modules + a + `{"module":"tag"} login`, "module tag requestHandler", "its responses become 403",
+		},
+		"stored handler before a guard": {
+			modules + a + `{"module":"tag"} login|module tag requestHandler`,
+			a + `{"module":"tag"} login`,
+			"its responses become 403",
 		},
 		"strictGuards turned off": {guards, "namespace default", "strictGuards is turned off"},
 		"second guard after a handler": {
-			modules + deny, a + `login {"module":"respond"} {"module":"check","guard":true}`, "module check never runs",
+			modules + deny, a + `login {"module":"respond"} {"module":"check","guard":true}`, "error: module check never runs",
 		},
 		"handler before the service's guard": {
-			modules + "service s login", a + `{"module":"respond"}`, "route a: login never runs",
+			modules + "service s login", a + `{"module":"respond"}`, "error: login never runs",
 		},
 
 		"address or login": {deny, a + office + outside, ""},
@@ -212,11 +215,12 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 
 func TestAuditClassification(t *testing.T) {
 	g, w := newFollowingGateway(t, 0)
-	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(`module m requestModifier; module h requestHandler;
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(`module m requestModifier; module h requestModifier;
 		route open GET /1; route public GET /2 public; route list GET /3 blocklist; route module GET /4 {"module":"m"};
 		route site GET /10 public {"module":"m"};
 		route office GET /8 {"login":{},"when":"!client_ip('::1')"}; route all GET /9 {"login":{},"when":"!client_ip('::/0')"};
 		route declared GET /5 {"module":"m","guard":true}; route when GET /6 {"login":{},"when":"x"}; route early GET /7 {"module":"h"} login`)...)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("module h requestHandler")...)
 
 	compare := func(want map[string]string) {
 		t.Helper()
@@ -234,13 +238,13 @@ func TestAuditClassification(t *testing.T) {
 
 	want := map[string]string{
 		"open": "public all", "public": "public", "list": "public all", "module": "unknown all",
-		"declared": "guarded", "when": "conditional some", "early": "unknown all",
+		"declared": "guarded", "when": "conditional some", "early": "denied all",
 		"office": "guarded some", "all": "conditional some", "site": "public",
 	}
 
 	compare(want)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("namespace default deny")...)
-	for _, name := range []string{"open", "list", "module", "early"} {
+	for _, name := range []string{"open", "list", "module"} {
 		want[name] = audit.Denied + " all"
 	}
 

@@ -21,10 +21,7 @@ import (
 // not name the route.
 func (c traitCache) lateGuardFindings(route *router.Route, n *resource.Namespace, program programOf) lint.Findings {
 	found := append(c.avoidedServiceGuards(route, n, program), c.anonymousQuotaFindings(route, c.isUserQuota)...)
-	if n.StrictGuards {
-		found = append(found, c.withheldResponses(route, program)...)
-	}
-	return found
+	return append(found, c.withheldResponses(route, program)...)
 }
 
 // lateGuardWarnings reports the lateGuardFindings of the affected routes.
@@ -97,11 +94,8 @@ func (c traitCache) avoidedServiceGuards(
 				continue
 			}
 
-			// With strictGuards, a module of the route is reported if it acts before the guard has identified the
-			// client, unless its step is public, and so meant to run for everyone. Without strictGuards, the rule
-			// early-response covers the module.
 			isRouteStep := i >= len(n.Steps())
-			actsBeforeLogin := n.StrictGuards && traits.IdentifiesClients && isRouteStep && !step.Public
+			actsBeforeLogin := traits.IdentifiesClients && isRouteStep && !step.Public
 			prog := program(route, step.Module)
 			switch {
 			case hasHook(prog, hook.FetchUpstream):
@@ -156,14 +150,14 @@ func isLimitByUser(step resource.Step) bool {
 	return step.Policy == "rate-limit" && (byPlan || strings.Contains(by, "{http.auth.user."))
 }
 
-// withheldResponses reports the steps that serve content before the last guard that every request must pass. The
-// setting strictGuards rejects such responses.
+// withheldResponses reports the steps that serve content before the last guard that every request must pass. Such
+// responses get 403.
 func (c traitCache) withheldResponses(route *router.Route, program programOf) (found lint.Findings) {
-	guardIndex := c.stepOrderOf(route, true /* strictGuards */, program).lastRequiredGuard
+	guardIndex := c.stepOrderOf(route, program).lastRequiredGuard
 	for _, step := range route.Steps[:max(guardIndex, 0)] {
-		if !step.Public && c.servesContent(route, step, program) {
+		if !c.isPublic(step) && c.servesContent(route, step, program) {
 			found.Add(lint.WithheldResponse, "",
-				"%s responds before a later %s, which strictGuards turns into 403: "+
+				"%s responds before a later %s, so clients get 403: "+
 					"set public: true on the step if anyone may get its response, or move it after the guard",
 				asRouterGuard(step), asRouterGuard(route.Steps[guardIndex]))
 		}

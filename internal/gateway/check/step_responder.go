@@ -1,6 +1,7 @@
 package check
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -23,46 +24,48 @@ func firstResponderIndex(route *router.Route, steps []resource.Step, program pro
 // only some clients. An index is -1 if there is no such step.
 type stepOrder struct {
 	lastGuard              int
-	lastRequiredGuard      int // the last guard that every request must pass; strictGuards waits for it
+	lastRequiredGuard      int // the last guard that every request must pass; earlier successes get 403
 	unconditionalResponder int // a step before lastGuard that no request gets past
 	// firstPossibleResponder is the first step before lastGuard that is not public, and whose success reaches the
-	// client.
+	// client, because the guards after it have conditions.
 	firstPossibleResponder int
-	firstPublic            int // the first step before lastGuard that is marked public
+	firstPublic            int // the first step before lastGuard that is public
 
-	responderBlocked bool // strictGuards rejects the successful responses of unconditionalResponder
+	responderBlocked bool // the successful responses of unconditionalResponder get 403
 }
 
-// stepOrderOf finds the steps of a route that can respond before its guards. strictGuards is the setting of the route's
-// namespace, which turns a success into 403 unless a guard has accepted the request. program looks up a module's
-// program.
-func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program programOf) stepOrder {
+// stepOrderOf finds the steps of a route that can respond before its guards. program looks up a module's program.
+func (c traitCache) stepOrderOf(route *router.Route, program programOf) stepOrder {
 	firstGuard, lastGuard, lastRequiredGuard := c.guardIndexes(route.Steps)
 	order := stepOrder{lastGuard: lastGuard, lastRequiredGuard: lastRequiredGuard, firstPossibleResponder: -1}
 
 	beforeLastGuard := route.Steps[:max(order.lastGuard, 0)]
 	order.unconditionalResponder = firstResponderIndex(route, beforeLastGuard, program)
-	order.firstPublic = slices.IndexFunc(beforeLastGuard, func(step resource.Step) bool { return step.Public })
+	order.firstPublic = slices.IndexFunc(beforeLastGuard, c.isPublic)
 
 	// The loop runs backward, so firstPossibleResponder ends up as the first such step.
 	for i, step := range slices.Backward(beforeLastGuard) {
-		if step.Public {
+		if c.isPublic(step) {
 			continue
 		}
 		beforeAnyGuard := route.NeedsGuard() && i < firstGuard // denyByDefault applies to the route
 		beforeRequiredGuard := i < order.lastRequiredGuard
-		if strictGuards && (beforeRequiredGuard || beforeAnyGuard) { // its successful responses get 403
+		if beforeRequiredGuard || beforeAnyGuard { // its successful responses get 403
 			order.responderBlocked = order.responderBlocked || i == order.unconditionalResponder
 			continue
 		}
 
 		// If no guard is required of every request, the conditional ones count.
-		precedesGuard := beforeRequiredGuard || order.lastRequiredGuard < 0
-		if precedesGuard && c.mayServeContent(route, step, beforeAnyGuard, program) {
+		if order.lastRequiredGuard < 0 && c.mayServeContent(route, step, program) {
 			order.firstPossibleResponder = i
 		}
 	}
 	return order
+}
+
+// isPublic reports whether a step that precedes a guard may respond before it.
+func (c traitCache) isPublic(step resource.Step) bool {
+	return step.Public || c.traitsOf(asRouterGuard(step)).ServesOnlyConstantText
 }
 
 // guardIndexes returns the indexes of the first guard, the last guard, and the last guard that every request must pass
@@ -84,63 +87,33 @@ func (c traitCache) guardIndexes(steps []resource.Step) (first, last, lastRequir
 	return first, last, lastRequired
 }
 
-// mayServeContent reports whether a step can respond with content. beforeAnyGuard is true if the route is under
-// denyByDefault and no guard precedes the step. A requestHandler or a step that may reach an upstream is then not run.
-func (c traitCache) mayServeContent(
-	route *router.Route,
-	step resource.Step,
-	beforeAnyGuard bool,
-	program programOf,
-) bool {
+// mayServeContent reports whether a step can respond with content.
+func (c traitCache) mayServeContent(route *router.Route, step resource.Step, program programOf) bool {
 	g := asRouterGuard(step)
 	if step.Module != "" {
-		prog := program(route, step.Module)
-		return canIntercept(prog, g) && (!beforeAnyGuard || !hasHook(prog, hook.RequestHandler))
+		return canIntercept(program(route, step.Module), g)
 	}
 
 	// Only a policy whose behavior is unknown, such as a plugin, may respond.
 	traits := c.traitsOf(g)
-	denied := beforeAnyGuard && traits.MayReachUpstream
-	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServesContent && !denied
+	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServesContent
 }
 
-// checkResponders warns about guards that never run because a module responds first, and about routes whose guards need
-// strictGuards. It rejects a changed route if strictGuards would turn that module's responses into 403.
+// checkResponders warns about guards that never run because a module responds first. It rejects a route whose steps
+// change if that module's responses would get 403.
 func (c *checker) checkResponders() { c.warnOfAffectedRoutes(c.examineResponders) }
 
 // examineResponders is checkResponders for one route. It returns the warning, if there is one.
 func (c *checker) examineResponders(draft *namespaceDraft, route *router.Route) (_ lint.Finding, found bool) {
 	exposure := c.exposure
-	strictGuards := draft.namespaceAfter.StrictGuards
-	order := exposure.stepOrderOf(route, strictGuards, exposure.programs.after)
-	if order.unconditionalResponder < 0 && (order.firstPossibleResponder < 0 || strictGuards) {
-		return lint.Finding{}, false // no step responds early, or strictGuards already covers it
+	order := exposure.stepOrderOf(route, exposure.programs.after)
+	if order.unconditionalResponder < 0 {
+		return lint.Finding{}, false
 	}
 	if route.NeedsGuard() && exposure.denialOf(route, exposure.programs.after).rejectsAll {
 		return lint.Finding{}, false // denyByDefault rejects every request of the route, which checkDenials reports
 	}
-	if order.unconditionalResponder >= 0 {
-		return c.examineUnreachableGuard(route, order)
-	}
-	if order.lastRequiredGuard < 0 && !route.NeedsGuard() {
-		return lint.Finding{}, false
-	}
 
-	key := route.Resource.Key()
-	return lint.EarlyResponse.At(
-		key,
-		"use",
-		"route %s: %s can respond before %s has accepted the request: set strictGuards on namespace %s",
-		key.Name,
-		asRouterGuard(route.Steps[order.firstPossibleResponder]),
-		asRouterGuard(route.Steps[order.lastGuard]),
-		key.Namespace,
-	), true
-}
-
-// examineUnreachableGuard returns the warning for a route whose last guard follows an unconditional responder. If the
-// route is changed and strictGuards blocks that responder, it rejects the route instead.
-func (c *checker) examineUnreachableGuard(route *router.Route, order stepOrder) (_ lint.Finding, found bool) {
 	key := route.Resource.Key()
 	problem := fmt.Sprintf(
 		"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",
@@ -148,8 +121,11 @@ func (c *checker) examineUnreachableGuard(route *router.Route, order stepOrder) 
 		route.Steps[order.unconditionalResponder].Module,
 	)
 	if order.responderBlocked {
-		problem += "; until then, strictGuards turns its responses into 403"
-		if c.changed[key] {
+		problem += "; until then, its responses become 403"
+
+		// A stored route must stay loadable. It fails closed.
+		stored := draft.routeBefore(key.Name)
+		if stored == nil || !bytes.Equal(stored.Resource.Use, route.Resource.Use) {
 			c.rejectSteps(key, problem)
 			return lint.Finding{}, false
 		}

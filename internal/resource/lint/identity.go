@@ -24,13 +24,9 @@ var (
 	UnreachableGuard = define("unreachable-guard",
 		"A guard never runs, because a module before it has a `requestHandler`, which responds to every request.",
 		"Put the guard before the module, or remove the guard.")
-	EarlyResponse = define("early-response",
-		"A module or a `caddy` step runs before a guard. If it responds, the client gets that response without "+
-			"passing the guard. The guards of a service run after all steps of the route.",
-		"Set `strictGuards` on the namespace. If anyone may get the step's responses, set `public: true` on the step.")
 	WithheldResponse = define("withheld-response",
-		"A step sends a successful response before a guard, such as a health check or a login form. `strictGuards` "+
-			"turns that response into 403.",
+		"A step sends a successful response before a guard, such as a login form. The client gets 403 instead. A "+
+			"`caddy` step that sends only constant text is exempt.",
 		"If anyone may get the response, set `public: true` on the step. Otherwise, move the step after the guard.")
 	ModuleBeforeGuard = define("module-before-guard",
 		"A route's module runs before its service authenticates the client. The module does not see the user, so a "+

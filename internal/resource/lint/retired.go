@@ -4,6 +4,7 @@ package lint
 // an unknown name. When you delete a rule, add its name here.
 var retiredRules = []Rule{
 	"changed-behavior",
+	"early-response",
 	"import-conflict",
 	"import-keeps-edit",
 	"import-leftover",

@@ -9,9 +9,10 @@ type ContentServer interface {
 }
 
 // Responder is a handler that knows whether it sends a successful response to some requests, as that of caddy does.
-// Other handlers are not known to. See [Traits.ServesContent].
+// Other handlers are not known to. See [Traits.ServesContent] and [Traits.ServesOnlyConstantText].
 type Responder interface {
 	Serves() bool
+	ServesOnlyConstantText() bool
 }
 
 // Limiter is a handler that counts requests: that of rate-limit or concurrency. Other handlers have no counters of

@@ -42,10 +42,13 @@ type Traits struct {
 
 	// NeverRejects is true if the step is known to reject no request, so that avoiding it gains nothing.
 	NeverRejects bool
-	// NeverServesContent is true if a step that may be a guard is known to end requests only with errors and redirects.
+	// NeverServesContent is true if the step is known to end requests only with errors and redirects.
 	NeverServesContent bool
 	// ServesContent is true if the step is known to send a successful response to some requests.
 	ServesContent bool
+	// ServesOnlyConstantText is true if those responses have nothing that a guard protects, like that of a health check.
+	// Before a guard, such a step counts as public.
+	ServesOnlyConstantText bool
 
 	// CanRunOnCopy is true if the step can judge a copy of another route's request.
 	CanRunOnCopy bool
