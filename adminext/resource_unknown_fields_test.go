@@ -14,7 +14,7 @@ func TestUnknownFields(t *testing.T) {
 	for _, tt := range []struct{ method, path, body, want string }{
 		{"PUT", "route", `{"name":"r","paths":["/r"],"methods":["GET"],"uses":[{"key-auth":{}}]}`, "did you mean use?"},
 		{"DELETE", "route", `{"name":"r","namspace":"other"}`, "did you mean namespace?"},
-		{"PUT", "namespace", `{"name":"n","strictPath":true}`, "did you mean strictPaths?"},
+		{"PUT", "namespace", `{"name":"n","denyByDefaults":true}`, "did you mean denyByDefault?"},
 		{
 			"PUT",
 			"namespace",

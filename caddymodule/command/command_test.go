@@ -19,7 +19,7 @@ func TestCommandCompletion(t *testing.T) {
 		"keys":  {[]string{"dgate", "rt", "get", ""}, "name=\nnamespace=\n:6\n"},
 		"keys after a flag": {
 			[]string{"dgate", "-n", "a", "ns", "create", "na"},
-			"name=\ntags=\ndenyByDefault=\nstrictPaths=\nstrictGuards=\npreserveHost=\nerrors=\nuse:=\n:6\n",
+			"name=\ntags=\ndenyByDefault=\npreserveHost=\nerrors=\nuse:=\n:6\n",
 		},
 		"files":                  {[]string{"dgate", "mod", "mk", "payload@="}, ":0\n"},
 		"no script for programs": {[]string{"dgate", "complet"}, ":4\n"},

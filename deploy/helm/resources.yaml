@@ -1,8 +1,7 @@
 project: dgate-chart
+edition: 2027
 namespaces:
   - name: default
     denyByDefault: true
-    strictPaths: true
-    strictGuards: true
     preserveHost: true
     errors: json

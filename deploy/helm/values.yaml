@@ -55,10 +55,6 @@ existingSecret: ""
 # helm template and Argo CD cannot tell whether an installation is new, so they need true.
 project: auto
 
-# Whether that project includes strictGuards. auto sets it for a new installation, and leaves an existing one as it is.
-# helm template and Argo CD need true.
-strictGuards: auto
-
 # The Service for clients. The admin API has its own, which is always of the type ClusterIP.
 service:
   type: ClusterIP

@@ -77,7 +77,7 @@ func TestCommands(t *testing.T) {
 			want: result{
 				1,
 				"",
-				"input error: unused keys found - foo, bar; the keys are name, tags, denyByDefault, strictPaths, strictGuards, preserveHost, errors, use\n",
+				"input error: unused keys found - foo, bar; the keys are name, tags, denyByDefault, preserveHost, errors, use\n",
 			},
 		},
 		"a key that get does not take": {
@@ -609,7 +609,7 @@ func TestHelp(t *testing.T) {
 			if got.Code != 0 || got.Stderr != "" {
 				t.Errorf("%s = %+v, want exit code 0 and nothing on stderr", line, got)
 			}
-			for _, f := range kind.Fields {
+			for _, f := range kind.OfferedFields() {
 				if !strings.Contains(got.Stdout, "\n  "+f.Name+" ") || !strings.Contains(got.Stdout, f.Help) {
 					t.Errorf("%s does not describe %s", line, f.Name)
 				}
@@ -659,11 +659,11 @@ func TestCompletion(t *testing.T) {
 		"verbs": {"__completeNoDesc route cre", "create\n:4\n"},
 		"keys": {
 			"__completeNoDesc ns create na",
-			"name=\ntags=\ndenyByDefault=\nstrictPaths=\nstrictGuards=\npreserveHost=\nerrors=\nuse:=\n:6\n",
+			"name=\ntags=\ndenyByDefault=\npreserveHost=\nerrors=\nuse:=\n:6\n",
 		},
 		"keys that are new": {
 			"__completeNoDesc ns create name=x t",
-			"tags=\ndenyByDefault=\nstrictPaths=\nstrictGuards=\npreserveHost=\nerrors=\nuse:=\n:6\n",
+			"tags=\ndenyByDefault=\npreserveHost=\nerrors=\nuse:=\n:6\n",
 		},
 		"files":            {"__completeNoDesc module create name=x payload@=", ":0\n"},
 		"JSON and secrets": {"__completeNoDesc secret create name=x d", "namespace=\ndata@=\ntags=\n:6\n"},

@@ -22,7 +22,7 @@ func (s *commands) addCreateFlags(cmd *cobra.Command) {
 func (s *commands) addSafeDefaultsFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(
 		&s.safeDefaults, "safe-defaults", false,
-		"set denyByDefault, strictGuards, strictPaths, preserveHost and errors=json; key=value overrides them",
+		"set denyByDefault, preserveHost and errors=json; key=value overrides them",
 	)
 }
 

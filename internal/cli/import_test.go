@@ -83,21 +83,20 @@ func TestImport(t *testing.T) {
 	sh.mustRun(t, "service get mine -n shop")
 }
 
-// An import sets strictPaths on the namespaces that it creates, and keeps the setting of the others.
-func TestImportStrictPaths(t *testing.T) {
+// An import sets JSON errors on the namespaces that it creates, and keeps the setting of the others.
+func TestImportErrorFormat(t *testing.T) {
 	sh := newShell(t, nil)
 	from := originaltest.Start(t)
 	from.Resources["shop"]["collection"] = nil
-	for _, strict := range []string{"shop", "default"} {
+	for _, withJSON := range []string{"shop", "default"} {
 		sh.run(t, "import --from "+from.URL())
 		for _, name := range []string{"shop", "default"} {
-			if got := sh.run(t, "namespace get "+name).Stdout; strings.Contains(
-				got, `"strictPaths": true`,
-			) != (name == strict) {
-				t.Errorf("only %s should have strictPaths: %s", strict, got)
+			got := sh.run(t, "namespace get "+name).Stdout
+			if strings.Contains(got, `"errors": "json"`) != (name == withJSON) {
+				t.Errorf("only %s should have JSON errors: %s", withJSON, got)
 			}
 		}
-		sh.mustRun(t, "namespace set shop strictPaths=false", "namespace set default strictPaths=true")
+		sh.mustRun(t, "namespace set shop errors=", "namespace set default errors=json")
 	}
 }
 

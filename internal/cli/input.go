@@ -82,8 +82,9 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []keyValuePair, allowed 
 	}
 
 	if len(unknownKeys) > 0 {
+		offered := slices.DeleteFunc(slices.Clone(allowed), in.kind.HasRetiredField)
 		return nil, fmt.Errorf(
-			"input error: unused keys found - %s%s", strings.Join(unknownKeys, ", "), suggestKey(unknownKeys, allowed),
+			"input error: unused keys found - %s%s", strings.Join(unknownKeys, ", "), suggestKey(unknownKeys, offered),
 		)
 	}
 

@@ -74,7 +74,7 @@ func TestAdviceAboutRequiredNamespaceWorks(t *testing.T) {
 func TestAdviceAboutRequiredNamespaceKeepsChosenSettings(t *testing.T) {
 	sh := newShell(t, nil)
 	sh.mustRun(t, "namespace set default preserveHost=false", "route create manual paths=/manual public=true")
-	sh.applyText(t, editionLine+shopRoute, "", 1, "set default denyByDefault=true errors=json strictGuards=true")
+	sh.applyText(t, editionLine+shopRoute, "", 1, "set default denyByDefault=true errors=json\"")
 }
 
 func TestRemovedNamespaceEntryKeepsItsSteps(t *testing.T) {

@@ -21,10 +21,11 @@ var editions = map[string]map[string][]member{
 	"2027": {
 		"namespace": {
 			{"denyByDefault", mustMarshalJSON(true)},
-			{"strictPaths", mustMarshalJSON(true)},
-			{"strictGuards", mustMarshalJSON(true)},
 			{"preserveHost", mustMarshalJSON(true)},
 			{"errors", mustMarshalJSON(resource.ErrorsJSON)},
+			// These are retired, but part of what the edition stores: see [resource.SafeNamespace].
+			{"strictPaths", mustMarshalJSON(true)},
+			{"strictGuards", mustMarshalJSON(true)},
 		},
 		"service": {{"requestTimeout", mustMarshalJSON("15m")}, {"retries", mustMarshalJSON(1)}},
 		"module":  {{"edition", mustMarshalJSON(resource.Edition2027)}},
@@ -119,7 +120,7 @@ func (l *loader) checkEditions() {
 func (l *loader) warnOfMixedEditions() {
 	firstWithEdition := map[string]Resource{} // by project
 	for _, r := range slices.Backward(l.resources) {
-		if r.edition.name != "" {
+		if r.edition.name != "" && !r.isPackagedDefaults() {
 			firstWithEdition[r.Metadata().Project] = r
 		}
 	}
@@ -131,10 +132,7 @@ func (l *loader) warnOfMixedEditions() {
 			continue
 		}
 
-		// The file that DGate's installation package ships has no edition, but spells out the same settings. Users add
-		// their files to its project, which deserves no warning.
-		packaged := r.Metadata().Project == resource.PackagedProject && resource.IsAsInstalled(r.Object)
-		if file, _ := splitPlace(r.Place); !packaged && !warned[file] {
+		if file, _ := splitPlace(r.Place); !r.isPackagedDefaults() && !warned[file] {
 			warned[file] = true
 			l.warnings = append(l.warnings, lint.MixedEditions.At(
 				r.Key(), "", `this file has the older defaults, because "edition: %s" at %s holds only for that file`,
@@ -142,6 +140,12 @@ func (l *loader) warnOfMixedEditions() {
 			))
 		}
 	}
+}
+
+// isPackagedDefaults reports whether the resource is the namespace as DGate's installation package ships it. Users add
+// their files to its project, which deserves no warning, whether or not they have an edition.
+func (r Resource) isPackagedDefaults() bool {
+	return r.Metadata().Project == resource.PackagedProject && resource.IsAsInstalled(r.Object)
 }
 
 // editionPlace returns "file:line" for the edition of the resource's file.

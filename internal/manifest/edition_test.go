@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -149,5 +150,25 @@ func TestListedNamespaceWarnsOnlyIfEditionChangesOthers(t *testing.T) {
 				t.Errorf("listing {%s}: got the warning %q, want the ending %q", tt.written, got, tt.want)
 			}
 		})
+	}
+}
+
+// Users add their files to the project of the Linux package, with or without an edition.
+func TestPackagedFileMixesNoEditions(t *testing.T) {
+	current, err := os.ReadFile("../../packaging/resources.d/project.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const writtenOut = "project: dgate-package\nnamespaces: [{name: default, denyByDefault: true, " +
+		"strictPaths: true, strictGuards: true, preserveHost: true, errors: json}]\n"
+
+	for _, packaged := range []string{string(current), writtenOut} {
+		for _, own := range []string{"consumers: [{name: c}]", "edition: 2027\nconsumers: [{name: c}]"} {
+			dir := unpack(t, "-- project.yaml --\n"+packaged+"-- own.yaml --\n"+own)
+			files, err := Reader{LookupEnv: environment}.Read([]string{dir})
+			if err != nil || len(files.Warnings) > 0 {
+				t.Errorf("reading %q beside %q gave %v and %v, want neither", own, packaged, files.Warnings, err)
+			}
+		}
 	}
 }

@@ -335,7 +335,7 @@ func TestLoadErrorsNamePlaceAndCause(t *testing.T) {
 		"not YAML": {"services: [\n", "f.yaml:1: a list in [ ] or a mapping in { } is not closed"},
 		"not a key": {
 			"namespaces:\n  - {1: 2}\n",
-			"f.yaml:2: namespace: 1 is not a field of namespace; its fields are name, tags, denyByDefault, strictPaths, strictGuards, preserveHost, errors, use",
+			"f.yaml:2: namespace: 1 is not a field of namespace; its fields are name, tags, denyByDefault, preserveHost, errors, use",
 		},
 	}
 

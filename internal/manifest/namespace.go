@@ -112,8 +112,8 @@ func (f Files) guardsAtStake(from *resource.Namespace) []string {
 	hasConditional := slices.ContainsFunc(guards, func(guard string) bool {
 		return strings.HasSuffix(guard, conditionSuffix)
 	})
-	// Settings such as strictPaths keep requests from avoiding a guard, so losing them matters only if there is a guard
-	// to avoid: one on a moved resource, or a conditional one of the namespace.
+	// denyByDefault keeps requests from avoiding a guard, so losing it matters only if there is a guard to avoid: one
+	// on a moved resource, or a conditional one of the namespace.
 	if f.movesRestrictedResource || hasConditional {
 		return append(guardSettingsOf(from), guards...)
 	}
@@ -175,16 +175,11 @@ func restrictsAccess(obj resource.Object) bool {
 }
 
 // guardSettingsOf names the settings with which a namespace enforces guards.
-func guardSettingsOf(n *resource.Namespace) (settings []string) {
-	for name, on := range map[string]bool{
-		"denyByDefault": n.DenyByDefault, "strictPaths": n.StrictPaths, "strictGuards": n.StrictGuards,
-	} {
-		if on {
-			settings = append(settings, name)
-		}
+func guardSettingsOf(n *resource.Namespace) []string {
+	if n.DenyByDefault {
+		return []string{"denyByDefault"}
 	}
-	slices.Sort(settings)
-	return settings
+	return nil
 }
 
 // guardsOf names the steps with which a namespace may reject clients. It leaves out options, because issuers and

@@ -163,7 +163,7 @@ func TestGuardsOfMovedRoutes(t *testing.T) {
 
 func TestGuardsOfMovedPublicRoutes(t *testing.T) {
 	t.Parallel()
-	const settings = "denyByDefault, strictPaths"
+	const settings = "denyByDefault"
 	for _, c := range []struct{ namespaceSteps, routeSteps, serviceSteps, otherRoute, lost string }{
 		{},
 		{routeSteps: "cors: {}, module: m, caddy: respond ok"},

@@ -6,8 +6,8 @@ import "reflect"
 // They cannot be the defaults of the fields, because that would change existing gateways. A test compares this
 // definition with the resource files of init, the examples, the packages and the chart.
 //
-// Scripts rely on exactly these five settings through the flag --safe-defaults, so a further setting needs another
-// flag.
+// Scripts rely on exactly these settings through the flag --safe-defaults, so a further setting needs another flag.
+// The retired ones are among them, because older nodes of a cluster protect requests only if they are stored.
 func SafeNamespace(name string) *Namespace {
 	return &Namespace{
 		Name:          name,
@@ -20,7 +20,7 @@ func SafeNamespace(name string) *Namespace {
 }
 
 // IsAsInstalled reports whether obj is the namespace default with nothing but the safe defaults, as a Linux package
-// installs it. The file of 0.5.0, which an upgrade keeps, lacks strictGuards.
+// installs it. Retired settings do not count, because an upgrade keeps the file of the first installation.
 func IsAsInstalled(obj Object) bool {
 	n, ok := obj.(*Namespace)
 	if !ok {
@@ -28,6 +28,7 @@ func IsAsInstalled(obj Object) bool {
 	}
 
 	safe := SafeNamespace(DefaultNamespace)
+	safe.StrictPaths = n.StrictPaths
 	safe.StrictGuards = n.StrictGuards
 	safe.Meta = n.Meta
 	return reflect.DeepEqual(n, safe)

@@ -113,7 +113,7 @@ func TestChartProject(t *testing.T) {
 	}
 	k := newKubernetes(t)
 
-	deploy := func(step string, wantDefaults bool, values ...string) (strictGuards bool) {
+	deploy := func(step string, wantDefaults bool, values ...string) {
 		t.Helper()
 		k.deploy(append(values, "replicas=1")...)
 		awaitCluster(t, k.container, "dgate-0")
@@ -122,7 +122,9 @@ func TestChartProject(t *testing.T) {
 		if strings.Contains(stored, "denyByDefault") != wantDefaults {
 			t.Fatalf("after %s, the namespace is %s", step, stored)
 		}
-		return strings.Contains(stored, "strictGuards")
+		if strings.Contains(stored, "strictGuards") != wantDefaults { // older pods need it during a rollout
+			t.Errorf("after %s, the namespace is %s, want strictGuards %t", step, stored, wantDefaults)
+		}
 	}
 
 	deploy("an installation as by an older chart", false, "project=false")
@@ -132,14 +134,9 @@ func TestChartProject(t *testing.T) {
 	k.uninstall()
 	k.mustCall("DELETE", core+"/persistentvolumeclaims/data-dgate-0", "", nil)
 	k.awaitEmptyList("persistentvolumeclaims")
-	if !deploy("a new installation", true) || !deploy("its upgrade", true) {
-		t.Error("a new installation lacks strictGuards")
-	}
-
-	deploy("an installation as by the chart of 0.5.0", true, "strictGuards=false")
-	if deploy("its upgrade", true, "strictGuards=auto") {
-		t.Error("an upgrade has set strictGuards")
-	}
+	deploy("a new installation", true)
+	deploy("its upgrade", true)
+	deploy("an upgrade with a retired value", true, "strictGuards=false")
 
 	rendered, err := run("helm", "template", "dgate", chart)
 	check(t, err)

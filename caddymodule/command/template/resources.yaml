@@ -2,8 +2,6 @@
 project: PROJECT # what you remove from these files is removed from the gateway
 edition: 2027 # the current defaults; write it in each file. Among them are these settings of the namespace:
 #   denyByDefault: true   each route needs a guard, such as "use: [key-auth: {}]", or "public: true"
-#   strictPaths: true     /Admin and /admin/ cannot avoid the authentication of /admin
-#   strictGuards: true    no step serves a client before the guards have accepted it
 #   preserveHost: true    upstreams without TLS get the client's Host header
 #   errors: json          404, 401 and other errors of the gateway have a JSON body
 modules:

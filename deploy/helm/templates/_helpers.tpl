@@ -47,13 +47,7 @@ lookup of a list returns nothing, not even an empty list.
 {{- $ownFiles := regexMatch `(?m)^\s*resources\s` .Values.caddyfile.dgate -}}
 {{- $wanted = and (or $new $declared) (not $ownFiles) -}}
 {{- end -}}
-{{- $strict := .Values.strictGuards -}}
-{{- if not (kindIs "bool" $strict) -}}
-{{- $strict = or $new (contains "strictGuards" $declared) -}}
-{{- end -}}
-{{- $file := .Files.Get "resources.yaml" | trim -}}
-{{- if not $strict }}{{ $file = replace "    strictGuards: true\n" "" $file }}{{ end -}}
-{{- if $wanted }}{{ $file }}{{ end -}}
+{{- if $wanted }}{{ .Files.Get "resources.yaml" | trim }}{{ end -}}
 {{- end -}}
 
 {{/*

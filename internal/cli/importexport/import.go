@@ -191,16 +191,11 @@ func (im *importer) importOriginal(cmd *cobra.Command) error {
 	return im.reportSkipped()
 }
 
-// applyNamespaceDefaults gives the namespaces among objs strict paths and JSON errors, as for any new namespace. The
-// default namespace is the exception, because it always exists already.
+// applyNamespaceDefaults gives the namespaces among objs JSON errors, as for any new namespace. The default namespace
+// is the exception, because it always exists already.
 func applyNamespaceDefaults(objs []resource.Object) {
 	for _, obj := range objs {
-		ns, ok := obj.(*resource.Namespace)
-		if !ok {
-			continue
-		}
-		ns.StrictPaths = ns.Name != resource.DefaultNamespace
-		if ns.StrictPaths {
+		if ns, ok := obj.(*resource.Namespace); ok && ns.Name != resource.DefaultNamespace {
 			ns.Errors = resource.ErrorsJSON
 		}
 	}

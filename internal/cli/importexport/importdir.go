@@ -156,7 +156,7 @@ func (im *importer) writeGenerated(generated *generatedDir, files []kong.File, r
 	if name := s.Flags.Namespace; name != "" && name != resource.DefaultNamespace {
 		fmt.Fprintf(
 			s.Stderr, "note: apply it with -n %[1]s; if that namespace is new, first run: "+
-				"%[2]s namespace create %[1]s errors=json strictPaths=true\n", name, s.ProgramName,
+				"%[2]s namespace create %[1]s errors=json\n", name, s.ProgramName,
 		)
 	}
 	return nil

@@ -20,6 +20,8 @@ type importTarget struct {
 	stored    []resource.Object
 }
 
+// newNamespace returns the namespace that an import creates. StrictPaths keeps other spellings of a path from avoiding
+// the imported validation and limits, even if no route has a guard.
 func newNamespace(name string) *resource.Namespace {
 	return &resource.Namespace{Name: name, StrictPaths: true, Errors: resource.ErrorsJSON}
 }

@@ -18,11 +18,12 @@ var harmlessFields = []string{
 	"name", "project", "tags",
 	"connectTimeout", "requestTimeout", "totalTimeout", "retries", "retryTimeout", "retryOn", "limits", "schedule",
 	"discoveryMaxAge", "http2Window",
-	"hosts", "methods", "when", "public", "denyByDefault", "strictPaths", "errors", "ownRedirects", "foreignRedirects",
+	"hosts", "methods", "when", "public", "denyByDefault", "errors", "ownRedirects", "foreignRedirects",
+	"strictPaths", "strictGuards",
 }
 
 // replayedFields are harmless if the rehearsal shows that upstreams get the same requests as before.
-var replayedFields = []string{"paths", "use", "modules", "strictGuards", "payload", "moduleType", "edition", "imports"}
+var replayedFields = []string{"paths", "use", "modules", "payload", "moduleType", "edition", "imports"}
 
 // mayBeNoticed reports whether an upstream may notice a change.
 func (d *deployment) mayBeNoticed(c candidate.Change) bool {

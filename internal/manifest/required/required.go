@@ -46,12 +46,11 @@ func (n Namespace) RequiredBy(owner string) bool {
 }
 
 // WithSafeDefaults returns a copy of a namespace with the safe defaults turned on, and the settings that were missing,
-// in YAML. An explicit preserveHost: false is the user's choice, and stays.
+// in YAML. An explicit preserveHost: false is the user's choice, and stays. Retired settings are turned on too, but
+// never count as missing.
 func WithSafeDefaults(n resource.Namespace) (_ *resource.Namespace, missing []string) {
 	for setting, present := range map[string]bool{
 		"denyByDefault: true": n.DenyByDefault,
-		"strictPaths: true":   n.StrictPaths,
-		"strictGuards: true":  n.StrictGuards,
 		"preserveHost: true":  n.PreserveHost != resource.ToggleUnset,
 		"errors: json":        n.Errors != "",
 	} {

@@ -125,7 +125,11 @@ func (s *Set) inputSchema(kind *resource.Kind) Schema {
 // addField adds the properties that can set a field, and returns their names.
 func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field) []string {
 	schema := s.fieldSchema(kind, f)
-	properties[f.Name] = withDescription(schema, f.Help, f.Default)
+	schema = withDescription(schema, f.Help, f.Default)
+	if f.Retired {
+		schema = s.hideFromCompletions(schema)
+	}
+	properties[f.Name] = schema
 	if !s.forFiles {
 		return []string{f.Name}
 	}

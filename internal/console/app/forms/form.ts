@@ -17,7 +17,7 @@ import { written } from "./values.ts";
 
 /** Optional fields that a form shows even while they are empty. The others are under "More". */
 const prominent: Record<string, string[]> = {
-  namespace: ["denyByDefault", "strictPaths", "strictGuards", "preserveHost", "errors", "use"],
+  namespace: ["denyByDefault", "preserveHost", "errors", "use"],
   service: ["requestTimeout", "totalTimeout", "identityHeaders", "use", "proxy"],
   route: ["hosts", "methods", "public", "use"],
   collection: ["schema", "visibility"],
@@ -51,7 +51,8 @@ export class Form {
       return field.name === "proxy" ? 2 : 1;
     };
 
-    const shown = this.controls.filter(([field]) => !(stored && isKey(field))).sort(([a], [b]) => rank(a) - rank(b));
+    const isHidden = (field: Field) => field.retired || (stored && isKey(field));
+    const shown = this.controls.filter(([field]) => !isHidden(field)).sort(([a], [b]) => rank(a) - rank(b));
 
     // A route's field `modules` is the original DGate's way to run a module. New routes list theirs in `use`.
     const isUsual = (field: Field) =>

@@ -54,14 +54,7 @@ const services: Column = {
 
 const safetySettings: Column = {
   label: "Safety settings",
-  text: ({ denyByDefault, strictPaths, strictGuards }) => {
-    const enabled = [
-      denyByDefault && "deny by default",
-      strictPaths && "strict paths",
-      strictGuards && "strict guards",
-    ];
-    return joined(enabled.filter(Boolean));
-  },
+  text: ({ denyByDefault }) => (denyByDefault ? "deny by default" : ""),
 };
 
 const certificate: Column = { label: "TLS", text: ({ cert, tls }) => (cert ? "own certificate" : `${tls ?? "auto"}`) };
