@@ -190,11 +190,9 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	p.show("#/key/+/fair/consumer=other/name=prod")
 	p.errorAt("name", "try other-prod")
 
-	put(t, c, "namespace/fair", `{}`)
 	p.show("#/route")
-	p.see(".row .badge.bad", "Bypassable")
-	p.do(chromedp.SendKeys(".filter", "bypass orders"))
+	p.do(chromedp.SendKeys(".filter", "guarded orders"))
 	p.press(".row", "orders")
-	p.see("[aria-label=Access] .badge.bad", "Bypassable")
+	p.see("[aria-label=Access] .badge.good", "Guarded")
 	p.choose(".switcher", "")
 }

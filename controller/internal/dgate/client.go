@@ -78,7 +78,6 @@ type response struct {
 
 type finding struct {
 	Rule, Message string
-	Remedy        string // the end of Message that says what to do, or ""
 	Resource      translate.Key
 }
 

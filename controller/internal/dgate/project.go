@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
@@ -281,21 +280,10 @@ func (p *project) addWarnings(findings []finding) {
 		}
 
 		if m := p.storedResources[f.Resource]; m != nil && m.source.Kind != "" && !m.isStub {
-			message := f.messageForManifests() + " [" + f.Rule + "]"
+			message := f.Message + " [" + f.Rule + "]"
 			p.warnings = append(p.warnings, Warning{Object: m.source, Message: message})
 		}
 	}
-}
-
-// messageForManifests returns the message of a finding. It replaces the advice to use identityHeaders, because
-// manifests lack that field.
-func (f finding) messageForManifests() string {
-	if f.Rule != "forgeable-identity" || f.Remedy == "" {
-		return f.Message
-	}
-
-	fact, _, _ := strings.Cut(f.Message, f.Remedy)
-	return fact + translate.IdentityRemedy
 }
 
 // collectGarbage deletes the members that are no longer wanted. This is separate from apply, because a resource that

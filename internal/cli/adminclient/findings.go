@@ -55,7 +55,6 @@ func printableFindings(found lint.Findings) lint.Findings {
 	for i, f := range found {
 		found[i].Rule = lint.Rule(text.Printable(string(f.Rule)))
 		found[i].Message = text.Printable(f.Message)
-		found[i].Remedy = text.Printable(f.Remedy)
 	}
 	return found
 }

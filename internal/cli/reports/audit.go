@@ -27,10 +27,9 @@ func (s *commands) auditCommand() *cobra.Command {
 A guard is a step that can reject a client because of who it is. Modules and
 caddy steps may be guards, and are marked with a question mark unless they have
 guard: true. Notes name unguarded routes to a service that is guarded elsewhere,
-steps that can respond before a guard, hosts that avoid a guard, limits by a
-placeholder that no step sets, paths that strictPaths would protect, what
-denyByDefault rejects or would reject, and sites that let requests avoid a guard
-or one of their own rules.
+public steps that can respond before a guard, limits by a placeholder that no
+step sets, what denyByDefault rejects or would reject, and sites that let
+requests avoid a guard or one of their own rules.
 
 It covers all namespaces that you may read, or the one given with -n.`,
 		Example:           "  " + s.ProgramName + " audit\n  " + s.ProgramName + " audit -n shop -o json",
@@ -121,12 +120,11 @@ func formatGuards(e audit.Endpoint) string {
 	return strings.Join(names, ", ")
 }
 
-// routeNotes returns up to three notes for each route: that it is unguarded but shares a service with a guarded route,
-// that a guard may not take effect (Caveat), and that a crafted path gets past its guards (Bypass).
+// routeNotes returns up to two notes for each route: that it is unguarded but shares a service with a guarded route,
+// and that a guard may not take effect (Caveat).
 func routeNotes(endpoints []audit.Endpoint) (notes []string) {
 	caveats := caveatsByRoute(endpoints)
 	notedSharing := map[string]bool{}
-	notedBypass := map[string]bool{}
 	notedCaveat := map[string]bool{}
 	for _, e := range endpoints {
 		route := e.Namespace + "/" + e.Route
@@ -141,18 +139,11 @@ func routeNotes(endpoints []audit.Endpoint) (notes []string) {
 			notedCaveat[route] = true
 			notes = append(notes, "route "+route+": "+strings.Join(caveats[route], "; "))
 		}
-		if e.Bypass != nil && !notedBypass[route] {
-			notedBypass[route] = true
-			notes = append(notes, fmt.Sprintf(
-				"%s goes to route %s, past the guards of route %s; set strictPaths on namespace %s", e.Bypass.Path,
-				e.Bypass.Route, e.Route, e.Namespace,
-			))
-		}
 	}
 	return notes
 }
 
-// caveatsByRoute returns the distinct caveats of each route, whose paths may have different ones.
+// caveatsByRoute returns the distinct caveats of each route, whose shares may have different ones.
 func caveatsByRoute(endpoints []audit.Endpoint) map[string][]string {
 	caveats := map[string][]string{}
 	for _, e := range endpoints {

@@ -18,9 +18,7 @@ type Namespace struct {
 	Name string `json:"name"`
 	// Hosts are the patterns of its domains, and * if it gets the hosts that no domain has.
 	Hosts         []string `json:"hosts"`
-	StrictPaths   bool     `json:"strictPaths"`
 	DenyByDefault bool     `json:"denyByDefault"`
-	StrictGuards  bool     `json:"strictGuards,omitempty"`
 }
 
 // The values of [Endpoint.Access].
@@ -55,8 +53,7 @@ type Endpoint struct {
 	// Public is the route's field of that name.
 	Public bool `json:"public,omitempty"`
 	// Caveat says why one of the guards may not run although its condition holds, or runs too late, which modules
-	// can serve refused requests, which hosts serve the path without a guard, and which placeholders of limits no
-	// step sets.
+	// can serve refused requests, and which placeholders of limits no step sets.
 	Caveat string `json:"caveat,omitempty"`
 	// Denial is set if denyByDefault rejects requests whatever their credentials, or would if the namespace had it.
 	Denial *Denial `json:"denial,omitempty"`
@@ -64,8 +61,6 @@ type Endpoint struct {
 	SharesServiceWith string `json:"sharesServiceWith,omitempty"`
 	// SharedService is that service, if a step such as mirror names it.
 	SharedService string `json:"sharedService,omitempty"`
-	// Bypass is set if strictPaths is off and would protect this endpoint.
-	Bypass *Bypass `json:"bypass,omitempty"`
 }
 
 // Guard is a step that can reject a client because of who it is.
@@ -85,10 +80,4 @@ type Denial struct {
 	All bool `json:"all"`
 	// Reason includes the fix.
 	Reason string `json:"reason"`
-}
-
-// Bypass is another spelling of a guarded path, which goes to a route without one of the guards.
-type Bypass struct {
-	Path  string `json:"path"`
-	Route string `json:"route"`
 }

@@ -44,11 +44,9 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		report.Namespaces = append(report.Namespaces, audit.Namespace{
 			Name:          name,
 			Hosts:         namespaceHosts,
-			StrictPaths:   n.Resource.StrictPaths,
 			DenyByDefault: n.Resource.DenyByDefault,
-			StrictGuards:  n.Resource.StrictGuards,
 		})
-		report.Endpoints = append(report.Endpoints, traits.auditNamespace(n, namespaceHosts, program)...)
+		report.Endpoints = append(report.Endpoints, traits.auditNamespace(n, program)...)
 	}
 
 	leastProtectedFirst := []string{audit.Public, audit.Unknown, audit.Conditional, audit.Guarded, audit.Denied}
@@ -89,10 +87,8 @@ func hostsOf(d *resource.Domain) (hosts []string) {
 }
 
 // auditNamespace returns one endpoint for each path of each route, sorted by path. It says how well the endpoint is
-// guarded, and what weakens or avoids its guards. hosts are those that lead to the namespace.
-func (c traitCache) auditNamespace(
-	n *gateway.Namespace, hosts []string, program programOf,
-) (endpoints []audit.Endpoint) {
+// guarded, and what weakens its guards.
+func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
 	var routes []*router.Route // a route with a split has one entry for each share
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
 		routes = append(routes, n.Routes[name].ServingRoutes()...)
@@ -105,30 +101,14 @@ func (c traitCache) auditNamespace(
 		}
 	}
 
-	// avoidsGuard reports whether a request for route escapes one of its guards if other serves it instead.
-	avoidsGuard := func(route, other *router.Route) bool {
-		return route != other && !c.deniesAllRequests(other) &&
-			slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
-	}
-
-	hostCaveat := c.hostCaveats(n)
-	hostlessCaveat := c.hostlessCaveats(n, hosts)
 	for _, route := range routes {
 		endpoint := c.auditRoute(n, route, program)
-		routeCaveat := endpoint.Caveat
-
 		if endpoint.Access == audit.Public || endpoint.Access == audit.Unknown {
 			noteSharedService(&endpoint, route.Resource, guardedByService)
 		}
 
-		for i, path := range route.Resource.Paths {
+		for _, path := range route.Resource.Paths {
 			endpoint.Path = path
-			endpoint.Caveat = joinCaveats(routeCaveat, hostCaveat(route, i), hostlessCaveat(route, i))
-
-			// Without strictPaths, another spelling of the path may lead to a route without the guard.
-			if !n.Resource.StrictPaths && len(route.Guards) > 0 {
-				endpoint.Bypass = findBypass(n.Router, n.Routes[route.Resource.Name].Route, i, avoidsGuard)
-			}
 			endpoints = append(endpoints, endpoint)
 		}
 	}
@@ -137,9 +117,8 @@ func (c traitCache) auditNamespace(
 	return endpoints
 }
 
-// joinCaveats joins the caveats that are not empty, and leaves out one that repeats its predecessor.
+// joinCaveats joins the caveats that are not empty.
 func joinCaveats(caveats ...string) string {
-	caveats = slices.Compact(caveats)
 	return strings.Join(slices.DeleteFunc(caveats, func(caveat string) bool { return caveat == "" }), "; ")
 }
 

@@ -9,8 +9,7 @@
 //   - domain.go: hosts that lead to the wrong namespace, and patterns and certificates that will not work as intended
 //   - domain_ties.go: domains that compete at equal priority. domain_certificates.go: rejecting expired certificates
 //   - service.go: services that are left without instances, and sticky sessions in a traffic split
-//   - service_identity.go: identity headers that clients can forge. service_identity_shared.go: the same through
-//     another service with the same upstream
+//   - service_identity.go: steps that read an identity header which is removed, or set one which is replaced
 //
 // Modules:
 //   - module.go: modules that do not compile, or whose hooks do not suit their use
@@ -32,15 +31,16 @@
 // Guards, which are steps that admit only some clients:
 //   - guard_deny.go: routes that denyByDefault would reject
 //   - guard_order.go: guards that run too late, and quotas per user that run before authentication
-//   - guard_bypass.go: guards that another spelling of a path avoids. guard_subtree.go: open paths below a guarded one
+//   - guard_subtree.go: open paths below a guarded one. guard_subtree_search.go: the routes that it compares
 //   - guard_detours.go: guards and token limits of a service that llm or mirror skips
 //
 // Requests that lose a guard through a change:
-//   - exposure.go: the search and its warnings, also for loosened settings such as strictPaths and literalPaths
+//   - exposure.go: the search and its warnings, also for loosened settings such as denyByDefault and literalPaths
 //   - exposure_guards.go: whether a guard is removed or weakened
 //   - exposure_routes.go: requests that another route takes over. exposure_head.go: the same for HEAD
 //   - exposure_hosts.go: hosts that move to another namespace
 //   - exposure_rewrites.go: rewritten paths that reach what another route guards
+//   - exposure_identity.go: identity headers that clients can send once nothing sets them
 //   - exposure_canary.go: guards that are lost only in combination with a running canary
 //   - exposure_draft.go: a namespace as the change would leave it
 //   - route_diversions.go: the list of all requests that move to another route or namespace
@@ -49,7 +49,6 @@
 //   - explain.go: how a request is routed. explain_near.go: why similar routes and domains do not match
 //   - explain_canary.go: the canaries that affect a request
 //   - audit.go: the endpoints with their guards and levels of access
-//   - audit_hostless.go: routes without hosts beside a guard with hosts
 //   - audit_limitkeys.go: limits by a placeholder that no step sets
 //
 // Validation of a single resource is in internal/resource, and its warnings are in internal/resource/lint.

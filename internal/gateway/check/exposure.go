@@ -55,7 +55,7 @@ const (
 //
 // Comparing patterns can be very slow, so all searches share a budget. If that runs out and the table has guards, the
 // change gets the warning exposure-unchecked. Separate passes cover rewritten paths (checkRewrites), route conditions
-// on the client (checkClientCondition) and running canaries (canaryWarnings).
+// on the client (checkClientCondition), identity headers (checkReleasedHeaders) and running canaries (canaryWarnings).
 //
 // For example, the route admin has GET /admin/* and key-auth, and a change adds the route stats with GET /admin/stats
 // and no steps. The patterns overlap, stats lacks key-auth, and the routers confirm that GET /admin/stats moves:
@@ -135,28 +135,21 @@ func (c *checker) exposureWarnings() {
 	}
 
 	e := c.exposure
-	var losingStrictPaths []*resource.Namespace
 	for _, draft := range e.changedDrafts() {
 		e.findOpeningsIn(draft)
 		if near := draft.neighborhoodOfChange(); near != nil { // the routes that may compete with the changed ones
-			c.bypassWarning(draft, near)
 			c.subtreeWarnings(draft, near)
 		}
-		c.unguardedHostWarnings(draft)
 
-		if draft.before == nil { // a new namespace has no settings to loosen
-			continue
+		if draft.before != nil { // a new namespace has nothing to lose
+			e.checkReleasedHeaders(draft)
+			c.loosenedSettingWarnings(draft)
 		}
-		if losesStrictPaths(draft.before, draft) {
-			losingStrictPaths = append(losingStrictPaths, draft.namespaceAfter)
-		}
-		c.loosenedSettingWarnings(draft)
 	}
 
 	c.canaryWarnings()
-	hostsLosingStrictPaths := c.examineHostMoves()
+	c.examineHostMoves()
 	c.warn(e.openingWarnings()...)
-	c.lostStrictPathsWarning(losingStrictPaths, hostsLosingStrictPaths)
 	c.clientCertificateWarnings()
 
 	if e.searchBudget.Exhausted() && hasGuards(c.table) {
@@ -166,33 +159,8 @@ func (c *checker) exposureWarnings() {
 	}
 }
 
-// lostStrictPathsWarning reports the namespaces and hosts, if any, to which strictPaths no longer applies. hosts is the
-// result of [checker.examineHostMoves].
-func (c *checker) lostStrictPathsWarning(namespaces []*resource.Namespace, hosts []string) {
-	var names []string
-	for _, n := range namespaces {
-		names = append(names, "namespace "+n.Name)
-	}
-	names = append(names, hosts...)
-	if len(names) == 0 {
-		return
-	}
-
-	var subject resource.Key // empty unless the warning is about just one namespace
-	if len(namespaces) == 1 && len(hosts) == 0 {
-		subject = namespaces[0].Key()
-	}
-	c.warn(lint.GuardBypass.At(
-		subject,
-		"strictPaths",
-		"%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
-		joinAbbreviated(names),
-	))
-}
-
-// examineHostMoves records the openings of the hosts that move between namespaces. It returns the hosts to which
-// strictPaths no longer applies, each as "host example.com".
-func (c *checker) examineHostMoves() (lostStrictPaths []string) {
+// examineHostMoves records the openings of the hosts that move between namespaces.
+func (c *checker) examineHostMoves() {
 	e := c.exposure
 	openingsBefore := len(e.openings)
 	defaultServesOtherHosts := !c.options.NoDefaultNamespace
@@ -203,26 +171,20 @@ func (c *checker) examineHostMoves() (lostStrictPaths []string) {
 			continue
 		}
 		e.findOpeningsOfMove(move, from, to)
-		if losesStrictPaths(from, to) && len(to.allRoutes()) > 0 { // without routes, no path leads anywhere
-			lostStrictPaths = append(lostStrictPaths, "host "+move.examples[0].host)
-		}
 	}
 
 	// A caller whose token is confined to some namespaces must not learn about others, so a summary replaces the
 	// findings about hosts.
-	hasFindings := len(e.openings) > openingsBefore || len(lostStrictPaths) > 0
-	if hasFindings && c.isConfined() {
+	if len(e.openings) > openingsBefore && c.isConfined() {
 		e.openings = e.openings[:openingsBefore]
 		c.warn(lint.GuardRemoved.New(
 			"this change may admit more clients: hosts move between namespaces; a token for all namespaces sees the details",
 		))
-		return nil
 	}
-	return lostStrictPaths
 }
 
 // loosenedSettingWarnings reports the changes to settings that weaken the guards of an existing namespace: services
-// that gain literalPaths, and strictGuards or denyByDefault being turned off.
+// that gain literalPaths, and denyByDefault being turned off.
 func (c *checker) loosenedSettingWarnings(d *namespaceDraft) {
 	if len(d.servicesGainingLiteralPaths) > 0 && guardsDependOnPath(d.before) {
 		var service resource.Key // the subject of the warning; empty if there are several
@@ -241,11 +203,6 @@ func (c *checker) loosenedSettingWarnings(d *namespaceDraft) {
 		))
 	}
 
-	if d.before.Resource.StrictGuards && !d.namespaceAfter.StrictGuards {
-		c.warn(lint.StrictGuardsTurnedOff.At(d.namespaceAfter.Key(), "strictGuards",
-			"namespace %s: strictGuards is turned off, so steps can respond before guards, "+
-				"and clients can send the identity headers of other services", d.namespaceAfter.Name))
-	}
 	if d.before.Resource.DenyByDefault && !d.namespaceAfter.DenyByDefault {
 		c.warn(lint.DenyTurnedOff.At(
 			d.namespaceAfter.Key(),
@@ -376,11 +333,6 @@ func (e *exposure) findOpeningsOfMove(move *hostMove, from *gateway.Namespace, t
 	e.newTakeovers(from, guarded, added).confirmPairs(func(host router.HostKey) []router.HostKey {
 		return move.movedHostsMatching(host, &e.searchBudget)
 	})
-}
-
-// losesStrictPaths reports whether strictPaths ends where the guards of a request can depend on its path.
-func losesStrictPaths(before *gateway.Namespace, after *namespaceDraft) bool {
-	return before.Resource.StrictPaths && !after.namespaceAfter.StrictPaths && guardsDependOnPath(before)
 }
 
 // guardsDependOnPath reports whether the routes of a namespace differ in their guards, or a guard has a condition.

@@ -17,15 +17,17 @@ import (
 type namespaceDraft struct {
 	before         *gateway.Namespace  // nil if the namespace is new
 	namespaceAfter *resource.Namespace // nil if it is deleted
-	stepsChanged   bool                // its own steps, denyByDefault or strictGuards change
+	stepsChanged   bool                // its own steps or denyByDefault change
 
 	changedServices             map[string]*resource.Service // those whose steps or identity headers change
-	routes                      map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
-	servicesGainingLiteralPaths []string                     // the services that gain literalPaths
+	deletedServices             map[string]bool
+	routes                      map[string]*resource.Route // those that change, or whose modules do; nil if deleted
+	servicesGainingLiteralPaths []string                   // the services that gain literalPaths
 
-	drafted map[string]*router.Route // the results of routeAfter, by name
-	runs    map[moduleRun]bool       // see runsAnywhere
-	traits  traitCache
+	drafted         map[string]*router.Route // the results of routeAfter, by name
+	runs            map[moduleRun]bool       // see runsAnywhere
+	identityHeaders map[string]bool          // see isIdentityHeader
+	traits          traitCache
 }
 
 // draftOf returns the draft of a namespace, and creates it on first use.
@@ -35,6 +37,7 @@ func (e *exposure) draftOf(name string) *namespaceDraft {
 		d = &namespaceDraft{
 			before:          e.before.Namespaces[name],
 			changedServices: map[string]*resource.Service{},
+			deletedServices: map[string]bool{},
 			routes:          map[string]*resource.Route{},
 			drafted:         map[string]*router.Route{},
 			traits:          e.traitCache,
@@ -69,8 +72,8 @@ func (e *exposure) addChanges(changes []change.Change, routes map[resource.Key]*
 			switch ch.Key.Kind {
 			case "namespace":
 				e.draftOf(ch.Key.Name).namespaceAfter = nil
-			case "service": // other services may rely on its identity headers, so the namespace needs a draft
-				e.draftOf(ch.Key.Namespace)
+			case "service":
+				e.draftOf(ch.Key.Namespace).deletedServices[ch.Key.Name] = true
 			}
 		}
 	}
@@ -81,7 +84,7 @@ func (e *exposure) addChanges(changes []change.Change, routes map[resource.Key]*
 }
 
 func sameGuardSettings(a, b *resource.Namespace) bool {
-	return bytes.Equal(a.Use, b.Use) && a.DenyByDefault == b.DenyByDefault && a.StrictGuards == b.StrictGuards
+	return bytes.Equal(a.Use, b.Use) && a.DenyByDefault == b.DenyByDefault
 }
 
 // addModuleChange marks the routes that inherit the steps of a namespace or a service, one of whose modules changes.
@@ -106,6 +109,24 @@ func (d *namespaceDraft) serviceAfter(name string) *resource.Service {
 func (d *namespaceDraft) inheritsChange(route *resource.Route) bool {
 	return d.stepsChanged ||
 		(len(d.changedServices) > 0 && route.HasService(func(name string) bool { return d.changedServices[name] != nil }))
+}
+
+// affects reports whether a route, or the steps that it inherits, change.
+func (d *namespaceDraft) affects(route *router.Route) bool {
+	_, changed := d.routes[route.Resource.Name]
+	return changed || d.inheritsChange(route.Resource)
+}
+
+// preferredRouteForWarning returns the one of two routes that a warning should name: an affected one, and otherwise the
+// first by name. a may be nil.
+func (d *namespaceDraft) preferredRouteForWarning(a, b *router.Route) *router.Route {
+	switch {
+	case a == nil, d.affects(b) && !d.affects(a):
+		return b
+	case d.affects(a) == d.affects(b) && b.Resource.Name < a.Resource.Name:
+		return b
+	}
+	return a
 }
 
 // affectedRouteNames returns the sorted names of the routes whose patterns or guards may change.

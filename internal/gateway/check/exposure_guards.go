@@ -55,7 +55,7 @@ type handover struct {
 }
 
 // compareGuards compares the guards of a stored route with those of a draft's route. If none is lost, it also compares
-// their authentication: the service still trusts identity headers, which clients could forge once no step sets them.
+// the credentials that their optional authentication accepts.
 // A route with a split has several shares, each with its own steps and service. The first loss of a share is returned.
 func (e *exposure) compareGuards(from, to *router.Route, how handover) loss {
 	for _, next := range to.ServingRoutes() {
@@ -85,17 +85,8 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 		l.add(lint.GuardRemoved, "use", "no longer gets 403 from denyByDefault", true /* certainGuard */)
 	}
 
-	// The steps that set identity headers protect the service too.
 	sameService := to.Resource.Service != "" && from.Resource.Service == to.Resource.Service &&
 		from.Resource.Namespace == to.Resource.Namespace
-	if l.reasons == nil && sameService {
-		for _, g := range from.Protections[len(from.Guards):] { // Protections begins with the guards
-			if !to.Enforces(g) && !e.serviceSetsHeader(to, g.Header()) {
-				l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), false /* certainGuard */)
-			}
-		}
-	}
-
 	if l.reasons == nil && (sameService || from.Resource.Key() == to.Resource.Key()) {
 		if phrase := e.describeNewCredentials(from, to); phrase != "" {
 			l.add(lint.GuardWeakened, "use", phrase, true /* certainGuard */)

@@ -12,7 +12,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
@@ -227,11 +226,7 @@ func TestExposure(t *testing.T) {
 		"host moves to a public route": {
 			"namespace n; route n/b * /* public;" + a + "login", "domain n/d a.io", "GET /a on a.io" + moved,
 		},
-		"public, but a forgeable header": {
-			"route a * /* login identify >s",
-			"route b GET /b public >s",
-			"GET /b no longer requires a verified X-User (route b now takes it from route a)" + forgeable,
-		},
+		"public beside an identity header": {"route a * /* login identify >s", "route b GET /b public >s", ""},
 
 		"authentication moves behind a condition": {
 			`namespace default login;` + a + `{"address":{},"when":"{http.auth.user.plan}=='free'"} >s`,
@@ -291,10 +286,12 @@ func TestExposure(t *testing.T) {
 		"identity header removed": {
 			a + "identify >s", a + ">s", "GET /a no longer requires a verified X-User (route a)",
 		},
-		"identity header taken over": {
-			"route a * /* identify >s",
-			"route b GET /b >s",
-			"GET /b no longer requires a verified X-User (route b now takes it from route a)" + forgeable,
+		"identity header taken over": {"route a * /* identify >s", "route b GET /b >s", ""},
+		"identity header stays on another route": {
+			a + "identify >s; route b GET /b identify >s", a + ">s", "",
+		},
+		"identity header goes with its route": {
+			a + "identify >s; route b GET /b >s", "-route a", "GET /b no longer requires a verified X-User (route b)",
 		},
 		"identity header elsewhere": {"service t; route a * /* identify >s", "route b GET /b >t", ""},
 
@@ -321,13 +318,10 @@ func TestExposure(t *testing.T) {
 		"wildcard domain":  {tenants, "domain n/d *.example", "GET /a on x.example" + moved},
 		"domain deleted":   {tenants + ";domain z api.*; domain n/d *.io", "-domain z", "GET /a on api.io" + moved},
 		"domain outranked": {tenants + ";domain z *.example", "domain n/d *.a.example", ""},
-		"strictPaths off": {
-			"namespace default strict; route b * /*;" + a + "login", "namespace default",
-			"namespace default: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
+		"retired settings are left out": {
+			"namespace default strict guards; route b * /* >s;" + a + "login >s", "namespace default", "",
 		},
-		"strictPaths without effect": {
-			"namespace default strict login; route b * /*;" + a, "namespace default login", "",
-		},
+		"another spelling": {"route b * /* >s", "route a * /a/* login >s", ""},
 		"exponential patterns": {
 			"route a GET /{x:[ab]*a[ab]{30}} login; route b GET /*", "route a GET /{x:[ab]*[ab]{31}} login",
 			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
@@ -426,26 +420,4 @@ func TestExposureWaitsForTable(t *testing.T) {
 			t.Errorf("warnings for removing a guard that is not yet compiled = %q, want one", got)
 		}
 	})
-}
-
-const forgeable = "\nservice s: route a sets X-User from credentials, but route b lets clients send it: " +
-	"add it to identityHeaders of the service, or remove it on that route"
-
-// The controller replaces the remedy with advice for Kubernetes manifests, so it must be the end of the message.
-func TestForgeableIdentityHasRemedy(t *testing.T) {
-	_, w := newFollowingGateway(t, 0)
-	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("route a * /* login identify >s")...)
-
-	plan, err := w.Plan(t.Context(), gatewaytest.ParseChanges("route b GET /b public >s")...)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	i := slices.IndexFunc(plan.Warnings, func(f lint.Finding) bool { return f.Rule == lint.ForgeableIdentity })
-	if i < 0 {
-		t.Fatalf("no such warning among %q", plan.Warnings.Messages())
-	}
-	if f := plan.Warnings[i]; f.Remedy == "" || !strings.HasSuffix(f.Message, f.Remedy) {
-		t.Errorf("the remedy is %q for the message %q", f.Remedy, f.Message)
-	}
 }

@@ -3,7 +3,6 @@ package check
 import (
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
@@ -20,7 +19,7 @@ func (c *checker) subtreeWarnings(d *namespaceDraft, near *neighborhood) {
 		c.warn(lint.UnguardedSubtree.At(
 			guarded.route.Resource.Key(), "paths",
 			"route %s: its guard covers only %s, and paths below it, such as %s, go to route %s: add %s/* to its paths",
-			guarded.route.Resource.Name, guarded.path, found.Path, found.Route, strings.TrimSuffix(guarded.path, "/"),
+			guarded.route.Resource.Name, guarded.path, found.path, found.route, strings.TrimSuffix(guarded.path, "/"),
 		))
 	}
 
@@ -32,7 +31,7 @@ func (c *checker) subtreeWarnings(d *namespaceDraft, near *neighborhood) {
 }
 
 // findOpenSubtree looks for a path below route.Resource.Paths[i] that a wider route serves without the route's guards.
-func (d *namespaceDraft) findOpenSubtree(rt *router.Router, route *router.Route, i int) *audit.Bypass {
+func (d *namespaceDraft) findOpenSubtree(rt *router.Router, route *router.Route, i int) *bypass {
 	path := strings.TrimSuffix(route.Resource.Paths[i], "/")
 	if path == "" || strings.HasSuffix(path, "*") {
 		return nil
@@ -43,7 +42,7 @@ func (d *namespaceDraft) findOpenSubtree(rt *router.Router, route *router.Route,
 		for _, method := range example.methods {
 			other := rt.Find(probe, method, below)
 			if other != nil && isWider(other.Pattern().Text, path) && d.avoidsGuard(route, other.Route) {
-				return &audit.Bypass{Path: below, Route: other.Route.Resource.Name}
+				return &bypass{path: below, route: other.Route.Resource.Name}
 			}
 		}
 	}

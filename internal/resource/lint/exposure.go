@@ -28,13 +28,6 @@ var (
 		"A guarded route has a path such as `/admin`, which does not match the paths below it. A less specific route "+
 			"such as `/*` sends `/admin/users` to the same upstream without the guard.",
 		"Add `/admin/*` to the guarded route. If those paths are public, list `/admin/*` on the public route.")
-	UnguardedHost = define("unguarded-host",
-		"A route with `hosts` and a path such as `/*` sends the paths of a guarded route, such as `/admin/*`, to the "+
-			"same application without the guard. The host takes precedence over the path, so tests on `localhost` "+
-			"do not show it.",
-		"Add the host to the `hosts` of the guarded route. A route without `hosts` then stops serving other hosts, "+
-			"so copy it if you need those. If the paths are public on that host, list them on its public route. "+
-			"If all of `/*` is, ignore this warning.")
 	GuardDetour = define("guard-detour",
 		"A step such as `mirror` or `llm` sends requests to a service without that service's guards or token limits.",
 		"Add those guards or limits to the `use` list that has the `mirror` or `llm` step.")
@@ -45,10 +38,6 @@ var (
 	DenyTurnedOff = define("deny-turned-off",
 		"Without `denyByDefault`, routes that have no guard are served even if they are not public.",
 		"Keep the option, and set `public: true` on the routes that need no guard.")
-	StrictGuardsTurnedOff = define("strict-guards-turned-off",
-		"Without `strictGuards`, a step can respond before a guard. Clients can also send a service the headers that "+
-			"only other services list in `identityHeaders`.",
-		"Keep the option, and set `public: true` on the steps that may respond to anyone.")
 	DeniedByDefault = define("denied-by-default",
 		"`denyByDefault` responds with 403 to requests of a route, or skips a step that comes before its first guard.",
 		"Add a guard without `when`, put it first, or set `public: true`.")

@@ -1,16 +1,12 @@
 package lint
 
-// These rules are about the headers that tell an upstream who is calling. Finding them needs all routes of a service:
-// see internal/gateway/check.
+// These rules are about the headers that tell an upstream who is calling. Finding them needs all routes of a
+// namespace: see internal/gateway/check.
 var (
-	ForgeableIdentity = define("forgeable-identity",
-		"An upstream trusts a header to name the user, but a route to that upstream lets clients send that header.",
-		"Add the header to `identityHeaders` of the service, and set `strictGuards` if the upstream has several "+
-			"services. If `forward_auth` sets the header, add the step `caddy: request_header -X-User` to the other "+
-			"routes instead.")
 	RemovedHeader = define("removed-header",
-		"A step's condition or options read a request header that `strictGuards` removes, because a service of the "+
-			"namespace lists it in `identityHeaders`. The step never sees a value.",
+		"A step's condition or options read a request header that is removed from all requests of the namespace, "+
+			"because a service lists it in `identityHeaders`, or a step sets it from credentials. The step never sees "+
+			"the client's value.",
 		"Use another header, or read the verified claim, as in `{http.auth.user.tenant}`.")
 	ReplacedIdentity = define("replaced-identity",
 		"A step such as `forward_auth` sets a header that is in `identityHeaders` of the service, so the upstream "+

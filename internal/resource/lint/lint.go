@@ -78,8 +78,6 @@ type Finding struct {
 	Field string `json:"field,omitempty"`
 	// Message can be read without the other fields.
 	Message string `json:"message"`
-	// Remedy repeats the end of Message that says what to do. It is set where a client gives its own advice instead.
-	Remedy string `json:"remedy,omitempty"`
 	// Old is set in the plan of an unattended deployment if the live configuration has the same finding.
 	Old bool `json:"old,omitempty"`
 }

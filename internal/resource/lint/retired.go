@@ -5,11 +5,14 @@ package lint
 var retiredRules = []Rule{
 	"changed-behavior",
 	"early-response",
+	"forgeable-identity",
 	"import-conflict",
 	"import-keeps-edit",
 	"import-leftover",
 	"import-resets-consumer",
 	"import-unknown-origin",
 	"project-not-recorded",
+	"strict-guards-turned-off",
+	"unguarded-host",
 	"upgrade-affects-route",
 }

@@ -6,7 +6,7 @@ import { percentText } from "../shared/use.ts";
 
 /** One path of a route, with its guards: see `GET /dgate/api/v1/audit`. */
 export interface Endpoint {
-  access: Exclude<Level, "bypassable">;
+  access: Level;
   namespace: string;
   route: string;
   guards: { name: string; when?: string; partial?: boolean }[];
@@ -16,7 +16,6 @@ export interface Endpoint {
   caveat?: string;
   denial?: { all: boolean; reason: string };
   sharesServiceWith?: string;
-  bypass?: { path: string; route: string };
 }
 
 const levels = {
@@ -28,17 +27,10 @@ const levels = {
     text: "Some requests can skip the guards:",
   },
   guarded: { label: "Guarded", tone: "good", text: "Requests must pass" },
-  bypassable: { label: "Bypassable", tone: "bad", text: "Requests that match this route must pass" },
   denied: { label: "Denied", tone: "bad", text: "All requests get 403." },
 } as const;
 
 export type Level = keyof typeof levels;
-
-/** The access level of a route with these paths. If a guard can be bypassed on any path, the route is bypassable. */
-export function levelOf(paths: Endpoint[]): Level {
-  const { access } = paths[0]!;
-  return access === "guarded" && paths.some((endpoint) => endpoint.bypass) ? "bypassable" : access;
-}
 
 /** The endpoints of a namespace, or of all for "". */
 export async function endpoints(namespace: string): Promise<Endpoint[]> {
@@ -63,10 +55,8 @@ function render(paths: Endpoint[]): Child[] {
   const [first] = paths;
   if (!first) return [note("The route is not in this node's routing table.")];
 
-  const { guards, namespace, sharesServiceWith, denial } = first;
-  const access = levelOf(paths);
+  const { access, guards, namespace, sharesServiceWith, denial } = first;
   const routeLink = (name: string) => link(["route", namespace, name], name);
-  const bypass = paths.find((endpoint) => endpoint.bypass)?.bypass;
   const caveats = new Set(paths.flatMap((endpoint) => endpoint.caveat?.split("; ") ?? []));
   const caveat = [...caveats].join("; ");
 
@@ -88,16 +78,5 @@ function render(paths: Endpoint[]): Child[] {
     caveat && note(`Here, ${caveat}.`),
     denial && note(`With denyByDefault, ${denial.all ? "all" : "some"} requests get 403, because ${denial.reason}.`),
     sharesServiceWith && note("The guarded route ", routeLink(sharesServiceWith), " has the same service."),
-    bypass &&
-      h(
-        "p",
-        {},
-        h("code", {}, bypass.path),
-        " avoids the guards through route ",
-        routeLink(bypass.route),
-        ". Turn on Strict paths in the ",
-        link(["namespace", namespace], "namespace"),
-        ".",
-      ),
   ];
 }

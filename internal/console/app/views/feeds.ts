@@ -1,4 +1,4 @@
-import { accessBadge, type Endpoint, endpoints, levelOf } from "../relations/access.ts";
+import { accessBadge, type Endpoint, endpoints } from "../relations/access.ts";
 import { isExpired, lastUses } from "../relations/keys.ts";
 import { type Usage, usageOf, usageSummary } from "../relations/usage.ts";
 import { api, data } from "../shared/api.ts";
@@ -50,7 +50,7 @@ function unsearchedColumn(label: string, width: number, minWidth: number, render
 
 function accessFeed(): Feed {
   let routes: Map<string, Endpoint[]> | undefined;
-  const level = (resource: Resource) => (routes?.has(id(resource)) ? levelOf(routes.get(id(resource))!) : undefined);
+  const level = (resource: Resource) => routes?.get(id(resource))?.[0]?.access;
 
   return {
     columns: [

@@ -5,35 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
-
-// bypassWarning reports the first guard (a step that admits only some clients) that another spelling of a path avoids
-// after the change, but not before it, on the way to the same upstream. One warning is enough, because strictPaths
-// fixes all of them. Its subject is the namespace, so that accepting it for one route cannot hide the others.
-func (c *checker) bypassWarning(d *namespaceDraft, near *neighborhood) {
-	// Turning strictPaths off has its own warning.
-	if d.namespaceAfter.StrictPaths || (d.before != nil && d.before.Resource.StrictPaths) {
-		return
-	}
-
-	find := func(rt *router.Router, route *router.Route, i int) *audit.Bypass {
-		return findBypass(rt, route, i, d.avoidsGuard)
-	}
-	for guarded, found := range near.newBypasses(find) {
-		c.warn(lint.GuardBypass.At(
-			d.namespaceAfter.Key(), "strictPaths",
-			"route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: "+
-				"set strictPaths on namespace %s",
-			guarded.route.Resource.Name, found.Path, found.Route, d.namespaceAfter.Name,
-		))
-		break
-	}
-}
 
 // neighborhood holds the routes of a draft (a namespace as it would be after the change) whose paths begin like those
 // of a changed route. Only they can take part in a new bypass.
@@ -74,7 +49,7 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 	if n.guarded == nil {
 		return nil
 	}
-	n.router = d.routerWithoutStrictPaths()
+	n.router = d.routerAfter()
 	return n
 }
 
@@ -102,8 +77,8 @@ func (d *namespaceDraft) routesNear(changed []*router.Route, prefix string) (nea
 	return near
 }
 
-// routerWithoutStrictPaths returns the router of the draft. It indexes only the affected routes.
-func (d *namespaceDraft) routerWithoutStrictPaths() *router.Router {
+// routerAfter returns the router of the draft. It indexes only the affected routes.
+func (d *namespaceDraft) routerAfter() *router.Router {
 	before := map[string]*router.Route{}
 	after := map[string]*router.Route{}
 	for _, name := range d.affectedRouteNames() {
@@ -123,6 +98,9 @@ func (d *namespaceDraft) routerWithoutStrictPaths() *router.Router {
 	return rt
 }
 
+// bypass is a path that goes to a route without one of the guards of a nearby path.
+type bypass struct{ path, route string }
+
 // routePath is one of the paths of a route.
 type routePath struct {
 	route *router.Route
@@ -132,8 +110,8 @@ type routePath struct {
 // newBypasses yields each path of a guarded route for which find returns a bypass after the change, but not before it.
 // find searches for a bypass of route.Resource.Paths[i], and returns nil if there is none.
 func (n *neighborhood) newBypasses(
-	find func(rt *router.Router, route *router.Route, i int) *audit.Bypass,
-) iter.Seq2[routePath, *audit.Bypass] {
+	find func(rt *router.Router, route *router.Route, i int) *bypass,
+) iter.Seq2[routePath, *bypass] {
 	existedBefore := func(route *router.Route, path string) bool {
 		old := n.draft.routeBefore(route.Resource.Name)
 		if old == nil {
@@ -143,7 +121,7 @@ func (n *neighborhood) newBypasses(
 		return i >= 0 && find(n.draft.before.Router, old, i) != nil
 	}
 
-	return func(yield func(routePath, *audit.Bypass) bool) {
+	return func(yield func(routePath, *bypass) bool) {
 		for _, route := range n.guarded {
 			// Skip a route unless it has a guard that can admit a request under denyByDefault.
 			admits := func(g router.Guard) bool { return n.draft.traits.countsForDenyByDefault(route, g) }
@@ -152,7 +130,7 @@ func (n *neighborhood) newBypasses(
 			}
 			for i, path := range route.Resource.Paths {
 				found := find(n.router, route, i)
-				if found == nil || !prefixesOverlap(n.prefix, strings.ToLower(found.Path)) ||
+				if found == nil || !prefixesOverlap(n.prefix, strings.ToLower(found.path)) ||
 					existedBefore(route, path) {
 					continue
 				}
@@ -183,28 +161,15 @@ func (d *namespaceDraft) shareAvoidsGuard(route, other *router.Route) bool {
 		return false
 	}
 
-	sameList := service.Instances != "" && service.Instances == otherService.Instances
-	sameUpstream := service == otherService || sameList ||
-		slices.ContainsFunc(service.URLs, func(u string) bool { return slices.Contains(otherService.URLs, u) })
 	isMissing := func(g router.Guard) bool { return !other.Enforces(g) }
-	return sameUpstream && slices.ContainsFunc(d.traits.denyByDefaultGuards(route), isMissing)
+	return sameUpstream(service, otherService) && slices.ContainsFunc(d.traits.denyByDefaultGuards(route), isMissing)
 }
 
-// findBypass looks for another spelling of a route's i-th path that goes to a route which avoids its guards, unless
-// strictPaths is on. It returns nil if there is none.
-func findBypass(
-	rt *router.Router, route *router.Route, i int, avoids func(route, other *router.Route) bool,
-) *audit.Bypass {
-	for probe, example := range exampleRequestsFor(rt, route, i) {
-		for _, spelling := range laxSpellings(example.path) {
-			for _, method := range example.methods {
-				if other := rt.Find(probe, method, spelling); other != nil && avoids(route, other.Route) {
-					return &audit.Bypass{Path: spelling, Route: other.Route.Resource.Name}
-				}
-			}
-		}
-	}
-	return nil
+// sameUpstream reports whether two services of a namespace are the same one, or have instances or a URL in common.
+func sameUpstream(a, b *resource.Service) bool {
+	sameList := a.Instances != "" && a.Instances == b.Instances
+	return a.Name == b.Name || sameList ||
+		slices.ContainsFunc(a.URLs, func(u string) bool { return slices.Contains(b.URLs, u) })
 }
 
 // exampleRequests are requests that a route gets.
@@ -241,27 +206,4 @@ func exampleRequestsFor(rt *router.Router, route *router.Route, i int) iter.Seq2
 			}
 		}
 	}
-}
-
-// laxSpellings returns paths that some frameworks treat as the given one: with a segment in another case or with a
-// ;parameter, and with or without a trailing slash.
-func laxSpellings(path string) (all []string) {
-	segments := strings.Split(path, "/")
-	for i := 1; i < len(segments); i++ { // segments[0] is what precedes the first slash
-		segment := segments[i]
-		for _, other := range []string{strings.ToUpper(segment), strings.ToLower(segment), segment + ";x"} {
-			if other != segment {
-				respelled := slices.Clone(segments)
-				respelled[i] = other
-				all = append(all, strings.Join(respelled, "/"))
-			}
-		}
-	}
-
-	if trimmed, ok := strings.CutSuffix(path, "/"); !ok {
-		all = append(all, path+"/")
-	} else if trimmed != "" {
-		all = append(all, trimmed)
-	}
-	return all
 }
