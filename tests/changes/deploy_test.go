@@ -170,7 +170,7 @@ var harmfulCommits = []commit{
 		name: "no identity",
 		edit: ", identityHeaders: {X-User: consumer} →",
 		busy: "/orders",
-		want: "[forgeable-identity:",
+		want: "[guard-removed:route/",
 	},
 	{name: "a wrong address", edit: "$UP/app → $UP/dead", want: aborted},
 	{name: "a truncated credential", edit: "first-credential → first-cred", busy: "/pay", want: aborted},

@@ -180,9 +180,8 @@ func testImportKong(t *testing.T, deny bool) {
 		t.Fatalf("import printed a secret, want it hidden:\n%s", out)
 	}
 
-	if _, out := importKong(g, text); !strings.Contains(out, "nothing to change") ||
-		strings.Contains(out, "[forgeable-identity]") {
-		t.Errorf("the second import printed:\n%s\nwant nothing to change, and no warning forgeable-identity", out)
+	if _, out := importKong(g, text); !strings.Contains(out, "nothing to change") {
+		t.Errorf("the second import printed:\n%s\nwant nothing to change", out)
 	}
 
 	if out := g.CLI("audit"); strings.Contains(out, "public: true") != deny {

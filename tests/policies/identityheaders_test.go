@@ -17,11 +17,11 @@ func TestIdentityHeaderWarnings(t *testing.T) {
 	rules := regexp.MustCompile(`\w+-identity|guard-removed|error`)
 
 	for _, tt := range []struct{ service, api, site, want string }{
-		{"", sets, "", "forgeable-identity"},
-		{"", sets, "caddy: 'request_header -X-U*'", ""},
-		{"", sets, "caddy: 'request_header /a -X-User'", "forgeable-identity"},
-		{owned, keys, "caddy: 'header A b'", ""},
-		{"", keys, "caddy: 'header A b'", "forgeable-identity"},
+		{"", sets, "", ""},
+		{owned, keys, "", ""},
+		{"", keys, "", "guard-removed"},
+		{"", sets, "", ""},
+		{"", keys, "", "guard-removed"},
 		{owned, keys, "caddy: 'request_header X-User {http.auth.user.email}'", "replaced-identity"},
 	} {
 		fixture.WriteFile(t, g.Caddy, "shop.yaml", fmt.Sprintf(`

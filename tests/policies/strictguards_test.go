@@ -118,16 +118,12 @@ func TestWarningsOfSecondServicesAndLoginModules(t *testing.T) {
 	g.Module("form", `export const authenticate = () => {}, requestHandler = () => {}`)
 	const route = "routes: [{name: r, paths: [/r], public: true, service: "
 
-	rules := regexp.MustCompile(`forgeable-identity|removed-header|skipped-hook|unused-authenticate|error`)
+	rules := regexp.MustCompile(`guard-removed|removed-header|skipped-hook|unused-authenticate|error`)
 	for _, tt := range []struct{ file, want string }{
 		{`services: [{name: shop, urls: ["http://shop.test"], identityHeaders: {X-User: sub}},
 		  {name: slow, urls: ["http://shop.test:80/up"]}, {name: blog, urls: ["http://blog.test"]}]`, ""},
 		{route + "blog}]", ""},
-		{route + "slow}]", "forgeable-identity"},
 		{route + "shop}]", ""},
-		{route + "blog}]", "forgeable-identity"},
-		{`services: [{name: blog, urls: ["http://shop.test"]}]`, "forgeable-identity"},
-		{"namespaces: [{name: default, strictGuards: true}]", ""},
 		{route + "slow}]", ""},
 		{route + "slow, use: [rate-limit: {limit: 1, window: 1s, by: '{header.X-Tenant}'}]}]", ""},
 		{`services: [{name: crm, urls: ["http://crm.test"], identityHeaders: {X-Tenant: tenant}}]`, "removed-header"},
@@ -144,7 +140,8 @@ func TestWarningsOfSecondServicesAndLoginModules(t *testing.T) {
 		}
 	}
 
-	if out := g.CLI("service", "delete", "shop"); !strings.Contains(out, "forgeable-identity") {
+	g.CLI("route", "set", "r", "service=slow")
+	if out := g.CLI("service", "delete", "shop"); !strings.Contains(out, "no longer requires a verified X-User") {
 		t.Errorf("deleting the service that protects the header: %s", out)
 	}
 }

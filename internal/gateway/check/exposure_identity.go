@@ -1,8 +1,12 @@
 package check
 
 import (
+	"cmp"
 	"maps"
+	"net"
+	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -64,7 +68,7 @@ func (d *namespaceDraft) routeForwardingHeader(header string, receivers map[stri
 	leadsToReceiver := func(route *router.Route) bool {
 		service := d.serviceAfter(route.Resource.Service)
 		for _, receiver := range receivers {
-			if service != nil && sameUpstream(service, receiver) {
+			if service != nil && (service.Name == receiver.Name || shareAddress(service, receiver)) {
 				return true
 			}
 		}
@@ -78,6 +82,32 @@ func (d *namespaceDraft) routeForwardingHeader(header string, receivers map[stri
 		}
 	}
 	return nil
+}
+
+// shareAddress reports whether two services lead to the same server, whatever the paths of their URLs.
+func shareAddress(a, b *resource.Service) bool {
+	addresses := addressesOf(a)
+	return slices.ContainsFunc(addressesOf(b), func(address string) bool { return slices.Contains(addresses, address) })
+}
+
+// addressesOf returns the hosts and ports of a service.
+func addressesOf(s *resource.Service) (addresses []string) {
+	if s.Instances != "" {
+		return []string{"instances " + s.Instances}
+	}
+	for _, text := range s.URLs {
+		if socket := resource.SocketPathOf(text); socket != "" {
+			addresses = append(addresses, socket)
+		} else if u, err := url.Parse(text); err == nil { // validation reports the error
+			defaultPort := "80"
+			if u.Scheme == "https" {
+				defaultPort = "443"
+			}
+			port := cmp.Or(u.Port(), defaultPort)
+			addresses = append(addresses, net.JoinHostPort(strings.ToLower(u.Hostname()), port))
+		}
+	}
+	return addresses
 }
 
 // isIdentityHeader reports whether a service or a step of the draft sets a header from credentials. No client of the

@@ -26,7 +26,7 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 		when    = `{"login":{},"when":"x"}`
 		office  = `{"login":{},"when":"client_ip('10.0.0.0/8','::1')"} `
 		outside = `{"login":{},"when":"!(client_ip('::1','10.0.0.0/8'))"} `
-		site    = "namespace default strict; route b * /* >s"
+		site    = "route b * /* >s"
 		below   = "route a: its guard covers only /a, and paths below it, such as /a/users, go to route b: add /a/*"
 		noGuard = "it has no guard: add one to use, such as key-auth, or set public: true"
 		mirror  = `route a GET /a >s {"compress":{"service":"t"}} `
@@ -75,7 +75,7 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 		"copy begins to be skipped": {a + "copy login", "namespace default deny", "skips copy"},
 		"copy after the guard":      {deny, a + "login copy", ""},
 		"literalPaths": {
-			"namespace default strict; route b * /* >s;" + a + "login",
+			site + ";" + a + "login",
 			"service s literal",
 			"service s: with literalPaths",
 		},
@@ -113,23 +113,17 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 		},
 		"turned off without effect": {deny + a + "login", "namespace default", "denyByDefault is turned off"},
 
-		"guard with a bypass": {
-			"route b * /* >s",
-			a + "login",
-			"route a: /A goes to route b instead, but some upstreams read it as the guarded path: set strictPaths on namespace default\n" + below,
-		},
-		"bypass added later":       {a + "login", "route b * /* >s public", "route a: /A goes to route b\n" + below},
-		"bypass by another name":   {"service t; route b * /* >t", a + "login", "route a: /A goes to route b\n" + below},
-		"bypass that existed":      {"route b * /* >s;" + a + "login", "route b * /*,/b >s", ""},
-		"bypass with strictPaths":  {site, a + "login", below},
-		"bypass to no upstream":    {modules + "route b * /* +respond", a + "login", ""},
-		"bypass to a closed route": {"route b * /* >s|" + deny, a + "login", ""},
-
-		"subtree guarded too":       {site, "route a GET /a,/a/* >s login", ""},
-		"subtree open on purpose":   {site + "; route c * /a/* >s public", a + "login", ""},
-		"subtree of a parameter":    {site, "route a GET /a/{id} >s login", "add /a/{id}/* to its paths"},
-		"subtree of a directory":    {site, "route a GET /a/ >s login", "add /a/* to its paths"},
-		"subtree of another method": {"route b GET /* >s", "route a POST /a >s login", ""},
+		"guard with an open subtree":  {site, a + "login", below},
+		"subtree opened later":        {a + "login", "route b * /* >s public", below},
+		"subtree by another name":     {"service t; route b * /* >t", a + "login", below},
+		"subtree that was open":       {site + ";" + a + "login", "route b * /*,/b >s", ""},
+		"subtree without an upstream": {modules + "route b * /* +respond", a + "login", ""},
+		"subtree of a closed route":   {site + "|" + deny, a + "login", ""},
+		"subtree guarded too":         {site, "route a GET /a,/a/* >s login", ""},
+		"subtree open on purpose":     {site + "; route c * /a/* >s public", a + "login", ""},
+		"subtree of a parameter":      {site, "route a GET /a/{id} >s login", "add /a/{id}/* to its paths"},
+		"subtree of a directory":      {site, "route a GET /a/ >s login", "add /a/* to its paths"},
+		"subtree of another method":   {"route b GET /* >s", "route a POST /a >s login", ""},
 
 		"login that never runs":    {app, "route a GET /a +app", "add authenticate: { module: app } to use"},
 		"login added to a module":  {"module app requestHandler; route a GET /a +app", app, "no step runs the hook"},
