@@ -39,7 +39,21 @@ func (m *Match) ReservesHeaders() bool {
 // name, to tell an upstream who the client is. No client may send it on any route: an application often has several
 // routes and services, and trusts its identity headers through all of them.
 func (m *Match) IsReservedHeader(name string) bool {
-	return m.namespace != nil && m.namespace.identity.reservedHeaders[hyphenated(name)]
+	return m.namespace != nil && m.namespace.ReservesHeader(name)
+}
+
+// ReservesHeader is like [Match.IsReservedHeader] for all requests of a namespace.
+func (n *Namespace) ReservesHeader(name string) bool {
+	return n.identity.reservedHeaders[hyphenated(name)]
+}
+
+// CanReserveHeader reports whether a header, given by its canonical name, is reserved once a step sets it from the
+// identity.
+func CanReserveHeader(name string) bool { return !slices.Contains(neverReserved, name) }
+
+// IdentityHeadersOfService returns the headers that a service, its steps and its proxy set from the identity.
+func IdentityHeadersOfService(service *resource.Service) []string {
+	return identityUseOfService(service).identityHeaders
 }
 
 // ReadsCredentialsFrom reports whether a step of the route, which may be nil, reads credentials from a header.

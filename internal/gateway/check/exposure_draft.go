@@ -24,10 +24,12 @@ type namespaceDraft struct {
 	routes                      map[string]*resource.Route // those that change, or whose modules do; nil if deleted
 	servicesGainingLiteralPaths []string                   // the services that gain literalPaths
 
-	drafted         map[string]*router.Route // the results of routeAfter, by name
-	runs            map[moduleRun]bool       // see runsAnywhere
-	identityHeaders map[string]bool          // see isIdentityHeader
-	traits          traitCache
+	drafted map[string]*router.Route // the results of routeAfter, by name
+	runs    map[moduleRun]bool       // see runsAnywhere
+	traits  traitCache
+
+	changedHeaders   map[string]bool // see headersOfChanges
+	unchangedHeaders map[string]bool // see headersOfUnchanged
 }
 
 // draftOf returns the draft of a namespace, and creates it on first use.

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"maps"
 	"net"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -51,7 +54,7 @@ func (d *namespaceDraft) receiversOfChangedHeaders() map[string]map[string]*reso
 
 	for name, stored := range d.before.Services {
 		if d.changedServices[name] != nil || d.deletedServices[name] {
-			add(name, slices.Collect(maps.Keys(stored.IdentityHeaders)))
+			add(name, headersSetByService(stored.Resource))
 		}
 	}
 	for _, name := range d.affectedRouteNames() {
@@ -111,26 +114,60 @@ func addressesOf(s *resource.Service) (addresses []string) {
 }
 
 // isIdentityHeader reports whether a service or a step of the draft sets a header from credentials. No client of the
-// namespace can send such a header. The first call reads all routes.
+// namespace can send such a header.
 func (d *namespaceDraft) isIdentityHeader(header string) bool {
-	if d.identityHeaders == nil {
-		d.identityHeaders = d.identityHeadersOfChanges()
-		if d.before != nil {
-			d.addUnchangedIdentityHeaders(d.identityHeaders)
-		}
+	if d.headersOfChanges()[header] {
+		return true
 	}
-	return d.identityHeaders[header]
+	return d.hadIdentityHeader(header) && d.headersOfUnchanged()[header]
 }
 
-// identityHeadersOfChanges returns the identity headers of the changed services and the affected routes.
-func (d *namespaceDraft) identityHeadersOfChanges() map[string]bool {
+// hadIdentityHeader is like isIdentityHeader, before the change.
+func (d *namespaceDraft) hadIdentityHeader(header string) bool {
+	return d.before != nil && d.before.ReservesHeader(header)
+}
+
+// headersOfChanges returns the identity headers of the changed services and the affected routes.
+func (d *namespaceDraft) headersOfChanges() map[string]bool {
+	if d.changedHeaders == nil {
+		services := slices.Collect(maps.Values(d.changedServices))
+		d.changedHeaders = identityHeadersOf(services, d.expandSplits(d.affectedRouteNames()))
+	}
+	return d.changedHeaders
+}
+
+// headersOfUnchanged returns the identity headers of the stored services and routes that stay as they are. The first
+// call reads all of them.
+func (d *namespaceDraft) headersOfUnchanged() map[string]bool {
+	if d.unchangedHeaders != nil {
+		return d.unchangedHeaders
+	}
+
+	var services []*resource.Service
+	for name, stored := range d.before.Services {
+		if d.changedServices[name] == nil && !d.deletedServices[name] {
+			services = append(services, stored.Resource)
+		}
+	}
+	var routes []*router.Route
+	for _, stored := range d.before.Routes {
+		if !d.affects(stored.Route) {
+			routes = append(routes, stored.Route)
+		}
+	}
+
+	d.unchangedHeaders = identityHeadersOf(services, routes)
+	return d.unchangedHeaders
+}
+
+func identityHeadersOf(services []*resource.Service, routes []*router.Route) map[string]bool {
 	headers := map[string]bool{}
-	for _, service := range d.changedServices {
-		for header := range resource.IdentityHeadersOf(service) {
+	for _, service := range services {
+		for _, header := range headersSetByService(service) {
 			headers[header] = true
 		}
 	}
-	for _, route := range d.expandSplits(d.affectedRouteNames()) {
+	for _, route := range routes {
 		for _, header := range headersSetBySteps(route) {
 			headers[header] = true
 		}
@@ -138,40 +175,22 @@ func (d *namespaceDraft) identityHeadersOfChanges() map[string]bool {
 	return headers
 }
 
-// addUnchangedIdentityHeaders adds the identity headers of the stored services and routes that stay as they are.
-func (d *namespaceDraft) addUnchangedIdentityHeaders(headers map[string]bool) {
-	for name, stored := range d.before.Services {
-		if d.changedServices[name] == nil && !d.deletedServices[name] {
-			for header := range stored.IdentityHeaders {
-				headers[header] = true
-			}
+// headersSetByService returns the identity headers that a service sets.
+func headersSetByService(service *resource.Service) (headers []string) {
+	for _, name := range gateway.IdentityHeadersOfService(service) {
+		if name = http.CanonicalHeaderKey(name); gateway.CanReserveHeader(name) {
+			headers = append(headers, name)
 		}
 	}
-	for _, stored := range d.before.Routes {
-		if !d.affects(stored.Route) {
-			for _, header := range headersSetBySteps(stored.Route) {
-				headers[header] = true
-			}
-		}
-	}
+	return headers
 }
 
-// addedIdentityHeaders returns the headers that the change turns into identity headers.
-func (d *namespaceDraft) addedIdentityHeaders() map[string]bool {
-	added := d.identityHeadersOfChanges()
-	if len(added) == 0 || d.before == nil {
-		return added
-	}
-
-	unchanged := &namespaceDraft{before: d.before}
-	maps.DeleteFunc(added, func(header string, _ bool) bool { return unchanged.isIdentityHeader(header) })
-	return added
-}
-
-// headersSetBySteps returns the headers that the steps of a route set from credentials.
+// headersSetBySteps returns the identity headers that the steps of a route set.
 func headersSetBySteps(route *router.Route) (headers []string) {
 	for _, g := range route.Protections[len(route.Guards):] { // Protections begins with the guards
-		headers = append(headers, g.Header())
+		if gateway.CanReserveHeader(g.Header()) {
+			headers = append(headers, g.Header())
+		}
 	}
 	return headers
 }

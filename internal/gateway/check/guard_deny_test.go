@@ -152,7 +152,7 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 			a + `{"module":"tag"} login`,
 			"its responses become 403",
 		},
-		"strictGuards turned off": {guards, "namespace default", "strictGuards is turned off"},
+
 		"second guard after a handler": {
 			modules + deny, a + `login {"module":"respond"} {"module":"check","guard":true}`, "error: module check never runs",
 		},

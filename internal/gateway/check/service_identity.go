@@ -29,7 +29,9 @@ func (c *checker) identityWarnings() {
 // warnOfRemovedHeaders reports, for each identity header, one route whose steps read the client's value, which is
 // removed. The change must concern the route, or make the header an identity header.
 func (c *checker) warnOfRemovedHeaders(d *namespaceDraft) {
-	added := d.addedIdentityHeaders()
+	added := maps.Clone(d.headersOfChanges())
+	maps.DeleteFunc(added, func(header string, _ bool) bool { return d.hadIdentityHeader(header) })
+
 	names := d.affectedRouteNames()
 	if len(added) > 0 {
 		names = d.routeNames(func(*resource.Route) bool { return true }) // all routes
