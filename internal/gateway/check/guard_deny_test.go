@@ -132,7 +132,7 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 		"login without a guard":    {deny + app, a + `{"module":"app"}`, "error: no guard: add authenticate: {"},
 		"login marked as a guard":  {app, a + "address " + marked, "not even with guard: true"},
 		"that under strictGuards":  {guards + app, a + marked, "error: not even with guard: true"},
-		"that in a stored route":   {app + ";" + a + marked, "namespace default guards", "not even with guard: true"},
+		"that in a stored route":   {app + ";" + a + marked, "namespace default compress", "not even with guard: true"},
 		"login added to a guard": {
 			guards + "module app requestHandler;" + a + marked, app, "error: not even with guard: true",
 		},
