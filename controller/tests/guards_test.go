@@ -1,8 +1,6 @@
 package tests
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 )
 
@@ -38,15 +36,15 @@ func TestOpenRuleRemovesIdentity(t *testing.T) {
 	f.sync()
 
 	key := f.issueKey()
-	f.wantHeaders(f.want("/", "shop/a", "X-User", "root"), "Got-X-User", "root")
-	if got := fmt.Sprint(f.out.Statuses[route].Warnings); !strings.Contains(got, "RequestHeaderModifier") {
-		t.Errorf("got the warnings %s", got)
+	f.wantHeaders(f.want("/", "shop/a", "X-User", "root"), "Got-X-User", "")
+	if got := f.out.Statuses[route].Warnings; len(got) > 0 {
+		t.Errorf("got the warnings %v, want none", got)
 	}
 
 	f.settings("{gateway: {safeDefaults: true}}")
 	f.sync()
 	f.wantHeaders(f.want("/", "shop/a", "X-User", "root"), "Got-X-User", "")
-	f.wantHeaders(f.want("/b", "shop/b", "X-User", "root"), "Got-X-User", "root")
+	f.wantHeaders(f.want("/b", "shop/b", "X-User", "root"), "Got-X-User", "")
 	f.wantHeaders(f.want("/account", "shop/a", key...), "Got-X-User", "acme")
 	f.wantHeaders(f.want("/token", "shop/a", "X-Token", key[1], "X-User", "root"), "Got-X-User", "")
 	f.settings("{gateway: {safeDefaults: true}, use: [key-auth: {headers: {X-User: id}}]}")

@@ -32,7 +32,7 @@ type MiddlewareSpec struct {
 
 // GatewaySettings are the choices of a Gateway's owner.
 type GatewaySettings struct {
-	// SafeDefaults turns on denyByDefault, strictGuards and strictPaths.
+	// SafeDefaults turns on denyByDefault.
 	SafeDefaults bool `json:"safeDefaults,omitempty"`
 	// KeepServing keeps the last valid steps after an invalid edit, and leaves a route accepted while an object that it
 	// needs is missing or invalid.

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 )
 
 // nonIdentityHeaders are never removed as identity headers, because they are credentials or belong to the protocol.
@@ -90,28 +89,21 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 	}
 }
 
-// protectIdentityHeaders deals with headers that the guard of one rule sets for a Service, and that clients could send
-// through another rule. With the safe defaults, it adds a step that removes them to the other rule. Otherwise it warns.
+// protectIdentityHeaders adds, with the safe defaults, a step that removes the headers which the guard of another rule
+// sets for the same Service. DGate removes them itself, but older nodes of a cluster need the step.
 func (g *gateway) protectIdentityHeaders() {
+	if !g.settings.SafeDefaults {
+		return
+	}
+
 	for _, draft := range g.drafts {
-		names := g.forgeableHeaders(draft.action)
-		switch {
-		case len(names) == 0:
-		case g.settings.SafeDefaults:
+		if names := g.forgeableHeaders(draft.action); len(names) > 0 {
 			protected := *draft.action
 			protected.Use = append([]fields{{"headers": fields{"request_remove": names}}}, protected.Use...)
 			draft.actionJSON = encode(protected)
-		default:
-			g.ensureStatus(draft.route.ref.Kind, draft.route.object).addWarning(
-				"clients can send %s on %s, although a guard of another rule sets it for the same Service: %s",
-				strings.Join(names, ", "), draft.patterns[0], IdentityRemedy,
-			)
 		}
 	}
 }
-
-// IdentityRemedy tells how manifests keep clients from sending an identity header.
-const IdentityRemedy = "remove it with a RequestHeaderModifier filter, or the step headers of a Middleware"
 
 // forgeableHeaders returns the identity headers of an action's Services that its own steps and the Gateway's neither
 // set, remove, nor read as credentials.
