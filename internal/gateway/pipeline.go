@@ -94,6 +94,12 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	}
 
 	req := d.upstreamRequest(r)
+	if mayEditPath := d.match.Route.Chain != nil || d.match.Route.FinalModule != nil; mayEditPath {
+		if err := d.match.SetUpstreamPath(&req, r.URL.EscapedPath()); err != nil {
+			return err
+		}
+	}
+
 	decisions := d.trace.Script.Decisions()
 	forwarder := d.forwarder
 	if req.Service == nil {
@@ -169,6 +175,7 @@ func (m Match) HookInfo(clientIP string, trace *Trace) hook.Info {
 		State:      &trace.Script,
 		Route:      m.Route.Resource,
 		Namespace:  m.Route.namespace,
+		PathMapper: m.Route,
 	}
 
 	path, _ := m.Routing.UpstreamPath()

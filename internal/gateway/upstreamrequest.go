@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
@@ -23,7 +24,28 @@ func (m Match) UpstreamRequest() upstream.Request {
 	return req
 }
 
-// upstreamRequest describes what the service gets, after the steps and the hooks.
+// SetUpstreamPath makes req, a result of [Match.UpstreamRequest], describe the request with an escaped path that steps
+// or hooks may have edited. The error is a 400.
+func (m Match) SetUpstreamPath(req *upstream.Request, path string) error {
+	if path == m.Routing.Path {
+		return nil
+	}
+
+	edited, err := m.Route.MapEditedPath(m.Routing.Path, path)
+	req.Path = edited.Path
+	req.ForceTrailingSlash = edited.KeepSlash
+	req.UseRequestPath = edited.AsIs
+	return err
+}
+
+// ServicePath implements [hook.PathMapper].
+func (rt *Route) ServicePath(clientPath, editedPath string) (path string, asIs bool, _ error) {
+	edited, err := rt.MapEditedPath(clientPath, editedPath)
+	return cmp.Or(edited.Path, "/"), edited.AsIs, err
+}
+
+// upstreamRequest describes what the service gets, after the steps and the hooks. For edits of the path, see
+// [Match.SetUpstreamPath].
 func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 	m := &d.match
 	decisions := d.trace.Script.Decisions()
@@ -43,10 +65,6 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 		req.LeadsToOtherRoute = func(host, path string) bool { return routes.LeadsElsewhere(currentRoute, host, path) }
 		req.ForeignRedirects = m.Route.Resource.ForeignRedirects
 	}
-
-	// The path of r is sent as it is if a hook has asked for that, or if a step has rewritten it.
-	stepsMayRewrite := m.Route.Chain != nil
-	req.UseRequestPath = decisions.SendsPathAsIs || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
 
 	req.Attempts = &d.trace.Attempts
 	req.AttemptTimer = &d.trace.Script

@@ -65,11 +65,8 @@ func (s *Scope) RepeatsRequest(target *url.URL) bool {
 	}
 
 	// Nothing is repeated if the path is "/", or if stripPath leaves no more of it than that.
-	appended := request.EscapedPath()
-	if appended == s.info.Path {
-		appended = s.info.ServicePath
-	}
-	return appended != "/"
+	appended, _, err := s.info.servicePathOf(request.EscapedPath())
+	return err == nil && appended != "/"
 }
 
 // parseTarget converts the value that fetchUpstream has returned: a list of addresses, a service or a URL.

@@ -185,7 +185,6 @@ func (f *frame) setPath(path string) {
 		}
 		urlpath.SetEscaped(u, escaped)
 	}
-	f.scope.pathSet = true
 }
 
 // introducesAny reports whether newPath has any of the given characters. Those that oldPath already contains do not

@@ -34,7 +34,7 @@ type Scope struct {
 	headerWritten      bool // the response header has been written
 	responseUnfinished bool // a script has written to the response without ending it
 	hasUnflushedWrites bool // the running hook has written something that is not flushed
-	pathSet, hostSet   bool
+	hostSet            bool // a script has set request.host
 	passThrough        bool // the Worker has called ctx.passThroughOnException
 	readClientData     bool // a hook may have read more than the method and URL
 
@@ -58,10 +58,6 @@ func NewScope(w http.ResponseWriter, r *http.Request, info Info) *Scope {
 
 // HasStartedResponse reports whether a script has started the response.
 func (s *Scope) HasStartedResponse() bool { return s.headerWritten }
-
-// PathChanged reports whether a script has set request.path. If so, the route's pattern need not be stripped from the
-// path.
-func (s *Scope) PathChanged() bool { return s.pathSet }
 
 // HostChanged reports whether a script has set request.host. If so, the upstream gets that host, regardless of the
 // route's preserveHost.

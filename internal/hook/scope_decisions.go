@@ -16,9 +16,6 @@ type Decisions struct {
 	HostSetByHook bool
 	ClientHost    string
 
-	// SendsPathAsIs is true if the path is sent as it is, even if it equals the client's.
-	SendsPathAsIs bool
-
 	// ReplacedHeaders names the response headers that hooks have set, and that replace the upstream's. Copies of the
 	// request share the list, so it is never modified.
 	ReplacedHeaders []string

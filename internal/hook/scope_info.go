@@ -18,6 +18,8 @@ type Info struct {
 	Params []urlpath.Param
 	// Path is the escaped path that the route has matched, and ServicePath is what stripPath or rewrite make of it.
 	Path, ServicePath string
+	// PathMapper does the same for a path that a step or a hook has set. It is nil if there is no route.
+	PathMapper PathMapper
 	// StrippedPrefix is what stripPath has removed from Path, if the route has forwardPrefix.
 	StrippedPrefix string
 	// Options is the JSON object behind ctx.options, or nil.
@@ -57,6 +59,24 @@ type Services interface {
 	HasTarget(service, address string) bool
 	// AsRoute makes the transport of a service send requests with the host and prefix of a route.
 	AsRoute(to http.RoundTripper, route *resource.Route, r Resend) http.RoundTripper
+}
+
+// PathMapper applies the stripPath or rewrite of a route.
+type PathMapper interface {
+	// ServicePath returns the path that the service gets if editedPath has replaced clientPath. All are escaped. asIs
+	// reports that neither stripPath nor rewrite has applied.
+	ServicePath(clientPath, editedPath string) (path string, asIs bool, _ error)
+}
+
+// servicePathOf is like [PathMapper.ServicePath] for the request's current path.
+func (i *Info) servicePathOf(current string) (path string, asIs bool, _ error) {
+	switch {
+	case current == i.Path:
+		return i.ServicePath, false, nil
+	case i.PathMapper == nil:
+		return current, true, nil
+	}
+	return i.PathMapper.ServicePath(i.Path, current)
 }
 
 // service returns the service that gets the request, or nil.

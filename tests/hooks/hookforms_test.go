@@ -176,7 +176,7 @@ func TestReleasedDifferencesOfForms(t *testing.T) {
 
 		want := []string{"500", "500", "aborted", "runs on 101: false", "200 | hook", "/a"}
 		if g.InModules() {
-			want = []string{"200 | a!", "200 | a", "502", "runs on 101: true", "200 | service", "/path/a"}
+			want = []string{"200 | a!", "200 | a", "502", "runs on 101: true", "200 | service", "/a"}
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("results of body, events, truncated, socket, handler and path (-want +got):\n%s", diff)

@@ -201,7 +201,12 @@ func upstreamPaths(r *http.Request) (paths []string) {
 	if chain == nil || chain.Match.Route == nil || chain.Match.Route.Service == nil {
 		return nil
 	}
-	for _, target := range chain.Match.UpstreamRequest().URLs(r.URL) {
+
+	req := chain.Match.UpstreamRequest()
+	if chain.Match.SetUpstreamPath(&req, r.URL.EscapedPath()) != nil {
+		return nil // the gateway refuses to forward such a path
+	}
+	for _, target := range req.URLs(r.URL) {
 		if u, err := url.Parse(target); err == nil {
 			paths = append(paths, u.Path)
 		}

@@ -48,6 +48,7 @@
 //   - search.go: looking up one method and path, and trying the conditions of routes
 //   - condition.go: the error for a condition that fails. probe.go: lookups for static analyses
 //   - rewrite.go: the path after stripPath or rewrite. params.go: path parameters for policies
+//   - editedpath.go: stripPath and rewrite for a path that a step or a hook has set
 //
 // The syntax of path patterns is in package pathtree.
 //

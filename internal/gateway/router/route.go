@@ -1,6 +1,9 @@
 package router
 
-import "github.com/dgate-io/caddy-dgate/internal/resource"
+import (
+	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
 
 // Route is what a [Router] needs to know about a route. It does not change once a router has it.
 type Route struct {
@@ -37,6 +40,8 @@ type Route struct {
 	rewriteTemplate     *resource.Rewrite      // nil without rewrite
 	answersPreflights   bool                   // whether a step responds to all CORS preflight requests
 	pathConditions      map[int]*pathCondition // by index in Steps
+
+	matchers func() []*pathtree.Pattern // see lazyMatchers
 }
 
 // NewRoute prepares a route for matching. With an error, the result can still be analyzed, but not served.
@@ -50,6 +55,7 @@ func NewRoute(
 		denyByDefault: denyByDefault,
 		Patterns:      make([]resource.Pattern, len(route.Paths)),
 		condition:     newCondition(route.When),
+		matchers:      lazyMatchers(route),
 	}
 	for i, path := range route.Paths {
 		prepared.Patterns[i] = resource.ParsePattern(path)

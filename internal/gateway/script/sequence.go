@@ -137,11 +137,6 @@ func (rn *Runner) recordDecisions(hostBeforeHooks string) {
 		d.HostSetByHook = true
 		d.ClientHost = hostBeforeHooks
 	}
-	// Only the last module needs to record a changed path. After a step, the gateway itself compares the path with the
-	// client's.
-	if rn.destination != nil && rn.scope.PathChanged() {
-		rn.state.EditDecisions().SendsPathAsIs = true
-	}
 	rn.recordHookHeaders()
 }
 

@@ -32,7 +32,7 @@ type serviceKey struct{}
 // RoutedScope is the scope of a hook, which can send its request to a service as the route would. Package hook
 // implements it. In other scopes, a request goes to the service as the script has built it.
 type RoutedScope interface {
-	AsRouted(path string, to http.RoundTripper) (string, http.RoundTripper)
+	AsRouted(path string, to http.RoundTripper) (string, http.RoundTripper, error)
 }
 
 // Service returns the function service(name) of the "dgate" module. That function returns an object with the method
@@ -86,7 +86,10 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	path := target.EscapedPath()
 	// ctx.request() is sent as the route itself would send it, which may change its path and transport.
 	if scope, ok := vm.Scope().(RoutedScope); ok && isIncomingRequest(vm, input) {
-		path, transport = scope.AsRouted(path, transport)
+		path, transport, err = scope.AsRouted(path, transport)
+		if err != nil {
+			vm.ThrowType("%s: %s", funcName, err)
+		}
 	}
 	urlpath.SetEscaped(&target, base.EscapedPath()+path)
 	req.url = &target
