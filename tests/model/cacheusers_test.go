@@ -30,6 +30,7 @@ var loginSites = map[string]string{
 
 const (
 	forwardAuth = "forward_auth APP {\nuri /verify\ncopy_headers X-User\n}"
+	noOwnLogin  = "[] []" // ends the page of a client that has neither the application's cookie nor its token
 	appKey      = "the-key-that-all-users-of-the-app-share"
 	loginModule = `export const requestModifier = (ctx) => {
 		const user = ctx.request().headers.get("X-Session");
@@ -63,7 +64,8 @@ var loginSteps = map[string]object{
 }
 
 // Adding a cache, as a step or to the site, changes no client's status, and no body unless the response is public. The
-// application tells users apart only by the headers that sites and steps set, and never sends Vary.
+// application tells users apart by the headers that sites and steps set, and by its own cookie and token. It never
+// sends Vary. A client with that cookie or token may get the page that it would get without them.
 func TestCacheKeepsUsersApart(t *testing.T) {
 	mark.Thorough(t)
 	s, clients := startLoginSites(t), loginClients(t)
@@ -104,6 +106,12 @@ func TestCacheKeepsUsersApart(t *testing.T) {
 			if got.Status != want.Status {
 				t.Fatalf("with the cache, %v got\n%s\nwant the same status as without it:\n%s", client, got, want)
 			}
+			if strings.HasSuffix(got.Body, noOwnLogin) && !strings.HasSuffix(want.Body, noOwnLogin) {
+				guest := client.Clone()
+				guest.Del("Cookie")
+				guest.Del("X-App-Token")
+				want = get(host, "without", guest)
+			}
 			if got.Body != want.Body && !strings.Contains(control, "public") {
 				t.Fatalf("with the cache, %v got\n%s\nwant the same body as without it:\n%s", client, got, want)
 			}
@@ -140,6 +148,9 @@ func loginClients(t *testing.T) (all []http.Header) {
 			{},
 			{"X-Session": {"ada"}},
 			{"X-Session": {"bob"}},
+			{"Cookie": {"session=cat"}},
+			{"Cookie": {"session=dan"}},
+			{"X-App-Token": {"eve"}},
 			{"Authorization": {"Bearer " + sign(t, tokenSecret, staff, "ada", time.Hour)}},
 		} {
 			client.Set("X-Forwarded-For", address)
@@ -157,6 +168,7 @@ func startLoginSites(t *testing.T) *system {
 		case r.URL.Path != "/verify":
 			w.Header().Set("Cache-Control", r.URL.RawQuery)
 			fmt.Fprint(w, r.Header["X-User"], r.Header["X-Subject"], r.Header["X-Role"])
+			fmt.Fprint(w, r.Header["Cookie"], r.Header["X-App-Token"])
 		case user == "":
 			w.WriteHeader(http.StatusUnauthorized)
 		default:

@@ -26,7 +26,9 @@ func init() { caddy.RegisterModule(new(Cache)) }
 // Cache stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control,
 // CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed
 // into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node
-// that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses.
+// that serves it. Responses with Set-Cookie are not stored. A response to a request with a cookie or a credential
+// serves only requests with the same ones, unless it is public, a stylesheet, a script or a font. The Cache-Status
+// header reports hits and misses.
 type Cache struct {
 	// Lifetime of responses that have no explicit one. Responses cached this way are not served to requests with a
 	// cookie or Authorization. Default: such responses are not stored.

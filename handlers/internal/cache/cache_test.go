@@ -229,6 +229,13 @@ func TestCacheRules(t *testing.T) {
 		},
 		{name: "Cookie", answer: "Cache-Control: max-age=60", sent: "Cookie: a=1", want: hit},
 		{
+			name:   "another Cookie",
+			answer: "Cache-Control: max-age=60",
+			sent:   "Cookie: a=1",
+			then:   "Cookie: a=2",
+			want:   miss,
+		},
+		{
 			name:   "Vary, the same",
 			answer: "Cache-Control: max-age=60; Vary: accept-language, Accept",
 			sent:   "Accept-Language: de, en",

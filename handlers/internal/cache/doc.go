@@ -31,11 +31,16 @@
 // With share_public, a public response to an authenticated user is stored under a key that all such users have in
 // common. A lookup tries that key first, and then the user's own.
 //
+// A response to a request with a cookie or a credential is personal, unless it says public or s-maxage, or is a
+// stylesheet, a script or a font. It is stored under a key that also has a hash of those headers. A lookup tries that
+// key only if the common one has no fresh response, so such requests also get what anonymous clients have fetched.
+//
 // Concurrent misses for one key form a flight: one request fetches, and the others wait for its entry. If there is
 // none, each is forwarded by itself. To spare later requests that useless wait, the key then has no flights for two
 // minutes, or until a fresh response is stored. A 5xx status or a body that breaks off does not have this effect.
 // Requests stop waiting after max_wait, or once the fetch has lost its client and its body has been silent for a
-// minute.
+// minute. If the header shows that a response is personal, the requests with other credentials stop waiting at once,
+// and for two minutes each set of credentials has flights of its own.
 //
 // # Example
 //
@@ -50,6 +55,7 @@
 //   - cache.go: the options, and the default sizes
 //   - serve.go: whether a request is a hit, a miss or bypasses the cache, and revalidating in the background
 //   - key.go: which requests share a response
+//   - personal.go: keeping apart the responses to requests with cookies or credentials
 //   - site.go: bypassing the cache where a hit would skip a rule of the site
 //   - fetch.go: forwarding a miss or a revalidation, and collecting the body up to max_body
 //   - relay.go: sending that body to a slow client. headers.go: keeping the headers of earlier steps out of an entry

@@ -28,6 +28,8 @@ type entry struct {
 	explicitLifetime     bool          // whether lifetime comes from the upstream, and not from the option ttl
 	allowsAuthorization  bool          // whether it may also serve requests with Authorization
 	sharedBetweenUsers   bool          // whether it may be shared between authenticated users
+	ignoresCredentials   bool          // whether it is taken to be the same with any cookies and credentials
+	fetchedAnonymously   bool          // whether its request had neither
 
 	// routesChanged is set when the routes of a gateway behind the cache change. It is nil if no gateway is behind the
 	// cache.

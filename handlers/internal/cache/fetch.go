@@ -30,7 +30,8 @@ type fetch struct {
 	state      *request.State
 	fwdReason  string // the fwd parameter of Cache-Status, such as "uri-miss"
 
-	endsWithClient bool // even if the response is being stored
+	credentialsHash uint64 // of the request's cookies and credentials, or 0 if it has none
+	endsWithClient  bool   // even if the response is being stored
 
 	r                      *http.Request      // the client's request
 	requestHeader          http.Header        // the headers of r, before later steps edit them
@@ -172,6 +173,9 @@ func (f *fetch) WriteHeader(status int) {
 		f.disposition = storing
 		f.outlivesClient.Store(!f.endsWithClient)
 		cacheStatus += "; stored"
+		if f.isPersonal(f.entry) {
+			f.announcePersonal(now)
+		}
 	} else if f.flight != nil && status < http.StatusInternalServerError {
 		// The response is uncacheable, so for a while, requests for this key should not wait for each other.
 		f.cache.store.pauseCollapsing(f.key, now)
@@ -336,6 +340,9 @@ func (f *fetch) serveRevalidated(now time.Time) error {
 		f.discardStale()
 	} else if !f.isClientSpecific() && f.isSafeForKeyUsers(refreshed) { // other clients with this key may get it
 		refreshed.timeToHeader = f.staleEntry.timeToHeader // keep the latency of a full response; a 304 is quicker
+		if f.isPersonal(refreshed) {
+			f.announcePersonal(now)
+		}
 		f.storeAndShare(refreshed, now)
 	}
 
@@ -345,13 +352,18 @@ func (f *fetch) serveRevalidated(now time.Time) error {
 
 // storeAndShare stores an entry and hands it to the waiting requests.
 func (f *fetch) storeAndShare(e *entry, now time.Time) {
-	k := f.key
-	// With share_public, store it under the key that all authenticated users have in common.
-	if common, ok := f.cache.allUsersKey(k); ok && e.suitsAllUsers() {
-		k = common
-		if f.staleEntry != nil {
-			f.discardStale() // it is under the user's own key, where put does not replace it
-		}
+	e.fetchedAnonymously = f.credentialsHash == 0
+	k := f.key.withCredentials(0)
+	personal := f.isPersonal(e)
+	if personal {
+		k = f.key.withCredentials(f.credentialsHash)
+	} else if common, ok := f.cache.allUsersKey(k); ok && e.suitsAllUsers() {
+		k = common // with share_public, all authenticated users have this key in common
+	}
+
+	// A stale entry under a narrower key is not replaced by put. One under a wider key still serves other clients.
+	if f.staleEntry != nil && k != f.key && !personal {
+		f.discardStale()
 	}
 
 	f.cache.store.noteGrowth(f.state)

@@ -6,12 +6,16 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // flightKey identifies requests that are expected to get the same response.
 type flightKey struct {
 	cacheKey
 	varyValues string // the request's values of the headers that Vary names
+	// credentialsHash is that of the requests while the URL is known to have personal responses, and otherwise 0.
+	credentialsHash uint64
 }
 
 // flight is a request to the upstream that others may wait for.
@@ -19,6 +23,9 @@ type flight struct {
 	store   *cacheStore
 	key     flightKey
 	waiting atomic.Int32 // the number of requests that have joined
+
+	credentialsHash uint64        // of the request that leads it
+	personal        chan struct{} // closed once its response is known to be only for those credentials
 
 	// invalidated closes the flight to new requests, which must not get a response from before the invalidation.
 	invalidated atomic.Bool
@@ -36,11 +43,17 @@ type flight struct {
 }
 
 // joinOrStartFlight returns the flight to wait for, or starts one that the caller leads. v has the responses that are
-// stored for k, or is nil. Their Vary header tells which of the request headers h matter.
-func (s *cacheStore) joinOrStartFlight(k cacheKey, v *variants, h http.Header) (f *flight, leads bool) {
+// stored for k, or is nil. Their Vary header tells which of the request headers h matter. credentialsHash is
+// that of the caller's request.
+func (s *cacheStore) joinOrStartFlight(
+	k cacheKey, v *variants, h http.Header, credentialsHash uint64,
+) (f *flight, leads bool) {
 	key := flightKey{cacheKey: k}
 	if v != nil && len(v.entries) > 0 {
 		key.varyValues = strings.Join(headerValues(h, v.entries[0].vary), "\n")
+	}
+	if v != nil && clock.Now().Before(v.personalUntil) {
+		key.credentialsHash = credentialsHash
 	}
 
 	s.mu.Lock()
@@ -51,9 +64,46 @@ func (s *cacheStore) joinOrStartFlight(k cacheKey, v *variants, h http.Header) (
 		return f, false
 	}
 
-	f = &flight{store: s, key: key, closed: make(chan struct{}), done: make(chan struct{})}
+	f = &flight{
+		store:           s,
+		key:             key,
+		credentialsHash: credentialsHash,
+		personal:        make(chan struct{}),
+		closed:          make(chan struct{}),
+		done:            make(chan struct{}),
+	}
 	s.flights[key] = f
 	return f, true
+}
+
+// turnPersonal tells the waiting requests that the response is only for those with the leader's credentials. The leader
+// calls it at most once, before the flight completes with an entry. f may be nil.
+func (f *flight) turnPersonal() {
+	if f == nil {
+		return
+	}
+	if f.key.credentialsHash == 0 && f.key.user.credentialsHash == 0 { // requests with any credentials could join
+		f.close()
+	}
+	close(f.personal)
+}
+
+// excludes returns a channel that is closed once the response is known not to be for a request with these credentials.
+func (f *flight) excludes(credentialsHash uint64) <-chan struct{} {
+	if credentialsHash == f.credentialsHash {
+		return nil
+	}
+	return f.personal
+}
+
+// hasExcluded reports whether the channel of [flight.excludes] is closed.
+func (f *flight) hasExcluded(credentialsHash uint64) bool {
+	select {
+	case <-f.excludes(credentialsHash):
+		return true
+	default:
+		return false
+	}
 }
 
 // releaseWaiters lets the waiting requests ask the upstream themselves.

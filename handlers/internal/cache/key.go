@@ -40,6 +40,7 @@ type user struct {
 	id              identity.Key // also set by Caddy's own authentication
 	identityHash    uint64       // see [request.State.IdentityHash]
 	certificateHash uint64       // a hash of the client certificate, which the site may pass to the upstream in any way
+	credentialsHash uint64       // not 0 in the slot for personal responses; see [cacheKey.withCredentials]
 	// mayBeSeveralUsers is true if the other fields may be equal for different users. Such a slot has only public
 	// responses, so its requests do not get the pages of anonymous clients either.
 	mayBeSeveralUsers bool

@@ -113,6 +113,7 @@ func (c *Cache) newEntry(
 		allowsAuthorization: cc.hasAny("public", "must-revalidate", "s-maxage"),
 		sharedBetweenUsers:  cc.hasAny("public", "s-maxage"),
 	}
+	e.ignoresCredentials = e.sharedBetweenUsers || plainCacheControl.hasAny("public", "s-maxage") || isStaticAsset(h)
 	if len(requestHeader["Authorization"]) > 0 && !e.allowsAuthorization {
 		return nil
 	}

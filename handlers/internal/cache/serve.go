@@ -87,6 +87,21 @@ func (c *Cache) serveSafe(
 	stored := c.store.find(key)
 	cached := stored.match(r.Header, earlierHeader) // the stored response that fits this request, or nil
 
+	// Unless a fresh response is there for everyone, prefer one that was fetched with the request's own credentials.
+	var credentialsHash uint64
+	if cached == nil || !cached.isFresh(now) {
+		credentialsHash = request.CredentialsHash(r.Header)
+	}
+	if credentialsHash != 0 {
+		personalKey := key.withCredentials(credentialsHash)
+		personal := c.store.find(personalKey)
+		if e := personal.match(r.Header, earlierHeader); e != nil {
+			key = personalKey
+			stored = personal
+			cached = e
+		}
+	}
+
 	if cached != nil && !cached.satisfiesRange(r.Header["Range"]) {
 		return next.ServeHTTP(w, r)
 	}
@@ -107,6 +122,8 @@ func (c *Cache) serveSafe(
 		state:      state,
 		fwdReason:  forwardReason(stored, cached),
 		subject:    request.IdentityOf(r).Subject,
+
+		credentialsHash: credentialsHash,
 	}
 	if stored != nil && now.Before(stored.noCollapseUntil) {
 		miss.endsWithClient = c.MaxWait > 0 // the URL may be a feed; see fetch.runAfterMaxWait
@@ -163,7 +180,14 @@ func serveEntry(
 func (c *Cache) revalidateInBackground(
 	r *http.Request, earlierHeader http.Header, next caddyhttp.Handler, key cacheKey, staleEntry *entry,
 ) {
-	flight, isLeader := c.store.joinOrStartFlight(key, c.store.find(key), r.Header)
+	// What an anonymous client has fetched is refreshed without credentials. With them, the response could not take its
+	// place.
+	var credentialsHash uint64
+	if !staleEntry.fetchedAnonymously {
+		credentialsHash = request.CredentialsHash(r.Header)
+	}
+
+	flight, isLeader := c.store.joinOrStartFlight(key, c.store.find(key), r.Header, credentialsHash)
 	if !isLeader {
 		return
 	}
@@ -175,6 +199,11 @@ func (c *Cache) revalidateInBackground(
 	revalidation := request.Detach(context.WithValue(ctx, insideFetchKey{}, true), r, w)
 	for _, name := range [...]string{"Range", "If-Range", validatorHeaders[0], validatorHeaders[1]} {
 		delete(revalidation.Header, name)
+	}
+	if staleEntry.fetchedAnonymously {
+		maps.DeleteFunc(revalidation.Header, func(name string, _ []string) bool {
+			return request.MayCarryCredential(name)
+		})
 	}
 	revalidation.Method = http.MethodGet
 	revalidation.Body = http.NoBody
@@ -189,6 +218,8 @@ func (c *Cache) revalidateInBackground(
 		state:      request.StateOf(revalidation),
 		fwdReason:  "stale",
 		subject:    request.IdentityOf(r).Subject,
+
+		credentialsHash: credentialsHash,
 	}
 	eventSubject := request.SubjectOf(r.Context(), "cache revalidation", request.StateOf(r).Route)
 

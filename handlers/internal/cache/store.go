@@ -16,6 +16,15 @@ type variants struct {
 	revision        uint64 // the revision of the route
 	entries         []*entry
 	noCollapseUntil time.Time // until then, no request waits for the response of another
+	personalUntil   time.Time // until then, no request waits for that of a request with other credentials
+}
+
+// copyFor returns a copy of v, or empty variants if v is nil or of another revision than k.
+func (v *variants) copyFor(k cacheKey) *variants {
+	if v == nil || v.revision != k.revision {
+		return &variants{revision: k.revision}
+	}
+	return new(*v)
 }
 
 // match returns the newest response that matches the request header h and the response headers of earlier steps, or
@@ -111,18 +120,16 @@ func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Boo
 			return nil, otter.CancelOp
 		}
 
-		var older []*entry
-		if current != nil && current.revision == k.revision {
-			older = current.entries
-		}
+		next := current.copyFor(k)
 		overtakes := func(other *entry) bool {
 			return other.requestedAt.After(e.requestedAt) && other.sameVariant(e) && other.isFresh(now)
 		}
-		if slices.ContainsFunc(older, overtakes) {
+		if slices.ContainsFunc(next.entries, overtakes) {
 			return nil, otter.CancelOp
 		}
 
-		next := &variants{revision: k.revision, entries: s.prependEntry(e, older, replaced)}
+		next.entries = s.prependEntry(e, next.entries, replaced)
+		next.noCollapseUntil = time.Time{}
 		if !e.isFresh(now) { // the upstream wants every request revalidated
 			next.noCollapseUntil = now.Add(noCollapseDuration)
 		}
@@ -156,12 +163,21 @@ func (s *cacheStore) prependEntry(e *entry, older []*entry, replaced *entry) []*
 // pauseCollapsing lets the requests for a key go to the upstream without waiting for each other, for
 // noCollapseDuration. It is for responses that cannot be stored.
 func (s *cacheStore) pauseCollapsing(k cacheKey, now time.Time) {
+	s.update(k, func(v *variants) { v.noCollapseUntil = now.Add(noCollapseDuration) })
+}
+
+// separateFlights lets the requests for a key wait only for those with the same credentials, for noCollapseDuration. It
+// is for personal responses.
+func (s *cacheStore) separateFlights(k cacheKey, now time.Time) {
+	s.update(k, func(v *variants) { v.personalUntil = now.Add(noCollapseDuration) })
+}
+
+// update replaces the variants of a key with an edited copy.
+func (s *cacheStore) update(k cacheKey, edit func(*variants)) {
 	s.urls.Compute(k.slot, func(v *variants, _ bool) (*variants, otter.ComputeOp) {
 		s.index.add(k.slot, k.slot)
-		next := &variants{revision: k.revision, noCollapseUntil: now.Add(noCollapseDuration)}
-		if v != nil && v.revision == k.revision {
-			next.entries = v.entries
-		}
+		next := v.copyFor(k)
+		edit(next)
 		return next, otter.WriteOp
 	})
 }

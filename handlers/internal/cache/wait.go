@@ -36,13 +36,16 @@ func (f *fetch) runCollapsed(
 		maxWaitPassed = time.After(time.Duration(f.cache.MaxWait))
 	}
 
-	// The leader's response may turn out, by its Vary header, not to fit this request. The second round then joins the
-	// requests that have the same values of the varying headers.
+	// The leader's response may turn out not to fit this request, because it is personal or by its Vary header. The
+	// second round then joins the requests that have the same credentials, and the same values of the varying headers.
 	for range 2 {
-		flight, isLeader := store.joinOrStartFlight(f.key, stored, r.Header)
+		flight, isLeader := store.joinOrStartFlight(f.key, stored, r.Header, f.credentialsHash)
 		if isLeader {
 			// Another flight may have stored the entry since the caller's lookup.
-			if e := store.find(f.key).match(r.Header, earlierHeader); e != nil && e.isFresh(now) {
+			if e, personal := f.findFresh(r.Header, earlierHeader, now); e != nil {
+				if personal {
+					flight.turnPersonal()
+				}
 				flight.complete(e, cacheHit)
 				return serveEntry(f.state, e, w, r, now, cacheHit)
 			}
@@ -53,12 +56,17 @@ func (f *fetch) runCollapsed(
 		flight.reportOnce.Do(func() { f.reportIfSlow(r, flight) })
 		select {
 		case <-flight.done:
+		case <-flight.excludes(f.credentialsHash):
 		case <-maxWaitPassed:
 			return f.runAfterMaxWait(w, r, next, flight)
 		case <-r.Context().Done():
 			return caddyhttp.Error(statusClientLeft, context.Cause(r.Context()))
 		}
 
+		if flight.hasExcluded(f.credentialsHash) {
+			stored = store.find(f.key)
+			continue
+		}
 		if flight.entry == nil { // nothing to share, so each request is forwarded
 			break
 		}
@@ -70,6 +78,17 @@ func (f *fetch) runCollapsed(
 	return f.run(w, r, next)
 }
 
+// findFresh returns a fresh stored response for the request with the header h, or nil. personal reports that it is only
+// for the request's credentials.
+func (f *fetch) findFresh(h, earlierHeader http.Header, now time.Time) (_ *entry, personal bool) {
+	for _, hash := range [...]uint64{0, f.credentialsHash} {
+		if e := f.cache.store.find(f.key.withCredentials(hash)).match(h, earlierHeader); e != nil && e.isFresh(now) {
+			return e, hash != 0
+		}
+	}
+	return nil, false
+}
+
 // runAfterMaxWait serves a request that has waited in vain for a flight, and spares later requests the same wait.
 func (f *fetch) runAfterMaxWait(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, overdue *flight) error {
 	store := f.cache.store
@@ -77,7 +96,7 @@ func (f *fetch) runAfterMaxWait(w http.ResponseWriter, r *http.Request, next cad
 	overdue.close()
 
 	// Another request may have given up earlier, and fetched the response.
-	if e := store.find(f.key).match(r.Header, w.Header()); e != nil && e.isFresh(now) {
+	if e, _ := f.findFresh(r.Header, w.Header(), now); e != nil {
 		return serveEntry(f.state, e, w, r, now, cacheHit)
 	}
 

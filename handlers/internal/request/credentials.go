@@ -40,8 +40,9 @@ func isCredentialName(name string, known []string) bool {
 
 // hasAnySuffix reports whether a name ends with one of the lower-case suffixes, ignoring case.
 func hasAnySuffix(name string, suffixes []string) bool {
-	name = strings.ToLower(name)
-	return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+	return slices.ContainsFunc(suffixes, func(suffix string) bool {
+		return len(name) >= len(suffix) && strings.EqualFold(name[len(name)-len(suffix):], suffix)
+	})
 }
 
 // WithholdCredentials removes the client's credentials from a request that is about to be proxied to the provider of a
