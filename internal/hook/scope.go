@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // Scope holds the state of one request for the hooks that handle it. It is created once per request, may be used with
@@ -106,6 +107,7 @@ func (s *Scope) writeHeaderWithLength(status int, length int64) {
 		setLength(header, length)
 	}
 
+	httpwriter.PreventSniffingByEncode(s.w, status, header)
 	s.w.WriteHeader(status)
 }
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // entry is a stored response. It is immutable.
@@ -109,6 +111,10 @@ func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cac
 	header["Age"] = computedValues[0:1:1]
 	computedValues[1] = cacheStatus
 	appendValues(header, "Cache-Status", computedValues[1:2:2])
+
+	if len(e.body) > 0 {
+		httpwriter.PreventSniffingByEncode(w, e.status, header)
+	}
 
 	if e.status == http.StatusOK && (r.Header["Range"] != nil || isConditional(r.Header)) {
 		e.serveContent(w, r, header)

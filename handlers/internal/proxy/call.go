@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // call is one request on the fast path or in a reverse proxy.
@@ -96,6 +97,7 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 
 	c.recordResponse(res)
 	preventSniffing(c.w.Header(), res.Header)
+	httpwriter.PreventSniffingByEncode(c.w, res.StatusCode, res.Header)
 	if c.responseBufferSize > 0 && !isOpenEnded(res) {
 		upstream.PrefetchBody(res, c.responseBufferSize)
 	}

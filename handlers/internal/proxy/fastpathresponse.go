@@ -52,7 +52,9 @@ func writeResponseHeader(w http.ResponseWriter, res *http.Response) {
 	}
 	header["Content-Type"] = nil // prevents sniffing if the body arrives before the header is flushed
 	w.WriteHeader(res.StatusCode)
-	delete(header, "Content-Type") // logs show what was sent
+	if header["Content-Type"] == nil { // an outer writer may have set one, which encode has yet to send
+		delete(header, "Content-Type") // logs show what was sent
+	}
 }
 
 // writeTrailers sends the trailers after the body. announced is the number of trailers that the header has named.

@@ -5,6 +5,8 @@ import (
 	"net/http"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // Writer is the response writer of the dgate handler. It records the status and adds the global headers.
@@ -55,9 +57,13 @@ func (w *Writer) WriteHeader(status int) {
 		if w.edit != nil {
 			w.edit(w.Header())
 		}
+		httpwriter.PreventSniffingByEncode(w.ResponseWriter, status, w.Header())
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
+
+// PreventsSniffingByEncode implements [httpwriter.SniffingPreventer].
+func (*Writer) PreventsSniffingByEncode() {}
 
 // ensureHeader writes the implicit 200 header.
 func (w *Writer) ensureHeader() {

@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // modifierWriter is the response writer of the next handler if there is a responseModifier or an errorHandler hook.
@@ -281,6 +282,7 @@ func (sw *modifierWriter) sendModifiedResponse(run *hook.ResponseModifierRun, ov
 
 	// The hook must not change the headers that delimit the body, such as Content-Length.
 	sw.framing.restore(header, res, bodyReplaced)
+	httpwriter.PreventSniffingByEncode(sw.w, res.StatusCode, sw.w.Header())
 	sw.w.WriteHeader(res.StatusCode)
 	switch {
 	case res.Body != nil:

@@ -1,4 +1,5 @@
-// Package httpwriter has response writers that intercept, record or discard a response.
+// Package httpwriter has response writers that intercept, record or discard a response, and keeps others from
+// guessing its type.
 package httpwriter
 
 import (
