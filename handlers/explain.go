@@ -1,12 +1,15 @@
 package handlers
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -54,7 +57,7 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 	if match == nil {
 		return answer, nil
 	}
-	if match.Routing.Ambiguity != nil {
+	if match.Routing.Ambiguity != nil && len(match.Routing.Ambiguity.Routes) > 0 {
 		// A reading is one way in which an upstream may interpret the path, for example with %2F as a slash.
 		const note = "the request is served if it passes the steps that its other readings require"
 		answer.Notes = append(answer.Notes, note)
@@ -70,11 +73,34 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 func explainSteps(app App, m gateway.Match, r *http.Request, answer *explain.Answer) {
 	request.StateOf(r).Names = m.Names()
 
-	err := app.Policies().chains.Explain(m, r, answer.Steps)
+	bypassErr := explainBypasses(app, m, r, answer)
+	err := cmp.Or(bypassErr, app.Policies().chains.Explain(m, r, answer.Steps))
 	if rejection, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		answer.Status, answer.Error = rejection.Status, rejection.Err.Error()
 	} else if err != nil {
 		answer.Status, answer.Error = http.StatusServiceUnavailable, err.Error()
 	}
 	check.ExplainFetchUpstream(m, answer)
+}
+
+// explainBypasses adds a note for each other route whose guards the request must pass, because it guards the path that
+// the application gets. The error is the one that the request gets whatever its credentials are.
+func explainBypasses(app App, m gateway.Match, r *http.Request, answer *explain.Answer) (rejection error) {
+	if m.Routing.Ambiguity == nil || m.Route.RespondsToPreflight(r) {
+		return nil
+	}
+
+	for _, bypass := range m.Routing.Ambiguity.Bypasses {
+		guards, err := app.Policies().chains.ExplainBypass(bypass, r)
+		rejection = cmp.Or(rejection, err)
+		if len(guards) == 0 {
+			continue
+		}
+		answer.Notes = append(answer.Notes, fmt.Sprintf(
+			"the request must first pass %s of route %s, which guards this path of the application as %s; "+
+				"to open the path, list it on route %s",
+			strings.Join(guards, ", "), bypass.Route.Resource.Name, bypass.Path, m.Route.Resource.Name,
+		))
+	}
+	return rejection
 }

@@ -134,7 +134,11 @@ func asStatusError(err error) *httpmsg.StatusError {
 }
 
 func sameAmbiguity(a, b *router.Ambiguity) bool {
-	return a == b || (a != nil && b != nil && slices.Equal(a.Routes, b.Routes))
+	if a == nil || b == nil {
+		return a == b
+	}
+	sameBypass := func(a, b router.Bypass) bool { return a.Route == b.Route && a.Path == b.Path }
+	return slices.Equal(a.Routes, b.Routes) && slices.EqualFunc(a.Bypasses, b.Bypasses, sameBypass)
 }
 
 func sameRejection(a, b *httpmsg.StatusError) bool {

@@ -199,8 +199,11 @@ func (n *Namespace) compileRoute(
 	if compiled.NeedsParams {
 		compiled.ModuleEffects = sync.OnceValue(compiled.moduleEffects)
 	}
-	if compiled.Service != nil && compiled.Service.Resource.LiteralPaths {
-		compiled.SetLiteralPaths()
+	if compiled.Service != nil {
+		compiled.Destinations = compiled.Service.Destinations()
+		if compiled.Service.Resource.LiteralPaths {
+			compiled.SetLiteralPaths()
+		}
 	}
 	return compiled, nil
 }

@@ -61,7 +61,7 @@ func errorsBeforeSteps(m gateway.Match, r *http.Request) (ambiguous, denied erro
 	if m.Routing.Rejection != nil || m.Route.RespondsToPreflight(r) {
 		return nil, nil
 	}
-	if m.Routing.Ambiguity == nil {
+	if m.Routing.Ambiguity == nil || len(m.Routing.Ambiguity.Routes) == 0 { // ExplainBypass covers the bypasses
 		return nil, denied
 	}
 	return m.Routing.Ambiguity.Err, denied

@@ -30,7 +30,7 @@ func (s *Set) VerifyAmbiguousPath(
 	m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 ) error {
 	ambiguity := m.Routing.Ambiguity
-	if len(ambiguity.Routes) == 0 {
+	if len(ambiguity.Routes) == 0 && len(ambiguity.Bypasses) == 0 {
 		return ambiguity.Err // no steps can make the path acceptable
 	}
 
@@ -38,6 +38,11 @@ func (s *Set) VerifyAmbiguousPath(
 	identity := http.Header{}
 	for _, other := range ambiguity.Routes {
 		if passed, err := s.verifyForRoute(gateway.RouteOf(other), m, w, r, identity); !passed {
+			return err
+		}
+	}
+	for _, bypass := range ambiguity.Bypasses {
+		if passed, err := s.verifyBypass(bypass, m, w, r, identity); !passed {
 			return err
 		}
 	}
@@ -69,26 +74,11 @@ func (s *Set) verifyForRoute(
 		return false, m.Routing.Ambiguity.Err
 	}
 
-	// The steps run on a copy of the request. Given a request whose context cannot be canceled, Detach copies its
-	// placeholders at once, instead of when the request ends.
-	detached := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), w)
-	request.StateOf(detached).Names = other.Names // the route, service and namespace, for logs and metrics
-	chain := &request.Chain{
-		Source: other.Chain,
-		Match:  gateway.Match{Route: other, Routing: router.Match{Route: other.Route, Path: m.Routing.Path}},
-		Params: &otherChain.params,
-	}
-	s.prepareRequest(otherChain, chain, request.StateOf(detached), detached)
+	detached, chain := s.copyFor(otherChain, router.Match{Route: other.Route, Path: m.Routing.Path}, w, r)
 
 	// This handler is reached only if all steps admit the request.
 	onAdmitted := caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
-		for _, name := range otherChain.identityHeaders {
-			if identity[name] == nil {
-				identity[name] = verified.Header[name]
-			}
-		}
-		// A limit that both routes have must count the request only once.
-		request.StateOf(r).CountedLimits = request.StateOf(verified).CountedLimits
+		otherChain.keepResults(verified, r, identity)
 		passed = true
 		return nil
 	})
@@ -98,6 +88,36 @@ func (s *Set) verifyForRoute(
 		return false, preferAmbiguityError(err, m.Routing.Ambiguity.Err)
 	}
 	return passed, nil
+}
+
+// copyFor returns a copy of r for the steps of c, which belong to the route of another match.
+func (s *Set) copyFor(
+	c *compiled, routing router.Match, w http.ResponseWriter, r *http.Request,
+) (*http.Request, *request.Chain) {
+	other := gateway.RouteOf(routing.Route)
+	// Given a request whose context cannot be canceled, Detach copies its placeholders at once, instead of when the
+	// request ends.
+	detached := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), w)
+	request.StateOf(detached).Names = other.Names // the route, service and namespace, for logs and metrics
+	chain := &request.Chain{
+		Source: other.Chain,
+		Match:  gateway.Match{Route: other, Routing: routing},
+		Params: &c.params,
+	}
+	s.prepareRequest(c, chain, request.StateOf(detached), detached)
+	return detached, chain
+}
+
+// keepResults takes what r needs from its copy verified, which has passed steps of c. It adds the identity headers that
+// they have set to identity.
+func (c *compiled) keepResults(verified, r *http.Request, identity http.Header) {
+	for _, name := range c.identityHeaders {
+		if identity[name] == nil {
+			identity[name] = verified.Header[name]
+		}
+	}
+	// A limit that both routes have must count the request only once.
+	request.StateOf(r).CountedLimits = request.StateOf(verified).CountedLimits
 }
 
 // wrapInMissingSteps wraps handler in those steps of c that can run on a copy of a request, and that the matched route

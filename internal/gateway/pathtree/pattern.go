@@ -114,6 +114,27 @@ func (p *Pattern) Name(i int) string {
 	return p.params[i].name
 }
 
+// ParamText returns the i-th parameter as a pattern writes it.
+func (p *Pattern) ParamText(i int) string {
+	if expr := p.params[i].expr; expr != nil {
+		return "{" + p.params[i].name + ":" + expr.String() + "}"
+	}
+	return "{" + p.params[i].name + "}"
+}
+
+// Fill returns the path that has the given value for each parameter, and for the wildcard, whose name is "*".
+func (p *Pattern) Fill(valueOf func(name string) string) string {
+	var b strings.Builder
+	b.WriteString(p.prefix)
+	for _, param := range p.params {
+		b.WriteString(valueOf(param.name) + param.literalAfter)
+	}
+	if p.wildcard {
+		b.WriteString(valueOf("*"))
+	}
+	return b.String()
+}
+
 // Offset returns where the i-th of the values of [Pattern.Match] begins in the path.
 func (p *Pattern) Offset(values []string, i int) int {
 	offset := len(p.prefix)

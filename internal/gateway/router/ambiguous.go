@@ -14,9 +14,11 @@ import (
 // Ambiguity says that an upstream may mistake a request for one that belongs to other routes, which have steps that the
 // request's own route lacks.
 type Ambiguity struct {
-	// Routes are those other routes. Their missing steps can all run on a copy of this request. If Routes is empty, the
-	// request cannot proceed.
+	// Routes are those other routes. Their missing steps can all run on a copy of this request.
 	Routes []*Route
+	// Bypasses are the routes that guard the path which the application gets. If there are neither Routes nor Bypasses,
+	// the request cannot proceed.
+	Bypasses []Bypass
 	// Err is the response to a request that does not pass the missing steps.
 	Err *httpmsg.StatusError
 }
@@ -258,7 +260,7 @@ func (s *search) requireSteps(
 		if alreadyRequired || m.Route.Enforces(g) {
 			continue
 		}
-		if s.isExcused(servingEntry.Route, g) || s.isHarmlessToSkip(m, servingEntry, g) {
+		if s.isExcused(m.Route, servingEntry.Route, g) || s.isHarmlessToSkip(m, servingEntry, g) {
 			continue
 		}
 

@@ -38,6 +38,14 @@
 //	                Without one, the response is 400.
 //	/Admin/users    It needs a key in the same way.
 //
+// # A second way to a guarded path
+//
+// An open route can lead to the same application as a guarded one without being its rival in routing: it has other
+// hosts, or strips or rewrites the path. So the router also looks up the path that the application gets, and its
+// readings, among the guarded patterns of that application. If one is more specific than the open route's own patterns,
+// the match has a [Bypass]. The caller runs the guards of that route on a copy of the request, and returns their own
+// rejection, so that a browser can log in.
+//
 // # Files
 //
 // Matching:
@@ -60,4 +68,8 @@
 //   - effects.go: modules that a request gains nothing by avoiding
 //   - pathcondition.go: guards whose `when` tests the path
 //   - directory.go: the redirect from /x to /x/
+//
+// A second way to a guarded path:
+//   - application.go: the patterns of a route as its application sees them. guardedpaths.go: their index
+//   - claims.go: the guarded patterns that apply to a forwarded path. bypass.go: the guards that a request must pass
 package router

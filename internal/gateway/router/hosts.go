@@ -1,8 +1,11 @@
 package router
 
 import (
+	"iter"
 	"slices"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // HostKey is a host of a route: a canonical name, or the suffix of a wildcard, which begins with a dot.
@@ -28,6 +31,18 @@ func (k HostKey) String() string {
 		return string(k)
 	}
 	return "*" + string(k)
+}
+
+// keysOfHost yields the keys that match a canonical host, except [AnyHost], in order of precedence: the whole host,
+// then each suffix that begins with a dot, which is the key of a wildcard.
+func keysOfHost(host string) iter.Seq[HostKey] {
+	return func(yield func(HostKey) bool) {
+		for i := max(0, len(host)-resource.MaxHost); i < len(host); i++ { // no key is longer
+			if (i == 0 || host[i] == '.') && !yield(HostKey(host[i:])) {
+				return
+			}
+		}
+	}
 }
 
 var anyHosts = []HostKey{AnyHost}

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// A loose spelling of a path differs in letter case, a trailing slash or ;parameters. Express ignores the first two, and
-// servlet containers the third. Most servers tell them apart, so they are readings only in a namespace that has a
+// A loose spelling of a path differs in letter case, a trailing slash or ;parameters. Express ignores the first two,
+// and servlet containers the third. Most servers tell them apart, so they are readings only in a namespace that has a
 // guard, denyByDefault or the setting strictPaths.
 
 // checkLooseSpellings checks the spellings of one reading that differ in letter case or a trailing slash. servingEntry
@@ -118,12 +118,14 @@ func (s *search) matchesFolded(pattern *pathtree.Pattern) bool {
 	return s.matchAndCapture(pattern, folded[:len(folded)-1]) || s.matchAndCapture(pattern, folded)
 }
 
-// isExcused reports whether the reading that is being checked may avoid g, a step of another route. A loose spelling
-// may avoid Caddy directives that are no guards, such as a limit on the body: a guard elsewhere in the namespace is no
-// reason to reject /Docs beside /docs.
-func (s *search) isExcused(other *Route, g Guard) bool {
-	if !s.isLooseReading || s.strictPathsSet || slices.Contains(other.accessChecks, g) {
+// isExcused reports whether the reading that is being checked may avoid g, a step of other that matched lacks. A guard
+// elsewhere in the namespace is no reason to reject /Docs beside /docs. So a loose spelling may avoid a step that is no
+// guard if it consists of Caddy directives, such as a limit on the body, or belongs to another application.
+func (s *search) isExcused(matched, other *Route, g Guard) bool {
+	if !s.isLooseReading || s.strictPathsSet || g.runsOnCopy || slices.Contains(other.accessChecks, g) {
 		return false
 	}
-	return g.Policy == "caddy"
+	// A module may choose another upstream.
+	goesElsewhere := matched.Destinations != nil && !matched.NeedsParams && !matched.sharesApplication(other)
+	return g.Policy == "caddy" || goesElsewhere
 }

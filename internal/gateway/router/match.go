@@ -113,6 +113,11 @@ func (s *search) match(method, path string) (Match, error) {
 	if err := s.checkAmbiguityOrRedirect(&m, entry, method, path); err != nil {
 		return Match{}, err
 	}
+	if len(s.guardedPaths.byApplication) > 0 {
+		if err := s.checkBypasses(&m, method); err != nil {
+			return Match{}, err
+		}
+	}
 	return m, nil
 }
 

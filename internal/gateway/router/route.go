@@ -1,6 +1,8 @@
 package router
 
 import (
+	"sync/atomic"
+
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -21,6 +23,8 @@ type Route struct {
 	NeedsParams bool
 	// LiteralPaths is the setting literalPaths of the route's service.
 	LiteralPaths bool
+	// Destinations are those of the route's service, and nil without one.
+	Destinations []resource.Destination
 	// ModuleEffects returns the effects of its modules by name, and may be nil. Only ambiguous requests need them.
 	ModuleEffects func() map[string]Effects
 	// AlwaysRunsGuard reports that a step without a condition admits requests, as denyByDefault requires.
@@ -42,6 +46,12 @@ type Route struct {
 	pathConditions      map[int]*pathCondition // by index in Steps
 
 	matchers func() []*pathtree.Pattern // see lazyMatchers
+
+	barriers      []Guard // those of Guards that no other route to the same application may lead around
+	admitters     []Guard // those of Guards that are known to admit only some clients, and leave no request unchecked
+	listsAdmitter bool    // whether the route lists one of those itself, so that it is not open
+
+	forwarded atomic.Pointer[map[string][]forwardedPattern] // by base path; see forwardedPatterns
 }
 
 // NewRoute prepares a route for matching. With an error, the result can still be analyzed, but not served.

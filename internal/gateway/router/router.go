@@ -16,12 +16,13 @@ type Router struct {
 	tree                *pathtree.Tree[*Entry] // of the routes without hosts
 	hosts               map[HostKey]*pathtree.Tree[*Entry]
 	guards              map[Guard]int // how many routes have each guard
-	guardedRoutes       int           // how many routes are closed to some clients, or may be
-	strictPaths         bool          // whether loose spellings of a path are checked; see loose.go
-	strictPathsSet      bool          // strictPaths of the namespace
-	hasRespelledPattern bool          // a route has had a pattern with escapes, which can cause clashes
-	Methods             []string      // nonstandard methods that routes name
-	Clashes             []string      // method and pattern pairs that several routes have
+	guardedPaths        guardedPaths
+	guardedRoutes       int      // how many routes are closed to some clients, or may be
+	strictPaths         bool     // whether loose spellings of a path are checked; see loose.go
+	strictPathsSet      bool     // strictPaths of the namespace
+	hasRespelledPattern bool     // a route has had a pattern with escapes, which can cause clashes
+	Methods             []string // nonstandard methods that routes name
+	Clashes             []string // method and pattern pairs that several routes have
 }
 
 // New returns the router for routes, which are keyed by name. If prev is not nil, it is the router for oldRoutes, and
@@ -36,6 +37,7 @@ func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths b
 
 	changes := reindex(rt, routes, oldRoutes)
 	rt.countGuards(changes.guardDelta)
+	rt.guardedPaths = rt.guardedPaths.with(&changes.guardedPaths)
 	rt.guardedRoutes += changes.guardedDelta
 	rt.strictPathsSet = strictPaths
 	rt.strictPaths = strictPaths || rt.guardedRoutes > 0
@@ -57,6 +59,7 @@ type routeChanges struct {
 	guardDelta map[Guard]int // the change in the number of routes with each guard
 
 	guardedDelta int // the change in [Router.guardedRoutes]
+	guardedPaths guardedPathEdits
 }
 
 // count records that a route was added (delta 1) or removed (delta -1).
@@ -67,6 +70,7 @@ func (c *routeChanges) count(route *Route, delta int) {
 	if len(route.Guards) > 0 || route.denyByDefault {
 		c.guardedDelta += delta
 	}
+	c.guardedPaths.record(route, delta)
 	c.methods = c.methods || nonstandardMethods(route.Resource) != nil
 }
 
@@ -178,12 +182,8 @@ func (rt *Router) update(host HostKey, pattern *pathtree.Pattern, edit func([]*E
 // treesForHost yields the trees whose routes match a canonical host, in order of precedence.
 func (rt *Router) treesForHost(host string) iter.Seq[*pathtree.Tree[*Entry]] {
 	return func(yield func(*pathtree.Tree[*Entry]) bool) {
-		// Try the whole host, then each suffix that begins with a dot, which is the key of a wildcard.
-		for i := max(0, len(host)-resource.MaxHost); i < len(host); i++ { // no key is longer
-			if i > 0 && host[i] != '.' {
-				continue
-			}
-			if tree := rt.hosts[HostKey(host[i:])]; tree != nil && !yield(tree) {
+		for key := range keysOfHost(host) {
+			if tree := rt.hosts[key]; tree != nil && !yield(tree) {
 				return
 			}
 		}

@@ -109,6 +109,8 @@ type Service struct {
 	pool           *atomic.Pointer[pool]
 	auth           *serviceAuth
 
+	destinations []resource.Destination // where its targets lead
+
 	resolvers []string // the DNS servers of its `proxy` object
 	settings  settings // from its `proxy` object
 
@@ -159,6 +161,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		t.auth = s.auth
 		s.targets = append(s.targets, t)
 	}
+	s.destinations = s.findDestinations()
 
 	var err error
 	s.ownProxy, err = newProxied(s)

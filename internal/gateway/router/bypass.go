@@ -1,0 +1,195 @@
+package router
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
+)
+
+// Bypass says that a request's route is a second way to a path that another route guards. The request must pass the
+// guards of that route, as if it had been sent there.
+type Bypass struct {
+	// Route is the guarded route, or one share of its split.
+	Route *Route
+	// Path is the escaped path by which Route leads to the same path of the application.
+	Path string
+	// Guards are those of Route that the request's own route lacks.
+	Guards []Guard
+	// Err is the response if one of Guards applies, but cannot run on a copy of the request.
+	Err *httpmsg.StatusError
+}
+
+// Match returns the match of the request as if it had been sent to the guarded route.
+func (b Bypass) Match() Match { return Match{Route: b.Route, Path: b.Path, strict: true} }
+
+// RequiresStep reports whether the step of b.Route with the given index is among b.Guards.
+func (b Bypass) RequiresStep(step int) bool { return slices.Contains(b.Guards, b.GuardAt(step)) }
+
+// GuardAt describes the step of b.Route with the given index.
+func (b Bypass) GuardAt(step int) Guard { return b.Route.stepGuards[step] }
+
+// RequiresFinalModule reports whether the module that runs after the steps of b.Route is among b.Guards.
+func (b Bypass) RequiresFinalModule() bool {
+	return slices.ContainsFunc(b.Guards, func(g Guard) bool { return !slices.Contains(b.Route.stepGuards, g) })
+}
+
+// loneRedirect matches the JSON of Caddy directives that consist of one redir.
+var loneRedirect = regexp.MustCompile(`^"redir [^\\]*"$`)
+
+// classifyBarrier adds the i-th step, which is a guard, to route.barriers and route.admitters if it belongs there.
+// owners has the resource that lists each step, and may be nil. admits is the step's trait AdmitsAsGuard, and
+// identified is true if it or an earlier step identifies the client.
+func (route *Route) classifyBarrier(i int, owners []resource.Key, admits, identified bool) {
+	step := route.Steps[i]
+	owner := "route"
+	if owners != nil {
+		owner = owners[i].Kind
+	}
+
+	if admits && CoversAllRequests(route.Steps, i) {
+		route.admitters = append(route.admitters, route.stepGuards[i])
+		route.listsAdmitter = route.listsAdmitter || owner == "route"
+	}
+
+	// A redirect, as to HTTPS, is about the URLs of its own route, unless it can depend on the user.
+	redirects := step.Policy == "redirect" || (step.Policy == "caddy" && loneRedirect.Match(step.Options))
+	onlyRedirects := redirects && !identified && !admits
+	if owner != "namespace" && !onlyRedirects { // no route lacks the steps of the namespace
+		route.barriers = append(route.barriers, route.stepGuards[i])
+	}
+}
+
+// checkBypasses adds to m.Ambiguity the guarded routes to which the route of m is a second way. Like the other checks,
+// it assumes the worst of a split, whose share is not known yet.
+func (s *search) checkBypasses(m *Match, method string) *httpmsg.StatusError {
+	if m.Route.Shares == nil {
+		return s.checkBypassesOf(m, m.Route, method)
+	}
+	for _, share := range m.Route.Shares {
+		if err := s.checkBypassesOf(m, share, method); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkBypassesOf is checkBypasses for open, which is the route of m or one of its shares.
+func (s *search) checkBypassesOf(m *Match, open *Route, method string) *httpmsg.StatusError {
+	// Among direct routes, a more specific one would have got the request.
+	if open.listsAdmitter || (s.guardedPaths.indirect == 0 && open.isDirect()) {
+		return nil
+	}
+
+	for _, destination := range open.Destinations {
+		trees := s.guardedPaths.byApplication[destination.Application]
+		if trees == nil {
+			continue
+		}
+
+		request := forwardedRequest{route: open, method: method, basePath: destination.BasePath, trees: trees}
+		path, _ := m.UpstreamPath()
+		if err := s.checkForwardedPath(m, &request, joinBasePath(destination.BasePath, path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forwardedRequest is a request on its way to one application.
+type forwardedRequest struct {
+	route    *Route // the matched route, or one of its shares
+	method   string
+	basePath string
+	trees    guardedTrees // of the application
+}
+
+// checkForwardedPath checks each reading of the escaped path that the application gets.
+func (s *search) checkForwardedPath(m *Match, request *forwardedRequest, path string) *httpmsg.StatusError {
+	s.checkForwardedReading(m, request, urlpath.Normalize(path))
+	if m.HasDotSegments { // the guarded route may have a service that does not take them literally
+		s.checkForwardedReading(m, request, urlpath.Normalize(urlpath.Clean(path)))
+	}
+	if request.route.LiteralPaths || !urlpath.HasAmbiguousSegments(path) {
+		return nil
+	}
+
+	readings, complete := urlpath.Readings(path, true /* dropParams */)
+	if !complete {
+		return ambiguousPath("upstreams may read %q in too many ways", m.Path)
+	}
+	for _, reading := range readings[1:] {
+		s.checkForwardedReading(m, request, urlpath.Normalize(reading))
+	}
+	return nil
+}
+
+// checkForwardedReading requires the guards of the routes that claim one normal path of the application. It takes them
+// in the order in which they would get the request, until one is sure to decide about it.
+func (s *search) checkForwardedReading(m *Match, request *forwardedRequest, path string) {
+	claims := s.findClaims(m, request, path)
+	slices.SortFunc(claims, compareClaims)
+
+	for _, c := range claims {
+		guards := s.missingBarriers(m, request.route, c.entry)
+		if len(guards) == 0 || !s.claimHolds(c, request.method) || s.isPublished(c, request.method, path) {
+			continue
+		}
+
+		m.addBypass(c.route, c.path, guards)
+		isMissing := func(g Guard) bool { return slices.Contains(guards, g) }
+		if c.isExact && slices.ContainsFunc(c.route.admitters, isMissing) {
+			return
+		}
+	}
+}
+
+// missingBarriers returns the guards of entry that a request would avoid through the route open. There are none if open
+// admits clients by a guard that entry lacks: its author has then chosen another guard for the application.
+func (s *search) missingBarriers(m *Match, open *Route, entry *Entry) (missing []Guard) {
+	if slices.ContainsFunc(open.admitters, func(g Guard) bool { return !entry.Route.Enforces(g) }) {
+		return nil
+	}
+	for _, g := range entry.Route.barriers {
+		if !open.Enforces(g) && !s.isHarmlessToSkip(m, entry, g) {
+			missing = append(missing, g)
+		}
+	}
+	return missing
+}
+
+// addBypass requires some guards of another route. path is the normal path that the request would have there.
+func (m *Match) addBypass(guarded *Route, path string, guards []Guard) {
+	bypass := Bypass{Route: guarded, Path: escapeNormal(path), Guards: guards}
+	bypass.Err = httpmsg.Errorf(
+		http.StatusForbidden,
+		"route %[1]s guards this path of the application with %[2]s, which cannot check a request of route %[3]s: "+
+			"send the request to route %[1]s, or list the path on route %[3]s to open it",
+		guarded.Resource.Name, bypass.guardNames(), m.Route.Resource.Name,
+	)
+	if m.Ambiguity == nil {
+		m.Ambiguity = &Ambiguity{Err: bypass.Err}
+	}
+
+	// Another reading needs another run only if a condition can tell them apart.
+	isRepeat := func(known Bypass) bool {
+		samePath := known.Path == bypass.Path || guarded.pathConditions == nil
+		return known.Route == guarded && samePath && slices.Equal(known.Guards, guards)
+	}
+	if !slices.ContainsFunc(m.Ambiguity.Bypasses, isRepeat) {
+		m.Ambiguity.Bypasses = append(m.Ambiguity.Bypasses, bypass)
+	}
+}
+
+// guardNames lists b.Guards for a message.
+func (b Bypass) guardNames() string {
+	names := make([]string, len(b.Guards))
+	for i, g := range b.Guards {
+		names[i] = g.String()
+	}
+	return strings.Join(names, ", ")
+}
