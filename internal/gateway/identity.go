@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -105,14 +103,6 @@ func identityUseOfService(service *resource.Service) *identityUse {
 		use = new(identityUse)
 	}
 	use.identityHeaders = slices.AppendSeq(use.identityHeaders, maps.Keys(resource.IdentityHeadersOf(service)))
-
-	for _, operation := range []string{"set", "add"} {
-		for name, values := range gjson.GetBytes(service.Proxy, "headers.request."+operation).Map() {
-			if strings.Contains(values.Raw, "{"+policyinfo.UserPrefix) {
-				use.identityHeaders = append(use.identityHeaders, name)
-			}
-		}
-	}
 	return use
 }
 
@@ -141,7 +131,7 @@ func (n *Namespace) collectIdentity(prev *Namespace) {
 	unroutedLogins := map[string][]policyinfo.Login{}
 	for name, service := range n.Services {
 		res := service.Resource
-		if res.Use == nil && res.IdentityHeaders == nil && res.Proxy == nil {
+		if res.Use == nil && res.IdentityHeaders == nil {
 			continue
 		}
 

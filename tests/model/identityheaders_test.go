@@ -152,3 +152,113 @@ func TestIdentityHeadersModel(t *testing.T) {
 		}
 	})
 }
+
+// namingSteps returns the steps that set X-User from a verified identity.
+func namingSteps(provider string) []object {
+	return []object{
+		{"key-auth": object{"headers": object{"x-user": "id"}}},
+		{"jwt": object{"secret": "tokens", "headers": object{"X-User": "sub"}}},
+		{"auth": object{"any": []object{{"key-auth": object{"headers": object{"X-User": "plan"}}}}, "optional": true}},
+		{"oidc": object{
+			"issuer": provider, "client_id": "shop", "secret": "login", "headers": object{"X-User": "sub"},
+		}},
+		{"caddy": "request_header X-User {http.auth.user.id}"},
+	}
+}
+
+// Whichever resource of a namespace sets an identity header or has a login, no upstream gets the client's own header,
+// the login's cookie or its password, however the request gets there. What the site sets arrives, and so do the
+// client's other headers and cookies.
+func TestOtherRoutesModel(t *testing.T) {
+	arrived := make(chan http.Header, 2)
+	upstream := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		arrived <- r.Header.Clone()
+	}))
+	t.Cleanup(upstream.Close)
+
+	s := startWith(t, "INFO", harness.Replace(caddyfile, "\tdgate\n}", `request_header /site/kiosk/* X-User kiosk
+	route {
+		dgate {
+			fallthrough
+		}
+		reverse_proxy `+upstream.URL+`
+	}
+}`))
+
+	put := func(t reporter, path string, fields object) { s.admin(t, http.MethodPut, path, toJSON(fields)) }
+	for name, source := range map[string]string{
+		"idle":    `export const requestModifier = () => {}`,
+		"chooser": `import { service } from "dgate"; export const fetchUpstream = () => service("open")`,
+		"worker":  `import { service } from "dgate"; export default { fetch: (r) => service("open").fetch(r) }`,
+	} {
+		put(t, "/module/default/"+name, object{"payload": base64.StdEncoding.EncodeToString([]byte(source))})
+	}
+	s.admin(t, http.MethodDelete, "/route/default/route2", "") // it takes all paths, so that nothing would fall through
+	put(t, "/secret/default/staff", object{"data": "ada:" + passwordHash()})
+	urls := []string{upstream.URL}
+	put(t, "/service/default/open", object{"urls": urls})
+
+	seedtest.Check(t, caseCount, func(t *rapid.T) {
+		steps := []object{
+			pick(t, "naming step", namingSteps(s.generator.provider)...),
+			{"basic-auth": object{"secret": "staff", "forward": oneIn(t, "forward", 2)}},
+			{"oidc": object{"issuer": s.generator.provider, "client_id": "shop", "secret": "login", "cookie": "login"}},
+		}
+		uses := map[string][]object{}
+		for _, step := range steps {
+			step["when"] = "method('DELETE')"
+			holder := pick(t, "holder", "other route", "other service", "namespace", "route")
+			uses[holder] = append(uses[holder], step)
+		}
+
+		route := object{"name": "case", "namespace": "default", "paths": []string{"/case/*"}, "use": uses["route"]}
+		withStep := func(step object) []object { return append(slices.Clone(uses["route"]), step) }
+		maps.Copy(route, pick(t, "way",
+			object{"service": "open"},
+			object{"service": "open", "modules": []string{"idle"}},
+			object{"service": "up", "modules": []string{"chooser"}},
+			object{"service": "up", "use": append([]object{{"module": "chooser"}}, uses["route"]...)},
+			object{"modules": []string{"worker"}},
+			object{"use": withStep(object{"module": "worker"})},
+			object{"service": "up", "use": withStep(object{"mirror": object{"service": "open"}})},
+		))
+		resources := toJSON(object{"operations": []object{
+			{"kind": "namespace", "put": object{"name": "default", "use": uses["namespace"]}},
+			{"kind": "service", "put": object{
+				"name": "other", "namespace": "default", "urls": urls, "use": uses["other service"],
+			}},
+			{"kind": "route", "put": object{
+				"name": "other", "namespace": "default", "paths": []string{"/other"}, "use": uses["other route"],
+				"service": pick(t, "other route's service", "open", "other"),
+			}},
+			{"kind": "route", "put": route},
+		}})
+		s.admin(t, http.MethodPost, "/apply", resources)
+
+		for path, wantUser := range map[string]string{"/case/page": "", "/site/page": "", "/site/kiosk/page": "kiosk"} {
+			got, err := harness.Do(t.Context(), harness.Request{URL: s.caddy.Site + path, Header: http.Header{
+				"X-User":        {"kiosk"},
+				"X-Other":       {"mine"},
+				"Authorization": {"Basic " + basicCredential.value},
+				"Cookie":        {"login=secret; theme=dark; login.1=secret"},
+			}})
+			if err != nil || got.Status != http.StatusOK {
+				t.Fatalf("%s = %v, %v, want status 200\n%s", path, got, err, resources)
+			}
+
+			select {
+			case header := <-arrived:
+				want := map[string]string{
+					"X-User": wantUser, "X-Other": "mine", "Authorization": "", "Cookie": "theme=dark",
+				}
+				for name, value := range want {
+					if got := strings.Join(header[name], ", "); got != value {
+						t.Fatalf("%s: the upstream got %s: %q, want %q\n%s", path, name, got, value, resources)
+					}
+				}
+			case <-time.After(harness.Patience):
+				t.Fatalf("%s: the upstream got no request\n%s", path, resources)
+			}
+		}
+	})
+}

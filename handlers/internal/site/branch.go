@@ -31,9 +31,11 @@ func (all branches) admit(r *http.Request) bool {
 	return true
 }
 
-// visit calls found for each handler in routes and their blocks, in order, with the branches that lead to it. outer
-// are those that lead to routes.
-func (t routeWalk) visit(routes caddyhttp.RouteList, outer branches, found func(caddyhttp.MiddlewareHandler, branches)) {
+// visitor gets a handler, and the branches that lead to it.
+type visitor func(caddyhttp.MiddlewareHandler, branches)
+
+// visit calls found for each handler in routes and their blocks, in order. The branches outer lead to routes.
+func (t routeWalk) visit(routes caddyhttp.RouteList, outer branches, found visitor) {
 	groups := map[string][]caddyhttp.MatcherSets{}
 	for _, route := range routes {
 		way := outer
@@ -54,7 +56,7 @@ func (t routeWalk) visit(routes caddyhttp.RouteList, outer branches, found func(
 
 // visitEarlier is like visit for the earlier routes of a [position]. The last of them leads to the position, so it is
 // no branch, and its last handler contains the earlier routes of the next level.
-func (t routeWalk) visitEarlier(earlier caddyhttp.RouteList, found func(caddyhttp.MiddlewareHandler, branches)) {
+func (t routeWalk) visitEarlier(earlier caddyhttp.RouteList, found visitor) {
 	if len(earlier) == 0 {
 		return
 	}
