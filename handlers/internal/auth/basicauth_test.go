@@ -86,9 +86,8 @@ func (s *trackedSecret) SecretGeneration(context.Context) (uint64, error) { retu
 func TestHtpasswdIsParsedOncePerValue(t *testing.T) {
 	var cache htpasswdCache
 	secret := &trackedSecret{value: "ada:" + apr1Hash}
-	env, r := &policy.Env{Secrets: secret}, httptest.NewRequest(http.MethodGet, "/", nil)
 	get := func() *htpasswd {
-		file, err := cache.get(r, env, "staff")
+		file, err := cache.get(t.Context(), secret, "default", "staff")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -63,7 +63,7 @@ func ReadBody(r *http.Request, policy string, limit int64) ([]byte, error) {
 	const unknownSize = -1 // a client must not get memory for what it has only announced
 	data, err := memory.ReadAll(body, unknownSize)
 	if errors.Is(err, memory.ErrShort) {
-		StateOf(r).wasBodyRefused = true
+		StateOf(r).ensureOptional().wasBodyRefused = true
 		return nil, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: err}
 	}
 	return data, err
@@ -75,5 +75,6 @@ func (s *State) failedForMemory(err error) bool {
 	if s.Attempts.Status != 0 && s.Outcome == tail.Upstream { // the upstream has failed first
 		return false
 	}
-	return s.wasBodyRefused || errors.Is(cmp.Or(s.Script.FirstHookError, err), memory.ErrShort)
+	wasBodyRefused := s.optional != nil && s.optional.wasBodyRefused
+	return wasBodyRefused || errors.Is(cmp.Or(s.Script.FirstHookError, err), memory.ErrShort)
 }

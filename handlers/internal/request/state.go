@@ -61,9 +61,7 @@ type State struct {
 	CanaryID *string // the ID of the running canary, or nil
 	InCanary bool    // whether the canary serves this request
 
-	hasEntered     bool // see Enter
-	wasBodyRefused bool // whether ReadBody has found no memory
-
+	hasEntered       bool // see Enter
 	ForwardsPassword bool // whether the Basic login in the request is meant for the upstream; see [WithholdPasswords]
 
 	FinalOutcome   tail.Outcome // of the whole request, once it has ended
@@ -112,6 +110,7 @@ type optionalState struct {
 	canariesOfTokens  []string // IDs; see TakeCanaryToken
 	timeSaved         time.Duration
 	isRefresh         bool
+	wasBodyRefused    bool // whether ReadBody has found no memory
 }
 
 // MarkAsRefresh notes that the request is a cache's background refresh, for which no client waits.
@@ -142,6 +141,7 @@ func (f *optionalState) clone() *optionalState {
 		sessionTokens:     f.sessionTokens,
 		canariesOfTokens:  slices.Clip(f.canariesOfTokens),
 		isRefresh:         f.isRefresh,
+		wasBodyRefused:    f.wasBodyRefused,
 	}
 	out.logFields = append(out.inlineFields[:0], f.logFields...)
 	return out
