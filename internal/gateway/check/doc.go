@@ -38,6 +38,7 @@
 //   - exposure.go: the search and its warnings, also for loosened settings such as denyByDefault and literalPaths
 //   - exposure_guards.go: whether a guard is removed or weakened
 //   - exposure_routes.go: requests that another route takes over. exposure_head.go: the same for HEAD
+//   - exposure_imposed.go: those of them on which the router still imposes their guards
 //   - exposure_hosts.go: hosts that move to another namespace
 //   - exposure_rewrites.go: rewritten paths that reach what another route guards
 //   - exposure_identity.go: identity headers that clients can send once nothing sets them

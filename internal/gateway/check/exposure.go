@@ -46,7 +46,7 @@ const (
 //     denyByDefault rejects all requests of "to".
 //  4. Confirm. Overlapping patterns prove nothing, because a third route may take precedence. A takeover becomes an
 //     [opening] only if there is a request that the old router sends to "from" and the new one to "to". Requests that
-//     are left without any route are not reported.
+//     are left without any route are not reported, nor are those on which the router still imposes the guards.
 //  5. Describe. Each opening becomes a warning about "from". Those beyond maxListedWarnings are only counted.
 //
 // The field public acknowledges that guards are absent, but never that they are weaker. It counts if this change sets

@@ -28,8 +28,9 @@ type namespaceDraft struct {
 	runs    map[moduleRun]bool       // see runsAnywhere
 	traits  traitCache
 
-	changedHeaders   map[string]bool // see headersOfChanges
-	unchangedHeaders map[string]bool // see headersOfUnchanged
+	forwardedPaths   map[*router.Route][]router.ForwardedPath // see unchangedPathOf
+	changedHeaders   map[string]bool                          // see headersOfChanges
+	unchangedHeaders map[string]bool                          // see headersOfUnchanged
 }
 
 // draftOf returns the draft of a namespace, and creates it on first use.
@@ -42,6 +43,7 @@ func (e *exposure) draftOf(name string) *namespaceDraft {
 			deletedServices: map[string]bool{},
 			routes:          map[string]*resource.Route{},
 			drafted:         map[string]*router.Route{},
+			forwardedPaths:  map[*router.Route][]router.ForwardedPath{},
 			traits:          e.traitCache,
 		}
 		if d.before != nil {
@@ -248,11 +250,20 @@ func (d *namespaceDraft) buildRoute(route *resource.Route) *router.Route {
 
 // withInheritedSteps prepares a route with the steps of its namespace, its own, shareSteps and those of its service.
 func (d *namespaceDraft) withInheritedSteps(route *resource.Route, shareSteps []resource.Step) *router.Route {
-	steps := slices.Concat(d.namespaceAfter.Steps(), route.Steps(), shareSteps)
-	if s := d.serviceAfter(route.Service); s != nil {
-		steps = append(steps, s.Steps()...)
+	var steps []resource.Step
+	var owners []resource.Key
+	add := func(owner resource.Key, listed []resource.Step) {
+		steps = append(steps, listed...)
+		owners = append(owners, slices.Repeat([]resource.Key{owner}, len(listed))...)
 	}
-	return draftRoute(route, steps, d.namespaceAfter.DenyByDefault)
+
+	add(d.namespaceAfter.Key(), d.namespaceAfter.Steps())
+	add(route.Key(), route.Steps())
+	add(route.Key(), shareSteps)
+	if s := d.serviceAfter(route.Service); s != nil {
+		add(s.Key(), s.Steps())
+	}
+	return draftRoute(route, steps, d.namespaceAfter.DenyByDefault, owners...)
 }
 
 // expandSplits returns the named routes that are not deleted. A route with a split is replaced by its shares.

@@ -10,60 +10,65 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// upstreamPaths are the paths that a service may read in the requests of a route.
-type upstreamPaths struct {
-	route  *router.Route
-	prefix string         // the common prefix of the paths, in lower case
-	sets   []*overlap.Set // nil unless they are known
+// upstreamPath is one path pattern of a route, as its service gets it.
+type upstreamPath struct {
+	router.ForwardedPath
+	prefix string       // what its paths begin with, in lower case
+	set    *overlap.Set // its paths
 }
 
-// upstreamPathsOf returns the paths that a route sends to its service. They are known if the route does not rewrite
-// them, or does so only with its field rewrite.
-func upstreamPathsOf(route *router.Route) *upstreamPaths {
-	paths := &upstreamPaths{route: route}
-	// RewriteKey is "" if nothing rewrites the path, and equals the field rewrite if only that does.
-	switch {
-	case route.RewriteKey == "" && !route.Resource.StripPath:
-		paths.prefix = foldedPrefix(commonPathPrefix([]*router.Route{route}))
-		// The sets stay unknown if a pattern has a percent sign, because templates are compared in decoded form.
-		for _, pattern := range route.Patterns {
-			if strings.Contains(pattern.Text, "%") {
-				return &upstreamPaths{route: route, prefix: paths.prefix}
+// upstreamPaths are the paths that a service gets through a route.
+type upstreamPaths struct {
+	route *router.Route
+	paths []upstreamPath // nil if a step rewrites the path, so that it can be any
+}
+
+func (c traitCache) upstreamPathsOf(route *router.Route) *upstreamPaths {
+	found := &upstreamPaths{route: route}
+	rewritesPath := func(step resource.Step) bool { return c.traitsOf(asRouterGuard(step)).RewritesPath }
+	if slices.ContainsFunc(route.Steps, rewritesPath) {
+		return found
+	}
+
+	for _, forwarded := range route.ForwardedPaths() {
+		pattern := resource.ParsePattern(forwarded.Text())
+		found.paths = append(found.paths, upstreamPath{
+			ForwardedPath: forwarded,
+			prefix:        foldedPrefix(sharedPlainPrefix(pattern.Text, pattern.Text)),
+			set:           overlap.PathsOf(pattern).WithLaxSpellings(),
+		})
+	}
+	return found
+}
+
+// mayAvoid reports whether a request may reach one of the guarded paths through u without passing g. Usually, the
+// router makes it pass g.
+func (u *upstreamPaths) mayAvoid(g router.Guard, guarded *upstreamPaths, budget *overlap.Budget) bool {
+	if u.paths == nil || guarded.paths == nil {
+		return true
+	}
+
+	for _, own := range u.paths {
+		for _, target := range guarded.paths {
+			isOpenOn := func(host router.HostKey) bool { return !target.Imposes(g, own.ForwardedPath, host) }
+			if !budget.Spend(1) {
+				return false
 			}
-			paths.sets = append(paths.sets, overlap.PathsOf(pattern).WithLaxSpellings())
-		}
-	case route.RewriteKey != "" && route.RewriteKey == route.Resource.Rewrite:
-		rewrite, err := resource.ParseRewrite(route.Resource.Rewrite)
-		if err != nil {
-			return paths
-		}
-		if set := overlap.RewrittenPaths(rewrite); set != nil {
-			// The prefix is the text before the first parameter or percent sign.
-			unescapedPrefix, _, _ := strings.Cut(rewrite.Literals[0], "%")
-			paths.prefix = foldedPrefix(unescapedPrefix)
-			paths.sets = []*overlap.Set{set.WithLaxSpellings()}
+			if !prefixesOverlap(own.prefix, target.prefix) || !slices.ContainsFunc(u.route.HostKeys(), isOpenOn) {
+				continue
+			}
+			if _, ok := overlap.FindExample(own.set, target.set, budget, func(string) *overlap.Set { return nil }); ok {
+				return true
+			}
 		}
 	}
-	return paths
+	return false
 }
 
 // foldedPrefix returns what all spellings of the paths with a prefix begin with, in lower case.
 func foldedPrefix(prefix string) string { return strings.ToLower(strings.TrimSuffix(prefix, "/")) }
 
 func prefixesOverlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
-
-// mayOverlap is false only if u and other are known to have no path in common.
-func (u *upstreamPaths) mayOverlap(other *upstreamPaths, budget *overlap.Budget) bool {
-	if !prefixesOverlap(u.prefix, other.prefix) {
-		return false
-	}
-	return u.sets == nil || other.sets == nil || slices.ContainsFunc(u.sets, func(a *overlap.Set) bool {
-		return slices.ContainsFunc(other.sets, func(b *overlap.Set) bool {
-			_, ok := overlap.FindExample(a, b, budget, func(string) *overlap.Set { return nil })
-			return ok
-		})
-	})
-}
 
 // guardedPaths are what one known guard, a step that admits only some clients, protects on a service.
 type guardedPaths struct {
@@ -72,7 +77,8 @@ type guardedPaths struct {
 }
 
 // checkRewrites records an opening (requests that lose a guard) for each route whose rewritten paths can now lead to
-// what another route to its service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x. d is the
+// what another route to its service guards, unless the router applies that guard. It does not if a step rewrites the
+// path, if the route has another guard, or if the guarded pattern is no more specific than the route's own. d is the
 // namespace as the change would leave it.
 func (e *exposure) checkRewrites(d *namespaceDraft) {
 	mayOpenBypass := func(route *router.Route) bool {
@@ -131,7 +137,7 @@ func (d *namespaceDraft) isNewBypass(route *router.Route, g router.Guard) bool {
 // checkRewrite is checkRewrites for one route. Unless the route's way around a guard is new, only paths that have just
 // gained the guard are reported. The search stops at the first bypass, or when the budget of work runs out.
 func (e *exposure) checkRewrite(d *namespaceDraft, route *router.Route, guarded []*guardedPaths) {
-	paths := upstreamPathsOf(route)
+	paths := e.upstreamPathsOf(route)
 	for _, group := range guarded {
 		if !e.searchBudget.Spend(1) {
 			return
@@ -148,7 +154,7 @@ func (e *exposure) checkRewrite(d *namespaceDraft, route *router.Route, guarded 
 			if !e.searchBudget.Spend(1) {
 				return
 			}
-			if paths.mayOverlap(target, &e.searchBudget) {
+			if paths.mayAvoid(group.guard, target, &e.searchBudget) {
 				const certainGuard = false
 				var lost loss
 				lost.add(lint.GuardBypass, "", "may admit more clients: its rewritten path can lead to what route "+
@@ -179,7 +185,7 @@ func (d *namespaceDraft) guardedPathsByService(routes []*router.Route) map[strin
 			}
 
 			if paths == nil {
-				paths = upstreamPathsOf(route)
+				paths = d.traits.upstreamPathsOf(route)
 			}
 			group := groups[k]
 			if group == nil {

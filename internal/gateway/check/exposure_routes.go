@@ -186,18 +186,23 @@ func (ep endpoint) alwaysWinsOver(other endpoint) bool {
 
 // commonPathPrefix returns plain ASCII text with which all paths of the routes begin.
 func commonPathPrefix(routes []*router.Route) string {
-	plain := func(c byte) bool { return c < utf8.RuneSelf && strings.IndexByte("{*%", c) < 0 }
 	prefix := routes[0].Patterns[0].Text
 	for _, route := range routes {
 		for _, pattern := range route.Patterns {
-			n := 0
-			for n < min(len(prefix), len(pattern.Text)) && prefix[n] == pattern.Text[n] && plain(prefix[n]) {
-				n++
-			}
-			prefix = prefix[:n]
+			prefix = sharedPlainPrefix(prefix, pattern.Text)
 		}
 	}
 	return prefix
+}
+
+// sharedPlainPrefix returns the plain ASCII text with which two patterns begin.
+func sharedPlainPrefix(a, b string) string {
+	plain := func(c byte) bool { return c < utf8.RuneSelf && strings.IndexByte("{*%", c) < 0 }
+	n := 0
+	for n < min(len(a), len(b)) && a[n] == b[n] && plain(a[n]) {
+		n++
+	}
+	return a[:n]
 }
 
 // outranks reports whether a certainly takes precedence over b, so that adding or removing b cannot affect it. This
@@ -282,6 +287,10 @@ func (t *takeovers) confirmPairs(hosts func(router.HostKey) []router.HostKey) {
 // opening and returns true. after is the router after the change. The request is assumed to meet the conditions of the
 // two routes and no others, because meeting another condition could only send it to a third route.
 func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.Router) bool {
+	if !t.recordAllMoves && t.staysGuarded(pair, host) {
+		return false
+	}
+
 	from := overlap.PathsOf(pair.from.pattern())
 	to := overlap.PathsOf(pair.to.pattern())
 	found := opening{loss: pair.loss, host: host.String(), from: pair.from.route, to: pair.to.route}

@@ -67,6 +67,20 @@ func TestExposure(t *testing.T) {
 		"a host is dropped": {
 			a + "login @a.io,b.io; route b * /*", a + "login @a.io", "GET /a on b.io" + taken,
 		},
+		"a host takes it, but the guard applies": {a + "login >s", "route b * /* >s @*.a.io", ""},
+		"a host is dropped, but the guard applies": {
+			a + "login >s @a.io,b.io; route b * /* >s", a + "login >s @a.io", "",
+		},
+		"a host is dropped, and both routes have hosts": {
+			a + "login >s @a.io,b.io; route b * /* >s @b.io", a + "login >s @a.io", "GET /a on b.io" + taken,
+		},
+		"a host takes it with another guard": {
+			a + "login >s", "route b * /* address >s @a.io", "GET /a on a.io" + taken,
+		},
+		"a host takes it, and lists the path": {a + "login >s", "route b * /a >s @a.io", "GET /a on a.io" + taken},
+		"a host takes it, and the guard goes": {
+			a + "login >s", a + ">s; route b * /* >s @a.io", lost + "\nGET /a on a.io" + taken,
+		},
 		"other hosts": {a + "login @a.io", "route b * /* @b.io,*.a.io,*.io", ""},
 		"a condition takes it": {
 			a + "login",
@@ -184,26 +198,26 @@ func TestExposure(t *testing.T) {
 		},
 		"disjoint constraints": {"route a GET /{id:[0-9]+} login", "route b GET /{name:[a-z]+}", ""},
 
-		"fixed rewrite elsewhere":    {shared, a + ">s =/status", ""},
-		"rewrite below a prefix":     {"route g * /admin/* login >s", "route a GET /a/* >s =/manual/{*}", ""},
-		"rewrite beside a parameter": {"route g * /{t}/admin login >s", a + ">s =/status", ""},
-		"rewrite in another case":    {shared, a + ">s =/G/", "GET /a" + leads},
-		"rewrite with escaped slashes": {
-			"route g * /u/{id}/keys login >s", "route a GET /a/{id} >s =/u/{id}", "GET /a/{id}" + leads,
-		},
-		"rewrite with merged slashes": {
-			"route g * /u/keys login >s", "route a GET /a/{id} >s =/u/{id}/keys", "GET /a/{id}" + leads,
+		"fixed rewrite elsewhere":      {shared, a + ">s =/status", ""},
+		"rewrite below a prefix":       {"route g * /admin/* login >s", "route a GET /a/* >s =/manual/{*}", ""},
+		"rewrite beside a parameter":   {"route g * /{t}/admin login >s", a + ">s =/status", ""},
+		"rewrite in another case":      {shared, a + ">s =/G/", "GET /a" + leads},
+		"rewrite with escaped slashes": {"route g * /u/{id}/keys login >s", "route a GET /a/{id} >s =/u/{id}", ""},
+		"rewrite of a wildcard":        {shared, "route a GET /a/* >s =/{*}", ""},
+		"rewrite around a wildcard": {
+			"route g * /u/* login >s", "route a GET /a/* >s =/u/{*}/keys", "GET /a/*" + leads,
 		},
 		"both routes rewrite":        {"route g GET /g login >s =/inner", a + ">s =/inner", "GET /a" + leads},
-		"rewrite in the same change": {"service t", shared + "route a GET /a/* strip >s", "GET /a/*" + leads},
-		"guard after the rewrite":    {"route a GET /a/* strip >s", shared, "GET /a/*" + leads},
+		"rewrite in the same change": {"service t", shared + "route a GET /a/* rewrite >s", "GET /a/*" + leads},
+		"guard after the rewrite":    {"route a GET /a/* rewrite >s", shared, "GET /a/*" + leads},
+		"guard after stripPath":      {"route a GET /a/* strip >s", shared, ""},
 		"rewrite in a new namespace": {
 			"service t",
-			"namespace n; service n/s; route n/g GET /g login >s; route n/a GET /a/* strip >s",
+			"namespace n; service n/s; route n/g GET /g login >s; route n/a GET /a/* rewrite >s",
 			"GET /a/*" + strings.Replace(leads, "route a", "route n/a", 1),
 		},
 		"a known rewrite": {
-			shared + "route a GET /a/* strip >s", "route a GET /a/* strip compress >s; route h GET /h login", "",
+			shared + "route a GET /a/* rewrite >s", "route a GET /a/* rewrite compress >s; route h GET /h login", "",
 		},
 
 		"made public":        {a + "login", a + "public", ""},
@@ -215,7 +229,7 @@ func TestExposure(t *testing.T) {
 		"public, condition removed": {a + "?client_ip('::1')", a + "public", ""},
 		"public, fixed rewrite":     {shared, a + "public >s =/g", ""},
 		"public, open rewrite": {
-			shared + "route a GET /a/* login strip >s", "route a GET /a/* public strip >s", "GET /a/*" + leads,
+			shared + "route a GET /a/* login rewrite >s", "route a GET /a/* public rewrite >s", "GET /a/*" + leads,
 		},
 		"public before": {a + "login public", a + "public", lost},
 		"public, but only weakened": {
@@ -276,8 +290,16 @@ func TestExposure(t *testing.T) {
 			checker + a + `{"module":"m","guard":true}`, a, "GET /a no longer requires module m (route a)",
 		},
 
-		"rewrite added":                 {shared + a + ">s", a + "rewrite >s", "GET /a" + leads},
-		"new route with stripPath":      {shared, "route a GET /a/* strip >s", "GET /a/*" + leads},
+		"rewrite added":                {shared + a + ">s", a + "rewrite >s", "GET /a" + leads},
+		"new route with stripPath":     {shared, "route a GET /a/* strip >s", ""},
+		"stripPath with another guard": {shared, "route a GET /a/* address strip >s", "GET /a/*" + leads},
+		"stripPath with a guard of the namespace": {
+			"namespace default address;" + shared, "route a GET /a/* strip >s", "",
+		},
+		"stripPath on both routes": {"route g * /g/* login strip >s", "route a GET /a/* strip >s", "GET /a/*" + leads},
+		"stripPath on another host": {
+			"route g GET /g login >s @a.io", "route a GET /a/* strip >s @b.io", "GET /a/* on b.io" + leads,
+		},
 		"rewrite moves to the service":  {shared + "service t;" + a + "rewrite >t", a + "rewrite >s", "GET /a" + leads},
 		"rewrite with the guard":        {shared, a + "login rewrite >s", ""},
 		"rewrite to another service":    {shared + "service t", a + "rewrite >t", ""},

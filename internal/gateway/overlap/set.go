@@ -5,11 +5,8 @@
 package overlap
 
 import (
-	"net/url"
 	"regexp"
 	"regexp/syntax"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -67,32 +64,6 @@ func (s *Set) compile() error {
 		s.prog, err = syntax.Compile(re.Simplify())
 	}
 	return err
-}
-
-// RewrittenPaths returns the paths that an upstream may read in the results of a rewrite. A parameter, which stands
-// between each two of rw.Literals, may be any text, because it can contain escaped slashes. It returns nil if the
-// upstream may read any path.
-func RewrittenPaths(rw resource.Rewrite) *Set {
-	var b strings.Builder
-	for i, escaped := range rw.Literals {
-		literal, err := url.PathUnescape(escaped)
-		if err != nil || !utf8.ValidString(literal) || strings.ContainsAny(literal, `;\%`) ||
-			strings.Contains(literal, "//") {
-			return nil
-		}
-
-		rest, startsWithSlash := strings.CutPrefix(literal, "/")
-		switch {
-		case i == 0: // no parameter precedes the first literal
-		case startsWithSlash && strings.HasSuffix(b.String(), "/"): // the slashes around the parameter may be merged
-			literal = rest
-			b.WriteString("(?:.*/)?")
-		default:
-			b.WriteString(".*")
-		}
-		b.WriteString(regexp.QuoteMeta(literal))
-	}
-	return &Set{patternOrLiteral: b.String()}
 }
 
 // WithLaxSpellings returns the paths of s in any letter case, with or without a further trailing slash.

@@ -111,16 +111,6 @@ func reindex[R routable](rt *Router, routes, oldRoutes map[string]R) routeChange
 	return changes
 }
 
-// SetsIdentityHeaders reports whether a step of some route sets a header from verified credentials.
-func (rt *Router) SetsIdentityHeaders() bool {
-	for g := range rt.guards {
-		if g.header != "" {
-			return true
-		}
-	}
-	return false
-}
-
 // HasGuard reports whether a policy guards any route.
 func (rt *Router) HasGuard(policy string) bool {
 	for g := range rt.guards {

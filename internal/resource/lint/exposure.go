@@ -21,9 +21,11 @@ var (
 			"route's condition, or something that a guard's condition may depend on, so it may admit more clients.",
 		"Review the change. Where you can, test the request directly, as in `client_ip('10.0.0.0/8')`.")
 	GuardBypass = define("guard-bypass",
-		"Another spelling of a guarded path, such as `/Admin` or `//admin`, can reach the upstream without the guard.",
-		"Set `strictPaths` on the namespace. Set `literalPaths` only on services that do not normalize paths. For "+
-			"a constant path, use the route's field `rewrite` instead of a `caddy` step.")
+		"A request can reach a guarded path of an upstream without the guard. With `literalPaths`, a spelling such "+
+			"as `//admin` does. A route that rewrites paths does if a `caddy` step rewrites them, if the route has "+
+			"another guard, or if the guarded path is no more specific than its own.",
+		"Set `literalPaths` only on services that do not normalize paths. Use the route's field `rewrite` instead "+
+			"of a `caddy` step, or give the route the same guard.")
 	UnguardedSubtree = define("unguarded-subtree",
 		"A guarded route has a path such as `/admin`, which does not match the paths below it. A less specific route "+
 			"such as `/*` sends `/admin/users` to the same upstream without the guard.",
