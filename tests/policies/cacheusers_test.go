@@ -40,7 +40,7 @@ func TestCacheAfterCustomGuards(t *testing.T) {
 		"/forward":       "[ada false bob false ada true]",
 		"/module":        "[ada false bob false ada false]",
 		"/key":           "[ada false bob false ada false]",
-		"/url":           "[ada false ada true ada true]",
+		"/url":           "[ada false bob false ada true]",
 		"/module?public": "[ada false ada true ada true]",
 	} {
 		var got []any
