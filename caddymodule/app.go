@@ -328,6 +328,7 @@ func (a *App) RequireStore() error {
 
 // Start implements [caddy.App]. When it returns, the previously stored resources are being served.
 func (a *App) Start() error {
+	handlers.GuardSites(a.ctx)
 	handlers.WarnOfSkippedRules(a.ctx, a.logger)
 	// Refuse to start if the admin endpoint's addresses are unknown, because they could then not be protected.
 	if _, err := adminguard.Addresses(a.ctx); err != nil {

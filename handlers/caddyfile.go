@@ -20,6 +20,9 @@ func init() {
 
 func parseGateway(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
 	g := new(Gateway)
+	if order, ok := h.Option("order").([]string); ok { // only if the Caddyfile has an order line
+		g.OrderedBefore = possibleLoginsAfterDGate(order)
+	}
 	return g, g.UnmarshalCaddyfile(h.Dispenser)
 }
 

@@ -11,6 +11,11 @@
 //   - explain.go explains how a request would be routed, and unservedhost.go whether any site with dgate serves its
 //     host.
 //
+// What keeps a site's own directives from being a way around a guard:
+//   - siteguard.go: wrapping the site's proxies and error routes. siteverdict.go: what those learn about a request
+//   - siteproxy.go: the check before a proxy. siteapplications.go: whether it leads to the application of a route
+//   - loginorder.go: closing routes whose login an order line puts after dgate
+//
 // Warnings about sites whose directives let requests bypass a guard or a rule:
 //   - siterules.go: rules that run too late for dgate_admin or dgate_js, and sites in which no request reaches dgate
 //   - sitecheck.go: directives that dgate hides, and running the checks below with requests from sitecheck_samples.go
@@ -107,6 +112,10 @@ type Gateway struct {
 	// wrong method or a failure still gets an error response. Default: false.
 	Fallthrough bool `json:"fallthrough,omitempty"`
 
+	// The directives that `order` lines put after `dgate`, and that may be logins. The Caddyfile adapter sets this. A
+	// request that would skip such a login in the handler's block gets 503. Default: none.
+	OrderedBefore []string `json:"ordered_before,omitempty"`
+
 	app              App
 	headers          GlobalHeaders
 	logger           *zap.Logger
@@ -116,6 +125,8 @@ type Gateway struct {
 	offline          bool               // whether it runs outside a Caddy server, and must log errors itself
 
 	firstLoadDone <-chan struct{} // see App.FirstLoadDone
+
+	lateLogins func() []site.LateLogin // nil unless an order line may put a login after the handler
 }
 
 // CaddyModule implements [caddy.Module].
@@ -144,6 +155,13 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	h.serverClosingCtx = serverClosingContext(ctx)
 	h.placeInSite = site.PlaceFinder(ctx, h)
 	h.firstLoadDone = h.app.FirstLoadDone()
+
+	if server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); ok && server != nil {
+		h.prepareLateLogins(server)
+		if err := prepareSiteGuards(ctx, server); err != nil {
+			return err
+		}
+	}
 
 	h.app.PrepareServer(ctx)
 	request.PrepareBodyIdleTimeout(ctx)

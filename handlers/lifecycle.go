@@ -10,6 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/internal/web/drain"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // readyTimeout is how long a request waits for the store to open, and then for the resource files.
@@ -49,6 +50,11 @@ func (h *Gateway) awaitRoutes(ctx context.Context) error {
 	case <-ctx.Done():
 		return errors.New("the resource files are not stored yet")
 	}
+}
+
+// notReady returns the error for a request that needs routes, when awaitRoutes has failed with cause.
+func notReady(cause error) error {
+	return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: 2 * time.Second, Err: cause}
 }
 
 // serverClosingContext returns a context that is done when the handler's server stops accepting connections, or nil if

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -170,11 +171,9 @@ func (c *siteCheck) findHiddenDirectives() []siteFinding {
 			if hidden.Role == site.Proxy {
 				f.rule = lint.HiddenProxy
 			}
-			f.message = fmt.Sprintf(
-				"on the site %s, dgate runs before %s, %s",
-				s.Name,
-				hidden.Name(),
-				effectAndFix(hidden),
+			f.message = cmp.Or(
+				describeIfLateLogin(s, hidden),
+				fmt.Sprintf("on the site %s, dgate runs before %s, %s", s.Name, hidden.Name(), effectAndFix(hidden)),
 			)
 
 			for _, host := range hidden.AffectedHosts {

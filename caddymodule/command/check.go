@@ -43,6 +43,7 @@ and files that hold secrets, keys, tokens and certificates may be missing.
 If the files refer to another project, name its files too: -f shop -f platform.
 
 Without arguments, checks the current directory. For a directory, .env is read too.
+A Caddyfile beside the files is checked for logins that are ordered after dgate.
 
 Before an upgrade, run the new binary on a backup. It lists the resources that it
 would reject or warn about. It needs no encryption key, and does not check
@@ -142,14 +143,16 @@ func checkResourceFiles(
 	cmd *cobra.Command, paths []string, vars *variables, namespace string, options lint.Options,
 ) error {
 	files, warnings, validationErr := validateFiles(cmd, paths, vars, namespace)
+	caddyfileFindings := checkCaddyfiles(cmd.Context(), paths)
 	warnings = append(warnings, manifest.UnreadFileWarnings(paths)...)
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
-	if validationErr == nil && len(files.ListedKinds) == 0 && !filesNamed {
+	if validationErr == nil && caddyfileFindings == nil && len(files.ListedKinds) == 0 && !filesNamed {
 		warningPrinter(cmd)(options.WithoutAccepted(warnings))
 		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")
 	}
 
-	exitErr := printReport(cmd, findingsOf(files.Resources, warnings, validationErr), len(files.Resources), options)
+	findings := append(findingsOf(files.Resources, warnings, validationErr), caddyfileFindings...)
+	exitErr := printReport(cmd, findings, len(files.Resources), options)
 	if len(files.Projects) > 0 && refersToUnlisted(files.Resources) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "if another project has the missing resources, add its files with -f")
 	}

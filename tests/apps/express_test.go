@@ -74,14 +74,24 @@ func TestSitesOfGuideGuardExpress(t *testing.T) {
 		}
 	})
 
-	t.Run("a matcher alone leaks", func(t *testing.T) {
-		g := startBeforeExpress(t, guide, map[string]string{
-			"open.test": "dgate /api/*\nreverse_proxy " + guideApplication + "\n",
-		})
-		g.WantText("the leaks", strings.Join(findLeaks(t, g, "open.test"), "\n"),
-			`POST /api reached the area "private"`,
-			`POST /api/orders/../../health reached the area "private"`,
-			`GET /health reached the area "public" as the user "forged"`)
+	t.Run("a matcher alone is enough", func(t *testing.T) {
+		const (
+			routes = "@routes path /api/* /orders/* /report\n"
+			proxy  = "reverse_proxy " + guideApplication + "\n"
+		)
+		sites := map[string]string{
+			"matcher.test": routes + "dgate @routes\n" + proxy,
+			"handle.test":  routes + "handle @routes {\ndgate\n}\nhandle {\n" + proxy + "}\n",
+			"route.test":   routes + "route {\ndgate @routes\n" + proxy + "}\n",
+		}
+
+		g := startBeforeExpress(t, guide, sites)
+		for host := range sites {
+			for _, leak := range findLeaks(t, g, host) {
+				t.Errorf("%s: %s; want neither the private area nor a user", host, leak)
+			}
+			wantServed(t, g, visit{host: host, path: "/health"}, "public", "")
+		}
 	})
 }
 

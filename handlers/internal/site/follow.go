@@ -20,6 +20,8 @@ type Sample struct {
 	FallsThrough func(gateway caddyhttp.MiddlewareHandler, path string) bool
 	// WithoutGateway follows the request as if the site had no dgate, and no handle block that ends with one.
 	WithoutGateway bool
+
+	isRequest bool // Path is that of one request, and stands for no others
 }
 
 // Stop is a handler whose matchers may accept a [Sample].
@@ -31,7 +33,8 @@ type Stop struct {
 	// IsReachable is false if an earlier handler certainly responds, or an earlier handle block takes the request.
 	IsReachable bool
 
-	blocks []block // the routes around the handler, the outermost first
+	escapedPath string
+	blocks      []block // the routes around the handler, the outermost first
 }
 
 // block is a route whose matchers may accept a sample.
@@ -131,6 +134,7 @@ func (w *walk) followHandlers(t routeWalk, blocks []block, reached bool) (passes
 			Role:        t.roleOf(handler),
 			Path:        w.request.URL.Path,
 			IsReachable: reached,
+			escapedPath: w.request.URL.EscapedPath(),
 			blocks:      blocks,
 		}
 		if stop.Role == Gateway && w.sample.WithoutGateway {

@@ -70,7 +70,7 @@ func (w *walk) matchOne(matcher any) match {
 			return always
 		}
 		// A sample such as /api/* stands for many paths, and the expression may match some of them.
-		if !strings.ContainsAny(w.request.URL.Path, "*{") {
+		if w.sample.isRequest || !strings.ContainsAny(w.request.URL.Path, "*{") {
 			return never
 		}
 	}

@@ -13,6 +13,9 @@
 //   - site.go: the sites and their samples. follow.go: the handlers that a sample meets. match.go: whether it matches
 //   - role.go: which handlers authenticate, reject or proxy. accessrule.go: the strictest rule on the way to a handler
 //   - hidden.go: access rules and proxies that a dgate handler hides
+//   - latelogin.go: logins that an order line puts after dgate. outline.go: reading a server without provisioning it
+//   - slot.go: wrapping a site's handlers. errorpage.go: keeping refused requests to error pages
+//   - spelling.go: other spellings of a path, with which a request would have gone to dgate
 //   - host.go: the handlers that a host can reach
 package site
 

@@ -20,7 +20,8 @@ var (
 		"A rule of the site (a login, a plugin, `abort`, `respond` or `error`) runs after `dgate`, so requests that "+
 			"`dgate` handles skip it. That happens if `dgate` is in a `handle` or `route` block and the rule is "+
 			"outside, or if an `order` line puts a plugin `before reverse_proxy`. It also happens if a rule or "+
-			"matcher protects a `reverse_proxy`, but a public route now sends those requests to the same service.",
+			"matcher protects a `reverse_proxy`, but a public route now sends those requests to the same service. "+
+			"If an `order` line puts a known login after `dgate`, the routes that would skip it respond with 503.",
 		"Change the `order` line to `before dgate`, or copy the rule into the block of `dgate`. If the rule is "+
 			"meant only for other requests, give it a `handle` block whose matcher excludes those of `dgate`.")
 
