@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/steporder"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -29,8 +30,9 @@ type Policies interface {
 	Keep([]*Chain)
 }
 
-// Chain lists the steps of a route: those of its namespace, its own, those of its share (if it splits its traffic) and
-// its service, and the token limits of the other services in the models of llm.
+// Chain has the steps of a route: those of its namespace, its own, those of its share (if it splits its traffic) and
+// its service, and the token limits of the other services in the models of llm. They are in the order in which they
+// run, which differs from this listed order if some wait for a login.
 type Chain struct {
 	// Key is equal for chains that have the same steps.
 	Key [sha256.Size]byte
@@ -38,11 +40,13 @@ type Chain struct {
 	When string
 	// Steps are empty only with When.
 	Steps []resource.Step
+	// Order says where each step is listed.
+	Order steporder.Order
 	// CaptureCondition is the condition of the route if it has regular expressions, whose groups the steps can read.
 	CaptureCondition *Chain
 
 	// NumNamespaceSteps is the number of leading steps that come from the namespace, and NumCommonSteps the number of
-	// those that come from the namespace or the route. These stay the same if a hook chooses another service.
+	// those that come from the namespace or the route; see [Chain.IsCommon].
 	NumNamespaceSteps, NumCommonSteps int
 	// MayChangeService is true if the route has a module, so that the steps of another service may follow.
 	MayChangeService bool
@@ -78,6 +82,7 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 	}
 
 	c := new(Chain)
+	var numWithoutService int
 	for _, holder := range holders {
 		c.addSteps(holder)
 		switch holder.(type) {
@@ -85,11 +90,15 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 			c.NumNamespaceSteps = len(c.Steps)
 		case *resource.Route:
 			c.NumCommonSteps = len(c.Steps)
+			numWithoutService = len(c.Steps)
+		case *resource.Share:
+			numWithoutService = len(c.Steps)
 		}
 	}
 	if len(c.Steps) == 0 {
 		return nil, nil
 	}
+	c.arrange(numWithoutService)
 
 	// The policy llm may send a request to other services.
 	if slices.ContainsFunc(c.Steps, func(s resource.Step) bool { return s.Policy == "llm" }) {
@@ -114,6 +123,23 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 	}
 	return c, nil
 }
+
+// arrange puts the steps into the order in which they run. Those of the service begin at serviceStart.
+func (c *Chain) arrange(serviceStart int) {
+	c.Order = steporder.Of(
+		c.Steps[:c.NumNamespaceSteps],
+		c.Steps[c.NumNamespaceSteps:c.NumCommonSteps],
+		c.Steps[c.NumCommonSteps:serviceStart],
+		c.Steps[serviceStart:],
+	)
+	steporder.Apply(c.Order, c.Steps)
+	steporder.Apply(c.Order, c.IDs)
+	steporder.Apply(c.Order, c.StepOwners)
+}
+
+// IsCommon reports whether the step with an index comes from the namespace or the route. Such steps stay the same if a
+// hook chooses another service.
+func (c *Chain) IsCommon(index int) bool { return c.Order.ListedAt(index) < c.NumCommonSteps }
 
 // addSteps appends the steps of a resource, with their IDs and their owner.
 func (c *Chain) addSteps(holder resource.PolicyHolder) {
@@ -143,6 +169,9 @@ func (c *Chain) computeKey(captureCondition string) [sha256.Size]byte {
 	for _, step := range c.Steps {
 		digest := step.Digest()
 		data = append(data, digest[:]...)
+	}
+	for _, listedAt := range c.Order {
+		data = append(data, byte(listedAt))
 	}
 	data = append(data, captureCondition...)
 	data = append(data, byte(c.NumNamespaceSteps))

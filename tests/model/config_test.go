@@ -139,7 +139,7 @@ func (r route) upstreamPath(path string) string {
 
 // chain returns the steps of a route in the order in which they run.
 func (n *namespace) chain(r *route) []step {
-	chain := slices.Concat(n.use, r.use, r.serviceUse)
+	chain := inRunningOrder(n.use, r.use, r.serviceUse)
 	if r.module {
 		chain = append(chain, guardModule("a"))
 	}

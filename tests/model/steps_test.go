@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/steporder"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -26,6 +28,9 @@ type step struct {
 	rewrites  bool
 	always    bool // it takes no condition
 	undecided undecided
+
+	listedAt  int  // its index among the steps of the namespace, the route and the service
+	isRecheck bool // it repeats a step that has run ahead of that place, in case the condition has skipped it
 }
 
 // undecided is what happens to a step whose condition cannot be evaluated.
@@ -74,7 +79,11 @@ type visit struct {
 func (v *visit) runChain(chain []step, guardsOnly bool) (rejecting *step) {
 	v.removed, v.identity = map[string]*credential{}, map[string]string{}
 	anyPlan := false // a step that sets the plan may or may not have run
+	hasRun := map[int]bool{}
 	for i, s := range chain {
+		if s.isRecheck && hasRun[s.listedAt] {
+			continue
+		}
 		if s.when != nil && !s.always {
 			holds, decided := s.when.holds(v)
 			if !decided && s.undecided == rejectRequest && (s.guard || !guardsOnly) {
@@ -92,10 +101,45 @@ func (v *visit) runChain(chain []step, guardsOnly bool) (rejecting *step) {
 			return &chain[i]
 		}
 
+		hasRun[s.listedAt] = true
 		v.passed = append(v.passed, s.policy)
 	}
 
 	return nil
+}
+
+// parseUse returns a list of steps as the gateway reads it.
+func parseUse(use any) []resource.Step { return (&resource.Service{Use: []byte(toJSON(use))}).Steps() }
+
+// inRunningOrder joins the lists of a namespace, a route and a service. Package steporder has its own test, so the
+// model takes the order from it. A step that runs ahead of its listed place, and can reject, is repeated there.
+func inRunningOrder(namespace, route, service []step) (chain []step) {
+	steps := slices.Concat(namespace, route, service)
+	for i := range steps {
+		steps[i].listedAt = i
+	}
+	steporder.Apply(steporder.Of(parseUse(namespace), parseUse(route), nil, parseUse(service)), steps)
+
+	var rechecks []step
+	for i, s := range steps {
+		chain = append(chain, s)
+		isOvertaken := func(by step) bool {
+			return slices.ContainsFunc(steps[i+1:], func(later step) bool { return later.listedAt < by.listedAt })
+		}
+		for len(rechecks) > 0 && !isOvertaken(rechecks[0]) {
+			chain = append(chain, rechecks[0])
+			rechecks = rechecks[1:]
+		}
+
+		if s.when != nil && isOvertaken(s) {
+			traits := parseUse([]step{s})[0].Traits()
+			if !traits.NeverRejects && !traits.Exclusive {
+				s.isRecheck = true
+				rechecks = append(rechecks, s)
+			}
+		}
+	}
+	return chain
 }
 
 // condition is a value of when.

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/steporder"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
@@ -39,6 +40,7 @@ const content = () => new Response("content", { headers: { "X-Leak": "content" }
 
 // orderedStep is a step whose position matters.
 type orderedStep struct {
+	id         string // the value of X-Act that makes it act
 	fields     object
 	credential string // the header that an unconditional guard needs
 	responds   bool   // it responds with content as soon as it runs, if it is asked to
@@ -72,6 +74,7 @@ func drawOrderedStep(t *rapid.T, id string) orderedStep {
 		step.public = true
 	}
 
+	step.id = id
 	return step
 }
 
@@ -80,7 +83,7 @@ func drawOrderedStep(t *rapid.T, id string) orderedStep {
 func TestStrictGuardsModel(t *testing.T) {
 	count := mark.Sample(t, sampleCount, caseCount)
 	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, "content", r.Header["X-User"], r.Header["X-Forwarded-Prefix"])
+		fmt.Fprint(w, "content", r.Header["X-User"])
 	}))
 	t.Cleanup(upstream.Close)
 
@@ -114,12 +117,18 @@ func TestStrictGuardsModel(t *testing.T) {
 			}},
 		}}))
 
+		steporder.Apply(steporder.Of(parseUse(uses[0]), parseUse(uses[1]), nil, parseUse(uses[2])), steps)
 		promised := s.accessOf(t, "case") == audit.Guarded
 		for act := range len(steps) + 1 { // in the last round, no step acts
+			actor := "none"
+			if act < len(steps) {
+				actor = steps[act].id
+			}
+
 			for _, lacks := range []string{"nothing", "X-Api-Key", "X-Session", "X-Signed"} {
 				header := http.Header{
-					"X-Api-Key": {key}, "X-Session": {"1"}, "X-Signed": {"1"}, "X-Act": {fmt.Sprint(act)},
-					"X-User": {"forged"}, "X-Forwarded-Prefix": {"/forged"},
+					"X-Api-Key": {key}, "X-Session": {"1"}, "X-Signed": {"1"}, "X-Act": {actor},
+					"X-User": {"forged"},
 				}
 
 				delete(header, lacks)
@@ -148,8 +157,8 @@ func TestStrictGuardsModel(t *testing.T) {
 						problem = "only early responses should be withheld"
 					}
 					if problem != "" {
-						t.Fatalf("%s: %s, step %d, no %s, %s\n%s",
-							problem, path, act, lacks, toJSON(uses), got)
+						t.Fatalf("%s: %s, step %s, no %s, %s\n%s",
+							problem, path, actor, lacks, toJSON(uses), got)
 					}
 				}
 			}

@@ -36,18 +36,19 @@ func TestAuditOfLateGuards(t *testing.T) {
 		key, local = "key-auth: {}", "ip: {allow: [127.0.0.0/8]}"
 		quota      = "rate-limit: {name: q, limit: 99, window: month"
 	)
-	rules := regexp.MustCompile(`avoidable-guard|module-before-guard|\w+-before-authentication|withheld-response`)
+	rules := regexp.MustCompile(`avoidable-guard|\w+-before-authentication|withheld-response`)
 
 	for _, tt := range []struct {
 		service, use string
 		status       int
 		rule         string
 	}{
-		{"locked", "module: link", 302, "module-before-guard"},
+		{"locked", "module: link", 401, ""},
 		{"locked", "{module: link, public: true}", 302, ""},
 		{"locked", key + ", module: link", 401, ""},
 		{"locked", "module: tag", 401, ""},
-		{"locked", local + ", module: beta", 200, "avoidable-guard"},
+		{"locked", local + ", module: beta", 401, ""},
+		{"locked", local + ", {module: beta, public: true}", 200, "avoidable-guard"},
 		{"locked", "module: beta, " + key, 401, ""},
 		{"locked", quota + "}", 401, "quota-before-authentication"},
 		{"locked", quota + ", plans: {gold: 999}}", 401, "step-before-authentication"},
@@ -60,7 +61,8 @@ func TestAuditOfLateGuards(t *testing.T) {
 		{"locked", "{caddy: respond /r ok, public: true}", 200, ""},
 		{"locked", "caddy: respond /old gone 410", 401, ""},
 		{"locked", `{caddy: "respond {query.a} 200", when: "method('OPTIONS')"}`, 401, ""},
-		{"locked", local + `, {module: page, when: "path('/r')"}`, 403, "withheld-response"},
+		{"locked", local + `, {module: page, when: "path('/r')"}`, 401, ""},
+		{"open", local + `, {module: page, when: "path('/r')"}, ` + key, 403, "withheld-response"},
 		{"open", "module: health, " + key, 403, "withheld-response"},
 		{"open", "authenticate: {module: form}, " + key, 403, "withheld-response"},
 		{"open", "{authenticate: {module: form}, public: true}, " + key, 200, ""},

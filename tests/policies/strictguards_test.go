@@ -43,7 +43,7 @@ func TestStrictGuards(t *testing.T) {
 		403 GET /proxy
 		302 GET /moved
 		403 GET /when
-		403 GET /chosen
+		401 GET /chosen
 		200 GET /site/robots.txt
 		401 GET /site/other`)
 

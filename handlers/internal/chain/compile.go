@@ -53,6 +53,10 @@ type step struct {
 	traits       policyinfo.Traits
 	admission    admission.Step // keeps it from serving content before the access checks have passed
 
+	runsAhead bool // it runs before steps that are listed earlier, because they wait for a login
+	isRecheck bool // it is the copy of such a step; see recheck.go
+	recheckAt int  // the position of that copy, or 0
+
 	examinesClient bool // it may examine the client, and a cache follows
 	splitsCache    bool // it edits only some requests, and a cache follows
 
@@ -87,7 +91,8 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	}
 
 	c.noteCaptureReads(chain, steps)
-	c.steps = groupExclusiveSteps(chain, steps)
+	c.steps = groupExclusiveSteps(chain, addRechecks(chain, steps))
+	c.linkRechecks()
 	c.bypassUnsafeCaches(chain)
 	c.collectHeaders()
 	c.findLastLoginSteps(chain)
@@ -157,8 +162,12 @@ func groupExclusiveSteps(chain *gateway.Chain, steps []step) []step {
 				continue // the step is in the group of an earlier one
 			}
 
-			// The leading steps come from the namespace. They go last, so that the route's own steps override them.
-			group = slices.Concat(steps[chain.NumNamespaceSteps:], steps[:chain.NumNamespaceSteps])
+			// The leading steps come from the namespace. They go last, so that the route's own steps override them. The
+			// others take their listed order, so that the route's override the service's even if they wait for it.
+			group = slices.SortedFunc(slices.Values(steps[chain.NumNamespaceSteps:]), func(a, b step) int {
+				return chain.Order.ListedAt(a.index) - chain.Order.ListedAt(b.index)
+			})
+			group = append(group, steps[:chain.NumNamespaceSteps]...)
 			group = slices.DeleteFunc(group, func(other step) bool { return !samePolicy(other) })
 		}
 

@@ -13,9 +13,10 @@ import (
 )
 
 // A chain is the list of steps for a route with one service. When the hook fetchUpstream chooses another service, the
-// request moves to the chain that its route would have with that service. This is called a detour. Both chains begin
-// with the same steps, so the request continues in the new chain after the step that made the choice. The steps of the
-// route's own service are skipped, unless one of them, or the module that follows them, made the choice.
+// request moves to the chain that its route would have with that service. This is called a detour. Both chains have the
+// steps of the namespace and the route, so the request runs those of the new chain that it has not passed yet. The
+// remaining steps of the route's own service are skipped, unless one of them, or the module that follows them, made
+// the choice.
 
 // maxDetours limits how often a request may change its service, so that services cannot choose each other forever.
 const maxDetours = 10
@@ -47,16 +48,12 @@ func (e *FinalHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 // has passed the steps of the namespace and the route, and continues with those of the service.
 func (e *FinalHandler) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Request) error {
 	previous := new(run) // an empty run, which only carries EditsHash
-	lastDone := -1       // the index of the last step that the request has passed; -1 for none
-	if chain := m.Chain(); chain != nil {
-		lastDone = chain.NumCommonSteps - 1
-	}
 
 	// The request leaves its current chain, but a cache must still know which steps have edited it.
 	if abandoned := request.StateOf(r).Chain; abandoned != nil {
 		previous.chain.EditsHash = abandoned.EditsHash
 	}
-	return request.AsStatusError(e.Chains.resumeChain(m, previous, lastDone, w, r, e))
+	return request.AsStatusError(e.Chains.resumeChain(m, &link{run: previous}, w, r, e))
 }
 
 // hookChoseOtherService reports whether a hook has chosen a service other than the one that this chain belongs to.
@@ -68,9 +65,8 @@ func (l *link) hookChoseOtherService(state *request.State) bool {
 	return service != "" && service != l.chain.Match.Route.Names.Service
 }
 
-// continueInChosenChain continues the request in the chain of the chosen service, after the step with the index
-// lastDone.
-func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *http.Request) error {
+// continueInChosenChain continues the request in the chain of the chosen service.
+func (l *link) continueInChosenChain(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r)
 	state.Script.Admission.MarkGuardsUnknown() // a failure below comes before any guard of the service
 	service := state.Script.Decisions().Service
@@ -85,14 +81,13 @@ func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *htt
 	if err != nil {
 		return err
 	}
-	return l.set.resumeChain(m, l.run, lastDone, w, r, l.last)
+	return l.set.resumeChain(m, l, w, r, l.last)
 }
 
-// resumeChain is like Serve, but for a request that has already passed some steps in another chain. previous is its
-// run through that chain, and lastDone is the index of the last step that it has passed. last is the handler that
-// follows the final step.
+// resumeChain is like Serve, but for a request that has already passed some steps in another chain. previous is where
+// it has left that chain. last is the handler that follows the final step.
 func (s *Set) resumeChain(
-	m gateway.Match, previous *run, lastDone int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
+	m gateway.Match, previous *link, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
 ) error {
 	state := request.StateOf(r)
 	state.Names = m.Names()
@@ -123,26 +118,62 @@ func (s *Set) resumeChain(
 		s.setCaptures(condition, r)
 	}
 
-	// Skip the steps that have run.
-	entry := &run.links[0]
-	for _, step := range compiledChain.steps {
-		if step.index <= lastDone {
-			entry.resumeAt = max(entry.resumeAt, int16(step.nextPosition))
-		}
-	}
-
-	run.resumeLogins(previous, int(entry.resumeAt), r)
+	entry := run.skipPassedSteps(previous)
+	run.resumeLogins(previous.run, int(entry.resumeAt), r)
 	run.prepareResumedRequest(state, r)
 	return run.noteOutcome(state, r, entry.ServeHTTP(w, r))
 }
 
+// skipPassedSteps marks the steps that the request has passed before it left another chain at previous. It returns the
+// link to the first of the remaining steps.
+func (run *run) skipPassedSteps(previous *link) (entry *link) {
+	source := run.chain.Source
+	afterLastStep := previous.compiled == nil // the route's last module has made the choice
+	if !afterLastStep {
+		run.cameFrom = previous
+	}
+
+	for _, st := range run.steps {
+		passed := (afterLastStep && source.IsCommon(st.index)) || run.cameFrom.hasPassed(source.IDs[st.index])
+		// The steps of an exclusive policy have the same next position, and are passed together.
+		for i := st.nextPosition - 1; passed && i >= 0 && run.steps[i].nextPosition == st.nextPosition; i-- {
+			run.links[i+1].isDone = true
+		}
+	}
+
+	entry = &run.links[0]
+	for int(entry.resumeAt) < len(run.steps) && run.links[entry.resumeAt+1].isDone {
+		entry.resumeAt++
+	}
+	return entry
+}
+
+// hasPassed reports whether a request that is at l has passed the step with an ID, in this chain or an earlier one.
+// Among the steps of a service, only those count that ran ahead of the route's. l may be nil.
+func (l *link) hasPassed(id string) bool {
+	for ; l != nil; l = l.cameFrom {
+		source := l.chain.Source
+		for i := range l.steps {
+			st := &l.steps[i]
+			// If a step has a recheck, that tells whether it is still to run.
+			counts := st.recheckAt == 0 && (st.runsAhead || source.IsCommon(st.index))
+			isBehind := i < int(l.resumeAt) || l.links[i+1].isDone
+			if counts && isBehind && source.IDs[st.index] == id {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // prepareResumedRequest removes identity headers that the client may have forged, and saves the client's request, as a
-// new run does. It spares the identity headers of the common steps, which are those of the namespace and the route.
-// They were removed at the start of the first run, so any value that they have now comes from a step.
+// new run does. It spares the identity headers of the common steps, which are those of the namespace and the route,
+// and of other steps that have run. They were removed at the start of an earlier run, so any value that they have now
+// comes from a step.
 func (run *run) prepareResumedRequest(state *request.State, r *http.Request) {
 	var commonHeaders []string
-	for _, step := range run.steps {
-		if step.index < run.chain.Source.NumCommonSteps {
+	for i, step := range run.steps {
+		if run.chain.Source.IsCommon(step.index) || run.links[i+1].isDone {
 			for _, name := range step.traits.IdentityHeaders {
 				commonHeaders = append(commonHeaders, http.CanonicalHeaderKey(name))
 			}

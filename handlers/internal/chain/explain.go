@@ -30,6 +30,10 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) er
 	// If a policy is exclusive, only one of its steps runs, and the steps before this position are passed over.
 	firstEligible := 0
 	for i, st := range compiledChain.steps {
+		if st.isRecheck {
+			continue // nothing edits the request here, so it would add nothing
+		}
+
 		p := st.predict(chain, r, denied)
 		if i < firstEligible {
 			p = prediction{state: explain.Skipped, why: "another step of this policy takes precedence"}

@@ -34,6 +34,8 @@ type run struct {
 	route              admission.Route
 	ambiguousPreflight bool  // a CORS preflight that skips VerifyAmbiguousPath, and must not reach the upstream
 	serviceChanges     uint8 // how often a hook has replaced the request's service
+	serviceHasChosen   bool  // a step of the share or the service has chosen another service
+	cameFrom           *link // where the request has left the chain of its previous service, or nil
 }
 
 // link is the handler that a step calls as its next: it runs the rest of the chain.
@@ -42,6 +44,7 @@ type link struct {
 	resumeAt     int16 // the position in steps at which to continue
 	stepIndex    int16 // the index of the step in the source chain; -1 for the start
 	followsGuard bool  // the step is a guard (it admits only some clients), and has accepted a request that gets here
+	isDone       bool  // the step must not run again: it is a recheck of one that has run, or ran in another chain
 }
 
 // Serve sends a request through the steps of its match, and to last if all of them admit it. If the path is ambiguous,
@@ -202,16 +205,23 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		admissionState.Accept()
 	}
 
-	// The common steps, those of the namespace and the route, come first and are the same for every service. After one
-	// of them, the request can still move to the chain of another service.
-	if int(l.stepIndex) < l.chain.Source.NumCommonSteps && l.hookChoseOtherService(state) {
-		return l.continueInChosenChain(int(l.stepIndex), w, r)
+	// The common steps, those of the namespace and the route, are the same for every service. If one of them chooses
+	// another service, the request moves to that service's chain at once. Any other choice waits for finishChain.
+	if l.hookChoseOtherService(state) && !l.serviceHasChosen {
+		if l.chain.Source.IsCommon(int(l.stepIndex)) {
+			return l.continueInChosenChain(w, r)
+		}
+		l.serviceHasChosen = true
 	}
 
 	for i := int(l.resumeAt); i < len(l.steps); i++ {
 		l.withholdLoginsAt(i, r)
 		st := &l.steps[i]
 		next := &l.links[i+1]
+		if next.isDone {
+			continue
+		}
+
 		// A step also applies if its condition holds only for another way in which an upstream may read the request. If
 		// that is another reading of the path, ambiguityErr is set.
 		applies, ambiguityErr, err := st.runsForAnyReading(&l.chain, r)
@@ -230,7 +240,11 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			admissionState.MarkGuardsUnknown() // the step may have been a guard
 			return err
 		}
-		if !applies || decision == admission.Skip {
+		runs := applies && decision != admission.Skip
+		if st.recheckAt != 0 {
+			l.links[st.recheckAt+1].isDone = runs
+		}
+		if !runs {
 			continue
 		}
 
@@ -314,9 +328,10 @@ func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.Sta
 // passes the request to the final handler.
 func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *request.State) error {
 	// A module among the service's steps has chosen another service. The remaining steps of the first service have run
-	// nevertheless. Continue after the last step that both chains have in common.
+	// nevertheless.
 	if l.hookChoseOtherService(state) {
-		return l.continueInChosenChain(l.chain.Source.NumCommonSteps-1, w, r)
+		end := &link{run: l.run, resumeAt: int16(len(l.steps))}
+		return end.continueInChosenChain(w, r)
 	}
 
 	state.Script.Admission.LeaveChain()

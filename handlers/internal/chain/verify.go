@@ -127,7 +127,7 @@ func (c *compiled) wrapInMissingSteps(
 ) caddyhttp.Handler {
 	limitFollows := false
 	for _, step := range slices.Backward(c.steps) {
-		if !step.traits.CanRunOnCopy {
+		if !step.traits.CanRunOnCopy || step.isRecheck {
 			continue
 		}
 

@@ -48,6 +48,9 @@ type Endpoint struct {
 	Route   string  `json:"route"`
 	Service string  `json:"service,omitempty"`
 	Guards  []Guard `json:"guards"`
+	// StepOrder is set if steps of the route wait for a login. In the order in which the steps run, it has the index
+	// of each among those of the namespace, the route, the share and the service.
+	StepOrder []int `json:"stepOrder,omitempty"`
 	// Percent is set for a share of a split, and is the percentage of the requests that the share gets.
 	Percent *float64 `json:"percent,omitempty"`
 	// Public is the route's field of that name.

@@ -151,6 +151,9 @@ func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, progra
 	if share := gateway.RouteOf(route).Share; share != nil { // one branch of a traffic split
 		endpoint.Percent = &share.Percent
 	}
+	if chain := gateway.RouteOf(route).Chain; chain != nil {
+		endpoint.StepOrder = chain.Order
+	}
 
 	endpoint.Access, endpoint.Caveat = c.accessWithFindings(route, n.Resource, program)
 	// If it is unknown whether the steps are guards, "public: true" on the route decides.
@@ -195,8 +198,7 @@ func (c traitCache) accessWithFindings(
 		}
 		caveat += f.Message
 
-		weakensGuard := f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard
-		if access == audit.Guarded && weakensGuard {
+		if access == audit.Guarded && f.Rule == lint.AvoidableGuard {
 			access = audit.Conditional
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/steporder"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -197,7 +198,12 @@ func (c *checker) addRouteStepList(r *state.Reader, route *resource.Route, share
 	if err == nil && route.Service != "" {
 		service, err = c.loadHolder(r, resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service})
 	}
-	c.stepLists = append(c.stepLists, newStepList(route, []resource.PolicyHolder{namespace, route, share, service}))
+
+	list := newStepList(route, []resource.PolicyHolder{namespace, route, share, service})
+	order := steporder.Of(stepsOrNil(namespace), route.Steps(), stepsOrNil(share), stepsOrNil(service))
+	steporder.Apply(order, list.steps)
+	steporder.Apply(order, list.places)
+	c.stepLists = append(c.stepLists, list)
 	return err
 }
 

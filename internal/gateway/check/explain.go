@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -154,11 +155,12 @@ func ExplainSplit(
 		return
 	}
 
+	common := countSharedSteps(m.Shares())
 	for _, share := range m.Shares() {
 		shareAnswer := &explain.Answer{Steps: []explain.Step{}, Upstreams: []string{}}
 		explainProcessing(share, r, shareAnswer)
 		finish(share, shareAnswer)
-		addShare(share, shareAnswer, answer)
+		addShare(share, common, shareAnswer, answer)
 	}
 
 	// If every share is rejected, so is the request. Only a rejected share has a Status.
@@ -168,14 +170,24 @@ func ExplainSplit(
 	}
 }
 
-// addShare merges the finished answer for one share of a split into answer. What all shares have in common goes into
-// answer itself, and the rest into a new element of answer.Split.
-func addShare(share gateway.Match, shareAnswer, answer *explain.Answer) {
-	common := 0 // the number of steps that all shares have in common
-	if share.Chain() != nil {
-		common = share.Chain().NumCommonSteps
+// countSharedSteps returns the number of steps with which all shares of a split begin. Those that wait for the login of
+// a share's service are not among them.
+func countSharedSteps(shares []gateway.Match) int {
+	count := math.MaxInt
+	for _, share := range shares {
+		chain := share.Chain()
+		inPlace := 0
+		for chain != nil && inPlace < chain.NumCommonSteps && chain.Order.ListedAt(inPlace) == inPlace {
+			inPlace++
+		}
+		count = min(count, inPlace)
 	}
+	return count
+}
 
+// addShare merges the finished answer for one share of a split into answer. What all shares have in common goes into
+// answer itself, and the rest into a new element of answer.Split. common is the number of steps that they share.
+func addShare(share gateway.Match, common int, shareAnswer, answer *explain.Answer) {
 	answer.Steps = shareAnswer.Steps[:common]
 	answer.Module = shareAnswer.Module
 	answer.Hooks = shareAnswer.Hooks
@@ -279,7 +291,7 @@ func ExplainFetchUpstream(m gateway.Match, answer *explain.Answer) {
 
 	mayChangeService := false
 	for i, step := range answer.Steps {
-		belongsToService := i >= m.Chain().NumCommonSteps // the common steps belong to the namespace and the route
+		belongsToService := !m.Chain().IsCommon(i) // the common steps belong to the namespace and the route
 		if mayChangeService && belongsToService && step.State == explain.Runs {
 			answer.Steps[i].State = explain.Depends
 			answer.Steps[i].Why = "on " + hookName + ": another service has its own steps"

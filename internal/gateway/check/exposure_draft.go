@@ -9,6 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/steporder"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -252,17 +253,23 @@ func (d *namespaceDraft) buildRoute(route *resource.Route) *router.Route {
 func (d *namespaceDraft) withInheritedSteps(route *resource.Route, shareSteps []resource.Step) *router.Route {
 	var steps []resource.Step
 	var owners []resource.Key
-	add := func(owner resource.Key, listed []resource.Step) {
+	add := func(owner resource.Key, listed []resource.Step) []resource.Step {
 		steps = append(steps, listed...)
 		owners = append(owners, slices.Repeat([]resource.Key{owner}, len(listed))...)
+		return listed
 	}
 
-	add(d.namespaceAfter.Key(), d.namespaceAfter.Steps())
-	add(route.Key(), route.Steps())
+	namespaceSteps := add(d.namespaceAfter.Key(), d.namespaceAfter.Steps())
+	routeSteps := add(route.Key(), route.Steps())
 	add(route.Key(), shareSteps)
+	var serviceSteps []resource.Step
 	if s := d.serviceAfter(route.Service); s != nil {
-		add(s.Key(), s.Steps())
+		serviceSteps = add(s.Key(), s.Steps())
 	}
+
+	order := steporder.Of(namespaceSteps, routeSteps, shareSteps, serviceSteps)
+	steporder.Apply(order, steps)
+	steporder.Apply(order, owners)
 	return draftRoute(route, steps, d.namespaceAfter.DenyByDefault, owners...)
 }
 

@@ -244,11 +244,14 @@ func TestExposure(t *testing.T) {
 
 		"authentication moves behind a condition": {
 			`namespace default login;` + a + `{"address":{},"when":"{http.auth.user.plan}=='free'"} >s`,
-			"namespace default; service s login",
+			"namespace default;" + a + `{"address":{},"when":"{http.auth.user.plan}=='free'"} login >s`,
 			weaker + "authentication differs before address, which may depend on it (route a)",
 		},
+		"authentication moves to the service": {
+			checker + a + `login {"module":"m"} >s`, a + `{"module":"m"} >s; service s login`, "",
+		},
 		"authentication moves behind a module": {
-			checker + a + `login {"module":"m"} >s`, a + `{"module":"m"} >s; service s login`,
+			checker + a + `login {"module":"m"} >s`, a + `{"module":"m"} login >s`,
 			weaker +
 				"module m now runs before login, and may admit more clients: authentication differs before module m, which may depend on it (route a)",
 		},

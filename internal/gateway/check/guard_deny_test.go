@@ -156,8 +156,11 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 		"second guard after a handler": {
 			modules + deny, a + `login {"module":"respond"} {"module":"check","guard":true}`, "error: module check never runs",
 		},
-		"handler before the service's guard": {
-			modules + "service s login", a + `{"module":"respond"}`, "error: login never runs",
+		"handler before the service's address list": {
+			modules + "service s address", a + `{"module":"respond"}`, "error: address never runs",
+		},
+		"handler waits for the service's login": {
+			modules + "service s login", a + `{"module":"respond"}`, "",
 		},
 
 		"address or login": {deny, a + office + outside, ""},

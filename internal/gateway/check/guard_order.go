@@ -72,41 +72,29 @@ func (d *namespaceDraft) newNamespaceLimitsByUser() func(resource.Step) bool {
 	return func(step resource.Step) bool { return isNew[step.Digest()] }
 }
 
-// avoidedServiceGuards reports the modules that get around a guard of the route's service, or of a share of its split.
-// Those guards run after all steps of the route, an order that the user has not chosen.
+// avoidedServiceGuards reports the modules that get around a guard of the route's service, or of a share of its split,
+// by choosing another service before that guard has run.
 func (c traitCache) avoidedServiceGuards(
 	route *router.Route, n *resource.Namespace, program programOf,
 ) (found lint.Findings) {
-	// common holds the steps of the namespace and the route.
-	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))]
-	for _, lateStep := range route.Steps[len(common):] {
+	common := slices.Concat(n.Steps(), route.Resource.Steps())
+	isCommon := func(step resource.Step) bool {
+		return slices.ContainsFunc(common, func(s resource.Step) bool { return asRouterGuard(s) == asRouterGuard(step) })
+	}
+
+	for i, lateStep := range route.Steps {
 		guard := asRouterGuard(lateStep)
 		traits := c.traitsOf(guard).WithDeclaredGuard(lateStep.Guard)
-		isSameGuard := func(step resource.Step) bool { return asRouterGuard(step) == guard }
-		alsoRunsEarlier := slices.ContainsFunc(common, isSameGuard)
 		rejectsClients := traits.AdmitsAsGuard || traits.Guard == policyinfo.PartialGuard
-		if alsoRunsEarlier || !rejectsClients {
+		if !rejectsClients || isCommon(lateStep) {
 			continue
 		}
 
-		for i, step := range common {
-			if step.Module == "" {
-				continue
-			}
-
-			isRouteStep := i >= len(n.Steps())
-			actsBeforeLogin := traits.IdentifiesClients && isRouteStep && !step.Public
-			prog := program(route, step.Module)
-			switch {
-			case hasHook(prog, hook.FetchUpstream):
+		for _, step := range route.Steps[:i] {
+			if step.Module != "" && isCommon(step) && hasHook(program(route, step.Module), hook.FetchUpstream) {
 				found.Add(lint.AvoidableGuard, "",
 					"%s of service %s does not run if fetchUpstream of module %s chooses another service: "+
 						"move the guard to the route or the namespace", guard, route.Resource.Service, step.Module)
-			case actsBeforeLogin && hasHook(prog, hook.RequestModifier) && !prog.OnlyEditsHeaders():
-				found.Add(lint.ModuleBeforeGuard, "",
-					"module %s runs before %s of service %s, so it also acts on clients whom that guard rejects: "+
-						"move the guard before the module, on the route or the namespace",
-					step.Module, guard, route.Resource.Service)
 			}
 		}
 	}

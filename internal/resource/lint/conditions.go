@@ -19,7 +19,8 @@ var (
 		"Begin paths with `/` or `*`. Write methods in upper case. Write hosts without scheme or port, and read the "+
 			"host from `{host}`.")
 	conditionTooEarly = define("condition-too-early",
-		"A condition reads the user or the route before they are known, so it finds them empty.",
+		"A condition reads the user or the route before they are known, so it finds them empty. The steps of a route "+
+			"wait for the login of its service, but those of a namespace and the route's own `when` do not.",
 		"Put the condition on a step that comes after authentication. If the site authenticates, ignore this warning.")
 	encodedInput = define("encoded-input",
 		"The condition of a guard reads the URI, the query or the `Cookie` header without decoding it. A client can "+

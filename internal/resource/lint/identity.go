@@ -24,12 +24,6 @@ var (
 		"A step sends a successful response before a guard, such as a login form. The client gets 403 instead. A "+
 			"`caddy` step that sends only constant text is exempt.",
 		"If anyone may get the response, set `public: true` on the step. Otherwise, move the step after the guard.")
-	ModuleBeforeGuard = define("module-before-guard",
-		"A route's module runs before its service authenticates the client. The module does not see the user, so a "+
-			"check of the user's plan can let everyone through. Its redirects also reach clients whom the guard would "+
-			"reject.",
-		"Move the guard to the namespace, or to the route before the module. If the module has to run first, as when "+
-			"it prepares credentials, set `public: true` on its step.")
 	QuotaBeforeAuthentication = define("quota-before-authentication",
 		"A calendar quota or an LLM budget runs before authentication, so it counts by address and bills no consumer. "+
 			"The steps of a namespace run before those of the route, and the guards of a service after them.",

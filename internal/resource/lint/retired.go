@@ -11,6 +11,7 @@ var retiredRules = []Rule{
 	"import-leftover",
 	"import-resets-consumer",
 	"import-unknown-origin",
+	"module-before-guard",
 	"project-not-recorded",
 	"strict-guards-turned-off",
 	"unguarded-host",

@@ -13,6 +13,7 @@ export interface Endpoint {
   public?: boolean;
   service?: string;
   percent?: number;
+  stepOrder?: number[];
   caveat?: string;
   denial?: { all: boolean; reason: string };
   sharesServiceWith?: string;

@@ -2,11 +2,12 @@ import { api, exactData } from "../shared/api.ts";
 import { type Card, card, note } from "../shared/card.ts";
 import { type Child, h, link } from "../shared/dom.ts";
 import type { Resource } from "../shared/registry.ts";
-import { modulesOf, policyOf, type Share, stepsOf, type Step } from "../shared/use.ts";
+import { modulesOf, percentText, policyOf, type Share, stepsOf, type Step } from "../shared/use.ts";
+import { endpoints } from "./access.ts";
 
 /**
- * Lists the steps that a route's requests pass, in order: those of its namespace, its own and its service's. Its module
- * comes last.
+ * Lists the steps that a route's requests pass, in order: those of its namespace, its own and its service's, unless its
+ * own wait for a login. Its module comes last.
  */
 export function pipelineCard(route: Resource, share: Share): Card {
   const namespace = String(route.namespace);
@@ -37,13 +38,18 @@ export function pipelineCard(route: Resource, share: Share): Card {
       Promise.all([
         exactData<Resource>(api("namespace", namespace)),
         share.service ? exactData<Resource>(api("service", namespace, share.service)) : undefined,
+        stepOrderOf(route, share),
       ]),
-    render([namespaceResource, service]) {
-      const all = [
+    render([namespaceResource, service, order]) {
+      const listed = [
         ...stepItems(stepsOf(namespaceResource), link(["namespace", namespace], "namespace")),
         ...stepItems(stepsOf(route).filter((step) => !step.origin), "this route"),
         ...stepItems(share.steps, "this share"),
         ...stepItems(stepsOf(service), link(["service", namespace, String(share.service)], "service")),
+      ];
+      const all = [
+        // The lengths differ if a resource has changed between the requests.
+        ...(order?.length === listed.length ? order.map((index) => listed[index]!) : listed),
         ...stepItems(stepsOf(route).filter((step) => step.origin), "this route, in front of the service"),
       ];
 
@@ -61,4 +67,15 @@ export function pipelineCard(route: Resource, share: Share): Card {
       ];
     },
   });
+}
+
+/** Asks the server for the order of a share's steps. The result is undefined if they run as they are listed. */
+async function stepOrderOf(route: Resource, share: Share): Promise<number[] | undefined> {
+  const all = await endpoints(String(route.namespace));
+  return all.find(
+    ({ route: name, service, percent }) =>
+      name === route.name &&
+      service === share.service &&
+      (percent === undefined || percentText(percent) === share.percent),
+  )?.stepOrder;
 }
