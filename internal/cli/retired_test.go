@@ -57,7 +57,9 @@ func TestRetiredSettingsAreNotOffered(t *testing.T) {
 	sh := newShell(t, nil)
 	sh.mustRun(t, "namespace create shop strictPaths=true strictGuards=true")
 
-	for _, line := range []string{"namespace create --help", "namespace set shop nonsense=1", "namespace list -o table"} {
+	for _, line := range []string{
+		"namespace create --help", "namespace set shop nonsense=1", "namespace list -o table",
+	} {
 		got := sh.run(t, line)
 		text := strings.ToLower(got.Stdout + got.Stderr)
 		if !strings.Contains(text, "name") || strings.Contains(text, "paths") || strings.Contains(text, "strictguards") {

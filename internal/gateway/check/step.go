@@ -224,7 +224,9 @@ func (c *checker) describeStep(
 }
 
 // draftRoute prepares a route that is not stored for analysis. owners are the resources that list the steps.
-func draftRoute(route *resource.Route, steps []resource.Step, denyByDefault bool, owners ...resource.Key) *router.Route {
+func draftRoute(
+	route *resource.Route, steps []resource.Step, denyByDefault bool, owners ...resource.Key,
+) *router.Route {
 	r, _ := router.NewRoute(route, steps, denyByDefault, owners...) // validation reports the error
 	return r
 }
