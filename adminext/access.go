@@ -109,6 +109,9 @@ func (c *call) lookUpToken(bearer string) (*resource.Token, error) {
 	if token == nil {
 		return token, err
 	}
+	if resource.IsUnexpandedReference(bearer) { // the store has only its hash, so this is the first chance to tell
+		return nil, resource.Errorf(resource.Unauthorized, "the token %s", resource.UnexpandedProblem)
+	}
 
 	if err := c.app.AwaitResources(ctx); err != nil {
 		return nil, resource.Errorf(resource.Overloaded, "stored tokens cannot be verified: %v", err)

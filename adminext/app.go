@@ -191,4 +191,7 @@ type TableStatus struct {
 	Error string `json:"error,omitempty"`
 	// Policies describes the policies that failed to load on this node, if any. Routes that use them respond with 503.
 	Policies string `json:"policies,omitempty"`
+	// OpenGuards describes the stored guards that could never refuse a client, each with its correction. Routes that
+	// use them respond with 503. That is the same on all nodes, so it fails no probe.
+	OpenGuards []string `json:"openGuards,omitempty"`
 }

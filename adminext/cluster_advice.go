@@ -86,6 +86,9 @@ func nodeAdvice(s Status) []string {
 	if s.Table.Policies != "" {
 		add("this node responds with 503 on routes whose policy failed to load: %s", s.Table.Policies)
 	}
+	for _, guard := range s.Table.OpenGuards {
+		add("routes respond with 503 until this guard is corrected: %s", guard)
+	}
 	return advice
 }
 

@@ -29,6 +29,10 @@ func (c *call) decodeLenient(body []byte) (resource.Object, lint.Findings, error
 		return nil, nil, err
 	}
 
+	if err := c.kind.CheckNoStepsIgnored(body); err != nil {
+		return nil, nil, resource.ValidationError(err)
+	}
+
 	warnings := lint.UnknownFields(c.kind, body)
 	namespaceErr := c.applyDefaultNamespace(obj)
 	for i := range warnings {

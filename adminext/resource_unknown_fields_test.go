@@ -12,7 +12,7 @@ func TestUnknownFields(t *testing.T) {
 	s := newServer(t)
 	s.setUp(t, `PUT /dgate/api/v1/collection {"name":"c","visibility":"public"}`)
 	for _, tt := range []struct{ method, path, body, want string }{
-		{"PUT", "route", `{"name":"r","paths":["/r"],"methods":["GET"],"uses":[{"key-auth":{}}]}`, "did you mean use?"},
+		{"PUT", "route", `{"name":"r","paths":["/r"],"methods":["GET"],"uses":["orders"]}`, "did you mean use?"},
 		{"DELETE", "route", `{"name":"r","namspace":"other"}`, "did you mean namespace?"},
 		{"PUT", "namespace", `{"name":"n","denyByDefaults":true}`, "did you mean denyByDefault?"},
 		{

@@ -3,6 +3,7 @@ package caddymodule
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
@@ -99,6 +100,7 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	if problem := a.policies.Problem(); problem != nil {
 		status.Table.Policies = problem.Error()
 	}
+	status.Table.OpenGuards = slices.Concat(a.policies.OpenGuards(), a.node.Gateway.SkippedLogins())
 
 	status.SelfCheck = append(adminapi.Faults{}, a.node.SelfCheck()...)
 	status.Services = a.node.Gateway.ServiceProblems(ctx)

@@ -38,6 +38,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 		UnrestrictedEnvNames: a.Env,
 		AllowSeveralProjects: true,
 		NameResources:        true,
+		RestoreDroppedMarks:  true,
 		LookupEnv: func(name string) (string, bool) {
 			value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to environment variables
 			usesUnsetEnv = usesUnsetEnv || !set
@@ -73,10 +74,11 @@ func (a *App) provisionResources() error {
 	a.files = change.Files{
 		Projects:              slices.Sorted(maps.Keys(files.Projects)),
 		MayBeIncomplete:       files.MayBeIncomplete,
+		Slips:                 files.Slips,
 		RequiredNamespaces:    files.Resources.RequiredNamespaces(), // those that must have the safe defaults
 		NamespacesWithEdition: files.Resources.NamespacesWithEdition(),
 	}
-	a.logFileWarnings(files.Warnings)
+	a.logFileWarnings(slices.Concat(files.Warnings, files.Slips))
 	return err
 }
 
@@ -190,6 +192,8 @@ func (a *App) conflictsOnlyWithStore(ctx context.Context, err error) bool {
 	if !slices.Contains(conflicts, resource.CodeOf(err)) {
 		return false
 	}
+	// To an empty store, the slips of unchanged resources would be new.
+	ctx = change.WithSlipsAccepted(ctx)
 	// ImpliedNamespaces returns the namespaces that the files use, but do not list.
 	_, err = a.planOffline(ctx, changesTo(append(a.fileResources.ImpliedNamespaces(), a.fileResources...)))
 	return err == nil
@@ -357,9 +361,13 @@ func (a *App) applyCommand(file, project string) string {
 	return command
 }
 
-// logFileWarnings logs warnings about the resource files, with their positions.
+// logFileWarnings logs warnings and slips of the resource files, with their positions.
 func (a *App) logFileWarnings(warnings lint.Findings) {
 	places := a.fileResources.Places()
+	slips, warnings := warnings.SplitSlips()
+	for _, slip := range slips {
+		a.logger.Error("resource file needs a correction", zap.String("problem", places.WithPlace(slip).Message))
+	}
 	for _, warning := range warnings {
 		a.logger.Warn(
 			"resource file",

@@ -24,9 +24,14 @@ func (a *App) validateResourceFiles() error {
 		return nil
 	}
 
+	ctx := change.WithFileSlips(a.ctx, a.files.Slips)
+	if a.mayHaveStoredResources() { // only the node's store knows which resources are unchanged
+		ctx = change.WithSlipsAccepted(ctx)
+	}
+
 	implied := a.fileResources.ImpliedNamespaces() // namespaces that the files use, but do not list
 	changes := a.checkableChanges(slices.Concat(implied, a.fileResources))
-	warnings, err := a.planOffline(a.ctx, changes)
+	warnings, err := a.planOffline(ctx, changes)
 	// The plan used new, empty stand-ins for the implied namespaces. With deny-by-default, they reject a route that has
 	// no guard (a step that admits only some clients). The stored namespace may supply that guard, so plan again
 	// without deny-by-default.
@@ -39,7 +44,7 @@ func (a *App) validateResourceFiles() error {
 		for _, namespace := range implied {
 			namespace.Object.(*resource.Namespace).DenyByDefault = false
 		}
-		if warnings, err = a.planOffline(a.ctx, changes); err == nil {
+		if warnings, err = a.planOffline(ctx, changes); err == nil {
 			warnings = append(warnings, caveat)
 		}
 	}

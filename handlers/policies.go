@@ -109,6 +109,9 @@ func (p *Policies) Close() { p.chains.Close() }
 // Problem reports the policies that this node cannot load. Routes that use them respond with 503.
 func (p *Policies) Problem() error { return p.chains.Problem() }
 
+// OpenGuards describes the stored steps that have a [lint.OpenGuard]. Routes that use them respond with 503.
+func (p *Policies) OpenGuards() []string { return p.chains.OpenGuards() }
+
 // Serve sends a request through the chain of its route, and to next if all steps admit it.
 func (p *Policies) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	return p.chains.Serve(m, w, r, next)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -252,7 +253,7 @@ func validateFiles(
 		}
 	}
 
-	warnings, err = app.CheckResources(cmd.Context(), resources)
+	warnings, err = app.CheckResources(change.WithFileSlips(cmd.Context(), files.Slips), resources)
 	warnings = withoutRenderedPlaceholders(warnings, files.Resources)
 	warnings = append(warnings, namedMatcherWarnings(files.Resources)...)
 	warnings = append(warnings, files.Warnings...)

@@ -16,7 +16,8 @@ func (e *Env) LogWarnings(ctx caddy.Context, handler Handler) {
 	if e != nil && !e.Site {
 		return
 	}
-	for _, f := range append(options.SiteWarnings(handler), Findings(handler, LintContext{})...) {
+	_, warnings := append(options.SiteWarnings(handler), Findings(handler, LintContext{})...).SplitSlips()
+	for _, f := range warnings {
 		ctx.Logger().Warn("this directive "+f.Message, zap.String("rule", string(f.Rule)))
 	}
 }

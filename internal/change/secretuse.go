@@ -85,11 +85,32 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 			if err != nil {
 				return nil, err
 			}
+			warnings = append(warnings, a.guessableSecretSlips(user, use, changed)...)
 			// Place the warnings under the field that uses the secret, and attribute them to its resource.
 			warnings = append(warnings, findings.UnderField(use.Field, use.Field+": ").AttributedTo(user.Key())...)
 		}
 	}
 	return warnings, nil
+}
+
+// guessableSecretSlips reports a secret with which a step of user verifies tokens or sessions, if anyone could guess
+// its value and make them. The slip is that of both resources, so that a change to either is refused.
+func (a *attempt) guessableSecretSlips(
+	user resource.PolicyHolder, use resource.SecretUse, changed map[resource.Key]resource.Object,
+) lint.Findings {
+	verifiesClients := (use.Step.Policy == "jwt" || use.Step.Policy == "oidc") && !use.AcceptsAnyValue
+	if !verifiesClients {
+		return nil
+	}
+	value, _, _ := a.secretValueAfterChanges(use.Secret, changed) // secretUseWarnings reports the error
+	if !resource.IsUnexpandedReference(value) {
+		return nil
+	}
+
+	return lint.Findings{
+		lint.Slip.At(use.Secret, "data", "data %s", resource.UnexpandedProblem),
+		lint.Slip.At(user.Key(), use.Field, "the secret %s %s", use.Secret.Name, resource.UnexpandedProblem),
+	}
 }
 
 // secretUseWarnings returns a warning if a policy or a service cannot work with its secret. changed has the changed

@@ -56,7 +56,7 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 
 	// A literal such as $ADMIN_TOKEN means that the shell did not expand the variable.
 	if resource.IsUnexpandedReference(in.stringValue("value")) {
-		s.Warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
+		return fmt.Errorf("input error: value %s", resource.UnexpandedProblem)
 	}
 	if err := s.FailIfStrictWarnings(); err != nil {
 		return err

@@ -90,9 +90,10 @@ type Route struct {
 	namespace        *resource.Namespace
 	routeHeaderValue []string // the value of X-DGate-Route
 	stats            *RouteStats
-	identity         *identityUse // of its steps; may be nil
-	base             *Route       // the route of the table, if this is a copy for another service; see [variants]
-	rehearser        *Rehearser   // set in a copy for replays
+	identity         *identityUse   // of its steps; may be nil
+	base             *Route         // the route of the table, if this is a copy for another service; see [variants]
+	rehearser        *Rehearser     // set in a copy for replays
+	uncalledLogins   []*script.Step // see [Route.possibleSkippedLogins]
 }
 
 // Scripts returns the modules of the route's steps, those of its shares, and its final module.

@@ -14,16 +14,28 @@ import (
 // maxDroppedMarks is how many dropped exclamation marks are reported for one resource.
 const maxDroppedMarks = 10
 
-// warnOfDroppedMarks warns about the values of a resource that begin with "! ". YAML reads that as its non-specific
-// tag, so an unquoted condition loses its negation. The warning omits the value, which may be a password.
-func (l *loader) warnOfDroppedMarks(key resource.Key, node *yaml.Node) {
+// findDroppedMarks reports the values of a resource that begin with "! ". YAML reads that as its non-specific
+// tag, so an unquoted condition loses its negation. The message omits the value, which may be a password.
+func (l *loader) findDroppedMarks(key resource.Key, node *yaml.Node) {
 	var found lint.Findings
 	for _, path := range pathsWithDroppedMark(node, map[*yaml.Node]bool{}) {
 		field := strings.TrimPrefix(path, ".")
-		found.Add(lint.DroppedExclamationMark, field,
+		found.Add(lint.Slip, field,
 			"%s loses its leading !, which YAML reads as a tag: put quotes around the whole value", field)
 	}
-	l.warnings = append(l.warnings, found.AttributedTo(key)...)
+	l.slips = append(l.slips, found.AttributedTo(key)...)
+}
+
+// restoreDroppedMarks gives each condition below node the "!" back that YAML has read as a tag. It does not follow
+// aliases, so node must be a whole document.
+func restoreDroppedMarks(node *yaml.Node) {
+	for i, child := range node.Content {
+		isValueOfWhen := node.Kind == yaml.MappingNode && i%2 == 1 && node.Content[i-1].Value == "when"
+		if isValueOfWhen && child.Kind == yaml.ScalarNode && child.Tag == "!" {
+			child.Value = "!" + child.Value // the tag stays, so the slip is still reported
+		}
+		restoreDroppedMarks(child)
+	}
 }
 
 // pathsWithDroppedMark returns the paths from node to the scalars with the tag "!", such as .use[0].when. It follows

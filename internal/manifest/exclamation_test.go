@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestDroppedExclamationMarkGetsWarning(t *testing.T) {
+func TestDroppedExclamationMarkIsSlip(t *testing.T) {
 	const route = "routes:\n- name: r\n  paths: [/]\n  "
 	for text, want := range map[string][]string{
 		route + `when: ! method('GET')`:                             {"when"},
@@ -27,14 +27,14 @@ func TestDroppedExclamationMarkGetsWarning(t *testing.T) {
 		}
 
 		var got []string
-		for _, warning := range files.Warnings {
-			got = append(got, warning.Field)
-			if strings.Contains(warning.Message, "hunter2") {
-				t.Errorf("reading %q: got %q, want a warning without the secret", text, warning)
+		for _, slip := range files.Slips {
+			got = append(got, slip.Field)
+			if strings.Contains(slip.Message, "hunter2") {
+				t.Errorf("reading %q: got %q, want a slip without the secret", text, slip)
 			}
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("reading %q: fields with a warning (-want +got):\n%s", text, diff)
+			t.Errorf("reading %q: fields with a slip (-want +got):\n%s", text, diff)
 		}
 	}
 }

@@ -26,14 +26,14 @@ var (
 	quotedArgument = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|` + "`[^`]*`")
 )
 
-// warnOfJoinedDirectives warns about the caddy steps of a resource in which YAML has joined a directive to the line
-// above it. node must have its steps spliced. The warning omits the arguments, which may be credentials.
-func (l *loader) warnOfJoinedDirectives(key resource.Key, node *yaml.Node) {
+// findJoinedDirectives reports the caddy steps of a resource in which YAML has joined a directive to the line
+// above it. node must have its steps spliced. The message omits the arguments, which may be credentials.
+func (l *loader) findJoinedDirectives(key resource.Key, node *yaml.Node) {
 	found := l.joinedDirectivesIn(node, useField)
 	for i, entry := range itemsAt(node, "split") {
 		found = append(found, l.joinedDirectivesIn(entry, fmt.Sprintf("split[%d].use", i))...)
 	}
-	l.warnings = append(l.warnings, found.AttributedTo(key)...)
+	l.slips = append(l.slips, found.AttributedTo(key)...)
 }
 
 // joinedDirectivesIn checks the steps of a resource, or of an entry of a split. path is that of their list.
@@ -47,9 +47,10 @@ func (l *loader) joinedDirectivesIn(holder *yaml.Node, path string) (found lint.
 		text = resolveAlias(text)
 		if name := joinedDirective(text.Value, l.linesFrom(text.Line)); name != "" {
 			field := fmt.Sprintf("%s[%d].caddy", path, i)
-			found.Add(lint.JoinedDirectives, field,
+			found.Add(lint.Slip, field,
 				`%s loses the directive %s, which YAML joins to the line above: `+
-					`write "caddy: |", and the directives on the lines below it`, field, name)
+					`write "caddy: |", and the directives on the lines below it, `+
+					`or move the word to the line above if it is an argument`, field, name)
 		}
 	}
 	return found

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestJoinedDirectivesGetWarning(t *testing.T) {
+func TestJoinedDirectivesAreSlips(t *testing.T) {
 	for text, lost := range map[string]string{
 		"\nheader A b\nrespond \"back soon\" 503":                 "respond",
 		"header A b\nrespond 503 # closed":                        "respond",
@@ -39,10 +39,11 @@ func TestJoinedDirectivesGetWarning(t *testing.T) {
 			want := ""
 			if lost != "" {
 				want = fmt.Sprintf(`route r: use[0].caddy loses the directive %s, which YAML joins to the line above: `+
-					`write "caddy: |", and the directives on the lines below it`, lost)
+					`write "caddy: |", and the directives on the lines below it, `+
+					`or move the word to the line above if it is an argument`, lost)
 			}
-			if got := strings.Join(files.Warnings.Messages(), "\n"); got != want {
-				t.Errorf("reading %q with the line end %q: got the warnings %q, want %q", text, lineEnd, got, want)
+			if got := strings.Join(files.Slips.Messages(), "\n"); got != want {
+				t.Errorf("reading %q with the line end %q: got the slips %q, want %q", text, lineEnd, got, want)
 			}
 		}
 	}

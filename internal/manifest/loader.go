@@ -48,6 +48,7 @@ type loader struct {
 	project                  declarations
 	errs                     []*Error
 	warnings                 lint.Findings
+	slips                    lint.Findings
 
 	// moved records what has got its namespace from the reader: anything, a route, or a resource that restricts access.
 	moved struct{ anything, routes, guarded bool }
@@ -122,6 +123,9 @@ func (l *loader) loadDocuments(documents []*yaml.Node) {
 	errorsBefore := len(l.errs)
 	l.edition = l.readEdition(documents)
 	for _, document := range documents {
+		if l.reader.RestoreDroppedMarks {
+			restoreDroppedMarks(document)
+		}
 		l.loadDocument(document)
 	}
 
@@ -281,8 +285,8 @@ func (l *loader) loadResource(kind *resource.Kind, item *yaml.Node) {
 		return
 	}
 	l.addResource(obj, node.Line, payload, undecoded)
-	l.warnOfDroppedMarks(obj.Key(), node)
-	l.warnOfJoinedDirectives(obj.Key(), node)
+	l.findDroppedMarks(obj.Key(), node)
+	l.findJoinedDirectives(obj.Key(), node)
 }
 
 // decodeResource turns fields into a resource with its namespace and the code of payload, if there is such a file. It

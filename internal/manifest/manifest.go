@@ -40,6 +40,9 @@ type Reader struct {
 	// RequireCertificates exempts certificates from AllowMissingSecrets, because a plan would show their removal.
 	RequireCertificates bool
 
+	// RestoreDroppedMarks reads the condition `when: ! method('GET')` with its "!", which YAML drops. It is for a
+	// caller that may have to load a resource despite its [Files.Slips], so that no guard checks the wrong requests.
+	RestoreDroppedMarks bool
 	// AllowSeveralProjects allows files to declare different projects: see [Files.Projects].
 	AllowSeveralProjects bool
 	// NameResources adds the name of the resource to its errors. Equal errors of several resources are then not merged.
@@ -93,6 +96,8 @@ type Files struct {
 	MayBeIncomplete bool
 	// Warnings are about what only the files show, so a server cannot report it.
 	Warnings lint.Findings
+	// Slips are like Warnings, but the caller must refuse to create or change their resources; see [lint.Slip].
+	Slips lint.Findings
 
 	routesWrittenFor        *Resource // see [Files.CheckNoGuardsLost]
 	movesRestrictedResource bool      // whether a moved resource restricts access
@@ -147,6 +152,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		UnresolvedPlaceholders:  slices.Compact(l.placeholdersWithoutValue),
 		MayBeIncomplete:         incomplete,
 		Warnings:                l.warnings.LimitPerRule(),
+		Slips:                   l.slips,
 		routesWrittenFor:        routesWrittenFor,
 		movesRestrictedResource: l.moved.guarded,
 	}, nil

@@ -57,9 +57,9 @@ func readFile(t *testing.T, text string) (Files, error) {
 	return Reader{LookupEnv: lookup, UnrestrictedEnvNames: []string{"TEXT"}}.Read([]string{file})
 }
 
-// warningLines returns the line, field and rule of each warning.
-func warningLines(files Files) (all []string) {
-	for _, w := range files.Warnings {
+// slipLines returns the line, field and rule of each warning.
+func slipLines(files Files) (all []string) {
+	for _, w := range files.Slips {
 		_, line, _ := files.Resources.Places().OfFinding(w)
 		all = append(all, fmt.Sprintf("%d %s %s", line, w.Field, w.Rule))
 	}
@@ -93,23 +93,23 @@ func TestSharedStepIsLikeOneInPlace(t *testing.T) {
 			}
 
 			for step, want := range map[string]string{
-				`{key-auth: {}, when: ! method('GET')}`: ".when dropped-exclamation-mark",
-				"{caddy: header A b\n     respond 503}": ".caddy joined-directives",
+				`{key-auth: {}, when: ! method('GET')}`: ".when slip",
+				"{caddy: header A b\n     respond 503}": ".caddy slip",
 			} {
 				files, err := read(step)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if diff := cmp.Diff([]string{"5 " + way.field + want}, warningLines(files)); diff != "" {
-					t.Errorf("warnings about %s (-want +got):\n%s", step, diff)
+				if diff := cmp.Diff([]string{"5 " + way.field + want}, slipLines(files)); diff != "" {
+					t.Errorf("slips about %s (-want +got):\n%s", step, diff)
 				}
 			}
 		})
 	}
 }
 
-// --ignore accepts a warning for one route, so each needs its own.
-func TestEachHolderOfSharedStepGetsWarning(t *testing.T) {
+// A slip refuses only a resource that changes, so each needs its own.
+func TestEachHolderOfSharedStepGetsSlip(t *testing.T) {
 	files, err := readFile(t, `x-a: &a
 - key-auth: {}
   when: ! method('GET')
@@ -123,10 +123,10 @@ routes:
 		t.Fatal(err)
 	}
 
-	const rule = ".when dropped-exclamation-mark"
+	const rule = ".when slip"
 	want := []string{"3 use[0]" + rule, "3 use[0]" + rule, "3 use[1]" + rule}
-	if diff := cmp.Diff(want, warningLines(files)); diff != "" {
-		t.Errorf("warnings (-want +got):\n%s", diff)
+	if diff := cmp.Diff(want, slipLines(files)); diff != "" {
+		t.Errorf("slips (-want +got):\n%s", diff)
 	}
 }
 

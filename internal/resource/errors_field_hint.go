@@ -8,9 +8,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
+const synonymsOfUse = "policies policy plugins middleware steps filters"
+
 // synonyms lists what the console and other gateways call a field. The first match wins.
 var synonyms = []struct{ field, words string }{
-	{"use", "policies policy plugins middleware steps filters"},
+	{"use", synonymsOfUse},
 	{"payloadFile", "file filename source sourcefile src path code script main entry"},
 	{"payload", "file filename source sourcefile src path code script payloadfile"},
 	{"moduleType", "language lang"},

@@ -14,7 +14,9 @@ var unexpanded = regexp.MustCompile(
 // IsUnexpandedReference reports whether a credential is only a reference, such as $ADMIN_TOKEN, which anyone could
 // guess.
 func IsUnexpandedReference(credential string) bool {
-	return unexpanded.MatchString(strings.TrimSpace(credential))
+	credential = strings.TrimSpace(credential)
+	// Every request with a key gets here, and the first character rules out most.
+	return credential != "" && strings.IndexByte("$%{@", credential[0]) >= 0 && unexpanded.MatchString(credential)
 }
 
 // UnexpandedProblem completes a sentence that begins with the name of an [IsUnexpandedReference] field or option.

@@ -429,27 +429,10 @@ var exposureWarning = regexp.MustCompile(`no longer requires|no longer checked|m
 // change edits the configuration.
 func (c *testCase) change(t *rapid.T) {
 	before := c.config.clone()
-	if n := c.config.namespaces["a"]; len(n.routes) > 0 && oneIn(t, "misspell", 12) {
-		c.checkWarned(t, before, c.misspellUse(t, &n.routes[index(t, "route", len(n.routes))]))
-		return
-	}
 	for range pick(t, "edits", 1, 1, 2) {
 		c.generator.edit(t, c.config)
 	}
 	c.checkWarned(t, before, c.store(t, c.config))
-}
-
-// misspellUse stores a route of namespace a with uses for use, through the endpoint that must accept unknown fields.
-func (c *testCase) misspellUse(t *rapid.T, r *route) (response string) {
-	body := strings.Replace(c.stored[resourceID{"route", "a", r.name}], `"use":`, `"uses":`, 1)
-	t.Logf("PUT /route: %s", body)
-	response = c.admin(t, http.MethodPut, "/route", body)
-	r.use = nil
-	c.stored = c.config.resources(c.upstream)
-	if _, warnings, _ := strings.Cut(response, `"warnings"`); !strings.Contains(warnings, "uses") {
-		t.Fatalf("no warning names the unknown field: %s", response)
-	}
-	return response
 }
 
 // checkWarned checks that the response to a change has a warning if the change lets in a guest.

@@ -127,7 +127,7 @@ func TestWarningsOfSecondServicesAndLoginModules(t *testing.T) {
 		{route + "slow}]", ""},
 		{route + "slow, use: [rate-limit: {limit: 1, window: 1s, by: '{header.X-Tenant}'}]}]", ""},
 		{`services: [{name: crm, urls: ["http://crm.test"], identityHeaders: {X-Tenant: tenant}}]`, "removed-header"},
-		{route + "slow, use: [authenticate: {module: roles}]}]", "skipped-hook"},
+		{route + "slow, use: [authenticate: {module: roles}]}]", "error"},
 		{route + "slow, use: [authenticate: {module: roles}, module: roles]}]", ""},
 		{route + "slow, use: [authenticate: {module: form}]}]", "skipped-hook"},
 		{"routes: [{name: login, paths: [/login], public: true, use: [module: form]}]", ""},

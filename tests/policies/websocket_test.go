@@ -3,7 +3,6 @@ package policies
 import (
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -58,7 +57,7 @@ func TestWebSocketPolicy(t *testing.T) {
 	t.Run("the guide's audit", g.auditsAsInGuide)
 	t.Run("the guide's budget", g.budgetsAsInGuide)
 	t.Run("the guide's refresh", g.refreshesAsInGuide)
-	t.Run("hooks that never run get a warning", g.warnsOfIdleHooks)
+	t.Run("hooks that never run get a warning", g.refusesIdleHooks)
 	t.Run("rejected connections are counted", g.countsRejections)
 	t.Run("connections follow changes", g.followsChanges)
 	t.Run("a moved step does not stand in for an edited one", g.tellsStepsApart)
@@ -167,12 +166,11 @@ func (g *socketGateway) followsConsumer(t *testing.T) {
 	}
 }
 
-func (g *socketGateway) warnsOfIdleHooks(t *testing.T) {
-	rules := regexp.MustCompile(`(misspelled|unused)-[a-z-]*hook`)
+func (g *socketGateway) refusesIdleHooks(t *testing.T) {
 	for _, c := range []struct{ exports, steps, want string }{
-		{"requestModifier upstreamMessage", "module: idle", "unused-message-hook"},
+		{"requestModifier upstreamMessage", "module: idle", "no step runs the hook upstreamMessage"},
 		{"requestModifier upstreamMessage", "module: idle, websocket: {module: idle}", ""},
-		{"clientMessage upstreamMesage", "websocket: {module: idle}", "misspelled-message-hook"},
+		{"clientMessage upstreamMesage", "websocket: {module: idle}", "did you mean upstreamMessage?"},
 		{"requestModifier clientMessages", "module: idle", ""},
 	} {
 		var code string
@@ -183,9 +181,10 @@ func (g *socketGateway) warnsOfIdleHooks(t *testing.T) {
 		fixture.WriteFile(t, g.Caddy, "idle.yaml", "modules: [{name: idle, payloadFile: idle.js}]\n"+
 			"routes: [{name: idle, paths: [/idle], service: up, public: true, use: ["+c.steps+"]}]")
 
-		out := g.CLI("apply", "-f", g.Dir+"/idle.yaml")
-		if got := rules.FindString(out); got != c.want {
-			t.Errorf("%+v: got\n%s", c, out)
+		if c.want == "" {
+			g.CLI("apply", "-f", g.Dir+"/idle.yaml")
+		} else {
+			g.ExpectCLIError(c.want, "apply", "-f", g.Dir+"/idle.yaml")
 		}
 	}
 }

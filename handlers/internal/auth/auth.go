@@ -16,6 +16,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/siteslip"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -36,6 +37,7 @@ type Auth struct {
 	Optional bool `json:"optional,omitempty"`
 
 	env            *policy.Env
+	closed         error // see [siteslip.Check]
 	methods        []configuredMethod
 	traits         policy.Traits
 	oauthResources []*protectedResource // the APIs whose OAuth metadata (RFC 9728) is served
@@ -134,6 +136,10 @@ func (a *Auth) decodeMethod(field string, step map[string]json.RawMessage) (conf
 // Provision implements [caddy.Provisioner]. It sets up each method, and collects their traits and the OAuth metadata
 // that the policy must serve.
 func (a *Auth) Provision(ctx caddy.Context) (err error) {
+	if a.closed, err = siteslip.Check(ctx, a.env, a); err != nil {
+		return err
+	}
+
 	if a.methods, err = a.decodeMethods(); err != nil {
 		return err
 	}
@@ -240,6 +246,10 @@ func (a *Auth) Findings(where policy.LintContext) lint.Findings {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler]. It tries the methods in order. If the policy is optional, a
 // request in which no method finds credentials continues as anonymous.
 func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if a.closed != nil {
+		return a.closed
+	}
+
 	request.StateOf(r).MarkUncacheable() // the response depends on the user, so caches must not share it
 	for _, p := range a.oauthResources {
 		if p.isMetadataRequest(r) {

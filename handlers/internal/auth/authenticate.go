@@ -34,10 +34,10 @@ type authenticate struct {
 
 	// Required claims, by name, as for `jwt`. A value is a string, a number, a boolean, or a list of which one must
 	// match.
-	Claims map[string]json.RawMessage `json:"claims,omitempty"`
+	Claims map[string]json.RawMessage `json:"claims,omitempty" allowlist:"true"`
 
 	// The claim `plan` must be one of these. Default: any plan, or none.
-	Plans policy.StringList `json:"plans,omitempty"`
+	Plans policy.StringList `json:"plans,omitempty" allowlist:"true"`
 
 	// Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default:
 	// false.

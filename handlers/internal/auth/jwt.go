@@ -17,6 +17,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/siteslip"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
@@ -47,7 +48,7 @@ type JWT struct {
 	CA string `json:"ca,omitempty"`
 
 	// Accepted audiences (`aud`); one match is enough. Default: resource if it is set, else any.
-	Audience policy.StringList `json:"audience,omitempty"`
+	Audience policy.StringList `json:"audience,omitempty" allowlist:"true"`
 
 	// URL of the protected API, such as `https://api.example.com/mcp`, for OAuth discovery (RFC 9728). The policy
 	// serves the metadata at `/.well-known/oauth-protected-resource/mcp`, which the route must match, and names it in
@@ -75,7 +76,7 @@ type JWT struct {
 	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must
 	// equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words
 	// must be granted. Dots select nested claims, as in `realm_access.roles`.
-	Claims map[string]json.RawMessage `json:"claims,omitempty"`
+	Claims map[string]json.RawMessage `json:"claims,omitempty" allowlist:"true"`
 
 	// Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default:
 	// false.
@@ -97,6 +98,7 @@ type JWT struct {
 	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
 
 	env            *policy.Env
+	closed         error // see [siteslip.Check]
 	requiredClaims claimRules
 
 	issuerRef      issuerRef
@@ -134,6 +136,10 @@ func (*JWT) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and sets up the source
 // of keys.
 func (j *JWT) Provision(ctx caddy.Context) (err error) {
+	if j.closed, err = siteslip.Check(ctx, j.env, j); err != nil {
+		return err
+	}
+
 	j.env.LogWarnings(ctx, j)               // does nothing unless the handler belongs to a site
 	j.env = cmp.Or(j.env, policy.SiteEnv()) // env is nil for a Caddyfile directive
 	j.events = request.NewEventReporter(ctx, j.env.Site, j.env.Values)
@@ -190,6 +196,10 @@ func (j *JWT) Cleanup() error { return j.issuerRef.release() }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if j.closed != nil {
+		return j.closed
+	}
+
 	request.StateOf(r).MarkUncacheable() // the response depends on the user, so caches must not share it
 	if j.oauthResource.isMetadataRequest(r) {
 		return j.oauthResource.serveMetadata(w, r)

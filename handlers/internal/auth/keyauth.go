@@ -19,6 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/siteslip"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
@@ -55,10 +56,10 @@ type KeyAuth struct {
 	Headers map[string]string `json:"headers,omitempty"`
 
 	// The consumer must have one of these plans. Default: any plan, or none.
-	Plans policy.StringList `json:"plans,omitempty"`
+	Plans policy.StringList `json:"plans,omitempty" allowlist:"true"`
 
 	// The consumer must have one of these tags. Default: any tags, or none.
-	Tags policy.StringList `json:"tags,omitempty"`
+	Tags policy.StringList `json:"tags,omitempty" allowlist:"true"`
 
 	// Leave the key in the upstream request. Default: false.
 	Forward bool `json:"forward,omitempty"`
@@ -67,6 +68,7 @@ type KeyAuth struct {
 	Namespace string `json:"namespace,omitempty" use:"-"`
 
 	env            *policy.Env
+	closed         error      // see [siteslip.Check]
 	challenge      string     // the value of WWW-Authenticate
 	keyLocations   string     // identifies the headers, parameter and cookie that are searched for keys
 	acceptsBareKey bool       // whether Authorization may have a key without a scheme
@@ -107,7 +109,11 @@ func (*KeyAuth) CaddyModule() caddy.ModuleInfo {
 
 // Provision implements [caddy.Provisioner]. The handler is either a step of a route or, if k.env.Site is set, a
 // directive in a Caddyfile site.
-func (k *KeyAuth) Provision(ctx caddy.Context) error {
+func (k *KeyAuth) Provision(ctx caddy.Context) (err error) {
+	if k.closed, err = siteslip.Check(ctx, k.env, k); err != nil {
+		return err
+	}
+
 	k.env.LogWarnings(ctx, k) // accepts a nil k.env, which a site's handler has
 	k.env = cmp.Or(k.env, policy.SiteEnv())
 	if !k.env.Site && k.Namespace != "" {
@@ -185,6 +191,10 @@ const authorization = "Authorization"
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (k *KeyAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if k.closed != nil {
+		return k.closed
+	}
+
 	request.StateOf(r).MarkUncacheable() // the response depends on the user, so caches must not share it
 	key, consumer, err := k.verifyKey(r)
 	if err == nil {

@@ -34,13 +34,14 @@ func (o *OIDC) Lint(where policy.LintContext) []string { return o.Findings(where
 
 // Findings returns the warnings of Lint with their rules.
 func (o *OIDC) Findings(where policy.LintContext) lint.Findings {
+	enforcesMaxAge := o.Params[paramMaxAge] != "" && !slices.Contains(o.Hints, paramMaxAge)
 	return lint.OIDC{
 		Tokens: withIssuer(o.Issuer, lint.Tokens{
 			Tenants: o.Tenants, Scopes: o.Scopes, Headers: o.Headers,
 			Claims: stringClaims(o.Claims), ClaimValues: decodeClaims(o.Claims), Place: placeOf(o.env, where),
 		}),
 		ClientID: o.ClientID, LoggedOut: o.LoggedOut, Params: o.Params,
-		MalformedMaxAge: o.Params[paramMaxAge] != "" && assuranceOf(o.Params, nil).MaxAge == nil,
+		MalformedMaxAge: enforcesMaxAge && assuranceOf(o.Params, nil).MaxAge == nil,
 		WantsLogout:     o.Logout != "" || o.LoggedOut != "",
 		Callback:        cmp.Or(o.Callback, defaultCallback), Logout: cmp.Or(o.Logout, defaultLogout),
 	}.Findings()

@@ -18,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/siteslip"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
@@ -96,7 +97,7 @@ type OIDC struct {
 	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must
 	// equal the whole claim, or an element if the claim is a list. Dots select nested claims, as in
 	// `realm_access.roles`. ID tokens usually have no `scope`: check that with token_headers and a `jwt` step.
-	Claims map[string]json.RawMessage `json:"claims,omitempty"`
+	Claims map[string]json.RawMessage `json:"claims,omitempty" allowlist:"true"`
 
 	// Keep the claim `email` even if `email_verified` is false. Such an address may not belong to the user. Default:
 	// false.
@@ -138,6 +139,7 @@ type OIDC struct {
 	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
 
 	env             *policy.Env
+	closed          error // see [siteslip.Check]
 	requiredClaims  claimRules
 	issuerRef       issuerRef
 	provider        *provider
@@ -185,6 +187,10 @@ func (*OIDC) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and acquires the
 // provider that handlers with the same issuer and client share.
 func (o *OIDC) Provision(ctx caddy.Context) (err error) {
+	if o.closed, err = siteslip.Check(ctx, o.env, o); err != nil {
+		return err
+	}
+
 	o.env.LogWarnings(ctx, o)               // accepts a nil o.env
 	o.env = cmp.Or(o.env, policy.SiteEnv()) // env is nil for a directive in a Caddyfile
 
@@ -341,6 +347,10 @@ func (o *OIDC) Cleanup() error { return o.issuerRef.release() }
 // ServeHTTP implements [caddyhttp.MiddlewareHandler]. It serves the callback and logout paths itself. Any other request
 // continues if its session meets the requirements, and starts a login if it has none.
 func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if o.closed != nil {
+		return o.closed
+	}
+
 	request.StateOf(r).MarkUncacheable() // the response depends on the user, so caches must not share it
 	client, err := o.newClient(r)
 	if err != nil {

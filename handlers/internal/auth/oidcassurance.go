@@ -25,8 +25,8 @@ const (
 	paramACRValues = "acr_values"
 )
 
-// assuranceOf reads the parameters max_age and acr_values, unless hints lists them. A malformed max_age gets a warning
-// instead of an error, because stored steps can have one.
+// assuranceOf reads the parameters max_age and acr_values, unless hints lists them. [OIDC.Findings] reports a malformed
+// max_age.
 func assuranceOf(params map[string]string, hints []string) (a assurance) {
 	if !slices.Contains(hints, paramACRValues) {
 		a.ACR = slices.DeleteFunc(strings.Fields(params[paramACRValues]), selectsLoginPage)

@@ -83,7 +83,11 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	steps := make([]step, len(chain.Steps))
 	for i, source := range chain.Steps {
 		var err error
-		if steps[i], err = s.newStep(c, "use", source); err != nil {
+		steps[i], err = s.newStep(c, "use", source)
+		if err == nil {
+			err = s.checkOpenGuard(c, i, source, &steps[i])
+		}
+		if err != nil {
 			c.compileErr = fmt.Errorf("%s: %w", chain.IDs[i], err)
 			return c
 		}

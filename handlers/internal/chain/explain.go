@@ -52,7 +52,7 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) er
 			denied = nil
 		}
 	}
-	return cmp.Or(compiledChain.compileErr, rejection, denied)
+	return cmp.Or(compiledChain.errorOn(m.Route), rejection, denied)
 }
 
 // errorsBeforeSteps returns the error for an ambiguous path, and the error for a request that no guard (a step that

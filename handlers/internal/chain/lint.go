@@ -13,6 +13,7 @@ import (
 func Describe(source resource.Step, lintCtx policy.LintContext) *lint.Step {
 	reads := when.Reads(source.When)
 	st := &lint.Step{Step: source, Condition: lint.Condition{Reads: reads, Unset: options.UnsetPlaceholders(reads)}}
+	st.Condition.NeverHoldsAdvice, _ = when.NeverHolds(source.When)
 
 	if spec, ok := policy.Lookup(source.Policy); ok {
 		handler, _, _ := spec.Decode(new(policy.Env), source.Options) // [Set.Try] reports the error

@@ -2,6 +2,7 @@ package chain
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,7 +19,10 @@ import (
 )
 
 // partKey identifies a handler by its policy and options, or a condition by its source alone.
-type partKey struct{ policy, source string }
+type partKey struct {
+	policy, source string
+	step           [sha256.Size]byte // the digest of a step, for the result of [Set.checkOpenGuard]
+}
 
 // part is a handler or a condition that chains share.
 type part struct {

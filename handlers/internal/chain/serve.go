@@ -61,8 +61,8 @@ func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request,
 
 	compiledChain := s.acquire(chain)
 	defer s.release(compiledChain)
-	if compiledChain.compileErr != nil {
-		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: compiledChain.compileErr}
+	if err := compiledChain.errorOn(match.Route); err != nil {
+		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: err}
 	}
 
 	run := s.newRun(compiledChain, match, state, last)

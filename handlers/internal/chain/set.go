@@ -15,6 +15,8 @@
 //   - logins.go: withholding the cookies and passwords of logins that the route does not need
 //   - verify.go: the guards of other routes, for a path that an upstream may interpret differently
 //
+// closed.go closes the routes whose stored guard could never refuse a client.
+//
 // route.go evaluates the conditions of routes. explain.go and lint.go describe steps without running them.
 package chain
 
@@ -52,8 +54,9 @@ type Set struct {
 	keepRound int        // counts the calls of Keep
 	closed    bool
 
-	mu     sync.RWMutex
-	chains map[[sha256.Size]byte]*compiled // written with both locks held
+	mu         sync.RWMutex
+	chains     map[[sha256.Size]byte]*compiled // written with both locks held
+	openGuards []string                        // see [Set.OpenGuards]
 }
 
 // NewSet returns an empty set. It calls env for each handler that it creates.
@@ -92,13 +95,25 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 	}
 
 	s.keepRound++
+	var openGuards []string
 	for _, chain := range chains {
 		// The chain of a service that hooks may choose is not compiled here, but when a request first needs it. From
 		// then on, it is kept like any other.
-		if !chain.CompilesOnDemand || s.chains[chain.Key] != nil {
-			s.findOrCompile(chain).lastKeepRound = s.keepRound
+		if chain.CompilesOnDemand && s.chains[chain.Key] == nil {
+			continue
+		}
+
+		c := s.findOrCompile(chain)
+		c.lastKeepRound = s.keepRound
+		if open := c.openGuard(); open != nil {
+			openGuards = append(openGuards, describeOpenGuard(chain, open))
 		}
 	}
+
+	slices.Sort(openGuards)
+	s.mu.Lock()
+	s.openGuards = slices.Compact(openGuards) // many routes can inherit one step
+	s.mu.Unlock()
 
 	for key, c := range s.chains {
 		if c.lastKeepRound != s.keepRound {
@@ -239,7 +254,7 @@ func (s *Set) Problem() error {
 
 	var all []error
 	for _, c := range s.chains {
-		if c.compileErr != nil {
+		if c.compileErr != nil && c.openGuard() == nil {
 			all = append(all, c.compileErr)
 		}
 	}

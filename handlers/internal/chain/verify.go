@@ -65,8 +65,8 @@ func (s *Set) verifyForRoute(
 ) (passed bool, err error) {
 	otherChain := s.acquire(other.Chain)
 	defer s.release(otherChain)
-	if otherChain.compileErr != nil {
-		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: otherChain.compileErr}
+	if err := otherChain.errorOn(other); err != nil {
+		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: err}
 	}
 	// A dual-use header carries a credential on its way in, and the identity afterward. It cannot be overwritten here,
 	// because the matched route's own steps may need the credential.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/siteslip"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -31,6 +32,7 @@ type IP struct {
 	Deny policy.StringList `json:"deny,omitempty"`
 
 	env         *policy.Env
+	closed      error // see [siteslip.Check]
 	allow, deny []netip.Prefix
 }
 
@@ -52,7 +54,11 @@ func (*IP) CaddyModule() caddy.ModuleInfo {
 }
 
 // Provision implements [caddy.Provisioner].
-func (p *IP) Provision(ctx caddy.Context) error {
+func (p *IP) Provision(ctx caddy.Context) (err error) {
+	if p.closed, err = siteslip.Check(ctx, p.env, p); err != nil {
+		return err
+	}
+
 	p.env.LogWarnings(ctx, p)
 	if len(p.Allow)+len(p.Deny) == 0 {
 		return errors.New("allow or deny is required")
@@ -75,6 +81,10 @@ func (p *IP) AdjustTraits(t *policy.Traits) {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (p *IP) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if p.closed != nil {
+		return p.closed
+	}
+
 	request.StateOf(r).MarkUncacheable() // the response depends on the client, so caches must not share it
 	addr, err := request.VerifiedAddr(r)
 	if err != nil {

@@ -143,7 +143,12 @@ func (d *decoder) decodeObject(field string, data json.RawMessage, t reflect.Typ
 	var members map[string]json.RawMessage
 	_ = json.Unmarshal(data, &members) // a handler may decode itself from a string
 	for _, name := range slices.Sorted(maps.Keys(members)) {
-		if member := memberType(t, name); member != nil {
+		member, tag := memberType(t, name)
+		switch {
+		case member == nil:
+		case tag.Get("allowlist") != "" && string(members[name]) == "null":
+			d.reportNullAllowlist(field+"."+name, member)
+		default:
 			if members[name], err = d.decodeValue(field+"."+name, members[name], member); err != nil {
 				return nil, err
 			}
@@ -154,6 +159,15 @@ func (d *decoder) decodeObject(field string, data json.RawMessage, t reflect.Typ
 		return data, nil
 	}
 	return json.Marshal(members)
+}
+
+// reportNullAllowlist reports the slip of an option with the tag allowlist that is null, as after "claims:" in YAML.
+func (d *decoder) reportNullAllowlist(field string, t reflect.Type) {
+	rule := lint.Slip // a list gets one empty entry, which still keeps clients out
+	if t.Kind() == reflect.Map {
+		rule = lint.OpenGuard
+	}
+	d.warn(rule, field, "empty: indent its entries below it, or remove it")
 }
 
 // decodeArray is like decodeValue for an array whose items have the type t.
@@ -171,18 +185,18 @@ func (d *decoder) decodeArray(field string, data json.RawMessage, t reflect.Type
 	return json.Marshal(items)
 }
 
-// memberType returns the type of a member of a map or struct, or nil to leave the member to encoding/json.
-func memberType(t reflect.Type, name string) reflect.Type {
+// memberType returns the type and the tag of a member of a map or struct, or nil to leave it to encoding/json.
+func memberType(t reflect.Type, name string) (reflect.Type, reflect.StructTag) {
 	if t.Kind() == reflect.Map {
-		return t.Elem()
+		return t.Elem(), ""
 	}
 	for _, f := range fieldsOf(t) {
 		tag, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if tag != "" && strings.EqualFold(tag, name) && !strings.Contains(flags, "string") {
-			return f.Type
+			return f.Type, f.Tag
 		}
 	}
-	return nil
+	return nil, ""
 }
 
 // decodeStrict decodes JSON without conversions. It rewords the errors of encoding/json, such as an unknown field or a

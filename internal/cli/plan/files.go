@@ -246,6 +246,9 @@ func (in *Input) Plan(
 		}
 	}
 
+	if err := p.refuseSlips(s); err != nil {
+		return nil, err
+	}
 	if err := printEditionWarnings(ctx, s, client, files, removals); err != nil {
 		return nil, err
 	}
@@ -258,9 +261,10 @@ func (in *Input) Plan(
 // printPlanWarnings prints the warnings about the files and the effects of p, each with its place in the files.
 func (in *Input) printPlanWarnings(ctx context.Context, s *session.Session, client *adminclient.Client, p *Plan) error {
 	addPlaceInFile := p.Files.Resources.Places().WithPlace
-	// This check runs on the client, because the server gets only the hashes of keys and tokens.
+	// This check runs on the client, because the plan of a token that may only read compares no secret values.
 	for _, r := range p.Files.Resources {
-		s.WarnAt(lint.GuessableCredentialFindings(r.Object), addPlaceInFile)
+		_, warnings := lint.GuessableCredentialFindings(r.Object).SplitSlips()
+		s.WarnAt(warnings, addPlaceInFile)
 	}
 	s.WarnAt(p.Files.Warnings, addPlaceInFile)
 	s.WarnAt(p.Effects.Warnings, addPlaceInFile)

@@ -37,7 +37,6 @@ var checks = []func(*checker){
 	(*checker).checkDenials, // needs the programs
 	(*checker).checkResponders,
 	(*checker).checkSkippedHooks,
-	(*checker).checkUnusedMessageHooks,
 	(*checker).skippedServiceStepWarnings,
 	(*checker).lateGuardWarnings,
 	(*checker).grpcWebWarnings,

@@ -130,11 +130,10 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 		"login of a public route":  {app, "route a GET /a +app public", "no step runs the hook"},
 		"login of a guarded route": {app, "route a GET /a +app login", "no step runs the hook"},
 		"login without a guard":    {deny + app, a + `{"module":"app"}`, "error: no guard: add authenticate: {"},
-		"login marked as a guard":  {app, a + "address " + marked, "not even with guard: true"},
-		"that under strictGuards":  {guards + app, a + marked, "error: not even with guard: true"},
-		"that in a stored route":   {app + ";" + a + marked, "namespace default compress", "not even with guard: true"},
+		"login marked as a guard":  {app, a + "address " + marked, "error: no step runs the hook"},
+		"that in a stored route":   {app + ";" + a + marked, "namespace default compress", ""},
 		"login added to a guard": {
-			guards + "module app requestHandler;" + a + marked, app, "error: not even with guard: true",
+			guards + "module app requestHandler;" + a + marked, app, "error: no step runs the hook",
 		},
 
 		"guard after a handler":       {modules, a + `{"module":"respond"} login`, "error: login never runs"},
@@ -184,7 +183,11 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, w := newFollowingGateway(t, 0)
 			for part := range strings.FieldsFuncSeq(tt.before, func(r rune) bool { return r == '|' }) {
-				gatewaytest.Apply(t, w, gatewaytest.ParseChanges(part)...)
+				// These stand for stored resources, which may have slips.
+				_, err := w.Apply(change.WithSlipsAccepted(t.Context()), gatewaytest.ParseChanges(part)...)
+				if err != nil {
+					t.Fatal(err)
+				}
 			}
 
 			plan, err := w.Plan(t.Context(), gatewaytest.ParseChanges(tt.change)...)

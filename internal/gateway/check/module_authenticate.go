@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -49,7 +51,7 @@ func skippedHooks(route *router.Route, program programOf) (skipped []skippedHook
 	for _, run := range runs {
 		prog := program(route, run.name)
 		for index := range hook.Hooks {
-			// Message hooks have a warning of their own.
+			// Message hooks have a check of their own.
 			if index == hook.Scheduled || index == hook.ClientMessage || index == hook.UpstreamMessage {
 				continue
 			}
@@ -91,83 +93,112 @@ func authenticateAdvice(module string) string {
 	return fmt.Sprintf("add authenticate: { module: %s } to use, before the module", module)
 }
 
-// checkSkippedHooks warns about hooks that a route never calls, although it runs their module. A hook that decides
-// whether a client is admitted must run on the route itself. Any other hook, such as the requestHandler of a login
-// page, only needs to run on some route of the namespace.
+// checkSkippedHooks reports hooks that a route never calls, although it runs their module. Skipping a check is a slip.
+// Any other hook, such as the requestHandler of a login page, gets a warning unless it runs on some route of the
+// namespace. Only the modules that the change has compiled are checked, so that editing a service stays fast.
 func (c *checker) checkSkippedHooks() {
 	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (lint.Finding, bool) {
-		// A module that is declared as a guard, but never authenticates, is the most serious case.
-		if module := guardModuleWithSkippedAuth(route, c.exposure.programs.after); module != "" {
-			return c.checkGuardWithoutAuth(d, route, module)
+		checks := c.skippedChecks(d, route, c.compiledByChange)
+		if checks == nil {
+			return c.skippedHookWarning(d, route)
 		}
-		return c.skippedHookWarning(d, route)
+
+		for _, skipped := range checks {
+			c.reportSkippedCheck(d, route, skipped)
+		}
+		return lint.Finding{}, false
 	})
 }
 
-// checkGuardWithoutAuth returns the warning for a module with guard: true whose hook authenticate the route skips. If
-// the change introduces this problem under strictGuards, it rejects the change instead, and returns false.
-func (c *checker) checkGuardWithoutAuth(d *namespaceDraft, route *router.Route, module string) (lint.Finding, bool) {
-	key := route.Resource.Key()
-	problem := fmt.Sprintf(
-		"route %s: no step runs the hook authenticate of module %s, not even with guard: true: %s",
-		key.Name, module, authenticateAdvice(module),
-	)
-
-	stored := d.routeBefore(key.Name)
-	isNew := c.changed[key] || stored == nil || guardModuleWithSkippedAuth(stored, c.exposure.programs.before) != module
-	if d.namespaceAfter.StrictGuards && isNew {
-		c.rejectSteps(key, problem)
-		return lint.Finding{}, false
+// skippedChecks returns the hooks that could reject a client or a message, but that the route does not call.
+func (c *checker) skippedChecks(d *namespaceDraft, route *router.Route, program programOf) (checks []skippedHook) {
+	for _, skipped := range skippedHooks(route, program) {
+		isSkippedLogin := skipped.hook == hook.Authenticate && c.expectsLogin(route, skipped.module)
+		if skipped.hook == hook.RequestModifier || isSkippedLogin {
+			checks = append(checks, skipped)
+		}
 	}
-	return lint.UnusedAuthenticate.At(key, "use", "%s", problem), true
+
+	// One module may serve both a page and the WebSocket of another route, so any route may run its message hooks.
+	for _, step := range route.Steps {
+		for _, m := range step.Modules() {
+			for _, index := range []int{hook.ClientMessage, hook.UpstreamMessage} {
+				run := moduleRun{name: m.Name, handlesMessages: true}
+				if hasHook(program(route, m.Name), index) && !d.runsAnywhere(run) {
+					checks = append(checks, skippedHook{module: m.Name, hook: index})
+				}
+			}
+		}
+	}
+	return checks
+}
+
+// expectsLogin reports whether a route relies on the gateway to call the hook authenticate of a module. The original
+// DGate has no such hook, so in a module of the field modules, a function of that name may be a helper.
+func (c *checker) expectsLogin(route *router.Route, module string) bool {
+	isPrivateStep := func(s resource.Step) bool {
+		return s.Module == module && (s.Guard || (!s.Public && !route.Resource.Public))
+	}
+	return slices.ContainsFunc(route.Steps, isPrivateStep) &&
+		script.MayLeaveAuthenticateToGateway(c.withImports(route.Resource.Namespace, module))
+}
+
+// reportSkippedCheck reports a slip of the route. If it is new to a stored route, its cause may be a change to a module
+// or an inherited step, so the change is rejected whether or not the route itself changes.
+func (c *checker) reportSkippedCheck(d *namespaceDraft, route *router.Route, skipped skippedHook) {
+	key := route.Resource.Key()
+	problem := "route " + key.Name + ": " + skipped.problem(moduleRuns(route))
+
+	stored := d.storedCounterpart(route)
+	if stored != nil && !slices.Contains(c.skippedChecks(d, stored, c.exposure.programs.before), skipped) {
+		c.rejectSteps(key, problem)
+		return
+	}
+	c.warn(lint.Slip.At(key, "use", "%s", problem))
 }
 
 // skippedHookWarning returns the warning for the first hook that a route should call but skips, or false if there is
-// none. Only the modules that the change has compiled are checked, so that editing a service stays fast.
+// none.
 func (c *checker) skippedHookWarning(d *namespaceDraft, route *router.Route) (lint.Finding, bool) {
 	for _, skipped := range skippedHooks(route, c.compiledByChange) {
 		isAuthenticate := skipped.hook == hook.Authenticate
-		decidesAdmission := skipped.hook == hook.RequestModifier || (isAuthenticate && !route.Resource.Public)
-		if decidesAdmission || !d.runsAnywhere(moduleRun{name: skipped.module, authenticates: isAuthenticate}) {
-			return skipped.warning(route.Resource.Key(), moduleRuns(route)), true
+		mayBeLogin := isAuthenticate && !route.Resource.Public
+		if !mayBeLogin && d.runsAnywhere(moduleRun{name: skipped.module, authenticates: isAuthenticate}) {
+			continue
 		}
+
+		rule := lint.SkippedHook
+		if isAuthenticate {
+			rule = lint.UnusedAuthenticate
+		}
+		key := route.Resource.Key()
+		return rule.At(key, "use", "route %s: %s", key.Name, skipped.problem(moduleRuns(route))), true
 	}
 	return lint.Finding{}, false
 }
 
-// warning says that route skips the hook, and how to make it run.
-func (s skippedHook) warning(route resource.Key, runs []moduleRun) lint.Finding {
-	if s.hook == hook.Authenticate {
-		return lint.UnusedAuthenticate.At(route, "use",
-			"route %s: no step runs the hook authenticate of module %s: %s",
-			route.Name, s.module, authenticateAdvice(s.module))
+// problem says that a route with these runs skips the hook, and how to make it run.
+func (s skippedHook) problem(runs []moduleRun) string {
+	name := hook.Hooks[s.hook].Name
+	switch s.hook {
+	case hook.Authenticate:
+		return gateway.SkippedLoginProblem(s.module)
+	case hook.ClientMessage, hook.UpstreamMessage:
+		return fmt.Sprintf(
+			"no step runs the hook %s of module %s: add websocket: { module: %[2]s } to use, or do not export it",
+			name, s.module,
+		)
 	}
-	if !slices.Contains(runs, moduleRun{name: s.module, authenticates: true}) {
-		return lint.SkippedHook.At(route, "use",
-			"route %s: the policy websocket does not run %s of module %s: add module: %[3]s to use, after it",
-			route.Name, hook.Hooks[s.hook].Name, s.module)
-	}
-	return lint.SkippedHook.At(route, "use",
-		"route %s: the policy authenticate does not run %s of module %s: add module: %[3]s to use, after it",
-		route.Name, hook.Hooks[s.hook].Name, s.module)
-}
 
-// checkUnusedMessageHooks warns about a module that a route runs, but whose message hooks no step of the namespace
-// does.
-func (c *checker) checkUnusedMessageHooks() {
-	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (lint.Finding, bool) {
-		for _, run := range moduleRuns(route) {
-			prog := c.compiledByChange(route, run.name)
-			for _, index := range []int{hook.ClientMessage, hook.UpstreamMessage} {
-				if hasHook(prog, index) && !d.runsAnywhere(moduleRun{name: run.name, handlesMessages: true}) {
-					return lint.UnusedMessageHook.At(route.Resource.Key(), "use",
-						"route %s: no step runs the hook %s of module %s: add websocket: { module: %[3]s } to use",
-						route.Resource.Name, hook.Hooks[index].Name, run.name), true
-				}
-			}
-		}
-		return lint.Finding{}, false
-	})
+	policy := "websocket"
+	if slices.Contains(runs, moduleRun{name: s.module, authenticates: true}) {
+		policy = "authenticate"
+	}
+	return fmt.Sprintf(
+		"the policy %s does not run %s of module %s: add module: %[3]s to use, after it, "+
+			"or move the hook to a module of its own",
+		policy, name, s.module,
+	)
 }
 
 // compiledByChange returns the program of a route's module, or nil if the change has not compiled it.

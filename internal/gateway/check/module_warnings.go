@@ -40,8 +40,10 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 
 		// Compile the module as the entry, to see whether it has hooks of its own.
 		withThisEntry := slices.Concat([]*resource.Module{m}, modules[:i], modules[i+1:])
-		if ownProg, err := c.compile(withThisEntry); err == nil && script.HasHooks(ownProg) {
-			hooks.UnusedModules = append(hooks.UnusedModules, m.Name)
+		ownProg, err := c.compile(withThisEntry)
+		if err == nil && script.HasHooks(ownProg) {
+			unused := lint.UnusedModule{Name: m.Name, MayReject: ownProg.HasHook(hook.RequestModifier)}
+			hooks.UnusedModules = append(hooks.UnusedModules, unused)
 		}
 	}
 

@@ -194,7 +194,12 @@ func (c *checker) warnAboutSteps() {
 			steps[i].Field = place.field
 		}
 		onRoute := hasRoute != nil
-		c.warn(lint.StepFindings(steps, onRoute).AttributedTo(list.holder.Key())...)
+		// The slip of an inherited step is reported with the list of its own resource, if that changes.
+		isInheritedSlip := func(f lint.Finding) bool {
+			return f.IsSlip() && resource.Key(f.Resource) != list.holder.Key()
+		}
+		findings := slices.DeleteFunc(lint.StepFindings(steps, onRoute), isInheritedSlip)
+		c.warn(findings.AttributedTo(list.holder.Key())...)
 	}
 }
 

@@ -60,6 +60,11 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 		return nil, err
 	}
 
+	if resource.IsUnexpandedReference(text) { // the store has only its hash, so this is the first chance to tell
+		reason := resource.Errorf(resource.Unauthorized, "the key %s %s", owner.Key, resource.UnexpandedProblem)
+		return nil, &RejectedKeyError{Owner: &owner.Consumer, Err: reason}
+	}
+
 	now := clock.Now()
 	if reason := owner.rejectionAt(now); reason != nil {
 		return nil, &RejectedKeyError{Owner: &owner.Consumer, Err: reason}

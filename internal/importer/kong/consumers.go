@@ -193,7 +193,7 @@ func (c *converter) addKey(cons *consumer, line int, key expanded) {
 	case resource.IsUnexpandedReference(key.text):
 		c.report(
 			Differs, line,
-			"a key of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",
+			"a key of consumer %s gets 401, because it looks like an unexpanded variable; replace it",
 			cons.name,
 		)
 	case err != nil && len(key.text) < 16:

@@ -45,12 +45,6 @@ var (
 	brokenLogout = define("broken-logout",
 		"The paths of an `oidc` step are set so that it cannot log users out, or cannot show a page afterwards.",
 		"Use different paths for `callback` and `logout`, and a public page for `logged_out`.")
-	publicClientSecret = define("public-client-secret",
-		"`params` of `oidc` are part of the login URL, so every browser sees the client secret.",
-		"Remove it from `params`, and replace the secret at the provider.")
-	malformedMaxAge = define("malformed-max-age",
-		"`max_age` in the `params` of `oidc` is not a number of seconds, so logins of any age are accepted.",
-		"Write a whole number, such as `300`.")
 	claimValue = define("claim-value",
 		"A required claim is empty, or is a number that is too large for JSON tools to keep exact.",
 		"Give the claim a value, and put a large number in quotes.")
@@ -76,7 +70,7 @@ func (k KeyAuth) Findings() (f Findings) {
 
 // checkConsumerFilter checks an option that admits only the consumers with certain plans or tags.
 func (fs *Findings) checkConsumerFilter(option string, list []string) {
-	fs.addIf(isExplicitlyEmpty(list), EmptyOption, option,
+	fs.addIf(isExplicitlyEmpty(list), OpenGuard, option,
 		"admits every consumer, because %s is an empty list: add entries, or remove it", option)
 	for _, entry := range list {
 		fs.addIf(looksLikeList(entry), literalValue, option,
@@ -134,7 +128,7 @@ func (j JWT) Findings() Findings {
 
 	// The option resource sets an audience of its own, so with it, a missing audience accepts nothing extra.
 	if j.Resource == "" {
-		f.addIf(isExplicitlyEmpty(j.Audience), anyAudience, "audience",
+		f.addIf(isExplicitlyEmpty(j.Audience), OpenGuard, "audience",
 			"accepts any audience, because audience is an empty list: add entries, or remove it")
 		isSharedIssuer := j.Google || j.MultiTenant
 		f.addIf(j.Audience == nil && !requiresClaims && isSharedIssuer, anyAudience, "audience",
@@ -182,7 +176,7 @@ type OIDC struct {
 	Params              map[string]string
 	// WantsLogout is true if the user has set logout or logged_out.
 	WantsLogout bool
-	// MalformedMaxAge is true if Params has a max_age that the policy cannot read.
+	// MalformedMaxAge is true if Params has a max_age that the policy is to enforce, but cannot read.
 	MalformedMaxAge bool
 }
 
@@ -210,11 +204,12 @@ func (o OIDC) Findings() Findings {
 	f.addIf(strings.HasPrefix(o.LoggedOut, "//"), brokenLogout, "logged_out",
 		"treats logged_out %s as a path: add https: for another host", o.LoggedOut)
 
-	f.addIf(o.Params["client_secret"] != "", publicClientSecret, "params.client_secret",
-		"reveals params.client_secret to every browser: remove it, and replace the secret")
+	f.addIf(o.Params["client_secret"] != "", Slip, "params.client_secret",
+		"has params.client_secret, but params are for the login URL, which every browser sees: "+
+			"remove it, and replace the secret")
 	f.addIf(o.Params["scopes"] != "", ineffectiveScope, "params.scopes",
 		"does not request params.scopes: use the option scopes")
-	f.addIf(o.MalformedMaxAge, malformedMaxAge, "params.max_age",
+	f.addIf(o.MalformedMaxAge, OpenGuard, "params.max_age",
 		"cannot enforce params.max_age %q: write a number of seconds, such as 300", o.Params["max_age"])
 
 	for _, name := range []string{"scope", "scp"} {

@@ -38,6 +38,8 @@ type Condition struct {
 	policyinfo.Reads
 	// Unset has the full names of its placeholders that no request sets. Those for route parameters are left out.
 	Unset []string
+	// NeverHoldsAdvice is set if a mistake keeps all requests from satisfying it, and says how to correct that.
+	NeverHoldsAdvice string
 }
 
 // RouteConditionFindings returns the findings about the condition of a route. Each message continues a sentence that
@@ -89,7 +91,17 @@ func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (findin
 			listAsString, "", "compares all of %s as one string: to find an item, write 'item' in %[1]s", input,
 		)
 	}
+	if slips := step.conditionSlips(); slips != nil {
+		return append(findings, slips...)
+	}
 	return append(findings, c.deadComparisonFindings()...)
+}
+
+// conditionSlips reports a guard whose condition never holds.
+func (s *Step) conditionSlips() (f Findings) {
+	f.addIf(s.Condition.NeverHoldsAdvice != "" && IsWrittenAsGuard(s.Step, s.Traits), OpenGuard, "",
+		"admits everyone, because no request satisfies its when: %s", s.Condition.NeverHoldsAdvice)
+	return f
 }
 
 // firstComparedInput returns the input of the first comparison for which selects is true, as messages show it, or "". A

@@ -11,8 +11,8 @@ import (
 var (
 	GuessableCredential = define(
 		"guessable-credential",
-		"The value of a key, token or secret is the name of a variable or file, such as `$ADMIN_TOKEN`. That string "+
-			"itself is the credential, and anyone can guess it.",
+		"The value of a secret is the name of a variable or file, such as `$API_KEY`. That string itself is the "+
+			"credential, and anyone can guess it.",
 		"Write `{env.NAME}` in a resource file, or `value@=file` in a command. Replace the credential if it was stored.",
 	)
 	MissingSecret = define("missing-secret",
@@ -48,9 +48,10 @@ var alreadyExpired = define("already-expired",
 	"`expiresAt` is in the past, so the resource has no effect.",
 	"Set a later time, or remove the resource.")
 
-// GuessableCredentialFindings reports a validated key, token or secret whose value is an unexpanded variable. obj may
-// be nil.
+// GuessableCredentialFindings reports a validated key, token or secret whose value is an unexpanded variable. For a
+// secret, that is only a warning, because someone else may have chosen the value. obj may be nil.
 func GuessableCredentialFindings(obj resource.Object) Findings {
+	rule := Slip
 	field := "value"
 	guessable := false
 	switch obj := obj.(type) {
@@ -59,6 +60,7 @@ func GuessableCredentialFindings(obj resource.Object) Findings {
 	case *resource.Token:
 		guessable = obj.Guessable
 	case *resource.Secret:
+		rule = GuessableCredential
 		field = "data"
 		guessable = resource.IsUnexpandedReference(obj.Data)
 	}
@@ -67,7 +69,7 @@ func GuessableCredentialFindings(obj resource.Object) Findings {
 	}
 
 	var f Findings
-	f.Add(GuessableCredential, field, "%s %s", field, resource.UnexpandedProblem)
+	f.Add(rule, field, "%s %s", field, resource.UnexpandedProblem)
 	return f.AttributedTo(obj.Key())
 }
 

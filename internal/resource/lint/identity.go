@@ -31,17 +31,13 @@ var (
 			"To count by address, set `by: \"{client_ip}\"`.")
 	UnusedAuthenticate = define("unused-authenticate",
 		"A route runs a module that exports `authenticate`, but that hook is never called. Only the policy "+
-			"`authenticate` calls it; a module step does not, even with `guard: true`.",
+			"`authenticate` calls it; `modules` and `dgate_js` do not.",
 		"Add `authenticate: { module: NAME }` to `use`. If only other routes need the login, set `public: true`. "+
 			"If the module calls the function itself, do not export it.")
 	SkippedHook = define(
 		"skipped-hook",
 		"The policies `authenticate` and `websocket` run only their own hooks. The module's other hooks, such as a "+
-			"`requestModifier` that checks roles, do not run.",
+			"`responseModifier`, do not run.",
 		"Add the step `module: NAME` after the policy, or move the other hooks to a module of their own.",
 	)
-	UnusedMessageHook = define("unused-message-hook",
-		"A route runs a module that exports `clientMessage` or `upstreamMessage`, but no `websocket` step of the "+
-			"namespace names that module. Only that policy calls these hooks, so messages pass unchecked.",
-		"Add `websocket: { module: NAME }` to `use`. If the function is a helper, rename it, or do not export it.")
 )

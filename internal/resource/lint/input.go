@@ -35,21 +35,8 @@ var (
 		"Check the nodes with `dgate-cli status`, request one consumer at a time, or choose another period.")
 )
 
-// DroppedExclamationMark is reported by the reader of resource files, because a server never sees the mark.
-var DroppedExclamationMark = define("dropped-exclamation-mark",
-	"YAML reads an unquoted `!` before a space as a tag, and drops it. `when: ! method('GET')` then means its "+
-		"opposite, so a guard checks the wrong requests.",
-	"Put quotes around the whole value: `when: \"!method('GET')\"`. If you mean the tag, write `!!str`.")
-
-// JoinedDirectives is reported by the reader of resource files too, because a server never sees the line break.
-var JoinedDirectives = define("joined-directives",
-	"Without `|`, YAML joins the lines of a `caddy` step. The first directive then takes the second as its "+
-		"arguments, so the second never runs.",
-	"Write `caddy: |`, and the directives on the lines below it. If the word is an argument, move it to the "+
-		"end of the line above.")
-
 var unknownField = define("unknown-field",
-	"A JSON body has a field that the endpoint ignores. If it is a misspelled `use`, the route has no guard.",
+	"A JSON body has a field that the endpoint ignores.",
 	"Correct or remove the field.")
 
 // maxUnknownFields is how many unknown fields are reported for one object.

@@ -17,10 +17,6 @@ var (
 		"A module exports a function whose name differs from that of a hook only by case or one letter, such as "+
 			"`responseModifer`. The gateway runs the module's other hooks, but never this function.",
 		"Correct the name. If the function is a helper, rename it, or do not export it.")
-	MisspelledMessageHook = define("misspelled-message-hook",
-		"A module exports one of the hooks for WebSocket messages, and a function with almost the name of the other, "+
-			"such as `upstreamMesage`. The messages of that direction pass unchecked.",
-		"Correct the name. If the function is a helper, rename it, or do not export it.")
 	UndefinedGlobal = define("undefined-global",
 		"The code uses a global that modules do not have, so it throws when that line runs.",
 		"Use the alternative in the message, import the name, or test for it with `typeof`.")
@@ -76,12 +72,19 @@ type Hooks struct {
 	// IsWorkerInFront is true if the entry is a Worker (a module that exports default { fetch }) that runs in front of
 	// the service.
 	IsWorkerInFront bool
-	// UnusedModules names the other modules that have hooks, but that nothing runs or imports.
-	UnusedModules []string
+	// UnusedModules are the other modules that have hooks, but that nothing runs or imports.
+	UnusedModules []UnusedModule
 	// RouteHasCache is true if the route has a cache.
 	RouteHasCache bool
 	// RouteChanged and EntryChanged say what a change touches. Warnings about anything else were given earlier.
 	RouteChanged, EntryChanged bool
+}
+
+// UnusedModule is an entry of a route's modules whose hooks do not run.
+type UnusedModule struct {
+	Name string
+	// MayReject is true if it has a requestModifier.
+	MayReject bool
 }
 
 // RouteHooks reports the hooks of a route that are missing or will not run.
@@ -128,14 +131,17 @@ func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 		)
 	}
 
-	for _, name := range hooks.UnusedModules {
+	for _, unused := range hooks.UnusedModules {
+		// The original DGate accepts such lists, and its routes have no use.
+		rule := hookNotCalled
+		if unused.MayReject && len(route.Use) > 0 && hooks.RouteChanged {
+			rule = Slip
+		}
 		add(
-			hookNotCalled,
-			"modules",
-			`: the hooks of module %s do not run: only the first entry of modules runs, and %s does not import it; add {"module": "%s"} to use to run it first`,
-			name,
-			hooks.Entry,
-			name,
+			rule, "modules",
+			": the hooks of module %s do not run: only the first entry of modules runs, and %s does not import it; "+
+				`add {"module": %q} to use to run it first`,
+			unused.Name, hooks.Entry, unused.Name,
 		)
 	}
 	return findings

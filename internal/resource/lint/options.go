@@ -11,7 +11,7 @@ var (
 		"A duration or size has no unit, or a separator that is misread. A bare number means nanoseconds or bytes.",
 		"Write it like `30s`, `64MiB` or `1.5KB`.")
 	EmptyOption = define("empty-option",
-		"An option is `null` or an empty list, and counts as not set. An empty list of allowed values allows all.",
+		"An option is `null` or an empty list, and counts as not set.",
 		"Give it a value, or remove it.")
 	RepeatedOption = define("repeated-option",
 		"An option is given twice in a Caddyfile, and only one value is used.",

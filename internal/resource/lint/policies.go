@@ -48,7 +48,7 @@ type IP struct {
 func (p IP) Findings() (f Findings) {
 	f.checkRanges("allow", p.Allow)
 	f.checkRanges("deny", p.Deny)
-	f.addIf(isExplicitlyEmpty(p.Allow), EmptyOption, "allow",
+	f.addIf(isExplicitlyEmpty(p.Allow), OpenGuard, "allow",
 		"admits every address that is not denied, because allow is an empty list: add entries, or remove it")
 
 	isDenied := make(map[netip.Prefix]bool, len(p.Denied))

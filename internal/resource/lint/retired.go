@@ -4,6 +4,7 @@ package lint
 // an unknown name. When you delete a rule, add its name here.
 var retiredRules = []Rule{
 	"changed-behavior",
+	"dropped-exclamation-mark",
 	"early-response",
 	"forgeable-identity",
 	"import-conflict",
@@ -11,9 +12,14 @@ var retiredRules = []Rule{
 	"import-leftover",
 	"import-resets-consumer",
 	"import-unknown-origin",
+	"joined-directives",
+	"malformed-max-age",
+	"misspelled-message-hook",
 	"module-before-guard",
 	"project-not-recorded",
+	"public-client-secret",
 	"strict-guards-turned-off",
 	"unguarded-host",
+	"unused-message-hook",
 	"upgrade-affects-route",
 }

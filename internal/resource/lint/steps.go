@@ -60,6 +60,18 @@ type Step struct {
 	repeated bool // an earlier step has the same exclusive policy
 }
 
+// IsWrittenAsGuard reports whether a step with the given traits is certainly meant to keep some clients out.
+func IsWrittenAsGuard(step resource.Step, traits policyinfo.Traits) bool {
+	mayRefuse := traits.Guard == policyinfo.KnownGuard || traits.Guard == policyinfo.PartialGuard
+	return step.Guard || mayRefuse
+}
+
+// Slips returns the slips in the options and the condition of the step. Each message continues the name of the step.
+func (s *Step) Slips() Findings {
+	slips, _ := s.Advice.SplitSlips()
+	return append(slips, s.conditionSlips()...)
+}
+
 // orderRules lists orders of two steps that are probably wrong.
 var orderRules = []struct {
 	rule    Rule

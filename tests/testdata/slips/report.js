@@ -1,0 +1,2 @@
+export const authenticate = () => undefined;
+export const requestHandler = () => new Response("report");

@@ -1,0 +1,2 @@
+export const authenticate = () => ({ sub: "bob" });
+export const requestModifier = () => new Response(null, { status: 403 });
