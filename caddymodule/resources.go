@@ -271,6 +271,11 @@ func (a *App) lastRestoreID() string {
 // skipped.
 func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) error {
 	files := a.files
+	if mode == change.LoadEdits {
+		// A condition that has got its "!" back differs from the stored one, although its file may be unchanged. It
+		// means what its author has written, so a start stores it.
+		files.Slips = slices.DeleteFunc(slices.Clone(files.Slips), manifest.IsRestoredMark)
+	}
 	files.Listed = withFileNames(a.fileResources)
 	for i := range files.Listed {
 		files.Listed[i].MustRevalidate = a.mustRevalidate

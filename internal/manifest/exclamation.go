@@ -38,6 +38,11 @@ func restoreDroppedMarks(node *yaml.Node) {
 	}
 }
 
+// IsRestoredMark reports whether a slip of the files is in a condition, which [Reader.RestoreDroppedMarks] repairs.
+func IsRestoredMark(slip lint.Finding) bool {
+	return slip.Field == "when" || strings.HasSuffix(slip.Field, ".when")
+}
+
 // pathsWithDroppedMark returns the paths from node to the scalars with the tag "!", such as .use[0].when. It follows
 // aliases, so node must have been converted, which limits them. reported has the scalars that have a path already.
 func pathsWithDroppedMark(node *yaml.Node, reported map[*yaml.Node]bool) (paths []string) {

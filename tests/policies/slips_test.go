@@ -120,10 +120,17 @@ func TestSlipsInFilesOfNode(t *testing.T) {
 	g.WantText("reloading with a new slip", fmt.Sprint(c.Reload()), "when loses its leading !")
 
 	if err := c.Restart(); err != nil {
+		t.Fatalf("starting with a lost mark: %v", err)
+	}
+	g.Expect("200 DELETE /newer\n404 GET /newer")
+
+	project += "  - {name: newest, paths: [/newest], use: [key-auth: {tags: []}]}\n"
+	fixture.WriteFile(t, c, "resources.yaml", project)
+	if err := c.Restart(); err != nil {
 		t.Fatalf("starting with a new slip: %v", err)
 	}
 	expectClosedButReady(t, g)
-	g.Expect("404 DELETE /newer")
+	g.Expect("404 GET /newest")
 }
 
 func TestOnlySlipsAreRefused(t *testing.T) {
