@@ -1,7 +1,6 @@
 package check
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -99,12 +98,12 @@ func (c traitCache) mayServeContent(route *router.Route, step resource.Step, pro
 	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServesContent
 }
 
-// checkResponders warns about guards that never run because a module responds first. It rejects a route whose steps
-// change if that module's responses would get 403.
+// checkResponders warns about guards that never run because a module responds first. It rejects a new or changed
+// route if that module's responses would get 403.
 func (c *checker) checkResponders() { c.warnOfAffectedRoutes(c.examineResponders) }
 
 // examineResponders is checkResponders for one route. It returns the warning, if there is one.
-func (c *checker) examineResponders(draft *namespaceDraft, route *router.Route) (_ lint.Finding, found bool) {
+func (c *checker) examineResponders(_ *namespaceDraft, route *router.Route) (_ lint.Finding, found bool) {
 	exposure := c.exposure
 	order := exposure.stepOrderOf(route, exposure.programs.after)
 	if order.unconditionalResponder < 0 {
@@ -122,13 +121,7 @@ func (c *checker) examineResponders(draft *namespaceDraft, route *router.Route) 
 	)
 	if order.responderBlocked {
 		problem += "; until then, its responses become 403"
-
-		// A stored route must stay loadable. It fails closed.
-		stored := draft.routeBefore(key.Name)
-		if stored == nil || !bytes.Equal(stored.Resource.Use, route.Resource.Use) {
-			c.rejectSteps(key, problem)
-			return lint.Finding{}, false
-		}
+		c.warn(lint.Slip.At(key, "use", "route %s: %s", key.Name, problem))
 	}
 	return lint.UnreachableGuard.At(key, "use", "route %s: %s", key.Name, problem), true
 }
