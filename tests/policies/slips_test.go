@@ -122,7 +122,7 @@ func TestSlipsInFilesOfNode(t *testing.T) {
 	if err := c.Restart(); err != nil {
 		t.Fatalf("starting with a lost mark: %v", err)
 	}
-	g.Expect("200 DELETE /newer\n404 GET /newer")
+	g.Expect("200 DELETE /newer\n405 GET /newer")
 
 	project += "  - {name: newest, paths: [/newest], use: [key-auth: {tags: []}]}\n"
 	fixture.WriteFile(t, c, "resources.yaml", project)

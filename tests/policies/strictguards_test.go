@@ -129,7 +129,7 @@ func TestWarningsOfSecondServicesAndLoginModules(t *testing.T) {
 		{`services: [{name: crm, urls: ["http://crm.test"], identityHeaders: {X-Tenant: tenant}}]`, "removed-header"},
 		{route + "slow, use: [authenticate: {module: roles}]}]", "error"},
 		{route + "slow, use: [authenticate: {module: roles}, module: roles]}]", ""},
-		{route + "slow, use: [authenticate: {module: form}]}]", "skipped-hook"},
+		{route + "slow, use: [authenticate: {module: form}]}]", "skipped-hook guard-removed"},
 		{"routes: [{name: login, paths: [/login], public: true, use: [module: form]}]", ""},
 		{route + "blog, use: [authenticate: {module: form}]}]", ""},
 	} {
