@@ -71,22 +71,15 @@ func TestUpstreamModel(t *testing.T) {
 
 type upstreamModel struct {
 	*system
-	t          *testing.T
-	gateways   map[string]*rawClient // by the upstream to which the site falls through, or ""
-	requests   int
-	seen       map[string]int
-	violations map[string]*violation
+	findings
+	t        *testing.T
+	gateways map[string]*rawClient // by the upstream to which the site falls through, or ""
+	requests int
 
 	// Of the current configuration:
-	sites       []site // those that may serve a client: two during a canary
-	description string
-	inCanary    bool
-	baselines   map[visitorPage]*baseline
-}
-
-type violation struct {
-	count   int
-	example string
+	sites     []site // those that may serve a client: two during a canary
+	inCanary  bool
+	baselines map[visitorPage]*baseline
 }
 
 type visitorPage struct {
@@ -103,9 +96,7 @@ type baseline struct {
 }
 
 func startUpstreamModel(t *testing.T, upstreams []pageServer) *upstreamModel {
-	m := &upstreamModel{
-		t: t, gateways: map[string]*rawClient{}, seen: map[string]int{}, violations: map[string]*violation{},
-	}
+	m := &upstreamModel{t: t, gateways: map[string]*rawClient{}, findings: newFindings()}
 	text := harness.Replace(caddyfile, "\tlog\n\tdgate\n", "\theader >X-Route {http.dgate.route}\n\tdgate\n")
 
 	for _, upstream := range upstreams {
@@ -277,13 +268,6 @@ func (m *upstreamModel) send(v visitor, w wire, client int) reply {
 	}
 
 	return got
-}
-
-func (m *upstreamModel) report(kind, format string, args ...any) {
-	if m.violations[kind] == nil {
-		m.violations[kind] = &violation{example: fmt.Sprintf(format, args...) + "\n" + m.description}
-	}
-	m.violations[kind].count++
 }
 
 // baseline sends the plain request for a page, once in each configuration, and compares the result with the prediction.

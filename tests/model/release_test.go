@@ -41,7 +41,7 @@ func (b build) refuses(t *testing.T, input string) {
 	}
 }
 
-func (b build) newCaddy(t *testing.T, caddyfile string) *harness.Caddy {
+func (b build) newCaddy(t testing.TB, caddyfile string) *harness.Caddy {
 	c := harness.New(t, caddyfile)
 	c.Program = b.program("caddy")
 	return c
@@ -56,7 +56,7 @@ type scenario func(*testing.T, build) transcript
 // scenarios are named as the first segment of their cases.
 var scenarios = map[string]scenario{
 	"hooks": playHooks, "errors": playErrors, "model": playModel, "cli": playCLI,
-	"render": playRender, "chart": playChart, "timers": playTimers, "vms": playVMs,
+	"render": playRender, "chart": playChart, "timers": playTimers, "vms": playVMs, "unguarded": playUnguarded,
 }
 
 // TestSameAsRelease checks that clients, upstreams, pipelines and Kubernetes see the same before and after an upgrade.
