@@ -29,6 +29,19 @@ func (f *fixture) authServer(key string) *httptest.Server {
 
 var loggedIn = []string{"Authorization", "200", "Cookie", "s=1", "X-User", "root", "X-Role", "admin"}
 
+// The application trusts the headers of the auth server on every rule, so no rule may pass on a client's own.
+func TestOpenRuleRemovesHeadersOfExternalAuth(t *testing.T) {
+	f := start(t)
+	f.authServer("shop/auth")
+	const filter = "filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, " +
+		"backendRef: {name: auth, port: 80}, http: {allowedResponseHeaders: [X-User]}}}]"
+	f.route("shop/r", to("a"), at("/account")+to("a")+filter)
+	f.sync()
+
+	f.wantHeaders(f.want("/account", "shop/a", loggedIn...), "Got-X-User", "ada")
+	f.wantHeaders(f.want("/", "shop/a", loggedIn...), "Got-X-User", "")
+}
+
 func TestExternalAuth(t *testing.T) {
 	f := start(t)
 	f.settings("{gateway: {safeDefaults: true}}")

@@ -226,9 +226,10 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	}
 
 	// The model predicts the outcome of these. For the others, it says only what must not happen.
-	// Under strictPaths, /admin is also a spelling of /admin/.
-	exact := ((r.spelling.loose && !n.strict) || r.sent() == r.path) && r.method != http.MethodHead &&
-		(!n.strict || r.path != "/admin")
+	// Beside a guard, /admin is also a spelling of /admin/.
+	strict := n.mayCheckSpellings()
+	exact := ((r.spelling.loose && !strict) || r.sent() == r.path) && r.method != http.MethodHead &&
+		(!strict || r.path != "/admin")
 	route := c.config.routeOf(literal)
 	var want *visit
 	var rejecting *step

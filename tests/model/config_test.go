@@ -3,7 +3,6 @@ package model
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -30,7 +29,8 @@ type namespace struct {
 	keyVersion int
 }
 
-// route has a service of its own, by whose URL the upstream recognizes it.
+// route has a service of its own, by whose URL the upstream recognizes it. Each is a separate application, so that no
+// route's guards apply to another. TestGuardedPagesStayGuarded has the routes that share one.
 type route struct {
 	name       string
 	pattern    int // in patterns
@@ -74,6 +74,14 @@ var patterns = []struct {
 var paths = []string{
 	"/admin/x", "/public/x", "/reports/q3.final.pdf", "/admin/health", "/admin", "/reports/list", "/users/7",
 	"/users/x",
+}
+
+// routeNames are all that the generator uses. The first is that of the catch-all.
+var routeNames = []string{"rest", "r0", "r1", "r2", "r3", "r4", "r5", "r6", "r7"}
+
+// mayCheckSpellings reports whether the gateway may take /Admin/ for /admin, as it does if any step can reject.
+func (n *namespace) mayCheckSpellings() bool {
+	return n.strict || slices.ContainsFunc(n.routes, func(r route) bool { return r.module || len(n.chain(&r)) > 0 })
 }
 
 func (r route) serves(method string) bool {
@@ -187,7 +195,7 @@ func (g generator) config(t *rapid.T, keyVersion int) config {
 			keyVersion: keyVersion,
 		}
 		if !oneIn(t, "no catch-all", 4) {
-			n.put(route{name: "rest", pattern: len(patterns) - 1, methods: []string{"*"}})
+			n.put(route{name: routeNames[0], pattern: len(patterns) - 1, methods: []string{"*"}})
 		}
 
 		for range rapid.IntRange(2, 6).Draw(t, "routes") {
@@ -201,7 +209,7 @@ func (g generator) config(t *rapid.T, keyVersion int) config {
 
 func (g generator) route(t *rapid.T) route {
 	r := route{
-		name: fmt.Sprint("r", index(t, "name", 8)), pattern: index(t, "pattern", len(patterns)),
+		name: pick(t, "name", routeNames[1:]...), pattern: index(t, "pattern", len(patterns)),
 		methods: pick(t, "methods", methodLists...),
 		use:     g.steps(t, 0, 1, 1, 2, 3), serviceUse: g.steps(t, 0, 0, 0, 1), module: oneIn(t, "module", 10),
 		stripPath: oneIn(t, "stripPath", 8),
@@ -293,7 +301,7 @@ func (g generator) edit(t *rapid.T, c config) {
 type resourceID struct{ kind, namespace, name string }
 
 // resources returns the configuration as the admin API takes it.
-func (c config) resources(upstream string) map[resourceID]string {
+func (c config) resources(upstreams map[string]string) map[resourceID]string {
 	all := map[resourceID]string{}
 	add := func(id resourceID, fields object) {
 		fields["name"] = id.name
@@ -318,7 +326,7 @@ func (c config) resources(upstream string) map[resourceID]string {
 
 		for _, r := range n.routes {
 			add(resourceID{"service", name, r.name}, object{
-				"urls": []string{upstream + "?route=" + name + "/" + r.name}, "retries": 0, "use": r.serviceUse,
+				"urls": []string{upstreams[r.name] + "?route=" + name + "/" + r.name}, "retries": 0, "use": r.serviceUse,
 			})
 			fields := object{
 				"paths":     []string{patterns[r.pattern].source},

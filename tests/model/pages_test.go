@@ -60,7 +60,7 @@ func TestUpstreamModel(t *testing.T) {
 		"respelled host", "respelled method", "respelled path", "respelled query", "respelled cookie",
 		"respelling rejected",
 		"served", "no route", "rejected by a step", "denied by default", "public route", "not the owner",
-		"harmless spelling", "scoped package",
+		"harmless spelling", "scoped package", "guarded on other hosts",
 		"tenant by fetchUpstream", "tenant by responseModifier", "tenant by route capture", "tenant by step capture",
 	} {
 		if m.seen[event] == 0 {
@@ -304,7 +304,11 @@ func (m *upstreamModel) baseline(vp visitorPage) *baseline {
 			}
 			return b
 
-		case !got.through && got.status < 500 && (vp.path == scopedPath || (s.strict && vp.path == "/admin")):
+		case !got.through && slices.Contains([]int{401, 403}, got.status) && s.isGuardedOnOtherHosts(vp.sitePage):
+			m.seen["guarded on other hosts"]++
+			return b
+
+		case !got.through && got.status < 500 && (vp.path == scopedPath || vp.path == "/admin"):
 			return b // these are also spellings of /npm/@scope/name and /admin/
 		}
 	}
@@ -447,7 +451,7 @@ func (m *upstreamModel) knownLimit(v visitor, w wire, got, plain reply) string {
 
 		owner, _ := s.routeOf(*got.page)
 		turnedAway := plain.status == http.StatusBadRequest || plain.status == http.StatusFound
-		plainIsAmbiguous := s.strict && got.page.path == "/admin" && turnedAway
+		plainIsAmbiguous := got.page.path == "/admin" && turnedAway
 		entitled := owner != nil && owner.pattern == served.pattern && s.predict(v, *got.page) == "served"
 		switch {
 		case plainIsAmbiguous && entitled:

@@ -50,7 +50,7 @@ var (
 // pageServer is a real upstream. Its response headers tell which page it has served.
 type pageServer struct {
 	name, addr string
-	loose      bool // it ignores letter case and a trailing slash, so the docs call for strictPaths
+	loose      bool // it ignores letter case and a trailing slash
 }
 
 func startNginx(t *testing.T) pageServer {

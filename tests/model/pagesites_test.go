@@ -333,6 +333,17 @@ func (s site) routeOf(p sitePage) (found *siteRoute, otherMethod bool) {
 	return found, otherMethod
 }
 
+// isGuardedOnOtherHosts reports whether a page has a more specific route with steps, which lacks the request only because
+// of its hosts. The gateway may then apply that route's guards, as TestGuardedPagesStayGuarded checks.
+func (s site) isGuardedOnOtherHosts(p sitePage) bool {
+	own, _ := s.routeOf(p)
+	return own != nil && slices.ContainsFunc(s.routes, func(r siteRoute) bool {
+		moreSpecific := slices.Index(sitePatterns, r.pattern) < slices.Index(sitePatterns, own.pattern)
+		return moreSpecific && r.host != own.host && sitePatternExprs[r.pattern].MatchString(p.path) &&
+			len(s.chain(r)) > 0
+	})
+}
+
 // predict returns what becomes of a visitor's first plain request.
 func (s site) predict(v visitor, p sitePage) string {
 	r, otherMethod := s.routeOf(p)

@@ -59,7 +59,7 @@ func TestRehearsalModel(t *testing.T) {
 			}
 		}
 
-		before, after := maps.Clone(c.stored), next.resources(c.upstream)
+		before, after := maps.Clone(c.stored), next.resources(c.applications)
 		maps.Copy(before, data.resources())
 		maps.Copy(after, nextData.resources())
 		if maps.Equal(before, after) {
@@ -132,7 +132,7 @@ func (c *testCase) rehearse(t *rapid.T, change string, traffic []request, next c
 	if status, _ := c.candidate(t, http.MethodPost, "/promote?id="+report.ID, ""); status != http.StatusOK {
 		t.Fatalf("promote: status %d", status)
 	}
-	c.stored = next.resources(c.upstream)
+	c.stored = next.resources(c.applications)
 	got, gotLedgers := c.replay(t, "promoted", traffic)
 	if diff := cmp.Diff(want, got) + cmp.Diff(wantLedgers, gotLedgers); diff != "" {
 		t.Fatalf("the verdict was unchanged, but (-rehearsed +promoted):\n%s", diff)

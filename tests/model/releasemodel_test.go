@@ -34,7 +34,7 @@ func playModel(t *testing.T, b build) transcript {
 
 		phases := rapid.Custom(func(t *rapid.T) []phase { return c.drawPhases(t, seed*1000) }).Example(seed)
 		for i, p := range phases {
-			wanted := p.config.resources(c.upstream)
+			wanted := p.config.resources(c.applications)
 			if operations := c.operations(wanted); operations != nil && !tryApply(t, c.caddy, operations...) {
 				break
 			}

@@ -58,6 +58,8 @@ type system struct {
 	generator generator
 	caddy     *harness.Caddy
 	upstream  string
+	// applications has a URL of the upstream for each of routeNames.
+	applications map[string]string
 
 	tokens, sessions []*credential
 	stored           map[resourceID]string
@@ -83,17 +85,21 @@ func startWith(t *testing.T, logLevel, caddyfile string) *system {
 }
 
 func startOn(t *testing.T, logLevel string, caddy *harness.Caddy) *system {
-	s := &system{caddy: caddy}
-	upstream := httptest.NewServer(http.HandlerFunc(s.serveUpstream))
-	t.Cleanup(func() {
-		upstream.CloseClientConnections()
-		upstream.Close()
-	})
+	s := &system{caddy: caddy, applications: map[string]string{}}
+	for _, name := range routeNames {
+		upstream := httptest.NewServer(http.HandlerFunc(s.serveUpstream))
+		t.Cleanup(func() {
+			upstream.CloseClientConnections()
+			upstream.Close()
+		})
+		s.applications[name] = upstream.URL
+	}
 
 	sink := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(sink.Close)
 	idp := openid.New(t)
-	s.upstream, s.generator = upstream.URL, generator{provider: idp.URL, sink: sink.URL}
+	s.upstream = s.applications[routeNames[0]]
+	s.generator = generator{provider: idp.URL, sink: sink.URL}
 	s.caddy.Setenv("LOG_LEVEL", logLevel)
 	if err := s.caddy.Start(); err != nil {
 		t.Fatal(err)
@@ -212,7 +218,7 @@ func (s *system) admin(t reporter, method, path, body string) string {
 
 // store makes the gateway's resources those of c in one change, and returns the response.
 func (s *system) store(t reporter, c config) string {
-	wanted := c.resources(s.upstream)
+	wanted := c.resources(s.applications)
 	operations := s.operations(wanted)
 	if operations == nil {
 		return ""

@@ -89,13 +89,10 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 	}
 }
 
-// protectIdentityHeaders adds, with the safe defaults, a step that removes the headers which the guard of another rule
-// sets for the same Service. DGate removes them itself, but older nodes of a cluster need the step.
+// protectIdentityHeaders adds a step that removes the headers which the guard of another rule sets for the same
+// Service. DGate cannot know those that the module for external authentication copies, and nodes of the previous
+// release remove none.
 func (g *gateway) protectIdentityHeaders() {
-	if !g.settings.SafeDefaults {
-		return
-	}
-
 	for _, draft := range g.drafts {
 		if names := g.forgeableHeaders(draft.action); len(names) > 0 {
 			protected := *draft.action
