@@ -17,9 +17,9 @@ declare namespace DGate {
 		tags?: string[];
 		/** Respond with 403 unless a guard has accepted the request or its route is public. */
 		denyByDefault?: boolean;
-		/** Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore. */
+		/** Not needed: in a namespace with a guard, no spelling of a path avoids a step. Without a guard, this does the same for steps such as limits. */
 		strictPaths?: boolean;
-		/** Allow a 2xx response only after all unconditional guards have accepted the request. Also remove from every request X-Forwarded-Prefix and the headers that any service lists in identityHeaders. */
+		/** Not needed: no step responds before the guards, and no client sends an identity header. */
 		strictGuards?: boolean;
 		/** Send the client's Host header to upstreams that do not use TLS, as reverse_proxy does. A service or route can override it. */
 		preserveHost?: boolean;
@@ -310,7 +310,7 @@ declare namespace DGate {
 			/** Leave the Authorization header, with the password, in the upstream request. Default: false. */
 			forward?: boolean;
 		};
-		/** Stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control, CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses. */
+		/** Stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control, CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node that serves it. Responses with Set-Cookie are not stored. A response to a request with a cookie or a credential serves only requests with the same ones, unless it is public, a stylesheet, a script or a font. The Cache-Status header reports hits and misses. */
 		"cache": {
 			/** Lifetime of responses that have no explicit one. Responses cached this way are not served to requests with a cookie or Authorization. Default: such responses are not stored. */
 			ttl?: string | number;
