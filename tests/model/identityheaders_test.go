@@ -36,7 +36,7 @@ type identityStep struct {
 func identitySteps(provider string) []identityStep {
 	key := func(v *verified) { v.consumer, v.subject = "bob", "bob" }
 	session := func(v *verified) { v.user, v.role = "carl", "" }
-	login := object{"authenticate": object{"module": "forger"}}
+	login := object{"authenticate": object{"module": "login"}}
 	return []identityStep{
 		{object{"key-auth": object{}}, key},
 		{object{"key-auth": object{"headers": object{"X-Role": "plan"}}}, key},
@@ -57,9 +57,11 @@ func identitySteps(provider string) []identityStep {
 	}
 }
 
-// forger sets identity headers without authority.
-const forger = `export const authenticate = () => ({ sub: "carl", consumer: "forged" });
-export const requestModifier = (ctx) => { ctx.request().headers.set("x-user", "forged") };`
+// These modules name a consumer, and set an identity header, without authority.
+const (
+	forgingLogin = `export const authenticate = () => ({ sub: "carl", consumer: "forged" });`
+	forger       = `export const requestModifier = (ctx) => { ctx.request().headers.set("x-user", "forged") };`
+)
 
 const relay = `import { service } from "dgate";
 export const requestHandler = () => service("owner").fetch("/", { headers: { "X-User": "forged", "X-Role": "forged" } });`
@@ -85,7 +87,7 @@ func TestIdentityHeadersModel(t *testing.T) {
 }`))
 
 	put := func(t reporter, path string, fields object) { s.admin(t, http.MethodPut, path, toJSON(fields)) }
-	for name, source := range map[string]string{"forger": forger, "relay": relay} {
+	for name, source := range map[string]string{"login": forgingLogin, "forger": forger, "relay": relay} {
 		put(t, "/module/default/"+name, object{"payload": base64.StdEncoding.EncodeToString([]byte(source))})
 	}
 	key := keyValue("default", "bob", 0)
