@@ -149,7 +149,7 @@ func (n *Namespace) collectIdentity(prev *Namespace) {
 	addRoute := func(route *Route) {
 		if route.identity != nil {
 			all.reserve(route.identity.identityHeaders)
-			all.logins.add(route.identity.logins, route.HostKeys())
+			all.logins.addRoute(route)
 			delete(unroutedLogins, route.Names.Service)
 		}
 	}
@@ -162,6 +162,7 @@ func (n *Namespace) collectIdentity(prev *Namespace) {
 	for _, logins := range unroutedLogins {
 		all.logins.add(logins, []router.HostKey{router.AnyHost})
 	}
+	all.logins.findImposed(n.Routes)
 
 	for _, name := range neverReserved {
 		delete(all.reservedHeaders, name)

@@ -111,7 +111,7 @@ func TestLoginCookiesReachNoOtherUpstream(t *testing.T) {
 	}
 }
 
-func TestLoginCookiesAreWithheldOnlyOnTheirHosts(t *testing.T) {
+func TestLoginCookiesAreWithheldOnAllHosts(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartWithKey(t, fixture.Caddyfile)
 	g.Put("secret", "login", fields{"data": openid.ClientSecret})
@@ -124,10 +124,9 @@ func TestLoginCookiesAreWithheldOnlyOnTheirHosts(t *testing.T) {
 		g.On("/"+cookie, fields{"hosts": []string{"admin.shop.test"}, "use": []fields{{"oidc": login}}})
 	}
 
-	for host, want := range map[string]string{
-		"Admin.shop.test:8080": "", "blog.shop.test": "own=1", "shop.test": "own=1", "myshop.test": "own=1; shared=2",
-	} {
-		expectUpstreamHeader(g, "/plain", "Cookie", want, "Host: "+host, "Cookie: own=1; shared=2")
+	// A user can log in on any host on which an open route leads to a guarded path.
+	for _, host := range []string{"Admin.shop.test:8080", "blog.shop.test", "other.test"} {
+		expectUpstreamHeader(g, "/plain", "Cookie", "theme=dark", "Host: "+host, "Cookie: own=1; theme=dark; shared=2")
 	}
 }
 
@@ -191,4 +190,37 @@ func TestPasswordsAreWithheldOnlyOnTheirHosts(t *testing.T) {
 	for host, want := range map[string]string{"shop.test": "", "eu.shop.test": "", "registry.test": admin} {
 		expectUpstreamHeader(g, "/plain", "Authorization", want, "Host: "+host, "Authorization: "+admin)
 	}
+}
+
+func TestPasswordsAreWithheldWhereOpenRoutesAskForThem(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	g.Put("secret", "staff", fields{"data": "admin:" + hashOfPassword(t)})
+	g.Service("registry", nil, harness.NewUpstream(t, "registry", harness.HTTP).URL)
+	route := func(name, path, service string, more fields) {
+		more["paths"], more["service"] = []string{path}, service
+		g.Put("route", name, more)
+	}
+	route("staff", "/staff/*", "up", fields{"hosts": []string{"admin.test"}, "use": []fields{basicAuth("staff")}})
+	route("registry", "/*", "registry", fields{"hosts": []string{"registry.test"}})
+
+	admin := fixture.BasicLogin("admin:sesame")
+	expect := func(host, path, want string) {
+		t.Helper()
+		expectUpstreamHeader(g, path, "Authorization", want, "Host: "+host, "Authorization: "+admin)
+	}
+
+	// None of these leads to the guarded paths.
+	route("blog", "/blog/*", "up", fields{})
+	route("rest", "/*", "registry", fields{})
+	expect("www.test", "/blog/post", admin)
+
+	route("files", "/files/*", "up", fields{"stripPath": true})
+	if got := g.Send("GET /files/staff/list Host=www.test"); got.Status != http.StatusUnauthorized {
+		t.Fatalf("the guarded path through an open route: got %s, want 401", got)
+	}
+	for _, path := range []string{"/files/staff/list", "/blog/post", "/other"} {
+		expect("www.test", path, "")
+	}
+	expect("registry.test", "/files/staff/list", admin) // its own route gets all requests
 }

@@ -421,7 +421,7 @@ func (o *OIDC) AdjustTraits(t *policy.Traits) {
 func (o *OIDC) Login() policyinfo.Login {
 	domain := normalizeCookieDomain(o.CookieDomain)
 	name := cmp.Or(o.Cookie, defaultCookieName(o.Issuer, o.ClientID, domain))
-	return policyinfo.Login{Cookie: name, CookieDomain: domain}
+	return policyinfo.Login{Cookie: name}
 }
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:

@@ -7,8 +7,6 @@ import "strings"
 type Login struct {
 	// Cookie is the name of a session's first cookie, or "".
 	Cookie string
-	// CookieDomain is the domain whose hosts share that cookie, or "".
-	CookieDomain string
 	// Htpasswd is the name of the secret that lists the users of Basic authentication, or "".
 	Htpasswd string
 }
