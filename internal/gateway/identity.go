@@ -113,12 +113,26 @@ type namespaceIdentity struct {
 	ofServices      map[*resource.Service]*identityUse // saves the next version of the namespace from decoding them
 }
 
-// neverReserved are the headers that stay a client's own, even if a step sets them from the identity. They carry
-// credentials that an upstream verifies itself, or belong to HTTP or the proxy.
+// neverReserved are the headers that stay a client's own, even if a step sets them from the identity.
 var neverReserved = []string{
+	// Credentials that an upstream verifies itself.
 	"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key",
+
+	// The message and its way through proxies.
 	"Connection", "Content-Length", "Content-Type", "Host", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
-	"Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto",
+	"Content-Digest", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Range", "Date", "Expect",
+	"Max-Forwards", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto",
+
+	// What the client asks for.
+	"Accept", "Accept-Charset", "Accept-Encoding", "Accept-Language", "Cache-Control", "Idempotency-Key",
+	"If-Match", "If-Modified-Since", "If-None-Match", "If-Range", "If-Unmodified-Since", "Last-Event-Id",
+	"Pragma", "Prefer", "Priority", "Range", "Save-Data", "Sec-Websocket-Protocol",
+
+	// What a browser says about itself.
+	"Dnt", "Origin", "Referer", "Sec-Gpc", "User-Agent", "X-Requested-With",
+
+	// Tracing.
+	"B3", "Baggage", "Traceparent", "Tracestate", "X-Correlation-Id", "X-Request-Id",
 }
 
 // collectIdentity sets n.identity. The routes and services of n must be up to date. prev is its previous version.

@@ -80,6 +80,19 @@ func TestIdentityHeadersAreRemovedOnEveryRoute(t *testing.T) {
 	expectUpstreamHeader(g, "/plain", "X-Step", "mine", "X-Step: mine")
 }
 
+func TestStandardHeadersStayWithClient(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	g.On("/plain", nil)
+
+	for _, name := range []string{"Accept-Language", "User-Agent", "X-Request-ID", "traceparent", "baggage"} {
+		step := fields{"caddy": "request_header " + name + " {http.auth.user.id}"}
+		g.On("/guarded", fixture.Use(keyAuthSetting("X-User"), step))
+		expectUpstreamHeader(g, "/plain", name, "mine", name+": mine")
+		expectUpstreamHeader(g, "/guarded", name, "ada", name+": mine", "X-API-Key: "+fixture.AdaKey)
+	}
+}
+
 func TestIdentityHeaderCarriesCredentialsOfAnotherRoute(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartWithKey(t, fixture.Caddyfile)
