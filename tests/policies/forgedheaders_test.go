@@ -93,6 +93,21 @@ func TestStandardHeadersStayWithClient(t *testing.T) {
 	}
 }
 
+func TestHeadersFromClientCertificateAreReserved(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	g.On("/plain", nil)
+	g.On("/partners", fixture.Use(
+		fields{"caddy": "request_header X-Subject {tls_client_subject}"},
+		fields{"caddy": "request_header Client-Cert :{http.request.tls.client.certificate_der_base64}:"},
+		fields{"caddy": "request_header X-Cipher {tls_cipher}"},
+	))
+
+	for name, want := range map[string]string{"X-Subject": "", "Client-Cert": "", "X-Cipher": "mine"} {
+		expectUpstreamHeader(g, "/plain", name, want, name+": mine")
+	}
+}
+
 func TestIdentityHeaderCarriesCredentialsOfAnotherRoute(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartWithKey(t, fixture.Caddyfile)

@@ -2,6 +2,7 @@ package directives
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -10,9 +11,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
+// identityPlaceholders matches the start of the placeholders that say who the client is.
+var identityPlaceholders = regexp.MustCompile(`\{(http\.auth\.user\.|http\.request\.tls\.client\.|tls_client_)`)
+
 // identityHeaders returns the request headers that the Caddyfile directives in text set from the user's identity: those
-// in copy_headers of forward_auth, and those that request_header or header_up sets to an {http.auth.user.*}
-// placeholder.
+// in copy_headers of forward_auth, and those that request_header or header_up sets to a placeholder of the user or
+// of the client's certificate.
 func identityHeaders(text string) (names []string) {
 	// "use" is the file name for error messages. Provision reports any syntax error.
 	tokens, _ := caddyfile.Tokenize([]byte(text), "use")
@@ -42,13 +46,13 @@ func copiedHeaders(d *caddyfile.Dispenser) (names []string) {
 	return names
 }
 
-// headerSetFromUser returns the header that request_header sets, if its value has an {http.auth.user.*} placeholder.
+// headerSetFromUser returns the header that request_header sets, if its value has one of identityPlaceholders.
 // args are those of the directive: [matcher] name value.
 func headerSetFromUser(args []string) (name string, ok bool) {
 	if len(args) == 3 && strings.ContainsAny(args[0], "/*@") { // a matcher is a path, * or @name
 		args = args[1:]
 	}
-	if len(args) != 2 || !strings.Contains(args[1], "{http.auth.user.") {
+	if len(args) != 2 || !identityPlaceholders.MatchString(args[1]) {
 		return "", false
 	}
 	return strings.Trim(args[0], "+:"), true // as in +Name, which appends, or Name:
