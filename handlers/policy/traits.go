@@ -58,6 +58,7 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 		login = withLogin.Login()
 	}
 	checker, declaresChecks := handler.(policyinfo.PasswordChecker)
+	refuser, declaresRefusals := handler.(policyinfo.Refuser)
 
 	server, declaresMayServe := handler.(policyinfo.ContentServer)
 	responder, declaresServes := handler.(policyinfo.Responder)
@@ -69,6 +70,7 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 		IdentityHeaders:      t.IdentityHeaders,
 		Login:                login,
 		MayCheckPasswords:    declaresChecks && checker.MayCheckPasswords(),
+		MayRefuse:            declaresRefusals && refuser.MayRefuse(),
 		Level:                t.Level,
 		RemovedHeaders:       removed,
 		RewritesPath:         t.RewritesPath,

@@ -19,6 +19,7 @@ func TestOpenRouteMeetsGuardsOfApplication(t *testing.T) {
 	g.Service("based", fields{}, app+"/internal")
 	g.Service("blog", fields{}, harness.NewUpstream(t, "blog", harness.HTTP).URL)
 	g.Module("check", `export const requestModifier = (ctx) => { if (ctx.request().query.has("bad")) throw 1 }`)
+	g.Module("serve", `export const requestHandler = () => new Response("secret")`)
 	g.Module("tag", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-Tag", "1") }`)
 
 	keyAuth := fixture.With("key-auth", fields{"headers": fields{"X-User": "id"}})
@@ -26,8 +27,9 @@ func TestOpenRouteMeetsGuardsOfApplication(t *testing.T) {
 	g.On("/admin/login", fields{})
 	g.On("/ops/*", fields{"service": "based", "stripPath": true, "use": []any{keyAuth}})
 	g.On("/wiki/*", fixture.KeyAuthWhen("!method('GET') || path('/wiki/private/*')"))
-	g.On("/hidden/*", fixture.Use(fixture.With("caddy", "respond 418")))
+	g.On("/hidden/*", fixture.Use(fixture.With("caddy", "respond 403")))
 	g.On("/module/*", fixture.Use(fields{"module": "check"}))
+	g.On("/opaque/*", fixture.Use(fields{"module": "serve", "guard": true}))
 	g.On("/tagged/*", fixture.Use(fields{"module": "tag"}))
 	g.On("/secure/*", fixture.Use(fixture.With("redirect", fields{"scheme": "https"})))
 	g.On("/moved/*", fixture.Use(fixture.With("caddy", "redir * /new")))
@@ -61,8 +63,9 @@ func TestOpenRouteMeetsGuardsOfApplication(t *testing.T) {
 		401 GET /files/wiki/private/page
 		401 GET /files/wiki/PRIVATE/page
 		401 GET /files/wiki//private/page
-		418 GET /files/hidden/x
-		403 GET /files/module/x
+		403 GET /files/hidden/x
+		200 GET /files/module/x?bad
+		403 GET /files/opaque/x
 		200 GET /files/tagged/x
 		200 GET /files/secure/x
 		200 GET /files/moved/x
@@ -76,7 +79,7 @@ func TestOpenRouteMeetsGuardsOfApplication(t *testing.T) {
 
 	for path, want := range map[string]string{
 		"/files/internal/x": "key-auth of route ops, which guards this path of the application as /ops/x",
-		"/files/module/x":   "route module guards this path of the application with module check",
+		"/files/opaque/x":   "module serve of route opaque",
 	} {
 		if _, body := g.Explained(http.MethodGet, "localhost", path, nil); !strings.Contains(body, want) {
 			t.Errorf("%s is explained as %s, want %q", path, body, want)
@@ -103,4 +106,95 @@ func TestSharedGuardLeavesRouteOpen(t *testing.T) {
 	g.Expect(`
 		200 GET /admin/users key
 		401 GET /admin/users`)
+}
+
+// Of a caddy step that is no guard, only a refusal reaches the clients of another route.
+func TestOnlyRefusalsHoldForOtherRoutes(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	g.Service("up", fields{}, harness.NewUpstream(t, "app", harness.HTTP).URL)
+	g.On("/files/*", fields{"stripPath": true})
+	g.On("/robots.txt", fixture.Use(fixture.With("caddy", `respond "Disallow: /"`)))
+	g.On("/shop/*", fixture.Use(fixture.With("caddy", `respond "moved" 410`)))
+	g.On("/closed/*", fixture.Use(fixture.With("caddy", "error 403")))
+
+	mixed := fixture.With("caddy", `header X-Mixed 1
+		request_header X-Mixed 1
+		redir /mixed/old /new
+		error /mixed/down 503
+		respond /mixed/text "Disallow: /"
+		respond /mixed/private "keep out" 403`)
+	g.On("/mixed/*", fixture.Use(mixed, fields{"key-auth": fields{}, "when": "query({'edit': '*'})"}))
+
+	g.Expect(`
+		403 GET /files/closed/x
+		401 GET /files/mixed/text?edit=1`)
+	if got := g.Send("GET /files/mixed/private"); got.Status != http.StatusForbidden || got.Body != "keep out" {
+		t.Errorf("got %s, want the step's own 403", got)
+	}
+
+	for _, path := range []string{"/robots.txt", "/shop/x", "/mixed/old", "/mixed/down", "/mixed/text", "/mixed/x"} {
+		got := g.Send("GET /files" + path)
+		hasEdits := got.Header.Get("X-Mixed") != "" || strings.Contains(got.Body, "X-Mixed")
+		if !strings.Contains(got.Body, `"`+path+`"`) || hasEdits {
+			t.Errorf("%s: got %s, want the application's unchanged response", path, got)
+		}
+	}
+}
+
+// A module with guard: true judges the requests of another route, and its headers replace those of the client.
+func TestGuardModuleChecksOtherRoutes(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	g.Service("up", fields{}, harness.NewUpstream(t, "app", harness.HTTP).URL)
+	g.Module("login", `
+		export const requestModifier = (ctx) => {
+			const headers = ctx.request().headers
+			if (headers.get("X-Pass") !== "sesame") return new Response("who?", { status: 401 })
+			headers.delete("X-Pass")
+			headers.set("X-User", "ada")
+		}
+		export const responseModifier = () => new Response("replaced")`)
+	g.On("/admin/*", fixture.Use(fields{"module": "login", "guard": true}))
+	g.On("/files/*", fields{"stripPath": true})
+
+	if got := g.Send("GET /files/admin/x"); got.Status != http.StatusUnauthorized || got.Body != "who?" {
+		t.Errorf("got %s, want the module's own 401", got)
+	}
+	got := g.Send("GET /files/admin/x X-Pass=sesame X-User=mallory")
+	if !strings.Contains(got.Body, `"X-User": "ada"`) || strings.Contains(got.Body, "sesame") {
+		t.Errorf("got %s, want the application to get the user ada, and no password", got)
+	}
+}
+
+// Through another route, a key stays in the gateway, and a browser gets the response to its preflight.
+func TestKeysAndPreflightsOnOtherRoutes(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	g.Service("up", fields{}, harness.NewUpstream(t, "app", harness.HTTP).URL)
+	cors := fixture.With("cors", fields{"origins": []string{"https://app.test"}})
+	g.On("/admin/*", fixture.Use(cors, fixture.With("key-auth", fields{})))
+	g.On("/query/*", fixture.Use(fixture.With("key-auth", fields{"key_query": "key"})))
+	g.On("/forward/*", fixture.Use(fixture.With("key-auth", fields{"forward": true})))
+	g.On("/files/*", fields{"stripPath": true})
+	g.On("/partly/*", fields{"stripPath": true, "use": []any{fields{"key-auth": fields{}, "when": "method('PUT')"}}})
+
+	for request, isForwarded := range map[string]bool{
+		"GET /files/admin/x key":                       false,
+		"GET /files/query/x?a=1&key=" + fixture.AdaKey: false,
+		"GET /partly/admin/x key":                      false,
+		"PUT /partly/admin/x key":                      false,
+		"GET /files/forward/x key":                     true,
+	} {
+		got := g.Send(request)
+		if got.Status != http.StatusOK || strings.Contains(got.Body, fixture.AdaKey) != isForwarded {
+			t.Errorf("%s: got %s, want 200, and the key forwarded: %t", request, got, isForwarded)
+		}
+	}
+
+	got := g.Send("OPTIONS /files/admin/x Origin=https://app.test Access-Control-Request-Method=GET")
+	if got.Status != http.StatusNoContent || got.Header.Get("Access-Control-Allow-Origin") != "https://app.test" {
+		t.Errorf("got %s, want the response of cors", got)
+	}
+	g.Expect("401 OPTIONS /files/admin/x")
 }

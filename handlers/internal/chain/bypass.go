@@ -1,6 +1,9 @@
 package chain
 
 import (
+	"bytes"
+	"context"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -12,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
@@ -19,7 +23,8 @@ import (
 // the request is in doubt, so the copy gets the path that it would have on that route, the conditions of the steps
 // apply, and a rejection stays as it is.
 func (s *Set) verifyBypass(
-	bypass router.Bypass, m gateway.Match, w http.ResponseWriter, r *http.Request, identity http.Header,
+	bypass router.Bypass, m gateway.Match, w http.ResponseWriter, r *http.Request,
+	identity http.Header, edits *guardEdits,
 ) (passed bool, err error) {
 	guarded := gateway.RouteOf(bypass.Route)
 	if guarded.Chain == nil { // its guard is the final module
@@ -38,7 +43,10 @@ func (s *Set) verifyBypass(
 			return bypass.Err
 		}
 		c.keepResults(verified, r, identity)
-		r.Body = verified.Body // a hook may have read it, and left a replacement
+		edits.record(r, verified, c.identityHeaders)
+		// A hook may have read the body, and left a replacement.
+		r.Body = verified.Body
+		r.ContentLength = verified.ContentLength
 		passed = true
 		return nil
 	})
@@ -46,12 +54,15 @@ func (s *Set) verifyBypass(
 	detached, chain := s.copyForBypass(c, bypass, w, r)
 	for i := range slices.Backward(c.steps) {
 		st := c.steps[i]
-		if !st.takesPartIn(bypass, m.Route) {
+		// A browser sends a preflight without credentials, so it gets the response that it would get on that route.
+		answersPreflight := st.traits.AnswersPreflights && router.IsPreflight(r)
+		if !answersPreflight && !st.takesPartIn(bypass, m.Route) {
 			continue
 		}
 		// A rehearsal isolates only the modules of the matched route.
-		if s.isForRehearsal && guarded.Chain.Authenticators[st.index] != nil {
-			st.handler = standIn{name: guarded.Chain.Steps[st.index].Policy, mode: policy.Undecided}
+		runsModule := st.handler == nil || guarded.Chain.Authenticators[st.index] != nil
+		if s.isForRehearsal && runsModule {
+			st.handler = standIn{name: bypass.GuardAt(st.index).String(), mode: policy.Undecided}
 		}
 		handler = st.wrapForBypass(handler, bypass, chain)
 	}
@@ -79,8 +90,12 @@ func (st *step) takesPartIn(bypass router.Bypass, matched *gateway.Route) bool {
 	return st.traits.IdentifiesClients || isMissingLimit
 }
 
-// canCheckCopy reports whether the step can judge a request without serving it. A module may do both in one hook.
-func (st *step) canCheckCopy() bool { return st.handler != nil && !st.traits.MayReachUpstream }
+// canCheckCopy reports whether the step can judge a request without serving it. For a module, that also depends on its
+// hooks.
+func (st *step) canCheckCopy() bool { return !st.traits.MayReachUpstream || st.onlyMayRefuse() }
+
+// onlyMayRefuse reports whether the step is no guard, so that only its refusals hold for other routes.
+func (st *step) onlyMayRefuse() bool { return st.traits.MayRefuse && !st.traits.ChecksClients() }
 
 // wrapForBypass returns a handler that runs the step before next, if its condition holds.
 func (st *step) wrapForBypass(next caddyhttp.Handler, bypass router.Bypass, chain *request.Chain) caddyhttp.Handler {
@@ -93,16 +108,64 @@ func (st *step) wrapForBypass(next caddyhttp.Handler, bypass router.Bypass, chai
 			return next.ServeHTTP(w, r)
 		case !st.canCheckCopy():
 			return bypass.Err
+		case st.handler == nil:
+			return st.checkWithModule(w, r, next, bypass, chain)
 		}
 
 		request.StateOf(r).EnterStep(chain, st.index)
+		if st.onlyMayRefuse() {
+			return st.checkForRefusal(w, r, next)
+		}
 		return st.handler.ServeHTTP(w, r, next)
 	})
+}
+
+// checkWithModule lets the module of a step, which is a declared guard, judge a copy of a request.
+func (st *step) checkWithModule(
+	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, bypass router.Bypass, chain *request.Chain,
+) error {
+	info := chain.Match.HookInfo(request.ClientIP(r), &request.StateOf(r).Trace)
+	info.IsGuard = true
+	request.DropConnectionFields(r.Header) // or the client could have the proxy drop a header that the module sets
+
+	admit := func(w http.ResponseWriter, r *http.Request) error { return request.AsStatusError(next.ServeHTTP(w, r)) }
+	return chain.Source.Scripts[st.index].Check(w, r, info, bypass.Err, admit)
+}
+
+// checkForRefusal tries the step on a further copy of r, and calls next unless the step responds with 401 or 403, or
+// aborts the request. All else that it does is meant for the clients of its own route.
+func (st *step) checkForRefusal(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	var body bytes.Buffer
+	response := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &body}
+	trial := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), response)
+	trial.Body = http.NoBody // the upstream needs it
+	doNothing := caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil })
+	err := st.handler.ServeHTTP(response, trial, doNothing)
+
+	status := response.Status
+	if err != nil {
+		status = request.StatusOf(err)
+	}
+	if status != http.StatusUnauthorized && status != http.StatusForbidden {
+		return next.ServeHTTP(w, r)
+	}
+
+	maps.Copy(w.Header(), response.Header())
+	if err != nil {
+		return err
+	}
+	w.WriteHeader(status)
+	_, err = body.WriteTo(w)
+	return err
 }
 
 // ExplainBypass predicts, without running anything, which guards of another route a request must pass. The error is
 // the one that it gets whatever its credentials are.
 func (s *Set) ExplainBypass(bypass router.Bypass, r *http.Request) (guards []string, err error) {
+	if bypass.Route.RespondsToPreflight(r) {
+		return nil, nil
+	}
+
 	guarded := gateway.RouteOf(bypass.Route)
 	if guarded.Chain != nil {
 		if guards, err = s.explainBypassSteps(guarded.Chain, bypass, r); err != nil {

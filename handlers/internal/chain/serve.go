@@ -76,7 +76,14 @@ func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request,
 	if match.Routing.Ambiguity == nil || run.ambiguousPreflight {
 		return run.noteOutcome(state, r, run.links[0].ServeHTTP(w, r))
 	}
-	return run.noteOutcome(state, r, s.VerifyAmbiguousPath(match, w, r, &run.links[0]))
+	if !slices.ContainsFunc(compiledChain.steps, mayNeedCredentials) {
+		return run.noteOutcome(state, r, s.VerifyAmbiguousPath(match, w, r, &run.links[0]))
+	}
+
+	// The credentials that the guards of other routes remove must stay until the route's own steps have seen them.
+	edits := new(guardEdits)
+	run.last = edits.applyBefore(last)
+	return run.noteOutcome(state, r, s.verifyOtherRoutes(match, w, r, edits, &run.links[0]))
 }
 
 // newRun returns a run with one link for the start of the chain, followed by one for each step.

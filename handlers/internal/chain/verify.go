@@ -25,9 +25,18 @@ func preferAmbiguityError(rejection, ambiguity error) error {
 
 // VerifyAmbiguousPath handles a request with an ambiguous path: an upstream might interpret it as the path of other
 // routes. The request must satisfy the steps of those routes that its own route lacks, and only then is it passed to
-// next. m.Route may be nil. The steps run on a copy of the request, so the original gains only their identity headers.
+// next. m.Route may be nil. The steps run on a copy of the request, so the original gains only their identity headers,
+// and the [guardEdits] of a bypass.
 func (s *Set) VerifyAmbiguousPath(
 	m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
+) error {
+	edits := new(guardEdits)
+	return s.verifyOtherRoutes(m, w, r, edits, edits.applyBefore(next))
+}
+
+// verifyOtherRoutes is [Set.VerifyAmbiguousPath], but leaves it to the caller to apply the edits that it records.
+func (s *Set) verifyOtherRoutes(
+	m gateway.Match, w http.ResponseWriter, r *http.Request, edits *guardEdits, next caddyhttp.Handler,
 ) error {
 	ambiguity := m.Routing.Ambiguity
 	if len(ambiguity.Routes) == 0 && len(ambiguity.Bypasses) == 0 {
@@ -42,7 +51,7 @@ func (s *Set) VerifyAmbiguousPath(
 		}
 	}
 	for _, bypass := range ambiguity.Bypasses {
-		if passed, err := s.verifyBypass(bypass, m, w, r, identity); !passed {
+		if passed, err := s.verifyBypass(bypass, m, w, r, identity, edits); !passed {
 			return err
 		}
 	}

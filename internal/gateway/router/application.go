@@ -20,6 +20,8 @@ type forwardedPattern struct {
 	folded *pathtree.Pattern // ignores letter case
 	source *pathtree.Pattern // the route's own pattern
 	text   string            // of exact
+
+	becomesConstant bool // stripPath or rewrite replaces all of its paths with one other path
 }
 
 // forwardedPatterns returns one pattern for each of the route's paths, as the application gets them below the base path
@@ -45,7 +47,9 @@ func (route *Route) compileForwarded(basePath string) []forwardedPattern {
 	for i, path := range route.Resource.Paths {
 		p := &patterns[i]
 		p.source = pathtree.Compile(path)
-		p.text = joinBasePath(prefix, route.forwardedText(path, p.source))
+		forwarded := route.forwardedText(path, p.source)
+		p.becomesConstant = forwarded != path && !strings.ContainsAny(forwarded, "{*")
+		p.text = joinBasePath(prefix, forwarded)
 		p.exact = p.source
 		if p.text != path {
 			p.exact = pathtree.Compile(p.text)

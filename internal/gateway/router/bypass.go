@@ -2,11 +2,11 @@ package router
 
 import (
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
@@ -38,28 +38,24 @@ func (b Bypass) RequiresFinalModule() bool {
 	return slices.ContainsFunc(b.Guards, func(g Guard) bool { return !slices.Contains(b.Route.stepGuards, g) })
 }
 
-// loneRedirect matches the JSON of Caddy directives that consist of one redir.
-var loneRedirect = regexp.MustCompile(`^"redir [^\\]*"$`)
-
 // classifyBarrier adds the i-th step, which is a guard, to route.barriers and route.admitters if it belongs there.
-// owners has the resource that lists each step, and may be nil. admits is the step's trait AdmitsAsGuard, and
-// identified is true if it or an earlier step identifies the client.
-func (route *Route) classifyBarrier(i int, owners []resource.Key, admits, identified bool) {
-	step := route.Steps[i]
+// owners has the resource that lists each step, and may be nil.
+func (route *Route) classifyBarrier(i int, owners []resource.Key, traits *policyinfo.Traits) {
 	owner := "route"
 	if owners != nil {
 		owner = owners[i].Kind
 	}
 
-	if admits && CoversAllRequests(route.Steps, i) {
+	if traits.AdmitsAsGuard && CoversAllRequests(route.Steps, i) {
 		route.admitters = append(route.admitters, route.stepGuards[i])
 		route.listsAdmitter = route.listsAdmitter || owner == "route"
 	}
 
-	// A redirect, as to HTTPS, is about the URLs of its own route, unless it can depend on the user.
-	redirects := step.Policy == "redirect" || (step.Policy == "caddy" && loneRedirect.Match(step.Options))
-	onlyRedirects := redirects && !identified && !admits
-	if owner != "namespace" && !onlyRedirects { // no route lacks the steps of the namespace
+	// Other steps that can respond, such as redirects and most modules, are about the URLs of their own route.
+	if !traits.ChecksClients() && !traits.MayRefuse {
+		return
+	}
+	if owner != "namespace" { // no route lacks the steps of the namespace
 		route.barriers = append(route.barriers, route.stepGuards[i])
 	}
 }
@@ -135,8 +131,8 @@ func (s *search) checkForwardedReading(m *Match, request *forwardedRequest, path
 	slices.SortFunc(claims, compareClaims)
 
 	for _, c := range claims {
-		guards := s.missingBarriers(m, request.route, c.entry)
-		if len(guards) == 0 || !s.claimHolds(c, request.method) || s.isPublished(c, request.method, path) {
+		guards := missingBarriers(request.route, c.entry)
+		if len(guards) == 0 || !s.claimHolds(c, request.method) || s.isPublished(c, request, path) {
 			continue
 		}
 
@@ -150,12 +146,12 @@ func (s *search) checkForwardedReading(m *Match, request *forwardedRequest, path
 
 // missingBarriers returns the guards of entry that a request would avoid through the route open. There are none if open
 // admits clients by a guard that entry lacks: its author has then chosen another guard for the application.
-func (s *search) missingBarriers(m *Match, open *Route, entry *Entry) (missing []Guard) {
+func missingBarriers(open *Route, entry *Entry) (missing []Guard) {
 	if slices.ContainsFunc(open.admitters, func(g Guard) bool { return !entry.Route.Enforces(g) }) {
 		return nil
 	}
 	for _, g := range entry.Route.barriers {
-		if !open.Enforces(g) && !s.isHarmlessToSkip(m, entry, g) {
+		if !open.Enforces(g) {
 			missing = append(missing, g)
 		}
 	}

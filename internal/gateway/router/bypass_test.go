@@ -148,10 +148,22 @@ func TestBypasses(t *testing.T) {
 				"GET www.io/admin/weak/x": "weak /admin/weak/x, admin /admin/weak/x",
 			},
 		},
+		"guarded aliases of one page": {
+			routes: "route admin * /admin,/admin/* strip login; route spa * /app/* =/index.html login; " +
+				"route probe * /internal/health =/health login; route metrics * /metrics login; " +
+				"route stats * /stats =/stats login; route site * /* @www.io",
+			want: map[string]string{
+				"GET www.io/": "open", "GET www.io/index.html": "open", "GET www.io/health": "open",
+				"GET www.io/metrics": "metrics /metrics", "GET www.io/stats": "stats /stats",
+			},
+		},
 		"steps that guard no path": {
-			routes: "route hook * /hook strip +m; " +
+			routes: `route hook * /hook +m; route step * /step {"module":"m"}; route other * /other opaque; ` +
 				"route checked * /checked/* check; route site * /* @www.io",
-			want: map[string]string{"GET www.io/": "open", "GET www.io/checked/x": "open"},
+			want: map[string]string{
+				"GET www.io/hook": "open", "GET www.io/step": "open", "GET www.io/other": "open",
+				"GET www.io/checked/x": "open",
+			},
 		},
 	}
 

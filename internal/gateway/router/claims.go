@@ -141,7 +141,7 @@ func (s *search) holdsForAnyValue(entry *Entry, method, path string) bool {
 // isPublished reports whether the claimed path is an exception from its guards, as /admin/login may be from those of
 // /admin/*: on the guarded route's own host, a route without them serves it from the same place. path is the
 // normal path of the application.
-func (s *search) isPublished(c claim, method, path string) bool {
+func (s *search) isPublished(c claim, request *forwardedRequest, path string) bool {
 	if !c.isExact {
 		return false
 	}
@@ -151,13 +151,15 @@ func (s *search) isPublished(c claim, method, path string) bool {
 	s.host = string(c.entry.Host)
 	s.pathOverride = c.path
 	s.repeatedValueNumber = 0
-	winner := s.lookup(method, c.path)
+	winner := s.lookup(request.method, c.path)
 	if winner == nil || winner.Route.condition != nil || winner.Route.Shares != nil || Compare(winner, c.entry) > 0 {
 		return false
 	}
 
 	exception := winner.Route
-	if len(exception.barriers) > 0 || !exception.sharesApplication(c.route) {
+	// A module there may authenticate, even if it does not say so.
+	isMissing := func(g Guard) bool { return g.Policy != "redirect" && !request.route.Enforces(g) }
+	if slices.ContainsFunc(exception.Guards, isMissing) || !exception.sharesApplication(c.route) {
 		return false
 	}
 	return slices.ContainsFunc(exception.Destinations, func(destination resource.Destination) bool {

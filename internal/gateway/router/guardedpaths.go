@@ -83,10 +83,8 @@ func (e *guardedPathEdits) record(route *Route, delta int) {
 
 // singlesOutPaths reports whether the pattern claims particular paths of its application.
 func (p *guardedPath) singlesOutPaths() bool {
-	// The original DGate's routes often strip their whole path and run a module. That says nothing about the home page.
-	strippedToRoot := p.text == "/" && p.route.Resource.Paths[p.index] != "/"
-	isDefinite := func(g Guard) bool { return g.IsDefinite }
-	if strippedToRoot && !p.route.AlwaysRunsGuard && !slices.ContainsFunc(p.route.barriers, isDefinite) {
+	// An alias for one page, such as / or /index.html, does not make that page private.
+	if p.becomesConstant {
 		return false
 	}
 	return p.text != "/*" // no pattern is wider

@@ -51,10 +51,8 @@ func (route *Route) classifyGuards(owners []resource.Key) {
 	hasParams := slices.ContainsFunc(route.Resource.Paths, func(path string) bool {
 		return strings.Contains(path, "{")
 	})
-	identified := false // whether a step has identified the client so far
 	for i, step := range route.Steps {
 		traits := step.Traits()
-		identified = identified || traits.IdentifiesClients
 		route.setStepFlags(i, &traits)
 		for _, name := range traits.IdentityHeaders {
 			header := http.CanonicalHeaderKey(name)
@@ -81,7 +79,7 @@ func (route *Route) classifyGuards(owners []resource.Key) {
 			otherChecks = append(otherChecks, g)
 		default:
 			guards = append(guards, g)
-			route.classifyBarrier(i, owners, traits.AdmitsAsGuard, identified)
+			route.classifyBarrier(i, owners, &traits)
 		}
 		if when.Reads(step.When).MayRead(policyinfo.Path) {
 			route.setPathCondition(i, g)
@@ -92,7 +90,9 @@ func (route *Route) classifyGuards(owners []resource.Key) {
 	// The route's final module is not among its steps, but may reject requests too.
 	if last := route.Resource.FinalModuleStep(); last.Module != "" && !last.NeverGuards {
 		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
-		route.barriers = append(route.barriers, guards[len(guards)-1])
+		if last.Guard {
+			route.barriers = append(route.barriers, guards[len(guards)-1])
+		}
 	}
 	// The 403 of denyByDefault counts as a guard. The route's name makes it differ from that of every other route.
 	if route.NeedsGuard() && !route.AlwaysRunsGuard {

@@ -20,17 +20,9 @@ type Next func(http.ResponseWriter, *http.Request) error
 // next is nil for the last module, which has a [Destination] instead.
 func (rn *Runner) serve(next Next) error {
 	defer rn.finish()
-	rn.state.Admission.BeginHooks(rn.guard)
 
 	hostBeforeHooks := rn.req.Host
-	target, err := rn.fetchUpstream()
-	if err == nil && !rn.scope.HasStartedResponse() && rn.prog.HasHook(hook.RequestModifier) {
-		err = rn.runHook(hook.RequestModifier, func(vm *js.VM) error {
-			_, err := rn.scope.RequestModifier(vm)
-			return err
-		})
-	}
-
+	target, err := rn.examineRequest()
 	if err != nil || rn.scope.HasStartedResponse() {
 		return rn.handleError(err)
 	}
@@ -51,6 +43,20 @@ func (rn *Runner) serve(next Next) error {
 		return rn.callDestination(target)
 	}
 	return rn.callNext(next)
+}
+
+// examineRequest runs the hooks that may reject a request before it is served: fetchUpstream and requestModifier.
+func (rn *Runner) examineRequest() (hook.Target, error) {
+	rn.state.Admission.BeginHooks(rn.guard)
+
+	target, err := rn.fetchUpstream()
+	if err == nil && !rn.scope.HasStartedResponse() && rn.prog.HasHook(hook.RequestModifier) {
+		err = rn.runHook(hook.RequestModifier, func(vm *js.VM) error {
+			_, err := rn.scope.RequestModifier(vm)
+			return err
+		})
+	}
+	return target, err
 }
 
 // usesRequestHandler reports whether requestHandler responds to the request. In a route's last module it yields to the

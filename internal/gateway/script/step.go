@@ -41,6 +41,28 @@ func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, den
 	return runner.serve(next)
 }
 
+// Check is like [Step.Serve] for a copy of a request that another route serves, so no hook runs after next. A
+// requestHandler may both judge and serve, so a module with one returns denied.
+func (s *Step) Check(w http.ResponseWriter, r *http.Request, info hook.Info, denied error, next Next) error {
+	runner, err := s.newRunner(w, r, info)
+	switch {
+	case err != nil:
+		return err
+	case runner.prog.HasHook(hook.RequestHandler):
+		return denied
+	}
+
+	defer runner.finish()
+	if _, err := runner.examineRequest(); err != nil || runner.scope.HasStartedResponse() {
+		return runner.handleError(err)
+	}
+
+	runner.state.Admission.MarkChecksPassed()
+	runner.scope.ReleaseBody()
+	runner.releaseVM()
+	return next(runner.w, runner.req)
+}
+
 // newRunner prepares the hooks of the step for a request. An error is a *StatusError.
 func (s *Step) newRunner(w http.ResponseWriter, r *http.Request, info hook.Info) (*Runner, error) {
 	compiled, err := s.Bundle.ensureCompiled(r.Context())

@@ -50,6 +50,9 @@ type Traits struct {
 	// Before a guard, such a step counts as public.
 	ServesOnlyConstantText bool
 
+	// MayRefuse is true if the step may respond with 401 or 403, or abort the request, although it is not known to be a
+	// guard. It sends the request nowhere, so it can be tried on a copy.
+	MayRefuse bool
 	// CanRunOnCopy is true if the step can judge a copy of another route's request.
 	CanRunOnCopy bool
 	// HasOwnCounters is true if equal steps of different resources count separately, so that one cannot replace the
@@ -100,6 +103,14 @@ type Traits struct {
 	// Level is the feature level that all nodes need for these options, or 0 if the previous release knows them.
 	Level int
 }
+
+// ChecksClients reports whether the step is known or declared to decide who gets in.
+func (t Traits) ChecksClients() bool {
+	return t.Guard == KnownGuard || t.Guard == PartialGuard || t.AdmitsAsGuard || t.MayCheckPasswords
+}
+
+// Refuser is a handler that can tell the trait MayRefuse, as that of caddy does.
+type Refuser interface{ MayRefuse() bool }
 
 // WithDeclaredGuard returns the traits of a step with the given value of its field guard.
 func (t Traits) WithDeclaredGuard(guard bool) Traits {
