@@ -140,6 +140,7 @@ func TestOnlySlipsAreRefused(t *testing.T) {
 	g.Module("report", handler+`export function authenticate(ctx) {}`)
 	g.Module("own-login", handler+`export function authenticate(ctx) {}
 		export function requestModifier(ctx) { if (!authenticate(ctx)) { return Response.error(); } }`)
+	g.Module("chat", `export function authenticate(ctx) {} export function clientMessage() {}`)
 	g.Module("plain", handler)
 	g.Module("closed", `export const requestModifier = () => new Response(null, { status: 401 });`)
 	g.Put("secret", "variable", fields{"data": "$PRODUCTION_JWT_SIGNING_SHARED_SECRET"})
@@ -161,6 +162,14 @@ func TestOnlySlipsAreRefused(t *testing.T) {
 		`"uses": [{"key-auth": {}}]`:                                "write use",
 		`"policies": {"module": "closed"}`:                          "write use",
 
+		// The module's login is needless only beside another one that every client must pass.
+		`"use": [{"key-auth": {}}, {"module": "report"}]`:                       "",
+		`"use": [{"module": "closed", "guard": true}, {"module": "report"}]`:    "",
+		`"use": [{"key-auth": {"optional": true}}, {"module": "report"}]`:       "add authenticate",
+		`"use": [{"key-auth": {}, "when": "path('/a')"}, {"module": "report"}]`: "add authenticate",
+		`"use": [{"ip": {"allow": "10.0.0.0/8"}}, {"module": "report"}]`:        "add authenticate",
+
+		`"use": [{"authenticate": {"module": "chat"}}]`:                    "",
 		`"use": [{"key-auth": {}, "when": "path('/a/*', 'a/*')"}]`:         "",
 		`"use": [{"key-auth": {}, "when": "!path('public/*')"}]`:           "",
 		`"use": [{"caddy": "header A b", "when": "path('a')"}]`:            "",

@@ -119,28 +119,43 @@ func (c *checker) skippedChecks(d *namespaceDraft, route *router.Route, program 
 		}
 	}
 
-	// One module may serve both a page and the WebSocket of another route, so any route may run its message hooks.
+	// A route that only logs clients in with a module does not list it for its message hooks.
 	for _, step := range route.Steps {
-		for _, m := range step.Modules() {
-			for _, index := range []int{hook.ClientMessage, hook.UpstreamMessage} {
-				run := moduleRun{name: m.Name, handlesMessages: true}
-				if hasHook(program(route, m.Name), index) && !d.runsAnywhere(run) {
-					checks = append(checks, skippedHook{module: m.Name, hook: index})
-				}
-			}
+		if step.Module != "" {
+			checks = append(checks, d.idleMessageHooks(step.Module, program(route, step.Module))...)
 		}
 	}
 	return checks
 }
 
-// expectsLogin reports whether a route relies on the gateway to call the hook authenticate of a module. The original
-// DGate has no such hook, so in a module of the field modules, a function of that name may be a helper.
-func (c *checker) expectsLogin(route *router.Route, module string) bool {
-	isPrivateStep := func(s resource.Step) bool {
-		return s.Module == module && (s.Guard || (!s.Public && !route.Resource.Public))
+// idleMessageHooks returns the message hooks of a module if no route of the namespace runs them. Any route may do so,
+// because one module may serve both a page and the WebSocket of another route.
+func (d *namespaceDraft) idleMessageHooks(module string, program *js.Program) (idle []skippedHook) {
+	for _, index := range []int{hook.ClientMessage, hook.UpstreamMessage} {
+		if hasHook(program, index) && !d.runsAnywhere(moduleRun{name: module, handlesMessages: true}) {
+			idle = append(idle, skippedHook{module: module, hook: index})
+		}
 	}
-	return slices.ContainsFunc(route.Steps, isPrivateStep) &&
+	return idle
+}
+
+// expectsLogin reports whether a route relies on the gateway to call the hook authenticate of a module. It does not if
+// it is public or has another login, unless it declares the module as a guard. The original DGate has no such hook, so
+// in a module of the field modules, a function of that name may be a helper.
+func (c *checker) expectsLogin(route *router.Route, module string) bool {
+	lacksLogin := !route.Resource.Public && !slices.ContainsFunc(route.Steps, isRequiredLogin)
+	expects := func(s resource.Step) bool {
+		return s.Module == module && (s.Guard || (lacksLogin && !s.Public))
+	}
+	return slices.ContainsFunc(route.Steps, expects) &&
 		script.MayLeaveAuthenticateToGateway(c.withImports(route.Resource.Namespace, module))
+}
+
+// isRequiredLogin reports whether every client has to log in at a step. A declared guard counts as a login. A list of
+// addresses does not, because it is often meant in addition to one.
+func isRequiredLogin(step resource.Step) bool {
+	traits := step.Traits()
+	return step.When == "" && traits.AdmitsAsGuard && (traits.IdentifiesClients || step.Guard)
 }
 
 // reportSkippedCheck reports a slip of the route. If it is new to a stored route, its cause may be a change to a module
@@ -160,6 +175,11 @@ func (c *checker) reportSkippedCheck(d *namespaceDraft, route *router.Route, ski
 // skippedHookWarning returns the warning for the first hook that a route should call but skips, or false if there is
 // none.
 func (c *checker) skippedHookWarning(d *namespaceDraft, route *router.Route) (lint.Finding, bool) {
+	key := route.Resource.Key()
+	warning := func(rule lint.Rule, skipped skippedHook) lint.Finding {
+		return rule.At(key, "use", "route %s: %s", key.Name, skipped.problem(moduleRuns(route)))
+	}
+
 	for _, skipped := range skippedHooks(route, c.compiledByChange) {
 		isAuthenticate := skipped.hook == hook.Authenticate
 		mayBeLogin := isAuthenticate && !route.Resource.Public
@@ -167,12 +187,16 @@ func (c *checker) skippedHookWarning(d *namespaceDraft, route *router.Route) (li
 			continue
 		}
 
-		rule := lint.SkippedHook
 		if isAuthenticate {
-			rule = lint.UnusedAuthenticate
+			return warning(lint.UnusedAuthenticate, skipped), true
 		}
-		key := route.Resource.Key()
-		return rule.At(key, "use", "route %s: %s", key.Name, skipped.problem(moduleRuns(route))), true
+		return warning(lint.SkippedHook, skipped), true
+	}
+
+	for _, run := range moduleRuns(route) {
+		if idle := d.idleMessageHooks(run.name, c.compiledByChange(route, run.name)); idle != nil {
+			return warning(lint.SkippedHook, idle[0]), true
+		}
 	}
 	return lint.Finding{}, false
 }
