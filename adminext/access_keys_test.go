@@ -109,14 +109,20 @@ func TestKeysRoleByResource(t *testing.T) {
 // Otherwise, the role could read a variable, or get its hash.
 func TestKeysRoleExpandsNoVariables(t *testing.T) {
 	t.Setenv("A_LONG_VARIABLE", "0123456789abcdef-1") // as a key, this would conflict with a/listed
+	t.Setenv("ITS_END", "abcdef-1")
 	s := serveKeys(t)
-	body := `{"consumer":"ada","value":"{env.A_LONG_VARIABLE}","tags":["{env.A_LONG_VARIABLE}"]}`
-	got := s.send(t, "PUT", "/dgate/api/v1/key/a/new", body, "Authorization", "Bearer "+tokenValue("signup"))
-	if got.status != http.StatusCreated {
-		t.Errorf("PUT of a key with a variable = %d %s, want 201", got.status, got.body)
-	}
-	if strings.Contains(got.body, "abcdef-1") {
-		t.Errorf("PUT of a key with a variable = %s, want a response without the variable's value", got.body)
+	for value, want := range map[string]int{
+		"0123456789{env.ITS_END}": http.StatusCreated,
+		"{env.A_LONG_VARIABLE}":   http.StatusBadRequest, // anyone could guess the unexpanded text
+	} {
+		body := `{"consumer":"ada","value":"` + value + `","tags":["{env.A_LONG_VARIABLE}"]}`
+		got := s.send(t, "PUT", "/dgate/api/v1/key/a/new", body, "Authorization", "Bearer "+tokenValue("signup"))
+		if got.status != want {
+			t.Errorf("PUT of the key %s = %d %s, want %d", value, got.status, got.body, want)
+		}
+		if strings.Contains(got.body, "abcdef-1") {
+			t.Errorf("PUT of the key %s = %s, want a response without the variable's value", value, got.body)
+		}
 	}
 }
 

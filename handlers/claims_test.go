@@ -33,8 +33,9 @@ func TestClaimNames(t *testing.T) {
 		r := httptest.NewRequest("GET", "/", nil)
 		r.Header.Set("Authorization", "Bearer "+text)
 		r.Header.Set("X-Claim", "forged")
-		options := map[string]any{
-			"key": publicKeyPEM(t, key.Public()), "claims": required, "headers": map[string]string{"X-Claim": claim},
+		options := map[string]any{"key": publicKeyPEM(t, key.Public()), "headers": map[string]string{"X-Claim": claim}}
+		if required != nil {
+			options["claims"] = required
 		}
 		return serveSteps(t, r, "", append([]resource.Step{jwtStep(t, options)}, then...)...).Code, r.Header
 	}

@@ -36,7 +36,12 @@ func testPolicies(t *testing.T) *Policies {
 func serveSteps(t *testing.T, r *http.Request, client string, steps ...resource.Step) *httptest.ResponseRecorder {
 	t.Helper()
 	p := testPolicies(t)
-	chain := &gateway.Chain{Key: sha256.Sum256([]byte(t.Name())), Steps: steps, IDs: make([]string, len(steps))}
+	chain := &gateway.Chain{
+		Key:        sha256.Sum256([]byte(t.Name())),
+		Steps:      steps,
+		IDs:        make([]string, len(steps)),
+		StepOwners: make([]resource.Key, len(steps)),
+	}
 	p.Keep([]*gateway.Chain{chain})
 	return serve(t, p, chain, r, client)
 }

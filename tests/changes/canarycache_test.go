@@ -350,15 +350,16 @@ func TestGuardSeesSessionOfCanary(t *testing.T) {
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Put("secret", "s", fields{"data": "old"})
 	g.Route("login", "", login(`getSecret("s")`), nil)
+	g.Module("session", cacheImports+`
+		export const authenticate = () => getCache("session") && { sub: getCache("session") };`)
 	g.Module("check", cacheImports+`
-		export const authenticate = () => getCache("session") && { sub: getCache("session") };
 		export const requestModifier = () => {
 			if (!getCache("session")) return new Response(null, { status: 401 });
 		}`)
 
 	respond := fixture.With("caddy", "respond admitted")
 	g.Route("guard", "", "", fixture.Use(fields{"module": "check", "guard": true}, respond))
-	g.Route("auth", "", "", fixture.Use(fixture.With("authenticate", fields{"module": "check"}), respond))
+	g.Route("auth", "", "", fixture.Use(fixture.With("authenticate", fields{"module": "session"}), respond))
 	g.Route("cached", "", cacheImports+`export const requestHandler = () => new Response(
 		getCache("session") + " " + getCache("version"), { headers: { "Cache-Control": "public, max-age=600" } })`,
 		fields{"modules": []string{"cached"}, "use": []any{fixture.With("cache", fields{})}})

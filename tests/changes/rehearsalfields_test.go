@@ -62,7 +62,7 @@ var fieldEdits = map[string]fieldEdit{
 	},
 	"route.foreignRedirects": {
 		"paths: ['/r/*'], service: twin, stripPath: true, forwardPrefix: true", "true",
-		"GET /r/guarded|Host: a.test", fixture.SeenByClient,
+		"GET /r/guarded|Host: a.test" + withKey, fixture.SeenByClient, // the guard of /guarded applies here too
 	},
 	"route.split": {
 		"service: '', split: [{service: up, weight: 1}]", "[{service: up, weight: 0}, {service: twin, weight: 1}]",

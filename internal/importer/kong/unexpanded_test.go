@@ -20,10 +20,12 @@ consumers:
     basicauth_credentials: [{username: shop, password: $(SHOP_PASSWORD)}]
 `))
 
-	for _, kind := range []string{"key", "password"} {
-		if start := "a " + kind + " of consumer shop works, but "; strings.Count(got, start) != 1 ||
-			!strings.Contains(got, start+"looks like") {
-			t.Errorf("want one warning about the %s, got:\n%s", kind, got)
+	for subject, effect := range map[string]string{
+		"a key of consumer shop ":      "gets 401, because it looks like",
+		"a password of consumer shop ": "works, but looks like",
+	} {
+		if strings.Count(got, subject) != 1 || !strings.Contains(got, subject+effect) {
+			t.Errorf("want one warning that %s%s a variable, got:\n%s", subject, effect, got)
 		}
 	}
 }
