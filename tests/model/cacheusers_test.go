@@ -32,12 +32,12 @@ const (
 	forwardAuth = "forward_auth APP {\nuri /verify\ncopy_headers X-User\n}"
 	noOwnLogin  = "[] []" // ends the page of a client that has neither the application's cookie nor its token
 	appKey      = "the-key-that-all-users-of-the-app-share"
-	loginModule = `export const requestModifier = (ctx) => {
+	checkModule = `export const requestModifier = (ctx) => {
 		const user = ctx.request().headers.get("X-Session");
 		if (!user) return new Response("log in", { status: 401 });
 		ctx.request().headers.set("X-User", user);
-	};
-	export const authenticate = (ctx) => {
+	};`
+	loginModule = `export const authenticate = (ctx) => {
 		const { headers } = ctx.request();
 		if (headers.get("X-Forwarded-For").startsWith("10.")) headers.set("X-Role", "staff");
 		if (headers.has("X-Session")) return { sub: headers.get("X-Session") };
@@ -50,8 +50,8 @@ var customLogin = object{"authenticate": object{"module": "login", "headers": ob
 var loginSteps = map[string]object{
 	"key":          {"key-auth": object{}},
 	"ip":           {"ip": object{"allow": "10.0.0.0/8"}},
-	"module":       {"module": "login"},
-	"guard":        {"module": "login", "guard": true},
+	"module":       {"module": "check"},
+	"guard":        {"module": "check", "guard": true},
 	"forward_auth": {"caddy": forwardAuth, "guard": true},
 	"header":       {"caddy": "request_header X-User {header.X-Session}"},
 	"role":         {"caddy": "request_header X-Role staff"},
@@ -189,6 +189,7 @@ func startLoginSites(t *testing.T) *system {
 	put("service", object{"name": "app", "urls": []string{app.URL}})
 	put("secret", object{"name": "tokens", "data": tokenSecret})
 	put("module", object{"name": "login", "payload": base64.StdEncoding.EncodeToString([]byte(loginModule))})
+	put("module", object{"name": "check", "payload": base64.StdEncoding.EncodeToString([]byte(checkModule))})
 	put("consumer", object{"name": "app"})
 	put("key", object{"name": "app", "consumer": "app", "value": appKey})
 	return s

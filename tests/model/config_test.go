@@ -76,8 +76,11 @@ var paths = []string{
 	"/users/x",
 }
 
-// routeNames are all that the generator uses. The first is that of the catch-all.
-var routeNames = []string{"rest", "r0", "r1", "r2", "r3", "r4", "r5", "r6", "r7"}
+var (
+	drawnRouteNames = []string{"r0", "r1", "r2", "r3", "r4", "r5", "r6", "r7"}
+	// routeNames are all that the generators use.
+	routeNames = append([]string{"rest", "twin"}, drawnRouteNames...)
+)
 
 // mayCheckSpellings reports whether the gateway may take /Admin/ for /admin, as it does if any step can reject.
 func (n *namespace) mayCheckSpellings() bool {
@@ -195,7 +198,7 @@ func (g generator) config(t *rapid.T, keyVersion int) config {
 			keyVersion: keyVersion,
 		}
 		if !oneIn(t, "no catch-all", 4) {
-			n.put(route{name: routeNames[0], pattern: len(patterns) - 1, methods: []string{"*"}})
+			n.put(route{name: "rest", pattern: len(patterns) - 1, methods: []string{"*"}})
 		}
 
 		for range rapid.IntRange(2, 6).Draw(t, "routes") {
@@ -209,7 +212,7 @@ func (g generator) config(t *rapid.T, keyVersion int) config {
 
 func (g generator) route(t *rapid.T) route {
 	r := route{
-		name: pick(t, "name", routeNames[1:]...), pattern: index(t, "pattern", len(patterns)),
+		name: pick(t, "name", drawnRouteNames...), pattern: index(t, "pattern", len(patterns)),
 		methods: pick(t, "methods", methodLists...),
 		use:     g.steps(t, 0, 1, 1, 2, 3), serviceUse: g.steps(t, 0, 0, 0, 1), module: oneIn(t, "module", 10),
 		stripPath: oneIn(t, "stripPath", 8),

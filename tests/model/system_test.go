@@ -98,7 +98,7 @@ func startOn(t *testing.T, logLevel string, caddy *harness.Caddy) *system {
 	sink := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(sink.Close)
 	idp := openid.New(t)
-	s.upstream = s.applications[routeNames[0]]
+	s.upstream = s.applications["rest"]
 	s.generator = generator{provider: idp.URL, sink: sink.URL}
 	s.caddy.Setenv("LOG_LEVEL", logLevel)
 	if err := s.caddy.Start(); err != nil {

@@ -64,7 +64,7 @@ func TestDev(t *testing.T) {
 	p.save("hello.ts", "export const requestModifier = () => {};\n")
 	p.await("~ module hello")
 	p.get("/hello/ada", http.StatusNotImplemented, "")
-	p.await("resources.yaml:13: route hello has no service, and no module in its use has responded")
+	p.await("resources.yaml:15: route hello has no service, and no module in its use has responded")
 
 	declaration := regexp.MustCompile(`project: shop-\w+`).FindString(read(t, filepath.Join(p.dir, "resources.yaml")))
 	p.save("resources.yaml", "modules: [{ name: hello, payloadFile: new.ts }]\n"+declaration)

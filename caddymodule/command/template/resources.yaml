@@ -1,9 +1,11 @@
 # yaml-language-server: $schema=./dgate.schema.json
 project: PROJECT # what you remove from these files is removed from the gateway
-edition: 2027 # the current defaults; write it in each file. Among them are these settings of the namespace:
+edition: 2027 # the current defaults; write it in each file
+# Among them are these settings of the namespace:
 #   denyByDefault: true   each route needs a guard, such as "use: [key-auth: {}]", or "public: true"
 #   preserveHost: true    upstreams without TLS get the client's Host header
 #   errors: json          404, 401 and other errors of the gateway have a JSON body
+
 modules:
   - name: hello
     payloadFile: hello.ts
