@@ -65,6 +65,10 @@ func TestSlipsInBackupOfEarlierRelease(t *testing.T) {
 		g.WantText("the check of "+file, string(out), names...)
 	}
 
+	if t.Failed() {
+		return // without the backup, the rest would only wait
+	}
+
 	g.CLI("restore", "0.11.0.backup", "--yes")
 	g.AwaitStatus(g.Site+"/fine", http.StatusUnauthorized)
 	expectClosedButReady(t, g)
