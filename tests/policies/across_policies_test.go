@@ -108,9 +108,9 @@ var crossedPolicies = map[string]crossed{
 		found: "200 → 403, route auth",
 	},
 	"authenticate": {
-		use:  `[{"authenticate": {"module": "guard"}}]`,
+		use:  `[{"authenticate": {"module": "session"}}]`,
 		pass: map[string]string{"X-Session": "ada"}, refuse: map[string]string{}, status: 401, who: "ada",
-		other: `[{"authenticate": {"module": "guard", "plans": "gold"}}]`, changed: "403",
+		other: `[{"authenticate": {"module": "session", "plans": "gold"}}]`, changed: "403",
 		found: "200 → 403, route authenticate",
 	},
 	"rate-limit": {
@@ -130,10 +130,10 @@ var crossedPolicies = map[string]crossed{
 		found: "route concurrency, differs in the policy concurrency",
 	},
 	"websocket": {
-		use:    `[{"websocket": {"module": "guard", "allow_http": true}}]`,
+		use:    `[{"websocket": {"module": "messages", "allow_http": true}}]`,
 		logged: `"upstream":"[^"]+","client_messages":1,`,
 		metric: `dgate_websocket_messages_total{direction="client",namespace="default",result="forwarded",`,
-		other:  `[{"websocket": {"module": "guard", "allow_http": true, "max_message": "1KiB"}}]`, changed: "200",
+		other:  `[{"websocket": {"module": "messages", "allow_http": true, "max_message": "1KiB"}}]`, changed: "200",
 		found: "the policy websocket may have side effects",
 	},
 	"validate": {
@@ -186,10 +186,9 @@ const (
 	if (method !== "GET" || body.byteLength || proto === "websocket" && !headers.has("Upgrade")) return new Response("what?", { status: 500 });
 	if (ctx.request().headers.has("X-B")) return new Response("no", { status: 402 });
 };
-export const clientMessage = () => {};
-export const upstreamMessage = () => {};
-export const authenticate = (ctx) => ({ sub: ctx.request().headers.get("X-Session") });
 export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Module", ctx.options?.tag ?? "a"); };`
+	acrossMessages = `export const clientMessage = () => {}, upstreamMessage = () => {};`
+	acrossSession  = `export const authenticate = (ctx) => ({ sub: ctx.request().headers.get("X-Session") });`
 	// A cache stores nothing behind a hook that has read the identity.
 	acrossAfter = `export const responseModifier = (ctx) => {
 	const who = ctx.request().path.includes("/cache") ? null : ctx.consumer?.name ?? ctx.claims?.sub;
@@ -274,6 +273,8 @@ https://127.0.0.1 {
 	}
 	a.Service("up", nil, a.up.URL)
 	a.Module("guard", acrossGuard)
+	a.Module("messages", acrossMessages)
+	a.Module("session", acrossSession)
 	a.Module("last", acrossAfter)
 	a.Put("secret", "login", fields{"data": openid.ClientSecret})
 	a.Put("secret", "staff", fields{"data": fixture.AdaHtpasswd})

@@ -14,7 +14,7 @@ import (
 // loginModule has a result for each value of the header S.
 const loginModule = `
 export const options = { properties: { header: { type: "string", default: "S" } } };
-export const requestModifier = () => new Response("only a module step runs this hook", { status: 418 });
+export const requestHandler = () => new Response("only a module step runs this hook", { status: 418 });
 export const authenticate = async (ctx) => ({
 	ada: () => ({ sub: "ada", roles: ["staff"], plan: "gold", email: "a@a.test", email_verified: false }),
 	bob: () => ({ sub: "bob" }),
@@ -139,6 +139,7 @@ func TestAuthenticateMistakes(t *testing.T) {
 	g := fixture.StartWithKey(t, fixture.WithLimits("cpu 10s"))
 	g.Module("login", loginModule)
 	g.Module("only", `export const authenticate = () => {}`)
+	g.Module("both", `export const authenticate = () => {}, requestModifier = () => {}`)
 	g.Module("private", `function authenticate() { return { sub: "ada" } }`)
 
 	for want, step := range map[string]fields{
@@ -162,20 +163,31 @@ func TestAuthenticateMistakes(t *testing.T) {
 		}
 	}
 
+	for want, step := range map[string]fields{
+		"the policy authenticate does not run requestModifier": fixture.With("authenticate", fields{"module": "both"}),
+		"no step runs the hook authenticate":                   {"module": "both"},
+	} {
+		err := g.TryPut("route", "a", fields{"paths": []string{"/a"}, "service": "up", "use": []fields{step}})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("a route with %v: got %v, want %s", step, err, want)
+		}
+	}
+
 	g.On("/a", fixture.Use(fixture.With("authenticate", fields{"module": "only"})))
 	err := g.TryPut("module", "only", fields{"payload": []byte(`export const requestModifier = () => {}`)})
 	if err == nil || !strings.Contains(err.Error(), "breaks route a") {
 		t.Errorf("removing the hook: %v", err)
 	}
 
-	// Without the policy, the name means nothing.
+	// The name means nothing in the field modules, and on a public route.
 	const handler = `function requestHandler() { return new Response("ok") }`
 	for _, code := range []string{
 		`export const authenticate = 1; export ` + handler,
 		`export function authenticate() { return false }; export ` + handler,
 		`export function authenticate() { return requestHandler() }; ` + handler,
 	} {
-		g.Route("old", "", code, nil)
-		g.Expect("200 GET /old")
+		g.Route("old", "", code, fields{"modules": []string{"old"}})
+		g.Route("page", "", "", fields{"public": true, "use": []fields{{"module": "old"}}})
+		g.Expect("200 GET /old\n200 GET /page")
 	}
 }

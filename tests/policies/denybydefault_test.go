@@ -53,7 +53,12 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 	)
 
 	g.On("/hasty", fixture.Use(fields{"module": "hasty", "guard": true}))
-	g.On("/handler", fixture.Use(fields{"module": "handler"}, key))
+
+	// A new route with a requestHandler before its guard is refused, so the module gains that hook afterwards.
+	g.Module("early", `export const requestModifier = () => {}`)
+	g.On("/handler", fixture.Use(fields{"module": "early"}, key))
+	g.Module("early", `export const requestHandler = (ctx) => ctx.send("secret")`)
+
 	g.On("/later", fixture.Use(key, fields{"module": "handler"}))
 	g.On("/script", fields{"service": "", "modules": []string{"handler"}})
 	g.On("/proxy", fixture.Use(fixture.With("caddy", "reverse_proxy "+hidden.URL), key))
