@@ -140,7 +140,7 @@ func TestClientThatLeavesNamesWhatTheHookAwaited(t *testing.T) {
 
 	ctx, leave := context.WithCancel(t.Context())
 	go func() { _, _ = harness.Do(ctx, harness.Request{URL: g.Site + "/worker"}) }()
-	<-arrived
+	receive(t, arrived, "a request to the upstream")
 	leave()
 	g.WantText("the reason", g.AwaitFailures("route=worker", 1)[0].Reason, "waiting for service shop")
 }
@@ -166,7 +166,7 @@ func TestLackOfVMsNamesWhatHooksAwait(t *testing.T) {
 
 		for range 2 {
 			go func() { _, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/" + name}) }()
-			<-arrived
+			receive(t, arrived, "a request to the upstream")
 		}
 		g.Expect(fmt.Sprint(http.StatusServiceUnavailable, " GET /", name))
 

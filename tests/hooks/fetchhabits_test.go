@@ -145,7 +145,7 @@ func testServiceFetchForwards(t *testing.T, g *fixture.Gateway) {
 				if a := g.Do(harness.Request{Method: method, URL: path, Header: sent}); a.Status >= 300 {
 					t.Fatalf("%s %s = %s, want a status below 300 from the module:\n%s", method, path, a, code)
 				}
-				if diff := cmp.Diff(want, <-arrivals); diff != "" {
+				if diff := cmp.Diff(want, receive(t, arrivals, "the request to the upstream")); diff != "" {
 					t.Errorf("%s %s with %v: %s (-want +got):\n%s", method, path, sent, code, diff)
 				}
 			}
@@ -154,7 +154,7 @@ func testServiceFetchForwards(t *testing.T, g *fixture.Gateway) {
 
 	plain := func(sent http.Header) [3]string {
 		g.Do(harness.Request{URL: "/plain/seen", Header: sent})
-		return <-arrivals
+		return receive(t, arrivals, "the request to the upstream")
 	}
 	const (
 		head = `import { service } from "dgate"; const send = (init) => service("up").fetch("/seen", init);

@@ -196,6 +196,14 @@ func TestChoiceReplacesGuardsOfService(t *testing.T) {
 		}
 	}
 
+	// The module waits for the login of the route's service, so its choice avoids nothing.
+	expect(401, "a", "/r")
+	if e := g.Echo(sentTo("a", "/r", key)); e.Upstream != "a" {
+		t.Errorf("after the login, upstream %s responds, want a", e.Upstream)
+	}
+
+	// A public module chooses before that login.
+	g.Route("r", "own", "", fixture.Use(fields{"module": "r", "public": true}))
 	expect(401, "", "/r")
 	expect(401, ups["a"].URL, "/r")
 	expect(200, "a", "/r")

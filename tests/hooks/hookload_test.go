@@ -165,7 +165,7 @@ func TestHangingUpstreamKeepsToItsRoute(t *testing.T) {
 		g.Route(how+"-well", "well", "", f)
 		wg.Go(func() { g.AtOnce(vms, "/"+how+"-hangs", "", "") })
 		for range vms {
-			<-arrived
+			receive(t, arrived, "a request to the upstream")
 		}
 
 		if got := g.AtOnce(1, "/"+how+"-hangs", "", "never"); got["503, Retry-After: 1"] != 1 {

@@ -100,7 +100,8 @@ func TestRefusalCanBeReworded(t *testing.T) {
 		{`ctx.waitUntil(fetch("` + audit.URL + `/refused")); await new Promise((done) => setTimeout(done))`, "401 | true"},
 	} {
 		name := fmt.Sprint("r", i)
-		g.Route(name, "up", "export const errorHandler = async (ctx, error) => { "+tt.code+" }", nil)
+		g.Module(name, "export const errorHandler = async (ctx, error) => { "+tt.code+" }")
+		g.Route(name, "up", "", fixture.Use(fields{"module": name, "public": true}))
 		got := g.Do(harness.Request{URL: "/" + name})
 		got.Header.Set("Challenged", fmt.Sprint(got.Header.Get("WWW-Authenticate") != ""))
 		if got := summarize(got, "Challenged"); got != tt.want {
@@ -108,7 +109,17 @@ func TestRefusalCanBeReworded(t *testing.T) {
 		}
 	}
 
-	if path := <-logged; path != "/refused" {
+	// Unless it is public, a route's module waits for the service's login, and so does not see that refusal.
+	g.Route("waits", "up", "", fixture.Use(fields{"module": "r0"}))
+	g.Service("bare", nil, harness.NewUpstream(t, "bare", harness.HTTP).URL)
+	g.Route("listed", "bare", "", fixture.Use(fields{"module": "r0"}, fixture.With("key-auth", fields{})))
+	for path, want := range map[string]string{"/waits": "401", "/listed": "401 | sorry"} {
+		if got := summarize(g.Do(harness.Request{URL: path})); got != want {
+			t.Errorf("%s: got %s, want %s", path, got, want)
+		}
+	}
+
+	if path := receive(t, logged, "the entry for the audit log"); path != "/refused" {
 		t.Errorf("the audit log got %s", path)
 	}
 	if log := g.Log(); !strings.Contains(log, "cannot respond with 503") || strings.Contains(log, "a hook failed") {
@@ -212,25 +223,22 @@ func TestStepServesRefused(t *testing.T) {
 	g.Route("outer", "up", "", fixture.Use(fields{"module": "fallback"}, page, key))
 	g.Route("after", "up", "", fixture.Use(key, page))
 
-	check := func(wants map[string]string) {
-		t.Helper()
-		for path, want := range wants {
-			if got := summarize(g.Do(harness.Request{URL: path})); got != want {
-				t.Errorf("%s: got %s, want %s", path, got, want)
-			}
+	for path, want := range map[string]string{
+		"/error?as=401":    "401 | page",
+		"/error?as=200":    "403", // before a guard, a success also needs public
+		"/both?as=200":     "200 | page",
+		"/response?as=200": "200 | page",
+		"/plain?as=401":    "401",
+		"/public?as=401":   "401",
+		"/outer?as=401":    "401 | page",
+	} {
+		if got := summarize(g.Do(harness.Request{URL: path})); got != want {
+			t.Errorf("%s: got %s, want %s", path, got, want)
 		}
 	}
-
-	check(map[string]string{
-		"/error?as=401": "401 | page", "/error?as=200": "200 | page", "/response?as=200": "200 | page",
-		"/plain?as=401": "401", "/public?as=401": "401", "/outer?as=401": "401 | page",
-	})
 	g.WantText("audit", strings.Join(strings.Fields(g.CLI("audit", "-o", "table")), " "),
 		"conditional * * /error ", "guarded * * /after ", "guarded * * /plain ",
 		"default/error: module page has servesRefused", "default/after: module page has servesRefused")
-
-	g.SetNamespace(`"strictGuards": true`)
-	check(map[string]string{"/error?as=401": "401 | page", "/error?as=200": "403", "/both?as=200": "200 | page"})
 
 	for _, tt := range []struct {
 		step fields

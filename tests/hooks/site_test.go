@@ -192,7 +192,7 @@ func TestSiteHookTimesOutOnStalledBody(t *testing.T) {
 		t.Errorf("GET from an upstream that stalls = %d %q, want 500 without a body", got.Status, got.Body)
 	}
 
-	<-left
+	receive(t, left, "the end of the upstream's request")
 }
 
 // What streams goes on streaming: events, WebSockets, trailers, and files of any size.
