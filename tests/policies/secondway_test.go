@@ -198,3 +198,30 @@ func TestKeysAndPreflightsOnOtherRoutes(t *testing.T) {
 	}
 	g.Expect("401 OPTIONS /files/admin/x")
 }
+
+// A guard of the namespace protects the paths that its condition singles out, also from a route that strips its own.
+func TestPathConditionHoldsForOtherRoutes(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	g.SetNamespace(`"use": [{"key-auth": {}, "when": "path('/admin/*') && !path('/admin/login')"}]`)
+	g.Put("route", "all", fields{"paths": []string{"/*"}, "service": "up"})
+	g.On("/admin/reports/*", fields{})
+	g.On("/files/*", fields{"stripPath": true})
+	g.On("/v/{version}/*", fields{"rewrite": "/{*}"})
+	g.On("/health", fields{"rewrite": "/admin/health"})
+	g.Expect(`
+		401 GET /admin/users
+		401 GET /files/admin/users
+		401 GET /files/Admin/users
+		401 GET /files/admin/reports/1
+		401 GET /v/1/admin/users
+		200 GET /files/admin/users key
+		200 GET /files/admin/login
+		200 GET /files/about
+		200 GET /health`)
+
+	g.SetNamespace(`"use": [{"key-auth": {}, "when": "!path('/files/*')"}]`)
+	g.Expect(`
+		401 GET /admin/reports/1
+		200 GET /files/admin/reports/1`)
+}

@@ -67,6 +67,10 @@ func TestExposure(t *testing.T) {
 		"a host is dropped": {
 			a + "login @a.io,b.io; route b * /*", a + "login @a.io", "GET /a on b.io" + taken,
 		},
+		"a route strips, but the guard of a condition applies": {
+			`route a * /files/* >s; route g * /* >s {"login":{},"when":"path('/admin/*')"}`,
+			"route a * /files/* strip >s", "",
+		},
 		"a host takes it, but the guard applies": {a + "login >s", "route b * /* >s @*.a.io", ""},
 		"a host is dropped, but the guard applies": {
 			a + "login >s @a.io,b.io; route b * /* >s", a + "login >s @a.io", "",

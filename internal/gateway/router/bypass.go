@@ -55,7 +55,8 @@ func (route *Route) classifyBarrier(i int, owners []resource.Key, traits *policy
 	if !traits.ChecksClients() && !traits.MayRefuse {
 		return
 	}
-	if owner != "namespace" { // no route lacks the steps of the namespace
+	// No route lacks the steps of the namespace, but their conditions see the path before it is stripped or rewritten.
+	if selectsPaths := route.addSelectedPaths(route.Steps[i].When); selectsPaths || owner != "namespace" {
 		route.barriers = append(route.barriers, route.stepGuards[i])
 	}
 }
@@ -87,7 +88,9 @@ func (s *search) checkBypassesOf(m *Match, open *Route, method string) *httpmsg.
 			continue
 		}
 
-		request := forwardedRequest{route: open, method: method, basePath: destination.BasePath, trees: trees}
+		request := forwardedRequest{
+			route: open, method: method, clientPath: m.Path, basePath: destination.BasePath, trees: trees,
+		}
 		path, _ := m.UpstreamPath()
 		if err := s.checkForwardedPath(m, &request, joinBasePath(destination.BasePath, path)); err != nil {
 			return err
@@ -98,10 +101,11 @@ func (s *search) checkBypassesOf(m *Match, open *Route, method string) *httpmsg.
 
 // forwardedRequest is a request on its way to one application.
 type forwardedRequest struct {
-	route    *Route // the matched route, or one of its shares
-	method   string
-	basePath string
-	trees    guardedTrees // of the application
+	route      *Route // the matched route, or one of its shares
+	method     string
+	clientPath string // escaped
+	basePath   string
+	trees      guardedTrees // of the application
 }
 
 // checkForwardedPath checks each reading of the escaped path that the application gets.
@@ -131,7 +135,7 @@ func (s *search) checkForwardedReading(m *Match, request *forwardedRequest, path
 	slices.SortFunc(claims, compareClaims)
 
 	for _, c := range claims {
-		guards := missingBarriers(request.route, c.entry)
+		guards := s.missingBarriers(request, c)
 		if len(guards) == 0 || !s.claimHolds(c, request.method) || s.isPublished(c, request, path) {
 			continue
 		}
@@ -144,18 +148,32 @@ func (s *search) checkForwardedReading(m *Match, request *forwardedRequest, path
 	}
 }
 
-// missingBarriers returns the guards of entry that a request would avoid through the route open. There are none if open
-// admits clients by a guard that entry lacks: its author has then chosen another guard for the application.
-func missingBarriers(open *Route, entry *Entry) (missing []Guard) {
-	if slices.ContainsFunc(open.admitters, func(g Guard) bool { return !entry.Route.Enforces(g) }) {
+// missingBarriers returns the guards of a claim that a request would avoid. There are none if its own route admits
+// clients by a guard that the claim's route lacks: its author has then chosen another guard for the application.
+func (s *search) missingBarriers(request *forwardedRequest, c claim) (missing []Guard) {
+	if slices.ContainsFunc(request.route.admitters, func(g Guard) bool { return !c.route.Enforces(g) }) {
 		return nil
 	}
-	for _, g := range entry.Route.barriers {
-		if !open.Enforces(g) {
+	for _, g := range c.route.barriers {
+		isClaimed := c.partOf == nil || g.When == c.condition
+		if isClaimed && s.avoids(request, c.route, g, c.path) {
 			missing = append(missing, g)
 		}
 	}
 	return missing
+}
+
+// avoids reports whether a request avoids g, a guard of the route to which it would have been sent with the normal path
+// guardedAs. Having the same guard is not enough if its condition singles out that path, but gets to see another.
+func (s *search) avoids(request *forwardedRequest, guarded *Route, g Guard, guardedAs string) bool {
+	if !request.route.Enforces(g) {
+		return true
+	}
+
+	unconditional := g
+	unconditional.When = ""
+	return !request.route.Enforces(unconditional) && guardedAs != urlpath.Normalize(request.clientPath) &&
+		s.selects(guarded, g, guardedAs)
 }
 
 // addBypass requires some guards of another route. path is the normal path that the request would have there.

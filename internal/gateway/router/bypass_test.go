@@ -148,6 +148,25 @@ func TestBypasses(t *testing.T) {
 				"GET www.io/admin/weak/x": "weak /admin/weak/x, admin /admin/weak/x",
 			},
 		},
+		"a condition singles out paths": {
+			routes: `route all * /* {"login":{},"when":"path('/admin/*','*.php','/u/*/keys','*/git/*')"}; ` +
+				"route site * /* @www.io; route files * /files/* strip; route ops * /*,/admin/* @ops.io; " +
+				"route login * /admin/login",
+			want: map[string]string{
+				"GET www.io/admin/x": "all /admin/x", "GET /files/Admin": "all /admin/",
+				"GET /files/a/b.php": "all /a/b.php", "GET /files/u/7/keys": "all /u/7/keys",
+				"GET /files/git/x": "all /git/x", "GET /files/a/b/git/x": "all /a/b/git/x",
+				"GET www.io/x": "open", "GET ops.io/admin/x": "open", "GET www.io/admin/login": "open",
+			},
+		},
+		"a condition on a route that strips": {
+			routes: `route api * /api/* strip {"login":{},"when":"{path}.startsWith('/api/admin/')"}; route site * /*`,
+			want:   map[string]string{"GET /admin/x": "api /api/admin/x", "GET /x": "open"},
+		},
+		"a condition exempts paths": {
+			routes: `route all * /* {"login":{},"when":"!path('/public/*')&&{path}!='/up'"}; route site * /* @www.io`,
+			want:   map[string]string{"GET www.io/public/x": "open", "GET www.io/up": "open", "GET www.io/x": "open"},
+		},
 		"guarded aliases of one page": {
 			routes: "route admin * /admin,/admin/* strip login; route spa * /app/* =/index.html login; " +
 				"route probe * /internal/health =/health login; route metrics * /metrics login; " +

@@ -76,13 +76,22 @@ func (s *search) claimOf(guarded *guardedPath, request *forwardedRequest, path s
 		return c, false
 	}
 
+	clientPath := guarded.clientPath(s.capturedValues)
+	matcher := guarded.source
+	if guarded.partOf != nil {
+		matcher = guarded.partOf.source
+		if !s.matchesLoosely(guarded.foldedSource, clientPath) {
+			return c, false
+		}
+	}
+
 	hosts := guarded.route.HostKeys()
 	hostIndex := slices.IndexFunc(hosts, func(key HostKey) bool { return key.Covers(HostKey(s.host)) })
 	host := hosts[max(hostIndex, 0)]
 	return claim{
 		guardedPath: guarded,
-		entry:       &Entry{Route: guarded.route, Host: host, Index: guarded.index, matcher: guarded.source},
-		path:        guarded.clientPath(s.capturedValues),
+		entry:       &Entry{Route: guarded.route, Host: host, Index: guarded.index, matcher: matcher},
+		path:        clientPath,
 		isExact:     isExact,
 		onHost:      hostIndex >= 0,
 	}, true
@@ -158,7 +167,7 @@ func (s *search) isPublished(c claim, request *forwardedRequest, path string) bo
 
 	exception := winner.Route
 	// A module there may authenticate, even if it does not say so.
-	isMissing := func(g Guard) bool { return g.Policy != "redirect" && !request.route.Enforces(g) }
+	isMissing := func(g Guard) bool { return g.Policy != "redirect" && s.avoids(request, exception, g, c.path) }
 	if slices.ContainsFunc(exception.Guards, isMissing) || !exception.sharesApplication(c.route) {
 		return false
 	}

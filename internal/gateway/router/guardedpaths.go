@@ -25,6 +25,11 @@ type guardedPath struct {
 	*forwardedPattern
 	route *Route
 	index int // in the paths of the route
+
+	// These are set if it is only the part of that pattern which the condition of a barrier singles out.
+	partOf       *guardedPath
+	foldedSource *pathtree.Pattern // the source of partOf, ignoring letter case
+	condition    string
 }
 
 // treePlace identifies a pattern in one of the trees of [guardedPaths].
@@ -76,6 +81,9 @@ func (e *guardedPathEdits) record(route *Route, delta int) {
 			path := &guardedPath{forwardedPattern: &patterns[i], route: route, index: i}
 			if path.singlesOutPaths() {
 				e.recordPath(destination.Application, path, delta > 0)
+			}
+			for _, part := range path.selections() {
+				e.recordPath(destination.Application, part, delta > 0)
 			}
 		}
 	}

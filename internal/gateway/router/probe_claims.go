@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
+	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
 // ForwardedPath is one path of a route as its service gets it, after stripPath or rewrite. Static analyses use it to
@@ -36,5 +37,18 @@ func (p ForwardedPath) Imposes(g Guard, open ForwardedPath, host HostKey) bool {
 	if open.route.hosts != nil && !p.route.HasHost(host) {
 		return false
 	}
-	return slices.Contains(p.route.barriers, g) && p.singlesOutPaths() && pathtree.Compare(open.exact, p.exact) > 0
+	if !slices.Contains(p.route.barriers, g) {
+		return false
+	}
+	return (p.singlesOutPaths() && pathtree.Compare(open.exact, p.exact) > 0) || p.imposesByCondition(g, open)
+}
+
+// imposesByCondition reports whether g runs only for paths that its condition singles out, and each of those is more
+// specific than open.
+func (p ForwardedPath) imposesByCondition(g Guard, open ForwardedPath) bool {
+	isLeftOpen := func(selected selectedPath) bool {
+		text, ok := p.forwardSelected(selected)
+		return selected.condition == g.When && (!ok || pathtree.Compare(open.exact, pathtree.Compile(text)) <= 0)
+	}
+	return when.SelectionOf(g.When).IsComplete && !slices.ContainsFunc(p.route.selected, isLeftOpen)
 }
