@@ -169,9 +169,10 @@ func TestOnlySlipsAreRefused(t *testing.T) {
 		// The module's login is needless only beside another one that every client must pass.
 		`"use": [{"key-auth": {}}, {"module": "report"}]`:                       "",
 		`"use": [{"module": "closed", "guard": true}, {"module": "report"}]`:    "",
-		`"use": [{"key-auth": {"optional": true}}, {"module": "report"}]`:       "add authenticate",
 		`"use": [{"key-auth": {}, "when": "path('/a')"}, {"module": "report"}]`: "add authenticate",
 		`"use": [{"ip": {"allow": "10.0.0.0/8"}}, {"module": "report"}]`:        "add authenticate",
+
+		`"use": [{"auth": {"any": [{"key-auth": {}}], "optional": true}}, {"module": "report"}]`: "add authenticate",
 
 		`"use": [{"authenticate": {"module": "chat"}}]`:                    "",
 		`"use": [{"key-auth": {}, "when": "path('/a/*', 'a/*')"}]`:         "",
