@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +31,7 @@ func (s *system) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	body := fmt.Sprintln(r.FormValue("route"), r.URL.EscapedPath(), r.Header["X-Variant"])
 	respond := r.FormValue("respond")
 	if !strings.HasPrefix(respond, "public") {
-		body += fmt.Sprintln(r.Header["X-User"], r.Header["X-Uid"], r.Header["X-Seen"])
+		body += fmt.Sprintln(verifiedValues(r, "X-User"), verifiedValues(r, "X-Uid"), r.Header["X-Seen"])
 	}
 
 	switch respond {
@@ -65,6 +66,12 @@ func (s *system) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	h.Set("Accept-Ranges", "bytes")
 	h.Set("Etag", fmt.Sprintf(`"%.8x"`, sha256.Sum256([]byte(body))))
 	http.ServeContent(keepsCacheControl{w, h["Cache-Control"]}, r, "page.txt", time.Time{}, strings.NewReader(body))
+}
+
+// verifiedValues returns an identity header without the client's own value. Whether that arrives depends on the steps of
+// other routes, so a response that showed it would need Vary.
+func verifiedValues(r *http.Request, name string) []string {
+	return slices.DeleteFunc(slices.Clone(r.Header[name]), func(value string) bool { return value == forged })
 }
 
 // keepsCacheControl sends the Cache-Control of a page also with errors such as 416, as many servers do.
