@@ -92,10 +92,22 @@ func guardServer(ctx caddy.Context, server *caddyhttp.Server) {
 			return
 		}
 		if checks[proxy] == nil {
-			checks[proxy] = &proxyCheck{applications: newApplications(proxy), placeInSite: place, starting: starting}
+			checks[proxy] = &proxyCheck{
+				applications: newApplications(proxy),
+				bypasses:     map[*guardedSite]*bypassCheck{},
+				placeInSite:  place,
+				starting:     starting,
+			}
 			slots[checks[proxy]] = slot
 		}
-		checks[proxy].sites = append(checks[proxy].sites, sites...)
+
+		check := checks[proxy]
+		check.sites = append(check.sites, sites...)
+		for _, s := range sites {
+			if s.gateways != nil {
+				check.bypasses[s] = newBypassCheck(s, proxy, check.applications)
+			}
+		}
 	}
 
 	var sites []*guardedSite
@@ -105,7 +117,11 @@ func guardServer(ctx caddy.Context, server *caddyhttp.Server) {
 		for _, slot := range s.Slots() {
 			add(slot, site.PlaceFinder(ctx, slot.Handler), guarded)
 		}
+		if guarded.gateways != nil {
+			site.NoteConstantRewrites(s.Slots())
+		}
 	}
+	site.NoteConstantRewrites(site.ErrorSlots(server))
 	for _, slot := range site.ErrorSlots(server) {
 		add(slot, nil, sites...) // nil: it has no place among the ordinary routes
 	}

@@ -18,11 +18,12 @@ import (
 )
 
 // proxyCheck runs before a reverse_proxy of a site that also has dgate. It removes forged identity headers. If the
-// proxy may lead to the application of guarded routes, another spelling of a guarded path has to pass those guards. It
+// proxy may lead to the application of guarded routes, another way to a guarded path has to pass those guards. It
 // serves no route, so the proxy keeps the requests that the site gives it.
 type proxyCheck struct {
 	sites        []*guardedSite // several if the proxy is in a named route or in handle_errors
 	applications *applications
+	bypasses     map[*guardedSite]*bypassCheck
 	placeInSite  func() *site.Place // nil in handle_errors
 	starting     context.Context    // done when requests have stopped waiting for the routes
 }
@@ -52,21 +53,42 @@ func (c *proxyCheck) serve(w http.ResponseWriter, r *http.Request, proxy, _ cadd
 		place = first.placeInSite
 	}
 
+	// A handler with fallthrough has checked its namespace, but does not know which application gets which path.
+	if verdictOf(r) == fellThrough && len(s.gateways) == 1 && len(namespaces) == 1 {
+		bypasses := c.bypasses[s].find(table, namespaces[0], r)
+		if bypasses == nil {
+			return proxy.ServeHTTP(w, r)
+		}
+		if passed, err := namespaces[0].verify(bypasses, w, r); !passed {
+			return err
+		}
+		return serveWithoutLogins(namespaces, place, w, r, proxy)
+	}
+
 	// Guards need the client's credentials, and set identity headers. So each of these passes covers all namespaces.
 	for _, n := range namespaces {
 		match := n.UnroutedMatch()
 		dropForgedHeaders(place, &match, r)
 	}
 	for _, n := range namespaces {
-		if ambiguity := c.findAmbiguity(s, table, n, r); ambiguity != nil {
+		ambiguity := c.findAmbiguity(s, table, n, r)
+		if ambiguity = combineAmbiguities(ambiguity, c.bypasses[s].find(table, n, r)); ambiguity != nil {
 			if passed, err := n.verify(ambiguity, w, r); !passed {
 				return err
 			}
 		}
 	}
+	return serveWithoutLogins(namespaces, place, w, r, proxy)
+}
+
+// serveWithoutLogins withholds the logins of the namespaces from a request, and passes it to proxy.
+func serveWithoutLogins(
+	namespaces []siteNamespace, place func() *site.Place, w http.ResponseWriter, r *http.Request,
+	proxy caddyhttp.Handler,
+) error {
 	for _, n := range namespaces {
 		match := n.UnroutedMatch()
-		withholdLoginsFromSite(first.app, place, &match, r)
+		withholdLoginsFromSite(n.handler.app, place, &match, r)
 	}
 	return proxy.ServeHTTP(w, r)
 }
@@ -84,16 +106,11 @@ func (c *proxyCheck) siteOf(r *http.Request) *guardedSite {
 	return nil
 }
 
-// needsCheck reports whether the site has dgate, and none of its handlers has done the proxy's check already.
+// needsCheck reports whether the site has dgate, and no route has decided about the request. A refused request gets
+// only to the proxy of an error page.
 func (s *guardedSite) needsCheck(r *http.Request) bool {
-	switch verdictOf(r) {
-	case unchecked:
-		return s.gateways != nil
-	case fellThrough: // that covers one namespace
-		return len(s.gateways) > 1
-	default: // a refused request gets only to the proxy of an error page
-		return false
-	}
+	v := verdictOf(r)
+	return s.gateways != nil && (v == unchecked || v == fellThrough)
 }
 
 // serveWithoutRoutes serves a request while the node has no routes, because of cause. The rest of the site must not
@@ -186,12 +203,13 @@ func combineAmbiguities(a, b *router.Ambiguity) *router.Ambiguity {
 	switch {
 	case a == nil:
 		return b
-	case b == nil || len(a.Routes) == 0: // without routes, no request can pass
+	case b == nil || cannotPass(a):
 		return a
-	case len(b.Routes) == 0:
+	case cannotPass(b):
 		return b
 	}
 
+	a.Bypasses = append(a.Bypasses, b.Bypasses...)
 	for _, route := range b.Routes {
 		if !slices.Contains(a.Routes, route) {
 			a.Routes = append(a.Routes, route)
@@ -200,12 +218,15 @@ func combineAmbiguities(a, b *router.Ambiguity) *router.Ambiguity {
 	return a
 }
 
+func cannotPass(a *router.Ambiguity) bool { return len(a.Routes) == 0 && len(a.Bypasses) == 0 }
+
 // verify reports whether a request passes the guards of an ambiguity. If not, the request has been answered, or err is
 // for Caddy.
 func (n siteNamespace) verify(
 	ambiguity *router.Ambiguity, w http.ResponseWriter, r *http.Request,
 ) (passed bool, err error) {
 	route := routedRequest{state: request.StateOf(r), host: r.Host, began: time.Now()}
+	route.state.RestorePasswords(r) // a handler with fallthrough may have withheld them
 	route.Match = n.UnroutedMatch()
 	route.Match.Routing.Ambiguity = ambiguity
 	route.Err = httpmsg.Errorf(http.StatusNotFound, "the site's own proxy serves the request")

@@ -3,12 +3,15 @@ package policies
 import (
 	"encoding/base64"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -134,6 +137,90 @@ func TestSiteProxyKeepsItsRequests(t *testing.T) {
 		if got := g.echoOf(name, "GET "+tt.path).Upstream; got != tt.upstream {
 			t.Errorf("%s: GET %s reached %s, want %s", name, tt.path, got, tt.upstream)
 		}
+	}
+}
+
+func TestSiteProxyAfterRewriteNeedsGuard(t *testing.T) {
+	t.Parallel()
+	const files = "handle_path /files/* { reverse_proxy APP }"
+	guarded := map[string]string{
+		"handle-path": "dgate /api/*; " + files,
+		"blocks":      "handle /api/* { dgate }; " + files,
+		"fallthrough": "route { dgate /api/* { fallthrough }; uri strip_prefix /files; reverse_proxy APP }",
+		"own-rewrite": "dgate /api/*; @f path_regexp ^/files(.*); reverse_proxy @f APP { rewrite {re.1} }",
+	}
+	sites := map[string]string{
+		"other-app": "dgate /api/*; handle_path /files/* { reverse_proxy OTHER }",
+		"constant":  "dgate /api/*; handle /files/* { rewrite * /api/health; reverse_proxy APP }",
+		"excluded":  "@api { path /api/*; not path /api/live/* }; dgate @api; " + files,
+		"rest":      files + "; handle { dgate }",
+	}
+	maps.Copy(sites, guarded)
+
+	const services = `services: [{name: app, urls: ["APP"]}, {name: other, urls: ["OTHER"]}]` + "\n"
+	for name, resources := range map[string]string{
+		"narrow route": services + "routes: [{name: api, paths: [/api/*], service: app, use: [key-auth: {}]}]",
+		"wide route":   services + "routes: [{name: api, paths: [/*], service: app, use: [key-auth: {}]}]",
+		"namespace": services + "routes: [{name: api, paths: [/api/*], service: app}]\n" +
+			"namespaces: [{name: default, use: [key-auth: {}]}]",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := startOpenSites(t, "", sites, resources)
+			key := g.Consumer("ada")
+
+			for host := range guarded {
+				if got := g.visit(host, "GET /files/api/o"); got.Status != http.StatusUnauthorized {
+					t.Errorf("%s: without a key: got %s, want 401", host, got)
+				}
+				for _, path := range []string{"/files/API/o", "/files/api;v=1/o", "/files/api"} {
+					if g.reachesApp(host, "GET "+path) {
+						t.Errorf("%s: GET %s reached the application without a key", host, path)
+					}
+				}
+				if got := g.echoOf(host, "GET /files/api/o X-API-Key="+key).Path; got != "/api/o" {
+					t.Errorf("%s: with a key, the application got %s, want /api/o", host, got)
+				}
+				g.echoOf(host, "GET /files/logo.png")
+			}
+
+			g.echoOf("other-app", "GET /files/api/o")
+			g.echoOf("constant", "GET /files/x")
+			g.echoOf("excluded", "GET /files/api/live/feed")
+			g.echoOf("rest", "GET /files/logo.png")
+		})
+	}
+}
+
+func TestSiteProxyBesideRewritingRouteNeedsGuard(t *testing.T) {
+	t.Parallel()
+	guarded := map[string]string{
+		"matcher":     "dgate /v1/*; reverse_proxy APP",
+		"fallthrough": "dgate { fallthrough }; reverse_proxy APP",
+	}
+	sites := map[string]string{
+		"other-app": "dgate /v1/*; reverse_proxy OTHER",
+		"selected":  "handle /api/live/* { reverse_proxy APP }; handle { dgate }",
+		"excluded":  "@rest not path /api/live/*; dgate @rest; reverse_proxy APP",
+	}
+	open := slices.Collect(maps.Keys(sites))
+	maps.Copy(sites, guarded)
+
+	g := startOpenSites(t, "", sites, `
+services: [{name: app, urls: ["APP"]}]
+routes: [{name: api, paths: [/v1/*], rewrite: "/api/{*}", service: app, use: [basic-auth: {secret: staff}]}]`)
+	g.Put("secret", "staff", fields{"data": "ada:" + hashOfPassword(t)})
+
+	for host := range guarded {
+		if got := g.visit(host, "GET /api/live/feed"); got.Status != http.StatusUnauthorized {
+			t.Errorf("%s: without a login: got %s, want 401", host, got)
+		}
+		login := "Authorization: " + fixture.BasicLogin("ada:sesame")
+		expectUpstreamHeader(g.Gateway, "/api/live/feed", "Authorization", "", "Host: "+host, login)
+		g.echoOf(host, "GET /about")
+	}
+	for _, host := range open {
+		g.echoOf(host, "GET /api/live/feed")
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
@@ -93,6 +94,28 @@ func (sp *Spellings) Evasions(host, sent string) []Evasion {
 		}
 	}
 	return evasions
+}
+
+// Routed returns the readings of an escaped path that would reach a dgate handler unchanged, if a client sent them.
+func (sp *Spellings) Routed(host, path string) (routed []router.RoutedPath) {
+	readings := []string{path}
+	for _, evasion := range sp.Evasions(host, path) {
+		readings = append(readings, evasion.Path)
+	}
+	readings = append(readings, strings.ToLower(path)) // Caddy's matchers ignore letter case, but routes do not
+
+	for _, reading := range slices.Compact(readings) {
+		for _, stop := range sp.gatewayStops(host, reading) {
+			if urlpath.Normalize(stop.escapedPath) != urlpath.Normalize(reading) {
+				continue
+			}
+			const arbitraryPath = "/-"
+			isSame := func(other Stop) bool { return other.Handler == stop.Handler }
+			takesAll := slices.ContainsFunc(sp.gatewayStops(host, arbitraryPath), isSame)
+			routed = append(routed, router.RoutedPath{Escaped: reading, IsSingledOut: !takesAll})
+		}
+	}
+	return routed
 }
 
 // appendLooseSpellings appends the spellings of an escaped path with another letter case or trailing slash, if the

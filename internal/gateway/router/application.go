@@ -129,9 +129,12 @@ func escapeNormal(path string) string {
 }
 
 // isDirect reports whether the route serves all hosts, and its applications get the client's path.
-func (route *Route) isDirect() bool {
+func (route *Route) isDirect() bool { return route.hosts == nil && route.keepsPath() }
+
+// keepsPath reports whether the route's applications get the client's path.
+func (route *Route) keepsPath() bool {
 	hasBasePath := func(d resource.Destination) bool { return d.BasePath != "" }
-	return route.hosts == nil && !route.Resource.StripPath && route.rewriteTemplate == nil &&
+	return !route.Resource.StripPath && route.rewriteTemplate == nil &&
 		!slices.ContainsFunc(route.Destinations, hasBasePath)
 }
 
