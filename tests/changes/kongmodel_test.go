@@ -197,10 +197,13 @@ func TestImportKongAgainstModel(t *testing.T) {
 				continue
 			}
 
-			// Unlike Kong, the gateway rejects /ab if stripping /a turns it into the guarded /a/b.
+			// Unlike Kong, the gateway rejects /ab if stripping /a turns it into the guarded /a/b. It also
+			// redirects /a to the guarded /a/.
 			explanation := g.CLI("explain", request.Method, request.Header.Get("Host")+request.URL,
 				"-H", "X-A: "+request.Header.Get("X-A"), "-H", "X-B: "+request.Header.Get("X-B"))
-			if got != "400" || !strings.Contains(explanation, "ambiguous path") {
+			isRejected := got == "400" && strings.Contains(explanation, "ambiguous path")
+			isRedirected := got == "302" && strings.Contains(explanation, "redirected to its directory")
+			if !isRejected && !isRedirected {
 				t.Fatalf("seed %d: %v: got %s, want one of %q\n%s\n%s", seed, request, got, want, text, explanation)
 			}
 		}

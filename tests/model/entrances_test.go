@@ -178,7 +178,7 @@ func (m *entranceModel) checkPlainRequest(w wire, page string, byOpenRoute bool)
 		m.seen["guarded page for an insider, by an open route"]++
 	case inside.path == page:
 		m.seen["guarded page for an insider"]++
-	case !byOpenRoute || m.app.guard.portable:
+	default:
 		m.report("an insider is refused", "%s got %+v, want %s", w, inside, page)
 	}
 
@@ -242,6 +242,9 @@ func playUnguarded(t *testing.T, b build) transcript {
 		d := dice{rand.New(rand.NewPCG(3, uint64(i)))} // both builds must get the same
 		app := d.application(upstream)
 		app.guard = nil
+		if app.site == "standby" { // it gets no request that the gateway rejects, with or without a guard
+			app.site = "alone"
+		}
 		// A path that a hook edits is rewritten with or without a guard.
 		app.open = slices.DeleteFunc(app.open, func(e entrance) bool { return e.prefix == "/" && e.directory != "/" })
 		m.store(i, app)

@@ -50,7 +50,7 @@ func playHooks(t *testing.T, b build) transcript {
 				name := module + "-" + around
 				route := hookRoute(name, module, source, form, surroundings[around])
 				if !tryApply(t, g.caddy, putOperation("route", form, name, route)) {
-					if form == "use" { // the other forms rightly refuse some, such as a handler before a guard
+					if form == "use" { // the other forms rightly refuse some
 						b.refuses(t, name)
 					}
 					continue
@@ -74,6 +74,9 @@ func hookRoute(name, module, source, form string, around surrounding) object {
 	if strings.Contains(source, "export default") { // a Worker must be the last step
 		route["use"] = slices.Concat(around.steps, []object{{"module": module, "origin": true}})
 	}
+	if strings.Contains(source, "requestHandler") && slices.ContainsFunc(around.steps, isLogin) {
+		route["use"] = slices.Concat(around.steps, []object{{"module": module}}) // it must not precede a guard
+	}
 	if form == "modules" {
 		route["use"], route["modules"] = around.steps, []string{module}
 		if strings.Contains(source, "requestHandler") { // in this form, the service would respond instead
@@ -81,11 +84,14 @@ func hookRoute(name, module, source, form string, around surrounding) object {
 		}
 	}
 
-	isGuard := func(step object) bool { return step["key-auth"] != nil || step["jwt"] != nil }
-	if form == "safe" && !slices.ContainsFunc(around.steps, isGuard) {
+	if form == "safe" && !slices.ContainsFunc(around.steps, isLogin) {
 		route["public"] = true
 	}
 	return route
+}
+
+func isLogin(step object) bool {
+	return step["key-auth"] != nil || step["jwt"] != nil || step["basic-auth"] != nil
 }
 
 func putOperation(kind, namespace, name string, fields object) string {

@@ -75,7 +75,6 @@ var (
 var surroundings = map[string]surrounding{
 	"alone":     {},
 	"key":       {steps: []object{useKey}},
-	"probe":     {steps: []object{{"caddy": "respond ok", "when": "{header.X-API-Key} == ''"}, useKey}},
 	"limit":     {steps: []object{{"rate-limit": object{"limit": 4, "window": "month"}}}},
 	"password":  {steps: []object{{"basic-auth": object{"secret": "passwords"}}}},
 	"grpc-web":  {steps: []object{{"grpc-web": object{}}}},
@@ -83,6 +82,10 @@ var surroundings = map[string]surrounding{
 	"in-flight": {steps: []object{{"concurrency": object{"limit": 100}}}},
 	"cache":     {steps: []object{useCache}},
 	"jwt-cache": {steps: []object{useJWT, useCache}},
+	"probe": {steps: []object{
+		{"caddy": "respond ok", "when": "{header.X-API-Key} == ''", "public": true},
+		useKey,
+	}},
 	"quota": {steps: []object{
 		{"key-auth": object{}, "when": "{header.Authorization} == ''"},
 		{"jwt": useJWT["jwt"], "when": "{header.Authorization} != ''"},

@@ -10,14 +10,14 @@ modules:
   - {name: paging, payloadFile: paging.ts}
   - {name: model, payloadFile: model.ts}
 services:
-  - {name: catalog, urls: ["http://catalog.test:8080"], use: [key-auth: {}]}
+  - {name: catalog, urls: ["http://catalog.test:8080"]}
   - {name: orders, urls: ["http://orders.test/{env.STAGE}"], requestTimeout: "{env.TIMEOUT}"}
 consumers:
   - {name: ada, plan: gold, data: {stage: "{env.STAGE}"}}
 keys:
   - {name: ada, consumer: ada, value: "{env.ADA_KEY}"}
 routes:
-  - {name: catalog, paths: [/catalog/*], service: catalog, use: [module: paging]}
+  - {name: catalog, paths: [/catalog/*], service: catalog, use: [key-auth: {}, module: paging]}
   - name: admin
     paths: [/admin/*]
     service: orders
