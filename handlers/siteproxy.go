@@ -72,7 +72,8 @@ func (c *proxyCheck) serve(w http.ResponseWriter, r *http.Request, proxy, _ cadd
 	}
 	for _, n := range namespaces {
 		ambiguity := c.findAmbiguity(s, table, n, r)
-		if ambiguity = combineAmbiguities(ambiguity, c.bypasses[s].find(table, n, r)); ambiguity != nil {
+		ambiguity = combineAmbiguities(ambiguity, c.bypasses[s].find(table, n, r))
+		if ambiguity != nil {
 			if passed, err := n.verify(ambiguity, w, r); !passed {
 				return err
 			}

@@ -62,7 +62,8 @@ func TestRetiredSettingsAreNotOffered(t *testing.T) {
 	} {
 		got := sh.run(t, line)
 		text := strings.ToLower(got.Stdout + got.Stderr)
-		if !strings.Contains(text, "name") || strings.Contains(text, "paths") || strings.Contains(text, "strictguards") {
+		showsRetired := strings.Contains(text, "paths") || strings.Contains(text, "strictguards")
+		if !strings.Contains(text, "name") || showsRetired {
 			t.Errorf("%s printed %+v, want the fields without the retired ones", line, got)
 		}
 	}

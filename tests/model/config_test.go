@@ -329,7 +329,9 @@ func (c config) resources(upstreams map[string]string) map[resourceID]string {
 
 		for _, r := range n.routes {
 			add(resourceID{"service", name, r.name}, object{
-				"urls": []string{upstreams[r.name] + "?route=" + name + "/" + r.name}, "retries": 0, "use": r.serviceUse,
+				"urls":    []string{upstreams[r.name] + "?route=" + name + "/" + r.name},
+				"retries": 0,
+				"use":     r.serviceUse,
 			})
 			fields := object{
 				"paths":     []string{patterns[r.pattern].source},

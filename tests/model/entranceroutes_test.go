@@ -36,7 +36,10 @@ func guardedEntrances(directory string) []entrance {
 	entrances := []entrance{
 		plain, plain, plain,
 		{prefix: directory, fields: object{"paths": []string{directory + "*"}, "service": "twin"}},
-		{prefix: "/staff/", fields: object{"paths": []string{"/staff/*"}, "rewrite": directory + "{*}", "service": "app"}},
+		{
+			prefix: "/staff/",
+			fields: object{"paths": []string{"/staff/*"}, "rewrite": directory + "{*}", "service": "app"},
+		},
 		{prefix: "/staff/", fields: object{"paths": []string{"/staff/*"}, "stripPath": true, "service": "guarded"}},
 	}
 	for i := range entrances {

@@ -333,8 +333,8 @@ func (s site) routeOf(p sitePage) (found *siteRoute, otherMethod bool) {
 	return found, otherMethod
 }
 
-// isGuardedOnOtherHosts reports whether a page has a more specific route with steps, which lacks the request only because
-// of its hosts. The gateway may then apply that route's guards, as TestGuardedPagesStayGuarded checks.
+// isGuardedOnOtherHosts reports whether a page has a more specific route with steps, which lacks the request only
+// because of its hosts. The gateway may then apply that route's guards, as TestGuardedPagesStayGuarded checks.
 func (s site) isGuardedOnOtherHosts(p sitePage) bool {
 	own, _ := s.routeOf(p)
 	return own != nil && slices.ContainsFunc(s.routes, func(r siteRoute) bool {

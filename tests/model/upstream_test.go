@@ -68,8 +68,8 @@ func (s *system) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(keepsCacheControl{w, h["Cache-Control"]}, r, "page.txt", time.Time{}, strings.NewReader(body))
 }
 
-// verifiedValues returns an identity header without the client's own value. Whether that arrives depends on the steps of
-// other routes, so a response that showed it would need Vary.
+// verifiedValues returns an identity header without the client's own value. Whether that arrives depends on the steps
+// of other routes, so a response that showed it would need Vary.
 func verifiedValues(r *http.Request, name string) []string {
 	return slices.DeleteFunc(slices.Clone(r.Header[name]), func(value string) bool { return value == forged })
 }

@@ -157,7 +157,10 @@ func TestReportsShowOrderOfWaitingSteps(t *testing.T) {
 	split := []fields{{"service": "up", "weight": 1}, {"service": "open", "weight": 1}}
 	g.Put("route", "split", fields{"paths": []string{"/split"}, "split": split, "use": []any{traced("1")}})
 	stepLine := regexp.MustCompile(`step \d+ +(\S+)`)
-	for path, want := range map[string]string{"/r": "cors key-auth module caddy", "/split": "key-auth module module"} {
+	for path, want := range map[string]string{
+		"/r":     "cors key-auth module caddy",
+		"/split": "key-auth module module", //nolint:dupword // one for each share
+	} {
 		out := g.CLI("explain", "GET", g.Site+path)
 		var got []string
 		for _, match := range stepLine.FindAllStringSubmatch(out, -1) {

@@ -228,7 +228,7 @@ func TestNobodyGetsAnotherUsersResponse(t *testing.T) {
 					}
 				})
 				synctest.Wait()
-				time.Sleep(rapid.SampledFrom([]time.Duration{0, 0, 1, 3, 7}).Draw(rt, "pause") * time.Second)
+				time.Sleep(time.Duration(rapid.SampledFrom([]int{0, 0, 1, 3, 7}).Draw(rt, "pause")) * time.Second)
 			}
 			clients.Wait()
 			time.Sleep(time.Hour) // for background revalidations

@@ -8,12 +8,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// localDirectives are those beyond the default ones that read no file, and send the request nowhere.
-var localDirectives = Allowlist{"abort", "handle", "handle_path", "map", "route", "vars"}
-
 // MayRefuse implements [policyinfo.Refuser].
 func (h *Handler) MayRefuse() bool {
-	used, err := slices.Concat(localDirectives, NamedMatchers(h.text)).checkText(h.text)
+	// Like the default directives, these read no file, and send the request nowhere.
+	local := Allowlist{"abort", "handle", "handle_path", "map", "route", "vars"}
+	used, err := slices.Concat(local, NamedMatchers(h.text)).checkText(h.text)
 	if err != nil {
 		return false
 	}

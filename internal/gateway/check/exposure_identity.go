@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
-
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -178,7 +177,8 @@ func identityHeadersOf(services []*resource.Service, routes []*router.Route) map
 // headersSetByService returns the identity headers that a service sets.
 func headersSetByService(service *resource.Service) (headers []string) {
 	for _, name := range gateway.IdentityHeadersOfService(service) {
-		if name = http.CanonicalHeaderKey(name); gateway.CanReserveHeader(name) {
+		name = http.CanonicalHeaderKey(name)
+		if gateway.CanReserveHeader(name) {
 			headers = append(headers, name)
 		}
 	}

@@ -79,7 +79,8 @@ func (c traitCache) avoidedServiceGuards(
 ) (found lint.Findings) {
 	common := slices.Concat(n.Steps(), route.Resource.Steps())
 	isCommon := func(step resource.Step) bool {
-		return slices.ContainsFunc(common, func(s resource.Step) bool { return asRouterGuard(s) == asRouterGuard(step) })
+		guard := asRouterGuard(step)
+		return slices.ContainsFunc(common, func(s resource.Step) bool { return asRouterGuard(s) == guard })
 	}
 
 	for i, lateStep := range route.Steps {

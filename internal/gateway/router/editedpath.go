@@ -78,7 +78,8 @@ func (m *Match) captureOwnPattern() (matched bool, _ error) {
 	pattern, _ := m.Route.bestMatcher(path)
 	if pattern == nil { // a hook that trims final slashes turns /docs/ into /docs, which still belongs to /docs/*
 		path += "/"
-		if pattern, _ = m.Route.bestMatcher(path); pattern == nil {
+		pattern, _ = m.Route.bestMatcher(path)
+		if pattern == nil {
 			return false, nil
 		}
 		m.Path += "/"

@@ -92,7 +92,7 @@ func join(namespace, early, late []*step) []*step {
 
 	var ahead, waiting []*step
 	for _, s := range early {
-		waits := false
+		var waits bool
 		if waiting == nil {
 			waits = s.needsLogin(slices.Concat(namespace, ahead), late[:afterLogin])
 		} else {
@@ -115,7 +115,8 @@ func join(namespace, early, late []*step) []*step {
 
 // separateRewrites takes the steps that rewrite the path out of those up to a login. The route's steps are written for
 // the path before that, so a rewrite would lead requests past their conditions. ok is false if the rewrites cannot run
-// later, because a step after them may decide by the new path. A condition is no obstacle: the chain evaluates it again.
+// later, because a step after them may decide by the new path. A condition is no obstacle: the chain evaluates it
+// again.
 func separateRewrites(steps []*step) (rest, rewrites []*step, ok bool) {
 	for _, s := range steps {
 		t := &s.traits

@@ -46,7 +46,7 @@ type Traits struct {
 	NeverServesContent bool
 	// ServesContent is true if the step is known to send a successful response to some requests.
 	ServesContent bool
-	// ServesOnlyConstantText is true if those responses have nothing that a guard protects, like that of a health check.
+	// ServesOnlyConstantText is true if those responses have nothing that a guard protects, as for a health check.
 	// Before a guard, such a step counts as public.
 	ServesOnlyConstantText bool
 

@@ -16,14 +16,19 @@ type deadInput struct {
 	advice string
 }
 
-var (
-	deadPath = deadInput{regexp.MustCompile(`^[\w^]`), "begin the path with /"}
-	deadHost = deadInput{regexp.MustCompile(`^[\w.*-]+:(\d+$|//)`), "write the host without scheme and port"}
+func deadPath() deadInput {
+	return deadInput{regexp.MustCompile(`^[\w^]`), "begin the path with /"}
+}
 
-	deadInputsByMatcher     = map[string]deadInput{"path": deadPath, "host": deadHost}
+func deadHost() deadInput {
+	return deadInput{regexp.MustCompile(`^[\w.*-]+:(\d+$|//)`), "write the host without scheme and port"}
+}
+
+var (
+	deadInputsByMatcher     = map[string]deadInput{"path": deadPath(), "host": deadHost()}
 	deadInputsByPlaceholder = map[string]deadInput{
-		"http.request.uri.path":          deadPath,
-		"http.request.host":              deadHost,
+		"http.request.uri.path":          deadPath(),
+		"http.request.host":              deadHost(),
 		"http.request.method":            {regexp.MustCompile(`^[a-z]+$`), "write the method in upper case"},
 		policyinfo.HeaderPrefix + "Host": {regexp.MustCompile(`.`), "write {host}, because {header.Host} is empty"},
 	}
