@@ -194,7 +194,7 @@ func TestNginxExpressions(t *testing.T) {
 	f := startNginx(t)
 	f.nginx("web/site", "/", "site")
 	f.nginx("shop/admin", "/admin", "b", "whitelist-source-range", "10.0.0.0/8")
-	f.want("/ADMIN", "web/site")
+	f.want("/ADMIN", "400") // the site gets no other spelling of a guarded path
 	f.wantProblem(f.nginx("shop/app", "/app/(.*)", "a", "rewrite-target", "/?p=$1"), "rewrite-target")
 	f.want("/app/x", "500")
 	f.wantProblem(f.nginx("shop/app", "/app(/|$)(.*)", "a", "rewrite-target", "/$2"), "")
