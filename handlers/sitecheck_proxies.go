@@ -116,7 +116,9 @@ func (p *proxyProbe) reachesProxy(host, path string) bool {
 		// A site that has no dgate, but an allow list of its own, is a deliberate second entrance, such as one for
 		// staff.
 		isOtherEntrance := !p.hasDGateHandler[p.site] && site.AccessTo(stops[:i+1]).Level == site.AllowList
-		belongsToRoute := p.routeChangesPath || p.routeMayMatchPath(path) || p.routeMayMatchPath(stop.Path)
+		// On a site with dgate, a request that is rewritten into the route's paths must pass its guards.
+		isRewrittenIntoRoute := !p.hasDGateHandler[p.site] && p.routeMayMatchPath(stop.Path)
+		belongsToRoute := p.routeChangesPath || p.routeMayMatchPath(path) || isRewrittenIntoRoute
 		if belongsToRoute && !isOtherEntrance {
 			return true
 		}

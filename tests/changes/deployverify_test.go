@@ -336,6 +336,8 @@ func TestDeployNamesWhatTestsMiss(t *testing.T) {
 			secret: login → secret: login, cookie_secret: cookies`
 	)
 
+	// The candidate of a new host covers all namespaces, so it must not begin at the same moment as another.
+	var candidates sync.RWMutex
 	var running sync.WaitGroup
 	for i, tt := range []struct{ name, before, edits, flags, want string }{
 		{name: "changed cache", edits: "ttl: 1h → ttl: 2h", flags: verify, want: cacheNote + "route $NS/catalog"},
@@ -362,6 +364,13 @@ func TestDeployNamesWhatTestsMiss(t *testing.T) {
 			t.Run(tt.name, func(t *testing.T) {
 				s := newVerifiedShop(t, g, fmt.Sprint("shop", i), tt.before)
 				s.edit(tt.edits)
+
+				turn := candidates.RLocker()
+				if tt.edits == addHost {
+					turn = &candidates
+				}
+				turn.Lock()
+				defer turn.Unlock()
 
 				out, _ := s.deploy(tt.flags)
 				s.WantText("the output", out, s.expand(tt.want))

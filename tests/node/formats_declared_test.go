@@ -22,7 +22,8 @@ const (
 // are only compared with answers.json.
 func (s *stored) checkDeclared() {
 	s.checkContains(s.get("/standard", 200), `{"missing":null}`)
-	s.checkContains(s.get("/page", 200), "please log in")
+	// Without servesRefused, the guard's 401 would stay. The module's 200 is withheld, because its step is not public.
+	s.get("/page", 403)
 
 	s.get("/shared", 200, "Authorization", s.bearer("guest"))
 	s.checkContains(s.get("/shared", 200, "Authorization", s.bearer("admin")), "; hit")

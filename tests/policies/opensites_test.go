@@ -329,7 +329,7 @@ func TestUnguardedProxies(t *testing.T) {
 			),
 			api,
 			"GET /old/api/a",
-			true,
+			false,
 		},
 		"route strips its path": {
 			singleSite("handle /api/* { dgate };" + rest),
