@@ -43,8 +43,8 @@ func (c *cluster) role(i int, id string) MemberRole {
 func TestSparesReplaceStoppedVoters(t *testing.T) {
 	t.Parallel()
 	soon := func(_ int, cfg *Config) { cfg.timing.members.replaceVoterAfter = 300 * time.Millisecond }
-	c := newCluster(t, 1, joining, soon)
-	c.grow(3, 3, soon)
+	c := newCluster(t, 1, joining, soon, fixedPort(t))
+	c.grow(3, 3, soon, fixedPort(t))
 	ids := []string{c.nodes[0].Status().ID, c.nodes[1].Status().ID, c.nodes[2].Status().ID}
 
 	for old, id := range ids {

@@ -13,8 +13,8 @@ import (
 // An edge follows a cluster that has restored its backup only if its join list names that cluster.
 func TestEdgesFollowRestore(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, joining)
-	c.grow(3, 1, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
+	c := newCluster(t, 1, joining, fixedPort(t))
+	c.grow(3, 1, fixedPort(t), func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
 	write(t, c.nodes[0], service("before", "http://a"))
 	c.awaitSameState()
 	c.reopen(func(_ int, cl *Cluster) { cl.Join = []string{ports.Free(t)} }, 2)

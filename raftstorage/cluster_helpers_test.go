@@ -12,7 +12,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/waittest"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
-	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
 
 // clusterTiming is a timing for clusters in tests: nobody waits to be admitted. Elections take as long as usual, or
@@ -66,7 +65,7 @@ func (c *cluster) add(changes ...func(i int, cfg *Config)) int {
 	i := len(c.nodes)
 	cfg := Config{
 		Dir: c.t.TempDir(), timing: clusterTiming(), noBackgroundTasks: true,
-		Cluster: &Cluster{NodeName: numbered("node", i), Listen: ports.Free(c.t), Secret: c.secret},
+		Cluster: &Cluster{NodeName: numbered("node", i), Listen: "127.0.0.1:0", Secret: c.secret},
 	}
 	if i > 0 {
 		cfg.Cluster.Join = []string{c.nodes[0].Status().Address}

@@ -15,14 +15,20 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
+	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
+
+// fixedPort keeps a node's address when it is repaired or restarted.
+func fixedPort(t *testing.T) func(int, *Config) {
+	return func(_ int, cfg *Config) { cfg.Cluster.Listen = ports.Free(t) }
+}
 
 // newThreeVoterCluster returns a cluster whose first node has no join list.
 func newThreeVoterCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := newCluster(t, 1, joining)
-	c.grow(3, 3)
+	c := newCluster(t, 1, joining, fixedPort(t))
+	c.grow(3, 3, fixedPort(t))
 	c.awaitSameState()
 	return c
 }
@@ -304,8 +310,8 @@ func TestRepairKeepsQuorum(t *testing.T) {
 
 func TestRestartDuringRepair(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, joining)
-	c.grow(2, 1, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
+	c := newCluster(t, 1, joining, fixedPort(t))
+	c.grow(2, 1, fixedPort(t), func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
 	c.awaitSameState()
 	s, id := c.nodes[1].store, c.nodes[1].ID()
 	s.configureMu.Lock() // holds the repair back before it replaces the files
