@@ -221,7 +221,7 @@ func combineAmbiguities(a, b *router.Ambiguity) *router.Ambiguity {
 
 func cannotPass(a *router.Ambiguity) bool { return len(a.Routes) == 0 && len(a.Bypasses) == 0 }
 
-// verify reports whether a request passes the guards of an ambiguity. If not, the request has been answered, or err is
+// verify reports whether a request passes the guards of an ambiguity. If not, the client has its response, or err is
 // for Caddy.
 func (n siteNamespace) verify(
 	ambiguity *router.Ambiguity, w http.ResponseWriter, r *http.Request,

@@ -198,6 +198,7 @@ func (n *Namespace) compileRoute(
 	compiled.NeedsParams = compiled.Scripts() != nil // modules get the path parameters
 	if compiled.NeedsParams {
 		compiled.ModuleEffects = sync.OnceValue(compiled.moduleEffects)
+		compiled.AddModuleBarriers(owners, compiled.moduleMayRefuse)
 		compiled.uncalledLogins = compiled.possibleSkippedLogins()
 	}
 	if compiled.Service != nil {

@@ -29,6 +29,13 @@ func (rt *Route) moduleEffects() map[string]router.Effects {
 	return all
 }
 
+// moduleMayRefuse reports whether a module of the route seems to check who the client is.
+func (rt *Route) moduleMayRefuse(name string) bool {
+	return slices.ContainsFunc(rt.Scripts(), func(step *script.Step) bool {
+		return step.Names.Module == name && step.MayRefuse()
+	})
+}
+
 // endsWith reports whether a module is the last thing that the route runs, for all its requests, and is no guard.
 func (rt *Route) endsWith(module *script.Step) bool {
 	if rt.FinalModule != nil {

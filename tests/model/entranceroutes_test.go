@@ -105,7 +105,6 @@ var entranceModules = map[string]string{
 // entranceGuard is a step that admits insiders, and no outsider.
 type entranceGuard struct {
 	step     object
-	unknown  bool // it is not declared as a guard, so it holds only against other spellings of its own paths
 	setsUser bool // the application trusts X-User
 }
 
@@ -114,7 +113,7 @@ var entranceGuards = []entranceGuard{
 	{step: object{"key-auth": object{"headers": object{"X-User": "id"}}}, setsUser: true},
 	{step: object{"ip": object{"allow": "10.0.0.0/8"}}},
 	{step: object{"module": "pass", "guard": true}},
-	{step: object{"module": "pass"}, unknown: true},
+	{step: object{"module": "pass"}},
 }
 
 // entranceSites are the ways to put dgate into a site. APP stands for the application's address.
@@ -140,12 +139,6 @@ func (d dice) application(upstream pageServer) application {
 		site:     roll(d, "alone", "alone", "alone", "fallthrough", "standby", "matcher"),
 		guard:    new(roll(d, entranceGuards...)),
 		guarded:  roll(d, guardedEntrances(roll(d, "/admin/", "/admin/", "/internal/", "/reports/"))...),
-	}
-
-	if a.guard.unknown {
-		a.guarded = guardedEntrances(a.guarded.directory)[0]
-		a.open = openEntrances[:1]
-		return a
 	}
 
 	if a.site == "alone" {

@@ -167,6 +167,54 @@ func TestGuardModuleChecksOtherRoutes(t *testing.T) {
 	}
 }
 
+// A module that rejects clients with 401 or 403 needs no guard: true for that, which the field modules cannot say.
+func TestUndeclaredGuardChecksOtherRoutes(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	g.Service("up", fields{}, harness.NewUpstream(t, "app", harness.HTTP).URL)
+	g.Module("login", `
+		export const requestModifier = (ctx) => {
+			const headers = ctx.request().headers
+			if (!headers.has("X-Pass")) return new Response(null, { status: 302, headers: { Location: "/login" } })
+			if (headers.get("X-Pass") !== "sesame") return new Response("who?", { status: 403 })
+			headers.set("X-User", "ada")
+		}`)
+	g.Module("staff", `export const requestModifier = (ctx) => {
+		if (ctx.consumer.name !== "bob") return new Response("staff only", { status: 403 })
+	}`)
+	g.Module("moved", `export const requestModifier = () => new Response("moved", { status: 410 })`)
+	g.Module("serve", `export const requestHandler = () => new Response("who?", { status: 401 })`)
+
+	g.On("/step/*", fixture.Use(fields{"module": "login"}))
+	g.On("/final/*", fields{"modules": []string{"login"}})
+	g.On("/staff/*", fields{"modules": []string{"staff"}, "use": []any{fixture.With("key-auth", fields{})}})
+	g.On("/never/*", fixture.Use(fields{"module": "login", "guard": "never"}))
+	g.On("/moved/*", fixture.Use(fields{"module": "moved"}))
+	g.On("/serve/*", fixture.Use(fields{"module": "serve"}))
+	g.On("/files/*", fields{"stripPath": true})
+
+	g.Expect(`
+		302 GET /files/step/x
+		403 GET /files/step/x X-Pass=guess
+		302 GET /files/final/x
+		403 GET /files/final/x X-Pass=guess
+		401 GET /files/staff/x
+		403 GET /files/staff/x key
+		200 GET /files/never/x
+		200 GET /files/moved/x
+		200 GET /files/serve/x`)
+
+	for _, path := range []string{"/files/step/x", "/files/final/x"} {
+		got := g.Send("GET " + path + " X-Pass=sesame X-User=mallory")
+		if !strings.Contains(got.Body, `"X-User": "ada"`) {
+			t.Errorf("%s: got %s, want the application to get the user ada", path, got)
+		}
+		if _, body := g.Explained(http.MethodGet, "localhost", path, nil); !strings.Contains(body, "module login") {
+			t.Errorf("%s is explained as %s, want the module login", path, body)
+		}
+	}
+}
+
 // Through another route, a key stays in the gateway, and a browser gets the response to its preflight.
 func TestKeysAndPreflightsOnOtherRoutes(t *testing.T) {
 	t.Parallel()

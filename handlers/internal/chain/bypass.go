@@ -14,32 +14,32 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// verifyBypass is like verifyForRoute for a route that guards the path which the application would get. Nothing about
-// the request is in doubt, so the copy gets the path that it would have on that route, the conditions of the steps
-// apply, and a rejection stays as it is.
+// verifyBypass is like verifyForRoute for a route that guards the path which the application would get. The request is
+// not ambiguous, so the copy gets the path that it would have on that route, the conditions of the steps apply, and a
+// rejection stays as it is.
 func (s *Set) verifyBypass(
 	bypass router.Bypass, m gateway.Match, w http.ResponseWriter, r *http.Request,
 	identity http.Header, edits *guardEdits,
 ) (passed bool, err error) {
 	guarded := gateway.RouteOf(bypass.Route)
-	if guarded.Chain == nil { // its guard is the final module
-		return false, bypass.Err
+	c := new(compiled) // without steps, the guard is the final module
+	if guarded.Chain != nil {
+		c = s.acquire(guarded.Chain)
+		defer s.release(c)
 	}
-
-	c := s.acquire(guarded.Chain)
-	defer s.release(c)
 	if c.compileErr != nil {
 		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.compileErr}
 	}
 
 	var handler caddyhttp.Handler = caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
 		// The request would keep the client's value of a dual-use header, which the application takes for an identity.
-		if bypass.RequiresFinalModule() || c.dualUseHeaders != nil {
+		if c.dualUseHeaders != nil {
 			return bypass.Err
 		}
 		c.keepResults(verified, r, identity)
@@ -52,6 +52,9 @@ func (s *Set) verifyBypass(
 	})
 
 	detached, chain := s.copyForBypass(c, bypass, w, r)
+	if bypass.RequiresFinalModule() {
+		handler = s.wrapInFinalModule(handler, bypass, chain)
+	}
 	for i := range slices.Backward(c.steps) {
 		st := c.steps[i]
 		// A browser sends a preflight without credentials, so it gets the response that it would get on that route.
@@ -109,7 +112,8 @@ func (st *step) wrapForBypass(next caddyhttp.Handler, bypass router.Bypass, chai
 		case !st.canCheckCopy():
 			return bypass.Err
 		case st.handler == nil:
-			return st.checkWithModule(w, r, next, bypass, chain)
+			check := moduleCheck{module: chain.Source.Scripts[st.index], isDeclared: st.traits.AdmitsAsGuard}
+			return check.run(w, r, next, bypass, chain)
 		}
 
 		request.StateOf(r).EnterStep(chain, st.index)
@@ -120,16 +124,34 @@ func (st *step) wrapForBypass(next caddyhttp.Handler, bypass router.Bypass, chai
 	})
 }
 
-// checkWithModule lets the module of a step, which is a declared guard, judge a copy of a request.
-func (st *step) checkWithModule(
+// wrapInFinalModule returns a handler that lets the final module of the guarded route judge a request before next.
+func (s *Set) wrapInFinalModule(next caddyhttp.Handler, bypass router.Bypass, chain *request.Chain) caddyhttp.Handler {
+	guarded := chain.Match.Route
+	check := moduleCheck{module: guarded.FinalModule, isDeclared: guarded.Resource.FinalModuleStep().Guard}
+	return caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+		if s.isForRehearsal {
+			return standIn{name: "module " + guarded.Names.Module, mode: policy.Undecided}.ServeHTTP(w, r, next)
+		}
+		return check.run(w, r, next, bypass, chain)
+	})
+}
+
+// moduleCheck is a module that judges the requests of another route.
+type moduleCheck struct {
+	module     *script.Step
+	isDeclared bool // its step has guard: true
+}
+
+// run lets the module judge a copy of a request, and calls next unless it responds.
+func (c moduleCheck) run(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, bypass router.Bypass, chain *request.Chain,
 ) error {
 	info := chain.Match.HookInfo(request.ClientIP(r), &request.StateOf(r).Trace)
-	info.IsGuard = true
+	info.IsGuard = c.isDeclared
 	request.DropConnectionFields(r.Header) // or the client could have the proxy drop a header that the module sets
 
 	admit := func(w http.ResponseWriter, r *http.Request) error { return request.AsStatusError(next.ServeHTTP(w, r)) }
-	return chain.Source.Scripts[st.index].Check(w, r, info, bypass.Err, admit)
+	return c.module.Check(w, r, info, bypass.Err, admit)
 }
 
 // checkForRefusal tries the step on a further copy of r, and calls next unless the step responds with 401 or 403, or
@@ -137,10 +159,10 @@ func (st *step) checkWithModule(
 func (st *step) checkForRefusal(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	var body bytes.Buffer
 	response := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &body}
-	trial := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), response)
-	trial.Body = http.NoBody // the upstream needs it
+	copied := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), response)
+	copied.Body = http.NoBody // the upstream needs it
 	doNothing := caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil })
-	err := st.handler.ServeHTTP(response, trial, doNothing)
+	err := st.handler.ServeHTTP(response, copied, doNothing)
 
 	status := response.Status
 	if err != nil {
@@ -173,7 +195,10 @@ func (s *Set) ExplainBypass(bypass router.Bypass, r *http.Request) (guards []str
 		}
 	}
 	if bypass.RequiresFinalModule() {
-		return append(guards, "module "+guarded.Names.Module), bypass.Err
+		guards = append(guards, "module "+guarded.Names.Module)
+		if guarded.Resource.FinalModuleStep().Guard { // a Worker, which has a requestHandler
+			return guards, bypass.Err
+		}
 	}
 	return guards, nil
 }

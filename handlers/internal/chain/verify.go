@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -109,7 +110,7 @@ func (s *Set) copyFor(
 	detached := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), w)
 	request.StateOf(detached).Names = other.Names // the route, service and namespace, for logs and metrics
 	chain := &request.Chain{
-		Source: other.Chain,
+		Source: cmp.Or(other.Chain, new(gateway.Chain)),
 		Match:  gateway.Match{Route: other, Routing: routing},
 		Params: &c.params,
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // Caddy does not record whether a directive or the client has set a request header, or which directives have run. So
-// that is deduced from the directives before a handler. In doubt, a value counts as the client's.
+// that is deduced from the directives before a handler. An unknown value counts as the client's.
 
 // headerEdits are the changes that the directives before one position make to request headers.
 type headerEdits struct {

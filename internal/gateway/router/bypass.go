@@ -61,6 +61,23 @@ func (route *Route) classifyBarrier(i int, owners []resource.Key, traits *policy
 	}
 }
 
+// AddModuleBarriers lets no other route lead around the modules for which mayRefuse holds, although they are not
+// declared as guards. It must be called before a router has the route. owners are those of [NewRoute].
+func (route *Route) AddModuleBarriers(owners []resource.Key, mayRefuse func(module string) bool) {
+	isUndeclaredGuard := func(step resource.Step) bool {
+		return step.Module != "" && !step.Guard && !step.NeverGuards && mayRefuse(step.Module)
+	}
+
+	for i, step := range route.Steps {
+		if isUndeclaredGuard(step) {
+			route.classifyBarrier(i, owners, &policyinfo.Traits{MayRefuse: true})
+		}
+	}
+	if isUndeclaredGuard(route.Resource.FinalModuleStep()) {
+		route.barriers = append(route.barriers, route.Guards[len(route.Guards)-1])
+	}
+}
+
 // checkBypasses adds to m.Ambiguity the guarded routes to which the route of m is a second way. Like the other checks,
 // it assumes the worst of a split, whose share is not known yet.
 func (s *search) checkBypasses(m *Match, method string) *httpmsg.StatusError {

@@ -51,6 +51,7 @@ type Bundle struct {
 	siteLimits   *js.Limits            // nil if the gateway's limits apply
 	moduleLimits resource.ModuleLimits // those that the entry module asks for
 	stats        *moduleStats
+	mayRefuse    func() bool // see [Step.MayRefuse]
 
 	current     atomic.Pointer[program]
 	lastFailure atomic.Pointer[loadFailure]
@@ -65,6 +66,7 @@ type Bundle struct {
 func (rt *Runtime) newBundle(modules []*resource.Module, siteLimits *js.Limits) *Bundle {
 	b := &Bundle{runtime: rt, Modules: modules, siteLimits: siteLimits, moduleLimits: resource.LimitsOf(modules[0])}
 	b.stats = rt.modules.use(b.name())
+	b.mayRefuse = sync.OnceValue(func() bool { return namesRefusal(modules) })
 	return b
 }
 

@@ -42,13 +42,13 @@ func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, den
 }
 
 // Check is like [Step.Serve] for a copy of a request that another route serves, so no hook runs after next. A
-// requestHandler may both judge and serve, so a module with one returns denied.
+// requestHandler may both judge and serve, so a declared guard with one returns denied.
 func (s *Step) Check(w http.ResponseWriter, r *http.Request, info hook.Info, denied error, next Next) error {
 	runner, err := s.newRunner(w, r, info)
 	switch {
 	case err != nil:
 		return err
-	case runner.prog.HasHook(hook.RequestHandler):
+	case info.IsGuard && runner.prog.HasHook(hook.RequestHandler):
 		return denied
 	}
 

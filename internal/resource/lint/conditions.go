@@ -38,7 +38,7 @@ type Condition struct {
 	policyinfo.Reads
 	// Unset has the full names of its placeholders that no request sets. Those for route parameters are left out.
 	Unset []string
-	// NeverHoldsAdvice is set if a mistake keeps all requests from satisfying it, and says how to correct that.
+	// NeverHoldsAdvice is set if a slip keeps all requests from satisfying it, and says how to correct that.
 	NeverHoldsAdvice string
 }
 

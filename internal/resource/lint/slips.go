@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// A slip is a mistake that can never be right, and that only its author can correct, such as a guard with an empty
+// A slip is a setting that can never be right, and that only its author can correct, such as a guard with an empty
 // list. A resource with one is refused when it is created or changed. One that is stored already still loads, which an
 // error of Validate or Provision would prevent.
 //
