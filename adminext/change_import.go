@@ -325,7 +325,7 @@ func (u upload) fromKong() (conversion, error) {
 func (u upload) fromResourceFile() (conversion, error) {
 	listed, err := manifest.ReadUpload(u.Name, u.Content, u.Namespace)
 	if err == nil {
-		err = listed.Resources.SlipsError(listed.Slips) // an upload only creates resources
+		err = listed.Resources.DefectsError(listed.Defects) // an upload only creates resources
 	}
 	if err == nil {
 		u.storedNamespace.Name = u.Namespace // the namespace may not be stored yet

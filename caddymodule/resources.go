@@ -74,11 +74,11 @@ func (a *App) provisionResources() error {
 	a.files = change.Files{
 		Projects:              slices.Sorted(maps.Keys(files.Projects)),
 		MayBeIncomplete:       files.MayBeIncomplete,
-		Slips:                 files.Slips,
+		Defects:               files.Defects,
 		RequiredNamespaces:    files.Resources.RequiredNamespaces(), // those that must have the safe defaults
 		NamespacesWithEdition: files.Resources.NamespacesWithEdition(),
 	}
-	a.logFileWarnings(slices.Concat(files.Warnings, files.Slips))
+	a.logFileWarnings(slices.Concat(files.Warnings, files.Defects))
 	return err
 }
 
@@ -192,8 +192,8 @@ func (a *App) conflictsOnlyWithStore(ctx context.Context, err error) bool {
 	if !slices.Contains(conflicts, resource.CodeOf(err)) {
 		return false
 	}
-	// To an empty store, the slips of unchanged resources would be new.
-	ctx = change.WithSlipsAccepted(ctx)
+	// To an empty store, the defects of unchanged resources would be new.
+	ctx = change.WithDefectsAccepted(ctx)
 	// ImpliedNamespaces returns the namespaces that the files use, but do not list.
 	_, err = a.planOffline(ctx, changesTo(append(a.fileResources.ImpliedNamespaces(), a.fileResources...)))
 	return err == nil
@@ -274,7 +274,7 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) erro
 	if mode == change.LoadEdits {
 		// A condition that has got its "!" back differs from the stored one, although its file may be unchanged. It
 		// means what its author has written, so a start stores it.
-		files.Slips = slices.DeleteFunc(slices.Clone(files.Slips), manifest.IsRestoredMark)
+		files.Defects = slices.DeleteFunc(slices.Clone(files.Defects), manifest.IsRestoredMark)
 	}
 	files.Listed = withFileNames(a.fileResources)
 	for i := range files.Listed {
@@ -366,12 +366,12 @@ func (a *App) applyCommand(file, project string) string {
 	return command
 }
 
-// logFileWarnings logs warnings and slips of the resource files, with their positions.
+// logFileWarnings logs warnings and defects of the resource files, with their positions.
 func (a *App) logFileWarnings(warnings lint.Findings) {
 	places := a.fileResources.Places()
-	slips, warnings := warnings.SplitSlips()
-	for _, slip := range slips {
-		a.logger.Error("resource file needs a correction", zap.String("problem", places.WithPlace(slip).Message))
+	defects, warnings := warnings.SplitDefects()
+	for _, defect := range defects {
+		a.logger.Error("resource file needs a correction", zap.String("problem", places.WithPlace(defect).Message))
 	}
 	for _, warning := range warnings {
 		a.logger.Warn(

@@ -24,9 +24,9 @@ func (a *App) validateResourceFiles() error {
 		return nil
 	}
 
-	ctx := change.WithFileSlips(a.ctx, a.files.Slips)
+	ctx := change.WithFileDefects(a.ctx, a.files.Defects)
 	if a.mayHaveStoredResources() { // only the node's store knows which resources are unchanged
-		ctx = change.WithSlipsAccepted(ctx)
+		ctx = change.WithDefectsAccepted(ctx)
 	}
 
 	implied := a.fileResources.ImpliedNamespaces() // namespaces that the files use, but do not list

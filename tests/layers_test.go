@@ -35,7 +35,7 @@ var layers = [][]string{
 	{"raftstorage/internal/form"},
 	{"handlers/internal"},
 	{"handlers/policy"},
-	{"handlers/internal/siteslip"},
+	{"handlers/internal/sitedefect"},
 	append(internalPolicies(), "handlers/internal/chain", "handlers/internal/proxy"),
 	{"handlers/internal/rollout"},
 	{"handlers", "adminext", "raftstorage"},

@@ -253,7 +253,7 @@ func validateFiles(
 		}
 	}
 
-	warnings, err = app.CheckResources(change.WithFileSlips(cmd.Context(), files.Slips), resources)
+	warnings, err = app.CheckResources(change.WithFileDefects(cmd.Context(), files.Defects), resources)
 	warnings = withoutRenderedPlaceholders(warnings, files.Resources)
 	warnings = append(warnings, namedMatcherWarnings(files.Resources)...)
 	warnings = append(warnings, files.Warnings...)

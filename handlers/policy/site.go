@@ -16,7 +16,7 @@ func (e *Env) LogWarnings(ctx caddy.Context, handler Handler) {
 	if e != nil && !e.Site {
 		return
 	}
-	_, warnings := append(options.SiteWarnings(handler), Findings(handler, LintContext{})...).SplitSlips()
+	_, warnings := append(options.SiteWarnings(handler), Findings(handler, LintContext{})...).SplitDefects()
 	for _, f := range warnings {
 		ctx.Logger().Warn("this directive "+f.Message, zap.String("rule", string(f.Rule)))
 	}

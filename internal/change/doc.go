@@ -24,7 +24,7 @@
 //   - preview: dry runs for a token that may only read, which reveal nothing about secrets
 //   - compare: which changes would have an effect, without checking references or conflicts
 //   - authorization: asking whether the caller may make each change
-//   - slips: refusing a slip in a new or changed resource, but not in one that is stored already
+//   - defects: refusing a defect in a new or changed resource, but not in one that is stored already
 //   - strict: rejecting a change for its warnings
 //   - unattended: telling new warnings from existing ones, for a deployment whose plan nobody reads
 //   - instances: adding and removing the addresses in a list of instances

@@ -85,7 +85,7 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 			if err != nil {
 				return nil, err
 			}
-			warnings = append(warnings, a.guessableSecretSlips(user, use, changed)...)
+			warnings = append(warnings, a.guessableSecretDefects(user, use, changed)...)
 			// Place the warnings under the field that uses the secret, and attribute them to its resource.
 			warnings = append(warnings, findings.UnderField(use.Field, use.Field+": ").AttributedTo(user.Key())...)
 		}
@@ -93,9 +93,9 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 	return warnings, nil
 }
 
-// guessableSecretSlips reports a secret with which a step of user verifies tokens or sessions, if anyone could guess
-// its value and make them. The slip is that of both resources, so that a change to either is refused.
-func (a *attempt) guessableSecretSlips(
+// guessableSecretDefects reports a secret with which a step of user verifies tokens or sessions, if anyone could guess
+// its value and make them. The defect is that of both resources, so that a change to either is refused.
+func (a *attempt) guessableSecretDefects(
 	user resource.PolicyHolder, use resource.SecretUse, changed map[resource.Key]resource.Object,
 ) lint.Findings {
 	verifiesClients := (use.Step.Policy == "jwt" || use.Step.Policy == "oidc") && !use.AcceptsAnyValue
@@ -108,8 +108,8 @@ func (a *attempt) guessableSecretSlips(
 	}
 
 	return lint.Findings{
-		lint.Slip.At(use.Secret, "data", "data %s", resource.UnexpandedProblem),
-		lint.Slip.At(user.Key(), use.Field, "the secret %s %s", use.Secret.Name, resource.UnexpandedProblem),
+		lint.Defect.At(use.Secret, "data", "data %s", resource.UnexpandedProblem),
+		lint.Defect.At(user.Key(), use.Field, "the secret %s %s", use.Secret.Name, resource.UnexpandedProblem),
 	}
 }
 

@@ -33,7 +33,7 @@ func (b *bundleObject) warnOfMisspelledHooks(r *Run) {
 }
 
 // ruleForMissingHook returns the rule for a misspelling of the hook with the given name or alias. It returns false if
-// the module has that hook, or is unlikely to mean it. Misspelling a hook that checks requests or messages is a slip.
+// the module has that hook, or is unlikely to mean it. Misspelling a hook that checks requests or messages is a defect.
 func (b *bundleObject) ruleForMissingHook(name string) (_ lint.Rule, isMissing bool) {
 	hooks := b.vm.engine.hooks
 	i := slices.IndexFunc(hooks, func(h hookName) bool { return h.name == name || slices.Contains(h.aliases, name) })
@@ -42,9 +42,9 @@ func (b *bundleObject) ruleForMissingHook(name string) (_ lint.Rule, isMissing b
 	case i < 0 || b.vm.hooks[i] != nil:
 		return "", false
 	case hooks[i].handlesMessages: // in other modules, clientMessages is an ordinary name
-		return lint.Slip, b.hasMessageHook()
+		return lint.Defect, b.hasMessageHook()
 	case hooks[i].name == "requestModifier":
-		return lint.Slip, true
+		return lint.Defect, true
 	}
 	return lint.MisspelledHook, true
 }

@@ -58,7 +58,7 @@ func TestWarnsOfMisspelledHooks(t *testing.T) {
 
 			var names []string
 			for _, warning := range warnings {
-				if warning.Rule == lint.MisspelledHook || warning.IsSlip() {
+				if warning.Rule == lint.MisspelledHook || warning.IsDefect() {
 					names = append(names, strings.Fields(warning.Message)[1]) // the name follows the file
 				}
 			}

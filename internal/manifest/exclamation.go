@@ -20,10 +20,10 @@ func (l *loader) findDroppedMarks(key resource.Key, node *yaml.Node) {
 	var found lint.Findings
 	for _, path := range pathsWithDroppedMark(node, map[*yaml.Node]bool{}) {
 		field := strings.TrimPrefix(path, ".")
-		found.Add(lint.Slip, field,
+		found.Add(lint.Defect, field,
 			"%s loses its leading !, which YAML reads as a tag: put quotes around the whole value", field)
 	}
-	l.slips = append(l.slips, found.AttributedTo(key)...)
+	l.defects = append(l.defects, found.AttributedTo(key)...)
 }
 
 // restoreDroppedMarks gives each condition below node the "!" back that YAML has read as a tag. It does not follow
@@ -32,15 +32,15 @@ func restoreDroppedMarks(node *yaml.Node) {
 	for i, child := range node.Content {
 		isValueOfWhen := node.Kind == yaml.MappingNode && i%2 == 1 && node.Content[i-1].Value == "when"
 		if isValueOfWhen && child.Kind == yaml.ScalarNode && child.Tag == "!" {
-			child.Value = "!" + child.Value // the tag stays, so the slip is still reported
+			child.Value = "!" + child.Value // the tag stays, so the defect is still reported
 		}
 		restoreDroppedMarks(child)
 	}
 }
 
-// IsRestoredMark reports whether a slip of the files is in a condition, which [Reader.RestoreDroppedMarks] repairs.
-func IsRestoredMark(slip lint.Finding) bool {
-	return slip.Field == "when" || strings.HasSuffix(slip.Field, ".when")
+// IsRestoredMark reports whether a defect of the files is in a condition, which [Reader.RestoreDroppedMarks] repairs.
+func IsRestoredMark(defect lint.Finding) bool {
+	return defect.Field == "when" || strings.HasSuffix(defect.Field, ".when")
 }
 
 // pathsWithDroppedMark returns the paths from node to the scalars with the tag "!", such as .use[0].when. It follows

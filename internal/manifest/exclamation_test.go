@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestDroppedExclamationMarkIsSlip(t *testing.T) {
+func TestDroppedExclamationMarkIsDefect(t *testing.T) {
 	const route = "routes:\n- name: r\n  paths: [/]\n  "
 	for text, want := range map[string][]string{
 		route + `when: ! method('GET')`:                             {"when"},
@@ -27,14 +27,14 @@ func TestDroppedExclamationMarkIsSlip(t *testing.T) {
 		}
 
 		var got []string
-		for _, slip := range files.Slips {
-			got = append(got, slip.Field)
-			if strings.Contains(slip.Message, "hunter2") {
-				t.Errorf("reading %q: got %q, want a slip without the secret", text, slip)
+		for _, defect := range files.Defects {
+			got = append(got, defect.Field)
+			if strings.Contains(defect.Message, "hunter2") {
+				t.Errorf("reading %q: got %q, want a defect without the secret", text, defect)
 			}
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("reading %q: fields with a slip (-want +got):\n%s", text, diff)
+			t.Errorf("reading %q: fields with a defect (-want +got):\n%s", text, diff)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func (l *loader) findJoinedDirectives(key resource.Key, node *yaml.Node) {
 	for i, entry := range itemsAt(node, "split") {
 		found = append(found, l.joinedDirectivesIn(entry, fmt.Sprintf("split[%d].use", i))...)
 	}
-	l.slips = append(l.slips, found.AttributedTo(key)...)
+	l.defects = append(l.defects, found.AttributedTo(key)...)
 }
 
 // joinedDirectivesIn checks the steps of a resource, or of an entry of a split. path is that of their list.
@@ -47,7 +47,7 @@ func (l *loader) joinedDirectivesIn(holder *yaml.Node, path string) (found lint.
 		text = resolveAlias(text)
 		if name := joinedDirective(text.Value, l.linesFrom(text.Line)); name != "" {
 			field := fmt.Sprintf("%s[%d].caddy", path, i)
-			found.Add(lint.Slip, field,
+			found.Add(lint.Defect, field,
 				`%s loses the directive %s, which YAML joins to the line above: `+
 					`write "caddy: |", and the directives on the lines below it, `+
 					`or move the word to the line above if it is an argument`, field, name)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestJoinedDirectivesAreSlips(t *testing.T) {
+func TestJoinedDirectivesAreDefects(t *testing.T) {
 	for text, lost := range map[string]string{
 		"\nheader A b\nrespond \"back soon\" 503":                 "respond",
 		"header A b\nrespond 503 # closed":                        "respond",
@@ -42,8 +42,8 @@ func TestJoinedDirectivesAreSlips(t *testing.T) {
 					`write "caddy: |", and the directives on the lines below it, `+
 					`or move the word to the line above if it is an argument`, lost)
 			}
-			if got := strings.Join(files.Slips.Messages(), "\n"); got != want {
-				t.Errorf("reading %q with the line end %q: got the slips %q, want %q", text, lineEnd, got, want)
+			if got := strings.Join(files.Defects.Messages(), "\n"); got != want {
+				t.Errorf("reading %q with the line end %q: got the defects %q, want %q", text, lineEnd, got, want)
 			}
 		}
 	}

@@ -48,7 +48,7 @@ type loader struct {
 	project                  declarations
 	errs                     []*Error
 	warnings                 lint.Findings
-	slips                    lint.Findings
+	defects                  lint.Findings
 
 	// moved records what has got its namespace from the reader: anything, a route, or a resource that restricts access.
 	moved struct{ anything, routes, guarded bool }

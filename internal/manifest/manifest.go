@@ -41,7 +41,7 @@ type Reader struct {
 	RequireCertificates bool
 
 	// RestoreDroppedMarks reads the condition `when: ! method('GET')` with its "!", which YAML drops. It is for a
-	// caller that may have to load a resource despite its [Files.Slips], so that no guard checks the wrong requests.
+	// caller that may have to load a resource despite its [Files.Defects], so that no guard checks the wrong requests.
 	RestoreDroppedMarks bool
 	// AllowSeveralProjects allows files to declare different projects: see [Files.Projects].
 	AllowSeveralProjects bool
@@ -96,8 +96,8 @@ type Files struct {
 	MayBeIncomplete bool
 	// Warnings are about what only the files show, so a server cannot report it.
 	Warnings lint.Findings
-	// Slips are like Warnings, but the caller must refuse to create or change their resources; see [lint.Slip].
-	Slips lint.Findings
+	// Defects are like Warnings, but the caller must refuse to create or change their resources; see [lint.Defect].
+	Defects lint.Findings
 
 	routesWrittenFor        *Resource // see [Files.CheckNoGuardsLost]
 	movesRestrictedResource bool      // whether a moved resource restricts access
@@ -152,7 +152,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		UnresolvedPlaceholders:  slices.Compact(l.placeholdersWithoutValue),
 		MayBeIncomplete:         incomplete,
 		Warnings:                l.warnings.LimitPerRule(),
-		Slips:                   l.slips,
+		Defects:                 l.defects,
 		routesWrittenFor:        routesWrittenFor,
 		movesRestrictedResource: l.moved.guarded,
 	}, nil

@@ -57,9 +57,9 @@ func readFile(t *testing.T, text string) (Files, error) {
 	return Reader{LookupEnv: lookup, UnrestrictedEnvNames: []string{"TEXT"}}.Read([]string{file})
 }
 
-// slipLines returns the line, field and rule of each warning.
-func slipLines(files Files) (all []string) {
-	for _, w := range files.Slips {
+// defectLines returns the line, field and rule of each warning.
+func defectLines(files Files) (all []string) {
+	for _, w := range files.Defects {
 		_, line, _ := files.Resources.Places().OfFinding(w)
 		all = append(all, fmt.Sprintf("%d %s %s", line, w.Field, w.Rule))
 	}
@@ -93,23 +93,23 @@ func TestSharedStepIsLikeOneInPlace(t *testing.T) {
 			}
 
 			for step, want := range map[string]string{
-				`{key-auth: {}, when: ! method('GET')}`: ".when slip",
-				"{caddy: header A b\n     respond 503}": ".caddy slip",
+				`{key-auth: {}, when: ! method('GET')}`: ".when defect",
+				"{caddy: header A b\n     respond 503}": ".caddy defect",
 			} {
 				files, err := read(step)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if diff := cmp.Diff([]string{"5 " + way.field + want}, slipLines(files)); diff != "" {
-					t.Errorf("slips about %s (-want +got):\n%s", step, diff)
+				if diff := cmp.Diff([]string{"5 " + way.field + want}, defectLines(files)); diff != "" {
+					t.Errorf("defects about %s (-want +got):\n%s", step, diff)
 				}
 			}
 		})
 	}
 }
 
-// A slip refuses only a resource that changes, so each needs its own.
-func TestEachHolderOfSharedStepGetsSlip(t *testing.T) {
+// A defect refuses only a resource that changes, so each needs its own.
+func TestEachHolderOfSharedStepGetsDefect(t *testing.T) {
 	files, err := readFile(t, `x-a: &a
 - key-auth: {}
   when: ! method('GET')
@@ -123,10 +123,10 @@ routes:
 		t.Fatal(err)
 	}
 
-	const rule = ".when slip"
+	const rule = ".when defect"
 	want := []string{"3 use[0]" + rule, "3 use[0]" + rule, "3 use[1]" + rule}
-	if diff := cmp.Diff(want, slipLines(files)); diff != "" {
-		t.Errorf("slips (-want +got):\n%s", diff)
+	if diff := cmp.Diff(want, defectLines(files)); diff != "" {
+		t.Errorf("defects (-want +got):\n%s", diff)
 	}
 }
 

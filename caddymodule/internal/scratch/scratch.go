@@ -125,7 +125,7 @@ const scheduledNotice = "Run sends a request, and does not call scheduled; to ru
 // storeCopies applies the copied resources. It enables denyByDefault last, because a namespace with that setting
 // rejects new unguarded routes.
 func storeCopies(ctx context.Context, w *change.Writer, changes []change.Change) error {
-	ctx = change.WithSlipsAccepted(ctx) // the copies are no changes, and a test may well be of a slip
+	ctx = change.WithDefectsAccepted(ctx) // the copies are no changes, and a test may well be of a defect
 
 	var strictNamespaces []change.Change
 	for i, c := range changes {

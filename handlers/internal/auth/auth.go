@@ -16,7 +16,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/siteslip"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -37,7 +37,7 @@ type Auth struct {
 	Optional bool `json:"optional,omitempty"`
 
 	env            *policy.Env
-	closed         error // see [siteslip.Check]
+	closed         error // see [sitedefect.Check]
 	methods        []configuredMethod
 	traits         policy.Traits
 	oauthResources []*protectedResource // the APIs whose OAuth metadata (RFC 9728) is served
@@ -136,7 +136,7 @@ func (a *Auth) decodeMethod(field string, step map[string]json.RawMessage) (conf
 // Provision implements [caddy.Provisioner]. It sets up each method, and collects their traits and the OAuth metadata
 // that the policy must serve.
 func (a *Auth) Provision(ctx caddy.Context) (err error) {
-	if a.closed, err = siteslip.Check(ctx, a.env, a); err != nil {
+	if a.closed, err = sitedefect.Check(ctx, a.env, a); err != nil {
 		return err
 	}
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/siteslip"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
@@ -98,7 +98,7 @@ type JWT struct {
 	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
 
 	env            *policy.Env
-	closed         error // see [siteslip.Check]
+	closed         error // see [sitedefect.Check]
 	requiredClaims claimRules
 
 	issuerRef      issuerRef
@@ -136,7 +136,7 @@ func (*JWT) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and sets up the source
 // of keys.
 func (j *JWT) Provision(ctx caddy.Context) (err error) {
-	if j.closed, err = siteslip.Check(ctx, j.env, j); err != nil {
+	if j.closed, err = sitedefect.Check(ctx, j.env, j); err != nil {
 		return err
 	}
 

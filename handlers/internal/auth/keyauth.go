@@ -19,7 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/siteslip"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
@@ -68,7 +68,7 @@ type KeyAuth struct {
 	Namespace string `json:"namespace,omitempty" use:"-"`
 
 	env            *policy.Env
-	closed         error      // see [siteslip.Check]
+	closed         error      // see [sitedefect.Check]
 	challenge      string     // the value of WWW-Authenticate
 	keyLocations   string     // identifies the headers, parameter and cookie that are searched for keys
 	acceptsBareKey bool       // whether Authorization may have a key without a scheme
@@ -110,7 +110,7 @@ func (*KeyAuth) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner]. The handler is either a step of a route or, if k.env.Site is set, a
 // directive in a Caddyfile site.
 func (k *KeyAuth) Provision(ctx caddy.Context) (err error) {
-	if k.closed, err = siteslip.Check(ctx, k.env, k); err != nil {
+	if k.closed, err = sitedefect.Check(ctx, k.env, k); err != nil {
 		return err
 	}
 

@@ -18,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/siteslip"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
@@ -139,7 +139,7 @@ type OIDC struct {
 	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
 
 	env             *policy.Env
-	closed          error // see [siteslip.Check]
+	closed          error // see [sitedefect.Check]
 	requiredClaims  claimRules
 	issuerRef       issuerRef
 	provider        *provider
@@ -187,7 +187,7 @@ func (*OIDC) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and acquires the
 // provider that handlers with the same issuer and client share.
 func (o *OIDC) Provision(ctx caddy.Context) (err error) {
-	if o.closed, err = siteslip.Check(ctx, o.env, o); err != nil {
+	if o.closed, err = sitedefect.Check(ctx, o.env, o); err != nil {
 		return err
 	}
 

@@ -170,7 +170,7 @@ func (c *oauthClient) beginLogin(w http.ResponseWriter, r *http.Request, reason 
 
 	params := []oauth2.AuthCodeOption{oidc.Nonce(pending.Nonce), oauth2.S256ChallengeOption(pending.Verifier)}
 	for name, value := range c.Params {
-		if name == "client_secret" { // a stored step may have this slip
+		if name == "client_secret" { // a stored step may have this defect
 			continue
 		}
 		params = append(params, oauth2.SetAuthURLParam(name, value))

@@ -28,8 +28,8 @@ func (s *Set) checkOpenGuard(owner *compiled, index int, source resource.Step, s
 
 	digest := source.Digest()
 	shared := s.loadPart(owner, partKey{policy: source.Policy, step: digest}, func() *part {
-		if slip, found := Describe(source, policy.LintContext{}).Slips().FindOpenGuard(); found {
-			return &part{err: errors.New(slip.Message)}
+		if defect, found := Describe(source, policy.LintContext{}).Defects().FindOpenGuard(); found {
+			return &part{err: errors.New(defect.Message)}
 		}
 		return new(part)
 	})

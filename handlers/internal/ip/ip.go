@@ -14,7 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/siteslip"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -32,7 +32,7 @@ type IP struct {
 	Deny policy.StringList `json:"deny,omitempty"`
 
 	env         *policy.Env
-	closed      error // see [siteslip.Check]
+	closed      error // see [sitedefect.Check]
 	allow, deny []netip.Prefix
 }
 
@@ -55,7 +55,7 @@ func (*IP) CaddyModule() caddy.ModuleInfo {
 
 // Provision implements [caddy.Provisioner].
 func (p *IP) Provision(ctx caddy.Context) (err error) {
-	if p.closed, err = siteslip.Check(ctx, p.env, p); err != nil {
+	if p.closed, err = sitedefect.Check(ctx, p.env, p); err != nil {
 		return err
 	}
 

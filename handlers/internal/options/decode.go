@@ -161,9 +161,9 @@ func (d *decoder) decodeObject(field string, data json.RawMessage, t reflect.Typ
 	return json.Marshal(members)
 }
 
-// reportNullAllowlist reports the slip of an option with the tag allowlist that is null, as after "claims:" in YAML.
+// reportNullAllowlist reports the defect of an option with the tag allowlist that is null, as after "claims:" in YAML.
 func (d *decoder) reportNullAllowlist(field string, t reflect.Type) {
-	rule := lint.Slip // a list gets one empty entry, which still keeps clients out
+	rule := lint.Defect // a list gets one empty entry, which still keeps clients out
 	if t.Kind() == reflect.Map {
 		rule = lint.OpenGuard
 	}

@@ -246,7 +246,7 @@ func (in *Input) Plan(
 		}
 	}
 
-	if err := p.refuseSlips(s); err != nil {
+	if err := p.refuseDefects(s); err != nil {
 		return nil, err
 	}
 	if err := printEditionWarnings(ctx, s, client, files, removals); err != nil {
@@ -263,7 +263,7 @@ func (in *Input) printPlanWarnings(ctx context.Context, s *session.Session, clie
 	addPlaceInFile := p.Files.Resources.Places().WithPlace
 	// This check runs on the client, because the plan of a token that may only read compares no secret values.
 	for _, r := range p.Files.Resources {
-		_, warnings := lint.GuessableCredentialFindings(r.Object).SplitSlips()
+		_, warnings := lint.GuessableCredentialFindings(r.Object).SplitDefects()
 		s.WarnAt(warnings, addPlaceInFile)
 	}
 	s.WarnAt(p.Files.Warnings, addPlaceInFile)

@@ -183,8 +183,8 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, w := newFollowingGateway(t, 0)
 			for part := range strings.FieldsFuncSeq(tt.before, func(r rune) bool { return r == '|' }) {
-				// These stand for stored resources, which may have slips.
-				_, err := w.Apply(change.WithSlipsAccepted(t.Context()), gatewaytest.ParseChanges(part)...)
+				// These stand for stored resources, which may have defects.
+				_, err := w.Apply(change.WithDefectsAccepted(t.Context()), gatewaytest.ParseChanges(part)...)
 				if err != nil {
 					t.Fatal(err)
 				}

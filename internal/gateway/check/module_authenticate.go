@@ -93,7 +93,7 @@ func authenticateAdvice(module string) string {
 	return fmt.Sprintf("add authenticate: { module: %s } to use, before the module", module)
 }
 
-// checkSkippedHooks reports hooks that a route never calls, although it runs their module. Skipping a check is a slip.
+// checkSkippedHooks reports hooks that a route never calls, although it runs their module. Skipping a check is a defect.
 // Any other hook, such as the requestHandler of a login page, gets a warning unless it runs on some route of the
 // namespace. Only the modules that the change has compiled are checked, so that editing a service stays fast.
 func (c *checker) checkSkippedHooks() {
@@ -158,7 +158,7 @@ func isRequiredLogin(step resource.Step) bool {
 	return step.When == "" && traits.AdmitsAsGuard && (traits.IdentifiesClients || step.Guard)
 }
 
-// reportSkippedCheck reports a slip of the route. If it is new to a stored route, its cause may be a change to a module
+// reportSkippedCheck reports a defect of the route. If it is new to a stored route, its cause may be a change to a module
 // or an inherited step, so the change is rejected whether or not the route itself changes.
 func (c *checker) reportSkippedCheck(d *namespaceDraft, route *router.Route, skipped skippedHook) {
 	key := route.Resource.Key()
@@ -169,7 +169,7 @@ func (c *checker) reportSkippedCheck(d *namespaceDraft, route *router.Route, ski
 		c.rejectSteps(key, problem)
 		return
 	}
-	c.warn(lint.Slip.At(key, "use", "%s", problem))
+	c.warn(lint.Defect.At(key, "use", "%s", problem))
 }
 
 // skippedHookWarning returns the warning for the first hook that a route should call but skips, or false if there is

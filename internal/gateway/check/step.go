@@ -194,11 +194,11 @@ func (c *checker) warnAboutSteps() {
 			steps[i].Field = place.field
 		}
 		onRoute := hasRoute != nil
-		// The slip of an inherited step is reported with the list of its own resource, if that changes.
-		isInheritedSlip := func(f lint.Finding) bool {
-			return f.IsSlip() && resource.Key(f.Resource) != list.holder.Key()
+		// The defect of an inherited step is reported with the list of its own resource, if that changes.
+		isInheritedDefect := func(f lint.Finding) bool {
+			return f.IsDefect() && resource.Key(f.Resource) != list.holder.Key()
 		}
-		findings := slices.DeleteFunc(lint.StepFindings(steps, onRoute), isInheritedSlip)
+		findings := slices.DeleteFunc(lint.StepFindings(steps, onRoute), isInheritedDefect)
 		c.warn(findings.AttributedTo(list.holder.Key())...)
 	}
 }

@@ -121,7 +121,7 @@ func (c *checker) examineResponders(_ *namespaceDraft, route *router.Route) (_ l
 	)
 	if order.responderBlocked {
 		problem += "; until then, its responses become 403"
-		c.warn(lint.Slip.At(key, "use", "route %s: %s", key.Name, problem))
+		c.warn(lint.Defect.At(key, "use", "route %s: %s", key.Name, problem))
 	}
 	return lint.UnreachableGuard.At(key, "use", "route %s: %s", key.Name, problem), true
 }

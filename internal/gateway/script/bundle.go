@@ -136,9 +136,9 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 	// Log the warnings at the first load, because a module that an earlier release has stored was never checked for
 	// them.
 	if previous == nil {
-		slips, warnings := prog.Warnings().SplitSlips()
-		for _, slip := range slips {
-			b.runtime.logger(b.name()).Error(slip.Message)
+		defects, warnings := prog.Warnings().SplitDefects()
+		for _, defect := range defects {
+			b.runtime.logger(b.name()).Error(defect.Message)
 		}
 		for _, warning := range warnings {
 			b.runtime.logger(b.name()).Warn(warning.Message, zap.String("rule", string(warning.Rule)))

@@ -204,7 +204,7 @@ func (o OIDC) Findings() Findings {
 	f.addIf(strings.HasPrefix(o.LoggedOut, "//"), brokenLogout, "logged_out",
 		"treats logged_out %s as a path: add https: for another host", o.LoggedOut)
 
-	f.addIf(o.Params["client_secret"] != "", Slip, "params.client_secret",
+	f.addIf(o.Params["client_secret"] != "", Defect, "params.client_secret",
 		"has params.client_secret, but params are for the login URL, which every browser sees: "+
 			"remove it, and replace the secret")
 	f.addIf(o.Params["scopes"] != "", ineffectiveScope, "params.scopes",

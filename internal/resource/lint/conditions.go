@@ -38,7 +38,7 @@ type Condition struct {
 	policyinfo.Reads
 	// Unset has the full names of its placeholders that no request sets. Those for route parameters are left out.
 	Unset []string
-	// NeverHoldsAdvice is set if a slip keeps all requests from satisfying it, and says how to correct that.
+	// NeverHoldsAdvice is set if a defect keeps all requests from satisfying it, and says how to correct that.
 	NeverHoldsAdvice string
 }
 
@@ -91,14 +91,14 @@ func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (findin
 			listAsString, "", "compares all of %s as one string: to find an item, write 'item' in %[1]s", input,
 		)
 	}
-	if slips := step.conditionSlips(); slips != nil {
-		return append(findings, slips...)
+	if defects := step.conditionDefects(); defects != nil {
+		return append(findings, defects...)
 	}
 	return append(findings, c.deadComparisonFindings()...)
 }
 
-// conditionSlips reports a guard whose condition never holds.
-func (s *Step) conditionSlips() (f Findings) {
+// conditionDefects reports a guard whose condition never holds.
+func (s *Step) conditionDefects() (f Findings) {
 	f.addIf(s.Condition.NeverHoldsAdvice != "" && IsWrittenAsGuard(s.Step, s.Traits), OpenGuard, "",
 		"admits everyone, because no request satisfies its when: %s", s.Condition.NeverHoldsAdvice)
 	return f

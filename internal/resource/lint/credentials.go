@@ -51,7 +51,7 @@ var alreadyExpired = define("already-expired",
 // GuessableCredentialFindings reports a validated key, token or secret whose value is an unexpanded variable. For a
 // secret, that is only a warning, because someone else may have chosen the value. obj may be nil.
 func GuessableCredentialFindings(obj resource.Object) Findings {
-	rule := Slip
+	rule := Defect
 	field := "value"
 	guessable := false
 	switch obj := obj.(type) {

@@ -5,7 +5,7 @@
 // link this package. Analyses that need the routing table, the store, the compiler or a foreign file are in those
 // packages, and report with the rules that are defined here.
 //
-// strict.go has --strict and --ignore, retired.go the names of deleted rules, and slips.go the findings that refuse a
+// strict.go has --strict and --ignore, retired.go the names of deleted rules, and defects.go the findings that refuse a
 // change. To find a rule, search for its name, such as "guard-bypass". The families whose file names do not say it all:
 //
 //   - auth.go: the options of authentication policies, such as audiences, issuers, login paths and claims
@@ -99,7 +99,7 @@ func (r Resource) String() string {
 
 // String returns the message, followed by the rule of a warning in brackets.
 func (f Finding) String() string {
-	if f.Rule == "" || f.IsSlip() {
+	if f.Rule == "" || f.IsDefect() {
 		return text.Printable(f.Message)
 	}
 	return text.Printable(f.Message) + " [" + string(f.Rule) + "]"

@@ -135,7 +135,7 @@ func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 		// The original DGate accepts such lists, and its routes have no use.
 		rule := hookNotCalled
 		if unused.MayReject && len(route.Use) > 0 && hooks.RouteChanged {
-			rule = Slip
+			rule = Defect
 		}
 		add(
 			rule, "modules",

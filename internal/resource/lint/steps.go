@@ -66,10 +66,10 @@ func IsWrittenAsGuard(step resource.Step, traits policyinfo.Traits) bool {
 	return step.Guard || mayRefuse
 }
 
-// Slips returns the slips in the options and the condition of the step. Each message continues the name of the step.
-func (s *Step) Slips() Findings {
-	slips, _ := s.Advice.SplitSlips()
-	return append(slips, s.conditionSlips()...)
+// Defects returns the defects in the options and the condition of the step. Each message continues the name of the step.
+func (s *Step) Defects() Findings {
+	defects, _ := s.Advice.SplitDefects()
+	return append(defects, s.conditionDefects()...)
 }
 
 // orderRules lists orders of two steps that are probably wrong.

@@ -34,9 +34,9 @@ var (
 	}
 )
 
-// verdict is the result of an expression, if a slip makes it the same for all ordinary requests.
+// verdict is the result of an expression, if a defect makes it the same for all ordinary requests.
 type verdict struct {
-	advice string // corrects the slip; "" if the result depends on the request
+	advice string // corrects the defect; "" if the result depends on the request
 	holds  bool
 }
 
@@ -44,8 +44,8 @@ func (v verdict) is(holds bool) bool { return v.advice != "" && v.holds == holds
 
 func (v verdict) negated() verdict { return verdict{advice: v.advice, holds: !v.holds} }
 
-// NeverHolds reports whether a slip, as in path('admin/*'), keeps all ordinary requests from satisfying a condition,
-// and says how to correct it. A slip in one of several alternatives is not enough.
+// NeverHolds reports whether a defect, as in path('admin/*'), keeps all ordinary requests from satisfying a condition,
+// and says how to correct it. A defect in one of several alternatives is not enough.
 func NeverHolds(source string) (advice string, never bool) {
 	if source == "" {
 		return "", false

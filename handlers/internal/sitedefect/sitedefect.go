@@ -1,6 +1,6 @@
-// Package siteslip applies the rules of [lint.Slip] to the directives of sites, which no store compares with an earlier
-// version. The slips of the configuration that Caddy starts with count as unchanged, and a reload must add none.
-package siteslip
+// Package sitedefect applies the rules of [lint.Defect] to the directives of sites, which no store compares with an earlier
+// version. The defects of the configuration that Caddy starts with count as unchanged, and a reload must add none.
+package sitedefect
 
 import (
 	"errors"
@@ -15,10 +15,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// presentAtStart has a [directiveSlip] for each slip of the first configuration with sites.
+// presentAtStart has a [directiveDefect] for each defect of the first configuration with sites.
 var presentAtStart sync.Map //nolint:gochecknoglobals // it must outlive configurations
 
-type directiveSlip struct {
+type directiveDefect struct {
 	module  caddy.ModuleID
 	message string
 }
@@ -29,7 +29,7 @@ type Directive interface {
 	caddy.Module
 }
 
-// Check returns an error if a reload adds a slip to a site's handler. Otherwise it logs the slips, and closed is the
+// Check returns an error if a reload adds a defect to a site's handler. Otherwise it logs the defects, and closed is the
 // error for all requests if one of them is a [lint.OpenGuard]. A nil env counts as a site's. For a step, Check does
 // nothing.
 func Check(ctx caddy.Context, env *policy.Env, handler Directive) (closed, refused error) {
@@ -37,20 +37,20 @@ func Check(ctx caddy.Context, env *policy.Env, handler Directive) (closed, refus
 		return nil, nil
 	}
 
-	slips, _ := policy.Findings(handler, policy.LintContext{}).SplitSlips()
-	for _, slip := range slips {
-		key := directiveSlip{module: handler.CaddyModule().ID, message: slip.Message}
+	defects, _ := policy.Findings(handler, policy.LintContext{}).SplitDefects()
+	for _, defect := range defects {
+		key := directiveDefect{module: handler.CaddyModule().ID, message: defect.Message}
 		if _, isOld := presentAtStart.Load(key); !isOld && servesSites() {
-			return nil, errors.New("this directive " + slip.Message)
+			return nil, errors.New("this directive " + defect.Message)
 		}
 		presentAtStart.Store(key, true)
 
-		if slip.Rule != lint.OpenGuard {
-			ctx.Logger().Error("this directive " + slip.Message)
+		if defect.Rule != lint.OpenGuard {
+			ctx.Logger().Error("this directive " + defect.Message)
 			continue
 		}
-		ctx.Logger().Error("this directive responds with 503 until it is corrected: it " + slip.Message)
-		closed = caddyhttp.Error(http.StatusServiceUnavailable, fmt.Errorf("%s %s", key.module.Name(), slip.Message))
+		ctx.Logger().Error("this directive responds with 503 until it is corrected: it " + defect.Message)
+		closed = caddyhttp.Error(http.StatusServiceUnavailable, fmt.Errorf("%s %s", key.module.Name(), defect.Message))
 	}
 	return closed, nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-// slipsOnRoutes has the responses to the resources of testdata/slips. Only a route that would admit everyone is closed.
-const slipsOnRoutes = `
+// defectsOnRoutes has the responses to the resources of testdata/defects. Only a route that would admit everyone is closed.
+const defectsOnRoutes = `
 	200 GET /fine X-API-Key=the-key-of-ada-for-tests
 	401 GET /fine X-API-Key=$KEY_OF_THE_CONSUMER
 	503 GET /empty-list X-API-Key=the-key-of-ada-for-tests
@@ -22,10 +22,10 @@ const slipsOnRoutes = `
 	200 GET /skipped-modifier
 	200 GET /folded`
 
-// copySlips copies testdata/slips beside the Caddyfile, and returns the text of its resource file.
-func copySlips(t *testing.T, c *harness.Caddy) string {
+// copyDefects copies testdata/defects beside the Caddyfile, and returns the text of its resource file.
+func copyDefects(t *testing.T, c *harness.Caddy) string {
 	t.Helper()
-	if err := os.CopyFS(c.Dir, os.DirFS("../testdata/slips")); err != nil {
+	if err := os.CopyFS(c.Dir, os.DirFS("../testdata/defects")); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(c.Dir + "/resources.yaml")
@@ -37,7 +37,7 @@ func copySlips(t *testing.T, c *harness.Caddy) string {
 
 func expectClosedButReady(t *testing.T, g *fixture.Gateway) {
 	t.Helper()
-	g.Expect(slipsOnRoutes)
+	g.Expect(defectsOnRoutes)
 	for _, probe := range []string{"readyz", "readyz/traffic", "readyz/startup"} {
 		g.AwaitStatus(g.Admin+"/dgate/"+probe, http.StatusOK)
 	}
@@ -48,10 +48,10 @@ func expectClosedButReady(t *testing.T, g *fixture.Gateway) {
 	)
 }
 
-func TestSlipsInBackupOfEarlierRelease(t *testing.T) {
+func TestDefectsInBackupOfEarlierRelease(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
-	project := copySlips(t, g.Caddy)
+	project := copyDefects(t, g.Caddy)
 
 	stored := []string{"empty-list", "dead-condition", "skipped-login", "skipped-modifier"}
 	for file, names := range map[string][]string{
@@ -97,11 +97,11 @@ func TestSlipsInBackupOfEarlierRelease(t *testing.T) {
 	}
 }
 
-func TestSlipsInFilesOfNode(t *testing.T) {
+func TestDefectsInFilesOfNode(t *testing.T) {
 	t.Parallel()
 	mark.Racing(t)
 	c := harness.New(t, harness.Replace(fixture.Caddyfile, "storage memory", "resources resources.yaml"))
-	project := copySlips(t, c)
+	project := copyDefects(t, c)
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -112,16 +112,16 @@ func TestSlipsInFilesOfNode(t *testing.T) {
 	project += "  - {name: new, paths: [/new], use: [caddy: respond ok]}\n"
 	fixture.WriteFile(t, c, "resources.yaml", project)
 	if out, err := g.Command(t.Context(), "caddy", "validate", "--config", c.Caddyfile).CombinedOutput(); err != nil {
-		t.Errorf("validating unchanged slips: %v, %s", err, out)
+		t.Errorf("validating unchanged defects: %v, %s", err, out)
 	}
 	if err := c.Reload(); err != nil {
-		t.Fatalf("reloading with unchanged slips: %v", err)
+		t.Fatalf("reloading with unchanged defects: %v", err)
 	}
 	g.Expect("200 GET /new")
 
 	project += "  - name: newer\n    paths: [/newer]\n    when: ! method('GET')\n    use: [caddy: respond ok]\n"
 	fixture.WriteFile(t, c, "resources.yaml", project)
-	g.WantText("reloading with a new slip", fmt.Sprint(c.Reload()), "when loses its leading !")
+	g.WantText("reloading with a new defect", fmt.Sprint(c.Reload()), "when loses its leading !")
 
 	if err := c.Restart(); err != nil {
 		t.Fatalf("starting with a lost mark: %v", err)
@@ -131,13 +131,13 @@ func TestSlipsInFilesOfNode(t *testing.T) {
 	project += "  - {name: newest, paths: [/newest], use: [key-auth: {tags: []}]}\n"
 	fixture.WriteFile(t, c, "resources.yaml", project)
 	if err := c.Restart(); err != nil {
-		t.Fatalf("starting with a new slip: %v", err)
+		t.Fatalf("starting with a new defect: %v", err)
 	}
 	expectClosedButReady(t, g)
 	g.Expect("404 GET /newest")
 }
 
-func TestOnlySlipsAreRefused(t *testing.T) {
+func TestOnlyDefectsAreRefused(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	const handler = `export const requestHandler = () => new Response("ok");`
@@ -197,7 +197,7 @@ func TestOnlySlipsAreRefused(t *testing.T) {
 		}
 	}
 
-	// A change to a module is refused too, if it gives the slip to a route.
+	// A change to a module is refused too, if it gives the defect to a route.
 	g.Put("route", "plain", fields{"paths": []string{"/plain"}, "use": []fields{{"module": "plain"}}})
 	for code, want := range map[string]string{
 		"export function authenticate() {}":   "route plain: no step runs the hook authenticate",
@@ -208,7 +208,7 @@ func TestOnlySlipsAreRefused(t *testing.T) {
 	}
 }
 
-func TestSlipInDirectiveClosesIt(t *testing.T) {
+func TestDefectInDirectiveClosesIt(t *testing.T) {
 	t.Parallel()
 	mark.Racing(t)
 	const site = `dgate_oidc /staff {
@@ -224,10 +224,10 @@ func TestSlipInDirectiveClosesIt(t *testing.T) {
 
 	config := fixture.SiteOptions + site + "\n}\n"
 	if err := g.LoadConfig(harness.Replace(config, "respond ok", "respond 204")); err != nil {
-		t.Fatalf("reloading with the same slip: %v", err)
+		t.Fatalf("reloading with the same defect: %v", err)
 	}
 	g.Expect("503 GET /staff\n204 GET /other")
 
 	err := g.LoadConfig(harness.Replace(config, "5m", "1h"))
-	g.WantText("reloading with a new slip", fmt.Sprint(err), "write a number of seconds")
+	g.WantText("reloading with a new defect", fmt.Sprint(err), "write a number of seconds")
 }
