@@ -13,20 +13,20 @@ type (
 	defectsAcceptedKey struct{}
 )
 
-// WithFileDefects returns a context for changes that come from resource files. defects are those that only the text of the
-// files shows; see [lint.Defect].
+// WithFileDefects returns a context for changes that come from resource files. defects are those that only the text of
+// the files shows; see [lint.Defect].
 func WithFileDefects(ctx context.Context, defects lint.Findings) context.Context {
 	return context.WithValue(ctx, fileDefectsKey{}, defects)
 }
 
-// WithDefectsAccepted returns a context in which every resource counts as unchanged, so that no [lint.Defect] refuses it.
-// It is for a store that stands in for another, and so cannot tell which resources are new.
+// WithDefectsAccepted returns a context in which every resource counts as unchanged, so that no [lint.Defect] refuses
+// it. It is for a store that stands in for another, and so cannot tell which resources are new.
 func WithDefectsAccepted(ctx context.Context) context.Context {
 	return context.WithValue(ctx, defectsAcceptedKey{}, true)
 }
 
-// refuseDefects adds to a.problems each defect of a resource that the attempt creates or changes. It drops the other defects,
-// and returns the findings that are warnings.
+// refuseDefects adds to a.problems each defect of a resource that the attempt creates or changes. It drops the other
+// defects, and returns the findings that are warnings.
 func (a *attempt) refuseDefects(ctx context.Context, findings lint.Findings) (lint.Findings, error) {
 	defects, warnings := findings.SplitDefects()
 	fileDefects, _ := ctx.Value(fileDefectsKey{}).(lint.Findings)

@@ -61,7 +61,7 @@ type tlsClient struct {
 	http.Client
 	t     *testing.T
 	url   string
-	asked atomic.Bool // for a certificate
+	asked atomic.Int64 // how many handshakes have asked for a certificate
 }
 
 func newTLSClient(t *testing.T, h *https, protocol, serverName string, cert *tls.Certificate) *tlsClient {
@@ -71,7 +71,7 @@ func newTLSClient(t *testing.T, h *https, protocol, serverName string, cert *tls
 		ServerName:         serverName,
 		ClientSessionCache: tls.NewLRUClientSessionCache(1),
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			c.asked.Store(true)
+			c.asked.Add(1)
 			return cert, nil
 		},
 	}
@@ -162,7 +162,7 @@ func TestDomainsRequireClientCertificates(t *testing.T) {
 			for _, host := range []string{"open.test", "blog.partners.test"} {
 				bystander := to(host, ada)
 				bystander.want("another host", host, "200")
-				if bystander.asked.Load() {
+				if bystander.asked.Load() > 0 {
 					t.Errorf("%s has asked for a certificate, but should not", host)
 				}
 			}

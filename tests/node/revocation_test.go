@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -115,6 +116,8 @@ func TestRevocationWithOpenSSL(t *testing.T) {
 	g := startPartnerGateway(t, httpsOptions+clientCertificateSites, opensslFiles)
 	const lostUser, keptUser = "200 CN=acme,CN=Users,DC=corp", "200 CN=acme,CN=Contractors,DC=corp"
 
+	// An HTTP/3 client tries again if its connection closes before the request is sent, so the number varies.
+	var refusals int64
 	for _, protocol := range []string{"tls1.2", "h2", "h3"} {
 		for mode, want := range map[string][2]string{
 			"required": {"421", noHandshake},
@@ -130,19 +133,24 @@ func TestRevocationWithOpenSSL(t *testing.T) {
 
 				g.set("clientCRL@=after.der")
 				lost.want("an open connection", partnerHost, want[0])
-				g.clientOf(t, "lost", protocol, partnerHost).want("a new connection", partnerHost, want[1])
+				returning := g.clientOf(t, "lost", protocol, partnerHost)
+				returning.want("a new connection", partnerHost, want[1])
 				kept.want("a bystander", partnerHost, keptUser)
+				if want[1] == noHandshake {
+					refusals += returning.asked.Load()
+				}
 			})
 		}
 	}
 
 	t.Run("the refusals and the list are reported", func(t *testing.T) {
+		count := strconv.FormatInt(refusals, 10)
 		g.WantText("domain status", g.CLI("domain", "status", "d", "-o", "table"),
-			"reason=revoked subject=CN=acme,CN=Users,DC=corp issuer=CN=partners serial=a1b count=6",
+			"reason=revoked subject=CN=acme,CN=Users,DC=corp issuer=CN=partners serial=a1b count="+count,
 			"nextUpdate=2021-01-02T00:00:00Z revoked=1",
 		)
 		g.Shows(t, "/metrics",
-			`dgate_domain_handshakes_refused_total{domain="d",namespace="default",reason="revoked"} 6`,
+			`dgate_domain_handshakes_refused_total{domain="d",namespace="default",reason="revoked"} `+count,
 		)
 		g.WantText("the metrics", g.Page(t, "/metrics"), `issuer="CN=partners",namespace="default"} 1.6095456e+09`)
 	})

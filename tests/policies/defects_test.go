@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-// defectsOnRoutes has the responses to the resources of testdata/defects. Only a route that would admit everyone is closed.
+// defectsOnRoutes has the responses to the resources of testdata/defects. Only a route that would admit everyone is
+// closed.
 const defectsOnRoutes = `
 	200 GET /fine X-API-Key=the-key-of-ada-for-tests
 	401 GET /fine X-API-Key=$KEY_OF_THE_CONSUMER

@@ -1,5 +1,6 @@
-// Package sitedefect applies the rules of [lint.Defect] to the directives of sites, which no store compares with an earlier
-// version. The defects of the configuration that Caddy starts with count as unchanged, and a reload must add none.
+// Package sitedefect applies the rules of [lint.Defect] to the directives of sites, which no store compares with an
+// earlier version. The defects of the configuration that Caddy starts with count as unchanged, and a reload must add
+// none.
 package sitedefect
 
 import (
@@ -29,8 +30,8 @@ type Directive interface {
 	caddy.Module
 }
 
-// Check returns an error if a reload adds a defect to a site's handler. Otherwise it logs the defects, and closed is the
-// error for all requests if one of them is a [lint.OpenGuard]. A nil env counts as a site's. For a step, Check does
+// Check returns an error if a reload adds a defect to a site's handler. Otherwise it logs the defects, and closed is
+// the error for all requests if one of them is a [lint.OpenGuard]. A nil env counts as a site's. For a step, Check does
 // nothing.
 func Check(ctx caddy.Context, env *policy.Env, handler Directive) (closed, refused error) {
 	if env != nil && !env.Site {

@@ -10,9 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// refuseDefects returns an error if the plan creates or changes a resource with a [lint.Defect] that the server cannot see,
-// because it gets neither the text of the files, nor that of keys and tokens. The defects of unchanged resources stop
-// nothing, not even with --strict, and are only shown.
+// refuseDefects returns an error if the plan creates or changes a resource with a [lint.Defect] that the server cannot
+// see, because it gets neither the text of the files, nor that of keys and tokens. The defects of unchanged resources
+// stop nothing, not even with --strict, and are only shown.
 func (p *Plan) refuseDefects(s *session.Session) error {
 	defects := slices.Clone(p.Files.Defects)
 	for _, r := range p.Files.Resources {

@@ -93,9 +93,9 @@ func authenticateAdvice(module string) string {
 	return fmt.Sprintf("add authenticate: { module: %s } to use, before the module", module)
 }
 
-// checkSkippedHooks reports hooks that a route never calls, although it runs their module. Skipping a check is a defect.
-// Any other hook, such as the requestHandler of a login page, gets a warning unless it runs on some route of the
-// namespace. Only the modules that the change has compiled are checked, so that editing a service stays fast.
+// checkSkippedHooks reports hooks that a route never calls, although it runs their module. Skipping a check is a
+// defect. Any other hook, such as the requestHandler of a login page, gets a warning unless it runs on some route of
+// the namespace. Only the modules that the change has compiled are checked, so that editing a service stays fast.
 func (c *checker) checkSkippedHooks() {
 	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (lint.Finding, bool) {
 		checks := c.skippedChecks(d, route, c.compiledByChange)
@@ -158,8 +158,8 @@ func isRequiredLogin(step resource.Step) bool {
 	return step.When == "" && traits.AdmitsAsGuard && (traits.IdentifiesClients || step.Guard)
 }
 
-// reportSkippedCheck reports a defect of the route. If it is new to a stored route, its cause may be a change to a module
-// or an inherited step, so the change is rejected whether or not the route itself changes.
+// reportSkippedCheck reports a defect of the route. If it is new to a stored route, its cause may be a change to a
+// module or an inherited step, so the change is rejected whether or not the route itself changes.
 func (c *checker) reportSkippedCheck(d *namespaceDraft, route *router.Route, skipped skippedHook) {
 	key := route.Resource.Key()
 	problem := "route " + key.Name + ": " + skipped.problem(moduleRuns(route))

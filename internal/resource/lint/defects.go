@@ -45,7 +45,8 @@ func (fs Findings) FindOpenGuard() (_ Finding, found bool) {
 	return fs[i], true
 }
 
-// AsError returns a defect as an error in a field of its resource. Like other such errors, it does not name the resource.
+// AsError returns a defect as an error in a field of its resource. Like other such errors, it does not name the
+// resource.
 func (f Finding) AsError() *resource.FieldError {
 	problem := strings.TrimPrefix(f.Message, f.Resource.Kind+" "+f.Resource.Name+": ")
 	if rest, beginsWithField := strings.CutPrefix(problem, f.Field+" "); beginsWithField {

@@ -66,7 +66,8 @@ func IsWrittenAsGuard(step resource.Step, traits policyinfo.Traits) bool {
 	return step.Guard || mayRefuse
 }
 
-// Defects returns the defects in the options and the condition of the step. Each message continues the name of the step.
+// Defects returns the defects in the options and the condition of the step. Each message continues the name of the
+// step.
 func (s *Step) Defects() Findings {
 	defects, _ := s.Advice.SplitDefects()
 	return append(defects, s.conditionDefects()...)
