@@ -40,6 +40,7 @@ type CRL struct {
 	// Revoked is the number of certificates that the list revokes.
 	Revoked int `json:"revoked"`
 
+	der       []byte
 	signerKey string
 	number    *big.Int // may be nil
 	partition string   // "" if the list is for all certificates of its CA
@@ -108,6 +109,7 @@ func (t *trust) addList(list resource.RevocationList) {
 		ThisUpdate:  list.ThisUpdate.UTC(),
 		NextUpdate:  list.NextUpdate.UTC(),
 		Revoked:     len(serials),
+		der:         list.Raw,
 		signerKey:   key,
 		number:      list.Number,
 		partition:   list.Partition(),
