@@ -111,8 +111,14 @@ func (j *JWT) reportKeyFetch(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
+
+	subject := request.SubjectOf(ctx, "JWKS", remote.Name())
+	if dropped := remote.Dropped(); dropped != "" {
+		j.events.Warn(ctx, subject, jwt.DroppedKeysMessage, dropped)
+	}
+
 	err := remote.Problem()
-	j.events.RecordAttempt(ctx, request.SubjectOf(ctx, "JWKS", remote.Name()), err)
+	j.events.RecordAttempt(ctx, subject, err)
 	return err
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 )
 
 const (
@@ -55,6 +56,8 @@ type provider struct {
 
 	logger atomic.Pointer[zap.Logger]       // from the newest configuration
 	events atomic.Pointer[request.Reporter] // from the newest configuration
+
+	droppedKeys atomic.Pointer[string] // see [jwt.KeySet.Dropped]; nil until the keys are fetched
 
 	renewals *lru.Cache[string, *renewal] // by their key
 
@@ -121,11 +124,16 @@ func (p *provider) reportAttempt(ctx context.Context, task string, err error) {
 		err = errors.New(line)
 	}
 
+	p.events.Load().RecordAttempt(ctx, p.subjectOf(ctx, task), err)
+}
+
+// subjectOf returns the subject of an event about the provider, in the namespace of the request.
+func (p *provider) subjectOf(ctx context.Context, task string) event.Subject {
 	subject := request.SubjectOf(ctx, task, p.issuer)
 	if namespace, ok := ctx.Value(namespaceKey{}).(string); ok {
 		subject.Namespace = namespace
 	}
-	p.events.Load().RecordAttempt(ctx, subject, err)
+	return subject
 }
 
 // reportTokenRequest is [provider.reportAttempt] for a token request. It ignores what concerns only one user: an
@@ -151,7 +159,7 @@ func detach(ctx context.Context) context.Context {
 // fetchMetadata downloads the discovery document, and checks its issuer.
 func (p *provider) fetchMetadata(ctx context.Context) (*metadata, error) {
 	// The library keeps this client to fetch the keys.
-	ctx = oidc.ClientContext(ctx, withResponseFilter(p.client, dropCertificates))
+	ctx = oidc.ClientContext(ctx, withResponseFilter(p.client, p.normalizeKeySet))
 
 	// The library's check of the issuer is disabled, because CheckDiscoveredIssuer replaces it.
 	discovered, err := oidc.NewProvider(oidc.InsecureIssuerURLContext(ctx, p.issuer), p.issuer)
@@ -255,6 +263,10 @@ func (p *provider) newSession(
 
 	verifier := meta.Verifier(&oidc.Config{ClientID: config.ClientID, SkipIssuerCheck: meta.isMultiTenant()})
 	idToken, err = verifier.Verify(p.clientContext(ctx), s.IDToken)
+	if dropped := p.droppedKeys.Load(); dropped != nil && *dropped != "" {
+		p.events.Load().Warn(ctx, p.subjectOf(ctx, "JWKS"), jwt.DroppedKeysMessage, *dropped)
+	}
+
 	if err == nil && meta.isMultiTenant() { // the library knows neither the issuers nor the keys of tenants
 		rules := jwt.Rules{Keys: p.keys, Issuer: p.issuer, Tenants: tenants, Leeway: jwt.Leeway}
 		_, err = rules.Verify(ctx, s.IDToken)

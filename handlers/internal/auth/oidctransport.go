@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 )
 
@@ -126,14 +128,26 @@ func (t responseFilter) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-// dropCertificates applies [jwt.WithoutCertificates] to a response.
-func dropCertificates(res *http.Response) error {
+// normalizeKeySet rewrites a response that has a key set, so that go-oidc gets the keys which the policy jwt would use.
+// By itself, it rejects the whole set for one key that it cannot read. Other responses stay as they are.
+func (p *provider) normalizeKeySet(res *http.Response) error {
 	original := res.Body
 	body, err := io.ReadAll(original) // the issuer's client limits its size
 	if err != nil {
 		return err
 	}
 
-	res.Body = io.NopCloser(bytes.NewReader(jwt.WithoutCertificates(body)))
+	set, err := jwt.ParseKeySet(body)
+	isKeySet := err == nil && (!set.IsEmpty() || set.Dropped != "")
+	// A discovery document may list keys too.
+	isDiscovery := gjson.GetBytes(body, "authorization_endpoint").Exists()
+	if isKeySet && !isDiscovery {
+		p.droppedKeys.Store(&set.Dropped)
+		if body, err = set.Encode(); err != nil {
+			return err
+		}
+	}
+
+	res.Body = io.NopCloser(bytes.NewReader(body))
 	return original.Close()
 }

@@ -42,15 +42,10 @@ type Remote struct {
 
 	mu          sync.Mutex
 	keys        []publishedKey
+	dropped     string    // see [KeySet.Dropped]
 	fetchedAt   time.Time // of the last successful fetch
 	attemptedAt time.Time // of the last fetch
 	lastErr     error     // of the last fetch
-}
-
-// publishedKey is a member of a key set.
-type publishedKey struct {
-	jose.JSONWebKey
-	issuer string // set by Entra ID, whose multi-tenant key set includes keys of single tenants
 }
 
 // NewRemoteKeySet returns the key set at a URL or, without one, the set that OpenID Connect discovery finds for an
@@ -135,6 +130,13 @@ func (s *Remote) Problem() error {
 	return s.lastErr
 }
 
+// Dropped names the keys that the cached set lacks because they cannot be read, or returns "".
+func (s *Remote) Dropped() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.dropped
+}
+
 // findCached returns the cached key that matches a token's header and that accept returns true for, or nil. A key need
 // not have an ID. It also returns the time of the last successful fetch.
 func (s *Remote) findCached(keyID, algorithm string, accept func(key any) bool) (_ any, fetchedAt time.Time) {
@@ -146,11 +148,7 @@ func (s *Remote) findCached(keyID, algorithm string, accept func(key any) bool) 
 	for _, key := range keys {
 		idMatches := keyID == "" || key.KeyID == "" || key.KeyID == keyID
 		algorithmMatches := key.Algorithm == "" || key.Algorithm == algorithm
-		if !idMatches || !algorithmMatches {
-			continue
-		}
-		verifiesSignatures := key.Use != "enc" && key.IsPublic()
-		if verifiesSignatures && accept(key.Key) {
+		if idMatches && algorithmMatches && accept(key.Key) {
 			return key.Key, fetchedAt
 		}
 	}
@@ -182,46 +180,41 @@ func (s *Remote) refreshIfDue(ctx context.Context, hasKey bool) {
 		return
 	}
 
-	keys, err := s.fetch(context.WithoutCancel(ctx)) // other requests wait for the result
+	set, err := s.fetch(context.WithoutCancel(ctx)) // other requests wait for the result
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.attemptedAt = time.Now()
 	s.lastErr = err
 	if err == nil {
-		s.keys = keys
+		s.keys = set.keys
+		s.dropped = set.Dropped
 		s.fetchedAt = s.attemptedAt
 	}
 }
 
 // fetch downloads the key set, after finding its URL by discovery if necessary.
-func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
+func (s *Remote) fetch(ctx context.Context) (KeySet, error) {
 	address, err := s.keysURL(ctx)
 	if err != nil {
-		return nil, err
+		return KeySet{}, err
 	}
 
-	var raw struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	if err := s.getJSON(ctx, address, &raw); err != nil {
-		return nil, err
+	var document json.RawMessage
+	if err := s.getJSON(ctx, address, &document); err != nil {
+		return KeySet{}, err
 	}
 
-	keys := []publishedKey{}
-	for _, data := range raw.Keys {
-		var key jose.JSONWebKey
-		if json.Unmarshal(withoutCertificate(data), &key) == nil { // skip unsupported key types
-			var entraMembers struct{ Issuer string }
-			_ = json.Unmarshal(data, &entraMembers) // "issuer" is nonstandard, so ignore other types
-			keys = append(keys, publishedKey{JSONWebKey: key, issuer: entraMembers.Issuer})
-		}
+	set, err := ParseKeySet(document)
+	switch {
+	case err != nil:
+		return KeySet{}, fmt.Errorf("%s: %w", redactURL(address), err)
+	case set.IsEmpty() && set.Dropped != "":
+		return KeySet{}, fmt.Errorf("%s has no keys that can be read, only %s", redactURL(address), set.Dropped)
+	case set.IsEmpty():
+		return KeySet{}, errors.New(redactURL(address) + " has no keys")
 	}
-
-	if len(keys) == 0 {
-		return nil, errors.New(redactURL(address) + " has no keys")
-	}
-	return keys, nil
+	return set, nil
 }
 
 // keysURL returns the URL of the key set: the configured one, or else that in the issuer's discovery document.

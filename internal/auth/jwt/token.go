@@ -1,7 +1,8 @@
 // Package jwt verifies and signs JSON Web Tokens, for the policy jwt and for scripts.
 //
 // token.go verifies and signs, claims.go decodes the claims, and issuer.go checks issuers and Entra ID tenants. The
-// keys come from static.go (a secret or PEM) or remote.go (JWKS and discovery). cache.go remembers accepted tokens.
+// keys come from static.go (a secret or PEM) or remote.go (JWKS and discovery), for which keyset.go reads the keys.
+// cache.go remembers accepted tokens.
 package jwt
 
 import (

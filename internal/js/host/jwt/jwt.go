@@ -85,9 +85,11 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 		claims, err := rules.Verify(ctx, token)
 		// Record whether the issuer's keys could be fetched, for the operator's list of events.
 		if remote, ok := rules.Keys.(*jwt.Remote); ok && c.events != nil {
-			c.events.RecordAttempt(
-				event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()}, remote.Problem(),
-			)
+			subject := event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()}
+			c.events.RecordAttempt(subject, remote.Problem())
+			if dropped := remote.Dropped(); dropped != "" {
+				c.events.Warn(subject, jwt.DroppedKeysMessage, dropped)
+			}
 		}
 
 		if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
