@@ -221,9 +221,11 @@ func TestRunBehindGuards(t *testing.T) {
 		"other audience": {
 			step: withSecret, header: "Authorization: Bearer " + bearer("bank"), status: http.StatusUnauthorized,
 		},
-		"issuer": {step: `{"jwt":{"issuer":"https://id.example"}}`, header: valid, status: http.StatusOK},
+		"issuer": {
+			step: `{"jwt":{"issuer":"https://id.example","audience":"shop"}}`, header: valid, status: http.StatusOK,
+		},
 		"cookie": {
-			step:   `{"jwt":{"jwks":"https://id.example/keys","cookie":"t"}}`,
+			step:   `{"jwt":{"jwks":"https://id.example/keys","audience":"shop","cookie":"t"}}`,
 			header: "Cookie: t=" + bearer("shop"),
 			status: http.StatusOK,
 		},

@@ -25,6 +25,7 @@ func TestAdminBehindLogin(t *testing.T) {
 		}
 		@tokens host tokens.test
 		dgate_jwt @tokens {
+			audience shop
 			issuer `+provider.URL+`
 		}
 		dgate_admin

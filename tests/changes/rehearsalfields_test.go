@@ -37,6 +37,7 @@ const (
 	withJSON      = `POST /r/v1/chat/completions|Content-Type: application/json||{"model":"m","a":null}`
 
 	anIssuer = "issuer: '$ISSUER'"
+	aToken   = anIssuer + ", audience: shop"
 	aLogin   = anIssuer + ", client_id: shop, secret: a"
 	anOrigin = "origins: 'https://a.test'"
 	aLimit   = "window: 1h, limit: 1000"
@@ -140,21 +141,21 @@ var fieldEdits = map[string]fieldEdit{
 	"ip.allow": {"allow: 127.0.0.1", "192.0.2.1", "", fixture.SeenByClient},
 	"ip.deny":  {"deny: 192.0.2.1", "127.0.0.1", "", fixture.SeenByClient},
 
-	"jwt.issuer":   {anIssuer, "'$UP'", withToken, fixture.SeenByClient},
-	"jwt.tenants":  {anIssuer, aTenant, withToken, fixture.SeenByClient},
-	"jwt.ca":       {anIssuer + ", jwks: 'https://$ADDR'", "$CA", withToken, fixture.NotDecided},
-	"jwt.audience": {anIssuer, "other", withToken, fixture.SeenByClient},
-	"jwt.resource": {anIssuer, "'https://a.test/r'", "", fixture.SeenByClient},
-	"jwt.scopes":   {anIssuer + ", resource: 'https://a.test/r'", "read", "", fixture.SeenByClient},
-	"jwt.jwks":     {anIssuer, "'$UP'", withToken, fixture.NotDecided},
-	"jwt.key":      {anIssuer, `"` + fixture.JWTKey + `"`, withToken, fixture.SeenByClient},
-	"jwt.secret":   {anIssuer, "a", withToken, fixture.SeenByClient},
-	"jwt.claims":   {anIssuer, "{sub: other}", withToken, fixture.SeenByClient},
-	"jwt.headers":  {anIssuer, "{X-User: sub}", withToken, fixture.SeenUpstream},
-	"jwt.cookie":   {anIssuer, "t", "|Cookie: t=$TOKEN", fixture.SeenByClient},
-	"jwt.leeway":   {anIssuer, "1d", "|Authorization: Bearer $EXPIRED", fixture.SeenByClient},
+	"jwt.issuer":   {aToken, "'$UP'", withToken, fixture.SeenByClient},
+	"jwt.tenants":  {aToken, aTenant, withToken, fixture.SeenByClient},
+	"jwt.ca":       {aToken + ", jwks: 'https://$ADDR'", "$CA", withToken, fixture.NotDecided},
+	"jwt.audience": {aToken, "other", withToken, fixture.SeenByClient},
+	"jwt.resource": {aToken, "'https://a.test/r'", "", fixture.SeenByClient},
+	"jwt.scopes":   {aToken + ", resource: 'https://a.test/r'", "read", "", fixture.SeenByClient},
+	"jwt.jwks":     {aToken, "'$UP'", withToken, fixture.NotDecided},
+	"jwt.key":      {aToken, `"` + fixture.JWTKey + `"`, withToken, fixture.SeenByClient},
+	"jwt.secret":   {aToken, "a", withToken, fixture.SeenByClient},
+	"jwt.claims":   {aToken, "{sub: other}", withToken, fixture.SeenByClient},
+	"jwt.headers":  {aToken, "{X-User: sub}", withToken, fixture.SeenUpstream},
+	"jwt.cookie":   {aToken, "t", "|Cookie: t=$TOKEN", fixture.SeenByClient},
+	"jwt.leeway":   {aToken, "1d", "|Authorization: Bearer $EXPIRED", fixture.SeenByClient},
 
-	"jwt.trust_unverified_email":  {anIssuer + ", headers: {X-User: email}", "true", withToken, fixture.SeenUpstream},
+	"jwt.trust_unverified_email":  {aToken + ", headers: {X-User: email}", "true", withToken, fixture.SeenUpstream},
 	"oidc.close_on_expiry":        {aLogin, "true", "", fixture.NotDecided},
 	"oidc.cookie_domain":          {aLogin, "a.test", "", fixture.NotDecided},
 	"oidc.cookie_secret":          {aLogin, "b", "", fixture.NotDecided},

@@ -29,6 +29,19 @@ var leveledFeatures = []feature{
 		`"http2Window":"512KiB"`,
 	},
 	{state.BaseLevel, "/api/v1/namespace/hasty", `{"use": [{"cache": {"max_wait": "5s"}}]}`, `"max_wait"`},
+
+	{
+		22,
+		"/api/v1/namespace/anyone",
+		`{"use": [{"jwt": {"issuer": "https://id.test", "audience": "any"}}]}`,
+		`"audience":"any"`,
+	},
+	{
+		22,
+		"/api/v1/namespace/anyone-or-key",
+		`{"use": [{"auth": {"any": [{"key-auth": {}}, {"jwt": {"jwks": "https://id.test", "audience": ["any"]}}]}}]}`,
+		`"audience":["any"]`,
+	},
 }
 
 // previousRelease returns the Caddy that DGATE_OLD_CADDY names.

@@ -109,7 +109,8 @@ func TestStaleKeysAreReported(t *testing.T) {
 	keys, broken := startBreakableServer(t, issuer.Config.Handler)
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
-	g.Route("r", "up", "", fields{"use": []fields{{"jwt": fields{"jwks": keys + "/keys?key=hidden"}}}})
+	token := fixture.With("jwt", fields{"jwks": keys + "/keys?key=hidden", "audience": "shop"})
+	g.Route("r", "up", "", fixture.Use(token))
 
 	get := func() *harness.Answer {
 		header := http.Header{"Authorization": {"Bearer " + issuer.Token("")}}

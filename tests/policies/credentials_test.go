@@ -248,10 +248,12 @@ func TestAuthOnSite(t *testing.T) {
 		}
 		jwt {
 			issuer %s
+			audience shop
 			header X-Staff sub
 		}
 		jwt {
 			issuer %s
+			audience shop
 			header X-Partner sub
 		}
 		optional
@@ -309,7 +311,7 @@ func TestRateLimitAfterAuth(t *testing.T) {
 
 	for _, provider := range []*openid.Provider{openid.New(t), openid.New(t)} {
 		methods, credentials = append(
-			methods, fields{"jwt": fields{"issuer": provider.URL}},
+			methods, fields{"jwt": fields{"issuer": provider.URL, "audience": openid.ClientID}},
 		), append(credentials, provider.Token(""))
 	}
 

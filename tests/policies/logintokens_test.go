@@ -100,7 +100,9 @@ func TestLoginTokens(t *testing.T) {
 
 	t.Run("end streams when they expire", func(t *testing.T) {
 		g.Module("brief", `export const authenticate = () => ({ sub: "ada", exp: Date.now() / 1000 + 0.1 })`)
-		token := fixture.With("jwt", fields{"issuer": id.URL, "leeway": "1s", "close_on_expiry": true})
+		token := fixture.With("jwt", fields{
+			"issuer": id.URL, "audience": openid.ClientID, "leeway": "1s", "close_on_expiry": true,
+		})
 		for name, step := range map[string]fields{
 			"jwt":  token,
 			"auth": fixture.With("auth", fields{"any": []any{token}}),

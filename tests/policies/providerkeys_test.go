@@ -18,13 +18,13 @@ func TestProviderKeysSurviveReloads(t *testing.T) {
 	config := harness.Replace(
 		fixture.Caddyfile,
 		"\tdgate\n",
-		"\tdgate_jwt /site {\nissuer "+provider.URL+"\n}\ndgate\n",
+		"\tdgate_jwt /site {\nissuer "+provider.URL+"\naudience shop\n}\ndgate\n",
 	)
 
 	g := fixture.Start(t, config)
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	g.Route("site", "up", "", nil)
-	g.Route("route", "up", "", fixture.Use(fixture.With("jwt", fields{"issuer": provider.URL})))
+	g.Route("route", "up", "", fixture.Use(fixture.With("jwt", fields{"issuer": provider.URL, "audience": "any"})))
 	header := http.Header{"Authorization": {"Bearer " + provider.Token("")}}
 
 	wantAdmitted := func(when string) {

@@ -30,7 +30,7 @@ func init() { caddy.RegisterModule(new(Auth)) }
 // credentials are valid but lack a required claim, plan or tag.
 type Auth struct {
 	// The methods, in the order in which they are tried: a list of key-auth, jwt and authenticate steps, such as
-	// `[{"key-auth": {}}, {"jwt": {"issuer": "https://id.example.com/"}}]`. Required.
+	// `[{"key-auth": {}}, {"jwt": {"issuer": "https://id.example.com/", "audience": "shop"}}]`. Required.
 	Any json.RawMessage `json:"any,omitempty"`
 
 	// Admit requests without credentials as anonymous. Invalid credentials are still rejected. Default: false.

@@ -47,7 +47,9 @@ type JWT struct {
 	// from a file. Default: the system's CAs.
 	CA string `json:"ca,omitempty"`
 
-	// Accepted audiences (`aud`); one match is enough. Default: resource if it is set, else any.
+	// Accepted audiences (`aud`); one match is enough. `any` alone accepts tokens for all applications. A step that
+	// fetches its keys needs this option, `resource`, or a required claim that names the client: `aud`, `azp`,
+	// `client_id`, `appid` or `cid`. Default: resource if it is set, else not checked.
 	Audience policy.StringList `json:"audience,omitempty" allowlist:"true"`
 
 	// URL of the protected API, such as `https://api.example.com/mcp`, for OAuth discovery (RFC 9728). The policy
@@ -100,6 +102,7 @@ type JWT struct {
 	env            *policy.Env
 	closed         error // see [sitedefect.Check]
 	requiredClaims claimRules
+	audiences      []string // nil accepts any
 
 	issuerRef      issuerRef
 	events         *request.Reporter
@@ -111,6 +114,11 @@ type JWT struct {
 
 // JWTSpec describes the policy jwt.
 func JWTSpec() policy.Spec {
+	access := policy.Access{
+		Allow:   []string{"audience", "claims", "tenants"},
+		Neutral: []string{"headers", "cookie", "scopes", "close_on_expiry"},
+	}
+
 	return policy.Spec{
 		Name:    "jwt",
 		Example: "jwt: { issuer: https://id.example.com/, audience: shop }",
@@ -120,10 +128,7 @@ func JWTSpec() policy.Spec {
 			Guard:        policy.KnownGuard,
 			Rehearsal:    policy.Run,
 			KeepsRequest: true,
-			Access: policy.Access{
-				Allow:   []string{"audience", "claims", "tenants"},
-				Neutral: []string{"headers", "cookie", "scopes", "close_on_expiry"},
-			},
+			Access:       policyinfo.WithWildcard(access, "audience", lint.AnyAudience),
 		},
 	}
 }
@@ -164,14 +169,28 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 	if j.oauthResource, err = newProtectedResource(j); err != nil {
 		return err
 	}
-	if j.Resource != "" && len(j.Audience) == 0 {
-		j.Audience = policy.StringList{j.Resource}
-	}
+	j.audiences = j.acceptedAudiences()
 
 	j.cache = jwt.NewCache()
 	j.identityMethod.Signer = j.signer()
 	return j.provisionKeys(ctx)
 }
+
+// acceptedAudiences returns the audiences of which a token must have one, or nil if that is not checked.
+func (j *JWT) acceptedAudiences() []string {
+	switch {
+	case j.hasAnyAudience():
+		return nil
+	case len(j.Audience) == 0 && j.Resource != "":
+		return []string{j.Resource}
+	}
+	return j.Audience
+}
+
+func (j *JWT) hasAnyAudience() bool { return len(j.Audience) == 1 && j.Audience[0] == lint.AnyAudience }
+
+// anyAudienceLevel is the feature level of [lint.AnyAudience], which the previous release compares literally.
+const anyAudienceLevel = 22
 
 // inlineSigner is the signer of the options key and shared_secret. It does not depend on their values, so that users
 // keep their rate limit counts when the key is rotated.
@@ -303,7 +322,7 @@ func (j *JWT) checkValidity(r *http.Request, token string) (map[string]any, erro
 		Keys:     j.keys,
 		Issuer:   j.Issuer,
 		Tenants:  j.Tenants,
-		Audience: j.Audience,
+		Audience: j.audiences,
 		Leeway:   time.Duration(j.Leeway),
 		Cache:    j.cache,
 	}
@@ -358,6 +377,10 @@ func (j *JWT) readsCookie(r *http.Request) bool {
 func (j *JWT) AdjustTraits(t *policy.Traits) {
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(j.Headers))
 	t.CredentialHeaders = append(t.CredentialHeaders, authorization)
+
+	if j.hasAnyAudience() {
+		t.Level = max(t.Level, anyAudienceLevel)
+	}
 
 	// Record the defaults of the options that decide who is admitted: the resource as the audience, and no tenants.
 	if j.Resource != "" {

@@ -44,6 +44,12 @@ func (j *JWT) provisionKeys(ctx caddy.Context) error {
 	return errors.New("issuer, jwks, key or secret is required")
 }
 
+// fetchesKeys reports whether the options select the keys of a provider. It does not need Provision.
+func (j *JWT) fetchesKeys() bool {
+	hasOwnKey := j.Key != "" || j.Secret != "" || j.SharedSecret != ""
+	return !hasOwnKey && (j.JWKS != "" || j.Issuer != "")
+}
+
 // checkKeyOptions rejects several sources of keys, and a CA for a source that fetches nothing.
 func (j *JWT) checkKeyOptions() error {
 	candidates := [...]struct{ name, value string }{

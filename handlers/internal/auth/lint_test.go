@@ -12,7 +12,7 @@ func TestTokenPolicyWarnings(t *testing.T) {
 	for _, tt := range []struct{ policy, options, want string }{
 		{
 			"both",
-			`{"issuer": "https://id.test/realms/common", "claims": {"sub": "auth0|1", "dn": "CN=a,OU=b", "p": ["*"], "n": 42}, "headers": {"X-User": "sub"}}`,
+			`{"issuer": "https://id.test/realms/common", "claims": {"sub": "auth0|1", "dn": "CN=a,OU=b", "azp": "shop", "p": ["*"], "n": 42}, "headers": {"X-User": "sub"}}`,
 			"",
 		},
 		{"both", `{"issuer": "https://id.test/organizations/v2.0"}`, "list the allowed tenant IDs"},
@@ -30,7 +30,6 @@ func TestTokenPolicyWarnings(t *testing.T) {
 		{"both", `{"headers": {"host": "org"}}`, "cannot set Host"},
 		{"jwt", `{"audience": []}`, "accepts any audience"},
 		{"jwt", `{"audience": ["a,b"]}`, "write a list"},
-		{"jwt", `{"issuer": "https://accounts.google.com"}`, "set audience"},
 		{"jwt", `{"jwks": "https://id.test/.well-known/openid-configuration"}`, "use its jwks_uri"},
 		{
 			"jwt",

@@ -27,9 +27,9 @@ func (s *commands) auditCommand() *cobra.Command {
 A guard is a step that can reject a client because of who it is. Modules and
 caddy steps may be guards, and are marked with a question mark unless they have
 guard: true. Notes name unguarded routes to a service that is guarded elsewhere,
-public steps that can respond before a guard, limits by a placeholder that no
-step sets, what denyByDefault rejects or would reject, and sites that let
-requests avoid a guard or one of their own rules.
+guards that need a correction, public steps that can respond before a guard,
+limits by a placeholder that no step sets, what denyByDefault rejects or would
+reject, and sites that let requests avoid a guard or one of their own rules.
 
 It covers all namespaces that you may read, or the one given with -n.`,
 		Example:           "  " + s.ProgramName + " audit\n  " + s.ProgramName + " audit -n shop -o json",

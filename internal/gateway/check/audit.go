@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,6 +29,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 	})
 
 	traits := traitCache{}
+	defects := guardDefects{policies: g.Options().Policies, traits: traits, byStep: map[[sha256.Size]byte]string{}}
 	program := newProgramCache(func(modules []*resource.Module) (*js.Program, error) {
 		return g.Scripts.Engine.Compile(context.Background(), script.Sources(modules), g.Options().LimitsOf(modules[0]))
 	})
@@ -46,7 +48,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 			Hosts:         namespaceHosts,
 			DenyByDefault: n.Resource.DenyByDefault,
 		})
-		report.Endpoints = append(report.Endpoints, traits.auditNamespace(n, program)...)
+		report.Endpoints = append(report.Endpoints, traits.auditNamespace(n, program, defects)...)
 	}
 
 	leastProtectedFirst := []string{audit.Public, audit.Unknown, audit.Conditional, audit.Guarded, audit.Denied}
@@ -88,7 +90,9 @@ func hostsOf(d *resource.Domain) (hosts []string) {
 
 // auditNamespace returns one endpoint for each path of each route, sorted by path. It says how well the endpoint is
 // guarded, and what weakens its guards.
-func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
+func (c traitCache) auditNamespace(
+	n *gateway.Namespace, program programOf, defects guardDefects,
+) (endpoints []audit.Endpoint) {
 	var routes []*router.Route // a route with a split has one entry for each share
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
 		routes = append(routes, n.Routes[name].ServingRoutes()...)
@@ -103,6 +107,7 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 
 	for _, route := range routes {
 		endpoint := c.auditRoute(n, route, program)
+		endpoint.Caveat = joinCaveats(endpoint.Caveat, defects.caveatOf(route.Steps))
 		if endpoint.Access == audit.Public || endpoint.Access == audit.Unknown {
 			noteSharedService(&endpoint, route.Resource, guardedByService)
 		}

@@ -126,24 +126,25 @@ func (r *reader) stepForScheme(name string, scopes []string) object {
 	return r.jwtStep(place, scheme, scopes)
 }
 
-// jwtStep returns a jwt step for a scheme that requires the given scopes. If the issuer is unknown, it adds an error
-// and returns nil.
+// jwtStep returns a jwt step for a scheme that requires the given scopes. If the issuer or the audience is unknown, it
+// adds an error and returns nil.
 func (r *reader) jwtStep(place string, scheme *openapi3.SecurityScheme, scopes []string) object {
 	options := object{"issuer": r.options.Issuer}
 	if r.options.Issuer == "" {
 		issuer, ok := strings.CutSuffix(scheme.OpenIdConnectUrl, "/.well-known/openid-configuration")
 		options["issuer"] = issuer
 		if !ok || !strings.Contains(issuer, "://") {
-			r.addError(place, "does not name the issuer of its tokens; pass --issuer")
+			r.addError(place, "does not name the issuer of its tokens; pass --issuer and --audience")
 			return nil
 		}
 	}
 
-	if r.options.Audience != "" {
-		options["audience"] = r.options.Audience
-	} else {
-		r.warn(lint.OpenAPISecurity, place, "admits tokens that its issuer has made for any API; pass --audience")
+	if r.options.Audience == "" {
+		r.addError(place, "does not name the audience of its tokens; pass --audience with their claim aud")
+		return nil
 	}
+
+	options["audience"] = r.options.Audience
 	if len(scopes) > 0 {
 		options["claims"] = object{"scope": strings.Join(scopes, " ")}
 	}

@@ -51,6 +51,13 @@ func TestSecurity(t *testing.T) {
 		}
 	}
 
+	withoutAudience := options
+	withoutAudience.Audience = ""
+	_, err := Read(jsonOf(t, head+"{security: [{oidc: []}]}}}}"), withoutAudience)
+	if err == nil || !strings.Contains(err.Error(), "pass --audience") {
+		t.Errorf("Read without an audience = %v, want an error that asks for one", err)
+	}
+
 	options.Issuer = "https://id.test"
 	found := readWith(
 		t,

@@ -12,9 +12,6 @@ import (
 )
 
 var (
-	anyAudience = define("any-audience",
-		"`jwt` accepts tokens that were issued for other applications.",
-		"Set `audience`.")
 	unusableIssuer = define("unusable-issuer",
 		"No token can be verified with this `issuer` or `jwks`, so all requests are rejected.",
 		"Write the issuer as in the claim `iss`, and `jwks` as the `jwks_uri` of its discovery document. For a "+
@@ -113,6 +110,8 @@ type JWT struct {
 	Tokens
 	Audience                    []string
 	Resource, JWKS, Key, Cookie string
+	// FetchesKeys is true if the keys come from a provider, which may sign tokens for other applications too.
+	FetchesKeys bool
 	// MetadataPath is where the policy serves the metadata of Resource, or "".
 	MetadataPath string
 }
@@ -124,20 +123,7 @@ var entraHost = regexp.MustCompile(`\.microsoftonline\.|//sts\.windows\.net/|\.c
 // concerned and the message, which continues a sentence that begins with the policy's name.
 func (j JWT) Findings() Findings {
 	f := j.commonFindings()
-	requiresClaims := len(j.Claims)+len(j.ClaimValues) > 0
-
-	// The option resource sets an audience of its own, so with it, a missing audience accepts nothing extra.
-	if j.Resource == "" {
-		f.addIf(isExplicitlyEmpty(j.Audience), OpenGuard, "audience",
-			"accepts any audience, because audience is an empty list: add entries, or remove it")
-		isSharedIssuer := j.Google || j.MultiTenant
-		f.addIf(j.Audience == nil && !requiresClaims && isSharedIssuer, anyAudience, "audience",
-			"accepts tokens that %s issued for any application: set audience", j.Issuer)
-	}
-	for _, audience := range j.Audience {
-		f.addIf(looksLikeList(audience) || strings.Contains(audience, " "), literalValue, "audience",
-			"compares the audience with %q literally: for several audiences, write a list", audience)
-	}
+	f.checkAudience(j)
 
 	f.addIf(j.MetadataPath != "" && j.isUnrouted(j.MetadataPath), unroutedPath, "resource",
 		"cannot serve the metadata of resource, because no route has the path %s: add it to this route", j.MetadataPath)
@@ -151,7 +137,7 @@ func (j JWT) Findings() Findings {
 		"tells clients to request the scope %q, which Entra ID knows only by its full name: set scopes to <application ID URI>/<scope>",
 		j.Claims["scp"],
 	)
-	f.addIf(len(j.Scopes) > 0 && !requiresClaims, ineffectiveScope, "scopes",
+	f.addIf(len(j.Scopes) > 0 && !j.requiresAnyClaim(), ineffectiveScope, "scopes",
 		"advertises scopes, but accepts tokens without them: require scope or scp in claims")
 
 	f.checkNoPlaceholders(j.Place, "scopes", j.Scopes...)

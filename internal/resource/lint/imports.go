@@ -11,7 +11,7 @@ var (
 	OpenAPISecurity = define("openapi-security",
 		"An OpenAPI security requirement is skipped or only approximated, so the route may not admit the same clients "+
 			"as the description.",
-		"Pass `--security` and `--audience`, or add a guard to the route yourself.")
+		"Pass `--security`, or add a guard to the route yourself.")
 	OpenAPIServer = define("openapi-server",
 		"The service of an imported route is not the server that the OpenAPI description names.",
 		"Correct `servers`, or create a service and pass `--service`.")

@@ -8,7 +8,8 @@
 // strict.go has --strict and --ignore, retired.go the names of deleted rules, and defects.go the findings that refuse a
 // change. To find a rule, search for its name, such as "guard-bypass". The families whose file names do not say it all:
 //
-//   - auth.go: the options of authentication policies, such as audiences, issuers, login paths and claims
+//   - audience.go: the applications whose tokens a jwt step accepts
+//   - auth.go: the other options of authentication policies, such as issuers, login paths and claims
 //   - identity.go: forgeable identities, and steps or modules that act before a guard or authentication
 //   - exposure.go: guards that are removed, weakened or can be bypassed, and denyByDefault
 //   - credentials.go: guessable, expired or revived credentials, and missing secrets

@@ -3,6 +3,7 @@ package lint
 // retiredRules are the names of warnings that no longer exist. Pipelines may still pass them to --ignore, which rejects
 // an unknown name. When you delete a rule, add its name here.
 var retiredRules = []Rule{
+	"any-audience",
 	"changed-behavior",
 	"dropped-exclamation-mark",
 	"early-response",

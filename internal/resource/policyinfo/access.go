@@ -23,6 +23,8 @@ type Access struct {
 
 	valuesIfEmpty map[string][]any // the values of allow lists while they are empty; see [WithDefault]
 
+	wildcardOption, wildcard string // see [WithWildcard]
+
 	safeguards, timeLimits []string // see [WithSafeguards] and [WithTimeLimits]
 }
 
@@ -48,9 +50,28 @@ func WithDefault(a Access, name string, values ...any) Access {
 	return a
 }
 
+// WithWildcard returns a copy of a in which the allow list name allows all if value is its only entry.
+func WithWildcard(a Access, name, value string) Access {
+	a.wildcardOption = name
+	a.wildcard = value
+	return a
+}
+
+// isWildcard reports whether the allow list name has a value that allows all.
+func (a Access) isWildcard(name string, value any) bool {
+	return name == a.wildcardOption && reflect.DeepEqual(asList(value), []any{a.wildcard})
+}
+
 // admitsNoMore reports whether the allow list name admits no more clients after a change than before.
 func (a Access) admitsNoMore(name string, before, after any) bool {
+	if a.isWildcard(name, before) {
+		return true
+	}
+
 	implied, ok := a.valuesIfEmpty[name]
+	if a.isWildcard(name, after) {
+		return !ok && len(asList(before)) == 0
+	}
 	if !ok {
 		return allowsNoMore(before, after)
 	}

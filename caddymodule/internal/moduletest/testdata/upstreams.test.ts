@@ -19,7 +19,7 @@ beforeEach(() => {
       { name: "shop", paths: ["/shop"], methods: ["GET", "POST"], service: "shop" },
       { name: "other", paths: ["/other"], methods: ["GET"], service: "other" },
       { name: "calls", paths: ["/calls"], methods: ["GET"], modules: ["calls"] },
-      { name: "id", paths: ["/id"], methods: ["GET"], service: "shop", use: [{ jwt: { issuer: "https://id.example/" } }] },
+      { name: "id", paths: ["/id"], methods: ["GET"], service: "shop", use: [{ jwt: { issuer: "https://id.example/", audience: "any" } }] },
     ],
   });
 });
