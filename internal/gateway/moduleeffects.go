@@ -29,7 +29,7 @@ func (rt *Route) moduleEffects() map[string]router.Effects {
 	return all
 }
 
-// moduleMayRefuse reports whether a module of the route seems to check who the client is.
+// moduleMayRefuse reports whether a module of the route might reject clients.
 func (rt *Route) moduleMayRefuse(name string) bool {
 	return slices.ContainsFunc(rt.Scripts(), func(step *script.Step) bool {
 		return step.Names.Module == name && step.MayRefuse()

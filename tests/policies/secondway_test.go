@@ -167,48 +167,57 @@ func TestGuardModuleChecksOtherRoutes(t *testing.T) {
 	}
 }
 
-// A module that rejects clients with 401 or 403 needs no guard: true for that, which the field modules cannot say.
+// Of a module without guard: true, a 401 or 403 holds for other routes, and nothing else that it does.
 func TestUndeclaredGuardChecksOtherRoutes(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartWithKey(t, fixture.Caddyfile)
 	g.Service("up", fields{}, harness.NewUpstream(t, "app", harness.HTTP).URL)
-	g.Module("login", `
-		export const requestModifier = (ctx) => {
-			const headers = ctx.request().headers
-			if (!headers.has("X-Pass")) return new Response(null, { status: 302, headers: { Location: "/login" } })
-			if (headers.get("X-Pass") !== "sesame") return new Response("who?", { status: 403 })
-			headers.set("X-User", "ada")
-		}`)
-	g.Module("staff", `export const requestModifier = (ctx) => {
-		if (ctx.consumer.name !== "bob") return new Response("staff only", { status: 403 })
+	g.Module("login", `export const requestModifier = (ctx) => {
+		if (ctx.request().headers.get("X-Pass") !== "sesame") return new Response("who?", { status: 401 })
 	}`)
-	g.Module("moved", `export const requestModifier = () => new Response("moved", { status: 410 })`)
-	g.Module("serve", `export const requestHandler = () => new Response("who?", { status: 401 })`)
+	g.Module("staff", `export const requestModifier = (ctx) => {
+		if (ctx.consumer.name !== ctx.options.name) return new Response("staff only", { status: 403 })
+	}`)
+	g.Module("session", `export const requestModifier = (ctx) => {
+		if (!ctx.request().headers.has("X-Session")) return new Response("who?", { status: 401 })
+	}`)
+	g.Module("token", `
+		export const requestModifier = (ctx) => {
+			if (ctx.request().query.has("fail")) throw new Error("no token")
+			if (ctx.request().query.has("moved")) return new Response("moved", { status: 410 })
+			ctx.request().headers.set("Authorization", "Bearer of-the-gateway")
+		}
+		export const responseModifier = (ctx, res) => { if (res.status === 401) console.log("renew it") }`)
 
+	keyAuth := fixture.With("key-auth", fields{})
+	limit := fixture.With("rate-limit", fields{"limit": 1, "window": "1h"})
 	g.On("/step/*", fixture.Use(fields{"module": "login"}))
 	g.On("/final/*", fields{"modules": []string{"login"}})
-	g.On("/staff/*", fields{"modules": []string{"staff"}, "use": []any{fixture.With("key-auth", fields{})}})
+	g.On("/ada/*", fixture.Use(keyAuth, fields{"module": "staff", "options": fields{"name": "ada"}}))
+	g.On("/bob/*", fixture.Use(keyAuth, fields{"module": "staff", "options": fields{"name": "bob"}}))
 	g.On("/never/*", fixture.Use(fields{"module": "login", "guard": "never"}))
-	g.On("/moved/*", fixture.Use(fields{"module": "moved"}))
-	g.On("/serve/*", fixture.Use(fields{"module": "serve"}))
+	g.On("/stock/*", fixture.Use(limit, fields{"module": "token"}))
 	g.On("/files/*", fields{"stripPath": true})
+	g.On("/users/*", fields{"stripPath": true, "modules": []string{"session"}})
 
 	g.Expect(`
-		302 GET /files/step/x
-		403 GET /files/step/x X-Pass=guess
-		302 GET /files/final/x
-		403 GET /files/final/x X-Pass=guess
-		401 GET /files/staff/x
-		403 GET /files/staff/x key
+		401 GET /files/step/x
+		200 GET /files/step/x X-Pass=sesame
+		401 GET /files/final/x
+		200 GET /files/final/x X-Pass=sesame
+		401 GET /files/ada/x
+		200 GET /files/ada/x key
+		403 GET /files/bob/x key
 		200 GET /files/never/x
-		200 GET /files/moved/x
-		200 GET /files/serve/x`)
+		200 GET /files/stock/x?fail
+		200 GET /files/stock/x?moved
+		200 GET /users/step/x X-Session=1
+		401 GET /users/ada/x X-Session=1`)
 
+	if got := g.Send("GET /files/stock/x"); got.Status != http.StatusOK || strings.Contains(got.Body, "Bearer") {
+		t.Errorf("got %s, want the application's response to a request without the gateway's token", got)
+	}
 	for _, path := range []string{"/files/step/x", "/files/final/x"} {
-		got := g.Send("GET " + path + " X-Pass=sesame X-User=mallory")
-		if !strings.Contains(got.Body, `"X-User": "ada"`) {
-			t.Errorf("%s: got %s, want the application to get the user ada", path, got)
-		}
 		if _, body := g.Explained(http.MethodGet, "localhost", path, nil); !strings.Contains(body, "module login") {
 			t.Errorf("%s is explained as %s, want the module login", path, body)
 		}

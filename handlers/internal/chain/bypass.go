@@ -55,11 +55,12 @@ func (s *Set) verifyBypass(
 	if bypass.RequiresFinalModule() {
 		handler = s.wrapInFinalModule(handler, bypass, chain)
 	}
+	needsLimits := c.checksClientsFor(bypass)
 	for i := range slices.Backward(c.steps) {
 		st := c.steps[i]
 		// A browser sends a preflight without credentials, so it gets the response that it would get on that route.
 		answersPreflight := st.traits.AnswersPreflights && router.IsPreflight(r)
-		if !answersPreflight && !st.takesPartIn(bypass, m.Route) {
+		if !answersPreflight && !st.takesPartIn(bypass, m.Route, needsLimits) {
 			continue
 		}
 		// A rehearsal isolates only the modules of the matched route.
@@ -82,14 +83,21 @@ func (s *Set) copyForBypass(
 	return s.copyFor(c, bypass.Match(), w, moved)
 }
 
+// checksClientsFor reports whether a bypass requires a step that is known or declared to be a guard.
+func (c *compiled) checksClientsFor(bypass router.Bypass) bool {
+	return slices.ContainsFunc(c.steps, func(st step) bool {
+		return st.traits.ChecksClients() && bypass.RequiresStep(st.index)
+	})
+}
+
 // takesPartIn reports whether a step of the guarded route applies to a request of the route matched.
-func (st *step) takesPartIn(bypass router.Bypass, matched *gateway.Route) bool {
+func (st *step) takesPartIn(bypass router.Bypass, matched *gateway.Route, needsLimits bool) bool {
 	if bypass.RequiresStep(st.index) {
 		return true
 	}
 	// Later guards may read the user, even if the matched route has the same login. Limits keep passwords from being
 	// guessed.
-	isMissingLimit := st.traits.CanRunOnCopy && !matched.HasStepOf(bypass.Route, st.index)
+	isMissingLimit := needsLimits && st.traits.CanRunOnCopy && !matched.HasStepOf(bypass.Route, st.index)
 	return st.traits.IdentifiesClients || isMissingLimit
 }
 
@@ -118,7 +126,7 @@ func (st *step) wrapForBypass(next caddyhttp.Handler, bypass router.Bypass, chai
 
 		request.StateOf(r).EnterStep(chain, st.index)
 		if st.onlyMayRefuse() {
-			return st.checkForRefusal(w, r, next)
+			return checkForRefusal(st.handler.ServeHTTP, w, r, next)
 		}
 		return st.handler.ServeHTTP(w, r, next)
 	})
@@ -142,27 +150,40 @@ type moduleCheck struct {
 	isDeclared bool // its step has guard: true
 }
 
-// run lets the module judge a copy of a request, and calls next unless it responds.
+// run lets the module judge a copy of a request, and calls next if it admits that.
 func (c moduleCheck) run(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, bypass router.Bypass, chain *request.Chain,
 ) error {
-	info := chain.Match.HookInfo(request.ClientIP(r), &request.StateOf(r).Trace)
-	info.IsGuard = c.isDeclared
-	request.DropConnectionFields(r.Header) // or the client could have the proxy drop a header that the module sets
+	judge := func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+		info := chain.Match.HookInfo(request.ClientIP(r), &request.StateOf(r).Trace)
+		info.IsGuard = c.isDeclared
+		request.DropConnectionFields(r.Header) // or the client could have the proxy drop a header that the module sets
 
-	admit := func(w http.ResponseWriter, r *http.Request) error { return request.AsStatusError(next.ServeHTTP(w, r)) }
-	return c.module.Check(w, r, info, bypass.Err, admit)
+		admit := func(w http.ResponseWriter, r *http.Request) error {
+			return request.AsStatusError(next.ServeHTTP(w, r))
+		}
+		return c.module.Check(w, r, info, bypass.Err, admit)
+	}
+
+	if c.isDeclared {
+		return judge(w, r, next)
+	}
+	// The module may be something else, such as one that adds the gateway's own token for the upstream.
+	return checkForRefusal(judge, w, r, next)
 }
 
-// checkForRefusal tries the step on a further copy of r, and calls next unless the step responds with 401 or 403, or
+// stepFunc runs a step before next.
+type stepFunc func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
+
+// checkForRefusal tries a step on a further copy of r, and calls next unless the step responds with 401 or 403, or
 // aborts the request. All else that it does is meant for the clients of its own route.
-func (st *step) checkForRefusal(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+func checkForRefusal(run stepFunc, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	var body bytes.Buffer
 	response := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &body}
 	copied := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), response)
 	copied.Body = http.NoBody // the upstream needs it
 	doNothing := caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil })
-	err := st.handler.ServeHTTP(response, copied, doNothing)
+	err := run(response, copied, doNothing)
 
 	status := response.Status
 	if err != nil {

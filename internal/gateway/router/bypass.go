@@ -61,8 +61,8 @@ func (route *Route) classifyBarrier(i int, owners []resource.Key, traits *policy
 	}
 }
 
-// AddModuleBarriers lets no other route lead around the modules for which mayRefuse holds, although they are not
-// declared as guards. It must be called before a router has the route. owners are those of [NewRoute].
+// AddModuleBarriers lets no other route lead around the refusals of the modules for which mayRefuse holds, although
+// they are not declared as guards. It must be called before a router has the route. owners are those of [NewRoute].
 func (route *Route) AddModuleBarriers(owners []resource.Key, mayRefuse func(module string) bool) {
 	isUndeclaredGuard := func(step resource.Step) bool {
 		return step.Module != "" && !step.Guard && !step.NeverGuards && mayRefuse(step.Module)
@@ -71,10 +71,13 @@ func (route *Route) AddModuleBarriers(owners []resource.Key, mayRefuse func(modu
 	for i, step := range route.Steps {
 		if isUndeclaredGuard(step) {
 			route.classifyBarrier(i, owners, &policyinfo.Traits{MayRefuse: true})
+			route.undeclaredGuards = append(route.undeclaredGuards, route.stepGuards[i])
 		}
 	}
 	if isUndeclaredGuard(route.Resource.FinalModuleStep()) {
-		route.barriers = append(route.barriers, route.Guards[len(route.Guards)-1])
+		final := route.Guards[len(route.Guards)-1]
+		route.barriers = append(route.barriers, final)
+		route.undeclaredGuards = append(route.undeclaredGuards, final)
 	}
 }
 
@@ -168,10 +171,18 @@ func (s *search) checkForwardedReading(m *Match, request *forwardedRequest, path
 // missingBarriers returns the guards of a claim that a request would avoid. There are none if its own route admits
 // clients by a guard that the claim's route lacks: its author has then chosen another guard for the application.
 func (s *search) missingBarriers(request *forwardedRequest, c claim) (missing []Guard) {
-	if slices.ContainsFunc(request.route.admitters, func(g Guard) bool { return !c.route.Enforces(g) }) {
+	isOtherGuard := func(g Guard) bool { return !c.route.Enforces(g) }
+	if slices.ContainsFunc(request.route.admitters, isOtherGuard) {
 		return nil
 	}
+
+	// A module that may be a guard is a choice against another such module, but against no known guard.
+	mayHaveOtherGuard := slices.ContainsFunc(request.route.undeclaredGuards, isOtherGuard)
 	for _, g := range c.route.barriers {
+		if mayHaveOtherGuard && slices.Contains(c.route.undeclaredGuards, g) {
+			continue
+		}
+
 		isClaimed := c.partOf == nil || g.When == c.condition
 		if isClaimed && s.avoids(request, c.route, g, c.path) {
 			missing = append(missing, g)

@@ -51,6 +51,8 @@ type Route struct {
 	admitters     []Guard // those of Guards that are known to admit only some clients, and leave no request unchecked
 	listsAdmitter bool    // whether the route lists one of those itself, so that it is not open
 
+	undeclaredGuards []Guard // those of Guards that are modules without guard: true, and might reject clients
+
 	selected []selectedPath // what the conditions of barriers single out
 
 	forwarded atomic.Pointer[map[string][]forwardedPattern] // by base path; see forwardedPatterns

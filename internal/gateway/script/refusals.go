@@ -8,11 +8,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// refusalStatus matches 401 and 403. It begins with their digits, which the search finds quickly in a large source.
-var refusalStatus = regexp.MustCompile(`40[13]\b`)
+var refusalStatus = regexp.MustCompile(`\b40[13]\b`)
 
-// MayRefuse reports whether the step seems to check who the client is: its sources name requestModifier, and the status
-// 401 or 403. It compiles nothing, so that a table can be built without running scripts.
+// MayRefuse reports whether the step might reject clients: its sources name requestModifier, and 401 or 403. That only
+// says whether the hook is worth running to find out. It compiles nothing, so that building a table runs no script.
 func (s *Step) MayRefuse() bool { return s.Bundle.mayRefuse() }
 
 func namesRefusal(modules []*resource.Module) bool {
