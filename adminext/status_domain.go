@@ -22,8 +22,6 @@ type DomainStatus struct {
 	// ClientCAs describes the certificates in clientCA, and ClientCRLs the lists in clientCRL.
 	ClientCAs  []clientcert.CA  `json:"clientCAs,omitempty"`
 	ClientCRLs []clientcert.CRL `json:"clientCRLs,omitempty"`
-	// Notes say which certificates the lists do not cover, here or through another domain of the namespace.
-	Notes []string `json:"notes,omitempty"`
 	// Refusals lists the latest handshakes that any node has refused because of them, the newest first.
 	Refusals []clientcert.Refusal `json:"refusals,omitempty"`
 	// MissingNodes names the nodes that did not send their refusals.

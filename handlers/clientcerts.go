@@ -220,7 +220,10 @@ func (m *twinMatcher) configureTwin() {
 		if state.ServerName == "" {
 			return nil // only a request can tell the domain
 		}
-		_, err := m.verifierFor(state.ServerName).Admit(state.PeerCertificates)
+
+		domains := m.app.Gateway().Table().Domains
+		domain := domains.OnPort(m.Port).Find(resource.CanonicalHost(state.ServerName))
+		_, err := domain.Verifier().Admit(state.PeerCertificates, domains.RevocationsFor(domain))
 		if err != nil {
 			m.app.Gateway().Refusals.Record(clientcert.WithAddress(err, addresses.find(state)))
 		}

@@ -34,13 +34,13 @@ func (m *Match) admitClient(all *router.Domains, r *http.Request) error {
 	}
 
 	if r.TLS == nil {
-		if _, err := domain.Verifier().Admit(nil); err != nil {
+		if _, err := domain.Verifier().Admit(nil, nil); err != nil {
 			return httpmsg.Errorf(http.StatusForbidden, "%w: %w, so use HTTPS", ErrClientRefused, err)
 		}
 		return nil
 	}
 
-	client, err := verifyConnection(domains, domain.Verifier(), r)
+	client, err := verifyConnection(domains, domain.Verifier(), all.RevocationsFor(domain), r)
 	if err != nil {
 		return httpmsg.Errorf(http.StatusMisdirectedRequest, "%w: %w", ErrClientRefused, err)
 	}
@@ -53,6 +53,7 @@ func (m *Match) admitClient(all *router.Domains, r *http.Request) error {
 func verifyConnection(
 	domains *router.Domains,
 	verifier *clientcert.Verifier,
+	revoked *clientcert.Revocations,
 	r *http.Request,
 ) (*clientcert.Client, error) {
 	chain := r.TLS.PeerCertificates
@@ -65,7 +66,7 @@ func verifyConnection(
 		}
 	}
 
-	client, err := verifier.Admit(chain)
+	client, err := verifier.Admit(chain, revoked)
 	if client != nil || err != nil {
 		return client, err
 	}

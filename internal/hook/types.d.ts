@@ -215,7 +215,7 @@ declare namespace DGate {
 
 	/** A client certificate verified against a CA that the site trusts (mutual TLS). */
 	interface ClientCertificate {
-		/** The subject, such as "CN=alice,O=example". It keeps only one CN, so identify users by `subjectDN`. */
+		/** The subject, such as "CN=alice,O=example". With several CNs, it equals `subjectDN`. */
 		readonly subject: string;
 		/** The whole subject in the form of RFC 4514, such as "CN=alice,CN=Users,DC=example". It may be empty. */
 		readonly subjectDN: string;

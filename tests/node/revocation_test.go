@@ -224,24 +224,31 @@ func TestRevocationWithOpenSSL(t *testing.T) {
 	})
 }
 
-func TestUncoveredCertificatesAreNoted(t *testing.T) {
+func TestListCoversOtherKeysAndDomains(t *testing.T) {
 	t.Parallel()
-	const asFromCFSSL = "openssl base64 -A -in after.der -out after.b64"
-	g := startPartnerGateway(t, httpsOptions+clientCertificateSites, opensslFiles+asFromCFSSL)
-	g.CLI("domain", "create", "second", "patterns=second.test", "clientCA@=ca.pem")
+	const moreFiles = `
+openssl base64 -A -in after.der -out after.b64 # as from cfssl
+new rekeyed -subj /CN=rekeyed -CA other.pem -CAkey other.key -set_serial 0x0A1B
+cat ca.pem other.pem >both.pem
+`
+	g := startPartnerGateway(t, httpsOptions+clientCertificateSites, opensslFiles+moreFiles)
+	g.set("clientCA@=both.pem")
 
-	const otherKey = "does not cover the certificates of that CA's other key"
-	const otherDomain = "revokes serial a1b of CN=partners, but domain default/second trusts that CA too"
-
-	g.writeDomain("ca.pem}{file.other.pem", "after.b64")
-	g.WantText("the plan", g.CLI("apply", "-f", "d.yaml", "--strict"), otherKey, otherDomain)
-	g.clientOf(t, "lost", "h2", partnerHost).want("after the deployment", partnerHost, noHandshake)
-	g.WantText("the status", g.CLI("domain", "status", "d", "-o", "table"), otherKey, otherDomain)
-	g.WantText("the other status", g.CLI("domain", "status", "second"), otherDomain)
-
-	if plan := g.CLI("domain", "set", "second", "clientCRL@=after.crl", "--dry-run"); strings.Contains(plan, "note:") {
-		t.Errorf("with the list on both domains: got %s, want no note", plan)
+	g.CLI("namespace", "create", "apart")
+	g.CLI("domain", "create", "d", "-n", "apart", "patterns=apart.test", "clientCA@=ca.pem", "clientCRL@=after.crl")
+	open := map[string]*tlsClient{}
+	for _, name := range []string{"lost", "rekeyed"} {
+		open[name] = g.clientOf(t, name, "h2", partnerHost)
+		open[name].want(name+", revoked in another namespace", partnerHost, "200")
 	}
+
+	g.CLI("domain", "create", "second", "patterns=second.test", "clientCA@=ca.pem", "clientCRL@=after.b64")
+	for name, client := range open {
+		client.want(name+", on an open connection", partnerHost, "421")
+		g.clientOf(t, name, "h2", partnerHost).want(name+", on a new connection", partnerHost, noHandshake)
+	}
+	g.clientOf(t, "kept", "h2", partnerHost).want("a bystander", partnerHost, "200")
+	g.WantText("the status", g.CLI("domain", "status", "d"), "is revoked by a list of domain default/second")
 }
 
 func TestRefusalsHaveAnAddress(t *testing.T) {

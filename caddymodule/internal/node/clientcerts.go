@@ -84,9 +84,9 @@ func (n *Node) AddClientCertificateStatus(ctx context.Context, key resource.Key,
 	}
 	domain := domains[i]
 
-	status.ClientCAs = domain.Verifier().CAs()
+	revoked := n.Gateway.Table().Domains.RevocationsFor(domain)
+	status.ClientCAs = revoked.MarkRevoked(domain.Verifier().CAs())
 	status.ClientCRLs = domain.Verifier().CRLs()
-	status.Notes = domain.Verifier().CoverageNotes(verifiersOf(domains))
 	status.Refusals, status.MissingNodes = n.gatherRefusals(ctx, key)
 
 	for _, f := range n.clientCertificateFindings(domain) {
@@ -94,13 +94,6 @@ func (n *Node) AddClientCertificateStatus(ctx context.Context, key resource.Key,
 		status.Findings = append(status.Findings, f)
 		status.Warnings = append(status.Warnings, f.Message)
 	}
-}
-
-func verifiersOf(domains []*router.Domain) (verifiers []*clientcert.Verifier) {
-	for _, d := range domains {
-		verifiers = append(verifiers, d.Verifier())
-	}
-	return verifiers
 }
 
 // warnOfLockouts records an event for each domain that refuses its former clients. It is no failing task, because a

@@ -164,7 +164,8 @@ func (s *State) IsModuleHeader(name string) bool { return s.Script.WroteHeader(n
 
 // StateOf returns the state of a request. The first call creates the state, and registers it with Caddy's variables and
 // placeholders. The state is added to the log fields only if the server has an access log, because a field is
-// expensive. That call is the request's entry into DGate, so it also corrects the client's address.
+// expensive. That call is the request's entry into DGate, so it also corrects the client's address, and the names
+// in its certificate.
 func StateOf(r *http.Request) *State {
 	ctx := r.Context()
 	vars, _ := ctx.Value(caddyhttp.VarsCtxKey).(map[string]any)
@@ -180,6 +181,7 @@ func StateOf(r *http.Request) *State {
 
 	if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		repl.Map(s.placeholder)
+		correctCertificateNames(r, repl)
 	}
 
 	if server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); server == nil || server.Logs == nil {

@@ -8,6 +8,8 @@ package clientcert
 import (
 	"context"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -25,9 +27,9 @@ type Client struct {
 // Describe returns the client of a certificate that has been verified.
 func Describe(cert *x509.Certificate) *Client {
 	c := &Client{
-		Subject:     cert.Subject.String(),
+		Subject:     NameOf(cert.Subject, cert.RawSubject),
 		SubjectDN:   resource.DistinguishedName(cert.RawSubject),
-		Issuer:      cert.Issuer.String(),
+		Issuer:      NameOf(cert.Issuer, cert.RawIssuer),
 		SANs:        []string{},
 		Fingerprint: fingerprintOf(cert.Raw),
 		Serial:      cert.SerialNumber.Text(16),
@@ -42,6 +44,30 @@ func Describe(cert *x509.Certificate) *Client {
 		c.SANs = append(c.SANs, uri.String())
 	}
 	return c
+}
+
+// NameOf formats the subject or issuer of a certificate, whose DER is raw. Upstreams store the result as a user's ID,
+// so it has Caddy's form wherever that keeps all attributes.
+func NameOf(name pkix.Name, raw []byte) string {
+	if LosesAttribute(name) {
+		return resource.DistinguishedName(raw)
+	}
+	return name.String()
+}
+
+// LosesAttribute reports whether name.String() omits an attribute. It keeps only one CN and one serialNumber, so
+// CN=kim,CN=Users and CN=kim,CN=Guests look the same.
+func LosesAttribute(name pkix.Name) bool {
+	var commonNames, serialNumbers int
+	for _, attribute := range name.Names {
+		switch {
+		case attribute.Type.Equal(asn1.ObjectIdentifier{2, 5, 4, 3}):
+			commonNames++
+		case attribute.Type.Equal(asn1.ObjectIdentifier{2, 5, 4, 5}):
+			serialNumbers++
+		}
+	}
+	return commonNames > 1 || serialNumbers > 1
 }
 
 type (

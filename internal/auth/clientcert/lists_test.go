@@ -8,7 +8,6 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"math/big"
-	"strings"
 	"testing"
 	"time"
 
@@ -118,54 +117,5 @@ func TestFormsOfLists(t *testing.T) {
 	foreign := &resource.Domain{ClientCA: newRoot(t, "ca").pem(), ClientCRL: reencoded}
 	if _, err := foreign.RevocationLists(); err == nil {
 		t.Error("the list of another CA with the same name: got no error, want one")
-	}
-}
-
-func TestCoverageNotes(t *testing.T) {
-	ca, rekeyed, unrelated := newRoot(t, "ca"), newRoot(t, "ca"), newRoot(t, "unrelated")
-	middle := ca.issue("middle", 2)
-	list := ca.listOn(2, nil, 7)
-	bothKeys := ca.pem() + rekeyed.pem()
-
-	const otherKey = "the list of CN=ca does not cover the certificates of that CA's other key"
-	const otherDomain = "domain n/a revokes serial 7 of CN=ca, but domain n/b trusts that CA too"
-
-	for name, tt := range map[string]struct {
-		cas, lists, otherCAs, otherLists, otherNamespace, want string
-	}{
-		"another key":            {cas: bothKeys, lists: list, want: otherKey},
-		"its list is older":      {cas: bothKeys, lists: list + rekeyed.listOn(1, nil), want: otherKey},
-		"its list is current":    {cas: bothKeys, lists: list + rekeyed.listOn(2, nil)},
-		"another name":           {cas: ca.pem() + unrelated.pem(), lists: list},
-		"a domain without lists": {cas: ca.pem(), lists: list, otherCAs: ca.pem(), want: otherDomain},
-		"a domain with an older list": {
-			cas: ca.pem(), lists: list, otherCAs: ca.pem(), otherLists: ca.listOn(1, nil), want: otherDomain,
-		},
-		"a domain with a newer list": {cas: ca.pem(), lists: list, otherCAs: ca.pem(), otherLists: ca.listOn(3, nil)},
-		"a domain with a namesake":   {cas: ca.pem(), lists: list, otherCAs: rekeyed.pem()},
-		"another namespace":          {cas: ca.pem(), lists: list, otherCAs: ca.pem(), otherNamespace: "2"},
-		"only the other has a list": {
-			cas: ca.pem(), otherCAs: ca.pem(), otherLists: list, want: "domain n/b revokes serial 7",
-		},
-		"a domain with the root of an intermediate": {
-			cas: middle.pem(), lists: middle.listOn(1, nil, 3, 4, 5, 6), otherCAs: ca.pem(),
-			want: "revokes serials 3, 4, 5 and 1 more of CN=middle",
-		},
-	} {
-		v := NewVerifier(&resource.Domain{Name: "a", Namespace: "n", ClientCA: tt.cas, ClientCRL: tt.lists})
-		all := []*Verifier{v}
-		if tt.otherCAs != "" {
-			all = append(all, NewVerifier(&resource.Domain{
-				Name: "b", Namespace: "n" + tt.otherNamespace, ClientCA: tt.otherCAs, ClientCRL: tt.otherLists,
-			}))
-		}
-
-		got := v.CoverageNotes(all)
-		if tt.want == "" && len(got) > 0 {
-			t.Errorf("%s: got %q, want no notes", name, got)
-		}
-		if tt.want != "" && (len(got) != 1 || !strings.Contains(got[0], tt.want)) {
-			t.Errorf("%s: got %q, want one note with %q", name, got, tt.want)
-		}
 	}
 }

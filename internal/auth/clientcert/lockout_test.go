@@ -68,7 +68,7 @@ func playSteps(t *testing.T, steps string) *Refusals {
 		case changes[step] != nil:
 			domain = changes[step]
 		default:
-			client, err := NewVerifier(domain).Admit(chains[step])
+			client, err := admit(domain, chains[step])
 			refusals.Record(err)
 			if client != nil {
 				refusals.RecordAdmission(domain.Key(), client)

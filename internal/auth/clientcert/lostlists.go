@@ -23,19 +23,17 @@ func (v *Verifier) LostCRLs(before *Verifier) (issuers []string) {
 // complement each other (RFC 5280, sections 5.2.4 and 5.2.5), so the newest list of a CA does not suffice.
 func (t *trust) replaces(old *CRL, before *trust) bool {
 	for _, list := range t.listsOf(old.signerKey) {
+		if old.isSupersededBy(list) {
+			return true
+		}
 		if list.isOlderThan(old) || (list.isDelta && !old.isDelta) {
 			continue
-		}
-		if list.partition == "" || list.partition == old.partition {
-			return true
 		}
 
 		// A CA that moves or divides its list gives it another distribution point. Partitions have no serial numbers
 		// in common, so one that is still listed shows such a move.
-		isNew := !slices.ContainsFunc(before.crls, func(c CRL) bool { return c.Fingerprint == list.Fingerprint })
-		missing := t.unrevoked(old.signerKey, old.serials)
-		continuesOld := len(old.serials) == 0 || len(missing) < len(old.serials)
-		if isNew && continuesOld {
+		continuesOld := len(old.serials) == 0 || t.repeatsSerialOf(old)
+		if !before.hasList(*list) && continuesOld {
 			return true
 		}
 	}
@@ -52,10 +50,22 @@ func (t *trust) listsOf(signerKey string) (lists []*CRL) {
 	return lists
 }
 
-// unrevoked returns those of serials that no list of a public key has.
-func (t *trust) unrevoked(signerKey string, serials []string) []string {
-	revoked := t.revoked[signerKey]
-	return slices.DeleteFunc(slices.Clone(serials), func(serial string) bool { return revoked[serial] })
+// repeatsSerialOf reports whether a list of the same signer as old has one of its serial numbers.
+func (t *trust) repeatsSerialOf(old *CRL) bool {
+	for _, list := range t.listsOf(old.signerKey) {
+		for serial := range old.serials {
+			if list.serials[serial] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isSupersededBy reports whether other is at least as recent, and speaks for all the certificates that c does.
+func (c *CRL) isSupersededBy(other *CRL) bool {
+	isAsComplete := (c.isDelta || !other.isDelta) && (other.partition == "" || other.partition == c.partition)
+	return isAsComplete && !other.isOlderThan(c)
 }
 
 func (c *CRL) isOlderThan(other *CRL) bool {

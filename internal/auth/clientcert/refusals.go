@@ -92,7 +92,8 @@ func newRefusedError(domain resource.Key, cert *x509.Certificate, cause error) e
 	refusal := Refusal{Reason: reasonOf(cert, cause), Error: shorten(cause.Error())}
 	var client clientName
 	if cert != nil {
-		client = clientName{subject: resource.DistinguishedName(cert.RawSubject), issuer: cert.Issuer.String()}
+		client.subject = resource.DistinguishedName(cert.RawSubject)
+		client.issuer = NameOf(cert.Issuer, cert.RawIssuer)
 		refusal.Subject = shorten(client.subject)
 		refusal.Issuer = shorten(resource.DistinguishedName(cert.RawIssuer))
 		refusal.Serial = shorten(cert.SerialNumber.Text(16))

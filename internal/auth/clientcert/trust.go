@@ -1,7 +1,6 @@
 package clientcert
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
@@ -20,7 +19,7 @@ type CA struct {
 	// NotBefore and NotAfter bound the validity period.
 	NotBefore time.Time `json:"notBefore"`
 	NotAfter  time.Time `json:"notAfter"`
-	// Revoked is set if a list revokes this CA, or one above it.
+	// Revoked is set if a list of the namespace revokes this CA, or one above it.
 	Revoked bool `json:"revoked,omitempty"`
 
 	publicKey string
@@ -40,12 +39,13 @@ type CRL struct {
 	// Revoked is the number of certificates that the list revokes.
 	Revoked int `json:"revoked"`
 
+	domain    resource.Key // the one that stores the list
 	der       []byte
 	signerKey string
 	number    *big.Int // may be nil
 	partition string   // "" if the list is for all certificates of its CA
 	isDelta   bool
-	serials   []string
+	serials   map[string]bool
 }
 
 // trust is the parsed form of a domain's clientCA and clientCRL.
@@ -54,36 +54,27 @@ type trust struct {
 	cas   []CA
 	crls  []CRL
 
-	// revoked has the revoked serial numbers, by their issuer's public key, because CAs can share a name.
-	revoked map[string]map[string]bool
-	// revokedCAs has the DER of revoked certificates in clientCA. A path ends at one, without its issuer.
-	revokedCAs map[string]bool
+	// keysByName has the public keys of the CAs. A CA that has changed its key has several.
+	keysByName map[string][]string
 	// err says why the lists cannot be read. No certificate is valid then.
 	err error
 }
 
 func parseTrust(d *resource.Domain) *trust {
 	// An unreadable bundle leaves the pool empty. A nil pool would stand for the system's roots.
-	t := &trust{roots: x509.NewCertPool(), revoked: map[string]map[string]bool{}, revokedCAs: map[string]bool{}}
+	t := &trust{roots: x509.NewCertPool(), keysByName: map[string][]string{}}
 
 	var lists []resource.RevocationList
 	lists, t.err = d.RevocationLists()
 	isKnown := map[string]bool{} // a file may have a block twice
 	for _, list := range lists {
 		if !isKnown[string(list.Raw)] {
-			t.addList(list)
+			t.addList(d.Key(), list)
 		}
 		isKnown[string(list.Raw)] = true
 	}
 
-	certs := d.ClientCAs()
-	for _, cert := range certs {
-		if t.revoked[string(cert.RawSubjectPublicKeyInfo)] != nil {
-			t.markRevokedCAs(cert, certs)
-		}
-	}
-
-	for _, cert := range certs {
+	for _, cert := range d.ClientCAs() {
 		if !isKnown[string(cert.Raw)] {
 			t.addCA(cert)
 		}
@@ -92,15 +83,10 @@ func parseTrust(d *resource.Domain) *trust {
 	return t
 }
 
-func (t *trust) addList(list resource.RevocationList) {
-	key := string(list.Signer.RawSubjectPublicKeyInfo)
-	if t.revoked[key] == nil {
-		t.revoked[key] = map[string]bool{}
-	}
-
-	serials := list.RevokedSerials()
-	for _, serial := range serials {
-		t.revoked[key][serial] = true
+func (t *trust) addList(domain resource.Key, list resource.RevocationList) {
+	serials := map[string]bool{}
+	for _, serial := range list.RevokedSerials() {
+		serials[serial] = true
 	}
 
 	t.crls = append(t.crls, CRL{
@@ -109,8 +95,9 @@ func (t *trust) addList(list resource.RevocationList) {
 		ThisUpdate:  list.ThisUpdate.UTC(),
 		NextUpdate:  list.NextUpdate.UTC(),
 		Revoked:     len(serials),
+		domain:      domain,
 		der:         list.Raw,
-		signerKey:   key,
+		signerKey:   keyOf(list.Signer),
 		number:      list.Number,
 		partition:   list.Partition(),
 		isDelta:     list.IsDelta(),
@@ -119,58 +106,22 @@ func (t *trust) addList(list resource.RevocationList) {
 }
 
 func (t *trust) addCA(cert *x509.Certificate) {
+	name := resource.DistinguishedName(cert.RawSubject)
+	t.keysByName[name] = append(t.keysByName[name], keyOf(cert))
+
 	t.roots.AddCert(cert)
 	t.cas = append(t.cas, CA{
-		Subject:     shorten(resource.DistinguishedName(cert.RawSubject)),
+		Subject:     shorten(name),
 		Fingerprint: fingerprintOf(cert.Raw),
 		NotBefore:   cert.NotBefore.UTC(),
 		NotAfter:    cert.NotAfter.UTC(),
-		Revoked:     t.revokedCAs[string(cert.Raw)],
-		publicKey:   string(cert.RawSubjectPublicKeyInfo),
-		name:        resource.DistinguishedName(cert.RawSubject),
+		publicKey:   keyOf(cert),
+		name:        name,
 		cert:        cert,
 	})
 }
 
-// markRevokedCAs marks those of certs that issuer has revoked, and the ones below them.
-func (t *trust) markRevokedCAs(issuer *x509.Certificate, certs []*x509.Certificate) {
-	for _, cert := range certs {
-		// A root may have the same serial number as a certificate that it has issued.
-		isSameCA := bytes.Equal(cert.RawSubjectPublicKeyInfo, issuer.RawSubjectPublicKeyInfo)
-		if isSameCA || t.revokedCAs[string(cert.Raw)] || !bytes.Equal(cert.RawIssuer, issuer.RawSubject) {
-			continue
-		}
-
-		isRevoked := t.revokedCAs[string(issuer.Raw)] || t.isListed(cert, issuer)
-		// CheckSignatureFrom would reject SHA-1, and so leave such a CA trusted.
-		if isRevoked && issuer.CheckSignature(cert.SignatureAlgorithm, cert.RawTBSCertificate, cert.Signature) == nil {
-			t.revokedCAs[string(cert.Raw)] = true
-			t.markRevokedCAs(cert, certs)
-		}
-	}
-}
-
-// isListed reports whether a list of issuer has the serial number of cert.
-func (t *trust) isListed(cert, issuer *x509.Certificate) bool {
-	return t.revoked[string(issuer.RawSubjectPublicKeyInfo)][cert.SerialNumber.Text(16)]
-}
-
-// findRevoked returns a revoked certificate of any verified path, or nil.
-func (t *trust) findRevoked(paths [][]*x509.Certificate) *x509.Certificate {
-	for _, path := range paths {
-		for i, issuer := range path[1:] {
-			if t.isListed(path[i], issuer) {
-				return path[i]
-			}
-		}
-		if anchor := path[len(path)-1]; t.revokedCAs[string(anchor.Raw)] {
-			return anchor
-		}
-	}
-	return nil
-}
-
-// CAs describes the certificates of clientCA. The result must not be modified.
+// CAs describes the certificates of clientCA. The result must not be modified; see [Revocations.MarkRevoked].
 func (v *Verifier) CAs() []CA { return v.trust().cas }
 
 // CRLs describes the lists of clientCRL. The result must not be modified.

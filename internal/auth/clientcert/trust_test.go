@@ -97,8 +97,8 @@ func TestReasonsForRefusal(t *testing.T) {
 		"in a second list":  {lists: revokesMiddle + revokes7, chain: []*holder{root.issue("a", 7)}, want: "revoked"},
 		"removeFromCRL":     {lists: root.list(1, removeFromCRL, 7), chain: []*holder{root.issue("a", 7)}},
 		"the root's serial": {lists: root.list(1, keyCompromise, 1), chain: []*holder{root.issue("a", 7)}},
-		"a CA with the same name": {
-			moreCAs: namesake.pem(), lists: revokes7, chain: []*holder{namesake.issue("a", 7)},
+		"a CA with the same name and its own list": {
+			moreCAs: namesake.pem(), lists: revokes7 + namesake.list(1, 0), chain: []*holder{namesake.issue("a", 7)},
 		},
 		"an intermediate without a list": {lists: revokes7, chain: []*holder{middle.issue("a", 7), middle}},
 		"a revoked intermediate that is sent": {
@@ -120,13 +120,8 @@ func TestReasonsForRefusal(t *testing.T) {
 		"an expired CA":      {moreCAs: expiredCA.pem(), chain: []*holder{expiredCA.issue("a", 7)}, want: "ca_expired"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var chain []*x509.Certificate
-			for _, h := range tt.chain {
-				chain = append(chain, h.cert)
-			}
-
 			domain := &resource.Domain{ClientCA: root.pem() + tt.moreCAs, ClientCRL: tt.lists}
-			_, err := NewVerifier(domain).Admit(chain)
+			_, err := admit(domain, chainOf(tt.chain...))
 			var refusals Refusals
 			refusals.Record(err)
 
@@ -171,7 +166,7 @@ func TestRefusalsAreBounded(t *testing.T) {
 	for i := range 2 * MaxRefusals {
 		cert := stranger.issue(fmt.Sprint(i, "\x1b\n", strings.Repeat("é", 1000)), 2).cert
 		for range 3 {
-			_, err := verifier.Admit([]*x509.Certificate{cert})
+			_, err := verifier.Admit([]*x509.Certificate{cert}, nil)
 			refusals.Record(err)
 		}
 	}
@@ -212,6 +207,31 @@ func TestSubjectDN(t *testing.T) {
 		cert := root.issue("", 2, func(c *x509.Certificate) { c.Subject.ExtraNames = attributes }).cert
 		if got := Describe(cert).SubjectDN; got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestSubjectKeepsAllAttributes(t *testing.T) {
+	attribute := func(id int, value string) pkix.AttributeTypeAndValue {
+		return pkix.AttributeTypeAndValue{Type: []int{2, 5, 4, id}, Value: value}
+	}
+	const cn, serialNumber, o, ou = 3, 5, 10, 11
+
+	root := newRoot(t, "root")
+	for want, attributes := range map[string][]pkix.AttributeTypeAndValue{
+		"CN=kim,CN=Users":               {attribute(cn, "Users"), attribute(cn, "kim")},
+		"CN=kim,CN=Guests":              {attribute(cn, "Guests"), attribute(cn, "kim")},
+		"serialNumber=2,serialNumber=1": {attribute(serialNumber, "1"), attribute(serialNumber, "2")},
+		// These differ from subjectDN, and must stay, because they are the IDs of users.
+		"CN=kim,O=corp":    {attribute(cn, "kim"), attribute(o, "corp")},
+		"CN=kim,OU=a+OU=b": {attribute(ou, "a"), attribute(ou, "b"), attribute(cn, "kim")},
+	} {
+		named := root.issue("", 2, func(c *x509.Certificate) { c.Subject.ExtraNames = attributes })
+		if got := Describe(named.cert).Subject; got != want {
+			t.Errorf("got the subject %q, want %q", got, want)
+		}
+		if got := Describe(named.issue("a", 3).cert).Issuer; got != want {
+			t.Errorf("got the issuer %q, want %q", got, want)
 		}
 	}
 }

@@ -38,6 +38,7 @@ type result struct {
 	client  *Client // nil with an error
 	err     error
 	expires time.Time
+	revoked *Revocations // those that were applied
 }
 
 // NewVerifier returns the verifier of a domain, or nil if it has no clientCA.
@@ -69,8 +70,8 @@ func (v *Verifier) RequiresCertificate() bool {
 }
 
 // Admit returns an error if the domain refuses a connection whose PeerCertificates are chain. The client is nil unless
-// the chain is valid now.
-func (v *Verifier) Admit(chain []*x509.Certificate) (*Client, error) {
+// the chain is valid now. revoked must include the domain's own lists.
+func (v *Verifier) Admit(chain []*x509.Certificate, revoked *Revocations) (*Client, error) {
 	if v == nil {
 		return nil, nil
 	}
@@ -81,29 +82,46 @@ func (v *Verifier) Admit(chain []*x509.Certificate) (*Client, error) {
 		return nil, newRefusedError(v.domain, nil, errNoCertificate)
 	}
 
-	res := v.cachedResult(chain)
+	res := v.cachedResult(chain, revoked)
 	if v.mode == resource.ClientAuthInsecure {
 		return res.client, nil
 	}
 	return res.client, res.err
 }
 
-// cachedResult verifies a connection's chain, unless an earlier result still holds.
-func (v *Verifier) cachedResult(chain []*x509.Certificate) *result {
-	key := weak.Make(&chain[0])
-	if cached, ok := v.results.Load(key); ok && time.Now().Before(cached.(*result).expires) {
-		return cached.(*result)
+// Recheck returns an error if the domain has stopped trusting a chain that was valid at the time admitted. It ignores
+// that a certificate has expired since, which would cut every stream of clients with short-lived ones.
+func (v *Verifier) Recheck(chain []*x509.Certificate, revoked *Revocations, admitted time.Time) error {
+	if v == nil {
+		return errors.New("the host has no clientCA")
+	}
+	if v.cachedResult(chain, revoked).err == nil {
+		return nil
 	}
 
-	res := v.verify(chain)
+	_, err := v.validPath(chain, revoked, admitted)
+	return err
+}
+
+// cachedResult verifies a connection's chain, unless an earlier result still holds.
+func (v *Verifier) cachedResult(chain []*x509.Certificate, revoked *Revocations) *result {
+	key := weak.Make(&chain[0])
+	if cached, ok := v.results.Load(key); ok {
+		if res := cached.(*result); res.revoked == revoked && time.Now().Before(res.expires) {
+			return res
+		}
+	}
+
+	res := v.verify(chain, revoked)
+	res.revoked = revoked
 	if _, replaced := v.results.Swap(key, res); !replaced {
 		runtime.AddCleanup(&chain[0], func(key connectionKey) { v.results.Delete(key) }, key)
 	}
 	return res
 }
 
-func (v *Verifier) verify(chain []*x509.Certificate) *result {
-	path, err := v.trust().validPath(chain)
+func (v *Verifier) verify(chain []*x509.Certificate, revoked *Revocations) *result {
+	path, err := v.validPath(chain, revoked, time.Now())
 	if err != nil {
 		return &result{
 			err:     newRefusedError(v.domain, chain[0], fmt.Errorf("the client certificate is not valid: %w", err)),
@@ -116,7 +134,10 @@ func (v *Verifier) verify(chain []*x509.Certificate) *result {
 }
 
 // validPath returns a path from the first certificate of a chain to a trusted CA.
-func (t *trust) validPath(chain []*x509.Certificate) ([]*x509.Certificate, error) {
+func (v *Verifier) validPath(
+	chain []*x509.Certificate, revoked *Revocations, at time.Time,
+) ([]*x509.Certificate, error) {
+	t := v.trust()
 	if t.err != nil {
 		return nil, t.err
 	}
@@ -129,15 +150,15 @@ func (t *trust) validPath(chain []*x509.Certificate) ([]*x509.Certificate, error
 	paths, err := chain[0].Verify(x509.VerifyOptions{
 		Roots:         t.roots,
 		Intermediates: intermediates,
+		CurrentTime:   at,
 		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	if revoked := t.findRevoked(paths); revoked != nil {
-		subject := shorten(resource.DistinguishedName(revoked.RawSubject))
-		return nil, fmt.Errorf("serial %x (%s) %w", revoked.SerialNumber, subject, errRevoked)
+	if err := revoked.check(v, paths); err != nil {
+		return nil, err
 	}
 	return paths[0], nil
 }

@@ -24,12 +24,12 @@ func TestCertificateExpiresOnAnOpenConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		chain, root := newChain(t)
 		verifier := NewVerifier(&resource.Domain{ClientCA: root})
-		if client, err := verifier.Admit(chain); client == nil {
+		if client, err := verifier.Admit(chain, nil); client == nil {
 			t.Fatalf("a valid chain: got %v, want a client", err)
 		}
 
 		time.Sleep(time.Hour + time.Second)
-		if client, err := verifier.Admit(chain); err == nil {
+		if client, err := verifier.Admit(chain, nil); err == nil {
 			t.Errorf("the same chain after its expiry: got %+v, want an error", client)
 		}
 	})
@@ -37,7 +37,7 @@ func TestCertificateExpiresOnAnOpenConnection(t *testing.T) {
 
 func TestUnreadableCAAdmitsNobody(t *testing.T) {
 	chain, _ := newChain(t)
-	if client, err := NewVerifier(&resource.Domain{ClientCA: "damaged"}).Admit(chain); err == nil {
+	if client, err := NewVerifier(&resource.Domain{ClientCA: "damaged"}).Admit(chain, nil); err == nil {
 		t.Errorf("got %+v, want an error", client)
 	}
 }
@@ -46,7 +46,7 @@ func BenchmarkVerifiedConnection(b *testing.B) {
 	chain, root := newChain(b)
 	verifier := NewVerifier(&resource.Domain{ClientCA: root})
 	for b.Loop() {
-		client, err := verifier.Admit(chain)
+		client, err := verifier.Admit(chain, nil)
 		if err != nil {
 			b.Fatal(err)
 		}

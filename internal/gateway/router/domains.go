@@ -56,6 +56,8 @@ type Domains struct {
 	NamespacesWithPorts    map[string]bool  // those that have a domain with ports
 	Ports                  map[int]*Domains // the same domains, by port
 	NamespacesWithClientCA map[string]bool  // those that have a domain with clientCA, with or without ports
+
+	revocations map[string]*clientcert.Revocations // by namespace
 }
 
 // NewDomains ranks the domains without ports, and those of each port. The error lists the domains whose patterns cannot
@@ -87,11 +89,35 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	d.WithPorts = withPorts
 	d.NamespacesWithPorts = namespacesWithPorts
 	d.NamespacesWithClientCA = namespacesWithClientCA
+	d.revocations = revocationsByNamespace(all)
 	d.Ports = map[int]*Domains{}
 	for port, listed := range byPort {
 		d.Ports[port] = RankDomains(listed)
 	}
 	return d, errors.Join(errs...)
+}
+
+func revocationsByNamespace(all map[resource.Key]*Domain) map[string]*clientcert.Revocations {
+	verifiers := map[string][]*clientcert.Verifier{}
+	for _, domain := range all {
+		if namespace := domain.Resource.Namespace; domain.verifier != nil {
+			verifiers[namespace] = append(verifiers[namespace], domain.verifier)
+		}
+	}
+
+	revocations := map[string]*clientcert.Revocations{}
+	for namespace, ofNamespace := range verifiers {
+		revocations[namespace] = clientcert.NewRevocations(ofNamespace...)
+	}
+	return revocations
+}
+
+// RevocationsFor returns the lists that apply to a domain, which may be nil. d must be a result of [NewDomains].
+func (d *Domains) RevocationsFor(domain *Domain) *clientcert.Revocations {
+	if domain == nil {
+		return nil
+	}
+	return d.revocations[domain.Resource.Namespace]
 }
 
 // OnPort returns the domains that list a port, or for 0 those without ports.

@@ -6,7 +6,6 @@ import { count, date } from "../shared/format.ts";
 export interface ClientCertificates {
   clientCAs?: CA[];
   clientCRLs?: CRL[];
-  notes?: string[];
   refusals?: Refusal[];
   missingNodes?: string[];
 }
@@ -48,13 +47,12 @@ const reasonLabels: Record<string, string> = {
 
 /** Shows a domain's client CAs, their revocation lists, and the latest handshakes that any node has refused. */
 export function clientCertificateSections(status: ClientCertificates): Child[] {
-  const { clientCAs, clientCRLs = [], notes = [], refusals = [], missingNodes } = status;
+  const { clientCAs, clientCRLs = [], refusals = [], missingNodes } = status;
   if (!clientCAs) return [];
 
   return [
     ...section("Client CAs", clientCAs.map(caItem)),
     ...section("Revocation lists", clientCRLs.map(crlItem)),
-    ...notes.map((text) => note(h("span", { class: "warn" }, text))),
     ...section("Refused handshakes", refusals.map(refusalItem)),
     refusals.length === 0 && note("No refused handshake is recorded."),
     missingNodes && note(`The refusals of these nodes are missing: ${missingNodes.join(", ")}`),
