@@ -4,6 +4,7 @@
 //   - The directive dgate: gateway.go has its options. serve.go routes a request, falls through, answers errors and
 //     records the outcome. lifecycle.go holds requests until the routes are loaded, and ends event streams on exit.
 //     byport.go finds the local port for by_port. clientcerts.go makes handshakes ask for client certificates.
+//     certificatewatch.go ends streams whose certificate is revoked.
 //     forged.go removes what a client must not send, and the logins that the site's other handlers must not see.
 //   - The directive dgate_js: script.go runs and reloads the modules, files.go reads them, and limits.go bounds them.
 //   - caddyfile.go parses both directives, and upstreams.go provides services to Caddy's reverse_proxy.

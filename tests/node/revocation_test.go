@@ -402,3 +402,24 @@ func TestRefusalsComeFromAllNodes(t *testing.T) {
 		return nil
 	})
 }
+
+func TestSubjectTellsUsersApart(t *testing.T) {
+	t.Parallel()
+	const guest = "new guest -subj /DC=corp/CN=Guests/CN=acme -CA ca.pem -CAkey ca.key"
+	g := startPartnerGateway(t, httpsOptions+clientCertificateSites, opensslFiles+guest)
+	const module = `export const requestHandler = (ctx) =>
+		new Response(ctx.request().tls.client.subject + " " + ctx.request().headers.get("X-Subject"))`
+	g.Route("subject", "", module, fixture.Use(
+		fields{"caddy": "request_header X-Subject {tls_client_subject}"},
+		fixture.With("rate-limit", fields{"limit": 1, "window": "1h", "by": "{tls_client_subject}"}),
+	))
+
+	for name, subject := range map[string]string{
+		"lost":  "CN=acme,CN=Users,DC=corp",
+		"guest": "CN=acme,CN=Guests,DC=corp",
+	} {
+		client := g.clientOf(t, name, "h2", partnerHost)
+		client.want(name, partnerHost+"/subject", "200 "+subject+" "+subject)
+		client.want(name+", again", partnerHost+"/subject", "429")
+	}
+}

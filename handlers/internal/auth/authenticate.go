@@ -46,8 +46,8 @@ type authenticate struct {
 	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
 	Headers map[string]string `json:"headers,omitempty"`
 
-	// End WebSockets, event streams and gRPC calls at the time in the claim `exp` (seconds since 1970), if the hook
-	// returns one. Other responses are not interrupted. Default: false.
+	// When WebSockets, event streams and gRPC calls end, if the hook returns the claim `exp` (seconds since 1970): true
+	// for that time, false for never. Other responses are not interrupted. Default: an hour after `exp`.
 	CloseOnExpiry *bool `json:"close_on_expiry,omitempty"`
 
 	env            *policy.Env
@@ -145,10 +145,7 @@ func (a *authenticate) verify(
 		request.SetIdentity(r, a, user)
 		setClaimHeaders(r, claims, a.Headers)
 
-		if a.CloseOnExpiry != nil && *a.CloseOnExpiry {
-			return serveUntilExpClaim(w, r, next, claims, 0) // no leeway
-		}
-		return next.ServeHTTP(w, r)
+		return serveUntilExpClaim(w, r, next, claims, 0, a.CloseOnExpiry) // no leeway
 	}, nil
 }
 

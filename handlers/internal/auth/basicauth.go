@@ -23,7 +23,7 @@ import (
 const refusedUserField = "refused_user"
 
 // basicAuth admits requests that have the name and password of a user in an htpasswd file. Other requests get 401, and
-// browsers ask for a password.
+// browsers ask for a password. Open streams and WebSockets end when their user is removed, or gets another password.
 //
 // Later steps can use the placeholder `{http.auth.user.id}` (the name). The access log records it as `user_id`. If
 // a user of the file sends a wrong password, the name is in `refused_user` in the object `dgate` instead.
@@ -121,12 +121,13 @@ func (b *basicAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	user.Method = &b.identityMethod
 	request.SetIdentity(r, b, user)
 
+	watch := &passwordWatch{policy: b, namespace: reqState.Namespace, login: login, hash: hash}
 	reqState.ForwardsPassword = b.Forward
 	if !b.Forward && r.Header[authorization] != nil {
 		delete(r.Header, authorization)
-		reqState.SetRemovedLogin(&login)
+		reqState.SetRemovedLogin(&watch.login)
 	}
-	return next.ServeHTTP(w, r)
+	return watch.Serve(w, r, next, watch)
 }
 
 // findLogin returns the credentials of a request, also if an earlier basic-auth step has removed them. Several

@@ -29,7 +29,7 @@
 // Other methods, and what several share:
 //   - auth.go: accepting any of several methods, and anonymous access
 //   - authenticate.go: authentication by a module's hook
-//   - expiry.go: ending streams when their token or session expires
+//   - expiry.go: ending streams after their token has expired. passwordwatch.go: when their password is revoked
 //   - claimrules.go: required claims and scopes. claims.go: headers from claims, and ignoring an unverified email
 //   - credentials.go: reading bearer tokens
 //   - issuers.go: sharing an issuer's cached state, private CAs, and placeholders in the options of a site

@@ -95,9 +95,9 @@ type JWT struct {
 	// Allowed clock skew. Default: 1m.
 	Leeway caddy.Duration `json:"leeway,omitempty"`
 
-	// End WebSockets, event streams and gRPC calls when their token expires, at `exp` plus leeway.
-	// Other responses are not interrupted. Default: false.
-	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
+	// When WebSockets, event streams and gRPC calls end: true for `exp` plus leeway, false for never. Other responses
+	// are not interrupted. Default: an hour after `exp`.
+	CloseOnExpiry *bool `json:"close_on_expiry,omitempty"`
 
 	env            *policy.Env
 	closed         error // see [sitedefect.Check]
@@ -234,10 +234,7 @@ func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 // admit sets the identity of a request whose token was verified, and passes it on.
 func (j *JWT) admit(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, claims map[string]any) error {
 	j.setIdentity(r, claims)
-	if j.CloseOnExpiry {
-		return serveUntilExpClaim(w, r, next, claims, time.Duration(j.Leeway))
-	}
-	return next.ServeHTTP(w, r)
+	return serveUntilExpClaim(w, r, next, claims, time.Duration(j.Leeway), j.CloseOnExpiry)
 }
 
 // reject sets the challenge for an error of verifyToken, and returns the error with its status. An error that is not
@@ -408,7 +405,7 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 //	    cookie        <name>
 //	    leeway        <duration>
 //	    trust_unverified_email
-//	    close_on_expiry
+//	    close_on_expiry [true|false]
 //	}
 //
 // claim and header can be repeated. A claim must have one of its values; scope and scp must have all.
@@ -433,7 +430,7 @@ func (j *JWT) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		},
 
 		"trust_unverified_email": options.Flag(&j.TrustUnverifiedEmail),
-		"close_on_expiry":        options.Flag(&j.CloseOnExpiry),
+		"close_on_expiry":        options.OptionalBool(d, &j.CloseOnExpiry),
 	}, "claim", "header") // these may be repeated
 }
 

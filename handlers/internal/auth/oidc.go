@@ -134,9 +134,10 @@ type OIDC struct {
 	// and can act as the user. Default: only the requested host.
 	CookieDomain string `json:"cookie_domain,omitempty"`
 
-	// End WebSockets, event streams and gRPC calls when the access token with which they began expires, or earlier at
-	// renew_after or max_session. Other responses are not interrupted. Default: false.
-	CloseOnExpiry bool `json:"close_on_expiry,omitempty"`
+	// When WebSockets, event streams and gRPC calls end: false for never, true for the expiry of the access token with
+	// which they began, or earlier at renew_after or max_session. Other responses are not interrupted. Default: at
+	// max_session, or else an hour after that expiry.
+	CloseOnExpiry *bool `json:"close_on_expiry,omitempty"`
 
 	env             *policy.Env
 	closed          error // see [sitedefect.Check]
@@ -399,10 +400,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	setClaimHeaders(r, claims, o.Headers)
 	o.setTokenHeaders(r, s)
 
-	if o.CloseOnExpiry {
-		return serveUntilExpiry(w, r, next, o.endOfStreams(s))
-	}
-	return next.ServeHTTP(w, r)
+	return o.serveUntilExpiry(w, r, next, s)
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
@@ -450,7 +448,7 @@ func (o *OIDC) Login() policyinfo.Login {
 //	    secret_in_body
 //	    send_issuer_host
 //	    trust_unverified_email
-//	    close_on_expiry
+//	    close_on_expiry [true|false]
 //	    skip_revocation
 //	}
 //
@@ -480,7 +478,7 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"token_header":  options.Pair(d, &o.TokenHeaders),
 
 		"trust_unverified_email": options.Flag(&o.TrustUnverifiedEmail),
-		"close_on_expiry":        options.Flag(&o.CloseOnExpiry),
+		"close_on_expiry":        options.OptionalBool(d, &o.CloseOnExpiry),
 		"skip_revocation":        options.Flag(&o.SkipRevocation),
 		"send_issuer_host":       options.Flag(&o.SendIssuerHost),
 		"secret_in_body":         options.Flag(&o.SecretInBody),

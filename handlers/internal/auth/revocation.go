@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/streamwatch"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
@@ -25,7 +26,7 @@ type keyWatch struct {
 	fired  atomic.Bool // whether the timer has run; such a watch is not reused
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	body   io.Closer // see bodyToInterrupt
+	body   io.Closer // see [streamwatch.BodyToInterrupt]
 	writer *revocationWriter
 	latest *request.LiveConsumer // for message hooks; nil unless the request may become a WebSocket
 
@@ -46,7 +47,7 @@ func (k *KeyAuth) serveUntilRevoked(
 	}
 
 	watch.ctx, watch.cancel = context.WithCancelCause(r.Context())
-	watch.body = bodyToInterrupt(r)
+	watch.body = streamwatch.BodyToInterrupt(r)
 	watch.writer = &revocationWriter{
 		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w},
 		policy:                k,

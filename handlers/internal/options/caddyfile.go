@@ -65,6 +65,23 @@ func Flag(to *bool) func() error {
 	}
 }
 
+// OptionalBool reads an option whose absence differs from false. Without an argument, it is true.
+func OptionalBool(d *caddyfile.Dispenser, to **bool) func() error {
+	return func() error {
+		option := d.Val()
+		value := "true"
+		if d.NextArg() {
+			value = d.Val()
+		}
+		if value != "true" && value != "false" {
+			return d.Errf("%s must be true or false, not %q", option, value)
+		}
+
+		*to = new(value == "true")
+		return nil
+	}
+}
+
 // String reads an option with one argument.
 func String(d *caddyfile.Dispenser, to *string) func() error {
 	return func() error {

@@ -106,6 +106,7 @@ type optionalState struct {
 	withheld          *withheldLogins // never modified, so that copies of the request can share it
 	verifiedHeaders   []string        // see NoteVerifiedHeader
 	liveConsumer      *LiveConsumer
+	hasHookDeadline   *atomic.Bool // see HookDeadlineFlag
 	sessionTokens     []string
 	canariesOfTokens  []string // IDs; see TakeCanaryToken
 	timeSaved         time.Duration

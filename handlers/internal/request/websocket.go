@@ -54,6 +54,16 @@ func (s *State) LiveConsumer() *LiveConsumer {
 	return s.optional.liveConsumer
 }
 
+// HookDeadlineFlag returns the flag that a WebSocket's session sets when a hook calls closeAt. That replaces the
+// default deadlines of the guards.
+func (s *State) HookDeadlineFlag() *atomic.Bool {
+	optional := s.ensureOptional()
+	if optional.hasHookDeadline == nil {
+		optional.hasHookDeadline = new(atomic.Bool)
+	}
+	return optional.hasHookDeadline
+}
+
 // webSocket returns e.WebSocket, or nil if e is nil.
 func (e *Extra) webSocket() *tail.WebSocket {
 	if e == nil {

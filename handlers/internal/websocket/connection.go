@@ -24,6 +24,8 @@ type connection struct {
 	hookState hook.State
 	consumer  *request.LiveConsumer // nil without an API key
 
+	hasHookDeadline *atomic.Bool // see [request.State.HookDeadlineFlag]
+
 	lanes [2]wsfilter.Lane // by sender
 
 	messages    [2]atomic.Int64 // by sender
@@ -39,6 +41,7 @@ func joinConnection(ctx context.Context, s *session) (*connection, context.Conte
 	c, ok := ctx.Value(connectionKey{}).(*connection)
 	if !ok {
 		c = &connection{first: s, stats: s.state.Stats, canary: request.SocketObserverOf(ctx)}
+		c.hasHookDeadline = s.state.HookDeadlineFlag()
 		ctx = context.WithValue(ctx, connectionKey{}, c)
 	}
 

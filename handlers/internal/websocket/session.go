@@ -227,6 +227,7 @@ func (s *session) runHook(sender wsfilter.Sender, message wsfilter.Message) wsfi
 	case call.Deadline == nil, call.Close != nil:
 	case call.Deadline.After(clock.Now()):
 		s.setDeadline(*call.Deadline)
+		s.connection.hasHookDeadline.Store(true)
 	default:
 		call.Close = deadlineReached()
 	}

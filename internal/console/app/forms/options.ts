@@ -32,9 +32,14 @@ export function helpOf(option: Option, at: string): string {
  * its type is edited as JSON.
  */
 export function optionControl(option: Option, at: string, value: unknown, changed: () => void): Control {
-  const onByDefault = option.default === "true";
-  if (option.type === "bool" && (value === undefined || typeof value === "boolean"))
+  if (option.type === "bool" && (value === undefined || typeof value === "boolean")) {
+    // A default that is described in words may differ from both true and false.
+    if (option.default && option.default !== "true" && option.default !== "false")
+      return plainControl({ ...option, type: "bool", toggle: true, default: undefined }, at, value, changed);
+
+    const onByDefault = option.default === "true";
     return check(at, value ?? onByDefault, changed, onByDefault);
+  }
 
   const type = /^object of (.+)/.exec(option.type)?.[1];
   if (type && (value === undefined || isObject(value)))
