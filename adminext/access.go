@@ -20,6 +20,9 @@ const sourceHeader = "X-DGate-Source"
 // sources are the valid values of sourceHeader.
 var sources = []string{"command", "file", "console"}
 
+// logoutPathVariable is the request variable in which dgate_oidc leaves its logout path for a user with a session.
+const logoutPathVariable = "dgate.logout"
+
 // staticTokenAuthor is the author name that the history records for a static token. Static tokens have no name of their
 // own.
 const staticTokenAuthor = "token"
@@ -30,7 +33,7 @@ type siteCredentials struct {
 	hasStaticToken bool
 	// unverifiedBearer is the request's bearer token if that is not a static token, and "" otherwise.
 	unverifiedBearer string
-	// hasOuterAuth is true if an authentication handler runs before the site, so the bearer token may be meant for it.
+	// hasOuterAuth is true if a handler before the site has accepted the request, so the bearer token may be its own.
 	hasOuterAuth bool
 	// userRights is what [Site.Roles] gives the user, or nil if that option does not apply.
 	userRights *rights
@@ -53,7 +56,7 @@ func siteCredentialsOf(r *http.Request) (creds siteCredentials, viaSite bool) {
 //
 //   - A caller whose bearer token matches a token resource gets that token's role and namespaces.
 //   - A user whom a handler before the [Site] has authenticated gets what [Site.Roles] grants, if that option applies.
-//   - Any other caller gets full access, because it has already been authenticated or no authentication is required.
+//   - Any other caller gets full access, because the Site or Caddy's admin endpoint has admitted it.
 //
 // It rejects an expired token, and an unknown one unless that was meant for the handler before the Site.
 func (c *call) identifyCaller() error {

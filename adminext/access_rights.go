@@ -157,7 +157,7 @@ func (r *rights) checkResource(key resource.Key, isChange bool) error {
 // showAccess responds with the caller's rights.
 func showAccess(c *call) (*reply, error) {
 	// dgate_oidc sets this variable.
-	if path, ok := caddyhttp.GetVar(c.r.Context(), "dgate.logout").(*string); ok {
+	if path, ok := caddyhttp.GetVar(c.r.Context(), logoutPathVariable).(*string); ok {
 		c.rights.Logout = *path
 	}
 	return dataReply(http.StatusOK, c.rights), nil

@@ -63,7 +63,7 @@ func (g RoleGrant) matches(claims identity.Claims) bool {
 func (s *Site) checkRoles() error {
 	var errs []error
 	if s.Roles != nil && len(s.Roles) == 0 {
-		errs = append(errs, errors.New("roles is empty: add an entry, or remove it to give every user full access"))
+		errs = append(errs, errors.New("roles is empty: add an entry, or remove it"))
 	}
 	if s.Roles != nil && s.RequireToken {
 		errs = append(errs, errors.New(

@@ -4,6 +4,9 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -55,7 +58,7 @@ func clusterToken(c *call) (*reply, error) {
 }
 
 // isAuthenticatedOrLocal reports whether a request was authenticated, or reached Caddy's admin endpoint from this
-// machine: over loopback or a Unix socket, and without proxy headers.
+// machine.
 func isAuthenticatedOrLocal(r *http.Request) bool {
 	if hasClientCertificate(r) {
 		return true
@@ -63,12 +66,13 @@ func isAuthenticatedOrLocal(r *http.Request) bool {
 	if creds, viaSite := siteCredentialsOf(r); viaSite {
 		return creds.hasStaticToken || authenticatedUser(r) != ""
 	}
+	return isLocal(r)
+}
 
-	// A proxy on this machine would make a remote client look local.
-	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "Via", "X-Real-Ip"} {
-		if r.Header.Get(name) != "" {
-			return false
-		}
+// isLocal reports whether a request comes from this machine: over loopback or a Unix socket, and not through a proxy.
+func isLocal(r *http.Request) bool {
+	if isProxied(r) {
+		return false
 	}
 
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
@@ -81,4 +85,17 @@ func isAuthenticatedOrLocal(r *http.Request) bool {
 	}
 	remote, err := netip.ParseAddrPort(r.RemoteAddr)
 	return err == nil && remote.Addr().Unmap().IsLoopback()
+}
+
+// isProxied reports whether a request shows signs of a proxy. One on this machine makes a remote client look local.
+func isProxied(r *http.Request) bool {
+	if !r.ProtoAtLeast(1, 1) { // a bare proxy_pass of nginx adds no header, but uses HTTP/1.0
+		return true
+	}
+
+	names := []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "Via", "X-Real-Ip"}
+	if server, ok := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); ok {
+		names = append(names, server.ClientIPHeaders...)
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return r.Header.Get(name) != "" })
 }

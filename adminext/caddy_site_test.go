@@ -1,7 +1,6 @@
 package adminext_test
 
 import (
-	"encoding/base64"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -19,11 +18,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
 )
 
-// validateCaddyfile provisions what a Caddyfile says, without running it, and gives the log.
-func validateCaddyfile(t *testing.T, caddyfile string) (logged string, err error) {
+// validateCaddyfile provisions what a Caddyfile says, without running it.
+func validateCaddyfile(t *testing.T, caddyfile string) error {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "log")
-	source := "{\n\tadmin off\n\tauto_https off\n\tlog {\n\t\toutput file " + file + "\n\t}\n}\n" + caddyfile
+	source := "{\n\tadmin off\n\tauto_https off\n\tlog {\n\t\toutput discard\n\t}\n}\n" + caddyfile
 	data, _, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte(source), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -33,78 +31,7 @@ func validateCaddyfile(t *testing.T, caddyfile string) (logged string, err error
 	if err := json.Unmarshal(data, cfg); err != nil {
 		t.Fatal(err)
 	}
-	err = caddy.Validate(cfg)
-	text, readErr := os.ReadFile(file)
-	if readErr != nil && !os.IsNotExist(readErr) {
-		t.Fatalf("reading the log of the validation: %v", readErr)
-	}
-
-	return string(text), err
-}
-
-const account = "basic_auth {\n me $2a$04$cfCSavfFTB8oj9IKy2hLiegA4F5RBQAFoPwrVRTFOjYy6uQ6kyhZG\n}\n"
-
-// TestUnprotectedSiteGetsWarning: whoever leaves the door open is told, as far as it can be known.
-func TestUnprotectedSiteGetsWarning(t *testing.T) {
-	t.Setenv("DGATE_TEST_TOKEN", "t")
-	ca := httptest.NewTLSServer(http.NotFoundHandler())
-	ca.Close()
-	pool := "trust_pool inline {\n trust_der " + base64.StdEncoding.EncodeToString(ca.Certificate().Raw) + "\n}"
-	site := func(host, clientAuth, handler string) string {
-		return "https://" + host + " {\n tls internal {\n client_auth {\n" + clientAuth + "\n}\n}\n" + handler + "\n}\n"
-	}
-
-	tests := map[string]struct {
-		caddyfile string
-		warned    bool
-	}{
-		"nothing":                       {":8080 {\n dgate_admin\n}", true},
-		"a handler that does not count": {":8080 {\n header x y\n dgate_admin\n}", true},
-		"one of several addresses":      {"http://a {\n bind 127.0.0.1 192.0.2.1\n dgate_admin\n}", true},
-		"authentication of another path": {
-			"http://a {\n handle /x {\n " + account + "respond x\n }\n handle {\n dgate_admin\n }\n}", true,
-		},
-		"authentication of another site": {"http://a {\n " + account + "}\nhttp://b {\n dgate_admin\n}", true},
-		"a reverse proxy": {
-			":8080 {\n route {\n reverse_proxy /x localhost:1\n dgate_admin\n }\n}", true,
-		},
-		"a token":        {":8080 {\n dgate_admin {\n token {env.DGATE_TEST_TOKEN}\n }\n}", false},
-		"this machine":   {"http://a {\n bind 127.0.0.1 [::1] localhost\n dgate_admin\n}", false},
-		"a socket":       {"http://a {\n bind unix//run/x.sock\n dgate_admin\n}", false},
-		"authentication": {":8080 {\n dgate_admin\n " + account + "}", false},
-		"authentication with a matcher": {
-			":8080 {\n dgate_admin\n basic_auth /dgate/*" + strings.TrimPrefix(account, "basic_auth") + "}", false,
-		},
-		"authentication around it": {
-			"http://a {\n " + account + "handle_path /ops/* {\n dgate_admin\n }\n}", false,
-		},
-		"another server is asked": {
-			":8080 {\n forward_auth localhost:1 {\n uri /auth\n }\n dgate_admin\n}", false,
-		},
-		"client certificates":          {site("a", pool, "dgate_admin"), false},
-		"a wildcard site":              {site("*.a.test", pool, "dgate_admin"), false},
-		"any certificate":              {site("a", "mode require", "dgate_admin"), true},
-		"an ignored trust pool":        {site("a", "mode require\n"+pool, "dgate_admin"), true},
-		"certificates of public CAs":   {site("a", "mode require_and_verify", "dgate_admin"), true},
-		"empty client_auth":            {site("a", "", "dgate_admin"), true},
-		"certificates of another site": {site("a", pool, "respond x") + "https://b {\n dgate_admin\n}", true},
-		"beside an open site":          {site("b", pool, "dgate_admin") + "https://a {\n respond x\n}", false},
-		"certificates, if there are any": {
-			"https://a {\n tls internal {\n client_auth {\n mode request\n }\n }\n dgate_admin\n}", true,
-		},
-	}
-
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			logged, err := validateCaddyfile(t, tt.caddyfile)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if warned := strings.Contains(logged, "ANYBODY WHO REACHES"); warned != tt.warned {
-				t.Errorf("warned: %v\n%s", warned, logged)
-			}
-		})
-	}
+	return caddy.Validate(cfg)
 }
 
 // TestTokenMistakes: errors name the variable, and not what is in it.
@@ -120,12 +47,19 @@ func TestTokenMistakes(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			_, err := validateCaddyfile(t, ":8080 {\n dgate_admin {\n token "+tt.token+"\n }\n}")
+			err := validateCaddyfile(t, ":8080 {\n dgate_admin {\n token "+tt.token+"\n }\n}")
 			if err == nil || !strings.HasSuffix(err.Error(), tt.want) {
 				t.Errorf("%v, want %s", err, tt.want)
 			}
 		})
 	}
+}
+
+// localRequest returns a request from this machine.
+func localRequest(t *testing.T, method, path, body string) *http.Request {
+	r := httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(body))
+	r.RemoteAddr, r.Host = "127.0.0.1:1", "localhost"
+	return r
 }
 
 // TestSitePaths: what is not below /dgate/ is for others, and whatever matches paths in front sees
@@ -162,7 +96,7 @@ func TestSitePaths(t *testing.T) {
 	for path, want := range tests {
 		w := httptest.NewRecorder()
 		err := site.ServeHTTP(
-			w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil),
+			w, localRequest(t, http.MethodGet, path, ""),
 			caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
 				w.WriteHeader(next)
 				return nil
@@ -194,21 +128,20 @@ func TestDNSRebinding(t *testing.T) {
 		"a name like localhost": {
 			"PUT", "localhost.evil.example", "Origin: http://localhost.evil.example", "", refused,
 		},
-		"no host":                 {"PUT", "", "Origin: http://evil.example", "", refused},
-		"a program":               {"PUT", "admin.example", "", "", through},
-		"our page on localhost":   {"PUT", "LocalHost:8080", "Origin: http://LocalHost:8080", "", through},
-		"our page on an address":  {"PUT", "192.0.2.1:8080", "Origin: http://192.0.2.1:8080", "", through},
-		"our page on an IPv6 one": {"PUT", "[::1]", "Origin: http://[::1]", "", through},
-		"our page with a token":   {"PUT", "admin.example", "Origin: http://admin.example", "t", through},
+		"no host":                  {"PUT", "", "Origin: http://evil.example", "", refused},
+		"a read over plain HTTP":   {"GET", "evil.example", "", "", http.StatusUnauthorized},
+		"a program":                {"PUT", "localhost", "", "", through},
+		"our page below localhost": {"PUT", "admin.localhost", "Origin: http://admin.localhost", "", through},
+		"our page on localhost":    {"PUT", "LocalHost:8080", "Origin: http://LocalHost:8080", "", through},
+		"our page on an address":   {"PUT", "192.0.2.1:8080", "Origin: http://192.0.2.1:8080", "", through},
+		"our page on an IPv6 one":  {"PUT", "[::1]", "Origin: http://[::1]", "", through},
+		"our page with a token":    {"PUT", "admin.example", "Origin: http://admin.example", "t", through},
 	}
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			site := new(adminext.Site)
-			r := httptest.NewRequestWithContext(
-				t.Context(), tt.method, "/dgate/api/v1/namespace", strings.NewReader(`{"name":"a"}`),
-			)
-
+			r := localRequest(t, tt.method, "/dgate/api/v1/namespace", `{"name":"a"}`)
 			r.Host = tt.host
 			if tt.token != "" {
 				site.Tokens = []string{tt.token}

@@ -16,9 +16,8 @@
 // Mounting the API in Caddy:
 //
 //   - caddy_admin.go: on Caddy's admin endpoint; caddy_upstreams.go: adding services to /reverse_proxy/upstreams there
-//   - caddy_site.go: admitting requests to dgate_admin (static tokens, browsers), and warning if it is open to everyone
-//   - caddy_site_auth.go: detecting client certificates or an authentication handler in front of dgate_admin
-//   - caddy_site_login.go: finding the dgate_oidc login in front of it
+//   - caddy_site.go: admitting requests to dgate_admin, and its static tokens
+//   - caddy_site_auth.go: which requests need no token; caddy_site_certificates.go: what client certificates prove
 //   - caddy_directives.go: the Caddyfile syntax of dgate_admin
 //   - caddy_probes.go: the probes for load balancers and for startup. The conditions are in caddymodule/probes.go.
 //   - caddy_shutdown.go: how long a request may delay a shutdown

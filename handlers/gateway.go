@@ -18,7 +18,7 @@
 //   - loginorder.go: closing routes whose login an order line puts after dgate
 //
 // Warnings about sites whose directives let requests bypass a guard or a rule:
-//   - siterules.go: rules that run too late for dgate_admin or dgate_js, and sites in which no request reaches dgate
+//   - siterules.go: rules that run too late for dgate_js, and sites in which no request reaches dgate
 //   - sitecheck.go: directives that dgate hides, and running the checks below with requests from sitecheck_samples.go
 //   - sitecheck_proxies.go: a reverse_proxy that reaches the service of a guarded route without the guard
 //   - sitecheck_public.go: public routes that skip the access rule of a site's own proxy

@@ -14,14 +14,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// earlyDirectiveRules lists the directives that can respond before most of a site's rules run. The function of each
-// reports whether a rule may have been meant to protect that directive.
-var earlyDirectiveRules = map[string]func(site.Rule) bool{
-	"dgate_admin": func(rule site.Rule) bool { return rule.CoversBelow("/dgate/") },
-	// A later rule that matches on a header may well be meant for a header that the script sets.
-	"dgate_js": func(rule site.Rule) bool { return rule.Reads&(policyinfo.Client|policyinfo.User) != 0 },
-}
-
 func serversOf(ctx caddy.Context) map[string]*caddyhttp.Server {
 	found, _ := ctx.AppIfConfigured("http") // without it, there are no sites
 	if app, ok := found.(*caddyhttp.App); ok {
@@ -43,7 +35,7 @@ func unreachableSites(ctx caddy.Context) (sites []string) {
 	return sites
 }
 
-// WarnOfSkippedRules logs the access rules of sites that run too late for dgate_admin or dgate_js, and the sites in
+// WarnOfSkippedRules logs the access rules of sites that run too late for dgate_js, and the sites in
 // which no request reaches dgate. The dgate app calls it when all servers are provisioned.
 func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 	for _, name := range unreachableSites(ctx) {
@@ -59,30 +51,26 @@ func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 	}
 }
 
-// warnOfLateRules logs, for each place in a server's sites where dgate_admin or dgate_js occurs, the first access rule
-// that runs too late to protect the directive.
+// warnOfLateRules logs, for each place in a server's sites where dgate_js occurs, the first access rule that runs too
+// late to protect it.
 func warnOfLateRules(server *caddyhttp.Server, logger *zap.Logger) {
-	for directive, mayBeMeantToProtect := range earlyDirectiveRules {
-		isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
-		for _, place := range site.FindPlaces(server, isDirective) {
-			i := slices.IndexFunc(place.LaterRules, mayBeMeantToProtect)
-			if i < 0 {
-				continue
-			}
+	const directive = "dgate_js"
+	isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
+	// A later rule that matches on a header may well be meant for a header that the script sets.
+	mayBeMeantToProtect := func(rule site.Rule) bool { return rule.Reads&(policyinfo.Client|policyinfo.User) != 0 }
 
-			rule := place.LaterRules[i]
-			message := fmt.Sprintf(
-				"%s runs before %s, which does not protect it: %s",
-				directive,
-				rule.Name,
-				rule.Advice(directive),
-			)
-			logger.Warn(
-				message,
-				zap.Strings("listen", server.Listen),
-				zap.Strings("hosts", place.Hosts),
-				zap.String("rule", string(lint.SkippedSiteRule)),
-			)
+	for _, place := range site.FindPlaces(server, isDirective) {
+		i := slices.IndexFunc(place.LaterRules, mayBeMeantToProtect)
+		if i < 0 {
+			continue
 		}
+
+		rule := place.LaterRules[i]
+		logger.Warn(
+			fmt.Sprintf("%s runs before %s, which does not protect it: %s", directive, rule.Name, rule.Advice(directive)),
+			zap.Strings("listen", server.Listen),
+			zap.Strings("hosts", place.Hosts),
+			zap.String("rule", string(lint.SkippedSiteRule)),
+		)
 	}
 }

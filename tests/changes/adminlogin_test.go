@@ -17,8 +17,15 @@ func TestAdminBehindLogin(t *testing.T) {
 	g := fixture.Start(
 		t,
 		harness.Replace(fixture.SiteOptions, "grace_period", "dgate {\nstorage memory\n}\ngrace_period")+`
-		@login not host tokens.test open.test
+		@login not host anyone.test tokens.test open.test
 		dgate_oidc @login {
+			issuer `+provider.URL+`
+			client_id shop
+			client_secret "`+openid.ClientSecret+`"
+			claim sub ada
+		}
+		@anyone host anyone.test
+		dgate_oidc @anyone {
 			issuer `+provider.URL+`
 			client_id shop
 			client_secret "`+openid.ClientSecret+`"
@@ -55,6 +62,7 @@ func TestAdminBehindLogin(t *testing.T) {
 		{write, "admin.test", "same-site", session, 403, "cross-origin"},
 		{write, "admin.test", "cross-site", session, 403, "cross-origin"},
 		{read, "admin.test", "same-origin", "Cookie: a=b", 401, ""},
+		{read, "anyone.test", "same-origin", session, 403, "a login alone gives no access"},
 		{read, "open.test", "same-origin", session, 403, "browsers may only use localhost"},
 		// The tokens of an API's users are not admin tokens.
 		{read, "tokens.test", "same-origin", "Authorization: Bearer " + provider.Token(""), 401, "unknown or deleted"},

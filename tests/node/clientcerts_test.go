@@ -157,7 +157,7 @@ func TestDomainsRequireClientCertificates(t *testing.T) {
 			partner := to(partnerHost, ada)
 			partner.want("a valid certificate", partnerHost, "200 CN=ada")
 			partner.want("a valid certificate", "eu.partners.test/unrouted", "200 fell through")
-			partner.want("a valid certificate", partnerHost+"/dgate/cluster/backup", "403")
+			partner.want("a valid certificate", partnerHost+"/dgate/api/v1/route", "401")
 
 			for _, host := range []string{"open.test", "blog.partners.test"} {
 				bystander := to(host, ada)

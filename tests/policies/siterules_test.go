@@ -93,15 +93,13 @@ func TestSiteCacheKeepsToLaterRules(t *testing.T) {
 func TestWarningOfSkippedSiteRules(t *testing.T) {
 	t.Parallel()
 	sites := map[string]string{
-		"warn-admin":  "error @outside 403; dgate_admin",
-		"warn-handle": "handle /dgate/api/* { error @outside 403 }; dgate_admin",
-		"warn-login":  "handle { forward_auth APP { uri /verify } }; dgate_admin",
+		"warn-handle": "handle /api/* { error @outside 403 }; dgate_js app.js",
+		"warn-login":  "handle { forward_auth APP { uri /verify } }; dgate_js app.js",
 		"warn-script": "error @outside 403; dgate_js app.js",
 
-		"ordered":       "route { error @outside 403; dgate_admin; dgate_js app.js }",
-		"policy":        "dgate_ip { allow 10.0.0.0/8 }; dgate_admin; dgate_js app.js",
-		"other-path":    "handle /private/* { error @outside 403 }; dgate_admin",
-		"sibling":       "handle /dgate/* { dgate_admin }; handle { error @outside 403 }",
+		"ordered":       "route { error @outside 403; dgate_js app.js }",
+		"policy":        "dgate_ip { allow 10.0.0.0/8 }; dgate_js app.js",
+		"sibling":       "handle /js/* { dgate_js app.js }; handle { error @outside 403 }",
 		"script-header": "@beta header X-Beta 1; reverse_proxy @beta APP; dgate_js app.js",
 	}
 
@@ -118,9 +116,7 @@ func TestWarningOfSkippedSiteRules(t *testing.T) {
 
 	// Both remedies that the warning names work.
 	for _, host := range []string{"ordered", "policy"} {
-		for _, path := range []string{"/", "/dgate/api/v1/route"} {
-			g.Expect(fmt.Sprintf("403 GET %s Host=%s\n200 GET %[1]s Host=%[2]s X-Forwarded-For=10.0.0.1", path, host))
-		}
+		g.Expect(fmt.Sprintf("403 GET / Host=%s\n200 GET / Host=%[1]s X-Forwarded-For=10.0.0.1", host))
 	}
 }
 

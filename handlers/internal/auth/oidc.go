@@ -20,6 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/auth/allowlist"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/auth/lease"
@@ -396,6 +397,9 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 
 	client.cookies.removeFrom(r)
 	caddyhttp.SetVar(r.Context(), "dgate.logout", &o.Logout) // for the console; a pointer needs no allocation
+	if len(o.Claims) > 0 {
+		allowlist.RecordMatch(r.Context())
+	}
 	request.SetIdentity(r, o, identity.OfUser(claims))
 	setClaimHeaders(r, claims, o.Headers)
 	o.setTokenHeaders(r, s)

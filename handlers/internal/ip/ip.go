@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/auth/allowlist"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
@@ -34,6 +35,8 @@ type IP struct {
 	env         *policy.Env
 	closed      error // see [sitedefect.Check]
 	allow, deny []netip.Prefix
+
+	selectsClientsOfSite bool // whether this is a directive that keeps strangers out
 }
 
 // Spec describes the policy ip.
@@ -67,14 +70,19 @@ func (p *IP) Provision(ctx caddy.Context) (err error) {
 	var allowErr, denyErr error
 	p.allow, allowErr = options.ParseIPRanges(p.Allow)
 	p.deny, denyErr = options.ParseIPRanges(p.Deny)
+	p.selectsClientsOfSite = (p.env == nil || p.env.Site) && keepsStrangersOut(p.allow)
 	return errors.Join(allowErr, denyErr)
 }
 
-// AdjustTraits implements [policy.TraitsAdjuster]. The policy is a full guard only if its allow list keeps strangers
-// out, so not with an empty list or with a range such as 0.0.0.0/0.
+// keepsStrangersOut reports whether an allow list does that, which an empty one or a range such as 0.0.0.0/0 does not.
+func keepsStrangersOut(allow []netip.Prefix) bool {
+	return len(allow) > 0 && !slices.ContainsFunc(allow, func(prefix netip.Prefix) bool { return prefix.Bits() == 0 })
+}
+
+// AdjustTraits implements [policy.TraitsAdjuster]. The policy is a full guard only if it keeps strangers out.
 func (p *IP) AdjustTraits(t *policy.Traits) {
 	allow, _ := options.ParseIPRanges(p.Allow) // Provision reports the error
-	if len(p.Allow) == 0 || slices.ContainsFunc(allow, func(prefix netip.Prefix) bool { return prefix.Bits() == 0 }) {
+	if !keepsStrangersOut(allow) {
 		t.Guard = policyinfo.PartialGuard
 	}
 }
@@ -96,6 +104,10 @@ func (p *IP) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Ha
 	allowed := len(p.allow) == 0 || slices.ContainsFunc(p.allow, containsClient)
 	if denied || !allowed {
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("client IP %s is not allowed", addr))
+	}
+
+	if p.selectsClientsOfSite {
+		allowlist.RecordMatch(r.Context())
 	}
 	return next.ServeHTTP(w, r)
 }

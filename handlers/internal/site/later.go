@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -32,24 +31,6 @@ func (rule Rule) Covers(r *http.Request) bool {
 	return !slices.ContainsFunc(rule.scope, func(sets caddyhttp.MatcherSets) bool {
 		matches, err := sets.AnyMatchWithError(r)
 		return !matches && err == nil
-	})
-}
-
-// CoversBelow reports whether some path with the given prefix may reach the rule. That requires each enclosing route to
-// have a matcher set whose paths do not exclude the prefix.
-func (rule Rule) CoversBelow(prefix string) bool {
-	overlapsPrefix := func(pattern string) bool {
-		literal, _, wild := strings.Cut(pattern, "*")
-		return strings.HasPrefix(literal, prefix) || (wild && strings.HasPrefix(prefix, literal))
-	}
-	excludes := func(matcher any) bool {
-		paths, ok := matcher.(*caddyhttp.MatchPath)
-		return ok && !slices.ContainsFunc(*paths, overlapsPrefix)
-	}
-	admits := func(set caddyhttp.MatcherSet) bool { return !slices.ContainsFunc(set, excludes) }
-
-	return !slices.ContainsFunc(rule.scope, func(sets caddyhttp.MatcherSets) bool {
-		return !slices.ContainsFunc(sets, admits)
 	})
 }
 

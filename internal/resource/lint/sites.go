@@ -2,9 +2,8 @@ package lint
 
 // SkippedSiteRule is logged for the sites of a Caddyfile.
 var SkippedSiteRule = define("skipped-site-rule",
-	"Caddy runs `dgate_admin`, `dgate_js` and `dgate_cache` before `handle`, `abort` and `respond`. A rule such as "+
-		"`abort @outside` does not protect `dgate_admin` or `dgate_js`, and turns the cache off for the URLs that it "+
-		"covers.",
+	"Caddy runs `dgate_js` and `dgate_cache` before `handle`, `abort` and `respond`. A rule such as "+
+		"`abort @outside` does not protect `dgate_js`, and turns the cache off for the URLs that it covers.",
 	"Put the rule and the directive in a `route` block, in that order, or use `dgate_ip`. If the rule is not meant "+
 		"for the directive, give them separate `handle` blocks.")
 
