@@ -93,9 +93,9 @@ func TestLLMOrdinaryCalls(t *testing.T) {
 		g.WantText(c[0], send(c[0], c[1], c[2]), " 200 ", fmt.Sprint("X-Size: ", len(c[1])))
 	}
 	for _, c := range [][3]string{
-		{"batches", `{"input_file_id":"f"}`, "need a route without llm"},
+		{"jobs", `{"input_file_id":"f"}`, "need a route without llm"},
 		{"responses", `{"model":7}`, "must be a string"},
-		{"files", file, "JSON object"},
+		{"unknown", file, "JSON object"},
 		{"images/edits", model("a") + model("b") + file, "model twice"},
 		{"images/edits", file[:999], "not valid multipart"},
 	} {

@@ -49,6 +49,9 @@ func TestLLMIsolation(t *testing.T) {
 	g.Put("route", "short", fields{
 		"paths": []string{"/ask"}, "rewrite": fixture.ChatPath, "service": "main", "use": route["use"],
 	})
+	g.Put("route", "stored", fields{
+		"paths": []string{"/stored"}, "rewrite": "/v1/files", "service": "main", "use": route["use"],
+	})
 	for _, line := range []string{
 		"GET " + fixture.ChatPath,
 		"GET /ask",
@@ -56,11 +59,16 @@ func TestLLMIsolation(t *testing.T) {
 		"GET " + fixture.ChatPath + "/1/messages",
 		"DELETE /v1/responses/1",
 		"DELETE /v1/models/ft",
+		"GET /v1/files",
+		"DELETE /v1/files/f",
+		"GET /v1/messages/batches",
+		"POST /v1/batches",
+		"GET /stored",
 	} {
 		g.WantText(line, send(line), " 403 ", "allow_stored")
 	}
 
-	for _, line := range []string{"POST /ask", "GET /v1/files"} {
+	for _, line := range []string{"POST /ask", "GET /v1/version"} {
 		got := send(line, "Cookie", "session=key-of-a-page", "Authorization", "Basic key-of-a-site")
 		g.WantText(line, got, "main-key", "own=1")
 		if strings.Contains(got, "key-of-") {
@@ -79,6 +87,7 @@ func TestLLMIsolation(t *testing.T) {
 	g.WantText("the models without a key", send("GET /v1/models", "X-Api-Key", ""), " 401 ")
 	g.Put("route", "llm", fixture.LLMRoute(fixture.With("llm", fields{"allow_stored": true})))
 	g.WantText("with allow_stored", send("DELETE /v1/responses/1"), "echo ")
+	g.WantText("files with allow_stored", send("GET /v1/files"), "echo ")
 
 	g.Service("main", nil, echo.URL)
 	g.WantText("the client's own key", send("POST "+fixture.ChatPath, "Api-Key", "own-key"), "own-key")
@@ -89,13 +98,13 @@ func TestLLMIsolation(t *testing.T) {
 
 	const use = `use:=[{"key-auth": {}}, {"llm": {"models": {"a": [{}, {"service": "main"}]}}}]`
 	g.WantText(
-		"a wide route", g.CLI("route", "create", "wide", "paths=/wide/*", "service=main", use), "/wide/* lets through",
+		"a wide route", g.CLI("route", "create", "wide", "paths=/wide/*", "service=main", use),
 		"service main: set retryOn",
 	)
 
 	got := g.CLI("route", "create", "narrow", "paths=/narrow/messages", "service=spare", use)
-	if strings.Contains(got, "lets through") || strings.Contains(got, "retryOn") {
-		t.Errorf("creating a narrow route: want no warning about its paths or retryOn, got:\n%s", got)
+	if strings.Contains(got, "retryOn") {
+		t.Errorf("creating a narrow route: want no warning about retryOn, got:\n%s", got)
 	}
 }
 

@@ -62,8 +62,9 @@ type LLM struct {
 	// false, the field is removed from requests. An entry of `models` can override it. Default: true.
 	StreamOptions *bool `json:"stream_options,omitempty"`
 
-	// Lets clients list, read, continue and delete the completions and responses that the provider has stored,
-	// including those of other clients. Default: clients can read, continue and delete only their own responses.
+	// Lets clients list, read, continue and delete the responses, files, batches and other data that the provider has
+	// stored, including those of other clients. Default: clients can read, continue and delete only their own
+	// responses.
 	AllowStored *bool `json:"allow_stored,omitempty"`
 
 	env                 *policy.Env
@@ -136,6 +137,10 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 		return badRequest("This gateway cannot count the tokens of a WebSocket. Use HTTP requests.")
 	}
 
+	if err := l.rejectSharedData(r); err != nil {
+		return err
+	}
+
 	kind := kindOf(r)
 	extra := request.StateOf(r).EnsureExtra()
 	// These are the IDs of the responses stored at the provider that the request reads or deletes.
@@ -172,7 +177,7 @@ func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	rewrittenIDs, idsErr := l.requestedStoredIDs(r, kind)
 	pathErr := l.rejectForeignPath(r, kind)
 	ownerErr := l.requireOwnership(r, append(ids, rewrittenIDs...))
-	if err := cmp.Or(idsErr, pathErr, ownerErr); err != nil {
+	if err := cmp.Or(l.rejectSharedData(r), idsErr, pathErr, ownerErr); err != nil {
 		return err
 	}
 	if kind == llmapi.ListsModels && l.Models != nil {

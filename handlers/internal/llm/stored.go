@@ -90,6 +90,18 @@ func storedDataForbidden() error {
 			"You can read and delete your own responses; other access needs its option allow_stored.")
 }
 
+// rejectSharedData rejects a request for the provider's files, batches and the like. It checks both the request's own
+// path and the paths at which the upstream would get it.
+func (l *LLM) rejectSharedData(r *http.Request) error {
+	isShared := func(path string) bool { return llmapi.IsSharedData(r.Method, path) }
+	if l.allowsForeignStored() || (!isShared(r.URL.Path) && !slices.ContainsFunc(upstreamPaths(r), isShared)) {
+		return nil
+	}
+	return policy.Reject(http.StatusForbidden,
+		"Files, batches and other data at the provider are shared by all clients of this gateway. "+
+			"Reading or deleting them needs its option allow_stored, and creating them needs a route without llm.")
+}
+
 // storedResponsePath matches the path of a stored response, with its prefix and its ID.
 var storedResponsePath = regexp.MustCompile(`^(.*)/(?:responses|interactions)/([^/]+)(?:/input_items)?$`)
 

@@ -4,20 +4,14 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 var (
-	llmUnknownEndpoint = define("llm-unknown-endpoint",
-		"A route with `llm` also forwards endpoints that the policy does not know, such as `/v1/files`. On those "+
-			"endpoints, all clients share what the provider stores under your key.",
-		"List the paths that clients need, such as `/v1/chat/completions` and `/v1/models`.")
 	unchargedBudget = define("uncharged-budget",
 		"Every `llm` step of a route has a condition, but a token limit also applies to requests that match none of "+
 			"them. Their tokens are neither limited nor billed.",
@@ -49,24 +43,11 @@ func LLMModels(names []string) (f Findings) {
 func LLMRoute(route *resource.Route, steps []resource.Step, findService func(name string) *resource.Service) Findings {
 	var f Findings
 	isLLM := func(step resource.Step) bool { return step.Policy == "llm" }
-	usesLLM := false
 	for _, step := range steps {
 		// An inherited step with a condition may be meant for other routes.
 		if isLLM(step) && (step.When == "" || slices.ContainsFunc(route.Steps(), isLLM)) {
-			usesLLM = true
 			f.checkFailover(route, step, findService)
 		}
-	}
-
-	// A rewrite to a known endpoint makes the route's own paths harmless.
-	unknownPathIndex := slices.IndexFunc(route.Paths, func(path string) bool { return !isKnownEndpoint(path) })
-	if usesLLM && route.Service != "" && unknownPathIndex >= 0 && !isKnownEndpoint(route.Rewrite) {
-		f.Add(
-			llmUnknownEndpoint,
-			itemPath("paths", unknownPathIndex),
-			"%s lets through endpoints that llm does not know, such as files, where clients share what the provider stores: list the paths, such as /v1/chat/completions and /v1/models",
-			route.Paths[unknownPathIndex],
-		)
 	}
 
 	f.addIf(skipsBudget(steps), unchargedBudget, "use",
@@ -92,12 +73,6 @@ func skipsBudget(steps []resource.Step) bool {
 	// A route without any step that counts tokens is rejected as invalid, so it needs no warning.
 	isUncounted := func(condition string) bool { return !slices.Contains(counterConditions, condition) }
 	return counterConditions != nil && slices.ContainsFunc(budgetConditions, isUncounted)
-}
-
-// isKnownEndpoint reports whether a path pattern is that of an endpoint which the policy llm understands.
-func isKnownEndpoint(pattern string) bool {
-	return llmapi.KindOf(http.MethodPost, pattern) != llmapi.Other ||
-		llmapi.KindOf(http.MethodGet, pattern) != llmapi.Other
 }
 
 // checkFailover warns about services without retryOn that are followed by another entry of the same model.

@@ -1,5 +1,5 @@
-// Package llmapi classifies the endpoints of language model providers, for the policy llm and for the checks of its
-// routes. Providers have different prefixes, so the end of a path identifies an endpoint.
+// Package llmapi classifies the endpoints of language model providers, for the policy llm. Providers have different
+// prefixes, so the end of a path identifies an endpoint.
 package llmapi
 
 import (
