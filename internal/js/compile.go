@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -113,14 +114,33 @@ func (e *Engine) CheckWithSecrets(
 		err = nil
 	}
 
-	secretWarnings, err := reportSecretReads(p, isSecret, err)
-	return slices.Concat(warnings, secretWarnings, p.warnings, e.lint(p, src)), err
+	secretDefects, err := reportSecretReads(p, isSecret, err)
+	return slices.Concat(warnings, secretDefects, p.warnings, e.lint(p, src)), err
+}
+
+// TopLevelReads returns those of names that the top-level code of src looks for in process.env and does not find. Each
+// has the error that a call would get if the name were that of a secret. Code that cannot be built reads nothing.
+func (e *Engine) TopLevelReads(ctx context.Context, src Source, lim Limits, names []string) iter.Seq2[string, *Error] {
+	return func(yield func(string, *Error) bool) {
+		const stubImports = true
+		p, err := e.build([]Source{src}, stubImports)
+		if err != nil {
+			return
+		}
+
+		_, _ = e.runTrial(ctx, p, lim.withDefaults(), src) // the reads before a failure count too
+		for _, variable := range p.unsetVariables {
+			if slices.Contains(names, variable.name) && !yield(variable.name, variable.secretReadError()) {
+				return
+			}
+		}
+	}
 }
 
 // reportSecretReads reports the secrets that the top-level code of p has tried to read, which it cannot. If that code
-// has thrown, they are joined to its error runErr. Otherwise they are warnings, and runErr is returned as it is.
+// has thrown, they are joined to its error runErr. Otherwise they are defects, and runErr is returned as it is.
 func reportSecretReads(p *Program, isSecret func(name string) bool, runErr error) (lint.Findings, error) {
-	var warnings lint.Findings
+	var defects lint.Findings
 	for _, variable := range p.unsetVariables {
 		if !isSecret(variable.name) {
 			continue
@@ -130,10 +150,10 @@ func reportSecretReads(p *Program, isSecret func(name string) bool, runErr error
 		if secretErr.Kind == Throw || secretErr.Kind == Reject {
 			runErr = errors.Join(runErr, secretErr)
 		} else {
-			warnings.Add(lint.TopLevelSecret, "", "%s", secretErr)
+			defects.Add(lint.Defect, "", "%s", secretErr)
 		}
 	}
-	return warnings, runErr
+	return defects, runErr
 }
 
 // Compile bundles the sources, of which the first is the entry, and runs the top level once under the limits. The

@@ -61,7 +61,7 @@
 //   - vm: when a [VM] is reused; vm_load: running top-level code, and its CPU limit
 //   - vm_hooks: which function of a module counts as a hook; vm_hooks_misspelled: the warning for a typo in its name
 //   - vm_globals: the engine's own globals, such as process and queueMicrotask
-//   - vm_env: the warning for a secret that top-level code looks for in process.env
+//   - vm_env: the error for a secret that top-level code looks for in process.env
 //   - vm_replay: the fixed clock and random numbers of a rehearsal
 //
 // One call:

@@ -24,7 +24,8 @@ type Module struct {
 	// UnavailableReason, if not empty, is the reason that scripts cannot import the module in this engine.
 	UnavailableReason string
 	// HasSecret is set by the module that provides secrets. It reports whether the running call can read a secret of
-	// that name, so that the engine can warn if top-level code has looked for it in process.env.
+	// that name, so that the engine can fail the call if top-level code has looked for it in process.env. The VM must
+	// not be reused once the result changes.
 	HasSecret func(vm *VM, name string) bool
 }
 

@@ -210,7 +210,6 @@ func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
 	vm.borrowerLoans = loans
 	vm.hasLoan = true
 	vm.onUnawaitedWork = p.OnUnawaitedWork
-	vm.warned = &p.warned
 	return vm, nil
 }
 

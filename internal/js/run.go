@@ -95,8 +95,11 @@ func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 // watchSlot.enterScript, so that the watchdog enforces the limits.
 func (r *Run) callHook(fn goja.Callable, args []goja.Value) {
 	defer r.recoverPanic()
-	if r.vm.unsetVariables != nil {
-		r.vm.warnAboutSecretsInEnv()
+	if r.vm.unsetVariables != nil && !r.vm.isRunningTopLevel() {
+		if err := r.vm.checkUnsetVariables(); err != nil {
+			r.fail(err)
+			return
+		}
 	}
 
 	v, err := fn(goja.Undefined(), args...)

@@ -5,14 +5,11 @@ import (
 	"slices"
 
 	"github.com/dop251/goja"
-	"go.uber.org/zap"
-
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Top-level code cannot read secrets. It runs when a module is validated, its result is shared by all namespaces with
 // the same code, and its errors are shown to whoever stores the module. Code that takes a secret from process.env there
-// would silently use its default instead. This file records such reads, so that they can be reported.
+// would silently use its default instead. This file records such reads, so that such code can be refused.
 
 // maxUnset bounds the names that a VM records.
 const maxUnset = 1000
@@ -79,21 +76,17 @@ func (r *unsetRecorder) Set(string, goja.Value) bool { return false }
 func (r *unsetRecorder) Delete(string) bool          { return true }
 func (r *unsetRecorder) Keys() []string              { return nil }
 
-// secretWarningKey is the key of a warning of warnAboutSecretsInEnv in Pool.warned.
-type secretWarningKey string
-
-// warnAboutSecretsInEnv logs the secrets among the names that the top level has not found, once per pool. It runs in
-// the first call after the top level, which has a scope to look them up in.
-func (vm *VM) warnAboutSecretsInEnv() {
-	unset := vm.unsetVariables
-	vm.unsetVariables = nil
-	if vm.engine.hasSecret == nil || vm.warned == nil {
-		return
-	}
-	for _, u := range unset {
-		if _, logged := vm.warned.Load(secretWarningKey(u.name)); !logged && vm.engine.hasSecret(vm, u.name) {
-			vm.warned.Store(secretWarningKey(u.name), true)
-			vm.log.Warn(u.secretReadError().Error(), zap.String("rule", string(lint.TopLevelSecret)))
+// checkUnsetVariables returns an error if a name that the top level has not found is that of a secret. It runs before
+// a hook, because only such a call has a scope to look the names up in. A VM that has passed is not checked again: it
+// is replaced when one of those secrets is created.
+func (vm *VM) checkUnsetVariables() *Error {
+	for _, u := range vm.unsetVariables {
+		if vm.engine.hasSecret != nil && vm.engine.hasSecret(vm, u.name) {
+			err := u.secretReadError()
+			err.Kind = Throw
+			return err
 		}
 	}
+	vm.unsetVariables = nil
+	return nil
 }

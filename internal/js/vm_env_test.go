@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
@@ -29,8 +28,8 @@ func TestCheckReportsSecrets(t *testing.T) {
 			t.Errorf("CheckWithSecrets(%s): %v", code, err)
 		case len(warnings) != want:
 			t.Errorf("CheckWithSecrets(%s) = %v, want %d warnings", code, warnings, want)
-		case want > 0 && warnings[0].Rule != lint.TopLevelSecret:
-			t.Errorf("CheckWithSecrets(%s) warns under rule %v, want %v", code, warnings[0].Rule, lint.TopLevelSecret)
+		case want > 0 && warnings[0].Rule != lint.Defect:
+			t.Errorf("CheckWithSecrets(%s) warns under rule %v, want %v", code, warnings[0].Rule, lint.Defect)
 		}
 	}
 }
@@ -54,30 +53,29 @@ func TestEnvWhileLoading(t *testing.T) {
 	}
 }
 
-// Two namespaces with the same code share a program. Each has its own pool, and gets its own warning.
-func TestTopLevelSecretIsLogged(t *testing.T) {
+// Two namespaces with the same code share a program. Calls fail only in one that has the secret.
+func TestTopLevelSecretFailsCalls(t *testing.T) {
 	e := NewEngine(Options{Hooks: testHooks, Modules: []Module{{
 		Name: "secrets", HasSecret: func(vm *VM, name string) bool { return vm.Scope() == name },
 	}}})
 	p := mustCompile(t, e, unhurried, ts(`const { A, B } = process.env; export const requestHandler = () => A + B`))
 
-	for _, secret := range []string{"A", "B", "C"} {
-		core, logs := observer.New(zap.WarnLevel)
-		pool := e.NewPool(p, unhurried, zap.New(core))
+	for secret, wantFailure := range map[string]bool{"A": true, "B": true, "C": false} {
+		pool := e.NewPool(p, unhurried, zap.NewNop())
 		for range 2 {
 			vm, err := pool.Get(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
-			vm.Start(t.Context(), 0, secret).End()
-			DiscardAfterUse(vm)
+
+			run := vm.Start(t.Context(), 0, secret)
+			_, err = run.Wait()
+			if (err != nil) != wantFailure || (err != nil && !strings.Contains(err.Error(), "process.env."+secret)) {
+				t.Errorf("secret %s: got the error %v, want one that names it: %t", secret, err, wantFailure)
+			}
+			run.End()
 			pool.Put(vm)
 		}
-
 		pool.Close()
-		want := map[string]int{"A": 1, "B": 1}[secret]
-		if logs.Len() != want || logs.FilterMessageSnippet("process.env."+secret).Len() != want {
-			t.Errorf("secret %s: got %v, want %d warnings", secret, logs.All(), want)
-		}
 	}
 }

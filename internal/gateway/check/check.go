@@ -21,7 +21,7 @@ var checks = []func(*checker){
 	(*checker).validateProxies,
 	(*checker).validatePolicies,
 	(*checker).compileModules,
-	(*checker).newSecretWarnings,
+	(*checker).checkNewSecrets,
 	(*checker).compileScheduled,
 	(*checker).compileSharedModuleSteps,
 	(*checker).compileRoutes,

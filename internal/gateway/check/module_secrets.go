@@ -31,14 +31,15 @@ func (c *checker) isSecretStored(key resource.Key) bool {
 	return secret != nil
 }
 
-// newSecretWarnings reports the unchanged modules whose top-level code reads a secret that the changes create.
-func (c *checker) newSecretWarnings() {
-	created := map[string][]string{} // the names of new secrets, by namespace
-	changedModules := map[resource.Key]bool{}
+// checkNewSecrets refuses to create a secret that the top-level code of a stored module reads, because every call of
+// that module would then fail.
+func (c *checker) checkNewSecrets() {
+	created := map[string][]string{}          // the names of new secrets, by namespace
+	changedModules := map[resource.Key]bool{} // whether a module's source is replaced or deleted
 	for _, ch := range c.changes {
 		key := ch.TargetKey()
 		if key.Kind == "module" {
-			changedModules[key] = true
+			changedModules[key] = ch.Object == nil || !c.hasStoredSource(ch.Object.(*resource.Module))
 		} else if key.Kind == "secret" && ch.Object != nil && !c.isSecretStored(key) {
 			created[key.Namespace] = append(created[key.Namespace], key.Name)
 		}
@@ -47,23 +48,28 @@ func (c *checker) newSecretWarnings() {
 	for _, namespace := range slices.Sorted(maps.Keys(created)) {
 		for _, m := range c.modulesMentioning(namespace, created[namespace]) {
 			if !changedModules[m.Key()] {
-				c.warnOfTopLevelSecrets(m, created[namespace])
+				c.refuseSecretsReadAtTopLevel(m, created[namespace])
 			}
 		}
 	}
 }
 
-// warnOfTopLevelSecrets reports the secrets among names that the top-level code of a module reads.
-func (c *checker) warnOfTopLevelSecrets(m *resource.Module, names []string) {
-	isNew := func(name string) bool { return slices.Contains(names, name) }
-	// Errors are ignored, because whatever else is wrong with the module is no reason to reject the secret.
-	findings, _ := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), isNew)
-	findings = slices.DeleteFunc(findings, func(f lint.Finding) bool { return f.Rule != lint.TopLevelSecret })
-	c.warn(findings.UnderField("payload", "").AttributedTo(m.Key())...) // "": no prefix for the messages
+// hasStoredSource reports whether a module has the same source as the stored one.
+func (c *checker) hasStoredSource(m *resource.Module) bool {
+	stored, _, _ := state.Load[*resource.Module](c.db, m.Key())
+	return stored != nil && bytes.Equal(stored.Payload, m.Payload)
+}
+
+// refuseSecretsReadAtTopLevel reports a defect of each secret among names that the top-level code of a module reads.
+func (c *checker) refuseSecretsReadAtTopLevel(m *resource.Module, names []string) {
+	for name, read := range c.engine.TopLevelReads(c.ctx, script.Source(m), c.options.LimitsOf(m), names) {
+		secret := resource.Key{Kind: "secret", Namespace: m.Namespace, Name: name}
+		c.warn(lint.Defect.At(secret, "name", "correct module %s first: %s", m.Name, read))
+	}
 }
 
 // modulesMentioning returns the stored modules whose source contains "process", as in process.env, and one of the
-// names. Compiling all modules would make creating a secret slow. A module that computes the name is reported when it
+// names. Compiling all modules would make creating a secret slow. A module that computes the name fails when it
 // runs.
 func (c *checker) modulesMentioning(namespace string, names []string) (modules []*resource.Module) {
 	_ = c.db.View(func(r *state.Reader) error { // a damaged module is no reason to reject a secret

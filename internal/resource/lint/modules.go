@@ -38,10 +38,6 @@ var (
 	TopLevelWork = define("top-level-work",
 		"Top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded.",
 		"Move it into a hook.")
-	TopLevelSecret = define("top-level-secret",
-		"Top-level code tries to read a secret from `process.env`. It gets `undefined`, and may go on with a default "+
-			"such as a development key.",
-		"Call `getSecret` in a hook, or read `env` in a Worker's `fetch`. You can then keep the value in a variable.")
 )
 
 var (

@@ -40,13 +40,14 @@ func Module(src Source, observe Observer) js.Module {
 	}
 }
 
-// exists reports whether the running script's namespace has a readable secret. The script does not get the value, so
-// the VM does not depend on it.
+// exists reports whether the running script's namespace has a readable secret. It records the read, so that the VM is
+// discarded when the secret is created.
 func exists(vm *js.VM, src Source, name string) (found bool) {
 	if scope, ok := vm.Scope().(native.NamespacedScope); ok && src != nil && scope.Namespace() != "" {
-		namespace := scope.Namespace()
+		id := secretID{scope.Namespace(), name}
 		ctx := vm.Context()
-		vm.RunBlocking(func() { _, found, _ = src.Secret(ctx, namespace, name) })
+		reads := readRecordOf(vm, src)
+		vm.RunBlocking(func() { _, found, _ = reads.readAndRecord(ctx, id) })
 	}
 	return found
 }
