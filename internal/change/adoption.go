@@ -3,20 +3,69 @@ package change
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// adoptionWarnings warns if a project's files take over a stored consumer and change its plan or tags, while the
-// consumer has an API key that the files do not list. If customers choose their own consumer names, that key may belong
-// to a stranger, who would get the new plan or tags.
-func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings, _ error) {
+// takeover is a change by which files give a stored consumer of no project another plan or other tags, while it has an
+// API key that the files do not list.
+type takeover struct {
+	stored, incoming *resource.Consumer
+	unlistedKey      string
+	origin           consumerOrigin
+}
+
+// consumerOrigin is what the history knows about where a consumer comes from.
+type consumerOrigin int
+
+const (
+	unknownOrigin consumerOrigin = iota // the history does not reach back far enough
+	createdByHand                       // with a command or through the API, and no files have changed it since
+	writtenByFiles
+)
+
+// adoptionDefects refuses files that would give their plan or tags to someone else's consumer. If customers choose
+// their own consumer names, its keys may belong to a stranger.
+func (a *attempt) adoptionDefects(ctx context.Context) (defects lint.Findings, _ error) {
 	if !a.problems.isEmpty() || !state.OriginOf(ctx).IsFromResourceFiles() {
 		return nil, nil
 	}
 
+	takeovers, err := a.findTakeovers()
+	if err != nil || len(takeovers) == 0 {
+		return nil, err
+	}
+	if err := a.db.View(func(r *state.Reader) error { return fillOrigins(r, takeovers) }); err != nil {
+		return nil, err
+	}
+
+	for _, c := range a.changes {
+		if t := takeovers[c.TargetKey()]; t != nil && t.mayAffectStranger() {
+			defects = append(defects, lint.Defect.At(c.TargetKey(), "name",
+				"the files take over %s and change its plan or tags, also for key %s, which they do not list: "+
+					"if that is a customer's, give your consumer another name; if it is yours, first apply it "+
+					"unchanged from files with a project line, or change it with consumer set",
+				c.TargetKey(), t.unlistedKey))
+		}
+	}
+	return defects, nil
+}
+
+// mayAffectStranger reports whether the consumer may be someone else's than that of the files.
+func (t *takeover) mayAffectStranger() bool {
+	// Files without a project leave no mark on their consumers. If the history has forgotten one, they can still change
+	// its plan.
+	if t.origin == unknownOrigin && t.incoming.Project == "" {
+		return slices.ContainsFunc(t.incoming.Tags, func(tag string) bool { return !slices.Contains(t.stored.Tags, tag) })
+	}
+	return t.origin != writtenByFiles
+}
+
+// findTakeovers returns the takeovers among the changes by consumer, still without their origins.
+func (a *attempt) findTakeovers() (map[resource.Key]*takeover, error) {
 	listedAPIKeys := map[resource.Key]bool{}
 	for _, c := range a.changes {
 		if c.TargetKey().Kind == "key" {
@@ -24,9 +73,10 @@ func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings,
 		}
 	}
 
+	takeovers := map[resource.Key]*takeover{}
 	for _, c := range a.changes {
 		incoming, isConsumer := c.Object.(*resource.Consumer)
-		if !isConsumer || incoming.Project == "" {
+		if !isConsumer {
 			continue
 		}
 
@@ -34,8 +84,16 @@ func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings,
 		if err != nil {
 			return nil, err
 		}
-		// Only a stored consumer that belongs to no project is taken over.
 		if stored == nil || stored.Project != "" || sameAccess(stored, incoming) {
+			continue
+		}
+
+		// The files that a node loads leave a record of what they have listed, which outlasts the history.
+		var fileListing listing
+		if _, err := readJSON(a.db, listingKey(incoming.Key()), &fileListing); err != nil {
+			return nil, err
+		}
+		if fileListing.latest().Digest != "" {
 			continue
 		}
 
@@ -44,13 +102,41 @@ func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings,
 			return nil, err
 		}
 		if found {
-			warnings = append(warnings, lint.AdoptedConsumer.At(incoming.Key(), "",
-				"the files take over %s and change its plan or tags, also for key %s, which they do not list: "+
-					"if that is a customer's, give your consumer another name",
-				incoming.Key(), apiKey.Name))
+			takeovers[incoming.Key()] = &takeover{stored: stored, incoming: incoming, unlistedKey: apiKey.Name}
 		}
 	}
-	return warnings.LimitPerRule(), nil
+	return takeovers, nil
+}
+
+// fillOrigins sets the origins of the takeovers. It reads the history from the newest transaction back to each
+// consumer's creation at most, because an earlier consumer with that name may have been someone else's.
+func fillOrigins(r *state.Reader, takeovers map[resource.Key]*takeover) error {
+	unknown := len(takeovers)
+	for tx, err := range r.History(0) { // 0 starts at the latest transaction
+		if err != nil || unknown == 0 {
+			return err
+		}
+
+		txIsDeployment := sync.OnceValues(func() (bool, error) { return isDeployment(r, tx) })
+		for _, revision := range tx.Changes {
+			t := takeovers[revision.Key]
+			if t == nil || t.origin != unknownOrigin {
+				continue
+			}
+
+			switch deployed, err := txIsDeployment(); {
+			case err != nil:
+				return err
+			case deployed:
+				t.origin = writtenByFiles
+				unknown--
+			case !revision.Before.Exists():
+				t.origin = createdByHand
+				unknown--
+			}
+		}
+	}
+	return nil
 }
 
 // sameAccess reports whether policies treat two consumers alike.

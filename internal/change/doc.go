@@ -53,7 +53,7 @@
 //   - drift: warning that files undo a manual change, or will do so; driftfields: comparing the fields for that
 //   - driftpasswords: the same for the single lines of an htpasswd file
 //   - driftcopied: counting a manual change as deployed once the files have it too
-//   - adoption: warning that files take over a consumer with unlisted keys, and change its plan or tags
+//   - adoption: refusing files that take over a consumer with unlisted keys, and change its plan or tags
 //
 // Reverts, rollbacks and the warnings of a restore are in package history. Package divide splits a large change into
 // batches, package batch decodes the body of an apply request, and package overlay shows a candidate's changes to

@@ -36,12 +36,6 @@ var (
 		"A consumer is suspended now, but not in the backup. After the restore, its keys work again. If the backup "+
 			"lacks the consumer, it can sign up again.",
 		"Suspend it again after the restore.")
-	AdoptedConsumer = define("adopted-consumer",
-		"A project's files take over a consumer that no project owns, and change its plan or tags. That also affects "+
-			"keys that the files do not list, which may belong to a customer who chose the same name. Files without "+
-			"`project` get no such warning.",
-		"Give your consumer another name. If you mean the existing consumer, adopt it unchanged first, or accept the "+
-			"warning once.")
 )
 
 var alreadyExpired = define("already-expired",
