@@ -14,7 +14,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // newKeyFields returns the fields for creating an API key or a token. The name is optional, because one can be
@@ -29,19 +28,21 @@ func (in *input) needsGeneratedValue() bool {
 	return display.IsKeyOrToken(in.kind) && in.stringValue("hash") == "" && in.stringValue("value") == ""
 }
 
-// warnIfTokenUnscoped warns if -n appears to limit a new token. The flag cannot be made to limit it, because scripts
-// that pass -n to every command rely on getting tokens for all namespaces.
-func (s *commands) warnIfTokenUnscoped(in *input) {
+// checkTokenScope returns an error if -n appears to limit a new token. The flag cannot be made to limit it, because a
+// script that passes -n to every command may mean a token for all namespaces.
+func (s *commands) checkTokenScope(in *input) error {
 	selectsNamespace := s.Flags.Namespace != "" && s.Flags.Namespace != session.AllNamespaces
-	if in.kind.Name != "token" || !selectsNamespace || in.fieldValues["namespaces"] != nil {
-		return
+	scope := in.fieldValues["namespaces"]
+	hasScope := scope != nil && string(scope) != "null"
+	if in.kind.Name != "token" || !selectsNamespace || hasScope {
+		return nil
 	}
 
 	fix := "namespaces=" + display.SafeLine(s.Flags.Namespace)
 	if in.stringValue("role") == resource.RoleAdmin { // an admin token cannot be limited to namespaces
 		fix = "role=write " + fix
 	}
-	s.Warn(lint.UnscopedToken.New("this token is for all namespaces, because -n does not limit it: write %s", fix))
+	return fmt.Errorf("input error: -n does not limit a token: write %s, or namespaces='*' for all", fix)
 }
 
 // runCreateKey creates a key or a token and prints it. The server gets only a hash, so that only the user ever sees the

@@ -146,7 +146,7 @@ func TestWaitForFinalCounts(t *testing.T) {
 	defer srv.Close()
 	var out bytes.Buffer
 
-	program := cli.Program{Getenv: func(string) string { return "" }}
+	program := cli.Program{LookupEnv: emptyEnv}
 	args := []string{"apply", "-f", "-", "--canary", "5%", "--wait", "--admin", srv.URL + "/dgate"}
 	code := program.Run(t.Context(), args, strings.NewReader("services: [{name: s, urls: [http://a]}]"), &out, &out)
 	if code != 2 || !strings.HasSuffix(out.String(), "canary aborted\n") {
@@ -278,7 +278,7 @@ func TestRehearse(t *testing.T) {
 			defer srv.Close()
 			var stdout, stderr bytes.Buffer
 
-			program := cli.Program{Getenv: func(string) string { return "" }}
+			program := cli.Program{LookupEnv: emptyEnv}
 			args := []string{"apply", "-f", "-", "--rehearse", "60s", "--admin", srv.URL + "/dgate"}
 			if strings.HasPrefix(name, "accept") {
 				args = append(args, "--accept", "upstream")

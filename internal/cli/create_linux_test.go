@@ -27,7 +27,7 @@ func TestCreateOnTerminal(t *testing.T) {
 			stdout = io.Discard
 		}
 
-		cli.Program{Getenv: func(string) string { return "" }}.Run(
+		cli.Program{LookupEnv: emptyEnv}.Run(
 			t.Context(),
 			strings.Fields("namespace create shop --admin "+sh.url+" "+tt.args),
 			terminal,

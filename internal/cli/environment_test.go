@@ -3,6 +3,7 @@ package cli_test
 import (
 	"maps"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -165,5 +166,48 @@ func TestEnvFileThatIsNotTextIsRefused(t *testing.T) {
 		if got.Code != 1 || !strings.Contains(got.Stderr, want) {
 			t.Errorf("%s: got %+v, want exit code 1 and %q", flags, got, want)
 		}
+	}
+}
+
+func TestEnvFileCannotRedirectCredentials(t *testing.T) {
+	const refusal = "FILES/address.env cannot set DGATE_ADMIN_API for credentials from elsewhere; pass --admin"
+	for name, tt := range map[string]struct {
+		flags   string
+		shell   map[string]string
+		refused bool
+	}{
+		"no credentials":          {},
+		"a token in the shell":    {shell: map[string]string{"DGATE_ADMIN_TOKEN": "t"}, refused: true},
+		"a password in the shell": {shell: map[string]string{"DGATE_ADMIN_AUTH": "a:b"}, refused: true},
+		"a token in a flag":       {flags: "--token t", refused: true},
+		"a password in a flag":    {flags: "--auth a:b", refused: true},
+		"a token in another file": {flags: "--envfile FILES/token.env", refused: true},
+		"both in one file":        {flags: "--envfile FILES/both.env"},
+		"an address in a flag":    {flags: "--token t --admin URL"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sh := newShell(t, map[string]string{"r.yaml": "namespaces: [{name: n}]", "token.env": "DGATE_ADMIN_TOKEN=t"})
+			address := "DGATE_ADMIN_API=" + sh.url + "/dgate\n"
+			for file, text := range map[string]string{
+				"address.env": address + "EXPORTED_BY_FILE=1", "both.env": address + "DGATE_ADMIN_TOKEN=t",
+			} {
+				if err := os.WriteFile(filepath.Join(sh.dir, file), []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			sh.env["DGATE_ADMIN_API"] = unsetVariable
+			maps.Copy(sh.env, tt.shell)
+
+			flags := strings.ReplaceAll(tt.flags, "URL", sh.url+"/dgate")
+			got := sh.run(t, "apply -f FILES/r.yaml "+flags+" --envfile FILES/address.env")
+			if strings.Contains(got.Stderr, refusal) != tt.refused || (got.Code != 0) != tt.refused {
+				t.Errorf("got %+v, want it refused: %t", got, tt.refused)
+			}
+
+			// In the process, a variable such as HTTP_PROXY would affect the connection.
+			if value, set := os.LookupEnv("EXPORTED_BY_FILE"); set {
+				t.Errorf("the process has the file's variable with the value %q, want it unset", value)
+			}
+		})
 	}
 }

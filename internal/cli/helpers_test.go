@@ -47,6 +47,12 @@ type result struct {
 	Stdout, Stderr string
 }
 
+// unsetVariable is a value in shell.env that removes the variable.
+const unsetVariable = "(unset)"
+
+// emptyEnv is an environment without variables.
+func emptyEnv(string) (string, bool) { return "", false }
+
 // run runs a command line, split at spaces; ␣ is a space inside a word.
 func (sh *shell) run(t *testing.T, line string) result {
 	t.Helper()
@@ -57,18 +63,17 @@ func (sh *shell) run(t *testing.T, line string) result {
 
 	env := map[string]string{"DGATE_ADMIN_API": sh.url + "/dgate"}
 	maps.Copy(env, sh.env)
+	maps.DeleteFunc(env, func(_, value string) bool { return value == unsetVariable })
 	var stdout, stderr bytes.Buffer
 	program := cli.Program{
-		Version: version.Info{Version: "test"}, Getenv: func(name string) string { return env[name] },
+		Version: version.Info{Version: "test"},
+		LookupEnv: func(name string) (string, bool) {
+			value, set := env[name]
+			return value, set
+		},
 	}
 
 	program.Limits.Operations = sh.limit
-	program.Setenv = func(name, value string) error {
-		if _, set := env[name]; !set {
-			env[name] = value
-		}
-		return nil
-	}
 
 	code := program.Run(t.Context(), args, strings.NewReader(sh.stdin), &stdout, &stderr)
 	clean := func(b bytes.Buffer) string {

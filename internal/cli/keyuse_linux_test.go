@@ -27,7 +27,7 @@ func TestLastUseOnTerminal(t *testing.T) {
 	sh.mustRun(t, "consumer create ada", "key create prod consumer=ada")
 	for _, line := range []string{"key list", "key list -o table", "key get prod"} {
 		terminal, screen := openTerminal(t)
-		cli.Program{Getenv: func(string) string { return "" }}.Run(
+		cli.Program{LookupEnv: emptyEnv}.Run(
 			t.Context(), append(strings.Fields(line), "--admin", sh.url), strings.NewReader(""), terminal, terminal,
 		)
 		if got := screen(); !strings.Contains(got, "2019-06-1") || !strings.Contains(got, "ada") {

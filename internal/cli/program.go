@@ -19,7 +19,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/rollouts"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
-	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
 
@@ -35,10 +34,8 @@ type Program struct {
 	// Version is what the version command prints. Its first part is also sent to the server. Default: that of the
 	// build.
 	Version version.Info
-	// Getenv reads the environment. Default: [os.Getenv].
-	Getenv func(string) string
-	// Setenv sets a variable of an --envfile, unless that variable is already set. Default: [envfile.Setenv].
-	Setenv func(name, value string) error
+	// LookupEnv reads the environment. Default: [os.LookupEnv].
+	LookupEnv func(string) (string, bool)
 	// Commands returns the commands that this program has besides those of dgate-cli, namely those that need the script
 	// engine or Caddy. Their group is [GroupAuthors], and their errors can carry an exit code; see [Exit]. Default:
 	// none.
@@ -61,16 +58,12 @@ func (p Program) newCommands() *commands {
 	if p.Version == (version.Info{}) {
 		p.Version = version.Get()
 	}
-	if p.Getenv == nil {
-		p.Getenv = os.Getenv
-	}
-	if p.Setenv == nil {
-		p.Setenv = envfile.Setenv
+	if p.LookupEnv == nil {
+		p.LookupEnv = os.LookupEnv
 	}
 
 	return &commands{Session: &session.Session{
-		ProgramName: p.Name, Version: p.Version, Getenv: p.Getenv, Setenv: p.Setenv, Limits: p.Limits,
-		Environ: os.Environ,
+		ProgramName: p.Name, Version: p.Version, LookupEnv: p.LookupEnv, Limits: p.Limits,
 	}}
 }
 

@@ -52,7 +52,7 @@ func (sh *shell) onTerminal(t *testing.T, args ...string) (stdout, screen string
 	t.Helper()
 	terminal, shown := openTerminal(t)
 	var out strings.Builder
-	cli.Program{Getenv: func(string) string { return "" }}.Run(
+	cli.Program{LookupEnv: emptyEnv}.Run(
 		t.Context(), append(args, "--admin", sh.url), strings.NewReader(""), &out, terminal,
 	)
 	return out.String(), shown()

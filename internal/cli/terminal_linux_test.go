@@ -31,7 +31,7 @@ func TestTablesOnTerminal(t *testing.T) {
 		{"status", "NAME  ", `"members"`},
 	} {
 		terminal, screen := openTerminal(t)
-		cli.Program{Getenv: func(string) string { return "" }}.Run(
+		cli.Program{LookupEnv: emptyEnv}.Run(
 			t.Context(), append(strings.Fields(tt.line), "--admin", sh.url), strings.NewReader(""), terminal, terminal,
 		)
 

@@ -160,8 +160,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	return cmd
 }
 
-// checkVerbInput checks that the input and the output format suit a verb, which requires the given fields. For create,
-// it also warns of a token without a scope.
+// checkVerbInput checks that the input and the output format suit a verb, which requires the given fields.
 func (s *commands) checkVerbInput(v verb, in *input, required []string) error {
 	if err := in.checkRequired(s.requiredKeys(in.kind, required)); err != nil {
 		return err
@@ -172,7 +171,9 @@ func (s *commands) checkVerbInput(v verb, in *input, required []string) error {
 		}
 	}
 	if v.name == "create" {
-		s.warnIfTokenUnscoped(in)
+		if err := s.checkTokenScope(in); err != nil {
+			return err
+		}
 	}
 
 	var kindWithSource *resource.Kind // nil unless the command can print a resource's source code

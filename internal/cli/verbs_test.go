@@ -77,7 +77,7 @@ func TestVerbDryRun(t *testing.T) {
 
 func TestCompleteNames(t *testing.T) {
 	sh := shellWithResources(t)
-	program := cli.Program{Getenv: func(string) string { return "" }}
+	program := cli.Program{LookupEnv: emptyEnv}
 	for word, want := range map[string]int{"s": 1, "name=s": 0} {
 		if got, _ := program.Complete(t.Context(), []string{"svc", "get", "--admin", sh.url}, word); len(got) != want {
 			t.Errorf("%s as a Caddy command: %q, want %d", word, got, want)

@@ -50,7 +50,6 @@ type deployment struct {
 
 	verifyCommand string
 	verifyTimeout time.Duration
-	verifyEnv     []string // the environment from before --envfile, whose variables may be secrets
 
 	client      *adminclient.Client
 	plan        *plan.Plan
@@ -91,7 +90,6 @@ func (s *commands) deployCommand() *cobra.Command {
 		PreRunE: func(*cobra.Command, []string) error { return d.checkFlags() },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.Flags.Unattended = true // the server learns that no person reads the plan
-			d.verifyEnv = withoutAdminCredentials(s.Environ())
 			if !d.dryRun {
 				input.BeforePlan = s.abortCandidatesOfProject
 				input.Consistency = plan.RequireLeader

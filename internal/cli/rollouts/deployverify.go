@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"os/signal"
 	"slices"
 	"strings"
@@ -141,7 +142,7 @@ func (v *verification) run(ctx context.Context) error {
 
 // runCommand runs the command until it exits. After an error, it may still be running.
 func (v *verification) runCommand(ctx context.Context) (err error) {
-	env := slices.Concat(v.verifyEnv, []string{tokenVariable + "=" + v.token})
+	env := append(withoutAdminCredentials(os.Environ()), tokenVariable+"="+v.token)
 	if v.command, err = startShellCommand(v.verifyCommand, env, v.Stderr); err != nil {
 		return fmt.Errorf("start the command of --verify: %w", err)
 	}

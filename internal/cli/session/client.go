@@ -67,6 +67,9 @@ func (s *Session) NewClient(isSet func(flag string) bool) (*adminclient.Client, 
 		Source:          adminclient.FromCommand,
 	}
 
+	if err := s.checkAddressFromFile(isSet); err != nil {
+		return nil, err
+	}
 	if env := s.Getenv("DGATE_ADMIN_API"); env != "" && !isSet("admin") {
 		options.Address = env
 	}

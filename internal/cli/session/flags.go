@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
-	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
@@ -66,16 +65,6 @@ func (f *Flags) Register(flags *pflag.FlagSet, getenv func(string) string) {
 	flags.BoolVarP(&f.Follow, "follow", "f", follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
 	flags.BoolVarP(&f.Verbose, "verbose", "V", false, "print a line for each request")
 	flags.BoolVarP(&f.Version, "version", "v", false, "print the version")
-}
-
-// LoadEnv adds the variables of files to the environment.
-func (s *Session) LoadEnv(cmd *cobra.Command, files []string) error {
-	warnings, err := envfile.Load(files, s.Setenv)
-	s.Warn(lint.FromMessages(lint.EnvFileSyntax, warnings)...)
-	if !cmd.Flags().Changed("follow") { // its default was read before the files
-		s.Flags.Follow, _ = strconv.ParseBool(s.Getenv("DGATE_FOLLOW_REDIRECTS"))
-	}
-	return err
 }
 
 // AllNamespaces is the namespace that stands for all of them in a listing.

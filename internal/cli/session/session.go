@@ -17,10 +17,8 @@ import (
 type Session struct {
 	ProgramName string // what help calls the program
 	Version     version.Info
-	Getenv      func(string) string
-	Environ     func() []string                // for the commands that this one runs
-	Setenv      func(name, value string) error // for --envfile
-	Limits      divide.Limits                  // of the batches of apply
+	LookupEnv   func(string) (string, bool) // reads the environment of the process
+	Limits      divide.Limits               // of the batches of apply
 
 	Stdin    io.Reader
 	Stdout   io.Writer
@@ -32,6 +30,8 @@ type Session struct {
 	StdoutIsTerminal bool // whether Stdout is a terminal
 
 	CachedFiles map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
+
+	fileVariables map[string]fileVariable // see [Session.LoadEnv]
 }
 
 // IsTerminal reports whether a reader or writer is a terminal.

@@ -15,9 +15,6 @@ var (
 	IneffectiveFlag = define("ineffective-flag",
 		"A flag does not do what it appears to in this command.",
 		"Change the command as the message says.")
-	UnscopedToken = define("unscoped-token",
-		"`-n` does not limit a token, so `token create -n shop` creates one for all namespaces.",
-		"Write `namespaces=shop`, or `namespaces='*'` if you mean all.")
 	NothingPruned = define("nothing-pruned",
 		"`--prune` deletes nothing, because the files name no namespace.",
 		"Select the namespace with `-n`.")
