@@ -66,8 +66,9 @@ func warnOfLateRules(server *caddyhttp.Server, logger *zap.Logger) {
 		}
 
 		rule := place.LaterRules[i]
+		advice := rule.Advice(directive)
 		logger.Warn(
-			fmt.Sprintf("%s runs before %s, which does not protect it: %s", directive, rule.Name, rule.Advice(directive)),
+			fmt.Sprintf("%s runs before %s, which does not protect it: %s", directive, rule.Name, advice),
 			zap.Strings("listen", server.Listen),
 			zap.Strings("hosts", place.Hosts),
 			zap.String("rule", string(lint.SkippedSiteRule)),

@@ -59,7 +59,8 @@ func (t *takeover) mayAffectStranger() bool {
 	// Files without a project leave no mark on their consumers. If the history has forgotten one, they can still change
 	// its plan.
 	if t.origin == unknownOrigin && t.incoming.Project == "" {
-		return slices.ContainsFunc(t.incoming.Tags, func(tag string) bool { return !slices.Contains(t.stored.Tags, tag) })
+		isNew := func(tag string) bool { return !slices.Contains(t.stored.Tags, tag) }
+		return slices.ContainsFunc(t.incoming.Tags, isNew)
 	}
 	return t.origin != writtenByFiles
 }

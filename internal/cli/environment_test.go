@@ -186,7 +186,9 @@ func TestEnvFileCannotRedirectCredentials(t *testing.T) {
 		"an address in a flag":    {flags: "--token t --admin URL"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sh := newShell(t, map[string]string{"r.yaml": "namespaces: [{name: n}]", "token.env": "DGATE_ADMIN_TOKEN=t"})
+			sh := newShell(t, map[string]string{
+				"r.yaml": "namespaces: [{name: n}]", "token.env": "DGATE_ADMIN_TOKEN=t",
+			})
 			address := "DGATE_ADMIN_API=" + sh.url + "/dgate\n"
 			for file, text := range map[string]string{
 				"address.env": address + "EXPORTED_BY_FILE=1", "both.env": address + "DGATE_ADMIN_TOKEN=t",
