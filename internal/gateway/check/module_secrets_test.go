@@ -7,7 +7,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
@@ -22,7 +21,7 @@ func (plainSealer) Open(_ resource.Key, _, sealed string) (string, error) {
 	return strings.TrimPrefix(sealed, "sealed:"), nil
 }
 
-func TestWarnsOfTopLevelSecret(t *testing.T) {
+func TestRefusesTopLevelSecret(t *testing.T) {
 	secret := func(namespace, value string) change.Change {
 		return change.Change{Object: &resource.Secret{Name: "KEY", Namespace: namespace, Data: value}}
 	}
@@ -32,15 +31,19 @@ func TestWarnsOfTopLevelSecret(t *testing.T) {
 
 	for name, tt := range map[string]struct {
 		stored, changes changes
-		warns           bool
+		refused         bool
 	}{
 		"secret first":      {changes{secret("default", "a")}, changes{module(reads)}, true},
 		"module first":      {changes{module(reads)}, changes{secret("default", "a")}, true},
 		"together":          {nil, changes{module(reads), secret("default", "a")}, true},
 		"both change":       {changes{module(reads)}, changes{module(reads + ";"), secret("default", "a")}, true},
+		"module as it is":   {changes{module(reads)}, changes{module(reads), secret("default", "a")}, true},
 		"no secret":         {nil, changes{module(reads)}, false},
 		"another namespace": {changes{secret("other", "a")}, changes{module(reads)}, false},
 		"another value":     {changes{module(reads), secret("default", "a")}, changes{secret("default", "b")}, false},
+		"both as they are": {
+			changes{module(reads), secret("default", "a")}, changes{module(reads), secret("default", "a")}, false,
+		},
 		"in a hook": {
 			changes{secret("default", "a")},
 			changes{module(`const { env } = process; export default { fetch: () => new Response(env.KEY) }`)},
@@ -50,29 +53,18 @@ func TestWarnsOfTopLevelSecret(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, w := newFollowingGateway(t, 0)
 			w.Sealer = plainSealer{}
-			gatewaytest.Apply(t, w, append(gatewaytest.InNamespaces("other"), tt.stored...)...)
-			plan, err := w.Plan(t.Context(), tt.changes...)
-			if err != nil {
+			stored := append(gatewaytest.InNamespaces("other"), tt.stored...)
+			if _, err := w.Apply(change.WithDefectsAccepted(t.Context()), stored...); err != nil {
 				t.Fatal(err)
 			}
+			_, err := w.Plan(t.Context(), tt.changes...)
 
-			var got []string
-			for _, f := range plan.Warnings {
-				if f.Rule == lint.TopLevelSecret {
-					got = append(got, f.Message)
-				}
-			}
-
-			if !tt.warns {
-				if got != nil {
-					t.Errorf("the plan's warnings about secrets = %q, want none", got)
-				}
-				return
-			}
-
-			const want = "module m: m.js:1:25: process.env.KEY is undefined here"
-			if len(got) != 1 || !strings.HasPrefix(got[0], want) {
-				t.Errorf("the plan's warnings about secrets = %q, want one that begins with %q", got, want)
+			const problem = "m.js:1:25: process.env.KEY is undefined here"
+			switch {
+			case !tt.refused && err != nil:
+				t.Errorf("Plan = %v, want no error", err)
+			case tt.refused && (err == nil || strings.Count(err.Error(), problem) != 1):
+				t.Errorf("Plan = %v, want an error that says %q once", err, problem)
 			}
 		})
 	}
