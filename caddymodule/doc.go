@@ -30,7 +30,7 @@
 //   - admin.go: the node's status, and methods that only delegate to other packages
 //   - operations.go: cluster operations, the member list and the join token
 //   - health.go: the health of upstreams, and which problems are listed
-//   - leases.go: how oidc in a site reaches the leader for a renewal
+//   - logins.go: how oidc in a site gets the key for its cookies, and reaches the leader for a renewal
 //   - usage.go: the quota usage of consumers
 //
 // version.go extends the output of `caddy version`.

@@ -29,7 +29,7 @@ func TestLoosenedDefaults(t *testing.T) {
 		{"jwt", `"resource":"https://a.test"`, `"resource":"https://a.test","audience":"any"`, "audience"},
 		{"oidc", ``, `"cookie_secret":"a","renew_after":"5m","max_session":"8h"`, ""},
 		{"oidc", `"cookie_secret":"a","max_session":"1d"`, `"cookie_secret":"b","max_session":"8h"`, ""},
-		{"oidc", `"cookie_secret":"a","renew_after":"5m"`, ``, "cookie_secret renew_after"},
+		{"oidc", `"cookie_secret":"a","renew_after":"5m"`, ``, "renew_after"},
 		{
 			"oidc", `"renew_after":"5m","max_session":"8h"`, `"renew_after":"0s","max_session":"1d"`,
 			"max_session renew_after",

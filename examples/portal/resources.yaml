@@ -16,9 +16,6 @@ secrets:
   - name: portal-login
     namespace: portal
     data: "{env.OIDC_CLIENT_SECRET}"
-  - name: portal-cookies
-    namespace: portal
-    data: "{env.COOKIE_SECRET}"
 services:
   - name: admin
     namespace: portal
@@ -49,7 +46,6 @@ routes:
           issuer: "{env.OIDC_ISSUER}"
           client_id: "{env.OIDC_CLIENT_ID}"
           secret: portal-login
-          cookie_secret: portal-cookies
           logged_out: /portal/
       - rate-limit:
           limit: 120

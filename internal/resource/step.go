@@ -115,15 +115,14 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 			key := Key{Kind: "secret", Namespace: namespace, Name: secret}
 			return SecretUse{Field: at + "." + step.Policy + "." + option, Step: step, Secret: key}
 		}
-		// The requirements of oidc are for the secret from which it derives the key of its cookies.
-		hasCookieSecret := step.Policy == "oidc" && options.CookieSecret != ""
+		isOIDC := step.Policy == "oidc"
 
 		if options.Secret != "" {
 			secret := use("secret", options.Secret)
-			secret.AcceptsAnyValue = hasCookieSecret
+			secret.AcceptsAnyValue = isOIDC // the provider chooses a client secret
 			uses = append(uses, secret)
 		}
-		if hasCookieSecret {
+		if isOIDC && options.CookieSecret != "" {
 			uses = append(uses, use("cookie_secret", options.CookieSecret))
 		}
 	}

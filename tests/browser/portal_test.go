@@ -46,7 +46,6 @@ func startPortal(t *testing.T, id *openid.Provider, edits ...string) *harness.Ca
 	c.Setenv("OIDC_ISSUER", id.URL)
 	c.Setenv("OIDC_CLIENT_ID", openid.ClientID)
 	c.Setenv("OIDC_CLIENT_SECRET", openid.ClientSecret)
-	c.Setenv("COOKIE_SECRET", "the-secret-of-the-cookies")
 	c.Setenv("PORTAL_TOKEN", "the-token-of-the-portal")
 	if err := c.Start(); err != nil {
 		t.Fatal(err)

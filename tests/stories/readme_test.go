@@ -50,7 +50,6 @@ func TestReadme(t *testing.T) {
 	write(t, filepath.Join(dir, "chat.ts"), between(t, section, "```ts\n", "```"))
 	write(t, filepath.Join(dir, "chat.yaml"), between(t, section, "```yaml\n", "```"))
 	g.Setenv("CLIENT_SECRET", "made-up-secret-for-the-tests-0123456789")
-	g.Setenv("COOKIE_SECRET", "another-made-up-secret-0123456789")
 	if out, err := shell(t, g, "caddy dgate check -f chat.yaml"); err != nil {
 		t.Errorf("the resource file in README fails check --strict: %v\n%s", err, out)
 	}

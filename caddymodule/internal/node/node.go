@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/certs"
 	"github.com/dgate-io/caddy-dgate/handlers"
+	"github.com/dgate-io/caddy-dgate/internal/auth/cookiekey"
 	"github.com/dgate-io/caddy-dgate/internal/auth/lease"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event"
@@ -73,6 +74,7 @@ type Node struct {
 	metrics               *metrics
 	memoryReporter        *memoryReporter
 	peerCounts            peerCounts
+	cookieKey             atomic.Pointer[cachedCookieKey]
 	incrementTurns        change.Turns
 	lastReportByNamespace sync.Map                 // by namespace, the last *candidate.Report of its latest canary
 	settings              atomic.Pointer[Settings] // the settings in effect; set by Use and Prepare
@@ -117,6 +119,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Store = n.newStore()
 	n.Leases = messenger{n.Store, leaseSubject}.askLeader
 	n.PolicyValues.Store(lease.ClientKey{}, n.Leases)
+	n.PolicyValues.Store(cookiekey.ValueKey{}, cookiekey.Source(n.CookieKey))
 	n.initDataAccess()
 	n.initGateway()
 	n.memoryReporter = &memoryReporter{events: n.Events(), logger: n.Events().Logger}

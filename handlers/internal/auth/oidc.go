@@ -21,6 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/allowlist"
+	"github.com/dgate-io/caddy-dgate/internal/auth/cookiekey"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/auth/lease"
@@ -59,12 +60,11 @@ type OIDC struct {
 	// The OAuth client ID. Required.
 	ClientID string `json:"client_id,omitempty"`
 
-	// Name of the DGate secret that holds the client secret, of at least 16 characters unless cookie_secret is set.
+	// Name of the DGate secret that holds the client secret.
 	// Required in resources, and not available on sites. Changes to the secret apply immediately.
 	Secret string `json:"secret,omitempty"`
 
-	// The client secret, such as `{env.CLIENT_SECRET}`. Only for sites. It needs at least 16 characters unless
-	// cookie_secret is set.
+	// The client secret, such as `{env.CLIENT_SECRET}`. Only for sites.
 	ClientSecret string `json:"client_secret,omitempty" use:"-"`
 
 	// Send the client ID and secret in the body of token requests, even if the provider offers Basic authentication.
@@ -73,7 +73,7 @@ type OIDC struct {
 
 	// Name of the DGate secret that encrypts the cookies, with at least 16 random characters. On a site, it is the
 	// value, such as `{env.COOKIE_SECRET}`. Whoever knows the value can be any user, and a new value ends all sessions.
-	// Default: the client secret.
+	// Set it if gateways that are no cluster share sessions. Default: a key that the gateway generates.
 	CookieSecret string `json:"cookie_secret,omitempty"`
 
 	// Renew a session at the latest after this time, and end it if the provider refuses or has issued no refresh token.
@@ -149,6 +149,7 @@ type OIDC struct {
 	tokens          tokenDemand
 	hasCustomCookie bool
 	leases          func() lease.Client
+	gatewayKey      func() cookiekey.Source
 }
 
 // reservedParams are authorization parameters that the policy sets, or that ask for a response it cannot read.
@@ -164,16 +165,15 @@ func OIDCSpec() policy.Spec {
 		Neutral: []string{
 			"secret", "scopes", "headers", "callback", "logout", "logged_out", "skip_revocation", "cookie",
 			"token_headers", "cookie_domain", "close_on_expiry", "send_issuer_host", "secret_in_body",
+			"cookie_secret",
 		},
 	}
-	access = policyinfo.WithSafeguards(access, "cookie_secret")
 	access = policyinfo.WithTimeLimits(access, "renew_after", "max_session")
 
 	return policy.Spec{
-		Name: "oidc",
-		Example: "oidc: { issuer: https://id.example.com/, client_id: shop, secret: shop-login, " +
-			"cookie_secret: shop-cookies }",
-		New: func(env *policy.Env) policy.Handler { return &OIDC{env: env} },
+		Name:    "oidc",
+		Example: "oidc: { issuer: https://id.example.com/, client_id: shop, secret: shop-login }",
+		New:     func(env *policy.Env) policy.Handler { return &OIDC{env: env} },
 		Traits: policy.Traits{
 			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, KeepsRequest: true,
 			Access: access,
@@ -248,8 +248,9 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	o.provider = sharedIssuer.provider
 	o.provider.logger.Store(ctx.Logger())
 	o.provider.events.Store(request.NewEventReporter(ctx, o.env.Site, o.env.Values))
-	// The lookup waits for the first renewal, because a later handler may be what loads the app.
+	// The lookups wait for their first use, because a later handler may be what loads the app.
 	o.leases = sync.OnceValue(func() lease.Client { return findLeases(ctx, o.env) })
+	o.gatewayKey = sync.OnceValue(func() cookiekey.Source { return findGatewayKey(ctx, o.env) })
 	return o.redactSiteLogs(ctx)
 }
 

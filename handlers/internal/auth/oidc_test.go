@@ -20,6 +20,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/auth/cookiekey"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -241,9 +242,6 @@ func TestOIDCOptions(t *testing.T) {
 		"issuer":    {OIDC{}, "issuer: "},
 		"client":    {OIDC{Issuer: "https://a.test"}, "client_id is required"},
 		"no secret": {OIDC{Issuer: "https://a.test", ClientID: "a"}, "client_secret is required"},
-		"short secret": {
-			OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: "b"}, "must have 16 characters or more",
-		},
 		"no variable": {
 			OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: "{env.DGATE_TEST_NONE}"}, "client_secret: ",
 		},
@@ -287,5 +285,11 @@ const testCookieSecret = "a secret of the gateway"
 
 func testEnv() *policy.Env {
 	secrets := testSecrets{"login": openid.ClientSecret, "cookies": testCookieSecret}
-	return &policy.Env{Secrets: secrets, Values: new(sync.Map)}
+	env := &policy.Env{Secrets: secrets, Values: new(sync.Map)}
+	setGatewayKey(env, "the key of the cluster", nil)
+	return env
+}
+
+func setGatewayKey(env *policy.Env, key string, err error) {
+	env.Values.Store(cookiekey.ValueKey{}, cookiekey.Source(func(context.Context) (string, error) { return key, err }))
 }

@@ -34,7 +34,7 @@ const (
 	maxSessionCookies = 3
 )
 
-// cookieCipher encrypts and authenticates cookies with a key derived from cookie_secret or the client secret.
+// cookieCipher encrypts and authenticates cookies with a key derived from [OIDC.currentCookieSecret].
 type cookieCipher struct{ aead cipher.AEAD }
 
 func newCookieCipher(secret, issuer, clientID string) (cookieCipher, error) {

@@ -45,7 +45,7 @@ const (
 type oauthClient struct {
 	*OIDC
 	clientSecret string
-	cookieSecret string // the client secret, unless the option cookie_secret is set
+	cookieSecret string // see [OIDC.currentCookieSecret]
 	cookies      clientCookies
 }
 

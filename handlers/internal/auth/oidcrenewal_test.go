@@ -97,7 +97,7 @@ func TestRenewalRemembersLogin(t *testing.T) {
 		}
 	})
 
-	box, _ := newCookieCipher(openid.ClientSecret, id.URL, openid.ClientID)
+	box, _ := newCookieCipher(s.cookieSecret(), id.URL, openid.ClientID)
 	at, _ := url.Parse(s.URL)
 	b.Jar.SetCookies(at, []*http.Cookie{{Name: s.policy.Cookie, Value: box.seal("session", released)}})
 	id.Claims = nil

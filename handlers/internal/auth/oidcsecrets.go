@@ -2,12 +2,14 @@ package auth
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/cookiekey"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -67,28 +69,23 @@ func (o *OIDC) expandSiteSecrets(ctx caddy.Context) (err error) {
 		return fmt.Errorf("client_secret: %w", err)
 	}
 	if o.CookieSecret == "" {
-		return o.checkSecretLength(o.ClientSecret)
+		return nil
 	}
 
 	if o.CookieSecret, err = expandSiteSecret(ctx, "cookie_secret", o.CookieSecret); err != nil {
 		return fmt.Errorf("cookie_secret: %w", err)
 	}
-	return o.checkSecretLength(o.CookieSecret)
+	return checkCookieSecret(o.CookieSecret)
 }
 
-// checkSecretLength checks the secret that encrypts the cookies.
-func (o *OIDC) checkSecretLength(secret string) error {
+// checkCookieSecret checks the value of the option cookie_secret.
+func checkCookieSecret(secret string) error {
 	if len(secret) >= minCookieSecret {
 		return nil
 	}
-
-	option := "the client secret"
-	if o.CookieSecret != "" {
-		option = "cookie_secret"
-	}
 	return fmt.Errorf(
-		"%s must have %d characters or more, because the session encryption key is derived from it",
-		option, minCookieSecret,
+		"cookie_secret must have %d characters or more, because the session encryption key is derived from it",
+		minCookieSecret,
 	)
 }
 
@@ -100,26 +97,53 @@ func (*OIDC) SecretNeeds(secret string) string {
 	return ""
 }
 
-// currentSecrets returns the client secret, and the secret that encrypts the cookies. They are the same only without
-// the option cookie_secret: if its secret is unusable, requests fail.
+// currentSecrets returns the client secret, and the secret that encrypts the cookies.
 func (o *OIDC) currentSecrets(r *http.Request) (clientSecret, cookieSecret string, err error) {
-	if o.env.Site {
-		return o.ClientSecret, cmp.Or(o.CookieSecret, o.ClientSecret), nil
-	}
-
-	if clientSecret, err = o.env.Secret(r, o.Secret); err != nil {
-		return "", "", err
-	}
-
-	cookieSecret = clientSecret
-	if o.CookieSecret != "" {
-		if cookieSecret, err = o.env.Secret(r, o.CookieSecret); err != nil {
+	clientSecret = o.ClientSecret
+	if !o.env.Site {
+		if clientSecret, err = o.env.Secret(r, o.Secret); err != nil {
 			return "", "", err
 		}
 	}
 
-	if err := o.checkSecretLength(cookieSecret); err != nil {
-		return "", "", fmt.Errorf("secret %s: %w", cmp.Or(o.CookieSecret, o.Secret), err)
+	cookieSecret, err = o.currentCookieSecret(r, clientSecret)
+	return clientSecret, cookieSecret, err
+}
+
+// currentCookieSecret returns the value of cookie_secret, or without that option, a secret that only the gateway knows.
+// If either is unusable, nothing takes its place.
+func (o *OIDC) currentCookieSecret(r *http.Request, clientSecret string) (string, error) {
+	if o.CookieSecret == "" {
+		return o.generatedCookieSecret(r.Context(), clientSecret)
 	}
-	return clientSecret, cookieSecret, nil
+	if o.env.Site {
+		return o.CookieSecret, nil
+	}
+
+	secret, err := o.env.Secret(r, o.CookieSecret)
+	if err != nil {
+		return "", err
+	}
+	if err := checkCookieSecret(secret); err != nil {
+		return "", fmt.Errorf("secret %s: %w", o.CookieSecret, err)
+	}
+	return secret, nil
+}
+
+// generatedCookieSecret returns the secret for the cookies of a step without cookie_secret.
+//
+// All namespaces have one gateway key, so that they can share a session. The client secret keeps the steps of other
+// namespaces from reading it. InternalURL keeps those that know the client secret from making one, with a provider of
+// their own in the issuer's place.
+func (o *OIDC) generatedCookieSecret(ctx context.Context, clientSecret string) (string, error) {
+	key, err := o.gatewayKey()(ctx)
+	if err == nil {
+		return key + "\x00" + o.InternalURL + "\x00" + clientSecret, nil
+	}
+
+	// The previous release uses the client secret alone, if it is long enough.
+	if errors.Is(err, cookiekey.ErrPreviousRelease) && len(clientSecret) >= minCookieSecret {
+		return clientSecret, nil
+	}
+	return "", fmt.Errorf("there is no key for cookies: %w", err)
 }

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"crypto/elliptic"
 	"fmt"
 	"net/http"
@@ -18,11 +19,7 @@ import (
 // editSession gives the browser the session that fn makes of its own.
 func (s *shop) editSession(b browser, fn func(*session)) {
 	b.t.Helper()
-	secret := openid.ClientSecret
-	if s.policy.CookieSecret != "" {
-		secret = testCookieSecret
-	}
-	box, err := newCookieCipher(secret, s.policy.Issuer, "shop")
+	box, err := newCookieCipher(s.cookieSecret(), s.policy.Issuer, "shop")
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -182,8 +179,6 @@ func TestOIDCCookies(t *testing.T) {
 	b.want(data, s.URL, 200, "ada")
 	s.policy.env.Secrets = testSecrets{"login": "another secret of the same client"}
 	b.want(data, s.URL, 401, "")
-	s.policy.env.Secrets = testSecrets{"login": "short"}
-	b.want(data, s.URL, 503, "secret login: the client secret must have 16 characters")
 	if needs := s.policy.SecretNeeds("short"); needs != "16 characters or more" {
 		t.Errorf("the secret must have %q", needs)
 	}
@@ -209,4 +204,13 @@ func TestOIDCLargeSession(t *testing.T) {
 	if n := len(b.Jar.Cookies(at)); n != 0 {
 		t.Errorf("there are %d cookies", n)
 	}
+}
+
+// cookieSecret returns what encrypts the cookies of a shop with the secrets of [testEnv].
+func (s *shop) cookieSecret() string {
+	if s.policy.CookieSecret != "" {
+		return testCookieSecret
+	}
+	secret, _ := s.policy.generatedCookieSecret(context.Background(), openid.ClientSecret) // testEnv has a key
+	return secret
 }

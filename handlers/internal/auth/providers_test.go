@@ -191,7 +191,7 @@ func TestBusyProviderKeepsSession(t *testing.T) {
 func TestValidSessionDoesNotWaitForRenewal(t *testing.T) {
 	s, b := newShop(t, openid.New(t).URL, ""), newBrowser(t)
 	b.want(html, b.loginCallbackURL(s.URL), 303, "")
-	client := &oauthClient{OIDC: s.policy, cookieSecret: openid.ClientSecret}
+	client := &oauthClient{OIDC: s.policy, cookieSecret: s.cookieSecret()}
 	s.editSession(b, func(due *session) {
 		due.Renew = time.Time{}
 		running := client.renewalOf(due)

@@ -6,6 +6,7 @@ package dgateapp
 import (
 	"context"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/cookiekey"
 	"github.com/dgate-io/caddy-dgate/internal/auth/lease"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -34,4 +35,9 @@ type ConsumerHolder[Consumers any] interface {
 // LeaseHolder is the part of the app that coordinates the renewals of oidc in a site.
 type LeaseHolder interface {
 	Leases() lease.Client
+}
+
+// CookieKeyHolder is the part of the app that has the key for the cookies of oidc in a site.
+type CookieKeyHolder interface {
+	CookieKey() cookiekey.Source
 }

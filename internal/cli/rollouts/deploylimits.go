@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -134,8 +136,8 @@ func (d *deployment) noteNewCookieSecrets(ctx context.Context) {
 	}
 }
 
-// cookieSecrets returns the secrets that encrypt the cookies of the oidc steps in a resource, which may be nil. A step
-// without cookie_secret uses its client secret.
+// cookieSecrets returns the secrets that encrypt the cookies of the oidc steps in a resource, which may be nil. Without
+// cookie_secret, the key depends on the client secret.
 func cookieSecrets(obj resource.Object) (secrets []resource.Key) {
 	holder, ok := obj.(resource.PolicyHolder)
 	if !ok {
@@ -143,8 +145,12 @@ func cookieSecrets(obj resource.Object) (secrets []resource.Key) {
 	}
 
 	for _, use := range resource.SecretUses(holder) {
-		isOnlyClientSecret := use.AcceptsAnyValue
-		if use.Step.Policy == "oidc" && !isOnlyClientSecret {
+		if use.Step.Policy != "oidc" {
+			continue
+		}
+
+		hasCookieSecret := gjson.GetBytes(use.Step.Options, "cookie_secret").Str != ""
+		if !hasCookieSecret || strings.HasSuffix(use.Field, ".cookie_secret") {
 			secrets = append(secrets, use.Secret)
 		}
 	}

@@ -107,6 +107,7 @@ func parseLoginStep(data []byte) loginStep {
 		LoggedOut    string `json:"logged_out"`
 		CookieDomain string `json:"cookie_domain"`
 		CookieSecret string `json:"cookie_secret"`
+		InternalURL  string `json:"internal_url"`
 	}
 	_ = json.Unmarshal(data, &options) // validatePolicies reports errors
 
@@ -115,7 +116,7 @@ func parseLoginStep(data []byte) loginStep {
 		clientID:     options.ClientID,
 		cookie:       options.Cookie,
 		cookieDomain: strings.ToLower(strings.TrimPrefix(options.CookieDomain, ".")),
-		cookieSecret: options.CookieSecret,
+		cookieSecret: cmp.Or(options.CookieSecret, options.InternalURL), // a generated one depends on that URL
 	}
 	callback := loginPath{option: "callback", path: cmp.Or(options.Callback, "/oauth2/callback"), session: session}
 	logout := loginPath{option: "logout", path: cmp.Or(options.Logout, "/oauth2/logout"), session: session}
@@ -202,8 +203,8 @@ func (l loginRouting) differsOnlyInCookieSecret(route *router.Route, want loginP
 func (l loginRouting) misroutedLogin(route, receiver *router.Route, path loginPath) lint.Finding {
 	problem := "has no oidc step: add the path to route " + route.Resource.Name
 	if l.differsOnlyInCookieSecret(receiver, path) {
-		problem = "has an oidc step with another cookie_secret: set the same in both, or a separate cookie and " +
-			path.option
+		problem = "has an oidc step with another cookie_secret or internal_url: set the same in both, " +
+			"or a separate cookie and " + path.option
 	} else if hasOIDC(receiver) {
 		problem = "has an oidc step with another issuer, client_id, cookie or path: set a separate " + path.option +
 			", and add it to the paths of route " + route.Resource.Name

@@ -25,13 +25,7 @@ type Access struct {
 
 	wildcardOption, wildcard string // see [WithWildcard]
 
-	safeguards, timeLimits []string // see [WithSafeguards] and [WithTimeLimits]
-}
-
-// WithSafeguards returns a copy of a in which the named string options admit more clients only if they are removed.
-func WithSafeguards(a Access, names ...string) Access {
-	a.safeguards = names
-	return a
+	timeLimits []string // see [WithTimeLimits]
 }
 
 // WithTimeLimits returns a copy of a in which the named options are durations that admit more clients only if they are
@@ -109,14 +103,11 @@ func (a Access) Loosened(before, after string) (names []string) {
 }
 
 // isHarmlessChange reports whether the option name admits no more clients with its new value: it is neutral or
-// unchanged, a safeguard or time limit that still holds, an allow list that has not grown, or a deny list that has not
+// unchanged, a time limit that still holds, an allow list that has not grown, or a deny list that has not
 // shrunk.
 func (a Access) isHarmlessChange(name string, before, after any) bool {
 	if slices.Contains(a.Neutral, name) || reflect.DeepEqual(before, after) {
 		return true
-	}
-	if slices.Contains(a.safeguards, name) {
-		return after != nil && after != ""
 	}
 	if slices.Contains(a.timeLimits, name) {
 		return before == nil || isNoLonger(before, after)

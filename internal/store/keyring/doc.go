@@ -15,6 +15,7 @@
 //   - keyring.go: encrypting and decrypting values, and creating and re-encrypting data keys
 //   - kek.go, source.go: reading the option encryption_key, and generating the key file if it is not set
 //   - datakey.go, sealed.go: the stored forms of data keys and of values
+//   - derive.go: keys for other purposes, which come from a data key
 //   - watch.go: following key changes in the background, and reporting secrets that cannot be read
 //   - rewrap_approval.go: postponing a rotation until all nodes have the new key
 //   - backup.go: warning of secrets in a backup that this node cannot decrypt
