@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/streamwatch"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
@@ -21,6 +22,8 @@ type certificateWatch struct {
 	chain    []*x509.Certificate
 	admitted time.Time
 	checked  *router.Domains // those with which the last check has passed
+
+	out request.Writer // the request's writer, which is here to save an allocation
 }
 
 // newCertificateWatch returns the watch for a request, or nil if its domain has verified no certificate.
@@ -54,10 +57,10 @@ func (c *certificateWatch) recheck(context.Context) error {
 
 // serveRouteUntilRevoked is serveRoute for a stream that must end with its client certificate.
 func (h *Gateway) serveRouteUntilRevoked(route *routedRequest, w http.ResponseWriter, r *http.Request) (err error) {
-	if watch := h.newCertificateWatch(route, r); watch != nil {
-		r = watch.Begin(w, r, watch)
-		w = watch
-		defer watch.Finish(&err)
+	if route.watch != nil {
+		r = route.watch.Begin(w, r, route.watch)
+		w = route.watch
+		defer route.watch.Finish(&err)
 	}
 	return h.serveRoute(route, w, r)
 }

@@ -231,5 +231,5 @@ func (n siteNamespace) verify(
 	route.Match = n.UnroutedMatch()
 	route.Match.Routing.Ambiguity = ambiguity
 	route.Err = httpmsg.Errorf(http.StatusNotFound, "the site's own proxy serves the request")
-	return n.handler.verifyUnrouted(&route, n.handler.newWriter(w, r), r)
+	return n.handler.verifyUnrouted(&route, n.handler.newWriter(&route, w, r), r)
 }

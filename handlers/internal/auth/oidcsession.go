@@ -92,12 +92,13 @@ func (s *session) claims() (map[string]any, error) {
 
 // tokenClaims returns the claims of the ID token. If the token is outdated, it omits those that UserInfo renews.
 func (s *session) tokenClaims() (map[string]any, error) {
-	parts := strings.Split(s.IDToken, ".")
-	if len(parts) != 3 {
+	if strings.Count(s.IDToken, ".") != 2 {
 		return nil, errors.New("the session has no ID token")
 	}
 	// The second part is the payload. Its signature was verified when the token was received.
-	data, err := base64.RawURLEncoding.DecodeString(parts[1])
+	_, rest, _ := strings.Cut(s.IDToken, ".")
+	payload, _, _ := strings.Cut(rest, ".")
+	data, err := base64.RawURLEncoding.DecodeString(payload)
 	if err != nil {
 		return nil, err
 	}

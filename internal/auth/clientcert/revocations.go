@@ -19,7 +19,7 @@ type Revocations struct {
 type revocationIndex struct {
 	lists      map[string][]*CRL   // by the key that has signed them
 	otherKeys  map[string][]string // the keys that a domain trusts under the same name as this one
-	revokedCAs map[string]bool     // the DER of revoked certificates in clientCA; a path ends at one, without its issuer
+	revokedCAs map[string]bool     // the DER of revoked CAs in clientCA; a path ends at one, without its issuer
 }
 
 // NewRevocations returns the revocations of the domains of a namespace, or nil if they have no lists.

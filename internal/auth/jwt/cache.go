@@ -44,7 +44,7 @@ func (c *Cache) get(ctx context.Context, keys Keys, text string) *verifiedToken 
 		return nil
 	}
 
-	if found, err := keys.find(ctx, token.keyID, token.algorithm, token.signedBy); err != nil || found == nil {
+	if found, err := keys.find(ctx, token.keyID, token.algorithm, token.isSigner); err != nil || found == nil {
 		c.store.remove(key)
 		return nil
 	}
@@ -53,6 +53,7 @@ func (c *Cache) get(ctx context.Context, keys Keys, text string) *verifiedToken 
 
 func (c *Cache) add(text string, token *verifiedToken) {
 	if c != nil && len(text) <= maxCachedToken {
+		token.isSigner = token.signedBy
 		c.store.add(cacheKey{c, sha256.Sum256([]byte(text))}, token)
 	}
 }
@@ -154,6 +155,7 @@ type verifiedToken struct {
 	key              any    // the key that verified the signature
 	registered       jwt.Claims
 	claims           map[string]any
+	isSigner         func(key any) bool // signedBy, bound once so that a cache hit does not allocate it
 }
 
 // signedBy reports whether key is the one that verified the signature.
