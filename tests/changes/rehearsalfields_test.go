@@ -141,7 +141,7 @@ var fieldEdits = map[string]fieldEdit{
 	"ip.allow": {"allow: 127.0.0.1", "192.0.2.1", "", fixture.SeenByClient},
 	"ip.deny":  {"deny: 192.0.2.1", "127.0.0.1", "", fixture.SeenByClient},
 
-	"jwt.issuer":   {aToken, "'$UP'", withToken, fixture.SeenByClient},
+	"jwt.issuer":   {"audience: shop, " + anIssuer, "'$UP'", withToken, fixture.SeenByClient},
 	"jwt.tenants":  {aToken, aTenant, withToken, fixture.SeenByClient},
 	"jwt.ca":       {aToken + ", jwks: 'https://$ADDR'", "$CA", withToken, fixture.NotDecided},
 	"jwt.audience": {aToken, "other", withToken, fixture.SeenByClient},
