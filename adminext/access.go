@@ -18,7 +18,7 @@ import (
 const sourceHeader = "X-DGate-Source"
 
 // sources are the valid values of sourceHeader.
-var sources = []string{"command", "file", "console"}
+var sources = []string{"command", "file", "import", "console"}
 
 // logoutPathVariable is the request variable in which dgate_oidc leaves its logout path for a user with a session.
 const logoutPathVariable = "dgate.logout"

@@ -70,6 +70,7 @@ func applyBodyOf(changes []change.Change, results change.Results) adminapi.Appli
 	body := adminapi.Applied{Index: results.Transaction, Results: []adminapi.Effect{}}
 	for i, r := range results.Each {
 		effect := effectOf(changes[i], r.Created, r.Changed)
+		effect.Notes = r.Notes
 		if r.Object != nil {
 			effect.Version = r.Object.Metadata().Version
 		}
@@ -104,7 +105,7 @@ func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Appl
 		effect.Fields = planned.Differences
 		effect.Uncompared = planned.UncomparedFields
 		effect.Uncompiled = planned.Uncompiled
-		effect.Copied = planned.CopiesManualChange
+		effect.Copied = planned.NeedsRecord
 		effect.Resets = planned.ResetsDocument
 		effect.Notes = planned.Notes
 		for _, key := range planned.DisplacedKeys {

@@ -107,6 +107,10 @@ func importFile(c *call) (*reply, error) {
 		return nil, err
 	}
 
+	origin := c.origin()
+	origin.Source = "import" // so that the file brings back nothing that was revoked
+	c.r = c.r.WithContext(state.WithOrigin(c.r.Context(), origin))
+
 	body, applyWarnings, err := c.applyOrPlan(changes, dryRun)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return nil, resource.Errorf(

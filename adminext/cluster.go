@@ -13,6 +13,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Cluster is the set of cluster operations behind the admin API.
@@ -36,6 +38,8 @@ type Cluster interface {
 	Restore(ctx context.Context, r io.Reader) error
 	// CheckSecrets warns about the secrets in a backup that this node cannot decrypt.
 	CheckSecrets(backup io.Reader) (lint.Findings, error)
+	// SealerOfBackup returns what encrypts and decrypts the values of a backup, given its data keys.
+	SealerOfBackup(sealID string, dataKeys []state.Record) *keyring.BackupSealer
 	// DropUnreadable copies a backup to w without what this node cannot decrypt, and describes what it has left out.
 	DropUnreadable(w io.Writer, backup io.Reader) (dropped []string, err error)
 	// Token returns the join token, which is a secret.

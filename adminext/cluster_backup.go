@@ -123,28 +123,45 @@ func (c *call) noteRestore(warnings lint.Findings) {
 	c.logWarnings(warnings)
 }
 
-// checkAndRestore replaces the state with backup, and returns the warnings of [call.restoreWarnings].
+// checkAndRestore replaces the state with backup, and returns the warnings of [call.planRestore].
 func (c *call) checkAndRestore(backup io.Reader, keepInstances bool) (lint.Findings, error) {
-	// A goroutine checks the backup for warnings, and forwards what it reads to Restore through a pipe. Restore
-	// reads the whole backup before it changes anything, so the checks compare the backup with the old state.
-	forwarded, forwardWriter := io.Pipe()
-	checked := make(chan lint.Findings, 1)
-	go func() {
-		tee := &stickyErrorReader{r: io.TeeReader(backup, forwardWriter)}
-		warnings, _ := c.restoreWarnings(tee, keepInstances) // Restore also detects a damaged backup
-		_, err := io.Copy(io.Discard, tee)                   // forward what the checks have not read
-		forwardWriter.CloseWithError(err)
-		checked <- warnings
-	}()
+	ctx := state.WithKeepInstances(c.r.Context(), keepInstances)
+	if err := c.writer().CatchUp(ctx); err != nil { // a lagging node may not know of a revocation
+		return nil, err
+	}
 
-	err := c.app.Operations().Restore(state.WithKeepInstances(c.r.Context(), keepInstances), forwarded)
+	// A goroutine plans the restore, and forwards what it reads to Restore through a pipe. Restore reads the whole
+	// backup before it asks for the patch or changes anything, so the plan compares the backup with the old state.
+	var plan *history.RestorePlan
+	var planErr error
+	var planned sync.WaitGroup
+	forwarded, forwardWriter := io.Pipe()
+	planned.Go(func() {
+		tee := &stickyErrorReader{r: io.TeeReader(backup, forwardWriter)}
+		plan, planErr = c.planRestore(tee, keepInstances)
+		_, err := io.Copy(io.Discard, tee) // forward what the plan has not read
+		forwardWriter.CloseWithError(err)
+	})
+
+	patch := func() ([]state.Op, error) {
+		planned.Wait()
+		if planErr != nil {
+			return nil, planErr
+		}
+		return plan.Patch(ctx)
+	}
+	err := c.app.Operations().Restore(state.WithRestorePatch(ctx, patch), forwarded)
 	_ = forwarded.Close() // unblocks the goroutine if Restore stopped reading early
-	return <-checked, err
+	planned.Wait()
+	if plan == nil {
+		return nil, err
+	}
+	return plan.Warnings, err
 }
 
-// restoreWarnings warns about secrets in a backup that this node cannot decrypt, and about revoked credentials that a
-// restore would make valid again.
-func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findings, error) {
+// planRestore compares a backup with the store. The warnings of its result include those about secrets that this node
+// cannot decrypt.
+func (c *call) planRestore(backup io.Reader, keepInstances bool) (*history.RestorePlan, error) {
 	// Both checks read the whole backup, so one of them gets a copy through a pipe.
 	var secretWarnings lint.Findings
 	var secretsErr error
@@ -155,10 +172,29 @@ func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findi
 		_, _ = io.Copy(io.Discard, backupCopy) // drain the pipe, so that an early error does not block the writer
 	})
 
-	credentialWarnings, err := history.RestoreWarnings(c.db, io.TeeReader(backup, copyWriter), keepInstances)
+	plan, err := history.PlanRestore(io.TeeReader(backup, copyWriter), history.RestoreOptions{
+		KeepInstances:  keepInstances,
+		Credentials:    history.Credentials(c.r.URL.Query().Get("credentials")),
+		Revocations:    c.writer().Revocations(c.db),
+		SealerOfBackup: c.app.Operations().SealerOfBackup,
+	})
 	_ = copyWriter.Close()
 	wg.Wait()
-	return append(secretWarnings, credentialWarnings...), cmp.Or(err, secretsErr)
+	if err := cmp.Or(err, secretsErr); err != nil {
+		return nil, err
+	}
+
+	plan.Warnings = append(secretWarnings, plan.Warnings...)
+	return plan, nil
+}
+
+// restoreWarnings returns the warnings of [call.planRestore].
+func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findings, error) {
+	plan, err := c.planRestore(backup, keepInstances)
+	if err != nil {
+		return nil, err
+	}
+	return plan.Warnings, nil
 }
 
 // stickyErrorReader remembers the first error from r, and returns it from all later reads.

@@ -73,7 +73,7 @@ func putV1(c *call) (*reply, error) {
 		return nil, err
 	}
 
-	result, err := c.putWithSuspensionWarning(obj, body)
+	result, err := c.putResource(obj, body)
 	if err != nil {
 		return nil, withV1Status(err, http.StatusBadRequest)
 	}

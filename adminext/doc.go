@@ -47,7 +47,6 @@
 //   - resource.go: the reads and writes that both sets of endpoints share; resource_item.go: the item endpoints
 //   - resource_documents.go: documents, and private collections; resource_documents_page.go: paging, with its limits
 //   - resource_instances.go: registering the instances of a service
-//   - resource_suspension.go: warning when a write lifts a consumer's suspension by omitting the field
 //   - resource_unknown_fields.go: warning of unknown fields in a body
 //   - change_apply.go: atomic batches and their dry run
 //   - change_import.go: uploaded imports, with their limits

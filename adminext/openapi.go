@@ -41,7 +41,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"consistency":    {"string", "local (default), or strong to reflect all committed changes."},
 	"consumer":       {"string", "Only this consumer."},
 	"conclusive":     {"boolean", "Abort a canary that ends above a limit, or with one that cannot be judged."},
-	"credentials":    {"string", "restore or keep. Required if secrets, keys or tokens were changed or deleted."},
+	"credentials":    {"string", "restore brings back what was revoked, and keep does not. A revert may require one."},
 	"dryRun":         {"boolean", "Only report the changes."},
 	"errors":         {"boolean", "Only errors."},
 	"expect":         {"string", "A response that does not count against a canary, such as route/shop/cart:401."},

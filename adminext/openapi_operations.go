@@ -391,19 +391,21 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"GET /cluster/backup": {
 			"getBackupLocally", "Download a backup on the node's machine", "", nil, responses{200: binary},
 		},
-		"POST /cluster/restore": {"restore", "Replace all data with a backup", "", backupBody, status},
+		"POST /cluster/restore": {"restore", "Replace all data with a backup", "credentials", backupBody, status},
 		"POST /cluster/restore/keep-instances": {
-			"restoreKeepingInstances", "Restore a backup, but keep the lists of instances", "", backupBody, status,
+			"restoreKeepingInstances", "Restore a backup, but keep the lists of instances", "credentials",
+			backupBody, status,
 		},
 		"POST /cluster/restore/drop-unreadable": {
 			"restoreDroppingUnreadable",
 			"Restore a backup without what the node cannot decrypt",
-			"dryRun keepInstances",
+			"dryRun keepInstances credentials",
 			backupBody,
 			d.okResponses(adminapi.Dropped{}),
 		},
 		"POST /cluster/restore/preview": {
-			"previewRestore", "Get the warnings of a restore", "keepInstances", backupBody, d.okResponses(struct{}{}),
+			"previewRestore", "Get the warnings of a restore", "keepInstances credentials", backupBody,
+			d.okResponses(struct{}{}),
 		},
 	}
 

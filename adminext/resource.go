@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
+	"strings"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/batch"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -139,15 +141,20 @@ func marshalRecord(record state.Record) (json.RawMessage, error) {
 }
 
 // putResource stores obj if the request's preconditions hold. The caller must have filled in the default namespace.
-func (c *call) putResource(obj resource.Object) (change.Result, error) {
+// body is the JSON from which obj was decoded, or nil for a document.
+func (c *call) putResource(obj resource.Object, body []byte) (change.Result, error) {
 	cond, err := c.writeConditionFor(obj.Key())
 	if err != nil {
 		return change.Result{}, err
 	}
 
-	result, err := c.writer().Put(c.r.Context(), obj, cond)
+	put := change.Change{Object: obj, If: cond, OmitsSuspension: batch.OmitsSuspension(obj.Key().Kind, body)}
+	result, err := c.writer().ApplyOne(c.r.Context(), put)
 	c.writtenIndex = result.Index
 	c.logWarnings(result.Warnings)
+	if err == nil && result.Object == nil { // the request says that it comes from a file
+		return result, resource.Errorf(resource.Conflict, "%s", strings.Join(result.Notes, "; "))
+	}
 	return result, err
 }
 

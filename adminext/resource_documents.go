@@ -141,7 +141,7 @@ func (c *call) storeDocumentV1(obj resource.Object, warnings lint.Findings) (*re
 		return nil, err
 	}
 
-	result, err := c.putResource(obj)
+	result, err := c.putResource(obj, nil)
 	if err != nil {
 		return nil, err
 	}

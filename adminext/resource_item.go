@@ -22,7 +22,7 @@ func putItem(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := c.putWithSuspensionWarning(obj, body)
+	result, err := c.putResource(obj, body)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
@@ -167,6 +169,11 @@ func (o operations) Restore(ctx context.Context, r io.Reader) error {
 // CheckSecrets implements [adminext.Cluster].
 func (o operations) CheckSecrets(backup io.Reader) (lint.Findings, error) {
 	return o.app.node.Keys.CheckSecrets(backup)
+}
+
+// SealerOfBackup implements [adminext.Cluster].
+func (o operations) SealerOfBackup(sealID string, dataKeys []state.Record) *keyring.BackupSealer {
+	return o.app.node.Keys.SealerOfBackup(sealID, dataKeys)
 }
 
 // DropUnreadable implements [adminext.Cluster].

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/revocation"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -290,6 +291,9 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) erro
 	}
 	if err != nil {
 		return a.locateError(err)
+	}
+	if len(loaded.Revoked) > 0 {
+		a.logger.Info(revocation.Describe(loaded.Revoked))
 	}
 
 	// RecordResult with a nil error marks filesTask as working, and returns true if the task had been failing.

@@ -396,7 +396,7 @@ func (a *autopilot) raiseFeatureLevel(
 	servers []raft.Server,
 	records map[string]memberRecord,
 ) error {
-	stored, err := a.storedFeatureLevel()
+	stored, err := a.db.ClusterLevel()
 	if err != nil {
 		return err
 	}

@@ -68,6 +68,14 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		return err
 	}
 
+	patch, err := state.RestorePatchOps(ctx)
+	if err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
+	if len(patch) > 0 {
+		return n.restorePatched(ctx, f, patch)
+	}
+
 	// Wait until the cluster's feature level (the version of its log format) covers the backup.
 	if err := s.membership.awaitFeatureLevel(ctx, header.Level); err != nil {
 		return fmt.Errorf("restore: %w", err)
@@ -97,6 +105,19 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		}
 	}
 	return nil
+}
+
+// restorePatched restores a copy of a backup to which some operations are applied.
+func (n *Node) restorePatched(ctx context.Context, backup io.Reader, patch []state.Op) error {
+	patched, patchedWriter := io.Pipe()
+	var wg sync.WaitGroup
+	wg.Go(func() { patchedWriter.CloseWithError(state.PatchBackup(patchedWriter, backup, patch, time.Now())) })
+	defer wg.Wait()
+
+	noPatch := func() ([]state.Op, error) { return nil, nil }
+	err := n.Restore(state.WithRestorePatch(ctx, noPatch), patched)
+	_ = patched.Close() // unblocks the goroutine if Restore has stopped early
+	return err
 }
 
 // spoolBackup copies the backup in r to f, and returns its size and its SHA-256. It fails once ctx is done or the store

@@ -17,28 +17,16 @@ import (
 // level; see [state.FeatureLevel]. Such commands are proposed only once every member supports the level, and older
 // servers cannot join from then on.
 
-func levelKey() resource.Key { return resource.Key{Kind: state.Setting, Name: "level"} }
-
 // featureLevelOp returns the operation that stores the cluster's feature level.
 func featureLevelOp(level int) (state.Op, error) {
 	data, err := json.Marshal(level)
-	return state.Op{Key: levelKey(), Data: data}, err
+	return state.Op{Key: state.ClusterLevelKey(), Data: data}, err
 }
 
 // usedFeatureLevel returns the cluster's feature level. Commands of a higher level must not be proposed.
 func (ms *membership) usedFeatureLevel() int {
-	stored, _ := ms.storedFeatureLevel() //nolint:errcheck // fails only after close
+	stored, _ := ms.db.ClusterLevel() //nolint:errcheck // fails only after close
 	return max(stored, state.BaseLevel)
-}
-
-// storedFeatureLevel reads the feature level that a leader has stored, or 0. It is below [state.BaseLevel] from the
-// upgrade of a stopped cluster of an older release until the first leader has raised it.
-func (ms *membership) storedFeatureLevel() (level int, err error) {
-	rec, found, err := ms.db.Get(levelKey())
-	if found {
-		_ = json.Unmarshal(rec.Data, &level) // featureLevelOp wrote valid JSON
-	}
-	return level, err
 }
 
 // AllSupport reports whether all members are known to support a feature level. In a cluster, every node learns that
@@ -49,7 +37,7 @@ func (n *Node) AllSupport(level int) (bool, error) {
 		return false, err
 	}
 
-	stored, err := s.membership.storedFeatureLevel()
+	stored, err := s.db.ClusterLevel()
 	if err != nil || stored >= level {
 		return err == nil, err
 	}
@@ -66,7 +54,7 @@ func (ms *membership) requireFeatureLevel(level int) error {
 		return nil // whatever level is stored
 	}
 
-	used, err := ms.storedFeatureLevel()
+	used, err := ms.db.ClusterLevel()
 	if err != nil {
 		return closedError()
 	}

@@ -148,7 +148,7 @@ func TestLevelWithALostOutdatedMember(t *testing.T) {
 
 	wake(ms.autopilot.wake)
 	c.eventually("store the base level", func() bool {
-		stored, _ := ms.storedFeatureLevel()
+		stored, _ := ms.db.ClusterLevel()
 		return stored == state.BaseLevel
 	})
 	if err := ms.requireFeatureLevel(state.FeatureLevel); !strings.Contains(fmt.Sprint(err), "upgrade lost") {

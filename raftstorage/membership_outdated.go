@@ -39,7 +39,7 @@ func outdatedError(info nodeInfo) error {
 // Once the cluster has reached the base level, it asks no member. An outdated one that returns then halts by itself,
 // and must not keep the others from restarting.
 func (s *store) checkNoOutdatedMembers(ctx context.Context, c *Cluster, port *peer.Port) error {
-	stored, err := s.membership.storedFeatureLevel()
+	stored, err := s.db.ClusterLevel()
 	if err != nil || stored >= state.BaseLevel || c == nil {
 		return err
 	}

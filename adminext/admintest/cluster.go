@@ -7,6 +7,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Cluster is a fake that records its calls. Set its fields before first use, and read them only while no call is
@@ -78,6 +80,11 @@ func (c *Cluster) Restore(_ context.Context, r io.Reader) error {
 
 // CheckSecrets implements [adminext.Cluster]: every secret can be decrypted.
 func (c *Cluster) CheckSecrets(io.Reader) (lint.Findings, error) { return nil, nil }
+
+// SealerOfBackup implements [adminext.Cluster]: it has no keys.
+func (c *Cluster) SealerOfBackup(sealID string, dataKeys []state.Record) *keyring.BackupSealer {
+	return keyring.New(nil, keyring.Source{}).SealerOfBackup(sealID, dataKeys)
+}
 
 // DropUnreadable implements [adminext.Cluster]: it drops nothing.
 func (c *Cluster) DropUnreadable(w io.Writer, backup io.Reader) (dropped []string, err error) {

@@ -32,11 +32,12 @@ type Effect struct {
 	Uncompared []string `json:"uncompared,omitempty"`
 	// Uncompiled is set for a module that the dry run of a read token has not compiled.
 	Uncompiled bool `json:"uncompiled,omitempty"`
-	// Copied is set in a dry run if files agree with a manual change for the first time. Applying them records that.
+	// Copied is set in a dry run if applying the files records something even if they change nothing: that they agree
+	// with a manual change, or that they have a revoked value.
 	Copied bool `json:"copied,omitempty"`
 	// Resets is set in a dry run if files replace the data of a document that a module or the plain API has changed.
 	Resets bool `json:"resets,omitempty"`
-	// Notes are advice of a dry run, such as the certificates that a revocation list would not cover.
+	// Notes are advice that stops no change, such as that a revoked key of the files stays revoked.
 	Notes []string `json:"notes,omitempty"`
 	// Displaces names the stored resources of the same kind and namespace that conflict with this one; in comparisons
 	// only.

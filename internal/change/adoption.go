@@ -118,7 +118,7 @@ func fillOrigins(r *state.Reader, takeovers map[resource.Key]*takeover) error {
 			return err
 		}
 
-		txIsDeployment := sync.OnceValues(func() (bool, error) { return isDeployment(r, tx) })
+		txIsDeployment := sync.OnceValues(func() (bool, error) { return r.IsDeployment(tx) })
 		for _, revision := range tx.Changes {
 			t := takeovers[revision.Key]
 			if t == nil || t.origin != unknownOrigin {

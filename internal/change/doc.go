@@ -25,6 +25,7 @@
 //   - compare: which changes would have an effect, without checking references or conflicts
 //   - authorization: asking whether the caller may make each change
 //   - defects: refusing a defect in a new or changed resource, but not in one that is stored already
+//   - revoked: keeping changes from undoing a revocation, with package revocation
 //   - strict: rejecting a change for its warnings
 //   - unattended: telling new warnings from existing ones, for a deployment whose plan nobody reads
 //   - instances: adding and removing the addresses in a list of instances
@@ -51,7 +52,6 @@
 //   - ownfiles: a command that applies the same edit as the node's files
 //   - withheld: keeping files from applying the change of a running or aborted canary
 //   - drift: warning that files undo a manual change, or will do so; driftfields: comparing the fields for that
-//   - driftpasswords: the same for the single lines of an htpasswd file
 //   - driftcopied: counting a manual change as deployed once the files have it too
 //   - adoption: refusing files that take over a consumer with unlisted keys, and change its plan or tags
 //

@@ -65,7 +65,7 @@ func (f resetFinder) versionsReplacedManually(index uint64) (map[resource.Key]ui
 	if err != nil || tx == nil {
 		return nil, err
 	}
-	deployed, err := isDeployment(f.reader, tx)
+	deployed, err := f.reader.IsDeployment(tx)
 	if err != nil || deployed {
 		return nil, err
 	}

@@ -18,7 +18,6 @@ type driftVersions struct {
 	next, current fieldValues
 	earlier       []fieldValues // newest first
 	restored      bool          // current comes from a revert or a rollback
-	undecrypted   bool          // a secret field of current still has its ciphertext
 }
 
 // decodeVersions decodes the versions of a resource that has been changed by hand: the stored one, those that the
@@ -26,7 +25,7 @@ type driftVersions struct {
 // if the deployment keeps its stored value, or if there is no sealer to decrypt that value.
 func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
 	v.restored = d.lastEdit.Reverts != 0 || d.lastEdit.Rollback // Reverts is the index of the undone change, or 0
-	if v.current, v.undecrypted, err = decryptedFieldValues(d.current, sealer); err != nil {
+	if v.current, err = decryptedFieldValues(d.current, sealer); err != nil {
 		return v, err
 	}
 	if v.next, err = fieldValuesOf(d.next); err != nil {
@@ -40,7 +39,7 @@ func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
 	}
 
 	for _, rec := range d.earlier {
-		values, _, err := decryptedFieldValues(rec, sealer)
+		values, err := decryptedFieldValues(rec, sealer)
 		if err != nil {
 			return v, err
 		}
@@ -66,35 +65,25 @@ func fieldValuesOf(obj resource.Object) (fieldValues, error) {
 }
 
 // decryptedFieldValues decodes a record and decrypts its secret fields. A value that cannot be decrypted keeps its
-// ciphertext, and so equals no plaintext; undecrypted is then true. values is nil for a record without data.
-func decryptedFieldValues(rec state.Record, sealer Sealer) (values fieldValues, undecrypted bool, _ error) {
+// ciphertext, and so equals no plaintext. The result is nil for a record without data.
+func decryptedFieldValues(rec state.Record, sealer Sealer) (fieldValues, error) {
 	if rec.Data == nil {
-		return nil, false, nil
+		return nil, nil
 	}
 	obj, err := rec.Object()
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 
 	for _, f := range resource.SecretFields(obj) {
-		if *f.Value == "" {
+		if *f.Value == "" || sealer == nil {
 			continue
 		}
-		if sealer == nil {
-			undecrypted = true
-			continue
+		if plain, err := sealer.Open(rec.Key, f.Name, *f.Value); err == nil {
+			*f.Value = plain
 		}
-
-		plain, err := sealer.Open(rec.Key, f.Name, *f.Value)
-		if err != nil {
-			undecrypted = true
-			continue
-		}
-		*f.Value = plain
 	}
-
-	values, err = fieldValuesOf(obj)
-	return values, undecrypted, err
+	return fieldValuesOf(obj)
 }
 
 // restoresOldValue reports whether the deployment gives a field a value that a manual change has replaced.
@@ -125,10 +114,10 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 			continue
 		}
 
-		// Normally, the files may replace a manually changed value with a third one without a warning. There are two
-		// exceptions. In a credential, a new role may lift a restriction. In code (type "bytes") that was edited by
-		// hand, rather than restored by a revert or rollback, the new code may lack the manual fix.
-		allowThirdValue := !kind.IsCredential && (f.Type != "bytes" || v.restored)
+		// Normally, the files may replace a manually changed value with a third one without a warning. But if code
+		// (type "bytes") was edited by hand, rather than restored by a revert or rollback, the new code may lack the
+		// manual fix.
+		allowThirdValue := f.Type != "bytes" || v.restored
 		if v.restoresOldValue(f.Name) ||
 			!keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], allowThirdValue) {
 			fields = append(fields, f.Name)

@@ -148,7 +148,7 @@ func TestLoad(t *testing.T) {
 			"A s=1 k=1 x=1 -> s=1 k=1 x=1", "cli s=2 k x=2 -> s=2 x=2", "A s=1 k=1 x=1 -> s=2 x=2",
 		},
 		"unrelated edit": {
-			"A s=1 k=1 -> s=1 k=1", "cli k -> s=1", "A s=2 k=1 -> s=2", "A s=1 k=1 -> s=1", "A s=1 k=2 -> s=1 k=2",
+			"A s=1 k=1 -> s=1 k=1", "cli k -> s=1", "A s=2 k=1 -> s=2", "A s=1 k=1 -> s=1", "A s=1 k=2 -> s=1",
 		},
 		"older node": {"A s=1 -> s=1", "B s=1 -> s=1", "A s=2 -> s=2", "B s=1 -> s=2", "B s=1 -> s=2"},
 		"replaced node": {
@@ -166,7 +166,7 @@ func TestLoad(t *testing.T) {
 			"A s=1 -> s=1", "A s=2 -> s=2", "B s=2 -> s=2", "A s=1 -> s=1", "A s=3 -> s=3", "B s=1 -> s=3",
 		},
 		"listed again": {
-			"A k=1 -> k=1", "B k=1 -> k=1", "A -> k=1", "cli k -> ", "B k=1 -> ", "A -> ", "A k=1 -> k=1",
+			"A k=1 -> k=1", "B k=1 -> k=1", "A -> k=1", "cli k -> ", "B k=1 -> ", "A -> ", "A k=1 -> ",
 		},
 		"added late": {
 			"B s=1 -> s=1", "A s=1 k=1 -> s=1 k=1", "A s=1 -> s=1 k=1", "cli k -> s=1", "B s=1 k=1 -> s=1",
@@ -210,10 +210,10 @@ func TestLoadReportsSkipped(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1")
-	f.command("k")
+	f.command("s")
 	skipped := f.load("A", change.LoadEdits, "s=1", "k=1", "x=1").Skipped
-	if len(skipped) != 1 || skipped[0].Object.Key().String() != "token k" {
-		t.Errorf("skipped %v, want only the deleted token", skipped)
+	if len(skipped) != 1 || skipped[0].Object.Key().String() != "service default/s" {
+		t.Errorf("skipped %v, want only the deleted service", skipped)
 	}
 }
 
@@ -296,7 +296,7 @@ func TestFileWarnings(t *testing.T) {
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1", "s2=1")
 	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1")
 	_, err := f.Plan(
-		change.WithStrictness(f.adminContext(), lint.Options{Strict: true}), fleetChanges([]string{"k"})...,
+		change.WithStrictness(f.adminContext(), lint.Options{Strict: true}), fleetChanges([]string{"s"})...,
 	)
 	if err == nil || !strings.Contains(err.Error(), "f.yaml") {
 		t.Errorf("a strict plan returns %v", err)
@@ -305,10 +305,11 @@ func TestFileWarnings(t *testing.T) {
 	for _, tt := range []struct{ command, named string }{
 		{"s=1 k=1 x=1", ""}, // unchanged
 		{"s2=2 s3=1", ""},   // no longer listed, and never listed
-		{"s=2 k x=2", "service default/s, token k, secret default/x"},
+		{"s=2 k=2", "service default/s, token k"},
+		{"k x=2", ""}, // no file undoes a revocation
 		{"s=2 x=2", ""},
-		{"s=1 k=1", ""},             // back to the file
-		{"x=1", "secret default/x"}, // no oracle for the file's secret
+		{"s=1 k=1", ""}, // back to the file
+		{"x=1", ""},     // no oracle for the file's secret
 	} {
 		var want []string
 		if tt.named != "" {
@@ -341,13 +342,19 @@ func TestReload(t *testing.T) {
 	}
 }
 
-func TestRevivedCredentialWarns(t *testing.T) {
+func TestEditedEntryRevivesNoCredential(t *testing.T) {
 	f := newFleet(t)
 	f.load("a", change.LoadEdits, "k=1")
 	f.command("k")
-	if warnings := f.load("a", change.LoadEdits, "k=2").Warnings.Messages(); len(warnings) != 1 ||
-		!strings.Contains(warnings[0], "token k was deleted, and is created again") {
-		t.Errorf("warnings: %q", warnings)
+
+	for _, load := range []string{"the edit", "the next start"} {
+		loaded := f.load("a", change.LoadEdits, "k=2")
+		if got := fmt.Sprint(loaded.Revoked, loaded.Skipped, loaded.Warnings); got != "[token k] [] []" {
+			t.Errorf("%s: got the revoked and skipped resources and warnings %s, want only the token k", load, got)
+		}
+		if got := f.stored(); got != "" {
+			t.Errorf("%s has stored %s, want nothing", load, got)
+		}
 	}
 }
 

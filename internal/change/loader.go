@@ -120,7 +120,7 @@ type loader struct {
 	decisions              []resourceDecision // one for each listed resource
 	recordOps              []state.Op         // the operations that update the listings and the node's record
 
-	// applyWarnings are about deleted credentials that are applied again, and about withheld resources.
+	// applyWarnings are about withheld resources.
 	applyWarnings lint.Findings
 
 	// withheldRemovals are the unlisted members whose deletion is part of a canary that was not promoted.
@@ -228,14 +228,7 @@ func (l *loader) planItem(ctx context.Context, item *resourceDecision) error {
 	}
 
 	return l.updateListing(listingKey(key), func(list *listing, name string) (err error) {
-		// The latest revision has no digest if no file has listed the resource, or the files have removed it.
-		wasDeleted := item.version == 0 && list.latest().Digest != ""
 		item.apply, err = l.decideAndRecord(ctx, *item, list, name)
-		if item.apply && wasDeleted && resource.MustKind(key.Kind).IsCredential {
-			l.applyWarnings = append(l.applyWarnings, lint.RevivedCredential.At(
-				key, "", "%s was deleted, and is created again because its entry in %s has changed", key, item.File,
-			))
-		}
 		return err
 	})
 }

@@ -89,8 +89,9 @@ func (s *commands) revertCommand() *cobra.Command {
 
 Fails if one of its resources has changed since, or if a newer resource depends
 on one that would be deleted. If it changed or deleted secrets, keys or tokens,
---credentials must say what to do with them. The plan lists the values that are
-dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
+or added a suspension or a revocation list, --credentials must say what to do with
+them. The plan lists the values that are dropped from dgate/storage. Asks for
+confirmation if run in a terminal.`,
 		Example:           "  " + s.ProgramName + " revert 1240 --dry-run",
 		Args:              requireIndexArg("revert"),
 		ValidArgsFunction: s.completeIndexes,
@@ -111,7 +112,7 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 		&choices.KeepCollections, "keep-collections", false, "keep new collections that have gained documents",
 	)
 	cmd.Flags().StringVar(
-		&choices.Credentials, "credentials", "", "`restore|keep` changed and deleted secrets, keys and tokens",
+		&choices.Credentials, "credentials", "", "`restore|keep` changed and revoked credentials",
 	)
 	values := cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp)
 	_ = cmd.RegisterFlagCompletionFunc("credentials", values) // the flag exists

@@ -24,7 +24,7 @@ type Consumer struct {
 	Name      string          `json:"name" dgate:"required" help:"Name of the consumer, available as {http.auth.user.id}."`
 	Namespace string          `json:"namespace" dgate:"default=default" help:"Namespace of the consumer."`
 	Plan      string          `json:"plan,omitempty" help:"Plan or tier, such as free or gold, for use in policies and metrics."`
-	Suspended bool            `json:"suspended,omitempty" help:"Respond with 403 to all keys of the consumer. Its keys and usage are kept."`
+	Suspended bool            `json:"suspended,omitempty" help:"Respond with 403 to all keys of the consumer. Its keys and usage are kept. A PUT without this field keeps its value."`
 	Data      json.RawMessage `json:"data,omitempty" dgate:"quiet" help:"Any JSON that modules read in ctx.consumer, up to 16 KiB."`
 	Tags      []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules and policies."`
 	Meta      `json:"-"`

@@ -156,7 +156,9 @@ func TestRevocationWithOpenSSL(t *testing.T) {
 	})
 
 	t.Run("plans", func(t *testing.T) {
-		g.set("clientAuth=", "clientCRL@=before.crl")
+		g.set("clientAuth=", "clientCRL=")
+		g.writeDomain("ca.pem", "before.crl")
+		g.CLI("apply", "-f", "d.yaml")
 		g.writeDomain("ca.pem", "after.der")
 		g.ExpectCLIError("cannot test a change to client certificates", "apply", "-f", "d.yaml", "--canary", "5%")
 
@@ -170,11 +172,16 @@ func TestRevocationWithOpenSSL(t *testing.T) {
 		)
 	})
 
-	t.Run("a restore names the revocations that it undoes", func(t *testing.T) {
-		g.set("clientCRL@=before.crl")
+	t.Run("no file undoes a list that was set by hand", func(t *testing.T) {
+		g.set("clientCRL=")
+		g.writeDomain("ca.pem", "before.crl")
+		g.CLI("apply", "-f", "d.yaml")
 		g.CLI("backup", "-o", "before.backup")
 		g.set("clientCRL@=after.crl")
-		g.WantText("the restore", g.CLI("restore", "--yes", "before.backup"), "[revocation-undone]", "CN=partners")
+
+		g.WantText("the files", g.CLI("apply", "-f", "d.yaml", "--strict"), "stays revoked: domain default/d")
+		g.WantText("the restore", g.CLI("restore", "--yes", "before.backup"), "stays revoked", "domain default/d")
+		g.clientOf(t, "lost", "h2", partnerHost).want("after both", partnerHost, noHandshake)
 	})
 
 	t.Run("unusable files are refused", func(t *testing.T) {

@@ -15,6 +15,9 @@ type Entry struct {
 	Hash Hash
 }
 
+// Text returns the entry as a line, without a line end.
+func (e Entry) Text() string { return e.User + ":" + e.Hash.text }
+
 // ParseHtpasswd reads lines of the form name:hash. As in Apache and nginx, it ignores comments and further fields, and
 // only the first line of a user counts. problems describes the lines that it leaves out, and never quotes the file.
 func ParseHtpasswd(text string) (entries []Entry, problems []string) {

@@ -164,7 +164,14 @@ func decodeOperation(raw json.RawMessage, namespace string) (change.Change, erro
 		return c, prefixFields("delete", err)
 	}
 	c.Object, err = op.decodePut(kind, namespace)
+	c.OmitsSuspension = OmitsSuspension(op.Kind, op.Put)
 	return c, err
+}
+
+// OmitsSuspension returns [change.Change.OmitsSuspension] for the JSON of a resource. A decoded consumer does not tell
+// that from suspended: false.
+func OmitsSuspension(kind string, data []byte) bool {
+	return kind == "consumer" && !gjson.GetBytes(data, "suspended").IsBool()
 }
 
 // validate checks that the fields of op fit together, and returns the kind that it names.

@@ -21,6 +21,7 @@ type Store struct {
 	mu     sync.Mutex
 	index  uint64
 	origin state.Origin
+	skew   time.Duration // how far the time of commands is ahead
 }
 
 // New returns a store that contains the namespace default. It is closed at the end of the test.
@@ -68,9 +69,23 @@ func (s *Store) Origin() state.Origin {
 	return s.origin
 }
 
+// Now returns the time that a command would get.
+func (s *Store) Now() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Now().Add(s.skew)
+}
+
+// PassTime moves the time of later commands ahead, so that the history forgets earlier ones.
+func (s *Store) PassTime(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.skew += d
+}
+
 // Apply gives a command an ID and a time, and applies it.
 func (s *Store) Apply(cmd state.Command) (outcome state.Outcome) {
-	cmd.Time = time.Now()
+	cmd.Time = s.Now()
 	_, _ = rand.Read(cmd.ID[:]) // it never fails
 	data, err := cmd.Encode()
 	if err != nil {

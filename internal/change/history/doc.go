@@ -4,6 +4,5 @@
 // changes that undo others, and package change validates and commits them like any others.
 //
 // Undoing a transaction, and the choice about its credentials, is in revert.go, and returning one resource to an
-// earlier version is in rollback.go. The warnings before a backup is restored, such as about revoked keys that would
-// come back, are in restorewarnings.go and instances.go.
+// earlier version is in rollback.go. What a restore keeps and warns of is in restore.go and instances.go.
 package history

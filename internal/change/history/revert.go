@@ -28,7 +28,8 @@ type undoStep struct {
 	cond   state.Condition
 }
 
-// Credentials says what a revert does with the secrets, keys and tokens that a transaction has changed or deleted.
+// Credentials says what a revert does with the secrets, keys and tokens that a transaction has changed or deleted,
+// and with the suspensions and revocation lists that it has added.
 // Neither choice is a safe default: an old value may have leaked, and a new one may not be meant for the old upstream.
 type Credentials string
 
@@ -38,6 +39,14 @@ const (
 	Keep    Credentials = "keep"
 )
 
+// Check returns an error unless c is one of those values, or empty.
+func (c Credentials) Check() error {
+	if c != "" && c != Restore && c != Keep {
+		return resource.Errorf(resource.BadRequest, "credentials must be restore or keep, not %q", c)
+	}
+	return nil
+}
+
 // Revert plans the undoing of a whole transaction. It fails if one of the resources has changed since, if a later
 // resource needs one that the revert would delete, or if a restored resource needs one that is gone.
 func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) {
@@ -46,8 +55,8 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 
 // revert plans a revert with p, which has only the caller's choices so far.
 func revert(db *state.DB, index uint64, p *planner) (*Undo, error) {
-	if p.credentials != "" && p.credentials != Restore && p.credentials != Keep {
-		return nil, resource.Errorf(resource.BadRequest, "credentials must be restore or keep, not %q", p.credentials)
+	if err := p.credentials.Check(); err != nil {
+		return nil, err
 	}
 
 	p.undo = &Undo{Reverts: index}
@@ -241,7 +250,11 @@ func (p *planner) planRevertOf(rev state.Revision) error {
 		)
 		return nil
 	}
-	return p.addStep(rev.Key, rev.Before, current)
+
+	if err := p.addStep(rev.Key, rev.Before, current); err != nil {
+		return err
+	}
+	return p.keepRevocationOf(current)
 }
 
 // addStep adds the step that returns a resource to an earlier content. current is its stored record.

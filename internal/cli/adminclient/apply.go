@@ -49,6 +49,10 @@ func (o Operation) MarshalJSON() (data []byte, err error) {
 	if op.Put, err = resource.EncodeRequest(o.Put); err != nil {
 		return nil, err
 	}
+	// A consumer without this field would keep its suspension.
+	if consumer, ok := o.Put.(*resource.Consumer); ok && !consumer.Suspended {
+		op.Put = append([]byte(`{"suspended":false,`), op.Put[len("{"):]...)
+	}
 	return resource.MarshalUnescaped(op)
 }
 

@@ -45,7 +45,7 @@ type Options struct {
 
 	// Version is part of the User-Agent.
 	Version string
-	// Source tells the history how changes were made: [FromCommand], [FromFile], or "" for anything else.
+	// Source tells the history how changes were made: [FromCommand], [FromFile], [FromImport], or "" for anything else.
 	Source string
 	// ShowValues asks for [resource.DetailedDifferences] in plans and in the history.
 	ShowValues bool
@@ -64,6 +64,7 @@ type Options struct {
 const (
 	FromCommand = "command"
 	FromFile    = "file"
+	FromImport  = "import"
 )
 
 // Exchange describes one request and its response, for tracing.

@@ -201,8 +201,9 @@ func (s *commands) restoreCommand() *cobra.Command {
 		Long: `Replace all stored data with a backup, on all nodes. Cluster membership does not
 change. A corrupt or incomplete backup changes nothing.
 
-Names the keys, tokens and secrets that were deleted or replaced since the backup,
-and that the restore brings back, and the secrets that the node cannot decrypt.
+What you have revoked since the backup stays revoked, unless you pass
+--credentials restore. The command names that, the keys, tokens and secrets that
+it brings back, and the secrets that the node cannot decrypt.
 Without --yes, it does so first, and then asks for confirmation in a terminal, or
 fails without restoring anything.
 
@@ -235,13 +236,15 @@ has such values, back it up, and restore that backup with this flag.`,
 	cmd.Flags().StringVar(&identityFile, "identity", "", "age identity `file` to decrypt the backup with")
 	cmd.Flags().Bool("keep-instances", false, "keep the lists of instances that have addresses now")
 	cmd.Flags().Bool("drop-unreadable", false, "leave out the secrets and certificates whose encryption key is lost")
+	cmd.Flags().String("credentials", "", "`restore|keep` what was revoked since the backup (default keep)")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all stored data is replaced")
 	_ = cmd.RegisterFlagCompletionFunc("identity", fileCompletion)
+	choices := cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp)
+	_ = cmd.RegisterFlagCompletionFunc("credentials", choices)
 	return cmd
 }
 
-// confirmRestore previews a restore, which lists the deleted or replaced credentials that it would bring back, and then
-// asks for confirmation. It returns an error if it cannot ask.
+// confirmRestore previews a restore, and then asks for confirmation. It returns an error if it cannot ask.
 func (s *commands) confirmRestore(cmd *cobra.Command, name, identityFile string) error {
 	const effect = "restore replaces every resource, document and secret on all nodes"
 	unconfirmed := errors.New(effect + "; back up the current data, then confirm with --yes")
@@ -293,8 +296,9 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, p
 	defer progress.Clear()
 
 	options := restoreOptions{preview: preview}
-	options.keepInstances, _ = cmd.Flags().GetBool("keep-instances") // restoreCommand defines both
+	options.keepInstances, _ = cmd.Flags().GetBool("keep-instances") // restoreCommand defines these
 	options.dropUnreadable, _ = cmd.Flags().GetBool("drop-unreadable")
+	options.credentials, _ = cmd.Flags().GetString("credentials")
 
 	response, err := client.Upload(cmd.Context(), options.call(), io.TeeReader(plain, progress))
 	if err != nil {
@@ -355,23 +359,26 @@ type restoreOptions struct {
 	preview        bool
 	keepInstances  bool
 	dropUnreadable bool
+	credentials    string
 }
 
 // call returns the call that restores a backup, or previews that. The options of a real restore select a path of their
 // own.
 func (o restoreOptions) call() adminclient.Call {
-	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
+	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}, Query: url.Values{}}
+	if o.credentials != "" {
+		call.Query.Set("credentials", o.credentials)
+	}
+
 	switch {
 	case o.dropUnreadable:
 		call.Path = append(call.Path, "drop-unreadable")
-		call.Query = url.Values{
-			"dryRun":        {strconv.FormatBool(o.preview)},
-			"keepInstances": {strconv.FormatBool(o.keepInstances)},
-		}
+		call.Query.Set("dryRun", strconv.FormatBool(o.preview))
+		call.Query.Set("keepInstances", strconv.FormatBool(o.keepInstances))
 	case o.preview:
 		call.Path = append(call.Path, "preview")
 		if o.keepInstances {
-			call.Query = url.Values{"keepInstances": {"true"}}
+			call.Query.Set("keepInstances", "true")
 		}
 	case o.keepInstances:
 		call.Path = append(call.Path, "keep-instances")

@@ -194,6 +194,7 @@ func (im *importer) storeKong(
 		return nil, err
 	}
 	defer client.Close()
+	client = client.WithSource(adminclient.FromImport)
 
 	target, err := readTargetNamespace(cmd.Context(), client, options.Namespace, reimport.Kinds...)
 	if err != nil {

@@ -66,6 +66,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 		return err
 	}
 	defer client.Close()
+	client = client.WithSource(adminclient.FromImport)
 
 	target, err := readTargetNamespace(cmd.Context(), client, converted.Service.Namespace, "route", "service")
 	if err != nil {

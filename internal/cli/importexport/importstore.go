@@ -39,6 +39,7 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object) err
 		client = client.WithSource(adminclient.FromFile)
 		resourcePlan, err = im.planProject(cmd.Context(), client, resources)
 	} else {
+		client = client.WithSource(adminclient.FromImport)
 		resourcePlan, err = im.planSkippingRejected(cmd.Context(), client, resources)
 	}
 	if err != nil {

@@ -39,7 +39,7 @@ func HasChanges(effects *adminclient.Effects) bool {
 
 // RecordAgreementWithManualChanges is for a plan without differences. It applies the plan anyway if its files now
 // contain a change that was first made by hand. The server then knows that a later edit of the files overwrites no
-// manual change.
+// manual change. It also records a revoked value that the files have.
 func (p *Plan) RecordAgreementWithManualChanges(ctx context.Context, client *adminclient.Client) (err error) {
 	if slices.ContainsFunc(p.Effects.PerOperation, func(e adminapi.Effect) bool { return e.Copied }) {
 		_, err = p.Apply(ctx, client, func(...lint.Finding) {})

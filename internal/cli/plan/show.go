@@ -113,7 +113,7 @@ func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 	return err
 }
 
-// printNotes prints the notes of all effects. Two domains can have the same one.
+// printNotes prints the notes of all effects. Several can have the same one.
 func printNotes(s *session.Session, p *Plan) {
 	isPrinted := map[string]bool{}
 	for _, e := range p.Effects.PerOperation {

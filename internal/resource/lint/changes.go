@@ -30,8 +30,8 @@ var (
 		"Run `dgate-cli candidate abort`.")
 
 	CredentialNotReverted = define("credential-not-reverted",
-		"`revert --credentials keep` leaves a secret, key or token as it is, so the reverted resources use its "+
-			"current value.",
+		"A restore, or `revert --credentials keep`, leaves a secret, key, token, suspension or revocation list as it "+
+			"is. The other resources use its current value.",
 		"Use `--credentials restore` if the old value is safe.")
 	NothingToUndo = define("nothing-to-undo",
 		"Everything is already as it was before the change.",

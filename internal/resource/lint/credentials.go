@@ -22,20 +22,9 @@ var (
 		"A secret does not have the form that its policy or service needs, so their requests fail.",
 		"Store a value as the message describes.")
 	RevivedCredential = define("revived-credential",
-		"A restore or a resource file brings back a key, token or secret that was deleted, replaced or restricted, "+
-			"perhaps because it had leaked. The warning also appears if a consumer's suspension is lifted by a file, "+
-			"or by a PUT that omits `suspended`.",
-		"Delete, replace or restrict it in the files too. To keep a suspension, set `suspended` in the file or the "+
-			"PUT. If the credential is already back, revoke it again.")
-	RevivedPassword = define("revived-password",
-		"A resource file gives a secret a new htpasswd file, which still has a line that someone has removed or "+
-			"replaced manually. The password of that line works again.",
-		"Remove the line from the file too, or give that user a new password. If the line is already back, deploy "+
-			"the corrected file.")
-	LiftedSuspension = define("lifted-suspension",
-		"A consumer is suspended now, but not in the backup. After the restore, its keys work again. If the backup "+
-			"lacks the consumer, it can sign up again.",
-		"Suspend it again after the restore.")
+		"A restore brings back a key, token or secret that has been deleted, replaced or restricted since the backup: "+
+			"by files, or in another cluster, or by hand if you use `--credentials restore`.",
+		"Apply your resource files after the restore, or revoke the credential.")
 )
 
 var alreadyExpired = define("already-expired",

@@ -26,25 +26,23 @@ func (k *Keyring) CheckSecrets(backup io.Reader) (warnings lint.Findings, err er
 
 	keks, keysErr := k.source.listKEKs(existingKeysOnly)
 	for _, name := range slices.Sorted(maps.Keys(contents.recordsByDataKey)) {
-		if err := k.checkDataKey(contents.dataKeys[name], keks, contents.header.SealID, name); err != nil {
+		if _, err := k.decryptBackupKey(contents.dataKeys[name], keks, contents.header.SealID, name); err != nil {
 			warnings = append(warnings, unreadableWarning(contents.recordsByDataKey[name], cmp.Or(keysErr, err)))
 		}
 	}
 	return warnings, nil
 }
 
-// checkDataKey returns an error unless this node can use a data key of a backup, whose seal ID is cluster.
-func (k *Keyring) checkDataKey(stored []byte, keks []*KEK, cluster, name string) error {
+// decryptBackupKey decrypts a data key of a backup, whose seal ID is cluster.
+func (k *Keyring) decryptBackupKey(stored []byte, keks []*KEK, cluster, name string) (*dataKey, error) {
 	// This node may hold the decrypted key although it no longer has its KEK, as after a rotation without a restart.
 	k.mu.RLock()
-	alreadyDecrypted := k.decryptedDataKeys[string(stored)] != nil
+	dk := k.decryptedDataKeys[string(stored)]
 	k.mu.RUnlock()
-	if alreadyDecrypted {
-		return nil
+	if dk != nil {
+		return dk, nil
 	}
-
-	_, err := decryptDataKey(stored, keks, cluster, name)
-	return err
+	return decryptDataKey(stored, keks, cluster, name)
 }
 
 // backupKeys describes how the values in a backup are encrypted.

@@ -19,5 +19,6 @@
 //   - watch.go: following key changes in the background, and reporting secrets that cannot be read
 //   - rewrap_approval.go: postponing a rotation until all nodes have the new key
 //   - backup.go: warning of secrets in a backup that this node cannot decrypt
-//   - drop.go: leaving those out of a backup, when their key is lost
+//   - backup_sealer.go: encrypting values for a backup that is about to be restored
+//   - drop.go: leaving unreadable secrets out of a backup, when their key is lost
 package keyring

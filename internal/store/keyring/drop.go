@@ -40,7 +40,7 @@ type dropper struct {
 func (d *dropper) edit(header state.SnapshotHeader, records []state.Record) ([]state.Record, error) {
 	first := records[0]
 	if first.Key.Kind == state.DataKey {
-		err := d.keyring.checkDataKey(first.Data, d.keks, header.SealID, first.Key.Name)
+		_, err := d.keyring.decryptBackupKey(first.Data, d.keks, header.SealID, first.Key.Name)
 		d.isUnreadable[first.Key.Name] = err != nil
 	}
 	if !mayBeSealed(first.Key.Kind) {

@@ -63,9 +63,7 @@ func (k *Keyring) Seal(ctx context.Context, key resource.Key, field, plain strin
 		return "", fmt.Errorf("encrypt %s: %w", key, err)
 	}
 
-	nonce := randomBytes(dk.NonceSize())
-	ciphertext := dk.AEAD.Seal(nil, nonce, []byte(plain), valueAAD(db.SealID(), key, field))
-	return sealed{dataKey: name, nonce: nonce, ciphertext: ciphertext}.String(), nil
+	return dk.sealValue(name, plain, valueAAD(db.SealID(), key, field)), nil
 }
 
 // Open decrypts a result of Seal for the same field of the same resource. It reads only local state. The error has the
@@ -104,12 +102,7 @@ func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (stri
 	if err != nil {
 		return "", err
 	}
-
-	plain, err := dk.AEAD.Open(nil, s.nonce, s.ciphertext, valueAAD(db.SealID(), key, field))
-	if err != nil {
-		return "", errDamaged
-	}
-	return string(plain), nil
+	return dk.openValue(s, valueAAD(db.SealID(), key, field))
 }
 
 // decryptCached decrypts a stored data key, and caches the result.

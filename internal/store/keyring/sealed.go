@@ -56,6 +56,21 @@ func parseSealed(text string) (sealed, bool) {
 	return s, true
 }
 
+// sealValue encrypts a value with a data key that has the given name.
+func (dk *dataKey) sealValue(name, plain string, aad []byte) string {
+	nonce := randomBytes(dk.NonceSize())
+	return sealed{dataKey: name, nonce: nonce, ciphertext: dk.Seal(nil, nonce, []byte(plain), aad)}.String()
+}
+
+// openValue decrypts a value that names this data key.
+func (dk *dataKey) openValue(s sealed, aad []byte) (string, error) {
+	plain, err := dk.Open(nil, s.nonce, s.ciphertext, aad)
+	if err != nil {
+		return "", errDamaged
+	}
+	return string(plain), nil
+}
+
 // valueAAD returns the associated data that binds an encrypted value to its field, so that it decrypts nowhere else.
 func valueAAD(cluster string, key resource.Key, field string) []byte {
 	return joinWithLengths("dgate/value/v1", cluster, key.Kind, key.Namespace, key.Name, field)

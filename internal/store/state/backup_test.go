@@ -125,7 +125,8 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 
 			rec, ok := to.get(k)
 			want := map[string]string{
-				DataKey: "old", Job: "old", File: "old", Instances: "old", Part: "", PendingSchema: "",
+				DataKey: "old", Job: "old", File: "old", Instances: "old", Revocation: "old",
+Part: "", PendingSchema: "",
 			}
 			text, other := want[kind]
 			if !other {

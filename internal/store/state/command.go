@@ -141,7 +141,7 @@ const (
 	MaxOps = 10_000
 	// maxAuxiliaryOps limits a command's operations on [Listed] records, which track the resources that resource files
 	// declare. They do not count toward MaxOps, because loading the files takes one for each declared or removed
-	// resource, in addition to the actual changes. The same holds for [PendingSchema] records.
+	// resource, in addition to the actual changes. The same holds for [PendingSchema] and [Revocation] records.
 	maxAuxiliaryOps = 3 * MaxOps
 	// maxKeyPart is the maximum length of the kind, the namespace and the name in a key.
 	maxKeyPart = 1 << 10
@@ -151,7 +151,9 @@ const (
 )
 
 // isAuxiliaryKind reports whether operations on a kind count toward maxAuxiliaryOps instead of [MaxOps].
-func isAuxiliaryKind(kind string) bool { return kind == Listed || kind == PendingSchema }
+func isAuxiliaryKind(kind string) bool {
+	return kind == Listed || kind == PendingSchema || kind == Revocation
+}
 
 // changeType is the type of a change. Its values are part of the wire format.
 type changeType uint64

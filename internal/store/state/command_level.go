@@ -19,7 +19,23 @@ const (
 	// FeatureLevel is the highest feature level that this release supports. What the previous release would misread
 	// needs this level.
 	FeatureLevel = 22
+
+	// RevocationLevel is the feature level that [Revocation] records need.
+	RevocationLevel = 22
 )
+
+// ClusterLevelKey returns the key of the record with the feature level that all members support.
+func ClusterLevelKey() resource.Key { return resource.Key{Kind: Setting, Name: "level"} }
+
+// ClusterLevel returns the feature level that a leader has stored, or 0. It is below [BaseLevel] from the upgrade of a
+// stopped cluster of an older release until the first leader has raised it.
+func (db *DB) ClusterLevel() (level int, err error) {
+	rec, found, err := db.Get(ClusterLevelKey())
+	if found {
+		_ = json.Unmarshal(rec.Data, &level) // a leader has written valid JSON
+	}
+	return level, err
+}
 
 // Level returns the feature level that all members must have before the command can be proposed.
 func (c *Command) Level() int {
@@ -32,8 +48,11 @@ func (c *Command) Level() int {
 
 // levelOfData returns the feature level that a resource needs, given its stored data, or 0 if it needs none.
 func levelOfData(key resource.Key, data []byte) int {
-	if key.Kind == Candidate {
+	switch key.Kind {
+	case Candidate:
 		return levelOfCandidate(data)
+	case Revocation:
+		return RevocationLevel
 	}
 	if k, ok := resource.KindByName(key.Kind); ok {
 		return k.LevelOf(data)

@@ -33,11 +33,14 @@ const (
 	// Instances is a list of addresses that services use by name. It has no references in either direction, so it never
 	// blocks a change of other resources. Package change manages it.
 	Instances = "instances"
+	// Revocation records what a user has revoked by hand in one resource. Package revocation manages it.
+	Revocation = "revocation"
 )
 
 var (
 	internalKinds = []string{
 		DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part, PendingSchema, Instances,
+		Revocation,
 	}
 	// clusterSpecificKinds are omitted from backups and survive a restore, except that a restore deletes all [Part] and
 	// [PendingSchema] resources.

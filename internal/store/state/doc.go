@@ -68,7 +68,7 @@
 //   - snapshot.go: the format, and writing it; snapshot_reader.go: reading it; snapshot_restore.go: restoring a
 //     snapshot
 //   - backup.go: what a backup holds, and verifying one. Package store/backup schedules backups.
-//   - backup_edit.go: copying a backup without some of its resources
+//   - backup_edit.go: copying a backup without some of its resources; backup_patch.go: with other resources
 //   - backup_parts.go: the [Restore] command, and reading the parts that raftstorage has uploaded
 //   - backup_restore.go: what a restore replaces, and what survives it
 //   - backup_last_restore.go: the record of the last restore

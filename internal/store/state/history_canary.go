@@ -1,5 +1,7 @@
 package state
 
+import "github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+
 // CanaryEvent records that a canary started, ended, or got a new share of the traffic. A command with such an event is
 // added to the history even if it changes no resource.
 type CanaryEvent struct {
@@ -36,4 +38,23 @@ func (e *CanaryEvent) decode(msg []byte) error {
 		}
 		return err
 	})
+}
+
+// IsDeployment reports whether a transaction came from resource files. For a canary, older releases record that only at
+// its start and not at its promotion, so the start is looked up.
+func (r *Reader) IsDeployment(tx *Transaction) (bool, error) {
+	if tx.IsFromResourceFiles() || tx.Canary.ID == "" { // an empty ID: the transaction is not about a canary
+		return tx.IsFromResourceFiles(), nil
+	}
+
+	for event, err := range r.History(tx.Index) {
+		if err != nil {
+			return false, err
+		}
+		if event.Canary.ID == tx.Canary.ID && event.Canary.Action == candidate.Started {
+			return event.IsFromResourceFiles(), nil
+		}
+	}
+	// The start of the canary has left the history.
+	return true, nil
 }

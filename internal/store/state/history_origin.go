@@ -12,7 +12,7 @@ type Origin struct {
 	Author string
 	// Person is a readable name for an Author that is the subject of a login.
 	Person string
-	// Source is the kind of client: command, file, console, or "" for any other client of the admin API.
+	// Source is the kind of client: command, file, import, console, or "" for any other client of the admin API.
 	Source string
 	// Reverts is the [Transaction.Index] of the earlier change that this change undoes, or 0.
 	Reverts uint64
@@ -27,6 +27,9 @@ type Origin struct {
 
 // IsFromResourceFiles reports whether the change comes from resource files. Any other change is a manual one.
 func (o Origin) IsFromResourceFiles() bool { return o.Source == "file" || o.Deployment }
+
+// IsFromAnyFile is like [Origin.IsFromResourceFiles], but includes imports without a project, which are no deployments.
+func (o Origin) IsFromAnyFile() bool { return o.IsFromResourceFiles() || o.Source == "import" }
 
 // AsDeployment returns a context whose changes count as coming from resource files.
 func AsDeployment(ctx context.Context) context.Context {

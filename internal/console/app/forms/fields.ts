@@ -56,7 +56,7 @@ export function plainControl(field: Field, at: string, value: unknown, changed: 
         placeholder: field.default,
       });
     case "bool":
-      return field.toggle ? toggle(field, at, value, changed) : check(at, value === true, changed);
+      return field.toggle ? toggle(field, at, value, changed) : flag(at, value === true, changed);
     case "json":
       return json(at, value, changed);
     case "duration":
@@ -159,6 +159,12 @@ function intList(at: string, values: number[], changed: () => void): Control {
 export function check(at: string, value: boolean, changed: () => void, byDefault = false): Control {
   const element = h("input", { "data-at": at, type: "checkbox", checked: value, on: { change: changed } });
   return { element, value: () => (element.checked === byDefault ? undefined : element.checked) };
+}
+
+/** A checkbox whose value is false once the user has cleared it, because omitting `suspended` would keep it. */
+function flag(at: string, wasSet: boolean, changed: () => void): Control {
+  const box = check(at, wasSet, changed);
+  return wasSet ? { ...box, value: () => box.value() ?? false } : box;
 }
 
 /** An input for each string. The last is always empty, for the next one, and an emptied input is removed on blur. */

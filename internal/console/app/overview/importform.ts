@@ -68,6 +68,7 @@ export function importForm(namespace: string, done: (created: Created) => void):
         plan,
         h("p", {}, h("b", {}, body.name), ` (${formats[imported.format]}) has ${summary(imported.results)}.`),
         resultList(imported.results),
+        ...notesOf(imported.results).map((note) => h("p", { class: "warn" }, note)),
         warningList(imported.warnings),
         submit,
       );
@@ -97,6 +98,11 @@ export function importForm(namespace: string, done: (created: Created) => void):
     options,
     plan,
   );
+}
+
+/** The notes of all results. Several may have the same one. */
+function notesOf(results: Result[]): string[] {
+  return [...new Set(results.flatMap((result) => result.notes ?? []))];
 }
 
 function resultList(results: Result[]): HTMLElement {

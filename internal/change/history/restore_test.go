@@ -12,8 +12,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
+
+// restoreWarnings returns the warnings of a restore that may bring back what was revoked.
+func (w *world) restoreWarnings(backup []byte) (lint.Findings, error) {
+	plan, err := history.PlanRestore(bytes.NewReader(backup), history.RestoreOptions{
+		Credentials:    history.Restore,
+		Revocations:    w.Revocations(w.db()),
+		SealerOfBackup: w.Sealer.(*keyring.Keyring).SealerOfBackup,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return plan.Warnings, nil
+}
 
 func TestRestoreWarnsOfRevivedCredentials(t *testing.T) {
 	t.Parallel()
@@ -54,20 +69,21 @@ func TestRestoreWarnsOfRevivedCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for db, want := range map[*state.DB][]string{
-		w.db(): {
-			"the restore revives key default/deleted, which was deleted after the backup",
-			"the restore revives key default/expiring, which was given an earlier expiry after the backup",
-			"the restore revives key default/replaced, which was replaced after the backup",
-			"the restore revives secret default/s, which was replaced after the backup",
-			"the restore revives token ci, which was given other rights after the backup",
+	const reason = ", which was deleted, replaced or restricted after the backup"
+	for target, want := range map[*world][]string{
+		w: {
+			"the restore revives key default/deleted" + reason,
+			"the restore revives key default/expiring" + reason,
+			"the restore revives key default/replaced" + reason,
+			"the restore revives secret default/s" + reason,
+			"the restore revives token ci" + reason,
 		},
-		other.db(): {
+		other: {
 			"the backup is of another cluster, so it is unknown which of its keys and tokens were revoked after it; the restore makes these valid: " +
 				"key default/deleted, key default/expiring, key default/extended, key default/replaced, key default/tagged, token ci",
 		},
 	} {
-		got, err := history.RestoreWarnings(db, bytes.NewReader(backup.Bytes()), false)
+		got, err := target.restoreWarnings(backup.Bytes())
 		if diff := cmp.Diff(want, got.Messages()); diff != "" || err != nil {
 			t.Errorf("error %v; warnings (-want +got):\n%s", err, diff)
 		}
@@ -78,55 +94,17 @@ func TestRestoreWarnsOfRevivedCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	switch got, err := history.RestoreWarnings(w.db(), &empty, false); {
+	switch got, err := w.restoreWarnings(empty.Bytes()); {
 	case err != nil:
-		t.Errorf("RestoreWarnings for an empty backup: %v", err)
+		t.Errorf("warnings for an empty backup: %v", err)
 	case len(got) != 1:
-		t.Errorf("RestoreWarnings for an empty backup = %q, want one warning", got)
+		t.Errorf("warnings for an empty backup = %q, want one warning", got)
 	case !strings.Contains(got[0].Message, "has no resources"):
 		t.Errorf("warning for an empty backup = %q, want it to say that it has no resources", got[0].Message)
 	}
 
-	_, err := history.RestoreWarnings(w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9]), false)
+	_, err := w.restoreWarnings(backup.Bytes()[:backup.Len()-9])
 	if resource.CodeOf(err) != resource.ValidationFailed {
-		t.Errorf("RestoreWarnings for a truncated backup = %v, want ValidationFailed", err)
-	}
-}
-
-func TestRestoreNamesLiftedSuspensions(t *testing.T) {
-	t.Parallel()
-	consumer := func(name string, suspended bool) change.Change {
-		return put(&resource.Consumer{Name: name, Namespace: "default", Suspended: suspended})
-	}
-
-	w := newWorld(t)
-	w.mustApplyAs(
-		"",
-		consumer("active", false),
-		consumer("always", true),
-		consumer("paid", true),
-		consumer("unpaid", false),
-	)
-	var backup bytes.Buffer
-	if _, err := w.db().Backup(&backup, time.Now()); err != nil {
-		t.Fatal(err)
-	}
-
-	w.mustApplyAs(
-		"",
-		consumer("paid", false),
-		consumer("unpaid", true),
-		consumer("new", false),
-		consumer("spammer", true),
-	)
-
-	got, err := history.RestoreWarnings(w.db(), &backup, false)
-
-	want := []string{
-		"the restore deletes consumer default/spammer with its suspension, so it can sign up again",
-		"the restore lifts the suspension of consumer default/unpaid",
-	}
-	if diff := cmp.Diff(want, got.Messages()); diff != "" || err != nil {
-		t.Errorf("error %v; warnings (-want +got):\n%s", err, diff)
+		t.Errorf("warnings for a truncated backup = %v, want ValidationFailed", err)
 	}
 }
