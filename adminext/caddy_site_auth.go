@@ -18,7 +18,7 @@ import (
 func (s *Site) admitWithoutToken(r *http.Request) error {
 	user := authenticatedUser(r)
 	// A login by itself selects nobody: a provider such as Google lets everyone log in.
-	isAnyUserOfProvider := isLoggedInWithOIDC(r) && !allowlist.HasMatched(r.Context())
+	isAnyUserOfProvider := isLoggedInWithOIDC(r) && !isAllowlisted(r)
 	isAuthenticated := user != "" && !isAnyUserOfProvider
 
 	switch {
@@ -30,7 +30,7 @@ func (s *Site) admitWithoutToken(r *http.Request) error {
 			resource.Unauthorized,
 			"browsers may only use localhost or an IP address here: dgate_admin has no token",
 		)
-	case allowlist.HasMatched(r.Context()) || isLocal(r):
+	case isAllowlisted(r) || isLocal(r):
 		return nil
 	case isAnyUserOfProvider:
 		return forbidden(
@@ -77,4 +77,9 @@ func isRebindingSafe(hostport string) bool {
 	host := strings.ToLower((&url.URL{Host: hostport}).Hostname())
 	_, err := netip.ParseAddr(host)
 	return err == nil || host == "localhost" || strings.HasSuffix(host, ".localhost")
+}
+
+// isAllowlisted reports whether an earlier directive has found the client among those whom it admits.
+func isAllowlisted(r *http.Request) bool {
+	return caddyhttp.GetVar(r.Context(), allowlist.Variable) == allowlist.Match{}
 }

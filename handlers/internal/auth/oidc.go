@@ -399,7 +399,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	client.cookies.removeFrom(r)
 	caddyhttp.SetVar(r.Context(), "dgate.logout", &o.Logout) // for the console; a pointer needs no allocation
 	if len(o.Claims) > 0 {
-		allowlist.RecordMatch(r.Context())
+		caddyhttp.SetVar(r.Context(), allowlist.Variable, allowlist.Match{})
 	}
 	request.SetIdentity(r, o, identity.OfUser(claims))
 	setClaimHeaders(r, claims, o.Headers)

@@ -107,7 +107,7 @@ func (p *IP) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Ha
 	}
 
 	if p.selectsClientsOfSite {
-		allowlist.RecordMatch(r.Context())
+		caddyhttp.SetVar(r.Context(), allowlist.Variable, allowlist.Match{})
 	}
 	return next.ServeHTTP(w, r)
 }
