@@ -126,7 +126,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 			rec, ok := to.get(k)
 			want := map[string]string{
 				DataKey: "old", Job: "old", File: "old", Instances: "old", Revocation: "old",
-Part: "", PendingSchema: "",
+				Part: "", PendingSchema: "",
 			}
 			text, other := want[kind]
 			if !other {
