@@ -229,7 +229,7 @@ declare namespace DGate {
 		namespace: string;
 		/** Plan or tier, such as free or gold, for use in policies and metrics. */
 		plan?: string;
-		/** Respond with 403 to all keys of the consumer. Its keys and usage are kept. */
+		/** Respond with 403 to all keys of the consumer. Its keys and usage are kept. A PUT without this field keeps its value. */
 		suspended?: boolean;
 		/** Any JSON that modules read in ctx.consumer, up to 16 KiB. */
 		data?: any;
@@ -279,7 +279,7 @@ declare namespace DGate {
 	interface Policies {
 		/** Admits a request if one of several authentication methods accepts it: an API key or a token, or tokens of several issuers. The first method that accepts it sets the identity. Other requests get 401, or 403 if their credentials are valid but lack a required claim, plan or tag. */
 		"auth": {
-			/** The methods, in the order in which they are tried: a list of key-auth, jwt and authenticate steps, such as `[{"key-auth": {}}, {"jwt": {"issuer": "https://id.example.com/"}}]`. */
+			/** The methods, in the order in which they are tried: a list of key-auth, jwt and authenticate steps, such as `[{"key-auth": {}}, {"jwt": {"issuer": "https://id.example.com/", "audience": "shop"}}]`. */
 			any: unknown;
 			/** Admit requests without credentials as anonymous. Invalid credentials are still rejected. Default: false. */
 			optional?: boolean;
@@ -298,10 +298,10 @@ declare namespace DGate {
 			trust_unverified_email?: boolean;
 			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. */
 			headers?: Record<string, string>;
-			/** End WebSockets, event streams and gRPC calls at the time in the claim `exp` (seconds since 1970), if the hook returns one. Other responses are not interrupted. Default: false. */
+			/** When WebSockets, event streams and gRPC calls end, if the hook returns the claim `exp` (seconds since 1970): true for that time, false for never. Other responses are not interrupted. Default: an hour after `exp`. */
 			close_on_expiry?: boolean;
 		};
-		/** Admits requests that have the name and password of a user in an htpasswd file. Other requests get 401, and browsers ask for a password. */
+		/** Admits requests that have the name and password of a user in an htpasswd file. Other requests get 401, and browsers ask for a password. Open streams and WebSockets end when their user is removed, or gets another password. */
 		"basic-auth": {
 			/** Name of the secret that holds the htpasswd file. Hashes can be `$apr1$`, or bcrypt with a cost up to 14. */
 			secret: string;
@@ -385,7 +385,7 @@ declare namespace DGate {
 			tenants?: string | string[];
 			/** PEM certificates of the CAs to trust when connecting to the issuer. On a site, `{file./etc/ca.pem}` reads them from a file. Default: the system's CAs. */
 			ca?: string;
-			/** Accepted audiences (`aud`); one match is enough. Default: resource if it is set, else any. */
+			/** Accepted audiences (`aud`); one match is enough. `any` alone accepts tokens for all applications. A step that fetches its keys needs this option, `resource`, or a required claim that names the client: `aud`, `azp`, `client_id`, `appid` or `cid`. Default: resource if it is set, else not checked. */
 			audience?: string | string[];
 			/** URL of the protected API, such as `https://api.example.com/mcp`, for OAuth discovery (RFC 9728). The policy serves the metadata at `/.well-known/oauth-protected-resource/mcp`, which the route must match, and names it in `WWW-Authenticate`. */
 			resource?: string;
@@ -407,7 +407,7 @@ declare namespace DGate {
 			cookie?: string;
 			/** Allowed clock skew. Default: 1m. */
 			leeway?: string | number;
-			/** End WebSockets, event streams and gRPC calls when their token expires, at `exp` plus leeway. Other responses are not interrupted. Default: false. */
+			/** When WebSockets, event streams and gRPC calls end: true for `exp` plus leeway, false for never. Other responses are not interrupted. Default: an hour after `exp`. */
 			close_on_expiry?: boolean;
 		};
 		/** Admits requests that have the API key of a consumer; keys and consumers are resources of the dgate app. A request with no key, with several different keys, or with an unknown or expired key gets the same 401. A consumer without the required plan or tag gets 403. Open streams and WebSockets end when their key is no longer accepted. If a request has both a key and an unrelated bearer token, the token is forwarded to the upstream. */
@@ -435,7 +435,7 @@ declare namespace DGate {
 			max_body?: string | number;
 			/** Whether providers accept `stream_options`, the field that makes a Chat Completions stream report its usage. If false, the field is removed from requests. An entry of `models` can override it. Default: true. */
 			stream_options?: boolean;
-			/** Lets clients list, read, continue and delete the completions and responses that the provider has stored, including those of other clients. Default: clients can read, continue and delete only their own responses. */
+			/** Lets clients list, read, continue and delete the responses, files, batches and other data that the provider has stored, including those of other clients. Default: clients can read, continue and delete only their own responses. */
 			allow_stored?: boolean;
 		};
 		/** Sends a copy of each completed request to another server, and ignores the response. The copy has all request headers and `X-DGate-Mirror: true`; requests with that header are not mirrored again. */
@@ -465,11 +465,11 @@ declare namespace DGate {
 			ca?: string;
 			/** The OAuth client ID. */
 			client_id: string;
-			/** Name of the DGate secret that holds the client secret, of at least 16 characters unless cookie_secret is set. Required in resources, and not available on sites. Changes to the secret apply immediately. */
+			/** Name of the DGate secret that holds the client secret. Required in resources, and not available on sites. Changes to the secret apply immediately. */
 			secret?: string;
 			/** Send the client ID and secret in the body of token requests, even if the provider offers Basic authentication. LemonLDAP::NG needs this for a secret with characters such as `+`. Default: false. */
 			secret_in_body?: boolean;
-			/** Name of the DGate secret that encrypts the cookies, with at least 16 random characters. On a site, it is the value, such as `{env.COOKIE_SECRET}`. Whoever knows the value can be any user, and a new value ends all sessions. Default: the client secret. */
+			/** Name of the DGate secret that encrypts the cookies, with at least 16 random characters. On a site, it is the value, such as `{env.COOKIE_SECRET}`. Whoever knows the value can be any user, and a new value ends all sessions. Set it if gateways that are no cluster share sessions. Default: a key that the gateway generates. */
 			cookie_secret?: string;
 			/** Renew a session at the latest after this time, and end it if the provider refuses or has issued no refresh token. Default: after three quarters of the access token's lifetime. */
 			renew_after?: string | number;
@@ -501,7 +501,7 @@ declare namespace DGate {
 			cookie?: string;
 			/** Domain whose hosts share the session and its logout, such as `example.com`. Every subdomain receives the cookie, and can act as the user. Default: only the requested host. */
 			cookie_domain?: string;
-			/** End WebSockets, event streams and gRPC calls when the access token with which they began expires, or earlier at renew_after or max_session. Other responses are not interrupted. Default: false. */
+			/** When WebSockets, event streams and gRPC calls end: false for never, true for the expiry of the access token with which they began, or earlier at renew_after or max_session. Other responses are not interrupted. Default: at max_session, or else an hour after that expiry. */
 			close_on_expiry?: boolean;
 		};
 		/** Limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The `RateLimit-Policy`, `RateLimit` and `Retry-After` headers report the quota and when it resets. */
@@ -838,7 +838,7 @@ declare namespace DGate {
 
 	/** A client certificate verified against a CA that the site trusts (mutual TLS). */
 	interface ClientCertificate {
-		/** The subject, such as "CN=alice,O=example". It keeps only one CN, so identify users by `subjectDN`. */
+		/** The subject, such as "CN=alice,O=example". With several CNs, it equals `subjectDN`. */
 		readonly subject: string;
 		/** The whole subject in the form of RFC 4514, such as "CN=alice,CN=Users,DC=example". It may be empty. */
 		readonly subjectDN: string;
