@@ -2,6 +2,7 @@ package browser
 
 import (
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -229,4 +230,22 @@ func TestConsumerFormShowsSuspended(t *testing.T) {
 	p.await(`document.querySelector("[data-at=suspended]")?.checkVisibility()`)
 	p.await(`!document.querySelector("[data-at=suspended]").checked`)
 	p.texts(".more > summary", "More Data, Tags")
+}
+
+// A consumer without the field keeps its suspension, so the form must send false.
+func TestConsumerFormLiftsSuspension(t *testing.T) {
+	mark.Thorough(t)
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	put(t, c, "consumer/default/ada", `{"suspended": true}`)
+
+	p := openConsole(t, b, c.Site)
+	p.show("#/consumer/default/ada")
+	p.await(`document.querySelector("[data-at=suspended]")?.checked`)
+	p.press("[data-at=suspended]", "")
+	p.save()
+	if got := get(t, c, "consumer/default/ada"); strings.Contains(got, `"suspended":true`) {
+		t.Errorf("got %s, want a consumer that is not suspended", got)
+	}
 }
