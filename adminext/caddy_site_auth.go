@@ -10,6 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/internal/auth/allowlist"
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -19,18 +20,20 @@ func (s *Site) admitWithoutToken(r *http.Request) error {
 	user := authenticatedUser(r)
 	// A login by itself selects nobody: a provider such as Google lets everyone log in.
 	isAnyUserOfProvider := isLoggedInWithOIDC(r) && !isAllowlisted(r)
-	isAuthenticated := user != "" && !isAnyUserOfProvider
+	isAuthenticated := user != "" && !isAnyUserOfProvider && !isUserOfAPI(r)
+	isNearby := isAllowlisted(r) || isLocal(r)
+	mayBeRebound := fromBrowser(r) && !isRebindingSafe(r.Host) // an attacker's page has no credentials
 
 	switch {
 	case isAuthenticated || hasPassedForwardAuth(r) || s.certificates.authenticates(r):
 		return nil
-	case user == "" && fromBrowser(r) && !isRebindingSafe(r.Host): // an attacker's page has no credentials
+	case isNearby && mayBeRebound:
 		return errorWithStatus(
 			http.StatusForbidden,
 			resource.Unauthorized,
 			"browsers may only use localhost or an IP address here: dgate_admin has no token",
 		)
-	case isAllowlisted(r) || isLocal(r):
+	case isNearby:
 		return nil
 	case isAnyUserOfProvider:
 		return forbidden(
@@ -41,10 +44,17 @@ func (s *Site) admitWithoutToken(r *http.Request) error {
 	return errFirstTokenNeeded()
 }
 
+// isUserOfAPI reports whether dgate_jwt or dgate_key_auth has identified the client. They guard an API on the same
+// site, whose customers are no administrators.
+func isUserOfAPI(r *http.Request) bool {
+	holder, ok := caddyhttp.GetVar(r.Context(), "dgate.trace").(identity.ClaimsHolder)
+	return ok && !isLoggedInWithOIDC(r) && (holder.VerifiedClaims() != nil || holder.HasConsumer())
+}
+
 // hasOuterAuth reports whether a handler that is not DGate's has accepted the request, so that its bearer token may be
 // that handler's. The tokens that dgate_jwt accepts are those of an API's users.
 func hasOuterAuth(r *http.Request) bool {
-	return hasPassedForwardAuth(r) || (authenticatedUser(r) != "" && verifiedClaimsOf(r) == nil)
+	return hasPassedForwardAuth(r) || (authenticatedUser(r) != "" && verifiedClaimsOf(r) == nil && !isUserOfAPI(r))
 }
 
 // hasPassedForwardAuth reports whether a proxy has asked another server about the request, and has got a 2xx status.

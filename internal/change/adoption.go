@@ -128,7 +128,7 @@ func fillOrigins(r *state.Reader, takeovers map[resource.Key]*takeover) error {
 			switch deployed, err := txIsDeployment(); {
 			case err != nil:
 				return err
-			case deployed:
+			case deployed || tx.IsFromAnyFile():
 				t.origin = writtenByFiles
 				unknown--
 			case !revision.Before.Exists():

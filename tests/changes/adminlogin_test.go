@@ -17,7 +17,7 @@ func TestAdminBehindLogin(t *testing.T) {
 	g := fixture.Start(
 		t,
 		harness.Replace(fixture.SiteOptions, "grace_period", "dgate {\nstorage memory\n}\ngrace_period")+`
-		@login not host anyone.test tokens.test open.test
+		@login not host anyone.test tokens.test keys.test open.test
 		dgate_oidc @login {
 			issuer `+provider.URL+`
 			client_id shop
@@ -34,10 +34,16 @@ func TestAdminBehindLogin(t *testing.T) {
 		dgate_jwt @tokens {
 			audience shop
 			issuer `+provider.URL+`
+			cookie token
 		}
+		@keys host keys.test
+		dgate_key_auth @keys
 		dgate_admin
 	}`,
 	)
+
+	g.Put("consumer", "ada", fields{})
+	g.Put("key", "ada", fields{"consumer": "ada", "value": fixture.AdaKey})
 
 	jar, _ := cookiejar.New(nil)
 	status, _, err := fixture.ClientKinds["a request"](
@@ -63,9 +69,11 @@ func TestAdminBehindLogin(t *testing.T) {
 		{write, "admin.test", "cross-site", session, 403, "cross-origin"},
 		{read, "admin.test", "same-origin", "Cookie: a=b", 401, ""},
 		{read, "anyone.test", "same-origin", session, 403, "a login alone gives no access"},
-		{read, "open.test", "same-origin", session, 403, "browsers may only use localhost"},
+		{read, "open.test", "same-origin", session, 401, "token"}, // so that the console asks for one
 		// The tokens of an API's users are not admin tokens.
 		{read, "tokens.test", "same-origin", "Authorization: Bearer " + provider.Token(""), 401, "unknown or deleted"},
+		{read, "tokens.test", "same-origin", "Cookie: token=" + provider.Token(""), 401, "token"},
+		{read, "keys.test", "same-origin", "X-API-Key: " + fixture.AdaKey, 401, "token"},
 	} {
 		method, path, _ := strings.Cut(tt.request, " ")
 		name, value, _ := strings.Cut(tt.credential, ": ")

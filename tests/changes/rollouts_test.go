@@ -86,7 +86,8 @@ func TestRehearsalOfUntestedChanges(t *testing.T) {
 		g.CLI("candidate", "abort")
 	}
 
-	fixture.WriteFile(t, g.Caddy, "new.yaml", "consumers: [{name: s, plan: gold}]")
+	fixture.WriteFile(t, g.Caddy, "new.yaml", "consumers: [{name: s, plan: gold}]\n"+
+		"keys: [{name: s, consumer: s, literal: true, value: "+key+"}]")
 	for name, want := range map[string]string{"consumer/s": "verdict: unchanged", "s": "such as consumer/default/s"} {
 		g.WantText(name, g.CLI("apply", "-f", "new.yaml", "--rehearse", "1s", "--accept-untested", name), want)
 	}

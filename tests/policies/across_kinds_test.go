@@ -220,7 +220,7 @@ func exportAndReapply(t *testing.T, all []*crossing) (changed, deleted map[*cros
 	}
 	changed = apply()
 	for _, c := range slices.Backward(all) {
-		if crossedKinds[c.kind.Name].sealed == "" {
+		if crossedKinds[c.kind.Name].sealed == "" && !c.kind.IsCredential { // no file undoes a revocation
 			c.command(t, "delete", "x")
 		}
 	}
@@ -328,5 +328,5 @@ func deleteAndRestore(t *testing.T, all []*crossing) {
 	for _, c := range slices.Backward(all) {
 		c.command(t, "delete", "x")
 	}
-	all[0].run(t, "restore", file, "--yes")
+	all[0].run(t, "restore", file, "--yes", "--credentials", "restore")
 }

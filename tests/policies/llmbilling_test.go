@@ -55,6 +55,17 @@ func TestLLMTimeouts(t *testing.T) {
 	awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{"slow": {Input: 26}, "fast": g.Main.Reported("fast")})
 }
 
+// Only the path that the provider gets can name its stored data.
+func TestLLMRoutePrefixIsNoStoredData(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartWithKey(t, fixture.Caddyfile)
+	g.Service("up", fields{}, harness.NewUpstream(t, "provider", harness.HTTP).URL+"/v1")
+	g.On("/agents/*", fields{"stripPath": true, "use": []any{fixture.With("llm", fields{})}})
+	g.Expect(`
+		200 GET /agents/models/small
+		403 GET /agents/files`)
+}
+
 // TestLLMOrdinaryCalls: calls without a model, and uploads, reach the provider unchanged and are charged.
 func TestLLMOrdinaryCalls(t *testing.T) {
 	t.Parallel()

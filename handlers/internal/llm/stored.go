@@ -90,11 +90,19 @@ func storedDataForbidden() error {
 			"You can read and delete your own responses; other access needs its option allow_stored.")
 }
 
-// rejectSharedData rejects a request for the provider's files, batches and the like. It checks both the request's own
-// path and the paths at which the upstream would get it.
+// rejectSharedData rejects a request for the provider's files, batches and the like. It checks the paths at which the
+// upstream would get it, if they are known, because a route's own prefix may well be /agents or /batch.
 func (l *LLM) rejectSharedData(r *http.Request) error {
+	if l.allowsForeignStored() {
+		return nil
+	}
+	paths := upstreamPaths(r)
+	if len(paths) == 0 {
+		paths = []string{r.URL.Path}
+	}
+
 	isShared := func(path string) bool { return llmapi.IsSharedData(r.Method, path) }
-	if l.allowsForeignStored() || (!isShared(r.URL.Path) && !slices.ContainsFunc(upstreamPaths(r), isShared)) {
+	if !slices.ContainsFunc(paths, isShared) {
 		return nil
 	}
 	return policy.Reject(http.StatusForbidden,

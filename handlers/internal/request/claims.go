@@ -6,4 +6,7 @@ import "github.com/dgate-io/caddy-dgate/internal/auth/identity"
 // method through [identity.ClaimsHolder], on the request variable [stateKey].
 func (s *State) VerifiedClaims() identity.Claims { return s.Script.Identity.Claims }
 
+// HasConsumer implements [identity.ClaimsHolder].
+func (s *State) HasConsumer() bool { return s.Script.Identity.Consumer != nil }
+
 var _ identity.ClaimsHolder = (*State)(nil)

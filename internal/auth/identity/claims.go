@@ -14,6 +14,8 @@ import (
 type ClaimsHolder interface {
 	// VerifiedClaims returns the claims of the user, or nil.
 	VerifiedClaims() Claims
+	// HasConsumer reports whether the request has a valid API key.
+	HasConsumer() bool
 }
 
 // Claims are what an issuer says about a user, as decoded JSON with numbers of type [json.Number]. Requests with the

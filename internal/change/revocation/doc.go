@@ -19,6 +19,7 @@
 //   - grant.go: which grants a change revokes and lifts
 //   - ledger.go: what has happened to each grant; ledger_history.go: reading that from the history
 //   - without.go: taking the revoked grants out of one resource; htpasswd.go: the same for lines
+//   - renames.go: the revocations of a resource that files rename
 //   - lists.go: the revocation lists of domains
 //   - manual.go: recording a manual change
 //   - records.go: the stored form

@@ -72,14 +72,17 @@ type credential struct {
 	key       resource.Key
 	hash      string
 	expiresAt *resource.Time
-	token     *resource.Token // nil for a key
+
+	// One of these is set.
+	apiKey *resource.APIKey
+	token  *resource.Token
 }
 
 // credentialOf returns nil unless obj is a key or a token.
 func credentialOf(obj resource.Object) *credential {
 	switch o := obj.(type) {
 	case *resource.APIKey:
-		return &credential{key: o.Key(), hash: o.Hash, expiresAt: &o.ExpiresAt}
+		return &credential{key: o.Key(), hash: o.Hash, expiresAt: &o.ExpiresAt, apiKey: o}
 	case *resource.Token:
 		return &credential{key: o.Key(), hash: o.Hash, expiresAt: &o.ExpiresAt, token: o}
 	}
@@ -105,6 +108,26 @@ func (c *credential) exceeds(other *credential) bool {
 	isMissing := func(namespace string) bool { return !slices.Contains(other.token.Namespaces, namespace) }
 	hasMoreNamespaces := !other.token.CoversAllNamespaces() && slices.ContainsFunc(c.token.Namespaces, isMissing)
 	return hasMoreNamespaces || !includesRole(other.token.Role, c.token.Role)
+}
+
+// limitRightsTo takes from a token the rights that other lacks. If they have no role or no namespace in common, it gets
+// those of other.
+func (c *credential) limitRightsTo(other *credential) {
+	if !c.exceeds(other) {
+		return
+	}
+	if !includesRole(other.token.Role, c.token.Role) {
+		c.token.Role = other.token.Role
+	}
+	if other.token.CoversAllNamespaces() {
+		return
+	}
+
+	isMissing := func(namespace string) bool { return !slices.Contains(other.token.Namespaces, namespace) }
+	c.token.Namespaces = slices.DeleteFunc(slices.Clone(c.token.Namespaces), isMissing)
+	if len(c.token.Namespaces) == 0 {
+		c.token.Namespaces = other.token.Namespaces
+	}
 }
 
 // includesRole reports whether role allows all that other does.

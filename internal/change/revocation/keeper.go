@@ -72,9 +72,16 @@ func (k Keeper) Review(objects []resource.Object, deletions []resource.Key) (*Re
 	if err != nil {
 		return nil, err
 	}
-	l.isBeingDeleted = func(key resource.Key) bool { return slices.Contains(deletions, key) }
+	isDeleted := map[resource.Key]bool{}
+	for _, key := range deletions {
+		isDeleted[key] = true
+	}
+	l.isBeingDeleted = func(key resource.Key) bool { return isDeleted[key] }
 	l.stored = maps.Clone(stored)
 	review.records = l.records
+	if err := l.inheritSuspensions(objects); err != nil {
+		return nil, err
+	}
 
 	for i, obj := range objects {
 		if _, needsLook := stored[obj.Key()]; needsLook {

@@ -51,6 +51,103 @@ func TestFilesApplyTheRestAndSaySo(t *testing.T) {
 	}
 }
 
+func TestFilesCanStillTakeRights(t *testing.T) {
+	s := siteWithAda(t)
+	inNamespaces := func(name string, value int, role string, namespaces ...string) *resource.Token {
+		limited := token(name, value, role)
+		limited.Namespaces = namespaces
+		return limited
+	}
+
+	s.apply("file", &resource.Namespace{Name: "shop"},
+		token("replaced", 0, "admin"), inNamespaces("lowered", 1, "write", "default", "shop"))
+	s.apply("command", token("replaced", 2, "admin"), inNamespaces("lowered", 1, "keys", "default", "shop"))
+	s.apply("file", inNamespaces("replaced", 0, "read", "shop"), inNamespaces("lowered", 1, "write", "shop"))
+
+	var got []string
+	for _, obj := range s.list("token") {
+		stored := obj.(*resource.Token)
+		got = append(got, fmt.Sprint(stored.Name, " ", stored.Hash[63:], " ", stored.Role, " ", stored.Namespaces))
+	}
+	if want := []string{"lowered 2 keys [shop]", "replaced 3 read [shop]"}; !slices.Equal(got, want) {
+		t.Errorf("got the tokens %q, want %q", got, want)
+	}
+}
+
+func TestKeptRevocationsGiveNoWarning(t *testing.T) {
+	s := siteWithAda(t)
+	tagged := apiKey("replaced", 1)
+	tagged.Tags = []string{"laptop"}
+	files := []any{resource.InProject(apiKey("expired", 0), "shop"), resource.InProject(tagged, "shop")}
+	s.apply("file", files...)
+	s.apply("command", expired(apiKey("expired", 0)), apiKey("replaced", 2))
+
+	if got := s.apply("file", files...).Warnings; len(got) > 0 {
+		t.Errorf("got the warnings %q, want none", got)
+	}
+	s.wantAllowed("after the files", "key 3")
+}
+
+func TestRenamingUndoesNoRevocation(t *testing.T) {
+	s := siteWithAda(t)
+	keyOf := func(owner string) *resource.APIKey {
+		key := apiKey("of-bob", 5)
+		key.Consumer = owner
+		return key
+	}
+	ada, bob := passwordLine("ada", 0), passwordLine("bob", 0)
+
+	s.apply("file",
+		consumer("bob", false), keyOf("bob"), apiKey("a", 0), secret("staff", ada+bob), secret("signing", "one"))
+	s.apply("command", consumer("bob", true), apiKey("a", 1), secret("staff", ada), secret("signing", "two"))
+
+	renamed := []any{
+		consumer("robert", false), keyOf("robert"), apiKey("b", 0), secret("users", ada+bob), secret("token", "one"),
+	}
+	want := []string{"key 2", "key 6", "secret token two", "secret users " + strings.TrimSpace(ada)}
+	s.apply("file", append(renamed,
+		consumer("bob", true).Key(), apiKey("a", 0).Key(), secret("staff", "").Key(), secret("signing", "").Key())...)
+	s.wantAllowed("after the renaming", want...)
+
+	s.forget()
+	s.apply("file", renamed...)
+	s.apply("file", secret("unrelated", "one"))
+	s.wantAllowed("later", slices.Insert(want, 3, "secret unrelated one")...)
+}
+
+// Files of an earlier release could lift a suspension. The history then shows that it is over.
+func TestRevocationThatFilesHaveUndoneIsOver(t *testing.T) {
+	t.Parallel()
+	s := newSiteBeforeUpgrade(t, keyring.NewKEK())
+	s.apply("command", consumer("bob", true))
+	lift, err := state.Put(consumer("bob", false), state.Condition{})
+	s.must(err)
+	s.must(s.store.Apply(state.Command{Ops: []state.Op{lift}, Origin: &state.Origin{Source: "file"}}).Err)
+
+	s.finishUpgrade()
+	s.apply("file", consumer("bob", true))
+	s.apply("file", consumer("bob", false))
+	s.wantAllowed("after files have lifted their own suspension", "consumer bob")
+}
+
+func TestSecretsCanBeStoredAfterDroppingUnreadable(t *testing.T) {
+	s := siteWithAda(t)
+	s.apply("file", secret("signing", "one"))
+	s.apply("command", secret("signing", "two"))
+
+	moved := newSite(t, keyring.NewKEK())
+	var readable bytes.Buffer
+	dropped, err := moved.keys.DropUnreadable(&readable, bytes.NewReader(s.backup()))
+	s.must(err)
+	if want := []string{"revocation default/secret/signing", "secret default/signing"}; !slices.Equal(dropped, want) {
+		t.Errorf("got %q dropped, want %q", dropped, want)
+	}
+
+	moved.restore(readable.Bytes(), "")
+	moved.apply("file", secret("signing", "two"))
+	moved.wantAllowed("after the files", "secret signing two")
+}
+
 func TestOwnPutLiftsRevocation(t *testing.T) {
 	s := siteWithAda(t)
 	s.apply("file", apiKey("a", 0))

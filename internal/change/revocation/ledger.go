@@ -19,6 +19,8 @@ type ledger struct {
 	deletedByHand map[resource.Key]bool
 	// isBeingDeleted holds for the resources that the change under review deletes.
 	isBeingDeleted func(resource.Key) bool
+	// revokedSecrets caches the secrets that have revoked grants.
+	revokedSecrets map[resource.Key]bool
 	// deletedNamespaces has those that have been deleted, even if they exist again.
 	deletedNamespaces map[string]bool
 }
@@ -34,13 +36,11 @@ type fate struct {
 
 func (f fate) isKnown() bool { return f.holder != resource.Key{} }
 
-// familyOf returns a key that is equal for resources whose revocations can affect each other. The domains of a
-// namespace share their lists.
+// familyOf returns a key that is equal for resources whose revocations can affect each other: those of one kind in one
+// namespace, because files may rename them.
 func familyOf(key resource.Key) resource.Key {
-	if key.Kind == "domain" {
-		key.Name = ""
-	}
-	return scopeOf(key)
+	key.Name = ""
+	return key
 }
 
 // readLedger reads the fates of the grants of the resources for which isWanted holds.

@@ -62,7 +62,11 @@ func (l *ledger) enter(e event) error {
 			l.fates[g] = fate{holder: e.key, time: e.time, isByHand: revokes}
 		}
 	}
-	if !e.isFromFile && lifts(revokes, after) {
+	if c := credentialOf(after); c != nil && e.isFromFile && len(t.given) > 0 {
+		t.given = []grant{c.grant(aspectValue)} // files that rename a key keep its restrictions
+	}
+	// What files of an earlier release have brought back is in use again, so that lifts the revocation too.
+	if lifts(revokes, after) {
 		for _, g := range t.given {
 			delete(l.fates, g)
 		}
@@ -72,8 +76,8 @@ func (l *ledger) enter(e event) error {
 	return nil
 }
 
-// lifts reports whether a manual change lifts the revocations of the grants that it gives. It does not if it only
-// deletes what files have created, in a revert. after is nil for a deletion.
+// lifts reports whether a change lifts the revocations of the grants that it gives. A deletion does so only if it is by
+// hand, and no revert of files. after is nil for a deletion.
 func lifts(revokes bool, after resource.Object) bool { return revokes || after != nil }
 
 // forgetNamespace drops what is known about the resources of a deleted namespace.

@@ -195,6 +195,11 @@ func (r *Restore) without(obj, stored resource.Object) (remainder, error) {
 		return result, err
 	}
 
+	// A replacement may belong to another consumer than the backup says.
+	if c := credentialOf(result.object); c != nil && c.hash != credentialOf(obj).hash {
+		result.object = stored
+	}
+
 	kept, _ := WithRevocationsOf(stored, cmp.Or(result.object, obj))
 	if kept != nil {
 		result.hasRevocation = true
@@ -282,10 +287,14 @@ func (r *Restore) newerResources(kind string) (objects []resource.Object, _ erro
 	return objects, err
 }
 
-// restoresTokenWith reports whether the backup has a token with a hash. No two tokens may have the same.
+// restoresTokenWith reports whether a token of the backup gets a hash. No two tokens may have the same.
 func (r *Restore) restoresTokenWith(hash string) bool {
 	return slices.ContainsFunc(r.backup.Records, func(rec state.Record) bool {
-		token := as[resource.Token](r.inBackup[rec.Key])
+		obj, isReplaced := r.replacements[rec.Key]
+		if !isReplaced {
+			obj = r.inBackup[rec.Key]
+		}
+		token := as[resource.Token](obj)
 		return token != nil && token.Hash == hash
 	})
 }

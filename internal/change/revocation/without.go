@@ -30,7 +30,7 @@ func (l *ledger) without(listed resource.Object) (remainder, error) {
 
 	switch listed := listed.(type) {
 	case *resource.Secret:
-		return l.secretWithout(listed, as[resource.Secret](stored)), nil
+		return l.secretWithout(listed, as[resource.Secret](stored))
 	case *resource.Consumer:
 		return l.consumerWithout(listed, as[resource.Consumer](stored))
 	case *resource.Domain:
@@ -52,14 +52,32 @@ func (l *ledger) credentialWithout(listed, stored resource.Object) (remainder, e
 
 	// A value that was only restricted stays away too once files have deleted it, because its limits are gone.
 	revoked := slices.DeleteFunc(transitionOf(nil, listed).given, func(g grant) bool { return !l.isRevoked(g) })
-	isHidden := l.keeper.Sealer == nil
-	switch {
-	case stored == nil && (len(revoked) > 0 || l.mayHaveRevokedValue(wanted.key, isHidden)):
-		return remainderOf(nil, revoked...), nil
-	case len(revoked) > 0: // its replacement stays as it is
-		return remainderOf(resource.InProject(stored, listed.Metadata().Project), revoked...), nil
+	if len(revoked) == 0 {
+		isHidden := l.keeper.Sealer == nil
+		return remainder{hasRevocation: stored == nil && l.mayHaveRevokedValue(wanted.key, isHidden)}, nil
 	}
-	return remainder{}, nil
+
+	if stored == nil {
+		if stored, err = l.formerCredential(revoked[0]); stored == nil || err != nil {
+			return remainderOf(nil, revoked...), err
+		}
+	}
+	return remainderOf(withValueOf(credentialOf(stored), listed), revoked...), nil
+}
+
+// withValueOf returns a listed key or token with the value that has replaced its own. The expiry belongs to the value.
+// The files can still take rights from it, but add none.
+func withValueOf(replacement *credential, listed resource.Object) resource.Object {
+	merged := resource.Clone(listed)
+	c := credentialOf(merged)
+	if c.token != nil {
+		c.token.Hash = replacement.hash
+	} else {
+		c.apiKey.Hash = replacement.hash
+	}
+	*c.expiresAt = *replacement.expiresAt
+	c.limitRightsTo(replacement)
+	return merged
 }
 
 // credentialWithHash returns the stored key or token that has the value of c under any name, or nil.
@@ -88,8 +106,7 @@ func (l *ledger) withRestrictions(listed resource.Object, live *credential) rema
 		revoked = append(revoked, c.grant(aspectExpiry))
 	}
 	if c.exceeds(live) && l.isRevoked(c.grant(aspectRights)) {
-		c.token.Role = live.token.Role
-		c.token.Namespaces = live.token.Namespaces
+		c.limitRightsTo(live)
 		revoked = append(revoked, c.grant(aspectRights))
 	}
 
@@ -99,19 +116,28 @@ func (l *ledger) withRestrictions(listed resource.Object, live *credential) rema
 	return remainderOf(restricted, revoked...)
 }
 
-func (l *ledger) secretWithout(listed, stored *resource.Secret) remainder {
+func (l *ledger) secretWithout(listed, stored *resource.Secret) (_ remainder, err error) {
 	isHidden := l.keeper.Sealer == nil || listed.Data == resource.Redacted
 	if stored == nil && l.mayHaveRevokedValue(listed.Key(), isHidden) {
-		return remainderOf(nil)
+		return remainderOf(nil), nil
 	}
 	if isHidden {
-		return remainder{}
+		return remainder{}, nil
 	}
 
+	if stored == nil {
+		if stored, err = l.inheritFromFormerSecret(listed); err != nil {
+			return remainder{}, err
+		}
+	}
 	if entries, _ := password.ParseHtpasswd(listed.Data); len(entries) > 0 {
-		return l.htpasswdWithout(listed, stored)
+		return l.htpasswdWithout(listed, stored), nil
 	}
+	return l.valueWithout(listed, stored), nil
+}
 
+// valueWithout is [ledger.without] for a secret that is no htpasswd file.
+func (l *ledger) valueWithout(listed, stored *resource.Secret) remainder {
 	value := newGrant(listed.Key(), aspectValue, listed.Data)
 	switch {
 	case !l.isRevoked(value):

@@ -34,7 +34,8 @@ func IsSharedData(method, path string) bool {
 	if method == http.MethodPost && kindsOfPOSTRequests[segments[last]] != Other {
 		return last >= 2 && segments[last-2] == "threads" && !versionSegment.MatchString(segments[last-1])
 	}
-	if segments[last] == "models" {
+	callsTunedModel := method == http.MethodPost && strings.HasSuffix(segments[last], "generatecontent")
+	if segments[last] == "models" || callsTunedModel {
 		return false
 	}
 
@@ -44,6 +45,8 @@ func IsSharedData(method, path string) bool {
 		name, _, _ := strings.Cut(segments[i], ":") // Google appends actions, as in files:register
 		switch {
 		case name == "models": // the rest is a model's name
+			return false
+		case name == "realtime": // its sessions are short-lived tokens, not stored data
 			return false
 		case slices.Contains(privateCollections, name):
 			return i == last && method != http.MethodPost

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
@@ -43,6 +45,9 @@ func (d *dropper) edit(header state.SnapshotHeader, records []state.Record) ([]s
 		_, err := d.keyring.decryptBackupKey(first.Data, d.keks, header.SealID, first.Key.Name)
 		d.isUnreadable[first.Key.Name] = err != nil
 	}
+	if first.Key.Kind == state.Revocation {
+		return d.dropIfUnreadable(first), nil
+	}
 	if !mayBeSealed(first.Key.Kind) {
 		return records, nil
 	}
@@ -62,6 +67,17 @@ func (d *dropper) edit(header state.SnapshotHeader, records []state.Record) ([]s
 		d.dropped = append(d.dropped, first.Key.String())
 		return nil, nil
 	}
+}
+
+// dropIfUnreadable drops the record of revoked values if it cannot be decrypted. It would keep files from storing its
+// resource with any value. Such a record blocks nothing else, so it does not count as a user of its data key.
+func (d *dropper) dropIfUnreadable(revocation state.Record) (kept []state.Record) {
+	digests, isSealed := parseSealed(gjson.GetBytes(revocation.Data, "digests").Str)
+	if isSealed && d.isUnreadable[digests.dataKey] {
+		d.dropped = append(d.dropped, revocation.Key.String())
+		return nil
+	}
+	return []state.Record{revocation}
 }
 
 // findUnreadable returns the names of the records that have a value which cannot be decrypted.
