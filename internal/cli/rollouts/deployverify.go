@@ -142,6 +142,7 @@ func (v *verification) run(ctx context.Context) error {
 
 // runCommand runs the command until it exits. After an error, it may still be running.
 func (v *verification) runCommand(ctx context.Context) (err error) {
+	//nolint:forbidigo // the command inherits the caller's environment, which has no variable of --envfile
 	env := append(withoutAdminCredentials(os.Environ()), tokenVariable+"="+v.token)
 	if v.command, err = startShellCommand(v.verifyCommand, env, v.Stderr); err != nil {
 		return fmt.Errorf("start the command of --verify: %w", err)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// AnyAudience, as the only audience of a jwt step, accepts tokens whatever application they were issued for.
+// AnyAudience is the audience with which a jwt step accepts tokens, whatever application they were issued for.
 const AnyAudience = "any"
 
 // clientClaims are the claims in which providers name the application that a token was issued for.
