@@ -316,7 +316,7 @@ declare namespace DGate {
 			ttl?: string | number;
 			/** How long stale responses are served during revalidation, or if the upstream fails. Default: their stale-while-revalidate and stale-if-error directives. */
 			stale?: string | number;
-			/** How long a request waits for the response that another request is fetching, before it goes to the upstream itself. Default: no limit. */
+			/** How long requests wait without progress for the response that another is fetching, before one of them fetches it again. If it is set, they also wait no longer for a body that goes on. Default: 5s. */
 			max_wait?: string | number;
 			/** Memory limit for stored responses. Default: 64 MiB. */
 			size?: string | number;

@@ -38,8 +38,8 @@ type Cache struct {
 	// stale-while-revalidate and stale-if-error directives.
 	Stale caddy.Duration `json:"stale,omitempty"`
 
-	// How long a request waits for the response that another request is fetching, before it goes to the upstream
-	// itself. Default: no limit.
+	// How long requests wait without progress for the response that another is fetching, before one of them fetches it
+	// again. If it is set, they also wait no longer for a body that goes on. Default: 5s.
 	MaxWait caddy.Duration `json:"max_wait,omitempty"`
 
 	// Memory limit for stored responses. Default: 64 MiB.

@@ -38,9 +38,9 @@
 // Concurrent misses for one key form a flight: one request fetches, and the others wait for its entry. If there is
 // none, each is forwarded by itself. To spare later requests that useless wait, the key then has no flights for two
 // minutes, or until a fresh response is stored. A 5xx status or a body that breaks off does not have this effect.
-// Requests stop waiting after max_wait, or once the fetch has lost its client and its body has been silent for a
-// minute. If the header shows that a response is personal, the requests with other credentials stop waiting at once,
-// and for two minutes each set of credentials has flights of its own.
+// If a flight makes no progress for max_wait, one waiting request starts another, with twice the patience, and the rest
+// move there. The first entry serves both. If the header shows that a response is personal, the requests with other
+// credentials stop waiting at once, and for two minutes each set of credentials has flights of its own.
 //
 // # Example
 //

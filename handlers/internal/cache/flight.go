@@ -30,7 +30,9 @@ type flight struct {
 	// invalidated closes the flight to new requests, which must not get a response from before the invalidation.
 	invalidated atomic.Bool
 
+	began    time.Time
 	lastData atomic.Pointer[time.Time] // when the response last made progress; nil before its header
+	patience time.Duration             // how long requests wait for progress, before one of them fetches again
 
 	closed     chan struct{} // closed once new requests no longer find the flight
 	isClosed   bool          // store.mu guards it
@@ -38,15 +40,16 @@ type flight struct {
 
 	once   sync.Once
 	done   chan struct{}
-	entry  *entry // the result for the waiting requests; nil if each must be forwarded
-	result string // cacheHit or cacheStale
+	shared chan struct{} // closed with done, if there is an entry
+	entry  *entry        // the result for the waiting requests; nil if each must be forwarded
+	result string        // cacheHit or cacheStale
 }
 
 // joinOrStartFlight returns the flight to wait for, or starts one that the caller leads. v has the responses that are
 // stored for k, or is nil. Their Vary header tells which of the request headers h matter. credentialsHash is
-// that of the caller's request.
+// that of the caller's request, and patience that of a new flight.
 func (s *cacheStore) joinOrStartFlight(
-	k cacheKey, v *variants, h http.Header, credentialsHash uint64,
+	k cacheKey, v *variants, h http.Header, credentialsHash uint64, patience time.Duration,
 ) (f *flight, leads bool) {
 	key := flightKey{cacheKey: k}
 	if v != nil && len(v.entries) > 0 {
@@ -71,6 +74,9 @@ func (s *cacheStore) joinOrStartFlight(
 		personal:        make(chan struct{}),
 		closed:          make(chan struct{}),
 		done:            make(chan struct{}),
+		shared:          make(chan struct{}),
+		began:           time.Now(),
+		patience:        patience,
 	}
 	s.flights[key] = f
 	return f, true
@@ -98,12 +104,7 @@ func (f *flight) excludes(credentialsHash uint64) <-chan struct{} {
 
 // hasExcluded reports whether the channel of [flight.excludes] is closed.
 func (f *flight) hasExcluded(credentialsHash uint64) bool {
-	select {
-	case <-f.excludes(credentialsHash):
-		return true
-	default:
-		return false
-	}
+	return credentialsHash != f.credentialsHash && f.isPersonal()
 }
 
 // releaseWaiters lets the waiting requests ask the upstream themselves.
@@ -119,7 +120,35 @@ func (f *flight) complete(e *entry, result string) {
 		f.entry = e
 		f.result = result
 		close(f.done)
+		if e != nil {
+			close(f.shared)
+		}
 	})
+}
+
+// shareResultWith gives the entry of whichever flight completes first to the other, unless that is only for some
+// requests, or may be outdated. It returns when one has completed.
+func (f *flight) shareResultWith(other *flight) {
+	first, second := f, other
+	select {
+	case <-f.done:
+	case <-other.done:
+		first, second = other, f
+	}
+
+	if first.entry != nil && !first.isPersonal() && !first.invalidated.Load() {
+		second.complete(first.entry, first.result)
+	}
+}
+
+// isPersonal reports whether [flight.turnPersonal] has been called.
+func (f *flight) isPersonal() bool {
+	select {
+	case <-f.personal:
+		return true
+	default:
+		return false
+	}
 }
 
 // close lets new requests start another flight. Those that have joined this one go on waiting.
@@ -146,11 +175,10 @@ func (f *flight) noteProgress() {
 
 func (f *flight) hasHeader() bool { return f.lastData.Load() != nil }
 
-// silence returns how long the body has made no progress. It is 0 before the header, for which the service has
-// timeouts.
+// silence returns how long the response has made no progress.
 func (f *flight) silence() time.Duration {
 	if !f.hasHeader() {
-		return 0
+		return time.Since(f.began)
 	}
 	return time.Since(*f.lastData.Load())
 }

@@ -126,7 +126,7 @@ func (c *Cache) serveSafe(
 		credentialsHash: credentialsHash,
 	}
 	if stored != nil && now.Before(stored.noCollapseUntil) {
-		miss.endsWithClient = c.MaxWait > 0 // the URL may be a feed; see fetch.runAfterMaxWait
+		miss.endsWithClient = c.MaxWait > 0 // the URL may be a feed; see fetch.runBesideFeed
 		return miss.run(w, r, next)
 	}
 	if isUncollapsible(r, cached) {
@@ -187,7 +187,8 @@ func (c *Cache) revalidateInBackground(
 		credentialsHash = request.CredentialsHash(r.Header)
 	}
 
-	flight, isLeader := c.store.joinOrStartFlight(key, c.store.find(key), r.Header, credentialsHash)
+	patience := c.patienceAfter(nil)
+	flight, isLeader := c.store.joinOrStartFlight(key, c.store.find(key), r.Header, credentialsHash, patience)
 	if !isLeader {
 		return
 	}

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -15,7 +16,11 @@ const (
 	// longWait is how long requests wait for a flight before an event names its URL.
 	longWait = 10 * time.Second
 
-	// maxSilence is how long a body without a client may be silent while requests wait for it.
+	// defaultPatience is how long requests wait for a flight without progress, before one of them fetches again. Each
+	// further flight gets twice as long, up to maxSilence.
+	defaultPatience = 5 * time.Second
+
+	// maxSilence also is how long a fetch without a client may be silent while new requests still wait for it.
 	maxSilence = time.Minute
 
 	// maxUnattended is how long a fetch goes on once it has no client, and new requests no longer wait for it.
@@ -29,53 +34,116 @@ func (f *fetch) runCollapsed(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 	stored *variants, earlierHeader http.Header, now time.Time,
 ) error {
-	store := f.cache.store
-
-	var maxWaitPassed <-chan time.Time // for both rounds together
-	if f.cache.MaxWait > 0 {
-		maxWaitPassed = time.After(time.Duration(f.cache.MaxWait))
-	}
+	var overdue *flight // the last one that this request has given up on
 
 	// The leader's response may turn out not to fit this request, because it is personal or by its Vary header. The
 	// second round then joins the requests that have the same credentials, and the same values of the varying headers.
-	for range 2 {
-		flight, isLeader := store.joinOrStartFlight(f.key, stored, r.Header, f.credentialsHash)
+	for round := 0; round < 2; {
+		patience := f.cache.patienceAfter(overdue)
+		flight, isLeader := f.cache.store.joinOrStartFlight(f.key, stored, r.Header, f.credentialsHash, patience)
 		if isLeader {
-			// Another flight may have stored the entry since the caller's lookup.
-			if e, personal := f.findFresh(r.Header, earlierHeader, now); e != nil {
-				if personal {
-					flight.turnPersonal()
-				}
-				flight.complete(e, cacheHit)
-				return serveEntry(f.state, e, w, r, now, cacheHit)
+			if overdue != nil {
+				go flight.shareResultWith(overdue)
 			}
-			f.flight = flight
-			return f.run(w, r, next)
+			return f.lead(w, r, next, flight, earlierHeader, now)
 		}
 
-		flight.reportOnce.Do(func() { f.reportIfSlow(r, flight) })
-		select {
-		case <-flight.done:
-		case <-flight.excludes(f.credentialsHash):
-		case <-maxWaitPassed:
-			return f.runAfterMaxWait(w, r, next, flight)
-		case <-r.Context().Done():
+		switch f.await(r, flight) {
+		case clientLeft:
 			return caddyhttp.Error(statusClientLeft, context.Cause(r.Context()))
+		case endless:
+			return f.runBesideFeed(w, r, next, flight)
+		case stalled: // the first request to get here leads the next flight, and the others join that
+			flight.close()
+			overdue = flight
+			now = clock.Now()
+			continue
+		case ended:
 		}
 
-		if flight.hasExcluded(f.credentialsHash) {
-			stored = store.find(f.key)
-			continue
+		if !flight.hasExcluded(f.credentialsHash) {
+			if flight.entry == nil { // nothing to share, so each request is forwarded
+				break
+			}
+			if flight.entry.matches(r.Header, earlierHeader) {
+				return serveEntry(f.state, flight.entry, w, r, clock.Now(), flight.result)
+			}
 		}
-		if flight.entry == nil { // nothing to share, so each request is forwarded
-			break
-		}
-		if flight.entry.matches(r.Header, earlierHeader) {
-			return serveEntry(f.state, flight.entry, w, r, clock.Now(), flight.result)
-		}
-		stored = store.find(f.key)
+		stored = f.cache.store.find(f.key)
+		overdue = nil
+		round++
 	}
 	return f.run(w, r, next)
+}
+
+// lead forwards the request of a new flight.
+func (f *fetch) lead(
+	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
+	flight *flight, earlierHeader http.Header, now time.Time,
+) error {
+	// Another flight may have stored the entry since the caller's lookup.
+	if e, personal := f.findFresh(r.Header, earlierHeader, now); e != nil {
+		if personal {
+			flight.turnPersonal()
+		}
+		flight.complete(e, cacheHit)
+		return serveEntry(f.state, e, w, r, now, cacheHit)
+	}
+
+	f.flight = flight
+	return f.run(w, r, next)
+}
+
+// patienceAfter returns the patience of a flight that follows an overdue one, which may be nil.
+func (c *Cache) patienceAfter(overdue *flight) time.Duration {
+	first := cmp.Or(time.Duration(c.MaxWait), defaultPatience)
+	if overdue == nil {
+		return first
+	}
+	return max(first, min(2*overdue.patience, maxSilence))
+}
+
+// waitResult says why a request has stopped waiting for a flight.
+type waitResult int
+
+const (
+	ended   waitResult = iota // the flight has completed, or is not for the request's credentials
+	stalled                   // it has made no progress for as long as its patience
+	endless                   // its body has outlasted max_wait, and looks like a feed
+	clientLeft
+)
+
+// await waits for a flight that the request has joined.
+func (f *fetch) await(r *http.Request, joined *flight) waitResult {
+	joined.reportOnce.Do(func() { f.reportIfSlow(r, joined) })
+	maxWait := time.Duration(f.cache.MaxWait)
+	joinedAt := time.Now()
+
+	for {
+		pause := joined.patience - joined.silence()
+		if maxWait > 0 {
+			// A body that goes on is a feed. So is one that falls silent although it was fetched again.
+			isFeed := joined.hasHeader() && (pause > 0 || joined.patience > maxWait)
+			if left := maxWait - time.Since(joinedAt); left > 0 {
+				pause = min(pause, left)
+			} else if isFeed {
+				return endless
+			}
+		}
+		if pause <= 0 {
+			return stalled
+		}
+
+		select {
+		case <-joined.done:
+			return ended
+		case <-joined.excludes(f.credentialsHash):
+			return ended
+		case <-r.Context().Done():
+			return clientLeft
+		case <-time.After(pause):
+		}
+	}
 }
 
 // findFresh returns a fresh stored response for the request with the header h, or nil. personal reports that it is only
@@ -89,22 +157,18 @@ func (f *fetch) findFresh(h, earlierHeader http.Header, now time.Time) (_ *entry
 	return nil, false
 }
 
-// runAfterMaxWait serves a request that has waited in vain for a flight, and spares later requests the same wait.
-func (f *fetch) runAfterMaxWait(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, overdue *flight) error {
-	store := f.cache.store
+// runBesideFeed serves a request that has waited in vain for the end of a body, and spares later requests the same
+// wait. A new flight would be in vain too, and each client that left would leave a fetch behind.
+func (f *fetch) runBesideFeed(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, feed *flight) error {
 	now := clock.Now()
-	overdue.close()
+	feed.close()
 
 	// Another request may have given up earlier, and fetched the response.
 	if e, _ := f.findFresh(r.Header, w.Header(), now); e != nil {
 		return serveEntry(f.state, e, w, r, now, cacheHit)
 	}
 
-	// The response may be an endless feed. A new flight would then be in vain too, and each client that left would
-	// leave a fetch behind.
-	if overdue.hasHeader() {
-		store.pauseCollapsing(f.key, now)
-	}
+	f.cache.store.pauseCollapsing(f.key, now)
 	f.endsWithClient = true
 	return f.run(w, r, next)
 }
@@ -118,17 +182,15 @@ func (f *fetch) reportIfSlow(r *http.Request, joined *flight) {
 	url := f.key.host + f.key.clientPath // without the query, which may hold a key
 
 	limit := longWait
-	message := "requests have waited long for another's response (limit that with max_wait)"
 	if f.cache.MaxWait > 0 {
 		limit = min(limit, time.Duration(f.cache.MaxWait))
-		message = "requests have waited long for another's response, and go to the upstream after max_wait"
 	}
 
 	go func() {
 		select {
 		case <-joined.done:
 		case <-time.After(limit):
-			events.Warn(ctx, subject, message, url)
+			events.Warn(ctx, subject, "requests have waited long for another's response", url)
 		}
 	}()
 }
@@ -141,20 +203,24 @@ func (f *fetch) onClientGone() {
 		return
 	}
 
+	var isServed <-chan struct{}
 	if f.flight != nil {
-		f.flight.releaseWaitersAfterSilence()
+		f.flight.closeAfterSilence()
+		isServed = f.flight.shared
 	}
 
 	select {
 	case <-f.forwardedCtx.Done():
+	case <-isServed: // by this fetch, which has then ended, or by another one
+		f.cancel()
 	case <-time.After(maxUnattended):
 		f.cancel()
 	}
 }
 
-// releaseWaitersAfterSilence releases the waiting requests once the body has been silent for maxSilence. It returns
+// closeAfterSilence closes the flight once its response has been silent for maxSilence. It returns
 // when the flight is closed, for this or any other reason.
-func (f *flight) releaseWaitersAfterSilence() {
+func (f *flight) closeAfterSilence() {
 	for f.silence() < maxSilence {
 		select {
 		case <-f.closed:
@@ -162,5 +228,5 @@ func (f *flight) releaseWaitersAfterSilence() {
 		case <-time.After(maxSilence - f.silence()):
 		}
 	}
-	f.releaseWaiters()
+	f.close()
 }

@@ -72,33 +72,93 @@ func (st *stallTest) wantAfter(t *testing.T, want string, wantWait time.Duration
 	}
 }
 
-func TestSilentBodyWithoutClientReleasesWaiters(t *testing.T) {
+func TestOneWaiterFetchesLostResponseAgain(t *testing.T) {
+	for _, inBody := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			st := startStall(t, "", inBody)
+			time.AfterFunc(time.Second, st.leave)
+
+			var clients sync.WaitGroup
+			for range 20 {
+				clients.Go(func() { st.wantAfter(t, "2", defaultPatience) })
+			}
+			clients.Wait()
+
+			synctest.Wait()
+			if !st.canceled.Load() || st.asked.Load() != 2 {
+				t.Errorf("in the body: %t; got %d fetches, and the lost one canceled: %t; want 2, and true",
+					inBody, st.asked.Load(), st.canceled.Load())
+			}
+		})
+	}
+}
+
+func TestLateResponseReplacesNoNewerOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st := startStall(t, "", true)
-		time.AfterFunc(time.Second, st.leave)
-		st.wantAfter(t, "2", maxSilence)
+		st.wantAfter(t, "2", defaultPatience)
 
-		// The first response is older, although it ends later.
 		close(st.resume)
 		synctest.Wait()
 		st.wantAfter(t, "2", 0)
 	})
 }
 
-func TestWaitersStayWhileTheClientDoes(t *testing.T) {
+func TestSlowUpstreamGetsNoCrowd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		st := startStall(t, "", true)
-		time.AfterFunc(time.Hour, st.leave)
-		st.wantAfter(t, "2", time.Hour)
+		const latency = 30 * time.Second
+		var mu sync.Mutex
+		var starts []time.Duration
+		began := time.Now()
+		ct := newCacheTest(t, `"ttl": "1h"`)
+		ct.answer = func(w http.ResponseWriter, _ *http.Request) error {
+			mu.Lock()
+			starts = append(starts, time.Since(began))
+			mu.Unlock()
+
+			time.Sleep(latency)
+			_, err := io.WriteString(w, "page")
+			return err
+		}
+
+		var inTime atomic.Int32
+		var clients sync.WaitGroup
+		for range 100 {
+			clients.Go(func() {
+				if ct.request("GET /", "").Body.String() == "page" && time.Since(began) == latency {
+					inTime.Add(1)
+				}
+			})
+		}
+		clients.Wait()
+
+		// Only the two clients that have fetched again wait for their own responses.
+		if got, want := fmt.Sprint(starts, inTime.Load()), "[0s 5s 15s] 98"; got != want {
+			t.Errorf("got the fetches and the clients with the first response %s, want %s", got, want)
+		}
 	})
 }
 
-func TestSlowHeaderIsAwaitedWithoutItsClient(t *testing.T) {
+func TestFetchingAgainSharesNothingPersonal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		st := startStall(t, "", false)
-		time.AfterFunc(time.Second, st.leave)
-		time.AfterFunc(time.Hour, func() { close(st.resume) })
-		st.wantAfter(t, "1", time.Hour)
+		ct := newCacheTest(t, "")
+		ct.answer = func(w http.ResponseWriter, r *http.Request) error {
+			time.Sleep(defaultPatience + time.Second)
+			w.Header().Set("Cache-Control", "max-age=60")
+			_, err := io.WriteString(w, r.Header.Get("Cookie"))
+			return err
+		}
+
+		var clients sync.WaitGroup
+		for _, cookie := range []string{"user=ada", "user=bob", "user=eve"} {
+			clients.Go(func() {
+				if got := ct.request("GET /", "Cookie: "+cookie).Body.String(); got != cookie {
+					t.Errorf("%s got the page of %s, want its own", cookie, got)
+				}
+			})
+			synctest.Wait()
+		}
+		clients.Wait()
 	})
 }
 
@@ -109,7 +169,7 @@ func TestSlowBodyIsAwaitedWithoutItsClient(t *testing.T) {
 		ct.answer = func(w http.ResponseWriter, r *http.Request) error {
 			for range parts {
 				_, _ = io.WriteString(w, "x")
-				time.Sleep(maxSilence - time.Second)
+				time.Sleep(defaultPatience - time.Second)
 			}
 			return r.Context().Err()
 		}
@@ -145,11 +205,11 @@ func TestAbandonedFetchIsStoredUntilItsLimit(t *testing.T) {
 func TestMaxWait(t *testing.T) {
 	for _, inBody := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			st := startStall(t, `"max_wait": "5s"`, inBody)
+			st := startStall(t, `"max_wait": "3s"`, inBody)
 
 			var clients sync.WaitGroup
-			for range 3 {
-				clients.Go(func() { st.wantAfter(t, "2", 5*time.Second) })
+			for i := range time.Duration(3) {
+				clients.Go(func() { st.wantAfter(t, "2", (3-i)*time.Second) })
 				time.Sleep(time.Second)
 			}
 			clients.Wait()
@@ -221,7 +281,7 @@ func TestMaxWaitBehindEndlessFeed(t *testing.T) {
 	})
 }
 
-func TestLongWaitIsReported(t *testing.T) {
+func TestSlowFetchWithoutWaitersIsNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st := startStall(t, "", false)
 		defer close(st.resume)
@@ -229,6 +289,13 @@ func TestLongWaitIsReported(t *testing.T) {
 		if got := st.events.Events(); len(got) > 0 {
 			t.Fatalf("got the events %v before any request waited, want none", got)
 		}
+	})
+}
+
+func TestLongWaitIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st := startStall(t, "", false)
+		defer close(st.resume)
 
 		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
