@@ -34,8 +34,29 @@ func awaitRouteStatus(g *fixture.Gateway, name string, want int) {
 	})
 }
 
-// Once its name is gone, an address is dropped by the services with discoveryMaxAge, until the name returns. So is one
-// SRV target among others that DNS fails for.
+// Without any option, an address is dropped once DNS no longer knows its name, until the name returns.
+func TestDiscoveryDropsGoneName(t *testing.T) {
+	t.Parallel()
+	z, replicas := startZone(t), startReplicas(t, 1, (*httptest.Server).Start)
+	z.announce(t, replicas...)
+
+	g := startWithResolver(t, z)
+	url := fmt.Sprint("http://orders.test:", replicas[0].addr.Port())
+	g.Service("orders", fields{"discovery": "dns"}, url)
+	g.Route("orders", "orders", "", nil)
+	awaitRouteStatus(g, "orders", http.StatusOK)
+
+	z.set(t, "other.test. A 127.0.0.1")
+	awaitRouteStatus(g, "orders", http.StatusServiceUnavailable)
+	awaitSeriesWithoutAddress(g, fmt.Sprintf(seriesWithoutAddress, "orders", url))
+
+	z.announce(t, replicas...)
+	awaitRouteStatus(g, "orders", http.StatusOK)
+	awaitSeriesWithoutAddress(g)
+}
+
+// While DNS fails for its name, an address is dropped only by the services with discoveryMaxAge. So is one SRV target
+// among others.
 func TestDiscoveryMaxAge(t *testing.T) {
 	t.Parallel()
 	z, replicas := startZone(t), startReplicas(t, 2, (*httptest.Server).Start)
@@ -62,9 +83,8 @@ func TestDiscoveryMaxAge(t *testing.T) {
 	}
 	awaitServingUpstreams(g, "mall", 2)
 
-	z.set(t, others...)
 	z.mu.Lock()
-	z.failing = []string{"b.test."}
+	z.failing = []string{"shop.test.", "b.test."}
 	z.mu.Unlock()
 
 	awaitRouteStatus(g, "limited", http.StatusServiceUnavailable)
@@ -82,13 +102,19 @@ func TestDiscoveryMaxAge(t *testing.T) {
 	}
 
 	// The alert needs a series for each URL that has lost all its addresses, and for no other.
-	const series = `dgate_upstream_healthy{address="",namespace="default",service=%q,url=%q} 0`
-	awaitSeriesWithoutAddress(g, fmt.Sprintf(series, "limited", shopURL), fmt.Sprintf(series, "mixed", shopURL))
+	awaitSeriesWithoutAddress(
+		g, fmt.Sprintf(seriesWithoutAddress, "limited", shopURL), fmt.Sprintf(seriesWithoutAddress, "mixed", shopURL),
+	)
 
-	z.set(t, append(others, shop)...)
+	z.mu.Lock()
+	z.failing = []string{"b.test."}
+	z.mu.Unlock()
 	awaitRouteStatus(g, "limited", http.StatusOK)
 	awaitSeriesWithoutAddress(g)
 }
+
+// seriesWithoutAddress is the format of the series for a service's URL that has lost all its addresses.
+const seriesWithoutAddress = `dgate_upstream_healthy{address="",namespace="default",service=%q,url=%q} 0`
 
 // awaitSeriesWithoutAddress waits until exactly the wanted lines of the metrics have an empty address.
 func awaitSeriesWithoutAddress(g *fixture.Gateway, want ...string) {

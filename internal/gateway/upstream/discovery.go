@@ -25,6 +25,9 @@ const (
 	// minLookupInterval applies after a failed lookup or connection.
 	minLookupInterval = time.Second
 	lookupTimeout     = 10 * time.Second
+	// goneAfter is how long DNS must say that a name does not exist before its addresses are dropped. A name may be
+	// missing for a moment while its only server restarts.
+	goneAfter = 10 * time.Second
 )
 
 // lookupKey is a name that services discover their upstreams by.
@@ -51,11 +54,30 @@ func sameEndpoints(a, b []endpoint) bool {
 	})
 }
 
-// lookupResult holds the last list of endpoints that was not empty, and the error of the last lookup, if any.
+// lookupResult holds the last list of endpoints that was not empty, unless the name is gone, and the error of the last
+// lookup, if any.
 type lookupResult struct {
 	endpoints []endpoint
 	err       error
-	expired   int // how many endpoints [lookupResult.confirmedWithin] has left out
+	expired   int // how many endpoints have been dropped because they are too old, or their name is gone
+
+	missingSince time.Time // when DNS began to say that the name does not exist; zero if it does not say so
+}
+
+// afterEmptyLookup returns the result that follows r if a lookup finds nothing. isMissing says that DNS has responded,
+// and does not know the name.
+func (r *lookupResult) afterEmptyLookup(err error, isMissing bool) *lookupResult {
+	next := &lookupResult{endpoints: r.endpoints, err: err, expired: r.expired}
+	if !isMissing {
+		return next
+	}
+
+	next.missingSince = cmp.Or(r.missingSince, time.Now())
+	if time.Since(next.missingSince) >= goneAfter {
+		next.expired += len(next.endpoints)
+		next.endpoints = nil
+	}
+	return next
 }
 
 // lookup resolves one name periodically.
@@ -111,9 +133,9 @@ func (l *lookup) sleep(ctx context.Context, began time.Time) bool {
 }
 
 // refresh looks the name up once, stores the result, and makes the services of ps use any new addresses. If it finds
-// nothing, it keeps the earlier addresses, and the next lookup comes early.
+// nothing, it keeps the earlier addresses unless the name is gone, and the next lookup comes early.
 func (l *lookup) refresh(ctx context.Context, ps *Pools) {
-	endpoints, err := l.key.resolve(ctx, l.result.Load().endpoints)
+	endpoints, isMissing, err := l.key.resolve(ctx, l.result.Load().endpoints)
 	if ctx.Err() != nil {
 		return
 	}
@@ -121,11 +143,13 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	previous := l.result.Load()
 	log := ps.log().With(zap.String("name", l.key.host))
 	foundAny := len(endpoints) > 0
+	result := &lookupResult{endpoints: endpoints, err: err}
 	if !foundAny {
-		endpoints = previous.endpoints
+		result = previous.afterEmptyLookup(err, isMissing)
+		endpoints = result.endpoints
 		l.refreshSoon()
 	}
-	l.result.Store(&lookupResult{endpoints: endpoints, err: err})
+	l.result.Store(result)
 	ps.recordLookupEvents(l, previous)
 
 	switch {
@@ -149,10 +173,14 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 }
 
 // resolve asks the DNS servers in order, until one has the name, and returns the endpoints sorted by address. previous
-// is the result of the last lookup. A list that is too long is cut, and returned with an error.
-func (k lookupKey) resolve(ctx context.Context, previous []endpoint) (endpoints []endpoint, err error) {
+// is the result of the last lookup. A list that is too long is cut, and returned with an error. isMissing reports that
+// every server says that the name does not exist.
+func (k lookupKey) resolve(ctx context.Context, previous []endpoint) (endpoints []endpoint, isMissing bool, err error) {
+	isMissing = true
 	for server := range strings.SplitSeq(k.servers, ",") {
 		endpoints, err = k.query(ctx, server, previous)
+		dnsErr, isDNSErr := errors.AsType[*net.DNSError](err)
+		isMissing = isMissing && len(endpoints) == 0 && isDNSErr && dnsErr.IsNotFound
 		if len(endpoints) > 0 {
 			break
 		}
@@ -163,7 +191,7 @@ func (k lookupKey) resolve(ctx context.Context, previous []endpoint) (endpoints 
 		err = fmt.Errorf("%s has %d addresses, of which only %d are used", k.host, len(endpoints), resource.MaxURLs)
 		endpoints = endpoints[:resource.MaxURLs]
 	}
-	return endpoints, err
+	return endpoints, isMissing, err
 }
 
 // normalizeEndpoints sorts endpoints by address, keeps each address once with its best priority, and shifts the

@@ -13,7 +13,7 @@ import (
 )
 
 // This file implements discoveryMaxAge. Services with different limits share a lookup, which keeps its last addresses
-// for good. Each service leaves out those that are too old for it.
+// while DNS fails. Each service leaves out those that are too old for it.
 
 var errLookupPending = errors.New("DNS has not responded")
 
@@ -75,8 +75,8 @@ func (ps *Pools) noteExpiry(s *Service, usable *lookupResult) {
 	}
 }
 
-// expiredURLs returns the label of each URL that has lost all its addresses in p to discoveryMaxAge. A name that has
-// never resolved has lost none.
+// expiredURLs returns the label of each URL that has lost all its addresses in p, because they are too old or its name
+// is gone. A name that has never resolved has lost none.
 func (s *Service) expiredURLs(p *pool) (labels []string) {
 	results := p.results // one for each URL with a host name, or none without discovery
 	for _, configured := range s.targets {
