@@ -180,3 +180,24 @@ func TestReplacedResponseBodyIsReleased(t *testing.T) {
 		})
 	}
 }
+
+func TestReplacementDoesNotAwaitDiscardedBody(t *testing.T) {
+	t.Parallel()
+	stalling := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusInternalServerError)
+		_, _ = io.WriteString(w, "the start of an error page")
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	}))
+	t.Cleanup(stalling.Close)
+
+	g := fixture.Start(t, fixture.Caddyfile)
+	g.Service("up", nil, stalling.URL)
+	const code = `export const responseModifier = () => new Response("the fallback")`
+
+	for _, prefix := range routeAndStep(g, "page", code) {
+		if res := g.Do(harness.Request{URL: prefix}); res.Status != http.StatusOK || res.Body != "the fallback" {
+			t.Errorf("GET %s: got %v, want status 200 with the hook's body", prefix, res)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
@@ -34,6 +35,8 @@ type modifierWriter struct {
 	nextRequest *http.Request
 	run         *hook.ResponseModifierRun // the unfinished run of responseModifier, or nil
 	cancel      context.CancelCauseFunc   // cancels nextRequest
+	isInNext    bool                      // next has not returned yet
+	dropTimer   *time.Timer               // cancels nextRequest; nil unless dropping
 	stopTimeout func() bool               // stops watching the hook's timeout; nil unless holding
 
 	res        *http.Response // the response of run
@@ -61,7 +64,7 @@ var errEventStream = errors.New(
 	"an event stream cannot be buffered: its headers can be changed, but not its body; use a Worker to transform it",
 )
 
-// errReplaced ends an event stream that the hook has replaced.
+// errReplaced ends a response that the hook has replaced.
 var errReplaced = errors.New("the response was replaced by responseModifier")
 
 // errTimeUp ends the next handler when the hook times out waiting for its body.
@@ -122,8 +125,14 @@ func (sw *modifierWriter) callNext(next Next) error {
 	ctx, cancel := context.WithCancelCause(sw.runner.req.Context())
 	defer cancel(nil)
 	sw.cancel = cancel
+	sw.isInNext = true
 
 	defer func() {
+		sw.isInNext = false
+		if sw.dropTimer != nil {
+			sw.dropTimer.Stop()
+		}
+
 		if sw.state == holding && context.Cause(ctx) == errTimeUp { //nolint:errorlint // it is compared as it was given
 			sw.finishHookAndSend()
 		}
@@ -257,8 +266,7 @@ func (sw *modifierWriter) finishHookAndSend() {
 
 	sw.runner.releaseVM()
 	if sw.runner.scope.HasStartedResponse() { // the hook has sent its own response
-		sw.state = dropping
-		sw.lateHeader = http.Header{}
+		sw.dropRest()
 		return
 	}
 	sw.sendModifiedResponse(run, overruled)
@@ -294,8 +302,7 @@ func (sw *modifierWriter) sendModifiedResponse(run *hook.ResponseModifierRun, ov
 	}
 
 	if bodyReplaced {
-		sw.state = dropping
-		sw.lateHeader = http.Header{}
+		sw.dropRest()
 		return
 	}
 
@@ -303,6 +310,19 @@ func (sw *modifierWriter) sendModifiedResponse(run *hook.ResponseModifierRun, ov
 	sw.state = passing
 	sw.lateHeader = nil
 	sw.held = nil
+}
+
+// dropGrace is how long next may take for a body that the hook has replaced. Most arrive in that time, and keep their
+// connection to the upstream usable.
+const dropGrace = 100 * time.Millisecond
+
+// dropRest discards what next still writes. The client's response ends only when next returns, so that must be soon.
+func (sw *modifierWriter) dropRest() {
+	sw.state = dropping
+	sw.lateHeader = http.Header{}
+	if sw.isInNext {
+		sw.dropTimer = time.AfterFunc(dropGrace, func() { sw.cancel(errReplaced) })
+	}
 }
 
 // send writes a body to the client. flush is for one of unknown length, which may be a stream of events.
