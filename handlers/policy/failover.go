@@ -18,14 +18,24 @@ type Attempt struct {
 	Service string
 	// Last is true if the client gets the outcome, whatever it is.
 	Last bool
+	// FailsWhenUnavailable makes 429 and every 5xx status a failure if the service has no retryOn.
+	FailsWhenUnavailable bool
 	// Observe sees the upstream's response before any hook, unless the attempt has failed. It may change the header and
 	// wrap the body, and may be nil.
 	Observe func(*http.Response)
 }
 
+// failsWith reports whether a status is a failure of the attempt. retryOn is that of its service.
+func (a Attempt) failsWith(status int, retryOn []int) bool {
+	if a.FailsWhenUnavailable && len(retryOn) == 0 {
+		return status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
+	}
+	return slices.Contains(retryOn, status)
+}
+
 // TryService runs next with a service of the namespace. Unless the attempt is the last, failed is true if the service
-// gives no response, or one whose status is in its retryOn. Nothing is written to w then, and the caller can try again
-// with a new copy of the request.
+// gives no response, or one with a status of its retryOn or of [Attempt.FailsWhenUnavailable]. Nothing is written to w
+// then, and the caller can try again with a new copy of the request.
 func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, a Attempt) (failed bool, err error) {
 	state := request.StateOf(r)
 	extra := state.EnsureExtra()
@@ -74,10 +84,10 @@ type heldResponse struct {
 	decided      bool            // it is settled whether the response is discarded
 }
 
-// decideByResponse discards the upstream's response if its status is in retryOn and another attempt follows. Otherwise
+// decideByResponse discards the upstream's response if its status is a failure and another attempt follows. Otherwise
 // it passes the response to a.Observe.
 func (h *heldResponse) decideByResponse(res *http.Response, a Attempt, retryOn []int) {
-	if !a.Last && slices.Contains(retryOn, res.StatusCode) {
+	if !a.Last && a.failsWith(res.StatusCode, retryOn) {
 		_ = res.Body.Close() // the next attempt must not wait for it
 		res.Body = http.NoBody
 		res.ContentLength = 0

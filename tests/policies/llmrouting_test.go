@@ -18,6 +18,26 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
+func TestLLMFailoverNeedsNoRetryOn(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartLLM(t)
+	g.Service("main", fields{"credential": fields{"secret": "main"}}, g.Main.URL)
+	entries := fastModelStep(fields{"model": "big"}, fields{"service": "spare", "model": "small"})
+	g.Put("route", "llm", fixture.LLMRoute(entries))
+
+	for mock, want := range map[string]string{
+		"status=400&only=main": "main says 400",
+		"status=429&only=main": `"model":"small"`,
+		"status=500&only=main": `"model":"small"`,
+		"status=529&only=main": `"model":"small"`,
+		"status=503":           "spare says 503",
+	} {
+		if got := g.Do(g.Call(fixture.ChatPath, "fast", true, mock)); !strings.Contains(got.Body, want) {
+			t.Errorf("mock %q: want %s in the body, got %s", mock, want, got)
+		}
+	}
+}
+
 func TestLLMFailover(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartLLM(t)

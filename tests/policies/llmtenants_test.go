@@ -95,17 +95,6 @@ func TestLLMIsolation(t *testing.T) {
 		strings.Contains(got, "Basic") {
 		t.Errorf("POST with ada's password: want it to reach the provider without Basic credentials, got %s", got)
 	}
-
-	const use = `use:=[{"key-auth": {}}, {"llm": {"models": {"a": [{}, {"service": "main"}]}}}]`
-	g.WantText(
-		"a wide route", g.CLI("route", "create", "wide", "paths=/wide/*", "service=main", use),
-		"service main: set retryOn",
-	)
-
-	got := g.CLI("route", "create", "narrow", "paths=/narrow/messages", "service=spare", use)
-	if strings.Contains(got, "retryOn") {
-		t.Errorf("creating a narrow route: want no warning about retryOn, got:\n%s", got)
-	}
 }
 
 // TestLLMCredentials: no provider gets a credential of the client, whether it is an entry of models or a mirror.

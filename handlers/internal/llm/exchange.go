@@ -184,6 +184,7 @@ func (x *exchange) sendToEntry(
 
 	x.call.prepareRequest(out, body)
 	defer x.chargeIfTimedOut(out, x.state.LastFault)
+	attempt.FailsWhenUnavailable = !x.isLastAvailable
 	return policy.TryService(x.client, out, next, attempt)
 }
 

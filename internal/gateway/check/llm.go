@@ -1,8 +1,6 @@
 package check
 
 import (
-	"cmp"
-
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
@@ -11,7 +9,7 @@ import (
 func (c *checker) llmWarnings() {
 	for _, list := range c.stepLists {
 		if route, ok := list.holder.(*resource.Route); ok {
-			c.llmRouteWarnings(route, list.steps)
+			c.warn(lint.LLMRoute(route, list.steps)...)
 		}
 	}
 
@@ -21,16 +19,8 @@ func (c *checker) llmWarnings() {
 		}
 		for _, p := range d.expandSplits(d.routeNames(d.inheritsChange)) {
 			if !c.changed[p.Resource.Key()] {
-				c.llmRouteWarnings(p.Resource, p.Steps)
+				c.warn(lint.LLMRoute(p.Resource, p.Steps)...)
 			}
 		}
 	}
-}
-
-func (c *checker) llmRouteWarnings(route *resource.Route, steps []resource.Step) {
-	c.warn(lint.LLMRoute(route, steps, func(name string) *resource.Service {
-		key := resource.Key{Kind: "service", Namespace: route.Namespace, Name: name}
-		service, _ := cmp.Or(c.holders[key], storedHolder(c.table, key)).(*resource.Service)
-		return service
-	})...)
 }

@@ -16,6 +16,7 @@ var retiredRules = []Rule{
 	"import-unknown-origin",
 	"joined-directives",
 	"lifted-suspension",
+	"llm-no-failover",
 	"llm-unknown-endpoint",
 	"malformed-max-age",
 	"misspelled-message-hook",
