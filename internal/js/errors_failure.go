@@ -151,7 +151,8 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 // contextKind classifies why ctx is done: overload, a timeout or cancellation by the caller.
 func contextKind(ctx context.Context) Kind {
 	switch cause := context.Cause(ctx); {
-	case errors.Is(cause, errNoMemory), errors.Is(cause, errNoPermit), errors.Is(cause, memory.ErrShort):
+	case errors.Is(cause, errNoMemory), errors.Is(cause, errNoPermit), errors.Is(cause, memory.ErrShort),
+		errors.Is(cause, errTaskEvicted):
 		return Busy
 	case errors.Is(cause, context.DeadlineExceeded), errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return Timeout

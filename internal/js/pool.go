@@ -136,6 +136,9 @@ func (p *Pool) awaitLoan(ctx context.Context, loans *routeLoans, limit time.Dura
 	if len(loans.waiting) == 0 && p.tryAddLoan(loans) {
 		return 0, nil
 	}
+	eviction := p.evictTasksFor(loans)
+	defer eviction.Stop()
+
 	if limit > poolWait && p.OnBackgroundDelay != nil {
 		timer := time.AfterFunc(poolWait, func() { p.reportBackgroundDelay(loans) })
 		defer timer.Stop()
@@ -296,6 +299,7 @@ func (p *Pool) Put(vm *VM) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.noteLastCall(vm)
+	vm.forgetTask()
 
 	switch {
 	case mustDiscard:

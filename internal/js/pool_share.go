@@ -2,7 +2,6 @@ package js
 
 import (
 	"container/list"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -21,6 +20,7 @@ type routeLoans struct {
 	waiting      waitQueue
 	waits        routeWaits
 	parked       list.List // the route's parked calls, which have no loan; see parkedCalls
+	tasks        list.List // the VMs with a backgroundTask that has not been evicted, oldest first
 }
 
 // describeWait says why a caller has got no VM in the given time. Pool.mu must be held.
@@ -30,26 +30,6 @@ func (l *routeLoans) describeWait(waited time.Duration) string {
 		text += fmt.Sprintf("; background work of ctx.waitUntil holds %d of them", l.inBackground)
 	}
 	return text
-}
-
-// MoveToBackground notes that a borrowed VM does only background work from now until [Pool.Put].
-func (p *Pool) MoveToBackground(vm *VM) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	vm.isInBackground = true
-	vm.borrowerLoans.inBackground++
-}
-
-// reportBackgroundDelay calls p.OnBackgroundDelay if background work holds VMs of a route.
-func (p *Pool) reportBackgroundDelay(loans *routeLoans) {
-	p.mu.Lock()
-	isHeld := loans.inBackground > 0
-	cause := loans.describeWait(poolWait)
-	p.mu.Unlock()
-
-	if isHeld {
-		p.OnBackgroundDelay(loans.route, errors.New(cause+loans.waits.describe()))
-	}
 }
 
 // loansOf returns the loans of a route, and creates the entry on first use. p.mu must be held.

@@ -24,7 +24,7 @@ func parkCall(t *testing.T, pool *Pool, route string) *parkedTestCall {
 		t.Fatalf("GetFor(%q) = %v, want a VM", route, err)
 	}
 	run := vm.Start(t.Context(), slices.Index(testHooks, "requestHandler"), nil)
-	pool.MoveToBackground(vm)
+	pool.MoveToBackground(t.Context(), vm)
 
 	isOver := false
 	runOnEventLoop := Subscribe(vm)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
@@ -154,9 +155,8 @@ func TestLackOfVMsNamesWhatHooksAwait(t *testing.T) {
 
 	const call = `service("events").fetch("/")`
 	for name, code := range map[string]string{
-		"awaited":    `export const requestHandler = () => ` + call,
-		"background": `export const requestHandler = (ctx) => { ctx.waitUntil(` + call + `); return new Response() }`,
-		"kept":       `export const requestModifier = () => {}; export const responseModifier = () => {};`,
+		"awaited": `export const requestHandler = () => ` + call,
+		"kept":    `export const requestModifier = () => {}; export const responseModifier = () => {};`,
 	} {
 		routeService := ""
 		if name == "kept" {
@@ -175,5 +175,27 @@ func TestLackOfVMsNamesWhatHooksAwait(t *testing.T) {
 		if err := g.AwaitLog(regexp.QuoteMeta(want) + `.*"/` + name + `"`); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+func TestHungBackgroundWorkFailsNoRequest(t *testing.T) {
+	t.Parallel()
+	url, arrived := startHangingServer(t)
+	g := fixture.Start(t, fixture.WithLimits("cpu 5s,timeout 5m,vms 2"))
+	g.Service("events", nil, url)
+	g.Route("shop", "", `import { service } from "dgate";
+	export const requestHandler = (ctx) => {
+		ctx.waitUntil(service("events").fetch("/"));
+		return new Response("offers");
+	}`, nil)
+
+	for range 5 {
+		g.ExpectStatus("/shop", http.StatusOK)
+		receive(t, arrived, "a report")
+	}
+
+	g.AwaitEvent("waitUntil", event.Failing)
+	if err := g.AwaitLog(`canceled because a request needs its VM`); err != nil {
+		t.Error(err)
 	}
 }

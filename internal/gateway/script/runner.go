@@ -205,7 +205,7 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 		return true
 	})
 
-	pool.MoveToBackground(vm)
+	pool.MoveToBackground(rn.req.Context(), vm)
 	rn.runtime.tasks.start(func() { finishOnce() })
 	rn.state.AddBackgroundWaiter(finishOnce)
 }

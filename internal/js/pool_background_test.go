@@ -1,0 +1,61 @@
+package js
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// startTask moves a call to the background, where it hangs until it is canceled. It returns the call's context.
+func startTask(request context.Context, t *testing.T, pool *Pool) context.Context {
+	t.Helper()
+	vm, err := pool.Get(t.Context())
+	if err != nil {
+		t.Fatalf("Get() = %v, want a VM", err)
+	}
+
+	vm.Start(t.Context(), slices.Index(testHooks, "requestHandler"), nil)
+	pool.MoveToBackground(request, vm)
+	call := vm.Context()
+	context.AfterFunc(call, func() { pool.Put(vm) })
+	return call
+}
+
+func TestBackgroundTasksGiveWayToRequests(t *testing.T) {
+	const code = `export const requestHandler = () => 1`
+	for name, test := range map[string]struct{ age, wantWait time.Duration }{
+		"overdue tasks at once":     {overdueAge, 0},
+		"young tasks after a while": {0, backgroundGrace},
+	} {
+		t.Run(name, func(t *testing.T) {
+			poolInBubble(t, Limits{}, code, func(t *testing.T, e *Engine, p *Program) {
+				pool := e.NewPool(p, Limits{VMs: 3}, nil)
+				t.Cleanup(pool.Close)
+
+				responding, ended := t.Context(), canceledContext
+				tasks := []context.Context{
+					startTask(responding, t, pool), startTask(ended, t, pool), startTask(ended, t, pool),
+				}
+				time.Sleep(test.age)
+
+				began := time.Now()
+				vm, err := pool.Get(t.Context())
+				if waited := time.Since(began); err != nil || waited != test.wantWait {
+					t.Fatalf("Get() = %v after %s, want a VM after %s", err, waited, test.wantWait)
+				}
+				pool.Put(vm)
+
+				time.Sleep(poolWait)
+				synctest.Wait()
+				for i, task := range tasks {
+					if got, want := errors.Is(context.Cause(task), errTaskEvicted), i == 1; got != want {
+						t.Errorf("task %d was evicted: %t, want %t", i, got, want)
+					}
+				}
+			})
+		})
+	}
+}
