@@ -208,8 +208,8 @@ func TestMaxWait(t *testing.T) {
 			st := startStall(t, `"max_wait": "3s"`, inBody)
 
 			var clients sync.WaitGroup
-			for i := range time.Duration(3) {
-				clients.Go(func() { st.wantAfter(t, "2", (3-i)*time.Second) })
+			for left := 3 * time.Second; left > 0; left -= time.Second {
+				clients.Go(func() { st.wantAfter(t, "2", left) })
 				time.Sleep(time.Second)
 			}
 			clients.Wait()
