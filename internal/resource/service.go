@@ -39,7 +39,7 @@ type Service struct {
 	Retries            int             `json:"retries" dgate:"default=3" help:"Number of retries. After connection errors, each URL is tried at most once. Other errors are retried on another upstream, and only for GET, HEAD, OPTIONS, PUT and DELETE requests without a body."`
 	RetryTimeout       Duration        `json:"retryTimeout" label:"Retry delay" help:"Delay between attempts."`
 	ConnectTimeout     Duration        `json:"connectTimeout" help:"Timeout for connecting to an upstream, and for the TLS handshake; 0 means 3s."`
-	RequestTimeout     Duration        `json:"requestTimeout" help:"Timeout for receiving the response headers, per attempt; 0 means no limit."`
+	RequestTimeout     Duration        `json:"requestTimeout" help:"Timeout for receiving the response headers, per attempt; 0 means 15m, or no limit for gRPC calls or with totalTimeout."`
 	TotalTimeout       Duration        `json:"totalTimeout,omitempty" help:"Timeout for receiving the response headers, for all attempts together; 0 means no limit."`
 	RetryOn            []int           `json:"retryOn,omitempty" help:"Response statuses, such as 429 and 503, after which a request of any method is sent to the next URL."`
 	Discovery          string          `json:"discovery,omitempty" dgate:"choices=dns|srv" help:"How to find upstreams from a URL's host: dns uses each of its addresses, and srv each of its SRV records."`

@@ -180,6 +180,8 @@ func newConnPool(
 		}
 	}
 
+	transport.ReadTimeout = 0 // the exchange applies it to each response, instead of the connection
+
 	if !key.TLS {
 		transport.TLS = nil
 	} else if transport.TLS != nil && transport.TLS.HandshakeTimeout == 0 {
@@ -253,7 +255,6 @@ func customizeTLS(transport *reverseproxy.HTTPTransport, key upstream.TransportK
 // support.
 func newHTTP1(fallback *reverseproxy.HTTPTransport) *http1.Transport {
 	t := http1.New(fallback.Transport, fallback)
-	t.ReadTimeout = time.Duration(fallback.ReadTimeout)
 	// Only fallback can use HTTP/3, so it gets all TLS connections if that version is allowed.
 	if slices.Contains(fallback.Versions, "3") {
 		t.LeaveTLSToFallback()

@@ -107,7 +107,7 @@ func (p *Proxy) provisionHandler(filter egress.Filter) error {
 func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	exchange := upstream.ExchangeFrom(r.Context())
 	// While the request body is being proxied, it may pause for longer than Caddy's idle timeout allows.
-	restoreIdleTimeout := request.LiftBodyIdle(r, exchange.Service.StallLimit() > 0)
+	restoreIdleTimeout := request.LiftBodyIdle(r, exchange.Service.StallLimit(r) > 0)
 	defer restoreIdleTimeout()
 
 	if service := exchange.ProxiedService(); service != nil {

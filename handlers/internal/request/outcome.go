@@ -34,11 +34,13 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 	clientLeft := w.Request.Context().Err() != nil
 
 	// proxyStatus and s.Outcome are the proxy's verdict on the last exchange with an upstream; the status is 0 if it
-	// has none. That the client has left is ignored if it got the complete response first.
+	// has none. That the client has left is ignored if it got the complete response first, or if it was a step
+	// that gave up on a stalled body.
 	proxyStatus := int(s.Attempts.Status)
 	proxyBlamesClient := clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Client
 	delivered := w.HandlerReturned && err == nil
-	if proxyBlamesClient && delivered {
+	stepGaveUp := !clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Upstream
+	if (proxyBlamesClient && delivered) || stepGaveUp {
 		proxyStatus = 0
 	}
 
@@ -86,6 +88,9 @@ func causedByScript(err error) bool {
 // fault.
 func (s *State) decideAbortedOutcome(w *Writer, clientLeft, runsModules bool) (tail.Outcome, int) {
 	switch {
+	case clientLeft && runsModules && w.hasStalled():
+		// If the module was passing on a service's response, that call counts against the upstream by itself.
+		return tail.Client, httpmsg.StatusClientClosed
 	case clientLeft && w.Header().Get("Content-Length") == "": // leaving is the normal end of a stream
 		return tail.Success, w.Status
 	case !clientLeft && s.CurrentPolicy != "":

@@ -3,9 +3,11 @@ package request
 import (
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
@@ -19,7 +21,8 @@ type Writer struct {
 	// OnFinalHeader is called with the final header, unless it is nil.
 	OnFinalHeader func()
 
-	edit func(http.Header) // see EditLast
+	edit     func(http.Header) // see EditLast
+	lastSent time.Time         // when a part of a response of unknown length was last sent; zero for other responses
 }
 
 // EditLast registers edit to change the final header after all steps and hooks, if w is or wraps the dgate handler's
@@ -58,6 +61,9 @@ func (w *Writer) WriteHeader(status int) {
 			w.edit(w.Header())
 		}
 		httpwriter.PreventSniffingByEncode(w.ResponseWriter, status, w.Header())
+		if w.Header()["Content-Length"] == nil {
+			w.lastSent = time.Now()
+		}
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
@@ -75,12 +81,28 @@ func (w *Writer) ensureHeader() {
 // Write implements [http.ResponseWriter].
 func (w *Writer) Write(p []byte) (int, error) {
 	w.ensureHeader()
+	defer w.noteSent()
 	return w.ResponseWriter.Write(p)
+}
+
+// noteSent starts a pause. The time in a write is the client's, so it does not count.
+func (w *Writer) noteSent() {
+	if !w.lastSent.IsZero() {
+		w.lastSent = time.Now()
+	}
+}
+
+// hasStalled reports whether the source of a response of unknown length is keeping the client waiting.
+func (w *Writer) hasStalled() bool {
+	return !w.lastSent.IsZero() && upstream.IsStall(w.Header(), time.Since(w.lastSent))
 }
 
 // ReadFrom implements [io.ReaderFrom].
 func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 	w.ensureHeader()
+	if !w.lastSent.IsZero() {
+		return io.Copy(struct{ io.Writer }{w}, r) // through Write, which notes the pauses
+	}
 	return w.ResponseWriterWrapper.ReadFrom(r)
 }
 

@@ -119,11 +119,11 @@ func drawService(rt *rapid.T) resource.Service {
 		res.RequestTimeout = resource.Duration(4 * time.Second)
 	}
 
-	res.Proxy = json.RawMessage(`{"load_balancing": ` +
+	res.Proxy = json.RawMessage(`{"load_balancing": {"selection_policy": {"policy": "cookie"}` +
 		rapid.SampledFrom([]string{
-			`{}`, `{}`, `{"retries": 0}`, `{"retries": 2}`, `{"try_duration": "2s"}`,
+			``, ``, `, "retries": 0`, `, "retries": 2`, `, "try_duration": "2s"`,
 		}).Draw(rt, "load_balancing") +
-		`, "health_checks": ` + rapid.SampledFrom([]string{
+		`}, "health_checks": ` + rapid.SampledFrom([]string{
 		`{}`,
 		`{"passive": {"fail_duration": "30s", "unhealthy_status": [502, 503]}}`,
 		`{"passive": {"fail_duration": "1h", "max_fails": 2, "unhealthy_status": [5], "unhealthy_latency": "2s"}, "active": {"uri": "/", "interval": "5s"}}`,
@@ -222,6 +222,10 @@ func playActions(ctx context.Context, res resource.Service, n, working int, even
 		default:
 			clients.Go(func() {
 				for range 1 + e.times {
+					if e.ordinary && f.health(e.upstream).Error == hungProblem {
+						return
+					}
+
 					c := &client{fleet: f, home: &e.upstream}
 					e.client.run(ctx, c)
 					if c.violation(e, working, n) != "" {
@@ -240,9 +244,17 @@ func playActions(ctx context.Context, res resource.Service, n, working int, even
 
 	clients.Wait()
 	time.Sleep(2 * time.Hour) // pending reads of uploads end
+
+	// An upstream that gets only requests which outlast their clients, for a whole minute, looks like a hung one.
+	mayLookHung := slices.ContainsFunc(events, func(e action) bool {
+		return e.client != nil && e.client.name == "gives up"
+	})
 	for _, entry := range f.logs.FilterLevelExact(1).All() {
-		if fields := entry.ContextMap(); fields["canary"] == nil &&
-			fields["address"].(string) < fmt.Sprint("192.0.2.", working) {
+		fields := entry.ContextMap()
+		if mayLookHung && fields["error"] == hungProblem {
+			continue
+		}
+		if fields["canary"] == nil && fields["address"].(string) < fmt.Sprint("192.0.2.", working) {
 			complain("a working upstream was taken out: %s %v", entry.Message, fields)
 		}
 	}

@@ -33,6 +33,7 @@
 //
 // The response:
 //   - response.go: passing it to the hooks and the client, and reading its gRPC status
+//   - stall.go: which responses are streams, and read_timeout for the bodies of others
 //   - grpcdeadline.go: turning the reset at a gRPC call's deadline into a status
 //   - witness.go: telling a canary the status of each attempt
 //   - location.go: rewriting redirects for forwardPrefix, and warning of redirects to private addresses
@@ -44,6 +45,7 @@
 // Health:
 //   - result.go: whose fault a failure is, and whether it counts against the upstream
 //   - tracker.go: when a failing upstream is skipped and for how long, and passive health checks
+//   - silence.go: avoiding an upstream that does not respond
 //   - active.go: active health checks and their defaults
 //   - health.go: the report of health. events.go: events about health, DNS and instances
 //   - draining.go: counting the requests that are still in flight to removed addresses

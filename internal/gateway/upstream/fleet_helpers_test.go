@@ -30,6 +30,7 @@ const (
 	hangsUp   = "hangs up"  // after reading the request
 	hangs     = "hangs"     // after reading the request
 	breaksOff = "breaks"    // in the response body
+	stalls    = "stalls"    // in the response body
 	stale     = "is stale"  // hangs up on a reused connection, and responds on a new one
 	goesAway  = "goes away" // by HTTP/2, after the start of the request, and responds on a new connection
 )
@@ -39,6 +40,8 @@ const (
 	throttled = "/throttled" // 429
 	missing   = "/missing"   // 503
 	report    = "/report"    // takes an hour
+	poll      = "/poll"      // takes as long as its query says, such as ?25s
+	feed      = "/feed"      // stalls in a body whose media type is the query
 	download  = "/download"  // has a body in parts, and is cut if it is not read for a second
 	invalid   = "/invalid"   // the transport rejects the request
 	hurried   = "/hurried"   // the upstream closes the connection after two bytes of the body
@@ -49,10 +52,11 @@ type fleet struct {
 	pools Pools
 	logs  *observer.ObservedLogs
 
-	mu      sync.Mutex
-	service *Service
-	modes   []string
-	checks  func(upstream int) int // returns the status of an active check, or 0 to refuse its connection
+	mu       sync.Mutex
+	service  *Service
+	modes    []string
+	arrivals map[int]int            // by upstream
+	checks   func(upstream int) int // returns the status of an active check, or 0 to refuse its connection
 }
 
 // visit is what one upstream did and got.
@@ -67,7 +71,7 @@ func (v visit) seen() bool { return v.mode != refuses && v.mode != switchOff && 
 
 func newFleet(res resource.Service, modes ...string) *fleet {
 	core, logs := observer.New(zap.InfoLevel)
-	f := &fleet{logs: logs, modes: modes}
+	f := &fleet{logs: logs, modes: modes, arrivals: map[int]int{}}
 	f.pools.Configure(Options{Logger: zap.New(core), MaxBody: 10, InternalForwarder: &client{fleet: f}})
 	for i := range modes {
 		res.URLs = append(res.URLs, fmt.Sprintf("http://192.0.2.%d", i))
@@ -98,6 +102,13 @@ func (f *fleet) set(i int, mode string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.modes[i] = mode
+}
+
+// arrivalsAt returns how many attempts have begun at an upstream.
+func (f *fleet) arrivalsAt(i int) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.arrivals[i]
 }
 
 func (f *fleet) health(i int) TargetHealth { return f.current().Health().Upstreams[i] }
@@ -211,6 +222,7 @@ func (*client) HealthChanged(string, bool) {}
 func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.Response, error) {
 	c.mu.Lock()
 	v := visit{upstream: indexOf(r), mode: c.modes[indexOf(r)]}
+	c.arrivals[v.upstream]++
 	c.mu.Unlock()
 	defer func() { c.visits = append(c.visits, v) }()
 	if r.URL.Path == invalid {
@@ -258,23 +270,43 @@ func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.
 		return nil, context.Cause(r.Context())
 	}
 
+	if wait, _ := time.ParseDuration(r.URL.RawQuery); r.URL.Path == poll && !sleep(r.Context(), wait) {
+		return nil, context.Cause(r.Context())
+	}
+
 	return respond(r, v), nil
 }
 
 func respond(r *http.Request, v visit) *http.Response {
 	status, length, body := http.StatusOK, int64(-1), io.Reader(strings.NewReader(fmt.Sprint(v.upstream)))
+	var header http.Header
 	switch {
 	case v.mode == busy, r.URL.Path == missing:
 		status = http.StatusServiceUnavailable
 	case v.mode == breaksOff:
 		body = io.MultiReader(body, iotest.ErrReader(io.ErrUnexpectedEOF))
+	case v.mode == stalls:
+		body = io.MultiReader(body, stalled{r.Context()})
+	case r.URL.Path == feed:
+		header = http.Header{"Content-Type": {r.URL.RawQuery}}
+		body = io.MultiReader(body, stalled{r.Context()})
 	case r.URL.Path == throttled:
 		status = http.StatusTooManyRequests
 	case r.URL.Path == download:
 		length, body = 3, &impatient{ctx: r.Context(), last: time.Now(), left: 3}
 	}
 
-	return &http.Response{StatusCode: status, ContentLength: length, Body: io.NopCloser(body)}
+	return &http.Response{StatusCode: status, Header: header, ContentLength: length, Body: io.NopCloser(body)}
+}
+
+// stalled is the rest of a response body, which never comes. Like HTTP/2, it does not tell why it was canceled.
+type stalled struct {
+	ctx context.Context //nolint:containedctx // of the request
+}
+
+func (b stalled) Read([]byte) (int, error) {
+	<-b.ctx.Done()
+	return 0, b.ctx.Err()
 }
 
 // impatient is a response body whose upstream gives up on a slow reader.

@@ -89,11 +89,13 @@ type responseBody struct {
 	io.ReadCloser
 	grpcResponse *http.Response // only for its trailers; nil unless it is gRPC
 
-	mu        sync.Mutex
-	progress  bodyProgress
-	closed    bool
-	remaining int64     // in bytes, or negative if the length is unknown
-	idleSince time.Time // when the last read returned, or zero
+	mu           sync.Mutex
+	progress     bodyProgress
+	closed       bool
+	remaining    int64     // in bytes, or negative if the length is unknown
+	isStream     bool      // its pauses are no stalls
+	idleSince    time.Time // when the last read returned, or zero
+	readingSince time.Time // when the pending read began, or zero
 }
 
 // bodyProgress is how far a response body has got.
@@ -102,6 +104,7 @@ type bodyProgress struct {
 	hasLength    bool
 	complete     bool      // it was read to its end
 	readerPaused bool      // its reader has paused for at least longWait
+	stalled      bool      // its last read has waited for at least longWait, in vain
 	err          error     // why it broke off, or nil
 	grpcFailure  *grpcCode // nil unless it is a gRPC call that has failed
 }
@@ -114,6 +117,7 @@ func (b *responseBody) wrap(res *http.Response) {
 		complete:  res.Body == http.NoBody,
 	}
 	b.remaining = res.ContentLength
+	b.isStream = isStream(res)
 	if isGRPCResponse(res) {
 		b.grpcResponse = res
 		b.progress.grpcFailure = grpcFailure(res.Header)
@@ -124,11 +128,12 @@ func (b *responseBody) wrap(res *http.Response) {
 	}
 }
 
-// Read implements [io.Reader]. It notes whether the reader is slow, and how the body ends.
+// Read implements [io.Reader]. It notes whether the reader or the upstream is slow, and how the body ends.
 func (b *responseBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
+	b.readingSince = time.Now()
 	if !b.progress.readerPaused && !b.idleSince.IsZero() {
-		b.progress.readerPaused = time.Since(b.idleSince) >= longWait
+		b.progress.readerPaused = b.readingSince.Sub(b.idleSince) >= longWait
 	}
 	b.mu.Unlock()
 
@@ -144,6 +149,11 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	if b.remaining == 0 && b.grpcResponse == nil && errors.Is(err, context.Canceled) {
 		err = io.EOF
 	}
+
+	if err != nil && err != io.EOF { //nolint:errorlint // readers return it unwrapped
+		b.noteIfStalled()
+	}
+	b.readingSince = time.Time{}
 
 	_, isLostStream := err.(*lostStreamError) //nolint:errorlint // grpcBody returns it unwrapped
 	switch {
@@ -184,7 +194,15 @@ func (b *responseBody) Close() error {
 func (b *responseBody) currentProgress() bodyProgress {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.noteIfStalled() // a hook may still be reading
 	return b.progress
+}
+
+// noteIfStalled is for a body that is being given up. The caller holds mu.
+func (b *responseBody) noteIfStalled() {
+	if !b.isStream && !b.readingSince.IsZero() && time.Since(b.readingSince) >= longWait {
+		b.progress.stalled = true
+	}
 }
 
 // isGRPC reports whether a message has the content type of gRPC, but not that of gRPC-Web.

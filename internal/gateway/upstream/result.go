@@ -82,6 +82,7 @@ const (
 //	the client's upload failed                       Client    inconclusive
 //	the client left within longWait                  Client    inconclusive
 //	the client left later, still without a response  Upstream  inconclusive, but see classifyClientLeft
+//	the client left a body that had stalled          Upstream  inconclusive
 //
 // A timeout, or a failure after longWait, is inconclusive instead of suspect if the upstream has completed other
 // requests meanwhile: one slow endpoint does not make it unhealthy. Whatever the evidence, a response is
@@ -138,8 +139,6 @@ func (x *Exchange) evidenceOfFailure(err error, timedOut bool, upload uploadProg
 		return inconclusive // the upstream may never have been contacted
 	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
 		return unreachable
-	case timedOut && upload.unfinished && failedIn(err, "read"):
-		return inconclusive // read_timeout also runs during an upload, so the client may be the slow one
 	case x.Stage == http1.Connecting, timedOut:
 		// Other requests that were served meanwhile excuse a timeout, but not one that exceeds unhealthy_latency.
 		mayBeExcused := !x.passiveCheck().isTooSlow(x.headerWait)
@@ -272,20 +271,29 @@ func (x *Exchange) classifyBody(ctx context.Context, body bodyProgress) attemptR
 		// The result of the status stands.
 	case upload.err != nil:
 		result, _ = classifyUpload(ctx, upload)
-	case ctx.Err() != nil && body.hasLength && result.outcome == tail.Success:
-		// The client has abandoned a download. A body without a length may be a stream, which normally ends that way.
-		result.outcome = tail.Client
-		result.status = httpmsg.StatusClientClosed
-		result.overridesStatus = true
 	case ctx.Err() == nil && body.err != nil: // the upstream has broken off
 		result = attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway, overridesStatus: true}
 		result.fault = &Fault{
 			URL: x.target.label(),
 			Err: x.withAddress(fmt.Errorf("the response with status %d broke off: %w", body.status, body.err)),
 		}
-		if !body.readerPaused && !upload.slow { // upstreams close connections to slow clients
+		// Upstreams close connections to slow clients, but a slow client does not make them pause.
+		readerIsToBlame := body.readerPaused && !errors.Is(body.err, errBodyReadTimeout)
+		if !readerIsToBlame && !upload.slow {
 			result.healthEvidence = x.suspectUnlessOthersServed(time.Since(x.began) >= longWait)
 		}
+	case body.stalled && !upload.isWaitingForClient && result.outcome != tail.Upstream:
+		// The client or a module has given up. The body may be a quiet watch, so this is no evidence.
+		result = attemptResult{outcome: tail.Upstream, status: httpmsg.StatusClientClosed, overridesStatus: true}
+		result.fault = &Fault{
+			URL: x.target.label(),
+			Err: x.withAddress(fmt.Errorf("the response with status %d stalled until the client left", body.status)),
+		}
+	case ctx.Err() != nil && body.hasLength && result.outcome == tail.Success:
+		// The client has abandoned a download. A body without a length may be a stream, which normally ends that way.
+		result.outcome = tail.Client
+		result.status = httpmsg.StatusClientClosed
+		result.overridesStatus = true
 	}
 	return result
 }

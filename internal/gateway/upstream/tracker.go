@@ -31,6 +31,8 @@ const (
 	reconnected                       // it would be ejected for connection errors, but has passed an active check since
 	down                              // it fails its active checks
 	unready                           // it has passed no active check, and has failed one or is new in its list
+	silent                            // it has not responded for a while; see [silence]
+	hung                              // it is silent, and has not even sent a header for long
 
 	outOfService = ejected | down                  // it gets no requests
 	failsPassive = demoted | ejected | reconnected // it fails its passive checks
@@ -51,7 +53,7 @@ type trackerKey struct {
 //
 // Requests should avoid a broken upstream, but a client must not be able to take a service out with requests that make
 // its upstreams fail. So doubtful evidence only moves an upstream to the back of the line, and it takes certain
-// evidence and a configured check to exclude it. Three mechanisms run side by side, each with its own conditions.
+// evidence and a configured check to exclude it. Four mechanisms run side by side, each with its own conditions.
 //
 // # Skipping
 //
@@ -61,6 +63,10 @@ type trackerKey struct {
 // probe doubles the wait, up to 30s. The header of a healthy response ends the skipping, if its attempt began at least
 // 1s after the skipping did. Only the end of that response resets the streak and the wait. If no request has taken the
 // probe of an unreachable upstream for 30s, a passed active check ends the skipping too.
+//
+// # Silence
+//
+// This needs no configuration either. It covers attempts that neither fail nor end. See [silence].
 //
 // # Passive checks
 //
@@ -84,7 +90,7 @@ type trackerKey struct {
 // Exchange.rank reads the conditions. A request prefers, in this order:
 //
 //  1. upstreams in good standing, and skipped ones whose probe is due;
-//  2. other skipped ones;
+//  2. other skipped ones, and silent ones while another can take over;
 //  3. those at which it has already failed, if it may try them again;
 //  4. demoted and unready ones;
 //  5. reconnected ones.
@@ -129,6 +135,8 @@ type tracker struct {
 	nextProbeAt   time.Time
 	probing       bool
 
+	silence silence
+
 	// A reused connection was first lost at lostAt, when completedResponses had the value servedAtLoss. Once
 	// completedResponses has grown, lostAt is outdated.
 	lostAt       time.Time
@@ -167,7 +175,7 @@ func (tr *tracker) replaceConditions(remove, add condition) {
 	after := before&^remove | add
 	tr.state.Store(uint32(after))
 
-	if changed := before ^ after; changed&(skipped|failsChecks) != 0 {
+	if changed := before ^ after; changed&(skipped|hung|failsChecks) != 0 {
 		tr.report(tr)
 	}
 
@@ -293,6 +301,7 @@ func (tr *tracker) recordFailure(began time.Time, cause error, unreachable bool)
 		tr.skipChangedAt = time.Now()
 		tr.backOff(tr.skipChangedAt)
 		tr.setCondition(skipped, true)
+		tr.forgetSilence()
 		tr.log().Warn("upstream is unhealthy", zap.Error(cause))
 	}
 }
@@ -339,7 +348,7 @@ func (tr *tracker) describe(to *TargetHealth) {
 	to.Counted = len(tr.passiveFailures)
 	to.Ejected = c&failsChecks != 0
 	to.LastResort = c.isLastResort()
-	if c&(skipped|failsChecks) != 0 {
+	if c&(skipped|hung|failsChecks) != 0 {
 		to.Healthy = false
 		to.Error, to.Since = tr.problem()
 	}
@@ -354,6 +363,9 @@ func (tr *tracker) problem() (text string, since time.Time) {
 	}
 	if c&skipped != 0 {
 		return tr.lastError, tr.skipChangedAt
+	}
+	if c&hung != 0 {
+		return hungProblem, tr.silence.noHeaderSince
 	}
 	if c&failsChecks == 0 {
 		return "", time.Time{}

@@ -1,7 +1,6 @@
 package upstream
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -121,10 +120,13 @@ func (u *upload) abortReadIfStalled() {
 	}
 }
 
-// stallsAt returns when the pending read is cut off.
+// stallsAt returns when the pending read is cut off. Without a limit, that is always a while from now.
 func (u *upload) stallsAt() time.Time {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if u.stallLimit == 0 {
+		return time.Now().Add(time.Hour)
+	}
 	return u.lastActive.Add(u.stallLimit)
 }
 
@@ -217,19 +219,4 @@ func (p uploadProgress) lastActiveOr(t time.Time) time.Time {
 		return p.lastActive
 	}
 	return t
-}
-
-// StallLimit is how long an upload to the service may pause, or 0 for no limit. It is requestTimeout, or the
-// transport's response_header_timeout if that is set, and at most totalTimeout.
-func (s *Service) StallLimit() time.Duration {
-	limit := s.Resource.RequestTimeout
-	if headerTimeout := s.settings.Transport.ResponseHeaderTimeout; headerTimeout != nil {
-		limit = *headerTimeout
-	}
-
-	total := s.Resource.TotalTimeout
-	if limit == 0 || total == 0 {
-		return time.Duration(cmp.Or(limit, total))
-	}
-	return time.Duration(min(limit, total))
 }

@@ -1,7 +1,9 @@
 package upstream
 
 import (
+	"cmp"
 	"context"
+	"net/http"
 	"sync"
 	"time"
 )
@@ -9,6 +11,7 @@ import (
 // These errors say which timeout has ended an attempt.
 var (
 	errRequestTimeout error = timeoutError("requestTimeout")
+	errReadTimeout    error = timeoutError("read_timeout")
 	errTotalTimeout   error = timeoutError("totalTimeout")
 )
 
@@ -26,6 +29,65 @@ type timeouts struct {
 	total           time.Duration // what was left of totalTimeout at totalCountsFrom, or 0 for none
 	totalCountsFrom time.Time
 	upload          *upload
+
+	read time.Duration // read_timeout, which also limits the pauses of the body; 0 for none. attempt is at most this
+}
+
+// defaultRequestTimeout outlasts a poll of ten minutes.
+const defaultRequestTimeout = 15 * time.Minute
+
+// requestTimeout returns the service's field of that name, or else its default for r, which may be 0 for no limit.
+func (s *Service) requestTimeout(r *http.Request) time.Duration {
+	switch {
+	case s.Resource.RequestTimeout != 0:
+		return time.Duration(s.Resource.RequestTimeout)
+	case s.Resource.TotalTimeout != 0: // it may be longer than the default
+		return 0
+	case IsRPCStream(r.Header): // a subscription may send its header only with its first message
+		return 0
+	}
+	return defaultRequestTimeout
+}
+
+// timeoutsFor returns the timeouts of a request to the service.
+func (s *Service) timeoutsFor(r *http.Request) timeouts {
+	t := timeouts{attempt: s.requestTimeout(r), total: time.Duration(s.Resource.TotalTimeout)}
+	transport := &s.settings.Transport
+
+	// The response_header_timeout of a `proxy` object can lift or extend the timeout of an attempt.
+	if headerTimeout := transport.ResponseHeaderTimeout; headerTimeout != nil {
+		if *headerTimeout == 0 {
+			t.attempt = 0
+		} else if t.attempt > 0 {
+			// Keep the attempt's own timeout too, because the transport's timer does not start while an upstream has
+			// stopped reading the request.
+			t.attempt = max(t.attempt, time.Duration(*headerTimeout))
+		}
+	}
+
+	if transport.ReadTimeout > 0 && !IsRPCStream(r.Header) {
+		t.read = time.Duration(transport.ReadTimeout)
+		t.attempt = shorterLimit(t.attempt, t.read)
+	}
+	return t
+}
+
+// StallLimit is how long the upload of r may pause, or 0 for no limit. It is requestTimeout, or the transport's
+// response_header_timeout if that is set, and at most totalTimeout.
+func (s *Service) StallLimit(r *http.Request) time.Duration {
+	limit := s.requestTimeout(r)
+	if headerTimeout := s.settings.Transport.ResponseHeaderTimeout; headerTimeout != nil {
+		limit = time.Duration(*headerTimeout)
+	}
+	return shorterLimit(limit, time.Duration(s.Resource.TotalTimeout))
+}
+
+// shorterLimit returns the shorter of two limits, where 0 means none.
+func shorterLimit(a, b time.Duration) time.Duration {
+	if a == 0 || b == 0 {
+		return cmp.Or(a, b)
+	}
+	return min(a, b)
 }
 
 // deadline returns the end of totalTimeout, and whether there is one.
@@ -47,6 +109,9 @@ func (t *timeouts) attemptDeadline(began time.Time) (time.Time, error) {
 	requestDeadline := t.upload.progress().lastActiveOr(began).Add(t.attempt)
 	if deadline, ok := t.deadline(); ok && (t.attempt == 0 || !requestDeadline.Before(deadline)) {
 		return deadline, errTotalTimeout
+	}
+	if t.attempt == t.read {
+		return requestDeadline, errReadTimeout
 	}
 	return requestDeadline, errRequestTimeout
 }
@@ -101,7 +166,8 @@ func (w *watchdog) cancelIfOverdue() {
 		due = upload.stallsAt()
 	}
 	if left := time.Until(due); left > 0 {
-		w.timer.Reset(left)
+		// The stall limit may be longer than the attempt's own, which applies again once the client goes on.
+		w.timer.Reset(shorterLimit(left, w.timeouts.attempt))
 		return
 	}
 

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -60,7 +61,8 @@ func (x *Exchange) witnessAttempt(res *http.Response) {
 	}
 }
 
-// witnessEnd reports what only the end of an exchange shows: a gRPC status, or that no attempt could be made.
+// witnessEnd reports what only the end of an exchange shows: a gRPC status, a body that has stalled or broken off, or
+// that no attempt could be made. Such a body is a second reply, after that of its header.
 func (x *Exchange) witnessEnd() {
 	if !x.pools.hasWitnesses.Load() {
 		return
@@ -69,6 +71,8 @@ func (x *Exchange) witnessEnd() {
 	switch {
 	case x.witnessAwaitsTrailer:
 		x.tellWitness(x.classifyBody(x.clientCtx, x.response.currentProgress()).status)
+	case x.Attempts.Outcome == tail.Upstream && x.Attempts.Status != 0:
+		x.tellWitness(http.StatusBadGateway)
 	case x.target == nil && x.Attempts.LastFault != nil:
 		x.tellWitness(http.StatusBadGateway)
 	}

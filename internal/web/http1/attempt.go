@@ -111,7 +111,6 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 		cancel:        cancel,
 		resendsIfLost: isSafe(req.Method) || hasIdempotencyKey(req),
 		transport:     t,
-		timeout:       t.ReadTimeout,
 		lease:         t.newLease(req), // the request's hold on an HTTP/1 connection
 	}
 
@@ -187,7 +186,6 @@ type fallbackTracker struct {
 	transport     *Transport
 	resendsIfLost bool // net/http resends the request on HTTP/1.1 even after it has been written
 	cancel        context.CancelCauseFunc
-	timeout       time.Duration // of each read, or 0
 
 	mu            sync.Mutex
 	stage         Stage
@@ -238,10 +236,6 @@ func (d *fallbackTracker) getConn(string) {
 
 // gotConn records the connection that the request has got, or closes it if the request must not be sent again.
 func (d *fallbackTracker) gotConn(info httptrace.GotConnInfo) {
-	if info.WasIdle && d.timeout > 0 { // the pending read began when the connection became idle
-		_ = info.Conn.SetReadDeadline(time.Now().Add(d.timeout))
-	}
-
 	http2 := d.transport.speaksHTTP2(info.Conn)
 	declined := false
 	if !http2 {
