@@ -43,7 +43,7 @@ declare namespace DGate {
 		retryTimeout?: number;
 		/** Timeout for connecting to an upstream, and for the TLS handshake; 0 means 3s. In nanoseconds. */
 		connectTimeout?: number;
-		/** Timeout for receiving the response headers, per attempt; 0 means no limit. In nanoseconds. */
+		/** Timeout for receiving the response headers, per attempt; 0 means 15m, or no limit for gRPC calls or with totalTimeout. In nanoseconds. */
 		requestTimeout?: number;
 		/** Timeout for receiving the response headers, for all attempts together; 0 means no limit. In nanoseconds. */
 		totalTimeout?: number;

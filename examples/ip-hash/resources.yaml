@@ -3,7 +3,6 @@ edition: 2027
 services:
   - name: colours
     urls: [http://localhost:8081, http://localhost:8082]
-    requestTimeout: 5s # without it, a server that hangs keeps its clients
 modules:
   - name: ip-hash
     payloadFile: ip-hash.ts

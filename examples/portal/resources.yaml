@@ -25,7 +25,6 @@ services:
   - name: api
     namespace: portal
     urls: [http://localhost:8081]
-    requestTimeout: 10s
     identityHeaders:
       X-Consumer: consumer
 modules:

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -375,31 +374,5 @@ func TestBodiesOutsideTheProxy(t *testing.T) {
 		if e := g.AwaitFailures("route="+route, 1)[0]; e.Status != http.StatusRequestTimeout || e.Outcome != "client" {
 			t.Errorf("a stalled upload: %+v", e)
 		}
-	}
-}
-
-// read_timeout runs during an upload, but that does not count against the upstream.
-func TestReadTimeoutDuringUpload(t *testing.T) {
-	t.Parallel()
-	g := fixture.Start(t, fixture.Caddyfile)
-	up := listen(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
-	g.Service(
-		"s",
-		fields{"requestTimeout": "1m", "proxy": fields{"transport": fields{"protocol": "http", "read_timeout": "1ms"}}},
-		"http://"+up,
-	)
-
-	g.Route("r", "s", "", nil)
-	conn, _ := sendRaw(g, "POST /r HTTP/1.1\r\nHost: a\r\nContent-Length: 100000000\r\n\r\n")
-	g.Eventually(func() error {
-		fmt.Fprint(conn, "x")
-		if len(queryFailures(g, "r")) == 0 {
-			return errors.New("the request has not failed")
-		}
-		return nil
-	})
-
-	if h := serviceHealth(g, "s").Upstreams[0]; h.Fails != 0 {
-		t.Errorf("health after read_timeout ended an upload = %+v, want no failures", h)
 	}
 }

@@ -37,6 +37,9 @@ const (
 	beforeHookTimeout = 25 * time.Second
 	afterHookTimeout  = 40 * time.Second
 
+	// learningTime outlasts the minute after which even sticky sessions leave an address that hangs.
+	learningTime = 80 * time.Second
+
 	// briefly is how long the test waits for what need not happen.
 	briefly = 2 * time.Second
 	poll    = 100 * time.Millisecond
@@ -310,11 +313,14 @@ func (sc *scenario) tryFailover(d dependency) {
 	}
 	hanging.set(hangsBeforeHeader)
 
-	// The gateway learns from the first clients.
-	first := newCrowd(sc.t.Context(), s.request)
-	defer first.leave()
-	first.add(crowdSize)
-	within(afterHookTimeout, poll, first.isDone)
+	// The gateway learns from clients that give up.
+	within(learningTime, poll, func() bool {
+		const size = crowdSize / 4
+		early := newCrowd(sc.t.Context(), s.request)
+		defer early.leave()
+		early.add(size)
+		return within(briefly, poll, func() bool { return sc.successes(early) == size })
+	})
 
 	later := newCrowd(sc.t.Context(), s.request)
 	defer later.leave()
