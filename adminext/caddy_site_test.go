@@ -113,7 +113,7 @@ func TestSitePaths(t *testing.T) {
 func TestDNSRebinding(t *testing.T) {
 	ctx, cancel := caddy.NewContext(caddy.Context{Context: t.Context()})
 	t.Cleanup(cancel)
-	const through, refused = http.StatusServiceUnavailable, http.StatusForbidden
+	const through, refused = http.StatusServiceUnavailable, http.StatusUnauthorized
 	tests := map[string]struct {
 		method, host string
 		header       string
@@ -129,7 +129,7 @@ func TestDNSRebinding(t *testing.T) {
 			"PUT", "localhost.evil.example", "Origin: http://localhost.evil.example", "", refused,
 		},
 		"no host":                  {"PUT", "", "Origin: http://evil.example", "", refused},
-		"a read over plain HTTP":   {"GET", "evil.example", "", "", http.StatusUnauthorized},
+		"a read over plain HTTP":   {"GET", "evil.example", "", "", refused},
 		"a program":                {"PUT", "localhost", "", "", through},
 		"our page below localhost": {"PUT", "admin.localhost", "Origin: http://admin.localhost", "", through},
 		"our page on localhost":    {"PUT", "LocalHost:8080", "Origin: http://LocalHost:8080", "", through},
