@@ -1,6 +1,7 @@
 package adminext_test
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
+	"github.com/dgate-io/caddy-dgate/internal/auth/allowlist"
 )
 
 // validateCaddyfile provisions what a Caddyfile says, without running it.
@@ -159,6 +161,33 @@ func TestDNSRebinding(t *testing.T) {
 				t.Errorf("%d %s, want %d, %v", w.Code, w.Body, tt.want, err)
 			}
 		})
+	}
+}
+
+// An allowlist admits a colleague's machine, and so also the pages in its browser.
+func TestDNSRebindingBehindAllowlist(t *testing.T) {
+	ctx, cancel := caddy.NewContext(caddy.Context{Context: t.Context()})
+	t.Cleanup(cancel)
+	site := new(adminext.Site)
+	if err := site.Provision(ctx); err != nil {
+		t.Fatal(err)
+	}
+
+	// Nothing runs here, so that what gets through is answered with 503.
+	for host, want := range map[string]int{
+		"evil.example": http.StatusForbidden, "192.0.2.1": http.StatusServiceUnavailable,
+	} {
+		r := localRequest(t, http.MethodPut, "/dgate/api/v1/namespace", `{"name":"a"}`)
+		vars := map[string]any{allowlist.Variable: allowlist.Match{}}
+		r = r.WithContext(context.WithValue(r.Context(), caddyhttp.VarsCtxKey, vars))
+		r.RemoteAddr = "192.0.2.7:1"
+		r.Host = host
+		r.Header.Set("Origin", "http://"+host)
+
+		w := httptest.NewRecorder()
+		if err := site.ServeHTTP(w, r, nil); err != nil || w.Code != want {
+			t.Errorf("a page of %s got %d %s, %v; want %d", host, w.Code, w.Body, err, want)
+		}
 	}
 }
 
