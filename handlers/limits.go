@@ -22,8 +22,8 @@ type Limits struct {
 	// script next yields. Default: 100ms.
 	CPU caddy.Duration `json:"cpu,omitempty"`
 
-	// Maximum duration of one hook, including waits. It restarts with each chunk of the response that the script sends.
-	// Default: 30s.
+	// Maximum duration of one hook, not counting waits for its own client or service. It restarts with each chunk of
+	// the response that the script sends. Default: 30s.
 	Timeout caddy.Duration `json:"timeout,omitempty"`
 
 	// Maximum memory that one hook call may add to the heap, in bytes. The same limit applies to the total size of the

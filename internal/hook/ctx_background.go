@@ -26,6 +26,8 @@ type backgroundWork struct {
 	stopCancelOnDisconnect func() bool
 	survivesDisconnect     atomic.Bool
 
+	stopWatchingRequest func() bool // nil until surviveDisconnect is called
+
 	stopWatches []func() bool // each function unregisters one callback of watchClient
 	aborts      []func()      // each function aborts one request.signal
 	writeFailed bool          // the client has left during a streamed response
@@ -76,9 +78,20 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 		f.background = &backgroundWork{f: f}
 	}
 	f.refusal.moveHeldCallsToBackground()
-	f.background.survivesDisconnect.Store(true)
+	f.background.surviveDisconnect()
 	f.background.promises = append(f.background.promises, call.Argument(0))
 	return goja.Undefined()
+}
+
+// surviveDisconnect lets the call outlive its request. Once it does, no client waits for it, and its timeout no longer
+// pauses.
+func (bg *backgroundWork) surviveDisconnect() {
+	if bg.survivesDisconnect.Load() {
+		return
+	}
+
+	bg.survivesDisconnect.Store(true)
+	bg.stopWatchingRequest = context.AfterFunc(bg.f.scope.r.Context(), js.WaitsOf(bg.f.vm).CountAll)
 }
 
 // onDisconnect registers a function that aborts request.signal if the client disconnects before the response is
@@ -113,7 +126,7 @@ func (bg *backgroundWork) watchClient(fn func()) {
 	if bg.onlyBackgroundRemains() {
 		return
 	}
-	bg.survivesDisconnect.Store(true)
+	bg.surviveDisconnect()
 
 	runOnEventLoop := js.Subscribe(bg.f.vm)
 	stop := context.AfterFunc(bg.f.scope.r.Context(), func() { runOnEventLoop(fn) })
@@ -142,6 +155,9 @@ func (bg *backgroundWork) hookEnded() {
 }
 
 func (bg *backgroundWork) cancelContext() {
+	if bg.stopWatchingRequest != nil {
+		bg.stopWatchingRequest()
+	}
 	if bg.cancel != nil {
 		bg.cancel(nil)
 	}

@@ -32,6 +32,7 @@
 //   - ctx.go: the members of ctx, such as path parameters, options, claims and the consumer
 //   - ctx_values.go: which values ctx.set can keep
 //   - ctx_background.go: ctx.waitUntil, and what happens when the client disconnects
+//   - client_waits.go, upstream_waits.go: the waits for the client and the service, during which the timeout pauses
 //   - scope.go: the [Scope]; scope_state.go: what all modules of a request share; scope_frame.go: its state on one VM
 //   - scope_info.go: the fields of ctx.route(), ctx.service() and ctx.namespace(); view_record.go makes them read-only
 //   - scope_decisions.go: the instructions that hooks leave for the proxy

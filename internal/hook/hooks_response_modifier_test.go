@@ -10,7 +10,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -481,24 +480,6 @@ func TestResponseModifierLeavesStreamsAlone(t *testing.T) {
 			t.Errorf("status %d: body %T, headers %v", status, resp.Body, resp.Header)
 		}
 	}
-}
-
-func TestResponseModifierTimesOut(t *testing.T) {
-	pool := newPool(
-		t,
-		`export async function responseModifier(ctx) { await ctx.upstream().readBody() }`,
-		js.Limits{Timeout: 50 * time.Millisecond},
-	)
-
-	resp := &http.Response{
-		StatusCode: 200, Header: http.Header{}, Body: endless{make(chan struct{})}, ContentLength: -1,
-	}
-	err := newScope(httptest.NewRecorder(), get()).ResponseModifier(borrow(t, pool), resp)
-	if js.KindOf(err) != js.Timeout {
-		t.Errorf("error %v, want a timeout", err)
-	}
-
-	resp.Body.Close() // ends the reading
 }
 
 func TestSwitchedProtocols(t *testing.T) {

@@ -140,15 +140,6 @@ func (f *frame) guardAcceptsTooEarly() bool {
 	return !rejected && !usedWaitUntil && js.HasUnawaitedWork(f.vm)
 }
 
-// flush sends the hook's buffered output to the client. It is called only when the hook is about to wait: flushing
-// after every write would keep net/http from setting Content-Length on responses that are written all at once.
-func (f *frame) flush() {
-	if f.scope.hasUnflushedWrites {
-		f.scope.hasUnflushedWrites = false
-		_ = http.NewResponseController(f.scope.w).Flush() // flushing may be unsupported
-	}
-}
-
 // endHook writes the hook's query changes to the request, and records and returns err, the hook's error if any. It also
 // ends r, unless the hook has left ctx.waitUntil work for [Scope.TakeBackgroundWork].
 func (f *frame) endHook(r *js.Run, err error) error {

@@ -64,7 +64,7 @@ func (f *frame) attachClientBody(init *fetch.RequestInit, r *http.Request) {
 		deleteEncodingHeaders(init.Header)
 		delete(init.Header, "Content-Length")
 	}
-	init.Body = clientBody{body}
+	init.Body = clientBody{body, js.WaitsOf(f.vm)}
 	init.TooLargeError = bodyTooLargeError("request", f.scope.info.MaxBody)
 }
 

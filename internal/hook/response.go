@@ -151,7 +151,7 @@ func (f *frame) write(data []byte) {
 	}
 
 	var err error
-	f.vm.RunBlocking(func() { _, err = s.w.Write(data) }) // the wait does not count as CPU time
+	f.vm.RunBlocking(func() { err = f.writeToClient(data) }) // the wait does not count as CPU time
 	if err == nil && s.r.Method != http.MethodHead {
 		f.vm.RestartTimeLimits(false /* yielded */) // restarts the hook's timeout
 	}

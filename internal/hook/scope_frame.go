@@ -31,6 +31,8 @@ type frame struct {
 	background *backgroundWork   // the hook's background work, or nil
 	streaming  *streamedResponse // the response that the script is still streaming, or nil
 	refusal    *refusal          // nil unless the request has been refused
+	writeWait  *js.Wait          // see beginWrite
+	written    int               // bytes of the response body that scripts have written
 	// upstreamRes is the upstream response while responseModifier runs, and nil otherwise.
 	upstreamRes *upstreamResponse
 

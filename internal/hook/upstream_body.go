@@ -236,7 +236,9 @@ func (up *upstreamResponse) blockUntilLoaded(f *frame) {
 	}
 
 	ctx := f.vm.Context()
+	endWait := f.noteWaitForBody()
 	f.vm.RunBlocking(func() { // the wait does not count as CPU time
+		defer endWait()
 		select {
 		case <-up.load.done:
 		case <-ctx.Done():

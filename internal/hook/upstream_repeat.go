@@ -65,7 +65,7 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResp
 		return nil, errors.New("only GET and HEAD without a body can be repeated")
 	}
 
-	// The request needs the values of its own context, and ends when the hook times out.
+	// The request needs the values of its own context, and ends when the hook is canceled.
 	ctx, cancel := context.WithCancel(rp.request.Context())
 	defer cancel()
 	defer context.AfterFunc(vm.Context(), cancel)()
@@ -80,7 +80,12 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResp
 
 	res := &repeatedResponse{body: limitedBuffer{limit: limit, budget: vm.Bodies()}}
 	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &res.body}
-	vm.RunBlocking(func() { err = rp.serve(w, r) }) // the wait does not count as CPU time
+	waits := js.WaitsOf(vm)
+	vm.RunBlocking(func() { // the wait does not count as CPU time
+		waits.Begin(ownWait)
+		defer waits.End(ownWait)
+		err = rp.serve(w, r)
+	})
 	err = errors.Join(err, ctx.Err())
 	if err != nil && !res.body.exceeded {
 		return nil, err

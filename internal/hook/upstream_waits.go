@@ -14,21 +14,27 @@ func (s *Scope) serviceName() string {
 	return cmp.Or(s.info.State.Decisions().Service, s.info.Service.Name)
 }
 
+// IsOwnService implements [fetch.RoutedScope]. A message and background work are not part of the request to the
+// service.
+func (f *frame) IsOwnService(name string) bool {
+	return !f.handlesMessage() && !f.background.onlyBackgroundRemains() && name == f.scope.serviceName()
+}
+
 // NoteWaitForUpstream records that vm is kept for responseModifier until the upstream responds. vm may be nil.
 func (s *Scope) NoteWaitForUpstream(vm *js.VM) {
 	if name := s.serviceName(); vm != nil && name != "" {
-		js.WaitsOf(vm).Begin(js.Dependency{Name: "service " + name, Setting: "its requestTimeout"})
+		service := js.Dependency{Name: "service " + name, Setting: "its requestTimeout"}
+		js.WaitsOf(vm).Begin(&js.Wait{Dependency: service})
 	}
 }
 
 // noteWaitForBody records that responseModifier waits for the upstream's body, until end is called.
 func (f *frame) noteWaitForBody() (end func()) {
-	name := f.scope.serviceName()
-	if name == "" {
-		return func() {}
+	body := &js.Wait{IsOwn: true}
+	if name := f.scope.serviceName(); name != "" {
+		body.Dependency = js.Dependency{Name: "service " + name, Setting: "its proxy.transport.read_timeout"}
 	}
 
-	body := js.Dependency{Name: "service " + name, Setting: "its proxy.transport.read_timeout"}
 	waits := js.WaitsOf(f.vm)
 	waits.Begin(body)
 	return func() { waits.End(body) }

@@ -56,7 +56,8 @@
 //   - engine: the [Engine] and its options
 //   - compile: building programs; compile_cache: how long they are cached; compile_lint: warnings about their code
 //   - pool: lending VMs, waiting for one, and discarding idle ones; pool_share: how many VMs a route may borrow
-//   - pool_background, pool_parked: evicting background tasks and parked calls when others need their place
+//   - pool_background, pool_parked, pool_overdue: evicting background tasks, parked calls, and calls that have waited
+//     beyond their timeout, when others need their place
 //   - pool_memory: creating and freeing VMs while the node is short of memory
 //   - vm: when a [VM] is reused; vm_load: running top-level code, and its CPU limit
 //   - vm_hooks: which function of a module counts as a hook; vm_hooks_misspelled: the warning for a typo in its name
@@ -80,6 +81,7 @@
 //   - limits: the defaults for CPU time, timeout, heap, VMs, body size and stack
 //   - limits_allowance: raising a call's limits for large bodies and streams
 //   - limits_bodies: the memory that all calls share for bodies, and how long a call waits for it
+//   - limits_clock: a call's timeout; run_waits: what the call waits for, which may pause it
 //   - limits_watchdog: interrupting scripts; limits_watchdog_slot: its state for one VM
 //   - limits_interrupt: stopping a script within a native function
 //   - limits_cpu: estimating a script's CPU time

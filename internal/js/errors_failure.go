@@ -152,7 +152,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 func contextKind(ctx context.Context) Kind {
 	switch cause := context.Cause(ctx); {
 	case errors.Is(cause, errNoMemory), errors.Is(cause, errNoPermit), errors.Is(cause, memory.ErrShort),
-		errors.Is(cause, errTaskEvicted):
+		errors.Is(cause, errTaskEvicted), errors.Is(cause, ErrGaveWay):
 		return Busy
 	case errors.Is(cause, context.DeadlineExceeded), errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return Timeout

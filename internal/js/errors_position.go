@@ -46,6 +46,11 @@ func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Er
 		if gaveUp, ok := errors.AsType[*gaveUpError](cause.err); ok {
 			result.awaited = ", waiting for " + gaveUp.name
 		}
+		if expired, ok := errors.AsType[*expiredError](cause.err); ok {
+			result.Kind = Timeout
+			result.Message = vm.timeoutMessage()
+			result.awaited = expired.awaited
+		}
 		if result.Line == 0 {
 			vm.setErrorPosition(result, cause.caller)
 		}

@@ -12,7 +12,8 @@ type Limits struct {
 	// top level of a program always gets at least one second. One regular expression match may take at most 200 ms of
 	// wall time, regardless of this limit. Default: 100 ms.
 	CPU time.Duration
-	// Timeout is how long one call may take, waiting included; see [VM.RestartTimeLimits]. Default: 30 s.
+	// Timeout is how long one call may take, apart from waiting for its own client or service; see [Wait] and
+	// [VM.RestartTimeLimits]. Default: 30 s.
 	Timeout time.Duration
 	// Heap is how far one call may make the heap grow, in bytes. It is also the budget for the large bodies that
 	// all calls buffer together; see [Bodies]. Default: 256 MiB.

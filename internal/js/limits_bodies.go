@@ -76,6 +76,7 @@ func (b *budget) addPartial(n int64) bool {
 // Bodies accounts for the bodies that one call buffers. Its methods may be called from any goroutine.
 type Bodies struct {
 	budget   *budget
+	overdue  *overdueCalls
 	ctx      context.Context // context of the call
 	failCall context.CancelCauseFunc
 	maxWait  time.Duration
@@ -88,7 +89,6 @@ type Bodies struct {
 
 	// These are set only if the call has a large message; see CountMessage.
 	messageSize      atomic.Int64 // the part of size that needs no reservation
-	timesOutAt       time.Time    // not counting waitedForPermits
 	waitedForPermits time.Duration
 
 	lock               *semaphore.Weighted // guards the fields below; stays held while Reserve waits for the budget
@@ -102,6 +102,7 @@ func (vm *VM) Bodies() *Bodies {
 		ctx := vm.Context()
 		b := &Bodies{
 			budget:   vm.engine.budgetFor(vm.limits),
+			overdue:  &vm.engine.overdue,
 			lock:     semaphore.NewWeighted(1),
 			ctx:      ctx,
 			failCall: vm.cancel,
@@ -112,6 +113,7 @@ func (vm *VM) Bodies() *Bodies {
 			return b // outside a call, ctx is canceled, so b reserves nothing
 		}
 		vm.bodies = b
+		vm.clock.bodies.Store(b)
 	}
 	return vm.bodies
 }
@@ -261,7 +263,11 @@ func (b *Bodies) reserveInBudget(n int) {
 	}
 
 	// No partial reservation is available, so wait for a full one.
-	if b.acquireOrFailCall(b.budget.bytes, b.budget.fullReservation-b.reserved, errNoMemory) {
+	needed := b.budget.fullReservation - b.reserved
+	eviction := time.AfterFunc(b.maxWait/2, func() { b.overdue.evictForMemory(b, needed) })
+	defer eviction.Stop()
+
+	if b.acquireOrFailCall(b.budget.bytes, needed, errNoMemory) {
 		b.budget.partial.Add(-b.reserved) // the earlier reservation is no longer a partial one
 		b.reserved = b.budget.fullReservation
 		b.hasFullReservation = true

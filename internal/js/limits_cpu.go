@@ -9,9 +9,8 @@ import (
 // timeSlice is the Go scheduler's time slice: how long a goroutine runs while others are runnable.
 const timeSlice = 10 * time.Millisecond
 
-// epoch is the origin of the watchdog's clock. It lies one tick in the past, so that no reading is zero: callTiming.at
-// uses zero to mean that no tick has seen the call.
-var epoch = time.Now().Add(-tick) //nolint:gochecknoglobals // it never changes
+// epoch is the origin of the watchdog's clock.
+var epoch = time.Now() //nolint:gochecknoglobals // it never changes
 
 // clocks holds the clock and scheduler readings that the watchdog takes at each tick.
 type clocks struct {

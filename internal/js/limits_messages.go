@@ -11,7 +11,7 @@ func CountMessage(vm *VM, size int) {
 	}
 
 	if b.messageSize.Load() == 0 {
-		b.timesOutAt = time.Now().Add(vm.limits.Timeout)
+		vm.clock.restart()
 	}
 	b.messageSize.Store(max(b.messageSize.Load(), int64(size)))
 	CountBody(vm, size)
@@ -21,7 +21,9 @@ func CountMessage(vm *VM, size int) {
 // thousands of messages at once, so each call may wait for Limits.Timeout in all, during which its own timeout pauses.
 func (vm *VM) awaitPermitForMessage(b *Bodies) bool {
 	began := time.Now()
-	vm.deadline.Stop()
+	vm.clock.pause()
+	defer vm.clock.resume()
+
 	timer := time.AfterFunc(vm.limits.Timeout-b.waitedForPermits, func() { b.failCall(errNoPermit) })
 	defer timer.Stop()
 
@@ -34,11 +36,6 @@ func (vm *VM) awaitPermitForMessage(b *Bodies) bool {
 		return false
 	}
 
-	waited := time.Since(began)
-	b.waitedForPermits += waited
-	vm.deadline.Reset(time.Until(b.timesOutAt) + b.waitedForPermits)
-	if timing := &vm.watchdogSlot.timing; timing.firstSeen != 0 {
-		timing.firstSeen += waited
-	}
+	b.waitedForPermits += time.Since(began)
 	return true
 }

@@ -33,7 +33,7 @@ type watchSlot struct {
 	stretchNumber int64           // sequence number of the latest stretch
 	ctx           context.Context // context of the call; may be nil
 	baseCPULimit  time.Duration   // CPU limit of one stretch
-	timeout       time.Duration   // limit of the call, in wall time
+	timeout       time.Duration   // limit of callTiming.ran
 	baseHeapLimit uint64          // limit on heap growth, in bytes
 	exempt        bool            // whether Go work that is exempt from the CPU limit is running
 	timing        callTiming
@@ -52,9 +52,9 @@ type watchSlot struct {
 // callTiming holds the times that the watchdog has recorded for a call. It is zero until one of the watchdog's periodic
 // checks (ticks) finds the script running.
 type callTiming struct {
-	firstSeen time.Duration // time of the first tick that saw the call, or 0 if none has
-	stretch   int64         // watchSlot.stretchNumber at the last tick that saw the call
-	spent     time.Duration // CPU time charged during that stretch
+	ran     time.Duration // wall time of the ticks that saw the call; it counts even while the call's clock is paused
+	stretch int64         // watchSlot.stretchNumber at the last tick that saw the call
+	spent   time.Duration // CPU time charged during that stretch
 }
 
 // begin resets the slot for a new call.
@@ -182,9 +182,7 @@ func (s *watchSlot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize,
 	}
 
 	timing := &s.timing
-	if timing.firstSeen == 0 {
-		timing.firstSeen = s.watchdog.lastTick.wall
-	}
+	timing.ran += s.watchdog.tickLength
 
 	if timing.stretch != stretch && !s.heapReadAtEntry {
 		suspects = 0 // do not charge the script: the heap may have grown before it started or resumed
@@ -217,7 +215,7 @@ func (s *watchSlot) checkLimits() Kind {
 	switch {
 	case s.timing.spent > s.cpuLimit():
 		return CPU
-	case s.watchdog.lastTick.wall-s.timing.firstSeen > s.timeout:
+	case s.timing.ran > s.timeout:
 		return Timeout
 	case s.ctx != nil && s.ctx.Err() != nil:
 		return contextKind(s.ctx)

@@ -136,7 +136,7 @@ func (p *Pool) awaitLoan(ctx context.Context, loans *routeLoans, limit time.Dura
 	if len(loans.waiting) == 0 && p.tryAddLoan(loans) {
 		return 0, nil
 	}
-	eviction := p.evictTasksFor(loans)
+	eviction := p.evictFor(loans)
 	defer eviction.Stop()
 
 	if limit > poolWait && p.OnBackgroundDelay != nil {

@@ -51,9 +51,9 @@ func (vm *VM) forgetTask() {
 	}
 }
 
-// evictTasksFor makes background work give way to a caller that begins to wait for a loan. The caller must hold p.mu,
-// and stop the timer when its wait ends.
-func (p *Pool) evictTasksFor(loans *routeLoans) *time.Timer {
+// evictFor makes background work, or else an overdue call, give way to a caller that begins to wait for a loan. The
+// caller must hold p.mu, and stop the timer when its wait ends.
+func (p *Pool) evictFor(loans *routeLoans) *time.Timer {
 	loans.evictOldestTask(overdueAge)
 
 	// Even if a task has just been canceled, an earlier caller may get its loan.
@@ -61,28 +61,34 @@ func (p *Pool) evictTasksFor(loans *routeLoans) *time.Timer {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 
-		if len(loans.waiting) > 0 {
-			loans.evictOldestTask(0)
+		if len(loans.waiting) == 0 {
+			return
+		}
+
+		// An overdue call comes last, because its client still waits for it.
+		if evicted := loans.evictOldestTask(0); !evicted {
+			p.engine.overdue.evictForVM(loans)
 		}
 	})
 }
 
 // evictOldestTask cancels the oldest task whose response has ended, if it has at least the given age. Its loan ends
 // when its VM is returned. Pool.mu must be held.
-func (l *routeLoans) evictOldestTask(age time.Duration) {
+func (l *routeLoans) evictOldestTask(age time.Duration) (evicted bool) {
 	for element := l.tasks.Front(); element != nil; element = element.Next() {
 		vm := element.Value.(*VM)
 		if time.Since(vm.task.began) < age {
-			return
+			return false
 		}
 
 		// A task may still be writing its response. A parked one has no loan to give up.
 		if vm.task.request.Err() != nil && vm.hasLoan {
 			vm.task.cancel(errTaskEvicted)
 			vm.forgetTask()
-			return
+			return true
 		}
 	}
+	return false
 }
 
 // reportBackgroundDelay calls p.OnBackgroundDelay if background work holds VMs of a route.

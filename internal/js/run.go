@@ -290,8 +290,8 @@ func (r *Run) End() {
 	}
 
 	if vm.cancel != nil {
-		vm.deadline.Stop()
 		vm.cancel(nil)
+		vm.clock.stop()
 	}
 	if vm.bodies != nil {
 		vm.bodies.release()
@@ -308,7 +308,7 @@ func (r *Run) End() {
 func (vm *VM) clearCallState() {
 	vm.callCtx = nil
 	vm.cancel = nil
-	vm.deadline = nil
+	vm.clock = nil
 	vm.ctx = nil
 	vm.watchdogSlot.ctx = nil
 	vm.bodies = nil

@@ -25,14 +25,27 @@ type Dependency struct {
 
 func (d Dependency) describe() string { return d.Name + " (to give up sooner, set " + d.Setting + ")" }
 
-// Waits records the dependencies that a call is waiting for, so that a timeout or a lack of VMs can name the one that
-// hangs. It is safe for concurrent use.
+// Wait is something that a call waits for. It must not change between [Waits.Begin] and [Waits.End].
+type Wait struct {
+	// Dependency is zero for the client, and for others that have no name.
+	Dependency
+	// IsOwn is true for the call's own client or service. The request would wait for these without a script too, and
+	// has limits for that, so the call's timeout pauses.
+	IsOwn bool
+	// Cancel, if not nil, ends the wait when the call's time is up or the call is evicted. It runs on another
+	// goroutine, and never after End has returned.
+	Cancel func(cause error)
+}
+
+// Waits records what a call is waiting for. That decides whether its timeout counts, and lets a timeout or a lack of
+// VMs name the dependency that hangs. It is safe for concurrent use.
 type Waits struct {
-	call context.Context // nil between two calls
+	clock *callClock // nil between two calls
 
 	mu       sync.Mutex
-	pending  []Dependency // oldest first
-	followed []*Waits     // of other calls, whose result this one awaits
+	pending  []*Wait  // oldest first
+	canceled []*Wait  // those that were pending when the time was up
+	followed []*Waits // of other calls, whose result this one awaits
 }
 
 // WaitsOf returns the record of the running call. Between two calls, it returns one that lasts until the next call
@@ -44,7 +57,9 @@ func WaitsOf(vm *VM) *Waits {
 
 	vm.waits = new(Waits)
 	if vm.inCall {
-		vm.waits.call = vm.Context()
+		vm.Context() // sets vm.clock
+		vm.waits.clock = vm.clock
+		vm.clock.waits.Store(vm.waits)
 	}
 	if loans := vm.borrowerLoans; loans != nil {
 		loans.waits.add(vm.waits)
@@ -60,31 +75,81 @@ func (vm *VM) forgetWaits() {
 	vm.waits = nil
 }
 
-// Begin notes that the call waits for d.
-func (w *Waits) Begin(d Dependency) {
+// Begin notes the beginning of a wait.
+func (w *Waits) Begin(wait *Wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.isFinal() { // a fetched body can outlive its call
-		w.pending = append(w.pending, d)
+	if w.isFinal() { // a body can outlive its call
+		return
+	}
+
+	w.pending = append(w.pending, wait)
+	if wait.IsOwn && w.clock != nil {
+		w.clock.pause()
 	}
 }
 
 // End undoes one call of Begin.
-func (w *Waits) End(d Dependency) {
+func (w *Waits) End(wait *Wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.isFinal() {
-		w.pending = deleteOne(w.pending, d)
+	if w.isFinal() {
+		return
+	}
+
+	w.pending = deleteOne(w.pending, wait)
+	if wait.IsOwn && w.clock != nil {
+		w.clock.resume()
+	}
+}
+
+// CountAll makes the call's timeout count every wait from now on. It is for a call that outlives its request, whose
+// limits then end no wait.
+func (w *Waits) CountAll() { w.clock.hold() }
+
+// HasExpired reports whether the call's timeout has rejected any of its operations.
+func (w *Waits) HasExpired() bool { return w.clock.hasExpired.Load() }
+
+// cancelAll calls cancel, and then cancels each pending wait, unless the call is over. w may be nil.
+func (w *Waits) cancelAll(cause error, cancel context.CancelCauseFunc) {
+	if w == nil {
+		cancel(cause)
+		return
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.isFinal() { // pending may have waits that have ended
+		return
+	}
+
+	w.canceled = slices.Clone(w.pending)
+	cancel(cause)
+	for _, wait := range w.pending {
+		if wait.Cancel != nil {
+			wait.Cancel(cause)
+		}
 	}
 }
 
 // Follow notes that the call waits for another call, and so for that one's dependencies, until stop is called.
+// Meanwhile, the other call's timeout counts every wait, or one lost request could hold up all its followers.
 func (w *Waits) Follow(other *Waits) (stop func()) {
+	if other == w {
+		return func() {}
+	}
+	other.clock.hold()
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.followed = append(w.followed, other)
 
 	return func() {
+		other.clock.release()
+		if other.HasExpired() { // this call's time is probably almost up too, for the same reason
+			return
+		}
+
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if !w.isFinal() {
@@ -94,7 +159,7 @@ func (w *Waits) Follow(other *Waits) (stop func()) {
 }
 
 // isFinal reports whether the call is over. Its timeout ends all its waits, and the error is made only after that.
-func (w *Waits) isFinal() bool { return w.call != nil && w.call.Err() != nil }
+func (w *Waits) isFinal() bool { return w.clock != nil && w.clock.call.Err() != nil }
 
 func deleteOne[T comparable](list []T, item T) []T {
 	if i := slices.Index(list, item); i >= 0 {
@@ -103,8 +168,8 @@ func deleteOne[T comparable](list []T, item T) []T {
 	return list
 }
 
-// dependencies returns what the call waits for, each once. It follows other calls by one step only, because they may
-// wait for each other.
+// dependencies returns what the call waits for, or has waited for in vain, each once. It follows other calls by one
+// step only, because they may wait for each other.
 func (w *Waits) dependencies() (distinct []Dependency) {
 	w.mu.Lock()
 	calls := append([]*Waits{w}, w.followed...)
@@ -112,8 +177,9 @@ func (w *Waits) dependencies() (distinct []Dependency) {
 
 	for _, call := range calls {
 		call.mu.Lock()
-		for _, d := range call.pending {
-			if len(distinct) < maxNamedDependencies && !slices.Contains(distinct, d) {
+		for _, wait := range slices.Concat(call.canceled, call.pending) {
+			d := wait.Dependency
+			if d.Name != "" && len(distinct) < maxNamedDependencies && !slices.Contains(distinct, d) {
 				distinct = append(distinct, d)
 			}
 		}

@@ -60,8 +60,8 @@ func TestTimeoutNamesWhatTheHookAwaited(t *testing.T) {
 	)
 
 	tests := map[string]struct {
-		service, code string
-		want          string // the end of the reason
+		code string
+		want string // the end of the reason
 	}{
 		"service": {
 			code: handler(`await service("quick").fetch("/"); await service("sessions").fetch("/?key=hidden")`),
@@ -82,27 +82,17 @@ func TestTimeoutNamesWhatTheHookAwaited(t *testing.T) {
 		"unread": {
 			code: handler(`await service("stalling").fetch("/"); await new Promise((r) => setTimeout(r, 60000))`),
 		},
-		"worker": {
-			service: "sessions",
-			code:    `export default { fetch: (request) => fetch(request) };`,
-			want:    sessions,
-		},
-		"modifier": {
-			service: "stalling",
-			code:    `export const responseModifier = async (ctx, upstream) => { await upstream.json() };`,
-			want:    ", waiting for service stalling (to give up sooner, set its proxy.transport.read_timeout)",
-		},
 	}
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			g := &fixture.Gateway{Caddy: g.Caddy, T: t}
-			g.Route(name, tt.service, tt.code, nil)
+			g.Route(name, "", tt.code, nil)
 
 			// errorHandler may show its error to the client, who must not learn the names.
 			results := g.AtOnce(2, "/"+name, "", "took longer than 3s")
-			if tt.service == "" && results["ok"] != 2 {
+			if results["ok"] != 2 {
 				t.Errorf("the clients got %v, want the message without what was awaited", results)
 			}
 

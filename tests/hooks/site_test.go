@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"sync"
@@ -168,31 +167,6 @@ func TestSiteHooksWorkWithOtherHandlers(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-}
-
-// A script that waits for the body of a proxied answer does so for as long as it may, and no longer.
-func TestSiteHookTimesOutOnStalledBody(t *testing.T) {
-	left := make(chan struct{}, 1)
-	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, "half of")
-		_ = http.NewResponseController(w).Flush()
-		<-r.Context().Done()
-		left <- struct{}{}
-	}))
-	defer up.Close()
-	t.Setenv("UP", up.URL)
-
-	g := fixture.StartSite(t, `	dgate_js upper.ts {
-		limits {
-			timeout 200ms
-		}
-	}
-	reverse_proxy {$UP}`, siteFiles)
-	if got := g.Do(harness.Request{URL: "/"}); got.Status != 500 || got.Body != "" {
-		t.Errorf("GET from an upstream that stalls = %d %q, want 500 without a body", got.Status, got.Body)
-	}
-
-	receive(t, left, "the end of the upstream's request")
 }
 
 // What streams goes on streaming: events, WebSockets, trailers, and files of any size.

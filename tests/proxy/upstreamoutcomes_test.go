@@ -346,9 +346,10 @@ func TestHTTP2Upstreams(t *testing.T) {
 func TestBodiesOutsideTheProxy(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	g := fixture.Start(t, harness.Replace(
-		fixture.Caddyfile, "\tdgate\n}", "\tdgate\nhandle_errors 502 {\nreverse_proxy "+up.URL+"\n}\n}",
-	))
+	g := fixture.Start(t, strings.NewReplacer(
+		"\tdgate\n}", "\tdgate\nhandle_errors 502 {\nreverse_proxy "+up.URL+"\n}\n}",
+		"grace_period", "servers {\ntimeouts {\nread_body_idle 1s\n}\n}\ngrace_period",
+	).Replace(fixture.Caddyfile))
 
 	g.Route("echo", "", `export default { fetch: (request) => new Response(request.body, { status: 400 }) }`, nil)
 	if res := g.Do(harness.Request{
@@ -369,7 +370,11 @@ func TestBodiesOutsideTheProxy(t *testing.T) {
 	g.Route("reading", "up", `export const requestModifier = async (ctx) => { await ctx.request().readBody() }`, nil)
 	g.Route("passing", "", `import { service } from "dgate"
 		export default { fetch: (request) => service("up").fetch("/", { method: "POST", body: request.body }) }`, nil)
-	for _, route := range []string{"reading", "passing"} {
+	g.Route("fetching", "", `export default {
+		fetch: (request) => fetch("`+up.URL+`", { method: "POST", body: request.body }) }`, nil)
+	g.Service("patient", nil, up.URL)
+	g.Route("origin", "patient", `export default { fetch: (request) => fetch(request) }`, nil)
+	for _, route := range []string{"reading", "passing", "fetching", "origin"} {
 		sendRaw(g, "POST /%s HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\nx", route)
 		if e := g.AwaitFailures("route="+route, 1)[0]; e.Status != http.StatusRequestTimeout || e.Outcome != "client" {
 			t.Errorf("a stalled upload: %+v", e)

@@ -53,9 +53,11 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 		// The proxy's verdict stands, unless a script has failed and the upstream is not to blame.
 		return s.Outcome, proxyStatus
 	case errors.Is(s.Script.FirstHookError, httpmsg.ErrStalled),
-		js.KindOf(s.Script.FirstHookError) == js.Timeout && upload.isPartlyRead():
+		errors.Is(s.Script.FirstHookError, js.ErrGaveWay) && upload.isPartlyRead():
 		// A script has waited in vain for the client's body.
 		return tail.Client, http.StatusRequestTimeout
+	case errors.Is(s.Script.FirstHookError, js.ErrGaveWay): // the script was only waiting
+		return tail.Gateway, http.StatusServiceUnavailable
 	case s.Script.FirstHookError != nil && aborted:
 		return tail.ScriptFailure, http.StatusInternalServerError
 	case s.Script.FirstHookError != nil:

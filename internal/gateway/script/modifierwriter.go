@@ -67,8 +67,8 @@ var errEventStream = errors.New(
 // errReplaced ends a response that the hook has replaced.
 var errReplaced = errors.New("the response was replaced by responseModifier")
 
-// errTimeUp ends the next handler when the hook times out waiting for its body.
-var errTimeUp = errors.New("responseModifier timed out waiting for the body")
+// errTimeUp ends the next handler when the hook is stopped while it waits for the body.
+var errTimeUp = errors.New("responseModifier was stopped while it waited for the body")
 
 // hasBegun reports whether the response to the client has started.
 func (sw *modifierWriter) hasBegun() bool { return sw.state == passing || sw.state == dropping }
@@ -119,7 +119,7 @@ func (sw *modifierWriter) abandonUnfinishedHook() {
 	sw.runner.endHook(nil)
 }
 
-// callNext calls next with a context that ends when the hook times out. The reverse proxy panics if it cannot read or
+// callNext calls next with a context that ends when the hook is stopped. The reverse proxy panics if it cannot read or
 // write a whole body. If the hook has discarded that body, the panic must not close the connection.
 func (sw *modifierWriter) callNext(next Next) error {
 	ctx, cancel := context.WithCancelCause(sw.runner.req.Context())

@@ -100,8 +100,9 @@ func (rn *Runner) endHook(err error) {
 	stats := &rn.stats.hooks[rn.currentHook]
 	stats.CallDurations.Observe(time.Since(rn.began))
 	rn.state.Step(rn.began, rn.names.Module, hook.Hooks[rn.currentHook].Name) // for clients that watch requests live
-	// A hook that the node has stopped for lack of memory is not at fault.
-	if err != nil && rn.req.Context().Err() == nil && !errors.Is(err, memory.ErrShort) {
+	// A hook that the node has stopped for the sake of other requests is not at fault.
+	wasStopped := errors.Is(err, memory.ErrShort) || errors.Is(err, js.ErrGaveWay)
+	if err != nil && rn.req.Context().Err() == nil && !wasStopped {
 		stats.Failures.Add(1)
 	}
 	telemetry.EndSpan(rn.span, err)

@@ -179,22 +179,13 @@ func TestSite(t *testing.T) {
 		return err
 	}
 
-	// patient writes until nobody listens any more.
-	patient := func(w http.ResponseWriter, r *http.Request) error {
-		for {
-			if _, err := w.Write(nil); err != nil {
-				return err
-			}
-			time.Sleep(50 * time.Millisecond) //nolint:forbidigo // as a slow upstream does
-		}
-	}
-
-	// stalls writes a part and then waits for the rest, as the reverse proxy does.
-	stalls := func(w http.ResponseWriter, r *http.Request) error {
-		_, _ = io.WriteString(w, "a")
-		w.(http.Flusher).Flush()
-		<-r.Context().Done()
-		panic(http.ErrAbortHandler)
+	// slow takes longer for its body than a hook's timeout.
+	slow := func(w http.ResponseWriter, r *http.Request) error {
+		w.Header().Set("Content-Type", "text/plain")
+		_, _ = io.WriteString(w, "ne")
+		time.Sleep(600 * time.Millisecond) //nolint:forbidigo // as a slow upstream does
+		_, err := io.WriteString(w, "xt")
+		return err
 	}
 
 	plain := "Content-Length: 4 Content-Type: text/plain|"
@@ -314,17 +305,8 @@ func TestSite(t *testing.T) {
 			method: "HEAD",
 			want:   "200 Content-Length: 5 Content-Type: text/plain;charset=UTF-8|",
 		},
-		"reading for longer than allowed": {
-			code: modifier + `await up.readBody()}`, next: patient, want: "500 Content-Length: 0|",
-		},
-		"reading what never ends": {
-			code: modifier + `await up.readBody()}`, next: stalls, want: "500 Content-Length: 0|",
-		},
-		"errorHandler of what never ends": {
-			code: modifier +
-				`await up.readBody()}; export const errorHandler = (ctx, e) => ctx.response().status(504).send("slow")`,
-			next: stalls,
-			want: "504 Content-Length: 4 Content-Type: text/plain; charset=utf-8|slow",
+		"reading for longer than the timeout": {
+			code: modifier + `up.writeBody(await up.readBody())}`, next: slow, want: "200 " + plain + "next",
 		},
 		"reading without waiting for it": {code: modifier + `up.readBody()}`, want: "200 " + plain + "next"},
 		"HEAD": {

@@ -32,6 +32,8 @@ func statusErrorOf(ctx context.Context, err error) *httpmsg.StatusError {
 	switch {
 	case js.KindOf(err) == js.Busy, code == resource.NoLeader, code == resource.Overloaded: // nothing was done
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: err}
+	case errors.Is(err, httpmsg.ErrStalled) && ctx.Err() != nil: // the script has passed the upload on to a service
+		return &httpmsg.StatusError{Status: http.StatusRequestTimeout, Err: err}
 	case errors.Is(err, hook.ErrRequestBody):
 		return &httpmsg.StatusError{Status: requestBodyStatus(err), Err: err}
 	case errors.Is(err, hook.ErrBodyTooLarge):

@@ -33,6 +33,8 @@ type serviceKey struct{}
 // implements it. In other scopes, a request goes to the service as the script has built it.
 type RoutedScope interface {
 	AsRouted(path string, to http.RoundTripper) (string, http.RoundTripper, error)
+	// IsOwnService reports whether the hook's request is meant for the named service.
+	IsOwnService(name string) bool
 }
 
 // Service returns the function service(name) of the "dgate" module. That function returns an object with the method

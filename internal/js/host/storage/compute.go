@@ -124,12 +124,15 @@ func (l *leader) fail(call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// end ends the flight with o, or abandons it if the leader's call has been canceled. save stores the value, and may be
-// nil.
+// end ends the flight with o, or abandons it if the leader's call has been canceled or has run out of time. save stores
+// the value, and may be nil.
 func (l *leader) end(o outcome, save func()) {
 	l.unwatch()
 	l.caller.reportSharedUse(l.flight.key.namespace)
-	if l.callCtx.Err() != nil { // the outcome may be a consequence of the cancellation
+
+	// In both cases, the outcome may be a consequence that concerns only the leader.
+	failedTooLate := o.failure != nil && l.flight.waits.HasExpired()
+	if failedTooLate || l.callCtx.Err() != nil {
 		o = outcome{}
 	}
 	l.store.flights().end(l.flight, o, save)

@@ -95,13 +95,14 @@ func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // dial connects, starts the writer, and returns the subprotocol that the server has selected.
-func (c *conn) dial(target string, options *websocket.DialOptions) (string, error) {
+func (c *conn) dial(ctx context.Context, target string, options *websocket.DialOptions) (string, error) {
 	options.HTTPClient = &http.Client{
 		Transport: c, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 
-	// If the hook call ends while dialing, close the socket at once. Later, it gets a closing handshake first.
-	stop := context.AfterFunc(c.callCtx, c.closeSocket)
+	// If the hook call ends or times out while dialing, close the socket at once. Later, it gets a closing handshake
+	// first.
+	stop := context.AfterFunc(ctx, c.closeSocket)
 	ws, _, err := websocket.Dial(c.socketCtx, target, options) //nolint:bodyclose // see RoundTrip
 	stop()
 	if err != nil {

@@ -55,7 +55,7 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 	c := newConn(vm, client)
 	handle := rt.NewObject()
 	opened, markCanceled := js.Cancelable(vm,
-		func(context.Context) (string, error) { return c.dial(target, options) },
+		func(ctx context.Context) (string, error) { return c.dial(ctx, target, options) },
 		func(_ *js.VM, protocol string) goja.Value { return rt.ToValue(protocol) })
 
 	ctl := &controls{vm: vm, conn: c, markCanceled: markCanceled}
