@@ -184,8 +184,8 @@ func TestReplacedResponseBodyIsReleased(t *testing.T) {
 func TestReplacementDoesNotAwaitDiscardedBody(t *testing.T) {
 	t.Parallel()
 	stalling := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.WriteHeader(http.StatusInternalServerError)
-		_, _ = io.WriteString(w, "the start of an error page")
+		w.Header().Set("Content-Length", "1000")
+		_, _ = io.WriteString(w, "the start of a page")
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()
 	}))
@@ -200,4 +200,5 @@ func TestReplacementDoesNotAwaitDiscardedBody(t *testing.T) {
 			t.Errorf("GET %s: got %v, want status 200 with the hook's body", prefix, res)
 		}
 	}
+	g.AwaitCounts("/services", "default/up 2 0 0")
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"mime"
@@ -65,7 +66,7 @@ var errEventStream = errors.New(
 )
 
 // errReplaced ends a response that the hook has replaced.
-var errReplaced = errors.New("the response was replaced by responseModifier")
+var errReplaced = fmt.Errorf("%w: responseModifier has replaced it", httpmsg.ErrDiscarded)
 
 // errTimeUp ends the next handler when the hook is stopped while it waits for the body.
 var errTimeUp = errors.New("responseModifier was stopped while it waited for the body")

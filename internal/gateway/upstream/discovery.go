@@ -178,9 +178,13 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 func (k lookupKey) resolve(ctx context.Context, previous []endpoint) (endpoints []endpoint, isMissing bool, err error) {
 	isMissing = true
 	for server := range strings.SplitSeq(k.servers, ",") {
-		endpoints, err = k.query(ctx, server, previous)
-		dnsErr, isDNSErr := errors.AsType[*net.DNSError](err)
-		isMissing = isMissing && len(endpoints) == 0 && isDNSErr && dnsErr.IsNotFound
+		endpoints, err = k.query(ctx, resolverFor(server), previous)
+		if len(endpoints) == 0 && isNotFound(err) {
+			err = cmp.Or(k.findHiddenFailure(ctx, server), err)
+		}
+
+		err = withActualServer(err, server)
+		isMissing = isMissing && len(endpoints) == 0 && isNotFound(err)
 		if len(endpoints) > 0 {
 			break
 		}
@@ -192,6 +196,32 @@ func (k lookupKey) resolve(ctx context.Context, previous []endpoint) (endpoints 
 		endpoints = endpoints[:resource.MaxURLs]
 	}
 	return endpoints, isMissing, err
+}
+
+// findHiddenFailure repeats a lookup that has found no such host, and returns the error of any query that fails. One
+// name takes several queries, for address families and search domains, and a resolver reports only one result.
+func (k lookupKey) findHiddenFailure(ctx context.Context, server string) error {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	resolver := &net.Resolver{PreferGo: true, StrictErrors: true, Dial: resolverFor(server).Dial}
+
+	records, err := k.records(ctx, resolver)
+	if err != nil && !isNotFound(err) {
+		return err
+	}
+	for _, record := range records {
+		for _, network := range [...]string{"ip4", "ip6"} {
+			if _, err = resolver.LookupNetIP(ctx, network, record.Target); err != nil && !isNotFound(err) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func isNotFound(err error) bool {
+	dnsErr, ok := errors.AsType[*net.DNSError](err)
+	return ok && dnsErr.IsNotFound
 }
 
 // normalizeEndpoints sorts endpoints by address, keeps each address once with its best priority, and shifts the
@@ -212,13 +242,13 @@ func normalizeEndpoints(endpoints []endpoint) []endpoint {
 	return endpoints
 }
 
-// query asks one DNS server for the endpoints. If server is "", it asks the system's DNS servers. previous is the
-// result of the last lookup. If only some SRV targets can be resolved, it returns their endpoints together with an
-// error.
-func (k lookupKey) query(ctx context.Context, server string, previous []endpoint) (endpoints []endpoint, err error) {
+// query asks a resolver for the endpoints. previous is the result of the last lookup. If only some SRV targets can be
+// resolved, it returns their endpoints together with an error.
+func (k lookupKey) query(
+	ctx context.Context, resolver *net.Resolver, previous []endpoint,
+) (endpoints []endpoint, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	resolver := resolverFor(server)
 	records, err := k.records(ctx, resolver) // an error may come with the valid records
 	anyResolved := false
 	for _, record := range records {
@@ -234,7 +264,7 @@ func (k lookupKey) query(ctx context.Context, server string, previous []endpoint
 			recordErr = cmp.Or(recordErr, lookupErr)
 		}
 		if ctx.Err() != nil {
-			return nil, withActualServer(cmp.Or(recordErr, ctx.Err()), server)
+			return nil, cmp.Or(recordErr, ctx.Err())
 		}
 
 		err = cmp.Or(err, recordErr)
@@ -244,7 +274,7 @@ func (k lookupKey) query(ctx context.Context, server string, previous []endpoint
 		endpoints = nil
 		err = cmp.Or(err, fmt.Errorf("%s has no records", k.host))
 	}
-	return endpoints, withActualServer(err, server)
+	return endpoints, err
 }
 
 // records looks up the SRV records of the name. Without SRV, the host and port of the URL stand in for the only record.
@@ -299,7 +329,7 @@ func recheckMissingFamilies(
 	return retained, err
 }
 
-// resolverFor returns a resolver that asks server: an IP address with an optional port.
+// resolverFor returns a resolver that asks server: an IP address with an optional port, or "" for the system's.
 func resolverFor(server string) *net.Resolver {
 	if server == "" {
 		return net.DefaultResolver

@@ -45,7 +45,7 @@
 // Health:
 //   - result.go: whose fault a failure is, and whether it counts against the upstream
 //   - tracker.go: when a failing upstream is skipped and for how long, and passive health checks
-//   - silence.go: avoiding an upstream that does not respond
+//   - silence.go: noticing an upstream that does not respond. silence_takeover.go: when requests avoid it
 //   - active.go: active health checks and their defaults
 //   - health.go: the report of health. events.go: events about health, DNS and instances
 //   - draining.go: counting the requests that are still in flight to removed addresses

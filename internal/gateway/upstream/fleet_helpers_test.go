@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -31,6 +32,7 @@ const (
 	hangs     = "hangs"     // after reading the request
 	breaksOff = "breaks"    // in the response body
 	stalls    = "stalls"    // in the response body
+	mute      = "is mute"   // sends the header of an event stream, and nothing more
 	stale     = "is stale"  // hangs up on a reused connection, and responds on a new one
 	goesAway  = "goes away" // by HTTP/2, after the start of the request, and responds on a new connection
 )
@@ -42,6 +44,7 @@ const (
 	report    = "/report"    // takes an hour
 	poll      = "/poll"      // takes as long as its query says, such as ?25s
 	feed      = "/feed"      // stalls in a body whose media type is the query
+	trickles  = "/trickles"  // has a body with a byte every second, for an hour
 	download  = "/download"  // has a body in parts, and is cut if it is not read for a second
 	invalid   = "/invalid"   // the transport rejects the request
 	hurried   = "/hurried"   // the upstream closes the connection after two bytes of the body
@@ -285,6 +288,11 @@ func respond(r *http.Request, v visit) *http.Response {
 		status = http.StatusServiceUnavailable
 	case v.mode == breaksOff:
 		body = io.MultiReader(body, iotest.ErrReader(io.ErrUnexpectedEOF))
+	case v.mode == mute:
+		header = http.Header{"Content-Type": {"text/event-stream"}}
+		body = stalled{r.Context()}
+	case r.URL.Path == trickles:
+		body = &trickle{ctx: r.Context(), pauses: slices.Repeat([]time.Duration{time.Second}, 3600)}
 	case v.mode == stalls:
 		body = io.MultiReader(body, stalled{r.Context()})
 	case r.URL.Path == feed:

@@ -26,7 +26,7 @@ type TargetHealth struct {
 	Label string
 	// Address is the host:port that is dialed.
 	Address string
-	// Healthy is false while the upstream is skipped, hung or ejected.
+	// Healthy is false while the upstream is skipped, deserted or ejected.
 	Healthy bool
 	// Ejected reports that it fails the service's health checks.
 	Ejected bool

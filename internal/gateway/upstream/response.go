@@ -36,6 +36,7 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 	}
 
 	if res.StatusCode != http.StatusSwitchingProtocols {
+		x.response.tracker = x.tracker
 		x.response.wrap(res)
 	}
 	return x.runResponseHooks(res)
@@ -88,12 +89,13 @@ func (x *Exchange) preferHookHeaders(header http.Header) {
 type responseBody struct {
 	io.ReadCloser
 	grpcResponse *http.Response // only for its trailers; nil unless it is gRPC
+	tracker      *tracker       // learns that data has arrived; may be nil
 
 	mu           sync.Mutex
 	progress     bodyProgress
 	closed       bool
-	remaining    int64     // in bytes, or negative if the length is unknown
-	isStream     bool      // its pauses are no stalls
+	remaining    int64 // in bytes, or negative if the length is unknown
+	hasData      bool
 	idleSince    time.Time // when the last read returned, or zero
 	readingSince time.Time // when the pending read began, or zero
 }
@@ -102,6 +104,7 @@ type responseBody struct {
 type bodyProgress struct {
 	status       int // 0 if there is no response
 	hasLength    bool
+	isStream     bool      // its pauses are no stalls
 	complete     bool      // it was read to its end
 	readerPaused bool      // its reader has paused for at least longWait
 	stalled      bool      // its last read has waited for at least longWait, in vain
@@ -117,7 +120,7 @@ func (b *responseBody) wrap(res *http.Response) {
 		complete:  res.Body == http.NoBody,
 	}
 	b.remaining = res.ContentLength
-	b.isStream = isStream(res)
+	b.progress.isStream = isStream(res)
 	if isGRPCResponse(res) {
 		b.grpcResponse = res
 		b.progress.grpcFailure = grpcFailure(res.Header)
@@ -141,6 +144,9 @@ func (b *responseBody) Read(p []byte) (int, error) {
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if n > 0 {
+		b.noteData()
+	}
 	if b.remaining > 0 {
 		b.remaining -= int64(n)
 	}
@@ -177,6 +183,18 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// noteData tells the tracker that a part of the body has arrived. The caller holds mu.
+func (b *responseBody) noteData() {
+	switch {
+	case b.tracker == nil:
+	case !b.progress.isStream:
+		b.tracker.recordSignOfLife()
+	case !b.hasData: // old streams may go on while new requests hang, so only the first data counts
+		b.tracker.recordResponse(b.progress.status, time.Now())
+	}
+	b.hasData = true
+}
+
 // Arrived reports whether the rest of the body can be read without waiting.
 func (b *responseBody) Arrived() bool {
 	body, ok := b.ReadCloser.(httpmsg.ArrivalReporter)
@@ -200,7 +218,7 @@ func (b *responseBody) currentProgress() bodyProgress {
 
 // noteIfStalled is for a body that is being given up. The caller holds mu.
 func (b *responseBody) noteIfStalled() {
-	if !b.isStream && !b.readingSince.IsZero() && time.Since(b.readingSince) >= longWait {
+	if !b.progress.isStream && !b.readingSince.IsZero() && time.Since(b.readingSince) >= longWait {
 		b.progress.stalled = true
 	}
 }

@@ -267,7 +267,7 @@ func (x *Exchange) classifyBody(ctx context.Context, body bodyProgress) attemptR
 	switch {
 	case body.grpcFailure != nil: // a gRPC call has failed
 		result = x.classifyGRPC(body.grpcFailure)
-	case body.complete:
+	case body.complete, errors.Is(context.Cause(ctx), httpmsg.ErrDiscarded):
 		// The result of the status stands.
 	case upload.err != nil:
 		result, _ = classifyUpload(ctx, upload)

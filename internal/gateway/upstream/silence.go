@@ -18,10 +18,7 @@ const (
 	hungAfter = time.Minute
 	// maxAttemptGap is the longest time without any attempt that counts toward hungAfter. An upstream that nobody asks
 	// cannot show that it works.
-	maxAttemptGap = 5 * time.Minute
-
-	// recentResponse is how long a response shows whether its upstream can take over from a silent one.
-	recentResponse = 30 * time.Second
+	maxAttemptGap = 30 * time.Second
 
 	hungProblem = "has sent no response header for a minute"
 )
@@ -30,14 +27,15 @@ const (
 // mu guards it.
 //
 // Such an upstream looks like a healthy one that serves long polls or slow reports. So no attempt is ended for silence,
-// and new requests avoid the upstream only while another can serve them. There are two conditions:
+// and new requests avoid the upstream only while another can take over; see [takeover]. There are three conditions:
 //
 //   - silent: three attempts have begun since the last response, the first of them 10s ago. Here, a response is a body
-//     that has ended without stalling, or the header of a stream. Requests that any upstream may serve go elsewhere.
-//     If that is a mistake, it only shifts some load, so the upstream still counts as healthy.
-//   - hung: it has sent no header for a minute, and a request that came late in that minute has waited 10s. Healthy
-//     long polls do not cause this, because they begin right after a response. Now requests that are tied to the
-//     upstream move too, which may end their sessions, and it counts as unhealthy.
+//     that has ended without stalling, or the first data of a stream. Requests that any upstream may serve go
+//     elsewhere. If that is a mistake, it only shifts some load.
+//   - hung: it has got requests for a minute, and has sent no header, nor data of an ordinary body. Healthy long polls
+//     do not cause this, because they begin right after a response. Now requests that are tied to the upstream move
+//     too, which may end their sessions.
+//   - deserted: it is hung, and a request has gone elsewhere for that. Only now does it count as unhealthy.
 //
 // A request that is still sent to the upstream every 10s, or every 30s once it is hung, finds out whether it has
 // recovered. Unlike the probe of a skipped upstream, it does not wait for the previous one, which may never end.
@@ -81,17 +79,13 @@ func (tr *tracker) recordAttempt(now time.Time, body *upload) {
 	s.lastAttempt = now
 }
 
-// withdrawAttempt takes back an attempt that has ended without keeping its client waiting for the upstream.
-func (tr *tracker) withdrawAttempt(began time.Time) {
+// excuseAttempt is for an attempt that has ended without keeping its client waiting. It does not make the upstream
+// hung.
+func (tr *tracker) excuseAttempt(began time.Time) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	s := &tr.silence
-
-	if s.attempts > 0 && !began.Before(s.firstAttempt) {
-		s.attempts--
-	}
-	if began.Equal(s.lateAttempt) {
-		s.stopWatching()
+	if began.Equal(tr.silence.lateAttempt) {
+		tr.silence.stopWatching()
 	}
 }
 
@@ -131,7 +125,8 @@ func (tr *tracker) watchIfLate(now time.Time, body *upload) {
 	var timer *time.Timer
 	timer = time.AfterFunc(silentAfter, func() {
 		upload := body.progress()
-		waitsForClient := upload.isWaitingForClient || upload.err != nil || time.Since(upload.lastActive) < silentAfter/2
+		isUploading := upload.isWaitingForClient || time.Since(upload.lastActive) < silentAfter/2
+		waitsForClient := isUploading || upload.err != nil
 
 		tr.mu.Lock()
 		defer tr.mu.Unlock()
@@ -139,10 +134,7 @@ func (tr *tracker) watchIfLate(now time.Time, body *upload) {
 			return
 		}
 		s.hungTimer = nil
-		if !waitsForClient {
-			tr.setCondition(hung, true)
-			tr.log().Warn("upstream is unhealthy", zap.String("error", hungProblem))
-		}
+		tr.setCondition(hung, !waitsForClient)
 	})
 	s.hungTimer = timer
 	s.lateAttempt = now
@@ -156,9 +148,9 @@ func (s *silence) stopWatching() {
 	}
 }
 
-// recordAnyHeader records a response header of any status. The upstream is then not hung, but it may still be silent,
-// because its bodies may stall.
-func (tr *tracker) recordAnyHeader() {
+// recordSignOfLife records a response header of any status, or data of an ordinary body. The upstream is then not hung,
+// but it may still be silent, because its bodies may stall.
+func (tr *tracker) recordSignOfLife() {
 	if tr.condition()&silent == 0 {
 		return
 	}
@@ -171,26 +163,26 @@ func (tr *tracker) recordAnyHeader() {
 // endHanging clears the condition hung, and starts the time toward it again. The caller holds mu.
 func (tr *tracker) endHanging() {
 	s := &tr.silence
-	if tr.condition()&hung != 0 {
+	if tr.condition()&deserted != 0 {
 		tr.log().Info("upstream is healthy again", zap.Duration("after", time.Since(s.noHeaderSince)))
-		tr.setCondition(hung, false)
 	}
+	tr.setCondition(hung|deserted, false)
 
 	s.noHeaderSince = time.Now()
 	s.stopWatching()
 }
 
-// recordResponse records a response that has not stalled, which ends the silence. Its header arrived at headerAt.
-func (tr *tracker) recordResponse(status int, headerAt time.Time) {
+// recordResponse records a response that has not stalled, which ends the silence. It began to arrive at arrivedAt.
+func (tr *tracker) recordResponse(status int, arrivedAt time.Time) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	s := &tr.silence
 
 	s.attempts = 0
 	if status < http.StatusBadRequest {
-		s.lastSuccess = headerAt
+		s.lastSuccess = arrivedAt
 	} else {
-		s.lastError = headerAt
+		s.lastError = arrivedAt
 	}
 
 	if tr.condition()&silent != 0 {
@@ -199,11 +191,21 @@ func (tr *tracker) recordResponse(status int, headerAt time.Time) {
 	}
 }
 
+// recordDesertion records that a request avoids the upstream.
+func (tr *tracker) recordDesertion() {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if tr.condition()&(hung|deserted) == hung {
+		tr.setCondition(deserted, true)
+		tr.log().Warn("upstream is unhealthy", zap.String("error", hungProblem))
+	}
+}
+
 // forgetSilence is for an upstream that has become skipped. The caller holds mu.
 func (tr *tracker) forgetSilence() {
 	tr.silence.attempts = 0
 	tr.silence.stopWatching()
-	tr.setCondition(silent|hung, false)
+	tr.setCondition(silent|hung|deserted, false)
 }
 
 // checkSilenceProbeDue reports whether a request may go to a silent upstream all the same. If so, and claim is true,
@@ -223,35 +225,4 @@ func (tr *tracker) checkSilenceProbeDue(now time.Time, claim bool) bool {
 		tr.silence.nextProbeAt = now.Add(interval)
 	}
 	return true
-}
-
-// respondsOnlyWithErrors reports whether the upstream has recently responded with an error, and not with a success. A
-// standby that gets no requests has done neither.
-func (tr *tracker) respondsOnlyWithErrors(now time.Time) bool {
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-	return now.Sub(tr.silence.lastError) < recentResponse && now.Sub(tr.silence.lastSuccess) >= recentResponse
-}
-
-// silenceToAvoid returns the condition for which this request avoids an upstream: silent, hung, or 0 if no upstream
-// could take over. A slow upstream is better than one that fails at once.
-func (x *Exchange) silenceToAvoid(now time.Time) (avoided condition) {
-	isTied := x.PreferredAddresses != nil || x.Service.settings.tiesRequests()
-
-	for _, t := range x.targets {
-		flags := x.conditionOf(t)
-		if flags&(hung|skipped|failsChecks|unready) != 0 {
-			continue
-		}
-		if tr := x.trackerOf(t); tr != nil && tr.respondsOnlyWithErrors(now) {
-			continue
-		}
-
-		isStandby := x.priority(t) != 0
-		if flags&silent == 0 && !isTied && !isStandby {
-			return silent
-		}
-		avoided = hung
-	}
-	return avoided
 }

@@ -194,3 +194,82 @@ func TestDefaultRequestTimeout(t *testing.T) {
 		})
 	}
 }
+
+// Each of these keeps a healthy upstream from sending a header for a while, and then a slow request arrives.
+func TestQuietMinuteIsNoHang(t *testing.T) {
+	for name, earlier := range map[string]load{
+		"clients have left their polls": {target: poll + "?25s", patience: time.Second},
+		"downloads are flowing":         {target: trickles, patience: time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFleet(sticky(), responds, responds)
+				earlier.home, earlier.every = new(0), time.Millisecond
+				earlier.run(t, f, 3*time.Millisecond)
+
+				slow := load{target: poll + "?10m", home: new(0), every: 28 * time.Second, patience: time.Hour}
+				if earlier.target == trickles {
+					slow.run(t, f, 56*time.Second)
+				} else {
+					time.Sleep(56 * time.Second)
+				}
+				slow.run(t, f, 28*time.Second)
+
+				page := load{target: poll + "?2s", home: new(0), every: time.Millisecond, patience: time.Hour}
+				if got := page.run(t, f, 6*time.Millisecond); got != 6 || !f.health(0).Healthy {
+					t.Errorf("%d of 6 requests stayed with the upstream, which is %+v; want all", got, f.health(0))
+				}
+			})
+		})
+	}
+}
+
+func TestOnlyUpstreamStaysHealthyWhileSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(resource.Service{}, responds)
+		load{target: poll + "?80s", every: time.Second, patience: time.Hour}.run(t, f, 75*time.Second)
+		if up := f.health(0); !up.Healthy {
+			t.Errorf("the upstream is %+v, want it healthy", up)
+		}
+	})
+}
+
+func TestBurstIsSharedWithSlowUpstream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(resource.Service{}, responds, responds)
+		for range 3 { // they take turns
+			load{target: poll + "?40s", every: time.Millisecond, patience: time.Hour}.run(t, f, time.Millisecond)
+			f.get(t.Context(), "/")
+		}
+		time.Sleep(11 * time.Second)
+
+		burst := load{target: poll + "?30s", every: time.Second / 5, patience: time.Hour}
+		if got := burst.run(t, f, 8*time.Second); got != 15 {
+			t.Errorf("the upstream got %d of 40 requests, want half of those after the first 2s, which is 15", got)
+		}
+	})
+}
+
+func TestStreamsThatNeverBeginAreAvoided(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(resource.Service{}, mute, responds)
+		clients := load{target: feed + "?text/event-stream", every: time.Second, patience: time.Minute}
+
+		clients.run(t, f, 11*time.Second)
+		if got := clients.run(t, f, 40*time.Second); got != 4 {
+			t.Errorf("the upstream that sends no event got %d requests in 40s, want 4 probes", got)
+		}
+	})
+}
+
+func TestImpatientClientsAvoidSilentUpstream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(resource.Service{}, hangs, responds)
+		clients := load{target: "/", every: time.Second / 4, patience: longWait / 2}
+
+		clients.run(t, f, 11*time.Second)
+		if got := clients.run(t, f, 40*time.Second); got != 4 {
+			t.Errorf("the silent upstream got %d requests in 40s, want 4 probes", got)
+		}
+	})
+}

@@ -20,6 +20,7 @@ var errBodyReadTimeout = errors.New("no data within read_timeout")
 var feedTypes = []string{
 	"application/x-ndjson", "application/ndjson", "application/jsonl", "application/jsonlines",
 	"application/x-jsonlines", "application/json-seq", "application/stream+json", "multipart/x-mixed-replace",
+	"application/vnd.amazon.eventstream",
 }
 
 // IsStall reports whether a pause in a body of unknown length is a stall, given the header of its response.
@@ -32,7 +33,8 @@ func isStream(res *http.Response) bool { return res.ContentLength < 0 && announc
 
 func announcesStream(h http.Header) bool {
 	isFeed := slices.ContainsFunc(feedTypes, func(feed string) bool { return hasMediaType(h, feed) })
-	return isFeed || isEventStream(h) || IsRPCStream(h) || h["Incremental"] != nil
+	asksNotToBuffer := h["Incremental"] != nil || slices.Contains(h["X-Accel-Buffering"], "no")
+	return isFeed || isEventStream(h) || IsRPCStream(h) || asksNotToBuffer
 }
 
 func isEventStream(h http.Header) bool { return hasMediaType(h, "text/event-stream") }

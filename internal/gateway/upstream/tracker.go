@@ -33,6 +33,7 @@ const (
 	unready                           // it has passed no active check, and has failed one or is new in its list
 	silent                            // it has not responded for a while; see [silence]
 	hung                              // it is silent, and has not even sent a header for long
+	deserted                          // it is hung, and requests go elsewhere
 
 	outOfService = ejected | down                  // it gets no requests
 	failsPassive = demoted | ejected | reconnected // it fails its passive checks
@@ -175,7 +176,7 @@ func (tr *tracker) replaceConditions(remove, add condition) {
 	after := before&^remove | add
 	tr.state.Store(uint32(after))
 
-	if changed := before ^ after; changed&(skipped|hung|failsChecks) != 0 {
+	if changed := before ^ after; changed&(skipped|deserted|failsChecks) != 0 {
 		tr.report(tr)
 	}
 
@@ -348,7 +349,7 @@ func (tr *tracker) describe(to *TargetHealth) {
 	to.Counted = len(tr.passiveFailures)
 	to.Ejected = c&failsChecks != 0
 	to.LastResort = c.isLastResort()
-	if c&(skipped|hung|failsChecks) != 0 {
+	if c&(skipped|deserted|failsChecks) != 0 {
 		to.Healthy = false
 		to.Error, to.Since = tr.problem()
 	}
@@ -364,7 +365,7 @@ func (tr *tracker) problem() (text string, since time.Time) {
 	if c&skipped != 0 {
 		return tr.lastError, tr.skipChangedAt
 	}
-	if c&hung != 0 {
+	if c&deserted != 0 {
 		return hungProblem, tr.silence.noHeaderSince
 	}
 	if c&failsChecks == 0 {

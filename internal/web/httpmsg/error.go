@@ -18,6 +18,10 @@ const StatusClientClosed = 499
 // although its client still gets the response.
 var ErrStalled = errors.New("the client's upload has stalled")
 
+// ErrDiscarded is the cause of a request that the gateway has canceled, because it no longer needs the response.
+// Neither the client nor the upstream has failed.
+var ErrDiscarded = errors.New("the response is no longer needed")
+
 // ErrBodyTimeout is the [ErrStalled] of a body that Caddy's server has cut off.
 var ErrBodyTimeout = fmt.Errorf(
 	"%w for longer than Caddy allows: raise read_body_idle, and any read_body, in the timeouts of the option servers",
