@@ -16,12 +16,9 @@ export interface StoredKey {
   tags?: string[];
 }
 
-/** A page makes up to four calls in a row. They must end before the hook's 30 seconds, which it cannot catch. */
-const timeout = "6s";
-
 /** Calls the admin API. Returns null for a status in `expected`, and throws for any other failure. */
 async function send(path: string, init: RequestInit, expected: number[]): Promise<Response | null> {
-  const response = await service("admin").fetch(`/dgate/${path}`, { ...init, timeout });
+  const response = await service("admin").fetch(`/dgate/${path}`, init);
   if (response.ok) return response;
   const problem = await response.text();
   if (expected.includes(response.status)) return null;

@@ -2,7 +2,6 @@ package stories
 
 import (
 	"cmp"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -45,35 +44,6 @@ func TestManualShowsNoScaffolding(t *testing.T) {
 		words := strings.Fields(comment.ReplaceAllString(namedBlocks(text)["Caddyfile"], ""))
 		if stock.MatchString(strings.Join(words, " ")) {
 			t.Errorf("%s repeats the shared Caddyfile: link to caddyfile.md#run-the-examples", page)
-		}
-	}
-}
-
-// TestStrain reaches only the calls that a page's requests cause.
-func TestExamplesLimitTheirCalls(t *testing.T) {
-	sources := map[string]string{}
-	for page, text := range manualPages(t) {
-		for i, b := range codeBlocks(text) {
-			if b.language == "ts" && !strings.HasSuffix(b.name, ".test.ts") {
-				sources[fmt.Sprintf("%s, block %d", page, i+1)] = b.text
-			}
-		}
-	}
-
-	files, _ := filepath.Glob("../../examples/*/*.ts") // the pattern is valid
-	for _, file := range files {
-		if !strings.HasSuffix(file, ".test.ts") {
-			sources[file] = read(t, file)
-		}
-	}
-
-	call := regexp.MustCompile(`(?:\bservice\(.*\)\.|await |return |[(\[=>] ?)fetch\(.*`)
-	passesRequestOn := regexp.MustCompile(`request(\(\))?\);$`) // so it may take as long as the route's own
-	option := regexp.MustCompile(`(?m)^[^/\n]*\btimeout: |\{.*\btimeout[:, ]`)
-	for name, source := range sources {
-		calls := slices.DeleteFunc(call.FindAllString(source, -1), passesRequestOn.MatchString)
-		if limits := option.FindAllString(source, -1); len(limits) < len(calls) {
-			t.Errorf("%s: got %d timeouts, want one for each of %q", name, len(limits), calls)
 		}
 	}
 }

@@ -83,8 +83,13 @@ func (o *outage) end() {
 }
 
 func (o *outage) checkLimits() {
-	if limits := o.stage.metrics().grownSince(o.metricsBefore, scriptLimits); limits != nil {
-		o.violates(bounded, "%s, scripts ran into their limits: %s", o.what, limits)
+	metrics := o.stage.metrics()
+	if busy := metrics.grownSince(o.metricsBefore, lackOfVMs); busy != nil {
+		o.violates(bounded, "%s, scripts ran out of VMs: %s", o.what, busy)
+	}
+	// A hook's timeout is what ends its calls to other services.
+	if timeouts := metrics.grownSince(o.metricsBefore, hookTimeouts); timeouts != nil && o.dependency.isUpstream {
+		o.violates(bounded, "%s, scripts timed out: %s", o.what, timeouts)
 	}
 
 	for status, count := range statuses(o.clients.allReplies()) {

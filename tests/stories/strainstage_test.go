@@ -313,7 +313,8 @@ var (
 	routeRequests = regexp.MustCompile(`^dgate_requests_total.*route="([^"]+)"`)
 	hookCalls     = regexp.MustCompile(`^dgate_hook_duration_seconds_count.*module="([^"]+)"`)
 	hookFailures  = regexp.MustCompile(`^dgate_hook_failures_total`)
-	scriptLimits  = regexp.MustCompile(`^dgate_script_failures_total.*kind="(timeout|busy)"`)
+	hookTimeouts  = regexp.MustCompile(`^dgate_script_failures_total.*kind="timeout"`)
+	lackOfVMs     = regexp.MustCompile(`^dgate_script_failures_total.*kind="busy"`)
 )
 
 // handlerSince names the routes that have served a request, or else the modules of a site.
