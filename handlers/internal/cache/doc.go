@@ -38,9 +38,12 @@
 // Concurrent misses for one key form a flight: one request fetches, and the others wait for its entry. If there is
 // none, each is forwarded by itself. To spare later requests that useless wait, the key then has no flights for two
 // minutes, or until a fresh response is stored. A 5xx status or a body that breaks off does not have this effect.
-// If a flight makes no progress for max_wait, one waiting request starts another, with twice the patience, and the rest
-// move there. The first entry serves both. If the header shows that a response is personal, the requests with other
-// credentials stop waiting at once, and for two minutes each set of credentials has flights of its own.
+// If the header shows that a response is personal, the requests with other credentials stop waiting at once, and for
+// two minutes each set of credentials has flights of its own.
+//
+// If a flight makes no progress for max_wait, one waiting request fetches too, and the patience doubles. The first
+// entry serves all, and cancels the fetches that have sent their clients nothing yet. For a minute, a failed fetch does
+// not end the flight while another one runs.
 //
 // # Example
 //
@@ -60,6 +63,7 @@
 //   - fetch.go: forwarding a miss or a revalidation, and collecting the body up to max_body
 //   - relay.go: sending that body to a slow client. headers.go: keeping the headers of earlier steps out of an entry
 //   - flight.go: collapsing concurrent misses into one request. wait.go: waiting for it, and the limits of that
+//   - pace.go: when a flight fetches again. withhold.go: serving the client of one fetch with the entry of another
 //   - admission.go: whether a response is safe for other clients (stage 2), and when stale-if-error applies
 //   - rules.go: which statuses and headers may be stored (stage 3), the lifetime, ttl, stale windows, and updates by a
 //     304

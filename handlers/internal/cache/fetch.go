@@ -36,7 +36,7 @@ type fetch struct {
 	r                      *http.Request      // the client's request
 	requestHeader          http.Header        // the headers of r, before later steps edit them
 	requestTime            time.Time          // when the request was forwarded
-	invalidated            *atomic.Bool       // whether the URL has been invalidated since then
+	invalidated            atomic.Bool        // whether the URL has been invalidated since then
 	uncacheableCountBefore uint32             // how often the request had been marked uncacheable before forwarding
 	cancel                 context.CancelFunc // cancels the forwarded request
 	outlivesClient         atomic.Bool        // the response is being stored, so it continues if the client leaves
@@ -50,6 +50,11 @@ type fetch struct {
 	entry       *entry // the entry being built, while the disposition is storing
 	body        *relay // collects its body and sends it to the client
 
+	// isTaken is set by whichever comes first: this fetch's response, or the entry of another fetch of the flight. That
+	// one goes to the client.
+	isTaken  atomic.Bool
+	withheld withheldBody // while the disposition is withholding
+
 	forwardedCtx context.Context // ends with the fetch, which may outlive its client
 	claim        *memory.Claim   // for the collected body; nil while that is small
 }
@@ -61,6 +66,7 @@ const (
 	passThrough disposition = iota // to the client alone
 	storing                        // to the client and into the cache
 	useStored                      // the client gets what was stored before
+	withholding                    // to the client only if no other fetch of the flight brings an entry
 )
 
 // run forwards the request with f as its response writer, and responds to the client. If there is a stale entry with a
@@ -75,12 +81,8 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	f.requestTime = clock.Now()
 
 	// Register the fetch, so that an invalidation in the meantime keeps its response from being stored.
-	f.invalidated = new(atomic.Bool)
-	if f.flight != nil {
-		f.invalidated = &f.flight.invalidated
-	}
-	f.cache.store.pendingFetches.add(f.key.slot, f.invalidated)
-	defer f.cache.store.pendingFetches.remove(f.key.slot, f.invalidated)
+	f.cache.store.pendingFetches.add(f.key.slot, &f.invalidated)
+	defer f.cache.store.pendingFetches.remove(f.key.slot, &f.invalidated)
 
 	f.validating = f.staleEntry != nil && f.staleEntry.hasValidator()
 	if f.validating {
@@ -94,6 +96,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	f.forwardedCtx = ctx
 	f.cancel = cancel
 	defer cancel()
+	f.flight.add(f)
 	defer context.AfterFunc(r.Context(), f.onClientGone)()
 	defer f.endResponse() // also after a panic
 
@@ -104,18 +107,26 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 		out.Body = f.requestBody
 	}
 
-	err := next.ServeHTTP(f, out)
+	verdictBefore := verdictOf(f.state)
+	err := f.forward(next, out)
 
 	// Undo the validators, and what later steps have done to the request header.
 	clear(r.Header)
 	maps.Copy(r.Header, f.requestHeader)
+
+	if f.status == 0 {
+		f.withholdIfNeeded(statusOfUnwritten(err))
+	}
+	if f.disposition == withholding {
+		return f.finishWithheld(err, verdictBefore)
+	}
 	return f.finish(err)
 }
 
-// endResponse lets the waiting requests go on. If a body is being collected, it waits until the client has been sent
+// endResponse takes the fetch out of its flight. If a body is being collected, it waits until the client has been sent
 // all of it, and passes on the trailers.
 func (f *fetch) endResponse() {
-	f.flight.releaseWaiters() // has no effect if the flight has completed
+	f.flight.remove(f)
 	if f.body != nil {
 		f.body.end()
 		<-f.body.done
@@ -146,8 +157,8 @@ func (f *fetch) Header() http.Header {
 	return f.header.Header
 }
 
-// WriteHeader implements [http.ResponseWriter]. It decides whether the response is replaced by the stale entry, stored
-// while it is sent, or only passed on.
+// WriteHeader implements [http.ResponseWriter]. It decides whether the response is withheld, replaced by the stale
+// entry, stored while it is sent, or only passed on.
 func (f *fetch) WriteHeader(status int) {
 	if f.status != 0 {
 		return
@@ -158,7 +169,11 @@ func (f *fetch) WriteHeader(status int) {
 	}
 
 	f.status = status
-	f.flight.noteProgress()
+	f.withholdIfNeeded(status)
+	if f.disposition == withholding {
+		return
+	}
+
 	now := clock.Now()
 	if (f.validating && status == http.StatusNotModified) || f.mayServeStale(status, now) {
 		f.disposition = useStored
@@ -168,11 +183,9 @@ func (f *fetch) WriteHeader(status int) {
 	f.entry = f.newEntryIfStorable(now)
 	f.removeSuperseded(status) // drops stored entries that this response shows to be outdated
 
-	cacheStatus := "dgate; fwd=" + f.fwdReason
 	if f.entry != nil {
 		f.disposition = storing
 		f.outlivesClient.Store(!f.endsWithClient)
-		cacheStatus += "; stored"
 		if f.isPersonal(f.entry) {
 			f.announcePersonal(now)
 		}
@@ -181,20 +194,41 @@ func (f *fetch) WriteHeader(status int) {
 		f.cache.store.pauseCollapsing(f.key, now)
 	}
 
-	// Without a fresh entry to share, the waiting requests need not wait for the body.
-	if f.entry == nil || !f.entry.isFresh(now) {
-		f.flight.releaseWaiters()
+	if f.entry != nil && f.entry.isFresh(now) {
+		f.flight.noteProgress(f)
+	} else {
+		f.endWithoutEntry(status) // the waiting requests need not wait for the body
 	}
-	f.copyHeaderToClient()
-	header := f.ResponseWriter.Header()
-	header["Cache-Status"] = append(header["Cache-Status"], cacheStatus)
-	f.ResponseWriter.WriteHeader(status)
+	f.sendHeader()
 
 	if f.disposition == storing {
 		f.body = newRelay(f.ResponseWriter)
 	} else if f.r.Context().Err() != nil {
 		f.cancel() // the request was kept running only for the waiting requests
 	}
+}
+
+// endWithoutEntry tells the flight that a response with this status brings no entry. After a failure, another fetch may
+// still bring one. Any other response shows that there is nothing to share.
+func (f *fetch) endWithoutEntry(status int) {
+	if isFailure(status) {
+		f.flight.remove(f)
+	} else {
+		f.flight.releaseWaiters(f)
+	}
+}
+
+// sendHeader sends the status and the header of the response to the client.
+func (f *fetch) sendHeader() {
+	cacheStatus := "dgate; fwd=" + f.fwdReason
+	if f.disposition == storing {
+		cacheStatus += "; stored"
+	}
+
+	f.copyHeaderToClient()
+	header := f.ResponseWriter.Header()
+	header["Cache-Status"] = append(header["Cache-Status"], cacheStatus)
+	f.ResponseWriter.WriteHeader(f.status)
 }
 
 // writeInterim forwards an interim (1xx) response, and then restores the client's response header.
@@ -224,16 +258,16 @@ func (f *fetch) ensureHeader() {
 // Write implements [http.ResponseWriter].
 func (f *fetch) Write(p []byte) (int, error) {
 	f.ensureHeader()
-	if f.disposition != passThrough {
-		f.flight.noteProgress()
-	}
 	if f.disposition == storing && !f.makeRoom(len(p)) {
 		f.stopStoring()
 	}
 
 	switch f.disposition {
 	case storing:
+		f.flight.noteProgress(f)
 		f.body.write(p)
+	case withholding:
+		return f.withheld.write(p)
 	case passThrough:
 		return f.ResponseWriter.Write(p)
 	}
@@ -261,7 +295,7 @@ func (f *fetch) makeRoom(n int) bool {
 func (f *fetch) stopStoring() {
 	f.entry = nil
 	f.removeSuperseded(f.status)
-	f.flight.releaseWaiters()
+	f.flight.releaseWaiters(f)
 	f.outlivesClient.Store(false)
 
 	f.body.end()
@@ -311,6 +345,7 @@ func (f *fetch) finish(err error) error {
 		if err != nil && f.r.Context().Err() == nil {
 			f.removeSuperseded(request.StatusOf(err))
 		}
+		f.endWithoutEntry(statusOfUnwritten(err))
 		f.copyHeaderToClient()
 
 	case f.disposition == useStored && f.status != http.StatusNotModified: // the upstream has failed
@@ -319,7 +354,10 @@ func (f *fetch) finish(err error) error {
 	case f.disposition == useStored: // the upstream has confirmed the stale entry
 		return f.serveRevalidated(now)
 
-	case f.disposition == storing && err == nil && f.header.trailers() == nil:
+	case f.disposition == storing && f.header.trailers() != nil:
+		f.flight.releaseWaiters(f)
+
+	case f.disposition == storing && err == nil:
 		// The body is complete unless it is shorter or longer than announced.
 		if length := f.header.Get("Content-Length"); length == "" || length == strconv.Itoa(len(f.body.data)) {
 			f.entry.body = bytes.Clone(f.body.data) // without the spare capacity of the buffer
@@ -346,7 +384,7 @@ func (f *fetch) serveRevalidated(now time.Time) error {
 		f.storeAndShare(refreshed, now)
 	}
 
-	f.flight.releaseWaiters() // the others need not wait for this client
+	f.flight.releaseWaiters(f) // the others need not wait for this client
 	return response.serve(f.ResponseWriter, f.r, now, "dgate; fwd=stale; fwd-status=304")
 }
 
@@ -367,15 +405,17 @@ func (f *fetch) storeAndShare(e *entry, now time.Time) {
 	}
 
 	f.cache.store.noteGrowth(f.state)
-	f.cache.store.put(k, e, f.staleEntry, f.invalidated, now)
+	f.cache.store.put(k, e, f.staleEntry, &f.invalidated, now)
 	if e.isFresh(now) {
-		f.flight.complete(e, cacheHit)
+		f.flight.complete(f, e, cacheHit)
+	} else {
+		f.flight.releaseWaiters(f)
 	}
 }
 
 // serveStale serves the stale entry after an upstream failure.
 func (f *fetch) serveStale(now time.Time, status int) error {
-	f.flight.complete(f.staleEntry, cacheStale)
+	f.flight.complete(f, f.staleEntry, cacheStale)
 	f.state.SetField(logField, cacheStale)
 	return f.staleEntry.serve(f.ResponseWriter, f.r, now, "dgate; fwd=stale; fwd-status="+strconv.Itoa(status))
 }

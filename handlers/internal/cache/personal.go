@@ -45,5 +45,5 @@ func (f *fetch) isPersonal(e *entry) bool {
 // announcePersonal sends away the requests with other credentials that wait for f, and spares later ones that wait.
 func (f *fetch) announcePersonal(now time.Time) {
 	f.cache.store.separateFlights(f.key.withCredentials(0), now)
-	f.flight.turnPersonal()
+	f.flight.turnPersonal(f)
 }

@@ -187,7 +187,7 @@ func (c *Cache) revalidateInBackground(
 		credentialsHash = request.CredentialsHash(r.Header)
 	}
 
-	patience := c.patienceAfter(nil)
+	patience := c.firstPatience()
 	flight, isLeader := c.store.joinOrStartFlight(key, c.store.find(key), r.Header, credentialsHash, patience)
 	if !isLeader {
 		return

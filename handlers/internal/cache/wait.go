@@ -1,7 +1,6 @@
 package cache
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -16,11 +15,7 @@ const (
 	// longWait is how long requests wait for a flight before an event names its URL.
 	longWait = 10 * time.Second
 
-	// defaultPatience is how long requests wait for a flight without progress, before one of them fetches again. Each
-	// further flight gets twice as long, up to maxSilence.
-	defaultPatience = 5 * time.Second
-
-	// maxSilence also is how long a fetch without a client may be silent while new requests still wait for it.
+	// maxSilence is how long a fetch without a client may be silent while new requests still wait for it.
 	maxSilence = time.Minute
 
 	// maxUnattended is how long a fetch goes on once it has no client, and new requests no longer wait for it.
@@ -34,17 +29,12 @@ func (f *fetch) runCollapsed(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 	stored *variants, earlierHeader http.Header, now time.Time,
 ) error {
-	var overdue *flight // the last one that this request has given up on
-
 	// The leader's response may turn out not to fit this request, because it is personal or by its Vary header. The
 	// second round then joins the requests that have the same credentials, and the same values of the varying headers.
-	for round := 0; round < 2; {
-		patience := f.cache.patienceAfter(overdue)
+	for range 2 {
+		patience := f.cache.firstPatience()
 		flight, isLeader := f.cache.store.joinOrStartFlight(f.key, stored, r.Header, f.credentialsHash, patience)
 		if isLeader {
-			if overdue != nil {
-				go flight.shareResultWith(overdue)
-			}
 			return f.lead(w, r, next, flight, earlierHeader, now)
 		}
 
@@ -53,30 +43,24 @@ func (f *fetch) runCollapsed(
 			return caddyhttp.Error(statusClientLeft, context.Cause(r.Context()))
 		case endless:
 			return f.runBesideFeed(w, r, next, flight)
-		case stalled: // the first request to get here leads the next flight, and the others join that
-			flight.close()
-			overdue = flight
-			now = clock.Now()
-			continue
+		case overdue:
+			return f.lead(w, r, next, flight, earlierHeader, clock.Now())
 		case ended:
 		}
 
-		if !flight.hasExcluded(f.credentialsHash) {
-			if flight.entry == nil { // nothing to share, so each request is forwarded
-				break
-			}
-			if flight.entry.matches(r.Header, earlierHeader) {
-				return serveEntry(f.state, flight.entry, w, r, clock.Now(), flight.result)
-			}
+		e, result := flight.outcomeFor(f)
+		if e == nil && !flight.excludes(f) { // nothing to share, so each request is forwarded
+			break
+		}
+		if e != nil && e.matches(r.Header, earlierHeader) {
+			return serveEntry(f.state, e, w, r, clock.Now(), result)
 		}
 		stored = f.cache.store.find(f.key)
-		overdue = nil
-		round++
 	}
 	return f.run(w, r, next)
 }
 
-// lead forwards the request of a new flight.
+// lead forwards the request as a fetch of the flight.
 func (f *fetch) lead(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 	flight *flight, earlierHeader http.Header, now time.Time,
@@ -84,9 +68,9 @@ func (f *fetch) lead(
 	// Another flight may have stored the entry since the caller's lookup.
 	if e, personal := f.findFresh(r.Header, earlierHeader, now); e != nil {
 		if personal {
-			flight.turnPersonal()
+			flight.turnPersonal(f)
 		}
-		flight.complete(e, cacheHit)
+		flight.complete(f, e, cacheHit)
 		return serveEntry(f.state, e, w, r, now, cacheHit)
 	}
 
@@ -94,21 +78,12 @@ func (f *fetch) lead(
 	return f.run(w, r, next)
 }
 
-// patienceAfter returns the patience of a flight that follows an overdue one, which may be nil.
-func (c *Cache) patienceAfter(overdue *flight) time.Duration {
-	first := cmp.Or(time.Duration(c.MaxWait), defaultPatience)
-	if overdue == nil {
-		return first
-	}
-	return max(first, min(2*overdue.patience, maxSilence))
-}
-
 // waitResult says why a request has stopped waiting for a flight.
 type waitResult int
 
 const (
 	ended   waitResult = iota // the flight has completed, or is not for the request's credentials
-	stalled                   // it has made no progress for as long as its patience
+	overdue                   // it has made no progress for as long as its patience, and this request must fetch
 	endless                   // its body has outlasted max_wait, and looks like a feed
 	clientLeft
 )
@@ -120,30 +95,53 @@ func (f *fetch) await(r *http.Request, joined *flight) waitResult {
 	joinedAt := time.Now()
 
 	for {
-		pause := joined.patience - joined.silence()
+		pace := joined.currentPace()
+		pause := pace.patienceLeft()
 		if maxWait > 0 {
 			// A body that goes on is a feed. So is one that falls silent although it was fetched again.
-			isFeed := joined.hasHeader() && (pause > 0 || joined.patience > maxWait)
-			if left := maxWait - time.Since(joinedAt); left > 0 {
-				pause = min(pause, left)
+			isFeed := pace.hasProgress && (pause > 0 || pace.patience > maxWait)
+			waited := min(time.Since(joinedAt), time.Since(pace.lastFetch))
+			if waited < maxWait {
+				pause = min(pause, maxWait-waited)
 			} else if isFeed {
 				return endless
 			}
 		}
+
 		if pause <= 0 {
-			return stalled
+			mustFetch := joined.claimNextFetch()
+			if mustFetch {
+				return overdue
+			}
 		}
 
-		select {
-		case <-joined.done:
+		if f.sleepUntilEnd(r, joined, pause) {
 			return ended
-		case <-joined.excludes(f.credentialsHash):
-			return ended
-		case <-r.Context().Done():
+		}
+		if r.Context().Err() != nil {
 			return clientLeft
-		case <-time.After(pause):
 		}
 	}
+}
+
+// sleepUntilEnd waits until the flight has completed or excludes the request, and reports whether it has. It waits at
+// most for limit, and only while the client is there.
+func (f *fetch) sleepUntilEnd(r *http.Request, joined *flight, limit time.Duration) bool {
+	timeout := time.After(limit)
+	turnedPersonal := joined.personal
+
+	for !hasFired(joined.done) && !joined.excludes(f) {
+		select {
+		case <-joined.done:
+		case <-turnedPersonal:
+			turnedPersonal = nil // the response may be for this request, which then waits on
+		case <-r.Context().Done():
+			return false
+		case <-timeout:
+			return false
+		}
+	}
+	return true
 }
 
 // findFresh returns a fresh stored response for the request with the header h, or nil. personal reports that it is only
@@ -221,11 +219,11 @@ func (f *fetch) onClientGone() {
 // closeAfterSilence closes the flight once its response has been silent for maxSilence. It returns
 // when the flight is closed, for this or any other reason.
 func (f *flight) closeAfterSilence() {
-	for f.silence() < maxSilence {
+	for f.currentPace().silence() < maxSilence {
 		select {
 		case <-f.closed:
 			return
-		case <-time.After(maxSilence - f.silence()):
+		case <-time.After(maxSilence - f.currentPace().silence()):
 		}
 	}
 	f.close()

@@ -111,14 +111,12 @@ func TestSlowUpstreamGetsNoCrowd(t *testing.T) {
 		var starts []time.Duration
 		began := time.Now()
 		ct := newCacheTest(t, `"ttl": "1h"`)
-		ct.answer = func(w http.ResponseWriter, _ *http.Request) error {
+		ct.answer = func(w http.ResponseWriter, r *http.Request) error {
 			mu.Lock()
 			starts = append(starts, time.Since(began))
 			mu.Unlock()
 
-			time.Sleep(latency)
-			_, err := io.WriteString(w, "page")
-			return err
+			return respondAfter(w, r, latency)
 		}
 
 		var inTime atomic.Int32
@@ -132,8 +130,7 @@ func TestSlowUpstreamGetsNoCrowd(t *testing.T) {
 		}
 		clients.Wait()
 
-		// Only the two clients that have fetched again wait for their own responses.
-		if got, want := fmt.Sprint(starts, inTime.Load()), "[0s 5s 15s] 98"; got != want {
+		if got, want := fmt.Sprint(starts, inTime.Load()), "[0s 5s 15s] 100"; got != want {
 			t.Errorf("got the fetches and the clients with the first response %s, want %s", got, want)
 		}
 	})
