@@ -218,7 +218,8 @@ func (sc *scenario) tryCrowd(inSequence tally) {
 	// A balancer may have chosen other upstreams this time.
 	for name, calls := range atOnce.calls {
 		isOther := slices.ContainsFunc(sc.dependencies, func(d dependency) bool {
-			return d.name == name && !d.isUpstream
+			isOfSameService := len(calls) > 0 && d.service != "" && calls[0].service == d.service
+			return (d.name == name || isOfSameService) && !d.isUpstream
 		})
 		if !isOther {
 			upstreamCalls += len(calls)
