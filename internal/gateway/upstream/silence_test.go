@@ -188,7 +188,7 @@ func TestDefaultRequestTimeout(t *testing.T) {
 				began := time.Now()
 				c.serve(r)
 				if took := time.Since(began); c.status != tt.status || took != tt.after {
-					t.Errorf("a request of an hour got %d after %s, want %d after %s", c.status, took, tt.status, tt.after)
+					t.Errorf("the report got %d after %s, want %d after %s", c.status, took, tt.status, tt.after)
 				}
 			})
 		})
