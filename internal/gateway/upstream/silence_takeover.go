@@ -14,14 +14,14 @@ const (
 	backlogAfter = 2 * time.Second
 )
 
-// takeover says whether other upstreams can serve a request in place of a silent one. See [silence]. With the zero
-// value, none can.
+// takeover says when other upstreams were last known to be able to serve a request. The request avoids an upstream if
+// that time lies within its [silence]. With the zero value, it avoids none.
 type takeover struct {
-	// isPossible is enough to leave a hung upstream. The other one may be a standby that has had no request yet.
-	isPossible bool
-	// lastSuccess is that of the upstreams which this request might as well have gone to. To leave an upstream that is
-	// only silent, it must lie within that silence.
-	lastSuccess time.Time
+	// fromSilent is the last success of the upstreams that the request might as well have gone to.
+	fromSilent time.Time
+	// fromHung is the last success of any. Unless a session is at stake, it is enough that one does not fail, because
+	// a standby has had no request yet.
+	fromHung time.Time
 }
 
 // findTakeover looks for upstreams that can take over. A slow upstream is better than one that fails at once.
@@ -29,7 +29,10 @@ func (x *Exchange) findTakeover(now time.Time) (k takeover) {
 	if !slices.ContainsFunc(x.targets, func(t *Target) bool { return x.silentTrackerOf(t) != nil }) {
 		return takeover{}
 	}
-	isTied := x.PreferredAddresses != nil || x.Service.settings.tiesRequests()
+	policy := x.Service.settings.selectionKind()
+	if x.PreferredAddresses != nil {
+		policy = ordered
+	}
 
 	for _, t := range x.targets {
 		tr := x.trackerOf(t)
@@ -43,12 +46,17 @@ func (x *Exchange) findTakeover(now time.Time) (k takeover) {
 		if flags&(hung|skipped|failsChecks|unready) != 0 || onlyFails {
 			continue
 		}
-		k.isPossible = true
 
-		isStandby := x.priority(t) != 0
+		if policy != sessions {
+			k.fromHung = now
+		} else if s.lastSuccess.After(k.fromHung) {
+			k.fromHung = s.lastSuccess
+		}
+
+		isEqual := policy == spreading && x.priority(t) == 0
 		hasBacklog := s.attempts >= silentAttempts && now.Sub(s.firstAttempt) >= backlogAfter
-		if !isTied && !isStandby && !hasBacklog && flags&silent == 0 && s.lastSuccess.After(k.lastSuccess) {
-			k.lastSuccess = s.lastSuccess
+		if isEqual && !hasBacklog && flags&silent == 0 && s.lastSuccess.After(k.fromSilent) {
+			k.fromSilent = s.lastSuccess
 		}
 	}
 	return k
@@ -58,12 +66,15 @@ func (x *Exchange) findTakeover(now time.Time) (k takeover) {
 // then becomes that probe.
 func (x *Exchange) avoids(t *Target, k takeover, now time.Time, claim bool) bool {
 	tr := x.silentTrackerOf(t)
-	if tr == nil || !k.isPossible {
+	if tr == nil {
 		return false
 	}
 
-	isHung := tr.condition()&hung != 0
-	if !isHung && !k.lastSuccess.After(tr.currentSilence().firstAttempt) {
+	othersWorked := k.fromSilent
+	if tr.condition()&hung != 0 {
+		othersWorked = k.fromHung
+	}
+	if !othersWorked.After(tr.currentSilence().firstAttempt) {
 		return false
 	}
 	if tr.checkSilenceProbeDue(now, claim) {

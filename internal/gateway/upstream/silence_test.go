@@ -13,6 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+const firstPolicy = `{"load_balancing": {"selection_policy": {"policy": "first"}}}`
+
 // sticky is a service whose policy ties each client to an upstream. The field home of a client says to which.
 func sticky() resource.Service {
 	return resource.Service{Proxy: json.RawMessage(`{"load_balancing": {"selection_policy": {"policy": "cookie"}}}`)}
@@ -105,15 +107,30 @@ func TestSlowUpstreamsShareTheLoad(t *testing.T) {
 	})
 }
 
-func TestTiedClientsLeaveOnlyHungUpstream(t *testing.T) {
+func TestStandbyTakesOverFromHungUpstream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(sticky(), hangs, responds)
+		f := newFleet(resource.Service{Proxy: json.RawMessage(firstPolicy)}, hangs, responds)
 		clients := load{target: "/", home: new(0), every: time.Second, patience: 2 * time.Second}
 
 		if got := clients.run(t, f, 59*time.Second); got != 59 {
 			t.Errorf("%d of 59 clients stayed with their upstream in its first minute of silence, want all", got)
 		}
 		clients.run(t, f, 3*time.Second)
+		if got := clients.run(t, f, time.Minute); got != 2 {
+			t.Errorf("the hung upstream got %d requests in a minute, want 2 probes", got)
+		}
+	})
+}
+
+func TestSessionsLeaveHungUpstreamOnceAnotherSucceeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(sticky(), hangs, responds)
+		clients := load{target: "/", home: new(0), every: time.Second, patience: 2 * time.Second}
+		if got := clients.run(t, f, 2*time.Minute); got != 120 {
+			t.Errorf("%d of 120 clients stayed with their upstream while no other had served any, want all", got)
+		}
+
+		load{target: "/", home: new(1), every: time.Second, patience: time.Second}.run(t, f, time.Second)
 		if got := clients.run(t, f, time.Minute); got != 2 {
 			t.Errorf("the hung upstream got %d requests in a minute, want 2 probes", got)
 		}
@@ -141,7 +158,7 @@ func TestTiedClientsStayThroughLongPolls(t *testing.T) {
 
 func TestSlowUploadsAreNoHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(sticky(), responds, responds)
+		f := newFleet(resource.Service{Proxy: json.RawMessage(firstPolicy)}, responds, responds)
 		var clients sync.WaitGroup
 		for range 12 {
 			clients.Go(func() {
@@ -206,6 +223,8 @@ func TestQuietMinuteIsNoHang(t *testing.T) {
 				f := newFleet(sticky(), responds, responds)
 				earlier.home, earlier.every = new(0), time.Millisecond
 				earlier.run(t, f, 3*time.Millisecond)
+				other := load{target: "/", home: new(1), every: time.Millisecond, patience: time.Hour}
+				other.run(t, f, time.Millisecond)
 
 				slow := load{target: poll + "?10m", home: new(0), every: 28 * time.Second, patience: time.Hour}
 				if earlier.target == trickles {
