@@ -106,7 +106,8 @@ type Engine struct {
 	maxVMs  atomic.Int64 // limit on liveVMs: four times the largest Limits.VMs of any pool
 	lentVMs atomic.Int64 // sum of routeLoans.lent over all pools: VMs that callers hold or are about to get
 	parked  parkedCalls
-	overdue overdueCalls
+
+	evictables evictables
 
 	budgets     sync.Map            // maps a capacity and a body limit to their *budget
 	bodyPermits *semaphore.Weighted // permits to process a large body, one per processor

@@ -76,7 +76,7 @@ func (b *budget) addPartial(n int64) bool {
 // Bodies accounts for the bodies that one call buffers. Its methods may be called from any goroutine.
 type Bodies struct {
 	budget   *budget
-	overdue  *overdueCalls
+	others   *evictables
 	ctx      context.Context // context of the call
 	failCall context.CancelCauseFunc
 	maxWait  time.Duration
@@ -102,7 +102,7 @@ func (vm *VM) Bodies() *Bodies {
 		ctx := vm.Context()
 		b := &Bodies{
 			budget:   vm.engine.budgetFor(vm.limits),
-			overdue:  &vm.engine.overdue,
+			others:   &vm.engine.evictables,
 			lock:     semaphore.NewWeighted(1),
 			ctx:      ctx,
 			failCall: vm.cancel,
@@ -264,13 +264,32 @@ func (b *Bodies) reserveInBudget(n int) {
 
 	// No partial reservation is available, so wait for a full one.
 	needed := b.budget.fullReservation - b.reserved
-	eviction := time.AfterFunc(b.maxWait/2, func() { b.overdue.evictForMemory(b, needed) })
+	eviction := time.AfterFunc(b.maxWait/2, func() { b.evictForBudget(needed) })
 	defer eviction.Stop()
 
 	if b.acquireOrFailCall(b.budget.bytes, needed, errNoMemory) {
 		b.budget.partial.Add(-b.reserved) // the earlier reservation is no longer a partial one
 		b.reserved = b.budget.fullReservation
 		b.hasFullReservation = true
+	}
+}
+
+// evictForBudget cancels other calls until they have freed the number of bytes that b needs.
+func (b *Bodies) evictForBudget(needed int64) {
+	d := &demand{
+		shortage: shortage{needed: "the memory of its body", limit: "heap"},
+		helps: func(e *evictable) bool {
+			held := e.heldBodies()
+			return held != nil && held != b && held.budget == b.budget && held.size.Load() > smallBody
+		},
+	}
+
+	for needed > 0 {
+		evicted, found := b.others.evictOne(d, b.maxWait/2)
+		if !found {
+			return
+		}
+		needed -= evicted.heldBodies().size.Load()
 	}
 }
 

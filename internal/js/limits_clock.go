@@ -1,7 +1,6 @@
 package js
 
 import (
-	"container/list"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +16,7 @@ const catchTime = time.Second
 //
 // It pauses while the call waits for its own client or service; see [Wait]. The watchdog limits what the script
 // computes in the meantime. A call that lasts beyond the timeout in this way is overdue, and gives way to others; see
-// [overdueCalls].
+// [evictables].
 //
 // When the time is up, the pending operations are rejected, and the script gets catchTime to handle that. If there are
 // none, or that time is up too, the call is canceled.
@@ -32,7 +31,6 @@ type callClock struct {
 	operations atomic.Int32           // how many are pending
 	isPaused   atomic.Bool            // written under mu
 	hasExpired atomic.Bool            // whether operations have ever been rejected
-	listEntry  *list.Element          // overdueCalls.mu guards it
 
 	mu        sync.Mutex
 	timer     *time.Timer // pauses do not touch it until the call is overdue
@@ -40,9 +38,9 @@ type callClock struct {
 	left      time.Duration
 	leftAt    time.Time // when left was right
 	ownWaits  int
-	holds     int // reasons to count even those waits
-	isOverdue bool
-	isInCatch bool // left is the rest of catchTime
+	holds     int        // reasons to count even those waits
+	overdue   *evictable // nil unless the call is overdue
+	isInCatch bool       // left is the rest of catchTime
 
 	operationCtx     context.Context // nil until an operation needs it
 	cancelOperations context.CancelCauseFunc
@@ -90,9 +88,9 @@ func (c *callClock) restart() {
 }
 
 func (c *callClock) endOverdue() {
-	if c.isOverdue {
-		c.isOverdue = false
-		c.vm.engine.overdue.remove(c)
+	if c.overdue != nil {
+		c.vm.engine.evictables.remove(c.overdue)
+		c.overdue = nil
 	}
 }
 
@@ -117,7 +115,7 @@ func (c *callClock) add(counter *int, n int) {
 
 	c.updateLeft()
 	c.isPaused.Store(isPaused)
-	if c.isOverdue && !isPaused {
+	if c.overdue != nil && !isPaused {
 		c.timer.Reset(c.left)
 	}
 }
@@ -154,9 +152,9 @@ func (c *callClock) check() (isUp bool, cancelOperations context.CancelCauseFunc
 		return false, nil
 	}
 
-	if !c.isOverdue {
-		c.isOverdue = true
-		c.vm.engine.overdue.add(c)
+	if c.overdue == nil {
+		c.overdue = &evictable{holder: overdueCall{c}, vm: c.vm, loans: c.loans, since: time.Now()}
+		c.vm.engine.evictables.add(c.overdue)
 	}
 
 	c.updateLeft()

@@ -56,6 +56,7 @@ type Pool struct {
 	starved          waitQueue              // callers that wait for a returned VM, because there is no memory for another
 	vmSize           uint64                 // estimated size of a new VM, in bytes
 	growsAgainAt     time.Time              // see growthPause
+	freedByOthers    uint64                 // bytes of evicted VMs that no new one has replaced yet; see makeRoom
 	handledBytes     uint64                 // estimate of the data that calls may have left in module variables
 	loansByRoute     map[string]*routeLoans // borrowed VMs, counted by route
 	trimmer          *time.Timer
@@ -121,7 +122,7 @@ func (p *Pool) GetWithin(ctx context.Context, route string, patience time.Durati
 	}
 
 	vm.borrowerLoans = loans
-	vm.hasLoan = true
+	vm.hasLoan.Store(true)
 	if !retireUnlessConditionsHold(ctx, vm) || !runOverdueTimers(ctx, vm) {
 		// The call that returned false has marked the VM as not reusable, so Put discards it. Try again with another.
 		p.Put(vm)
@@ -136,8 +137,8 @@ func (p *Pool) awaitLoan(ctx context.Context, loans *routeLoans, limit time.Dura
 	if len(loans.waiting) == 0 && p.tryAddLoan(loans) {
 		return 0, nil
 	}
-	eviction := p.evictFor(loans)
-	defer eviction.Stop()
+	stopEvicting := p.evictForLoan(loans, limit)
+	defer stopEvicting()
 
 	if limit > poolWait && p.OnBackgroundDelay != nil {
 		timer := time.AfterFunc(poolWait, func() { p.reportBackgroundDelay(loans) })
@@ -209,9 +210,10 @@ func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
 
 	p.count++
 	p.noteVMSize(allocated)
+	vm.size = p.vmSize
 	vm.generation = p.generation.Load()
 	vm.borrowerLoans = loans
-	vm.hasLoan = true
+	vm.hasLoan.Store(true)
 	vm.onUnawaitedWork = p.OnUnawaitedWork
 	return vm, nil
 }
@@ -282,6 +284,7 @@ func (p *Pool) Put(vm *VM) {
 		vm.run.End()
 	}
 	vm.forgetWaits()
+	vm.withdraw()
 
 	if vm.pendingWarning != "" {
 		if _, logged := p.warned.LoadOrStore(vm.pendingWarning, true); !logged {
@@ -291,7 +294,7 @@ func (p *Pool) Put(vm *VM) {
 	}
 
 	isOutdated := vm.endedCalls >= poolUses || vm.generation != p.generation.Load()
-	mustDiscard := !vm.reusable() || isOutdated
+	mustDiscard := !vm.reusable() || isOutdated || vm.mustFreeMemory.Load()
 	if mustDiscard {
 		p.engine.discard(vm)
 	}
@@ -299,7 +302,6 @@ func (p *Pool) Put(vm *VM) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.noteLastCall(vm)
-	vm.forgetTask()
 
 	switch {
 	case mustDiscard:

@@ -27,8 +27,8 @@ func startTask(request context.Context, t *testing.T, pool *Pool) context.Contex
 func TestBackgroundTasksGiveWayToRequests(t *testing.T) {
 	const code = `export const requestHandler = () => 1`
 	for name, test := range map[string]struct{ age, wantWait time.Duration }{
-		"overdue tasks at once":     {overdueAge, 0},
-		"young tasks after a while": {0, backgroundGrace},
+		"hung tasks at once":        {hungTaskAge, 0},
+		"young tasks after a while": {0, evictionInterval},
 	} {
 		t.Run(name, func(t *testing.T) {
 			poolInBubble(t, Limits{}, code, func(t *testing.T, e *Engine, p *Program) {

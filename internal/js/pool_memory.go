@@ -23,12 +23,14 @@ const (
 	smallestVM = 64 << 10
 	// bytesPerCall is what a call counts as having handled, beside its bodies and large values.
 	bytesPerCall = 1 << 10
+	// nodeLimitName names the limit on the node's memory in a [shortage].
+	nodeLimitName = "memory"
 )
 
 // takeVMOrTurnWithinMemory is takeVMOrTurn, but while the node has no memory for another VM, it waits for a returned
-// one. The caller must hold p.mu, which is released during a wait.
+// one, or replaces one that gives way. The caller must hold p.mu, which is released during a wait.
 func (p *Pool) takeVMOrTurnWithinMemory(ctx context.Context, loans *routeLoans, limit time.Duration) (*VM, *Error) {
-	var deadline time.Time
+	var began time.Time
 	for {
 		vm, err := p.takeVMOrTurn(ctx, limit)
 		if vm != nil || err != nil {
@@ -39,12 +41,21 @@ func (p *Pool) takeVMOrTurnWithinMemory(ctx context.Context, loans *routeLoans, 
 		if p.mayGrow(loans, reading) {
 			return nil, nil
 		}
+
+		if began.IsZero() {
+			began = time.Now()
+		}
+		if p.makeRoom(reading, limit, time.Since(began)) {
+			// Replaced VMs are garbage, which could fill the node until it stops healthy calls.
+			p.mu.Unlock()
+			p.engine.memory.Throttle()
+			p.mu.Lock()
+			return nil, nil
+		}
 		p.passTurn()
 
-		if deadline.IsZero() {
-			deadline = time.Now().Add(limit)
-		}
-		if vm, err = p.awaitMemory(ctx, loans, reading, deadline); vm != nil || err != nil {
+		vm, err = p.awaitMemory(ctx, loans, began.Add(limit))
+		if vm != nil || err != nil {
 			return vm, err
 		}
 	}
@@ -64,13 +75,41 @@ func (p *Pool) mayGrow(loans *routeLoans, r memory.Reading) bool {
 	return uint64(p.count)*p.vmSize < r.CurrentAllowance()
 }
 
-// awaitMemory waits for a returned VM. It returns nil for both if the caller should try again. The caller must hold
-// p.mu, which is released during the wait.
-func (p *Pool) awaitMemory(ctx context.Context, loans *routeLoans, r memory.Reading, deadline time.Time) (*VM, *Error) {
-	if r.IsShort() {
-		p.evictOneParkedCall()
+// makeRoom makes other calls give way to a caller for whose VM the node has no memory. It reports whether the caller
+// may create one in their place. It does not wait until a collection shows the gain, because one VM less would rarely
+// end the shortage. p.mu must be held.
+func (p *Pool) makeRoom(r memory.Reading, patience, waited time.Duration) (mayCreate bool) {
+	switch {
+	case r.IsShort() && p.evictOneParkedCall(): // it loses the least, and returns a VM to this pool
+		return false
+	case time.Now().Before(p.growsAgainAt):
+		return false
+	case !r.IsShort() && waited < evictionInterval: // it may only be garbage
+		return false
 	}
 
+	// The VM of any module helps, but it may take several small ones.
+	d := &demand{
+		shortage: shortage{needed: "its VM", limit: nodeLimitName},
+		helps:    func(*evictable) bool { return true },
+		patience: patience,
+		grace:    evictionInterval,
+	}
+	for p.freedByOthers < p.vmSize {
+		evicted, found := p.engine.evictables.evictOne(d, waited)
+		if !found {
+			return false
+		}
+		p.freedByOthers += evicted.vm.size
+	}
+
+	p.freedByOthers = 0
+	return true
+}
+
+// awaitMemory waits for a returned VM. It returns nil for both if the caller should try again. The caller must hold
+// p.mu, which is released during the wait.
+func (p *Pool) awaitMemory(ctx context.Context, loans *routeLoans, deadline time.Time) (*VM, *Error) {
 	var retry <-chan struct{}
 	if time.Now().Before(p.growsAgainAt) {
 		pause, cancel := context.WithDeadline(context.Background(), p.growsAgainAt)
@@ -81,10 +120,13 @@ func (p *Pool) awaitMemory(ctx context.Context, loans *routeLoans, r memory.Read
 	}
 
 	loans.starved++
-	vm, err := p.await(ctx, &p.starved, time.Until(deadline), retry)
+	vm, err := p.await(ctx, &p.starved, min(time.Until(deadline), evictionInterval), retry)
 	loans.starved--
 
 	if err != nil && err.Kind == Busy {
+		if time.Now().Before(deadline) { // a call may be able to give way by now
+			return nil, nil
+		}
 		err.Err = memory.ErrShort
 		err.Message = fmt.Sprintf("no memory for more than %d VMs of the module: %v", p.count, err.Err)
 		err.awaited = loans.waits.describe()
@@ -92,13 +134,15 @@ func (p *Pool) awaitMemory(ctx context.Context, loans *routeLoans, r memory.Read
 	return vm, err
 }
 
-// evictOneParkedCall has a parked call of any route return its VM. p.mu must be held.
-func (p *Pool) evictOneParkedCall() {
+// evictOneParkedCall has a parked call of any route return its VM, and reports whether there was one. p.mu must be
+// held.
+func (p *Pool) evictOneParkedCall() bool {
 	for _, loans := range p.loansByRoute {
 		if p.engine.parked.evictForMemory(loans, 1) {
-			return
+			return true
 		}
 	}
+	return false
 }
 
 // allocatedBytes returns how much the process has allocated since it started.

@@ -1,6 +1,7 @@
 package js
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync/atomic"
@@ -145,6 +146,96 @@ func TestWorseShortageReplacesAllVMs(t *testing.T) {
 		pool.Put(busy)
 		if total, _ := pool.Stats(); total != 0 {
 			t.Errorf("got %d VMs, want the busy one discarded on its return", total)
+		}
+	})
+}
+
+// startOverdueCall starts a call that waits for its own service until it is canceled. It returns the call's context.
+func startOverdueCall(t *testing.T, pool *Pool) context.Context {
+	t.Helper()
+	vm, err := pool.Get(t.Context())
+	if err != nil {
+		t.Fatalf("Get() = %v, want a VM", err)
+	}
+
+	vm.Start(t.Context(), slices.Index(testHooks, "requestHandler"), nil)
+	WaitsOf(vm).Begin(&Wait{IsOwn: true})
+	call := vm.Context()
+	time.Sleep(vm.limits.Timeout)
+	synctest.Wait()
+
+	context.AfterFunc(call, func() { pool.Put(vm) })
+	return call
+}
+
+func TestHungCallsGiveWayDuringAShortage(t *testing.T) {
+	for name, tt := range map[string]struct {
+		otherVMSize uint64 // of the module that needs a VM, or 0 if it is the one that hangs
+		wantEvicted []int
+	}{
+		"same module":   {wantEvicted: []int{3, 4, 0}},
+		"larger module": {otherVMSize: 2 << 20, wantEvicted: []int{3, 4, 0, 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withShortPool(t, func(t *testing.T, pool *Pool, _ *smallNode) {
+				calls := []context.Context{
+					startOverdueCall(t, pool), startOverdueCall(t, pool), startOverdueCall(t, pool),
+					startTask(canceledContext, t, pool), startTask(canceledContext, t, pool),
+				}
+				time.Sleep(hungTaskAge)
+
+				needy := pool
+				borrowed := 3
+				if tt.otherVMSize > 0 {
+					needy = pool.engine.NewPool(pool.prog, unhurried, nil)
+					needy.vmSize = tt.otherVMSize
+					t.Cleanup(needy.Close)
+					borrowed = 5 // three fit into its allowance
+				}
+
+				began := time.Now()
+				for i := range borrowed {
+					vm, err := needy.Get(t.Context())
+					if err != nil {
+						t.Fatalf("Get() number %d = %v, want a VM", i, err)
+					}
+					defer needy.Put(vm)
+					synctest.Wait()
+				}
+				if waited := time.Since(began); waited > poolWait {
+					t.Errorf("the requests have waited for %s, want at most %s", waited, poolWait)
+				}
+
+				for i, call := range calls {
+					if got, want := call.Err() != nil, slices.Contains(tt.wantEvicted, i); got != want {
+						t.Errorf("call %d has given way: %t, want %t", i, got, want)
+					}
+				}
+				if total, idle := pool.Stats(); idle > 0 || total > len(calls) {
+					t.Errorf("got %d VMs, %d of them idle, want those that gave way discarded", total, idle)
+				}
+			})
+		})
+	}
+}
+
+func TestReplacingAVMWaitsForTheCollector(t *testing.T) {
+	withShortPool(t, func(t *testing.T, pool *Pool, node *smallNode) {
+		for range 5 {
+			startTask(canceledContext, t, pool)
+		}
+		time.Sleep(hungTaskAge)
+		node.Collect() // the signal will not collect again by itself so soon
+		node.garbageMiB.Store(15)
+
+		vm, err := pool.Get(t.Context())
+		if err != nil {
+			t.Fatalf("Get() = %v, want a VM", err)
+		}
+		defer pool.Put(vm)
+
+		if got := node.garbageMiB.Load(); got != 0 {
+			t.Errorf("the VM was created beside %d MiB of garbage above the limit, want none", got)
 		}
 	})
 }

@@ -120,7 +120,7 @@ func (p *Pool) unpark(vm *VM, call *parkedCall) (evicted bool) {
 
 	call.loans.lent++
 	p.engine.lentVMs.Add(1)
-	vm.hasLoan = true
+	vm.hasLoan.Store(true)
 
 	call.loans.inBackground++
 	vm.isInBackground = true

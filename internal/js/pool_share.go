@@ -20,7 +20,6 @@ type routeLoans struct {
 	waiting      waitQueue
 	waits        routeWaits
 	parked       list.List // the route's parked calls, which have no loan; see parkedCalls
-	tasks        list.List // the VMs with a backgroundTask that has not been evicted, oldest first
 }
 
 // describeWait says why a caller has got no VM in the given time. Pool.mu must be held.
@@ -65,10 +64,10 @@ func (p *Pool) tryAddLoan(loans *routeLoans) bool {
 
 // endLoanOf ends the loan of a borrowed VM, unless it has none because it was parked. p.mu must be held.
 func (p *Pool) endLoanOf(vm *VM) {
-	if !vm.hasLoan {
+	if !vm.hasLoan.Load() {
 		return
 	}
-	vm.hasLoan = false
+	vm.hasLoan.Store(false)
 
 	if vm.isInBackground {
 		vm.isInBackground = false
