@@ -80,7 +80,8 @@
 //
 //   - limits: the defaults for CPU time, timeout, heap, VMs, body size and stack
 //   - limits_allowance: raising a call's limits for large bodies and streams
-//   - limits_bodies: the memory that all calls share for bodies, and how long a call waits for it
+//   - limits_bodies: the memory that all calls share for bodies, and how long a call waits for it;
+//     limits_bodies_evict: who gives way to such a call
 //   - limits_clock: a call's timeout; run_waits: what the call waits for, which may pause it
 //   - limits_watchdog: interrupting scripts; limits_watchdog_slot: its state for one VM
 //   - limits_interrupt: stopping a script within a native function

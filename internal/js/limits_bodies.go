@@ -85,6 +85,9 @@ type Bodies struct {
 	size     atomic.Int64 // total bytes buffered so far
 	hasGrown atomic.Bool  // whether a large body has grown since VM.prepareToProcessBodies last ran
 
+	claimed   atomic.Int64 // the size of claim
+	displaced atomic.Int64 // bytes of other calls that have given way to it; see growClaim
+
 	claimedOutput int // the largest size that ClaimOutput has got; belongs to the VM's goroutine
 
 	// These are set only if the call has a large message; see CountMessage.
@@ -167,7 +170,7 @@ func ClaimOutput(vm *VM, size int) {
 		slot.leaveScript()
 		defer slot.resumeScript()
 	}
-	if err := b.claim.Grow(b.ctx, more, patience); errors.Is(err, memory.ErrShort) {
+	if err := b.growClaim(more, patience); errors.Is(err, memory.ErrShort) {
 		vm.engine.memory.Throttle() // the next call on this VM would make another such body at once
 		vm.Throw(errNodeIsShort)
 	}
@@ -223,7 +226,7 @@ func (b *Bodies) Reserve(n int) {
 	if b.ctx.Err() != nil || b.size.Load() <= b.messageSize.Load() {
 		return
 	}
-	if err := b.claim.Grow(b.ctx, n, b.maxWait); errors.Is(err, memory.ErrShort) {
+	if err := b.growClaim(n, b.maxWait); errors.Is(err, memory.ErrShort) {
 		b.failCall(errNodeIsShort)
 	}
 }
@@ -264,32 +267,13 @@ func (b *Bodies) reserveInBudget(n int) {
 
 	// No partial reservation is available, so wait for a full one.
 	needed := b.budget.fullReservation - b.reserved
-	eviction := time.AfterFunc(b.maxWait/2, func() { b.evictForBudget(needed) })
-	defer eviction.Stop()
+	stopEvicting := b.evictForBudget(needed)
+	defer stopEvicting()
 
 	if b.acquireOrFailCall(b.budget.bytes, needed, errNoMemory) {
 		b.budget.partial.Add(-b.reserved) // the earlier reservation is no longer a partial one
 		b.reserved = b.budget.fullReservation
 		b.hasFullReservation = true
-	}
-}
-
-// evictForBudget cancels other calls until they have freed the number of bytes that b needs.
-func (b *Bodies) evictForBudget(needed int64) {
-	d := &demand{
-		shortage: shortage{needed: "the memory of its body", limit: "heap"},
-		helps: func(e *evictable) bool {
-			held := e.heldBodies()
-			return held != nil && held != b && held.budget == b.budget && held.size.Load() > smallBody
-		},
-	}
-
-	for needed > 0 {
-		evicted, found := b.others.evictOne(d, b.maxWait/2)
-		if !found {
-			return
-		}
-		needed -= evicted.heldBodies().size.Load()
 	}
 }
 
