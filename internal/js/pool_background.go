@@ -18,8 +18,8 @@ type backgroundTask struct {
 }
 
 func (t *backgroundTask) rank() rank {
-	if t.request.Err() == nil { // it may still be writing its response
-		return rankNone
+	if t.request.Err() == nil {
+		return rankRunningTask
 	}
 	return rankEndedTask
 }
@@ -32,8 +32,10 @@ func (t *backgroundTask) giveWay(s shortage) {
 }
 
 // MoveToBackground notes that the running call of a borrowed VM does only background work from now until [Pool.Put].
-// request is the context of its request. Once that is done, the call is canceled if another request needs what it
-// holds.
+// request is the context of its request.
+//
+// The call is canceled if another request needs what it holds, so the response must no longer depend on it. A hook
+// whose script streams the response, or a fetch's upload, ends only with the response.
 func (p *Pool) MoveToBackground(request context.Context, vm *VM) {
 	vm.Context() // sets vm.clock
 	vm.offer(&backgroundTask{clock: vm.clock, request: request}, time.Now())

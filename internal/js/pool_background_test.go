@@ -24,6 +24,30 @@ func startTask(request context.Context, t *testing.T, pool *Pool) context.Contex
 	return call
 }
 
+func TestTaskOfRunningResponseGivesWay(t *testing.T) {
+	const code = `export const requestHandler = () => 1`
+	for name, test := range map[string]struct{ patience, wantWait time.Duration }{
+		"to a request at once":       {0, 0},
+		"to a message after a while": {time.Minute, time.Minute / 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			poolInBubble(t, Limits{}, code, func(t *testing.T, e *Engine, p *Program) {
+				pool := e.NewPool(p, Limits{VMs: 1, Timeout: time.Hour}, nil)
+				t.Cleanup(pool.Close)
+				startTask(t.Context(), t, pool)
+				time.Sleep(hungTaskAge)
+
+				began := time.Now()
+				vm, err := pool.GetWithin(t.Context(), "", test.patience)
+				if waited := time.Since(began); err != nil || waited != test.wantWait {
+					t.Fatalf("GetWithin() = %v after %s, want a VM after %s", err, waited, test.wantWait)
+				}
+				pool.Put(vm)
+			})
+		})
+	}
+}
+
 func TestBackgroundTasksGiveWayToRequests(t *testing.T) {
 	const code = `export const requestHandler = () => 1`
 	for name, test := range map[string]struct{ age, wantWait time.Duration }{

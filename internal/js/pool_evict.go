@@ -21,9 +21,10 @@ const (
 type rank int
 
 const (
-	rankNone    rank = iota // must not give way now
-	rankOverdue             // its client still waits for it
-	rankEndedTask
+	rankNone        rank = iota // must not give way now
+	rankOverdue                 // its client still waits for it
+	rankRunningTask             // its response is still being sent, but does not depend on it
+	rankEndedTask               // its response has ended
 )
 
 // holder has a VM that it may have to give up. Its methods are called on other goroutines, and must not block.
@@ -43,17 +44,24 @@ type demand struct {
 	helps    func(*evictable) bool
 	patience time.Duration // how long it waits in all
 	grace    time.Duration // how long it waits before an overdue call gives way
+
+	// canWait is true for a WebSocket message. Waiting only slows its connection, which gives that connection's own
+	// tasks time to finish.
+	canWait bool
 }
 
 // accepts reports whether a holder of the given rank and age gives way once the request has waited for some time.
 func (d *demand) accepts(r rank, age, waited time.Duration) bool {
-	switch r {
-	case rankNone:
+	isUrgent := waited >= d.patience/2
+	switch {
+	case r == rankNone:
 		return false
-	case rankOverdue:
+	case r == rankOverdue:
 		return waited >= d.grace
+	case r == rankRunningTask && d.canWait:
+		return isUrgent
 	default:
-		return age >= hungTaskAge || waited >= d.patience/2
+		return isUrgent || age >= hungTaskAge
 	}
 }
 
@@ -171,6 +179,7 @@ func (p *Pool) evictForLoan(loans *routeLoans, patience time.Duration) (stop fun
 		helps:    func(e *evictable) bool { return e.loans == loans },
 		patience: patience,
 		grace:    evictionInterval,
+		canWait:  patience > poolWait,
 	}
 	p.engine.evictables.evictOne(d, 0)
 

@@ -189,3 +189,46 @@ func TestHungBackgroundWorkFailsNoRequest(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestHungBackgroundWorkOfOpenResponsesFailsNoRequest(t *testing.T) {
+	t.Parallel()
+	url, _ := startHangingServer(t)
+	g := fixture.Start(t, fixture.WithLimits("cpu 5s,timeout 5m,vms 1"))
+	g.Service("events", nil, url)
+
+	const report = `ctx.waitUntil(service("events").fetch("/"))`
+	worker := func(body string) string {
+		return `export default { async fetch(request, env, ctx) { ` + report + `; ` + body + ` } }`
+	}
+
+	for name, tt := range map[string]struct {
+		code         string
+		feedsTheBody bool
+	}{
+		"request":  {code: `export const requestModifier = (ctx) => { ` + report + ` }`},
+		"response": {code: `export const responseModifier = (ctx) => { ` + report + ` }`},
+		"worker":   {code: worker(`return fetch(request)`)},
+		"listener": {code: worker(`request.signal.onabort = () => {}; return fetch(request)`)},
+		"pipe": {feedsTheBody: true, code: worker(`const { readable, writable } = new TransformStream();
+			ctx.waitUntil((await fetch(request)).body.pipeTo(writable));
+			return new Response(readable)`)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := &fixture.Gateway{Caddy: g.Caddy, T: t}
+			streams := startGate(t)
+			g.Service(name, nil, streams.url)
+			g.Route(name, name, `import { service } from "dgate";`+tt.code, nil)
+
+			first := openBody(t, g.Site+"/"+name)
+			if tt.feedsTheBody {
+				g.ExpectStatus("/"+name, http.StatusServiceUnavailable)
+			} else {
+				openBody(t, g.Site+"/"+name)
+			}
+
+			streams.open()
+			wantWholeBody(t, "the first response", first)
+		})
+	}
+}
