@@ -2,6 +2,7 @@ package hook
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
@@ -20,9 +21,11 @@ func (f *frame) IsOwnService(name string) bool {
 	return !f.handlesMessage() && !f.background.onlyBackgroundRemains() && name == f.scope.serviceName()
 }
 
-// NoteWaitForUpstream records that vm is kept for responseModifier until the upstream responds. vm may be nil.
-func (s *Scope) NoteWaitForUpstream(vm *js.VM) {
-	if name := s.serviceName(); vm != nil && name != "" {
+// NoteWaitForUpstream records that vm is kept for responseModifier until the upstream responds. cancel ends the
+// request to the upstream if vm has to give way; see [js.Keep].
+func (s *Scope) NoteWaitForUpstream(vm *js.VM, cancel context.CancelCauseFunc) {
+	js.Keep(vm, cancel)
+	if name := s.serviceName(); name != "" {
 		service := js.Dependency{Name: "service " + name, Setting: "its requestTimeout"}
 		js.WaitsOf(vm).Begin(&js.Wait{Dependency: service})
 	}

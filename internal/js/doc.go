@@ -56,8 +56,9 @@
 //   - engine: the [Engine] and its options
 //   - compile: building programs; compile_cache: how long they are cached; compile_lint: warnings about their code
 //   - pool: lending VMs, waiting for one, and discarding idle ones; pool_share: how many VMs a route may borrow
-//   - pool_evict: who gives way when a request waits for a VM or for memory; pool_background, pool_overdue: background
-//     tasks, and calls that have waited beyond their timeout, which can; pool_parked: calls that hold no loan
+//   - pool_evict: who gives way when a request waits for a VM or for memory. Those who can are background tasks
+//     (pool_background), and calls (pool_overdue) or their borrowers (pool_kept) that have waited beyond the timeout
+//   - pool_parked: calls that hold no loan
 //   - pool_memory: creating and freeing VMs while the node is short of memory
 //   - vm: when a [VM] is reused; vm_load: running top-level code, and its CPU limit
 //   - vm_hooks: which function of a module counts as a hook; vm_hooks_misspelled: the warning for a typo in its name

@@ -285,6 +285,7 @@ func (p *Pool) Put(vm *VM) {
 	}
 	vm.forgetWaits()
 	vm.withdraw()
+	vm.kept = keptVM{}
 
 	if vm.pendingWarning != "" {
 		if _, logged := p.warned.LoadOrStore(vm.pendingWarning, true); !logged {

@@ -70,12 +70,12 @@ type evictable struct {
 	holder
 	vm      *VM
 	loans   *routeLoans
-	since   time.Time     // when it became a task, or overdue
+	since   time.Time     // when it became a task, or is overdue
 	element *list.Element // evictables.mu guards it
 }
 
-// evictables lists the background tasks and the overdue calls of an engine. Nothing else bounds their number, so slow
-// clients or a hung service could otherwise keep every other request out.
+// evictables lists the background tasks, overdue calls and kept VMs of an engine. Nothing else bounds their number, so
+// slow clients or a hung service could otherwise keep every other request out.
 //
 // Its mutex comes after Pool.mu and callClock.mu in the lock order.
 type evictables struct {

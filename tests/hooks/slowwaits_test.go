@@ -41,6 +41,8 @@ func TestSlowRequestsGiveWay(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.WithLimits("cpu 5s,timeout 1s,vms 1"))
 	g.Service("shop", nil, startGate(t).url)
+	hanging, _ := startHangingServer(t)
+	g.Service("lost", nil, hanging)
 
 	// A quick request ends in requestModifier. A slow one logs when it has the only VM.
 	const prelude = `export const requestModifier = (ctx) => {
@@ -49,10 +51,12 @@ func TestSlowRequestsGiveWay(t *testing.T) {
 		return slow(ctx);
 	};`
 	const readsUpstream = `const slow = () => {}; export const responseModifier = async (ctx, up) => { await up.text() }`
+	const keepsVM = `const slow = () => {}; export const responseModifier = () => {}`
 
 	for name, tt := range map[string]struct {
 		code   string
 		isStep bool
+		isLost bool   // the upstream sends no header
 		length int    // of a request body that never comes
 		want   string // the slow request's status and outcome in the statistics, or "" if they depend on the write
 	}{
@@ -63,13 +67,20 @@ func TestSlowRequestsGiveWay(t *testing.T) {
 		"download": {code: `const slow = (ctx) => { for (;;) ctx.response().send("x".repeat(1 << 16)) }`},
 		"body":     {code: readsUpstream, want: "503 gateway"},
 		"step":     {code: readsUpstream, isStep: true, want: "503 gateway"},
+
+		"kept":      {code: keepsVM, isLost: true, want: "503 upstream"},
+		"kept-step": {code: keepsVM, isLost: true, isStep: true, want: "503 upstream"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			g := &fixture.Gateway{Caddy: g.Caddy, T: t}
-			g.Route(name, "shop", prelude+tt.code, nil)
+			service := "shop"
+			if tt.isLost {
+				service = "lost"
+			}
+			g.Route(name, service, prelude+tt.code, nil)
 			if tt.isStep {
-				g.Route(name, "shop", "", fixture.Use(fields{"module": name}))
+				g.Route(name, service, "", fixture.Use(fields{"module": name}))
 			}
 
 			conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(g.Site, "http://"))

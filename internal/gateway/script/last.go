@@ -1,6 +1,7 @@
 package script
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -57,14 +58,30 @@ func (rn *Runner) callDestination(target hook.Target) error {
 	if !hasResponseModifier {
 		rn.releaseVM()
 	}
-	rn.scope.NoteWaitForUpstream(rn.vm)
 
-	err := rn.destination.Forward(rn.w, rn.req, rn)
+	err := rn.forward()
 	// Unlike in callNext, a failure of the upstream drops the headers that hooks have set, such as Cache-Control.
 	if err != nil && rn.modifyErr != nil {
 		err = rn.modifierStatusError()
 	}
 	return rn.handleError(err)
+}
+
+// forward proxies the request, and passes the response to [Runner.ModifyResponse].
+func (rn *Runner) forward() error {
+	if rn.vm == nil {
+		return rn.destination.Forward(rn.w, rn.req, rn)
+	}
+
+	ctx, cancel := context.WithCancelCause(rn.req.Context())
+	defer cancel(nil)
+	rn.keepVM(cancel)
+
+	err := rn.destination.Forward(rn.w, rn.req.WithContext(ctx), rn)
+	if gaveWay := rn.stopKeepingVM(); gaveWay != nil {
+		return gaveWay // the proxy takes it for a client that has left
+	}
+	return err
 }
 
 // modifierStatusError returns the error for the client after responseModifier has failed with rn.modifyErr.

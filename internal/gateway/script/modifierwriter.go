@@ -127,6 +127,7 @@ func (sw *modifierWriter) callNext(next Next) error {
 	defer cancel(nil)
 	sw.cancel = cancel
 	sw.isInNext = true
+	sw.runner.keepVM(cancel)
 
 	defer func() {
 		sw.isInNext = false

@@ -109,8 +109,13 @@ func (rn *Runner) endHook(err error) {
 	rn.span = nil
 }
 
-// borrowVM gets a VM, unless the runner has one.
-func (rn *Runner) borrowVM() error { return rn.borrowVMWithin(0) }
+// borrowVM gets a VM, unless the runner has one. It fails if the one that it has kept has given way.
+func (rn *Runner) borrowVM() error {
+	if err := rn.stopKeepingVM(); err != nil {
+		return err
+	}
+	return rn.borrowVMWithin(0)
+}
 
 // borrowVMWithin is borrowVM with the patience of [js.Pool.GetWithin].
 func (rn *Runner) borrowVMWithin(patience time.Duration) (err error) {
@@ -121,6 +126,21 @@ func (rn *Runner) borrowVMWithin(patience time.Duration) (err error) {
 		rn.vm, err = rn.pool.GetWithin(rn.req.Context(), rn.names.Route, patience)
 	}
 	return err
+}
+
+// keepVM keeps the VM, if the runner has one, for responseModifier. cancel ends the wait for the upstream.
+func (rn *Runner) keepVM(cancel context.CancelCauseFunc) {
+	if rn.vm != nil {
+		rn.scope.NoteWaitForUpstream(rn.vm, cancel)
+	}
+}
+
+// stopKeepingVM is called when the wait of keepVM is over. It returns an error if the request has had to give way.
+func (rn *Runner) stopKeepingVM() error {
+	if rn.vm == nil {
+		return nil
+	}
+	return js.StopKeeping(rn.vm)
 }
 
 // handleHookResult records the result of a hook, and returns err. After an exception the VM is kept, so that

@@ -167,7 +167,6 @@ func (rn *Runner) callNext(next Next) error {
 	}
 
 	rn.scope.KeepBodyCopy()
-	rn.scope.NoteWaitForUpstream(rn.vm)
 	w := &modifierWriter{
 		runner:              rn,
 		w:                   rn.w,
@@ -179,6 +178,10 @@ func (rn *Runner) callNext(next Next) error {
 	}
 
 	err := w.serve(next)
+	if gaveWay := rn.stopKeepingVM(); gaveWay != nil {
+		err = gaveWay // next takes it for a client that has left
+	}
+
 	switch {
 	case err == nil || w.hasBegun():
 		return err
