@@ -353,8 +353,8 @@ func TestTimeoutCountsWhileOthersAwaitAValue(t *testing.T) {
 		if err := serveWorker(pool, w, get()); err != nil || w.Body.String() != "ab" {
 			t.Errorf("a later caller got %q and %v, want the value", w.Body, err)
 		}
-		if err := <-leader; js.KindOf(err) != js.Timeout {
-			t.Errorf("the first caller ended with %v, want kind timeout", err)
+		if err := <-leader; js.KindOf(err) != js.Timeout || !strings.Contains(err.Error(), "raise timeout") {
+			t.Errorf("the first caller ended with %v, want kind timeout, and the advice to raise that", err)
 		}
 	})
 }

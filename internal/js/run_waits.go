@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 const (
@@ -21,9 +22,16 @@ type Dependency struct {
 	Name string
 	// Setting is what limits the wait, as in "its requestTimeout".
 	Setting string
+
+	isShared bool // it is a call's own service, but the timeout counts because of [Waits.Follow]
 }
 
-func (d Dependency) describe() string { return d.Name + " (to give up sooner, set " + d.Setting + ")" }
+func (d Dependency) describe() string {
+	if d.isShared {
+		return d.Name + " (this counts while other requests await the result: to wait longer, raise timeout)"
+	}
+	return d.Name + " (to give up sooner, set " + d.Setting + ")"
+}
 
 // Wait is something that a call waits for. It must not change between [Waits.Begin] and [Waits.End].
 type Wait struct {
@@ -41,6 +49,8 @@ type Wait struct {
 // VMs name the dependency that hangs. It is safe for concurrent use.
 type Waits struct {
 	clock *callClock // nil between two calls
+
+	wasFollowed atomic.Bool // see Follow
 
 	mu       sync.Mutex
 	pending  []*Wait  // oldest first
@@ -139,6 +149,7 @@ func (w *Waits) Follow(other *Waits) (stop func()) {
 		return func() {}
 	}
 	other.clock.hold()
+	other.wasFollowed.Store(true)
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -179,6 +190,7 @@ func (w *Waits) dependencies() (distinct []Dependency) {
 		call.mu.Lock()
 		for _, wait := range slices.Concat(call.canceled, call.pending) {
 			d := wait.Dependency
+			d.isShared = wait.IsOwn && call.wasFollowed.Load()
 			if d.Name != "" && len(distinct) < maxNamedDependencies && !slices.Contains(distinct, d) {
 				distinct = append(distinct, d)
 			}
