@@ -76,7 +76,7 @@ func (b *budget) addPartial(n int64) bool {
 // Bodies accounts for the bodies that one call buffers. Its methods may be called from any goroutine.
 type Bodies struct {
 	budget   *budget
-	overdue  *overdueCalls
+	others   *evictables
 	ctx      context.Context // context of the call
 	failCall context.CancelCauseFunc
 	maxWait  time.Duration
@@ -84,6 +84,9 @@ type Bodies struct {
 
 	size     atomic.Int64 // total bytes buffered so far
 	hasGrown atomic.Bool  // whether a large body has grown since VM.prepareToProcessBodies last ran
+
+	claimed   atomic.Int64 // the size of claim
+	displaced atomic.Int64 // bytes of other calls that have given way to it; see growClaim
 
 	claimedOutput int // the largest size that ClaimOutput has got; belongs to the VM's goroutine
 
@@ -102,7 +105,7 @@ func (vm *VM) Bodies() *Bodies {
 		ctx := vm.Context()
 		b := &Bodies{
 			budget:   vm.engine.budgetFor(vm.limits),
-			overdue:  &vm.engine.overdue,
+			others:   &vm.engine.evictables,
 			lock:     semaphore.NewWeighted(1),
 			ctx:      ctx,
 			failCall: vm.cancel,
@@ -167,7 +170,7 @@ func ClaimOutput(vm *VM, size int) {
 		slot.leaveScript()
 		defer slot.resumeScript()
 	}
-	if err := b.claim.Grow(b.ctx, more, patience); errors.Is(err, memory.ErrShort) {
+	if err := b.growClaim(more, patience); errors.Is(err, memory.ErrShort) {
 		vm.engine.memory.Throttle() // the next call on this VM would make another such body at once
 		vm.Throw(errNodeIsShort)
 	}
@@ -223,7 +226,7 @@ func (b *Bodies) Reserve(n int) {
 	if b.ctx.Err() != nil || b.size.Load() <= b.messageSize.Load() {
 		return
 	}
-	if err := b.claim.Grow(b.ctx, n, b.maxWait); errors.Is(err, memory.ErrShort) {
+	if err := b.growClaim(n, b.maxWait); errors.Is(err, memory.ErrShort) {
 		b.failCall(errNodeIsShort)
 	}
 }
@@ -264,8 +267,8 @@ func (b *Bodies) reserveInBudget(n int) {
 
 	// No partial reservation is available, so wait for a full one.
 	needed := b.budget.fullReservation - b.reserved
-	eviction := time.AfterFunc(b.maxWait/2, func() { b.overdue.evictForMemory(b, needed) })
-	defer eviction.Stop()
+	stopEvicting := b.evictForBudget(needed)
+	defer stopEvicting()
 
 	if b.acquireOrFailCall(b.budget.bytes, needed, errNoMemory) {
 		b.budget.partial.Add(-b.reserved) // the earlier reservation is no longer a partial one
