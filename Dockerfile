@@ -9,7 +9,7 @@
 
 # The compiler runs on the build platform and cross-compiles for the target. Only BuildKit sets these
 # variables; without it, the image is for this machine.
-FROM --platform=${BUILDPLATFORM:-linux} golang:1.26 AS build
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.27 AS build
 ARG TARGETOS TARGETARCH
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -49,7 +49,8 @@ func describeTransactions(all []past) (lines []string) {
 		for _, c := range p.Changes {
 			line += fmt.Sprintf(" %s %s %s", c.Action, c.Kind, c.Key["name"])
 			for _, f := range c.Fields {
-				line += strings.TrimRight(fmt.Sprintf(" [%s %s>%s %s", f.Field, f.Old, f.New, f.Lines), " ") + "]"
+				field := fmt.Sprintf(" [%s %s>%s %s", f.Field, string(f.Old), string(f.New), f.Lines)
+				line += strings.TrimRight(field, " ") + "]"
 			}
 		}
 		lines = append(lines, line)

@@ -191,9 +191,12 @@ func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer,
 			if err := json.Unmarshal(record.Data, &stored); err != nil {
 				return err
 			}
-			consumer := resource.Consumer{Name: record.Key.Name, Plan: stored.Plan}
-			consumer.CreatedAt = record.CreatedAt
-			consumer.UpdatedAt = record.UpdatedAt
+			consumer := resource.Consumer{
+				Name:      record.Key.Name,
+				Plan:      stored.Plan,
+				CreatedAt: record.CreatedAt,
+				UpdatedAt: record.UpdatedAt,
+			}
 			page = append(page, consumer)
 		}
 		return nil

@@ -30,8 +30,14 @@ func TestReportKeepsTermsOfPreviousPeriod(t *testing.T) {
 		limiter.AddTotal(ratelimit.ModelEntry("default", ada, "gold", "m"), ratelimit.Amounts{Input: 1})
 		for quota, limit := range map[string]int{"raised": 50, "shared": 20} {
 			limiter.AddTotal(ratelimit.Entry{
-				Namespace: "default", Account: ada, Plan: "gold", Limit: limit, Calendar: ratelimit.Months(),
-				Item: ratelimit.Item{Quota: quota, Window: "month", Count: "requests"},
+				Namespace: "default",
+				Account:   ada,
+				Plan:      "gold",
+				Limit:     limit,
+				Calendar:  ratelimit.Months(),
+				Quota:     quota,
+				Window:    "month",
+				Count:     "requests",
 			}, ratelimit.Amounts{Used: 1})
 		}
 	}

@@ -199,7 +199,7 @@ func TestSettingAsideInterrupted(t *testing.T) {
 			must(t, os.RemoveAll(half.path(name)))
 		}
 
-		s := &store{data: data{cfg: half.withDefaults(), stop: make(chan struct{})}}
+		s := &store{cfg: half.withDefaults(), stop: make(chan struct{})}
 		if err := s.openOrSetAsideDamaged(half.Cluster); err != nil {
 			t.Errorf("after %s: %v", moves[done], err)
 			continue

@@ -110,10 +110,8 @@ func TestFollowerStoppedWhileStateFails(t *testing.T) {
 func openFSM(t *testing.T, dir string) *fsm {
 	t.Helper()
 	s := &store{
-		data: data{
-			cfg:  withTestLogger(t, Config{Dir: dir, timing: quickTiming()}).withDefaults(),
-			stop: make(chan struct{}),
-		},
+		cfg:  withTestLogger(t, Config{Dir: dir, timing: quickTiming()}).withDefaults(),
+		stop: make(chan struct{}),
 	}
 	must(t, s.openFiles(nil))
 	t.Cleanup(func() { must(t, s.close()) })

@@ -167,7 +167,7 @@ func TestKeepAliveOfPreviousRelease(t *testing.T) {
 
 func init() {
 	policyinfo.Register(policyinfo.Entry{
-		Policy: policyinfo.Policy{Name: "new"},
+		Name:   "new",
 		Traits: func(json.RawMessage) policyinfo.Traits { return policyinfo.Traits{Level: state.FeatureLevel} },
 	})
 }

@@ -97,11 +97,9 @@ func (rn *raftNode) sendCommitNotice(id raft.ServerID, index uint64) {
 
 	self := rn.store.id()
 	request := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{
-			ProtocolVersion: raft.ProtocolVersionMax,
-			ID:              []byte(self),
-			Addr:            transport.EncodePeer(self, transport.LocalAddr()),
-		},
+		ProtocolVersion:   raft.ProtocolVersionMax,
+		ID:                []byte(self),
+		Addr:              transport.EncodePeer(self, transport.LocalAddr()),
 		Term:              term,
 		PrevLogEntry:      index,
 		PrevLogTerm:       entry.Term,

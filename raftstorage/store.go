@@ -42,7 +42,7 @@ type store struct {
 
 // openStore opens or creates the node's files and starts raft. On an error, it closes whatever it has opened.
 func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error) {
-	s := &store{data: data{cfg: cfg, stop: make(chan struct{})}}
+	s := &store{cfg: cfg, stop: make(chan struct{})}
 	s.cluster.Store(c)
 	s.snapshotStats.wake = make(chan struct{}, 1)
 	if _, err := rand.Read(s.session[:]); err != nil {

@@ -158,7 +158,7 @@ func TestNewOnFailingDisk(t *testing.T) {
 
 	t.Run("the log, after the group was begun", func(t *testing.T) {
 		dir := t.TempDir()
-		s := &store{data: data{cfg: Config{Dir: dir}.withDefaults(), stop: make(chan struct{})}}
+		s := &store{cfg: Config{Dir: dir}.withDefaults(), stop: make(chan struct{})}
 		must(t, s.openFiles(nil))
 		must(t, s.close())
 		d := &faultyDisk{terms: true}

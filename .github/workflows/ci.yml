@@ -17,7 +17,10 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the previous release
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache-dependency-path: "**/go.sum"
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: bash .ci/run

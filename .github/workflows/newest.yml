@@ -20,6 +20,9 @@ jobs:
         with:
           go-version: stable
           cache-dependency-path: "**/go.sum"
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: bash .ci/newest
         env:
           GOTOOLCHAIN: auto

@@ -17,10 +17,13 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the previous release
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache-dependency-path: "**/go.sum"
       - uses: mamba-org/setup-micromamba@v2 # for the step apps
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: bash .ci/run full
       - if: failure()
         uses: actions/upload-artifact@v4
@@ -39,7 +42,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false
       - run: go build -C tools/govulncheck -o ../../bin/ golang.org/x/vuln/cmd/govulncheck
@@ -56,10 +59,16 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: sudo env "PATH=$PATH" bash .ci/run
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: sudo env "PATH=$PATH" bash .ci/run long deb
 
   # The Helm chart and the monitoring files. Network namespaces need root.
@@ -72,7 +81,7 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the previous release
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false
       - uses: mamba-org/setup-micromamba@v2
@@ -86,7 +95,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false
       - uses: mamba-org/setup-micromamba@v2
@@ -102,7 +111,7 @@ jobs:
           fetch-depth: 0 # a test upgrades the chart of an earlier release
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false
       - uses: mamba-org/setup-micromamba@v2

@@ -21,7 +21,7 @@ jobs:
           fetch-depth: 0 # the version comes from tags
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache-dependency-path: "**/go.sum"
       - uses: azure/setup-helm@v4

@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - id: pages
         uses: actions/configure-pages@v5
       - run: npm --prefix tools/site ci --ignore-scripts

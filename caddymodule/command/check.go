@@ -272,7 +272,7 @@ func newValidator(envNames []string) (dgateapp.Validator, error) {
 		return nil, err
 	}
 
-	silent := &caddy.CustomLog{BaseLog: caddy.BaseLog{Level: "PANIC"}}
+	silent := &caddy.CustomLog{Level: "PANIC"}
 	ctx, err := caddy.ProvisionContext(&caddy.Config{
 		Logging: &caddy.Logging{Logs: map[string]*caddy.CustomLog{caddy.DefaultLoggerName: silent}},
 		AppsRaw: caddy.ModuleMap{"dgate": options},

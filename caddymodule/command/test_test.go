@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/dgate-io/caddy-dgate/caddymodule/internal/moduletest"
 )
 
 // TestNothingToTest: the error says why.
@@ -34,7 +32,7 @@ func TestNothingToTest(t *testing.T) {
 		cmd.SetContext(t.Context())
 		cmd.SetOut(io.Discard)
 		err := testOptions{
-			Runner: moduletest.Runner{Timeout: time.Minute, Filter: test.filter},
+			Timeout: time.Minute, Filter: test.filter,
 		}.run(cmd, []string{filepath.Join(dir, test.name)})
 		if want := strings.ReplaceAll(test.want, "DIR", dir); err == nil || err.Error() != want {
 			t.Errorf("%s: %v, want %s", test.name, err, want)

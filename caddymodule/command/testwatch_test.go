@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/dgate-io/caddy-dgate/caddymodule/internal/moduletest"
 )
 
 // TestWatch: a file that changes runs again, alone if it is a test.
@@ -37,7 +35,7 @@ func TestWatch(t *testing.T) {
 	out, in := io.Pipe()
 	done := make(chan error, 1)
 	go func() {
-		done <- testOptions{Runner: moduletest.Runner{Timeout: time.Minute}}.runAndWatch(ctx, in, []string{dir})
+		done <- testOptions{Timeout: time.Minute}.runAndWatch(ctx, in, []string{dir})
 		in.Close() //nolint:errcheck // it cannot fail
 	}()
 

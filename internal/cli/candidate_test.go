@@ -201,7 +201,7 @@ func TestRehearse(t *testing.T) {
 	upstream := nothing
 	upstream.Verdict, upstream.Impact = candidate.Changed, candidate.ImpactUpstream
 	upstream.Counts = candidate.Counts{Decided: 9, Changed: 2, ChangedUpstream: 2, Findings: []candidate.Finding{
-		{Difference: candidate.Difference{Impact: candidate.ImpactUpstream}, Text: "a timeout", Count: 2},
+		{Impact: candidate.ImpactUpstream, Text: "a timeout", Count: 2},
 	}}
 
 	unsure, both := upstream, upstream

@@ -109,7 +109,7 @@ func TestNewClusterSecretNeedsNoServer(t *testing.T) {
 }
 
 func TestBackup(t *testing.T) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateX25519Identity() //nolint:staticcheck // most users have such keys
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +193,7 @@ func TestBackupBreaksOff(t *testing.T) {
 		t.Errorf("the failed backup left the files %v, want none", entries)
 	}
 
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateX25519Identity() //nolint:staticcheck // most users have such keys
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -40,7 +40,8 @@ func (b *Bodies) growClaim(n int, patience time.Duration) error {
 // demandFor describes a wait of b at the named limit. helps tells whether the bodies of another call count against it.
 func (b *Bodies) demandFor(limit string, helps func(held *Bodies) bool) *demand {
 	return &demand{
-		shortage: shortage{needed: "the memory of its body", limit: limit},
+		needed: "the memory of its body",
+		limit:  limit,
 		helps: func(e *evictable) bool {
 			held := e.heldBodies()
 			return held != nil && held != b && helps(held)

@@ -30,12 +30,10 @@ type watched struct {
 
 func newWatched(cpu time.Duration) *watched {
 	w := &watched{
-		watchSlot: watchSlot{
-			watchdog:      newWatchdog(new(memory.Signal)),
-			baseCPULimit:  cpu,
-			timeout:       time.Hour,
-			baseHeapLimit: 1 << 40,
-		},
+		watchdog:      newWatchdog(new(memory.Signal)),
+		baseCPULimit:  cpu,
+		timeout:       time.Hour,
+		baseHeapLimit: 1 << 40,
 	}
 	w.interruptVM = func(k Kind) { w.kind = k }
 	w.watchdog.running.Store(true)

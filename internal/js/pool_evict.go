@@ -175,7 +175,8 @@ func repeatDuringWait(patience time.Duration, evict func(waited time.Duration)) 
 // and call stop when its wait ends.
 func (p *Pool) evictForLoan(loans *routeLoans, patience time.Duration) (stop func()) {
 	d := &demand{
-		shortage: shortage{needed: "its VM", limit: "vms"},
+		needed:   "its VM",
+		limit:    "vms",
 		helps:    func(e *evictable) bool { return e.loans == loans },
 		patience: patience,
 		grace:    evictionInterval,

@@ -90,7 +90,8 @@ func (p *Pool) makeRoom(r memory.Reading, patience, waited time.Duration) (mayCr
 
 	// The VM of any module helps, but it may take several small ones.
 	d := &demand{
-		shortage: shortage{needed: "its VM", limit: nodeLimitName},
+		needed:   "its VM",
+		limit:    nodeLimitName,
 		helps:    func(*evictable) bool { return true },
 		patience: patience,
 		grace:    evictionInterval,

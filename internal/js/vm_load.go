@@ -20,7 +20,7 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 		log = zap.NewNop()
 	}
 
-	vm := &VM{scriptMemory: scriptMemory{rt: goja.New()}, engine: e, prog: p, limits: lim, log: log}
+	vm := &VM{rt: goja.New(), engine: e, prog: p, limits: lim, log: log}
 	vm.watchdogSlot.timeout = lim.Timeout
 	vm.watchdogSlot.baseHeapLimit = lim.Heap
 	vm.watchdogSlot.interruptVM = func(k Kind) {

@@ -15,7 +15,7 @@ import (
 )
 
 func quotaEntry(account Account, c *Calendar) Entry {
-	return Entry{Namespace: "a", Account: account, Item: Item{Quota: "q", Window: c.unit}, Calendar: c}
+	return Entry{Namespace: "a", Account: account, Quota: "q", Window: c.unit, Calendar: c}
 }
 
 func wantTotals(t *testing.T, l *Limiter, previous bool, want map[string]int64) {

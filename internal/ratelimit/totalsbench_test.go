@@ -29,9 +29,14 @@ func BenchmarkTotalsOfStarts(b *testing.B) {
 				name := "customer-" + strconv.Itoa(row)
 				process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100_000), Cost: 200, Pool: UserPool})
 				process.AddTotal(Entry{
-					Namespace: "default", Account: Account{Consumer: name},
-					Item: Item{Quota: "monthly", Window: "month", Count: "requests"},
-					Plan: "gold", Limit: 100_000, Calendar: Months(),
+					Namespace: "default",
+					Consumer:  name,
+					Quota:     "monthly",
+					Window:    "month",
+					Count:     "requests",
+					Plan:      "gold",
+					Limit:     100_000,
+					Calendar:  Months(),
 				}, Amounts{Used: 200})
 			}
 

@@ -167,7 +167,7 @@ func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (
 	if latestEnd.After(now) {
 		gaps = append(gaps, "the month is still open: repeat the report after "+latestEnd.UTC().Format(time.RFC3339))
 	}
-	if month := (totalKey{Item: Item{Window: "month"}, date: s.endDate()}); hasUsers && month.isPastNextPeriod(now) {
+	if month := (totalKey{Window: "month", date: s.endDate()}); hasUsers && month.isPastNextPeriod(now) {
 		gaps = append(gaps, "only consumers are listed: the totals of users are dropped after the following month")
 	}
 	return gaps

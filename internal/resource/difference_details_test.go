@@ -15,7 +15,7 @@ func detailsText(t *testing.T, compare Comparer, before, after Object) string {
 	}
 	var text strings.Builder
 	for _, d := range all {
-		fmt.Fprintf(&text, "%s %s %s %s\n", d.Field, d.Old, d.New, d.Lines)
+		fmt.Fprintf(&text, "%s %s %s %s\n", d.Field, string(d.Old), string(d.New), d.Lines)
 	}
 	return text.String()
 }

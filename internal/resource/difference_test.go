@@ -54,7 +54,7 @@ func TestDifferencesOfUse(t *testing.T) {
 			}
 			var got []string
 			for _, d := range all {
-				got = append(got, fmt.Sprintf("%s %s %s", d.Field, d.Old, d.New))
+				got = append(got, fmt.Sprintf("%s %s %s", d.Field, string(d.Old), string(d.New)))
 			}
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)

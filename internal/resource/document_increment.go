@@ -3,6 +3,8 @@ package resource
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"maps"
 	"slices"
 	"strconv"
@@ -67,7 +69,8 @@ func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 
 // appendMember returns a copy of a JSON object with one more member.
 func appendMember(object []byte, name string, value int64) ([]byte, error) {
-	quoted, err := MarshalUnescaped(name)
+	// Each node computes these bytes by itself, so every release must quote a name in the same way.
+	quoted, err := jsonv2.Marshal(name, jsontext.EscapeForJS(true), jsontext.AllowInvalidUTF8(true))
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ func TestIncrement(t *testing.T) {
 		"spelled otherwise":  {`{ "\u006e" : 1 , "b":2 }`, `{ "\u006e" : 4 , "b":2 }`, Increment{"n": 3}},
 		"several":            {`{"b":1}`, `{"b":3,"a":1,"c":0}`, Increment{"a": 1, "b": 2, "c": 0}},
 		"a name with quotes": {`{}`, `{"a\"<":1}`, Increment{`a"<`: 1}},
+		"a line separator":   {`{}`, `{"\u2028":1}`, Increment{"\u2028": 1}},
 		"the last of two":    {`{"n":1,"n":5}`, `{"n":1,"n":6}`, Increment{"n": 1}},
 		"a half":             {`{"n":0.5}`, "data.n must be an integer to be incremented", Increment{"n": 1}},
 		"null":               {`{"n":null}`, "data.n must be an integer to be incremented", Increment{"n": 1}},

@@ -84,12 +84,16 @@ func (d *Domain) normalizeAndMatchKey(leaf *x509.Certificate) error {
 	if err := d.normalizeKey(); err != nil || leaf == nil {
 		return err
 	}
-	if _, err := tls.X509KeyPair([]byte(d.Cert), []byte(d.PrivateKey)); err != nil {
-		return Invalid(
-			"key", "", "cannot be used with the certificate in cert: %s", strings.TrimPrefix(err.Error(), "tls: "),
-		)
+	_, err := tls.X509KeyPair([]byte(d.Cert), []byte(d.PrivateKey))
+	if err == nil {
+		return nil
 	}
-	return nil
+
+	reason := strings.TrimPrefix(err.Error(), "tls: ")
+	if errors.Unwrap(err) != nil { // the cause is a dump of the ASN.1 parser's state
+		reason = "failed to parse private key"
+	}
+	return Invalid("key", "", "cannot be used with the certificate in cert: %s", reason)
 }
 
 // normalizeCert validates the chain in d.Cert, rewrites it as canonical PEM, and returns its leaf.

@@ -3,6 +3,8 @@ package resource
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -206,15 +208,10 @@ func Marshal(obj Object) ([]byte, error) {
 	return append(data, metadataJSON[1:]...), nil
 }
 
-// MarshalUnescaped is json.Marshal without the escapes that only matter inside HTML.
+// MarshalUnescaped is json.Marshal without the escapes that only matter inside HTML and JavaScript. So a field of raw
+// JSON keeps the bytes of its canonical form.
 func MarshalUnescaped(v any) ([]byte, error) {
-	var buf bytes.Buffer
-	enc := json.NewEncoder(&buf)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
-		return nil, err
-	}
-	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), nil
+	return jsonv2.Marshal(v, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
 }
 
 // UnmarshalStrict decodes the first JSON value of data into the struct that to points to, and rejects unknown members.
@@ -246,7 +243,7 @@ func splitObject(data []byte) ([]member, error) {
 		return nil, bodyErrorf("it is empty; a JSON object is expected")
 	}
 	if err != nil {
-		return nil, bodyErrorf("%s at byte %d", err, dec.InputOffset())
+		return nil, syntaxErrorIn(data)
 	}
 	if start != json.Delim('{') {
 		return nil, bodyErrorf("a JSON object is expected")
@@ -254,7 +251,7 @@ func splitObject(data []byte) ([]member, error) {
 
 	members, err := readMembers(dec)
 	if err != nil {
-		return nil, bodyErrorf("%s at byte %d", err, dec.InputOffset())
+		return nil, syntaxErrorIn(data)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return nil, bodyErrorf("unexpected data after the object, at byte %d", dec.InputOffset())
@@ -273,13 +270,13 @@ func readMembers(dec *json.Decoder) ([]member, error) {
 		var m member
 		m.name, _ = name.(string) // the decoder accepts only strings as names
 		if err := dec.Decode(&m.value); err != nil {
-			return nil, explainEOF(err)
+			return nil, err
 		}
 		members = append(members, m)
 	}
 
 	if _, err := dec.Token(); err != nil {
-		return nil, explainEOF(err)
+		return nil, err
 	}
 	return members, nil
 }
@@ -289,11 +286,14 @@ func bodyErrorf(format string, args ...any) error {
 	return Errorf(BadRequest, "error unmarshalling body: "+format, args...)
 }
 
-func explainEOF(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("unexpected end of input")
+// syntaxErrorIn returns the error for a body that does not begin with a valid JSON value. It reads that value at once,
+// because a decoder that reads tokens does not tell which byte is wrong.
+func syntaxErrorIn(data []byte) error {
+	err := json.NewDecoder(bytes.NewReader(data)).Decode(new(json.RawMessage))
+	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return bodyErrorf("%s at byte %d", err, syntaxErr.Offset-1) // Offset includes the offending byte
 	}
-	return err
+	return bodyErrorf("unexpected end of input at byte %d", len(data))
 }
 
 // findField returns the field with a name or alias, or nil. In [Lenient] mode, it ignores case.

@@ -292,6 +292,11 @@ func TestDecode(t *testing.T) {
 		"not finished": {
 			`{"name":"s"`, Strict, "error unmarshalling body: unexpected end of input at byte 11",
 		},
+		"a mistake inside a value": {
+			`{"urls":["a",x]}`,
+			Strict,
+			"error unmarshalling body: invalid character 'x' looking for beginning of value at byte 13",
+		},
 		"more than one": {
 			`{"name":"s"} {}`, Strict, "error unmarshalling body: unexpected data after the object, at byte 14",
 		},

@@ -73,7 +73,7 @@ func TestStrangersCannotSendRaftRequests(t *testing.T) {
 	m := listen(t, credentials(t, "m", secret), Options{})
 	transport := transportOver(t, m.Raft())
 	request := &raft.RequestVoteRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Term: v.term + 1000, LeadershipTransfer: true,
+		ProtocolVersion: 3, Term: v.term + 1000, LeadershipTransfer: true,
 	}
 	err := transport.RequestVote("", v.address, request, &raft.RequestVoteResponse{})
 	if err != nil || v.raft.CurrentTerm() < v.term+1000 {
@@ -88,7 +88,7 @@ func attack(t *testing.T, layer raft.StreamLayer, address raft.ServerAddress) er
 	term := uint64(math.MaxUint64)
 	err := transport.RequestVote(
 		"", address,
-		&raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Term: term, LeadershipTransfer: true},
+		&raft.RequestVoteRequest{ProtocolVersion: 3, Term: term, LeadershipTransfer: true},
 		&raft.RequestVoteResponse{},
 	)
 	if err == nil {

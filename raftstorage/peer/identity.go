@@ -97,7 +97,7 @@ func (t *trust) authenticatePeer(
 		return verifiedPeer{}, err
 	}
 	return verifiedPeer{
-		Identity: Identity{Cluster: t.cluster, ServerID: serverID}, roots: chainRoots(chains), leaf: leaf,
+		Cluster: t.cluster, ServerID: serverID, roots: chainRoots(chains), leaf: leaf,
 	}, nil
 }
 

@@ -74,9 +74,11 @@ func (c *cluster) add() *node {
 
 	c.made++
 	n := &node{
-		Caddy:    caddy,
-		name:     fmt.Sprintf("n%d", c.made),
-		settings: settings{Cluster: "faults", Secret: secret, Host: "127.0.0.1"},
+		Caddy:   caddy,
+		name:    fmt.Sprintf("n%d", c.made),
+		Cluster: "faults",
+		Secret:  secret,
+		Host:    "127.0.0.1",
 	}
 
 	n.DataDir = filepath.Join(n.Dir, "dgate")

@@ -139,9 +139,7 @@ func startLockers(t testing.TB) []*locker {
 	nodes := make([]*locker, 3)
 	for i := range nodes {
 		nodes[i] = &locker{
-			lockNodeConfig: lockNodeConfig{
-				Dir: filepath.Join(t.TempDir(), fmt.Sprint("l", i)), Listen: ports.Free(t), HTTP: ports.Free(t),
-			},
+			Dir: filepath.Join(t.TempDir(), fmt.Sprint("l", i)), Listen: ports.Free(t), HTTP: ports.Free(t),
 		}
 	}
 

@@ -25,7 +25,8 @@ import (
 
 func init() {
 	policyinfo.Register(policyinfo.Entry{
-		Policy: policyinfo.Policy{Name: "identify"}, Traits: func(json.RawMessage) policyinfo.Traits {
+		Name: "identify",
+		Traits: func(json.RawMessage) policyinfo.Traits {
 			return policyinfo.Traits{Guard: policyinfo.NoGuard, IdentityHeaders: []string{"X-User"}}
 		},
 	})
@@ -37,13 +38,14 @@ func init() {
 		"copy":      {Guard: policyinfo.NoGuard, NeverRewritesRequest: true, NeverRejects: true, NeedsAdmission: true},
 	} {
 		policyinfo.Register(policyinfo.Entry{
-			Policy: policyinfo.Policy{Name: name}, Traits: func(json.RawMessage) policyinfo.Traits { return traits },
+			Name: name, Traits: func(json.RawMessage) policyinfo.Traits { return traits },
 		})
 	}
 
 	for _, name := range []string{"login", "address", "compress", "rewrite"} {
 		policyinfo.Register(policyinfo.Entry{
-			Policy: policyinfo.Policy{Name: name}, Traits: func(options json.RawMessage) policyinfo.Traits {
+			Name: name,
+			Traits: func(options json.RawMessage) policyinfo.Traits {
 				if name == "compress" || name == "rewrite" || bytes.Contains(options, []byte("optional")) {
 					return policyinfo.Traits{
 						Guard:                policyinfo.NoGuard,

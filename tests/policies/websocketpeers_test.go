@@ -3,18 +3,17 @@ package policies
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gobwas/ws"
-	"golang.org/x/net/http2"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
@@ -122,13 +121,14 @@ func (g *socketGateway) openHTTP2(t *testing.T, path string, early ...ws.Frame) 
 	}{io.MultiReader(strings.NewReader(first.String()), later), later}
 
 	req, _ := http.NewRequestWithContext(ctx, http.MethodConnect, g.Site+path, body)
-	req.Header = http.Header{":protocol": {"websocket"}, "Sec-Websocket-Version": {"13"}}
-	dial := func(_ context.Context, network, address string, _ *tls.Config) (net.Conn, error) {
-		return net.Dial(network, address)
-	}
+	req.Header.Set("Sec-Websocket-Version", "13")
 
-	//nolint:staticcheck // http.Transport refuses the pseudo-header :protocol
-	res, err := (&http2.Transport{AllowHTTP: true, DialTLSContext: dial}).RoundTrip(req)
+	// http.Transport sends the pseudo-header :protocol, but only if it is added after the headers were validated.
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { req.Header.Set(":protocol", "websocket") }}
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+
+	res, err := transport.RoundTrip(req.WithContext(httptrace.WithClientTrace(ctx, trace)))
 	if err != nil || res.StatusCode != http.StatusOK {
 		t.Fatalf("CONNECT for %s: got %v, %v, want 200", path, res, err)
 	}

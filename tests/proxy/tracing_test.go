@@ -19,18 +19,15 @@ type span struct {
 	Name        string
 	SpanContext struct{ SpanID, TraceID string }
 	Parent      struct{ SpanID string }
-	Attributes  []struct {
-		Key   string
-		Value struct{ Value any }
-	}
-	Status struct{ Code, Description string }
+	Attributes  []map[string]any // each has one entry
+	Status      struct{ Code, Description string }
 }
 
 // attribute returns the value of an attribute, or "".
 func (s span) attribute(key string) string {
 	for _, a := range s.Attributes {
-		if a.Key == key {
-			return fmt.Sprint(a.Value.Value)
+		if value, ok := a[key]; ok {
+			return fmt.Sprint(value)
 		}
 	}
 	return ""
@@ -40,8 +37,10 @@ func (s span) attribute(key string) string {
 func (s span) describe() string {
 	line := s.Name
 	for _, a := range s.Attributes {
-		if a.Key != "server.port" {
-			line += fmt.Sprintf(" %s=%v", strings.TrimPrefix(a.Key, "dgate."), a.Value.Value)
+		for key, value := range a {
+			if key != "server.port" {
+				line += fmt.Sprintf(" %s=%v", strings.TrimPrefix(key, "dgate."), value)
+			}
 		}
 	}
 	if s.Status.Code == "Error" {

@@ -220,7 +220,7 @@ func (c *Config) withStoredProblems(
 	ctx context.Context, name string, stored storedCertificate, record domaintls.Record,
 ) domaintls.Record {
 	if stored.err != nil {
-		return domaintls.Record{Failure: domaintls.Failure{Problem: stored.err.Error()}}
+		return domaintls.Record{Problem: stored.err.Error()}
 	}
 
 	if renewal, ok := c.loadRenewalFailure(ctx, name, stored); ok && renewal.Failed.After(record.FailedAt) {

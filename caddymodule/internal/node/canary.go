@@ -106,16 +106,16 @@ func (n *Node) trafficBeforeCandidate(
 			continue
 		}
 		routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.EarlierTraffic{
-			Group: candidate.Group{
-				// A request that the client has canceled counts as a failure here, but as a client error in the
-				// statistics.
-				Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},
-				Rejected: row.Status.ClientError - row.Canceled,
-				// The statistics count all 3xx responses together, including 304 and the gateway's own redirects, so
-				// this number may be too high.
-				Redirected: row.Status.Redirection,
-			},
-			Latency: candidate.Latency{P50: row.P50, P95: row.P95},
+			// A request that the client has canceled counts as a failure here, but as a client error in the
+			// statistics.
+			Requests: row.Requests,
+			Failures: row.Status.ServerError + row.Canceled,
+			Rejected: row.Status.ClientError - row.Canceled,
+			// The statistics count all 3xx responses together, including 304 and the gateway's own redirects, so
+			// this number may be too high.
+			Redirected: row.Status.Redirection,
+			P50:        row.P50,
+			P95:        row.P95,
 		}
 	}
 	return routes

@@ -8,7 +8,7 @@ import (
 
 func TestCanaryIsNotItsOwnBaseline(t *testing.T) {
 	group := func(requests, failures, rejected uint64) candidate.Group {
-		return candidate.Group{Served: candidate.Served{Requests: requests, Failures: failures}, Rejected: rejected}
+		return candidate.Group{Requests: requests, Failures: failures, Rejected: rejected}
 	}
 	route := candidate.Route{Namespace: "default", Name: "r"}
 
@@ -18,7 +18,7 @@ func TestCanaryIsNotItsOwnBaseline(t *testing.T) {
 		{group(2, 1, 0), group(20, 2, 0), group(0, 0, 0)}, // it has served more since the query
 	} {
 		earlier := map[candidate.Route]candidate.EarlierTraffic{route: {Group: c.queried}}
-		served := candidate.RouteCounts{Route: route, Groups: candidate.Groups{Canary: c.canary}}
+		served := candidate.RouteCounts{Route: route, Canary: c.canary}
 		subtractCanary(earlier, candidate.Counts{Routes: []candidate.RouteCounts{served}})
 		if got := earlier[route].Group; got != c.want {
 			t.Errorf("%+v without %+v: got %+v", c.queried, c.canary, got)

@@ -20,7 +20,7 @@ func newObservedReporter() (*memoryReporter, *observer.ObservedLogs) {
 }
 
 func shortReading() memory.Reading {
-	return memory.Reading{Heap: memory.Heap{Used: 90 << 20}, Limit: 100 << 20}
+	return memory.Reading{Used: 90 << 20, Limit: 100 << 20}
 }
 
 func TestShortageIsAnEventUntilItEnds(t *testing.T) {
@@ -39,9 +39,9 @@ func TestShortageIsAnEventUntilItEnds(t *testing.T) {
 	const begin = "memory failing: the node is short of memory: it uses 90 MiB of 100 MiB"
 	const largest = "; largest: step llm of route shop/chat (20 MiB), step cache (10 MiB), module site.js (1.0 MiB)"
 	p.reportShort(shortReading(), []memory.Holding{
-		{Owner: memory.Owner{Namespace: "shop", Route: "chat", Policy: "llm"}, Bytes: 20 << 20},
-		{Owner: memory.Owner{Policy: "cache"}, Bytes: 10 << 20},
-		{Owner: memory.Owner{Module: "site.js"}, Bytes: 1 << 20},
+		{Namespace: "shop", Route: "chat", Policy: "llm", Bytes: 20 << 20},
+		{Policy: "cache", Bytes: 10 << 20},
+		{Module: "site.js", Bytes: 1 << 20},
 	})
 	expectFailing("at the beginning", begin+largest)
 

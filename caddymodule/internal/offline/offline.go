@@ -68,7 +68,7 @@ type Gateway struct {
 // emptyConfig returns an empty Caddy configuration, for commands that run without one. Provisioning it replaces the
 // process's default logger and certificate storage, so a running server must use [Within] instead.
 var emptyConfig = sync.OnceValues(func() (caddy.Context, error) {
-	silent := &caddy.CustomLog{BaseLog: caddy.BaseLog{Level: "PANIC"}}
+	silent := &caddy.CustomLog{Level: "PANIC"}
 	return caddy.ProvisionContext(&caddy.Config{
 		Logging: &caddy.Logging{Logs: map[string]*caddy.CustomLog{caddy.DefaultLoggerName: silent}},
 	})

@@ -15,10 +15,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/apimachinery/pkg/util/validation"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/dgate-io/caddy-dgate/controller/internal/dgate"
@@ -196,7 +196,8 @@ func (s *services) apply(
 // serviceFor builds the Service of a Gateway. It selects the same pods as the admin Service.
 func (s *services) serviceFor(g *translate.Gateway, name string, adminService *corev1.Service) *corev1.Service {
 	service := &corev1.Service{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
+		APIVersion: "v1",
+		Kind:       "Service",
 		ObjectMeta: s.metadataFor(g, name, adminService),
 		Spec:       s.ServiceSettings.ServiceSpec,
 	}
@@ -212,7 +213,7 @@ func (s *services) serviceFor(g *translate.Gateway, name string, adminService *c
 	if s.ServiceType == corev1.ServiceTypeLoadBalancer {
 		// The address does not go into externalIPs, with which a Gateway could intercept the cluster's traffic to any
 		// address.
-		service.Spec.LoadBalancerIP = g.RequestedAddress
+		service.Spec.LoadBalancerIP = g.RequestedAddress //nolint:staticcheck // there is no portable successor
 	}
 
 	for _, port := range g.Ports {
@@ -250,7 +251,7 @@ func (s *services) metadataFor(g *translate.Gateway, name string, adminService *
 		}
 	}
 
-	meta.Labels[gatewayv1.GatewayNameLabelKey] = translate.ShortenName(g.Ref.Name, validation.LabelValueMaxLength)
+	meta.Labels[gatewayv1.GatewayNameLabelKey] = translate.ShortenName(g.Ref.Name, content.LabelValueMaxLength)
 	meta.Labels[object.Group+"/gateway-namespace"] = g.Ref.Namespace
 	meta.Annotations[namespaceAnnotation] = g.Namespace // the Gateway's namespace in DGate, not in Kubernetes
 	return meta

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -30,7 +29,7 @@ func TestWhenGatewayGetsService(t *testing.T) {
 		address      gatewayv1.AddressType
 		stored, want bool
 	}{{"IPAddress", true, true}, {"IPAddress", false, false}, {"NamedAddress", true, false}} {
-		admin := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "dgate", Name: "admin"}}
+		admin := &corev1.Service{Namespace: "dgate", Name: "admin"}
 		controller, err := New(&rest.Config{Host: api.URL}, Options{AdminService: object.RefOf("Service", admin)})
 		if err != nil {
 			t.Fatal(err)

@@ -142,8 +142,9 @@ func chartGateway(class, namespace string) *gatewayv1.Gateway {
 		{Name: "https", Protocol: "HTTPS", Port: 443, AllowedRoutes: fromAllNamespaces, TLS: automaticTLS},
 	}
 	return &gatewayv1.Gateway{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: class},
-		Spec:       gatewayv1.GatewaySpec{GatewayClassName: gatewayv1.ObjectName(class), Listeners: listeners},
+		Namespace: namespace,
+		Name:      class,
+		Spec:      gatewayv1.GatewaySpec{GatewayClassName: gatewayv1.ObjectName(class), Listeners: listeners},
 	}
 }
 
@@ -151,8 +152,8 @@ func chartGateway(class, namespace string) *gatewayv1.Gateway {
 // named class, and the Namespaces. It keeps those that exist, and returns the controller name of the GatewayClass.
 func addImplicitObjects(objects object.Map, class string) (controller string) {
 	gatewayClass := getOrAdd(objects, "GatewayClass", &gatewayv1.GatewayClass{
-		ObjectMeta: metav1.ObjectMeta{Name: class},
-		Spec:       gatewayv1.GatewayClassSpec{ControllerName: object.Group + "/render"},
+		Name: class,
+		Spec: gatewayv1.GatewayClassSpec{ControllerName: object.Group + "/render"},
 	})
 	controller = string(gatewayClass.Spec.ControllerName)
 	getOrAdd(objects, "IngressClass", implicitIngressClass(objects, class, controller))
@@ -160,7 +161,7 @@ func addImplicitObjects(objects object.Map, class string) (controller string) {
 	// Each namespace in use gets an object, with the label that Kubernetes gives every namespace.
 	for _, ref := range slices.Collect(maps.Keys(objects)) {
 		if ref.Namespace != "" {
-			ns := getOrAdd(objects, "Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ref.Namespace}})
+			ns := getOrAdd(objects, "Namespace", &corev1.Namespace{Name: ref.Namespace})
 			metav1.SetMetaDataLabel(&ns.ObjectMeta, corev1.LabelMetadataName, ref.Namespace)
 		}
 	}
@@ -188,7 +189,7 @@ func implicitIngressClass(objects object.Map, name, controller string) *networki
 			Namespace: new(gateways[0].GetNamespace()),
 		}
 	}
-	return &networkingv1.IngressClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}
+	return &networkingv1.IngressClass{Name: name, Spec: spec}
 }
 
 // writeResourceFile prints the resources of the Gateways as one YAML resource file.

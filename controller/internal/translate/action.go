@@ -53,7 +53,7 @@ func errorAction(status int) *action {
 // ports on which the rule is served. Problems are recorded in the action.
 func (g *gateway) newAction(route object.Ref, r rule, scopes []scope) *action {
 	a := &action{gateway: g, route: route, scopes: scopes, revision: g.settingsRevision, invalid: r.invalid}
-	if r.Retry != nil || r.SessionPersistence != nil {
+	if r.Retry != nil || r.SessionPersistence != nil { //nolint:staticcheck // deprecated, but routes can still have it
 		a.invalidate(unsupportedf("retry and sessionPersistence are not supported: remove them"))
 	}
 

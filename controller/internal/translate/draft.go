@@ -178,10 +178,12 @@ func (g *gateway) addNotFoundDrafts() {
 
 	for _, host := range hosts {
 		g.addDraftUnlessRejected(routeDraft{
-			match:  match{patterns: []string{"/*"}, rank: rankNoRoute},
-			scope:  scope{hosts: []string{host}, ports: ports[host]},
-			route:  &route{ref: g.Ref, object: g.Object},
-			action: errorAction(http.StatusNotFound),
+			patterns: []string{"/*"},
+			rank:     rankNoRoute,
+			hosts:    []string{host},
+			ports:    ports[host],
+			route:    &route{ref: g.Ref, object: g.Object},
+			action:   errorAction(http.StatusNotFound),
 		})
 	}
 }

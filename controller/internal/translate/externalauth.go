@@ -24,7 +24,7 @@ type authCall struct {
 	// A script cannot choose the Host header for a service, so each exact host has a service that sets it.
 	ByHost  map[string]string `json:"byHost,omitempty"`
 	Send    []string          `json:"send,omitempty"` // headers of the client, for the server
-	MaxBody uint16            `json:"maxBody,omitempty"`
+	MaxBody int32             `json:"maxBody,omitempty"`
 
 	// Nginx makes the module ask as ingress-nginx does. Only then does it use the three options after it.
 	Nginx    bool   `json:"nginx,omitempty"`

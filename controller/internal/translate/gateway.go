@@ -46,13 +46,11 @@ type gateway struct {
 
 func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 	g := &gateway{
-		translation: t,
-		Gateway: Gateway{
-			Ref:       object.RefOf("Gateway", o),
-			Object:    o,
-			Backends:  map[string]Backend{},
-			Namespace: ShortenName(NamespacePrefix+o.Namespace+"."+o.Name, maxNameLength),
-		},
+		translation:        t,
+		Ref:                object.RefOf("Gateway", o),
+		Object:             o,
+		Backends:           map[string]Backend{},
+		Namespace:          ShortenName(NamespacePrefix+o.Namespace+"."+o.Name, maxNameLength),
 		added:              map[Key]bool{},
 		middlewares:        map[object.Ref]*middleware{},
 		plainServices:      map[backendUse][]*Resource{},

@@ -122,6 +122,7 @@ func (t *translation) grpcRoutes() (routes []*route) {
 }
 
 func grpcRule(from gatewayv1.GRPCRouteRule) gatewayv1.HTTPRouteRule {
+	//nolint:staticcheck // SessionPersistence is deprecated, but routes can still have it
 	to := gatewayv1.HTTPRouteRule{Filters: grpcFilters(from.Filters), SessionPersistence: from.SessionPersistence}
 	for _, match := range from.Matches {
 		to.Matches = append(to.Matches, grpcMatch(match))

@@ -50,9 +50,13 @@ func (o *OIDC) Findings(where policy.LintContext) lint.Findings {
 
 // Findings returns the warnings about the options.
 func (a *authenticate) Findings(where policy.LintContext) lint.Findings {
-	step := lint.Authenticate{Plans: a.Plans, Tokens: lint.Tokens{Headers: a.Headers, Place: placeOf(a.env, where)}}
-	step.Claims = stringClaims(a.Claims)
-	step.ClaimValues = decodeClaims(a.Claims)
+	step := lint.Authenticate{
+		Plans:       a.Plans,
+		Headers:     a.Headers,
+		Place:       placeOf(a.env, where),
+		Claims:      stringClaims(a.Claims),
+		ClaimValues: decodeClaims(a.Claims),
+	}
 	return step.Findings()
 }
 

@@ -100,7 +100,7 @@ func (c *oauthClient) renewalOf(s *session) *renewal {
 	// The key depends on the secret, because whoever configures another one can make a cookie with any ID.
 	mac := hmac.New(sha256.New, []byte(c.cookieSecret))
 	mac.Write([]byte("dgate oidc renewal\x00" + s.ID))
-	shared := &renewal{key: hex.EncodeToString(mac.Sum(nil)), renewalState: renewalState{session: s}}
+	shared := &renewal{key: hex.EncodeToString(mac.Sum(nil)), session: s}
 	shared.publish()
 
 	if existing, ok, _ := c.provider.renewals.PeekOrAdd(shared.key, shared); ok {

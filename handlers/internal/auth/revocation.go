@@ -49,8 +49,8 @@ func (k *KeyAuth) serveUntilRevoked(
 	watch.ctx, watch.cancel = context.WithCancelCause(r.Context())
 	watch.body = streamwatch.BodyToInterrupt(r)
 	watch.writer = &revocationWriter{
-		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w},
-		policy:                k,
+		ResponseWriter: w,
+		policy:         k,
 	}
 	watch.timer.Reset(recheckInterval)
 

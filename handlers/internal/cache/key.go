@@ -73,8 +73,10 @@ func hashAddresses(list []string) uint64 {
 // keyOf returns the cache key of a request: its URL, route and user, and everything else that earlier steps have
 // decided and that may change the response.
 func keyOf(r *http.Request, state *request.State) cacheKey {
-	key := cacheKey{revision: state.RouteRevision}
-	key.target = targetOf(r, state.Namespace)
+	key := cacheKey{
+		revision: state.RouteRevision,
+		target:   targetOf(r, state.Namespace),
+	}
 	key.clientPath = key.path
 	key.routedHost = key.host
 	key.route = state.Route

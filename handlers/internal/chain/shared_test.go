@@ -22,7 +22,7 @@ type counted struct {
 func init() {
 	policy.Register(policy.Spec{Name: "counted", New: func(env *policy.Env) policy.Handler {
 		decodings.Add(1)
-		return &counted{plain: plain{env: env}}
+		return &counted{env: env}
 	}})
 }
 

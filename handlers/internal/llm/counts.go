@@ -106,7 +106,7 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 	all := []usage{c.ownUsage(call)}
 	for _, extra := range c.iterations {
 		if slices.Contains(call.toolModels, extra.model) {
-			ofTool := usage{Usage: policy.Usage{Model: extra.model}}
+			ofTool := usage{Model: extra.model}
 			ofTool.addCounts(extra.tokenCounts)
 			all = append(all, ofTool)
 		} else {
@@ -118,7 +118,7 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 
 // ownUsage returns the counts of the message itself, with estimates for those that the response lacks.
 func (c *responseCounts) ownUsage(call *call) usage {
-	own := usage{Usage: policy.Usage{Estimated: !c.hasFinalUsage}}
+	own := usage{Estimated: !c.hasFinalUsage}
 	own.addCounts(c.tokenCounts)
 
 	// Estimate the input if the response does not report it, unless it shows that there was none.

@@ -223,10 +223,10 @@ func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next c
 
 	x.unreserve()
 	tokens := x.call.tokenReservation
-	worstCase := usage{Usage: policy.Usage{
+	worstCase := usage{
 		Input:  min(x.call.inputEstimate, tokens),
 		Output: tokens - x.call.inputEstimate,
-	}}
+	}
 	price := x.priceOf(x.model)
 	cost := price.cost(worstCase) * price.tierFactor(x.tier, tier{}) // no response names a tier yet
 	if x.releaseReservation, err = x.state.Reserve(r.Context(), tokens, cost); err != nil {

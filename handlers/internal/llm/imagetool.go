@@ -4,8 +4,6 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
-
-	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
 // The tool image_generation of the Responses API runs a second model. A response reports that model's tokens in
@@ -111,7 +109,7 @@ func (c *responseCounts) imageTokens() tokenCounts {
 // imageCost returns the cost of the tool's tokens, in millionths of the currency unit. If the tool's model has no known
 // price, it returns the highest cost among the models of the service.
 func (x *exchange) imageCost(images tokenCounts) float64 {
-	u := usage{Usage: policy.Usage{Input: images.input, Output: images.output}}
+	u := usage{Input: images.input, Output: images.output}
 	if p := x.priceOf(x.imageModel); p != nil {
 		return p.cost(u)
 	}

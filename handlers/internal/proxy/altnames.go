@@ -12,7 +12,7 @@ import (
 func requireAltName(config *tls.Config, names []string) {
 	// crypto/tls cannot skip only the check of the name, so VerifyConnection replaces its whole verification. Unlike
 	// VerifyPeerCertificate, that callback also runs for resumed sessions.
-	config.InsecureSkipVerify = true
+	config.InsecureSkipVerify = true //nolint:gosec // VerifyConnection verifies the chain
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		if err := verifyAltName(state.PeerCertificates, config.RootCAs, names); err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}

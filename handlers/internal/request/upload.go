@@ -78,7 +78,7 @@ func GuardUpload(w http.ResponseWriter, r *http.Request, runsModules bool) *Uplo
 	}
 
 	u := &Upload{
-		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r, runsModules: runsModules,
+		ResponseWriter: w, request: r, runsModules: runsModules,
 	}
 
 	u.body.src = r.Body

@@ -91,7 +91,7 @@ type responseRecorder struct {
 
 func newResponseRecorder(header http.Header) *responseRecorder {
 	sum := sha256.New()
-	return &responseRecorder{Recorder: httpwriter.Recorder{Discard: httpwriter.Discard(header), Body: sum}, hash: sum}
+	return &responseRecorder{Discard: httpwriter.Discard(header), Body: sum, hash: sum}
 }
 
 // Write implements [http.ResponseWriter].

@@ -426,7 +426,9 @@ func (req *Request) queueReplay(sentStatus int, liveState *request.State) bool {
 	req.recording.start.SecretsRead = &rehearsalState.secrets
 
 	c := &comparison{
-		replayer:         replayer{rehearser: rehearser, state: rehearsalState, candidate: req.candidate},
+		rehearser:        rehearser,
+		state:            rehearsalState,
+		candidate:        req.candidate,
 		recording:        req.recording,
 		live:             req.live,
 		cand:             req.candidateMatch,

@@ -217,7 +217,7 @@ func (s *session) runHook(sender wsfilter.Sender, message wsfilter.Message) wsfi
 		return wsfilter.Verdict{Close: s.fail(err)}
 	}
 
-	call := &hook.MessageCall{Verdict: wsfilter.Verdict{Message: message}, Protocol: s.protocol}
+	call := &hook.MessageCall{Message: message, Protocol: s.protocol}
 	s.connection.beginMessage(current.step.TableIndex)
 	if err := current.step.Module().Message(current.handshake, current.info, sender, call); err != nil {
 		return wsfilter.Verdict{Close: s.fail(err), AfterUse: call.AfterUse}

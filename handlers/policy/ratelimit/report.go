@@ -34,7 +34,7 @@ func (q *billedQuota) highestLimit(plan string) (highest int) {
 func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
 	return ratelimit.Entry{
 		Namespace: q.namespace(),
-		Account:   ratelimit.Account{Consumer: consumer},
+		Consumer:  consumer,
 		Item:      q.item,
 		Plan:      plan,
 		Limit:     q.highestLimit(plan),

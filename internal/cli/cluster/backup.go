@@ -151,6 +151,7 @@ func parseRecipients(texts []string) ([]age.Recipient, error) {
 			errorPrefix = "--age " + display.SafeLine(value)
 		}
 
+		//nolint:staticcheck // its successor refuses the X25519 recipients that age-keygen makes by default
 		found, err := age.ParseRecipients(strings.NewReader(recipientsText))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", errorPrefix, err)

@@ -162,13 +162,11 @@ func readConsumer(db *state.DB, view *overlay.View, id keyID) (*keyOwner, error)
 		return nil, err
 	}
 	return &keyOwner{
-		Consumer: identity.Consumer{
-			Key:  key.Name,
-			Name: consumer.Name,
-			Plan: consumer.Plan,
-			Tags: consumer.Tags,
-			JSON: consumerRecord.Data,
-		},
+		Key:       key.Name,
+		Name:      consumer.Name,
+		Plan:      consumer.Plan,
+		Tags:      consumer.Tags,
+		JSON:      consumerRecord.Data,
 		suspended: consumer.Suspended,
 		expiresAt: key.ExpiresAt,
 		useID:     traffic.KeyID(id.namespace, key.Hash),

@@ -115,7 +115,7 @@ func TestCallsFailWithoutStore(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
 			data := moduledata.New(tt.writer, nil)
-			doc := hoststate.Change{Key: hoststate.Key{Namespace: "a", Collection: "c", ID: "1"}, Data: []byte(`1`)}
+			doc := hoststate.Change{Namespace: "a", Collection: "c", ID: "1", Data: []byte(`1`)}
 
 			calls := map[string]func() error{
 				"Document": func() error { _, _, err := data.Document(ctx, "a", doc.Key); return err },

@@ -10,7 +10,7 @@ import (
 
 func init() {
 	policyinfo.Register(policyinfo.Entry{
-		Policy: policyinfo.Policy{Name: "caddy"},
+		Name: "caddy",
 		Traits: func(options json.RawMessage) policyinfo.Traits {
 			if strings.Contains(string(options), "request_body") {
 				return policyinfo.Traits{Guard: policyinfo.NoGuard}

@@ -130,6 +130,7 @@ func respondWith(text string) script.Next {
 
 func TestSite(t *testing.T) {
 	const modifier = "const text = (b) => new TextDecoder().decode(b); export const responseModifier = async (ctx, up) => {"
+	zippedBody := gzipped(t, "zipped")
 	zipped := func(w http.ResponseWriter, r *http.Request) error {
 		if got := r.Header.Get("Accept-Encoding"); got != "br, gzip" {
 			return fmt.Errorf("asked for %q", got)
@@ -327,7 +328,9 @@ func TestSite(t *testing.T) {
 		"gzip": {
 			code: modifier + `up.headers.set("X-A", text(await up.readBody()))}`,
 			next: zipped,
-			want: "200 Content-Encoding: gzip Content-Length: 30 X-A: zipped|" + gzipped(t, "zipped"),
+			want: fmt.Sprintf(
+				"200 Content-Encoding: gzip Content-Length: %d X-A: zipped|%s", len(zippedBody), zippedBody,
+			),
 		},
 		"gzip, writing": {
 			code: modifier + `up.writeBody(text(await up.readBody()) + "?")}`,

@@ -28,7 +28,7 @@ func init() {
 		"rewrite":     {RewritesPath: true},
 	} {
 		policyinfo.Register(policyinfo.Entry{
-			Policy: policyinfo.Policy{Name: name},
+			Name:   name,
 			Traits: func(json.RawMessage) policyinfo.Traits { return traits },
 		})
 	}

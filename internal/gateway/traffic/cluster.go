@@ -245,11 +245,9 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 
 	timeline := responses[0].Timeline // that of this node
 	out := Series{
-		Range: Range{
-			From:    unixTime(timeline.Start),
-			To:      unixTime(timeline.Start + timeline.Step*int64(len(timeline.Points))),
-			Missing: cq.missingNodes,
-		},
+		From:     unixTime(timeline.Start),
+		To:       unixTime(timeline.Start + timeline.Step*int64(len(timeline.Points))),
+		Missing:  cq.missingNodes,
 		Step:     time.Duration(timeline.Step) * time.Second,
 		Points:   make([]Point, len(timeline.Points)),
 		Bounds:   Bounds[:],
@@ -334,8 +332,10 @@ func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 	}
 
 	out := Ranking{
-		Range: Range{From: unixTime(from), To: unixTime(to), Missing: cq.missingNodes},
-		Rows:  make([]Row, len(rows)),
+		From:    unixTime(from),
+		To:      unixTime(to),
+		Missing: cq.missingNodes,
+		Rows:    make([]Row, len(rows)),
 	}
 	for i, row := range rows {
 		out.Rows[i] = Row{
@@ -404,8 +404,10 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 	setNodeNames := r.NodeNamer()
 	setNodeNames(events)
 	return Failures{
-		Range:  Range{From: q.From.UTC(), To: cmp.Or(q.To, time.Now()).UTC(), Missing: cq.missingNodes},
-		Events: events,
-		More:   omitted + more,
+		From:    q.From.UTC(),
+		To:      cmp.Or(q.To, time.Now()).UTC(),
+		Missing: cq.missingNodes,
+		Events:  events,
+		More:    omitted + more,
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
-	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
 // member is a node of a cluster in memory. The node "old" rejects queries, and "hung" never responds.
@@ -153,7 +152,7 @@ func TestUpstreamsOfNodes(t *testing.T) {
 func TestFullestQuotasComeFirst(t *testing.T) {
 	var q Quotas
 	for _, use := range [][2]int{{900, 1000}, {12, 10}, {8, 10}, {100, 100}} {
-		q.Quotas = append(q.Quotas, Quota{Quota: ratelimit.Quota{Used: int64(use[0]), Limit: use[1]}})
+		q.Quotas = append(q.Quotas, Quota{Used: int64(use[0]), Limit: use[1]})
 	}
 	q.Truncate(3)
 	q.Truncate(2)

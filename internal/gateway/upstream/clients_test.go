@@ -296,7 +296,7 @@ func (c *client) violation(e action, working, n int) string {
 
 	most := 1
 	if !slices.ContainsFunc(c.visits, func(v visit) bool { return v.body != "" }) {
-		most += max(1, (&Exchange{Request: Request{Service: s}}).maxResends())
+		most += max(1, (&Exchange{Service: s}).maxResends())
 	}
 	switch {
 	case seen > most || declined > n:

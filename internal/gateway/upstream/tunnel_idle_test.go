@@ -47,7 +47,7 @@ func relayLikeCaddy(protocol string, client net.Conn, upstream halfCloser) {
 		Header:     http.Header{"Upgrade": {protocol}},
 		Body:       upstream,
 	}
-	x := &Exchange{Request: Request{Attempts: new(Attempts)}}
+	x := &Exchange{Attempts: new(Attempts)}
 	x.runResponseHooks(res)
 
 	upstream = res.Body.(halfCloser)

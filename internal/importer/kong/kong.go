@@ -254,7 +254,7 @@ func (c *converter) addError(line int, format string, args ...any) {
 func (c *converter) report(severity Severity, line int, format string, args ...any) *Finding {
 	key := messageKey{line, fmt.Sprintf(format, args...)}
 	if c.seenFindings[key] == nil {
-		c.seenFindings[key] = &Finding{Position: Position{Line: line}, Severity: severity, Problem: key.text}
+		c.seenFindings[key] = &Finding{Line: line, Severity: severity, Problem: key.text}
 		c.Findings = append(c.Findings, c.seenFindings[key])
 	}
 	return c.seenFindings[key]

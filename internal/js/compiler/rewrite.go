@@ -61,7 +61,7 @@ func (s *Script) translateRegex(program *ast.Program, literal *ast.RegExpLiteral
 // errorAt returns an error in the format of goja's compiler.
 func errorAt(program *ast.Program, at file.Idx, message string) error {
 	return &goja.CompilerSyntaxError{
-		CompilerError: goja.CompilerError{Message: message, File: program.File, Offset: int(at) - 1},
+		Message: message, File: program.File, Offset: int(at) - 1,
 	}
 }
 

@@ -27,11 +27,14 @@ func (e *SyntaxError) Error() string { return e.Message }
 // the original text of numbers. If borrowed is true, the caller may modify data later, so the result does not refer to
 // it. The error is a *SyntaxError.
 func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
-	p := parser{codec: c, keepsNumberText: true}
-	// Avoid copying the whole input. Parsed strings and lazy values make their own copies where necessary.
-	p.text = unsafe.String(unsafe.SliceData(data), len(data))
-	p.borrowed = borrowed
-	p.exemptFromCPULimit = c.host.MayExempt(len(data))
+	p := parser{
+		codec:           c,
+		keepsNumberText: true,
+		// Avoid copying the whole input. Parsed strings and lazy values make their own copies where necessary.
+		text:               unsafe.String(unsafe.SliceData(data), len(data)),
+		borrowed:           borrowed,
+		exemptFromCPULimit: c.host.MayExempt(len(data)),
+	}
 
 	c.runExemptIf(p.exemptFromCPULimit, func() {
 		defer catchSyntax(&err)
@@ -49,8 +52,10 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 func (c *Codec) ParseText(text string) (v goja.Value, err error) {
 	c.runExemptIf(c.host.MayExempt(len(text)), func() {
 		defer catchSyntax(&err)
-		p := parser{codec: c}
-		p.text = text
+		p := parser{
+			codec: c,
+			text:  text,
+		}
 		v = p.document()
 	})
 	return v, err

@@ -140,9 +140,12 @@ func (r *record) value(i int) goja.Value {
 		return source.parsed[slot]
 	}
 
-	p := parser{codec: r.codec, keepsNumberText: true}
-	p.text = source.literal(slot)
-	p.exemptFromCPULimit = source.exemptFromCPULimit
+	p := parser{
+		codec:              r.codec,
+		keepsNumberText:    true,
+		text:               source.literal(slot),
+		exemptFromCPULimit: source.exemptFromCPULimit,
+	}
 	isLarge := len(p.text) >= r.codec.MinRecordSize
 	if isLarge {
 		p.recordOptions = source.nestedOptions

@@ -44,9 +44,12 @@ type scanner struct {
 // scanJSON returns the locations of the large arrays and objects in text. On invalid JSON, it fails exactly as
 // parser does.
 func scanJSON(c *Codec, text string, minLazySize int) []jsonSpan {
-	s := scanner{minLazySize: minLazySize, keys: make([]string, 0, 32)}
-	s.codec = c
-	s.text = text
+	s := scanner{
+		minLazySize: minLazySize,
+		keys:        make([]string, 0, 32),
+		codec:       c,
+		text:        text,
+	}
 	s.pos = s.scan(0)
 	s.expectEnd()
 	slices.SortFunc(s.spans, func(a, b jsonSpan) int { return cmp.Compare(a.start, b.start) })

@@ -141,8 +141,10 @@ func (w *writer) copyText(text string, quirks jsonQuirks) {
 		w.buf = append(w.buf, text...)
 		return
 	}
-	p := parser{codec: w.codec}
-	p.text = text
+	p := parser{
+		codec: w.codec,
+		text:  text,
+	}
 	w.copyValue(&p, quirks)
 }
 

@@ -94,12 +94,12 @@ func Translate(original OriginalPattern) (source, flags string, err error) {
 
 // RecoverOriginal recovers the input of Translate from its output. ok is false if source was not translated.
 func RecoverOriginal(source string) (original OriginalPattern, ok bool) {
-	at := strings.LastIndex(source, markerBegin)
-	if at < 0 {
+	_, encoded, found := strings.CutLast(source, markerBegin)
+	if !found {
 		return original, false
 	}
 
-	text, err := hex.DecodeString(strings.TrimSuffix(source[at+len(markerBegin):], markerEnd))
+	text, err := hex.DecodeString(strings.TrimSuffix(encoded, markerEnd))
 	if err != nil {
 		return original, false
 	}

@@ -132,7 +132,7 @@ func TestLatencyLimit(t *testing.T) {
 		r := newRun(1, time.Minute, tt.share)
 		r.rec.MaxLatency = tt.limit
 		r.nodes[0].SetEarlierTraffic(map[Route]EarlierTraffic{
-			route: {Group{Served: Served{Requests: 500}}, Latency{P50: 10 * ms, P95: 10 * ms}},
+			route: {Group{Requests: 500}, Latency{P50: 10 * ms, P95: 10 * ms}},
 		})
 
 		state, _ := r.play(1000, func(second int) {

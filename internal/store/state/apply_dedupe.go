@@ -56,7 +56,10 @@ func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 	intended := make([]intendedWrite, len(cmd.Ops))
 	for i, op := range cmd.Ops {
 		intended[i] = intendedWrite{
-			Record:      Record{Key: op.Key, Data: op.Data, CreatedAt: cmd.Time, UpdatedAt: cmd.Time},
+			Key:         op.Key,
+			Data:        op.Data,
+			CreatedAt:   cmd.Time,
+			UpdatedAt:   cmd.Time,
 			isIncrement: op.Increment != nil,
 		}
 	}
@@ -77,9 +80,7 @@ func (c *Command) intendedWrites() (all []intendedWrite) {
 	for _, ch := range c.changes {
 		if !ch.typ.isClusterWide() {
 			all = append(all, intendedWrite{
-				Record: Record{
-					Key: ch.key, Data: ch.data, CreatedAt: c.Time, UpdatedAt: c.Time, Fingerprint: ch.fingerprint,
-				},
+				Key: ch.key, Data: ch.data, CreatedAt: c.Time, UpdatedAt: c.Time, Fingerprint: ch.fingerprint,
 				isIncrement: ch.increment != nil,
 			})
 		}

@@ -154,7 +154,7 @@ func (p *plan) addOperation(i int, c change) error {
 		p.results = append(p.results, effect.unchangedResult())
 		return nil
 	case deleteResource:
-		result = OpResult{Record: Record{Key: c.key}}
+		result = OpResult{Key: c.key}
 		result.Changed = effect.new != nil
 		result.Version = p.version
 		effect.new = nil
@@ -172,7 +172,7 @@ func (p *plan) addOperation(i int, c change) error {
 
 // unchangedResult returns the result of an operation that leaves the resource as it is.
 func (e *effect) unchangedResult() OpResult {
-	result := OpResult{Record: Record{Key: e.key}}
+	result := OpResult{Key: e.key}
 	if e.new != nil {
 		result.Version = e.new.version
 		result.Record = e.new.record(e.key)

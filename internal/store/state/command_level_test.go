@@ -12,7 +12,8 @@ import (
 
 func init() {
 	policyinfo.Register(policyinfo.Entry{
-		Policy: policyinfo.Policy{Name: "extended"}, Traits: func(options json.RawMessage) policyinfo.Traits {
+		Name: "extended",
+		Traits: func(options json.RawMessage) policyinfo.Traits {
 			if string(options) == `{"new":true}` {
 				return policyinfo.Traits{Level: FeatureLevel}
 			}

@@ -1,3 +1,3 @@
-import he from "he";
+import { decode, encode } from "he";
 
-export const test = () => [[he.decode("&eacute;&#x1F600;"), he.encode("é")], ["é😀", "&#xE9;"]];
+export const test = () => [[decode("&eacute;&#x1F600;"), encode("é")], ["é😀", "&#xE9;"]];

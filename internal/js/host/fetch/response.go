@@ -80,7 +80,8 @@ func (r *Response) Delete(key string) bool { return !r.Has(key) }
 func (c *classes) newResponse(x *exchange) goja.Value {
 	resp := x.resp
 	r := &Response{
-		message:    message{classes: c, header: resp.Header},
+		classes:    c,
+		header:     resp.Header,
 		status:     resp.StatusCode,
 		statusText: reasonPhrase(resp),
 		kind:       "basic",
@@ -111,14 +112,14 @@ var responseStatic = map[string]native.Method[*classes]{
 	"json":     {Arity: 1, Call: responseJSON},
 	"redirect": {Arity: 1, Call: responseRedirect},
 	"error": {Call: func(c *classes, _ goja.FunctionCall) goja.Value {
-		return c.response.NewInstance(&Response{message: message{classes: c, header: make(http.Header)}, kind: "error"})
+		return c.response.NewInstance(&Response{classes: c, header: make(http.Header), kind: "error"})
 	}},
 }
 
 // responseFromOptions creates a response without a body from the options of the Response constructor. apiName, such as
 // "Response.json", begins the messages of the errors that it throws.
 func (c *classes) responseFromOptions(apiName string, options goja.Value) *Response {
-	r := &Response{message: message{classes: c, header: make(http.Header)}, status: http.StatusOK, kind: "default"}
+	r := &Response{classes: c, header: make(http.Header), status: http.StatusOK, kind: "default"}
 	if native.IsNullish(options) {
 		return r
 	}
@@ -211,7 +212,7 @@ var redirectStatuses = []float64{301, 302, 303, 307, 308}
 
 // responseRedirect implements Response.redirect(url, status). The URL may be relative.
 func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
-	r := &Response{message: message{classes: c}, status: http.StatusFound, kind: "default"}
+	r := &Response{classes: c, status: http.StatusFound, kind: "default"}
 	if v := call.Argument(1); !goja.IsUndefined(v) {
 		n := v.ToFloat()
 		if !slices.Contains(redirectStatuses, n) {

@@ -4,9 +4,9 @@ package urlpattern
 
 import (
 	_ "embed" // for go:embed
+	"errors"
 	"fmt"
 	"regexp"
-	"strings"
 	"sync"
 
 	"github.com/dop251/goja"
@@ -86,7 +86,7 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 	if err != nil {
 		reason := err.Error()
-		if strings.Contains(reason, "&urlpattern.") { // the message is an unreadable dump of the library's state
+		if errors.Is(err, spec.ErrType) { // the library's message does not say what to change
 			reason = `check its brackets and group names, and escape a literal ":", "(" or "{" with a backslash`
 		}
 		vm.ThrowType("URLPattern: invalid pattern %s: %s", vm.Inspect(call.Argument(0)), reason)

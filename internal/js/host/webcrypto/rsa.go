@@ -64,7 +64,7 @@ func (r *rsaNumbers) key() (*rsa.PrivateKey, error) {
 		}
 	}
 
-	key := &rsa.PrivateKey{PublicKey: rsa.PublicKey{N: r.N, E: r.E}, D: r.D, Primes: []*big.Int{r.P, r.Q}}
+	key := &rsa.PrivateKey{N: r.N, E: r.E, D: r.D, Primes: []*big.Int{r.P, r.Q}}
 	key.Precomputed.Dp = r.Dp
 	key.Precomputed.Dq = r.Dq
 	key.Precomputed.Qinv = r.Qinv

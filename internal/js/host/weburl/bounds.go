@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/nlnwa/whatwg-url/url"
+	"github.com/nationallibraryofnorway/whatwg-url/url"
 )
 
 // The parser takes time quadratic in the length of the authority and in the number of path segments, and cannot be

@@ -5,7 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/dop251/goja"
-	"github.com/nlnwa/whatwg-url/url"
+	"github.com/nationallibraryofnorway/whatwg-url/url"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )

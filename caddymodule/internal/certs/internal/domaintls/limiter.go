@@ -153,7 +153,8 @@ func (l *Limiter) CountOrder(o Order, now time.Time) error {
 			// The orders are sorted by age. There is room for a new one when the blocking order has left the window.
 			blocking := orders[len(orders)-limit.maxOrders]
 			e := &LimitError{
-				Refusal:   Refusal{Namespace: o.Namespace, Limit: limit.option},
+				Namespace: o.Namespace,
+				Limit:     limit.option,
 				MaxOrders: limit.maxOrders,
 				Until:     blocking.until,
 			}

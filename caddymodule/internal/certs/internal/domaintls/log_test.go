@@ -89,13 +89,15 @@ func TestLogMergesLaterFailuresAndEndsLocalOnes(t *testing.T) {
 	now := time.Now()
 	l := domaintls.NewLog()
 	l.MergeFailure("a", domaintls.Record{
-		FailedAt: now,
-		RetryAt:  now.Add(time.Hour),
-		Failure:  domaintls.Failure{Problem: "later", ProblemType: "dns", Version: 1},
+		FailedAt:    now,
+		RetryAt:     now.Add(time.Hour),
+		Problem:     "later",
+		ProblemType: "dns",
+		Version:     1,
 	})
 
 	l.MergeFailure("a", domaintls.Record{
-		FailedAt: now.Add(-time.Hour), Failure: domaintls.Failure{Problem: "earlier", Version: 1},
+		FailedAt: now.Add(-time.Hour), Problem: "earlier", Version: 1,
 	})
 	l.RecordLocalRefusal("limited", now, "too many", now.Add(time.Hour), 1)
 	l.RecordFailure("local", now, domaintls.Failure{Problem: "cannot connect", Version: 1})
