@@ -273,7 +273,12 @@ func TestPortalOutlastsHungServers(t *testing.T) {
 	t.Parallel()
 	p := portal{page{newBrowser(t)}, openid.New(t)}
 	api := harness.NewUpstream(t, "api", harness.HTTP)
-	c := startPortal(t, p.id, "[http://localhost:8081]", "["+api.URL+"]")
+
+	// The default time limits would make this test take 16 minutes.
+	c := startPortal(t, p.id,
+		"[http://localhost:8081]", "["+api.URL+"]\n    requestTimeout: 6s",
+		"resources resources.yaml", "resources resources.yaml\nlimits {\ntimeout 6s\n}",
+	)
 	p.addScript(stepsScript)
 	p.open(c.Site)
 	p.logIn("ada")

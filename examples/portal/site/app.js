@@ -28,7 +28,8 @@ const date = (time) => new Date(time).toLocaleDateString("en", { dateStyle: "med
  * @param {RequestInit} [init]
  */
 async function call(path, init) {
-  const response = await fetch(path, { ...init, signal: AbortSignal.timeout(30_000) }).catch(() => null);
+  // This is longer than the hook's 30 seconds, so that its own message arrives.
+  const response = await fetch(path, { ...init, signal: AbortSignal.timeout(40_000) }).catch(() => null);
   const body = await response?.json().catch(() => null);
   if (response?.ok && body) return body;
   if (response?.status === 401) {
