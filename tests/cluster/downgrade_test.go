@@ -138,6 +138,7 @@ func TestMixedVersionsInstallSnapshot(t *testing.T) {
 	c.outgrowLog(leader)
 
 	c.must(behind.start())
+	c.awaitSameState() // the feature alone can arrive in a log entry, ahead of the snapshot
 	c.checkStored(behind, leveledFeatures[0])
 	c.noneHalted()
 	snapshots, err := filepath.Glob(filepath.Join(behind.DataDir, "snapshots", "*"))
