@@ -136,6 +136,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 		}
 	case Timeout:
 		e.Message = vm.timeoutMessage()
+		e.awaited = vm.waits.describe() // the script may have resumed just before its time was up
 	case Cancelled:
 		e.Message = "canceled by the caller"
 		e.Err = context.Canceled
