@@ -76,9 +76,9 @@ func checkReport(t *testing.T, text string) {
 	}
 
 	check(t, yaml.Unmarshal([]byte(text), &report))
-	coreTests := map[string]int{"GATEWAY-HTTP": 36, "GATEWAY-GRPC": 14}
-	if report.Version != "v1.6.3" || len(report.Profiles) != len(coreTests) {
-		t.Fatalf("want a report of v1.6.3 with two profiles, got:\n%s", text)
+	coreTests := map[string]int{"GATEWAY-HTTP": 40, "GATEWAY-GRPC": 17}
+	if report.Version != "v1.7.1" || len(report.Profiles) != len(coreTests) {
+		t.Fatalf("want a report of v1.7.1 with two profiles, got:\n%s", text)
 	}
 
 	for _, p := range report.Profiles {

@@ -42,6 +42,10 @@ func newListener(owner object.Ref, spec *gatewayv1.Listener, siblings []gatewayv
 		l.refusal = problemf("UnsupportedProtocol", "protocol must be HTTP or HTTPS, not %s", l.Protocol)
 		return l
 	}
+	if l.Filters != nil { // one of them may be a guard
+		l.refusal = unsupportedf("filters are not supported on a listener: move them to its routes")
+		return l
+	}
 
 	for _, other := range siblings {
 		if other.Port == l.Port && other.Protocol != l.Protocol && speaksHTTP(&other) {

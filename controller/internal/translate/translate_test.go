@@ -94,6 +94,10 @@ func TestConditions(t *testing.T) {
 			"Accepted:ListenersNotValid !Accepted:UnsupportedProtocol", "",
 		},
 		{
+			gateway + "listeners: [" + http80 + ", {name: filtered, port: 81, protocol: HTTP, filters: {}}]",
+			"Accepted:ListenersNotValid !Accepted:UnsupportedValue", "",
+		},
+		{
 			gateway + "listeners: [" + https443 + ", {name: l, port: 443, protocol: HTTP}]",
 			"!Accepted:ListenersNotValid " + dead + " !Accepted:ProtocolConflict !Accepted:ProtocolConflict", dead,
 		},
