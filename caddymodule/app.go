@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
@@ -141,6 +142,8 @@ type App struct {
 
 	background     sync.WaitGroup
 	stopBackground context.CancelFunc // cancels the background work; nil if there is none
+
+	limitedServers []*caddyhttp.Server // see limitSendBuffers
 }
 
 // The values of App.Storage.
@@ -396,6 +399,7 @@ func (a *App) Cleanup() error {
 // PrepareServer implements [handlers.App].
 func (a *App) PrepareServer(ctx caddy.Context) {
 	a.config.Certs.PrepareServer(ctx)
+	a.limitSendBuffers(ctx)
 
 	h, ok := ctx.Module().(*handlers.Gateway)
 	if !ok {

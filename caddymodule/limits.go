@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // Limits are the resource limits of modules. Unset limits have their defaults.
@@ -39,7 +40,6 @@ type Limits struct {
 }
 
 const (
-	memoryOff = -1
 	// minMemory is less than any node needs, so a lower value is a mistake in the unit.
 	minMemory = 16 << 20
 
@@ -67,7 +67,7 @@ func (l *Limits) check() error {
 	if l.MaxCPU < 0 || l.MaxTimeout < 0 {
 		err = errors.Join(err, errors.New("limits: max_cpu and max_timeout must not be negative"))
 	}
-	if l.Memory != 0 && l.Memory != memoryOff && l.Memory < minMemory {
+	if l.Memory != 0 && l.Memory != memory.Off && l.Memory < minMemory {
 		err = errors.Join(
 			err,
 			fmt.Errorf("limits: memory must be at least 16 MiB, or -1 for off, not %d bytes", l.Memory),
@@ -115,7 +115,7 @@ func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 // parseMemory parses the memory option of the limits block.
 func parseMemory(value string) (int64, error) {
 	if value == "off" {
-		return memoryOff, nil
+		return memory.Off, nil
 	}
 
 	var sizes handlers.Limits // a size has the syntax of heap

@@ -67,7 +67,7 @@ declare namespace DGate {
 		tlsSkipVerify?: boolean;
 		/** Speak only HTTP/2 to the upstreams: h2 over TLS, h2c without. */
 		http2Only?: boolean;
-		/** How much of a response an HTTP/2 upstream may send ahead of the client, such as 512KiB; at most 4MiB, which is the default. A smaller window saves memory with slow clients, but slows downloads from distant upstreams. */
+		/** How much of a response an upstream may send ahead of the client, over HTTP/2 or, on a busy node, HTTP/1.1, such as 512KiB; at most 4MiB. The default is a 2,048th of the node's memory, and at least 256KiB. A smaller window saves memory with slow clients, but slows downloads from distant upstreams. */
 		http2Window?: string;
 		/** Send the client's Host header upstream instead of the URL's. If unset, the namespace decides. A route can override it. */
 		preserveHost?: boolean;

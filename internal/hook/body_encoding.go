@@ -24,7 +24,7 @@ func decompress(raw []byte, encodings []string, limit int64, bodies *js.Bodies) 
 
 	for _, name := range codings {
 		// The -1 means that the length is unknown.
-		raw, err = readAll(bodies.Reader(fetch.Decode(bytes.NewReader(raw), name)), -1, limit)
+		raw, err = readAll(bodies.Reader(fetch.Decode(bytes.NewReader(raw), bodies, name)), -1, limit)
 		if err != nil {
 			return nil, err
 		}

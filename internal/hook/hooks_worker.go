@@ -58,7 +58,7 @@ func (f *frame) attachClientBody(init *fetch.RequestInit, r *http.Request) {
 	body := io.Reader(f.scope.upload)
 	// The script gets a compressed body decoded, so the headers that describe the compressed form are removed.
 	if codings, err := fetch.ParseContentCodings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
-		body = fetch.Decode(body, codings...)
+		body = fetch.Decode(body, f.vm.Bodies(), codings...)
 		init.Size = -1 // unknown
 		init.Header = r.Header.Clone()
 		deleteEncodingHeaders(init.Header)

@@ -127,8 +127,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 			growth.charged>>20,
 		)
 		if vm.watchdogSlot.isForNode {
-			e.Err = memory.ErrShort
-			e.Message = "stopped because " + e.Err.Error()
+			vm.watchdogSlot.describeStopForNode(e)
 		}
 		if vm.callCtx != nil && contextKind(vm.callCtx) == Busy { // the call gave up waiting for memory
 			e.Err = context.Cause(vm.callCtx)

@@ -1,8 +1,6 @@
 package js
 
 import (
-	"math"
-	"runtime/debug"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/builtin"
@@ -16,8 +14,8 @@ const (
 	bytesPerCPU = 16 << 10
 	// heapPerByte is the increase in a call's heap limit for each byte of a large body.
 	heapPerByte = 64
-	// spareHeapPerByte replaces heapPerByte while the heap is below half of Go's memory limit; see spareHeap. The value
-	// is large enough for a script to copy a parsed body that consists of tiny objects.
+	// spareHeapPerByte replaces heapPerByte while the heap is below half of Go's memory limit. The value is
+	// large enough for a script to copy a parsed body that consists of tiny objects.
 	spareHeapPerByte = 384
 	// chunksPerCPU scales the CPU limit with the length of a stream. A call gets one extra Limits.CPU for every
 	// chunksPerCPU chunks, up to maxChunks chunks.
@@ -48,7 +46,7 @@ func (s *watchSlot) heapLimit() uint64 {
 	}
 
 	perByte := uint64(heapPerByte)
-	if s.watchdog.heapObjectBytes.Load() < s.watchdog.spareHeap {
+	if s.watchdog.hasSpareHeap.Load() {
 		perByte = spareHeapPerByte
 	}
 
@@ -60,15 +58,6 @@ func (s *watchSlot) heapLimit() uint64 {
 // arrayLimit returns the maximum number of elements that one call of a built-in may process. The limit grows with the
 // buffered bodies, because JSON can encode an array element in two bytes.
 func (s *watchSlot) arrayLimit() int64 { return max(builtin.MaxArrayLength, s.bufferedBytes.Load()/2) }
-
-// spareHeap returns the heap size below which the process has memory to spare. This is half of Go's memory limit, which
-// Caddy derives from the container or the machine. It returns 0 if no memory limit is set.
-func spareHeap() uint64 {
-	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 { // -1 only reads the limit
-		return uint64(limit / 2)
-	}
-	return 0
-}
 
 // raiseLimitsForBody raises the CPU and heap limits for a call that has buffered size bytes of bodies.
 func (s *watchSlot) raiseLimitsForBody(size int64) {

@@ -41,12 +41,13 @@ var (
 // A call normally reserves bytes as they arrive, so a slow sender cannot reserve memory for data that it has not sent.
 // These partial reservations may use up to half of the budget. Once that half is used, a call must instead wait for a
 // full reservation, which covers Limits.Body. A call with a full reservation never waits again, so calls cannot
-// deadlock with partly read bodies.
+// deadlock with partly read bodies. Large uploads first try to get a turn; see [uploadTurns].
 type budget struct {
 	capacity        int64
 	fullReservation int64 // size of a full reservation
 	bytes           *semaphore.Weighted
 	partial         atomic.Int64 // sum of the partial reservations
+	turns           uploadTurns
 }
 
 // budgetFor returns the budget that all VMs with the same heap and body limits share.
@@ -59,6 +60,7 @@ func (e *Engine) budgetFor(lim Limits) *budget {
 	b, ok := e.budgets.Load(key)
 	if !ok {
 		created := &budget{capacity: capacity, fullReservation: full, bytes: semaphore.NewWeighted(capacity)}
+		created.turns.init(capacity, full)
 		b, _ = e.budgets.LoadOrStore(key, created)
 	}
 	return b.(*budget)
@@ -80,6 +82,7 @@ type Bodies struct {
 	ctx      context.Context // context of the call
 	failCall context.CancelCauseFunc
 	maxWait  time.Duration
+	clock    *callClock   // nil outside a call
 	claim    memory.Claim // the share of the node's memory, which lasts longer than that of the budget
 
 	size     atomic.Int64 // total bytes buffered so far
@@ -97,6 +100,7 @@ type Bodies struct {
 	lock               *semaphore.Weighted // guards the fields below; stays held while Reserve waits for the budget
 	reserved           int64
 	hasFullReservation bool
+	turnSize           atomic.Int64 // its part of budget.turns; written under lock
 }
 
 // Bodies returns the tracker for the bodies that the running call buffers.
@@ -115,6 +119,7 @@ func (vm *VM) Bodies() *Bodies {
 		if !vm.inCall {
 			return b // outside a call, ctx is canceled, so b reserves nothing
 		}
+		b.clock = vm.clock
 		vm.bodies = b
 		vm.clock.bodies.Store(b)
 	}
@@ -198,18 +203,21 @@ func (b *Bodies) Reader(r io.Reader) io.Reader {
 	if b == nil {
 		return r
 	}
-	return &bufferedReader{r, b}
+	return &bufferedReader{Reader: r, bodies: b}
 }
 
 type bufferedReader struct {
 	io.Reader
-	bodies *Bodies
+	bodies     *Bodies
+	uploadLeft int64 // see Bodies.UploadReader
 }
 
 // Read implements [io.Reader].
 func (r *bufferedReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
-	r.bodies.Reserve(n)
+	r.uploadLeft = max(r.uploadLeft-int64(n), 0)
+	r.bodies.noteProgressOfTurn(n)
+	r.bodies.reserve(n, r.uploadLeft)
 	if r.bodies.ctx.Err() != nil && contextKind(r.bodies.ctx) == Busy {
 		err = context.Cause(r.bodies.ctx)
 	}
@@ -220,7 +228,13 @@ func (r *bufferedReader) Read(p []byte) (int, error) {
 // exhausted, or the node is short of memory. If the wait times out, the call fails with a [Busy] error, which the
 // script cannot catch.
 func (b *Bodies) Reserve(n int) {
-	b.reserveInBudget(n)
+	const uploadLeft = 0
+	b.reserve(n, uploadLeft)
+}
+
+// reserve is [Bodies.Reserve] for a body that may be an upload. uploadLeft is how much of that is still to come.
+func (b *Bodies) reserve(n int, uploadLeft int64) {
+	b.reserveInBudget(n, uploadLeft)
 
 	// A message is in memory already, so waiting would only keep it there.
 	if b.ctx.Err() != nil || b.size.Load() <= b.messageSize.Load() {
@@ -231,8 +245,24 @@ func (b *Bodies) Reserve(n int) {
 	}
 }
 
+// Borrow claims size bytes of the node's memory for a buffer that is needed only until release is called. It waits and
+// fails as [Bodies.Reserve] does. While the node has room, or if b is nil, it claims nothing, and release is nil.
+func (b *Bodies) Borrow(size int) (release func(), err error) {
+	if b == nil || b.claim.Signal.Read().HasRoom() {
+		return nil, nil
+	}
+
+	claim := b.claim.Sibling()
+	err = claim.Grow(claim.Lifetime, size, b.maxWait)
+	if errors.Is(err, memory.ErrShort) {
+		b.failCall(errNodeIsShort)
+		err = errNodeIsShort
+	}
+	return claim.Release, err
+}
+
 // reserveInBudget is the part of [Bodies.Reserve] that concerns the budget.
-func (b *Bodies) reserveInBudget(n int) {
+func (b *Bodies) reserveInBudget(n int, uploadLeft int64) {
 	// One call never reserves more than a full reservation.
 	limit := max(b.budget.fullReservation, smallBody)
 	total := b.size.Add(int64(n))
@@ -263,6 +293,10 @@ func (b *Bodies) reserveInBudget(n int) {
 			return
 		}
 		b.budget.partial.Add(-missing)
+	}
+
+	if uploadLeft > 0 && b.reserveInTurn(min(size+uploadLeft, limit)) {
+		return
 	}
 
 	// No partial reservation is available, so wait for a full one.
@@ -309,6 +343,7 @@ func (b *Bodies) release() {
 		b.budget.partial.Add(-b.reserved)
 	}
 	b.budget.bytes.Release(b.reserved)
+	b.endTurn()
 }
 
 // prepareToProcessBodies raises the call's CPU and heap limits in proportion to its buffered bodies. It is called just

@@ -29,8 +29,8 @@ func (b *slowBody) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// bodyEngine is an engine whose scripts can buffer a body of n bytes with `await read(n)` or readSync(n). They call
-// fn with compute().
+// bodyEngine is an engine whose scripts can buffer a body of n bytes with `await read(n)` or readSync(n), and a
+// client's with `await upload(n)`. They call fn with compute().
 func bodyEngine(fn func(*VM)) *Engine {
 	global := func(name string, call func(vm *VM, n int) goja.Value) Global {
 		return Global{name, func(vm *VM) goja.Value {
@@ -52,6 +52,11 @@ func bodyEngine(fn func(*VM)) *Engine {
 			vm.RunBlocking(func() { _, err = io.Copy(io.Discard, r) })
 			vm.Must(err)
 			return goja.Undefined()
+		}),
+		global("upload", func(vm *VM, n int) goja.Value {
+			r := vm.BodiesFor(int64(n)).UploadReader(&slowUpload{slowBody{n}, vm.clock}, int64(n))
+			return Async(vm, func(context.Context) (int64, error) { return io.Copy(io.Discard, r) },
+				func(vm *VM, n int64) goja.Value { return vm.Runtime().ToValue(n) })
 		}),
 		global("compute", func(vm *VM, _ int) goja.Value { fn(vm); return goja.Undefined() }),
 	}})
@@ -246,10 +251,11 @@ func TestAllowanceForStreams(t *testing.T) {
 }
 
 func TestAllowanceNeedsSpareMemory(t *testing.T) {
-	s := watchSlot{watchdog: &watchdog{spareHeap: 1000 * mib}, baseHeapLimit: DefaultHeap}
+	s := watchSlot{watchdog: new(watchdog), baseHeapLimit: DefaultHeap}
 	s.raiseLimitsForBody(2 * mib)
 	for used, want := range map[uint64]uint64{999: 256 + 2*384, 1000: 256 + 2*64} {
-		s.watchdog.heapObjectBytes.Store(used * mib)
+		heap := heapReader{objects: used * mib, softLimit: 2000 * mib}
+		s.watchdog.hasSpareHeap.Store(heap.hasSpare())
 		if s.heapLimit() != want*mib {
 			t.Errorf("with a heap of %d MiB: a limit of %d MiB, want %d", used, s.heapLimit()>>20, want)
 		}

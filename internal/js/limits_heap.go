@@ -1,6 +1,7 @@
 package js
 
 import (
+	"math"
 	"runtime"
 	"runtime/metrics"
 	"sync"
@@ -8,10 +9,11 @@ import (
 
 // heapReader reads the size of the heap without stopping the world. A reading takes about 7 us.
 type heapReader struct {
-	samples [3]metrics.Sample
-	objects uint64 // bytes in objects, including dead ones not yet swept
-	goal    uint64 // heap size that the next collection targets
-	live    uint64 // live bytes after the last collection
+	samples   [4]metrics.Sample
+	objects   uint64 // bytes in objects, including dead ones not yet swept
+	goal      uint64 // heap size that the next collection targets
+	live      uint64 // live bytes after the last collection
+	softLimit uint64 // Go's memory limit, which follows that of the container
 }
 
 // heapSize is a reading of the heap.
@@ -35,13 +37,18 @@ func (h *heapReader) read() {
 		h.samples[0].Name = "/memory/classes/heap/objects:bytes"
 		h.samples[1].Name = "/gc/heap/goal:bytes"
 		h.samples[2].Name = "/gc/heap/live:bytes"
+		h.samples[3].Name = "/gc/gomemlimit:bytes"
 	}
 
 	metrics.Read(h.samples[:])
 	h.objects = h.samples[0].Value.Uint64()
 	h.goal = h.samples[1].Value.Uint64()
 	h.live = h.samples[2].Value.Uint64()
+	h.softLimit = h.samples[3].Value.Uint64()
 }
+
+// hasSpare reports whether the heap is below half of Go's memory limit. Without a limit, nothing is known to be spare.
+func (h *heapReader) hasSpare() bool { return h.softLimit < math.MaxInt64 && h.objects < h.softLimit/2 }
 
 // baseline returns the heap size from which a call's growth is measured. This is normally the GC goal, because ordinary
 // garbage makes the heap grow up to that goal. Measuring from the current size would charge that garbage to the script.

@@ -1,6 +1,7 @@
 package js
 
 import (
+	"errors"
 	"runtime"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
@@ -34,8 +35,11 @@ func (s *watchSlot) checkMemory() Kind {
 // mustStopAt reports whether a call that has added growth bytes to the heap must stop at a level. The larger a call is,
 // the earlier it stops, because one step of it can take more of what is left.
 func (s *watchSlot) mustStopAt(level memory.Level, growth uint64, isSuspect bool) bool {
-	if level < memory.Overrun || !s.mayStop() {
+	if !s.mayStopAt(level) {
 		return false
+	}
+	if s.isAlone() {
+		return growth > largeGrowth
 	}
 
 	limit := s.watchdog.memory.Limit()
@@ -56,9 +60,33 @@ func (s *watchSlot) mustStopAt(level memory.Level, growth uint64, isSuspect bool
 	return isSuspect
 }
 
-// mayStop reports whether the node may stop the call at all. It never stops top-level code, because every node must be
-// able to load a module that is committed.
-func (s *watchSlot) mayStop() bool { return s.isLoaded && !s.watchdog.memory.IsAloneSince(s.began) }
+// mayStopAt reports whether the node may stop the call at a level. It never stops top-level code, because every node
+// must be able to load a module that is committed. A lone request may use all memory up to the limit.
+func (s *watchSlot) mayStopAt(level memory.Level) bool {
+	if level < memory.Overrun || !s.isLoaded {
+		return false
+	}
+	return level == memory.Exhausted || !s.isAlone()
+}
+
+func (s *watchSlot) isAlone() bool { return s.watchdog.memory.IsAloneSince(s.began) }
+
+// ErrBodyOutgrowsNode is the cause when a call that has read a large body needs more memory than the node has.
+var ErrBodyOutgrowsNode = errors.New("processing the body needs more memory than the node has")
+
+// describeStopForNode completes the error of a call that was stopped for the node's memory. If the call itself has
+// taken much of that for a body, it fails as at its own heap limit, because a retry would be stopped too.
+func (s *watchSlot) describeStopForNode(e *Error) {
+	growth := max(s.allocated, s.heapGrowth.charged)
+	hasFilledNode := s.isAlone() || growth > s.watchdog.memory.Limit()/3
+
+	e.Err = memory.ErrShort
+	if hasFilledNode && s.bufferedBytes.Load() > smallBody {
+		e.Kind = Heap
+		e.Err = ErrBodyOutgrowsNode
+	}
+	e.Message = "stopped because " + e.Err.Error()
+}
 
 // growthPerProcessor divides a tenth of the limit among the processors. Only one call per processor works on a large
 // body, so calls of that size are safe together.
@@ -98,7 +126,7 @@ func (s *watchSlot) mustStopBefore(size uint64) bool {
 	r := signal.ReadBefore(size)
 
 	// Calls that were stopped may have left their memory behind. Each new call would add to that before it is stopped.
-	if level := r.Level(); (level == memory.Overrun || level == memory.Exhausted) && s.mayStop() {
+	if level := r.Level(); (level == memory.Overrun || level == memory.Exhausted) && s.mayStopAt(level) {
 		signal.Collect()
 		r = signal.Read()
 	}

@@ -26,15 +26,17 @@ func TestCallsAreStoppedForTheNode(t *testing.T) {
 		isAlone     bool
 		wantStopped bool
 	}{
-		"buffers while short":           {code: buffers, usedMiB: 88},
-		"buffers while critical":        {code: buffers, usedMiB: 93, wantStopped: true},
-		"strings while critical":        {code: strings, usedMiB: 93, wantStopped: true},
-		"joins while critical":          {code: joins, usedMiB: 93, wantStopped: true},
-		"objects while critical":        {code: objects, usedMiB: 93, wantStopped: true},
-		"concatenation while critical":  {code: concat, usedMiB: 93},
-		"concatenation while exhausted": {code: concat, usedMiB: 110, wantStopped: true},
-		"small values while exhausted":  {code: small, usedMiB: 110},
-		"alone while exhausted":         {code: buffers + strings + concat, usedMiB: 110, isAlone: true},
+		"buffers while short":             {code: buffers, usedMiB: 88},
+		"buffers while critical":          {code: buffers, usedMiB: 93, wantStopped: true},
+		"strings while critical":          {code: strings, usedMiB: 93, wantStopped: true},
+		"joins while critical":            {code: joins, usedMiB: 93, wantStopped: true},
+		"objects while critical":          {code: objects, usedMiB: 93, wantStopped: true},
+		"concatenation while critical":    {code: concat, usedMiB: 93},
+		"concatenation while exhausted":   {code: concat, usedMiB: 110, wantStopped: true},
+		"small values while exhausted":    {code: small, usedMiB: 110},
+		"alone while critical":            {code: buffers + strings + concat, usedMiB: 93, isAlone: true},
+		"alone while exhausted":           {code: buffers, usedMiB: 110, isAlone: true, wantStopped: true},
+		"alone and small while exhausted": {code: concat, usedMiB: 110, isAlone: true},
 	}
 
 	for name, test := range tests {

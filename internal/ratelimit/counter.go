@@ -182,6 +182,8 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 		if usesBucket {
 			c.setRefillInterval(rule.refillInterval, now)
 			c.takeFromBucket(int64(cost), maxDebtWindows, now)
+		} else {
+			c.refillInterval = rule.refillInterval // for counter.importance
 		}
 	}
 

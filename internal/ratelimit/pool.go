@@ -77,6 +77,10 @@ type lruList struct {
 	evictions      uint64
 	sizeAfterSweep int
 	sweptAt        int64 // the time of the last sweep
+
+	// After a shortage of memory, the pool keeps a smaller size for a while.
+	shrunkSize  int
+	shrunkUntil int64
 }
 
 func (l *lruList) push(c *counter) {
@@ -149,9 +153,14 @@ func newCounter(key Key, partLength, expires, now int64) *counter {
 	return c
 }
 
-// makeRoom drops idle counters of a pool, and evicts the least recently used one if it is still full.
+// makeRoom drops idle counters of a pool, and evicts some if it is still full.
 func (s *shard) makeRoom(pool Pool, now int64) {
 	l := &s.pools[pool]
+	capacity := pool.capacity()
+	if now < l.shrunkUntil {
+		capacity = l.shrunkSize
+	}
+
 	// Drop up to two for each new counter, so that the pool shrinks again after a peak.
 	for i := 0; i < 2 && l.oldest != nil && l.oldest.isIdle(now); i++ {
 		s.remove(l.oldest)
@@ -159,14 +168,13 @@ func (s *shard) makeRoom(pool Pool, now int64) {
 
 	// Idle counters can also be behind one with a longer window, so sweep the whole list now and then.
 	hasDoubled := l.size > 2*l.sizeAfterSweep
-	isFullAndDue := l.size >= pool.capacity() && now-l.sweptAt > int64(10*time.Second)
+	isFullAndDue := l.size >= capacity && now-l.sweptAt > int64(10*time.Second)
 	if hasDoubled || isFullAndDue {
 		s.sweep(l, now)
 	}
 
-	if l.size >= pool.capacity() {
-		l.evictions++
-		s.remove(l.oldest)
+	if l.size >= capacity {
+		s.evict(l, max(l.size/evictedFraction, 1), now)
 	}
 }
 

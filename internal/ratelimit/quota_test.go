@@ -71,9 +71,13 @@ func TestFullPoolsEvictNoUserQuotas(t *testing.T) {
 		fill(crowd, MaxWindow, AddressPool)
 		fill(crowd, MaxWindow, KeyPool)
 		for _, s := range l.Stats() {
-			//nolint:gosec // positive
-			if want := uint64(crowd - s.Pool.capacity()); s.Pool != UserPool && s.Evictions != want {
-				t.Errorf("%+v, want %d evictions", s, want)
+			if s.Pool == UserPool {
+				continue
+			}
+			most := s.Pool.capacity()
+			least := most - most/evictedFraction
+			if s.Counters < least || s.Counters > most || s.Counters+int(s.Evictions) != crowd {
+				t.Errorf("%+v, want %d to %d counters, and the rest of %d evicted", s, least, most, crowd)
 			}
 		}
 

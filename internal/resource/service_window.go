@@ -6,8 +6,8 @@ import (
 	"github.com/dustin/go-humanize"
 )
 
-// defaultHTTP2Window is Go's flow control window for a stream. http.HTTP2Config allows only smaller ones.
-const defaultHTTP2Window = 4 << 20
+// maxHTTP2Window is Go's own flow control window for a stream.
+const maxHTTP2Window = 4 << 20
 
 // checkHTTP2Window validates `http2Window`.
 func (s *Service) checkHTTP2Window() error {
@@ -26,21 +26,21 @@ func (s *Service) checkHTTP2Window() error {
 	case err != nil:
 		return Invalid(field, s.HTTP2Window, "must be a size such as 512KiB")
 	case size == 0:
-		return Invalid(field, s.HTTP2Window, "must be more than 0; leave it out for the default of 4MiB")
-	case size > defaultHTTP2Window:
-		return Invalid(field, s.HTTP2Window, "must be at most 4MiB, which is the default")
+		return Invalid(field, s.HTTP2Window, "must be more than 0; leave it out for the default")
+	case size > maxHTTP2Window:
+		return Invalid(field, s.HTTP2Window, "must be at most 4MiB")
 	}
 	return nil
 }
 
-// HTTP2WindowOf returns the `http2Window` of a valid service in bytes, or 0 if it is the default.
+// HTTP2WindowOf returns the `http2Window` of a valid service in bytes, or 0 if it is not set.
 func HTTP2WindowOf(s *Service) int {
 	if s.HTTP2Window == "" {
 		return 0
 	}
 
 	size, err := humanize.ParseBytes(s.HTTP2Window)
-	if err != nil || size >= defaultHTTP2Window {
+	if err != nil {
 		return 0
 	}
 	return int(size)

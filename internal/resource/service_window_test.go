@@ -14,7 +14,7 @@ func TestHTTP2Window(t *testing.T) {
 		{text: ""},
 		{text: "512KiB", bytes: 512 << 10},
 		{text: "1.5 MB", bytes: 1_500_000},
-		{text: "4MiB"}, // the default
+		{text: "4MiB", bytes: 4 << 20},
 		{text: "4097KiB", problem: "must be at most 4MiB"},
 		{text: "0KiB", problem: "must be more than 0"},
 		{text: "512", problem: "needs a unit"},

@@ -88,3 +88,11 @@ func TestBuildsUseTheNewestPatchOfGo(t *testing.T) {
 		}
 	}
 }
+
+// Caddy tells systemd that it is ready even after a failed start. Only a later command makes systemctl start fail.
+func TestUnitOutwaitsAFailedStart(t *testing.T) {
+	const want = "\nExecStartPost=sleep 1\n"
+	if got := readFile(t, repository+"packaging/dgate.service"); !strings.Contains(got, want) {
+		t.Errorf("got the unit\n%s\nwant %q in it", got, want)
+	}
+}

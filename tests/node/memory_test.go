@@ -71,6 +71,34 @@ func TestPluginHoldsMemoryAndLoneRequestsWork(t *testing.T) {
 	g.ExpectStatus(g.Admin+"/dgate/readyz", http.StatusOK)
 }
 
+func TestBodyThatOutgrowsTheNodeIsRefused(t *testing.T) {
+	t.Parallel()
+	g := startSmallNode(t, "")
+	g.Route("count", "", countItems, nil)
+	g.Route("fetch", "", `import { service } from "dgate";
+	export const requestHandler = async () => {
+		const items = await (await service("app").fetch("/records/9000000")).json();
+		return Response.json(items.map((item) => Array.from({ length: 20 }, () => ({ item }))).length);
+	};`, nil)
+
+	// A request may get 503 while the node still holds the memory of the one before.
+	wantFinalStatus := func(request bulkRequest, want int) {
+		got := http.StatusServiceUnavailable
+		for tries := 0; got == http.StatusServiceUnavailable && tries < 3; tries++ {
+			got = request.send(t.Context(), harness.Client, g.Site)
+		}
+		if got != want {
+			t.Errorf("%s: got the status %d, want %d", request.path, got, want)
+		}
+	}
+
+	wantFinalStatus(bulkRequest{path: "/count", body: tinyObjects(10e6)}, http.StatusRequestEntityTooLarge)
+	wantFinalStatus(bulkRequest{path: "/count", body: jsonList(9e6, 1000)}, http.StatusOK)
+
+	// The client is not to blame for a body that comes from elsewhere.
+	wantFinalStatus(bulkRequest{path: "/fetch"}, http.StatusInternalServerError)
+}
+
 func TestPluginHoldsMemoryAndEditsWait(t *testing.T) {
 	t.Parallel()
 	g := startSmallNode(t, "")
@@ -106,6 +134,13 @@ func TestPluginHoldsMemoryAndLargeBodiesAreRefused(t *testing.T) {
 	for name, code := range made {
 		g.Route(name, "app", `const page = "x".repeat(2e6);`+code, nil)
 	}
+	storeOrders(g, 500)
+	g.Route("page", "", `import { listDocuments } from "dgate/state";
+	export const requestHandler = async (ctx) => {
+		const page = await listDocuments({ collection: "orders", limit: Number(ctx.request().query.get("limit")) });
+		return Response.json(page.length);
+	};`, nil)
+	g.Route("count", "", countItems, nil)
 	holdMemory(g, 93)
 
 	// The kernel's buffers take less than this body, so its request does not end.
@@ -120,6 +155,14 @@ func TestPluginHoldsMemoryAndLargeBodiesAreRefused(t *testing.T) {
 	for name := range made {
 		wantStatus(g, bulkRequest{path: "/" + name + "/text/10"}, http.StatusServiceUnavailable)
 	}
+	wantStatus(g, bulkRequest{path: "/page?limit=500"}, http.StatusServiceUnavailable)
+	wantStatus(g, bulkRequest{path: "/page?limit=5"}, http.StatusOK)
+	compressed := bulkRequest{
+		path:   "/count",
+		body:   zstdOf([]byte("[]")),
+		header: http.Header{"Content-Encoding": {"zstd"}},
+	}
+	wantStatus(g, compressed, http.StatusServiceUnavailable) // for the decoder's window
 	wantStatus(g, bulkRequest{path: "/edit/text/10000"}, http.StatusOK)
 	wantStatus(g, bulkRequest{path: "/plain/text/9000000"}, http.StatusOK)
 	for range 2 {
@@ -133,6 +176,7 @@ func TestPluginHoldsMemoryAndLargeBodiesAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantStatus(g, large, http.StatusOK)
+	wantStatus(g, compressed, http.StatusOK)
 }
 
 func TestGrowingModuleVariableIsFreed(t *testing.T) {

@@ -33,7 +33,7 @@ func TestMemoryLoads(t *testing.T) {
 	}
 
 	// The loads run one at a time, because each needs all processors.
-	for _, load := range memoryLoads() {
+	for _, load := range append(memoryLoads(), crowdLoads()...) {
 		for _, mib := range load.sizes() {
 			t.Run(fmt.Sprintf("%s/%dMiB", load.name, mib), func(t *testing.T) {
 				g := startInCgroup(t, parent, mib)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +14,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/gobwas/ws"
+	"github.com/klauspost/compress/zstd"
 )
 
 // sleep stands for a slow peer. It returns early when ctx is done.
@@ -52,20 +56,13 @@ func startBulkUpstream(t testing.TB) string {
 			w.Write(body)
 		}
 	}
-	respondAfter := func(delay time.Duration) http.HandlerFunc {
-		return func(w http.ResponseWriter, r *http.Request) {
-			io.Copy(io.Discard, r.Body)
-			sleep(r.Context(), delay)
-			w.Header().Set("Content-Type", "application/json")
-			fmt.Fprint(w, `{"usage":{"prompt_tokens":1,"completion_tokens":1}}`)
-		}
-	}
 
 	mux := http.NewServeMux()
 	for name, textLength := range map[string]int{"text": 4000, "records": 40} {
 		mux.Handle("/"+name+"/{size}", list(textLength))
 		mux.Handle("/"+name+"/{size}/", list(textLength))
 	}
+	mux.HandleFunc("/feed", serveFeed)
 	mux.Handle("/hang", respondAfter(time.Hour))
 	mux.Handle("/quick", respondAfter(0))
 	mux.Handle("/", respondAfter(3*time.Second))
@@ -74,6 +71,71 @@ func startBulkUpstream(t testing.TB) string {
 	t.Cleanup(server.Close)
 	t.Cleanup(server.CloseClientConnections)
 	return server.URL
+}
+
+// respondAfter returns a handler that reads the body, and responds like an LLM provider after a delay.
+func respondAfter(delay time.Duration) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		sleep(r.Context(), delay)
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"usage":{"prompt_tokens":1,"completion_tokens":1}}`)
+	}
+}
+
+// serveFeed accepts a WebSocket, and sends JSON messages of 60 KB for as long as it can.
+func serveFeed(w http.ResponseWriter, r *http.Request) {
+	conn, _, _, err := ws.UpgradeHTTP(r, w)
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+
+	conn.(*net.TCPConn).SetWriteBuffer(32 << 10)
+	frame := ws.MustCompileFrame(ws.NewTextFrame(jsonList(6e4, 4000)))
+	for err == nil {
+		_, err = conn.Write(frame)
+	}
+}
+
+// startHTTP2Upstream starts an upstream without TLS, and returns its URL.
+func startHTTP2Upstream(t testing.TB, handler http.HandlerFunc) string {
+	server := httptest.NewUnstartedServer(handler)
+	server.Config.Protocols = new(http.Protocols)
+	server.Config.Protocols.SetUnencryptedHTTP2(true)
+	server.Start()
+	t.Cleanup(server.Close)
+	t.Cleanup(server.CloseClientConnections)
+	return "h2c://" + server.Listener.Addr().String()
+}
+
+func serveEndlessly(w http.ResponseWriter, _ *http.Request) {
+	chunk := make([]byte, 32<<10)
+	for err := error(nil); err == nil; {
+		_, err = w.Write(chunk)
+	}
+}
+
+// zstdOf compresses data as a stream, whose frame declares a window of 2 MiB instead of its size.
+func zstdOf(data []byte) []byte {
+	var out bytes.Buffer
+	encoder, _ := zstd.NewWriter(&out, zstd.WithWindowSize(2<<20)) // the option is valid
+	encoder.Write(data[:1])
+	encoder.Flush()
+	encoder.Write(data[1:])
+	encoder.Close()
+	return out.Bytes()
+}
+
+// pacedReader is the body of a client that sends 500 KB in a second.
+type pacedReader struct {
+	ctx  context.Context
+	body io.Reader
+}
+
+func (r pacedReader) Read(p []byte) (int, error) {
+	sleep(r.ctx, 20*time.Millisecond)
+	return r.body.Read(p[:min(len(p), 10_000)])
 }
 
 // newSlowableClient returns a client whose kernel buffers little, so that what it does not read stays in the gateway.
@@ -94,9 +156,11 @@ func newSlowableClient(t testing.TB) *http.Client {
 
 // bulkRequest is a request of a load.
 type bulkRequest struct {
-	path   string
-	body   []byte // JSON to post, or nil for GET
-	stalls bool   // whether the client never reads a successful response
+	path    string
+	header  http.Header
+	body    []byte // JSON to post, or nil for GET
+	isPaced bool   // whether the client sends the body slowly
+	stalls  bool   // whether the client never reads a successful response
 }
 
 // send returns the status of the response, or 0 if there is none or it is incomplete.
@@ -110,6 +174,10 @@ func (b bulkRequest) send(ctx context.Context, client *http.Client, site string)
 		return 0
 	}
 	req.Header.Set("Content-Type", "application/json")
+	maps.Copy(req.Header, b.header)
+	if b.isPaced {
+		req.Body = io.NopCloser(pacedReader{ctx, req.Body})
+	}
 
 	res, err := client.Do(req)
 	if err != nil {
@@ -117,7 +185,7 @@ func (b bulkRequest) send(ctx context.Context, client *http.Client, site string)
 	}
 	defer res.Body.Close()
 
-	if b.stalls && res.StatusCode == http.StatusOK {
+	if b.stalls && res.StatusCode <= http.StatusOK { // or a WebSocket
 		<-ctx.Done()
 		return res.StatusCode
 	}

@@ -93,12 +93,12 @@ func (c windowCase) stall(t *testing.T, g *fixture.Gateway, field string, window
 	return res.Body, sent
 }
 
-// http2Window limits what an upstream can send while the client reads nothing.
+// The node's memory, or http2Window, limits what an upstream can send while the client reads nothing.
 func TestHTTP2Window(t *testing.T) {
 	t.Parallel()
 	const (
-		window        = 512 << 10
-		defaultWindow = 4 << 20
+		defaultWindow = 512 << 10 // of a node with 1 GiB
+		largestWindow = 4 << 20
 		// inTransit has left the window: it is with the client, or in the buffer with which the gateway copies.
 		inTransit = fixture.StallingWindow + 128<<10
 
@@ -119,13 +119,13 @@ func TestHTTP2Window(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := fixture.Start(t, fixture.WithH2C(harness.DefaultCaddyfile))
-			body, sent := tt.stall(t, g, "512KiB", window)
+			g := fixture.Start(t, fixture.WithH2C(fixture.WithLimits("cpu 1s,memory 1GiB")))
+			body, sent := tt.stall(t, g, "", defaultWindow)
 
-			// While a later download fills the default window, the first has the time to send all that it can.
-			tt.stall(t, g, "", defaultWindow)
-			if got := sent.Load(); got > window+inTransit {
-				t.Errorf("the upstream could send %d bytes, want at most %d", got, window+inTransit)
+			// While a later download fills a larger window, the first has the time to send all that it can.
+			tt.stall(t, g, "4MiB", largestWindow)
+			if got := sent.Load(); got > defaultWindow+inTransit {
+				t.Errorf("the upstream could send %d bytes, want at most %d", got, defaultWindow+inTransit)
 			}
 
 			if got, err := io.Copy(io.Discard, body); err != nil || got != downloadSize {

@@ -32,7 +32,7 @@ const (
 // Log messages.
 const (
 	msgShort        = "the node is short of memory; it frees caches and VMs, and may refuse work"
-	msgFreedCaches  = "dropped cached responses to free memory"
+	msgFreedCaches  = "dropped cached responses or rate limit counters to free memory"
 	msgFreedLittle  = "replaced the VMs of modules to free memory"
 	msgFreedMuch    = "replacing the VMs of modules freed much memory; check what their variables keep"
 	msgEnoughMemory = "the node has enough memory again"

@@ -17,6 +17,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
@@ -81,6 +82,8 @@ func (t *transports) Send(r *http.Request, key upstream.TransportKey, a *http1.A
 
 // poolFor returns the pool for key, and creates it on first use.
 func (t *transports) poolFor(key upstream.TransportKey) (*connPool, error) {
+	key.HTTP2Window = cmp.Or(key.HTTP2Window, memory.Process.Window()) // a resized node gets new pools
+
 	t.mu.RLock()
 	pool := t.byKey[key]
 	t.mu.RUnlock()
@@ -112,6 +115,9 @@ func (t *transports) poolFor(key upstream.TransportKey) (*connPool, error) {
 	pool.cancel = cancel
 	t.byKey[key] = pool
 	pool.fallback.Transport.HTTP2 = http2Config
+	if key.HTTP2Window < memory.MaxWindow { // a socket's fixed buffer is often much smaller than what is asked for
+		pool.Window = key.HTTP2Window
+	}
 
 	// A pool is replaced after a while if it dials a host name (key.Named), which must be resolved again, or if it has
 	// a client certificate, which may have been replaced. For gRPC, see pingGRPCAfter. A pool with a connection limit

@@ -114,7 +114,7 @@ func (w *responseRecorder) bodyDigest() string {
 	}
 
 	digest := sha256.New()
-	decoded := fetch.Decode(bytes.NewReader(w.body), codings[0])
+	decoded := fetch.Decode(bytes.NewReader(w.body), nil, codings[0]) // nil: no script reads it
 	if n, err := io.Copy(digest, io.LimitReader(decoded, maxDecodedBody)); err != nil || n == maxDecodedBody {
 		return asSent
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
@@ -33,7 +34,8 @@ type recording struct {
 	request     *http.Request
 	vars        map[string]any
 	requestBody *request.BodyRecorder
-	failedOver  bool // whether a policy has sent the request to several services
+	claim       *memory.Claim // of both bodies
+	failedOver  bool          // whether a policy has sent the request to several services
 	ended       time.Time
 
 	mu           sync.Mutex // the upstream's response may arrive after the request has ended
@@ -57,6 +59,9 @@ func newRecording(r *http.Request, state *request.State, index uint64) *recordin
 		request:     &original,
 		requestBody: request.RecordBody(&r.Body, maxRecordedBody),
 	}
+
+	rec.claim = state.NewClaim(r.Context(), "rehearsal")
+	rec.requestBody.Claim = rec.claim
 
 	if vars, ok := r.Context().Value(caddyhttp.VarsCtxKey).(map[string]any); ok {
 		rec.vars = maps.Clone(vars)
@@ -82,6 +87,7 @@ func (rec *recording) recordResponse(res *http.Response, err error) {
 	copied.Header = res.Header.Clone()
 	rec.response = &copied
 	rec.responseBody = request.RecordBody(&res.Body, maxRecordedBody)
+	rec.responseBody.Claim = rec.claim
 }
 
 // replayRequest returns a copy of the recorded request.

@@ -16,13 +16,20 @@ type proxyProtocolConn interface {
 // Of returns the address of the TCP socket under the wrappers of conn, or else one with port 0. It never reads from
 // the connection, so an accept loop may call it.
 func Of(conn net.Conn) *net.TCPAddr {
+	if socket := Socket(conn); socket != nil {
+		if addr, ok := socket.LocalAddr().(*net.TCPAddr); ok {
+			return addr
+		}
+	}
+	return new(net.TCPAddr)
+}
+
+// Socket returns the TCP socket under the wrappers of conn, or nil.
+func Socket(conn net.Conn) *net.TCPConn {
 	for conn != nil {
 		switch c := conn.(type) {
 		case *net.TCPConn:
-			if addr, ok := c.LocalAddr().(*net.TCPAddr); ok {
-				return addr
-			}
-			return new(net.TCPAddr)
+			return c
 		case interface{ NetConn() net.Conn }: // TLS
 			conn = c.NetConn()
 		case proxyProtocolConn:
@@ -31,7 +38,7 @@ func Of(conn net.Conn) *net.TCPAddr {
 			conn = embeddedConn(conn)
 		}
 	}
-	return new(net.TCPAddr)
+	return nil
 }
 
 // Port returns the port that accepted the connection of a handshake, or -1, which no domain lists.

@@ -6,6 +6,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	hoststate "github.com/dgate-io/caddy-dgate/internal/js/host/state"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -55,33 +56,15 @@ func (d *Data) Document(
 func (d *Data) Documents(
 	ctx context.Context, callerNamespace string, page hoststate.Page,
 ) ([]*resource.Document, error) {
-	collection := collectionKey(page.Namespace, page.Collection)
-	var recs []state.Record
-	err := d.readState(ctx, func(r reader) error {
-		if _, err := d.readAllowedCollection(r, callerNamespace, collection); err != nil {
-			return err
+	// A large page is read twice, because a crowd that waits for memory must hold neither pages nor transactions.
+	recs, size, err := d.readPage(ctx, callerNamespace, page, memory.SmallBody)
+	if err == nil && size > memory.SmallBody {
+		reserveInSteps(page, size)
+		if ctx.Err() != nil { // the call was refused, probably together with many others
+			return nil, context.Cause(ctx)
 		}
-
-		var size int64
-		for rec, err := range r.page(ctx, collection, page) {
-			if err != nil {
-				return err
-			}
-			if len(recs) == page.Limit {
-				return nil
-			}
-			size += int64(len(rec.Data))
-			if size > page.MaxBytes {
-				return resource.Errorf(
-					resource.TooLarge,
-					"the documents are larger than the %d bytes that a script may buffer: use a smaller limit",
-					page.MaxBytes,
-				)
-			}
-			recs = append(recs, rec)
-		}
-		return nil
-	})
+		recs, _, err = d.readPage(ctx, callerNamespace, page, page.MaxBytes)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -92,8 +75,53 @@ func (d *Data) Documents(
 		if err != nil {
 			return nil, err
 		}
+		recs[i] = state.Record{} // or the page would be in memory twice
 	}
 	return docs, nil
+}
+
+// reserveInSteps reserves the memory of a page as that of a body which is arriving. All calls that wait are woken when
+// there is room, so each must ask again, and learn whether the pages of the others have taken it.
+func reserveInSteps(page hoststate.Page, size int64) {
+	for left := size; left > 0 && page.Reserve != nil; left -= memory.SmallBody {
+		page.Reserve(int(min(left, memory.SmallBody)))
+	}
+}
+
+// readPage returns the size of a page's documents, and their records unless that size exceeds maxKept.
+func (d *Data) readPage(
+	ctx context.Context, callerNamespace string, page hoststate.Page, maxKept int64,
+) (recs []state.Record, size int64, err error) {
+	collection := collectionKey(page.Namespace, page.Collection)
+	err = d.readState(ctx, func(r reader) error {
+		if _, err := d.readAllowedCollection(r, callerNamespace, collection); err != nil {
+			return err
+		}
+
+		count := 0
+		for rec, err := range r.page(ctx, collection, page) {
+			if err != nil || count == page.Limit {
+				return err
+			}
+			count++
+
+			size += int64(len(rec.Data))
+			switch {
+			case size > page.MaxBytes:
+				return resource.Errorf(
+					resource.TooLarge,
+					"the documents are larger than the %d bytes that a script may buffer: use a smaller limit",
+					page.MaxBytes,
+				)
+			case size > maxKept:
+				recs = nil
+			default:
+				recs = append(recs, rec)
+			}
+		}
+		return nil
+	})
+	return recs, size, err
 }
 
 // ChangeDocuments implements the host module's store. It applies all changes or none, and returns the resulting

@@ -26,7 +26,7 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 
 	if err != nil && !result.Responded {
 		runner.discardScriptHeaders()
-		statusErr := statusErrorOf(r.Context(), err)
+		statusErr := requestStatusError(r, err)
 		statusErr.AlreadyLogged = runner.logFailures(zapcore.ErrorLevel, msgHookFailed)
 		return result, statusErr
 	}

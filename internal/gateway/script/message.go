@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/web/wsfilter"
 )
@@ -94,6 +95,9 @@ func (rt *Runtime) messageBudget(limits js.Limits) *wsfilter.Budget {
 	heap := int64(min(cmp.Or(limits.Heap, js.DefaultHeap), huge))
 	capacity := max(heap/2, body)
 
-	budget, _ := rt.messageBudgets.LoadOrStore([2]int64{capacity, body}, wsfilter.NewBudget(capacity, body))
+	created := wsfilter.NewBudget(capacity, body)
+	created.IsMemoryScarce = func() bool { return memory.Process.Read().IsScarce() }
+
+	budget, _ := rt.messageBudgets.LoadOrStore([2]int64{capacity, body}, created)
 	return budget.(*wsfilter.Budget)
 }

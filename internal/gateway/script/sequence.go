@@ -198,7 +198,7 @@ func (rn *Runner) handleError(cause error) error {
 		return nil
 	}
 
-	statusErr := statusErrorOf(rn.req.Context(), cause)
+	statusErr := requestStatusError(rn.req, cause)
 	isNotScriptFailure := len(rn.failures) == 0 // the upstream or the gateway has failed
 	if rn.scope.HasStartedResponse() {
 		if isNotScriptFailure {
@@ -226,7 +226,7 @@ func (rn *Runner) handleError(cause error) error {
 	}
 
 	if err != nil && !errors.Is(err, hook.ErrRefused) {
-		statusErr = statusErrorOf(rn.req.Context(), errors.Join(err, cause))
+		statusErr = requestStatusError(rn.req, errors.Join(err, cause))
 	}
 
 	statusErr.AlreadyLogged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)

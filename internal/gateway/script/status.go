@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
@@ -40,6 +41,21 @@ func statusErrorOf(ctx context.Context, err error) *httpmsg.StatusError {
 		return &httpmsg.StatusError{Status: http.StatusRequestEntityTooLarge, Err: err}
 	}
 	return &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: err}
+}
+
+// requestStatusError is [statusErrorOf] for a hook that may have read the body of r. If that needs more memory than the
+// node has, the status is 413.
+func requestStatusError(r *http.Request, err error) *httpmsg.StatusError {
+	_, hasStatus := errors.AsType[*httpmsg.StatusError](err) // as the failure of a responseModifier has
+	if !hasStatus && errors.Is(err, js.ErrBodyOutgrowsNode) && mayHaveLargeBody(r) {
+		return &httpmsg.StatusError{Status: http.StatusRequestEntityTooLarge, Err: err}
+	}
+	return statusErrorOf(r.Context(), err)
+}
+
+// mayHaveLargeBody reports whether the body of r can be larger than [memory.SmallBody] once it is decoded.
+func mayHaveLargeBody(r *http.Request) bool {
+	return r.ContentLength < 0 || r.ContentLength > memory.SmallBody || r.Header.Get("Content-Encoding") != ""
 }
 
 // requestBodyStatus returns the status for an error in reading the request's body.

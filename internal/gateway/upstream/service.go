@@ -70,7 +70,7 @@ type TransportKey struct {
 	SkipVerify bool
 	// HTTP2 speaks HTTP/2 and nothing else; without TLS that is h2c.
 	HTTP2 bool
-	// HTTP2Window is the flow control window for each HTTP/2 response, in bytes; 0 means Go's default.
+	// HTTP2Window is the flow control window for each HTTP/2 response, in bytes; 0 means the node's default.
 	HTTP2Window int
 	// ConnectTimeout bounds dialling; 0 means the proxy's default.
 	ConnectTimeout time.Duration

@@ -3,11 +3,7 @@ package upstream
 import (
 	"errors"
 	"io"
-	"sync"
 )
-
-// tunnelBuffers holds the large buffers of tunnels.
-var tunnelBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }} //nolint:gochecknoglobals // a pool
 
 // copyWithSmallBuffer copies from a reader that cannot be polled, such as a TLS connection. It waits with a small
 // buffer, and borrows a large one while there is more to read.
@@ -17,9 +13,9 @@ func copyWithSmallBuffer(to io.Writer, from io.Reader) error {
 	for {
 		var err error
 		if lastReadWasFull {
-			large := tunnelBuffers.Get().(*[32 << 10]byte)
-			lastReadWasFull, err = copyOneRead(to, from, large[:])
-			tunnelBuffers.Put(large)
+			large := tunnelBuffers.get()
+			lastReadWasFull, err = copyOneRead(to, from, *large)
+			tunnelBuffers.put(large)
 		} else {
 			lastReadWasFull, err = copyOneRead(to, from, small)
 		}

@@ -30,9 +30,9 @@ func copyUntilEOF(to io.Writer, from io.Reader) error {
 		}
 
 		if r.n > 0 {
-			_, err = to.Write(r.buf[:r.n])
+			_, err = to.Write((*r.buf)[:r.n])
 		}
-		tunnelBuffers.Put(r.buf)
+		tunnelBuffers.put(r.buf)
 
 		err = errors.Join(r.err, err)
 		if err != nil || r.n == 0 { // a read of 0 bytes is EOF
@@ -43,7 +43,7 @@ func copyUntilEOF(to io.Writer, from io.Reader) error {
 
 // rawReader makes non-blocking reads from a file descriptor, and holds the result of the last.
 type rawReader struct {
-	buf *[32 << 10]byte
+	buf *[]byte
 	n   int
 	err error
 }
@@ -51,14 +51,14 @@ type rawReader struct {
 // read is the callback for [syscall.RawConn.Read]. If there is no data yet, it gives the buffer back and returns false,
 // and is called again when there is. After it returns true, the caller must put r.buf back.
 func (r *rawReader) read(fd uintptr) bool {
-	r.buf = tunnelBuffers.Get().(*[32 << 10]byte)
+	r.buf = tunnelBuffers.get()
 	for {
-		r.n, r.err = syscall.Read(int(fd), r.buf[:])
+		r.n, r.err = syscall.Read(int(fd), *r.buf)
 		switch {
 		case errors.Is(r.err, syscall.EINTR):
 			continue
 		case errors.Is(r.err, syscall.EAGAIN):
-			tunnelBuffers.Put(r.buf)
+			tunnelBuffers.put(r.buf)
 			return false
 		}
 

@@ -114,6 +114,11 @@ func (c *Claim) Release() {
 	}
 }
 
+// Sibling returns a new claim of the same request, which can be released by itself.
+func (c *Claim) Sibling() *Claim {
+	return &Claim{Signal: c.Signal, Owner: c.Owner, Request: c.request(), Lifetime: c.Lifetime, Began: c.Began}
+}
+
 // request returns the value that identifies the claim's request.
 func (c *Claim) request() any {
 	if c.Request == nil {

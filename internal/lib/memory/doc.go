@@ -10,9 +10,11 @@
 // The files are:
 //
 //   - reading.go: the thresholds
+//   - size.go: how much memory the process has; follow.go: deriving the limit from that
 //   - signal.go: the limit, and the goroutine that collects garbage for those who wait
 //   - shed.go: freeing caches and VMs
 //   - report.go: telling the operator
 //   - claim.go and admission.go: which large bodies may grow; body.go: reading them
+//   - window.go: how much a slow client may hold
 //   - company.go: whether a request has the node to itself
 package memory

@@ -24,6 +24,7 @@ func (l Level) String() string {
 
 // These are percentages of the limit.
 const (
+	scarcePercent    = 66
 	shortPercent     = 85
 	criticalPercent  = 92
 	allowancePercent = 5
@@ -113,6 +114,10 @@ func (r Reading) IsShort() bool { return r.Used > r.percent(shortPercent) }
 func (r Reading) HasRoom() bool {
 	return r.WithGarbage <= r.percent(shortPercent) && r.Level() == Enough
 }
+
+// IsScarce reports whether open connections should make do with small buffers. That begins well before a shortage,
+// because they cannot be refused, and thousands of them need the rest even so.
+func (r Reading) IsScarce() bool { return r.WithGarbage > r.percent(scarcePercent) }
 
 // Allowance is how much new work may take without room. It keeps a node useful whose tables fill most of its memory.
 func (r Reading) Allowance() uint64 { return r.percent(allowancePercent) }

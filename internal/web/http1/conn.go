@@ -12,7 +12,10 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/textproto"
+	"syscall"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/web/tcpbuf"
 )
 
 // conn is a connection to an upstream. One request uses it at a time.
@@ -20,10 +23,12 @@ type conn struct {
 	transport *Transport
 	host      string // as in the URL
 	netConn   net.Conn
-	tls       *tls.Conn // the same as netConn if that uses TLS, and otherwise nil
+	socket    syscall.Conn // the one under netConn, or nil
+	tls       *tls.Conn    // the same as netConn if that uses TLS, and otherwise nil
 	state     *tls.ConnectionState
-	watch     watch     // checks whether the upstream has closed the idle connection
-	pool      *idlePool // holds the connection while it is idle
+	receiver  tcpbuf.Receiver // the mutex of the current responseBody guards it
+	watch     watch           // checks whether the upstream has closed the idle connection
+	pool      *idlePool       // holds the connection while it is idle
 
 	fields []field // of the last request, sorted, without values
 
@@ -36,6 +41,8 @@ type conn struct {
 
 func newConn(t *Transport, host string, nc net.Conn) *conn {
 	c := &conn{transport: t, host: host, netConn: nc}
+	c.socket, _ = nc.(syscall.Conn)
+	tcpbuf.LimitUnsent(c.socket)
 	c.watch.init(nc)
 	return c
 }

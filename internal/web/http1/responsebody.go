@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/tcpbuf"
 )
 
 // responseBody is the body of a response. Once it has been read to its end, another request may use the connection.
@@ -24,6 +25,7 @@ type responseBody struct {
 	keepAlive         bool            // the response allows reusing the connection
 	unknownLength     bool
 	upload            *upload // nil if the request was sent in one write
+	readSinceLimit    int     // bytes since the last call of limitWindow
 
 	mu  sync.Mutex
 	err error // how the body has ended, or nil
@@ -47,7 +49,24 @@ func (b *responseBody) Read(p []byte) (int, error) {
 			yieldToFlusher()
 		}
 	}
+
+	b.readSinceLimit += n
+	if b.readSinceLimit >= tcpbuf.Step {
+		b.readSinceLimit = 0
+		b.limitWindow()
+	}
 	return n, err
+}
+
+// limitWindow bounds what the upstream can send while nobody reads the body.
+func (b *responseBody) limitWindow() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	// Once the body has ended, the connection may belong to another request.
+	if window := b.conn.transport.Window; window > 0 && b.err == nil {
+		b.conn.receiver.Limit(b.conn.socket, window)
+	}
 }
 
 // yieldToFlusher lets other goroutines run, as net/http does at the end of a response. If the length is unknown,
@@ -83,6 +102,7 @@ func (b *responseBody) finish(err error) error {
 	b.err = err
 
 	c := b.conn
+	c.receiver.EndResponse()
 	stoppedBeforeCancel := b.stopCloseOnCancel()
 	complete := err == io.EOF && stoppedBeforeCancel //nolint:errorlint // readers return it unwrapped
 	if !complete || !b.leavesReusable(c) {

@@ -7,14 +7,21 @@ import (
 	"time"
 )
 
+// recheckInterval is how often a waiting message looks whether the budget has grown.
+const recheckInterval = time.Second
+
 // Budget is the memory that the large messages of many connections share.
 //
 // The size of a fragmented message is unknown until its last frame, so it normally reserves bytes as they arrive.
 // These partial reservations may use only a part of the budget. Beyond that, a message waits for all that it can still
 // need. It then never waits again, so unfinished messages cannot deadlock.
 type Budget struct {
-	capacity   int64
-	maxPartial int64
+	// IsMemoryScarce, if it is set, tells whether the budget shrinks, and smaller messages need a reservation too.
+	IsMemoryScarce func() bool
+
+	capacity       int64
+	scarceCapacity int64 // replaces capacity while memory is scarce
+	maxPartial     int64
 
 	mu          sync.Mutex
 	used        int64
@@ -27,10 +34,29 @@ type Budget struct {
 // NewBudget returns a budget of capacity bytes, for messages of up to maxMessage bytes.
 func NewBudget(capacity, maxMessage int64) *Budget {
 	return &Budget{
-		capacity:   capacity,
-		maxPartial: min(capacity/2, capacity-2*maxMessage),
-		holders:    map[*reservation]struct{}{},
+		capacity:       capacity,
+		scarceCapacity: min(capacity, max(capacity/8, 2*maxMessage)),
+		maxPartial:     min(capacity/2, capacity-2*maxMessage),
+		holders:        map[*reservation]struct{}{},
 	}
+}
+
+func (b *Budget) isScarce() bool { return b.IsMemoryScarce != nil && b.IsMemoryScarce() }
+
+// currentCapacity returns how much may be reserved now.
+func (b *Budget) currentCapacity() int64 {
+	if b.isScarce() {
+		return b.scarceCapacity
+	}
+	return b.capacity
+}
+
+// freeBytesFor returns how much of a message of some size needs no reservation now.
+func (b *Budget) freeBytesFor(size int64) int64 {
+	if size > scarceFreeBytes && b.isScarce() {
+		return scarceFreeBytes
+	}
+	return freeBytes
 }
 
 // costOf returns what a message reserves until it has been handled: room for itself, and for an edited copy.
@@ -39,7 +65,7 @@ func (b *Budget) costOf(size int64) int64 { return 2 * min(size, b.capacity/2) }
 func (b *Budget) hasRoomFor(size int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.used+b.costOf(size) <= b.capacity
+	return b.used+b.costOf(size) <= b.currentCapacity()
 }
 
 // chargeCopy counts a copy of a message until release is called. It does not wait, because the copy exists already.
@@ -105,7 +131,7 @@ func (r *reservation) tryGrow(size int64) bool {
 	if missing <= 0 {
 		return true
 	}
-	if b.partial+missing > b.maxPartial || b.used+missing > b.capacity {
+	if b.partial+missing > b.maxPartial || b.used+missing > b.currentCapacity() {
 		return false
 	}
 
@@ -121,7 +147,7 @@ func (r *reservation) await(size int64, stop <-chan struct{}) bool {
 	w := &waiter{reservation: r, size: size, granted: make(chan struct{})}
 	b.mu.Lock()
 	w.place = b.waiters.PushBack(w)
-	b.grantIfFits(w)
+	b.grantIfFits(w, b.currentCapacity())
 	b.mu.Unlock()
 
 	// The readers of a broadcast stall a little later than its other messages begin to wait. Without some overtime,
@@ -130,10 +156,17 @@ func (r *reservation) await(size int64, stop <-chan struct{}) bool {
 	timer := time.NewTimer(r.timeout)
 	defer timer.Stop()
 
+	// Nothing announces that memory is no longer scarce.
+	recheck := time.NewTicker(recheckInterval)
+	defer recheck.Stop()
+
 	for {
 		select {
 		case <-w.granted:
 			return true
+		case <-recheck.C:
+			b.grantIfStillWaiting(w)
+			continue
 		case <-stop:
 			return b.stopWaiting(w)
 		case <-timer.C:
@@ -180,12 +213,16 @@ func (b *Budget) resize(r *reservation, size int64, isPartial bool) {
 	}
 }
 
-// shortfall returns how many more bytes must be free for w. b.mu must be held.
-func (b *Budget) shortfall(w *waiter) int64 { return b.used + w.size - w.reservation.size - b.capacity }
+// shortfall returns how many more bytes must be free for w, given the current capacity. b.mu must be held.
+func (b *Budget) shortfall(w *waiter, capacity int64) int64 {
+	// Unfinished messages may have filled a budget that has shrunk since, and must not wait for each other.
+	capacity = min(capacity+b.partial, b.capacity)
+	return b.used + w.size - w.reservation.size - capacity
+}
 
 // grantIfFits ends the wait of w if there is room. b.mu must be held.
-func (b *Budget) grantIfFits(w *waiter) {
-	if b.shortfall(w) > 0 {
+func (b *Budget) grantIfFits(w *waiter, capacity int64) {
+	if b.shortfall(w, capacity) > 0 {
 		return
 	}
 
@@ -196,12 +233,25 @@ func (b *Budget) grantIfFits(w *waiter) {
 	close(w.granted)
 }
 
+func (b *Budget) grantIfStillWaiting(w *waiter) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if w.place != nil {
+		b.grantIfFits(w, b.currentCapacity())
+	}
+}
+
 // grantAllThatFit serves the oldest waiters first, but one that is too large holds up no other. b.mu must be held.
 func (b *Budget) grantAllThatFit() {
+	if b.waiters.Len() == 0 {
+		return
+	}
+
+	capacity := b.currentCapacity()
 	for place := b.waiters.Front(); place != nil; {
 		w := place.Value.(*waiter)
 		place = place.Next()
-		b.grantIfFits(w)
+		b.grantIfFits(w, capacity)
 	}
 }
 
@@ -226,14 +276,15 @@ func (b *Budget) reclaimFor(w *waiter, end time.Time) (expectsRoom bool) {
 	}
 
 	now := time.Now()
-	if b.stalledBytes(now) < b.shortfall(w) {
+	capacity := b.currentCapacity()
+	if b.stalledBytes(now) < b.shortfall(w, capacity) {
 		// What others have just reclaimed is passed on when their messages have been written.
 		hasJustReclaimed := now.Sub(b.lastReclaim) < w.reservation.timeout/2
-		return hasJustReclaimed || b.stalledBytes(end) >= b.shortfall(w)
+		return hasJustReclaimed || b.stalledBytes(end) >= b.shortfall(w, capacity)
 	}
 
 	for r := range b.holders {
-		if b.shortfall(w) > 0 && r.isStalledAt(now) {
+		if b.shortfall(w, capacity) > 0 && r.isStalledAt(now) {
 			const isPartial = false
 			b.resize(r, 0, isPartial)
 			go r.evict() // it may block on the stalled connection
@@ -241,7 +292,7 @@ func (b *Budget) reclaimFor(w *waiter, end time.Time) (expectsRoom bool) {
 	}
 	b.lastReclaim = now
 
-	b.grantIfFits(w)
+	b.grantIfFits(w, capacity)
 	b.grantAllThatFit()
 	return true
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -214,5 +215,31 @@ func TestEndInterruptsTheWaitForMemory(t *testing.T) {
 		if _, _, waiters := usageOf(budget); code != ws.StatusAbnormalClosure || waiters != 0 {
 			t.Errorf("got close code %d and %d waiters, want 1006 and none", code, waiters)
 		}
+	})
+}
+
+// Messages that are free otherwise then wait for each other, and all arrive.
+func TestBudgetShrinksWhileMemoryIsScarce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		budget := NewBudget(64*freeBytes, 4*freeBytes)
+		budget.IsMemoryScarce = func() bool { return true }
+
+		text := strings.Repeat("a", freeBytes)
+		var subscribers sync.WaitGroup
+		for range 30 {
+			s := subscribe(t, budget, 1, upstreamFrame(ws.OpText, true, text))
+			subscribers.Go(func() {
+				time.Sleep(time.Second)
+				if got, code := s.receive(); got != text {
+					t.Errorf("a reader got %d bytes and close code %d, want the message", len(got), code)
+				}
+			})
+		}
+
+		time.Sleep(time.Second / 2)
+		if used, _, waiters := usageOf(budget); used > budget.capacity/8 || waiters == 0 {
+			t.Errorf("%d bytes are reserved and %d wait, want at most %d, and some", used, waiters, budget.capacity/8)
+		}
+		subscribers.Wait()
 	})
 }

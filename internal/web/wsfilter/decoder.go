@@ -30,6 +30,7 @@ type decoder struct {
 	size    int64 // according to the headers so far
 	timeout *time.Timer
 
+	free       int64        // how much of the message needs no reservation
 	reserved   *reservation // nil for a small message
 	isBorrowed bool         // reserved belongs to another filter; see Lane
 

@@ -6,9 +6,13 @@ import (
 	"sync/atomic"
 )
 
-// freeBytes is the largest message that needs no reservation. Once a larger one is being written, that much of it is
-// free too.
-const freeBytes = 64 << 10
+const (
+	// freeBytes is the largest message that needs no reservation. Once a larger one is being written, that much of it
+	// is free too.
+	freeBytes = 64 << 10
+	// scarceFreeBytes replaces freeBytes while memory is scarce. Thousands of connections can each hold that much.
+	scarceFreeBytes = 4 << 10
+)
 
 // Why the filter closes a connection with 1013.
 var (
@@ -32,12 +36,15 @@ type Lane struct {
 // reserve makes room for size bytes of the current message, and may wait for that. If there is none, it closes the
 // connection, and returns false.
 func (d *decoder) reserve(size int64) bool {
+	if d.reserved == nil {
+		d.free = d.rules.Budget.freeBytesFor(d.size)
+	}
 	if !d.needsReservation(size) {
 		return true
 	}
 
 	budget := d.rules.Budget
-	if d.size-freeBytes > budget.capacity {
+	if d.size-d.free > budget.capacity {
 		d.rejectForOverload(errTooLarge)
 		return false
 	}
@@ -74,10 +81,10 @@ func (d *decoder) reserve(size int64) bool {
 // needsReservation reports whether the current message needs one when size bytes of it have arrived. A header alone
 // normally reserves nothing. But if the message will have to wait, it does so before it buffers anything.
 func (d *decoder) needsReservation(size int64) bool {
-	if size > freeBytes || d.reserved != nil {
+	if size > d.free || d.reserved != nil {
 		return true
 	}
-	return d.size > freeBytes && !d.rules.Budget.hasRoomFor(d.size)
+	return d.size > d.free && !d.rules.Budget.hasRoomFor(d.size)
 }
 
 // handle passes a complete message to the handler, and returns the memory that it no longer needs.
@@ -94,11 +101,11 @@ func (d *decoder) handle(message Message) Verdict {
 	d.reserved.noteProgress()
 
 	// This precedes the settling, or a waiting message would get the room that was reserved for the copy.
-	if verdict.AfterUse != nil && size > freeBytes {
+	if verdict.AfterUse != nil && size > d.free {
 		verdict.AfterUse(d.rules.Budget.chargeCopy(size))
 	}
 	if isOwner {
-		d.reserved.settle(size - freeBytes)
+		d.reserved.settle(max(size-d.free, 0))
 	}
 	return verdict
 }

@@ -13,10 +13,15 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
 // maxWindow is the maximum zstd window size, as recommended for HTTP by RFC 8878.
 const maxWindow = 8 << 20
+
+// maxCodings bounds the decoders of one body, each of which takes memory. Senders use one, or two by mistake.
+const maxCodings = 3
 
 // codings maps the supported content codings to their decoders.
 var codings = map[string]func(io.Reader) (io.Reader, error){
@@ -61,6 +66,9 @@ func ParseContentCodings(encodings []string) ([]string, error) {
 			if codings[name] != nil {
 				list = append(list, name)
 			}
+			if len(list) > maxCodings {
+				return nil, fmt.Errorf("its content-encoding has more than %d codings, %w", maxCodings, ErrCoding)
+			}
 		}
 	}
 
@@ -69,36 +77,82 @@ func ParseContentCodings(encodings []string) ([]string, error) {
 }
 
 // Decode returns a reader that decompresses r. list holds the content codings in the order returned by
-// [ParseContentCodings].
-func Decode(r io.Reader, list ...string) io.Reader {
+// [ParseContentCodings]. The decoders borrow their memory from bodies, which may be nil.
+func Decode(r io.Reader, bodies *js.Bodies, list ...string) io.Reader {
 	for _, name := range list {
-		r = &lazyDecoder{from: r, coding: name}
+		r = &lazyDecoder{from: r, coding: name, bodies: bodies}
 	}
 	return r
 }
 
 // lazyDecoder is a reader that undoes one content coding.
 type lazyDecoder struct {
-	from, decoder io.Reader
-	coding        string
+	from   io.Reader
+	coding string
+	bodies *js.Bodies
+
+	decoder       io.Reader // nil before the first read, and after the last
+	releaseWindow func()    // nil unless a window is borrowed
+	err           error     // what has ended the reading
 }
 
 // Read implements io.Reader. It creates the decoder lazily, because a decoder starts reading as soon as it is
 // created.
-func (d *lazyDecoder) Read(p []byte) (int, error) {
-	if d.decoder == nil {
-		decoder, err := codings[d.coding](d.from)
-		if err != nil {
-			return 0, d.wrap(err)
-		}
-		d.decoder = decoder
+func (d *lazyDecoder) Read(p []byte) (n int, err error) {
+	if d.err != nil {
+		return 0, d.err
 	}
-	n, err := d.decoder.Read(p)
-	return n, d.wrap(err)
+
+	if d.decoder == nil {
+		err = d.start()
+	}
+	if err == nil {
+		n, err = d.decoder.Read(p)
+	}
+	if err != nil {
+		d.end(err)
+	}
+	return n, d.err
+}
+
+// start creates the decoder.
+func (d *lazyDecoder) start() (err error) {
+	from := d.from
+	if d.coding == "zstd" { // the other codings need 32 KiB
+		from = windowBorrower{d}
+	}
+	d.decoder, err = codings[d.coding](from)
+	return err
+}
+
+// windowBorrower is the input of a zstd decoder. Any of its bytes can begin a frame with the largest window, which the
+// decoder then allocates. So the window is borrowed as they arrive.
+type windowBorrower struct{ *lazyDecoder }
+
+// Read implements io.Reader.
+func (w windowBorrower) Read(p []byte) (int, error) {
+	n, err := w.from.Read(p)
+	if n > 0 && w.releaseWindow == nil {
+		var refusal error
+		w.releaseWindow, refusal = w.bodies.Borrow(maxWindow)
+		if refusal != nil {
+			return 0, refusal
+		}
+	}
+	return n, err
+}
+
+// end lets go of the decoder's memory, which the body's owner may otherwise keep until its request ends.
+func (d *lazyDecoder) end(cause error) {
+	d.err = d.wrap(cause)
+	d.decoder = nil
+	if d.releaseWindow != nil {
+		d.releaseWindow()
+	}
 }
 
 func (d *lazyDecoder) wrap(err error) error {
-	if err == nil || err == io.EOF { //nolint:errorlint // readers return io.EOF unwrapped
+	if err == io.EOF { //nolint:errorlint // readers return io.EOF unwrapped
 		return err
 	}
 	return fmt.Errorf("decode %s: %w", d.coding, err)
@@ -107,7 +161,7 @@ func (d *lazyDecoder) wrap(err error) error {
 // decodedSource returns the decompressed body of a fetched response. net/http decodes only gzip, and only if it
 // requested gzip itself, so the other cases are handled here. Partial content and bodies with an unsupported coding are
 // left encoded and keep their Content-Encoding header.
-func decodedSource(x *exchange) *source {
+func decodedSource(vm *js.VM, x *exchange) *source {
 	resp := x.resp
 	s := &source{r: resp.Body, size: resp.ContentLength, exchange: x}
 
@@ -117,7 +171,7 @@ func decodedSource(x *exchange) *source {
 	s.stillEncoded = err != nil
 
 	if len(list) > 0 && hasWholeBody {
-		s.r = Decode(s.r, list...)
+		s.r = Decode(s.r, vm.Bodies(), list...)
 		s.size = -1 // unknown
 		delete(resp.Header, "Content-Encoding")
 		delete(resp.Header, "Content-Length")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // rules pairs a Client's Options with the transport that is used while they are in effect. Addresses are checked only
@@ -32,11 +33,24 @@ func (c *Client) newRules(opts Options) *rules {
 		TLSHandshakeTimeout:    10 * time.Second,
 		ExpectContinueTimeout:  time.Second,
 		MaxResponseHeaderBytes: maxHeader,
+		HTTP2:                  &http.HTTP2Config{MaxReceiveBufferPerStream: memory.Process.Window()},
 	}}
 	if opts.FakeNetwork != nil {
 		DialThrough(r.transport, opts.FakeNetwork)
 	}
 	return r
+}
+
+// currentRules returns the rules for a request. It first replaces a transport that was made for another size of node.
+func (c *Client) currentRules() *rules {
+	old := c.rules.Load()
+	if old.transport.HTTP2.MaxReceiveBufferPerStream == memory.Process.Window() {
+		return old
+	}
+
+	c.rules.CompareAndSwap(old, c.newRules(old.Options)) // unless they have just been replaced
+	old.transport.CloseIdleConnections()
+	return c.rules.Load()
 }
 
 // DialThrough makes t dial only through n.
@@ -73,7 +87,7 @@ func (t currentTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if out, ok := r.Context().Value(outgoingKey{}).(outgoing); ok { // the script knows the client's Host; see Origin
 		return t.c.roundTripFrom(out, r)
 	}
-	return t.c.rules.Load().transport.RoundTrip(r)
+	return t.c.currentRules().transport.RoundTrip(r)
 }
 
 // dialer returns a dialer that checks each address with [Client.Allowed]. The check runs after DNS resolution, so

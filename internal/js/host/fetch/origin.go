@@ -160,7 +160,7 @@ func (out outgoing) warnIfLoopsToGateway(vm *js.VM, u *url.URL) {
 func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTripper, mayLoop bool, _ error) {
 	ctx := r.Context()
 	u := r.URL
-	rules := c.rules.Load()
+	rules := c.currentRules()
 
 	isFirst := r.Response == nil // not a redirect
 	if out.toService && (isFirst || out.isRouteAddress(ctx, u)) {

@@ -94,7 +94,7 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 		// Keep the connection open, because the hook may return this Response to its client.
 	case resp.Body != http.NoBody && !slices.Contains(nullBodyStatuses, r.status):
 		// The status is checked too, because a response from a service wraps even an empty body.
-		r.body = &body{goReader: decodedSource(x)}
+		r.body = &body{goReader: decodedSource(c.vm, x)}
 		js.BufferIfUnreadAtEnd(c.vm, r.body.goReader)
 	default:
 		x.end() // there is no body to read, so release the connection

@@ -113,6 +113,8 @@ func (p properties) firstPage() Page {
 
 // readPage returns the documents of a page as an array.
 func (m module) readPage(a *arguments, page Page) goja.Value {
+	page.Reserve = a.vm.Bodies().Reserve
+
 	var docs []*resource.Document
 	a.readFromStore(func(ctx context.Context) (err error) {
 		docs, err = m.store.Documents(ctx, a.namespace, page)

@@ -42,6 +42,9 @@ type Page struct {
 	Offset, Limit int
 	// MaxBytes limits the total size of the returned documents' data. Exceeding it is an error.
 	MaxBytes int64
+	// Reserve, if it is set, is called with the parts of a large page's size before that is kept in memory.
+	// It may wait, and cancels the context if there is no memory.
+	Reserve func(size int)
 }
 
 // Change describes a write to one document.
