@@ -237,8 +237,9 @@ func TestBudgetShrinksWhileMemoryIsScarce(t *testing.T) {
 		}
 
 		time.Sleep(time.Second / 2)
-		if used, _, waiters := usageOf(budget); used > budget.capacity/8 || waiters == 0 {
-			t.Errorf("%d bytes are reserved and %d wait, want at most %d, and some", used, waiters, budget.capacity/8)
+		most := 2 * budget.scarceCapacity // messages that were unfinished at the time came on top of it
+		if used, _, waiters := usageOf(budget); used > most || waiters == 0 {
+			t.Errorf("%d bytes are reserved and %d wait, want at most %d, and some", used, waiters, most)
 		}
 		subscribers.Wait()
 	})
