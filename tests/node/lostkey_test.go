@@ -93,7 +93,9 @@ func TestRestoreDropsUnreadable(t *testing.T) {
 	restore := "dgate-cli restore --drop-unreadable --keep-instances --yes " + backup
 	old.WantText("the restore with the key", mustRunLine(t, old.Caddy, restore), "nothing in the backup is unreadable")
 
+	// A certificate that is being issued during the restore would be stored after it, under the replaced CA.
 	g := fixture.Start(t, caddyfile)
+	awaitCertificate(t, g.Caddy, "internal.test", rootCertificate(t, g.Caddy))
 	g.WantText("the restore without it", mustRunLine(t, g.Caddy, restore), "dropped secret default/users")
 
 	answer := g.Do(harness.Request{URL: g.Site + "/private"})
