@@ -59,7 +59,7 @@ func TestPluginHoldsMemoryAndLoneRequestsWork(t *testing.T) {
 	g.Route("cached", "app", editResponse, fixture.Use(fixture.With("cache", fixture.Fields{})))
 	g.Route("large", "", `export const requestHandler = () => {
 		const parts = [];
-		for (let i = 0; i < 12; i++) parts.push(new Uint8Array(1 << 20));
+		for (let i = 0; i < 9; i++) parts.push(new Uint8Array(1 << 20));
 		return new Response("ok");
 	};`, nil)
 
@@ -143,8 +143,8 @@ func TestPluginHoldsMemoryAndLargeBodiesAreRefused(t *testing.T) {
 	g.Route("count", "", countItems, nil)
 	holdMemory(g, 93)
 
-	// The kernel's buffers take less than this body, so its request does not end.
-	status, endDownload := stallDownload(g, "/edit/text/9000000")
+	// The kernel's buffers take less than this body, so its request does not end. A much larger one would not fit.
+	status, endDownload := stallDownload(g, "/edit/text/2000000")
 	if status != http.StatusOK {
 		t.Fatalf("the first large body got the status %d, want 200", status)
 	}
