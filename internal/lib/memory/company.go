@@ -20,7 +20,7 @@ type Mark uint64
 func (s *Signal) Mark() Mark { return Mark(s.requests.Load()) }
 
 // IsAloneSince reports whether the request that has taken a mark has been the only one since. Stopping such a request
-// early would protect nobody, and would break a node that needs most of its memory for one request at a time.
+// early would protect no other, and would break a node that needs most of its memory for one request at a time.
 func (s *Signal) IsAloneSince(m Mark) bool {
 	wasAlone := m&inProgressMask <= 1
 	return wasAlone && s.Mark()/oneBegun == m/oneBegun

@@ -58,7 +58,7 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// limitWindow bounds what the upstream can send while nobody reads the body.
+// limitWindow bounds what the upstream can send while the body is not being read.
 func (b *responseBody) limitWindow() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

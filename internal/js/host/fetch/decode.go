@@ -20,7 +20,7 @@ import (
 // maxWindow is the maximum zstd window size, as recommended for HTTP by RFC 8878.
 const maxWindow = 8 << 20
 
-// maxCodings bounds the decoders of one body, each of which takes memory. Senders use one, or two by mistake.
+// maxCodings bounds the decoders of one body, each of which takes memory. Senders normally use one.
 const maxCodings = 3
 
 // codings maps the supported content codings to their decoders.
