@@ -93,7 +93,8 @@ func TestSlowRequestsGiveWay(t *testing.T) {
 			if _, err := io.WriteString(conn, request); err != nil {
 				t.Fatal(err)
 			}
-			if err := g.AwaitLog("holding /" + name); err != nil {
+			// The quote keeps "kept" from matching the entry of "kept-step".
+			if err := g.AwaitLog("holding /" + name + `"`); err != nil {
 				t.Fatal(err)
 			}
 
