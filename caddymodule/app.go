@@ -143,7 +143,7 @@ type App struct {
 	background     sync.WaitGroup
 	stopBackground context.CancelFunc // cancels the background work; nil if there is none
 
-	limitedServers []*caddyhttp.Server // see limitSendBuffers
+	limitedServers []*caddyhttp.Server // see limitSlowClients
 }
 
 // The values of App.Storage.
@@ -399,7 +399,7 @@ func (a *App) Cleanup() error {
 // PrepareServer implements [handlers.App].
 func (a *App) PrepareServer(ctx caddy.Context) {
 	a.config.Certs.PrepareServer(ctx)
-	a.limitSendBuffers(ctx)
+	a.limitSlowClients(ctx)
 
 	h, ok := ctx.Module().(*handlers.Gateway)
 	if !ok {

@@ -36,12 +36,6 @@ func crowdLoads() []memoryLoad {
 	compressed := bulkRequest{
 		path: "/load/count", body: zstdOf(jsonList(4e5, 4000)), header: http.Header{"Content-Encoding": {"zstd"}},
 	}
-	handshake := http.Header{
-		"Connection":            {"Upgrade"},
-		"Upgrade":               {"websocket"},
-		"Sec-Websocket-Version": {"13"},
-		"Sec-Websocket-Key":     {"c2l4dGVlbiBieXRlcyBvaw=="},
-	}
 
 	return []memoryLoad{
 		{
@@ -71,8 +65,8 @@ func crowdLoads() []memoryLoad {
 		},
 		{
 			name: "slow clients of WebSocket hooks", clients: 3500, onlyMiB: 512,
-			request:  repeating(bulkRequest{path: "/load/feed", header: handshake, stalls: true}),
-			failures: []int{http.StatusSwitchingProtocols},
+			request:  repeating(bulkRequest{path: "/load/feed", header: webSocketHandshake(), stalls: true}),
+			failures: []int{http.StatusSwitchingProtocols, http.StatusServiceUnavailable, 0},
 			setUp: func(g *fixture.Gateway) {
 				g.Module("edit-messages", editMessages)
 				withStep("websocket", fixture.Fields{"module": "edit-messages"})(g)
@@ -81,18 +75,12 @@ func crowdLoads() []memoryLoad {
 		{
 			name: "slow clients of an HTTP2 upstream", clients: 800, onlyMiB: 512,
 			request: repeating(bulkRequest{path: "/load/file", stalls: true}),
-			setUp: func(g *fixture.Gateway) {
-				g.Service("files", nil, startHTTP2Upstream(g.T, serveEndlessly))
-				g.Route("load", "files", "", nil)
-			},
+			setUp:   withUpstream(startHTTP2Upstream, serveEndlessly),
 		},
 		{
 			name: "uploads to a slow HTTP2 upstream", clients: 300, onlyMiB: 512,
 			request: posting("/load/file", jsonList(2e6, 4000)),
-			setUp: func(g *fixture.Gateway) {
-				g.Service("files", nil, startHTTP2Upstream(g.T, respondAfter(5*time.Second)))
-				g.Route("load", "files", "", nil)
-			},
+			setUp:   withUpstream(startHTTP2Upstream, respondAfter(5*time.Second)),
 		},
 		{
 			name: "rate limit counters", clients: 4, onlyMiB: 512,

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,6 +26,14 @@ const (
 	recoveryTime = 10 * time.Second
 )
 
+// tlsSite is for clients of HTTP/2.
+const tlsSite = `
+https://127.0.0.1:{$HTTPS_PORT} {
+	tls internal
+	dgate
+}
+`
+
 // TestMemoryLoads runs a node with default settings in a cgroup, where the kernel kills it if it takes too much.
 func TestMemoryLoads(t *testing.T) {
 	parent := os.Getenv("DGATE_CGROUP")
@@ -33,7 +42,7 @@ func TestMemoryLoads(t *testing.T) {
 	}
 
 	// The loads run one at a time, because each needs all processors.
-	for _, load := range append(memoryLoads(), crowdLoads()...) {
+	for _, load := range slices.Concat(memoryLoads(), crowdLoads(), stallLoads()) {
 		for _, mib := range load.sizes() {
 			t.Run(fmt.Sprintf("%s/%dMiB", load.name, mib), func(t *testing.T) {
 				g := startInCgroup(t, parent, mib)
@@ -57,12 +66,13 @@ func startInCgroup(t *testing.T, parent string, mib int) *fixture.Gateway {
 		}
 	})
 	limitCgroup(t, cgroup, mib)
+	watchSockets(t, cgroup, mib)
 
 	caddy, err := exec.LookPath("caddy")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := harness.New(t, harness.Replace(harness.DefaultCaddyfile, "cpu 1s", ""))
+	c := harness.New(t, harness.Replace(harness.DefaultCaddyfile, "cpu 1s", "")+tlsSite)
 	c.Setenv("GOGC", "100")
 	c.Program = filepath.Join(c.Dir, "enter")
 	script := fmt.Sprintf("#!/bin/sh\necho $$ >'%s/cgroup.procs' && exec '%s' \"$@\"\n", cgroup, caddy)
@@ -98,12 +108,52 @@ func limitCgroup(t *testing.T, cgroup string, mib int) {
 	set("memory.swap.max", "0")
 }
 
+// watchSockets fails the test if a cgroup of version 1 would have been killed in version 2, which charges sockets too.
+func watchSockets(t *testing.T, cgroup string, mib int) {
+	t.Helper()
+	// Any limit turns the accounting on. Version 2 has no such file.
+	if os.WriteFile(filepath.Join(cgroup, "memory.kmem.tcp.limit_in_bytes"), []byte("100G"), 0) != nil {
+		return
+	}
+
+	peak := 0
+	var sampling sync.WaitGroup
+	sampling.Go(func() {
+		for t.Context().Err() == nil {
+			heap := readNumber(cgroup, "memory.stat", "rss ")
+			kernel := readNumber(cgroup, "memory.kmem.usage_in_bytes", "")
+			sockets := readNumber(cgroup, "memory.kmem.tcp.usage_in_bytes", "")
+			peak = max(peak, (heap+kernel+sockets)>>20)
+			sleep(t.Context(), 10*time.Millisecond)
+		}
+	})
+
+	t.Cleanup(func() {
+		sampling.Wait()
+		t.Logf("peak %d MiB with sockets, and without files", peak)
+		if peak > mib {
+			t.Errorf("the node and its sockets took %d MiB, want at most %d", peak, mib)
+		}
+	})
+}
+
+// readNumber returns the number on the first line of a cgroup's file that has a prefix, or 0.
+func readNumber(cgroup, file, prefix string) int {
+	text, _ := os.ReadFile(filepath.Join(cgroup, file))
+	for line := range strings.Lines(string(text)) {
+		if number, found := strings.CutPrefix(line, prefix); found {
+			n, _ := strconv.Atoi(strings.TrimSpace(number))
+			return n
+		}
+	}
+	return 0
+}
+
 // logPeak logs the most memory that a cgroup has had.
 func logPeak(t *testing.T, cgroup string) {
 	t.Helper()
 	for _, file := range []string{"memory.max_usage_in_bytes", "memory.peak"} {
-		text, _ := os.ReadFile(filepath.Join(cgroup, file))
-		if peak, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
+		if peak := readNumber(cgroup, file, ""); peak > 0 {
 			t.Logf("peak %d MiB", peak>>20)
 		}
 	}
@@ -160,8 +210,14 @@ func (l memoryLoad) run(g *fixture.Gateway) {
 	}
 
 	var load, plain, small statusCounts
-	for i := range l.clients {
-		repeat(&load, 0, func(n int) int { return l.request(n*l.clients+i).send(ctx, client, g.Site) })
+	site, loadClients := l.connect(g, client)
+	for i, loadClient := range loadClients {
+		repeat(&load, l.pause, func(n int) int {
+			if n == 0 {
+				sleep(ctx, l.ramp*time.Duration(i)/time.Duration(l.clients))
+			}
+			return l.request(n*l.clients+i).send(ctx, loadClient, site)
+		})
 	}
 	const probePause = 100 * time.Millisecond
 	repeat(&plain, probePause, func(int) int { return bulkRequest{path: "/plain/text/10"}.send(ctx, client, g.Site) })
@@ -187,6 +243,21 @@ func (l memoryLoad) run(g *fixture.Gateway) {
 		t.Errorf("the log does not have %q", l.logs)
 	}
 	awaitRecovery(g, client)
+}
+
+// connect returns the site of the load, and the HTTP client for each of its clients.
+func (l memoryLoad) connect(g *fixture.Gateway, ordinary *http.Client) (site string, clients []*http.Client) {
+	if l.streams == 0 {
+		if l.hasSmallBuffers {
+			ordinary = newCrowdClient(g.T, false)
+		}
+		return g.Site, slices.Repeat([]*http.Client{ordinary}, l.clients)
+	}
+
+	for len(clients) < l.clients {
+		clients = append(clients, slices.Repeat([]*http.Client{newCrowdClient(g.T, true)}, l.streams)...)
+	}
+	return "https://127.0.0.1:" + g.Env()["HTTPS_PORT"], clients
 }
 
 // awaitRecovery checks that several large bodies can be edited at once again.

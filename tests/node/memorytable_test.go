@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 )
@@ -16,6 +17,11 @@ type memoryLoad struct {
 	setUp   func(g *fixture.Gateway) // the service app is there already
 	clients int
 	request func(n int) bulkRequest // n differs for each request
+
+	ramp            time.Duration // over which the clients begin
+	pause           time.Duration // between two requests of a client
+	streams         int           // how many clients share a connection of HTTP/2; 0 for HTTP/1.1
+	hasSmallBuffers bool          // see newCrowdClient
 
 	failures []int  // the statuses that are acceptable beside 200
 	logs     string // what the log must have, if anything

@@ -83,6 +83,15 @@ func respondAfter(delay time.Duration) http.HandlerFunc {
 	}
 }
 
+func webSocketHandshake() http.Header {
+	return http.Header{
+		"Connection":            {"Upgrade"},
+		"Upgrade":               {"websocket"},
+		"Sec-Websocket-Version": {"13"},
+		"Sec-Websocket-Key":     {"c2l4dGVlbiBieXRlcyBvaw=="},
+	}
+}
+
 // serveFeed accepts a WebSocket, and sends JSON messages of 60 KB for as long as it can.
 func serveFeed(w http.ResponseWriter, r *http.Request) {
 	conn, _, _, err := ws.UpgradeHTTP(r, w)
@@ -156,11 +165,12 @@ func newSlowableClient(t testing.TB) *http.Client {
 
 // bulkRequest is a request of a load.
 type bulkRequest struct {
-	path    string
-	header  http.Header
-	body    []byte // JSON to post, or nil for GET
-	isPaced bool   // whether the client sends the body slowly
-	stalls  bool   // whether the client never reads a successful response
+	path     string
+	header   http.Header
+	body     []byte // JSON to post, or nil for GET
+	isPaced  bool   // whether the client sends the body slowly
+	omitsEnd bool   // whether the client never sends the last byte
+	stalls   bool   // whether the client never reads a successful response
 }
 
 // send returns the status of the response, or 0 if there is none or it is incomplete.
@@ -177,6 +187,9 @@ func (b bulkRequest) send(ctx context.Context, client *http.Client, site string)
 	maps.Copy(req.Header, b.header)
 	if b.isPaced {
 		req.Body = io.NopCloser(pacedReader{ctx, req.Body})
+	}
+	if b.omitsEnd {
+		req.Body = io.NopCloser(io.MultiReader(io.LimitReader(req.Body, req.ContentLength-1), unendingReader{ctx}))
 	}
 
 	res, err := client.Do(req)

@@ -15,8 +15,8 @@ type memoryMetrics struct {
 
 func newMemoryMetrics(d *descList) memoryMetrics {
 	return memoryMetrics{
-		used:  d.add("memory_used_bytes", "Live heap as of the last garbage collection, plus the stacks."),
-		limit: d.add("memory_limit_bytes", "Part of the node's memory that the heap and the stacks may use."),
+		used:  d.add("memory_used_bytes", "Live heap as of the last garbage collection, plus stacks and sockets."),
+		limit: d.add("memory_limit_bytes", "Part of the node's memory that the heap, stacks and sockets may use."),
 		// Scrapes of a gauge would miss shortages that come in waves.
 		shortTime: d.add("memory_short_seconds_total", "Time during which the node was short of memory."),
 	}

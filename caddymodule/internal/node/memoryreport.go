@@ -217,6 +217,10 @@ func describeOwners(owners []memory.Owner) string {
 
 // describeOwner returns a text such as "module default/shop" or "step llm of route default/chat".
 func describeOwner(o memory.Owner) string {
+	if o.IsCrowd {
+		return "requests in progress"
+	}
+
 	qualified := func(name string) string {
 		if o.Namespace == "" { // it belongs to a site
 			return name

@@ -30,6 +30,11 @@ func (s *State) Leave() {
 	memory.Process.EndRequest()
 }
 
+// refusalFor returns the response to a lack of memory.
+func refusalFor(cause error) error {
+	return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: cause}
+}
+
 // MemoryOwner names a policy of the request's route in reports of the node's memory.
 func (s *State) MemoryOwner(policy string) memory.Owner {
 	return memory.Owner{Namespace: s.Names.Namespace, Route: s.Names.Route, Policy: policy}
@@ -64,7 +69,7 @@ func ReadBody(r *http.Request, policy string, limit int64) ([]byte, error) {
 	data, err := memory.ReadAll(body, unknownSize)
 	if errors.Is(err, memory.ErrShort) {
 		StateOf(r).ensureOptional().wasBodyRefused = true
-		return nil, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: err}
+		return nil, refusalFor(err)
 	}
 	return data, err
 }

@@ -13,6 +13,12 @@ import (
 // RecordOutcome decides the outcome of a request that has ended with err, which may be nil, and stores it in the state.
 // It returns the status that the request counts as. runsModules says whether its route runs modules.
 func (s *State) RecordOutcome(w *Writer, err error, runsModules bool) (status int) {
+	if reason := w.whyBrokenOff(); reason != "" {
+		s.FinalOutcome = tail.Gateway
+		s.Reason = reason
+		return http.StatusServiceUnavailable
+	}
+
 	s.FinalOutcome, status = s.decideOutcome(w, err, runsModules)
 	if s.BodyTimeout || errors.Is(err, httpmsg.ErrBodyTimeout) {
 		s.Reason = httpmsg.ErrBodyTimeout.Error()

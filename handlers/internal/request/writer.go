@@ -1,14 +1,18 @@
 package request
 
 import (
+	"errors"
 	"io"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/web/stall"
 )
 
 // Writer is the response writer of the dgate handler. It records the status and adds the global headers.
@@ -23,6 +27,7 @@ type Writer struct {
 
 	edit     func(http.Header) // see EditLast
 	lastSent time.Time         // when a part of a response of unknown length was last sent; zero for other responses
+	member   crowdMember
 }
 
 // EditLast registers edit to change the final header after all steps and hooks, if w is or wraps the dgate handler's
@@ -81,8 +86,17 @@ func (w *Writer) ensureHeader() {
 // Write implements [http.ResponseWriter].
 func (w *Writer) Write(p []byte) (int, error) {
 	w.ensureHeader()
+	if !w.mayWrite(len(p)) {
+		stall.DropUnsent(w.Request)
+		return 0, memory.ErrShort
+	}
 	defer w.noteSent()
-	return w.ResponseWriter.Write(p)
+
+	n, err := w.ResponseWriter.Write(p)
+	if errors.Is(err, os.ErrDeadlineExceeded) { // the client has stopped reading
+		stall.DropUnsent(w.Request)
+	}
+	return n, err
 }
 
 // noteSent starts a pause. The time in a write is the client's, so it does not count.

@@ -11,6 +11,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/localaddr"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
+	"github.com/dgate-io/caddy-dgate/internal/web/tcpbuf"
 )
 
 // tunnel is an upgraded connection, such as a WebSocket. It is the response writer of the [Forwarder], which returns
@@ -98,12 +102,17 @@ func (t *tunnel) takeUpgradedConn(res *http.Response) {
 func (t *tunnel) relay(ctx context.Context) {
 	defer t.close()
 	defer t.idle.stop()
-	defer t.x.pools.tunnels.add(t)() // registers the tunnel now, and removes it at the end
+	open, remove := t.x.pools.tunnels.add(t)
+	defer remove()
 	defer context.AfterFunc(ctx, t.close)()
 
 	// The buffers are emptied to free their memory, because net/http keeps them until the tunnel ends.
 	*t.buffers.Reader = bufio.Reader{}
 	*t.buffers.Writer = bufio.Writer{}
+
+	if open > tcpbuf.MaxUnlimited {
+		t.limitSocketBuffers()
+	}
 
 	done := make(chan struct{})
 	go func() {
@@ -116,6 +125,14 @@ func (t *tunnel) relay(ctx context.Context) {
 	}()
 	t.endDirection(t.client, t.copyToClient())
 	<-done
+}
+
+// limitSocketBuffers bounds what the kernel holds on the upstream's side if either peer stops reading.
+func (t *tunnel) limitSocketBuffers() {
+	socket := localaddr.Socket(t.x.Conn)
+	if window := memory.Process.Window(); socket != nil && window < memory.MaxWindow {
+		tcpbuf.LimitBoth(socket, window)
+	}
 }
 
 // copyToClient copies from the upstream to the client. If the upstream's connection is plain TCP, it switches to

@@ -26,8 +26,11 @@ type tunnelBufferPool struct {
 
 func (p *tunnelBufferPool) get() *[]byte {
 	pool, size := &p.large, largeTunnelBuffer
-	if p.lent.Add(1) > fewTunnelBuffers && memory.Process.Read().IsScarce() {
-		pool, size = &p.scarce, scarceTunnelBuffer
+	if p.lent.Add(1) > fewTunnelBuffers {
+		memory.Process.ExpectBacklog()
+		if memory.Process.Read().IsScarce() {
+			pool, size = &p.scarce, scarceTunnelBuffer
+		}
 	}
 
 	if buf, ok := pool.Get().(*[]byte); ok {

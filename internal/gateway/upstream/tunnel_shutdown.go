@@ -14,14 +14,15 @@ type openTunnels struct {
 	all map[*tunnel]struct{}
 }
 
-func (o *openTunnels) add(t *tunnel) (remove func()) {
+// add registers a tunnel, and returns how many are then open.
+func (o *openTunnels) add(t *tunnel) (open int, remove func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.all == nil {
 		o.all = map[*tunnel]struct{}{}
 	}
 	o.all[t] = struct{}{}
-	return func() {
+	return len(o.all), func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		delete(o.all, t)

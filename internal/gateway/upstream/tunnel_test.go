@@ -36,7 +36,8 @@ func TestTunnelsAreClosed(t *testing.T) {
 			client, front := net.Pipe()
 			upstream, back := net.Pipe()
 			var ps Pools
-			t.Cleanup(ps.tunnels.add(&tunnel{client: front, upstream: back, websocket: tt.websocket, x: new(Exchange)}))
+			_, remove := ps.tunnels.add(&tunnel{client: front, upstream: back, websocket: tt.websocket, x: new(Exchange)})
+			t.Cleanup(remove)
 			told := make(chan string)
 
 			for _, conn := range []net.Conn{client, upstream} {

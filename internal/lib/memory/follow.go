@@ -27,6 +27,7 @@ type Follower struct {
 	initialSoftLimit int64
 	configured       int64
 	size             uint64 // as last read; 0 if it is unknown
+	sockets          uint64 // what the soft limit leaves for them
 }
 
 // Configure sets the size that the user has given the node, in bytes. With 0, the node may use all that it has.
@@ -38,6 +39,7 @@ func (f *Follower) Configure(configured int64) {
 		f.initialSoftLimit = f.SetSoftLimit(-1) // -1 only reads it
 		f.size, _ = f.ReadSize()                // what could be read is better than no limit
 		f.timer = time.AfterFunc(followInterval, f.follow)
+		f.Signal.sockets.onChange.Store(new(f.followSockets))
 	}
 	f.configured = configured
 	f.apply()
@@ -57,6 +59,18 @@ func (f *Follower) follow() {
 	}
 }
 
+// followSockets keeps garbage out of the memory that sockets hold.
+func (f *Follower) followSockets(bytes uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	// Setting the soft limit stops the world, so small changes are ignored.
+	if change := max(bytes, f.sockets) - min(bytes, f.sockets); change > f.Signal.Limit()/100 {
+		f.sockets = bytes
+		f.applySoftLimit()
+	}
+}
+
 // apply sets both limits. f.mu must be held.
 func (f *Follower) apply() {
 	size := f.size
@@ -68,16 +82,26 @@ func (f *Follower) apply() {
 		limit = 0
 	}
 	f.Signal.SetLimit(limit)
+	f.applySoftLimit()
+}
 
+// applySoftLimit derives Go's soft limit from the signal's limit. f.mu must be held.
+func (f *Follower) applySoftLimit() {
+	limit := int64(f.Signal.Limit())
 	softLimit := f.initialSoftLimit
 	switch {
 	case limit == 0:
+		f.SetSoftLimit(softLimit)
+		return
 	case !f.IsSoftLimitChosen:
-		softLimit = int64(limit)
+		softLimit = limit
 	case f.configured > 0: // otherwise garbage alone could exceed the size
-		softLimit = min(softLimit, int64(limit))
+		softLimit = min(softLimit, limit)
 	}
-	f.SetSoftLimit(softLimit)
+
+	// If sockets take nearly everything, collecting all the time would only delay their end.
+	besideSockets := max(max(softLimit, limit)-int64(f.sockets), limit/4)
+	f.SetSoftLimit(min(softLimit, besideSockets))
 }
 
 // usablePart returns how much of a node's memory the heap may have. Caddy takes the same share as Go's soft limit.

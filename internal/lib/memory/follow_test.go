@@ -89,3 +89,26 @@ func TestWindow(t *testing.T) {
 		}
 	}
 }
+
+func TestSoftLimitLeavesRoomForSockets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var softLimit atomic.Int64
+		f := &Follower{
+			Signal:       NewSignal(func() Heap { return Heap{Used: 100} }, func() {}),
+			ReadSize:     func() (uint64, error) { return 10000, nil },
+			SetSoftLimit: softLimit.Swap,
+		}
+		f.Signal.sockets.measure = func() (bytes uint64, descriptors int) { return 4000, 1 }
+		f.Configure(0)
+		defer f.Signal.SetLimit(0)
+		defer f.timer.Stop()
+
+		synctest.Wait()
+		if got := softLimit.Load(); got != 5000 {
+			t.Errorf("got the soft limit %d, want 5000", got)
+		}
+		if got := f.Signal.Read().Used; got != 4100 {
+			t.Errorf("the node uses %d bytes, want 4100", got)
+		}
+	})
+}

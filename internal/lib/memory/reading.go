@@ -25,6 +25,7 @@ func (l Level) String() string {
 // These are percentages of the limit.
 const (
 	scarcePercent    = 66
+	crowdPercent     = 80
 	shortPercent     = 85
 	criticalPercent  = 92
 	allowancePercent = 5
@@ -44,6 +45,20 @@ type Heap struct {
 	Occupied uint64
 	// SoftLimit is Go's limit on Occupied. It is the signal's limit, unless GOMEMLIMIT sets another.
 	SoftLimit uint64
+	// Sockets is what the kernel holds for the process's sockets. In a [Reading], the other fields include it.
+	Sockets uint64
+
+	live uint64 // Used without stacks and sockets; only a collection changes it
+}
+
+// withSockets adds the memory of the sockets. The [Follower] has lowered Go's soft limit by as much.
+func (h Heap) withSockets(bytes uint64) Heap {
+	h.Sockets = bytes
+	h.Used += bytes
+	h.WithGarbage += bytes
+	h.Occupied += bytes
+	h.SoftLimit += bytes
+	return h
 }
 
 // heapMeter measures the process without allocating, so that its callers never wait for the garbage collector.
@@ -79,6 +94,7 @@ func (m *heapMeter) measure() Heap {
 		WithGarbage: objects + stacks,
 		Occupied:    mapped - unused,
 		SoftLimit:   samples[6].Value.Uint64(),
+		live:        live,
 	}
 }
 
@@ -137,5 +153,15 @@ func (r Reading) hasMuchGarbage() bool { return r.WithGarbage > r.Used+r.Allowan
 func (r Reading) exceedsSoftLimit() bool { return r.Occupied > r.softLimit() }
 
 func (r Reading) softLimit() uint64 { return max(r.Limit, r.SoftLimit) }
+
+// footprint is Used plus fragmentation and the runtime's own data, which no collection frees. Thousands of goroutines
+// make these a tenth of a small node, so that Go would collect without pause long before memory is [Short].
+func (r Reading) footprint() uint64 { return r.Used + max(r.Occupied, r.WithGarbage) - r.WithGarbage }
+
+// isFull is [Reading.IsShort] for the footprint.
+func (r Reading) isFull() bool { return r.footprint() > r.percent(shortPercent) }
+
+// below returns by how much used is below a percentage of the limit, or 0.
+func (r Reading) below(percent, used uint64) uint64 { return max(r.percent(percent), used) - used }
 
 func (r Reading) percent(n uint64) uint64 { return r.Limit / 100 * n }

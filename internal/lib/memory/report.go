@@ -21,6 +21,8 @@ type Owner struct {
 	Route     string
 	Module    string
 	Policy    string
+	// IsCrowd stands for the requests in progress and the buffers of sockets.
+	IsCrowd bool
 }
 
 // Holding estimates what an owner holds in VMs, cached responses and large bodies. It omits module variables, whose
@@ -57,8 +59,9 @@ func (p *reporter) update(r Reading) {
 	}
 
 	wasShort := !p.lastShort.IsZero()
+	hasRefused := p.signal.watcher.hasRefused.Swap(false)
 	switch {
-	case r.IsShort(), r.Level() == Exhausted:
+	case r.IsShort(), r.Level() == Exhausted, hasRefused:
 		p.lastShort = time.Now()
 		if !wasShort || time.Since(p.lastReport) >= reportInterval {
 			p.lastReport = time.Now()
@@ -83,6 +86,10 @@ func (s *Signal) largestHoldings() []Holding {
 		bytes[c.Owner] += c.size.Load()
 	}
 	s.mu.Unlock()
+
+	if s.IsCrowded() {
+		bytes[Owner{IsCrowd: true}] = max(uint64(s.crowd.estimates.Load()), s.sockets.bytes.Load())
+	}
 
 	var holdings []Holding
 	for owner, n := range bytes {

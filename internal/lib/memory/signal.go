@@ -21,7 +21,13 @@ const (
 )
 
 // Process is the signal of this process. It is off until it gets a limit.
-var Process = NewSignal(new(heapMeter).measure, runtime.GC) //nolint:gochecknoglobals // a process has one heap
+var Process = newProcessSignal() //nolint:gochecknoglobals // a process has one heap
+
+func newProcessSignal() *Signal {
+	s := NewSignal(new(heapMeter).measure, runtime.GC)
+	s.sockets.measure = newSocketMeasure()
+	return s
+}
 
 // Signal compares the memory of a process with a limit, and decides which work may take more. The zero value is
 // a signal that stays off.
@@ -34,6 +40,11 @@ type Signal struct {
 	wake     chan struct{} // capacity 1; asks for a check
 	requests atomic.Uint64 // see BeginRequest
 	observer atomic.Pointer[Observer]
+
+	watcher watcher
+	sockets socketMeter
+	crowd   crowd
+	clients clientList
 
 	collecting     sync.Mutex // guards the next two fields, and is held during a collection
 	lastCollection time.Time  // when it ended
@@ -48,7 +59,9 @@ type Signal struct {
 
 // NewSignal returns a signal that is off. Tests pass their own functions, which measure the heap and collect garbage.
 func NewSignal(measure func() Heap, collect func()) *Signal {
-	return &Signal{measure: measure, collect: collect, wake: make(chan struct{}, 1)}
+	s := &Signal{measure: measure, collect: collect, wake: make(chan struct{}, 1)}
+	s.watcher.wake = make(chan struct{}, 1)
+	return s
 }
 
 // SetLimit sets the limit, in bytes. 0 turns the signal off.
@@ -103,7 +116,7 @@ func (s *Signal) read() Reading {
 	if limit == 0 {
 		return Reading{}
 	}
-	return Reading{Heap: s.measure(), Limit: limit}
+	return Reading{Heap: s.measure().withSockets(s.sockets.bytes.Load()), Limit: limit}
 }
 
 func (s *Signal) checkSoon() {
@@ -153,6 +166,10 @@ func (s *Signal) monitor() {
 	reporter := reporter{signal: s}
 	timer := time.NewTimer(calmInterval)
 	defer timer.Stop()
+
+	stopWatching := make(chan struct{})
+	defer close(stopWatching)
+	go s.watch(stopWatching)
 
 	for {
 		hasCollected := s.collectIfDue()

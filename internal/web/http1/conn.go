@@ -220,7 +220,10 @@ func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.C
 	}
 }
 
-func (c *conn) close() { c.netConn.Close() } //nolint:errcheck // what was to be sent is sent
+func (c *conn) close() {
+	tcpbuf.DropBacklog(c.socket)
+	c.netConn.Close() //nolint:errcheck // what was to be sent is sent
+}
 
 // wrapBroken wraps an error of the connection in the words that net/http uses. It returns nil for nil.
 func wrapBroken(err error) error {

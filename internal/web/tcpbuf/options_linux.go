@@ -21,6 +21,11 @@ func unlockBuffer(socket syscall.Conn) { setOption(socket, unix.SOL_SOCKET, unix
 // setOption sets an option, unless socket is nil. It ignores errors, because the socket then works without the option,
 // or is closed.
 func setOption(socket syscall.Conn, level, option, value int) {
+	control(socket, func(fd int) { _ = unix.SetsockoptInt(fd, level, option, value) })
+}
+
+// control calls f with the descriptor of a socket, unless that is nil or closed.
+func control(socket syscall.Conn, f func(fd int)) {
 	if socket == nil {
 		return
 	}
@@ -28,5 +33,5 @@ func setOption(socket syscall.Conn, level, option, value int) {
 	if err != nil {
 		return
 	}
-	_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), level, option, value) })
+	_ = raw.Control(func(fd uintptr) { f(int(fd)) })
 }

@@ -2,7 +2,16 @@
 
 package tcpbuf
 
-import "syscall"
+import (
+	"syscall"
+	"time"
+)
+
+// Stall returns 0, because only Linux tells how long a backlog has not moved.
+func Stall(syscall.RawConn) time.Duration { return 0 }
+
+// DropBacklog does nothing, for the same reason.
+func DropBacklog(syscall.Conn) {}
 
 func setUnsentLimit(syscall.Conn, int) {}
 

@@ -14,12 +14,18 @@ const (
 
 	// Step is how much of a download may be read between two calls of [Receiver.Limit].
 	Step = 128 << 10
-	// maxUnlimited is how many downloads at once may have the large buffers that a distant upstream needs.
-	maxUnlimited = 16
+	// MaxUnlimited is how many downloads at once may have the large buffers that a distant upstream needs.
+	MaxUnlimited = 16
 )
 
 // LimitUnsent bounds the send buffer of a socket, which may be nil.
 func LimitUnsent(socket syscall.Conn) { setUnsentLimit(socket, maxUnsent) }
+
+// LimitBoth bounds the send buffer of a socket, and keeps its receive buffer within size bytes.
+func LimitBoth(socket syscall.Conn, size int) {
+	LimitUnsent(socket)
+	lockReceiveBuffer(socket, size)
+}
 
 // unlimited counts the downloads whose buffers the kernel may enlarge.
 var unlimited atomic.Int32 //nolint:gochecknoglobals // all connections share the memory of the process
@@ -38,7 +44,7 @@ func (r *Receiver) Limit(socket syscall.Conn, size int) {
 		return
 	}
 
-	r.isCounted = unlimited.Add(1) <= maxUnlimited
+	r.isCounted = unlimited.Add(1) <= MaxUnlimited
 	if !r.isCounted {
 		unlimited.Add(-1)
 	}

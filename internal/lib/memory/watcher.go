@@ -1,0 +1,111 @@
+package memory
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// minConnections is by how many the connections may increase between two checks, however short memory is.
+	minConnections = 32
+	// roomPerConnection is the free memory for which they may increase by one. It is far more than a connection holds,
+	// because its request may take many checks to fill its buffers.
+	roomPerConnection = 4 << 20
+)
+
+// watcher checks what clients hold: it measures the sockets, moves the crowd's ceiling, and ends stalled clients. It has
+// its own goroutine, which never waits for a collection. Among thousands of busy goroutines, that takes seconds.
+type watcher struct {
+	running sync.Mutex                    // held by that goroutine
+	wake    chan struct{}                 // capacity 1; asks for a check
+	checked atomic.Pointer[chan struct{}] // closed after the next check; nil while the signal is off
+
+	connections atomic.Int64 // how many more may be accepted before the next check
+	isRefusing  atomic.Bool  // whether the last check has found requests refused or ended
+	hasRefused  atomic.Bool  // whether any check has since the last report
+}
+
+// hurry asks for a check soon.
+func (w *watcher) hurry() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// PaceConnection is called for each accepted connection. If those since the last check could fill the node, it waits
+// for the next. Meanwhile further ones stay in the listener's backlog, where they cost the node nothing.
+func (s *Signal) PaceConnection() {
+	w := &s.watcher
+	if checked := w.checked.Load(); checked != nil && w.connections.Add(-1) < 0 {
+		w.hurry()
+		<-*checked
+	}
+}
+
+// NoteClosedConnection lets another connection be accepted, so that only the growth of their number is paced. Clients
+// that were refused or ended earn no such place, because they come back at once.
+func (s *Signal) NoteClosedConnection() {
+	if !s.watcher.isRefusing.Load() {
+		s.watcher.connections.Add(1)
+	}
+}
+
+// watch checks the clients until stop is closed.
+func (s *Signal) watch(stop <-chan struct{}) {
+	w := &s.watcher
+	w.running.Lock()
+	defer w.running.Unlock()
+	defer w.announceCheck(nil)
+
+	evictor := evictor{signal: s}
+	var keeper ceilingKeeper
+	for {
+		s.checkClients(&evictor, &keeper)
+		w.announceCheck(new(make(chan struct{})))
+
+		select {
+		case <-time.After(busyInterval):
+		case <-stop:
+			return
+		}
+
+		select {
+		case <-w.wake:
+		case <-time.After(calmInterval):
+		case <-stop:
+			return
+		}
+	}
+}
+
+// checkClients makes one check.
+func (s *Signal) checkClients(evictor *evictor, keeper *ceilingKeeper) {
+	w := &s.watcher
+	if s.sockets.isDue(s.read()) {
+		s.sockets.update()
+	}
+
+	hasRefused := s.crowd.hasRefused.Swap(false)
+	hasEnded := evictor.endStalledClients(hasRefused)
+	w.isRefusing.Store(hasRefused || hasEnded)
+	if hasRefused || hasEnded {
+		w.hasRefused.Store(true)
+	}
+
+	r := s.read()
+	s.crowd.ceiling.Store(keeper.next(r, s.crowd.estimates.Load()))
+	w.connections.Store(int64(max(r.below(shortPercent, r.Occupied)/roomPerConnection, minConnections)))
+
+	if s.sockets.isFilling() || (r.IsScarce() && s.IsCrowded()) {
+		w.hurry()
+	}
+}
+
+// announceCheck wakes those who wait for a check. Later ones wait for next, unless that is nil.
+func (w *watcher) announceCheck(next *chan struct{}) {
+	if checked := w.checked.Swap(next); checked != nil {
+		close(*checked)
+	}
+}
