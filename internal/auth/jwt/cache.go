@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 const (
@@ -23,7 +24,11 @@ const (
 )
 
 // sharedStore holds the tokens of all caches, so that memory does not grow with the number of policies.
-var sharedStore = sync.OnceValue(func() *tokenStore { return newTokenStore(maxCacheSize) })
+var sharedStore = sync.OnceValue(func() *tokenStore {
+	s := newTokenStore(maxCacheSize)
+	memory.Process.Register(s, memory.Caches, memory.Owner{Policy: "jwt"})
+	return s
+})
 
 // Cache remembers accepted tokens by hash, to skip their signature check. All [Rules] that share it must accept the
 // same algorithms. It is safe for concurrent use, and a nil Cache is empty.
@@ -115,6 +120,23 @@ func (s *tokenStore) add(key cacheKey, token *verifiedToken) {
 	for s.size > s.limit {
 		s.tokens.RemoveOldest()
 	}
+}
+
+// Estimate implements [memory.Holder].
+func (s *tokenStore) Estimate() (likely, possible uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return uint64(s.size), uint64(s.size)
+}
+
+// Free implements [memory.Holder]. It drops all tokens, which costs each client that returns one signature check.
+func (s *tokenStore) Free() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	hadTokens := s.tokens.Len() > 0
+	s.tokens.Purge()
+	return hadTokens
 }
 
 // size estimates the memory of a cached token, rounding up. The length of its text is no measure: decoded JSON can be

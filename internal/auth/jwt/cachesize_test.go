@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 var cacheSecret = strings.Repeat("a", 32)
@@ -112,4 +114,24 @@ func TestCacheEvictsExpiredTokens(t *testing.T) {
 			time.Sleep(2 * time.Hour)
 		}
 	})
+}
+
+func TestShortageEmptiesTheCache(t *testing.T) {
+	rules := Rules{Keys: sharedSecret(cacheSecret), Cache: NewCache()}
+	text := numberedToken(t, 0, typicalClaims)
+	wantVerify(t, &rules, text, "")
+
+	runtime.GC()               // the signal knows the heap as of the last collection
+	memory.Process.SetLimit(1) // any heap is a shortage
+	defer memory.Process.SetLimit(0)
+
+	deadline := time.After(10 * time.Second)
+	for rules.Cache.get(t.Context(), rules.Keys, text) != nil {
+		select {
+		case <-memory.Process.Changed():
+		case <-deadline:
+			t.Fatal("the token is still cached, want it dropped")
+		}
+	}
+	wantVerify(t, &rules, text, "")
 }
