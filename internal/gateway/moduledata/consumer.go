@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
@@ -191,8 +192,14 @@ func readKeyAndConsumer(r *state.Reader, view *overlay.View, id keyID) (*resourc
 	return nil, state.Record{}, err
 }
 
-// maxCacheBytes limits the size of a consumerCache.
-const maxCacheBytes = 64 << 20
+// maxCacheBytes returns the size limit of a consumerCache: a 32nd of the node's limit, up to 64 MiB.
+func maxCacheBytes() int {
+	const most = 64 << 20
+	if limit := memory.Process.Limit(); limit > 0 {
+		return int(min(limit/32, most))
+	}
+	return most
+}
 
 // size estimates the memory that a cache entry takes, in bytes.
 func (c *keyOwner) size() int { return 512 + len(c.JSON) }
@@ -289,8 +296,9 @@ func (c *consumerCache) add(id keyID, owner *keyOwner, generation int) {
 		return
 	}
 
+	limit := maxCacheBytes()
 	for other, evicted := range c.byKey {
-		if c.size+owner.size() <= maxCacheBytes {
+		if c.size+owner.size() <= limit {
 			break
 		}
 		delete(c.byKey, other) // map iteration makes this a random entry
