@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 // ErrCoding is the cause when a script reads a body with an unsupported content coding.
@@ -48,8 +49,33 @@ func (f *frame) decompressResponse(raw []byte, encodings []string, limit int64) 
 		return f.decompress(raw, encodings, limit)
 	}
 	return f.runDecoder(func(bodies *js.Bodies) ([]byte, error) {
+		// The decoder fills its window before it returns a byte, and keeps it while the result waits for memory.
+		release, err := bodies.BorrowForCall(brotliWindow(raw[0]))
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+
 		return readAll(bodies.Reader(brotli.NewReader(bytes.NewReader(raw))), -1, limit) // -1: the length is unknown
 	})
+}
+
+// brotliWindow returns the largest window that the decoder may allocate for a Brotli stream with the given first byte
+// (RFC 7932, section 9). Encoders declare megabytes for any body, but the decoder takes only what the content needs.
+func brotliWindow(first byte) int {
+	hasWindowCode := first&1 == 1
+	windowCode := (first >> 1) & 0b111
+	if !hasWindowCode || windowCode == 0 { // 64 KiB, or rarely 128 KiB
+		return memory.SmallBody
+	}
+	declared := 1 << (17 + windowCode)
+
+	// The header of the first block follows. If that is the only block, the digits of its length bound the content.
+	if isLast := (first>>4)&1 == 1; isLast {
+		hexDigits := 4 + (first >> 6)
+		return min(declared, 1<<(4*hexDigits))
+	}
+	return declared
 }
 
 // runDecoder runs a decoder without charging its time to the script's CPU limit.

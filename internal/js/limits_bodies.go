@@ -251,9 +251,24 @@ func (b *Bodies) Borrow(size int) (release func(), err error) {
 	if b == nil || b.claim.Signal.Read().HasRoom() {
 		return nil, nil
 	}
+	return b.borrow(b.claim.Lifetime, size)
+}
 
+// BorrowForCall is [Bodies.Borrow] for a buffer that ends with the call, which can outlive its request through
+// ctx.waitUntil. b must not be nil, and release never is.
+func (b *Bodies) BorrowForCall(size int) (release func(), err error) {
+	if b.claim.Signal.Read().HasRoom() {
+		return func() {}, nil
+	}
+	return b.borrow(b.ctx, size)
+}
+
+// borrow claims size bytes until release is called, or lifetime ends.
+func (b *Bodies) borrow(lifetime context.Context, size int) (release func(), err error) {
 	claim := b.claim.Sibling()
-	err = claim.Grow(claim.Lifetime, size, b.maxWait)
+	claim.Lifetime = lifetime
+
+	err = claim.Grow(lifetime, size, b.maxWait)
 	if errors.Is(err, memory.ErrShort) {
 		b.failCall(errNodeIsShort)
 		err = errNodeIsShort

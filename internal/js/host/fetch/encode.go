@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
 )
 
 // Magic numbers of compression formats. A script that sets Content-Encoding may have compressed the body itself, or may
@@ -29,6 +30,7 @@ type encoder struct {
 	decided    bool
 	compressor *gzip.Writer // nil if the body is passed through unchanged
 	compressed bytes.Buffer
+	release    func() // returns the compressor's memory; nil unless that is borrowed
 }
 
 // write encodes the chunk p and passes the result to e.emit. The compressor is flushed after every chunk, so that
@@ -45,12 +47,29 @@ func (e *encoder) write(p []byte, last bool) error {
 	}
 
 	if e.compressor != nil {
+		if err := e.accountForCompressor(last); err != nil {
+			return err
+		}
 		p = e.compress(p, last)
 	}
 	if len(p) == 0 {
 		return nil
 	}
 	return e.emit(p)
+}
+
+// accountForCompressor borrows the compressor's memory before the first chunk of a stream, and returns it at the last.
+// A body in one piece borrows nothing, because no client can make it keep its compressor.
+func (e *encoder) accountForCompressor(last bool) (err error) {
+	isBorrowed := e.release != nil
+	switch {
+	case last && isBorrowed:
+		e.release()
+	case !last && !isBorrowed:
+		bodies := e.vm.Bodies()
+		e.vm.RunBlocking(func() { e.release, err = bodies.BorrowForCall(stream.CompressorSize) })
+	}
+	return err
 }
 
 // compress returns the compressed form of the chunk p, which is valid until the next call. last ends the gzip stream.

@@ -20,6 +20,10 @@ import (
 //go:embed compress.js
 var compressSource string
 
+// CompressorSize is about how much memory a gzip or deflate compressor takes, however little it compresses. A
+// decompressor needs less than a tenth of that.
+const CompressorSize = 1 << 20
+
 // format is a compression format.
 type format struct {
 	writer func(io.Writer) io.WriteCloser
@@ -68,7 +72,7 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	var in io.WriteCloser = w
 	var out io.ReadCloser = r
 	if class == "CompressionStream" {
-		in = f.writer(w)
+		in = &deflater{format: f, pipe: w, bodies: vm.Bodies()}
 	} else {
 		out = &inflater{format: f, pipe: r}
 	}
@@ -105,6 +109,49 @@ func pipeMethod(vm *js.VM, class, name string, do func([]byte) error) goja.Value
 		work := func(context.Context) (any, error) { return nil, do(data) }
 		return js.Async(vm, work, func(*js.VM, any) goja.Value { return goja.Undefined() })
 	})
+}
+
+// deflater compresses data into a pipe. A slow client keeps it alive, so it borrows the memory of its compressor.
+type deflater struct {
+	format format
+	pipe   *io.PipeWriter
+	bodies *js.Bodies
+
+	compressor io.WriteCloser // nil before the first use, and after Close
+	release    func()         // returns the compressor's memory
+}
+
+// start creates the compressor, unless there is one. It may wait for memory, so it must not run on the VM's goroutine.
+func (d *deflater) start() (err error) {
+	if d.compressor != nil {
+		return nil
+	}
+
+	if d.release, err = d.bodies.BorrowForCall(CompressorSize); err != nil {
+		return err
+	}
+	d.compressor = d.format.writer(d.pipe)
+	return nil
+}
+
+// Write implements io.Writer.
+func (d *deflater) Write(p []byte) (int, error) {
+	if err := d.start(); err != nil {
+		return 0, err
+	}
+	return d.compressor.Write(p)
+}
+
+// Close implements io.Closer. It leaves the pipe open.
+func (d *deflater) Close() error {
+	if err := d.start(); err != nil { // even no data has a compressed form
+		return err
+	}
+
+	err := d.compressor.Close()
+	d.compressor = nil
+	d.release()
+	return err
 }
 
 // inflater decompresses data from a pipe.
