@@ -3,8 +3,11 @@ package llm
 import (
 	"bytes"
 	"io"
+	"math"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 )
 
 const (
@@ -22,11 +25,17 @@ type eventReader struct {
 	client          io.Writer // if not nil, gets all events except the chunk that has only usage
 	isLineDelimited bool      // whether each line is an event, as with Ollama; otherwise they are server-sent events
 	partial         []byte    // an incomplete event
+
+	claims  *memory.Claim // each large event takes a sibling of this claim; if it is nil, none does
+	claim   *memory.Claim // that of the latest large event, or nil
+	claimed int           // the size of claim
 }
 
 // Write implements [io.Writer]. It splits the stream into events, counts the tokens of each, and passes them to the
 // client, if there is one. An incomplete event at the end of p is held back until the rest of it arrives.
 func (e *eventReader) Write(p []byte) (int, error) {
+	e.claimPartial()
+
 	data := p
 	scanned := len(e.partial) // how much of data has been searched for line ends
 	if scanned > 0 {
@@ -66,6 +75,30 @@ func (e *eventReader) Write(p []byte) (int, error) {
 		e.holdBack(data[start:])
 	}
 	return len(p), err
+}
+
+// claimPartial claims the node's memory for the incomplete event, if that is large. It also releases the claim of an
+// event that the previous write has completed, because only now has that event been passed on.
+func (e *eventReader) claimPartial() {
+	size := len(e.partial)
+	if size < e.claimed {
+		e.claim.Release()
+		e.claim = nil
+		e.claimed = 0
+	}
+	if size <= memory.SmallBody || e.claims == nil {
+		return
+	}
+
+	if e.claim == nil {
+		e.claim = e.claims.Sibling()
+	}
+
+	// The event may have the usage, so the stream pauses instead of failing. Grow then fails only if nobody wants the
+	// stream any more. The rest is read without a claim, for at most lingerTime.
+	const forever = math.MaxInt64
+	_ = e.claim.Grow(e.claim.Lifetime, size-e.claimed, forever)
+	e.claimed = size
 }
 
 // holdBack saves an incomplete event for the next write. incomplete may be a part of e.partial.

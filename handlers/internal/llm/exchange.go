@@ -60,6 +60,10 @@ func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	meteredAtProvider := func() bool { return x.provider.meter != nil }
 	x.client = newMeter(w, c, meteredAtProvider)
 
+	if rehearsal.RunOf(r.Context()) == nil { // no change waits for memory
+		x.provider.claimLargeEvents(r.Context(), x.state)
+	}
+
 	// The provider's request may outlive the client for a while, so that its usage can still be read.
 	ctx, stop := x.provider.detachContext(gateway.WithObserver(r, x.observeProxyRequest).Context())
 	defer stop()

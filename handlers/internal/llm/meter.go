@@ -60,12 +60,12 @@ func (m *meter) chooseReader(h http.Header) {
 	mediaType = strings.TrimSpace(mediaType)
 	readable := gzipped || encoding == "" || encoding == "identity"
 
-	events := &eventReader{counts: &m.counts}
+	events := &eventReader{counts: &m.counts, claims: m.call.eventClaims}
 	switch {
 	case readable && mediaType == "text/event-stream":
 		m.countsReader = events
 	case readable && (mediaType == "application/x-ndjson" || mediaType == "application/stream+json"):
-		m.countsReader = &eventReader{counts: &m.counts, isLineDelimited: true}
+		m.countsReader = &eventReader{counts: &m.counts, claims: m.call.eventClaims, isLineDelimited: true}
 	default: // one JSON object, or media such as audio
 		m.countsReader = m.newObjectReader(mediaType)
 	}

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
@@ -20,7 +22,8 @@ const lingerTime = 2 * time.Second
 type providerResponse struct {
 	call         *call
 	cancel       context.CancelCauseFunc
-	expectsUsage atomic.Bool // whether usage is expected soon
+	cancelClaims context.CancelFunc // nil unless large events are claimed
+	expectsUsage atomic.Bool        // whether usage is expected soon
 
 	mu     sync.Mutex // a hook may read the body on another goroutine
 	body   io.ReadCloser
@@ -45,6 +48,21 @@ func (pr *providerResponse) detachContext(client context.Context) (ctx context.C
 	return ctx, func() {
 		stop()
 		pr.cancel(nil)
+	}
+}
+
+// claimLargeEvents makes the large events of the response wait for the node's memory, until the client leaves or
+// the response is closed.
+func (pr *providerResponse) claimLargeEvents(client context.Context, state *request.State) {
+	lifetime, cancel := context.WithCancel(client)
+	pr.call.eventClaims = state.NewClaim(lifetime, "llm")
+	pr.cancelClaims = cancel
+}
+
+// endClaims ends a wait for memory, which holds pr.mu and could make the usage arrive too late.
+func (pr *providerResponse) endClaims() {
+	if pr.cancelClaims != nil {
+		pr.cancelClaims()
 	}
 }
 
@@ -82,7 +100,12 @@ func (pr *providerResponse) Read(p []byte) (int, error) {
 	if pr.output.Len() == 0 {
 		return 0, pr.err
 	}
-	return pr.output.Read(p)
+
+	n, err := pr.output.Read(p)
+	if pr.output.Len() == 0 && pr.output.Cap() > memory.SmallBody { // release a buffer that a large event has grown
+		pr.output = bytes.Buffer{}
+	}
+	return n, err
 }
 
 // readAndCount reads a part of the body into p, and counts it.
@@ -100,6 +123,7 @@ func (pr *providerResponse) readAndCount(p []byte) (n int) {
 
 // Close implements [io.Closer]. If usage is still expected, it first reads on for up to lingerTime.
 func (pr *providerResponse) Close() error {
+	pr.endClaims()
 	if pr.expectsUsage.Load() {
 		defer time.AfterFunc(lingerTime, func() { pr.cancel(nil) }).Stop()
 		pr.mu.Lock()
@@ -116,6 +140,7 @@ func (pr *providerResponse) Close() error {
 // end stops reading, and returns the meter of the response, or nil.
 func (pr *providerResponse) end() *meter {
 	pr.cancel(nil)
+	pr.endClaims()
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 

@@ -44,6 +44,8 @@ type call struct {
 	hasTiers         bool // whether a price of the model declares tiers
 	tier             tier // the provider's service tier that the client asks for; read only if a price declares tiers
 
+	eventClaims *memory.Claim // see eventReader.claims
+
 	// These belong to the current attempt.
 	hideUsage  bool     // whether the stream has a usage chunk that the client did not ask for
 	toolModels []string // the provider's names of the mentioned models other than model
