@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -242,5 +243,26 @@ func TestBudgetShrinksWhileMemoryIsScarce(t *testing.T) {
 			t.Errorf("%d bytes are reserved and %d wait, want at most %d, and some", used, waiters, most)
 		}
 		subscribers.Wait()
+	})
+}
+
+// No other message ends meanwhile, so nothing wakes the one that waits.
+func TestWaitingMessageNoticesThatMemoryIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var isScarce atomic.Bool
+		isScarce.Store(true)
+		budget := NewBudget(64*freeBytes, 4*freeBytes)
+		budget.IsMemoryScarce = isScarce.Load
+
+		granted := make(chan bool)
+		message := &reservation{budget: budget, timeout: timeout}
+		go func() { granted <- message.await(budget.scarceCapacity+1, nil) }()
+		synctest.Wait()
+
+		isScarce.Store(false)
+		began := time.Now()
+		if got := <-granted; !got || time.Since(began) > recheckInterval {
+			t.Errorf("granted is %t after %v, want true within %v", got, time.Since(began), recheckInterval)
+		}
 	})
 }
