@@ -31,13 +31,23 @@ func (w *Writer) Admit(onRoute int64) error {
 		w.member.share = share
 		return nil
 	}
-	w.member.wasNotAdmitted = true
 
-	// One connection can bring new streams and their bodies faster than they are refused.
-	if w.Request.ProtoMajor == 2 && memory.Process.IsOverwhelmed() {
-		stall.EndConnection(w.Request)
+	w.member.wasNotAdmitted = true
+	if w.Request.ProtoMajor == 2 {
+		w.slowDownConnection()
 	}
 	return refusalFor(memory.ErrShort)
+}
+
+// slowDownConnection follows a refusal over HTTP/2, where one connection can bring new streams and their bodies faster
+// than they are refused. A client that loses its connection is held back by the pace of new ones.
+func (w *Writer) slowDownConnection() {
+	switch {
+	case memory.Process.IsOverwhelmed():
+		stall.EndConnection(w.Request)
+	case w.Request.ContentLength > memory.SmallBody:
+		w.Header().Set("Connection", "close") // becomes GOAWAY, which lets the other streams finish
+	}
 }
 
 // uploadSize returns about what a request's body holds if it stalls: once as received, and once as read. A body of
