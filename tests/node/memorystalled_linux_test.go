@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,7 +23,7 @@ func startCrowdedNode(t *testing.T, upstream string) *fixture.Gateway {
 	g.Route("plain", "app", "", nil)
 	g.Service("files", nil, upstream)
 	g.Route("load", "files", "", nil)
-	holdMemory(g, 60)
+	holdMemory(g, 50)
 	return g
 }
 
@@ -52,6 +53,66 @@ func TestCrowdBeforeHungUpstreamIsRefused(t *testing.T) {
 	wantStatus(g, bulkRequest{path: "/plain/text/2000000"}, http.StatusOK)
 	if err := g.AwaitLog("short of memory.*requests in progress"); err != nil {
 		t.Error(err)
+	}
+}
+
+// A cache takes a failed write for a client that has left, and returns normally.
+func TestResponseWithoutRoomIsNotCutSilently(t *testing.T) {
+	t.Parallel()
+	const requests, size = 300, 1 << 20
+
+	var arrived atomic.Int64
+	release := make(chan struct{})
+	g := startCrowdedNode(t, startHTTP1Upstream(t, func(w http.ResponseWriter, r *http.Request) {
+		arrived.Add(1)
+		select {
+		case <-release:
+			w.Header().Set("Cache-Control", "max-age=60")
+			w.Write(make([]byte, size))
+		case <-r.Context().Done():
+		}
+	}))
+	g.Route("load", "files", "", fixture.Use(fixture.With("cache", fixture.Fields{})))
+	holdMemory(g, 65)
+
+	var broken atomic.Int64
+	var clients, begun sync.WaitGroup
+	begun.Add(requests)
+	client := newCrowdClient(t, false)
+	for i := range requests {
+		clients.Go(func() {
+			res, err := client.Get(fmt.Sprint(g.Site, "/load/", i))
+			begun.Done()
+			if err != nil {
+				broken.Add(1)
+				return
+			}
+			defer res.Body.Close()
+			if res.StatusCode != http.StatusOK {
+				arrived.Add(1) // it has been refused
+				return
+			}
+
+			begun.Wait() // so that all transfers are open together
+			got, err := io.Copy(io.Discard, res.Body)
+			if err != nil {
+				broken.Add(1)
+			} else if got != size {
+				t.Errorf("a response ended normally after %d bytes, want %d or an error", got, size)
+			}
+		})
+	}
+
+	g.Eventually(func() error {
+		if got := arrived.Load(); got < requests {
+			return fmt.Errorf("%d requests have arrived, want %d", got, requests)
+		}
+		return nil
+	})
+	close(release)
+	clients.Wait()
+	if broken.Load() == 0 {
+		t.Error("no response was broken off, want some")
 	}
 }
 

@@ -3,6 +3,7 @@ package request
 import (
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/web/stall"
@@ -10,17 +11,18 @@ import (
 
 const (
 	// largeWrite tells a response that has more waiting behind it from a stream of small messages.
-	largeWrite = 16 << 10
+	largeWrite   = 16 << 10
+	refusalDelay = 500 * time.Millisecond
 
 	reasonEnded = "the node is short of memory, and has ended this request or its connection"
 )
 
 // crowdMember is the part of a [Writer] for the node's memory signal.
 type crowdMember struct {
-	share          memory.Share
-	wasNotAdmitted bool
-	isLarge        bool // the response has had a large write
-	isRefused      bool // the node had no room for that
+	share         memory.Share
+	proxiedLength int64 // -1 if it is unknown; 0 unless the request has a share, and an upstream's response
+	isLarge       bool  // the response has had a large write
+	isRefused     bool  // the node had no room for that
 }
 
 // Admit returns an error for the client if the node has no room for the request. onRoute is how many requests its route
@@ -32,20 +34,27 @@ func (w *Writer) Admit(onRoute int64) error {
 		return nil
 	}
 
-	w.member.wasNotAdmitted = true
-	if w.Request.ProtoMajor == 2 {
-		w.slowDownConnection()
-	}
+	StateOf(w.Request).ensureOptional().wasNotAdmitted = true
+	w.slowDownClient()
 	return refusalFor(memory.ErrShort)
 }
 
-// slowDownConnection follows a refusal over HTTP/2, where one connection can bring new streams and their bodies faster
-// than they are refused. A client that loses its connection is held back by the pace of new ones.
-func (w *Writer) slowDownConnection() {
+// slowDownClient precedes a refusal, because clients that retry at once make more garbage than a full node can collect.
+//
+// A delay holds back a connection of HTTP/1.1. One of HTTP/2 would bring further streams and their bodies meanwhile, so
+// it is closed, and the pace of new connections holds its client back.
+func (w *Writer) slowDownClient() {
+	r := w.Request
 	switch {
+	case r.ProtoMajor == 1:
+		select {
+		case <-time.After(refusalDelay):
+		case <-r.Context().Done():
+		}
+	case r.ProtoMajor > 2: // a handler cannot close a connection of HTTP/3
 	case memory.Process.IsOverwhelmed():
-		stall.EndConnection(w.Request)
-	case w.Request.ContentLength > memory.SmallBody:
+		stall.EndConnection(r)
+	case r.ContentLength > memory.SmallBody:
 		w.Header().Set("Connection", "close") // becomes GOAWAY, which lets the other streams finish
 	}
 }
@@ -63,7 +72,7 @@ func uploadSize(r *http.Request) int64 {
 }
 
 // WasNotAdmitted reports whether [Writer.Admit] has failed.
-func (w *Writer) WasNotAdmitted() bool { return w.member.wasNotAdmitted }
+func (s *State) WasNotAdmitted() bool { return s.optional != nil && s.optional.wasNotAdmitted }
 
 // Dismiss undoes [Writer.Admit].
 func (w *Writer) Dismiss() {
@@ -71,27 +80,36 @@ func (w *Writer) Dismiss() {
 	w.member.share = memory.Share{}
 }
 
-// mayWrite reports whether the response may go on with n more bytes.
-func (w *Writer) mayWrite(n int) bool {
+// noteTransfer is called with the final header. The body may be written on another goroutine, which must read neither
+// that nor the request's state.
+func (w *Writer) noteTransfer() {
 	m := &w.member
-	if n < largeWrite || m.isLarge {
-		return !m.isRefused
-	}
-	m.isLarge = true
-	memory.Process.ExpectBacklog()
 
 	// What a cache or a hook has made is counted where it is kept, and has no window behind it.
 	if m.share == (memory.Share{}) || StateOf(w.Request).CalledService() == "" {
-		return true
+		return
 	}
 
-	length, err := strconv.ParseInt(w.Header().Get("Content-Length"), 10, 64)
-	if err != nil {
-		length = -1
+	m.proxiedLength = -1
+	if length, err := strconv.ParseInt(w.Header().Get("Content-Length"), 10, 64); err == nil {
+		m.proxiedLength = length
 	}
-	m.isRefused = !memory.Process.AdmitTransfer(&m.share, length)
+}
+
+// mayWrite reports whether the response may go on with n more bytes.
+func (w *Writer) mayWrite(n int) bool {
+	m := &w.member
+	if n >= largeWrite && !m.isLarge {
+		m.isLarge = true
+		memory.Process.ExpectBacklog()
+		m.isRefused = m.proxiedLength != 0 && !memory.Process.AdmitTransfer(&m.share, m.proxiedLength)
+	}
 	return !m.isRefused
 }
+
+// IsCutOff reports whether the node has refused the rest of the response. The handler must then abort it, because a step
+// may have taken the failed write for a client that has left.
+func (w *Writer) IsCutOff() bool { return w.member.isRefused }
 
 // whyBrokenOff returns the reason if the node has broken the request off for lack of memory, and otherwise "".
 func (w *Writer) whyBrokenOff() string {

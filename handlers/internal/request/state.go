@@ -112,6 +112,7 @@ type optionalState struct {
 	timeSaved         time.Duration
 	isRefresh         bool
 	wasBodyRefused    bool // whether ReadBody has found no memory
+	wasNotAdmitted    bool
 }
 
 // MarkAsRefresh notes that the request is a cache's background refresh, for which no client waits.

@@ -65,6 +65,7 @@ func (w *Writer) WriteHeader(status int) {
 		if w.edit != nil {
 			w.edit(w.Header())
 		}
+		w.noteTransfer()
 		httpwriter.PreventSniffingByEncode(w.ResponseWriter, status, w.Header())
 		if w.Header()["Content-Length"] == nil {
 			w.lastSent = time.Now()

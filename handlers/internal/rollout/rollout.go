@@ -374,7 +374,7 @@ func (req *Request) endInRehearsal(sentStatus int, state *request.State) {
 		tally.CountUntouched()
 	case req.upgrade:
 		req.countUpgrade()
-	case req.queueReplay(sentStatus, state):
+	case !state.WasNotAdmitted() && req.queueReplay(sentStatus, state):
 		return // the replay calls DoneCounting
 	default:
 		tally.MarkReached(req.reachableChanges())

@@ -45,6 +45,6 @@ func (k *ceilingKeeper) next(r Reading, estimates int64) int64 {
 		ceiling = min(ceiling, past.ceiling)
 	}
 
-	// A node whose tables fill most of its memory still serves a small crowd.
+	// A node whose tables fill most of its memory still has room for some transfers.
 	return max(ceiling, int64(r.Allowance()))
 }

@@ -51,13 +51,21 @@ func (s *Signal) Admit(upload, onRoute int64) (_ Share, isAdmitted bool) {
 	left := s.addEstimate(&share, requestSize+upload)
 
 	// A crowd on one route must not lock out the others.
-	if left >= 0 || (share.isRouteQuiet && s.Read().Used <= s.Limit()) {
+	isSpared := share.isRouteQuiet && left > -int64(s.Limit())
+	if left >= 0 || isSpared || s.isCrowdSmall(upload) {
 		return share, true
 	}
 
 	s.Dismiss(share)
 	s.noteRefusal()
 	return Share{}, false
+}
+
+// isCrowdSmall reports whether the requests in progress would fit into an empty node even as slow transfers. If the node
+// is full, then it is of VMs or large bodies, which have their own limits and queues.
+func (s *Signal) isCrowdSmall(upload int64) bool {
+	inProgress := int64(s.requests.Load() & inProgressMask)
+	return inProgress*(requestSize+max(upload, transferSize)) <= int64(s.Limit()/3*2)
 }
 
 // AdmitTransfer is called when an upstream's response turns out to be large, and reports whether it may go on. length
@@ -92,8 +100,8 @@ func (s *Signal) Dismiss(share Share) {
 // IsOverwhelmed reports whether a crowd is filling the node although its new requests are refused.
 func (s *Signal) IsOverwhelmed() bool {
 	r := s.Read()
-	isCause := uint64(s.crowd.estimates.Load()) > 2*r.Allowance()
-	return isCause && (r.isFull() || r.exceedsSoftLimit())
+	isCause := uint64(s.crowd.estimates.Load()) > r.Limit/4
+	return isCause && r.Occupied > r.percent(criticalPercent)
 }
 
 // addEstimate adds to a share, and returns how much is then left below the ceiling. That may be negative.

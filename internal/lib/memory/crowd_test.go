@@ -8,9 +8,9 @@ import (
 
 const busyRoute = 1000
 
-// gatherCrowd fills the node, and begins so many requests that all further ones are part of a crowd.
+// gatherCrowd fills the node, and begins so many requests that further ones can be refused.
 func (p *fakeProcess) gatherCrowd(live uint64) {
-	for range CrowdSize + 1 {
+	for range 100 * percent / transferSize {
 		p.BeginRequest()
 	}
 	p.fill(live)
@@ -53,6 +53,19 @@ func TestCrowdGetsTheRoomThatIsLeft(t *testing.T) {
 	}
 }
 
+func TestSmallCrowdIsServedOnFullNode(t *testing.T) {
+	withProcess(t, func(t *testing.T, p *fakeProcess) {
+		p.fill(90)
+		pass(calmInterval)
+		for n := range 1000 {
+			p.BeginRequest()
+			if _, isAdmitted := p.Admit(transferSize, busyRoute); !isAdmitted {
+				t.Fatalf("request %d was refused, want 1,000 admitted", n)
+			}
+		}
+	})
+}
+
 func TestRefusedCrowdLeavesOthersAlone(t *testing.T) {
 	withProcess(t, func(t *testing.T, p *fakeProcess) {
 		p.gatherCrowd(70)
@@ -68,6 +81,18 @@ func TestRefusedCrowdLeavesOthersAlone(t *testing.T) {
 		if got := len(p.admitAll(0)); got != 1 {
 			t.Errorf("after a request had ended, %d were admitted, want 1", got)
 		}
+	})
+}
+
+func TestCachesGiveWayToCrowd(t *testing.T) {
+	withProcess(t, func(t *testing.T, p *fakeProcess) {
+		holders := []*fakeHolder{p.addHolder(Caches, "cache", 30, 30), p.addHolder(VMs, "module", 30, 30)}
+		p.gatherCrowd(78)
+		p.wantFrees(t, "before a refusal", holders, 0, 0)
+
+		p.admitAll(0)
+		pass(calmInterval)
+		p.wantFrees(t, "after a refusal", holders, 1, 0)
 	})
 }
 

@@ -83,6 +83,8 @@ func (s *Signal) holdersOf(stage Stage) []*registration {
 type shedder struct {
 	signal *Signal
 	lowest Reading // the lowest since the last shedding; zero unless the shortage has lasted since then
+
+	shedForCrowdAt time.Time
 }
 
 // isDue reports whether a shortage has begun, or has become worse.
@@ -119,6 +121,15 @@ func (d *shedder) shed() {
 	d.freeWhile(Critical, spared)
 
 	d.lowest = s.read()
+}
+
+// shedForCrowd frees caches while requests are refused. That begins below [Short], and keeps memory from getting there.
+func (d *shedder) shedForCrowd() {
+	s := d.signal
+	if s.watcher.isRefusing.Load() && time.Since(d.shedForCrowdAt) >= fillTime {
+		d.free(s.holdersOf(Caches))
+		d.shedForCrowdAt = time.Now()
+	}
 }
 
 // freeWhile frees holders in their order while memory has at least the given level. Only a collection shows what they

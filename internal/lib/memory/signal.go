@@ -179,6 +179,7 @@ func (s *Signal) monitor() {
 			shedder.shed()
 			r = s.read()
 		}
+		shedder.shedForCrowd()
 
 		if !s.wakeWaiters(r, hasCollected) {
 			return

@@ -96,8 +96,9 @@ func (e *evictor) chooseVictims(r Reading) []Client {
 		return nil
 	}
 
-	stalled, asked := e.signal.clients.stalledFor(leastStall(r))
-	if len(stalled) == 0 || uint64(len(stalled))*window+r.Sockets < 2*r.Allowance() {
+	stalled, asked := e.signal.clients.stalledFor(e.leastStall(r))
+	holdMuch := uint64(len(stalled))*window > r.Allowance() || r.Sockets > 2*r.Allowance()
+	if len(stalled) == 0 || !holdMuch {
 		e.nextSearch = time.Now().Add(time.Duration(asked) * searchPause)
 		return nil
 	}
@@ -108,11 +109,13 @@ func (e *evictor) chooseVictims(r Reading) []Client {
 
 // leastStall returns for how long a client must have stalled to be ended. The more room there is, the surer it must be
 // that the client has stopped, and is not just slow or far away.
-func leastStall(r Reading) time.Duration {
+func (e *evictor) leastStall(r Reading) time.Duration {
+	// Where large bodies fill the node, uploads pause because they wait for their turn.
+	isCause := !e.signal.isCrowdSmall(0) || r.Sockets > r.Limit/3
 	switch {
-	case r.IsShort():
+	case isCause && r.IsShort(), r.Used > r.Limit:
 		return 50 * time.Millisecond
-	case r.isFull():
+	case isCause && r.isFull():
 		return time.Second
 	}
 	return 5 * time.Second

@@ -92,6 +92,7 @@ func (s *Signal) checkClients(evictor *evictor, keeper *ceilingKeeper) {
 	w.isRefusing.Store(hasRefused || hasEnded)
 	if hasRefused || hasEnded {
 		w.hasRefused.Store(true)
+		s.checkSoon()
 	}
 
 	r := s.read()

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/web/tcpbuf"
 )
 
@@ -104,12 +105,12 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 	ctx := req.Context()
 	body := &responseBody{conn: c, ctx: ctx, reader: c.transport.readers.Get().(*bufio.Reader)}
 	body.reader.Reset(c)
-	body.stopCloseOnCancel = context.AfterFunc(ctx, c.close)
+	body.stopCloseOnCancel = context.AfterFunc(ctx, c.abort)
 
 	res, err := c.sendAndReadHeader(req, body, trace)
 	if err != nil {
 		body.stopCloseOnCancel()
-		c.close()
+		c.abort()
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
@@ -220,9 +221,14 @@ func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.C
 	}
 }
 
-func (c *conn) close() {
-	tcpbuf.DropBacklog(c.socket)
-	c.netConn.Close() //nolint:errcheck // what was to be sent is sent
+func (c *conn) close() { c.netConn.Close() } //nolint:errcheck // what was to be sent is sent
+
+// abort closes the connection of a request that is given up. In a crowd, it discards what the upstream has not accepted.
+func (c *conn) abort() {
+	if memory.Process.IsCrowded() {
+		tcpbuf.DropBacklog(c.socket)
+	}
+	c.close()
 }
 
 // wrapBroken wraps an error of the connection in the words that net/http uses. It returns nil for nil.

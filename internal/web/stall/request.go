@@ -9,14 +9,12 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
-	"github.com/dgate-io/caddy-dgate/internal/web/tcpbuf"
 )
 
 // Request is a response writer that notes how long the bodies of its request have waited.
 type Request struct {
 	http.ResponseWriter
-	client   *requestClient
-	receiver tcpbuf.Receiver
+	client *requestClient
 }
 
 type requestKey struct{}
@@ -28,11 +26,9 @@ func NeedsWatch(r *http.Request) bool { return r.ProtoMajor > 1 || r.ContentLeng
 // and call [Request.Finish] before its handler returns.
 func WatchRequest(signal *memory.Signal, w http.ResponseWriter, r *http.Request) *Request {
 	client := new(requestClient)
-	watched := &Request{ResponseWriter: w, client: client}
 	ctx := context.WithValue(r.Context(), requestKey{}, client)
 
-	conn := connectionOf(r)
-	if conn != nil && r.ProtoMajor == 1 {
+	if conn := connectionOf(r); conn != nil && r.ProtoMajor == 1 {
 		client.end = conn.End
 	} else {
 		var cancel context.CancelFunc
@@ -47,12 +43,9 @@ func WatchRequest(signal *memory.Signal, w http.ResponseWriter, r *http.Request)
 	if r.ContentLength != 0 && r.Body != nil {
 		r.Body = newUpload(r, &client.upload)
 	}
-	if conn != nil && r.ContentLength > tcpbuf.Step && signal.Window() < memory.MaxWindow {
-		watched.receiver.Limit(conn.socket, signal.Window())
-	}
 
 	signal.AddClient(client)
-	return watched
+	return &Request{ResponseWriter: w, client: client}
 }
 
 // interrupt makes the pending reads and writes of a request fail. It bypasses the wrappers of w, which only the
@@ -69,11 +62,19 @@ func interrupt(w http.ResponseWriter) {
 	_ = controller.SetWriteDeadline(past)
 }
 
-// Write implements [http.ResponseWriter].
-func (w *Request) Write(p []byte) (int, error) {
-	w.client.response.set(true)
+// Write implements [http.ResponseWriter]. It writes in parts, so that a slow client's progress shows.
+func (w *Request) Write(p []byte) (written int, _ error) {
+	const partSize = 64 << 10
 	defer w.client.response.set(false)
-	return w.ResponseWriter.Write(p)
+
+	for {
+		w.client.response.set(true)
+		n, err := w.ResponseWriter.Write(p[written:min(written+partSize, len(p))])
+		written += n
+		if err != nil || written == len(p) {
+			return written, err
+		}
+	}
 }
 
 // FlushError supports [http.ResponseController].
@@ -88,8 +89,6 @@ func (w *Request) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // Finish ends the watch.
 func (w *Request) Finish() {
-	w.receiver.EndResponse()
-
 	w.client.mu.Lock()
 	defer w.client.mu.Unlock()
 	w.client.end = nil
@@ -143,7 +142,7 @@ func newUpload(r *http.Request, w *wait) *upload {
 		mayPause:   !hasLength && r.ProtoMajor > 1,
 		isLarge:    !hasLength || r.ContentLength > memory.SmallBody,
 	}
-	w.set(u.isLarge)
+	w.set(u.isLarge && !u.mayPause) // in HTTP/3, a request without a body has no length either
 	return u
 }
 
