@@ -33,7 +33,11 @@ func stallLoads() []memoryLoad {
 		{name: "paused downloads", setUp: http1(serveEndlessly), request: download},
 		{name: "paused downloads from HTTP2", setUp: http2(serveEndlessly), request: download},
 		{name: "paused downloads over HTTP2", setUp: http2(serveEndlessly), request: download, streams: 1},
-		{name: "paused downloads that begin late", setUp: http1(after(5*time.Second, serveEndlessly)), request: download},
+		{
+			name:    "paused downloads that begin late",
+			setUp:   http1(after(5*time.Second, serveEndlessly)),
+			request: download,
+		},
 		{
 			name: "paused streams", setUp: http2(serveEndlessly), request: download,
 			clients: 40 * 250, streams: 250,
@@ -52,9 +56,11 @@ func stallLoads() []memoryLoad {
 			streams: 1, ramp: ramp,
 		},
 		{
-			name: "unfinished uploads", setUp: withStep("validate", fixture.Fields{"body": fixture.Fields{"type": "array"}}),
+			name:    "unfinished uploads",
+			setUp:   withStep("validate", fixture.Fields{"body": fixture.Fields{"type": "array"}}),
 			request: repeating(bulkRequest{path: "/load/quick", body: jsonList(6e4, 4000), omitsEnd: true}),
-			clients: 80 * 250, streams: 250,
+			clients: 80 * 250,
+			streams: 250,
 		},
 		{
 			name: "streams to a hung upstream", setUp: http2(after(time.Hour, nil)), request: getting("/load/file"),

@@ -107,8 +107,8 @@ func (w *Writer) mayWrite(n int) bool {
 	return !m.isRefused
 }
 
-// IsCutOff reports whether the node has refused the rest of the response. The handler must then abort it, because a step
-// may have taken the failed write for a client that has left.
+// IsCutOff reports whether the node has refused the rest of the response. The handler must then abort it, because a
+// step may have taken the failed write for a client that has left.
 func (w *Writer) IsCutOff() bool { return w.member.isRefused }
 
 // whyBrokenOff returns the reason if the node has broken the request off for lack of memory, and otherwise "".

@@ -36,7 +36,8 @@ func TestTunnelsAreClosed(t *testing.T) {
 			client, front := net.Pipe()
 			upstream, back := net.Pipe()
 			var ps Pools
-			_, remove := ps.tunnels.add(&tunnel{client: front, upstream: back, websocket: tt.websocket, x: new(Exchange)})
+			open := &tunnel{client: front, upstream: back, websocket: tt.websocket, x: new(Exchange)}
+			_, remove := ps.tunnels.add(open)
 			t.Cleanup(remove)
 			told := make(chan string)
 

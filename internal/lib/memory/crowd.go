@@ -10,7 +10,7 @@ const (
 
 	// requestSize is about what a proxied request holds, with its stacks and sockets.
 	requestSize = 64 << 10
-	// transferSize is about what a slow transfer adds on a small node: a window, a socket's buffer, and one for copying.
+	// transferSize is about what a slow transfer adds on a small node: a window and two buffers.
 	transferSize = 448 << 10
 )
 
@@ -61,8 +61,8 @@ func (s *Signal) Admit(upload, onRoute int64) (_ Share, isAdmitted bool) {
 	return Share{}, false
 }
 
-// isCrowdSmall reports whether the requests in progress would fit into an empty node even as slow transfers. If the node
-// is full, then it is of VMs or large bodies, which have their own limits and queues.
+// isCrowdSmall reports whether the requests in progress would fit into an empty node even as slow transfers. If the
+// node is full, then it is of VMs or large bodies, which have their own limits and queues.
 func (s *Signal) isCrowdSmall(upload int64) bool {
 	inProgress := int64(s.requests.Load() & inProgressMask)
 	return inProgress*(requestSize+max(upload, transferSize)) <= int64(s.Limit()/3*2)

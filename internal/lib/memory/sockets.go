@@ -45,11 +45,11 @@ func (m *socketMeter) isFilling() bool {
 
 // isDue reports whether the pause after the last measurement is over.
 func (m *socketMeter) isDue(r Reading) bool {
-	descriptors := time.Duration(m.descriptors)
-	pause := descriptors * calmSocketPause
+	pause := time.Duration(m.descriptors) * calmSocketPause
 	if m.isFilling() {
 		untilFull := time.Duration(r.below(shortPercent, r.footprint())/fillRate) * time.Millisecond
-		pause = min(pause, max(untilFull, descriptors*busySocketPause))
+		shortest := time.Duration(m.descriptors) * busySocketPause
+		pause = min(pause, max(untilFull, shortest))
 	}
 	return time.Since(m.measuredAt) >= pause
 }

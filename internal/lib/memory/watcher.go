@@ -14,8 +14,8 @@ const (
 	roomPerConnection = 4 << 20
 )
 
-// watcher checks what clients hold: it measures the sockets, moves the crowd's ceiling, and ends stalled clients. It has
-// its own goroutine, which never waits for a collection. Among thousands of busy goroutines, that takes seconds.
+// watcher checks what clients hold: it measures the sockets, moves the crowd's ceiling, and ends stalled clients. It
+// has its own goroutine, which never waits for a collection. Among thousands of busy goroutines, that takes seconds.
 type watcher struct {
 	running sync.Mutex                    // held by that goroutine
 	wake    chan struct{}                 // capacity 1; asks for a check

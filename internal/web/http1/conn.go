@@ -223,7 +223,8 @@ func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.C
 
 func (c *conn) close() { c.netConn.Close() } //nolint:errcheck // what was to be sent is sent
 
-// abort closes the connection of a request that is given up. In a crowd, it discards what the upstream has not accepted.
+// abort closes the connection of a request that is given up. In a crowd, it discards what the upstream has not
+// accepted.
 func (c *conn) abort() {
 	if memory.Process.IsCrowded() {
 		tcpbuf.DropBacklog(c.socket)

@@ -54,8 +54,8 @@ func EndConnection(r *http.Request) {
 	}
 }
 
-// WasEnded reports whether the signal has ended a request or its connection. To the request, that looks as if its client
-// had left.
+// WasEnded reports whether the signal has ended a request or its connection. To the request, that looks as if its
+// client had left.
 func WasEnded(r *http.Request) bool {
 	if c := connectionOf(r); c != nil && c.wasEnded.Load() {
 		return true
