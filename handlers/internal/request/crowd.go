@@ -54,7 +54,7 @@ func (w *Writer) slowDownClient() {
 	case r.ProtoMajor > 2: // a handler cannot close a connection of HTTP/3
 	case memory.Process.IsOverwhelmed():
 		stall.EndConnection(r)
-	case r.ContentLength > memory.SmallBody:
+	case r.ContentLength > 0:
 		w.Header().Set("Connection", "close") // becomes GOAWAY, which lets the other streams finish
 	}
 }

@@ -23,7 +23,7 @@ type crowd struct {
 	estimates atomic.Int64 // their sum
 	ceiling   atomic.Int64
 
-	hasRefused atomic.Bool // since the last check
+	refusals atomic.Int64 // since the last check
 }
 
 // Share is what one request counts for. The zero value is that of a request which is no part of a crowd.
@@ -100,8 +100,9 @@ func (s *Signal) Dismiss(share Share) {
 // IsOverwhelmed reports whether a crowd is filling the node although its new requests are refused.
 func (s *Signal) IsOverwhelmed() bool {
 	r := s.Read()
-	isCause := uint64(s.crowd.estimates.Load()) > r.Limit/4
-	return isCause && r.Occupied > r.percent(criticalPercent)
+	isLarge := uint64(s.crowd.estimates.Load()) > r.Limit/4
+	isFlood := s.crowd.refusals.Load() > CrowdSize
+	return (isLarge && r.Occupied > r.percent(criticalPercent)) || (isFlood && r.Occupied > r.percent(shortPercent))
 }
 
 // addEstimate adds to a share, and returns how much is then left below the ceiling. That may be negative.
@@ -115,6 +116,6 @@ func (s *Signal) addEstimate(share *Share, size int64) (left int64) {
 }
 
 func (s *Signal) noteRefusal() {
-	s.crowd.hasRefused.Store(true)
+	s.crowd.refusals.Add(1)
 	s.wantCollection() // the ceiling may be low only because of garbage
 }

@@ -87,7 +87,7 @@ func (s *Signal) checkClients(evictor *evictor, keeper *ceilingKeeper) {
 		s.sockets.update()
 	}
 
-	hasRefused := s.crowd.hasRefused.Swap(false)
+	hasRefused := s.crowd.refusals.Swap(0) > 0
 	hasEnded := evictor.endStalledClients(hasRefused)
 	w.isRefusing.Store(hasRefused || hasEnded)
 	if hasRefused || hasEnded {
