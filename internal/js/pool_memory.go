@@ -128,6 +128,7 @@ func (p *Pool) awaitMemory(ctx context.Context, loans *routeLoans, deadline time
 		if time.Now().Before(deadline) { // a call may be able to give way by now
 			return nil, nil
 		}
+		p.engine.memory.ReportRefusal()
 		err.Err = memory.ErrShort
 		err.Message = fmt.Sprintf("no memory for more than %d VMs of the module: %v", p.count, err.Err)
 		err.awaited = loans.waits.describe()

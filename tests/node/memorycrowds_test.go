@@ -64,7 +64,7 @@ func crowdLoads() []memoryLoad {
 			},
 		},
 		{
-			name: "slow clients of WebSocket hooks", clients: 3500, ramp: 7 * time.Second, onlyMiB: 512,
+			name: "slow clients of WebSocket hooks", clients: 3500, onlyMiB: 512,
 			request:  repeating(bulkRequest{path: "/load/feed", header: webSocketHandshake(), stalls: true}),
 			failures: []int{http.StatusSwitchingProtocols, http.StatusServiceUnavailable, 0},
 			setUp: func(g *fixture.Gateway) {

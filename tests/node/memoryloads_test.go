@@ -192,7 +192,9 @@ func (l memoryLoad) run(g *fixture.Gateway) {
 	g.Route("edit", "app", editResponse, nil)
 	l.setUp(g)
 
+	// The probes connect before the load, or they could wait behind all of its connections in the listener's backlog.
 	client := newSlowableClient(t)
+	plainProbe, smallProbe := newProbe(g, "/plain/text/10"), newProbe(g, "/small/text/10")
 	ctx, cancel := context.WithTimeout(t.Context(), loadTime)
 	defer cancel()
 
@@ -213,15 +215,12 @@ func (l memoryLoad) run(g *fixture.Gateway) {
 	site, loadClients := l.connect(g, client)
 	for i, loadClient := range loadClients {
 		repeat(&load, l.pause, func(n int) int {
-			if n == 0 {
-				sleep(ctx, l.ramp*time.Duration(i)/time.Duration(l.clients))
-			}
 			return l.request(n*l.clients+i).send(ctx, loadClient, site)
 		})
 	}
 	const probePause = 100 * time.Millisecond
-	repeat(&plain, probePause, func(int) int { return bulkRequest{path: "/plain/text/10"}.send(ctx, client, g.Site) })
-	repeat(&small, probePause, func(int) int { return bulkRequest{path: "/small/text/10"}.send(ctx, client, g.Site) })
+	repeat(&plain, probePause, func(int) int { return plainProbe(ctx) })
+	repeat(&small, probePause, func(int) int { return smallProbe(ctx) })
 	clients.Wait()
 
 	if !g.Running() {
@@ -243,6 +242,14 @@ func (l memoryLoad) run(g *fixture.Gateway) {
 		t.Errorf("the log does not have %q", l.logs)
 	}
 	awaitRecovery(g, client)
+}
+
+// newProbe opens a connection, and returns a function that requests a path on it.
+func newProbe(g *fixture.Gateway, path string) func(context.Context) int {
+	client := newSlowableClient(g.T)
+	probe := func(ctx context.Context) int { return bulkRequest{path: path}.send(ctx, client, g.Site) }
+	probe(g.T.Context())
+	return probe
 }
 
 // connect returns the site of the load, and the HTTP client for each of its clients.

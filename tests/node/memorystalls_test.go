@@ -17,8 +17,6 @@ import (
 // or end any of their requests.
 func stallLoads() []memoryLoad {
 	const connections = 5000
-	// Two loads would fill the buffers before the node sees their requests if they began at once; see stability.md.
-	const ramp = 10 * time.Second
 
 	download := repeating(bulkRequest{path: "/load/file", stalls: true})
 	upload := posting("/load/file", jsonList(2e6, 4000))
@@ -47,13 +45,13 @@ func stallLoads() []memoryLoad {
 			request: repeating(bulkRequest{path: "/load/text/130000", stalls: true}),
 		},
 		{
-			name: "paused WebSockets", setUp: http1(serveFeed), ramp: ramp,
+			name: "paused WebSockets", setUp: http1(serveFeed),
 			request: repeating(bulkRequest{path: "/load/feed", header: webSocketHandshake(), stalls: true}),
 		},
 		{name: "uploads to a hung upstream", setUp: http1(after(time.Hour, nil)), request: upload},
 		{
 			name: "uploads over HTTP2 to a hung upstream", setUp: http1(after(time.Hour, nil)), request: upload,
-			streams: 1, ramp: ramp,
+			streams: 1,
 		},
 		{
 			name:    "unfinished uploads",

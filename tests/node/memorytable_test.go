@@ -18,7 +18,6 @@ type memoryLoad struct {
 	clients int
 	request func(n int) bulkRequest // n differs for each request
 
-	ramp            time.Duration // over which the clients begin
 	pause           time.Duration // between two requests of a client
 	streams         int           // how many clients share a connection of HTTP/2; 0 for HTTP/1.1
 	hasSmallBuffers bool          // see newCrowdClient

@@ -94,8 +94,8 @@ func (e *eventReader) claimPartial() {
 		e.claim = e.claims.Sibling()
 	}
 
-	// The event may have the usage, so the stream pauses instead of failing. Grow then fails only if nobody wants the
-	// stream any more. The rest is read without a claim, for at most lingerTime.
+	// The event may have the usage, so the stream pauses instead of failing. Grow then fails only once the stream has
+	// no reader. The rest is read without a claim, for at most lingerTime.
 	const forever = math.MaxInt64
 	_ = e.claim.Grow(e.claim.Lifetime, size-e.claimed, forever)
 	e.claimed = size

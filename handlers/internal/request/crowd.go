@@ -30,6 +30,9 @@ type crowdMember struct {
 func (w *Writer) Admit(onRoute int64) error {
 	share, isAdmitted := memory.Process.Admit(uploadSize(w.Request), onRoute)
 	if isAdmitted {
+		if share != (memory.Share{}) && w.Request.Header["Upgrade"] != nil {
+			memory.Process.NoteTunnel()
+		}
 		w.member.share = share
 		return nil
 	}
@@ -45,17 +48,18 @@ func (w *Writer) Admit(onRoute int64) error {
 // it is closed, and the pace of new connections holds its client back.
 func (w *Writer) slowDownClient() {
 	r := w.Request
-	switch {
-	case r.ProtoMajor == 1:
+	switch r.ProtoMajor { // a handler cannot close a connection of HTTP/3
+	case 1:
 		select {
 		case <-time.After(refusalDelay):
 		case <-r.Context().Done():
 		}
-	case r.ProtoMajor > 2: // a handler cannot close a connection of HTTP/3
-	case memory.Process.IsOverwhelmed():
-		stall.EndConnection(r)
-	case r.ContentLength > 0:
+	case 2:
+		memory.Process.NoteRefusedStream()
 		w.Header().Set("Connection", "close") // becomes GOAWAY, which lets the other streams finish
+		if memory.Process.IsOverwhelmed() {
+			stall.EndConnection(r)
+		}
 	}
 }
 

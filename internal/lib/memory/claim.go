@@ -68,6 +68,7 @@ func (c *Claim) Grow(ctx context.Context, n int, patience time.Duration) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	c.Signal.ReportRefusal()
 	return ErrShort
 }
 

@@ -101,8 +101,7 @@ func (s *Signal) Dismiss(share Share) {
 func (s *Signal) IsOverwhelmed() bool {
 	r := s.Read()
 	isLarge := uint64(s.crowd.estimates.Load()) > r.Limit/4
-	isFlood := s.crowd.refusals.Load() > CrowdSize
-	return (isLarge && r.Occupied > r.percent(criticalPercent)) || (isFlood && r.Occupied > r.percent(shortPercent))
+	return isLarge && r.Occupied > r.percent(criticalPercent)
 }
 
 // addEstimate adds to a share, and returns how much is then left below the ceiling. That may be negative.

@@ -160,3 +160,43 @@ func TestOnlyGrowthOfConnectionsIsPaced(t *testing.T) {
 		}
 	})
 }
+
+// timeToAccept returns how long connections wait in all. accepted is called for each.
+func (p *fakeProcess) timeToAccept(connections int, accepted func()) time.Duration {
+	began := time.Now()
+	for range connections {
+		p.PaceConnection()
+		accepted()
+	}
+	return time.Since(began)
+}
+
+func TestTunnelsSlowThePace(t *testing.T) {
+	withProcess(t, func(t *testing.T, p *fakeProcess) {
+		p.fill(84)
+		pass(calmInterval)
+
+		const checks = 10 * tunnelWeight
+		got := p.timeToAccept(10*minConnections, p.NoteTunnel)
+		if got < (checks-5)*busyInterval || got > checks*busyInterval {
+			t.Errorf("the tunnels waited for %v, want about %d checks", got, checks)
+		}
+	})
+}
+
+func TestFloodOfStreamsSlowsThePaceWhileItLasts(t *testing.T) {
+	withProcess(t, func(t *testing.T, p *fakeProcess) {
+		for range 2 * CrowdSize {
+			p.NoteRefusedStream()
+		}
+		pass(calmInterval + busyInterval)
+		if got := p.timeToAccept(10, func() {}); got < 8*busyInterval {
+			t.Errorf("in a flood, 10 connections waited for %v, want a check for each", got)
+		}
+
+		pass(fillTime + calmInterval)
+		if got := p.timeToAccept(10, func() {}); got != 0 {
+			t.Errorf("after the flood, 10 connections waited for %v, want no wait", got)
+		}
+	})
+}

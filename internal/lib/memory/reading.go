@@ -3,6 +3,7 @@ package memory
 import (
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 )
 
 // Level says how much memory is left.
@@ -63,15 +64,31 @@ func (h Heap) withSockets(bytes uint64) Heap {
 
 // heapMeter measures the process without allocating, so that its callers never wait for the garbage collector.
 type heapMeter struct {
-	mu      sync.Mutex
+	mu      sync.Mutex // held during an update
 	samples [7]metrics.Sample
+
+	// These are the latest measurement.
+	used, withGarbage, occupied, softLimit, live atomic.Uint64
 }
 
-// measure takes about a microsecond.
+// measure takes about a microsecond. While another caller measures, it returns the previous result instead of waiting.
+// In a crowd, each waiter would get its turn only after thousands of other goroutines, and the queue would fill the
+// node.
 func (m *heapMeter) measure() Heap {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	if m.mu.TryLock() {
+		m.update()
+		m.mu.Unlock()
+	}
+	return Heap{
+		Used:        m.used.Load(),
+		WithGarbage: m.withGarbage.Load(),
+		Occupied:    m.occupied.Load(),
+		SoftLimit:   m.softLimit.Load(),
+		live:        m.live.Load(),
+	}
+}
 
+func (m *heapMeter) update() {
 	samples := &m.samples
 	*samples = [...]metrics.Sample{
 		{Name: "/gc/heap/live:bytes"},
@@ -89,13 +106,12 @@ func (m *heapMeter) measure() Heap {
 	stacks := samples[2].Value.Uint64()
 	mapped := samples[3].Value.Uint64()
 	unused := samples[4].Value.Uint64() + samples[5].Value.Uint64()
-	return Heap{
-		Used:        live + stacks,
-		WithGarbage: objects + stacks,
-		Occupied:    mapped - unused,
-		SoftLimit:   samples[6].Value.Uint64(),
-		live:        live,
-	}
+
+	m.used.Store(live + stacks)
+	m.withGarbage.Store(objects + stacks)
+	m.occupied.Store(mapped - unused)
+	m.softLimit.Store(samples[6].Value.Uint64())
+	m.live.Store(live)
 }
 
 // Reading is a measurement and the limit that applies to it. It is zero while the signal is off.

@@ -45,6 +45,12 @@ type Observer struct {
 // SetObserver replaces the observer. It may be nil.
 func (s *Signal) SetObserver(o *Observer) { s.observer.Store(o) }
 
+// ReportRefusal tells the observer of a shortage. Work can be refused before any collection has confirmed one.
+func (s *Signal) ReportRefusal() {
+	s.hasRefused.Store(true)
+	s.checkSoon()
+}
+
 // reporter calls the observer. It belongs to the goroutine of Signal.monitor.
 type reporter struct {
 	signal     *Signal
@@ -59,7 +65,7 @@ func (p *reporter) update(r Reading) {
 	}
 
 	wasShort := !p.lastShort.IsZero()
-	hasRefused := p.signal.watcher.hasRefused.Swap(false)
+	hasRefused := p.signal.hasRefused.Swap(false)
 	switch {
 	case r.IsShort(), r.Level() == Exhausted, hasRefused:
 		p.lastShort = time.Now()

@@ -39,7 +39,9 @@ type Signal struct {
 	isWanted atomic.Bool   // whether someone waits for a collection, or was refused
 	wake     chan struct{} // capacity 1; asks for a check
 	requests atomic.Uint64 // see BeginRequest
-	observer atomic.Pointer[Observer]
+
+	observer   atomic.Pointer[Observer]
+	hasRefused atomic.Bool // whether any work was refused since the last report
 
 	watcher watcher
 	sockets socketMeter

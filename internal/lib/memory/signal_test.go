@@ -157,3 +157,28 @@ func TestIsAloneSince(t *testing.T) {
 		t.Error("a request that follows the others is not alone")
 	}
 }
+
+func TestRefusalIsReportedWithoutShortage(t *testing.T) {
+	withProcess(t, func(t *testing.T, p *fakeProcess) {
+		reports := make(chan struct{}, 10)
+		p.SetObserver(&Observer{Short: func(Reading, []Holding) { reports <- struct{}{} }, Ended: func() {}})
+
+		p.fill(84)
+		p.ReportRefusal()
+		synctest.Wait()
+		if len(reports) != 1 {
+			t.Errorf("got %d reports, want 1", len(reports))
+		}
+	})
+}
+
+func TestMeasureDoesNotWaitForAnotherCaller(t *testing.T) {
+	var meter heapMeter
+	want := meter.measure()
+
+	meter.mu.Lock()
+	defer meter.mu.Unlock()
+	if got := meter.measure(); got != want || got.Occupied == 0 {
+		t.Errorf("got %+v, want the previous result, %+v", got, want)
+	}
+}

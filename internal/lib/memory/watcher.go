@@ -12,6 +12,10 @@ const (
 	// roomPerConnection is the free memory for which they may increase by one. It is far more than a connection holds,
 	// because its request may take many checks to fill its buffers.
 	roomPerConnection = 4 << 20
+	// floodConnections replaces both during a flood of HTTP/2 streams, in which each connection brings hundreds.
+	floodConnections = 1
+	// tunnelWeight is for how many connections a tunnel counts. Its two sockets can fill without any further request.
+	tunnelWeight = 4
 )
 
 // watcher checks what clients hold: it measures the sockets, moves the crowd's ceiling, and ends stalled clients. It
@@ -21,9 +25,11 @@ type watcher struct {
 	wake    chan struct{}                 // capacity 1; asks for a check
 	checked atomic.Pointer[chan struct{}] // closed after the next check; nil while the signal is off
 
-	connections atomic.Int64 // how many more may be accepted before the next check
+	connections atomic.Int64 // how many more may be accepted before the next check; if negative, a debt
 	isRefusing  atomic.Bool  // whether the last check has found requests refused or ended
-	hasRefused  atomic.Bool  // whether any check has since the last report
+
+	refusedStreams atomic.Int64 // since the last check
+	lastFlood      time.Time    // when a check has last found many of those
 }
 
 // hurry asks for a check soon.
@@ -50,6 +56,24 @@ func (s *Signal) NoteClosedConnection() {
 	if !s.watcher.isRefusing.Load() {
 		s.watcher.connections.Add(1)
 	}
+}
+
+// NoteTunnel is called for each request of a crowd that asks for a tunnel, such as a WebSocket. It slows the pace of new
+// connections.
+func (s *Signal) NoteTunnel() { s.watcher.connections.Add(1 - tunnelWeight) }
+
+// NoteRefusedStream is called for each request of HTTP/2 that is not admitted.
+func (s *Signal) NoteRefusedStream() { s.watcher.refusedStreams.Add(1) }
+
+// connectionsFor returns how many connections may be accepted before the next check.
+func (w *watcher) connectionsFor(r Reading) int64 {
+	if w.refusedStreams.Swap(0) > CrowdSize {
+		w.lastFlood = time.Now()
+	}
+	if time.Since(w.lastFlood) < fillTime {
+		return floodConnections
+	}
+	return int64(max(r.below(shortPercent, r.Occupied)/roomPerConnection, minConnections))
 }
 
 // watch checks the clients until stop is closed.
@@ -91,15 +115,15 @@ func (s *Signal) checkClients(evictor *evictor, keeper *ceilingKeeper) {
 	hasEnded := evictor.endStalledClients(hasRefused)
 	w.isRefusing.Store(hasRefused || hasEnded)
 	if hasRefused || hasEnded {
-		w.hasRefused.Store(true)
-		s.checkSoon()
+		s.ReportRefusal()
 	}
 
 	r := s.read()
 	s.crowd.ceiling.Store(keeper.next(r, s.crowd.estimates.Load()))
-	w.connections.Store(int64(max(r.below(shortPercent, r.Occupied)/roomPerConnection, minConnections)))
+	debt := min(w.connections.Load(), 0)
+	w.connections.Store(w.connectionsFor(r) + debt)
 
-	if s.sockets.isFilling() || (r.IsScarce() && s.IsCrowded()) {
+	if debt < 0 || s.sockets.isFilling() || (r.IsScarce() && s.IsCrowded()) {
 		w.hurry()
 	}
 }
