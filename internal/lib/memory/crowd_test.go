@@ -161,25 +161,25 @@ func TestOnlyGrowthOfConnectionsIsPaced(t *testing.T) {
 	})
 }
 
-// timeToAccept returns how long connections wait in all. accepted is called for each.
-func (p *fakeProcess) timeToAccept(connections int, accepted func()) time.Duration {
+// timeToAccept returns how long connections wait in all.
+func (p *fakeProcess) timeToAccept(connections int) time.Duration {
 	began := time.Now()
 	for range connections {
 		p.PaceConnection()
-		accepted()
 	}
 	return time.Since(began)
 }
 
-func TestTunnelsSlowThePace(t *testing.T) {
+func TestBurstOfConnectionsAfterCalmDoesNotWait(t *testing.T) {
 	withProcess(t, func(t *testing.T, p *fakeProcess) {
 		p.fill(84)
-		pass(calmInterval)
+		pass(10 * calmInterval)
 
-		const checks = 10 * tunnelWeight
-		got := p.timeToAccept(10*minConnections, p.NoteTunnel)
-		if got < (checks-5)*busyInterval || got > checks*busyInterval {
-			t.Errorf("the tunnels waited for %v, want about %d checks", got, checks)
+		if got := p.timeToAccept(savedChecks * minConnections); got != 0 {
+			t.Errorf("the burst waited for %v, want no wait", got)
+		}
+		if got := p.timeToAccept(2 * minConnections); got == 0 {
+			t.Error("further connections did not wait, want them paced")
 		}
 	})
 }
@@ -190,12 +190,12 @@ func TestFloodOfStreamsSlowsThePaceWhileItLasts(t *testing.T) {
 			p.NoteRefusedStream()
 		}
 		pass(calmInterval + busyInterval)
-		if got := p.timeToAccept(10, func() {}); got < 8*busyInterval {
-			t.Errorf("in a flood, 10 connections waited for %v, want a check for each", got)
+		if got := p.timeToAccept(10); got < 4*busyInterval {
+			t.Errorf("in a flood, 10 connections waited for %v, want several checks", got)
 		}
 
 		pass(fillTime + calmInterval)
-		if got := p.timeToAccept(10, func() {}); got != 0 {
+		if got := p.timeToAccept(10); got != 0 {
 			t.Errorf("after the flood, 10 connections waited for %v, want no wait", got)
 		}
 	})

@@ -11,11 +11,11 @@ const (
 	minConnections = 32
 	// roomPerConnection is the free memory for which they may increase by one. It is far more than a connection holds,
 	// because its request may take many checks to fill its buffers.
-	roomPerConnection = 4 << 20
+	roomPerConnection = 16 << 20
 	// floodConnections replaces both during a flood of HTTP/2 streams, in which each connection brings hundreds.
 	floodConnections = 1
-	// tunnelWeight is for how many connections a tunnel counts. Its two sockets can fill without any further request.
-	tunnelWeight = 4
+	// savedChecks is of how many checks the unused connections are saved, so that an ordinary burst does not wait.
+	savedChecks = 4
 )
 
 // watcher checks what clients hold: it measures the sockets, moves the crowd's ceiling, and ends stalled clients. It
@@ -25,7 +25,7 @@ type watcher struct {
 	wake    chan struct{}                 // capacity 1; asks for a check
 	checked atomic.Pointer[chan struct{}] // closed after the next check; nil while the signal is off
 
-	connections atomic.Int64 // how many more may be accepted before the next check; if negative, a debt
+	connections atomic.Int64 // how many more may be accepted before the next check
 	isRefusing  atomic.Bool  // whether the last check has found requests refused or ended
 
 	refusedStreams atomic.Int64 // since the last check
@@ -58,22 +58,22 @@ func (s *Signal) NoteClosedConnection() {
 	}
 }
 
-// NoteTunnel is called for each request of a crowd that asks for a tunnel, such as a WebSocket. It slows the pace of new
-// connections.
-func (s *Signal) NoteTunnel() { s.watcher.connections.Add(1 - tunnelWeight) }
-
 // NoteRefusedStream is called for each request of HTTP/2 that is not admitted.
 func (s *Signal) NoteRefusedStream() { s.watcher.refusedStreams.Add(1) }
 
-// connectionsFor returns how many connections may be accepted before the next check.
-func (w *watcher) connectionsFor(r Reading) int64 {
+// refillConnections sets how many connections may be accepted before the next check.
+func (w *watcher) refillConnections(r Reading) {
 	if w.refusedStreams.Swap(0) > CrowdSize {
 		w.lastFlood = time.Now()
 	}
 	if time.Since(w.lastFlood) < fillTime {
-		return floodConnections
+		w.connections.Store(floodConnections)
+		return
 	}
-	return int64(max(r.below(shortPercent, r.Occupied)/roomPerConnection, minConnections))
+
+	refill := int64(max(r.below(shortPercent, r.Occupied)/roomPerConnection, minConnections))
+	unused := max(w.connections.Load(), 0)
+	w.connections.Store(min(unused+refill, savedChecks*refill))
 }
 
 // watch checks the clients until stop is closed.
@@ -120,10 +120,9 @@ func (s *Signal) checkClients(evictor *evictor, keeper *ceilingKeeper) {
 
 	r := s.read()
 	s.crowd.ceiling.Store(keeper.next(r, s.crowd.estimates.Load()))
-	debt := min(w.connections.Load(), 0)
-	w.connections.Store(w.connectionsFor(r) + debt)
+	w.refillConnections(r)
 
-	if debt < 0 || s.sockets.isFilling() || (r.IsScarce() && s.IsCrowded()) {
+	if s.sockets.isFilling() || (r.IsScarce() && s.IsCrowded()) {
 		w.hurry()
 	}
 }
