@@ -31,6 +31,8 @@ type Extra struct {
 
 	// BeforeProxy runs between the last step and the route's last module. It may be nil.
 	BeforeProxy func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
+	// BeforeModule returns the request with which a module runs. It may be nil.
+	BeforeModule func(*http.Request) *http.Request
 
 	// The following fields are set if a step reports usage.
 	ClientHeader http.Header // the client's header, before the first step
@@ -63,6 +65,14 @@ func (s *State) PeekExtra() *Extra {
 		return nil
 	}
 	return s.optional.extra
+}
+
+// PrepareForModule returns the result of [Extra.BeforeModule], or else r.
+func (s *State) PrepareForModule(r *http.Request) *http.Request {
+	if extra := s.PeekExtra(); extra != nil && extra.BeforeModule != nil {
+		return extra.BeforeModule(r)
+	}
+	return r
 }
 
 // MatchForChosenService returns the match to serve: m, or m with the service that a policy or else a hook has chosen.

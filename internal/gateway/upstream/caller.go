@@ -18,6 +18,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
@@ -130,18 +131,28 @@ func (c *caller) roundTripWithPipe(forwarder Forwarder, x *Exchange, r *http.Req
 	case <-pipe.headerWritten:
 		return pipe.res, nil
 	case err := <-pipe.failed:
-		return nil, c.wrapError(r.Context(), err)
+		return nil, c.wrapError(r.Context(), x, err)
 	}
 }
 
+// AbandonedError is the error of a script's request that was sent, and then timed out or was canceled before its
+// response began. The upstream has probably worked on it.
+type AbandonedError struct{ error }
+
+// Unwrap returns the cause.
+func (e AbandonedError) Unwrap() error { return e.error }
+
 // wrapError returns the error for a request that got no response. It names the service.
-func (c *caller) wrapError(ctx context.Context, err error) error {
+func (c *caller) wrapError(ctx context.Context, x *Exchange, err error) error {
 	status := httpmsg.UpstreamError(ctx, err).Status
 	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		err = statusErr.Err
 	}
 	if name := c.request.Service.Resource.Name; !strings.HasPrefix(err.Error(), "service "+name) {
 		err = fmt.Errorf("service %s: %w", name, err)
+	}
+	if x.Stage == http1.Sent && (ctx.Err() != nil || isTimeout(err)) {
+		err = AbandonedError{err}
 	}
 
 	// An error with a status decides the client's response. A 4xx is left out, because it would blame the client for a
@@ -170,7 +181,7 @@ func (c *caller) roundTripWithSender(sender Sender, x *Exchange, r *http.Request
 	}
 	if err != nil {
 		x.finish()
-		return nil, c.wrapError(r.Context(), cmp.Or(x.err, err))
+		return nil, c.wrapError(r.Context(), x, cmp.Or(x.err, err))
 	}
 
 	res.Status = statusLine(res.StatusCode)

@@ -81,6 +81,14 @@ func (t currentTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if t.c.OverrideTransport != nil { // as during a rehearsal, which replays requests
 		return t.c.OverrideTransport.RoundTrip(r)
 	}
+	if intercept, ok := r.Context().Value(interceptorKey{}).(Interceptor); ok {
+		return intercept(r, serviceNameOf(r), t.send)
+	}
+	return t.send(r)
+}
+
+// send sends r to a service, or through the network.
+func (t currentTransport) send(r *http.Request) (*http.Response, error) {
 	if s, ok := r.Context().Value(serviceKey{}).(*service); ok && s.contains(r.URL) { // service(name).fetch
 		return s.transport.RoundTrip(r)
 	}

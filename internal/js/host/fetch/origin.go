@@ -155,6 +155,12 @@ func (out outgoing) warnIfLoopsToGateway(vm *js.VM, u *url.URL) {
 	}
 }
 
+// sendsToService reports whether r, the first request of a fetch or a redirect, goes to the route's service.
+func (out outgoing) sendsToService(r *http.Request) bool {
+	isFirst := r.Response == nil // not a redirect
+	return out.toService && (isFirst || out.isRouteAddress(r.Context(), r.URL))
+}
+
 // chooseTransport selects the transport for r, or returns why r is refused. mayLoop is true if r may come back to the
 // same route.
 func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTripper, mayLoop bool, _ error) {
@@ -162,8 +168,7 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 	u := r.URL
 	rules := c.currentRules()
 
-	isFirst := r.Response == nil // not a redirect
-	if out.toService && (isFirst || out.isRouteAddress(ctx, u)) {
+	if out.sendsToService(r) {
 		return out.Service, true, nil
 	}
 
