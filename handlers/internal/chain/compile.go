@@ -30,6 +30,7 @@ type compiled struct {
 	identityHeaders, dualUseHeaders []string
 	credentials                     request.Credentials
 	reportsUsage                    bool
+	fallbackCounter                 *fallbackCounter // nil unless a request can pass a budget and skip all llm steps
 
 	// These are the positions after the last steps that need the cookie of a login, and a Basic login; 0 without any.
 	cookiesNeededUntil, passwordsNeededUntil int
@@ -113,7 +114,9 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	// changes.
 	if i := slices.IndexFunc(steps, func(st step) bool { return st.traits.NeedsUsage }); i >= 0 && !c.reportsUsage {
 		c.compileErr = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
+		return c
 	}
+	c.fallbackCounter, c.compileErr = s.newFallbackCounter(c, chain)
 	return c
 }
 

@@ -222,6 +222,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	for i := int(l.resumeAt); i < len(l.steps); i++ {
+		if l.escapesBudget(i, state) {
+			return l.countTokens(i, w, r)
+		}
 		l.withholdLoginsAt(i, r)
 		st := &l.steps[i]
 		next := &l.links[i+1]
@@ -266,6 +269,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		return next.runStep(st, w, r, state, ambiguityErr)
 	}
 
+	if l.escapesBudget(len(l.steps), state) {
+		return l.countTokens(len(l.steps), w, r)
+	}
 	l.withholdLoginsAt(len(l.steps), r)
 	admissionState.EndSteps(l.route)
 	return l.finishChain(w, r, state)
@@ -309,6 +315,7 @@ func (l *link) runModule(st *step, w http.ResponseWriter, r *http.Request, state
 	info.IsGuard = st.traits.AdmitsAsGuard
 	info.ServesRefused = l.chain.Source.Steps[st.index].ServesRefused
 	r = request.WithUpstreamIdentity(&l.chain.Match, r)
+	r = state.PrepareForModule(r)
 
 	restOfChain := st.recordClientDependence(r, l)
 	next := func(w http.ResponseWriter, r *http.Request) error {
@@ -369,6 +376,9 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 	// the proxy.
 	if err := state.Script.RunFinalCheck(r); err != nil {
 		return err
+	}
+	if l.chain.Match.Route.FinalModule != nil {
+		r = state.PrepareForModule(r)
 	}
 	if extra.BeforeProxy != nil {
 		return extra.BeforeProxy(w, r, l.last)
