@@ -18,7 +18,7 @@ type Attempt struct {
 	Service string
 	// Last is true if the client gets the outcome, whatever it is.
 	Last bool
-	// FailsWhenUnavailable makes 429 and every 5xx status a failure if the service has no retryOn.
+	// FailsWhenUnavailable makes 402, 429 and every 5xx status a failure if the service has no retryOn.
 	FailsWhenUnavailable bool
 	// Observe sees the upstream's response before any hook, unless the attempt has failed. It may change the header and
 	// wrap the body, and may be nil.
@@ -28,7 +28,8 @@ type Attempt struct {
 // failsWith reports whether a status is a failure of the attempt. retryOn is that of its service.
 func (a Attempt) failsWith(status int, retryOn []int) bool {
 	if a.FailsWhenUnavailable && len(retryOn) == 0 {
-		return status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
+		isOutOfQuota := status == http.StatusPaymentRequired || status == http.StatusTooManyRequests
+		return isOutOfQuota || status >= http.StatusInternalServerError
 	}
 	return slices.Contains(retryOn, status)
 }

@@ -156,7 +156,7 @@ func TestLLMOwnResponse(t *testing.T) {
 	awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{"m": {Input: 9}})
 }
 
-// TestBillingFindings: a budget that requests can pass for free, and a calendar quota without a name, get warnings.
+// TestBillingFindings: a calendar quota without a name gets a warning, and a conditional llm step does not.
 func TestBillingFindings(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartLLM(t)
@@ -166,7 +166,7 @@ func TestBillingFindings(t *testing.T) {
 	)
 
 	for use, want := range map[string]string{
-		limit + `}, {"llm": {}` + some:                   "uncharged-budget",
+		limit + `}, {"llm": {}` + some:                   "",
 		limit + `}, {"llm": {}` + some + `, {"llm": {}}`: "",
 		limit + some + `, {"llm": {}` + some:             "",
 		`{"rate-limit": {"limit": 9, "window": "day"}}`:  "unnamed-quota",
@@ -183,6 +183,42 @@ func TestBillingFindings(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A request that passes a budget is charged, even if it skips llm. One that skips the budget too is left alone.
+func TestBudgetCountsRequestsThatSkipLLM(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartLLM(t)
+	g.Module("handler", `import { service } from "dgate";
+		export const requestHandler = (ctx) => service("main").fetch(ctx.request());`)
+	forFreePlan := func(step fields) fields { return onlyWhen("{http.auth.user.plan} == 'free'", step) }
+	budget, llm := fixture.Budget(1e6), forFreePlan(fastModelStep(fields{}))
+
+	for _, route := range []fields{
+		fixture.LLMRoute(budget, llm),
+		fixture.LLMRoute(llm, budget),
+		fixture.LLMRoute(budget, llm, fields{"module": "handler"}),
+	} {
+		g.Put("route", "llm", route)
+		for _, stream := range []bool{false, true} {
+			wantCallStatus(g, g.Call(fixture.ChatPath, "m", stream, ""), http.StatusOK)
+		}
+		awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{"m": g.Main.Reported("m")})
+	}
+
+	g.Put("route", "llm", fixture.LLMRoute(fixture.Budget(1000), llm))
+	g.Do(g.Call(fixture.ChatPath, "m", false, ""))
+	g.Eventually(func() error {
+		if got := g.Do(g.Call(fixture.ChatPath, "m", false, "")); got.Status != http.StatusTooManyRequests {
+			return fmt.Errorf("after the budget is spent: got %s, want 429", got)
+		}
+		return nil
+	})
+
+	g.Put("route", "llm", fixture.LLMRoute(forFreePlan(fixture.Budget(1000)), llm))
+	upload := g.Call("/v1/files", "", false, "")
+	upload.Body = strings.NewReader("no call")
+	g.WantText("an exempt request", g.Do(upload).String(), "main says")
 }
 
 // TestExitBillsOpenRequests: a stream that outlasts the grace period is billed, and its client sees that it broke off.

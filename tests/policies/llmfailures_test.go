@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
@@ -46,7 +47,12 @@ func wantCallStatus(g *fixture.LLMGateway, call harness.Request, want int) strin
 // awaitEntryCount waits until a counter of an entry is n. A call may be counted after the client has its response.
 func awaitEntryCount(g *fixture.LLMGateway, counter, entry string, n int) {
 	g.T.Helper()
-	want := fmt.Sprintf(`dgate_llm_%s_total{entry=%q,namespace="default",route="llm"} %d`, counter, entry, n)
+	awaitMetric(g, fmt.Sprintf(`dgate_llm_%s_total{entry=%q,namespace="default",route="llm"} %d`, counter, entry, n))
+}
+
+// awaitMetric waits until the metrics have a line.
+func awaitMetric(g *fixture.LLMGateway, want string) {
+	g.T.Helper()
 	g.Eventually(func() error {
 		got := g.Do(harness.Request{URL: g.Admin + "/dgate/metrics"}).Body
 		if !strings.Contains(got, want+"\n") {
@@ -91,6 +97,64 @@ func TestLLMThrottledProviderIsReported(t *testing.T) {
 		wantCallStatus(g, g.Call(fixture.ChatPath, "fast", false, "status=429"), http.StatusTooManyRequests)
 	}
 	awaitFailing(g, "llm fast of main"+cause, "llm fast of spare"+cause)
+}
+
+// A provider without credit may respond with 402, which is then handled like 429.
+func TestLLMProviderWithoutCreditIsNoticed(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartLLM(t)
+	g.Service("main", fields{"credential": fields{"secret": "main"}}, g.Main.URL) // without retryOn
+	g.Module("worker", `export default { fetch: (request) => fetch(request) };`)
+	const cause = " of main failing: the provider responded with 402"
+
+	for model, steps := range map[string][]fields{"plain": nil, "worker": {{"module": "worker", "origin": true}}} {
+		g.Put("route", "llm", fixture.LLMRoute(append([]fields{fastModelStep(fields{"model": model})}, steps...)...))
+		for range 5 {
+			wantCallStatus(g, g.Call(fixture.ChatPath, "fast", false, "status=402"), http.StatusPaymentRequired)
+		}
+		awaitEntryCount(g, "throttled", model+" of main", 5)
+	}
+	awaitFailing(g, "llm plain"+cause, "llm worker"+cause)
+
+	g.Put("route", "llm", fixture.LLMRoute(fastModelStep(fields{}, fields{"service": "spare"})))
+	wantCallStatus(g, g.Call(fixture.ChatPath, "fast", false, "status=402&only=main"), http.StatusOK)
+}
+
+// A response with 200 and only an error is a failure of the upstream, or of the client if its request is invalid.
+func TestLLMStreamWithOnlyAnErrorIsNoSuccess(t *testing.T) {
+	t.Parallel()
+	g, post := startScriptedLLM(t)
+	g.Module("worker", `export default { fetch: (request) => fetch(request) };`)
+	llm := fixture.With("llm", fields{})
+
+	var want []string
+	for _, route := range []fields{
+		fixture.LLMRoute(llm), fixture.LLMRoute(llm, fields{"module": "worker", "origin": true}),
+	} {
+		g.Put("route", "llm", route)
+		for _, tt := range []struct{ data, outcome string }{
+			{`{"type":"error","error":{"type":"overloaded_error"}}`, "upstream"},
+			{`{"response":{"error":{"code":"insufficient_quota"}}}`, "upstream"},
+			{`{"error":{"code":"too_long","type":"invalid_request_error"}}`, "client"},
+			{`{"delta":{"text":"Hi"}}`, ""}, // a success
+		} {
+			g.WantText(tt.data, post("ada", "/v1/messages", `"stream":true`, "data: "+tt.data+"\n\n"), " 200 ")
+			want = append(want, tt.outcome)
+			g.Eventually(func() error {
+				var got []string
+				for line := range strings.Lines(g.Log()) {
+					if gjson.Get(line, "dgate.route").Str == "llm" {
+						got = append(got, gjson.Get(line, "dgate.outcome").Str)
+					}
+				}
+				if !slices.Equal(got, want) {
+					return fmt.Errorf("the log has the outcomes %q, want %q", got, want)
+				}
+				return nil
+			})
+		}
+	}
+	awaitMetric(g, `dgate_requests_total{code="502",namespace="default",route="llm"} 4`)
 }
 
 func TestLLMBusyProviderIsNotReported(t *testing.T) {

@@ -12,7 +12,14 @@ import (
 
 func TestHeaderChoosesOnlyDeclaredTiers(t *testing.T) {
 	t.Parallel()
-	const header = "X-Ms-Service-Tier"
+	for _, header := range []string{
+		"X-Ms-Service-Tier", "X-Vertex-Ai-Llm-Shared-Request-Type", "X-Amzn-Bedrock-Service-Tier",
+	} {
+		t.Run(header, func(t *testing.T) { testTierHeader(t, header) })
+	}
+}
+
+func testTierHeader(t *testing.T, header string) {
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["Received-Tier"] = r.Header[header]
 		w.Header().Set("Content-Type", "application/json")
@@ -24,11 +31,11 @@ func TestHeaderChoosesOnlyDeclaredTiers(t *testing.T) {
 	g.Service("main", fields{"credential": fields{"secret": "main"}}, provider.URL)
 	g.Module("tier", `export const requestModifier = (ctx) => {
 		const { headers } = ctx.request();
-		if (headers.get("upgrade-me") === "true") headers.set("x-ms-service-tier", "priority");
+		if (headers.get("upgrade-me") === "true") headers.set("`+header+`", "priority");
 	}`)
 	g.Put("route", "llm", fixture.LLMRoute(costBudget(50), fields{"module": "tier"}, fixture.With("llm", fields{
 		"models": fields{
-			"any":  []fields{{"price": flatPrice(1)}},
+			"bare": []fields{{"price": flatPrice(1)}},
 			"none": []fields{{"price": fields{"input": 1, "output": 1, "tiers": fields{}}}},
 			"sold": []fields{{"price": fields{"input": 1, "output": 1, "tiers": fields{"priority": 2}}}},
 		},
@@ -47,7 +54,8 @@ func TestHeaderChoosesOnlyDeclaredTiers(t *testing.T) {
 		{model: "none", stepSets: true, want: priority, cost: 10},
 		{model: "none", stepSets: true, sent: priority, want: priority, cost: 10},
 		{model: "sold", sent: priority, want: priority, cost: 20},
-		{model: "any", sent: priority, want: priority, cost: 10},
+		{model: "bare", sent: priority, cost: 10},
+		{model: "bare", sent: []string{"flex"}, want: []string{"flex"}, cost: 10},
 	} {
 		call := g.Call("/v1/responses", tt.model, false, "")
 		call.Header[header] = tt.sent

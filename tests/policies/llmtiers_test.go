@@ -3,14 +3,12 @@ package policies
 import (
 	"fmt"
 	"math"
-	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
-	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 // loggedCosts waits until the access log has n costs, and returns them.
@@ -106,17 +104,6 @@ func TestCostOfTiersAndPictures(t *testing.T) {
 	} {
 		g.WantText(members, post("ada", "/v1/responses", members, "{}"), " 400 ", want)
 	}
-
-	// Without declared tiers, any is served at the one price.
-	g.Put("route", "llm", fixture.LLMRoute(costBudget(50), fixture.With("llm", fields{
-		"models": fields{"m": []fields{{"price": flatPrice(1)}}},
-	})))
-
-	reply := `{"service_tier":"scale",` + usage + `}`
-	g.WantText("no tiers", post("ada", "/v1/responses", `"service_tier":"scale"`, reply), " 200 ")
-	if got := loggedCosts(g.Gateway, len(tests)+1)[len(tests)]; got != 13 {
-		t.Errorf("without tiers, the log has the cost %v, want 13", got)
-	}
 }
 
 // A client that leaves with its picture never gets the last event, which alone has the tool's tokens.
@@ -142,37 +129,59 @@ func TestCostOfPictureInUnfinishedStream(t *testing.T) {
 	}
 }
 
-func TestWarningAboutUnpricedCalls(t *testing.T) {
+// Gemini has its own names for the tier, in requests and in responses.
+func TestCostOfGeminiTiers(t *testing.T) {
 	t.Parallel()
-	g := fixture.StartLLM(t)
-	g.Module("worker", `export default { fetch: (request) => fetch(request) };`)
-	g.Module("handler", `export const requestHandler = () => new Response("{}");`)
-	g.Module("hook", `export const requestModifier = () => {};`)
+	g, post := startScriptedLLM(t)
+	price := fields{"input": 1, "output": 1, "tiers": fields{"priority": 3, "flex": 0.5}}
+	g.Put("route", "llm", fixture.LLMRoute(costBudget(50), fixture.With("llm", fields{
+		"models": fields{"m": []fields{{"price": price}}},
+	})))
 
-	llm := `{"llm":{"models":{"m":[{"price":{"input":1,"output":1}}]}}}`
-	budget := func(count string) string {
-		return `{"rate-limit":{"name":"b","limit":5,"window":"month","count":"` + count + `"}}`
-	}
-
-	for _, tt := range []struct {
-		steps string
-		warns bool
+	const nothing = `"a":1`
+	reply := func(member string) string { return `{"usageMetadata":{"promptTokenCount":10,` + member + `}}` }
+	for i, tt := range []struct {
+		members, reply string
+		want           float64
 	}{
-		{budget("cost") + "," + llm + `,{"module":"worker","origin":true}`, true},
-		{budget("cost") + "," + llm + `,{"module":"handler"}`, true},
-		{budget("cost") + "," + llm + `,{"module":"hook"}`, false},
-		{budget("tokens") + "," + llm + `,{"module":"worker","origin":true}`, false},
+		{`"serviceTier":"priority"`, reply(nothing), 30},
+		{`"serviceTier":"priority","service_tier":"priority"`, reply(`"serviceTier":"unspecified"`), 30},
+		{`"serviceTier":"priority"`, reply(`"serviceTier":"standard"`), 10},
+		{`"serviceTier":"unspecified"`, reply(nothing), 10},
+		{`"serviceTier":"flex"`, "data: " + reply(`"serviceTier":"flex"`) + "\n\n", 5},
+		{nothing, reply(`"trafficType":"ON_DEMAND_PRIORITY"`), 30},
+		{nothing, `data: {"interaction":{"service_tier":"priority","usage":{"total_input_tokens":10}}}` + "\n\n", 30},
 	} {
-		route := `{"paths":["/v1/responses"],"service":"main","use":[{"key-auth":{}},` + tt.steps + `]}`
-		got := g.Do(harness.Request{
-			Method: http.MethodPut, URL: g.Admin + "/dgate/api/v1/route/default/llm", Body: strings.NewReader(route),
-		})
-		if got.Status >= 300 {
-			t.Errorf("storing a route with %s: want success, got %s", tt.steps, got)
-			continue
-		}
-		if strings.Contains(got.Body, "unpriced-calls") != tt.warns {
-			t.Errorf("storing a route with %s: want the warning unpriced-calls: %t, got %s", tt.steps, tt.warns, got)
+		g.WantText(tt.members, post("ada", "/v1/interactions", tt.members, tt.reply), " 200 ")
+		if got := loggedCosts(g.Gateway, i+1)[i]; got != tt.want {
+			t.Errorf("%s with the response %s: the log has the cost %v, want %v", tt.members, tt.reply, got, tt.want)
 		}
 	}
+}
+
+// A price without tiers allows only those that cost no more than the default.
+func TestPriceWithoutTiersRefusesDearerOnes(t *testing.T) {
+	t.Parallel()
+	g, post := startScriptedLLM(t)
+	route := func(entry fields) {
+		g.Put("route", "llm", fixture.LLMRoute(fixture.With("llm", fields{"models": fields{"m": []fields{entry}}})))
+	}
+
+	route(fields{"price": flatPrice(1)})
+	for members, want := range map[string]string{
+		`"service_tier":"priority"`:                      `The tier \"priority\" is not available`,
+		`"serviceTier":"priority"`:                       `The tier \"priority\" is not available`,
+		`"speed":"fast"`:                                 `The tier \"fast\" is not available`,
+		`"serviceTier":3`:                                `The tier \"3\" is not available`,
+		`"servicetier":"priority"`:                       "must be written as serviceTier",
+		`"service_tier":"auto","serviceTier":"priority"`: "name different tiers",
+		`"service_tier":"flex"`:                          " 200 ",
+		`"service_tier":"auto"`:                          " 200 ",
+		`"service_tier":null,"speed":1.5`:                " 200 ",
+	} {
+		g.WantText(members, post("ada", "/v1/responses", members, "{}"), want)
+	}
+
+	route(fields{})
+	g.WantText("without a price", post("ada", "/v1/responses", `"service_tier":"priority"`, "{}"), " 200 ")
 }

@@ -42,6 +42,7 @@ type responseCounts struct {
 	hasFinalUsage      bool // whether the token counts cover all text so far
 	reportsZeroInput   bool // whether the response says that there was no input
 	failedBeforeOutput bool // whether the response has reported an error before any text
+	errorIsClients     bool // whether its error says that the request is invalid
 	awaitsUsage        bool // whether all text seems to have been sent, so that usage is next
 	binary             bool // whether the body is audio or an image
 	streamedBytes      int  // bytes of text in events
@@ -55,6 +56,7 @@ func (c *responseCounts) updateFrom(doc gjson.Result) {
 	if reportedError.IsObject() || reportedError.Str != "" || doc.Get("type").Str == "error" {
 		c.failedBeforeOutput = c.streamedBytes == 0 // an error in the middle of a stream does not undo its usage
 		c.errorCode = errorCodeOf(doc)
+		c.errorIsClients = blamesClient(doc)
 	}
 
 	c.stored.read(doc)

@@ -32,6 +32,7 @@ type exchange struct {
 	service  string // the route's service
 	client   *meter // counts what is written to the client
 	provider providerResponse
+	modules  *moduleCalls
 
 	entry              Entry  // the entry of the last attempt
 	model              string // the model that the attempt has sent
@@ -44,8 +45,11 @@ type exchange struct {
 
 // serveCall tries the entries of a call until one does not fail, and charges for the call. An entry that has failed
 // repeatedly is "skipped" for a while, which means that it is tried only after the others.
-func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c *call) error {
-	x := &exchange{LLM: l, call: c, state: request.StateOf(r), provider: providerResponse{call: c}}
+func (l *LLM) serveCall(
+	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c *call, modules *moduleCalls,
+) error {
+	x := &exchange{LLM: l, call: c, state: request.StateOf(r), provider: providerResponse{call: c}, modules: modules}
+	modules.client = x
 	extra := x.state.EnsureExtra()
 	if extra.RouteService != nil {
 		x.service = extra.RouteService.Name
@@ -167,7 +171,8 @@ func (x *exchange) sendToEntry(
 ) (failed bool, err error) {
 	x.entry = entry
 	x.model = entry.Model
-	x.tier = x.restrictTierHeader(out.Header)
+	x.restrictTierHeaders(out.Header)
+	x.tier = x.outgoingTier(out.Header, nil)
 	x.reachedProxy = false
 	x.state.EnsureExtra().Service = entry.Service
 
@@ -211,9 +216,14 @@ func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 	timedOut := fault != earlier && fault != nil && fault.ResponseOverdue
 	if timedOut && x.call.kind != llmapi.UsuallyFree {
 		x.reachedProxy = false // so that it is not charged again if the client has left too
-		input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.inputEstimate, Estimated: true}
-		x.charge(r, usage{Usage: input}, x.priceOf(x.model).tierFactor(x.tier, tier{}))
+		x.chargeInput(r)
 	}
+}
+
+// chargeInput charges the estimated input of a call that has no response.
+func (x *exchange) chargeInput(r *http.Request) {
+	input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.inputEstimate, Estimated: true}
+	x.charge(r, usage{Usage: input}, x.priceOf(x.model).tierFactor(x.tier, tier{}))
 }
 
 // reserveBudgets reserves the most that the call may use in each of its budgets. Before that, it rejects a call that
@@ -262,8 +272,8 @@ func (x *exchange) unreserve() {
 	}
 }
 
-// observeProxyRequest records the model of a request that is about to be proxied, which a step or hook may have
-// changed. If the entry is the last available one, it also stops any status from causing a retry.
+// observeProxyRequest records the model and tier of a request that is about to be proxied, which a step or hook may
+// have changed. If the entry is the last available one, it also stops any status from causing a retry.
 func (x *exchange) observeProxyRequest(_ gateway.Copier, r *http.Request) (done func()) {
 	if x.isLastAvailable {
 		x.state.EnsureExtra().RetryOn = nil
@@ -272,6 +282,7 @@ func (x *exchange) observeProxyRequest(_ gateway.Copier, r *http.Request) (done 
 	body := replacedBody(r)
 	x.reachedProxy = true
 	x.model = x.modelIn(body)
+	x.tier = x.outgoingTier(r.Header, body)
 	if x.call.hasPrices && body != nil {
 		x.imageModel = imageToolModel(body)
 	}
@@ -308,7 +319,15 @@ func (x *exchange) chargeCall(r *http.Request) {
 	x.reportResponse(r, providerMeter)
 	x.recordObjectOwner(r, providerMeter)
 
+	modulesAreCharged := x.modules.settle(r)
 	counts := &cmp.Or(providerMeter, x.client).counts
+	if providerMeter != nil || modulesAreCharged {
+		x.recordStreamError(counts)
+	}
+	if providerMeter == nil && modulesAreCharged { // a module's response only repeats the usage of its calls
+		return
+	}
+
 	usages := counts.usageByModel(x.call)
 	if usages == nil { // an error response without counts
 		return

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -13,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/event"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	services "github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 )
@@ -28,7 +30,7 @@ func (x *exchange) reportResponse(r *http.Request, providerMeter *meter) {
 
 	status := providerMeter.status
 	switch {
-	case status == http.StatusTooManyRequests:
+	case status == http.StatusTooManyRequests, status == http.StatusPaymentRequired: // the account may lack credit
 		policy.Count(r, throttledCounter, x.entryName())
 		x.reportIfPersistent(r, status)
 	case status >= http.StatusInternalServerError:
@@ -37,11 +39,28 @@ func (x *exchange) reportResponse(r *http.Request, providerMeter *meter) {
 		// The client may be at fault, so the entry neither fails nor recovers.
 	case providerMeter.counts.failedBeforeOutput:
 		policy.Count(r, streamErrorsCounter, x.entryName())
-		x.reportEntry(r, streamError(status, providerMeter.counts.errorCode))
+		if !providerMeter.counts.errorIsClients {
+			x.reportEntry(r, streamError(status, providerMeter.counts.errorCode))
+		}
 	default:
 		policy.Count(r, successesCounter, x.entryName())
 		x.errorStreaks.end(x.streakKey(r))
 		x.reportEntry(r, nil)
+	}
+}
+
+// recordStreamError makes a request count as failed if its response has a 2xx status, but holds only an error.
+func (x *exchange) recordStreamError(counts *responseCounts) {
+	if !counts.failedBeforeOutput {
+		return
+	}
+
+	x.state.Reason = streamError(http.StatusOK, counts.errorCode).Error()
+	x.state.Outcome = tail.Upstream
+	x.state.Attempts.Status = http.StatusBadGateway
+	if counts.errorIsClients {
+		x.state.Outcome = tail.Client
+		x.state.Attempts.Status = http.StatusBadRequest
 	}
 }
 
@@ -102,9 +121,25 @@ func streamError(status int, code string) error {
 // plainErrorCode matches a code such as overloaded_error, and no text that could quote a prompt or a key.
 var plainErrorCode = regexp.MustCompile(`^[A-Za-z_]{1,40}$`)
 
+// errorCodePaths are the places where providers put the code of an error.
+var errorCodePaths = []string{"error.code", "error.type", "error.status", "response.error.code", "code"}
+
+// clientErrorCodes are the providers' codes for a request that is invalid. Some servers use an HTTP status.
+var clientErrorCodes = []string{
+	invalidRequest, "invalid_request", "invalid_prompt", "context_length_exceeded", "request_too_large",
+	"content_filter", "INVALID_ARGUMENT", "400", "413", "422",
+}
+
+// blamesClient reports whether the error in a response or an event says that the request is invalid.
+func blamesClient(doc gjson.Result) bool {
+	return slices.ContainsFunc(errorCodePaths, func(path string) bool {
+		return slices.Contains(clientErrorCodes, doc.Get(path).String())
+	})
+}
+
 // errorCodeOf returns the provider's code for the error in a response or an event, or "".
 func errorCodeOf(doc gjson.Result) string {
-	for _, path := range []string{"error.code", "error.type", "error.status", "response.error.code", "code"} {
+	for _, path := range errorCodePaths {
 		if code := doc.Get(path).Str; plainErrorCode.MatchString(code) {
 			return strings.Clone(code)
 		}

@@ -9,6 +9,7 @@
 //   - models.go: which models a client may name, and the list of models
 //   - exchange.go: failing over between entries, reserving budgets, and what is charged, also after a timeout or if the
 //     client leaves
+//   - modulefetch.go: recognizing and metering the calls that modules send themselves. modulecalls.go: charging them
 //   - health.go: skipping entries that do not respond, and for how long
 //   - failures.go, streaks.go: the events and counters that say whether an entry works
 //   - stored.go: who may use what the provider has stored
@@ -73,7 +74,8 @@ type LLM struct {
 	errorStreaks        streaks
 	modelNamesForErrors string // the names of Models, for an error message
 
-	pricedEntries []Entry // the entries of Models that have a price, in the order of their names
+	entries       []Entry // those of Models, in the order of their names
+	pricedEntries []Entry // those that have a price
 }
 
 const defaultMaxBody = 32 << 20
@@ -119,7 +121,11 @@ func Spec() policy.Spec {
 				Help:  "Requests that moved on to the next entry, by the model that failed.",
 			},
 			{Name: successesCounter, Label: "entry", Help: "Successful responses of the provider, by entry."},
-			{Name: throttledCounter, Label: "entry", Help: "Requests that ended with the provider's 429, by entry."},
+			{
+				Name:  throttledCounter,
+				Label: "entry",
+				Help:  "Requests that ended with the provider's 402 or 429, by entry.",
+			},
 			{
 				Name:  streamErrorsCounter,
 				Label: "entry",
@@ -154,16 +160,20 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	}
 
 	// The hooks that this step and serveCall put into extra must not outlive the step.
-	defer func() { extra.BeforeProxy, extra.AllModelsPriced = nil, nil }()
+	defer func() { extra.BeforeProxy, extra.BeforeModule, extra.AllModelsPriced = nil, nil, nil }()
 	// The client's credentials for the gateway must not reach the provider.
 	r = gateway.WithRequestEdit(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
 	if modelCall != nil && storedIDs != nil { // only serveRead checks who owns stored responses
 		return storedDataForbidden()
 	}
+
+	modules := &moduleCalls{LLM: l}
+	extra.BeforeModule = modules.watch
 	if modelCall != nil {
-		return l.serveCall(w, r, next, modelCall)
+		return l.serveCall(w, r, next, modelCall, modules)
 	}
 
+	defer modules.settle(r) // a module can call a model for any request
 	extra.BeforeProxy = func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 		return l.serveRead(w, r, next, storedIDs)
 	}

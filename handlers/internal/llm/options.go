@@ -94,7 +94,7 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 	return nil
 }
 
-// prepareModel validates a name in l.Models and prepares its entries. It adds those with a price to l.pricedEntries.
+// prepareModel validates a name in l.Models and prepares its entries. It adds them to l.entries and l.pricedEntries.
 func (l *LLM) prepareModel(name string) error {
 	entries := l.Models[name]
 	if !isValidModelName(name) {
@@ -116,6 +116,7 @@ func (l *LLM) prepareModel(name string) error {
 			l.pricedEntries = append(l.pricedEntries, entries[i])
 		}
 	}
+	l.entries = append(l.entries, entries...)
 	return nil
 }
 

@@ -18,8 +18,7 @@ type price struct {
 	// of the currency unit.
 	perMillion map[string]float64
 
-	// tiers has the price factor of each of the provider's service tiers. It is nil if the price declares none, which
-	// allows any tier.
+	// tiers has the price factor of each of the provider's service tiers that clients can ask for.
 	tiers map[string]float64
 }
 
@@ -127,11 +126,25 @@ func (x *exchange) usesServiceOf(e Entry) bool {
 // recordModelIfPriced reports whether all models of an outgoing request have a price. If so, it records the request's
 // model as the one to charge.
 func (x *exchange) recordModelIfPriced(r *http.Request) bool {
-	model := x.modelIn(replacedBody(r))
-	unpriced := func(name string) bool { return x.priceOf(name) == nil }
-	if r.GetBody == nil || unpriced(model) || slices.ContainsFunc(x.call.toolModels, unpriced) {
+	body := replacedBody(r)
+	model := x.modelIn(body)
+	if r.GetBody == nil || !x.canPrice(model, body) {
 		return false
 	}
 	x.model = model
 	return true
+}
+
+// canPrice reports whether a model and the models of the call's tools have a price. body is that of the outgoing
+// request, or nil if it is the client's.
+func (x *exchange) canPrice(model string, body []byte) bool {
+	unpriced := func(name string) bool { return x.priceOf(name) == nil }
+	if unpriced(model) || slices.ContainsFunc(x.call.toolModels, unpriced) {
+		return false
+	}
+
+	// A module may choose any tier itself. But if it changes the model and keeps the client's tier, the new model's
+	// price must list that.
+	written, _ := requestedTier(body)
+	return written != x.call.tier || x.priceOf(model).unlistedTier(written) == ""
 }

@@ -41,8 +41,7 @@ type call struct {
 	inputEstimate    int  // estimated number of input tokens
 	tokenReservation int  // the most tokens that the call may use
 	hasPrices        bool // whether an entry of the step has a price
-	hasTiers         bool // whether a price of the model declares tiers
-	tier             tier // the provider's service tier that the client asks for; read only if a price declares tiers
+	tier             tier // the provider's service tier that the client asks for; read only with hasPrices
 
 	eventClaims *memory.Claim // see eventReader.claims
 
@@ -107,6 +106,11 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parseCall(r, kind, body)
+}
+
+// parseCall is [readCall] for a body that has been read.
+func parseCall(r *http.Request, kind llmapi.Kind, body []byte) (*call, error) {
 	if len(body) == 0 && r.Method != http.MethodPost {
 		return nil, nil
 	}
@@ -302,6 +306,9 @@ func uniqueMembers(object gjson.Result, names ...string) ([]gjson.Result, error)
 		if values[i].Exists() {
 			return values, badRequest("The request body has %s twice.", names[i])
 		}
+		if key.Str != names[i] && names[i] != strings.ToLower(names[i]) {
+			return values, badRequest("%.50q must be written as %s.", key.Str, names[i])
+		}
 		if key.Str != names[i] {
 			return values, badRequest("%s must be written in lower case.", names[i])
 		}
@@ -360,18 +367,7 @@ func (c *call) renameModels(resolve func(name string) string) (body []byte) {
 // prepareRequest turns a copy of the client's request into that of an attempt. It sets the body, and asks for an
 // encoding in which the response's tokens can be read.
 func (c *call) prepareRequest(out *http.Request, body []byte) {
-	c.body.Store(&body)
-	out.GetBody = func() (io.ReadCloser, error) {
-		if body := c.body.Load(); body != nil {
-			return &bodyReader{*body}, nil
-		}
-		return nil, errors.New("the response has begun")
-	}
-
-	out.Body = &bodyReader{body}
-	out.ContentLength = int64(len(body))
-	out.TransferEncoding = nil
-	out.Header.Set("Content-Length", strconv.Itoa(len(body)))
+	c.setBody(out, body)
 	out.Header.Del("Expect")
 	out.Header.Del("Upgrade")
 
@@ -386,6 +382,22 @@ func (c *call) prepareRequest(out *http.Request, body []byte) {
 	} else {
 		out.Header.Set("Accept-Encoding", "gzip")
 	}
+}
+
+// setBody makes body that of out, until the response begins.
+func (c *call) setBody(out *http.Request, body []byte) {
+	c.body.Store(&body)
+	out.GetBody = func() (io.ReadCloser, error) {
+		if body := c.body.Load(); body != nil {
+			return &bodyReader{*body}, nil
+		}
+		return nil, errors.New("the response has begun")
+	}
+
+	out.Body = &bodyReader{body}
+	out.ContentLength = int64(len(body))
+	out.TransferEncoding = nil
+	out.Header.Set("Content-Length", strconv.Itoa(len(body)))
 }
 
 // bodyReader reads a body from memory, and releases it at the end.

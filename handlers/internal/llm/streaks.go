@@ -2,8 +2,8 @@ package llm
 
 import "sync"
 
-// minErrorStreak is how many responses with 429 or a 5xx in a row show that an entry fails. A provider that is merely
-// busy sends some of these all day.
+// minErrorStreak is how many responses with 402, 429 or a 5xx in a row show that an entry fails. A provider that is
+// merely busy sends some of these all day.
 const minErrorStreak = 5
 
 type streakKey struct {

@@ -15,12 +15,22 @@ import (
 
 // tier is the class of service at which a provider processes a request. A member is "" if it is not named.
 type tier struct {
-	service string // service_tier
+	service string // service_tier, or Gemini's serviceTier
 	speed   string // Anthropic's fast mode
 }
 
 // defaultTiers are the providers' names for their ordinary service, which a client can always ask for.
 var defaultTiers = []string{"", "auto", "default", "standard", "standard_only", "on_demand"}
+
+// flexTier costs less than the default at every provider, so a client can ask for it even if a price does not list it.
+const flexTier = "flex"
+
+// vertexTiers has the tiers by the trafficType with which Vertex AI reports them.
+var vertexTiers = map[string]string{
+	"ON_DEMAND":          "standard",
+	"ON_DEMAND_FLEX":     flexTier,
+	"ON_DEMAND_PRIORITY": "priority",
+}
 
 const maxTierFactor = 1000
 
@@ -51,24 +61,43 @@ func parseTiers(field string, data json.RawMessage) (map[string]float64, error) 
 
 // requestedTier returns the tier that a request body asks for.
 func requestedTier(body []byte) (tier, error) {
-	values, err := uniqueMembers(gjson.ParseBytes(body), "service_tier", "speed")
+	values, err := uniqueMembers(gjson.ParseBytes(body), "service_tier", "serviceTier", "speed")
 	if err != nil {
 		return tier{}, err
 	}
 
-	// Str is empty for a number, such as the speed of generated speech. A clone does not keep the prompt in memory.
 	// The values are in the order of the names above.
-	return tier{service: strings.Clone(values[0].Str), speed: strings.Clone(values[1].Str)}, nil
+	snakeCase, camelCase := serviceTierName(values[0]), serviceTierName(values[1])
+	if snakeCase != "" && camelCase != "" && snakeCase != camelCase {
+		return tier{}, badRequest("service_tier and serviceTier name different tiers. Remove one of them.")
+	}
+
+	// Str is empty for a number, such as the speed of generated speech. A clone does not keep the prompt in memory.
+	return tier{service: cmp.Or(snakeCase, camelCase), speed: strings.Clone(values[2].Str)}, nil
+}
+
+// serviceTierName returns the tier that the value of a member such as service_tier names, or "" if it names none.
+func serviceTierName(value gjson.Result) string {
+	// Google's APIs also accept the number of a tier, so a value that is no string must not pass for the default.
+	name := value.String()
+	if name == "unspecified" { // Gemini
+		return ""
+	}
+	return strings.Clone(name)
 }
 
 // read takes the tier from a response or an event, if that names one.
 func (t *tier) read(doc gjson.Result) {
-	service := firstOf(doc, "service_tier", "response.service_tier", "usage.service_tier", "message.usage.service_tier")
+	service := serviceTierName(firstOf(doc,
+		"service_tier", "response.service_tier", "usage.service_tier", "message.usage.service_tier",
+		"interaction.service_tier", "usageMetadata.serviceTier",
+	))
+	trafficType := doc.Get("usageMetadata.trafficType").Str
 	speed := firstOf(doc, "usage.speed", "message.usage.speed")
 
 	// The first events of the Responses API repeat the request's auto, before the provider has chosen.
-	if service.Str != "auto" {
-		t.service = cmp.Or(strings.Clone(service.Str), t.service)
+	if service != "auto" {
+		t.service = cmp.Or(service, vertexTiers[trafficType], t.service)
 	}
 	t.speed = cmp.Or(strings.Clone(speed.Str), t.speed)
 }
@@ -80,7 +109,7 @@ func (p *price) unlistedTier(requested tier) string {
 	}
 
 	for _, name := range []string{requested.service, requested.speed} {
-		if _, listed := p.tiers[name]; !listed && !slices.Contains(defaultTiers, name) {
+		if _, listed := p.tiers[name]; !listed && name != flexTier && !slices.Contains(defaultTiers, name) {
 			return name
 		}
 	}
@@ -90,7 +119,7 @@ func (p *price) unlistedTier(requested tier) string {
 // tierFactor returns the factor by which the tier multiplies the cost, given the tiers that the request and its
 // response name. p may be nil.
 func (p *price) tierFactor(requested, served tier) float64 {
-	if p == nil || p.tiers == nil {
+	if p == nil {
 		return 1
 	}
 	return p.factorOf(requested.service, served.service) * p.factorOf(requested.speed, served.speed)
@@ -111,12 +140,9 @@ func (p *price) factorOf(requested, served string) float64 {
 }
 
 // entriesAllowingTier returns those of a model's entries whose price allows the tier that the request body asks for,
-// and stores that tier in c.tier. If no entry declares tiers, it returns all entries without reading the body.
-// Otherwise a price without tiers allows only the default, so that a client cannot get a more expensive tier from a
-// fallback.
+// and stores that tier in c.tier. An entry without a price allows any tier.
 func (l *LLM) entriesAllowingTier(c *call, entries []Entry) ([]Entry, error) {
-	c.hasTiers = slices.ContainsFunc(entries, Entry.hasTiers)
-	if !c.hasTiers {
+	if !c.hasPrices {
 		return entries, nil
 	}
 
@@ -130,46 +156,61 @@ func (l *LLM) entriesAllowingTier(c *call, entries []Entry) ([]Entry, error) {
 	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.price.unlistedTier(c.tier) != "" })
 	if len(entries) == 0 {
 		return nil, badRequest(
-			"The tier %.50q is not available for the model %q. Remove service_tier or speed.", refusedTier, c.model,
+			"The tier %.50q is not available for the model %q. Remove service_tier, serviceTier or speed.",
+			refusedTier, c.model,
 		)
 	}
 	return entries, nil
 }
 
-func (e Entry) hasTiers() bool { return e.price != nil && e.price.tiers != nil }
+// tierHeaders select the tier at Azure, Vertex AI and Amazon Bedrock.
+var tierHeaders = []string{"X-Ms-Service-Tier", "X-Vertex-Ai-Llm-Shared-Request-Type", "X-Amzn-Bedrock-Service-Tier"}
 
-// tierHeader selects the tier at Azure, where it overrides the body.
-const tierHeader = "X-Ms-Service-Tier"
+// restrictTierHeaders removes from an attempt's header the tiers that the client has chosen, but that the entry's price
+// does not list.
+func (x *exchange) restrictTierHeaders(header http.Header) {
+	if x.entry.price == nil {
+		return
+	}
 
-// restrictTierHeader removes from an attempt's header the tiers that the client has chosen, but that the entry's price
-// does not list. It returns the tier that the attempt then asks for.
-func (x *exchange) restrictTierHeader(header http.Header) tier {
+	for _, field := range tierHeaders {
+		names := header[field]
+		delete(header, field)
+		for _, name := range names {
+			// The other defaultTiers are not safe here: in Azure's header, auto means priority.
+			_, listed := x.entry.price.tiers[name]
+			if listed || name == "default" || name == flexTier || !x.isClientsTier(field, name) {
+				header.Add(field, name)
+			}
+		}
+	}
+}
+
+// isClientsTier reports whether a value of one of tierHeaders comes from the client, and not from an earlier step.
+func (x *exchange) isClientsTier(field, name string) bool {
+	sent := x.state.EnsureExtra().ClientHeader[field]
+	return slices.Contains(sent, name) && !x.state.Script.HasSetHeader(field, name)
+}
+
+// outgoingTier returns the tier that a request to the provider asks for. body is nil if it has the client's.
+func (x *exchange) outgoingTier(header http.Header, body []byte) tier {
 	requested := x.call.tier
-	if !x.call.hasTiers || x.entry.price == nil {
+	price := x.priceOf(x.model)
+	if price == nil {
 		return requested
 	}
 
-	factors := x.entry.price.tiers
-	names := header[tierHeader]
-	delete(header, tierHeader)
-	for _, name := range names {
-		// The other defaultTiers are not safe here: in this header, auto means priority.
-		factor, listed := factors[name]
-		if !listed && name != "default" && x.isClientsTier(name) {
-			continue
-		}
-		header.Add(tierHeader, name)
-
-		// Other providers ignore the header, so it cannot lower the price of the body's tier.
-		if factor > factors[requested.service] {
-			requested.service = name
+	if body != nil {
+		// A module has written the body. If that is ambiguous, the response decides.
+		requested, _ = requestedTier(body)
+	}
+	for _, field := range tierHeaders {
+		for _, name := range header[field] {
+			// Other providers ignore the header, so it cannot lower the price of the body's tier.
+			if price.tiers[name] > price.tiers[requested.service] {
+				requested.service = name
+			}
 		}
 	}
 	return requested
-}
-
-// isClientsTier reports whether a value of tierHeader comes from the client, and not from an earlier step.
-func (x *exchange) isClientsTier(name string) bool {
-	sent := x.state.EnsureExtra().ClientHeader[tierHeader]
-	return slices.Contains(sent, name) && !x.state.Script.HasSetHeader(tierHeader, name)
 }
