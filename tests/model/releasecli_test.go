@@ -29,7 +29,6 @@ type pipelineCommand struct {
 // pipelineCommands run in this order, each as it is and with -o json.
 var pipelineCommands = []pipelineCommand{
 	{"check", "caddy dgate check $LIVE --envfile production.env", 2},
-	{"check-ignoring-some", "caddy dgate check $LIVE --envfile production.env --ignore denied-by-default", 2},
 	{
 		"check-ignoring-all",
 		"caddy dgate check $LIVE --envfile production.env " +

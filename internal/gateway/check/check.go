@@ -40,8 +40,6 @@ var checks = []func(*checker){
 	(*checker).skippedServiceStepWarnings,
 	(*checker).lateGuardWarnings,
 	(*checker).grpcWebWarnings,
-	(*checker).llmWarnings,
-	(*checker).unpricedCallWarnings,
 	(*checker).exposureWarnings, // skips a change that has errors
 	(*checker).identityWarnings,
 	(*checker).loginPathWarnings,

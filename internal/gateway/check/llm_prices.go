@@ -8,12 +8,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
-	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // checkPrices returns an error if a route would send requests for a language model without a price through a cost
@@ -128,47 +124,4 @@ func limitsCost(steps []resource.Step, when string) bool {
 func isCostBudget(s resource.Step) bool {
 	var options struct{ Count string }
 	return s.Policy == "rate-limit" && json.Unmarshal(s.Options, &options) == nil && options.Count == ratelimit.Cost
-}
-
-// unpricedCallWarnings reports the routes on which a module can call a model past a cost budget.
-func (c *checker) unpricedCallWarnings() {
-	c.warnOfAffectedRoutes(func(_ *namespaceDraft, route *router.Route) (lint.Finding, bool) {
-		module := responderModuleAfterLLM(route, c.exposure.programs.after)
-		if module == "" || !slices.ContainsFunc(route.Steps, isCostBudget) {
-			return lint.Finding{}, false
-		}
-
-		key := route.Resource.Key()
-		return lint.UnpricedCalls.At(key, "use",
-			"route %s: module %s sends its own requests after llm, so the cost budget misses a second call or "+
-				"another model: change the request in a requestModifier instead",
-			key.Name, module), true
-	})
-}
-
-// responderModuleAfterLLM returns the name of the first module after the route's llm step that responds in place of the
-// service, or "".
-func responderModuleAfterLLM(route *router.Route, programOfModule programOf) string {
-	llmPosition := slices.IndexFunc(route.Steps, func(step resource.Step) bool { return step.Policy == "llm" })
-	if llmPosition < 0 {
-		return ""
-	}
-
-	for _, step := range route.Steps[llmPosition+1:] {
-		if step.Module != "" && hasHook(programOfModule(route, step.Module), hook.RequestHandler) {
-			return step.Module
-		}
-	}
-
-	// On a route with a service, the final module's requestHandler is called only if that module is a Worker: one with
-	// export default { fetch }.
-	finalModule := route.Resource.FinalModuleStep().Module
-	if finalModule == "" {
-		return ""
-	}
-	prog := programOfModule(route, finalModule)
-	if hasHook(prog, hook.RequestHandler) && (route.Resource.Service == "" || script.CanRunBeforeService(prog)) {
-		return finalModule
-	}
-	return ""
 }

@@ -8,4 +8,6 @@ routes:
       - llm:
           models:
             small: [price: {input: 1.5, cached: 0.15, output: 6}]
-      - module: model
+      - caddy: >- # stands in for a provider
+          respond `{"usage": {"prompt_tokens": 1000,
+          "prompt_tokens_details": {"cached_tokens": 300}, "completion_tokens": 110}}`
