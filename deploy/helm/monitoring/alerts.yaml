@@ -216,7 +216,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The LLM requests of route {{ $labels.namespace }}/{{ $labels.route }} get 429 from {{ $labels.entry }}, and none succeeds."
+          summary: "The LLM requests of route {{ $labels.namespace }}/{{ $labels.route }} get 402 or 429 from {{ $labels.entry }}, and none succeeds."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatellmproviderthrottling
 
       - alert: DGateSharedBudgetSpent

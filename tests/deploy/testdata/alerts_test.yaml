@@ -590,7 +590,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: dgate, namespace: ai, route: chat, entry: m of broke }
             exp_annotations:
-              summary: The LLM requests of route ai/chat get 429 from m of broke, and none succeeds.
+              summary: The LLM requests of route ai/chat get 402 or 429 from m of broke, and none succeeds.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatellmproviderthrottling
 
   - name: DGateSharedBudgetSpent, once for all nodes, until the limit is raised
