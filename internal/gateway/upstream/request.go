@@ -105,6 +105,9 @@ func (r *Request) urlAt(t *Target, in *url.URL) *url.URL {
 		out.RawQuery = ""
 		out.ForceQuery = false
 	}
+	if r.AppendOnce {
+		out.RawQuery = withoutParamsOf(t.query, out.RawQuery)
+	}
 	out.RawQuery = joinQuery(t.query, out.RawQuery)
 
 	servicePath := t.path
@@ -118,6 +121,9 @@ func (r *Request) urlAt(t *Target, in *url.URL) *url.URL {
 		servicePath = strings.TrimSuffix(servicePath, "/") + "/"
 	}
 
+	if r.AppendOnce && endsWithPath(servicePath, path) {
+		path = ""
+	}
 	urlpath.SetEscaped(out, joinPath(servicePath, path))
 	return out
 }
