@@ -168,25 +168,3 @@ test("next", () => {});
 		t.Errorf(`the test after the failed reload ended with %v, want an error beginning with "not run"`, err)
 	}
 }
-
-func TestUnknownStateOptionWarns(t *testing.T) {
-	path := writeTestFile(t, `import { test } from "dgate/test";
-import { addDocument } from "dgate/state";
-const add = (options) => addDocument({ id: "a", collection: "c", data: 1, version: 1 }, options).catch(() => {});
-test("known", () => add({ ifVersion: 0 }));
-test("unknown", () => add({ ifversion: 0 }));
-test("again", () => add({ version: 0 }));
-`)
-
-	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
-	var lines []int
-	for _, test := range result.Tests {
-		lines = append(lines, len(test.Lines))
-	}
-	if !slices.Equal(lines, []int{0, 1, 0}) {
-		t.Fatalf("the tests logged %v lines, want [0 1 0]: %+v", lines, result)
-	}
-	if got := result.Tests[1].Lines[0].Text; !strings.Contains(got, "expected only ifVersion") {
-		t.Errorf(`the unknown option logged %q, want it to contain "expected only ifVersion"`, got)
-	}
-}

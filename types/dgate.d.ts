@@ -95,7 +95,7 @@ declare namespace DGate {
 		payload: string;
 		/** Language: typescript or javascript. */
 		moduleType?: string;
-		/** With 2027, hooks get standard Headers, null for a missing query parameter, and a numeric upstream.status. Also applies to the code that the module imports. Default: 2026. */
+		/** With 2027, hooks get standard Headers, and null for a missing query parameter. Also applies to the code that the module imports. Default: 2026. */
 		edition?: number;
 		/** Stored modules that this one can import by name. A change to one of them takes effect here too. */
 		imports?: string[];
@@ -646,6 +646,8 @@ declare namespace DGate {
 		readonly cron: string;
 		/** When the run was due, in milliseconds since 1970. */
 		readonly scheduledTime: number;
+		/** Does nothing, because a failed run is never retried. For Cloudflare Workers. */
+		noRetry(): void;
 	}
 
 	/** The argument of a hook: the request, its response, and the route that matched. */
@@ -687,7 +689,8 @@ declare namespace DGate {
 		get(key: string): any;
 		/**
 		 * Stores a copy of a value for later hooks of this request, including those of other modules: a
-		 * primitive, plain object, array, Date, ArrayBuffer or typed array.
+		 * primitive, plain object, array, Date, ArrayBuffer or typed array. Throws for an object that contains
+		 * what JSON cannot hold, such as a Map or bytes.
 		 */
 		set(key: string, value: any): void;
 
@@ -783,7 +786,7 @@ declare namespace DGate {
 		arrayBuffer(): Promise<ArrayBuffer>;
 	}
 
-	/** What a request has in common with a Request. A custom property of the same name takes precedence. */
+	/** What a request has in common with a Request. A custom property takes precedence over a method. */
 	interface FetchRequest extends FetchBody {
 		/** The absolute URL, with the client's Host. To change it, set path, query or host. */
 		readonly url: string;
@@ -915,8 +918,9 @@ declare namespace DGate {
 		writeBody(body: Bytes | FormData | URLSearchParams): this;
 		/** Replaces the body with JSON and sets Content-Type. */
 		writeJson(value: any): this;
-		/** With edition 2027, the status, which can be set. Otherwise a method that changes it; read statusCode. */
-		status: ByEdition<number, (code: number | string) => this>;
+		/** The status, from 200 to 599. Can be set. Without edition 2027, calling `status(code)` sets it too. */
+		get status(): ByEdition<number, number & ((code: number | string) => this)>;
+		set status(code: number);
 		/** Turns the response into a redirect with the given status, a previously set one, or 307. */
 		redirect(url: string, status?: number): void;
 		redirect(status: number, url: string): void;
@@ -2301,10 +2305,10 @@ declare module "dgate/state" {
 	 * // a counter that resets after an hour
 	 * const { data } = await addDocument({ id, collection: "visits", increment: { n: 1 }, expiresAt: new Date(Date.now() + 3600e3) });
 	 */
-	export function addDocument<T = any>(document: NewDocument<T> | CountedDocument<T>, options?: WriteOptions | null): Promise<Document<T>>;
+	export function addDocument<T = any>(document: (NewDocument<T> | CountedDocument<T>) & WriteOptions, options?: WriteOptions | null): Promise<Document<T>>;
 
 	/** Deletes a document, if it exists, and returns its argument. */
-	export function deleteDocument<K extends DocumentKey>(document: K, options?: WriteOptions | null): Promise<K>;
+	export function deleteDocument<K extends DocumentKey & WriteOptions>(document: K, options?: WriteOptions | null): Promise<K>;
 
 	/**
 	 * Atomically changes up to 1000 distinct documents. Resolves with the stored documents in the order
@@ -2341,7 +2345,7 @@ declare module "dgate/state" {
 	}
 
 	export interface NewDocument<T = any> extends DocumentKey {
-		/** Any JSON value, up to 1 MiB, that matches the collection's schema. */
+		/** Any JSON value, up to 1 MiB, that matches the collection's schema. A Map, a Set or bytes in it are an error. */
 		data: T;
 		/** Expiry time. Without it, the document is kept until deleted. */
 		expiresAt?: Date | string | null;
@@ -2444,11 +2448,11 @@ declare module "dgate/state" {
 
 declare module "dgate/storage" {
 	/**
-	 * Caches a JSON copy of a value for the modules of this namespace. The cache is local to the node,
+	 * Caches a copy of a value for the modules of this namespace. The cache is local to the node,
 	 * holds 64 MiB in total and 8 MiB per value, and may evict a value at any time.
 	 *
 	 * @param id a non-empty string
-	 * @param value any JSON value
+	 * @param value any JSON value, or an ArrayBuffer or typed array. A Map, a Set or nested bytes are an error
 	 */
 	export function setCache(id: string, value: unknown, options?: CacheOptions | null): void;
 
@@ -2459,7 +2463,7 @@ declare module "dgate/storage" {
 	 * A copy of the cached value. If there is none, one caller on this node computes and caches it while the
 	 * others wait. If compute throws, they get a copy of the error, and nothing is cached.
 	 *
-	 * The result is always a JSON copy, whatever T says: a Date becomes a string, and an ArrayBuffer or Map becomes {}.
+	 * The result is a copy as in {@link setCache}, whatever T says: a Date becomes a string.
 	 *
 	 * @param options ttl is in seconds, and may be a function of the computed value
 	 */

@@ -51,6 +51,7 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 	decisions := d.trace.Script.Decisions()
 	req := m.UpstreamRequest()
 	req.PreferredAddresses = decisions.PreferredAddresses
+	req.AppendOnce = decisions.URLMayRepeatRequest
 	req.ClientHost = r.Host
 	if decisions.HostSetByHook {
 		req.HostOverride = r.Host

@@ -18,9 +18,15 @@ func (t *textReads) noteTextRead(data []byte) {
 	}
 }
 
-// warnIfLossy is called when a script replaces the body.
-func (t *textReads) warnIfLossy(vm *js.VM) {
-	if t.sawInvalidUTF8 {
-		native.WarnOfLossyEdit(vm)
+// wouldLose reports whether a new body has characters that reading the old one has destroyed. One that does not depend
+// on them, such as an error page, is harmless.
+func (t *textReads) wouldLose(newBody []byte) bool {
+	return t.sawInvalidUTF8 && native.HasReplacementCharacter(newBody)
+}
+
+// refuseLoss throws if [textReads.wouldLose].
+func (t *textReads) refuseLoss(vm *js.VM, newBody []byte) {
+	if t.wouldLose(newBody) {
+		vm.Throw(native.ErrLossyEdit)
 	}
 }

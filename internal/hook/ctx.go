@@ -176,6 +176,7 @@ func (f *frame) ctxObject() *goja.Object {
 }
 
 func (f *frame) pathParams() goja.Value {
+	f.noteURLRead()
 	obj := f.cache.rt.NewObject()
 	for _, p := range f.scope.info.Params {
 		_ = obj.Set(p.Name, f.cache.stringValue(p.Value)) // cannot fail on a new plain object
@@ -184,6 +185,7 @@ func (f *frame) pathParams() goja.Value {
 }
 
 func (f *frame) pathParam(name string) string {
+	f.noteURLRead()
 	for _, p := range f.scope.info.Params {
 		if p.Name == name {
 			return p.Value
@@ -251,7 +253,9 @@ var ctxMethods = map[string]method{
 		Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value { return c.currentFrame().pathParams() },
 	},
 	"queryParam": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		v, ok := c.currentFrame().scope.queryParams().get(call.Argument(0).String())
+		f := c.currentFrame()
+		f.noteURLRead()
+		v, ok := f.scope.queryParams().get(call.Argument(0).String())
 		if !ok {
 			return goja.Null()
 		}

@@ -1,9 +1,7 @@
 package hook
 
 import (
-	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dop251/goja"
@@ -24,8 +22,7 @@ type storedKind uint8
 const (
 	storedPrimitive storedKind = iota // v is a primitive
 	storedJSON                        // data is JSON
-	storedBuffer                      // data is the content of an ArrayBuffer
-	storedView                        // data is the content of a typed array or DataView, and v its class name
+	storedBytes                       // data is the content of a buffer or a view of one, and v its class name
 	storedDate                        // v is a time.Time
 )
 
@@ -59,11 +56,8 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 
 // toStoredObject is toStoredValue for an object.
 func (c *vmCache) toStoredObject(key string, obj *goja.Object) storedValue {
-	if data, ok := c.vm.BytesOf(obj); ok {
-		if obj.ExportType() == reflect.TypeFor[goja.ArrayBuffer]() {
-			return storedValue{kind: storedBuffer, data: slices.Clone(data)}
-		}
-		return storedValue{kind: storedView, data: slices.Clone(data), v: viewClass(obj)}
+	if data, class := native.BytesWithClass(c.vm, obj); class != "" {
+		return storedValue{kind: storedBytes, data: slices.Clone(data), v: class}
 	}
 
 	switch class := native.TypeName(obj); class {
@@ -86,19 +80,8 @@ func (c *vmCache) toStoredObject(key string, obj *goja.Object) storedValue {
 	return c.toStoredJSON(obj)
 }
 
-// viewClass returns the name of the global class that recreates view from its bytes.
-func viewClass(view *goja.Object) string {
-	if class, ok := view.Get("constructor").(*goja.Object); ok && native.StringOrEmpty(class.Get("name")) == "Buffer" {
-		return "Buffer"
-	}
-	if name := native.TypeName(view); name == "DataView" || strings.HasSuffix(name, "Array") {
-		return name
-	}
-	return "Uint8Array"
-}
-
 func (c *vmCache) toStoredJSON(v goja.Value) storedValue {
-	data, err := c.vm.StringifyExactly(v)
+	data, err := c.vm.StringifyExactlyToKeep("ctx.set", v)
 	c.vm.Must(err)
 	if data == nil {
 		return storedValue{v: goja.Undefined()}
@@ -113,10 +96,8 @@ func (sv storedValue) toJS(c *vmCache) goja.Value {
 		// The memory budget is charged, since the value may be a body that an earlier hook read.
 		js.CountBody(c.vm, len(sv.data))
 		return native.ParseJSON(c.vm, sv.data)
-	case storedBuffer:
-		return c.vm.ArrayBuffer(slices.Clone(sv.data))
-	case storedView:
-		return native.Construct(c.vm, sv.v.(string), c.vm.ArrayBuffer(slices.Clone(sv.data)))
+	case storedBytes:
+		return native.NewBytes(c.vm, sv.data, sv.v.(string))
 	case storedDate:
 		return native.Construct(c.vm, "Date", c.rt.ToValue(sv.v.(time.Time).UnixMilli()))
 	}

@@ -1,18 +1,10 @@
 package hook_test
 
 import (
-	"strings"
+	"net/http/httptest"
 	"testing"
-	"time"
 
-	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
-
-	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
-	"github.com/dgate-io/caddy-dgate/internal/js/host"
-	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
-	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 )
 
 func TestViewsKeepTheirClass(t *testing.T) {
@@ -33,56 +25,52 @@ func TestViewsKeepTheirClass(t *testing.T) {
 	}
 }
 
-func TestIgnoredValuesWarn(t *testing.T) {
-	const omitted = "becomes {} in JSON"
-	const lostBytes = "convert the bytes to a string"
-	client := fetch.New(fetch.Options{})
-	t.Cleanup(client.Close)
-	engine := js.NewEngine(hook.WithHookNames(js.Options{
-		Modules: []js.Module{storage.New().Module()}, Globals: host.Globals(host.Deps{Fetch: client}),
-	}))
+func TestCallsKeepTheirInputOrThrow(t *testing.T) {
+	for code, want := range map[string]string{
+		`ctx.set("a", { roles: new Set([1]) })`:        "ctx.set: the Set in the property roles cannot be kept as JSON",
+		`ctx.set("a", { buffer: new ArrayBuffer(2) })`: "the ArrayBuffer in the property buffer cannot be kept",
+		`ctx.set("a", new Blob(["a"]))`:                "the Blob cannot be kept",
+		`s.cookie("a", "b", { httponly: true })`:       "unknown option httponly; did you mean httpOnly?",
+		`q.url = "/b"`:                                 "request.url is read-only: set request.path",
+		`q.pathname = "/b"`:                            "set request.path",
 
-	for _, tt := range []struct{ code, want string }{
-		{`setCache("a", Promise.resolve(1))`, omitted},
-		{`ctx.set("a", { roles: new Set([1]) })`, omitted},
-		{`setCache("a", new ArrayBuffer(2))`, lostBytes},
-		{`setCache("a", { logo: new DataView(new ArrayBuffer(2)) })`, lostBytes},
-		{`setCache("a", [new Uint8Array(2)])`, lostBytes},
-		{`setCache("a", new Float64Array(2))`, lostBytes},
-		{`setCache("a", new Blob(["a"]))`, lostBytes},
-		{`setCache("a", new File(["a"], "a.txt"))`, lostBytes},
-		{`ctx.set("a", { logo: new ArrayBuffer(2) })`, lostBytes},
-		{`ctx.set("a", new ArrayBuffer(2)); JSON.stringify(new ArrayBuffer(2))`, ""},
-		{`setCache("a", [{}, Object.create(null), [1], Buffer.from("a"), new Proxy({}, {})])`, ""},
-		{`ctx.user = new Map([[1, 2]])`, omitted},
-		{`setCache("a", 1, { expirationTtl: 60 })`, "setCache: an unknown option"},
-		{`ctx.response().cookie("a", "b", { httponly: true })`, "response.cookie: an unknown option"},
-		{`(1).toLocaleString("en", { roundingMode: "floor" })`, "Intl ignores the option roundingMode"},
-		{
-			`setCache("a", [{ d: new Date() }, [], Object.assign(new Set(), { toJSON: () => 1 })], { ttl: 1 }); JSON.stringify(new Map());
-		ctx.response().cookie("a", "b", { httpOnly: true }); new Intl.Collator("en", { ignorePunctuation: false, caseFirst: undefined })`, "",
-		},
+		`ctx.set("a", new Headers({ b: "c" })); ctx.get("a").b.length`: "",
+		`q.pathname = q.path`: "",
+		`["a"].map(md5)`:      "",
+		`ctx.set("a", [{}, q.query, q.headers, s.headers, new Date(), new URL("http://a")])`: "",
+		`s.cookie("a", "b", { name: "a", value: "b", httpOnly: true, priority: undefined })`: "",
+		`JSON.stringify(new Map()); return Response.json({ bytes: new ArrayBuffer(2) })`:     "",
 	} {
-		lim := js.Limits{CPU: 10 * time.Second}
-		code := `import { setCache } from "dgate/storage"; export function requestHandler(ctx) { for (const _ of [1, 2]) { ` + tt.code + ` } }`
-		program, err := engine.Compile(t.Context(), []js.Source{{Name: "test", Code: []byte(code)}}, lim)
-		if err != nil {
+		for _, standard := range []bool{false, true} {
+			source := js.Source{Name: "test", Code: []byte(handlerModule(code)), StandardObjects: standard}
+			_, err := serve(t, newPoolFromSource(t, source, js.Limits{}), post(""))
+			wantFailure(t, code, err, want)
+		}
+	}
+}
+
+// A hook can use any value in a property of its own. A later hook fails only if it reads one that JSON has lost.
+func TestLostPropertyFailsItsReader(t *testing.T) {
+	for code, want := range map[string]string{
+		`ctx.roles.has(1)`: "an earlier hook has set roles to a value (Set) that JSON cannot hold",
+		`s.locals.cycle`:   "an earlier hook has set cycle",
+
+		`ctx.user.toUpperCase()`:             "",
+		`ctx.roles = [1]; ctx.roles.push(2)`: "",
+	} {
+		pool := newPool(t, handlerModule(code)+`
+			export function requestModifier(ctx) {
+				ctx.user = "ada";
+				ctx.roles = new Set([1]);
+				ctx.roles.add(2);
+				const { locals } = ctx.response();
+				locals.cycle = locals;
+			}`, js.Limits{})
+
+		scope := newScope(httptest.NewRecorder(), get())
+		if _, err := scope.RequestModifier(borrow(t, pool)); err != nil {
 			t.Fatal(err)
 		}
-
-		core, logs := observer.New(zap.WarnLevel)
-		pool := engine.NewPool(program, lim, zap.New(core))
-		t.Cleanup(pool.Close)
-		if _, err := serve(t, pool, get()); err != nil {
-			t.Fatal(err)
-		}
-
-		got := logs.All()
-		if want := min(len(tt.want), 1); len(got) != want {
-			t.Errorf("running %s twice logged %v, want %d warnings", tt.code, got, want)
-		}
-		if len(got) > 0 && !strings.Contains(got[0].Message, tt.want) {
-			t.Errorf("%s logged %q, want a warning containing %q", tt.code, got[0].Message, tt.want)
-		}
+		wantFailure(t, code, scope.RequestHandler(borrow(t, pool)), want)
 	}
 }

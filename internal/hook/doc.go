@@ -19,12 +19,13 @@
 //
 //   - hooks.go: the table of hooks, with their names and aliases
 //   - hooks_run.go: requestModifier, requestHandler and errorHandler, and the status if a hook writes nothing
+//   - hooks_result.go: return values that are no Response
 //   - hooks_error_value.go: the error that errorHandler gets
 //   - hooks_response_run.go: running responseModifier, before or after the body arrives
 //   - hooks_authenticate.go, hooks_fetch_upstream.go: what these hooks may return
 //   - hooks_fetch_upstream_targets.go: ctx.service().targets(), and a list of addresses as the result of fetchUpstream
 //   - hooks_message.go: the hooks for WebSocket messages; message.go: their argument; message_socket.go: ctx.socket()
-//   - hooks_scheduled.go: scheduled, and strictSchedule
+//   - hooks_scheduled.go: scheduled
 //   - hooks_worker.go: the fetch handler of a Worker, and the argument env
 //
 // ctx and the state of a request:
@@ -35,6 +36,7 @@
 //   - client_waits.go, upstream_waits.go: the waits for the client and the service, during which the timeout pauses
 //   - scope.go: the [Scope]; scope_state.go: what all modules of a request share; scope_frame.go: its state on one VM
 //   - scope_info.go: the fields of ctx.route(), ctx.service() and ctx.namespace(); view_record.go makes them read-only
+//   - scope_properties.go: the properties that scripts add to ctx, the request and the response
 //   - scope_decisions.go: the instructions that hooks leave for the proxy
 //   - scope_lookups.go: the ids looked up in dgate/storage, and not caching a response that used a canary's value
 //
@@ -70,7 +72,7 @@
 // For both directions:
 //
 //   - view_fetch_api.go: json, text, formData and arrayBuffer; body_form.go: reading and writing forms
-//   - body_encoding.go: decompressing bodies; body_text.go: the warning for text that is not UTF-8
+//   - body_encoding.go: decompressing bodies; body_text.go: refusing edits of text that is not UTF-8
 //
 // Globals and the modules that scripts import, such as fetch and dgate/storage, are in internal/js/host.
 package hook

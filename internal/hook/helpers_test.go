@@ -165,3 +165,14 @@ func readAll(tb testing.TB, r io.Reader) string {
 func newScope(w http.ResponseWriter, r *http.Request) *hook.Scope {
 	return hook.NewScope(w, r, newScopeInfo())
 }
+
+// wantFailure checks that the error of code contains want, or that there is none if want is empty.
+func wantFailure(t *testing.T, code string, err error, want string) {
+	t.Helper()
+	if want == "" && err != nil {
+		t.Errorf("%s: got %v, want no error", code, err)
+	}
+	if !strings.Contains(errorMessage(err), want) {
+		t.Errorf("%s: got the error %v, want one with %q", code, err, want)
+	}
+}

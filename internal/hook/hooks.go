@@ -93,7 +93,7 @@ func WithHookNames(o js.Options) js.Options {
 	o.Hooks = nil
 	o.Aliases = map[string]string{}
 	o.DefaultExportMethods = map[string]string{}
-	o.DataExports = []string{strictSchedule}
+	o.WorkerMethods = []string{Hooks[RequestHandler].Member, Hooks[Scheduled].Name}
 	o.MessageHooks = []string{Hooks[ClientMessage].Name, Hooks[UpstreamMessage].Name}
 
 	for _, h := range Hooks {

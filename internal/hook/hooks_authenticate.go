@@ -63,7 +63,7 @@ func authResultOf(vm *js.VM, v goja.Value) (AuthResult, error) {
 		return AuthResult{Rejection: fmt.Errorf("authenticate returned %s, not a user", native.TypeName(v))}, nil
 	}
 
-	data, err := vm.Stringify(v)
+	data, err := vm.StringifyToKeep(Hooks[Authenticate].Name, v)
 	if err != nil {
 		return AuthResult{}, err
 	}

@@ -51,23 +51,11 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 	return target, nil
 }
 
-// RepeatsRequest reports whether a URL from fetchUpstream already has the path or the query of the request, which the
-// proxy is about to append to it.
-func (s *Scope) RepeatsRequest(target *url.URL) bool {
-	request := s.r.URL
-	dropsQuery := s.info.Service != nil && s.info.Service.DisableQueryParams
-	if target.RawQuery != "" && target.RawQuery == request.RawQuery && !dropsQuery {
-		return true
-	}
+// noteURLRead records that a script has read the request's path or query, and so may copy them to a [Target.URL].
+func (f *frame) noteURLRead() { f.scope.info.State.urlWasRead = true }
 
-	if !strings.HasSuffix(target.Path, request.Path) {
-		return false
-	}
-
-	// Nothing is repeated if the path is "/", or if stripPath leaves no more of it than that.
-	appended, _, err := s.info.servicePathOf(request.EscapedPath())
-	return err == nil && appended != "/"
-}
+// URLWasRead reports whether a script has read the request's path or query.
+func (s *State) URLWasRead() bool { return s.urlWasRead }
 
 // parseTarget converts the value that fetchUpstream has returned: a list of addresses, a service or a URL.
 func (f *frame) parseTarget(result goja.Value) (Target, error) {

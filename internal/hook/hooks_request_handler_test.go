@@ -22,11 +22,10 @@ func TestRequestHandler(t *testing.T) {
 			want:   answer{418, `{"a":1}`},
 			header: http.Header{"Content-Type": {"application/json"}},
 		},
-		"status alone":       {code: `s.status(418)`, want: answer{418, ""}},
-		"status as text":     {code: `s.status("404").end()`, want: answer{404, ""}},
-		"statusCode":         {code: `s.statusCode = 404; s.send("x")`, want: answer{404, "x"}},
-		"nothing":            {code: ``, want: answer{204, ""}},
-		"return of a string": {code: `return "x"`, want: answer{204, ""}},
+		"status alone":   {code: `s.status(418)`, want: answer{418, ""}},
+		"status as text": {code: `s.status("404").end()`, want: answer{404, ""}},
+		"statusCode":     {code: `s.statusCode = 404; s.send("x")`, want: answer{404, "x"}},
+		"nothing":        {code: ``, want: answer{204, ""}},
 		"headers only": {
 			code: `s.headers.set("x-a", "1")`, want: answer{204, ""}, header: http.Header{"X-A": {"1"}},
 		},
@@ -355,6 +354,11 @@ func TestRequestHandlerThrows(t *testing.T) {
 		},
 		"waits for ever": {`await new Promise(()=>{})`, "waits for a promise that can never settle"},
 		"loops for ever": {`while (true) {}`, "exceeded the CPU limit of 100ms"},
+		"an unknown encoding": {
+			`md5("a", "hexa")`,
+			`TypeError: unknown digest encoding "hexa": ` +
+				`use hex, base64, base64raw, base64url or base64rawurl, or omit it`,
+		},
 		"an unknown digest": {
 			`createHash("md4")`,
 			`TypeError: createHash: unknown algorithm "md4", expected one of md5, sha1, sha224, sha256, sha384, sha512, sha512-224, sha512-256`,

@@ -405,7 +405,7 @@ func TestResponseModifier(t *testing.T) {
 		"sets a field": {
 			path: "/plain",
 			code: `u.nope = 1`,
-			err:  "TypeError: upstream.nope cannot be set; statusCode and body can, and headers.set(name, value)",
+			err:  "TypeError: upstream.nope cannot be set; status and body can, and headers.set(name, value)",
 			want: answer{500, ""},
 		},
 		"JSON": {

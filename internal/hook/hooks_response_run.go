@@ -153,13 +153,20 @@ func (r *ResponseModifierRun) applyResult(returned goja.Value) error {
 		}
 	}
 
+	if !r.upstreamRes.bodyReplaced && f.looksLikeContent(returned) {
+		// The error is thrown inside the VM, so that it names the hook and module.
+		err := r.run.Do(func() error { f.vm.Must(r.upstreamRes.checkReturnedContent(f, returned)); return nil })
+		if err != nil {
+			return err
+		}
+	}
+
 	// If a step has refused the request, the hook must not turn that into a success.
 	if !f.scope.headerWritten {
 		if err := f.refusal.checkStatus(r.upstreamRes.resp.StatusCode); err != nil {
 			return err
 		}
 	}
-	r.upstreamRes.warnOfMistakes(f, returned)
 
 	// Save the properties that the hook has added to objects such as ctx.
 	if f.hasUnsavedCustomProps() {

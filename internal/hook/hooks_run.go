@@ -105,14 +105,14 @@ func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) e
 
 // handleResult saves the properties that the hook r has added to ctx and other objects, and passes the hook's return
 // value to onResult, which may be nil. onResult is called only if the value may be a response other than
-// ctx.response(), if it is a primitive that admits or rejects the request or deserves a warning, or if the hook must
+// ctx.response(), if it is a primitive that admits or rejects the request or was meant as a body, or if the hook must
 // return a value.
 func (f *frame) handleResult(r *js.Run, result goja.Value, onResult func(*frame, goja.Value) error) error {
 	obj, _ := result.(*goja.Object)
 	returnedPrimitive := obj == nil && result != nil && !goja.IsUndefined(result)
 	isDecision := returnedPrimitive && (f.decidesAdmission() || f.handlesMessage())
 	mayBeResponse := obj != nil && obj != f.responseObj
-	isUnsentBody := returnedPrimitive && f.hook == RequestHandler && f.mayWarnOfResult(result)
+	isUnsentBody := returnedPrimitive && f.hook == RequestHandler && f.looksLikeContent(result)
 	mustReturnValue := f.hook == FetchUpstream || f.vm.IsMemberHook(f.hook) // IsMemberHook: a Worker's fetch method
 	callsOnResult := onResult != nil && (mayBeResponse || isDecision || isUnsentBody || mustReturnValue)
 	if !callsOnResult && !f.hasUnsavedCustomProps() {

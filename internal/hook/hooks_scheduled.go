@@ -12,10 +12,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// strictSchedule is the name of an export that makes a job fail if some of its work is canceled when it ends. Other
-// jobs get a warning, because they may abandon work on purpose, as with Promise.race.
-const strictSchedule = "strictSchedule"
-
 // RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, the caller must call
 // finish to complete the background work before releasing the VM. Otherwise finish is nil.
 func RunScheduled(
@@ -32,30 +28,37 @@ func RunScheduled(
 	f := s.frameOn(vm)
 	f.hook = Scheduled
 	args := func() []goja.Value {
-		event := f.cache.rt.NewObject()
-		_ = event.Set("cron", schedule) // cannot fail on a new plain object
-		_ = event.Set("scheduledTime", due.UnixMilli())
-		return []goja.Value{event, f.cache.environment(), f.ctxObject()}
+		return []goja.Value{scheduledEvent(vm, schedule, due), f.cache.environment(), f.ctxObject()}
 	}
 	// The context of a detachable hook can outlive the request.
 	run := vm.StartWith(f.beginHook(true /* detachable */), Scheduled, f, args)
 
-	// If the module exports strictSchedule = true, work that is canceled when the job ends becomes this error.
-	var canceledWorkErr error
-	if string(vm.Program().DataExportJSON(strictSchedule)) == "true" {
-		run.RequireFinished(&canceledWorkErr)
-	}
+	// Work that the job has not awaited, and that fails or is canceled, becomes this error.
+	var unfinishedErr error
+	run.RequireFinished(&unfinishedErr)
 	err = f.finishHook(run, nil) // the return value is ignored
 	f.background.hookEnded()
 
 	if finishBackground := s.TakeBackgroundWork(); finishBackground != nil {
 		return func() error {
-			backgroundErr := finishBackground() // this call may set canceledWorkErr
-			return errors.Join(backgroundErr, canceledWorkErr)
+			backgroundErr := finishBackground() // this call may set unfinishedErr
+			return errors.Join(backgroundErr, unfinishedErr)
 		}, err
 	}
 	if err == nil {
-		err = canceledWorkErr
+		err = unfinishedErr
 	}
 	return nil, err
+}
+
+// scheduledEvent returns the first argument of the scheduled hook.
+func scheduledEvent(vm *js.VM, schedule string, due time.Time) *goja.Object {
+	// Workers call noRetry to prevent what DGate never does.
+	noRetry := vm.NewFunction("noRetry", 0, func(goja.FunctionCall) goja.Value { return goja.Undefined() })
+
+	event := vm.Runtime().NewObject()
+	_ = event.Set("cron", schedule) // cannot fail on a new plain object
+	_ = event.Set("scheduledTime", due.UnixMilli())
+	_ = event.Set("noRetry", noRetry)
+	return event
 }

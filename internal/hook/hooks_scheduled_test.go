@@ -21,14 +21,6 @@ func TestScheduledUnfinished(t *testing.T) {
 	}))
 	t.Cleanup(server.Close)
 
-	t.Run("a race without strictSchedule", func(t *testing.T) {
-		vm := borrow(t, newPool(t, `const url = "`+server.URL+`";
-			export async function scheduled() { await Promise.any([fetch(url), fetch(url + "/never")]) }`, js.Limits{}))
-		if _, err := hook.RunScheduled(t.Context(), vm, newScopeInfo(), "@hourly", time.Time{}); err != nil {
-			t.Error(err)
-		}
-	})
-
 	for name, tt := range map[string]struct {
 		code string
 		want js.Kind
@@ -38,16 +30,35 @@ func TestScheduledUnfinished(t *testing.T) {
 		"beside waitUntil": {`ctx.waitUntil(fetch(url)); fetch(url + "/never")`, js.Unfinished},
 		"in waitUntil":     {`ctx.waitUntil(fetch(url).then(() => { fetch(url) }))`, js.Unfinished},
 		"an exception":     {`fetch(url); throw new Error("first")`, js.Reject},
-		"awaited":          {`await fetch(url)`, 0},
-		"waitUntil":        {`ctx.waitUntil(fetch(url))`, 0},
-		"a timeout":        {`await fetch(url, { signal: AbortSignal.timeout(3e5) }); setTimeout(() => {}, 3e5)`, 0},
+		"a race":           {`await Promise.any([fetch(url), fetch(url + "/never")])`, js.Unfinished},
+		"sleeping": {
+			`[1].forEach(async () => { await dgate.asyncSleep(300); await fetch(url) })`, js.Unfinished,
+		},
+		"rejected": {`[1].forEach(async () => { throw new Error("lost") })`, js.Reject},
+		"a timer throws": {
+			`setTimeout(() => { throw new Error("lost") }); await dgate.asyncSleep(0.001)`, js.Throw,
+		},
+		"a race with a timer": {`await Promise.race([fetch(url), dgate.asyncSleep(300)])`, 0},
+		"a time limit": {
+			`const c = new AbortController(); setTimeout(() => c.abort(), 3e5);
+			await (await fetch(url, { signal: c.signal })).text()`, 0,
+		},
+		"a time limit on a stream": {
+			`setTimeout(() => {}, 3e5);
+			for await (const _ of (await fetch(url)).body.pipeThrough(new TextDecoderStream()));`, 0,
+		},
+		"handled":   {`Promise.reject(1).catch(() => {}); await Promise.allSettled([Promise.reject(2)])`, 0},
+		"noRetry":   {`_.noRetry()`, 0},
+		"awaited":   {`await fetch(url)`, 0},
+		"waitUntil": {`ctx.waitUntil(fetch(url))`, 0},
+		"a timeout": {`await fetch(url, { signal: AbortSignal.timeout(3e5) }); setTimeout(() => {}, 3e5)`, 0},
 		"aborted": {
 			`const c = new AbortController(); fetch(url, { signal: c.signal }).catch(() => {}); c.abort()`, 0,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code := `const url = "` + server.URL + `"; export async function scheduled(_, env, ctx) {` + tt.code + `}`
-			vm := borrow(t, newPool(t, "export const strictSchedule = true;"+code, js.Limits{}))
+			vm := borrow(t, newPool(t, prelude+code, js.Limits{}))
 			finish, err := hook.RunScheduled(t.Context(), vm, newScopeInfo(), "@hourly", time.Time{})
 			if finish != nil {
 				err = errors.Join(err, finish())

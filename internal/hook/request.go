@@ -54,10 +54,12 @@ func (v *requestView) Get(key string) goja.Value {
 
 	switch key {
 	case "url":
+		f.noteURLRead()
 		return f.url()
 	case "method":
 		return f.cache.stringValue(httpmsg.Method(r))
 	case "path":
+		f.noteURLRead()
 		return f.cache.stringValue(r.URL.Path)
 	case "query":
 		return f.query()
@@ -124,12 +126,12 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 		s.body.write(f, val)
 	case "headers", "remoteAddress", "proto", "contentLength", "tls":
 		f.vm.ThrowType("request.%s is read-only", key)
+	case "url":
+		f.vm.ThrowType("request.url is read-only: set request.path, query or host, or return a URL from fetchUpstream")
 	default:
-		if key == "url" {
-			js.WarnOnce(f.vm, "setting request.url does not change the request: set request.path, query or host")
-		}
-		if key == "pathname" {
-			js.WarnOnce(f.vm, "setting request.pathname does not change the request: set request.path")
+		// pathname is an ordinary custom property only as long as it does not ask for another path.
+		if key == "pathname" && val.String() != s.r.URL.Path && val.String() != s.r.URL.EscapedPath() {
+			f.vm.ThrowType("request.pathname does not change the request: set request.path")
 		}
 		// The methods of the request are read-only, unless scripts may override them.
 		if f.cache.request.Has(key) && !isOverridable(key) {

@@ -109,10 +109,11 @@ func cleanCookieAttribute(s string) string {
 
 // applyCookieOptions sets the attributes of cookie from the options argument of response.cookie.
 func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
-	native.WarnOfUnknownOptions(
-		f.vm, "response.cookie", options, "domain", "path", "maxAge", "expires", "secure", "httpOnly", "partitioned",
-		"sameSite",
-	)
+	known := []string{"domain", "path", "maxAge", "expires", "secure", "httpOnly", "partitioned", "sameSite"}
+	if options.Get("name") != nil { // a cookie that the script has read, and sets again
+		known = append(known, "name", "value")
+	}
+	native.RefuseUnknownOptions(f.vm, "response.cookie", options, known...)
 
 	if v := options.Get("domain"); !native.IsNullish(v) {
 		cookie.Domain = cleanCookieAttribute(v.String())

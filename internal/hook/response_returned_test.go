@@ -236,7 +236,7 @@ func TestResponseModifierReturns(t *testing.T) {
 			want:   answer{418, "GET from behind"},
 			header: http.Header{"X-Back": {"1"}, "Content-Length": {"15"}},
 		},
-		"no Response": {path: "/503", code: `return { status: 200 }`, want: answer{503, "down"}},
+		"no Response": {path: "/503", code: `return false`, want: answer{503, "down"}},
 		"a used one": {
 			path: "/503",
 			code: `const r = new Response("x"); await r.text(); return r`,

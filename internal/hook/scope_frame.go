@@ -2,10 +2,8 @@ package hook
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dop251/goja"
-	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
@@ -159,105 +157,4 @@ func (f *frame) isRunning() bool { return f.cache.runningFrame() == f }
 // newViewObject wraps a Go implementation of goja.DynamicObject in a JavaScript object on f's VM.
 func (f *frame) newViewObject(view goja.DynamicObject) *goja.Object {
 	return f.cache.rt.NewDynamicObject(view)
-}
-
-// bag holds the custom properties that scripts set on ctx, request, response or response.locals. Between hooks the
-// properties are stored as JSON, because the next hook may run on another VM. The methods' saved argument points to
-// that JSON.
-type bag struct{ obj *goja.Object }
-
-// open returns the bag's JavaScript object. On first use, it restores the properties that earlier hooks saved as JSON.
-func (b *bag) open(f *frame, saved *[]byte) *goja.Object {
-	if b.obj != nil {
-		return b.obj
-	}
-
-	if *saved != nil {
-		if v, err := f.vm.ParseJSON(*saved); err == nil {
-			b.obj, _ = v.(*goja.Object)
-		}
-	}
-	if b.obj == nil {
-		b.obj = f.cache.rt.NewObject()
-	}
-	return b.obj
-}
-
-// get returns a property of the bag, or nil.
-func (b *bag) get(f *frame, saved *[]byte, key string) goja.Value {
-	if b.obj == nil && *saved == nil {
-		return nil
-	}
-	return b.open(f, saved).Get(key)
-}
-
-// has reports whether a script has put key into the bag.
-func (b *bag) has(f *frame, saved *[]byte, key string) bool {
-	if b.obj == nil && *saved == nil {
-		return false
-	}
-	return slices.Contains(b.open(f, saved).Keys(), key)
-}
-
-func (b *bag) set(f *frame, saved *[]byte, key string, v goja.Value) bool {
-	return b.open(f, saved).Set(key, v) == nil
-}
-
-func (b *bag) delete(f *frame, saved *[]byte, key string) bool {
-	if b.obj == nil && *saved == nil {
-		return true
-	}
-	return b.open(f, saved).Delete(key) == nil
-}
-
-// save saves the bag's properties in *saved as JSON, which omits functions. If serialization fails, for example
-// because of a cycle, it drops all the properties and logs a warning.
-func (b *bag) save(f *frame, saved *[]byte) {
-	if b.obj == nil {
-		return
-	}
-
-	obj := b.obj
-	b.obj = nil
-	*saved = nil
-	if len(obj.Keys()) == 0 {
-		return
-	}
-
-	data, err := f.vm.StringifyExactly(obj)
-	if err != nil {
-		f.vm.Logger().Warn(
-			"properties that a script added to ctx, request or response were dropped: they are not JSON-serializable",
-			zap.Error(err),
-		)
-		return
-	}
-	*saved = data
-}
-
-// hasUnsavedCustomProps reports whether the running hook has accessed custom properties, which saveCustomProps must
-// then save.
-func (f *frame) hasUnsavedCustomProps() bool {
-	return f.locals.obj != nil || f.ctxBag.obj != nil || f.requestBag.obj != nil || f.responseBag.obj != nil
-}
-
-// saveCustomProps saves the custom properties of ctx, request, response and response.locals as JSON for later hooks. It
-// may run script code (toJSON, getters).
-func (f *frame) saveCustomProps() {
-	if !f.hasUnsavedCustomProps() {
-		return
-	}
-	f.locals.save(f, &f.scope.ensureExtras().locals)
-	f.ctxBag.save(f, &f.scope.ensureExtras().ctx)
-	f.requestBag.save(f, &f.scope.ensureExtras().request)
-	f.responseBag.save(f, &f.scope.ensureExtras().response)
-}
-
-// discardCustomProps discards a failed hook's unsaved changes to the custom properties of ctx, request, response and
-// locals.
-func (f *frame) discardCustomProps() {
-	f.locals = bag{}
-	f.ctxBag = bag{}
-	f.requestBag = bag{}
-	f.responseBag = bag{}
 }

@@ -32,6 +32,7 @@ type State struct {
 	// Admission tracks whether the guards have accepted the request, so that it may be served.
 	Admission admission.State
 
+	urlWasRead    bool         // see URLWasRead
 	hostWasRead   bool         // a script of the request may have read its host
 	forwardedRead forwardedSet // the X-Forwarded-* headers that its scripts have read
 	bodyVersion   uint16       // changes whenever a script replaces its body
@@ -77,8 +78,8 @@ func (s *State) Steps() []tail.Step {
 
 // stateExtras holds the parts of a State that few requests need, to keep State small.
 type stateExtras struct {
-	// These hold the custom properties that scripts have set on response.locals, ctx, request and response, as JSON.
-	locals, ctx, request, response []byte
+	// These hold the custom properties that scripts have set on response.locals, ctx, request and response.
+	locals, ctx, request, response savedProps
 
 	decisions  Decisions
 	finalCheck func(*http.Request) error // see State.SetFinalCheck

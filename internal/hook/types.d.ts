@@ -23,6 +23,8 @@ declare namespace DGate {
 		readonly cron: string;
 		/** When the run was due, in milliseconds since 1970. */
 		readonly scheduledTime: number;
+		/** Does nothing, because a failed run is never retried. For Cloudflare Workers. */
+		noRetry(): void;
 	}
 
 	/** The argument of a hook: the request, its response, and the route that matched. */
@@ -64,7 +66,8 @@ declare namespace DGate {
 		get(key: string): any;
 		/**
 		 * Stores a copy of a value for later hooks of this request, including those of other modules: a
-		 * primitive, plain object, array, Date, ArrayBuffer or typed array.
+		 * primitive, plain object, array, Date, ArrayBuffer or typed array. Throws for an object that contains
+		 * what JSON cannot hold, such as a Map or bytes.
 		 */
 		set(key: string, value: any): void;
 
@@ -160,7 +163,7 @@ declare namespace DGate {
 		arrayBuffer(): Promise<ArrayBuffer>;
 	}
 
-	/** What a request has in common with a Request. A custom property of the same name takes precedence. */
+	/** What a request has in common with a Request. A custom property takes precedence over a method. */
 	interface FetchRequest extends FetchBody {
 		/** The absolute URL, with the client's Host. To change it, set path, query or host. */
 		readonly url: string;
@@ -292,8 +295,9 @@ declare namespace DGate {
 		writeBody(body: Bytes | FormData | URLSearchParams): this;
 		/** Replaces the body with JSON and sets Content-Type. */
 		writeJson(value: any): this;
-		/** With edition 2027, the status, which can be set. Otherwise a method that changes it; read statusCode. */
-		status: ByEdition<number, (code: number | string) => this>;
+		/** The status, from 200 to 599. Can be set. Without edition 2027, calling `status(code)` sets it too. */
+		get status(): ByEdition<number, number & ((code: number | string) => this)>;
+		set status(code: number);
 		/** Turns the response into a redirect with the given status, a previously set one, or 307. */
 		redirect(url: string, status?: number): void;
 		redirect(status: number, url: string): void;

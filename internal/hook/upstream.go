@@ -16,7 +16,10 @@ import (
 // upstreamView backs ctx.upstream() in responseModifier: the upstream response, which scripts modify in place.
 type upstreamView frame
 
-var _ goja.DynamicObject = (*upstreamView)(nil)
+var (
+	_ goja.DynamicObject = (*upstreamView)(nil)
+	_ js.StatusReceiver  = (*upstreamView)(nil)
+)
 
 // upstream returns the JavaScript object for ctx.upstream(), creating it on first use.
 func (f *frame) upstream() *goja.Object {
@@ -54,16 +57,10 @@ func (v *upstreamView) Get(key string) goja.Value {
 			}
 		}
 		return f.upstreamHeaders.Open(f.vm, f, resp.Header)
-	case "statusCode":
+	case "status", "statusCode":
 		return cache.rt.ToValue(resp.StatusCode)
 	case "ok":
 		return cache.rt.ToValue(resp.StatusCode >= 200 && resp.StatusCode <= 299)
-	case "status":
-		if f.vm.Program().StandardObjects() { // the module's objects follow the web standards
-			return cache.rt.ToValue(resp.StatusCode)
-		}
-		// Otherwise, status is a method, which is returned below. A read without a call gets a warning.
-		up.statusReads.noteRead(f.vm)
 	case "url", "redirected":
 		js.WarnOnce(f.vm, "upstream has no url or redirected: read ctx.request().url, or the header Location")
 	case "statusText":
@@ -96,18 +93,26 @@ func (v *upstreamView) Set(key string, val goja.Value) bool {
 	f.CheckAccess()
 	up := f.mustUpstream()
 
-	switch {
-	case key == "statusCode":
-		up.setStatus(f.statusArg("upstream.statusCode", val))
-	case key == "status" && f.vm.Program().StandardObjects():
-		up.setStatus(f.statusArg("upstream.status", val))
-	case key == "body":
+	switch key {
+	case "status", "statusCode":
+		up.setStatus(f.statusArg("upstream."+key, val))
+	case "body":
 		data, contentType := f.bodyArg("upstream.body", val)
 		up.write(f, data, contentType)
 	default:
-		f.vm.ThrowType("upstream.%s cannot be set; statusCode and body can, and headers.set(name, value)", key)
+		f.vm.ThrowType("upstream.%s cannot be set; status and body can, and headers.set(name, value)", key)
 	}
 	return true
+}
+
+// WithStatusMethod implements [js.StatusReceiver], for upstream.status(code) of the original DGate's API.
+func (v *upstreamView) WithStatusMethod() *goja.Object {
+	f := (*frame)(v)
+	f.CheckAccess()
+
+	receiver := f.cache.rt.NewObject()
+	native.Set(f.vm, receiver, "status", f.cache.upstream.Get(f.vm, f.cache, "status"))
+	return receiver
 }
 
 var upstreamKeys = []string{
@@ -190,8 +195,7 @@ var upstreamMethods = withFetchBodyMethods(map[string]method{
 	}},
 	"status": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		f.mustUpstream().statusReads.noteCall()
-		f.upstreamRes.setStatus(f.statusArg("upstream.status", call.Argument(0)))
+		f.mustUpstream().setStatus(f.statusArg("upstream.status", call.Argument(0)))
 		return f.upstream()
 	}},
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {

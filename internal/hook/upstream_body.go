@@ -42,7 +42,7 @@ type upstreamResponse struct {
 	replacementStream io.ReadCloser // the body of a returned Response, if it can be read without the VM
 	bodyReplaced      bool          // the script has replaced the body
 
-	statusReads statusReads
+	bodyWasRead bool // the script has asked for the body
 	textReads
 }
 
@@ -126,6 +126,7 @@ func (l *bodyLoad) read(src io.Reader, size, limit int64) {
 // response's type. A script always reads the whole body, so a partial response, such as a 206, gets the status and
 // headers of the whole one.
 func (up *upstreamResponse) beforeRead(f *frame) {
+	up.bodyWasRead = true
 	if up.bodyReplaced {
 		return
 	}
@@ -294,7 +295,7 @@ func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err erro
 // write replaces the body for a script, and the Content-Type unless contentType is "". It keeps the other headers of
 // the whole response.
 func (up *upstreamResponse) write(f *frame, data []byte, contentType string) {
-	up.warnIfLossy(f.vm)
+	up.refuseLoss(f.vm, data)
 	js.ClaimOutput(f.vm, len(data))
 
 	up.partialResponse.fetchMissingHeaders()

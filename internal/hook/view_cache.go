@@ -20,9 +20,8 @@ type vmCache struct {
 
 	ctx, request, response, upstream, query, record, message, socket members
 
-	leftoverCalls      int  // the value of js.CallsWithLeftoverWork when this cache was created
-	frames             int  // how many frames (one for each request on the VM) have used this cache
-	warnedUnusedResult bool // checkNonResponseResult has logged its warning
+	leftoverCalls int // the value of js.CallsWithLeftoverWork when this cache was created
+	frames        int // how many frames (one for each request on the VM) have used this cache
 
 	empty           goja.Value
 	queryProto      *goja.Object // adds Symbol.iterator, which dynamic objects cannot have themselves
@@ -37,9 +36,8 @@ type vmCacheKey struct{}
 // if the cache were reused.
 func cacheOf(vm *js.VM) *vmCache {
 	latest := vm.CachedValue(vmCacheKey{}, func(vm *js.VM) any { return new(newVMCache(vm)) }).(**vmCache)
-	if old := *latest; old.leftoverCalls != js.CallsWithLeftoverWork(vm) {
+	if (*latest).leftoverCalls != js.CallsWithLeftoverWork(vm) {
 		*latest = newVMCache(vm)
-		(*latest).warnedUnusedResult = old.warnedUnusedResult
 	}
 	return *latest
 }

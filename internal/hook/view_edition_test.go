@@ -43,9 +43,9 @@ func TestStandardObjects(t *testing.T) {
 		{`(h.set("x-a", "a\nb"), h.get("x-a"))`, `"a b"`, `not a valid header value`},
 		{`[...u.headers]`, `["Set-Cookie","b=2"]`, `[["set-cookie","a=1"],["set-cookie","b=2"]]`},
 		{`(q.query = "a=", [q.query.get("a"), q.query.get("b")])`, `["",""]`, `["",null]`},
-		{`[u.status, u.statusCode]`, `[null,200]`, `[200,200]`},
-		{`(u.status = 404, [u.statusCode, u.ok])`, `cannot be set`, `[404,false]`},
-		{`new Response("", u).status`, `status is a function`, `200`},
+		{`[u.status, u.statusCode]`, `[200,200]`, `[200,200]`},
+		{`(u.status = 404, [u.statusCode, u.ok])`, `[404,false]`, `[404,false]`},
+		{`new Response("", u).status`, `200`, `200`},
 	} {
 		for standard, want := range map[bool]string{false: tt.older, true: tt.standard} {
 			got := errorMessage(responseHook(t, standard, `throw new Error(JSON.stringify(`+tt.code+`))`)())

@@ -19,15 +19,15 @@ func TestViewsOfferFetchAPIMembers(t *testing.T) {
 		{`q.body = "{"; return q.json().catch((e) => e.name)`, `"SyntaxError"`},
 		{`return Object.keys({ ...q }).includes("url")`, `false`},
 		{
-			`q.url = 1; q.json = 2; q.text = 3; q.arrayBuffer = 4; return [q.url, q.json, q.text, q.arrayBuffer]`,
-			`[1,2,3,4]`,
+			`q.json = 2; q.text = 3; q.arrayBuffer = 4; return [q.json, q.text, q.arrayBuffer]`,
+			`[2,3,4]`,
 		},
 		{`return [u.ok, u.status(299).ok, u.status(300).ok]`, `[true,true,false]`},
 		{`u.body = ""; return u.json()`, `{}`},
 		{`u.json({})`, "to replace it, call writeJson"},
 		{`u.text("x")`, "to replace it, call writeBody"},
-		{`u.status = 404`, "upstream.status cannot be set; statusCode"},
-		{`new Response("", { status: u.status })`, "status is a function"},
+		{`u.ok = false`, "upstream.ok cannot be set; status"},
+		{`return [u.status, u.status(201).status, ({ status() { return this.n }, n: 7 }).status()]`, `[200,201,7]`},
 	} {
 		if got := evalInModifier(t, true, tt.code); !strings.Contains(got, tt.want) {
 			t.Errorf("%s: got %s, want %s", tt.code, got, tt.want)

@@ -24,6 +24,7 @@ func (vm *VM) installBuiltins(originals *goja.Object) error {
 		Originals:   originals,
 		Script:      vm.prog.Script,
 		Regexes:     vm.prog.regexes,
+		UTC:         vm.prog.isWorker,
 		HeapLimit:   vm.limits.Heap,
 		StackLimit:  vm.limits.Stack,
 		Interrupted: &vm.interrupted,

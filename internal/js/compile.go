@@ -41,6 +41,7 @@ type Program struct {
 	inTrialRun     bool              // true until that run has ended
 	hookMask       uint32            // bit i is set if hook i is defined
 	memberMask     uint32            // the VM's defaultExportMask; see IsMemberHook
+	isWorker       bool              // see Options.WorkerMethods
 	warnings       lint.Findings     // warnings about how the module defines its hooks
 	data           map[string][]byte // JSON of the exports that Options.DataExports names
 	unsetVariables []unsetVariable   // the variables that the run did not find in process.env

@@ -75,7 +75,7 @@ func TestWarningsAboutWorkerBehavior(t *testing.T) {
 func TestWarningAboutStatusMethod(t *testing.T) {
 	e := newTestEngine()
 	for code, want := range map[string]int{
-		`export const responseModifier = async (ctx, up) => { if (up.status !== 200) return }`:        1,
+		`export const responseModifier = async (ctx, up) => { if (up.status !== 200) return }`:        0,
 		`export function responseModifier(ctx, res) { return res.status >= 400 && 499 > res.status }`: 2,
 		`export const responseModifier = (ctx, up) => up.statusCode === 200 && up.status(201)`:        0,
 		`export const responseModifier = (ctx, up) => ctx.list.some((up) => up.status === 200)`:       0,

@@ -50,6 +50,9 @@ type Options struct {
 	// fetch in "export default { fetch }". The method is used only if the module defines neither the hook nor its
 	// alias. See [VM.IsMemberHook].
 	DefaultExportMethods map[string]string
+	// WorkerMethods lists the methods that make a module a Cloudflare Worker, if its default export has one. The local
+	// time of a Worker is UTC.
+	WorkerMethods []string
 	// LenientHooks lists the hooks that are ignored if their value is not a function. For other hooks, such a value is
 	// an error.
 	LenientHooks []string
@@ -94,6 +97,7 @@ type Engine struct {
 	memory          *memory.Signal
 
 	compilerOptions compiler.Options
+	workerMethods   []string
 
 	watchdog     *watchdog
 	compilations programCache // the compilations in progress, keyed by contentHash
@@ -146,6 +150,7 @@ func NewEngine(options Options) *Engine {
 
 	e := &Engine{
 		dataExportNames: options.DataExports,
+		workerMethods:   options.WorkerMethods,
 		checkData:       options.CheckData,
 		modules:         make(map[string]*Module, len(options.Modules)),
 		globals:         make(map[string]*Export, len(options.Globals)+len(builtinGlobals)),

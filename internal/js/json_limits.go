@@ -80,4 +80,3 @@ func (h *jsonHost) CheckLength(what string, array goja.Value) {
 }
 func (h *jsonHost) Builtin(name string) *goja.Object { return h.realm.Original(name) }
 func (h *jsonHost) ThrowRange(message string)        { h.Throw(&RangeError{Message: message}) }
-func (h *jsonHost) Warn(message string)              { WarnOnce(h.VM, message) }

@@ -21,6 +21,7 @@ type Run struct {
 	err     *Error
 
 	unfinishedErr *error // see RequireFinished
+	unawaitedErr  *Error // the first failure of work that the call has not awaited
 }
 
 // Start calls the hook at that index in Options.Hooks and runs the script until the hook settles or has to wait.
@@ -269,11 +270,7 @@ func (r *Run) End() {
 		return
 	}
 
-	// If the caller has used RequireFinished, work that is still pending turns a success into a failure, which goes to
-	// *r.unfinishedErr.
-	if r.unfinishedErr != nil && r.err == nil && vm.loop.hasUnfinishedWork() {
-		*r.unfinishedErr = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
-	}
+	r.failIfUnfinished()
 	if r.err != nil && !r.err.causedByStubImport {
 		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
@@ -288,6 +285,7 @@ func (r *Run) End() {
 		vm.Logger().Error("unhandled promise rejection",
 			zap.String("hook", r.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 	}
+	r.failIfUnawaitedWorkThrew()
 
 	if vm.cancel != nil {
 		vm.cancel(nil)

@@ -26,11 +26,22 @@ func (b *bundleObject) extractHooks() ([]goja.Callable, *Error) {
 				return
 			}
 		}
+		if vm.prog.inTrialRun {
+			vm.prog.isWorker = b.exportsWorker()
+		}
 	})
 	if ex != nil {
 		return nil, vm.convertError(ex, Throw)
 	}
 	return hooks, hookErr
+}
+
+// exportsWorker reports whether the default export has one of Options.WorkerMethods.
+func (b *bundleObject) exportsWorker() bool {
+	return slices.ContainsFunc(b.vm.engine.workerMethods, func(name string) bool {
+		_, isMethod := goja.AssertFunction(presentProperty(b.defaultExport(), name))
+		return isMethod
+	})
 }
 
 // findHook returns the function for the hook h at index i of Options.Hooks, or nil if the module does not define it. It

@@ -163,6 +163,9 @@ func (b *bundleObject) setHelpers() error {
 			_ = b.obj.Set(name, vm.NewFunction(name, 0, fn)) // obj is a new, ordinary object
 		}
 	}
+	if vm.prog.NeedsStatusReceiver {
+		_ = b.obj.Set("statusReceiver", statusReceiver) // as above
+	}
 	if vm.prog.NeedsPowCheck {
 		return b.obj.Set("pow", vm.realm.NewPow())
 	}

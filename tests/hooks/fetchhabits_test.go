@@ -31,9 +31,8 @@ func TestFetchHabitsInResponseModifier(t *testing.T) {
 	g.Service("up", nil, up.URL)
 
 	const (
-		read     = `const user = await up.json(); delete user.ssn; `
-		isMethod = `\.ts:2:\d+.*upstream\.status is a method`
-		ignored  = `responseModifier returned a value that is not a Response`
+		read   = `const user = await up.json(); delete user.ssn; `
+		failed = "" // the body of a response with status 500
 	)
 
 	for i, tt := range []struct{ code, want, warning string }{
@@ -41,17 +40,19 @@ func TestFetchHabitsInResponseModifier(t *testing.T) {
 		{read + `up.writeJson(user); return user`, redacted, ""},
 		{`return new Response((await up.text()).slice(9, 12))`, "ada", ""},
 		{`return up.status(201)`, whole, ""},
-		{`const { status } = up; status(201)`, whole, ""},
 		{`return up.statusCode = 201`, whole, ""},
+		{`return up.status = 200`, whole, ""},
 		{`return !up.ok && up.writeBody("")`, whole, ""},
-		{`if (up.status !== 200) return; ` + read + `up.writeJson(user)`, whole, isMethod},
-		{`if (up.status !== 404) up.status(201)`, whole, isMethod},
-		{`const { status } = ctx.upstream(); if (status >= 400) up.writeBody("")`, whole, isMethod},
-		{read + `return user`, whole, ignored},
-		{read + `return JSON.stringify(user)`, whole, ignored},
-		{`return 404`, whole, ignored},
+		{`return up.headers["x-a"] = "1"`, whole, ""},
+		{`up.headers.add("x-a", "1"); return { logged: true }`, whole, ""},
+		{`if (up.status !== 200) return; ` + read + `up.writeJson(user)`, redacted, ""},
+		{`if (up.status === 200) up.status(201).writeBody("new")`, "new", ""},
+		{`const { status } = ctx.upstream(); if (status >= 200) up.writeBody("new")`, "new", ""},
+		{read + `return user`, failed, ""},
+		{read + `up.headers.set("x-a", "1"); return JSON.stringify(user)`, failed, ""},
+		{`return 404`, failed, ""},
+		{`ctx.request().url = "/other"`, failed, ""},
 		{`if (up.redirected) up.writeBody("")`, whole, "upstream has no url or redirected"},
-		{`ctx.request().url = "/other"`, whole, "setting request.url does not change the request"},
 	} {
 		code := "export const responseModifier = async (ctx, up) => {\n" + tt.code + "}"
 		for form, list := range []func(name string) fields{
@@ -61,8 +62,9 @@ func TestFetchHabitsInResponseModifier(t *testing.T) {
 			name := fmt.Sprintf("m%d-%d", i, form)
 			g.Module(name, code+"// "+name)
 			g.Route(name, "up", "", list(name))
-			if got := g.Do(harness.Request{URL: "/" + name}).Body; got != tt.want {
-				t.Errorf("%s: got %s, want %s", tt.code, got, tt.want)
+			got := g.Do(harness.Request{URL: "/" + name})
+			if got.Body != tt.want || (got.Status == http.StatusInternalServerError) != (tt.want == failed) {
+				t.Errorf("%s: got %s, want %q", tt.code, got, tt.want)
 			}
 
 			warned := `(?i:warn).*module\.default\.` + name + `\b.*` + tt.warning

@@ -2,6 +2,8 @@ package hooks
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -9,15 +11,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// The proxy appends the request's path and query to the URL from fetchUpstream. A URL that has them gets one warning.
-func TestFetchUpstreamWarnsOfRepeatedPath(t *testing.T) {
+// The proxy appends the request's path and query to the URL from fetchUpstream. It does not repeat them.
+func TestFetchUpstreamAppendsOnce(t *testing.T) {
 	t.Parallel()
-	fixture.InBothForms(t, testFetchUpstreamWarnsOfRepeatedPath)
+	fixture.InBothForms(t, testFetchUpstreamAppendsOnce)
 }
 
-func testFetchUpstreamWarnsOfRepeatedPath(t *testing.T) {
+func testFetchUpstreamAppendsOnce(t *testing.T) {
 	t.Parallel()
-	up := harness.NewUpstream(t, "up", harness.HTTP)
+	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, r.RequestURI)
+	}))
+	t.Cleanup(up.Close)
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, up.URL)
 
@@ -33,27 +38,29 @@ func testFetchUpstreamWarnsOfRepeatedPath(t *testing.T) {
 	for _, tt := range []struct {
 		route, result, request string
 		stripPath              bool
-		wantWarnings           int
+		want                   string
 	}{
-		{"whole", `url`, "/whole/7?full=1", false, 1},
-		{"encoded", `url.href`, "/encoded/a%20b", false, 1},
-		{"prefixed", `url.origin + "/v2" + url.pathname`, "/prefixed/7", false, 1},
-		{"query", `url.origin + url.search`, "/query/7?full=1", false, 1},
-		{"stripped", `url`, "/stripped/7", true, 1},
-		{"origin", `url.origin`, "/origin/7?full=1", false, 0},
-		{"base", `url.origin + "/v2?key=1"`, "/base/7?full=1", false, 0},
-		{"restored", `url.origin + "/restored"`, "/restored", true, 0},
-		{"cleared", `url`, "/cleared/7", false, 0},
+		{"whole", `url`, "/whole/7?full=1", false, "/whole/7?full=1"},
+		{"encoded", `url.href`, "/encoded/a%20b?q=a%20b", false, "/encoded/a%20b?q=a%20b"},
+		{"prefixed", `url.origin + "/v2" + url.pathname`, "/prefixed/7?a=1", false, "/v2/prefixed/7?a=1"},
+		{"query", `url.origin + url.search`, "/query/7?full=1", false, "/query/7?full=1"},
+		{"added", `(url.searchParams.set("k", "1"), url)`, "/added?q=a%20b&x", false, "/added?q=a+b&x=&k=1"},
+		{"stripped", `url`, "/stripped/7", true, "/stripped/7"},
+		{"wildcard", `url.origin + "/" + ctx.pathParam("*")`, "/wildcard/7", true, "/7"},
+		{"origin", `url.origin`, "/origin/7?full=1", false, "/origin/7?full=1"},
+		{"base", `url.origin + "/v2?key=1"`, "/base/7?key=2&key=1", false, "/v2/base/7?key=1&key=2"},
+		{"restored", `url.origin + "/restored"`, "/restored", true, "/restored"},
+		{"cleared", `url`, "/cleared/7", false, "/cleared/7"},
 	} {
 		code := fmt.Sprintf(module, strings.TrimPrefix(up.URL, "http://"), tt.result)
 		g.Route(tt.route, "up", code, fields{"stripPath": tt.stripPath})
-		for range 2 {
-			g.Echo(harness.Request{URL: tt.request})
-		}
-
-		warning := fmt.Sprintf(`return only url.origin","hook":"fetchUpstream","route":%q`, tt.route)
-		if got := strings.Count(g.Log(), warning); got != tt.wantWarnings {
-			t.Errorf("returning %s for %s: got %d warnings, want %d", tt.result, tt.request, got, tt.wantWarnings)
+		if got := g.Do(harness.Request{URL: tt.request}); got.Body != tt.want {
+			t.Errorf("returning %s for %s: got %s, want %s", tt.result, tt.request, got, tt.want)
 		}
 	}
+
+	// A hook that has not read the request cannot have copied its path.
+	constant := fmt.Sprintf(`export const fetchUpstream = () => "%s/docs"`, up.URL)
+	g.Route("docs", "up", constant, fields{"stripPath": false})
+	g.WantText("a constant URL", g.Do(harness.Request{URL: "/docs"}).Body, "/docs/docs")
 }

@@ -93,7 +93,7 @@ func TestHandlerResults(t *testing.T) {
 		"status and json":      {code: `s.status(418).json({a:1})`, want: `418 {"a":1}`, header: jsonType},
 		"status alone":         {code: `s.status(418)`, want: `418 `},
 		"nothing":              {want: `204 `},
-		"a string is returned": {code: `return "x"`, want: `204 `},
+		"a string is returned": {code: `return "x"`, want: `500 `},
 		"send three times":     {code: `s.send("a");s.send("b");s.end("c")`, want: `200 abc`},
 		"send an ArrayBuffer":  {code: `s.send(new Uint8Array([104,105]).buffer)`, want: `200 hi`},
 		"send an object":       {code: `s.send({a:1})`, want: `500 `},

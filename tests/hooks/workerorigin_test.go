@@ -330,14 +330,11 @@ func testUncaughtOriginFailure(t *testing.T) {
 	}
 }
 
-func TestUpstreamAsResponseOptionsNamesFix(t *testing.T) {
+func TestUpstreamAsResponseOptions(t *testing.T) {
 	t.Parallel()
 	g := fixture.StartWithKey(t, harness.DefaultCaddyfile)
 	g.Route("copy", "up", `export const responseModifier = (ctx, upstream) => new Response("", upstream)`, nil)
-	g.ExpectStatus(g.Site+"/copy", http.StatusInternalServerError)
-	if err := g.AwaitLog(`status is a function.*upstream\.statusCode`); err != nil {
-		t.Error(err)
-	}
+	g.ExpectStatus(g.Site+"/copy", http.StatusOK)
 }
 
 func TestBackgroundFailures(t *testing.T) {

@@ -12,7 +12,6 @@ export const requestHandler: DGate.RequestHandler = (ctx) => {
 };
 
 export const responseModifier: DGate.ResponseModifier = async (ctx, upstream) => {
-	// @ts-expect-error
 	if (upstream.status !== 200) return;
 	// @ts-expect-error
 	ctx.request().url = "/other";

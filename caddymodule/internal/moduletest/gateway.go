@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"strings"
 	"sync"
 
 	"github.com/dop251/goja"
@@ -59,6 +60,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 	upstreams := vm.Runtime().NewObject()
 	if options, ok := call.Argument(1).(*goja.Object); ok {
+		native.RefuseUnknownOptions(vm, "gateway", options, "upstreams", "env")
 		if given, ok := options.Get("upstreams").(*goja.Object); ok {
 			upstreams = given
 		}
@@ -222,6 +224,9 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		panic(http.ErrAbortHandler) // the test already got the error when it opened the gateway
 	}
+
+	// Caddy's server drops these headers by default, because many upstreams confuse X_User with X-User.
+	maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return strings.ContainsAny(name, "_.") })
 
 	if offline.ConnOf(r).Secure {
 		r.TLS = &tls.ConnectionState{Version: tls.VersionTLS13, HandshakeComplete: true, ServerName: r.Host}

@@ -57,32 +57,16 @@ func TestWaitUntil(t *testing.T) {
 				`export const requestModifier = (ctx) => { audit(ctx); throw new Error("x") }; export const errorHandler = (ctx, error) => { ctx.send(error.message) }`,
 			want: "200 x", logs: []string{"a hook failed, and errorHandler responded", "noted"},
 		},
-		"returns no Response": {
-			code: `export const requestHandler = () => ({ hello: 1 })`, want: "204 ",
-			logs: []string{
-				"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
-			},
-		},
-		"returns a string": {
-			code: `export const requestHandler = async () => "hello"`, want: "204 ",
-			logs: []string{
-				"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
-			},
-		},
 		"returns a string after it has responded": {
 			code: `export const requestHandler = (ctx) => { ctx.response().send("sent"); return "done" }`,
 			want: "200 sent",
 		},
 		"returns null": {code: `export const requestHandler = () => null`, want: "204 "},
-		"sets pathname": {
-			code: `export const requestHandler = (ctx) => { ctx.request().pathname = "/b"; ctx.send(ctx.request().pathname) }`,
-			want: "200 /b",
-			logs: []string{"m.ts:1:56: setting request.pathname does not change the request: set request.path"},
-		},
 		"returns false": {
 			code: `export const requestModifier = () => false`, want: "200 next",
 			logs: []string{
-				"requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })",
+				"requestModifier returned false, so the request continues: " +
+					"to reject the request, return new Response(null, { status: 403 })",
 			},
 		},
 		"returns its response": {

@@ -87,7 +87,7 @@ type program struct {
 	usesWaitUntil bool // there may be work left after the hooks
 
 	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
-	warnedOfAddress, warnedOfURL    atomic.Bool // likewise
+	warnedOfAddress                 atomic.Bool // likewise
 	warnedOfCSP, warnedOfCaching    atomic.Bool // see [Runner.warnIfRestrictionReplaced]
 }
 

@@ -37,7 +37,6 @@ func (rn *Runner) serve(next Next) error {
 		return rn.handleError(rn.runRequestHandler())
 	}
 
-	rn.warnIfURLRepeatsRequest(target)
 	rn.recordDecisions(hostBeforeHooks)
 	if rn.destination != nil {
 		return rn.callDestination(target)
@@ -103,6 +102,7 @@ func (rn *Runner) recordTarget(target hook.Target) {
 		decisions := rn.state.EditDecisions()
 		decisions.Service = cmp.Or(target.Service, decisions.Service)
 		decisions.URL = target.URL
+		decisions.URLMayRepeatRequest = target.URL != nil && rn.state.URLWasRead()
 		decisions.PreferredAddresses = target.Preferred
 	}
 
@@ -111,20 +111,6 @@ func (rn *Runner) recordTarget(target hook.Target) {
 		if unknown := rn.scope.CheckPreferredAddresses(target.Preferred); unknown != nil {
 			rn.warnOnce(&rn.warnedOfAddress, "an address in the list from fetchUpstream is skipped", unknown)
 		}
-	}
-}
-
-// warnIfURLRepeatsRequest warns once if fetchUpstream has returned the request's whole URL with another host, as a
-// Worker would pass it to fetch. Call it after requestModifier, which may make that right by clearing the path.
-func (rn *Runner) warnIfURLRepeatsRequest(target hook.Target) {
-	if target.URL == nil || !rn.scope.RepeatsRequest(target.URL) {
-		return
-	}
-
-	const message = "the URL from fetchUpstream has the request's path or query, which DGate appends again: " +
-		"return only url.origin"
-	if !rn.warnedOfURL.Swap(true) { // warnOnce would name the hook that has run last
-		rn.logFailure(zapcore.WarnLevel, message, hook.Hooks[hook.FetchUpstream].Name, nil)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 // Doubtful arguments work, with one warning that has the position.
 func TestDoubtfulArgumentsWarn(t *testing.T) {
 	for code, tt := range map[string]struct{ want, warning string }{
-		`new Response(md5("a", "hexa").byteLength)`:                    {"16", "unknown digest encoding"},
 		`new Response(md5("a").byteLength)`:                            {"16", ""},
 		`Response.json(1, { status: 205 })`:                            {"", "allows no body"},
 		`new Response(await Response.json(1, { status: 204 }).text())`: {"1", "allows no body"},

@@ -18,6 +18,6 @@
 //   - regex: wrapping exec; regex_limit: the time limit of a match
 //   - regex_direct: fast replace and split; regex_shared: patterns that a program's VMs share
 //   - regex_translated: patterns with syntax that goja lacks, which package regex translates
-//   - date, date_parse, intl, weakref: Date, Date.parse, Intl and WeakRef
+//   - date, date_parse, date_utc, intl, weakref: Date, Date.parse, Intl and WeakRef
 //   - polyfill: loading the built-ins that are written in JavaScript
 package builtin

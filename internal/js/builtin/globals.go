@@ -2,7 +2,6 @@ package builtin
 
 import (
 	"math"
-	"time"
 
 	"github.com/dop251/goja"
 )
@@ -18,7 +17,7 @@ type Global struct {
 func Globals() []Global {
 	globals := []Global{
 		{"DataView", newDataView},
-		{"Date", NewDate(time.Local)},
+		{"Date", newLocalDate},
 		{"Iterator", newIterator},
 		{"Symbol", newSymbol},
 		{"Math", newMath},

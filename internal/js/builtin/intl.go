@@ -56,7 +56,7 @@ func newIntl(r *Realm) goja.Value {
 		"data": func(call goja.FunctionCall) goja.Value {
 			return r.rt.ToValue(data.values[call.Argument(0).String()+" "+call.Argument(1).String()])
 		},
-		"zone":     func(goja.FunctionCall) goja.Value { return r.rt.ToValue(localZone()) },
+		"zone":     func(goja.FunctionCall) goja.Value { return r.rt.ToValue(r.zoneName()) },
 		"fields":   r.timeFields,
 		"plural":   r.plural,
 		"collator": r.collator,
@@ -76,7 +76,15 @@ func newIntl(r *Realm) goja.Value {
 	return r.runPolyfill("intl.js", host)
 }
 
-// localZone returns the name of the default time zone.
+// zoneName returns the name of the realm's time zone.
+func (r *Realm) zoneName() string {
+	if r.isUTC {
+		return "UTC"
+	}
+	return localZone()
+}
+
+// localZone returns the name of the node's time zone.
 var localZone = sync.OnceValue(func() string {
 	name := time.Local.String()
 	if name == "Local" {

@@ -58,6 +58,8 @@ type Config struct {
 	// Script is the program that the VM will run, and Regexes is the same for all of its VMs.
 	Script  *compiler.Script
 	Regexes *SharedRegexes
+	// UTC makes UTC the local time of Date and Intl, in place of the time zone of the node.
+	UTC bool
 
 	// HeapLimit is how many bytes a call may add to the heap, and StackLimit the maximum call depth.
 	HeapLimit  uint64
@@ -75,6 +77,7 @@ type Realm struct {
 	originals   *goja.Object
 	script      *compiler.Script
 	regexes     *SharedRegexes
+	isUTC       bool
 	heapLimit   uint64
 	stackLimit  int
 	interrupted *atomic.Bool
@@ -103,6 +106,7 @@ func (r *Realm) Install(c Config) error {
 		originals:   c.Originals,
 		script:      c.Script,
 		regexes:     c.Regexes,
+		isUTC:       c.UTC,
 		heapLimit:   c.HeapLimit,
 		stackLimit:  c.StackLimit,
 		interrupted: c.Interrupted,

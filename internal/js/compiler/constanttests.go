@@ -30,7 +30,6 @@ const (
 	kindGetResult   // the result of get
 	kindHeaderNames // a list of header names
 	kindHeaderName  // one header name
-	kindStatus      // the method upstream.status
 	kindResponse
 	kindGetCookie // the method getCookie of a response
 	kindCookie    // the result of getCookie
@@ -42,7 +41,7 @@ var memberKinds = map[valueKind]map[unistring.String]valueKind{
 	kindCtx:      {"request": kindRequest, "upstream": kindUpstream, "query": kindQuery, "response": kindResponse},
 	kindResponse: {"getCookie": kindGetCookie},
 	kindRequest:  {"headers": kindHeaders, "query": kindQuery},
-	kindUpstream: {"headers": kindHeaders, "status": kindStatus},
+	kindUpstream: {"headers": kindHeaders},
 	kindHeaders:  {"get": kindGet, "keys": kindHeaderNames, "entries": kindHeaders, "forEach": kindForEach},
 	kindQuery:    {"get": kindGet},
 }
@@ -134,7 +133,7 @@ func (f constantTestFinder) bind(target ast.Node, kind valueKind) {
 }
 
 // kindOf infers the kind of an expression. A call without arguments has the kind of its callee, so that ctx.request()
-// is like ctx.request. Only the method status is told apart from its result.
+// is like ctx.request.
 func (f constantTestFinder) kindOf(e ast.Expression) valueKind {
 	switch e := e.(type) {
 	case *ast.Identifier:
@@ -161,7 +160,7 @@ func (f constantTestFinder) kindOfCall(call *ast.CallExpression) valueKind {
 		return kindGetResult
 	case callee == kindGetCookie:
 		return kindCookie
-	case len(call.ArgumentList) == 0 && callee != kindStatus:
+	case len(call.ArgumentList) == 0:
 		return callee
 	}
 	return kindUnknown
@@ -226,8 +225,6 @@ func (f constantTestFinder) checkComparison(at ast.Node, e, other ast.Expression
 	_, isNull := other.(*ast.NullLiteral)
 	_, isString := other.(*ast.StringLiteral)
 	switch kind := f.kindOf(e); {
-	case kind == kindStatus:
-		f.report(lint.ConstantTest, at, "status of the upstream response is a method; compare statusCode")
 	case kind == kindGetResult && isNull:
 		f.report(lint.ConstantTest, at, `get returns "" for a missing value, never null; use has`)
 	case kind == kindCookie && isString:

@@ -29,8 +29,9 @@ func TestReadWriteBody(t *testing.T) {
 			Code: `return await change(message(""), (s) => s === "" && "new")`, Want: `["new","new"]`,
 		},
 		"bytes that are no text": {
-			Code: `const m = { readBody: () => new Uint8Array([97, 255]), writeBody() {} }; return await readWriteBody(m, (s) => s)`,
-			Want: `"a�"`,
+			Code: `const m = { readBody: () => new Uint8Array([97, 255]), writeBody() {} };
+				return await readWriteBody(m, (s) => s[0])`,
+			Want: `"a"`,
 		},
 		"a promise, at any rate": {
 			Code: `return readWriteBody(message("d"), (s) => s) instanceof Promise`, Want: `true`,

@@ -27,8 +27,6 @@ type Host interface {
 	Throw(err error)
 	ThrowRange(message string)
 	ThrowType(format string, args ...any)
-	// Warn tells the script's author about a likely mistake.
-	Warn(message string)
 }
 
 // Codec parses and writes the JSON of one runtime. Like the runtime, it is not safe for concurrent use.

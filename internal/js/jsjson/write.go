@@ -11,11 +11,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
-// Write serializes v like JSON.stringify(v), but returns an exception as an error, and nil for undefined. If
-// keepNumberText is true, every number from [Codec.Parse] is written as it was read. Otherwise a number keeps its
-// digits only if formatting it as a float64 would change its value. A Promise, Map, Set or bytes cause a warning.
-func (c *Codec) Write(v goja.Value, keepNumberText bool) (data []byte, err error) {
-	w := writer{codec: c, keepNumberText: keepNumberText, warn: true}
+// WriteOptions adjust [Codec.Write].
+type WriteOptions struct {
+	// KeepNumberText writes every number from [Codec.Parse] as it was read. Otherwise a number keeps its digits only if
+	// formatting it as a float64 would change its value.
+	KeepNumberText bool
+	// KeptBy, if not empty, names the function that keeps the JSON in place of the value. An object whose content would
+	// be lost, such as a Map or an ArrayBuffer, is then a TypeError of that function.
+	KeptBy string
+}
+
+// Write serializes v like JSON.stringify(v), but returns an exception as an error, and nil for undefined.
+func (c *Codec) Write(v goja.Value, o WriteOptions) (data []byte, err error) {
+	w := writer{codec: c, keepNumberText: o.KeepNumberText, keptBy: o.KeptBy}
 	if ex := c.rt.Try(func() { data = w.marshal(v) }); ex != nil {
 		return nil, ex
 	}
@@ -29,7 +37,7 @@ type writer struct {
 	open           []*goja.Object        // objects being written, outermost first, up to shallowDepth
 	deep           map[*goja.Object]bool // objects being written that are nested deeper than shallowDepth
 	keepNumberText bool                  // whether parsed numbers are written as they were read
-	warn           bool                  // whether to warn about objects whose content JSON omits
+	keptBy         string                // see WriteOptions
 	replacer       goja.Callable         // may be nil
 	hasKeyList     bool                  // whether to write only the properties in keys
 	keys           []string              // WTF-8
@@ -147,7 +155,7 @@ func (w *writer) writeValue(holder *goja.Object, key jsonKey, v goja.Value) bool
 	if result != obj { // toJSON or the replacer has returned another object
 		lazy = w.codec.lazyOf(result)
 	}
-	written := w.writeObject(result, lazy)
+	written := w.writeObject(result, key, lazy)
 	w.canCopyCached = false // as above
 	return written
 }
@@ -209,7 +217,7 @@ var (
 
 // writeObject writes an object, or the primitive that it wraps. It returns false for a function. lazy is the lazyValue
 // behind obj if obj is parsed on demand, and nil otherwise.
-func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
+func (w *writer) writeObject(obj *goja.Object, key jsonKey, lazy *lazyValue) bool {
 	class := obj.ClassName()
 	switch class {
 	case "Number":
@@ -231,12 +239,12 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 		return false
 	}
 
-	exportType := obj.ExportType()
-	if w.warn {
-		w.warnIfTypeIsLost(class, exportType)
+	if w.keptBy != "" {
+		w.refuseLossyType(obj, key)
 	}
 
 	// A Go value that a script holds may serialize itself.
+	exportType := obj.ExportType()
 	mayBeGoValue := class != "Date" && exportType != objectType && exportType != jsval.SetType
 	if mayBeGoValue && exportType != nil && exportType.Implements(marshaler) {
 		data, err := obj.Export().(json.Marshaler).MarshalJSON()
@@ -261,8 +269,8 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 	default:
 		start := len(w.buf)
 		w.writeProperties(obj, outerIndent)
-		if w.warn && len(w.buf)-start == len("{}") {
-			w.warnIfBytesAreHidden(obj)
+		if w.keptBy != "" && len(w.buf)-start == len("{}") {
+			w.refuseHiddenContent(obj, key)
 		}
 	}
 

@@ -35,7 +35,7 @@ test("a scheduled module runs only when the test runs it", async () => {
 });
 
 test("a scheduled module fails if it ends before its work", async () => {
-  const payload = `export const strictSchedule = true, scheduled = () => { fetch("http://job.test/") }`;
+  const payload = `export const scheduled = () => { fetch("http://job.test/") }`;
   const gw = gateway({ modules: [{ name: "job", payload, schedule: "@daily" }] }, { upstreams: { "job.test": () => new Response() } });
   await expect(gw.runScheduled("job")).rejects.toThrow("await it");
 });

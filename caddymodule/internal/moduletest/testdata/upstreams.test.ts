@@ -120,3 +120,13 @@ test("the code of a test reaches no network", async () => {
 });
 
 test("each test is tidied up after", () => expect(after).toBe(12));
+
+test("headers with an underscore or a dot are dropped, as Caddy drops them", async () => {
+  const shop = (request: Request) => Response.json(["x_user", "x.user", "x-user"].map((name) => request.headers.get(name)));
+  const gw = gateway({
+    services: [{ name: "shop", urls: ["http://shop.test"] }],
+    routes: [{ name: "shop", paths: ["/"], methods: ["GET"], service: "shop" }],
+  }, { upstreams: { shop } });
+  const response = await gw.fetch("/", { headers: { x_user: "a", "x.user": "b", "x-user": "c" } });
+  expect(await response.json()).toEqual([null, null, "c"]);
+});

@@ -11,7 +11,7 @@ const primitive = (value) => {
 
 function Date(value) {
 	// In a plain call from a constructor, goja shows the new.target of that.
-	if (new.target === undefined || !(this instanceof new.target)) return Original();
+	if (new.target === undefined || !(this instanceof new.target)) return new Original().toString();
 	if (arguments.length === 0) value = now();
 	else if (arguments.length > 1) value = instant(UTC(...arguments));
 	else if (typeof value === "object" && value !== null && !(value instanceof Original)) value = primitive(value);

@@ -55,10 +55,10 @@ func writeToHash(vm *js.VM, h hash.Hash, data []byte) {
 	vm.RunOutsideCPULimit(len(data), func() { h.Write(data) })
 }
 
-// encodeDigest returns sum as a string in the requested encoding, or as an ArrayBuffer if the encoding is missing or
-// unknown.
+// encodeDigest returns sum as a string in the requested encoding, or as an ArrayBuffer if the encoding is missing.
 func encodeDigest(vm *js.VM, sum []byte, encoding goja.Value) goja.Value {
-	if goja.IsUndefined(encoding) || goja.IsNull(encoding) {
+	// A number is the index that list.map(sha256) passes.
+	if native.IsNullish(encoding) || goja.IsNumber(encoding) {
 		return vm.ArrayBuffer(sum)
 	}
 
@@ -76,11 +76,11 @@ func encodeDigest(vm *js.VM, sum []byte, encoding goja.Value) goja.Value {
 		return rt.ToValue(base64.RawURLEncoding.EncodeToString(sum))
 	}
 
-	js.WarnOnce(
-		vm,
-		"unknown digest encoding, so the result is an ArrayBuffer: use hex, base64, base64raw, base64url or base64rawurl, or omit the encoding",
+	vm.ThrowType(
+		"unknown digest encoding %.20q: use hex, base64, base64raw, base64url or base64rawurl, or omit it",
+		encoding.String(),
 	)
-	return vm.ArrayBuffer(sum)
+	return nil
 }
 
 // methods holds the JavaScript methods of hash objects. All hash objects of a VM share them.

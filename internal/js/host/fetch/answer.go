@@ -80,6 +80,15 @@ func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*A
 	return a, nil
 }
 
+// BodyInMemory returns the body of v, if v is a Response that was made from a string or bytes, and otherwise nil.
+func BodyInMemory(v goja.Value) []byte {
+	response, ok := native.GoData[*Response](v)
+	if !ok || response.body == nil {
+		return nil
+	}
+	return response.body.data
+}
+
 // takeSocket returns the upgraded connection of a fetched response with the status 101. The connection then belongs to
 // the caller, has no timeout, and lasts until ctx is done.
 func (r *Response) takeSocket(ctx context.Context) (io.ReadWriteCloser, error) {

@@ -149,10 +149,6 @@ func (c *classes) responseFromOptions(apiName string, options goja.Value) *Respo
 
 // statusArg returns v as a response status, or throws a RangeError whose message begins with apiName.
 func (c *classes) statusArg(apiName string, v goja.Value) int {
-	if _, isFunc := goja.AssertFunction(v); isFunc { // as in new Response(body, upstream)
-		c.throwRange(apiName + ": status is a function: in responseModifier, pass { status: upstream.statusCode }")
-	}
-
 	n := v.ToFloat()
 	if n != float64(int(n)) || n < 200 || n > 599 {
 		c.throwRange(apiName + ": " + v.ToNumber().String() + " is not a status: expected an integer from 200 to 599")

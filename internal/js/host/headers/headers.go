@@ -49,6 +49,8 @@ type View struct {
 	Watcher Watcher
 	// IsFromClient is true for the headers of the client's request, and for copies of them as a whole.
 	IsFromClient bool
+	// Edited is true once a script has set, added or deleted a header.
+	Edited bool
 
 	isStandard bool // whether obj is an instance of the standard Headers class
 	cache      *cache
@@ -179,6 +181,7 @@ func (v *View) cloneHeader() http.Header {
 
 // noteChange notifies the watcher that a script is about to set or delete a header, and returns name.
 func (v *View) noteChange(name string) string {
+	v.Edited = true
 	if v.Watcher != nil {
 		v.Watcher.BeforeWrite(name)
 	}

@@ -204,7 +204,7 @@ func (o options) signingKey() (key any, algorithms []jose.SignatureAlgorithm) {
 // claimsJSON returns v, the first argument of sign, as JSON. It adds "iat" if that claim is missing, and sets "exp"
 // from the expiresIn option. It throws if the token would have no expiry.
 func (o options) claimsJSON(v goja.Value) []byte {
-	data, err := o.vm.Stringify(v)
+	data, err := o.vm.StringifyToKeep(o.what, v)
 	o.vm.Must(err)
 
 	var claims map[string]any

@@ -5,6 +5,7 @@
 //   - native.go: method tables; class.go: classes; instance.go: their instances, also of a script's subclass
 //   - script.go: parts of host modules that are written in JavaScript
 //   - coded.go: errors with a code property, such as not_found
+//   - bytes.go: keeping buffers and typed arrays outside a VM
 //   - utf8.go: decoding UTF-8 and form values
 package native
 
@@ -12,7 +13,6 @@ import (
 	"math"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dop251/goja"
@@ -20,6 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Method describes a JavaScript method that is implemented in Go. C is the type of the per-VM state that is passed to
@@ -212,11 +213,13 @@ func Catch(vm *js.VM, promise goja.Value, fn func(reason goja.Value)) {
 	}))
 }
 
-// WarnOfUnknownOptions logs a warning if options has a property other than the given ones. The message omits that
-// property, because [js.WarnOnce] keeps every distinct message in memory.
-func WarnOfUnknownOptions(vm *js.VM, funcName string, options *goja.Object, names ...string) {
-	if slices.ContainsFunc(options.Keys(), func(key string) bool { return !slices.Contains(names, key) }) {
-		js.WarnOnce(vm, funcName+": an unknown option is ignored: expected only "+strings.Join(names, ", "))
+// RefuseUnknownOptions throws if options has a property other than the given ones, unless its value is undefined.
+func RefuseUnknownOptions(vm *js.VM, funcName string, options *goja.Object, names ...string) {
+	for _, key := range options.Keys() {
+		if !slices.Contains(names, key) && !goja.IsUndefined(options.Get(key)) {
+			suggestion := resource.SuggestionSuffix(key, "available:", names)
+			vm.ThrowType("%s: unknown option %.100s%s", funcName, key, suggestion)
+		}
 	}
 }
 

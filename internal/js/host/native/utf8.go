@@ -1,6 +1,7 @@
 package native
 
 import (
+	"bytes"
 	"encoding/hex"
 	"strings"
 	"unicode/utf16"
@@ -21,10 +22,16 @@ func DecodeUTF8(b []byte) string {
 	return string(text)
 }
 
-// WarnOfLossyEdit warns, once, that a script replaces a body that it has read as text, although it is not UTF-8.
-func WarnOfLossyEdit(vm *js.VM) {
-	js.WarnOnce(vm, "a body that is not valid UTF-8 was read as text and then replaced, so characters may be lost: "+
-		"to keep another charset, edit the bytes of arrayBuffer(), or use HTMLRewriter")
+// ErrLossyEdit refuses a new body that was made from the text of one that is not UTF-8.
+var ErrLossyEdit error = &js.TypeError{
+	Message: "the body is not UTF-8, so writing its text would destroy characters: " +
+		"edit the bytes of arrayBuffer(), decode them with TextDecoder, or use HTMLRewriter",
+}
+
+// HasReplacementCharacter reports whether a body has U+FFFD, which decoding puts in place of invalid UTF-8. In a form,
+// it is percent-encoded.
+func HasReplacementCharacter(body []byte) bool {
+	return bytes.Contains(body, []byte("\ufffd")) || bytes.Contains(body, []byte("%EF%BF%BD"))
 }
 
 // WellFormed reports whether a string has no lone surrogates.

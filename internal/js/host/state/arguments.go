@@ -1,8 +1,8 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -57,7 +57,15 @@ func (a *arguments) options(i int, knownOption string) properties {
 	if native.IsNullish(a.call.Argument(i)) {
 		return properties{a, nil}
 	}
-	return a.object(i, "{ option: value }").warnOfUnknownProperties(knownOption)
+	return a.object(i, "{ option: value }").only(knownOption)
+}
+
+// refuseOptions throws if a function that takes one argument has got options in a second. That may be a number, as in
+// list.map(addCollection).
+func (a *arguments) refuseOptions() {
+	if options, ok := a.call.Argument(1).(*goja.Object); ok {
+		native.RefuseUnknownOptions(a.vm, a.what, options)
+	}
 }
 
 // properties reads the properties of an object argument. If obj is nil, every property is treated as missing.
@@ -66,19 +74,9 @@ type properties struct {
 	obj *goja.Object
 }
 
-// warnOfUnknownProperties logs a warning if the object has a property other than the given ones. Metadata is allowed
-// too, so that a script can write back what it has read.
-func (p properties) warnOfUnknownProperties(names ...string) properties {
-	for _, key := range p.obj.Keys() {
-		// The names count as metadata only on an object that looks like a stored one.
-		isMetadata := (key == "createdAt" || key == "updatedAt" || key == "version") &&
-			(p.get("createdAt") != nil || p.get("id") != nil)
-		if !isMetadata && !slices.Contains(names, key) {
-			// The message omits the key, because WarnOnce keeps every distinct message in memory.
-			js.WarnOnce(p.vm, p.what+": an unknown property is ignored: expected only "+strings.Join(names, ", "))
-			break
-		}
-	}
+// only throws if the object has a property other than the given ones.
+func (p properties) only(names ...string) properties {
+	native.RefuseUnknownOptions(p.vm, p.what, p.obj, names...)
 	return p
 }
 
@@ -169,7 +167,7 @@ func (p properties) integerOr(name string, fallback, limit int) int {
 // json returns a property as JSON, or nil if it is undefined.
 func (p properties) json(name string) []byte {
 	v := p.obj.Get(name)
-	data := native.Rethrow(p.vm.Stringify(v))
+	data := native.Rethrow(p.vm.StringifyToKeep(p.what, v))
 	if data == nil && v != nil && !goja.IsUndefined(v) {
 		p.vm.ThrowType("%s: %s cannot be stored: it is %s, which is not JSON", p.what, name, native.TypeName(v))
 	}
@@ -184,18 +182,18 @@ func (p properties) versionCondition() *Condition {
 	return &Condition{Version: uint64(p.integerOr("ifVersion", 0, maxInteger))}
 }
 
-// conditionInOptions returns the condition for writing the document p, which is in the call's second argument, or nil.
-// Only changeDocuments takes ifVersion in the document. The other functions only warn of it.
-func (p properties) conditionInOptions() *Condition {
-	cond := p.options(1, "ifVersion").versionCondition()
-	if cond == nil && p.get("ifVersion") != nil {
-		js.WarnOnce(p.vm, fmt.Sprintf(
-			"%[1]s: ifVersion is ignored in the document, so the write is unconditional: "+
-				"pass it as the second argument, as in %[1]s(document, { ifVersion })",
-			p.what,
-		))
+// writeCondition returns the condition for writing the document p, or nil. ifVersion may be in the document, or in the
+// call's second argument.
+func (p properties) writeCondition() *Condition {
+	inDocument := p.versionCondition()
+	inOptions := p.options(1, "ifVersion").versionCondition()
+	if inDocument != nil && inOptions != nil && inDocument.Version != inOptions.Version {
+		p.vm.ThrowType(
+			"%s: ifVersion is %d in the document, but %d in the options: remove one",
+			p.what, inDocument.Version, inOptions.Version,
+		)
 	}
-	return cond
+	return cmp.Or(inDocument, inOptions)
 }
 
 // checkNamespace throws if the object's "namespace" property is set to a namespace other than the calling module's.

@@ -19,9 +19,13 @@ const maxChanges = 1000
 // addDocument implements addDocument({id, collection, data, expiresAt, increment}, {ifVersion}), which resolves to the
 // stored document.
 func (m module) addDocument(a *arguments) goja.Value {
-	fields := a.object(0, "{ id, collection, data }")
-	c := fields.warnOfUnknownProperties("id", "collection", "namespace", "data", "expiresAt", "increment").parseWrite()
-	c.If = fields.conditionInOptions()
+	fields := a.object(0, "{ id, collection, data }").refuseMisspellings()
+	if fields.isDeletion() {
+		a.vm.ThrowType("addDocument: cannot delete a document: call deleteDocument or changeDocuments")
+	}
+
+	c := fields.parseWrite()
+	c.If = fields.writeCondition()
 
 	return startAsync(a, func(ctx context.Context) (*resource.Document, error) {
 		docs, err := m.store.ChangeDocuments(ctx, []Change{c})
@@ -39,6 +43,7 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 	if !ok || jsjson.ClassName(list) != "Array" {
 		a.vm.ThrowType("changeDocuments: expected an array of changes, got %s", native.TypeName(a.call.Argument(0)))
 	}
+	a.refuseOptions()
 
 	var changes []Change
 	a.vm.Runtime().ForOf(list, func(item goja.Value) bool {
@@ -81,10 +86,8 @@ func (a *arguments) parseChange(item goja.Value) (c Change) {
 		)
 	}
 
-	p := properties{a, obj}.warnOfUnknownProperties(
-		"id", "collection", "namespace", "data", "expiresAt", "increment", "delete", "ifVersion",
-	)
-	if p.get("delete") != nil && p.get("delete").ToBoolean() {
+	p := properties{a, obj}.refuseMisspellings()
+	if p.isDeletion() {
 		c.Key = p.key(a.namespace)
 		c.Delete = true
 	} else {
@@ -94,8 +97,13 @@ func (a *arguments) parseChange(item goja.Value) (c Change) {
 	return c
 }
 
+// isDeletion reports whether a change has delete: true.
+func (p properties) isDeletion() bool { return native.Truthy(p.get("delete")) }
+
 // parseWrite parses a change that writes a document instead of deleting it.
 func (p properties) parseWrite() Change {
+	p.refuseOtherExpiry()
+
 	c := Change{Key: p.key(p.namespace), Data: p.json("data"), ExpiresAt: p.time("expiresAt"), Increment: p.increment()}
 	if c.Data != nil {
 		return c

@@ -82,8 +82,12 @@ func (a *arguments) keyToRead() Key {
 
 // getDocuments implements getDocuments({collection, limit, offset, namespace}), which resolves to an array.
 func (m module) getDocuments(a *arguments) goja.Value {
-	query := a.object(0, "{ collection, limit, offset }").
-		warnOfUnknownProperties("collection", "namespace", "limit", "offset")
+	query := a.object(0, "{ collection, limit, offset }")
+	if query.get("prefix") != nil || query.get("after") != nil {
+		a.vm.ThrowType("getDocuments: cannot select by prefix or after: call listDocuments")
+	}
+	query.only("collection", "namespace", "limit", "offset")
+	a.refuseOptions()
 
 	page := query.firstPage()
 	page.Offset = query.integerOr("offset", 0, maxInteger)
@@ -93,7 +97,8 @@ func (m module) getDocuments(a *arguments) goja.Value {
 // listDocuments implements listDocuments({collection, prefix, after, limit, namespace}), which resolves to an array.
 func (m module) listDocuments(a *arguments) goja.Value {
 	query := a.object(0, "{ collection, prefix, after, limit }").
-		warnOfUnknownProperties("collection", "namespace", "prefix", "after", "limit")
+		only("collection", "namespace", "prefix", "after", "limit")
+	a.refuseOptions()
 
 	page := query.firstPage()
 	page.Prefix = query.textOr("prefix", "")
@@ -130,9 +135,9 @@ func (m module) readPage(a *arguments, page Page) goja.Value {
 
 // deleteDocument implements deleteDocument({id, collection}, {ifVersion}), which resolves to its first argument.
 func (m module) deleteDocument(a *arguments) goja.Value {
-	o := a.object(0, "{ id, collection }").warnOfUnknownProperties("id", "collection", "namespace", "data", "expiresAt")
+	o := a.object(0, "{ id, collection }").refuseMisspellings()
 	key := o.key(a.namespace)
-	cond := o.conditionInOptions()
+	cond := o.writeCondition()
 	return startAsync(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteDocument(ctx, key, cond)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
@@ -153,9 +158,7 @@ func (m module) getCollection(a *arguments) goja.Value {
 // addCollection implements addCollection({name, schema, type, visibility, tags}), which resolves to the stored
 // collection.
 func (m module) addCollection(a *arguments) goja.Value {
-	o := a.object(0, "{ name, schema, visibility }").
-		warnOfUnknownProperties("name", "namespace", "schema", "type", "visibility", "tags")
-	o.checkNamespace(a.namespace)
+	o := a.collectionArg("{ name, schema, visibility }")
 	c := &resource.Collection{
 		Namespace:  a.namespace,
 		Name:       o.requiredText("name"),
@@ -171,12 +174,24 @@ func (m module) addCollection(a *arguments) goja.Value {
 
 // deleteCollection implements deleteCollection({name}), which resolves to its argument.
 func (m module) deleteCollection(a *arguments) goja.Value {
-	o := a.object(0, "{ name }")
-	o.checkNamespace(a.namespace)
+	o := a.collectionArg("{ name }")
 	name := o.requiredText("name")
 	return startAsync(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteCollection(ctx, a.namespace, name)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
+}
+
+// collectionArg returns the only argument, a collection in the module's namespace.
+func (a *arguments) collectionArg(expected string) properties {
+	o := a.object(0, expected)
+	known := []string{"name", "namespace", "schema", "type", "visibility", "tags"}
+	if o.get("createdAt") != nil { // a collection that the script has read
+		known = append(known, "createdAt", "updatedAt", "version")
+	}
+
+	o.only(known...).checkNamespace(a.namespace)
+	a.refuseOptions()
+	return o
 }
 
 // readFromStore reads from the store on this goroutine, without charging the time to the CPU limit.

@@ -45,10 +45,10 @@ declare module "dgate/state" {
 	 * // a counter that resets after an hour
 	 * const { data } = await addDocument({ id, collection: "visits", increment: { n: 1 }, expiresAt: new Date(Date.now() + 3600e3) });
 	 */
-	export function addDocument<T = any>(document: NewDocument<T> | CountedDocument<T>, options?: WriteOptions | null): Promise<Document<T>>;
+	export function addDocument<T = any>(document: (NewDocument<T> | CountedDocument<T>) & WriteOptions, options?: WriteOptions | null): Promise<Document<T>>;
 
 	/** Deletes a document, if it exists, and returns its argument. */
-	export function deleteDocument<K extends DocumentKey>(document: K, options?: WriteOptions | null): Promise<K>;
+	export function deleteDocument<K extends DocumentKey & WriteOptions>(document: K, options?: WriteOptions | null): Promise<K>;
 
 	/**
 	 * Atomically changes up to 1000 distinct documents. Resolves with the stored documents in the order
@@ -85,7 +85,7 @@ declare module "dgate/state" {
 	}
 
 	export interface NewDocument<T = any> extends DocumentKey {
-		/** Any JSON value, up to 1 MiB, that matches the collection's schema. */
+		/** Any JSON value, up to 1 MiB, that matches the collection's schema. A Map, a Set or bytes in it are an error. */
 		data: T;
 		/** Expiry time. Without it, the document is kept until deleted. */
 		expiresAt?: Date | string | null;

@@ -56,7 +56,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	case flight != nil:
 		awaitFlight(vm, result, flight, caller, key.namespace)
 	default:
-		native.Set(vm, result, "value", native.ParseJSON(vm, value))
+		native.Set(vm, result, "value", decodeValue(vm, value))
 	}
 	return result
 }
@@ -81,7 +81,7 @@ func parseOutcome(vm *js.VM, value []byte) goja.Value {
 	if value == nil {
 		return goja.Undefined()
 	}
-	return native.ParseJSON(vm, value)
+	return decodeValue(vm, value)
 }
 
 // leader is the caller that computes the value of a flight. It abandons the flight if its call ends first.
@@ -110,7 +110,7 @@ func (l *leader) finish(call goja.FunctionCall) goja.Value {
 
 	duration := parseTTL(vm, getOrSet, ttl)
 	l.end(outcome{value: data}, func() { save(vm, l.store, l.flight.key, data, duration) })
-	return native.ParseJSON(vm, data)
+	return decodeValue(vm, data)
 }
 
 // fail implements fail(failure), whose argument is JSON, or undefined to abandon the flight. The waiting callers share

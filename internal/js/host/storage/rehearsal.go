@@ -69,8 +69,13 @@ func (r replay) get(k key) []byte {
 
 func (r replay) set(k key, value []byte, expires time.Time) {
 	r.written.Store(k, value)
+
+	var reported any = json.RawMessage(value)
+	if holdsBytes(value) {
+		reported = value
+	}
 	r.run.RecordEffect(rehearsal.Effect{
-		Kind: "dgate/storage writes", Target: k.id, Value: []any{k.id, json.RawMessage(value), expires},
+		Kind: "dgate/storage writes", Target: k.id, Value: []any{k.id, reported, expires},
 	})
 }
 

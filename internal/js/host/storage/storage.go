@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/dop251/goja"
-	"github.com/dustin/go-humanize"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
@@ -57,7 +56,7 @@ func (a *access) keyOf(vm *js.VM, what string, id goja.Value) key {
 	return a.currentKey(key{namespace: namespace, id: name})
 }
 
-// setCache implements setCache(id, value, {ttl, shared}), which stores a copy of the value as JSON.
+// setCache implements setCache(id, value, {ttl, shared}), which stores a copy of the value.
 func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, "setCache", call.Argument(2))
 	a := c.accessOf(vm, shared)
@@ -84,18 +83,6 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// encodeValue returns the JSON of v, and throws if that cannot be cached.
-func encodeValue(vm *js.VM, what string, v goja.Value) []byte {
-	data := native.Rethrow(vm.Stringify(v))
-	if data == nil {
-		vm.ThrowType("%s: %s cannot be kept: it is not JSON", what, native.TypeName(v))
-	}
-	if len(data) > maxValue {
-		vm.Throw(&js.RangeError{Message: what + ": the value is larger than " + humanize.IBytes(maxValue)})
-	}
-	return data
-}
-
 // save stores data for a duration that [parseTTL] has returned. Zero removes the value, and a negative one never
 // expires.
 func save(vm *js.VM, s store, k key, data []byte, duration time.Duration) {
@@ -119,7 +106,7 @@ func readOptions(vm *js.VM, what string, options goja.Value) (ttl goja.Value, sh
 		vm.ThrowType("%s: expected options like { ttl: 60 }, got %s", what, native.TypeName(options))
 	}
 
-	native.WarnOfUnknownOptions(vm, what, obj, "ttl", "shared")
+	native.RefuseUnknownOptions(vm, what, obj, "ttl", "shared")
 	if v := obj.Get("shared"); !native.IsNullish(v) {
 		shared = v.ToBoolean()
 		if !v.StrictEquals(vm.Runtime().ToValue(shared)) {
@@ -167,7 +154,7 @@ func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if data == nil {
 		return goja.Null()
 	}
-	return native.ParseJSON(vm, data)
+	return decodeValue(vm, data)
 }
 
 // deleteCache implements deleteCache(id), which reports whether the entry existed.

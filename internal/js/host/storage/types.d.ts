@@ -1,10 +1,10 @@
 declare module "dgate/storage" {
 	/**
-	 * Caches a JSON copy of a value for the modules of this namespace. The cache is local to the node,
+	 * Caches a copy of a value for the modules of this namespace. The cache is local to the node,
 	 * holds 64 MiB in total and 8 MiB per value, and may evict a value at any time.
 	 *
 	 * @param id a non-empty string
-	 * @param value any JSON value
+	 * @param value any JSON value, or an ArrayBuffer or typed array. A Map, a Set or nested bytes are an error
 	 */
 	export function setCache(id: string, value: unknown, options?: CacheOptions | null): void;
 
@@ -15,7 +15,7 @@ declare module "dgate/storage" {
 	 * A copy of the cached value. If there is none, one caller on this node computes and caches it while the
 	 * others wait. If compute throws, they get a copy of the error, and nothing is cached.
 	 *
-	 * The result is always a JSON copy, whatever T says: a Date becomes a string, and an ArrayBuffer or Map becomes {}.
+	 * The result is a copy as in {@link setCache}, whatever T says: a Date becomes a string.
 	 *
 	 * @param options ttl is in seconds, and may be a function of the computed value
 	 */

@@ -22,10 +22,12 @@ func Module() js.Module {
 // source implements readWriteBody(message, change), where message is ctx.upstream() or ctx.request(). The function
 // passes the body as a string to the change callback, and replaces the body with the result. It returns a promise of
 // the new body.
-const source = `(function (text, check) {
+const source = `(function (text, check, refuseLoss) {
 	return async function readWriteBody(message, change) {
 		check(message, change);
-		const changed = await change(text(await message.readBody()));
+		const original = await message.readBody();
+		const changed = await change(text(original));
+		refuseLoss(original, changed);
 		message.writeBody(changed);
 		return changed;
 	};
@@ -34,9 +36,6 @@ const source = `(function (text, check) {
 var script = native.NewScript("dgate/util", source, func(vm *js.VM) []goja.Value {
 	text := vm.NewFunction("text", 1, func(call goja.FunctionCall) goja.Value {
 		data, _ := vm.BytesOf(call.Argument(0))
-		if !utf8.Valid(data) {
-			native.WarnOfLossyEdit(vm)
-		}
 		return vm.Runtime().ToValue(strings.ToValidUTF8(string(data), "\ufffd"))
 	})
 	check := vm.NewFunction("check", 2, func(call goja.FunctionCall) goja.Value {
@@ -49,5 +48,14 @@ var script = native.NewScript("dgate/util", source, func(vm *js.VM) []goja.Value
 		native.RequireFunction(vm, "readWriteBody", call.Argument(1))
 		return goja.Undefined()
 	})
-	return []goja.Value{text, check}
+	refuseLoss := vm.NewFunction("refuseLoss", 2, func(call goja.FunctionCall) goja.Value {
+		if original, _ := vm.BytesOf(call.Argument(0)); utf8.Valid(original) {
+			return goja.Undefined()
+		}
+		if changed, _ := vm.BytesOf(call.Argument(1)); native.HasReplacementCharacter(changed) {
+			vm.Throw(native.ErrLossyEdit)
+		}
+		return goja.Undefined()
+	})
+	return []goja.Value{text, check, refuseLoss}
 })
