@@ -46,7 +46,7 @@ type Script struct {
 	// The namespace of the modules' documents, secrets and cached values. Default: `default`.
 	Namespace string `json:"namespace,omitempty"`
 
-	// With 2027, hooks get standard `Headers`, null for a missing query parameter, and a numeric `upstream.status`.
+	// With 2027, hooks get standard `Headers`, and null for a missing query parameter.
 	// Default: 2026.
 	Edition int `json:"edition,omitempty"`
 

@@ -61,7 +61,7 @@ type Module struct {
 	Namespace string          `json:"namespace" dgate:"default=default" help:"Namespace of the module."`
 	Payload   []byte          `json:"payload" dgate:"required,quiet" label:"Code" help:"Source code, base64 in JSON; payload@=<file> on the command line."`
 	Type      string          `json:"moduleType" dgate:"default=typescript,alias=type,choices=typescript|javascript" label:"Language" help:"Language: typescript or javascript."`
-	Edition   int             `json:"edition,omitempty" help:"With 2027, hooks get standard Headers, null for a missing query parameter, and a numeric upstream.status. Also applies to the code that the module imports. Default: 2026."`
+	Edition   int             `json:"edition,omitempty" help:"With 2027, hooks get standard Headers, and null for a missing query parameter. Also applies to the code that the module imports. Default: 2026."`
 	Imports   []string        `json:"imports,omitempty" help:"Stored modules that this one can import by name. A change to one of them takes effect here too."`
 	Schedule  string          `json:"schedule,omitempty" help:"Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin."`
 	Limits    json.RawMessage `json:"limits,omitempty" dgate:"quiet" help:"Limits for this module's hooks and the code that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits."`

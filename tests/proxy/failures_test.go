@@ -127,7 +127,7 @@ func testResponsesToFailedRequests(t *testing.T) {
 		"endless recursion": {
 			code: `const f = () => f() + 1; export const requestHandler = () => f()`, want: 500,
 		},
-		"nothing written": {code: `export const requestHandler = () => "x"`, want: 204},
+		"nothing written": {code: `export const requestHandler = () => {}`, want: 204},
 		"a status alone": {
 			code: `export const requestHandler = (ctx) => { ctx.response().status(418) }`, want: 418,
 		},

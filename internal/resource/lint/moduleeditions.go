@@ -10,7 +10,7 @@ var (
 	editionChanged = define("module-edition-changed",
 		"The `edition` of a stored module changes, and with it what its code means. A test for `\"\"` or for null may "+
 			"stop rejecting requests that lack a header or a query parameter.",
-		"Review each use of `get`, of header names and of `upstream.status`. `!value` works in both editions. To "+
+		"Review each use of `get`, of header names and of `upstream.status(n)`. `!value` works in both editions. To "+
 			"postpone the review, set the earlier `edition` on the module.")
 	importedEdition = define("import-across-editions",
 		"A module imports a stored module of another edition. Imported code runs with the edition of the module that "+
@@ -47,7 +47,7 @@ func moduleEdition(m *resource.Module) int { return cmp.Or(m.Edition, resource.E
 // editionEffect describes, for a message, how the edition of m differs from the other one.
 func editionEffect(m *resource.Module) string {
 	if m.StandardObjects() {
-		return `where get returns null instead of "", header names are in lower case, and upstream.status is a number`
+		return `where get returns null instead of "", header names are in lower case, and upstream.status() is gone`
 	}
-	return `where get returns "" instead of null, header names are capitalized, and upstream.status is a method`
+	return `where get returns "" instead of null, and header names are capitalized`
 }
