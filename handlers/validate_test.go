@@ -54,7 +54,7 @@ func TestValidate(t *testing.T) {
 		},
 		"other charset": {
 			"POST", "/", `{"item": "a"}`, "application/json; charset=utf-7", 415,
-			`{"field":"headers.content-type","problem":"must be application/json`,
+			`{"field":"headers.content-type","problem":"must have the charset UTF-8`,
 		},
 		"query not UTF-8": {
 			"POST", "/?q=%ff", `{"item": "a"}`, "", 400, `{"field":"query","problem":"must be valid UTF-8"}`,

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"mime"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -18,6 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/form"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -122,9 +124,11 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 		return 0, nil, nil
 	}
 
-	media, params, isUnambiguous := mediaTypeOf(r.Header)
+	// If the header is repeated or malformed, the upstream could read another type.
+	contentType, typeErr := form.ContentTypeOf(r.Header)
+	media := contentType.Media
 	schema, accepted := v.schemaFor(media)
-	acceptedUnchecked := isUnambiguous && accepted && schema == nil
+	acceptedUnchecked := typeErr == nil && accepted && schema == nil
 	if acceptedUnchecked && r.ContentLength != 0 { // an empty body may still be a violation
 		return 0, nil, nil
 	}
@@ -143,14 +147,20 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 		if v.allowsEmptyBody(r.Method) {
 			return 0, nil, nil
 		}
-		if schema == nil || media != urlEncoded { // an empty URL-encoded form is checked below
+		if schema == nil || media != form.URLEncoded { // an empty URL-encoded form is checked below
 			return 0, []violation{{"body", "is required"}}, nil
 		}
 	}
 
-	if !isUnambiguous || schema == nil || !isUncompressedUTF8(r.Header, params) {
-		message := "must be " + v.mediaTypes() + " in UTF-8, and the body not compressed"
-		return http.StatusUnsupportedMediaType, []violation{{"headers.content-type", message}}, nil
+	switch {
+	case typeErr != nil:
+		return unsupported("content-type", "must be one valid media type, with each parameter at most once")
+	case schema == nil:
+		return unsupported("content-type", "must be "+v.mediaTypes())
+	case httpmsg.IsCompressed(r.Header):
+		return unsupported("content-encoding", "must be identity: the body must not be compressed")
+	case !isReadableAsUTF8(body, contentType):
+		return unsupported("content-type", charsetProblem)
 	}
 
 	if len(body) > memory.SmallBody {
@@ -161,12 +171,18 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 	}
 
 	switch media {
-	case urlEncoded:
+	case form.URLEncoded:
 		return 0, schema.checkURLEncoded(string(body), "form"), nil
-	case multipartForm:
-		return 0, schema.checkMultipart(body, params["boundary"]), nil
+	case form.Multipart:
+		contentType.AddQuotes(r.Header)
+		return 0, schema.checkMultipart(body, contentType), nil
 	}
 	return 0, schema.checkJSON(body), nil
+}
+
+// unsupported returns the result of checkBody for a header that gets 415.
+func unsupported(header, problem string) (status int, _ []violation, _ error) {
+	return http.StatusUnsupportedMediaType, []violation{{"headers." + header, problem}}, nil
 }
 
 // readBody reads the body of r, up to one byte more than v.MaxBody, so that the caller can detect a longer one.
@@ -205,22 +221,23 @@ func (v *Validate) allowsEmptyBody(method string) bool {
 	return v.OptionalBody
 }
 
-// isUncompressedUTF8 reports whether a request declares no compression, and no charset other than UTF-8. params are the
-// parameters of its media type.
-func isUncompressedUTF8(h http.Header, params map[string]string) bool {
-	isCompressed := strings.Join(h["Content-Encoding"], "") != ""
-	charset, hasCharset := params["charset"]
-	return !isCompressed && (!hasCharset || strings.EqualFold(charset, "utf-8"))
-}
+// charsetProblem describes a body whose text the upstream would decode differently.
+const charsetProblem = "must have the charset UTF-8, or ASCII text with a charset such as ISO-8859-1"
 
-// mediaTypeOf returns the media type of a request, which is "" without the header. isUnambiguous is false if the header
-// is repeated or malformed, so that the upstream could read another type.
-func mediaTypeOf(h http.Header) (media string, params map[string]string, isUnambiguous bool) {
-	if len(h["Content-Type"]) != 1 {
-		return "", nil, len(h["Content-Type"]) == 0
+// isReadableAsUTF8 reports whether a body means the same in its declared charset as in UTF-8.
+func isReadableAsUTF8(body []byte, contentType form.ContentType) bool {
+	if contentType.Charset != form.ASCIIBased {
+		return contentType.Charset == form.UTF8
 	}
-	media, params, err := mime.ParseMediaType(h["Content-Type"][0])
-	return media, params, err == nil
+	if contentType.Media == form.Multipart {
+		return true // it may have files, so checkMultipart tests each field
+	}
+
+	text := string(body)
+	if contentType.Media == form.URLEncoded {
+		text, _ = url.QueryUnescape(text) // checkURLEncoded reports an invalid escape
+	}
+	return contentType.Charset.AgreesWithUTF8(text)
 }
 
 // mediaTypes lists the accepted media types for an error message.

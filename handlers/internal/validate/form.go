@@ -1,31 +1,24 @@
 package validate
 
 import (
-	"bytes"
-	"cmp"
 	"fmt"
 	"io"
 	"maps"
-	"mime/multipart"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-)
-
-// The media types of forms.
-const (
-	urlEncoded    = "application/x-www-form-urlencoded"
-	multipartForm = "multipart/form-data"
+	"github.com/dgate-io/caddy-dgate/internal/web/form"
 )
 
 // maxParts bounds the parts of a multipart body.
 const maxParts = 10_000
 
-func isForm(media string) bool { return media == urlEncoded || media == multipartForm }
+func isForm(media string) bool { return media == form.URLEncoded || media == form.Multipart }
 
 // checkURLEncoded checks a query or a URL-encoded form. noun names it in messages.
 func (s *partSchema) checkURLEncoded(encoded, noun string) (violations []violation) {
@@ -140,42 +133,56 @@ func (s *partSchema) escapeReserved(encoded string) string {
 
 // checkMultipart checks a multipart form. The schema, not the client, decides which fields are files: their value is
 // the name of the file. Otherwise a client could hide a value from the check by giving it a file name.
-func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
+func (s *partSchema) checkMultipart(body []byte, contentType form.ContentType) []violation {
 	invalid := []violation{{Field: s.part, Problem: "must be a valid multipart form"}}
 	fields := map[string][]string{}
-	reader := multipart.NewReader(bytes.NewReader(body), boundary)
+	reader := form.NewReader(body, contentType.Boundary)
 	for range maxParts + 1 { // the last round must find the end
-		part, err := reader.NextRawPart()
+		part, err := reader.Next()
 		if err == io.EOF { //nolint:errorlint // a truncated body gives a wrapped io.EOF
 			return s.checkForm(fields)
 		}
-		if err != nil || part.FormName() == "" || len(part.Header["Content-Disposition"]) != 1 {
+		if err != nil || part.Name == "" {
 			return invalid
 		}
 
-		name := part.FormName()
-		switch strings.ToLower(strings.Join(part.Header["Content-Transfer-Encoding"], ",")) {
-		case "", "binary", "8bit", "7bit":
-		default: // some upstreams decode it, others do not
-			field := resource.MemberField(s.part, name)
-			return []violation{{Field: field, Problem: "must not have a Content-Transfer-Encoding"}}
+		problem := func(text string) []violation {
+			return []violation{{Field: resource.MemberField(s.part, part.Name), Problem: text}}
+		}
+		if err := part.CheckUnambiguous(); err != nil {
+			return problem(err.Error())
+		}
+		if !contentType.Charset.AgreesWithUTF8(part.Name) {
+			return problem(charsetProblem)
 		}
 
-		if s.isFile(name) {
-			fields[name] = append(fields[name], cmp.Or(part.FileName(), name))
+		if s.isFile(part.Name) {
+			fields[part.Name] = append(fields[part.Name], valueOfFile(part))
 			continue
 		}
 
-		value, err := io.ReadAll(part)
-		if err != nil {
+		content, err := io.ReadAll(part)
+		value := string(content)
+		isText := part.FileName == ""
+		switch {
+		case err != nil:
 			return invalid
+		case isText && !contentType.Charset.AgreesWithUTF8(value):
+			return problem(charsetProblem)
+		case isText && !utf8.ValidString(value):
+			return problem("must be valid UTF-8")
 		}
-		if part.FileName() == "" && !utf8.Valid(value) {
-			return []violation{{Field: resource.MemberField(s.part, name), Problem: "must be valid UTF-8"}}
-		}
-		fields[name] = append(fields[name], string(value))
+		fields[part.Name] = append(fields[part.Name], value)
 	}
 	return []violation{{Field: s.part, Problem: fmt.Sprintf("must have at most %d parts", maxParts)}}
+}
+
+// valueOfFile returns the name of a file without its directory, or else the name of its field.
+func valueOfFile(part *form.Part) string {
+	if part.FileName == "" {
+		return part.Name
+	}
+	return path.Base(part.FileName)
 }
 
 // isFile reports whether the schema declares a field as binary data, or says nothing about it.

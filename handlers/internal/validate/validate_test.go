@@ -261,7 +261,7 @@ func TestContent(t *testing.T) {
 			meta: {type: object, required: [k]}, file: {type: string, format: binary}}},
 		content: {application/x-www-form-urlencoded: body, multipart/form-data: body, text/json: body, "image/*": true, application/json-patch+json: {type: array}}}`)
 
-	const multi = "multipart/form-data; boundary=B"
+	const urlEncoded, multi = "application/x-www-form-urlencoded", "multipart/form-data; boundary=B"
 	form := func(parts ...string) string {
 		return "--B\r\nContent-Disposition: form-data; name=" +
 			strings.Join(parts, "\r\n--B\r\nContent-Disposition: form-data; name=") + "\r\n--B--\r\n"
@@ -281,7 +281,6 @@ func TestContent(t *testing.T) {
 		{urlEncoded, "n=1&tags=a,c", "body.tags[1] must be one of"},
 		{urlEncoded, "n=1&note=%ff", "must be valid UTF-8"},
 		{urlEncoded, "", "body.n is required"},
-		{urlEncoded + "; charset=latin1", "n=1", "415"},
 		{multi, form(n, "file; filename=a.png\r\n\r\n\xff\x00", "meta\r\n\r\n{\"k\": 1}"), ""},
 		{multi, form(n, "\"tags[]\"\r\n\r\na", "\"meta[k]\"\r\n\r\n1"), ""},
 		{multi, form(n, "\"tags[]\"\r\n\r\nc"), "body.tags[0] must be one of"},
@@ -291,6 +290,22 @@ func TestContent(t *testing.T) {
 		{multi, form(n, "file\r\n\r\n"+strings.Repeat("a", 400)), "413"},
 		{multi, strings.TrimSuffix(form(n), "--B--\r\n"), "must be a valid multipart form"},
 		{"multipart/form-data", form(n), "must be a valid multipart form"},
+
+		// What ordinary clients send.
+		{multi + "/=", strings.ReplaceAll(form(n), "--B", "--B/="), ""},
+		{multi + "/=", strings.ReplaceAll(form("note\r\n\r\na"), "--B", "--B/="), "body.n is required"},
+		{multi + "/=; boundary=B", form(n), "415 [{headers.content-type must be one valid media type"},
+		{multi, form(n, "file; filename*=utf-8''b%20(2).png\r\n\r\n\xff"), ""},
+		{"image/png; name=a/b.png", "\xff", ""},
+		{"application/json; charset=utf8", `{"n": 1, "note": "é"}`, ""},
+		{"application/json; charset=US-ASCII", `{"n": 1, "x": "\u00e9 %E9"}`, ""},
+		{"application/json; charset=US-ASCII", `{"n": 1, "note": "é"}`, "415 [{headers.content-type must have the"},
+		{"application/json; charset=utf-16", `{"n": 1}`, "415"},
+		{urlEncoded + "; charset=latin1", "n=1&note=%41", ""},
+		{urlEncoded + "; charset=latin1", "n=1&note=%C3%A9", "415"},
+		{multi + "; charset=ISO-8859-1", form(n, "file; filename=a.png\r\n\r\n\xff"), ""},
+		{multi + "; charset=ISO-8859-1", form(n, "note\r\n\r\né"), "body.note must have the charset UTF-8"},
+		{multi, form(n, "note\r\nContent-Type: text/plain; charset=utf-7\r\n\r\na"), "body.note must have the charset"},
 	} {
 		expect(t, tt.media+" "+tt.body, send(t, v, "POST", "/", tt.body, "Content-Type", tt.media), tt.want)
 	}
@@ -304,6 +319,16 @@ func TestContent(t *testing.T) {
 		t, "DELETE with openapi", send(t, mustLoad(t, `{body: {}, openapi: true}`), "DELETE", "/", ""),
 		"body is required",
 	)
+}
+
+func TestContentEncoding(t *testing.T) {
+	v := mustLoad(t, `body: {required: [n]}`)
+	for coding, want := range map[string]string{
+		"identity": "", "Identity": "", "UTF-8": "", "identity, gzip": "415 [{headers.content-encoding", "other": "415",
+	} {
+		got := send(t, v, "POST", "/", `{"n": 1}`, "Content-Type", "application/json", "Content-Encoding", coding)
+		expect(t, coding, got, want)
+	}
 }
 
 func TestOpenAPIDialect(t *testing.T) {

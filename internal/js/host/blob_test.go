@@ -69,6 +69,13 @@ func TestBlob(t *testing.T) {
 			return [await read(form, "multipart/form-data; boundary==_x; charset=utf-8"), await read(form, 'multipart/form-data; boundary="=_x"'), await read("a=b", "application/x-www-form-urlencoded; charset")]`,
 			Want: `["b","b","b"]`,
 		},
+		"file name without quotes": {
+			Code: `const names = "name=f; filename*=utf-8''%C3%A9%20(2).png";
+			const body = "--a/b\r\nContent-Disposition: form-data; " + names + "\r\n\r\nb\r\n--a/b--";
+			const headers = { "Content-Type": "multipart/form-data; boundary=a/b" };
+			return (await new Response(body, { headers }).formData()).get("f").name`,
+			Want: `"é (2).png"`,
+		},
 		"compressed": {
 			Code: `const small = new Response(new Blob(["text"]).stream().pipeThrough(new CompressionStream("gzip")));
 			return new Response(small.body.pipeThrough(new DecompressionStream("gzip"))).text()`,

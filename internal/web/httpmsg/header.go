@@ -42,6 +42,20 @@ func AcceptsGzip(h http.Header) bool {
 	return false
 }
 
+// IsCompressed reports whether Content-Encoding names a coding that changes the body.
+func IsCompressed(h http.Header) bool {
+	for _, line := range h["Content-Encoding"] {
+		for coding := range strings.SplitSeq(line, ",") {
+			switch strings.ToLower(strings.TrimSpace(coding)) {
+			case "", "identity", "utf-8": // Java clients often put the charset here
+			default:
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // ContentLength returns the value of Content-Length, or -1.
 func ContentLength(h http.Header) int64 {
 	n, err := strconv.ParseInt(h.Get("Content-Length"), 10, 64)

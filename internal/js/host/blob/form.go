@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"mime/multipart"
 	"net/textproto"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -16,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	webform "github.com/dgate-io/caddy-dgate/internal/web/form"
 )
 
 // escape escapes field names and file names as browsers do.
@@ -65,10 +64,6 @@ func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType strin
 	return buf.Bytes(), w.FormDataContentType()
 }
 
-// bareBoundary matches an unquoted boundary. The Fetch standard accepts characters such as = in it, unlike package
-// mime.
-var bareBoundary = regexp.MustCompile(`(?i)(;\s*boundary=)([^";\s]+)`)
-
 // Form parses a body into a FormData, according to its Content-Type: URL-encoded or multipart. It throws a TypeError
 // for any other type and for a malformed multipart body.
 func Form(vm *js.VM, data []byte, contentType string) goja.Value {
@@ -89,21 +84,21 @@ func ParseForm(vm *js.VM, data []byte, contentType string) (form *goja.Object, l
 		native.Invoke(appendMethod, form, toValue(name), value)
 	}
 
-	media, params, err := mime.ParseMediaType(bareBoundary.ReplaceAllString(contentType, `$1"$2"`))
+	parsed, err := webform.ParseContentType(contentType)
 	switch {
-	case media == "application/x-www-form-urlencoded":
+	case parsed.Media == webform.URLEncoded:
 		for pair := range strings.SplitSeq(string(data), "&") {
 			if name, value, _ := strings.Cut(pair, "="); pair != "" {
 				appendEntry(native.FormDecode(name), toValue(native.FormDecode(value)))
 			}
 		}
-	case err != nil || media != "multipart/form-data" || params["boundary"] == "":
+	case err != nil || parsed.Media != webform.Multipart || parsed.Boundary == "":
 		vm.ThrowType(
 			"formData: the body must be multipart/form-data or application/x-www-form-urlencoded, but its Content-Type is %q",
 			contentType,
 		)
 	default:
-		readMultipart(vm, data, params["boundary"], appendEntry)
+		readMultipart(vm, data, parsed.Boundary, appendEntry)
 	}
 	return form, lossy
 }
@@ -111,9 +106,9 @@ func ParseForm(vm *js.VM, data []byte, contentType string) (form *goja.Object, l
 // readMultipart calls appendEntry for each part of a multipart body, with a string or a File as the value. It throws a
 // TypeError if the body is malformed.
 func readMultipart(vm *js.VM, data []byte, boundary string, appendEntry func(name string, value goja.Value)) {
-	reader := multipart.NewReader(bytes.NewReader(data), boundary)
+	reader := webform.NewReader(data, boundary)
 	for {
-		part, err := reader.NextRawPart()
+		part, err := reader.Next()
 		if errors.Is(err, io.EOF) { // also the error for some incomplete bodies
 			if !bytes.Contains(data, []byte("--"+boundary+"--")) {
 				vm.ThrowType("formData: the body is incomplete, or does not use the boundary in its Content-Type")
@@ -129,29 +124,23 @@ func readMultipart(vm *js.VM, data []byte, boundary string, appendEntry func(nam
 }
 
 // readPart returns the name and the value of a part of a form: a File if it has a file name, and otherwise a string.
-func readPart(vm *js.VM, part *multipart.Part) (name string, value goja.Value) {
+func readPart(vm *js.VM, part *webform.Part) (name string, value goja.Value) {
 	content, err := io.ReadAll(part)
 	if err != nil {
 		vm.ThrowType("formData: %v", err)
 	}
 
-	_, disposition, _ := mime.ParseMediaType(part.Header.Get("Content-Disposition")) // if malformed, it has no name
-	name, ok := disposition["name"]
-	if !ok {
-		vm.ThrowType("formData: a part of the body has no name")
-	}
-
 	toValue := vm.Runtime().ToValue
 	value = toValue(native.DecodeUTF8(content))
-	if fileName, ok := disposition["filename"]; ok {
+	if part.HasFileName {
 		mediaType := toValue(part.Header.Get("Content-Type"))
 		value = blobScript.Call(
 			vm,
 			"file",
 			native.Uint8Array(vm, content),
-			toValue(unescape.Replace(fileName)),
+			toValue(unescape.Replace(part.FileName)),
 			mediaType,
 		)
 	}
-	return unescape.Replace(name), value
+	return unescape.Replace(part.Name), value
 }
