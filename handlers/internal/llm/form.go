@@ -3,16 +3,16 @@ package llm
 import (
 	"bytes"
 	"io"
-	"mime/multipart"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
+	"github.com/dgate-io/caddy-dgate/internal/web/form"
 )
 
 // readForm reads a call that uploads audio or images as multipart/form-data: its model, whether it streams, and an
 // estimate of its input. Its body goes to the provider unchanged.
 func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 	c := &call{kind: kind, isForm: true}
-	parts := multipart.NewReader(bytes.NewReader(body), boundary)
+	parts := form.NewReader(body, boundary)
 	textBytes := 0
 
 	for {
@@ -23,8 +23,11 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 		if err != nil {
 			return nil, badRequest("The request body is not valid multipart/form-data.")
 		}
+		if err := part.CheckUnambiguous(); err != nil {
+			return nil, badRequest("The field %.100q %s.", part.Name, err)
+		}
 
-		switch name := part.FormName(); {
+		switch name := part.Name; {
 		case name == "model" && c.model != "":
 			return nil, badRequest("The request body has model twice.")
 		case name == "model":
@@ -34,7 +37,7 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 			}
 		case name == "stream":
 			c.wantsStream = bytes.EqualFold(value, []byte("true"))
-		case part.FileName() != "":
+		case part.FileName != "":
 			textBytes += len(value) / mediaBytesPerTextByte // a file counts as much less text
 		default:
 			textBytes += len(value)
@@ -48,8 +51,8 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 }
 
 // readPart returns the next part of a form with its content, or [io.EOF] after the last one.
-func readPart(parts *multipart.Reader) (*multipart.Part, []byte, error) {
-	part, err := parts.NextRawPart()
+func readPart(parts form.Reader) (*form.Part, []byte, error) {
+	part, err := parts.Next()
 	if err != nil {
 		return nil, nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
 	"slices"
 	"strconv"
@@ -21,6 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/lib/memory"
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
+	"github.com/dgate-io/caddy-dgate/internal/web/form"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -117,8 +117,12 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	}
 	// Only the endpoints for images and audio accept a form.
 	if kind == llmapi.Renders || kind == llmapi.Transcribes {
-		if media, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); media == "multipart/form-data" {
-			return readForm(body, params["boundary"], kind)
+		if contentType, err := form.ContentTypeOf(r.Header); err == nil && contentType.Media == form.Multipart {
+			if contentType.Charset == form.OtherCharset {
+				return nil, policy.Reject(http.StatusUnsupportedMediaType, "The form's charset must be UTF-8.")
+			}
+			contentType.AddQuotes(r.Header)
+			return readForm(body, contentType.Boundary, kind)
 		}
 	}
 	return parseJSONCall(r, kind, body)
@@ -259,7 +263,7 @@ func readBody(r *http.Request, limit int64) ([]byte, error) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, nil
 	}
-	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && !strings.EqualFold(encoding, "identity") {
+	if httpmsg.IsCompressed(r.Header) {
 		return nil, policy.Reject(http.StatusUnsupportedMediaType, "The request body must not be compressed.")
 	}
 
