@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lib/timestamp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -129,7 +130,7 @@ func (c *call) readDocumentData(key resource.Key) (resource.Object, error) {
 		return nil, err
 	}
 
-	doc.ExpiresAt, err = resource.ParseTime(c.r.URL.Query().Get("expiresAt"))
+	doc.ExpiresAt, err = resource.ParseTime(timestamp.RestorePlus(c.r.URL.Query().Get("expiresAt")))
 	if err != nil {
 		return nil, resource.ValidationError(resource.Invalid("expiresAt", "", "%s", err))
 	}

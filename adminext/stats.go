@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lib/timestamp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -145,13 +146,13 @@ func parseStatusRange(text string) (low, high int, err error) {
 	return low, high, nil
 }
 
-// parseTimeOrAge parses an RFC 3339 time, or a duration such as "15m" that is subtracted from now.
+// parseTimeOrAge parses a query's time, or a duration such as "15m" that is subtracted from now.
 func parseTimeOrAge(name, text string, now time.Time) (time.Time, error) {
 	if ago, err := duration.Parse(text); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
 
-	t, err := time.Parse(time.RFC3339, text)
+	t, err := timestamp.Parse(timestamp.RestorePlus(text))
 	if err != nil || t.IsZero() {
 		return t, badParam(
 			"%s must be a duration before now, such as 15m or 24h, or a time such as 2026-01-02T15:04:05Z", name,

@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lib/timestamp"
 )
 
-// Time is a point in time. It is encoded as RFC 3339 in UTC, and decoded from RFC 3339 or from a date, which means the
-// start of that day. The zero value means that no time is set.
+// Time is a point in time. It is encoded as RFC 3339 in UTC, and decoded by [timestamp.Parse]. The zero value means
+// that no time is set.
 type Time struct{ time.Time }
 
 // UnmarshalJSON implements [json.Unmarshaler]. An empty string is the zero value.
@@ -25,17 +26,17 @@ func (t *Time) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// ParseTime parses an RFC 3339 time or a date. An empty string is the zero value.
+// ParseTime parses a time with its zone, or a date. An empty string is the zero value.
 func ParseTime(text string) (t Time, err error) {
 	if text == "" {
 		return t, nil
 	}
-	for _, layout := range []string{time.RFC3339, time.DateOnly} {
-		if parsed, err := time.Parse(layout, text); err == nil {
-			return Time{parsed.UTC()}, nil
-		}
+
+	parsed, err := timestamp.Parse(text)
+	if err != nil {
+		return t, errors.New("must be " + typeDescriptions["time"])
 	}
-	return t, errors.New("must be " + typeDescriptions["time"])
+	return Time{parsed}, nil
 }
 
 // HasPassed reports whether the time is set, and is not after now.

@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lib/timestamp"
 )
 
 // statsFlags are the help texts of the flags of stats, which are named like the parameters of the admin API.
@@ -144,7 +145,7 @@ func stepToFitScreen(query url.Values, now time.Time) time.Duration {
 		if d, err := duration.Parse(query.Get(param)); err == nil {
 			return min(d, traffic.Retention)
 		}
-		if t, err := time.Parse(time.RFC3339, query.Get(param)); err == nil {
+		if t, err := timestamp.Parse(query.Get(param)); err == nil {
 			return min(now.Sub(t), traffic.Retention)
 		}
 		return fallback // the server reports an invalid value
