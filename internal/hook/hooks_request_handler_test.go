@@ -96,6 +96,11 @@ func TestRequestHandler(t *testing.T) {
 				"Set-Cookie": {"a=b", `c="d e"; Path=/p; Max-Age=60; HttpOnly; Secure; SameSite=Strict`},
 			},
 		},
+		"cookie with a time as text": {
+			code:   `s.cookie("a","bc",{expires:"2040-01-02 04:00 +0100"})`,
+			want:   answer{204, ""},
+			header: http.Header{"Set-Cookie": {"a=bc; Expires=Mon, 02 Jan 2040 03:00:00 GMT"}},
+		},
 		"cookie that expires": {
 			code: `s.cookie("a","bc",{expires:new Date(0),maxAge:-1,sameSite:"LAX",domain:"x.org"})`,
 			want: answer{204, ""},

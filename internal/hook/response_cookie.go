@@ -10,6 +10,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/lib/timestamp"
 )
 
 // setCookie implements response.cookie(name, value, options).
@@ -177,7 +178,10 @@ func (f *frame) cookieTime(v goja.Value) time.Time {
 	}
 
 	if goja.IsString(v) {
-		for _, layout := range []string{time.RFC3339, http.TimeFormat, time.RFC1123Z} {
+		if t, err := timestamp.Parse(v.String()); err == nil {
+			return t
+		}
+		for _, layout := range []string{http.TimeFormat, time.RFC1123Z} {
 			if t, err := time.Parse(layout, v.String()); err == nil {
 				return t
 			}

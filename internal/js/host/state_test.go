@@ -155,7 +155,8 @@ func TestStateChanges(t *testing.T) {
 			Want: `[null,2]`,
 		},
 		"not yet": {
-			Code: `const k = { id: "y", collection: "shared" }; const a = await addDocument({ ...k, data: 1, expiresAt: "2130-12-31T18:00:00+01:00" });
+			Code: `const k = { id: "y", collection: "shared" };
+			const a = await addDocument({ ...k, data: 1, expiresAt: "2130-12-31 18:00:00 +0100" });
 			const b = await addDocument({ ...a, data: 2 }); return [b.data, b.expiresAt, "expiresAt" in await addDocument({ ...k, data: 3 })]`,
 			Want: `[2,"2130-12-31T17:00:00Z",false]`,
 		},

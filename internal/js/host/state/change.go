@@ -108,12 +108,13 @@ func (p properties) parseWrite() Change {
 	return c
 }
 
-// time returns a property that is a Date or an RFC 3339 string, or the zero time if it is missing.
-func (p properties) time(name string) (t time.Time) {
+// time returns a property that is a Date or a time as text, or the zero time if it is missing.
+func (p properties) time(name string) time.Time {
+	var t resource.Time
 	if p.get(name) != nil && (json.Unmarshal(p.json(name), &t) != nil || t.IsZero()) {
 		p.vm.ThrowType("%s: expected %s to be a Date, or a string such as 2030-12-31T18:00:00Z", p.what, name)
 	}
-	return t
+	return t.Time
 }
 
 // increment returns the increment property, which maps field names to integers, or nil if it is missing.
