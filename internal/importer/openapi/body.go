@@ -52,6 +52,9 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 		}
 
 		media, schema := r.convertContent(c, src, mediaType(key), content.Encoding)
+		if media == multipartForm && r.sharesSchema(src, body.Content) {
+			schema = r.allowFilesForURIs(src.place, schema)
+		}
 		c.addContent(media, schema)
 	}
 
@@ -143,11 +146,14 @@ func (c *checks) moveJSONSchemaToBody() {
 }
 
 // isBinary reports whether a converted schema describes a file, or a list of files.
-func isBinary(schema any) bool {
+func isBinary(schema any) bool { return hasFormat(schema, "binary") }
+
+// hasFormat reports whether a converted schema, or that of its items, names a format.
+func hasFormat(schema any, format string) bool {
 	return slices.ContainsFunc(applicableSchemas(schema), func(keywords object) bool {
-		return keywords["format"] == "binary" ||
+		return keywords["format"] == format ||
 			slices.ContainsFunc(applicableSchemas(keywords["items"]), func(item object) bool {
-				return item["format"] == "binary"
+				return item["format"] == format
 			})
 	})
 }

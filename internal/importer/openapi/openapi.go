@@ -18,7 +18,8 @@
 //
 // The options of validate:
 //
-//   - options.go: parameters and their styles; body.go: request bodies, forms and uploads
+//   - options.go: parameters and their styles; body.go: request bodies and forms
+//   - uploads.go: files that a description calls URIs
 //   - schema.go: converting schemas and their references; keywords.go: single keywords and formats
 //   - discriminator.go: discriminators and subtypes; inspect.go: questions about converted schemas
 //   - assemble.go: cutting off schemas that are too large or deep for a route
