@@ -102,6 +102,10 @@ func TestNginxAnnotations(t *testing.T) {
 		{"kubernetes.io/ingress.provider nginx kubernetes.io/ingress.allow-http false", "/", "shop/a", ""},
 		{"enable-cors true", "OPTIONS http://shop.test/", "204", origin + " * Access-Control-Max-Age 1728000"},
 		{
+			"enable-cors true cors-allow-methods *", "OPTIONS http://shop.test/", "204",
+			"Access-Control-Allow-Methods PUT",
+		},
+		{
 			"enable-cors true cors-allow-origin https://a.test,https://app.test cors-expose-headers *", "/", "shop/a",
 			origin + " https://app.test Access-Control-Allow-Credentials true",
 		},

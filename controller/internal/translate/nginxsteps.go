@@ -181,13 +181,9 @@ func (v nginxValues) corsOptions() fields {
 		options["credentials"] = v.boolOr("cors-allow-credentials", true)
 	}
 
-	// A list with * is omitted from the options.
-	methods := splitList(cmp.Or(v["cors-allow-methods"], "GET PUT POST DELETE PATCH OPTIONS"))
-	if !slices.Contains(methods, "*") {
-		options["methods"] = methods
-	}
+	options["methods"] = splitList(cmp.Or(v["cors-allow-methods"], "GET PUT POST DELETE PATCH OPTIONS"))
 	headers := splitList(cmp.Or(v["cors-allow-headers"], defaultHeaders))
-	if !slices.Contains(headers, "*") {
+	if !slices.Contains(headers, "*") { // DGate's default allows all headers
 		options["headers"] = headers
 	}
 	if exposed := v["cors-expose-headers"]; exposed != "" {
