@@ -15,9 +15,9 @@ func (m Match) UpstreamRequest() upstream.Request {
 		KeepDotSegments:       m.Routing.HasDotSegments,
 		RoutePreserveHost:     m.Route.Resource.PreserveHost,
 		NamespacePreserveHost: m.Route.namespace.PreserveHost,
+		ForwardPrefix:         m.Route.Resource.ForwardPrefix,
 	}
-	if m.Route.Resource.ForwardPrefix {
-		req.ForwardPrefix = true
+	if m.Route.Resource.StripPath {
 		req.StrippedPrefix = m.Routing.StrippedPrefix()
 	}
 	req.Path, req.ForceTrailingSlash = m.Routing.UpstreamPath()

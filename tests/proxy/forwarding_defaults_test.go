@@ -129,26 +129,42 @@ func TestForwardPrefix(t *testing.T) {
 	}
 }
 
-func TestPrivateRedirectIsLogged(t *testing.T) {
+// Without forwardPrefix, only a Location with the upstream's own private address changes.
+func TestPrivateRedirect(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
+	leader := harness.NewUpstream(t, "leader", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, up.URL)
-	g.Route("chosen", "up", "", fields{"preserveHost": false})
-	g.Route("first", "up", "", nil)
-	g.Route("last", "up", "", nil)
+	g.Service("based", fields{"proxy": fields{"flush_interval": -1}}, up.URL+"/v1")
+	first := fields{"load_balancing": fields{"selection_policy": fields{"policy": "first"}}}
+	g.Service("pair", fields{"proxy": first}, up.URL, leader.URL)
+	g.Route("whole", "up", "", fields{"stripPath": false, "preserveHost": false})
+	g.Route("kept", "up", "", fields{"stripPath": false, "preserveHost": true})
+	g.Route("app", "up", "", nil)
+	g.Route("based", "based", "", nil)
+	g.Route("pair", "pair", "", nil)
+	g.Route("worker", "up", `export default { fetch: (r) => fetch(r, { redirect: "manual" }) }`, nil)
 
-	for _, path := range []string{"/chosen", "/first", "/first", "/last"} {
-		if got := clientLocation(g, path, up.URL); got != up.URL {
-			t.Errorf("%s: Location %s", path, got)
+	for _, tt := range []struct{ path, sent, want string }{
+		{"/whole/a", up.URL + "/in%2Fx?a=%20#b", "/in%2Fx?a=%20#b"},
+		{"/whole/a", strings.Replace(up.URL, "http:", "https:", 1), "/"},
+		{"/whole/a", up.URL + "//other.test", "/.//other.test"},
+		{"/kept/a", strings.Replace(up.URL, "127.0.0.1", "shop.test", 1) + "/in", "/in"},
+		{"/app/a", up.URL + "/in", "/app/in"},
+		{"/based/a", up.URL + "/v1/in", "/based/in"},
+		{"/worker/a", up.URL + "/in", "/worker/in"},
+		{"/app/a", "/in", "/in"},
+		{"/app/a", "https://shop.test/in", "https://shop.test/in"},
+		{"/app/a", "https://other.test/in", "https://other.test/in"},
+		{"/pair/a", leader.URL + "/in", leader.URL + "/in"},
+	} {
+		if got := clientLocation(g, tt.path, tt.sent); got != tt.want {
+			t.Errorf("%s: %s became %s, want %s", tt.path, tt.sent, got, tt.want)
 		}
 	}
-
-	if err := g.AwaitLog(`set preserveHost.*"last"`); err != nil {
-		t.Fatal(err)
-	}
-	if n := strings.Count(g.Log(), "set preserveHost"); n != 2 {
-		t.Errorf("%d warnings, want 2", n)
+	if prefix := g.Echo(harness.Request{URL: "/app/a"}).Headers["X-Forwarded-Prefix"]; prefix != "" {
+		t.Errorf("the upstream got X-Forwarded-Prefix: %s, want none", prefix)
 	}
 }
 

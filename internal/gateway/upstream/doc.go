@@ -36,7 +36,7 @@
 //   - stall.go: which responses are streams, and read_timeout for the bodies of others
 //   - grpcdeadline.go: turning the reset at a gRPC call's deadline into a status
 //   - witness.go: telling a canary the status of each attempt
-//   - location.go: rewriting redirects for forwardPrefix, and warning of redirects to private addresses
+//   - location.go: rewriting redirects for forwardPrefix, and those to the upstream's private address
 //   - attempt_span.go: the span of an attempt in a trace
 //   - tunnel.go: WebSockets and other upgraded connections. tunnel_copy*.go: their buffers
 //   - tunnel_idle.go: ending a WebSocket whose client has left

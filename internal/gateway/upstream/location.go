@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
 
-	"go.uber.org/zap"
-
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
@@ -24,8 +22,8 @@ func (r *Request) forwardedPrefix() string {
 	return "/" + prefix
 }
 
-// rewriteLocation rewrites the Location header of a response for forwardPrefix. Without that option, it logs a location
-// that the client probably cannot follow.
+// rewriteLocation rewrites the Location header of a response for forwardPrefix. Without that option, it rewrites only a
+// URL with the upstream's private address, which the client could not follow.
 func (x *Exchange) rewriteLocation(h http.Header) {
 	values := h["Location"]
 	if len(values) != 1 || x.ClientHost == "" {
@@ -36,8 +34,7 @@ func (x *Exchange) rewriteLocation(h http.Header) {
 	if err != nil || (to.Scheme != "" && to.Host == "") { // malformed, or opaque like mailto:
 		return
 	}
-	if !x.ForwardPrefix {
-		x.warnOfPrivateRedirect(to)
+	if !x.ForwardPrefix && !x.namesPrivateOrigin(to) {
 		return
 	}
 	if x.makePublic(to) {
@@ -67,7 +64,7 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		if x.leadsToOtherApp(to, basePath) {
 			return false
 		}
-	case x.namesUpstream(to):
+	case x.namesUpstream(to), x.namesPrivateOrigin(to):
 		// Drop the origin: only the client knows its own scheme and port, since other proxies may be on the way.
 		to.Scheme = ""
 		to.User = nil
@@ -127,17 +124,28 @@ func isBelow(path, dir string) bool { return path == dir || strings.HasPrefix(pa
 
 // namesUpstream reports whether an absolute URL has the address of one of the upstreams.
 func (x *Exchange) namesUpstream(to *url.URL) bool {
-	client := url.URL{Host: x.ClientHost}
 	targets := x.targets
 	if x.PreferredAddresses != nil { // an upstream may redirect to one that the script has left out
 		targets = x.pool.targets
 	}
 
-	return slices.ContainsFunc(targets, func(t *Target) bool {
-		// Some servers, such as nginx, combine the name in the Host header with their own port.
-		ownPort := strings.EqualFold(to.Hostname(), client.Hostname()) && strings.HasSuffix(t.Dial, ":"+to.Port())
-		return ownPort || hasHost(to, t.Host) || hasHost(to, t.Dial)
-	})
+	return slices.ContainsFunc(targets, func(t *Target) bool { return x.namesTarget(to, t) })
+}
+
+// namesTarget reports whether an absolute URL has the address of t.
+func (x *Exchange) namesTarget(to *url.URL, t *Target) bool {
+	// Some servers, such as nginx, combine the name in the Host header with their own port.
+	client := url.URL{Host: x.ClientHost}
+	ownPort := strings.EqualFold(to.Hostname(), client.Hostname()) && strings.HasSuffix(t.Dial, ":"+to.Port())
+	return ownPort || hasHost(to, t.Host) || hasHost(to, t.Dial)
+}
+
+// namesPrivateOrigin reports whether a URL has the address of the upstream that has sent it, and that upstream is in a
+// private network. Other replicas do not count: a standby that redirects to its leader would get the request again.
+func (x *Exchange) namesPrivateOrigin(to *url.URL) bool {
+	isHTTP := to.Scheme == "" || to.Scheme == "http" || to.Scheme == "https"
+	namesOtherHost := to.Host != "" && !hasHost(to, x.ClientHost)
+	return isHTTP && namesOtherHost && x.namesTarget(to, x.target) && isPrivate(x.Conn)
 }
 
 // hasHost reports whether a URL has the given host and port. Either side may omit the default port.
@@ -149,32 +157,19 @@ func hasHost(u *url.URL, host string) bool {
 	return strings.EqualFold(strings.TrimSuffix(u.Host, port), strings.TrimSuffix(host, port))
 }
 
-// warnOfPrivateRedirect logs a redirect to the upstream's private address, unless the operator has chosen the Host
-// header that causes it. It does so once for each route and version of the service.
-func (x *Exchange) warnOfPrivateRedirect(to *url.URL) {
-	svc := x.Service.Resource
-	preserveHost := cmp.Or(x.RoutePreserveHost, svc.PreserveHost, x.NamespacePreserveHost)
-	hostIsConfigured := preserveHost == resource.ToggleOff || x.preservesHost()
-	pointsAtUpstream := hasHost(to, x.target.Host) && !hasHost(to, x.ClientHost)
-	if hostIsConfigured || !pointsAtUpstream || !isPrivate(x.Conn) {
-		return
-	}
-
-	// Route is a header value, whose only element is the route's name.
-	if _, reported := x.Service.loggedOnce.LoadOrStore(x.Route[0], true); !reported {
-		x.pools.log().Warn(
-			"the upstream redirects clients to its private address; set preserveHost: true on the service or the route",
-			zap.String("namespace", svc.Namespace), zap.String("route", x.Route[0]), zap.String("service", svc.Name),
-			zap.String("upstream", to.Host),
-		)
-	}
-}
+// sharedAddresses are private too (RFC 6598). Tailscale and some Kubernetes clusters use them.
+var sharedAddresses = netip.MustParsePrefix("100.64.0.0/10")
 
 // isPrivate reports whether a connection, which may be nil, leads to this machine or a private network.
 func isPrivate(conn net.Conn) bool {
 	if conn == nil {
 		return false
 	}
-	addr, ok := conn.RemoteAddr().(*net.TCPAddr)
-	return ok && (addr.IP.IsPrivate() || !addr.IP.IsGlobalUnicast())
+
+	addr, isTCP := conn.RemoteAddr().(*net.TCPAddr)
+	if !isTCP { // a Unix socket
+		return true
+	}
+	ip := addr.AddrPort().Addr().Unmap()
+	return ip.IsPrivate() || !ip.IsGlobalUnicast() || sharedAddresses.Contains(ip)
 }

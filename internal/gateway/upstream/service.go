@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -120,7 +119,7 @@ type Service struct {
 
 	Stats *Stats
 
-	loggedOnce *sync.Map // the warnings that are logged once: errors, and routes that redirect to a private address
+	loggedBodyTimeout *atomic.Bool // it is logged only once
 
 	// IdentityHeaders is the resource's field of that name, keyed by canonical header names. It may be nil.
 	IdentityHeaders map[string]resource.IdentityHeader
@@ -132,16 +131,16 @@ type Service struct {
 // previous version, which may be nil.
 func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	s := &Service{
-		Resource:        res,
-		roundRobinTurn:  new(atomic.Uint32),
-		pool:            new(atomic.Pointer[pool]),
-		Stats:           new(Stats),
-		namespace:       []string{res.Namespace},
-		name:            []string{res.Name},
-		auth:            newServiceAuth(res),
-		settings:        parseSettings(res.Proxy),
-		IdentityHeaders: resource.IdentityHeadersOf(res),
-		loggedOnce:      new(sync.Map),
+		Resource:          res,
+		roundRobinTurn:    new(atomic.Uint32),
+		pool:              new(atomic.Pointer[pool]),
+		Stats:             new(Stats),
+		namespace:         []string{res.Namespace},
+		name:              []string{res.Name},
+		auth:              newServiceAuth(res),
+		settings:          parseSettings(res.Proxy),
+		IdentityHeaders:   resource.IdentityHeadersOf(res),
+		loggedBodyTimeout: new(atomic.Bool),
 	}
 	if res.Discovery != "" {
 		s.resolvers = resource.Resolvers(res)

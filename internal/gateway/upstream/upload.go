@@ -205,7 +205,7 @@ func (x *Exchange) reportBodyTimeout() {
 	}
 
 	x.Attempts.BodyTimeout = true
-	if _, reported := x.Service.loggedOnce.LoadOrStore(httpmsg.ErrBodyTimeout, true); !reported {
+	if reported := x.Service.loggedBodyTimeout.Swap(true); !reported {
 		svc := x.Service.Resource
 		x.pools.log().Warn(
 			httpmsg.ErrBodyTimeout.Error(), zap.String("namespace", svc.Namespace), zap.String("service", svc.Name),
