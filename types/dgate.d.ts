@@ -346,7 +346,7 @@ declare namespace DGate {
 			methods?: string | string[];
 			/** Allowed request headers. Default: those that the browser requests. */
 			headers?: string | string[];
-			/** Response headers that pages may read, in addition to the safelisted ones. */
+			/** Response headers that pages may read, in addition to the safelisted ones. Default: those that the upstream exposes. */
 			expose_headers?: string | string[];
 			/** Allow cookies and client certificates. Cannot be combined with the origin `*`. Default: false. */
 			credentials?: boolean;

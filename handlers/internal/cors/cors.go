@@ -38,7 +38,8 @@ type CORS struct {
 	// Allowed request headers. Default: those that the browser requests.
 	Headers policy.StringList `json:"headers,omitempty"`
 
-	// Response headers that pages may read, in addition to the safelisted ones.
+	// Response headers that pages may read, in addition to the safelisted ones. Default: those that the upstream
+	// exposes.
 	ExposeHeaders policy.StringList `json:"expose_headers,omitempty"`
 
 	// Allow cookies and client certificates. Cannot be combined with the origin `*`. Default: false.
@@ -268,9 +269,11 @@ type responseWriter struct {
 	origin string // the request's Origin header, or ""
 }
 
-// BeforeHeader replaces the upstream's CORS headers.
+// BeforeHeader replaces the upstream's CORS headers. Without expose_headers, it keeps the list of exposed headers,
+// since the application knows which ones its pages read.
 func (w *responseWriter) BeforeHeader(int) {
 	header := w.Header()
+	exposedByUpstream := header["Access-Control-Expose-Headers"]
 	for name := range header {
 		if strings.HasPrefix(name, "Access-Control-") {
 			delete(header, name)
@@ -288,6 +291,8 @@ func (w *responseWriter) BeforeHeader(int) {
 	w.cors.setOrigin(header, w.origin)
 	if len(w.cors.ExposeHeaders) > 0 {
 		header.Set("Access-Control-Expose-Headers", strings.Join(w.cors.ExposeHeaders, ", "))
+	} else if w.cors.ExposeHeaders == nil && exposedByUpstream != nil { // an empty list exposes none
+		header["Access-Control-Expose-Headers"] = exposedByUpstream
 	}
 }
 
