@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -59,6 +60,8 @@ type Script struct {
 	app    App
 	site   *script.Site
 	watch  *watch.Watch // nil without Watch
+
+	placeInSite func() *site.Place
 }
 
 // watchInterval is how often files are polled.
@@ -83,6 +86,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	}
 	h.app = app.(App)
 	h.app.PrepareServer(ctx)
+	h.placeInSite = site.PlaceFinder(ctx, h)
 
 	// A stamp identifies one version of a file. The watcher compares later stamps with these to detect edits.
 	stamps := watch.StampsOf(h.Files) // before reading, so that no change is missed
@@ -183,6 +187,7 @@ func (h *Script) Cleanup() error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.Normalize(r)
+	restoreIfMatch(h.placeInSite, r)
 	request.TakeCanaryToken(r, h.app.Gateway().Table())
 
 	state := request.StateOf(r)

@@ -8,6 +8,7 @@
 //
 //   - place.go: finding the place of a handler. intercept.go: a handler that an earlier directive hides
 //   - earlier.go: whether earlier directives examine the client, which matters to a cache
+//   - encode.go: the content codings that encode directives offer
 //   - requestheaders.go: the request headers that other directives set or need. branch.go: whether they run
 //   - later.go: the rules that run after a handler, and advice on moving them. matchers.go: what their matchers read
 //   - site.go: the sites and their samples. follow.go: the handlers that a sample meets. match.go: whether it matches
@@ -36,6 +37,8 @@ type Place struct {
 	LaterRules []Rule
 	// Unreachable is true if earlier directives respond to every request.
 	Unreachable bool
+	// Encodings are the content codings of the earlier encode directives.
+	Encodings []string
 
 	forwardsAuth bool // an earlier directive may ask another server about the client
 	personalizes bool // an earlier directive changes the request depending on the client
@@ -57,6 +60,7 @@ func PlaceFinder(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() 
 		for _, place := range FindPlaces(server, func(h caddyhttp.MiddlewareHandler) bool { return h == handler }) {
 			all.Hosts = append(all.Hosts, place.Hosts...)
 			all.LaterRules = append(all.LaterRules, place.LaterRules...)
+			all.Encodings = append(all.Encodings, place.Encodings...)
 			all.forwardsAuth = all.forwardsAuth || place.forwardsAuth
 			all.personalizes = all.personalizes || place.personalizes
 			all.headerEdits = append(all.headerEdits, place.headerEdits...)
@@ -79,6 +83,7 @@ func FindPlaces(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandl
 		later.collectRoutes(walk, pos.later, nil)
 		place := Place{Hosts: pos.hosts, LaterRules: later.rules, Unreachable: walk.blocksAll(pos.earlier)}
 		place.noteEarlier(walk, pos.earlier, false) // false: all clients reach these routes
+		place.Encodings = walk.encodings(pos.earlier)
 		place.headerEdits = []headerEdits{walk.findHeaderEdits(pos.earlier)}
 		place.passwordChecks = walk.findPasswordChecks(pos.later)
 		places = append(places, place)

@@ -28,6 +28,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -44,7 +45,8 @@ type Handler struct {
 	groups  []string // the names of the directives' route groups
 	cancel  context.CancelFunc
 
-	readsUser bool // whether the text has a placeholder of the authenticated user
+	encodings []string // the content codings of its encode directives
+	readsUser bool     // whether the text has a placeholder of the authenticated user
 
 	isolated bool  // whether it runs in a test, without network or files
 	refusal  error // set instead of handler if the directives must not run
@@ -100,6 +102,7 @@ func (h *Handler) provisionSubroute(ctx caddy.Context) error {
 	}
 
 	h.cancel = cancel
+	h.encodings = site.Encodings(h.handler.Routes)
 	h.readsUser = userPlaceholder.MatchString(h.text)
 	redact.WrapHandlerLoggers(h.handler)
 	return nil
@@ -169,8 +172,8 @@ func renameGroups(config []byte) (renamed []byte, names []string) {
 // adaptToJSON converts directives to the JSON of a subroute. It wraps them in a site for Caddy's adapter, and rejects
 // any that configure more than that site's route. Line numbers in errors refer to text, not to the wrapped form.
 func adaptToJSON(text string) ([]byte, error) {
-	site := "http:// {\nroute {\n" + text + "\n}\n}"
-	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte(site), nil)
+	wrapped := "http:// {\nroute {\n" + text + "\n}\n}"
+	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte(wrapped), nil)
 	if err != nil {
 		return nil, explainAdapterError(text, err)
 	}
@@ -283,6 +286,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	}
 
 	request.ResetRouteGroups(r, h.groups) // equal steps share a handler, which may have run for this request before
+	request.RestoreIfMatch(r.Header, h.encodings)
 
 	// Caddy leaves an unknown placeholder in the text, and an upstream would take "{http.auth.user.id}" for a user's
 	// name. So make the user's placeholders empty if nothing has set them.
