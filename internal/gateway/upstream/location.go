@@ -158,6 +158,8 @@ func hasHost(u *url.URL, host string) bool {
 }
 
 // sharedAddresses are private too (RFC 6598). Tailscale and some Kubernetes clusters use them.
+//
+//nolint:gochecknoglobals // it never changes
 var sharedAddresses = netip.MustParsePrefix("100.64.0.0/10")
 
 // isPrivate reports whether a connection, which may be nil, leads to this machine or a private network.
