@@ -1,6 +1,8 @@
 package request
 
 import (
+	"errors"
+	"net"
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
@@ -70,10 +72,29 @@ func (s *State) Throttled(w http.ResponseWriter, err error) bool {
 		return false
 	case s.WasRateLimited:
 		return true
-	case err != nil:
-		return StatusOf(err) == http.StatusTooManyRequests
 	}
-	return sentStatus(w) == http.StatusTooManyRequests
+	return ResultStatus(w, err) == http.StatusTooManyRequests
+}
+
+// LostToOutage reports whether the request has failed without reaching an upstream, because none was available or the
+// node could not serve it. For w and err, see [State.Throttled].
+func (s *State) LostToOutage(w http.ResponseWriter, err error) bool {
+	if s.Reached {
+		return false
+	}
+
+	status := ResultStatus(w, err)
+	if s.Outcome == tail.Upstream || s.Outcome == tail.Gateway || s.failedForMemory(err) {
+		// An errorHandler may have chosen any status. A success means that it, or a cache, has served the request.
+		return status >= http.StatusBadRequest
+	}
+
+	// The calls of a Worker or a caddy step leave no record, so only the error can tell.
+	if status == http.StatusGatewayTimeout {
+		failed, ok := errors.AsType[*net.OpError](err)
+		return ok && failed.Op == "dial"
+	}
+	return err != nil && (status == http.StatusBadGateway || status == http.StatusServiceUnavailable)
 }
 
 // FailedByGateway reports whether the request has got 502, 503 or 504 from the gateway, and not from its upstream. For
@@ -87,6 +108,14 @@ func (s *State) FailedByGateway(w http.ResponseWriter, err error) bool {
 		status = sentStatus(w) // an errorHandler has responded instead of the upstream
 	}
 	return status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
+}
+
+// ResultStatus returns the status with which the rest of a chain has ended. For w and err, see [State.Throttled].
+func ResultStatus(w http.ResponseWriter, err error) int {
+	if err != nil {
+		return StatusOf(err)
+	}
+	return sentStatus(w)
 }
 
 // sentStatus returns the status that the dgate handler has sent. It is 0 before that, and for other handlers.

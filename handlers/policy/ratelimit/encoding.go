@@ -81,7 +81,7 @@ func (l *RateLimit) decodeWindow(window json.RawMessage) {
 //	    by       <text>
 //	    burst    <number>
 //	    plan     <name> <limit>
-//	    skip_gateway_errors
+//	    skip_gateway_errors [true|false]
 //	}
 func (l *RateLimit) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
@@ -101,7 +101,7 @@ func (l *RateLimit) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			return options.Duration(d, &l.Window)()
 		},
 		"plan":                planOption(d, &l.Plans),
-		"skip_gateway_errors": options.Flag(&l.SkipGatewayErrors),
+		"skip_gateway_errors": options.OptionalBool(d, &l.SkipGatewayErrors),
 	}, "plan") // only plan may be repeated
 }
 

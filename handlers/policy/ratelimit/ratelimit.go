@@ -75,9 +75,9 @@ type RateLimit struct {
 	// `models`. Default: requests.
 	Count string `json:"count,omitempty"`
 
-	// Do not count a request against a calendar quota if the gateway itself responds with 502, 503 or 504, for example
-	// because the upstream is down. An upstream's own error responses still count. Default: they all count.
-	SkipGatewayErrors bool `json:"skip_gateway_errors,omitempty"`
+	// Which of the gateway's own 502, 503 and 504 a calendar quota leaves out: none if false, and also timeouts if true.
+	// Default: those of requests that reached no upstream.
+	SkipGatewayErrors *bool `json:"skip_gateway_errors,omitempty"`
 
 	// UnmarshalJSON sets these.
 	warnings  lint.Findings
@@ -152,7 +152,8 @@ func (l *RateLimit) validateAndDerive() (err error) {
 	if err := cmp.Or(l.checkCount(), l.prepareWindow()); err != nil {
 		return err
 	}
-	if l.SkipGatewayErrors && (l.Period == "" || l.isBudget()) {
+	skipsAll := l.SkipGatewayErrors != nil && *l.SkipGatewayErrors
+	if skipsAll && (l.Period == "" || l.isBudget()) {
 		return policy.OptionError(
 			"skip_gateway_errors", "is only for a quota of requests with the window day, week or month: remove it",
 		)

@@ -54,9 +54,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	err := next.ServeHTTP(w, r)
 	state.CountedLimits = earlierCounted
 
-	// A request does not count if a later step has throttled it. With SkipGatewayErrors, neither does one that has
-	// failed in the gateway.
-	refunded = state.Throttled(w, err) || (l.SkipGatewayErrors && state.FailedByGateway(w, err))
+	refunded = state.Throttled(w, err) || l.skipsFailure(state, w, err)
 	if refunded {
 		rehearsal.Refund(ctx, l.env.Limiter, decision.Receipt)
 		// Correct the header, which still shows the request as counted.
@@ -66,6 +64,19 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		}
 	}
 	return err
+}
+
+// skipsFailure reports whether a request has failed in a way that the limit does not count. err is its result.
+func (l *RateLimit) skipsFailure(state *request.State, w http.ResponseWriter, err error) bool {
+	switch {
+	case l.calendar == nil: // a sliding window slows down the retries during an outage
+		return false
+	case l.SkipGatewayErrors == nil:
+		return state.LostToOutage(w, err)
+	case *l.SkipGatewayErrors:
+		return state.LostToOutage(w, err) || state.FailedByGateway(w, err)
+	}
+	return false
 }
 
 // decide counts a request, unless an earlier step has counted it on the same counter. It returns whether the request

@@ -35,7 +35,9 @@ type Attempts struct {
 	BodyConsumed bool
 	// BodyTimeout reports that Caddy's server has cut off the request body.
 	BodyTimeout bool
-	resends     uint8 // attempts after an upstream may have seen the request
+	// Reached reports that an upstream has probably got the request, in any attempt.
+	Reached bool
+	resends uint8 // attempts after an upstream may have seen the request
 }
 
 // Fault describes an attempt that got no response, a broken one, a 5xx or one with a status of retryOn.
