@@ -84,6 +84,7 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 		NeverServesContent:   declaresMayServe && !server.MayServe(),
 		ServesContent:        declaresServes && responder.Serves(),
 		CanRunOnCopy:         t.Guard != UnknownGuard && t.KeepsRequest && checksClientOnly && !wrapsRequest,
+		WaitsForLogin:        isLimiter && limiter.DependsOnUser(),
 		HasOwnCounters:       isLimiter && !limiter.SharesCounters(),
 		// A step that serves or copies admitted requests is skipped before a guard, under denyByDefault.
 		NeedsAdmission:   caches || (t.Phase == PhaseDelivery && t.Guard == NoGuard),

@@ -55,6 +55,8 @@ func (s *Set) verifyBypass(
 	if bypass.RequiresFinalModule() {
 		handler = s.wrapInFinalModule(handler, bypass, chain)
 	}
+	handler = afterWaitingLimits(handler)
+
 	needsLimits := c.checksClientsFor(bypass)
 	for i := range slices.Backward(c.steps) {
 		st := c.steps[i]
@@ -128,7 +130,7 @@ func (st *step) wrapForBypass(next caddyhttp.Handler, bypass router.Bypass, chai
 		if st.onlyMayRefuse() {
 			return checkForRefusal(st.handler.ServeHTTP, w, r, next)
 		}
-		return st.handler.ServeHTTP(w, r, next)
+		return st.serveOrWait(w, r, next)
 	})
 }
 

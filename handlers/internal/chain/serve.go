@@ -1,10 +1,8 @@
 package chain
 
 import (
-	"math"
 	"net/http"
 	"slices"
-	"strconv"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
@@ -222,6 +220,10 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	for i := int(l.resumeAt); i < len(l.steps); i++ {
+		if l.isWaitOver(i, r, state) {
+			return l.runWaitingLimits(i, w, r)
+		}
+
 		l.withholdLoginsAt(i, r)
 		st := &l.steps[i]
 		next := &l.links[i+1]
@@ -266,6 +268,10 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		return next.runStep(st, w, r, state, ambiguityErr)
 	}
 
+	if l.isWaitOver(len(l.steps), r, state) {
+		return l.runWaitingLimits(len(l.steps), w, r)
+	}
+
 	l.withholdLoginsAt(len(l.steps), r)
 	admissionState.EndSteps(l.route)
 	return l.finishChain(w, r, state)
@@ -288,11 +294,9 @@ func (l *link) runStep(
 		return err
 	}
 
-	// This step has rejected the request. If it is a rate limit, later limits may need a longer wait. extendRetryAfter
-	// enters the steps of those limits, so this step is entered again afterwards.
+	// This step has rejected the request. If it is a rate limit, later limits may need a longer wait.
 	if state.WasRateLimited {
-		l.extendRetryAfter(w.Header(), r)
-		state.EnterStep(&l.chain, st.index)
+		l.addLaterRefusals(w.Header(), r)
 	}
 	return preferAmbiguityError(err, ambiguityErr)
 }
@@ -321,7 +325,7 @@ func (l *link) runModule(st *step, w http.ResponseWriter, r *http.Request, state
 // set.
 func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.State, next caddyhttp.Handler) error {
 	if !st.traits.Caches && !st.traits.MayReachUpstream {
-		return st.handler.ServeHTTP(w, r, next)
+		return st.serveOrWait(w, r, next)
 	}
 	if st.traits.MayReachUpstream {
 		defer state.KeepBodyIdleOff(r)()
@@ -374,34 +378,6 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 		return extra.BeforeProxy(w, r, l.last)
 	}
 	return l.last.ServeHTTP(w, r)
-}
-
-// extendRetryAfter raises the Retry-After of a rate limit's rejection to the time at which the limits from l on would
-// admit the request too. It stops at a step that may change the keys by which those limits count.
-func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
-	seconds, err := strconv.ParseInt(header.Get("Retry-After"), 10, 64)
-	if err != nil {
-		return
-	}
-
-	for _, st := range l.steps[l.resumeAt:] {
-		if applies, err := st.conditionHolds(r); err == nil && !applies {
-			continue
-		}
-
-		if throttler, ok := st.handler.(policy.Throttler); ok {
-			request.StateOf(r).EnterStep(&l.chain, st.index)
-			seconds = max(seconds, int64(math.Ceil(throttler.RetryAfter(r).Seconds())))
-			continue
-		}
-
-		mayChangeKeys := (!st.traits.NeverRewritesRequest && !st.traits.ReportsUsage) || st.traits.IdentifiesClients
-		if mayChangeKeys {
-			break
-		}
-	}
-
-	header.Set("Retry-After", strconv.FormatInt(seconds, 10))
 }
 
 // ServeCORS runs the first applicable step of a chain of CORS steps, and then last. It leaves the request's state

@@ -10,6 +10,8 @@
 // serve.go runs a request through a chain, with the help of:
 //   - select.go: which steps apply, by their `when`
 //   - recheck.go: evaluating a condition again, after the steps that have waited for a login
+//   - waiting.go: counting a user's quota after the login, wherever it is listed
+//   - refusal.go: the later limits in the headers of a 429
 //   - gate.go: withholding responses that come before a guard
 //   - detour.go: switching to the steps of the service that fetchUpstream has chosen
 //   - logins.go: withholding the cookies and passwords of logins that the route does not need

@@ -93,7 +93,7 @@ func (s *Set) verifyForRoute(
 		return nil
 	})
 
-	handler := otherChain.wrapInMissingSteps(onAdmitted, chain, m.Route)
+	handler := otherChain.wrapInMissingSteps(afterWaitingLimits(onAdmitted), chain, m.Route)
 	if err := handler.ServeHTTP(w, detached); err != nil {
 		return false, preferAmbiguityError(err, m.Routing.Ambiguity.Err)
 	}
@@ -135,17 +135,19 @@ func (c *compiled) keepResults(verified, r *http.Request, identity http.Header) 
 func (c *compiled) wrapInMissingSteps(
 	handler caddyhttp.Handler, chain *request.Chain, matched *gateway.Route,
 ) caddyhttp.Handler {
-	limitFollows := false
+	isMissing := func(st *step) bool { return matched == nil || !matched.HasStepOf(chain.Match.Route.Route, st.index) }
+
+	// A limit that waits for the login runs after all steps.
+	limitFollows := slices.ContainsFunc(c.steps, func(st step) bool { return st.limitBeforeLogin != nil && isMissing(&st) })
 	for _, step := range slices.Backward(c.steps) {
 		if !step.traits.CanRunOnCopy || step.isRecheck {
 			continue
 		}
 
-		isMissing := matched == nil || !matched.HasStepOf(chain.Match.Route.Route, step.index)
 		// A limit may count by user, so the authentication steps before it must run, even if the matched route has them
 		// too.
 		identifiesForLimit := limitFollows && step.when == nil && step.traits.IdentifiesClients
-		if !isMissing && !identifiesForLimit {
+		if !isMissing(&step) && !identifiesForLimit {
 			continue
 		}
 
@@ -153,7 +155,7 @@ func (c *compiled) wrapInMissingSteps(
 		next := handler
 		handler = caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			request.StateOf(r).EnterStep(chain, step.index)
-			return step.handler.ServeHTTP(w, r, next)
+			return step.serveOrWait(w, r, next)
 		})
 	}
 	return handler

@@ -3,7 +3,7 @@
 //
 // What is recorded:
 //   - state.go: the [State], with its placeholders and access log fields. extra.go: tokens and cost in that log
-//   - chain.go: the running step. reporter.go: the events of policies
+//   - chain.go: the running step. waiting.go: the limits that wait for a login. reporter.go: the events of policies
 //   - outcome.go: who is to blame for a finished request. event.go: its description for tail, without secrets
 //   - websocket.go: what logs and canaries learn of a WebSocket's messages
 //   - budgets.go: reserving and charging token and cost budgets. account.go: the account that is charged
@@ -106,6 +106,7 @@ type optionalState struct {
 	withheld          *withheldLogins // never modified, so that copies of the request can share it
 	verifiedHeaders   []string        // see NoteVerifiedHeader
 	liveConsumer      *LiveConsumer
+	waitingLimits     []*WaitingLimit
 	hasHookDeadline   *atomic.Bool // see HookDeadlineFlag
 	sessionTokens     []string
 	canariesOfTokens  []string // IDs; see TakeCanaryToken

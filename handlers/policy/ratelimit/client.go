@@ -27,9 +27,17 @@ const (
 	byAddress = "this address"
 )
 
+// failedLogins stands for the kind in the key of an address's failed logins.
+const failedLogins = "failed logins"
+
 const userIDPlaceholder = "{http.auth.user.id}"
 
 var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.host"}
+
+// readsUser reports whether the options by and plans of a limit read the user.
+func readsUser(by string, plans map[string]int) bool {
+	return len(plans) > 0 || strings.Contains(by, "{http.auth.user.")
+}
 
 // clientOf returns the client whose counter a request uses: its user if countsUsers is set, and otherwise the expanded
 // value of the option by. If there is no user, or the value is empty, it is the client's address.

@@ -108,7 +108,7 @@ func (c *Concurrency) Provision(ctx caddy.Context) error {
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (c *Concurrency) AdjustTraits(t *policy.Traits) {
-	t.NeedsIdentity = len(c.Plans) > 0 || strings.Contains(c.By, "{http.auth.user.")
+	t.NeedsIdentity = c.DependsOnUser()
 }
 
 // SharesCounters reports false, because equal steps of different resources count separately.

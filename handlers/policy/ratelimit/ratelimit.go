@@ -5,6 +5,7 @@
 //   - ratelimit.go: the options and their validation. encoding.go: their JSON and Caddyfile forms. lint.go: warnings
 //   - key.go: which requests share a counter, also during an upgrade
 //   - serve.go: limits on requests, the 429 response and the RateLimit headers
+//   - login.go: which limits wait for a login, and how they limit failed ones meanwhile
 //   - budget.go: limits on tokens and cost. shared.go: the events and the report of budgets that all clients share
 //   - totals.go: what is billed. report.go: the usage report of a namespace
 //   - table.go: which quotas are listed for one consumer, and their state
@@ -305,14 +306,13 @@ func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error)
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (l *RateLimit) AdjustTraits(t *policy.Traits) {
-	t.NeedsIdentity = len(l.Plans) > 0 || strings.Contains(l.By, "{http.auth.user.")
+	t.NeedsIdentity = readsUser(l.By, l.Plans)
 	t.NeedsUsage = l.isBudget()
 }
 
 var (
 	_ policy.TraitsAdjuster           = (*RateLimit)(nil)
 	_ policy.Linter                   = (*RateLimit)(nil)
-	_ policy.Throttler                = (*RateLimit)(nil)
 	_ lint.Linter[policy.LintContext] = (*RateLimit)(nil)
 	_ policyinfo.Limiter              = (*RateLimit)(nil)
 )

@@ -2,6 +2,7 @@ package ratelimit
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -136,9 +137,9 @@ func (l *RateLimit) decideAlreadyCounted(
 	return decision
 }
 
-// RetryAfter implements [policy.Throttler]. It returns how long the client must wait for this limit, or 0. It counts
-// nothing.
-func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
+// DescribeRefusal returns how long the client must wait for this limit, or 0. If it must wait, it adds the limit to the
+// RateLimit headers of an earlier limit's rejection. It counts nothing.
+func (l *RateLimit) DescribeRefusal(header http.Header, r *http.Request) time.Duration {
 	where, requester, rule := l.placeClientAndRule(r)
 	state := request.StateOf(r)
 	if l.isBudget() {
@@ -156,7 +157,13 @@ func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 
 	wait := l.burstWait(r, &claim, where, requester)
 	if d := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim); !d.Pass {
-		return max(wait, d.More)
+		wait = max(wait, d.More)
+	}
+
+	// An earlier step with the same counter and limit has the same item.
+	refusal := ratelimit.Decision{More: wait}
+	if wait > 0 && !slices.Contains(header["Ratelimit"], rule.remainingItem(refusal)) {
+		l.addHeaders(header, rule, refusal)
 	}
 	return wait
 }

@@ -20,7 +20,7 @@ import (
 type limitInChain struct {
 	*RateLimit
 	place
-	afterKeyAuth bool // whether key-auth or auth comes earlier in the chain
+	afterKeyAuth bool // whether key-auth or auth runs before it counts
 }
 
 // limitsInChains yields the rate limits in the chains of a routing table, in their order within each chain. It skips
@@ -29,19 +29,31 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 	return func(yield func(limitInChain) bool) {
 		decoder := limitDecoder{env: &policy.Env{Limiter: limiter}, byOptions: map[string]*RateLimit{}}
 		for _, chain := range table.Chains() {
-			afterKeyAuth := false
+			keyAuthAt := slices.IndexFunc(chain.Steps, func(s resource.Step) bool {
+				return s.Policy == "key-auth" || s.Policy == "auth"
+			})
 			for i, step := range chain.Steps {
-				afterKeyAuth = afterKeyAuth || step.Policy == "key-auth" || step.Policy == "auth"
 				limit := decoder.limitOf(step)
 				if limit == nil {
 					continue
 				}
+
+				afterKeyAuth := keyAuthAt >= 0 && (keyAuthAt < i || limit.waitsForLogin(chain.Steps[:i]))
 				if !yield(limitInChain{RateLimit: limit, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// waitsForLogin reports whether the limit can count the user of a later login, given the steps before it.
+func (l *RateLimit) waitsForLogin(earlier []resource.Step) bool {
+	identifiesEveryone := func(s resource.Step) bool {
+		traits := s.Traits()
+		return traits.IdentifiesClients && traits.AdmitsAsGuard && s.When == ""
+	}
+	return l.DependsOnUser() && !slices.ContainsFunc(earlier, identifiesEveryone)
 }
 
 // limitDecoder decodes rate limits, once for all steps with the same options.

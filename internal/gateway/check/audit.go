@@ -188,15 +188,14 @@ func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, progra
 	return endpoint
 }
 
-// accessWithFindings is like accessInOrder, but adds the route's warnings about late guards and anonymous quotas to the
-// caveat. A warning that weakens a guard makes the access conditional.
+// accessWithFindings is like accessInOrder, but adds the route's warnings about late guards to the caveat. A warning
+// that weakens a guard makes the access conditional.
 func (c traitCache) accessWithFindings(
 	route *router.Route, n *resource.Namespace, program programOf,
 ) (access, caveat string) {
 	access, caveat = c.accessInOrder(route, program)
 
 	findings := c.lateGuardFindings(route, n, program)
-	findings = append(findings, c.anonymousQuotaFindings(route, isLimitByUser)...)
 	for _, f := range findings.Unique() {
 		if caveat != "" {
 			caveat += "; "

@@ -30,7 +30,7 @@
 //
 // Guards, which are steps that admit only some clients:
 //   - guard_deny.go: routes that denyByDefault would reject
-//   - guard_order.go: guards that run too late, and quotas per user that run before authentication
+//   - guard_order.go: guards that run too late
 //   - guard_subtree.go: open paths below a guarded one. guard_subtree_search.go: the routes that it compares
 //   - guard_detours.go: guards and token limits of a service that llm or mirror skips
 //

@@ -1,11 +1,7 @@
 package check
 
 import (
-	"crypto/sha256"
 	"slices"
-	"strings"
-
-	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
@@ -20,8 +16,7 @@ import (
 // admits only some clients. Both the warnings about a change and the audit report these findings, so the messages do
 // not name the route.
 func (c traitCache) lateGuardFindings(route *router.Route, n *resource.Namespace, program programOf) lint.Findings {
-	found := append(c.avoidedServiceGuards(route, n, program), c.anonymousQuotaFindings(route, c.isUserQuota)...)
-	return append(found, c.withheldResponses(route, program)...)
+	return append(c.avoidedServiceGuards(route, n, program), c.withheldResponses(route, program)...)
 }
 
 // lateGuardWarnings reports the lateGuardFindings of the affected routes.
@@ -32,14 +27,9 @@ func (c *checker) lateGuardWarnings() {
 
 	var found lint.Findings
 	for _, draft := range c.exposure.changedDrafts() {
-		isNewLimit := draft.newNamespaceLimitsByUser()
 		for _, route := range draft.expandSplits(draft.affectedRouteNames()) {
 			key := route.Resource.Key()
 			findings := c.exposure.lateGuardFindings(route, draft.namespaceAfter, c.exposure.programs.after)
-			if !c.changed[key] { // a changed route gets step-before-authentication for these limits
-				findings = append(findings, c.exposure.anonymousQuotaFindings(route, isNewLimit)...).Unique()
-			}
-
 			for _, f := range findings {
 				// A public route needs no guard, so it does not matter that one can be avoided.
 				if f.Rule != lint.AvoidableGuard || !route.Resource.Public {
@@ -49,27 +39,6 @@ func (c *checker) lateGuardWarnings() {
 		}
 	}
 	c.warn(found.LimitPerRule()...)
-}
-
-// newNamespaceLimitsByUser returns a function that reports whether a step is a limit by user that the change adds to
-// the namespace, or edits there. Other limits are left out, so that they stop no unrelated change.
-func (d *namespaceDraft) newNamespaceLimitsByUser() func(resource.Step) bool {
-	isNew := map[[sha256.Size]byte]bool{}
-	for _, step := range d.namespaceAfter.Steps() {
-		if d.traits.traitsOf(asRouterGuard(step)).IdentifiesClients {
-			// The namespace has its own login, so a limit before that gets step-before-authentication.
-			clear(isNew)
-			break
-		}
-		isNew[step.Digest()] = isLimitByUser(step)
-	}
-
-	if d.before != nil {
-		for _, step := range d.before.Resource.Steps() {
-			delete(isNew, step.Digest())
-		}
-	}
-	return func(step resource.Step) bool { return isNew[step.Digest()] }
 }
 
 // avoidedServiceGuards reports the modules that get around a guard of the route's service, or of a share of its split,
@@ -100,43 +69,6 @@ func (c traitCache) avoidedServiceGuards(
 		}
 	}
 	return found
-}
-
-// anonymousQuotaFindings reports a per-user quota that runs before all authentication.
-func (c traitCache) anonymousQuotaFindings(
-	route *router.Route,
-	isQuota func(resource.Step) bool,
-) (found lint.Findings) {
-	loginIndex := slices.IndexFunc(route.Steps, func(step resource.Step) bool {
-		return c.traitsOf(asRouterGuard(step)).IdentifiesClients
-	})
-	if loginIndex > 0 && slices.ContainsFunc(route.Steps[:loginIndex], isQuota) {
-		found.Add(lint.QuotaBeforeAuthentication, "",
-			"rate-limit runs before %s, so it counts by address and bills no consumer: "+
-				`move the guard before it, on the route or the namespace, or set by: "{client_ip}"`,
-			asRouterGuard(route.Steps[loginIndex]))
-	}
-	return found
-}
-
-// isUserQuota reports whether a step is a quota or a budget that counts users by default. A limit with by or plans is
-// left to the rule step-before-authentication, and one with a sliding window may be there to protect the login.
-func (c traitCache) isUserQuota(step resource.Step) bool {
-	options := gjson.Parse(step.OptionsText())
-	if step.Policy != "rate-limit" || options.Get("by").Str != "" || options.Get("plans").IsObject() {
-		return false
-	}
-	calendar := slices.Contains([]string{"day", "week", "month"}, options.Get("window").Str)
-	return calendar || c.traitsOf(asRouterGuard(step)).NeedsUsage
-}
-
-// isLimitByUser reports whether a step is a limit whose options depend on the user. A change gets the warning
-// step-before-authentication for it, if the limit and the login are both among the steps of a changed resource.
-func isLimitByUser(step resource.Step) bool {
-	options := gjson.Parse(step.OptionsText())
-	by := options.Get("by").Str
-	byPlan := by == "" && options.Get("plans").IsObject()
-	return step.Policy == "rate-limit" && (byPlan || strings.Contains(by, "{http.auth.user."))
 }
 
 // withheldResponses reports the steps that serve content before the last guard that every request must pass. Such

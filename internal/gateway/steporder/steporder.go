@@ -161,7 +161,7 @@ func (s *step) needsLogin(passed, later []*step) bool {
 }
 
 // readsUser reports whether the step's condition or options read the user. The options of a limit do not count, because
-// it falls back to the address.
+// it waits for the login by itself, and limits the failed ones until then.
 func (s *step) readsUser() bool {
 	if when.Reads(s.When).IsKnownToRead(policyinfo.User) {
 		return true

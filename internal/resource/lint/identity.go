@@ -24,11 +24,6 @@ var (
 		"A step sends a successful response before a guard, such as a login form. The client gets 403 instead. A "+
 			"`caddy` step that sends only constant text is exempt.",
 		"If anyone may get the response, set `public: true` on the step. Otherwise, move the step after the guard.")
-	QuotaBeforeAuthentication = define("quota-before-authentication",
-		"A calendar quota or an LLM budget runs before authentication, so it counts by address and bills no consumer. "+
-			"The steps of a namespace run before those of the route, and the guards of a service after them.",
-		"Put the guard before the limit, on the namespace or the route, or move the limit to the service. "+
-			"To count by address, set `by: \"{client_ip}\"`.")
 	UnusedAuthenticate = define("unused-authenticate",
 		"A route runs a module that exports `authenticate`, but that hook is never called. Only the policy "+
 			"`authenticate` calls it; `modules` and `dgate_js` do not.",

@@ -23,6 +23,7 @@ var retiredRules = []Rule{
 	"module-before-guard",
 	"project-not-recorded",
 	"public-client-secret",
+	"quota-before-authentication",
 	"revived-password",
 	"strict-guards-turned-off",
 	"top-level-secret",

@@ -14,7 +14,7 @@ var (
 		"Put `cache` after that step. For a hook, list its module in `use`, before `cache`.")
 	stepBeforeAuthentication = define(
 		"step-before-authentication",
-		"A step that needs the user comes before authentication. A rate limit then counts by address, and ignores plans.",
+		"A step that needs the user comes before authentication.",
 		"Move it after the step that authenticates.",
 	)
 	stepBeforeCORS = define("step-before-cors",
@@ -86,7 +86,9 @@ var orderRules = []struct {
 	},
 	{
 		stepBeforeAuthentication,
-		func(first, later *Step) bool { return first.Traits.NeedsIdentity && later.Traits.IdentifiesClients },
+		func(first, later *Step) bool {
+			return first.Traits.NeedsIdentity && !first.Traits.WaitsForLogin && later.Traits.IdentifiesClients
+		},
 		"%s does not know the user yet, because %s comes after it: move it after that step",
 	},
 	{

@@ -20,6 +20,8 @@ type Responder interface {
 type Limiter interface {
 	// SharesCounters reports whether equal steps of different resources count together.
 	SharesCounters() bool
+	// DependsOnUser reports whether the step needs the user, for its counter or its limit.
+	DependsOnUser() bool
 }
 
 // RequestWrapper is a handler that holds something until the request ends, as that of concurrency does, so it must run

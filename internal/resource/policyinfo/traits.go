@@ -37,6 +37,8 @@ type Traits struct {
 	ChecksAddress bool
 	// IsLimit is true if the step is a limit, which may count by user.
 	IsLimit bool
+	// WaitsForLogin is true if the step is a limit that depends on the user. Before a login, it counts after that.
+	WaitsForLogin bool
 	// Exclusive is true if at most one step of the policy runs for a request.
 	Exclusive bool
 
