@@ -23,6 +23,7 @@ type counter struct {
 
 	unsentCount      int64 // what this node has counted, less refunds, since its last update to the others
 	isQueued         bool  // whether it is in [shard.unsentKeys]
+	isUnjournaled    bool  // whether it is in [shard.unjournaledKeys]
 	unsentInSnapshot bool  // whether a snapshot has included some of unsentCount
 	refunded         bool  // whether other nodes may know of a count that was refunded
 	pool             Pool

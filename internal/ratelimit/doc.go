@@ -28,7 +28,7 @@
 //   - sender.go: the queue for one node, and when it is sent everything. snapshot.go: what it then gets
 //   - message.go: the format of messages. bundle.go: packing several into one
 //   - handover.go: sending the last counts when a node stops
-//   - file.go: saving counts for a restart, and how often. drain.go: saving more often during a shutdown
+//   - file.go: saving counts for a restart, and how often. journal.go: the changes in between, for a crash
 //   - backup.go: counts in backups, and merging them on a restore
 //
 // Usage totals for billing:

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -24,15 +25,17 @@ const saveInterval = time.Minute
 const extraSuffix = ".extra"
 
 // Keep loads the counts of long windows and the usage totals from the files at a path, if there are any. The function
-// that it returns saves them there every minute, and when its context ends.
+// that it returns saves them there every minute, and when its context ends. In between, it journals the changes.
 //
 // If a file exists but cannot be read, [Limiter.FileError] says so. Nothing is saved until a later attempt has read it,
 // because that would replace its counts.
 func (l *Limiter) Keep(path string, logger func() *zap.Logger) func(context.Context) {
 	k := &persister{
 		limiter: l, path: path, logger: logger,
-		unread: []string{path, path + extraSuffix, path + totalsSuffix},
+		journal: journal{prefix: path + journalInfix},
+		unread:  []string{path, path + extraSuffix, path + totalsSuffix, path + journalInfix},
 	}
+	l.hasJournal.Store(true)
 	err := k.loadUnread()
 	l.fileError.Store(&err)
 	k.savedVersion = l.changeVersion()
@@ -52,8 +55,9 @@ type persister struct {
 	limiter *Limiter
 	path    string
 	logger  func() *zap.Logger
+	journal journal
 
-	unread       []string // the files that have not been loaded yet
+	unread       []string // the files that have not been loaded yet; a prefix stands for the journal
 	savedVersion uint64   // the limiter's version at the last save
 }
 
@@ -61,18 +65,25 @@ type persister struct {
 func (k *persister) loadUnread() error {
 	var errs []error
 	k.unread = slices.DeleteFunc(k.unread, func(file string) bool {
-		load := k.limiter.loadCounters
-		if file == k.path+totalsSuffix {
-			load = k.limiter.loadTotals
-		}
-
-		err := load(file, k.logger)
+		err := k.load(file)
 		errs = append(errs, err)
 		return err == nil
 	})
 
-	k.limiter.totalsUnread.Store(slices.Contains(k.unread, k.path+totalsSuffix))
+	hasTotals := func(file string) bool { return file == k.path+totalsSuffix || file == k.journal.prefix }
+	k.limiter.totalsUnread.Store(slices.ContainsFunc(k.unread, hasTotals))
 	return errors.Join(errs...)
+}
+
+// load loads an element of k.unread.
+func (k *persister) load(file string) error {
+	switch file {
+	case k.path + totalsSuffix:
+		return k.limiter.loadTotals(file, k.logger)
+	case k.journal.prefix:
+		return k.journal.load(k.limiter)
+	}
+	return k.limiter.loadCounters(file, k.logger)
 }
 
 // loadCounters loads a file, if there is one. It fails only if the file cannot be read. A damaged one is logged.
@@ -100,24 +111,65 @@ func (k *persister) run(ctx context.Context) {
 	ticker := time.NewTicker(saveInterval)
 	defer ticker.Stop()
 
+	// The journal has its own goroutine, because a save can take many seconds.
+	var journaling sync.WaitGroup
+	journaling.Go(func() { k.keepJournal(ctx) })
+
 	for {
-		// A failed attempt is repeated, also if nothing has been counted since.
-		isDue := l.FileError() != nil
+		wasAskedFor := false
 		select {
 		case <-ticker.C:
 		case <-l.saveNow:
-			isDue = true
+			wasAskedFor = true
 		case <-ctx.Done():
 		}
 
 		stopping := ctx.Err() != nil // read before saving, so that a last save follows if ctx ends meanwhile
-		if isDue || l.changeVersion() != k.savedVersion || (stopping && len(l.saveNow) > 0) {
+		if stopping {
+			journaling.Wait()
+			wasAskedFor = wasAskedFor || len(l.saveNow) > 0
+		}
+
+		k.journal.closeFile()
+		hasFailed := l.FileError() != nil // a failed attempt is repeated, also if nothing has been counted since
+		if wasAskedFor || hasFailed || l.changeVersion() != k.savedVersion || k.journal.hasClosedFiles() {
 			k.save()
 		}
 		if stopping {
 			return
 		}
 	}
+}
+
+// keepJournal writes the changes to the journal every second, and once more when ctx ends.
+func (k *persister) keepJournal(ctx context.Context) {
+	l := k.limiter
+	ticker := time.NewTicker(journalInterval)
+	defer ticker.Stop()
+
+	for ctx.Err() == nil {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+		}
+
+		// While saves fail, nothing would remove the journal, and it would fill the disk.
+		if l.FileError() != nil {
+			_ = l.encodeUnjournaled(func([]byte) error { return nil }) // only the callback can fail
+		} else if err := k.journal.appendChanges(l); err != nil {
+			k.reportFailure(err)
+			l.saveSoon()
+		}
+	}
+}
+
+// reportFailure records and logs that counts could not be written.
+func (k *persister) reportFailure(err error) {
+	k.limiter.fileError.Store(&err)
+	k.logger().Warn(
+		"failed to save rate limit counters; a restart would reset them", zap.Error(err),
+		event.TaskStateField("rate limit file"),
+	)
 }
 
 // save saves the counts, and reports the result. It first loads any file that was unreadable so far, and saves nothing
@@ -129,17 +181,16 @@ func (k *persister) save() {
 	if err == nil {
 		err = l.saveAll(k.path)
 	}
-
-	failedBefore := l.FileError() != nil
-	l.fileError.Store(&err)
+	if err == nil {
+		err = k.journal.removeClosedFiles()
+	}
 	if err != nil {
-		k.logger().Warn(
-			"failed to save rate limit counters; a restart would reset them", zap.Error(err),
-			event.TaskStateField("rate limit file"),
-		)
+		k.reportFailure(err)
 		return
 	}
 
+	failedBefore := l.FileError() != nil
+	l.fileError.Store(nil)
 	k.savedVersion = version
 	if failedBefore {
 		k.logger().Info("rate limit counters are saved again", event.TaskStateField("rate limit file"))

@@ -27,15 +27,16 @@ func NewKey(purpose ...string) Key {
 
 // Limiter counts requests by key.
 type Limiter struct {
-	processID uint64    // identifies this start of the node
-	epoch     time.Time // the origin of now: long before any window, and the same after a restart
-	shards    [shardCount]shard
-	hasPeers  atomic.Bool   // whether there are other nodes to send counts to
-	saveNow   chan struct{} // has a value if the file should be saved now
-	old       oldPositions
-	models    modelNames
-	totals    totals
-	unbilled  unbilled
+	processID  uint64    // identifies this start of the node
+	epoch      time.Time // the origin of now: long before any window, and the same after a restart
+	shards     [shardCount]shard
+	hasPeers   atomic.Bool   // whether there are other nodes to send counts to
+	hasJournal atomic.Bool   // whether the counts are kept in files
+	saveNow    chan struct{} // has a value if the file should be saved now
+	old        oldPositions
+	models     modelNames
+	totals     totals
+	unbilled   unbilled
 
 	reservations reservations
 	fileError    atomic.Pointer[error] // see [Limiter.FileError]
@@ -66,7 +67,7 @@ func (l *Limiter) now() int64 { return int64(time.Since(l.epoch) + clock.Ahead()
 
 // Forget forgets all that was counted here, as if the limiter were new.
 func (l *Limiter) Forget() {
-	l.totals.eachShard(func(s *totalShard) { s.totalsByKey, s.unsent = nil, nil })
+	l.totals.eachShard(func(s *totalShard) { s.totalsByKey, s.unsent, s.unjournaled = nil, nil, nil })
 	l.totals.userTotals.Store(0)
 	for i := range l.shards {
 		s := &l.shards[i]
@@ -75,6 +76,7 @@ func (l *Limiter) Forget() {
 			s.remove(c)
 		}
 		s.unsentKeys = nil
+		s.unjournaledKeys = nil
 		s.mu.Unlock()
 	}
 }
@@ -140,6 +142,10 @@ func (l *Limiter) Refund(r Receipt) {
 func (l *Limiter) markChanged(s *shard, c *counter, delta int64) {
 	if c.isDurable() {
 		s.changes++
+		if !c.isUnjournaled && l.hasJournal.Load() {
+			c.isUnjournaled = true
+			s.unjournaledKeys = append(s.unjournaledKeys, c.key)
+		}
 	}
 
 	if !l.hasPeers.Load() {

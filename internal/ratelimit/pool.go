@@ -58,10 +58,11 @@ func (l *Limiter) Stats() []PoolStats {
 
 // shard has the counters whose keys begin with the same byte. Its methods require mu.
 type shard struct {
-	mu         sync.Mutex
-	counters   map[Key]*counter
-	pools      [poolCount]lruList
-	unsentKeys []Key // the keys whose changes have not been sent to other nodes
+	mu              sync.Mutex
+	counters        map[Key]*counter
+	pools           [poolCount]lruList
+	unsentKeys      []Key // the keys whose changes have not been sent to other nodes
+	unjournaledKeys []Key // the keys of durable counters whose changes are not in the journal
 
 	// highestRemovedTotal is the total with which new counters begin. So the total that other nodes receive for a key
 	// only grows, even if its counter was removed in between.

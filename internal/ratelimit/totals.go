@@ -104,6 +104,7 @@ type totalShard struct {
 	mu          sync.Mutex
 	totalsByKey map[totalKey]*total
 	unsent      map[partRef]totalKey // the parts that this node has added to since its last update
+	unjournaled map[partRef]totalKey // those since it last wrote to the journal
 	swept       time.Time            // when expired totals were last dropped
 }
 
@@ -276,6 +277,7 @@ func (t *totals) create(s *totalShard, key totalKey) *total {
 	if s.totalsByKey == nil {
 		s.totalsByKey = map[totalKey]*total{}
 		s.unsent = map[partRef]totalKey{}
+		s.unjournaled = map[partRef]totalKey{}
 	}
 	if key.User != "" {
 		t.userTotals.Add(1)
@@ -348,8 +350,13 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	stored.setTerms(part, now.UnixNano(), allowance{plan: e.Plan, limit: e.Limit, calendar: e.Calendar})
 	part.add(more)
 	t.changeCount.Add(1)
+
+	ref := partRef{total: stored, id: part.id}
 	if l.hasPeers.Load() {
-		s.unsent[partRef{total: stored, id: part.id}] = key
+		s.unsent[ref] = key
+	}
+	if l.hasJournal.Load() {
+		s.unjournaled[ref] = key
 	}
 }
 

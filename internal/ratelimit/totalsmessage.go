@@ -150,11 +150,17 @@ func partsOfProcess(node uint64) picker {
 func allParts() picker { return partsOfProcess(allProcesses) }
 
 // unsentParts picks the parts that this node has added to since the last time.
-func unsentParts(s *totalShard, e *totalsEncoder) {
-	for ref, key := range s.unsent {
+func unsentParts(s *totalShard, e *totalsEncoder) { e.takeAll(s.unsent) }
+
+// unjournaledParts is like unsentParts, for the journal.
+func unjournaledParts(s *totalShard, e *totalsEncoder) { e.takeAll(s.unjournaled) }
+
+// takeAll adds the parts of a set, and empties it.
+func (e *totalsEncoder) takeAll(parts map[partRef]totalKey) {
+	for ref, key := range parts {
 		e.add(key, ref.total.findOrAddPart(ref.id))
 	}
-	clear(s.unsent)
+	clear(parts)
 }
 
 // encode passes to emit the messages for the parts that pick adds from each shard. No shard is locked while emit runs.

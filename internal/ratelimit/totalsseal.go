@@ -33,7 +33,9 @@ func (t *totals) sealIfDue() {
 		}
 
 		// Parts of an old month can be unsent only if the clock has jumped.
-		maps.DeleteFunc(s.unsent, func(_ partRef, key totalKey) bool { return key.isPastNextPeriod(now) })
+		isOld := func(_ partRef, key totalKey) bool { return key.isPastNextPeriod(now) }
+		maps.DeleteFunc(s.unsent, isOld)
+		maps.DeleteFunc(s.unjournaled, isOld)
 		for key, stored := range s.totalsByKey {
 			if stored.parts != nil && key.isPastNextPeriod(now) {
 				stored.seal()

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
@@ -34,6 +35,8 @@ const (
 type modelNames struct {
 	mu      sync.Mutex
 	expires map[Key]map[string]int64
+
+	hasUnjournaled atomic.Bool // whether this node has added or renewed a name since it last wrote to the journal
 }
 
 // Months returns the calendar of the usage by model.
@@ -147,6 +150,7 @@ func (l *Limiter) registerModel(namespace Key, name string) string {
 	if !needsNoRenewal {
 		p := position{step: name, expires: now + int64(nameLife)}
 		l.addModel(namespace, p)
+		l.models.hasUnjournaled.Store(true)
 		l.broadcast(p.appendTo(newMessage(kindModels, l.processID), namespace))
 	}
 	return name

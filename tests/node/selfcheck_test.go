@@ -145,7 +145,7 @@ func TestIncompleteStateIsNotServed(t *testing.T) {
 	expectToken(http.StatusUnauthorized)
 }
 
-func TestQuotaIsSavedAtSignal(t *testing.T) {
+func TestQuotaSurvivesKillDuringShutdown(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	g := fixture.Start(t, probedCaddyfile("shutdown_delay 1h", "data_dir "+dir))
@@ -159,14 +159,16 @@ func TestQuotaIsSavedAtSignal(t *testing.T) {
 	if err := g.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	signaled := time.Now()
 	g.Eventually(func() error {
-		_, err := os.Stat(filepath.Join(dir, "rate-limits"))
-		return err
+		files, _ := filepath.Glob(filepath.Join(dir, "rate-limits.journal-*")) // the pattern is valid
+		if len(files) == 0 {
+			return errors.New("there is no journal")
+		}
+		if content, err := os.ReadFile(files[0]); len(content) == 0 {
+			return errors.Join(errors.New("the journal is empty"), err)
+		}
+		return nil
 	})
-	if time.Since(signaled) > 50*time.Second {
-		t.Error("only the save of every minute has written the counts")
-	}
 
 	if err := errors.Join(g.Kill(), g.Start()); err != nil {
 		t.Fatal(err)

@@ -132,8 +132,6 @@ func (c *Config) Handle(_ context.Context, e caddy.Event) error {
 		c.node.Certs.Wake()
 		c.node.wakeExpiryWatch()
 	} else if caddy.Exiting() && c.node.Open() {
-		// The process may be killed before its last request ends, so save the counts of quotas often.
-		go c.node.Limiter.SaveOften(c.node.followDone)
 		// Transfer leadership or leave the cluster on a timer, instead of waiting for the node to close. Closing
 		// happens only after Caddy has drained its requests, which has no time limit by default.
 		time.AfterFunc(c.stepDownDelay(), c.node.stepDown)
