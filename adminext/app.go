@@ -64,6 +64,8 @@ type App interface {
 	TokenUsage(consumer *resource.Consumer, reset bool) []ModelUsage
 	// GatherUsage asks all nodes for what the consumers of a namespace have used in a span.
 	GatherUsage(ctx context.Context, namespace string, span ratelimit.Span) adminapi.UsageReport
+	// MissingCounts names the nodes whose latest counts Usage, TokenUsage and SharedBudgets may lack.
+	MissingCounts(ctx context.Context) []string
 	// SharedBudgets lists the use of the budgets that all clients of a namespace share, in the current or the previous
 	// period.
 	SharedBudgets(namespace string, previous bool) []ratelimit.PeriodUsage

@@ -67,6 +67,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"namespace":      {"string", "Name of the namespace. Most lists take * for all."},
 	"offset":         {"integer", "Number of documents to skip. Ignored if after is set."},
 	"by":             {"string", "plan lists a row of usage for each plan."},
+	"partial":        {"boolean", "Report usage even if it lacks counts, such as those of a node that is down."},
 	"period":         {"string", "current (default), previous, or a month such as 2026-12."},
 	"prefix":         {"string", "Only documents whose id begins with this."},
 	"rehearse":       {"string", "Duration of a rehearsal, such as 60s."},

@@ -182,7 +182,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		},
 		"GET /api/v1/audit": {"audit", "List routes and their guards", "namespace", nil, d.okResponses(audit.Report{})},
 		"GET /api/v1/usage": {
-			"listUsage", "List the usage of all consumers", "namespace period by shared format", nil, periodUsage,
+			"listUsage", "List the usage of all consumers", "namespace period by shared partial format", nil, periodUsage,
 		},
 		"GET /api/v1/policy": {
 			"listPolicies",
@@ -225,7 +225,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"getDomainStatus", "Get the certificates on this node", "", nil, d.okResponses(DomainStatus{}),
 		},
 		"GET /api/v1/consumer/{namespace}/{name}/usage": {
-			"getConsumerUsage", "Get a consumer's usage", "", nil, quotas,
+			"getConsumerUsage", "Get a consumer's usage", "partial", nil, quotas,
 		},
 		"DELETE /api/v1/consumer/{namespace}/{name}/usage": {
 			"resetConsumerUsage", "Clear a consumer's usage", "", nil, quotas,

@@ -2,10 +2,13 @@ package adminext
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"strings"
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -49,6 +52,14 @@ func serveConsumerUsage(c *call) (*reply, error) {
 	consumer.SetKey(key)
 
 	reset := c.r.Method == http.MethodDelete
+	var report adminapi.UsageReport
+	if !reset { // a reset reaches the other nodes when they are back
+		report.MissingNodes = c.app.MissingCounts(c.r.Context())
+	}
+	if err := c.requireWholeReport(report); err != nil {
+		return nil, err
+	}
+
 	quotas, err := c.app.Usage(consumer, reset)
 	if err != nil {
 		return nil, withConflictStatus(err)
@@ -66,5 +77,36 @@ func serveConsumerUsage(c *call) (*reply, error) {
 	for _, u := range c.app.TokenUsage(consumer, reset) {
 		rows = append(rows, modelRow{ModelUsage: u, Window: "month", Count: "tokens", Used: u.Input + u.Output})
 	}
-	return dataReply(http.StatusOK, rows), nil
+
+	response := dataReply(http.StatusOK, rows)
+	for _, node := range report.MissingNodes {
+		response.header.Add(adminapi.MissingHeader, node)
+	}
+	return response, nil
+}
+
+// requireWholeReport fails if a report lacks counts, unless the caller has asked for a partial one.
+func (c *call) requireWholeReport(report adminapi.UsageReport) error {
+	if acceptsPartial, err := c.boolParam("partial"); err != nil || acceptsPartial {
+		return err
+	}
+
+	var reasons []string
+	if len(report.MissingNodes) > 0 {
+		reasons = append(reasons, "no data from "+strings.Join(report.MissingNodes, ", ")+
+			": start or reconnect each, or remove it from the cluster if it is gone for good")
+	}
+	for _, gap := range report.Gaps {
+		if gap.IsLoss {
+			reasons = append(reasons, gap.Reason)
+		}
+	}
+	if len(reasons) == 0 {
+		return nil
+	}
+
+	return &statusError{http.StatusServiceUnavailable, fmt.Errorf(
+		"the report is incomplete: %s. To get it anyway, pass --partial (partial=true in the API)",
+		strings.Join(reasons, "; "),
+	)}
 }

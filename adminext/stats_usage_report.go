@@ -23,7 +23,7 @@ import (
 // usageParams maps each query parameter of a usage report to its allowed values. A nil list allows any value.
 var usageParams = map[string][]string{
 	"period": nil, "by": {"plan"}, "format": {"json", "csv"}, "namespace": nil, "consistency": nil, "index": nil,
-	"shared": {"true", "false"},
+	"shared": {"true", "false"}, "partial": {"true", "false"},
 }
 
 func checkUsageParams(query url.Values) error {
@@ -31,7 +31,7 @@ func checkUsageParams(query url.Values) error {
 		choices, known := usageParams[name]
 		switch {
 		case !known:
-			return badParam("unknown parameter %q: use namespace, period, by, shared or format", name)
+			return badParam("unknown parameter %q: use namespace, period, by, shared, partial or format", name)
 		case len(query[name]) > 1:
 			return badParam("%s must be given only once", name)
 		case choices != nil && !slices.Contains(choices, query.Get(name)):
@@ -89,6 +89,9 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 
+	if err := c.requireWholeReport(report); err != nil {
+		return nil, err
+	}
 	c.writeUsageReport(namespace, report, firstPage)
 	return &reply{alreadySent: true}, nil
 }
@@ -106,8 +109,13 @@ func (c *call) sharedBudgetReport(namespace string, period ratelimit.Span) (*rep
 		return nil, err
 	}
 
-	rows := c.app.SharedBudgets(namespace, period.Previous)
-	c.writeUsageReport(namespace, adminapi.UsageReport{RemainingRows: slices.Values(rows)}, nil) // nil: no consumers
+	report := adminapi.UsageReport{MissingNodes: c.app.MissingCounts(c.r.Context())}
+	if err := c.requireWholeReport(report); err != nil {
+		return nil, err
+	}
+
+	report.RemainingRows = slices.Values(c.app.SharedBudgets(namespace, period.Previous))
+	c.writeUsageReport(namespace, report, nil) // nil: no consumers
 	return &reply{alreadySent: true}, nil
 }
 
@@ -164,7 +172,7 @@ func (c *call) setUsageReportHeaders(report adminapi.UsageReport, mediaType stri
 		header.Add(adminapi.MissingHeader, node)
 	}
 	for _, gap := range report.Gaps {
-		header.Add(adminapi.IncompleteHeader, gap)
+		header.Add(adminapi.IncompleteHeader, gap.Reason)
 	}
 }
 

@@ -17,6 +17,9 @@ func (a *App) GatherUsage(ctx context.Context, namespace string, span ratelimit.
 	return report
 }
 
+// MissingCounts implements [adminext.App].
+func (a *App) MissingCounts(ctx context.Context) []string { return a.node.MissingCounts(ctx) }
+
 // SharedBudgets implements [adminext.App].
 func (a *App) SharedBudgets(namespace string, previous bool) []ratelimit.PeriodUsage {
 	return limits.SharedBudgets(a.node.Limiter, a.node.Gateway.Table(), namespace, previous)

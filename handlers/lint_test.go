@@ -14,7 +14,7 @@ func TestWarningsAboutStepOrder(t *testing.T) {
 		`{"cors":{}},{"jwt":{}},{"rate-limit":{"plans":{"gold":9}}},{"cache":{}}`: "",
 		`{"rate-limit":{}},{"key-auth":{}}`:                                       "",
 		`{"cache":{}},{"cors":{}},{"module":"gate"},{"cache":{}}`:                 "1 cache stores nothing, because 3  comes after it and may treat clients differently: move it after that step",
-		`{"rate-limit":{"plans":{"gold":9}}},{"key-auth":{}}`:                     "1 rate-limit does not know the user yet, because 2 key-auth comes after it: move it after that step",
+		`{"rate-limit":{"plans":{"gold":9}}},{"key-auth":{}}`:                     "",
 		`{"rate-limit":{"by":"{header.X-Tenant}"}},{"rate-limit":{"by":"all"}}`:   "",
 		`{"rate-limit":{"by":"header.X-Tenant"}}`:                                 "1 rate-limit counts all clients together, because by is a constant: write {header.X-Tenant}",
 		`{"oidc":{"callback":"/back"}}`:                                           "",

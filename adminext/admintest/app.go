@@ -192,6 +192,9 @@ func (a *App) GatherUsage(context.Context, string, ratelimit.Span) adminapi.Usag
 	return adminapi.UsageReport{RowsOfConsumer: func(*resource.Consumer) []ratelimit.PeriodUsage { return nil }}
 }
 
+// MissingCounts implements [adminext.App]: there are no other nodes.
+func (a *App) MissingCounts(context.Context) []string { return nil }
+
 // SharedBudgets implements [adminext.App]: there are none.
 func (a *App) SharedBudgets(string, bool) []ratelimit.PeriodUsage { return nil }
 

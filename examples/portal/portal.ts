@@ -79,7 +79,7 @@ async function account(consumer: Consumer, person: string): Promise<Account> {
   const { namespace, name, plan, suspended = false } = consumer;
   const [keys, usage, uses] = await Promise.all([
     keysOf(consumer),
-    get<(Quota & { name?: string })[]>(`api/v1/consumer/${namespace}/${name}/usage`),
+    get<(Quota & { name?: string })[]>(`api/v1/consumer/${namespace}/${name}/usage?partial=true`),
     get<{ keys: { name: string; lastUsed?: string }[] }>(`stats/keys?namespace=${namespace}&consumer=${name}`),
   ]);
   return {

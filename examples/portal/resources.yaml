@@ -60,7 +60,6 @@ routes:
           name: monthly
           window: month
           limit: 1000
-          skip_gateway_errors: true
           plans:
             pro: 100000
       # The API shares the portal's origin. It must neither get the

@@ -17,7 +17,7 @@ type UsageReport struct {
 	// MissingNodes names the nodes whose latest counts the rows may lack.
 	MissingNodes []string
 	// Gaps are the other reasons why the report is incomplete.
-	Gaps []string
+	Gaps []ratelimit.Gap
 }
 
 // MissingHeader is the response header of a usage report that has one value for each of its missing nodes.

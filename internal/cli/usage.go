@@ -17,23 +17,27 @@ import (
 
 // usageCommand returns the command that shows or resets the quotas of a consumer.
 func (s *commands) usageCommand(consumer *resource.Kind) *cobra.Command {
-	var reset bool
+	var reset, partial bool
 	v := subresourceVerb("usage", "Show or reset the quotas and LLM tokens of a %s")
 	v.run = func(ctx context.Context, s *commands, client *adminclient.Client, in *input) (err error) {
 		var data json.RawMessage
+		var missingNodes []string
 		if reset {
 			data, err = client.ResetUsage(ctx, in.key())
 		} else {
-			data, err = client.Get(ctx, in.key(), v.name)
+			data, missingNodes, err = client.Usage(ctx, in.key(), partial)
 		}
 		if err != nil {
 			return err
 		}
+
+		s.WarnOfMissingNodes(missingNodes)
 		return s.printUsage(data)
 	}
 
 	cmd := s.verbCommand(consumer, v)
 	cmd.Flags().BoolVar(&reset, "reset", false, "clear the counts on all nodes")
+	cmd.Flags().BoolVar(&partial, "partial", false, "show the counts even if they lack those of a node that is down")
 	return cmd
 }
 

@@ -14,8 +14,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// TestKeep: what was counted in long windows, also by others, counts after a restart until its window is over, and a
-// process that is killed loses a minute.
+// TestKeep: what was counted in long windows, also by others, counts after a restart until its window is over. A
+// running process saves it every minute.
 func TestKeep(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "limits")
 	synctest.Test(t, func(t *testing.T) {
@@ -199,8 +199,8 @@ func TestUnreadableTotalsAreReported(t *testing.T) {
 
 	l := New()
 	keep := l.Keep(path, zap.NewNop)
-	if _, gaps := l.Totals("a", time.Now(), Span{}); len(gaps) != 1 {
-		t.Errorf("got the gaps %q, want one", gaps)
+	if _, gaps := l.Totals("a", time.Now(), Span{}); len(gaps) != 1 || !gaps[0].IsLoss {
+		t.Errorf("got the gaps %v, want one loss", gaps)
 	}
 
 	if err := os.Remove(path + totalsSuffix); err != nil {
@@ -210,6 +210,6 @@ func TestUnreadableTotalsAreReported(t *testing.T) {
 	cancel()
 	keep(stopped) // makes one more attempt
 	if _, gaps := l.Totals("a", time.Now(), Span{}); len(gaps) > 0 {
-		t.Errorf("after the repair, got the gaps %q", gaps)
+		t.Errorf("after the repair, got the gaps %v", gaps)
 	}
 }

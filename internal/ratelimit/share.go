@@ -159,6 +159,13 @@ func (l *Limiter) Hear(from string, message []byte) error {
 	return nil
 }
 
+// Ping sends another node a message without counts, to learn whether the two can exchange theirs.
+func (l *Limiter) Ping(ctx context.Context, cluster Cluster, to string) error {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	return cluster.Tell(ctx, to, newMessage(kindBundle, l.processID))
+}
+
 // encodeChanges encodes the counters that this node has changed since the last call, and passes the messages to emit.
 func (l *Limiter) encodeChanges(emit func(message []byte)) {
 	message := newMessage(kindUpdate, l.processID)

@@ -65,9 +65,15 @@ func (s Span) needsTotal(key *totalKey, now time.Time) bool {
 	return !key.isPastNextPeriod(now) || (key.date == s.endDate() && !key.isExpired(now))
 }
 
-// Totals lists the usage totals of a namespace in the periods that span selects, in no order. gaps are the reasons why
-// they are unfit for an invoice.
-func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Total, gaps []string) {
+// Gap is a reason why a report is unfit for an invoice.
+type Gap struct {
+	Reason string
+	// IsLoss is true if the report lacks counts that belong in it. Otherwise it is right, as for a month so far.
+	IsLoss bool
+}
+
+// Totals lists the usage totals of a namespace in the periods that span selects, in no order.
+func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Total, gaps []Gap) {
 	periods := map[*Calendar]Period{}
 	hasUsers := false // whether a monthly total belongs to a user who is not a consumer
 	wasSealedEarly := false
@@ -92,11 +98,13 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 
 	gaps = span.gaps(periods, hasUsers, now)
 	if wasSealedEarly {
-		gaps = append(gaps, "a node whose clock was far ahead has sealed this month, so its totals may be too low")
+		const reason = "a node whose clock was far ahead has sealed this month, so its totals may be too low"
+		gaps = append(gaps, Gap{Reason: reason, IsLoss: true})
 	}
 	if l.totalsUnread.Load() {
 		// The other nodes may have the same problem, so it is not enough that they have answered.
-		gaps = append(gaps, "this node cannot read its file of usage totals, so they may be too low")
+		const reason = "this node cannot read its file of usage totals, so they may be too low"
+		gaps = append(gaps, Gap{Reason: reason, IsLoss: true})
 	}
 	return all, gaps
 }
@@ -139,7 +147,7 @@ func (t *total) sum() (all Amounts, plans []PlanUsage) {
 
 // gaps returns the reasons why the periods that s selects in the calendars of a namespace are unfit for an invoice.
 // hasUsers says whether the namespace has monthly totals of users, as opposed to consumers.
-func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (gaps []string) {
+func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (gaps []Gap) {
 	months := map[string]bool{}
 	latestEnd := time.Time{}
 	for c, p := range periods {
@@ -153,22 +161,26 @@ func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (
 	}
 
 	if len(months) > 1 {
-		gaps = append(gaps, "the report mixes "+strings.Join(slices.Sorted(maps.Keys(months)), " and ")+
-			", because a month has ended in only some of its time zones (models use UTC): name one as the period")
+		reason := "the report mixes " + strings.Join(slices.Sorted(maps.Keys(months)), " and ") +
+			", because a month has ended in only some of its time zones (models use UTC): name one as the period"
+		// Each row of the current period is what has been used so far. The previous one lacks rows of its month.
+		gaps = append(gaps, Gap{Reason: reason, IsLoss: s.Previous})
 	}
 
 	if s.Month.IsZero() { // the other gaps concern a named month
 		return gaps
 	}
+
+	add := func(reason string) { gaps = append(gaps, Gap{Reason: reason}) }
 	if len(months) == 0 && len(periods) > 0 {
-		gaps = append(gaps, "a month has no rows for daily and weekly quotas: use the period current or previous")
+		add("a month has no rows for daily and weekly quotas: use the period current or previous")
 	}
 	latestEnd = cmp.Or(latestEnd, time.Unix(s.endDate(), 0))
 	if latestEnd.After(now) {
-		gaps = append(gaps, "the month is still open: repeat the report after "+latestEnd.UTC().Format(time.RFC3339))
+		add("the month is still open: repeat the report after " + latestEnd.UTC().Format(time.RFC3339))
 	}
 	if month := (totalKey{Window: "month", date: s.endDate()}); hasUsers && month.isPastNextPeriod(now) {
-		gaps = append(gaps, "only consumers are listed: the totals of users are dropped after the following month")
+		add("only consumers are listed: the totals of users are dropped after the following month")
 	}
 	return gaps
 }

@@ -77,7 +77,7 @@ func TestClosedMonthIsKept(t *testing.T) {
 			got, gaps := l.Totals("a", time.Now(), Span{Month: first})
 			same := len(got) == 1 && slices.Equal(got[0].Plans, want) && gaps == nil
 			if kept := age <= 13; same != kept || (err == nil) != kept {
-				t.Errorf("after %d months: %+v, %q, %v", age, got, gaps, err)
+				t.Errorf("after %d months: %+v, %v, %v", age, got, gaps, err)
 			}
 		}
 	})
@@ -90,6 +90,7 @@ func TestReportGaps(t *testing.T) {
 		rows                   int
 	}{
 		{"month", "2000-01-31 14:59:59", "current", "", 2},
+		{"month", "2000-01-31 15:00:00", "current", "mixes 2000-01 and 2000-02", 2},
 		{"month", "2000-01-31 15:00:00", "previous", "mixes 1999-12 and 2000-01", 1},
 		{"month", "2000-01-31 15:00:00", "2000-01", "after 2000-02-01T00:00:00Z", 2},
 		{"month", "2000-02-01 00:00:00", "2000-01", "", 2},
@@ -119,12 +120,14 @@ func TestReportGaps(t *testing.T) {
 				t.Errorf("%+v: Totals has %d rows, want %d", c, len(rows), c.rows)
 			}
 
-			gap := strings.Join(gaps, "; ")
-			if !strings.Contains(gap, c.gap) {
-				t.Errorf("%+v: Totals has the gaps %q, want one with %q", c, gaps, c.gap)
+			if c.gap == "" && len(gaps) > 0 {
+				t.Errorf("%+v: Totals has the gaps %v, want none", c, gaps)
 			}
-			if c.gap == "" && gap != "" {
-				t.Errorf("%+v: Totals has the gaps %q, want none", c, gaps)
+
+			wantsLoss := c.period == "previous" // the other reports have all that was used in their periods
+			isWanted := func(gap Gap) bool { return strings.Contains(gap.Reason, c.gap) && gap.IsLoss == wantsLoss }
+			if c.gap != "" && !slices.ContainsFunc(gaps, isWanted) {
+				t.Errorf("%+v: Totals has the gaps %v, want one with %q and IsLoss %t", c, gaps, c.gap, wantsLoss)
 			}
 		})
 	}

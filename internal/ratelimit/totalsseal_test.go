@@ -296,11 +296,11 @@ func TestSealingByWrongClockIsReported(t *testing.T) {
 		}
 
 		for name, l := range map[string]*Limiter{"the sealing node": ahead, "another node": other} {
-			if _, gaps := l.Totals("a", trueTime, month); len(gaps) != len(before)+1 {
-				t.Errorf("%s reports the gaps %q, and before %q", name, gaps, before)
+			if _, gaps := l.Totals("a", trueTime, month); len(gaps) != len(before)+1 || !gaps[len(before)].IsLoss {
+				t.Errorf("%s reports the gaps %v, and before %v", name, gaps, before)
 			}
 			if _, gaps := l.Totals("a", time.Now(), month); len(gaps) > 0 {
-				t.Errorf("with the right clock, %s reports the gaps %q", name, gaps)
+				t.Errorf("with the right clock, %s reports the gaps %v", name, gaps)
 			}
 		}
 	})

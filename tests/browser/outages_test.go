@@ -187,33 +187,67 @@ func TestOutagesNameTheirCause(t *testing.T) {
 	}
 }
 
+// startMember starts a node of a cluster, with the console on HTTP_PORT. join is its subdirective join, or "".
+func startMember(t *testing.T, name, region, join string) *harness.Caddy {
+	t.Helper()
+	c := harness.New(t, harness.Replace(harness.DefaultCaddyfile, "dgate {", `dgate {
+		env REGION
+		cluster {
+			node_name `+name+`
+			secret "two nodes of one cluster"
+			listen {$RAFT_ADDR}
+			`+join+`
+		}`)+"http://:{$HTTP_PORT} {\ndgate_admin\n}")
+
+	c.Setenv("REGION", region)
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestConsoleMarksPartialUsage(t *testing.T) {
+	mark.Long(t)
+	t.Parallel()
+	b := newBrowser(t)
+	one := startMember(t, "gw1", "", "")
+	put(t, one, "consumer/default/ada", `{}`)
+	put(t, one, "route/default/api", `{"paths": ["/api"], "use": [{"key-auth": {}},
+		{"rate-limit": {"name": "api", "limit": 5, "window": "month"}}, {"caddy": "respond ok"}]}`)
+
+	two := startMember(t, "gw2", "", "join "+one.Raft)
+	if err := harness.Await(func() error {
+		got, err := harness.Get(two.Site + "/api")
+		if err == nil && got.Status != http.StatusUnauthorized {
+			err = fmt.Errorf("gw2 lacks the route: %s", got)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if err := two.Kill(); err != nil {
+		t.Fatal(err)
+	}
+
+	p := openConsole(t, b, "http://127.0.0.1:"+one.Env()["HTTP_PORT"])
+	p.show("#/consumer/default/ada")
+	p.see("[aria-label=Usage]", "0 of 5 requests per month")
+	p.see("[aria-label=Usage] .warn", "Incomplete: no data from gw2.")
+	p.show("#/consumer")
+	p.see(".warn", "No data from gw2.")
+}
+
 func TestFailuresOfOneNode(t *testing.T) {
 	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
-	start := func(name, region, join string) *harness.Caddy {
-		c := harness.New(t, harness.Replace(harness.DefaultCaddyfile, "dgate {", `dgate {
-			env REGION
-			cluster {
-				node_name `+name+`
-				secret "two nodes of one cluster"
-				listen {$RAFT_ADDR}
-				`+join+`
-			}`)+"http://:{$HTTP_PORT} {\ndgate_admin\n}")
 
-		c.Setenv("REGION", region)
-		if err := c.Start(); err != nil {
-			t.Fatal(err)
-		}
-		return c
-	}
-
-	one := start("gw1", "eu", "")
+	one := startMember(t, "gw1", "eu", "")
 	put(t, one, "module/default/region", moduleOf(
 		`export const requestHandler = () => new Response(process.env.REGION[0].toUpperCase());`,
 	))
 	put(t, one, "route/default/region", `{"paths": ["/region"], "modules": ["region"]}`)
-	two := start("gw2", "", "join "+one.Raft)
+	two := startMember(t, "gw2", "", "join "+one.Raft)
 	if err := harness.Await(func() error {
 		got, err := harness.Get(two.Site + "/region")
 		if err == nil && got.Status != http.StatusInternalServerError {

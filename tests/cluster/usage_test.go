@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/tidwall/gjson"
@@ -292,7 +293,7 @@ func TestUsageEqualsAccessLog(t *testing.T) {
 	}
 
 	warns := func(format string) bool {
-		out, err := b.nodes[0].Command(t.Context(), "dgate-cli", "usage", "-o", format).CombinedOutput()
+		out, err := b.nodes[0].Command(t.Context(), "dgate-cli", "usage", "--partial", "-o", format).CombinedOutput()
 		b.must(err)
 		return strings.Contains(string(out), "warning: no data from ")
 	}
@@ -306,6 +307,44 @@ func TestUsageEqualsAccessLog(t *testing.T) {
 			t.Errorf("as %s, the report of a node that is alone has no warning", format)
 		}
 	}
+}
+
+// TestReportWithoutNodeFails: each report of usage fails while a node is missing, unless a partial one is asked for.
+func TestReportWithoutNodeFails(t *testing.T) {
+	t.Parallel()
+	b := startBilling(t, "", seedtest.Rand(6, 10))
+	asked, lost := b.nodes[0], b.nodes[2]
+	thisMonth := time.Now().UTC().Format("2006-01")
+	reports := [][]string{
+		{"usage"},
+		{"usage", "--period", thisMonth, "-o", "csv"},
+		{"usage", "--shared"},
+		{"consumer", "usage", "ada"},
+	}
+	for _, args := range reports {
+		b.must(asked.cli(args...))
+	}
+
+	b.must(lost.kill())
+	for _, args := range reports {
+		out, err := asked.Command(t.Context(), "dgate-cli", args...).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "--partial") || strings.Contains(string(out), "month") {
+			t.Errorf("%s: got %v and\n%s\nwant an error that names --partial, and no rows", args, err, out)
+		}
+
+		out, err = asked.Command(t.Context(), "dgate-cli", append(args, "--partial")...).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), "warning: no data from ") {
+			t.Errorf("%s --partial: got %v and\n%s\nwant a warning", args, err, out)
+		}
+	}
+
+	for _, path := range []string{"/api/v1/usage", usagePath} {
+		got, err := harness.Get(asked.Admin + "/dgate" + path)
+		if err != nil || got.Status != http.StatusServiceUnavailable {
+			t.Errorf("%s: got %s (%v), want 503", path, got, err)
+		}
+	}
+	b.must(asked.cli("consumer", "usage", "ada", "--reset"))
 }
 
 // TestUpgradeKeepsUsage: what nodes of the previous release count before and during an upgrade, with a rollback and

@@ -91,7 +91,7 @@ func TestUsageOfPassingEdges(t *testing.T) {
 		{"key-auth": {}}, {"rate-limit": {"limit": 1000000, "window": "month"}},
 		{"rate-limit": {"limit": 1000000000, "window": "month", "count": "tokens"}}, {"llm": {}}]}`)
 
-	complete := func() error { return b.nodes[0].cli("usage", "--strict") }
+	complete := func() error { return b.nodes[0].cli("usage") }
 	for round := range count {
 		answered := make(chan int, together)
 		b.must(each(b.startEdges(together, true), func(n *node) error {
@@ -125,6 +125,6 @@ func TestUsageOfPassingEdges(t *testing.T) {
 
 	b.must(edges[1].kill())
 	if err := complete(); err == nil || !strings.Contains(err.Error(), "the report is incomplete") {
-		t.Errorf("usage --strict after a crash: %v", err)
+		t.Errorf("usage after a crash: %v", err)
 	}
 }

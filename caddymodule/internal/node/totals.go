@@ -39,14 +39,25 @@ func (n *Node) GatherTotals(ctx context.Context, namespace string, span counts.S
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 
-	peerIDs := n.Store.Others()
+	n.importLegacyCounts()
 	request := totalsRequest{Namespace: namespace, To: n.Store.ID(), Span: span}
+	return n.missingAfter(func(id string) error { return n.Store.Ask(ctx, id, totalsSubject, request, nil) })
+}
+
+// MissingCounts returns the names of the nodes whose latest counts this node's counters may lack. Nodes send those
+// by themselves, so it is enough that they can be reached.
+func (n *Node) MissingCounts(ctx context.Context) []string {
+	return n.missingAfter(func(id string) error { return n.Limiter.Ping(ctx, n.limitCluster(), id) })
+}
+
+// missingAfter contacts all other nodes at once, and returns the sorted names of those whose counts may be missing.
+func (n *Node) missingAfter(contact func(id string) error) (missing []string) {
+	peerIDs := n.Store.Others()
 	errs := make([]error, len(peerIDs))
 	var wg sync.WaitGroup
 	for i, id := range peerIDs {
-		wg.Go(func() { errs[i] = n.Store.Ask(ctx, id, totalsSubject, request, nil) })
+		wg.Go(func() { errs[i] = contact(id) })
 	}
-	n.importLegacyCounts() // runs while the other nodes respond
 	wg.Wait()
 
 	for i, id := range peerIDs {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -74,6 +75,27 @@ func (c *Client) Get(ctx context.Context, key resource.Key, subresource ...strin
 		return nil, err
 	}
 	return c.FetchData(ctx, Get(nil, append(path, subresource...)...))
+}
+
+// Usage returns the quotas of a consumer. With partial, it does not fail if they lack the counts of nodes, but names
+// those.
+func (c *Client) Usage(
+	ctx context.Context, consumer resource.Key, partial bool,
+) (_ json.RawMessage, missingNodes []string, _ error) {
+	path, err := itemPath(consumer)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	query := url.Values{}
+	if partial {
+		query.Set("partial", "true")
+	}
+	body, response, err := c.fetchEnvelope(ctx, Get(query, append(path, "usage")...))
+	if err != nil {
+		return nil, nil, err
+	}
+	return body.Data, response.Header.Values(adminapi.MissingHeader), nil
 }
 
 // ResetUsage clears the quotas of a consumer, and returns them.

@@ -26,7 +26,7 @@ import (
 // so it is streamed.
 func (s *commands) usageReportCommand() *cobra.Command {
 	var period string
-	var byPlan, shared, strict bool
+	var byPlan, shared, partial, strict bool
 	cmd := &cobra.Command{
 		Use:     "usage",
 		Short:   "List the quotas and LLM tokens of all consumers, for billing",
@@ -51,6 +51,9 @@ The output formats are table, json and csv.`,
 			if shared {
 				query.Set("shared", "true")
 			}
+			if partial {
+				query.Set("partial", "true")
+			}
 			return s.showUsageReport(cmd, query, strict)
 		},
 	}
@@ -58,7 +61,8 @@ The output formats are table, json and csv.`,
 	cmd.Flags().StringVar(&period, "period", "current", "the `period`: current, previous, or a month such as 2026-12")
 	cmd.Flags().BoolVar(&byPlan, "by-plan", false, "list a row for each plan under which a quota or model was used")
 	cmd.Flags().BoolVar(&shared, "shared", false, "list the budgets that all clients share (by: all) instead")
-	cmd.Flags().BoolVar(&strict, "strict", false, "fail if the report is incomplete or mixes two months")
+	cmd.Flags().BoolVar(&partial, "partial", false, "print the report even if it lacks counts, as when a node is down")
+	cmd.Flags().BoolVar(&strict, "strict", false, "fail on any warning, such as that the month has not ended")
 	return cmd
 }
 

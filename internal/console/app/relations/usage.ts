@@ -1,4 +1,4 @@
-import { api, data } from "../shared/api.ts";
+import { api, request } from "../shared/api.ts";
 import { badge, type Card, card, note } from "../shared/card.ts";
 import { h } from "../shared/dom.ts";
 import { amount, count, date, spent, tokens } from "../shared/format.ts";
@@ -32,8 +32,16 @@ const maxShown = 100;
 
 export type Usage = (Quota | ModelUsage)[] | null;
 
-export function usageOf(namespace: string, consumer: string, signal?: AbortSignal): Promise<Usage> {
-  return data<Usage>(api("consumer", namespace, consumer, "usage"), { signal });
+/** A consumer's usage, and the nodes whose counts it lacks. */
+interface UsageReport {
+  rows: Usage;
+  missing: string[];
+}
+
+export async function usageOf(namespace: string, consumer: string, signal?: AbortSignal): Promise<UsageReport> {
+  const response = await request(`${api("consumer", namespace, consumer, "usage")}?partial=true`, { signal });
+  const body = (await response.json()) as { data: Usage };
+  return { rows: body.data, missing: response.headers.get("X-DGate-Missing")?.split(", ") ?? [] };
 }
 
 /** A consumer's fullest quota on one line, or else its tokens. */
@@ -53,10 +61,11 @@ export function usageCard(namespace: string, consumer: string): Card {
     title: "Usage",
     live: true,
     load: () => usageOf(namespace, consumer),
-    render: (rows) => {
+    render: ({ rows, missing }) => {
       const quotas = rows?.filter((r): r is Quota => !("model" in r)) ?? [];
       const models = rows?.filter((r): r is ModelUsage => "model" in r) ?? [];
       return [
+        missing.length > 0 && h("p", { class: "warn" }, `Incomplete: no data from ${missing.join(", ")}.`),
         quotas.length > 0
           ? items("Quotas", quotas.toSorted((a, b) => usedShare(b) - usedShare(a)).slice(0, maxShown).map(quotaRow))
           : note("No quota applies to this consumer."),

@@ -229,12 +229,13 @@ function usageFeed(): Feed {
       const results = await Promise.allSettled(
         visible.map(async (resource) => {
           const loaded = await usageOf(String(resource.namespace), String(resource.name), signal);
-          known.set(resource, loaded);
+          known.set(resource, loaded.rows);
+          return loaded.missing;
         }),
       );
 
       for (const result of results) if (result.status === "rejected") throw result.reason;
-      return [];
+      return [...new Set(results.flatMap((result) => (result.status === "fulfilled" ? result.value : [])))];
     },
   };
 }

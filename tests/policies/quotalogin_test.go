@@ -1,0 +1,172 @@
+package policies
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+const (
+	goldKey = "X-API-Key=gil-0123456789-0123456789"
+	badKey  = "X-API-Key=wrong-0123456789-0123456789"
+
+	// planQuota gives ada two requests, and gil a hundred.
+	planQuota = "rate-limit: {name: NAME, limit: 2, window: month, plans: {gold: 100}}"
+)
+
+// startWithPlans returns a gateway with the consumers ada and gil, and a function that applies a file in which NAME
+// stands for a new name. The file must get no warning about the order of its steps.
+func startWithPlans(t *testing.T) (g *fixture.Gateway, apply func(name, file string)) {
+	g = fixture.StartWithKey(t, fixture.Caddyfile)
+	g.Put("consumer", "gil", fields{"plan": "gold"})
+	g.Put("key", "gil", fields{"consumer": "gil", "value": strings.TrimPrefix(goldKey, "X-API-Key=")})
+	g.Service("locked", fixture.Use(fixture.With("key-auth", fields{})), harness.NewUpstream(t, "up", harness.HTTP).URL)
+
+	return g, func(name, file string) {
+		g.T.Helper()
+		fixture.WriteFile(t, g.Caddy, "f.yaml", strings.ReplaceAll(file, "NAME", name))
+		if out := g.CLI("apply", "-f", "f.yaml"); !strings.Contains(out, "applied") || strings.Contains(out, "-before-auth") {
+			g.T.Fatalf("%s: apply prints\n%s", name, out)
+		}
+	}
+}
+
+// quotaFile returns a file with the steps of the namespace, and the other fields of the route /r.
+func quotaFile(namespaceSteps, route string) string {
+	return "namespaces: [{name: default, use: [" + namespaceSteps + "]}]\nroutes: [{name: r, paths: [/r], " + route + "}]"
+}
+
+// wantBilled waits until the usage report has some rows for a quota, such as "ada=1 bob=0". A request is billed just
+// after its response.
+func wantBilled(g *fixture.Gateway, quota, want string) {
+	g.T.Helper()
+	g.Eventually(func() error {
+		var rows []string
+		for _, row := range gjson.Get(g.CLI("usage", "-o", "json"), `#(quota=="`+quota+`")#`).Array() {
+			rows = append(rows, row.Get("consumer").Str+"="+row.Get("used").Raw)
+		}
+		if got := strings.Join(rows, " "); got != want {
+			return fmt.Errorf("quota %s has billed %q, want %q", quota, got, want)
+		}
+		return nil
+	})
+}
+
+func TestQuotaCountsUserWhereverListed(t *testing.T) {
+	t.Parallel()
+	g, apply := startWithPlans(t)
+	g.Module("chooser", `import { service } from "dgate"; export const fetchUpstream = () => service("up")`)
+	g.Module("page", `export const requestHandler = () => new Response("page")`)
+
+	const login = "service: up, use: [key-auth: {}]"
+	for name, file := range map[string]string{
+		"namespace":      quotaFile(planQuota, login),
+		"same-list":      quotaFile(planQuota+", key-auth: {}", "service: up"),
+		"route":          quotaFile("", "service: locked, use: ["+planQuota+"]"),
+		"service-login":  quotaFile(planQuota, "service: locked"),
+		"listed-twice":   quotaFile(planQuota, "service: locked, use: ["+planQuota+"]"),
+		"two-quotas":     quotaFile("rate-limit: {name: d, limit: 50, window: day}, "+planQuota, login),
+		"other-login":    quotaFile(`{key-auth: {}, when: "path('/v1')"}, `+planQuota, login),
+		"module-serves":  quotaFile(planQuota, "service: locked, use: [key-auth: {}, module: page]"),
+		"other-service":  quotaFile(planQuota, "service: locked, use: [{module: chooser, public: true}, key-auth: {}]"),
+		"before-rewrite": quotaFile("{"+planQuota+`, when: "path('/r')"}, caddy: rewrite * /new`, login),
+	} {
+		apply(name, file)
+		g.Expect(`
+			200 GET /r ` + goldKey + `
+			200 GET /r ` + goldKey + `
+			200 GET /r key
+			200 GET /r key
+			429 GET /r key
+			429 GET /r key
+			200 GET /r ` + goldKey)
+		wantBilled(g, name, "ada=2 gil=3")
+	}
+
+	apply("unused", quotaFile(planQuota, login))
+	wantBilled(g, "unused", "ada=0 gil=0")
+
+	// The guard of /r also judges the requests that an open route would pass to the same path.
+	apply("bypass", quotaFile("", "service: up, use: ["+planQuota+", key-auth: {}]"))
+	g.On("/open/*", fields{"stripPath": true})
+	g.Expect("200 GET /open/r key\n200 GET /R key\n429 GET /r key")
+}
+
+func TestQuotaLimitsFailedLogins(t *testing.T) {
+	t.Parallel()
+	g, apply := startWithPlans(t)
+	apply("q", quotaFile(planQuota, "service: up, use: [cors: {origins: ['https://a.test']}, key-auth: {}]"))
+	g.On("/open", nil)
+
+	// None of these is a failed login, and they all come from one address.
+	var clients sync.WaitGroup
+	for range 10 {
+		clients.Go(func() { g.Expect("200 GET /r " + goldKey) })
+	}
+	clients.Wait()
+	g.Expect("200 GET /open\n200 GET /open\n429 GET /open")
+	for range 3 {
+		g.Expect(`
+			204 OPTIONS /r Origin=https://a.test Access-Control-Request-Method=PUT
+			401 GET /r?status=401 ` + goldKey)
+	}
+
+	g.Expect(`
+		401 GET /r ` + badKey + `
+		200 GET /r key
+		401 GET /r
+		429 GET /r ` + badKey + `
+		429 GET /r key`)
+	wantBilled(g, "q", "ada=1 gil=13")
+}
+
+// A limit that does not depend on the user stays before the login.
+func TestPlainLimitBeforeLoginCountsAddresses(t *testing.T) {
+	t.Parallel()
+	g, apply := startWithPlans(t)
+	for name, limit := range map[string]string{
+		"sliding": "rate-limit: {name: NAME, limit: 2, window: 1h}",
+		"address": "rate-limit: {name: NAME, limit: 2, window: month, by: '{client_ip}'}",
+	} {
+		apply(name, quotaFile(limit, "service: locked"))
+		g.Expect("200 GET /r key\n401 GET /r\n429 GET /r " + goldKey)
+	}
+}
+
+func TestRefusalListsSpentLimits(t *testing.T) {
+	t.Parallel()
+	g, apply := startWithPlans(t)
+
+	const (
+		short  = "rate-limit: {name: NAME-short, limit: 2, window: 1h}"
+		roomy  = "rate-limit: {name: NAME-roomy, limit: 9, window: day}"
+		longer = "rate-limit: {name: NAME-longer, limit: 2, window: 31d}"
+	)
+	for name, tt := range map[string]struct{ file, want string }{
+		"later":  {quotaFile("key-auth: {}, "+short+", "+roomy+", "+planQuota, "service: up"), `"2/3600s" "2/month"`},
+		"waited": {quotaFile(planQuota, "service: up, use: [key-auth: {}, "+longer+"]"), `"2/month" "2/2678400s"`},
+	} {
+		apply(name, tt.file)
+		g.Expect("200 GET /r key\n200 GET /r key")
+		got := g.Send("GET /r key")
+
+		for _, field := range []string{"RateLimit", "RateLimit-Policy"} {
+			var names []string
+			for _, item := range got.Header.Values(field) {
+				name, _, _ := strings.Cut(item, ";")
+				names = append(names, name)
+			}
+			if got.Status != http.StatusTooManyRequests || strings.Join(names, " ") != tt.want {
+				t.Errorf("%s: got %d with %s: %s, want 429 with %s", name, got.Status, field, names, tt.want)
+			}
+		}
+		g.WantText(name, strings.Join(got.Header.Values("RateLimit"), ","), ";r=0;t="+got.Header.Get("Retry-After"))
+	}
+}
