@@ -182,7 +182,11 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		},
 		"GET /api/v1/audit": {"audit", "List routes and their guards", "namespace", nil, d.okResponses(audit.Report{})},
 		"GET /api/v1/usage": {
-			"listUsage", "List the usage of all consumers", "namespace period by shared partial format", nil, periodUsage,
+			"listUsage",
+			"List the usage of all consumers",
+			"namespace period by shared partial format",
+			nil,
+			periodUsage,
 		},
 		"GET /api/v1/policy": {
 			"listPolicies",

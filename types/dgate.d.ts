@@ -522,7 +522,7 @@ declare namespace DGate {
 			name?: string;
 			/** What to count: `requests`, the `tokens` that the policy llm reports, or their `cost` at the prices in its `models`. Default: requests. */
 			count?: string;
-			/** Do not count a request against a calendar quota if the gateway itself responds with 502, 503 or 504, for example because the upstream is down. An upstream's own error responses still count. Default: they all count. */
+			/** Which of the gateway's own 502, 503 and 504 a calendar quota leaves out: none if false, and also timeouts if true. Default: those of requests that reached no upstream. */
 			skip_gateway_errors?: boolean;
 		};
 		/** Responds with a redirect to the request's URL, with some parts replaced. The query is kept. Values are literal: placeholders are not expanded. */

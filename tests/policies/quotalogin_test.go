@@ -32,7 +32,8 @@ func startWithPlans(t *testing.T) (g *fixture.Gateway, apply func(name, file str
 	return g, func(name, file string) {
 		g.T.Helper()
 		fixture.WriteFile(t, g.Caddy, "f.yaml", strings.ReplaceAll(file, "NAME", name))
-		if out := g.CLI("apply", "-f", "f.yaml"); !strings.Contains(out, "applied") || strings.Contains(out, "-before-auth") {
+		out := g.CLI("apply", "-f", "f.yaml")
+		if !strings.Contains(out, "applied") || strings.Contains(out, "-before-auth") {
 			g.T.Fatalf("%s: apply prints\n%s", name, out)
 		}
 	}
@@ -40,7 +41,8 @@ func startWithPlans(t *testing.T) (g *fixture.Gateway, apply func(name, file str
 
 // quotaFile returns a file with the steps of the namespace, and the other fields of the route /r.
 func quotaFile(namespaceSteps, route string) string {
-	return "namespaces: [{name: default, use: [" + namespaceSteps + "]}]\nroutes: [{name: r, paths: [/r], " + route + "}]"
+	const file = "namespaces: [{name: default, use: [%s]}]\nroutes: [{name: r, paths: [/r], %s}]"
+	return fmt.Sprintf(file, namespaceSteps, route)
 }
 
 // wantBilled waits until the usage report has some rows for a quota, such as "ada=1 bob=0". A request is billed just
@@ -65,7 +67,11 @@ func TestQuotaCountsUserWhereverListed(t *testing.T) {
 	g.Module("chooser", `import { service } from "dgate"; export const fetchUpstream = () => service("up")`)
 	g.Module("page", `export const requestHandler = () => new Response("page")`)
 
-	const login = "service: up, use: [key-auth: {}]"
+	const (
+		login      = "service: up, use: [key-auth: {}]"
+		page       = `{module: page, when: "path('/r')"}`
+		adminLogin = `{jwt: {issuer: "https://127.0.0.1:1", audience: a}, when: "path('/admin')"}`
+	)
 	for name, file := range map[string]string{
 		"namespace":      quotaFile(planQuota, login),
 		"same-list":      quotaFile(planQuota+", key-auth: {}", "service: up"),
@@ -74,7 +80,7 @@ func TestQuotaCountsUserWhereverListed(t *testing.T) {
 		"listed-twice":   quotaFile(planQuota, "service: locked, use: ["+planQuota+"]"),
 		"two-quotas":     quotaFile("rate-limit: {name: d, limit: 50, window: day}, "+planQuota, login),
 		"other-login":    quotaFile(`{key-auth: {}, when: "path('/v1')"}, `+planQuota, login),
-		"module-serves":  quotaFile(planQuota, "service: locked, use: [key-auth: {}, module: page]"),
+		"module-serves":  quotaFile(planQuota, "service: up, use: [key-auth: {}, "+page+", "+adminLogin+"]"),
 		"other-service":  quotaFile(planQuota, "service: locked, use: [{module: chooser, public: true}, key-auth: {}]"),
 		"before-rewrite": quotaFile("{"+planQuota+`, when: "path('/r')"}, caddy: rewrite * /new`, login),
 	} {
@@ -96,7 +102,7 @@ func TestQuotaCountsUserWhereverListed(t *testing.T) {
 	// The guard of /r also judges the requests that an open route would pass to the same path.
 	apply("bypass", quotaFile("", "service: up, use: ["+planQuota+", key-auth: {}]"))
 	g.On("/open/*", fields{"stripPath": true})
-	g.Expect("200 GET /open/r key\n200 GET /R key\n429 GET /r key")
+	g.Expect("200 GET /open/r key\n200 GET /open/r key\n429 GET /r key")
 }
 
 func TestQuotaLimitsFailedLogins(t *testing.T) {

@@ -112,8 +112,8 @@ func useExample(c *harness.Caddy, place string) {
 }
 
 // misplacedGuard matches the log entries about guards that requests reach late or never.
-var misplacedGuard = regexp.MustCompile(`.*(avoidable-guard|` +
-	`withheld-response|host-taken|unreachable-directive|rule-after-dgate|hidden-proxy|unguarded-proxy|shared-by-sites).*`)
+var misplacedGuard = regexp.MustCompile(`.*(avoidable-guard|withheld-response|host-taken|` +
+	`unreachable-directive|rule-after-dgate|hidden-proxy|unguarded-proxy|shared-by-sites).*`)
 
 // runBeside runs a further Caddy until the end of the test.
 func runBeside(t *testing.T, c *harness.Caddy, command string) {

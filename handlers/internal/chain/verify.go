@@ -138,7 +138,9 @@ func (c *compiled) wrapInMissingSteps(
 	isMissing := func(st *step) bool { return matched == nil || !matched.HasStepOf(chain.Match.Route.Route, st.index) }
 
 	// A limit that waits for the login runs after all steps.
-	limitFollows := slices.ContainsFunc(c.steps, func(st step) bool { return st.limitBeforeLogin != nil && isMissing(&st) })
+	limitFollows := slices.ContainsFunc(c.steps, func(st step) bool {
+		return st.limitBeforeLogin != nil && isMissing(&st)
+	})
 	for _, step := range slices.Backward(c.steps) {
 		if !step.traits.CanRunOnCopy || step.isRecheck {
 			continue

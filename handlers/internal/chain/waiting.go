@@ -18,7 +18,9 @@ import (
 // loginLimiter is a limit that protects the login for which it waits.
 type loginLimiter interface {
 	// LimitFailedLogins runs next, which has the login, and counts the request if it does not pass that.
-	LimitFailedLogins(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, waiting *request.WaitingLimit) error
+	LimitFailedLogins(
+		w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, waiting *request.WaitingLimit,
+	) error
 }
 
 // findWaitingLimits sets c.loginsEnd, and marks the logins and the limits that may wait for them.

@@ -76,8 +76,8 @@ type RateLimit struct {
 	// `models`. Default: requests.
 	Count string `json:"count,omitempty"`
 
-	// Which of the gateway's own 502, 503 and 504 a calendar quota leaves out: none if false, and also timeouts if true.
-	// Default: those of requests that reached no upstream.
+	// Which of the gateway's own 502, 503 and 504 a calendar quota leaves out: none if false, and also timeouts if
+	// true. Default: those of requests that reached no upstream.
 	SkipGatewayErrors *bool `json:"skip_gateway_errors,omitempty"`
 
 	// UnmarshalJSON sets these.
