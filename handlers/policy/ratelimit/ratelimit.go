@@ -5,6 +5,7 @@
 //   - ratelimit.go: the options and their validation. encoding.go: their JSON and Caddyfile forms. lint.go: warnings
 //   - key.go: which requests share a counter, also during an upgrade
 //   - serve.go: limits on requests, the 429 response and the RateLimit headers
+//   - login.go: which limits wait for a login, and how they limit failed ones meanwhile
 //   - budget.go: limits on tokens and cost. shared.go: the events and the report of budgets that all clients share
 //   - totals.go: what is billed. report.go: the usage report of a namespace
 //   - table.go: which quotas are listed for one consumer, and their state
@@ -75,9 +76,9 @@ type RateLimit struct {
 	// `models`. Default: requests.
 	Count string `json:"count,omitempty"`
 
-	// Do not count a request against a calendar quota if the gateway itself responds with 502, 503 or 504, for example
-	// because the upstream is down. An upstream's own error responses still count. Default: they all count.
-	SkipGatewayErrors bool `json:"skip_gateway_errors,omitempty"`
+	// Which of the gateway's own 502, 503 and 504 a calendar quota leaves out: none if false, and also timeouts if
+	// true. Default: those of requests that reached no upstream.
+	SkipGatewayErrors *bool `json:"skip_gateway_errors,omitempty"`
 
 	// UnmarshalJSON sets these.
 	warnings  lint.Findings
@@ -152,7 +153,8 @@ func (l *RateLimit) validateAndDerive() (err error) {
 	if err := cmp.Or(l.checkCount(), l.prepareWindow()); err != nil {
 		return err
 	}
-	if l.SkipGatewayErrors && (l.Period == "" || l.isBudget()) {
+	skipsAll := l.SkipGatewayErrors != nil && *l.SkipGatewayErrors
+	if skipsAll && (l.Period == "" || l.isBudget()) {
 		return policy.OptionError(
 			"skip_gateway_errors", "is only for a quota of requests with the window day, week or month: remove it",
 		)
@@ -304,14 +306,13 @@ func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error)
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (l *RateLimit) AdjustTraits(t *policy.Traits) {
-	t.NeedsIdentity = len(l.Plans) > 0 || strings.Contains(l.By, "{http.auth.user.")
+	t.NeedsIdentity = readsUser(l.By, l.Plans)
 	t.NeedsUsage = l.isBudget()
 }
 
 var (
 	_ policy.TraitsAdjuster           = (*RateLimit)(nil)
 	_ policy.Linter                   = (*RateLimit)(nil)
-	_ policy.Throttler                = (*RateLimit)(nil)
 	_ lint.Linter[policy.LintContext] = (*RateLimit)(nil)
 	_ policyinfo.Limiter              = (*RateLimit)(nil)
 )

@@ -2,6 +2,7 @@ package ratelimit
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -54,9 +55,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	err := next.ServeHTTP(w, r)
 	state.CountedLimits = earlierCounted
 
-	// A request does not count if a later step has throttled it. With SkipGatewayErrors, neither does one that has
-	// failed in the gateway.
-	refunded = state.Throttled(w, err) || (l.SkipGatewayErrors && state.FailedByGateway(w, err))
+	refunded = state.Throttled(w, err) || l.skipsFailure(state, w, err)
 	if refunded {
 		rehearsal.Refund(ctx, l.env.Limiter, decision.Receipt)
 		// Correct the header, which still shows the request as counted.
@@ -66,6 +65,19 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		}
 	}
 	return err
+}
+
+// skipsFailure reports whether a request has failed in a way that the limit does not count. err is its result.
+func (l *RateLimit) skipsFailure(state *request.State, w http.ResponseWriter, err error) bool {
+	switch {
+	case l.calendar == nil: // a sliding window slows down the retries during an outage
+		return false
+	case l.SkipGatewayErrors == nil:
+		return state.LostToOutage(w, err)
+	case *l.SkipGatewayErrors:
+		return state.LostToOutage(w, err) || state.FailedByGateway(w, err)
+	}
+	return false
 }
 
 // decide counts a request, unless an earlier step has counted it on the same counter. It returns whether the request
@@ -125,9 +137,9 @@ func (l *RateLimit) decideAlreadyCounted(
 	return decision
 }
 
-// RetryAfter implements [policy.Throttler]. It returns how long the client must wait for this limit, or 0. It counts
-// nothing.
-func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
+// DescribeRefusal returns how long the client must wait for this limit, or 0. If it must wait, it adds the limit to the
+// RateLimit headers of an earlier limit's rejection. It counts nothing.
+func (l *RateLimit) DescribeRefusal(header http.Header, r *http.Request) time.Duration {
 	where, requester, rule := l.placeClientAndRule(r)
 	state := request.StateOf(r)
 	if l.isBudget() {
@@ -145,7 +157,13 @@ func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 
 	wait := l.burstWait(r, &claim, where, requester)
 	if d := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim); !d.Pass {
-		return max(wait, d.More)
+		wait = max(wait, d.More)
+	}
+
+	// An earlier step with the same counter and limit has the same item.
+	refusal := ratelimit.Decision{More: wait}
+	if wait > 0 && !slices.Contains(header["Ratelimit"], rule.remainingItem(refusal)) {
+		l.addHeaders(header, rule, refusal)
 	}
 	return wait
 }
