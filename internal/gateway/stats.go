@@ -25,6 +25,7 @@ type RouteStats struct {
 	Sockets telemetry.Counters[string]
 
 	splitTurns          atomic.Uint64 // see [Match.PickSplitShare]
+	sessionTurns        atomic.Uint64 // like splitTurns, for the requests of sticky sessions
 	responses, policies telemetry.Counters[Response]
 	policyCounters      telemetry.Counters[Series]
 	meter               traffic.Meter

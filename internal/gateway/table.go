@@ -86,6 +86,7 @@ type Route struct {
 	Share       *resource.Share   // nil unless it is one part of a route that splits its traffic
 
 	shares           []*Route // the parts, if this route stands for a split; else nil
+	stickyShares     []*Route // those with a weight whose service has a sticky cookie
 	revision         uint64
 	namespace        *resource.Namespace
 	routeHeaderValue []string // the value of X-DGate-Route

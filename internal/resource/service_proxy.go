@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
@@ -153,6 +155,17 @@ func (s *Service) checkProxyTransport(proxy map[string]any) (errs []error) {
 // DefaultStickyCookie returns the name of the service's cookie, for a selection policy that sets none.
 func (s *Service) DefaultStickyCookie() string {
 	return "lb_" + s.Namespace + "_" + s.Name
+}
+
+// StickyCookie returns the name of the cookie with which the service's selection policy, or a fallback of it, keeps a
+// client on one upstream. It returns "" if there is none.
+func (s *Service) StickyCookie() string {
+	for p := gjson.GetBytes(s.Proxy, "load_balancing.selection_policy"); p.Exists(); p = p.Get("fallback") {
+		if p.Get("policy").Str == "cookie" {
+			return cmp.Or(p.Get("name").Str, s.DefaultStickyCookie())
+		}
+	}
+	return ""
 }
 
 // activeCheckScheme returns proxy.health_checks.active.scheme, or "".

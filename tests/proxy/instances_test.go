@@ -288,12 +288,6 @@ func TestWarningsAboutAddresses(t *testing.T) {
 	expectWarning(g, "no-instances", true, "rollback", "service", "a", "--dry-run")
 	expectWarning(g, "no-instances", true, "revert", fmt.Sprint(g.History(1)[0]), "--dry-run")
 	expectWarning(g, "no-instances", true, "instance", "remove", "orders", "a.test:80")
-
-	const split = "routes: [{name: r, paths: [/], split: [{service: a, weight: 1}, {service: b, weight: %d}]}]"
-	apply("split-affinity", false, fmt.Sprintf(split, 1))
-	apply("split-affinity", true, fmt.Sprintf(service, "proxy: {load_balancing: {selection_policy: {policy: cookie}}}"))
-	apply("split-affinity", false, fmt.Sprintf(split, 0))
-	apply("split-affinity", true, fmt.Sprintf(split, 2))
 	apply("no-instances", true, fmt.Sprintf(service, "instances: blue"))
 }
 

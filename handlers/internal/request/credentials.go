@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -143,11 +141,7 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 
 	pairs := func(h http.Header) []string { return strings.Split(strings.Join(h["Cookie"], ";"), ";") }
 
-	stickyName := ""
-	if selection := cookieSelectionPolicy(service); selection.Exists() {
-		stickyName = cmp.Or(selection.Get("name").Str, service.DefaultStickyCookie())
-	}
-
+	stickyName := service.StickyCookie()
 	withheld := map[string]bool{"": true} // by name=value; empty pairs are dropped too
 	for _, pair := range pairs(e.ClientHeader) {
 		pair = strings.TrimSpace(pair)
@@ -161,16 +155,6 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	if len(remaining) > 0 {
 		h.Set("Cookie", strings.TrimSpace(strings.Join(remaining, ";")))
 	}
-}
-
-// cookieSelectionPolicy returns the load balancer's selection policy, or the first of its fallbacks, that uses a sticky
-// cookie. The result does not exist if there is none.
-func cookieSelectionPolicy(service *resource.Service) gjson.Result {
-	selection := gjson.GetBytes(service.Proxy, "load_balancing.selection_policy")
-	for selection.Exists() && selection.Get("policy").Str != "cookie" {
-		selection = selection.Get("fallback")
-	}
-	return selection
 }
 
 // SetRemovedCredential records a credential that a step has taken out of the request, for later steps that look in the

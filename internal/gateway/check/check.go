@@ -32,7 +32,6 @@ var checks = []func(*checker){
 	(*checker).planWarnings,
 	(*checker).missingServiceWarnings,
 	(*checker).instanceWarnings,
-	(*checker).cookieAffinityWarnings,
 	(*checker).prepareDrafts,
 	(*checker).checkDenials, // needs the programs
 	(*checker).checkResponders,

@@ -8,7 +8,7 @@
 // Domains and services:
 //   - domain.go: hosts that lead to the wrong namespace, and patterns and certificates that will not work as intended
 //   - domain_ties.go: domains that compete at equal priority. domain_certificates.go: rejecting expired certificates
-//   - service.go: services that are left without instances, and sticky sessions in a traffic split
+//   - service.go: services that are left without instances
 //   - service_identity.go: steps that read an identity header which is removed, or set one which is replaced
 //
 // Modules:

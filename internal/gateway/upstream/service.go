@@ -125,6 +125,9 @@ type Service struct {
 	// IdentityHeaders is the resource's field of that name, keyed by canonical header names. It may be nil.
 	IdentityHeaders map[string]resource.IdentityHeader
 
+	// StickyCookie is the name of the cookie that keeps a client on one upstream, or "".
+	StickyCookie string
+
 	namespace, name []string // the values of X-DGate-Namespace and X-DGate-Service
 }
 
@@ -141,6 +144,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		auth:            newServiceAuth(res),
 		settings:        parseSettings(res.Proxy),
 		IdentityHeaders: resource.IdentityHeadersOf(res),
+		StickyCookie:    res.StickyCookie(),
 		loggedOnce:      new(sync.Map),
 	}
 	if res.Discovery != "" {

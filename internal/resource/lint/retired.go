@@ -24,6 +24,7 @@ var retiredRules = []Rule{
 	"project-not-recorded",
 	"public-client-secret",
 	"revived-password",
+	"split-affinity",
 	"strict-guards-turned-off",
 	"top-level-secret",
 	"unguarded-host",

@@ -41,10 +41,6 @@ var (
 		"A restore resets a list of instances to the addresses in the backup. Those may now belong to another "+
 			"application.",
 		"Pass `--keep-instances`, or update the list right after the restore.")
-	SplitAffinity = define("split-affinity",
-		"A `split` chooses a service anew for each request, so a service's cookie does not keep a client on one "+
-			"instance.",
-		"Use a canary, which keeps each client on one version, or give each service its own route with a `when`.")
 )
 
 var (
