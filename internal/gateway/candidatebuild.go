@@ -271,6 +271,12 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 		if table.Domains, err = router.NewDomains(staged.domains); err != nil {
 			return nil, err
 		}
+		// Another namespace may have got one of the candidate's hosts since it began.
+		for tie := range router.NewTies(live.Domains, table.Domains) {
+			if !tie.Rival.IsNew {
+				return nil, fmt.Errorf("%s now has the host %s", tie.Rival.Domain.Key(), tie.Rival.Pattern())
+			}
+		}
 	}
 
 	for name := range staged.dirtyNamespaces {

@@ -48,7 +48,7 @@ type Domain struct {
 	Namespace   string   `json:"namespace" dgate:"default=default" help:"Namespace whose routes serve the hosts."`
 	Patterns    []string `json:"patterns" dgate:"required" label:"Hosts" help:"Hosts: example.com, *.example.com, api.*, *shop*, * or /regular expression/. Case-insensitive."`
 	Ports       []int    `json:"ports,omitempty" help:"Local ports of the server. If set, the domain applies only to sites with by_port on these ports."`
-	Priority    int      `json:"priority" help:"If several domains match a host, the highest priority wins; ties go to the name that sorts last."`
+	Priority    int      `json:"priority" help:"If several domains match a host, the highest priority wins. Domains of different namespaces must not tie; within one, the name that sorts last wins."`
 	Cert        string   `json:"cert" dgate:"quiet" label:"Certificate" help:"Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. It replaces automatic certificates for the domain's hosts that it covers."`
 	PrivateKey  string   `json:"key" dgate:"secret" label:"Private key" help:"Private key: PEM or base64-encoded PEM. Returned as **redacted**; sending that back keeps the stored key."`
 	DefaultCert bool     `json:"defaultCert,omitempty" label:"Default certificate" help:"Also serve cert in handshakes without a server name, or with one that gets no other certificate. Among several such domains, priority decides."`

@@ -32,6 +32,7 @@ var checks = []func(*checker){
 	(*checker).planWarnings,
 	(*checker).missingServiceWarnings,
 	(*checker).instanceWarnings,
+	(*checker).checkTies,
 	(*checker).prepareDrafts,
 	(*checker).checkDenials, // needs the programs
 	(*checker).checkResponders,

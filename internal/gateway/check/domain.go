@@ -237,8 +237,6 @@ func (c *checker) putsRouteIn(namespace string) bool {
 
 // domainWarnings reports patterns and certificates that will not work as intended.
 func (c *checker) domainWarnings() {
-	c.tieWarnings()
-
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
 		if !ok {

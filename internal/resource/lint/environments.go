@@ -9,10 +9,6 @@ var (
 	ProjectElsewhere = define("project-elsewhere",
 		"The `project` line and `-n` name different namespaces, so the values of one environment can reach another.",
 		"Remove the namespace from that line and from the resources, or write the files with `export --portable`.")
-	HostClaimedTwice = define("host-claimed-twice",
-		"Domains of two namespaces match one host with equal priority, so the domain whose name sorts last gets the "+
-			"requests.",
-		"Give each [environment](../environments.md) its own hosts, or raise the `priority` of one domain.")
 	VariableAsText = define("variable-as-text",
 		"A field such as `data` or `tags` refers to an environment variable that the file may not read, so the "+
 			"placeholder is stored as text.",

@@ -9,6 +9,7 @@ var retiredRules = []Rule{
 	"dropped-exclamation-mark",
 	"early-response",
 	"forgeable-identity",
+	"host-claimed-twice",
 	"import-conflict",
 	"import-keeps-edit",
 	"import-leftover",
