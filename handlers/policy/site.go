@@ -16,7 +16,13 @@ func (e *Env) LogWarnings(ctx caddy.Context, handler Handler) {
 	if e != nil && !e.Site {
 		return
 	}
-	_, warnings := append(options.SiteWarnings(handler), Findings(handler, LintContext{})...).SplitDefects()
+
+	// A step would be refused for these numbers. A site's JSON no longer shows whether the Caddyfile had a unit.
+	for _, f := range options.SiteWarnings(handler) {
+		ctx.Logger().Warn("this directive " + f.Message)
+	}
+
+	_, warnings := Findings(handler, LintContext{}).SplitDefects()
 	for _, f := range warnings {
 		ctx.Logger().Warn("this directive "+f.Message, zap.String("rule", string(f.Rule)))
 	}

@@ -23,7 +23,7 @@ func ClosestMatch(word string, candidates []string) string {
 	best := ""
 	limit := len(word)/3 + 2 // the distance that a better candidate must stay below
 	for _, c := range candidates {
-		if distance := editDistance(strings.ToLower(word), strings.ToLower(c)); distance < limit {
+		if distance := EditDistance(strings.ToLower(word), strings.ToLower(c)); distance < limit {
 			best = c
 			limit = distance
 		}
@@ -31,8 +31,8 @@ func ClosestMatch(word string, candidates []string) string {
 	return best
 }
 
-// editDistance is the Levenshtein distance of two short words.
-func editDistance(a, b string) int {
+// EditDistance is the Levenshtein distance of two short words.
+func EditDistance(a, b string) int {
 	// While a[i] is processed, previous[j] is the distance between a[:i] and b[:j], and current[j] is that for a[:i+1].
 	previous := make([]int, len(b)+1)
 	current := make([]int, len(b)+1)

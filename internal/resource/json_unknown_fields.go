@@ -40,7 +40,7 @@ func resemblesUse(name string) bool {
 	}
 
 	const maxTypos = 2 // as in two swapped letters
-	return len(folded) <= len("use")+maxTypos && editDistance(folded, "use") <= maxTypos
+	return len(folded) <= len("use")+maxTypos && EditDistance(folded, "use") <= maxTypos
 }
 
 // namesStep reports whether a JSON value is a step with a known policy or a module, or a list that has one.

@@ -170,7 +170,7 @@ func (r *Route) checkWhen() (errs []error) {
 // FirstPathWithoutParam returns the first of the route's patterns that lacks a parameter, or "" if all have it.
 func (r *Route) FirstPathWithoutParam(param string) string {
 	for _, path := range r.Paths {
-		if !slices.Contains(patternParams(path), param) {
+		if !slices.Contains(PatternParams(path), param) {
 			return path
 		}
 	}

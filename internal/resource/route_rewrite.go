@@ -105,8 +105,8 @@ func (r *Route) checkRewrite() (errs []error) {
 	return errs
 }
 
-// patternParams returns the names of a pattern's parameters, and "*" for its wildcard.
-func patternParams(pattern string) (names []string) {
+// PatternParams returns the names of a pattern's parameters, and "*" for its wildcard.
+func PatternParams(pattern string) (names []string) {
 	for {
 		start := strings.IndexAny(pattern, "{*")
 		if start < 0 {

@@ -186,7 +186,8 @@ func Size[T ~int64](d *caddyfile.Dispenser, to *T) func() error {
 		}
 
 		if warning := sizeWarning(text); warning != "" {
-			warnAt(d, lint.OptionUnit, text+" is read as "+warning)
+			// An error would keep Caddy from starting with a Caddyfile that has always had this.
+			logAt(d).Error(text + " is read as " + warning)
 		}
 		*to = T(bytes) //nolint:gosec // bounded by ParseSize
 		return nil
@@ -230,7 +231,10 @@ func (o *Once) Check(d *caddyfile.Dispenser) error {
 
 // warnAt logs a warning about something that the adapted JSON no longer shows.
 func warnAt(d *caddyfile.Dispenser, rule lint.Rule, warning string) {
-	caddy.Log().Named("dgate").Warn(
-		warning, zap.String("rule", string(rule)), zap.String("file", d.File()), zap.Int("line", d.Line()),
-	)
+	logAt(d).Warn(warning, zap.String("rule", string(rule)))
+}
+
+// logAt returns a logger whose entries name the place that d is at.
+func logAt(d *caddyfile.Dispenser) *zap.Logger {
+	return caddy.Log().Named("dgate").With(zap.String("file", d.File()), zap.Int("line", d.Line()))
 }

@@ -60,25 +60,33 @@ func convertScalar(data json.RawMessage, t reflect.Type) json.RawMessage {
 	return nil
 }
 
-// warnIfSuspicious warns about a value that decodes, but probably not as intended.
+// warnIfSuspicious reports a value that decodes, but not as intended.
 func (d *decoder) warnIfSuspicious(field string, data json.RawMessage, t reflect.Type) {
 	text := scalarText(data)
 	n, _ := strconv.ParseInt(text, 10, 64) // 0 unless the value is a number without a unit
-	switch duration := time.Duration(n); {
+	switch {
 	case string(data) == "null" && !d.forSite:
 		d.warn(lint.EmptyOption, field, "empty: give it a value, or remove it")
-	case d.forSite && t == durationType && (duration == time.Millisecond || duration%(50*time.Millisecond) == 0):
-		// No warning: for a site's handler, the Caddyfile adapter writes a duration such as 500ms as nanoseconds.
-	case t == durationType && duration%time.Second != 0:
+	case t == durationType && !d.isMeantAsNanoseconds(time.Duration(n)):
 		d.warn(
-			lint.OptionUnit, field, `%s, because a number without a unit is nanoseconds: add the unit, as in "%ds"`,
-			duration, n,
+			lint.Defect, field, `%s, because a number without a unit is nanoseconds: add the unit, as in "%ds"`,
+			time.Duration(n), n,
 		)
 	case t.String() == sizeTypeName && n > 0 && n < 100:
-		d.warn(lint.OptionUnit, field, "%d bytes: add a unit, as in %[1]dMiB", n)
+		d.warn(lint.Defect, field, "%d bytes: add a unit, as in %[1]dMiB, or %[1]dB if that is meant", n)
 	case t.String() == sizeTypeName && sizeWarning(text) != "":
-		d.warn(lint.OptionUnit, field, "%s", sizeWarning(text))
+		d.warn(lint.Defect, field, "%s", sizeWarning(text))
 	}
+}
+
+// isMeantAsNanoseconds reports whether a number without a unit gives a round duration, as those in Caddy's JSON do. A
+// month in seconds gives 2.592ms, and in milliseconds 2.592s.
+func (d *decoder) isMeantAsNanoseconds(span time.Duration) bool {
+	precision := time.Millisecond
+	if span > time.Second && !d.forSite { // for a site, the Caddyfile adapter writes every duration as a number
+		precision = 10 * time.Millisecond
+	}
+	return span%precision == 0
 }
 
 var (

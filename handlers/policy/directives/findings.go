@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// argumentFindings returns the warnings about directives in text that Caddy accepts, although they cannot work.
+// argumentFindings returns the findings about directives in text that Caddy accepts, although they cannot work.
 func argumentFindings(text string) (findings lint.Findings) {
 	tokens, _ := caddyfile.Tokenize([]byte(text), "use") // Provision reports the error
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {
@@ -41,7 +41,7 @@ var (
 	sizePattern    = regexp.MustCompile(`\d[\d.]* ?[A-Za-z]*`)
 )
 
-// requestBodyFindings warns if request_body has arguments, because Caddy reads only its block.
+// requestBodyFindings refuses a request_body that has arguments, because Caddy reads only its block.
 func requestBodyFindings(matcher string, args []string) (findings lint.Findings) {
 	if len(args) == 0 {
 		return nil
@@ -54,7 +54,7 @@ func requestBodyFindings(matcher string, args []string) (findings lint.Findings)
 	}
 
 	block := strings.TrimSpace("request_body "+matcher) + " {\n  " + option + "\n}"
-	findings.Add(lint.IgnoredBodyLimit, "",
+	findings.Add(lint.Defect, "",
 		"ignores request_body, whose options must be in a block with line breaks: write caddy: %q", block)
 	return findings
 }

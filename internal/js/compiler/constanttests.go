@@ -59,6 +59,7 @@ var standardMembers = map[valueKind]map[unistring.String]valueKind{
 type constantTestFinder struct {
 	members   map[valueKind]map[unistring.String]valueKind
 	variables map[unistring.String]valueKind
+	redundant map[ast.Node]bool // see [constantTestFinder.markRedundantTests]
 	report    func(rule lint.Rule, at ast.Node, warning string)
 }
 
@@ -92,7 +93,16 @@ func findConstantTests(node any, hasStandardObjects bool, report func(lint.Rule,
 		return
 	}
 
-	finder := constantTestFinder{members: memberKinds, variables: map[unistring.String]valueKind{}, report: report}
+	finder := constantTestFinder{
+		members:   memberKinds,
+		variables: map[unistring.String]valueKind{},
+		redundant: map[ast.Node]bool{},
+	}
+	finder.report = func(rule lint.Rule, at ast.Node, problem string) {
+		if !finder.redundant[at] {
+			report(rule, at, problem)
+		}
+	}
 	if hasStandardObjects {
 		finder.members = standardMembers
 	}
@@ -183,11 +193,12 @@ func (f constantTestFinder) visit(node any) {
 	case *ast.CallExpression:
 		f.visitCall(n)
 	case *ast.BinaryExpression:
+		f.markRedundantTests(n)
 		if n.Comparison {
 			f.checkComparison(n, n.Left, n.Right)
 			f.checkComparison(n, n.Right, n.Left)
-		} else if n.Operator == jstoken.COALESCE && f.kindOf(n.Left) == kindGetResult && !isEmptyString(n.Right) {
-			f.report(lint.ConstantTest, n, `get returns "" for a missing value, so ?? has no effect; use ||`)
+		} else if n.Operator == jstoken.COALESCE && f.kindOf(n.Left) == kindGetResult && !isLikeEmptyString(n.Right) {
+			f.report(lint.Defect, n, `get returns "" for a missing value, so ?? has no effect; use ||`)
 		}
 	}
 }
@@ -227,11 +238,11 @@ func (f constantTestFinder) checkComparison(at ast.Node, e, other ast.Expression
 	_, isString := other.(*ast.StringLiteral)
 	switch kind := f.kindOf(e); {
 	case kind == kindStatus:
-		f.report(lint.ConstantTest, at, "status of the upstream response is a method; compare statusCode")
+		f.report(lint.Defect, at, "status of the upstream response is a method; compare statusCode")
 	case kind == kindGetResult && isNull:
-		f.report(lint.ConstantTest, at, `get returns "" for a missing value, never null; use has`)
+		f.report(lint.Defect, at, `get returns "" for a missing value, never null; use has`)
 	case kind == kindCookie && isString:
-		f.report(lint.ConstantTest, at, "getCookie returns an object, never a string; compare getCookie(name)?.value")
+		f.report(lint.Defect, at, "getCookie returns an object, never a string; compare getCookie(name)?.value")
 	default:
 		f.checkHeaderName(at, e, other)
 	}
@@ -243,12 +254,7 @@ func (f constantTestFinder) checkHeaderName(at ast.Node, name, other ast.Express
 	if literal, ok := other.(*ast.StringLiteral); ok && f.kindOf(name) == kindHeaderName {
 		text := literal.Value.String()
 		if spelled := textproto.CanonicalMIMEHeaderKey(text); spelled != text && text == strings.ToLower(text) {
-			f.report(lint.ConstantTest, at, "header names are spelled like "+spelled+"; test name.toLowerCase()")
+			f.report(lint.Defect, at, "header names are spelled like "+spelled+"; test name.toLowerCase()")
 		}
 	}
-}
-
-func isEmptyString(e ast.Expression) bool {
-	literal, ok := e.(*ast.StringLiteral)
-	return ok && literal.Value == ""
 }

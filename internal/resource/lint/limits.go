@@ -17,10 +17,6 @@ var BackupWithoutUsage = define("backup-without-usage",
 	"To bill for the time before the restore, use an exported report, the access log or the provider's figures.")
 
 var (
-	constantLimitKey = define("constant-limit-key",
-		"The `by` option of `rate-limit` or `concurrency` has no placeholder, so all clients share one limit, and one "+
-			"of them can use it up.",
-		"Write a placeholder with its braces, such as `{client_ip}`. If you want one shared limit, write `all`.")
 	unstableLimitKey = define("unstable-limit-key",
 		"The value of a rate limit's `by` can change between requests of the same client, whose count then starts "+
 			"again at zero.",
@@ -37,6 +33,10 @@ var (
 
 // barePlaceholder matches a placeholder without its braces.
 var barePlaceholder = regexp.MustCompile(`^(client_ip$|(http|header|query|cookie|vars)\.)`)
+
+// wordsForAll are the constants in the option "by" that say that all clients are meant to share one limit. Caddy's own
+// rate limiter calls that static.
+var wordsForAll = []string{"all", "*", "everyone", "global", "shared", "static", "total"}
 
 // ephemeralPlaceholders lists the placeholders that change with each request or connection.
 var ephemeralPlaceholders = []string{"http.request.remote", "http.request.remote.port", "http.request.uuid"}
@@ -103,18 +103,18 @@ func (l RateLimit) keyFindings() Findings {
 	return f
 }
 
-// constantKeyFindings reports an option "by" that has no placeholder, unless it is unset or "all".
+// constantKeyFindings refuses an option "by" that has no placeholder, unless it is unset or one of [wordsForAll].
 func (l RateLimit) constantKeyFindings() (f Findings) {
 	hasPlaceholder := strings.Contains(l.By, "{") && strings.Contains(l.By, "}")
-	if l.By == "" || l.By == "all" || hasPlaceholder {
+	if l.By == "" || slices.Contains(wordsForAll, strings.ToLower(l.By)) || hasPlaceholder {
 		return nil
 	}
 
 	const constantMessage = "counts all clients together, because by is a constant: "
 	if barePlaceholder.MatchString(l.By) {
-		f.Add(constantLimitKey, "by", constantMessage+"write {%s}", l.By)
+		f.Add(Defect, "by", constantMessage+"write {%s}", l.By)
 	} else {
-		f.Add(constantLimitKey, "by",
+		f.Add(Defect, "by",
 			constantMessage+`write "{client_ip}" to count by address, remove by to count by user, or write all`)
 	}
 	return f

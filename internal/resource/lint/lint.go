@@ -14,9 +14,9 @@
 //   - exposure.go: guards that are removed, weakened or can be bypassed, and denyByDefault
 //   - credentials.go: guessable, expired or revived credentials, and missing secrets
 //   - steps.go: the order of steps, repeated steps and bypassed caches
-//   - options.go: values in any policy's options, such as units, empty lists and address ranges
+//   - options.go: values in any policy's options, such as empty lists and address ranges
 //   - policies.go: addresses that are both allowed and denied, and the directives of the policy caddy
-//   - redirect.go: parameters in the policy redirect
+//   - redirect.go and rewrite.go: references to parameters that would be sent literally
 //   - limits.go: the keys of limits, quotas and plans
 //   - headers.go: request headers that Caddy drops, and placeholders in literal values
 //   - sites.go: the Caddyfile's sites around DGate

@@ -29,12 +29,6 @@ var (
 	InvalidBodies = define("invalid-bodies",
 		"The export `bodies` is not a list of media types, so it has no effect.",
 		"Write it as in `export const bodies = [\"text/html\"]`, or rename it.")
-	ConstantTest = define("constant-test",
-		"A condition in a hook has the same result for every request, because DGate's API differs from what the code "+
-			"expects. `getCookie` returns an object, not a string. Without `edition: 2027`, `upstream.status` is a "+
-			"method, `get` returns `\"\"` in place of null, and header names are capitalized.",
-		"Read a cookie's `value`, and the status from `upstream.statusCode` or `upstream.ok`. Test for a missing "+
-			"value with `has` or `||`. Compare header names after `toLowerCase()`.")
 	TopLevelWork = define("top-level-work",
 		"Top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded.",
 		"Move it into a hook.")

@@ -7,9 +7,6 @@ import (
 
 // These rules are about values that decode, but probably not as intended.
 var (
-	OptionUnit = define("option-unit",
-		"A duration or size has no unit, or a separator that is misread. A bare number means nanoseconds or bytes.",
-		"Write it like `30s`, `64MiB` or `1.5KB`.")
 	EmptyOption = define("empty-option",
 		"An option is `null` or an empty list, and counts as not set.",
 		"Give it a value, or remove it.")

@@ -11,14 +11,9 @@ import (
 // This file has the warnings of the policies that have only a few. As with all policies, each message continues a
 // sentence that begins with the policy's name, and each field is an option.
 
-var (
-	allowedButDenied = define("allowed-but-denied",
-		"An `ip` step lists an address in `allow` that `deny` also covers. The address is rejected.",
-		"Remove the range from `deny`: `allow` alone rejects all other addresses.")
-	redirectMatcher = define("redirect-matcher",
-		"In `redir /new 301`, Caddy reads the path as a matcher and the status as the redirect's target.",
-		"Write `redir * /new 301`.")
-)
+var allowedButDenied = define("allowed-but-denied",
+	"An `ip` step lists an address in `allow` that `deny` also covers. The address is rejected.",
+	"Remove the range from `deny`: `allow` alone rejects all other addresses.")
 
 // NamedMatcher is reported only by caddy dgate check. A server knows whether it allows named matchers.
 var NamedMatcher = define("named-matcher",
@@ -26,17 +21,12 @@ var NamedMatcher = define("named-matcher",
 		"Only `caddy dgate check` reports this, for resource files.",
 	"Use the step's `when`, or a path as the matcher. Ignore this warning if your server has `directives *`.")
 
-// The policy caddy reports with these rules, because they need Caddy's tokenizer.
-var (
-	IgnoredBodyLimit = define("ignored-body-limit",
-		"Caddy ignores the arguments in `request_body max_size 1KB`, so bodies of any size pass.",
-		"Write `caddy: |`, and below it `request_body {`, `max_size 1KB` and `}`, each on its own line.")
-	UnusablePasswordHash = define("unusable-password-hash",
-		"The directive `basic_auth` has a password in plain text, or a hash that Caddy cannot check, such as "+
-			"htpasswd's default `$apr1$`. That user always gets 401.",
-		"Make the hash with `caddy hash-password` or `htpasswd -B`. The policy `basic-auth: {secret: name}` reads "+
-			"an htpasswd file from a secret, which also keeps the hashes from those who can read routes.")
-)
+// UnusablePasswordHash is reported by the policy caddy, because it needs Caddy's tokenizer.
+var UnusablePasswordHash = define("unusable-password-hash",
+	"The directive `basic_auth` has a password in plain text, or a hash that Caddy cannot check, such as "+
+		"htpasswd's default `$apr1$`. That user always gets 401.",
+	"Make the hash with `caddy hash-password` or `htpasswd -B`. The policy `basic-auth: {secret: name}` reads "+
+		"an htpasswd file from a secret, which also keeps the hashes from those who can read routes.")
 
 // IP has the options of the policy ip.
 type IP struct {
@@ -80,7 +70,7 @@ func widestRangeAround(prefix netip.Prefix, ranges map[netip.Prefix]bool) (netip
 // bytes of size the smallest response uses.
 func CacheFindings(purge []string, size, entrySize int64) (f Findings) {
 	f.checkRanges("purge", purge)
-	f.addIf(size > 0 && size <= 8*entrySize, OptionUnit, "size",
+	f.addIf(size > 0 && size <= 8*entrySize, Defect, "size",
 		"stores almost nothing, because size is %d bytes, not a number of responses: write a size such as 64MiB", size)
 	return f
 }
@@ -94,14 +84,14 @@ func MirrorFindings(to string) (f Findings) {
 
 // redirToStatus matches a redir whose target Caddy takes for a matcher, and whose status it takes for the target.
 var redirToStatus = regexp.MustCompile(
-	`(?m)^\s*redir\s+"?(/\S*?)"?[ \t]+(\d{3}|permanent|temporary|html)[ \t]*(#.*)?$`,
+	`(?m)^\s*redir\s+"?(/\S*?)"?[ \t]+(3\d\d|401|permanent|temporary|html)[ \t]*(#.*)?$`,
 )
 
 // DirectiveFindings returns the warnings about the policy caddy, whose Caddyfile directives are in text. unset names
 // the placeholders in text that no request has, and onRoute says whether the step belongs to a route.
 func DirectiveFindings(text string, unset []string, onRoute bool) (f Findings) {
 	for _, match := range redirToStatus.FindAllStringSubmatch(text, -1) {
-		f.Add(redirectMatcher, "",
+		f.Add(Defect, "",
 			"reads %s as a matcher, and redirects only that path, to %q: write redir * %[1]s %[2]s", match[1], match[2])
 	}
 

@@ -12,12 +12,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-var redirectParameter = define("redirect-parameter",
-	"The `path` or `prefix` of a `redirect` step has a parameter of the route, such as `{id}`. These options are "+
-		"literal, so clients are sent to `/users/%7Bid%7D`. Browsers remember that if the status is 301 or 308.",
-	"Use a `caddy` step, such as `caddy: redir * /users/{path.id}{?query} 301`. To keep what the wildcard has "+
-		"matched, set `prefix` in place of `path`.")
-
 // parameterReference matches {id} and {path.id}. Its group is the name.
 var parameterReference = regexp.MustCompile(`\{(?:path\.|http\.request\.uri\.path\.)?([A-Za-z_][\w-]*)\}`)
 
@@ -31,7 +25,8 @@ type redirectOptions struct {
 	Status int    `json:"status"`
 }
 
-// checkRedirect warns if the redirect step at a field of a route expects the route's parameters to be expanded.
+// checkRedirect refuses the redirect step at a field of a route if it expects the route's parameters to be expanded.
+// Its options are literal, so clients would be sent to /users/%7Bid%7D, and browsers remember a permanent redirect.
 func (fs *Findings) checkRedirect(r *resource.Route, step resource.Step, field string) {
 	options := redirectOptions{Status: http.StatusFound}
 	if err := json.Unmarshal(step.Options, &options); err != nil {
@@ -54,10 +49,10 @@ func (fs *Findings) checkRedirect(r *resource.Route, step resource.Step, field s
 	}
 
 	if references != nil {
-		fs.Add(redirectParameter, field+option, "%s sends %s literally: write caddy: redir * %s{?query} %d%s",
+		fs.Add(Defect, field+option, "%s sends %s literally: write caddy: redir * %s{?query} %d%s",
 			field, strings.Join(references, " and "), options.origin()+target, options.Status, caveat)
 	} else if prefix, ok := strings.CutSuffix(target, "/{*}"); ok {
-		fs.Add(redirectParameter, field+option,
+		fs.Add(Defect, field+option,
 			"%s sends {*} literally: write prefix: %s, which keeps the rest of the path", field, cmp.Or(prefix, "/"))
 	}
 }

@@ -32,7 +32,7 @@ func TestRedirectParameter(t *testing.T) {
 
 		var messages []string
 		for _, finding := range RouteFindings(route, when.Reads) {
-			if finding.Rule == redirectParameter {
+			if finding.Rule == Defect {
 				messages = append(messages, finding.Message)
 			}
 		}

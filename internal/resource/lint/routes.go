@@ -22,9 +22,6 @@ var (
 	unknownMethod = define("unknown-method",
 		"A method looks misspelled, so the route does not get the requests that it was meant for.",
 		"List each method by its name, or write `*` for all.")
-	rewriteSyntax = define("rewrite-syntax",
-		"`rewrite` has a reference such as `$1` or `:id`, which the upstream gets literally.",
-		"Write a parameter as `{id}`, and the wildcard as `{*}`.")
 	missingParameter = define("missing-parameter",
 		"A placeholder such as `{path.id}` is empty on paths without that parameter. A condition then does not match, "+
 			"and a limit counts all clients together.",
@@ -51,11 +48,7 @@ func RouteFindings(r *resource.Route, readsOf func(condition string) policyinfo.
 			"%s is not a standard method; did you mean %s?", method, intended)
 	}
 
-	// A foreign reference is one in the syntax of another gateway, such as $1.
-	foreignRef := foreignReference.FindString(r.Rewrite)
-	findings.addIf(foreignRef != "", rewriteSyntax, "rewrite",
-		"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", foreignRef)
-
+	findings.checkRewrite(r)
 	findings.checkRouteParameters(r, readsOf)
 	return findings.AttributedTo(r.Key())
 }
@@ -129,7 +122,6 @@ var (
 	foreignType      = regexp.MustCompile(`\{[\w-]+:(int|long|float|str|string|uuid|guid|alpha|path)\}`)
 	foreignParameter = regexp.MustCompile(`^(?::(.+)|<(?:\w+:)?(\w+)>|\[(\w+)\])$`)
 	foreignRegexp    = regexp.MustCompile(`/\.[*+]$|\(\.\+\)|\][*+]|\\[dw.]|\(\w+\||\[\.\.\.|\$$`)
-	foreignReference = regexp.MustCompile(`\$\d|\$\{\w+\}|/:\w+`)
 )
 
 // pathProblem says why a path pattern does not match what it appears to, in words that follow the pattern in a

@@ -12,8 +12,8 @@ import (
 var (
 	ignoredKeyword = define("ignored-keyword",
 		"A keyword in a schema of `validate` has no effect, so invalid requests can pass.",
-		"Correct its spelling, put fields under `properties`, and give numbers their `type`. Write patterns for "+
-			"header names in lower case.")
+		"Put fields under `properties`, give numbers their `type`, and begin your own keywords with `x-`. Write "+
+			"patterns for header names in lower case.")
 	bodyWithoutSchema = define("body-without-schema",
 		"A `validate` step has no schema for the body, so `max_body` and `optional_body` have no effect.",
 		"Add a schema, or limit the size with `request_body` in a `caddy` step.")
@@ -23,23 +23,29 @@ var (
 var (
 	numberKeywords = []string{"minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"}
 	// typeKeywords can give a parameter its type.
-	typeKeywords  = []string{"type", "$ref", "allOf", "anyOf", "oneOf", "enum", "const"}
-	otherKeywords = []string{
-		"$schema", "$id", "$ref", "$anchor", "$dynamicRef", "$dynamicAnchor", "$recursiveRef", "$recursiveAnchor",
-		"$vocabulary", "$comment", "type", "enum", "const", "minLength", "maxLength", "pattern",
-		"format", "minItems", "maxItems", "uniqueItems", "minContains", "maxContains", "minProperties", "maxProperties",
-		"required", "dependentRequired", "contentEncoding", "contentMediaType", "title", "description", "default",
-		"deprecated", "readOnly", "writeOnly", "examples", "example", "discriminator", "xml", "externalDocs",
+	typeKeywords = []string{"type", "$ref", "allOf", "anyOf", "oneOf", "enum", "const"}
+	// checkingKeywords are the others that can reject a value.
+	checkingKeywords = []string{
+		"$ref", "$dynamicRef", "$recursiveRef", "type", "enum", "const", "minLength", "maxLength", "pattern", "format",
+		"minItems", "maxItems", "uniqueItems", "minContains", "maxContains", "minProperties", "maxProperties",
+		"required", "dependentRequired",
+	}
+	annotatingKeywords = []string{
+		"$schema", "$id", "$anchor", "$dynamicAnchor", "$recursiveAnchor", "$vocabulary", "$comment",
+		"contentEncoding", "contentMediaType", "title", "description", "default", "deprecated", "readOnly", "writeOnly",
+		"examples", "example", "discriminator", "xml", "externalDocs",
 	}
 )
 
-// formats lists the values of the keyword format that are checked, and those of OpenAPI, which only annotate.
-var formats = []string{
-	"date", "date-time", "time", "duration", "period", "email", "hostname", "ipv4",
-	"ipv6", "uri", "uri-reference", "uri-template", "iri", "iri-reference", "uuid", "json-pointer",
-	"relative-json-pointer", "regex", "semver", "int32", "int64", "float", "double", "byte",
-	"binary", "password",
-}
+// The values of the keyword format.
+var (
+	checkedFormats = []string{
+		"date", "date-time", "time", "duration", "period", "email", "hostname", "ipv4", "ipv6", "uri", "uri-reference",
+		"uri-template", "iri", "iri-reference", "uuid", "json-pointer", "relative-json-pointer", "regex", "semver",
+	}
+	// formats also has those of OpenAPI, which only annotate.
+	formats = slices.Concat(checkedFormats, []string{"int32", "int64", "float", "double", "byte", "binary", "password"})
+)
 
 // Validate has the options of the policy validate.
 type Validate struct {
@@ -68,7 +74,7 @@ var uppercaseLetter = regexp.MustCompile(`(^|[^\\])[A-Z]`)
 
 // Findings returns the warnings about the options.
 func (v Validate) Findings() (f Findings) {
-	knownKeywords := slices.Concat(otherKeywords, numberKeywords, v.SubschemaKeywords)
+	knownKeywords := slices.Concat(checkingKeywords, annotatingKeywords, numberKeywords, v.SubschemaKeywords)
 	hasTypeByPath := map[string]bool{}
 	for _, s := range v.Schemas {
 		hasOwnType := slices.ContainsFunc(typeKeywords, func(k string) bool { return s.Keywords[k] != nil })
@@ -76,7 +82,15 @@ func (v Validate) Findings() (f Findings) {
 		hasTypeByPath[s.Path] = hasOwnType || hasTypeByPath[alternativeSuffix.ReplaceAllString(s.Path, "")]
 		for keyword := range s.Keywords {
 			reason := v.whyIgnored(s, keyword, knownKeywords, hasTypeByPath[s.Path])
-			f.addIf(reason != "", ignoredKeyword, s.Path+"."+keyword, "ignores %s.%s: %s", s.Path, keyword, reason)
+			if reason == "" {
+				continue
+			}
+
+			rule := ignoredKeyword
+			if s.misspellsCheck(keyword, knownKeywords) {
+				rule = Defect
+			}
+			f.Add(rule, s.Path+"."+keyword, "ignores %s.%s: %s", s.Path, keyword, reason)
 		}
 
 		if s.Part == "headers" {
@@ -135,4 +149,33 @@ func (v Validate) whyIgnored(s Schema, keyword string, knownKeywords []string, h
 		return "it applies only to numbers"
 	}
 	return ""
+}
+
+// misspellsCheck reports whether an ignored keyword of s, or its format, is a misspelling of one that would reject some
+// requests. Other unknown words may be meant for another tool, as JSON Schema allows.
+func (s Schema) misspellsCheck(keyword string, knownKeywords []string) bool {
+	if keyword == "format" {
+		format, _ := s.Keywords[keyword].(string)
+		intended := resource.ClosestMatch(format, formats)
+		return slices.Contains(checkedFormats, intended) && isMisspelledKeyword(format, intended)
+	}
+
+	intended := resource.ClosestMatch(keyword, knownKeywords)
+	_, hasIntended := s.Keywords[intended]
+	return !hasIntended && !slices.Contains(annotatingKeywords, intended) && isMisspelledKeyword(keyword, intended)
+}
+
+// isMisspelledKeyword reports whether word is too close to a keyword or format to be another word. Short ones must be
+// closer: "note" is not meant as "not", nor "ulid" as "uuid".
+func isMisspelledKeyword(word, intended string) bool {
+	const short, long = 3, 7
+	switch {
+	case strings.EqualFold(word, intended):
+		return true
+	case len(word) <= short || len(intended) <= short:
+		return false
+	case len(intended) < long:
+		return isMisspelling(word, intended)
+	}
+	return resource.EditDistance(strings.ToLower(word), strings.ToLower(intended)) <= 2
 }
