@@ -36,6 +36,7 @@ var layers = [][]string{
 	{"handlers/internal"},
 	{"handlers/policy"},
 	{"handlers/internal/sitedefect"},
+	{"handlers/policy/ratelimit"},
 	append(internalPolicies(), "handlers/internal/chain", "handlers/internal/proxy"),
 	{"handlers/internal/rollout"},
 	{"handlers", "adminext", "raftstorage"},

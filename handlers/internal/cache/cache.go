@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -112,6 +113,10 @@ func (*Cache) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and creates an empty
 // store, which it registers so that purges reach it.
 func (c *Cache) Provision(ctx caddy.Context) (err error) {
+	if _, err := sitedefect.Check(ctx, c.env, c); err != nil {
+		return err
+	}
+
 	c.env.LogWarnings(ctx, c)
 	c.env = cmp.Or(c.env, policy.SiteEnv()) // env is nil for a directive in a Caddyfile
 	c.logger = ctx.Logger()

@@ -26,6 +26,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
@@ -96,6 +97,10 @@ func (*Validate) CaddyModule() caddy.ModuleInfo {
 
 // Provision implements [caddy.Provisioner]. It compiles the schemas, and reports all their errors together.
 func (v *Validate) Provision(ctx caddy.Context) error {
+	if _, err := sitedefect.Check(ctx, v.env, v); err != nil {
+		return err
+	}
+
 	v.env.LogWarnings(ctx, v)
 
 	if len(v.Body)+len(v.Query)+len(v.Headers)+len(v.Cookies)+len(v.Path)+len(v.Content) == 0 {

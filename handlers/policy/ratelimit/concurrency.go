@@ -18,6 +18,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -78,6 +79,10 @@ func (c *Concurrency) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 // Provision implements [caddy.Provisioner]. It validates the options, and finds the node's counts of requests in
 // flight.
 func (c *Concurrency) Provision(ctx caddy.Context) error {
+	if _, err := sitedefect.Check(ctx, c.env, c); err != nil {
+		return err
+	}
+
 	c.env.LogWarnings(ctx, c)
 	c.env = cmp.Or(c.env, policy.SiteEnv()) // env is nil for a directive in a Caddyfile
 

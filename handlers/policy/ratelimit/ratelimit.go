@@ -28,6 +28,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -126,6 +127,10 @@ func (*RateLimit) CaddyModule() caddy.ModuleInfo {
 
 // Provision implements [caddy.Provisioner].
 func (l *RateLimit) Provision(ctx caddy.Context) error {
+	if _, err := sitedefect.Check(ctx, l.env, l); err != nil {
+		return err
+	}
+
 	l.env.LogWarnings(ctx, l)
 	l.env = cmp.Or(l.env, policy.SiteEnv())
 	if err := l.validateAndDerive(); err != nil {
