@@ -102,14 +102,22 @@ func TestWarningsAboutHeaders(t *testing.T) {
 		headers + `headers.forEach((value, name) => name !== "cookie")`:              "like Cookie",
 		`let v = ctx.response().getCookie("ab"); if (v !== "a") v = "b"`:             "getCookie returns an object",
 
-		`return ctx.response().getCookie("ab")?.value === "a"`:                         "",
-		headers + `return headers.get("a") ?? ""`:                                      "",
-		headers + `let a = headers.get("a"); a ||= null; return a === null`:            "",
-		`return (await ctx.options.load()).headers.get("a") === null`:                  "",
-		`return new Map(ctx.request().headers).get("a") ?? "b"`:                        "",
-		headers + `for (const [name, value] of headers) name == "Te" || value == "te"`: "",
-		headers + `for (const name of headers.keys()) name.toLowerCase() == "te"`:      "",
-		headers + `for (const [n] of headers) n; for (const n of ["a"]) n == "a"`:      "",
+		headers + `return headers.get("a") === null || headers.get("b") === ""`: "never null",
+		headers + `const a = headers.get("a"); return a === null || ctx.a`:      "never null",
+
+		headers + `const a = headers.get("a"); return a === null || !a`:                         "",
+		headers + `const a = headers.get("a"); return ctx.a && a !== null && a.startsWith("b")`: "",
+		headers + `return headers.get("a") === null || headers.get("a") === ""`:                 "",
+		headers + `for (const [name] of headers) name === "te" || name === "Te"`:                "",
+		headers + `return [query.get("a") ?? undefined, Number(query.get("b") ?? 0)]`:           "",
+		`return ctx.response().getCookie("ab")?.value === "a"`:                                  "",
+		headers + `return headers.get("a") ?? ""`:                                               "",
+		headers + `let a = headers.get("a"); a ||= null; return a === null`:                     "",
+		`return (await ctx.options.load()).headers.get("a") === null`:                           "",
+		`return new Map(ctx.request().headers).get("a") ?? "b"`:                                 "",
+		headers + `for (const [name, value] of headers) name == "Te" || value == "te"`:          "",
+		headers + `for (const name of headers.keys()) name.toLowerCase() == "te"`:               "",
+		headers + `for (const [n] of headers) n; for (const n of ["a"]) n == "a"`:               "",
 	} {
 		got := strings.Join(warningsOf(e, ts("export const requestModifier = async (ctx) => { "+code+" }")), "\n")
 		if !strings.Contains(got, want) {

@@ -41,7 +41,7 @@ func BenchmarkCandidate(b *testing.B) {
 	g := fixture.Start(b, "")
 	g.Service("up", nil, up.URL)
 	g.Service("other", nil, up.URL)
-	const code = `export const requestModifier = (ctx) => { ctx.request().headers.set("X-User", ctx.request().headers.get("X-Customer") ?? "none"); };`
+	const code = `export const requestModifier = (ctx) => { ctx.request().headers.set("X-User", ctx.request().headers.get("X-Customer") || "none"); };`
 	g.Route("plain", "up", "", nil)
 	g.Route("module", "up", code, nil)
 

@@ -184,7 +184,7 @@ var fieldEdits = map[string]fieldEdit{
 		fixture.SeenUpstream,
 	},
 	"llm.allow_stored": {"", "true", "GET /r/v1/responses/a", fixture.SeenByClient},
-	"llm.max_body":     {"", "8", withJSON, fixture.SeenByClient},
+	"llm.max_body":     {"", "8B", withJSON, fixture.SeenByClient},
 
 	"mirror.to":          {"to: '$UP'", "'$ISSUER'", "", fixture.SeenUpstream},
 	"mirror.service":     {"service: up", "twin", "", fixture.SeenUpstream},
@@ -252,7 +252,7 @@ var fieldEdits = map[string]fieldEdit{
 		fixture.SeenByClient,
 	},
 	"validate.openapi":  {"body: {}", "true", "DELETE /r/1", fixture.SeenByClient},
-	"validate.max_body": {"body: {}", "8", withJSON, fixture.SeenByClient},
+	"validate.max_body": {"body: {}", "8B", withJSON, fixture.SeenByClient},
 }
 
 // companions are the steps that an option needs before its own.

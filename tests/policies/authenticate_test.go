@@ -38,7 +38,7 @@ export const authenticate = async (ctx) => ({
 	status: () => { ctx.response().status(402); return { sub: "ada" } },
 	throws: () => { throw new Error("down") },
 	unawaited: () => { Promise.reject(new Error("invalid")); return { sub: "ada" } },
-})[ctx.request().headers.get(ctx.options.header) ?? "none"]?.();`
+})[ctx.request().headers.get(ctx.options.header) || "none"]?.();`
 
 func TestAuthenticate(t *testing.T) {
 	t.Parallel()

@@ -88,9 +88,10 @@ func randomTable(random *rand.Rand, upstream string) (all []fixture.Operation) {
 
 	for i, pattern := range []string{"shop.test", "*.test", "shop.*", "*shop*", "/^[a-z]+$/"} {
 		if random.IntN(2) == 0 {
+			namespace := random.IntN(3)
 			put("domain", fields{
-				"namespace": namespaces[random.IntN(3)], "name": fmt.Sprint("d", i), "patterns": []string{pattern},
-				"priority": random.IntN(3), "tls": "off",
+				"namespace": namespaces[namespace], "name": fmt.Sprint("d", i), "patterns": []string{pattern},
+				"priority": 3*random.IntN(3) + namespace, "tls": "off", // only domains of one namespace may tie
 			})
 		}
 	}

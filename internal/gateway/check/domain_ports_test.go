@@ -23,8 +23,12 @@ func TestPortWarnings(t *testing.T) {
 		t.Errorf("another port: %q", got)
 	}
 
-	got := strings.Join(checkWarnings(t, g, w, on("n", 1)), "\n")
-	if !strings.Contains(got, "competes with") || !strings.Contains(got, "GET /a on ") {
-		t.Errorf("the same port: %q", got)
+	_, err := w.Plan(t.Context(), on("n", 1))
+	wantTie(t, "the same port", err, true)
+
+	higher := on("n", 1)
+	higher.Object.(*resource.Domain).Priority = 1
+	if got := strings.Join(checkWarnings(t, g, w, higher), "\n"); !strings.Contains(got, "GET /a on ") {
+		t.Errorf("the same port with a higher priority: %q", got)
 	}
 }

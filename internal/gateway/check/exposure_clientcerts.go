@@ -201,3 +201,8 @@ func exampleHost(pattern resource.HostPattern) string {
 	host, _ := overlap.FindExample(hosts, hosts, &budget, func(string) *overlap.Set { return nil })
 	return host
 }
+
+// sharePort reports whether two domains share a port, or both have none.
+func sharePort(a, b *resource.Domain) bool {
+	return slices.ContainsFunc(a.PortsOrZero(), func(port int) bool { return slices.Contains(b.PortsOrZero(), port) })
+}

@@ -29,7 +29,6 @@ func TestEditionFindings(t *testing.T) {
 	const (
 		changed, across = "module-edition-changed", "import-across-editions"
 		null            = head + `ctx.json(ctx.request().headers.get("a") === null)`
-		cookie          = head + `ctx.json(ctx.response().getCookie("a") === "b")`
 	)
 
 	type changes = []change.Change
@@ -46,9 +45,7 @@ func TestEditionFindings(t *testing.T) {
 		"reported once":  {changes{lib(0)}, changes{entry("lib"), route}, across},
 		"by the route":   {changes{lib(0), entry()}, changes{route}, across},
 		"import changes": {changes{lib(2027), entry("lib"), route}, changes{lib(0)}, changed + " " + across},
-		"older null":     {nil, changes{module("m", 0, null)}, "constant-test"},
 		"standard null":  {nil, changes{module("m", 2027, null)}, ""},
-		"cookie":         {nil, changes{module("m", 2027, cookie)}, "constant-test"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, w := newFollowingGateway(t, 0)

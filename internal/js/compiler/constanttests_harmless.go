@@ -68,8 +68,13 @@ type testedValue struct {
 // valuesIn returns the results of get and getCookie, and the header names, that an expression reads.
 func (f constantTestFinder) valuesIn(e ast.Expression) (values []testedValue) {
 	visitor(func(node any) {
+		part, isExpression := node.(*ast.Expression)
+		if !isExpression {
+			return
+		}
+
 		var v testedValue
-		switch n := node.(type) {
+		switch n := (*part).(type) {
 		case *ast.Identifier:
 			v = testedValue{f.kindOf(n), n.Name.String()}
 		case *ast.CallExpression:
@@ -80,7 +85,7 @@ func (f constantTestFinder) valuesIn(e ast.Expression) (values []testedValue) {
 		if v.kind == kindGetResult || v.kind == kindCookie || v.kind == kindHeaderName {
 			values = append(values, v)
 		}
-	}).walkNode(e)
+	}).walkExpr(&e)
 	return values
 }
 

@@ -74,8 +74,11 @@ func TestWarnsOfForeignSyntax(t *testing.T) {
 	for _, method := range []string{"ANY", "ALL", "GET|POST"} {
 		check(resource.Route{Methods: []string{method}}, 1)
 	}
-	for rewrite, want := range map[string]int{"/$1": 1, "/${id}": 1, "/:id": 1, "/$batch": 0, "/{id}:cancel": 0} {
-		check(resource.Route{Rewrite: rewrite}, want)
+	for rewrite, want := range map[string]int{
+		"/$1": 1, "/${id}": 1, "/:id": 1, "/:splat": 1, "/{id}/$2": 1,
+		"/$batch": 0, "/{id}:cancel": 0, "/v1/:batch": 0, "/$5/{id}/{*}": 0, "/$100": 0, "/%241": 0,
+	} {
+		check(resource.Route{Paths: []string{"/a/{id}/*"}, Rewrite: rewrite}, want)
 	}
 }
 

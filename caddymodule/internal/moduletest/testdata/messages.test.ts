@@ -45,7 +45,7 @@ const gw = gateway({
   routes: [
     route("hooks", { module: "hooks" }, { websocket: { module: "hooks" } }),
     route("inert", { module: "hooks" }),
-    route("limits", { websocket: { max_message: 4, close_after: "1h" } }),
+    route("limits", { websocket: { max_message: "4B", close_after: "1h" } }),
   ],
 });
 gw.upstreams["empty.test"] = () => new Response("");
