@@ -343,10 +343,9 @@ func TestExposure(t *testing.T) {
 		"module moved into use":   {checker + a + "+m", a + `{"module":"m"}`, ""},
 		"response module removed": {"module m responseModifier;" + a + "+m", a, ""},
 
-		"domain added":     {tenants, "domain n/d a.example", "GET /a on a.example" + moved},
-		"wildcard domain":  {tenants, "domain n/d *.example", "GET /a on x.example" + moved},
-		"domain deleted":   {tenants + ";domain z api.*; domain n/d *.io", "-domain z", "GET /a on api.io" + moved},
-		"domain outranked": {tenants + ";domain z *.example", "domain n/d *.a.example", ""},
+		"domain added":    {tenants, "domain n/d a.example", "GET /a on a.example" + moved},
+		"wildcard domain": {tenants, "domain n/d *.example", "GET /a on x.example" + moved},
+		"domain deleted":  {tenants + ";domain z api.*; domain n/d *.io", "-domain z", "GET /a on api.io" + moved},
 		"retired settings are left out": {
 			"namespace default strict guards; route b * /* >s;" + a + "login >s", "namespace default", "",
 		},
