@@ -157,7 +157,7 @@ declare namespace DGate {
 		patterns: string[];
 		/** Local ports of the server. If set, the domain applies only to sites with by_port on these ports. */
 		ports?: number[];
-		/** If several domains match a host, the highest priority wins; ties go to the name that sorts last. */
+		/** If several domains match a host, the highest priority wins. Domains of different namespaces must not tie; within one, the name that sorts last wins. */
 		priority?: number;
 		/** Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. It replaces automatic certificates for the domain's hosts that it covers. */
 		cert?: string;

@@ -88,8 +88,15 @@ func TestCheckReleasedBackups(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := checkInput(t, backup); strings.Contains(got, "error: ") {
-			t.Errorf("format %d: got %q, want no error", format, got)
+
+		// From format 8 on, a route has "by: ip", which can no longer be stored.
+		wantErrors := 0
+		if format >= 8 {
+			wantErrors = 1
+		}
+		got := checkInput(t, backup)
+		if strings.Count(got, "error: ") != wantErrors || strings.Count(got, "by is a constant") != wantErrors {
+			t.Errorf("format %d: got %q, want %d errors, about the key of a limit", format, got, wantErrors)
 		}
 	}
 }

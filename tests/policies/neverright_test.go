@@ -24,26 +24,26 @@ func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
 	}
 
 	for step, wantErr := range map[string]string{
-		`{"caddy": "request_body max_size 1KB"}`:          "must be in a block",
-		`{"caddy": "redir /new 301"}`:                     "write redir * /new 301",
-		`{"redirect": {"path": "/users/{id}"}}`:           "redir * /users/{path.id}",
-		`{"cache": {"ttl": 2592000}}`:                     "2592000s",
-		`{"cache": {"ttl": 2592000000}}`:                  "add the unit",
-		`{"cache": {"max_body": 10}}`:                     "10MiB, or 10B",
-		`{"cache": {"max_body": "1,5 KB"}}`:               "1.5KB",
-		`{"cache": {"size": 1000}}`:                       "64MiB",
-		`{"rate-limit": {"limit": 1, "by": "ip"}}`:        "{client_ip}",
-		`{"concurrency": {"limit": 1, "by": "header.A"}}`: "write {header.A}",
-		`{"validate": {"body": {"requried": ["a"]}}}`:     "did you mean required?",
-		`{"validate": {"body": {"max_length": 1}}}`:       "did you mean maxLength?",
-		`{"validate": {"body": {"tpye": "object"}}}`:      "did you mean type?",
-		`{"validate": {"body": {"format": "datetime"}}}`:  "did you mean date-time?",
+		`{"caddy": "request_body max_size 1KB"}`:                   "must be in a block",
+		`{"caddy": "redir /new 301"}`:                              "write redir * /new 301",
+		`{"redirect": {"path": "/users/{id}"}}`:                    "redir * /users/{path.id}",
+		`{"cache": {"ttl": 2592000}}`:                              "2592000s",
+		`{"cache": {"ttl": 2592000000}}`:                           "add the unit",
+		`{"cache": {"max_body": 10}}`:                              "10MiB, or 10B",
+		`{"cache": {"max_body": "1,5 KB"}}`:                        "1.5KB",
+		`{"cache": {"size": 1000}}`:                                "64MiB",
+		`{"rate-limit": {"limit": 1, "window": "1m", "by": "ip"}}`: "{client_ip}",
+		`{"concurrency": {"limit": 1, "by": "header.A"}}`:          "write {header.A}",
+		`{"validate": {"body": {"requried": ["a"]}}}`:              "did you mean required?",
+		`{"validate": {"body": {"max_length": 1}}}`:                "did you mean maxLength?",
+		`{"validate": {"body": {"tpye": "object"}}}`:               "did you mean type?",
+		`{"validate": {"body": {"format": "datetime"}}}`:           "did you mean date-time?",
 
 		`{"caddy": "request_body {\nmax_size 1KB\n}"}`:                                        "",
 		`{"caddy": "redir /old /new 301"}`:                                                    "",
 		`{"redirect": {"path": "/{other}"}}`:                                                  "",
 		`{"cache": {"ttl": 1500000000, "stale": 20000000, "max_body": "10B"}}`:                "",
-		`{"rate-limit": {"limit": 1, "by": "global"}}`:                                        "",
+		`{"rate-limit": {"limit": 1, "window": "1m", "by": "global"}}`:                        "",
 		`{"validate": {"body": {"note": "a", "comment": "b", "descripton": "c"}}}`:            "",
 		`{"validate": {"body": {"propertyOrder": 1, "errorMessage": "a", "format": "ulid"}}}`: "",
 		`{"validate": {"body": {"type": "string", "types": ["a"], "minimum": 1}}}`:            "",
@@ -72,7 +72,7 @@ routes:
   - name: old
     paths: [/old]
     use:
-      - rate-limit: {limit: 100, by: ip}
+      - rate-limit: {limit: 100, window: 1m, by: ip}
       - validate: {query: {requried: [a]}}
       - caddy: request_body max_size 1KB
       - caddy: respond ok
@@ -99,6 +99,7 @@ func TestDirectiveThatCannotWorkStillStarts(t *testing.T) {
 	t.Parallel()
 	const site = `dgate_rate_limit {
 		limit 100
+		window 1m
 		by ip
 	}
 	respond ok`

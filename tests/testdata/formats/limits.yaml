@@ -17,7 +17,7 @@ routes:
     paths: [/fair]
     service: gone
     use:
-      - rate-limit: {limit: 1, window: month, by: ip, skip_gateway_errors: true}
+      - rate-limit: {limit: 1, window: month, by: all, skip_gateway_errors: true}
   - name: tiered
     paths: [/tiered/chat/completions]
     methods: [POST]
