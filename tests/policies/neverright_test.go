@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 //nolint:misspell // on purpose
@@ -63,8 +64,10 @@ func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
 
 func TestSettingsThatCannotWorkStillLoad(t *testing.T) {
 	t.Parallel()
+	mark.Racing(t)
 	//nolint:misspell // on purpose
 	const project = `
+namespaces: [name: production, name: staging]
 domains:
   - {name: a, patterns: [a.test], tls: "off", namespace: production}
   - {name: a, patterns: [a.test], tls: "off", namespace: staging}
@@ -97,6 +100,7 @@ routes:
 
 func TestDirectiveThatCannotWorkStillStarts(t *testing.T) {
 	t.Parallel()
+	mark.Racing(t)
 	const site = `dgate_rate_limit {
 		limit 100
 		window 1m

@@ -288,6 +288,7 @@ func TestWarningsAboutAddresses(t *testing.T) {
 	expectWarning(g, "no-instances", true, "rollback", "service", "a", "--dry-run")
 	expectWarning(g, "no-instances", true, "revert", fmt.Sprint(g.History(1)[0]), "--dry-run")
 	expectWarning(g, "no-instances", true, "instance", "remove", "orders", "a.test:80")
+	apply("no-instances", false, fmt.Sprintf(service, "retries: 1"))
 	apply("no-instances", true, fmt.Sprintf(service, "instances: blue"))
 }
 
