@@ -42,7 +42,7 @@ func (c *checker) checkTies() {
 // namespaces, and must not learn the names or patterns of others.
 func describeTie(tie router.Tie, isConfined bool) string {
 	if isConfined {
-		return fmt.Sprintf("claims %s, but another namespace has such a host: use a host of your own", tie.New.Pattern())
+		return fmt.Sprintf("claims %s, but another namespace has such a host: use another host", tie.New.Pattern())
 	}
 	return fmt.Sprintf(
 		"claims %s, but %s has %s with the same priority: use another host, or set priority to %d to take the "+

@@ -43,8 +43,8 @@ var (
 		"date", "date-time", "time", "duration", "period", "email", "hostname", "ipv4", "ipv6", "uri", "uri-reference",
 		"uri-template", "iri", "iri-reference", "uuid", "json-pointer", "relative-json-pointer", "regex", "semver",
 	}
-	// formats also has those of OpenAPI, which only annotate.
-	formats = slices.Concat(checkedFormats, []string{"int32", "int64", "float", "double", "byte", "binary", "password"})
+	// annotatingFormats are those of OpenAPI.
+	annotatingFormats = []string{"int32", "int64", "float", "double", "byte", "binary", "password"}
 )
 
 // Validate has the options of the policy validate.
@@ -125,6 +125,7 @@ func headerSchemaFindings(s Schema) Findings {
 // whyIgnored says why a keyword of s has no effect, or returns "". hasType is true if s gives its value a type.
 func (v Validate) whyIgnored(s Schema, keyword string, knownKeywords []string, hasType bool) string {
 	format, _ := s.Keywords["format"].(string)
+	formats := slices.Concat(checkedFormats, annotatingFormats)
 	forNumbers := slices.Contains(numberKeywords, keyword)
 	switch {
 	case keyword == "id" && s.Keywords["$schema"] != nil, strings.HasPrefix(keyword, "x-") && s.Path != "headers":
@@ -156,7 +157,7 @@ func (v Validate) whyIgnored(s Schema, keyword string, knownKeywords []string, h
 func (s Schema) misspellsCheck(keyword string, knownKeywords []string) bool {
 	if keyword == "format" {
 		format, _ := s.Keywords[keyword].(string)
-		intended := resource.ClosestMatch(format, formats)
+		intended := resource.ClosestMatch(format, slices.Concat(checkedFormats, annotatingFormats))
 		return slices.Contains(checkedFormats, intended) && isMisspelledKeyword(format, intended)
 	}
 
