@@ -141,6 +141,7 @@ func TestFilters(t *testing.T) {
 		{"urlRewrite: {" + prefix + "/new}}", "/old", "Got-Url", "shop.test/new"},
 		{"urlRewrite: {hostname: in.test, " + prefix + "''}}", "/old/", "Got-Url", "in.test/"},
 		{"urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: '/{x}'}}", "/old/a", "Got-Url", "shop.test/%7Bx%7D"},
+		{"urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: '/$5'}}", "/old/a", "Got-Url", "shop.test/%245"},
 		{"requestRedirect: {scheme: https, " + prefix + "/}}", "/old/a?q", "Location", "https://shop.test/a?q"},
 		{"requestHeaderModifier: {set: [{name: V, value: '{env.HOME}'}]}", "/old", "Got-V", "{env.HOME}"},
 		{"requestHeaderModifier: {set: [{name: x-forwarded-proto, value: wss}]}", "/old", "Got-X-Forwarded-Proto", "wss"},

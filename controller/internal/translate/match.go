@@ -40,6 +40,8 @@ const (
 var (
 	// literalPath escapes the characters that mean something in DGate's patterns and rewrites.
 	literalPath = strings.NewReplacer("*", "%2A", "{", "%7B", "}", "%7D")
+	// groupReference matches text such as $1, which DGate refuses in a rewrite.
+	groupReference = regexp.MustCompile(`\$([1-9])\b`)
 	// literalBraces respells the braces that [regexp.QuoteMeta] has escaped, because a condition may not contain any.
 	literalBraces = strings.NewReplacer(`\{`, `\x7b`, `\}`, `\x7d`)
 	// placeholderSafeName matches the names of headers and parameters that fit into a placeholder.
@@ -206,12 +208,17 @@ func allOf(terms ...string) string {
 	return strings.Join(slices.DeleteFunc(terms, func(term string) bool { return term == "" }), " && ")
 }
 
+// literalRewrite escapes a path for the field rewrite, because the Gateway API takes all of it literally.
+func literalRewrite(path string) string {
+	return groupReference.ReplaceAllString(literalPath.Replace(path), "%24$1")
+}
+
 // rewriteFor returns the value of the rewrite field for the route with one pattern.
 func rewriteFor(pattern string, path *gatewayv1.HTTPPathModifier) string {
 	if path.Type == gatewayv1.FullPathHTTPPathModifier {
-		return cmp.Or(literalPath.Replace(stringOr(path.ReplaceFullPath, "")), "/")
+		return cmp.Or(literalRewrite(stringOr(path.ReplaceFullPath, "")), "/")
 	}
-	prefix := literalPath.Replace(strings.TrimRight(stringOr(path.ReplacePrefixMatch, ""), "/"))
+	prefix := literalRewrite(strings.TrimRight(stringOr(path.ReplacePrefixMatch, ""), "/"))
 	if strings.HasSuffix(pattern, "*") {
 		return prefix + "/{*}"
 	}
