@@ -32,7 +32,7 @@ var checks = []func(*checker){
 	(*checker).planWarnings,
 	(*checker).missingServiceWarnings,
 	(*checker).instanceWarnings,
-	(*checker).cookieAffinityWarnings,
+	(*checker).checkTies,
 	(*checker).prepareDrafts,
 	(*checker).checkDenials, // needs the programs
 	(*checker).checkResponders,
