@@ -87,13 +87,7 @@ func (f *checkFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
 
-	var envWarnings lint.Findings
-	err := f.variables.load(cmd, paths[0], func(found lint.Findings) {
-		found = f.options.WithoutAccepted(found)
-		envWarnings = append(envWarnings, found...)
-		warningPrinter(cmd)(found)
-	})
-	if err != nil {
+	if err := f.variables.load(cmd, paths[0]); err != nil {
 		return err
 	}
 	if err := runCheck(cmd, paths, &f.variables, namespace, f.options); err != nil {
@@ -101,10 +95,6 @@ func (f *checkFlags) run(cmd *cobra.Command, args []string) error {
 			fmt.Fprintln(cmd.ErrOrStderr(), hint)
 		}
 		return err
-	}
-
-	if len(envWarnings) > 0 && f.options.Strict {
-		return cli.Exit(exitWarnings, "")
 	}
 	return nil
 }

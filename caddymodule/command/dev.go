@@ -61,7 +61,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 				return fmt.Errorf("%s is not a directory; caddy dgate init %s creates one", dir, dir)
 			}
 
-			if err := vars.load(cmd, dir, warningPrinter(cmd)); err != nil {
+			if err := vars.load(cmd, dir); err != nil {
 				return err
 			}
 

@@ -1,7 +1,10 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
+	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,7 +14,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // envfileUsage is the help text of --envfile for commands that read the project's .env by default.
@@ -22,6 +24,7 @@ type variables struct {
 	allowed     []string // the names given with --env
 	envfiles    []string
 	environment session.Environment
+	faults      envfile.Faults
 }
 
 // addFlags adds --envfile and --environment. environmentUsage is the help text of the latter.
@@ -70,52 +73,56 @@ func isProjectDir(dir string, roots []string) bool {
 }
 
 // readProjectEnv reads the variables of a .env file found by [findEnvFile]. A variable that the process environment
-// already sets keeps that value. An invalid file causes only a warning, because it may be meant for another program.
-func readProjectEnv(file string, warn func(lint.Findings)) map[string]string {
+// already sets keeps that value. An invalid file only gets a line on stderr, because it may be meant for another
+// program.
+func readProjectEnv(file string, stderr io.Writer) (map[string]string, envfile.Faults) {
 	if file == "" {
-		return nil
+		return nil, nil
 	}
 
 	values := map[string]string{}
-	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
-		//nolint:forbidigo // the environment takes precedence over files
-		if fromEnvironment, set := os.LookupEnv(name); set {
-			value = fromEnvironment
-		}
+	faults, err := envfile.Load([]string{file}, func(name, value string) error {
 		values[name] = value
 		return nil
 	})
 	if err != nil {
-		warnings = append(warnings, "ignoring .env: "+err.Error())
+		fmt.Fprintln(stderr, "ignoring .env:", err)
 	}
-	warn(lint.FromMessages(lint.EnvFileSyntax, warnings))
-	return values
+	preferProcess(values, faults)
+	return values, faults
+}
+
+// preferProcess gives each variable of some files the value that the process has for it, if any. That settles a fault.
+func preferProcess(values map[string]string, faults envfile.Faults) {
+	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(values)), maps.Keys(faults)) {
+		if value, set := os.LookupEnv(name); set { //nolint:forbidigo // the environment takes precedence over files
+			values[name] = value
+			delete(faults, name)
+		}
+	}
 }
 
 // loadEnvironment reads the file of --environment, if the flag is given. It comes before the other files.
-func (v *variables) loadEnvironment(warn func(lint.Findings)) error {
-	warnings, err := v.environment.Load(os.Getenv) //nolint:forbidigo // files are compared with the shell
-	warn(warnings)
-	return err
+func (v *variables) loadEnvironment() error {
+	return v.environment.Load(os.Getenv) //nolint:forbidigo // files are compared with the shell
 }
 
-// loadEnvFiles loads the files of --envfile into the process environment. It returns the effective value of each
-// variable that the files define.
-func (v *variables) loadEnvFiles(warn func(lint.Findings)) (map[string]string, error) {
-	values := map[string]string{}
-	warnings, err := envfile.Load(v.envfiles, func(name, value string) error {
-		err := envfile.Setenv(name, value)
-		values[name] = os.Getenv(name) //nolint:forbidigo // the environment takes precedence over files
-		return err
+// loadEnvFiles loads the files of --envfile into the process environment, and sets v.faults. It returns the effective
+// value of each variable that the files define.
+func (v *variables) loadEnvFiles() (values map[string]string, err error) {
+	values = map[string]string{}
+	v.faults, err = envfile.Load(v.envfiles, func(name, value string) error {
+		values[name] = value
+		return envfile.Setenv(name, value)
 	})
-	warn(lint.FromMessages(lint.EnvFileSyntax, warnings))
+	preferProcess(values, v.faults)
 	return values, err
 }
 
 // load reads the file of --environment, and loads the files of --envfile into the process environment. If that flag is
 // absent and path is a directory, it loads the nearest .env file instead.
-func (v *variables) load(cmd *cobra.Command, path string, warn func(lint.Findings)) error {
-	if err := v.loadEnvironment(warn); err != nil {
+func (v *variables) load(cmd *cobra.Command, path string) error {
+	if err := v.loadEnvironment(); err != nil {
 		return err
 	}
 
@@ -130,22 +137,25 @@ func (v *variables) load(cmd *cobra.Command, path string, warn func(lint.Finding
 	}
 
 	if info, err := os.Stat(path); err != nil || !info.IsDir() || cmd.Flags().Changed("envfile") {
-		_, err := v.loadEnvFiles(warn)
-		return err
+		_, err := v.loadEnvFiles()
+		return cmp.Or(err, v.faults.Check(v.allowed...))
 	}
 
-	for name, value := range readProjectEnv(findEnvFile(path, []string{path}), warn) {
+	var values map[string]string
+	values, v.faults = readProjectEnv(findEnvFile(path, []string{path}), cmd.ErrOrStderr())
+	for name, value := range values {
 		if err := envfile.Setenv(name, value); err != nil {
 			return fmt.Errorf(".env: %q: %w", name, err)
 		}
 	}
-	return nil
+	return v.faults.Check(v.allowed...)
 }
 
 // newReader returns a reader of resource files that expands the variables. Call it after [variables.load].
 func (v *variables) newReader() manifest.Reader {
 	reader := manifest.Reader{
 		LookupEnv:            os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
+		EnvFaults:            v.faults,
 		UnrestrictedEnvNames: v.allowed,
 	}
 	return reader.WithPublicValues(v.environment.File, v.environment.Values)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
 )
 
 // Exit codes of the test command.
@@ -73,28 +75,38 @@ type testOptions struct {
 // loadEnv sets t.Env from the files of --environment and --envfile. Without --envfile, it also sets t.envOf, so that
 // each test file gets the variables of the .env file that is found for its folder.
 func (t *testOptions) loadEnv(cmd *cobra.Command, paths []string) error {
-	warn := warningPrinter(cmd)
-	if err := t.vars.loadEnvironment(warn); err != nil {
+	if err := t.vars.loadEnvironment(); err != nil {
 		return err
 	}
 
 	var err error
-	if t.Env, err = t.vars.loadEnvFiles(warn); err != nil {
+	if t.Env, err = t.vars.loadEnvFiles(); err != nil {
 		return err
 	}
+	reportUnset(cmd, t.vars.faults)
 	maps.Copy(t.Env, t.vars.environment.Values)
 
 	if !cmd.Flags().Changed("envfile") {
 		t.envOf = func(file string) map[string]string {
 			envFile := findEnvFile(filepath.Dir(file), foldersOf(paths))
 
+			values, faults := readProjectEnv(envFile, cmd.ErrOrStderr())
+			reportUnset(cmd, faults)
+
 			env := map[string]string{}
-			maps.Copy(env, readProjectEnv(envFile, warn))
+			maps.Copy(env, values)
 			maps.Copy(env, t.vars.environment.Values)
 			return env
 		}
 	}
 	return nil
+}
+
+// reportUnset names the variables that have no value because of a fault. A test may do without them.
+func reportUnset(cmd *cobra.Command, faults envfile.Faults) {
+	for _, name := range slices.Sorted(maps.Keys(faults)) {
+		cmd.PrintErrf("%s is not set: %v\n", name, faults[name])
+	}
 }
 
 // run runs the tests under paths, once or, with --watch, until it is interrupted.

@@ -260,18 +260,17 @@ func TestExportStartsOver(t *testing.T) {
 
 func TestEnvFile(t *testing.T) {
 	sh := newShell(t, map[string]string{
-		"a.env": "A=a\nB=a\n", "b.env": "A=b\nB=b\nC=b#1\n",
+		"a.env": "A=a\nB=a\n", "b.env": "A=b#1\nB=b#1\nC=b\nUNUSED=b#1\n",
+		"cut.env": "\nC='b#1'\n", "token.env": "DGATE_ADMIN_TOKEN=a#b",
 		"r.yaml": `namespaces: [{name: n, tags: ["A{env.A}", "B{env.B}", "C{env.C}"]}]`,
 	})
 
 	sh.env["A"] = "shell"
 	const flags = " -f FILES/r.yaml --env A,B,C --envfile FILES/a.env --envfile FILES/b.env"
-	if got := sh.run(t, "apply --strict"+flags); got.Code != 1 ||
-		!strings.Contains(got.Stderr, "warning: FILES/b.env:3: the value of C is cut off") {
-		t.Errorf("apply --strict = %+v, want exit code 1 and a warning that C is cut off at b.env:3", got)
-	}
+	sh.expectOutput(t, "apply --envfile FILES/cut.env"+flags, 1, "cut.env:2: the value of C has a #")
+	sh.expectOutput(t, "apply --envfile FILES/token.env"+flags, 1, "the value of DGATE_ADMIN_TOKEN has a #")
 
-	sh.mustRun(t, "apply"+flags, "diff"+flags)
+	sh.mustRun(t, "apply --strict"+flags, "diff"+flags)
 	if got := sh.run(t, "export -n n").Stdout; !strings.HasSuffix(got, "- Ashell\n      - Ba\n      - Cb\n") {
 		t.Errorf("export after apply --envfile = %q, want it to end with the tags Ashell, Ba and Cb", got)
 	}

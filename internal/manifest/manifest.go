@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
@@ -31,6 +32,8 @@ type Reader struct {
 	// LookupEnv looks up the variables in {env.NAME}. One that is not set is an error. Without LookupEnv, placeholders
 	// stay as they are, and resources are not validated.
 	LookupEnv func(name string) (value string, ok bool)
+	// EnvFaults explain why variables of environment files are not set. Using one is always an error.
+	EnvFaults envfile.Faults
 	// UnrestrictedEnvNames are the variables that any field may use. Others are allowed only in secrets, keys and
 	// certificates.
 	UnrestrictedEnvNames []string

@@ -236,7 +236,7 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 
 	value, set := l.reader.LookupEnv(name)
 	if !set {
-		return "", &VariableError{Name: name, Err: errUnset}
+		return "", cmp.Or[error](l.reader.EnvFaults.Check(name), &VariableError{Name: name, Err: errUnset})
 	}
 	if value == "" {
 		return "", &VariableError{Name: name, Err: errEmpty}

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 const (
@@ -72,27 +71,28 @@ func (e *Environment) SelectNamespace() error {
 	return e.cmd.Flags().Set("namespace", e.name)
 }
 
-// Load reads the file of the environment, if one is selected, and returns the warnings about it. getenv reads the
-// variables of the shell, so call Load before other files are added to those.
-func (e *Environment) Load(getenv func(string) string) (lint.Findings, error) {
+// Load reads the file of the environment, if one is selected. getenv reads the variables of the shell, so call Load
+// before other files are added to those.
+func (e *Environment) Load(getenv func(string) string) error {
 	if !e.IsSelected() {
-		return nil, nil
+		return nil
 	}
 	file, err := e.findFile()
 	if err != nil {
-		return nil, err
+		return err
 	}
 
 	e.File = file
 	e.Values = map[string]string{}
-	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
+	faults, err := envfile.Load([]string{file}, func(name, value string) error {
 		e.Values[name] = value
 		return nil
 	})
-	if err == nil {
-		err = e.checkValues(getenv)
+	if err != nil {
+		return err
 	}
-	return lint.FromMessages(lint.EnvFileSyntax, warnings), err
+	// The file is only for the resources, so all of its variables count as used.
+	return errors.Join(faults.Check(slices.Collect(maps.Keys(faults))...), e.checkValues(getenv))
 }
 
 // checkValues refuses settings of this program, and values that the shell contradicts. Its errors have no values.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
@@ -32,6 +33,8 @@ type Session struct {
 	CachedFiles map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
 
 	fileVariables map[string]fileVariable // see [Session.LoadEnv]
+	// EnvFaults are the variables of --envfile that have no value because of a faulty line.
+	EnvFaults envfile.Faults
 }
 
 // IsTerminal reports whether a reader or writer is a terminal.

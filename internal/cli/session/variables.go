@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // fileVariable is a variable from a file of --envfile.
@@ -26,17 +26,26 @@ func (s *Session) Getenv(name string) string {
 // edit a file receive the admin token.
 func (s *Session) LoadEnv(cmd *cobra.Command, files []string) error {
 	s.fileVariables = map[string]fileVariable{}
+	s.EnvFaults = envfile.Faults{}
 	for _, file := range files {
-		warnings, err := envfile.Load([]string{file}, func(name, value string) error {
-			_, isInProcess := s.LookupEnv(name)
-			if _, isLoaded := s.fileVariables[name]; !isInProcess && !isLoaded {
+		faults, err := envfile.Load([]string{file}, func(name, value string) error {
+			if !s.isDefined(name) {
 				s.fileVariables[name] = fileVariable{value: value, file: file}
 			}
 			return nil
 		})
-		s.Warn(lint.FromMessages(lint.EnvFileSyntax, warnings)...)
 		if err != nil {
 			return err
+		}
+
+		for name, fault := range faults {
+			if s.isDefined(name) {
+				continue
+			}
+			if strings.HasPrefix(name, "DGATE_") { // this program uses it
+				return fault
+			}
+			s.EnvFaults[name] = fault
 		}
 	}
 
@@ -44,6 +53,13 @@ func (s *Session) LoadEnv(cmd *cobra.Command, files []string) error {
 		s.Flags.Follow, _ = strconv.ParseBool(s.Getenv("DGATE_FOLLOW_REDIRECTS"))
 	}
 	return nil
+}
+
+// isDefined reports whether the process or a file that has been read has a variable, even with a fault.
+func (s *Session) isDefined(name string) bool {
+	_, isInProcess := s.LookupEnv(name)
+	_, isLoaded := s.fileVariables[name]
+	return isInProcess || isLoaded || s.EnvFaults[name] != nil
 }
 
 // checkAddressFromFile returns an error if a file of --envfile chooses the admin address for a credential that the same

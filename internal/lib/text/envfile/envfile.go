@@ -1,12 +1,15 @@
-// Package envfile reads the files of --envfile. A text file that Caddy accepts gives the same values here, so that
-// one file can serve caddy run and dgate-cli. That rules out dotenv libraries, which expand variables and escapes.
-// Errors and warnings never contain a value.
+// Package envfile reads the files of --envfile. A variable gets the value that Caddy gives it, so that one file can
+// serve caddy run and dgate-cli. That rules out dotenv libraries, which expand variables and escapes. Where Caddy's
+// value is not the one that the author meant, the variable gets none; see [Fault]. Errors never contain a value.
 package envfile
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
@@ -26,30 +29,60 @@ func Setenv(name, value string) error {
 	return os.Setenv(name, value)
 }
 
+// Fault is the error for using a variable whose line Caddy misreads. Other programs may read the same line correctly,
+// so a variable that is not used stops nothing.
+type Fault struct {
+	message string
+	misread string // the value that Caddy reads
+}
+
+func (f *Fault) Error() string { return f.message }
+
+// IsMisreadAs reports whether value is what Caddy makes of the line.
+func (f *Fault) IsMisreadAs(value string) bool { return value == f.misread }
+
+// Faults are the faults of some files, by variable.
+type Faults map[string]*Fault
+
+// Check returns the faults of the named variables as one error, or nil.
+func (f Faults) Check(names ...string) error {
+	var errs []error
+	for _, name := range slices.Sorted(slices.Values(names)) {
+		if fault := f[name]; fault != nil {
+			errs = append(errs, fault)
+		}
+	}
+	return errors.Join(errs...)
+}
+
 // Load calls set with the variables of each file in turn. With [Setenv], the first file that has a variable wins.
-// The warnings are about lines that probably do not mean what their author intended.
-func Load(files []string, set func(name, value string) error) (warnings []string, err error) {
+// A variable with a fault is not set, not even by a later file.
+func Load(files []string, set func(name, value string) error) (Faults, error) {
+	faults := Faults{}
 	for _, file := range files {
 		data, err := readFile(file)
 		if err != nil {
-			return warnings, fmt.Errorf("--envfile: %w", err)
+			return nil, fmt.Errorf("--envfile: %w", err)
 		}
 		p, err := parse(file, data)
 		if err != nil {
-			return warnings, err
+			return nil, err
 		}
 
-		warnings = append(warnings, p.warnings...)
+		maps.Copy(faults, p.faults)
 		for name, value := range p.values {
+			if faults[name] != nil {
+				continue
+			}
 			if err := set(name, value); err != nil {
-				return warnings, fmt.Errorf("%s: %q: %w", file, name, err)
+				return nil, fmt.Errorf("%s: %q: %w", file, name, err)
 			}
 		}
 	}
-	return warnings, nil
+	return faults, nil
 }
 
-// parse parses the content of a file. The result holds its values and warnings.
+// parse parses the content of a file. The result holds its values and faults.
 func parse(file string, data []byte) (*parser, error) {
 	content, err := text.DecodeToUTF8(data)
 	if err != nil {
@@ -66,7 +99,7 @@ func parse(file string, data []byte) (*parser, error) {
 		}
 	}
 
-	p := &parser{file: file, lines: lines, values: map[string]string{}}
+	p := &parser{file: file, lines: lines, values: map[string]string{}, faults: Faults{}}
 	for p.hasMoreLines() {
 		if err := p.parseAssignment(); err != nil {
 			return nil, err
@@ -98,7 +131,7 @@ type parser struct {
 	lines      []string
 	lineNumber int // the number of lines read so far
 	values     map[string]string
-	warnings   []string
+	faults     Faults
 }
 
 func (p *parser) hasMoreLines() bool { return p.lineNumber < len(p.lines) }
@@ -108,23 +141,19 @@ func (p *parser) readLine() string {
 	return strings.TrimSuffix(p.lines[p.lineNumber-1], "\r")
 }
 
-// parseAssignment parses the next line, and the following ones that belong to its value. It warns where Caddy's rules,
-// which it follows, probably give another value than the author meant.
+// parseAssignment parses the next line, and the following ones that belong to its value.
 func (p *parser) parseAssignment() error {
 	line := strings.TrimSpace(p.readLine())
+	place := fmt.Sprintf("%s:%d", p.file, p.lineNumber)
 	if strings.Contains(line, "\r") {
-		p.warnings = append(p.warnings, fmt.Sprintf(
-			"%s:%d: a carriage return alone does not end a line; save the file with LF or CRLF line endings",
-			p.file,
-			p.lineNumber,
-		))
+		return fmt.Errorf(
+			"%s: a carriage return alone does not end a line; save the file with LF or CRLF line endings", place,
+		)
 	}
-
 	if line == "" || line[0] == '#' {
 		return nil
 	}
 
-	place := fmt.Sprintf("%s:%d", p.file, p.lineNumber)
 	name, value, found := strings.Cut(line, "=")
 	name = strings.TrimPrefix(name, "export ")
 	switch {
@@ -136,40 +165,49 @@ func (p *parser) parseAssignment() error {
 		return fmt.Errorf("%s: there is whitespace after =; remove it, or quote the value", place)
 	}
 
-	p.values[name] = p.readValue(name, value, line, place)
+	value, problem := p.readValue(value, line)
+	p.values[name] = value
+	delete(p.faults, name) // the last line wins
+	if problem != "" {
+		p.faults[name] = &Fault{message: fmt.Sprintf("%s: the value of %s %s", place, name, problem), misread: value}
+	}
 	return nil
 }
 
-// readValue returns the value of the variable name. value is what follows "=" on line, and place names that line in
-// warnings. A quoted value may continue on the following lines.
-func (p *parser) readValue(name, value, line, place string) string {
-	warn := func(problem string) { p.warnings = append(p.warnings, place+": "+problem) }
-	beforeHash, _, hasComment := strings.Cut(value, "#")
-	if hasComment {
-		value = strings.TrimRight(beforeHash, " \t")
+// The problems of a value. Each completes "the value of NAME".
+const (
+	cutAtHash = "has a #, where Caddy cuts it off even in quotes; " +
+		"set it in the shell instead, or put a space before a comment"
+	commentAfterQuote = "has a comment after its closing quote, so Caddy continues it on the next lines; " +
+		"move the comment to its own line"
+	unclosedQuote = "has no closing quote"
+)
+
+// readValue returns Caddy's value for a variable, and the problem if that is not the intended one. text is what follows
+// "=" on line. A quoted value may continue on the following lines.
+func (p *parser) readValue(text, line string) (value, problem string) {
+	beforeHash, _, hasHash := strings.Cut(text, "#")
+	value = strings.TrimRight(beforeHash, " \t")
+	if hasHash && value == beforeHash { // as in KEY=a#b
+		problem = cutAtHash
 	}
-	quoted := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
-	closedOnLine := quoted && len(value) > 1 && endsWithQuote(value, value[:1])
-	hashInQuotes := quoted && !closedOnLine      // as in KEY="a # b"
-	hashInWord := !quoted && value == beforeHash // as in KEY=a#b
-	if hasComment && (hashInQuotes || hashInWord) {
-		warn("the value of " + name +
-			" is cut off at #, which starts a comment even in quotes; set it in the environment instead")
-	}
-	if !quoted {
-		return value
+	if !strings.HasPrefix(value, `"`) && !strings.HasPrefix(value, "'") {
+		return value, problem
 	}
 
+	closedOnLine := len(value) > 1 && endsWithQuote(value, value[:1])
 	firstLine := p.lineNumber
 	value, ended := p.readQuotedValue(value, line)
 	switch {
-	case closedOnLine && (p.lineNumber > firstLine || !ended):
-		warn("a comment after the closing quote makes the value of " + name +
-			" continue on the next lines; move the comment to its own line")
-	case !ended:
-		warn("the quote in the value of " + name + " is not closed, so the value runs to the end of the file")
+	case hasHash && !closedOnLine: // as in KEY="a # b"
+		problem = cutAtHash
+	case closedOnLine && p.lineNumber > firstLine:
+		problem = commentAfterQuote
+		p.lineNumber = firstLine // the following lines are meant to be variables of their own
+	case !closedOnLine && !ended:
+		problem = unclosedQuote
 	}
-	return value
+	return value, problem
 }
 
 // readQuotedValue completes a quoted value that begins on line, and returns it without the quotes. As in Caddy, it ends

@@ -8,24 +8,24 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func load(t *testing.T, content string) (values map[string]string, warnings []string, err error) {
+func load(t *testing.T, content string) (values map[string]string, faults Faults, err error) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile(".env", []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	values = map[string]string{}
-	warnings, err = Load([]string{".env"}, func(name, value string) error { values[name] = value; return nil })
-	return values, warnings, err
+	faults, err = Load([]string{".env"}, func(name, value string) error { values[name] = value; return nil })
+	return values, faults, err
 }
 
 // The values are those that caddy environ --envfile prints, except that Caddy does not decode byte order marks.
 func TestSyntax(t *testing.T) {
 	type values = map[string]string
 	for name, tt := range map[string]struct {
-		file    string
-		want    values
-		warning string
+		file  string
+		want  values
+		fault string
 	}{
 		"plain": {
 			"# comment\n\n  A=1  \nexport B=a b=c\nC=\nA=2", values{"A": "2", "B": "a b=c", "C": ""}, "",
@@ -38,39 +38,35 @@ func TestSyntax(t *testing.T) {
 		"lines": {
 			"A=\"a\\\"\r\n\r\n  b # c\\\\\"d\r\ne\"\r\nB=2\r\n", values{"A": "a\"\n\n  b # c\"d\ne", "B": "2"}, "",
 		},
-		"byte order mark": {"\ufeffA=1", values{"A": "1"}, ""},
-		"UTF-16":          {"\xff\xfeA\x00=\x001\x00", values{"A": "1"}, ""},
-		"# in a value":    {"\nA=hunter#2", values{"A": "hunter"}, ".env:2: the value of A is cut off at #"},
-		"# in quotes":     {`A="hunter #2"`, values{"A": "hunter"}, ".env:1: the value of A is cut off at #"},
+		"byte order mark":      {"\ufeffA=1", values{"A": "1"}, ""},
+		"UTF-16":               {"\xff\xfeA\x00=\x001\x00", values{"A": "1"}, ""},
+		"not ASCII":            {"A=\"жук 😀\"", values{"A": "жук 😀"}, ""},
+		"last comment":         {"A=\"hunter\" # x\n", values{"A": "hunter"}, ""},
+		"# in a value":         {"\nA=hunter#2\nB=2", values{"B": "2"}, ".env:2: the value of A has a #"},
+		"# first":              {"A=#hunter", values{}, ".env:1: the value of A has a #"},
+		"# in quotes":          {"A=\"hunter #2\"\nB=2", values{"B": "2"}, ".env:1: the value of A has a #"},
+		"# in single quotes":   {`A='hunter#2'`, values{}, ".env:1: the value of A has a #"},
+		"# in an earlier line": {"A=hunter#2\nA=3", values{"A": "3"}, ""},
 		"comment past quote": {
-			"A=\"hunter\" # x\nB=\"2\"\nC=3",
-			values{"A": "hunter\"\nB=\"2", "C": "3"},
-			".env:1: a comment after the closing quote",
+			"A=\"hunter\" # x\nB=\"2\"\nC=3", values{"B": "2", "C": "3"}, ".env:1: the value of A has a comment after",
 		},
-		"last comment": {
-			"A=\"hunter\" # x\n", values{"A": "hunter"}, ".env:1: a comment after the closing quote",
-		},
-		"CR":        {"# comment\rA=1\r", values{}, ".env:1: a carriage return alone"},
-		"not ASCII": {"A=\"жук 😀\"", values{"A": "жук 😀"}, ""},
-		"unclosed": {
-			"A='hunter\nB=2\n", values{"A": "hunter\nB=2"}, ".env:1: the quote in the value of A is not closed",
-		},
+		"unclosed": {"A='hunter\nB=2\n", values{}, ".env:1: the value of A has no closing quote"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, warnings, err := load(t, tt.file)
+			got, faults, err := load(t, tt.file)
 			if diff := cmp.Diff(tt.want, got); err != nil || diff != "" {
 				t.Errorf("loading %q: error %v, want none; values (-want +got):\n%s", tt.file, err, diff)
 			}
 
-			all := strings.Join(warnings, "\n")
-			if !strings.HasPrefix(all, tt.warning) {
-				t.Errorf("loading gave the warnings %q, want them to begin with %q", all, tt.warning)
+			fault := ""
+			if err := faults.Check("A", "B", "C"); err != nil {
+				fault = err.Error()
 			}
-			if tt.warning == "" && all != "" {
-				t.Errorf("loading gave the warnings %q, want none", all)
+			if !strings.HasPrefix(fault, tt.fault) || (tt.fault == "") != (fault == "") {
+				t.Errorf("loading gave the fault %q, want one that begins with %q", fault, tt.fault)
 			}
-			if strings.Contains(all, "hunter") {
-				t.Errorf("loading gave the warnings %q, want them without the variable's value", all)
+			if strings.Contains(fault, "hunter") {
+				t.Errorf("loading gave the fault %q, want it without the variable's value", fault)
 			}
 		})
 	}
@@ -79,6 +75,7 @@ func TestSyntax(t *testing.T) {
 func TestErrors(t *testing.T) {
 	for file, want := range map[string]string{
 		"A=1\nhunter2":           ".env:2: expected KEY=VALUE",
+		"# comment\rA=hunter\r":  ".env:1: a carriage return alone",
 		"=hunter2":               ".env:1: expected KEY=VALUE",
 		"A = hunter2":            ".env:1: the key contains a space",
 		"A= hunter2":             ".env:1: there is whitespace after =",
