@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
@@ -15,7 +18,7 @@ import (
 )
 
 func (s *commands) addCreateFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVarP(&s.yes, "yes", "y", false, "on a terminal, replace an existing one without asking")
+	cmd.Flags().BoolVarP(&s.yes, "yes", "y", false, "replace an existing one without asking, even a consumer's fields")
 	cmd.Flags().BoolVar(&s.ifAbsent, "if-absent", false, "leave an existing one as it is, and succeed")
 }
 
@@ -32,7 +35,12 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 		return createIfAbsent(ctx, s, client, in)
 	}
 
-	existing, _ := client.WithoutTracing().Get(ctx, in.key()) // only for the prompt and the note, so errors are ignored
+	// Other kinds need it only for the prompt and the note.
+	existing, err := client.WithoutTracing().Get(ctx, in.key())
+	guardsFields := in.kind.Name == "consumer" && !s.yes
+	if guardsFields && err != nil && resource.CodeOf(err) != resource.NotFound {
+		return err
+	}
 
 	// A script inherits the standard input of its terminal, so redirected output also rules out a prompt.
 	interactive := s.StdoutIsTerminal && session.IsTerminal(s.Stdin) && session.IsTerminal(s.Stderr)
@@ -46,9 +54,16 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 		}
 	}
 
-	// The write is unconditional. nil stands for the fields of the replaced resource, so a document does not keep its
-	// earlier expiry time.
-	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{})
+	var cond adminclient.Condition
+	if guardsFields && !interactive {
+		if err := in.checkClearsNothing(existing); err != nil {
+			return err
+		}
+		cond.Version = gjson.GetBytes(existing, "version").Uint() // the check holds only for this version
+	}
+
+	// nil stands for the fields of the replaced resource, so a document does not keep its earlier expiry time.
+	written, err := in.put(ctx, client, in.body(), nil, cond)
 	if err != nil {
 		return in.withFileHint(err)
 	}
@@ -65,6 +80,27 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 	}
 
 	return s.Print(in.kind, in.createOutput(s.StdoutIsTerminal))
+}
+
+// checkClearsNothing returns an error if the input omits a field that a stored consumer has. existing is its JSON, or
+// nil. The server keeps a suspension by itself.
+func (in *input) checkClearsNothing(existing json.RawMessage) error {
+	var cleared []string
+	for _, f := range in.kind.OfferedFields() {
+		isKept := f.Name == "suspended" || slices.Contains(in.kind.KeyFields(), f.Name)
+		if !isKept && in.fieldValues[f.Name] == nil && gjson.GetBytes(existing, f.Name).Exists() {
+			cleared = append(cleared, f.Name)
+		}
+	}
+	if len(cleared) == 0 {
+		return nil
+	}
+
+	return fmt.Errorf(
+		"%s already exists, and create would clear its %s; change it with consumer set, "+
+			"leave it as it is with --if-absent, or replace it with --yes",
+		display.SafeLine(in.key().String()), strings.Join(cleared, ", "),
+	)
 }
 
 // createIfAbsent creates a resource, or prints the one that exists. The server decides, so there is no race.

@@ -80,3 +80,17 @@ func TestCreateIfAbsent(t *testing.T) {
 		t.Errorf("creating a key of an unknown consumer = %+v, want a failure", invalid)
 	}
 }
+
+func TestCreateClearsNoFieldOfConsumer(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.mustRun(t, "consumer create ada", "consumer create ada plan=free", "consumer create ada plan=gold")
+	sh.mustRun(t, "consumer set ada suspended=true data:=42")
+
+	sh.expectOutput(t, "consumer create ada", 1, "would clear its plan, data", "--yes")
+	sh.expectOutput(t, "consumer get ada", 0, "gold", "42", "suspended")
+
+	sh.mustRun(t, "consumer create ada plan=team data:=42")
+	sh.expectOutput(t, "consumer get ada", 0, "team", "suspended")
+	sh.mustRun(t, "consumer create ada --yes")
+	sh.expectOutput(t, "consumer get ada", 0, "!team", "suspended")
+}
