@@ -36,8 +36,8 @@ type Cluster interface {
 	Backup(ctx context.Context, w io.Writer) error
 	// Restore replaces everything that users have stored, on all nodes.
 	Restore(ctx context.Context, r io.Reader) error
-	// CheckSecrets warns about the secrets in a backup that this node cannot decrypt.
-	CheckSecrets(backup io.Reader) (lint.Findings, error)
+	// CheckSecrets returns an error if a backup has secrets that this node cannot decrypt.
+	CheckSecrets(backup io.Reader) error
 	// SealerOfBackup returns what encrypts and decrypts the values of a backup, given its data keys.
 	SealerOfBackup(sealID string, dataKeys []state.Record) *keyring.BackupSealer
 	// DropUnreadable copies a backup to w without what this node cannot decrypt, and describes what it has left out.

@@ -89,19 +89,13 @@ func (w *lazyHeaderWriter) Write(data []byte) (int, error) {
 	return w.c.w.Write(data)
 }
 
-// clusterRestore replaces the state with the backup in the request body.
-func clusterRestore(c *call) (*reply, error) { return c.restore(false) }
-
-// restoreKeepingInstances is like [clusterRestore], but keeps the current lists of registered instances.
-func restoreKeepingInstances(c *call) (*reply, error) { return c.restore(true) }
-
-// restore replaces the state with the backup in the request body, and responds with the node's status and the warnings
-// of [call.restoreWarnings]. If keepInstances is true, the services keep their registered instances.
-func (c *call) restore(keepInstances bool) (*reply, error) {
+// clusterRestore replaces the state with the backup in the request body, and responds with the node's status and the
+// warnings of [call.restoreWarnings].
+func clusterRestore(c *call) (*reply, error) {
 	c.logOperation("restoring a backup")
 	var warnings lint.Findings
 	err := c.readBackup(func(body io.Reader) (err error) {
-		warnings, err = c.checkAndRestore(body, keepInstances)
+		warnings, err = c.checkAndRestore(body)
 		return err
 	})
 	if err != nil {
@@ -124,8 +118,8 @@ func (c *call) noteRestore(warnings lint.Findings) {
 }
 
 // checkAndRestore replaces the state with backup, and returns the warnings of [call.planRestore].
-func (c *call) checkAndRestore(backup io.Reader, keepInstances bool) (lint.Findings, error) {
-	ctx := state.WithKeepInstances(c.r.Context(), keepInstances)
+func (c *call) checkAndRestore(backup io.Reader) (lint.Findings, error) {
+	ctx := c.r.Context()
 	if err := c.writer().CatchUp(ctx); err != nil { // a lagging node may not know of a revocation
 		return nil, err
 	}
@@ -138,7 +132,7 @@ func (c *call) checkAndRestore(backup io.Reader, keepInstances bool) (lint.Findi
 	forwarded, forwardWriter := io.Pipe()
 	planned.Go(func() {
 		tee := &stickyErrorReader{r: io.TeeReader(backup, forwardWriter)}
-		plan, planErr = c.planRestore(tee, keepInstances)
+		plan, planErr = c.planRestore(tee)
 		_, err := io.Copy(io.Discard, tee) // forward what the plan has not read
 		forwardWriter.CloseWithError(err)
 	})
@@ -159,21 +153,18 @@ func (c *call) checkAndRestore(backup io.Reader, keepInstances bool) (lint.Findi
 	return plan.Warnings, err
 }
 
-// planRestore compares a backup with the store. The warnings of its result include those about secrets that this node
-// cannot decrypt.
-func (c *call) planRestore(backup io.Reader, keepInstances bool) (*history.RestorePlan, error) {
+// planRestore compares a backup with the store. It fails if this node cannot decrypt the backup's secrets.
+func (c *call) planRestore(backup io.Reader) (*history.RestorePlan, error) {
 	// Both checks read the whole backup, so one of them gets a copy through a pipe.
-	var secretWarnings lint.Findings
 	var secretsErr error
 	var wg sync.WaitGroup
 	backupCopy, copyWriter := io.Pipe()
 	wg.Go(func() {
-		secretWarnings, secretsErr = c.app.Operations().CheckSecrets(backupCopy)
+		secretsErr = c.app.Operations().CheckSecrets(backupCopy)
 		_, _ = io.Copy(io.Discard, backupCopy) // drain the pipe, so that an early error does not block the writer
 	})
 
 	plan, err := history.PlanRestore(io.TeeReader(backup, copyWriter), history.RestoreOptions{
-		KeepInstances:  keepInstances,
 		Credentials:    history.Credentials(c.r.URL.Query().Get("credentials")),
 		Revocations:    c.writer().Revocations(c.db),
 		SealerOfBackup: c.app.Operations().SealerOfBackup,
@@ -183,14 +174,12 @@ func (c *call) planRestore(backup io.Reader, keepInstances bool) (*history.Resto
 	if err := cmp.Or(err, secretsErr); err != nil {
 		return nil, err
 	}
-
-	plan.Warnings = append(secretWarnings, plan.Warnings...)
 	return plan, nil
 }
 
 // restoreWarnings returns the warnings of [call.planRestore].
-func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findings, error) {
-	plan, err := c.planRestore(backup, keepInstances)
+func (c *call) restoreWarnings(backup io.Reader) (lint.Findings, error) {
+	plan, err := c.planRestore(backup)
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +204,7 @@ func (s *stickyErrorReader) Read(p []byte) (n int, err error) {
 func previewRestore(c *call) (*reply, error) {
 	var warnings lint.Findings
 	err := c.readBackup(func(body io.Reader) (err error) {
-		warnings, err = c.restoreWarnings(body, c.r.URL.Query().Get("keepInstances") == "true")
+		warnings, err = c.restoreWarnings(body)
 		return err
 	})
 	if err != nil {

@@ -14,10 +14,6 @@ import (
 // restoreDroppingUnreadable is like [clusterRestore], but leaves out what this node cannot decrypt, and responds with a
 // list of that.
 func restoreDroppingUnreadable(c *call) (*reply, error) {
-	keepInstances, err := c.boolParam("keepInstances")
-	if err != nil {
-		return nil, err
-	}
 	dryRun, err := c.boolParam("dryRun")
 	if err != nil {
 		return nil, err
@@ -33,7 +29,7 @@ func restoreDroppingUnreadable(c *call) (*reply, error) {
 	var warnings lint.Findings
 	err = c.readBackup(func(body io.Reader) (err error) {
 		result.Dropped, err = c.withoutUnreadable(body, func(readable io.Reader) (err error) {
-			warnings, err = process(readable, keepInstances)
+			warnings, err = process(readable)
 			return err
 		})
 		return err

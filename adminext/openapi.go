@@ -74,7 +74,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"rules":          {"integer", "2 selects the rules of the command deploy."},
 	"service":        {"string", "Only this service."},
 	"shared":         {"boolean", "List the budgets that all clients share, instead of each consumer's usage."},
-	"keepInstances":  {"boolean", "The restore keeps the lists of instances."},
+	"keepInstances":  {"boolean", "Has no effect."},
 	"since":          {"string", "Start: a duration before now, such as 1h, or an RFC 3339 time."},
 	"sort":           {"string", "failures (default) or requests."},
 	"status":         {"string", "A status such as 429, or a class such as 5xx."},
@@ -84,7 +84,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"If-Match":       {"string", "The resource must have one of these ETags."},
 	"If-None-Match":  {"string", "ETags that the resource must not have; * if it must not exist."},
 
-	"keepCollections": {"boolean", "Keep the new collections that have gained documents."},
+	"keepCollections": {"boolean", "Has no effect."},
 }
 
 func resourceSchema(*call) (*reply, error) {

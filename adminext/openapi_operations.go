@@ -393,7 +393,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		},
 		"POST /cluster/restore": {"restore", "Replace all data with a backup", "credentials", backupBody, status},
 		"POST /cluster/restore/keep-instances": {
-			"restoreKeepingInstances", "Restore a backup, but keep the lists of instances", "credentials",
+			"restoreKeepingInstances", "The same as POST /cluster/restore", "credentials",
 			backupBody, status,
 		},
 		"POST /cluster/restore/drop-unreadable": {

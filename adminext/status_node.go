@@ -140,9 +140,9 @@ var fixedPathEndpoints = []struct {
 		methods{http.MethodPost: {run: clusterRestore, requiredPermission: permAdmin, secretAction: "a restore"}},
 	},
 	{
-		[]string{"cluster", "restore", "keep-instances"},
+		[]string{"cluster", "restore", "keep-instances"}, // every restore keeps them
 		methods{
-			http.MethodPost: {run: restoreKeepingInstances, requiredPermission: permAdmin, secretAction: "a restore"},
+			http.MethodPost: {run: clusterRestore, requiredPermission: permAdmin, secretAction: "a restore"},
 		},
 	},
 	{

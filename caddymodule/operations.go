@@ -13,7 +13,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/internal/node"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
@@ -167,7 +166,7 @@ func (o operations) Restore(ctx context.Context, r io.Reader) error {
 }
 
 // CheckSecrets implements [adminext.Cluster].
-func (o operations) CheckSecrets(backup io.Reader) (lint.Findings, error) {
+func (o operations) CheckSecrets(backup io.Reader) error {
 	return o.app.node.Keys.CheckSecrets(backup)
 }
 

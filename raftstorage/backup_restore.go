@@ -304,7 +304,7 @@ func (n *Node) commitRestore(ctx context.Context, s *store, restore *state.Resto
 			// Resource versions jump past all earlier ones, so that no version is reused for other contents.
 			Anew:          true,
 			Origin:        &origin,
-			KeepInstances: state.KeepsInstances(ctx),
+			KeepInstances: true,
 		})
 		if err == nil || resource.CodeOf(err) == resource.ValidationFailed {
 			return err

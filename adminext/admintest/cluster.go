@@ -6,7 +6,6 @@ import (
 	"io"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
@@ -79,7 +78,7 @@ func (c *Cluster) Restore(_ context.Context, r io.Reader) error {
 }
 
 // CheckSecrets implements [adminext.Cluster]: every secret can be decrypted.
-func (c *Cluster) CheckSecrets(io.Reader) (lint.Findings, error) { return nil, nil }
+func (c *Cluster) CheckSecrets(io.Reader) error { return nil }
 
 // SealerOfBackup implements [adminext.Cluster]: it has no keys.
 func (c *Cluster) SealerOfBackup(sealID string, dataKeys []state.Record) *keyring.BackupSealer {

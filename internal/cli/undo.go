@@ -80,7 +80,7 @@ func (s *commands) showUndoPreview(cmd *cobra.Command, effects *adminclient.Effe
 // revertCommand returns the command that undoes all changes of one transaction.
 func (s *commands) revertCommand() *cobra.Command {
 	var flags undoFlags
-	var choices adminclient.RevertChoices
+	var credentials string
 	cmd := &cobra.Command{
 		Use:     "revert <index>",
 		Short:   "Undo a transaction",
@@ -88,10 +88,11 @@ func (s *commands) revertCommand() *cobra.Command {
 		Long: `Undo all changes of a transaction in the history.
 
 Fails if one of its resources has changed since, or if a newer resource depends
-on one that would be deleted. If it changed or deleted secrets, keys or tokens,
-or added a suspension or a revocation list, --credentials must say what to do with
-them. The plan lists the values that are dropped from dgate/storage. Asks for
-confirmation if run in a terminal.`,
+on one that would be deleted. A new collection stays if it has gained documents.
+If the transaction changed or deleted secrets, keys or tokens, or added a
+suspension or a revocation list, --credentials must say what to do with them. The
+plan lists the values that are dropped from dgate/storage. Asks for confirmation
+if run in a terminal.`,
 		Example:           "  " + s.ProgramName + " revert 1240 --dry-run",
 		Args:              requireIndexArg("revert"),
 		ValidArgsFunction: s.completeIndexes,
@@ -102,18 +103,15 @@ confirmation if run in a terminal.`,
 			}
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				return flags.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
-					return client.Revert(cmd.Context(), index, choices, dryRun)
+					return client.Revert(cmd.Context(), index, credentials, dryRun)
 				})
 			})
 		},
 	}
 
-	cmd.Flags().BoolVar(
-		&choices.KeepCollections, "keep-collections", false, "keep new collections that have gained documents",
-	)
-	cmd.Flags().StringVar(
-		&choices.Credentials, "credentials", "", "`restore|keep` changed and revoked credentials",
-	)
+	cmd.Flags().Bool("keep-collections", false, "has no effect")
+	_ = cmd.Flags().MarkHidden("keep-collections") // the flag exists
+	cmd.Flags().StringVar(&credentials, "credentials", "", "`restore|keep` changed and revoked credentials")
 	values := cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp)
 	_ = cmd.RegisterFlagCompletionFunc("credentials", values) // the flag exists
 	flags.addTo(s, cmd)

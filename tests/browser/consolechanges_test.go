@@ -62,7 +62,6 @@ func consoleHistory(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".head a", "History")
 	p.press(".row", "created collection default/past")
 	p.press(".panel button", "Revert …")
-	p.press(".panel button", "Keep collections")
 	p.see(".panel [role=alert]", "collection default/past stays")
 }
 

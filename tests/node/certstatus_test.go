@@ -388,11 +388,10 @@ func TestStatusAfterRenewalByAnotherNode(t *testing.T) {
 	c.checkStatusIsTrue("shop")
 }
 
-func TestStatusAfterRestoreWithoutKey(t *testing.T) {
+func TestStatusAfterLossOfKey(t *testing.T) {
 	mark.Thorough(t)
 	t.Parallel()
 	c := startACME(t, 3, acme.Options{}, "")
-	g := c.gateway(0)
 	_, key := resourcetest.Certificate(t)
 	cert := resourcetest.Until(t, key, time.Now().AddDate(1, 0, 0), "own.test")
 	c.all[0].putDomain("own", fields{"patterns": []string{"own.test"}, "cert": cert, "key": key})
@@ -404,16 +403,12 @@ func TestStatusAfterRestoreWithoutKey(t *testing.T) {
 		c.checkStatusIsTrue(domain)
 	}
 
-	backup := filepath.Join(t.TempDir(), "backup")
-	t.Log(g.CLI("backup", "-o", backup))
-
 	// The cluster's secret is its encryption key.
 	c.each((*harness.Caddy).Stop)
-	c.each(func(caddy *harness.Caddy) error { return os.RemoveAll(caddy.Env()["XDG_DATA_HOME"]) })
 	c.editCaddyfiles("a secret of all of these nodes", "another secret of all of these nodes")
+	c.editCaddyfiles("skip_install_trust", "") // this option loads the internal CA, whose key is unreadable too
 	c.each((*harness.Caddy).Start)
 	c.all[0].putEchoRoute("default") // waits for a leader
-	t.Log(g.CLI("restore", backup, "--yes"))
 
 	c.awaitError("shop", "none", "restore --drop-unreadable")
 	c.awaitWarning("own", "its private key cannot be read")

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,11 +13,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-// After a restore without the key, the manual's repair lets Caddy order certificates and store secrets again.
+// After the loss of the key, the manual's repair lets Caddy order certificates and store secrets again.
 func TestRepairAfterLostKey(t *testing.T) {
 	mark.Thorough(t)
 	t.Parallel()
-	cluster := startTwoIssuers(t, "storage dgate\ndgate")
+	lostKey := "encryption_key " + strings.Repeat("a1", 32)
+	cluster := startTwoIssuers(t, "storage dgate\ndgate {\n"+lostKey+"\n}")
 	h := cluster.all[0]
 	g := &fixture.Gateway{Caddy: h.Caddy, T: t}
 	lostRoot := rootCertificate(t, h.Caddy)
@@ -29,16 +29,16 @@ func TestRepairAfterLostKey(t *testing.T) {
 	mustRunLine(t, h.Caddy, "dgate-cli backup -o lost.backup")
 
 	mustSucceed(t, h.Stop())
-	mustSucceed(t, os.RemoveAll(h.Env()["XDG_DATA_HOME"]))
-	withoutStorage := probedCaddyfile("", "")
+	anotherKey := "encryption_key " + strings.Repeat("b2", 32)
+	withoutStorage := probedCaddyfile("", anotherKey)
 	mustSucceed(t, errors.Join(h.Write(withoutStorage), h.Start()))
 
 	const flag = "--drop-unreadable"
-	g.WantText("a plain restore", mustRunLine(t, h.Caddy, "dgate-cli restore lost.backup --yes"), flag)
+	g.ExpectCLIError(flag, "restore", filepath.Join(h.Dir, "lost.backup"), "--yes")
 	g.ExpectCLIError(flag, "secret", "create", "new", "data=value")
 	g.WantText("the status", g.CLI("status"), flag)
 
-	withStorage := fmt.Sprintf(twoIssuers, "storage dgate\ndgate")
+	withStorage := fmt.Sprintf(twoIssuers, "storage dgate\ndgate {\n"+anotherKey+"\n}")
 	mustSucceed(t, h.Write(withStorage))
 	if err := h.Restart(); err == nil || !strings.Contains(err.Error(), flag) {
 		t.Fatalf("start with an unreadable CA: %v; want an error that names %s", err, flag)
@@ -90,12 +90,14 @@ func TestRestoreDropsUnreadable(t *testing.T) {
 	backup := filepath.Join(t.TempDir(), "backup")
 	mustRunLine(t, old.Caddy, "dgate-cli backup -o "+backup)
 
-	restore := "dgate-cli restore --drop-unreadable --keep-instances --yes " + backup
+	restore := "dgate-cli restore --drop-unreadable --yes " + backup
 	old.WantText("the restore with the key", mustRunLine(t, old.Caddy, restore), "nothing in the backup is unreadable")
 
 	// A certificate that is being issued during the restore would be stored after it, under the replaced CA.
 	g := fixture.Start(t, caddyfile)
 	awaitCertificate(t, g.Caddy, "internal.test", rootCertificate(t, g.Caddy))
+	g.ExpectCLIError("cannot decrypt secret default/users", "restore", backup, "--yes")
+	g.ExpectCLIError("not found", "secret", "get", "users")
 	g.WantText("the restore without it", mustRunLine(t, g.Caddy, restore), "dropped secret default/users")
 
 	answer := g.Do(harness.Request{URL: g.Site + "/private"})

@@ -196,6 +196,7 @@ func TestInstancesOutliveConfiguration(t *testing.T) {
 	run("instance", "remove", "orders", address)
 	g.ExpectStatus(g.Site+"/a", http.StatusServiceUnavailable)
 	g.WantText("health", run("service", "health", "s"), "the list of instances orders is empty")
+	run("instance", "add", "orders", address)
 	run("restore", backup, "--yes")
 	serves()
 	if err := g.Restart(); err != nil {
@@ -245,7 +246,6 @@ func expectWarning(g *fixture.Gateway, rule string, want bool, args ...string) {
 func TestRestoreKeepsInstances(t *testing.T) {
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
-	const rule = "restored-instances"
 	backup := filepath.Join(g.Dir, "backup")
 	g.Service("orders", fields{"instances": "orders"}, "http://localhost")
 
@@ -257,15 +257,20 @@ func TestRestoreKeepsInstances(t *testing.T) {
 	}
 
 	updateOrdersInstances(g, http.MethodPut, "addresses", "old.test:80")
-	expectWarning(g, rule, false, "backup", "-o", backup)
-	expectWarning(g, rule, false, "restore", backup)
+	g.CLI("backup", "-o", backup)
 	updateOrdersInstances(g, http.MethodPut, "addresses", "new.test:80")
-	expectWarning(g, rule, true, "restore", backup)
-	expectWarning(g, rule, false, "restore", backup, "--keep-instances")
-	expectWarning(g, rule, false, "restore", backup, "--keep-instances", "--yes")
+	g.CLI("restore", backup, "--yes")
 	has("new.test:80")
+
 	updateOrdersInstances(g, http.MethodPut, "addresses")
-	expectWarning(g, rule, true, "restore", backup, "--keep-instances", "--yes")
+	g.CLI("restore", backup, "--keep-instances", "--yes")
+	if got := serviceHealth(g, "orders").Upstreams; len(got) != 0 {
+		t.Errorf("after a restore, an emptied list has %v, want no addresses", got)
+	}
+
+	// A gateway that replaces a lost one has no lists of its own.
+	g = fixture.Start(t, fixture.Caddyfile)
+	g.CLI("restore", backup, "--yes")
 	has("old.test:80")
 }
 

@@ -8,12 +8,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// RevertKeepingCollections is like [Revert], but a collection that the transaction created stays if it has gained
-// documents. So do those documents, and the collection's namespace.
-func RevertKeepingCollections(db *state.DB, index uint64, credentials Credentials) (*Undo, error) {
-	return revert(db, index, &planner{credentials: credentials, keepsCollections: true})
-}
-
 // isInCreatedCollection reports whether key is that of a document whose collection the reverted transaction created.
 func (p *planner) isInCreatedCollection(key resource.Key) bool {
 	if key.Kind != "document" {
@@ -33,9 +27,8 @@ func collectionsCreatedBy(tx *state.Transaction) (keys []resource.Key) {
 	return keys
 }
 
-// spareUsedCollections removes the steps that would delete a collection with documents that stay. Unless the caller
-// has asked for that, it also adds a problem for each, and reports that the revert is refused.
-func (p *planner) spareUsedCollections() (refused bool, _ error) {
+// spareUsedCollections removes the steps that would delete a collection with documents that stay, or its namespace.
+func (p *planner) spareUsedCollections() error {
 	deleted := map[resource.Key]bool{}
 	for _, step := range p.undo.steps {
 		deleted[step.target.Key] = step.target.Data == nil
@@ -47,7 +40,7 @@ func (p *planner) spareUsedCollections() (refused bool, _ error) {
 		}
 		document, found, err := p.firstRemainingDocument(collection, deleted)
 		if err != nil {
-			return false, err
+			return err
 		}
 		if !found {
 			continue
@@ -59,23 +52,8 @@ func (p *planner) spareUsedCollections() (refused bool, _ error) {
 			deleted[namespace] = false
 			p.spare(namespace, collection)
 		}
-
-		if !p.keepsCollections {
-			refused = true
-			p.addUsedCollectionProblem(collection, document)
-		}
 	}
-	return refused, nil
-}
-
-// addUsedCollectionProblem adds the problem that a document needs a collection, with the ways out.
-func (p *planner) addUsedCollectionProblem(collection, document resource.Key) {
-	const hint = "use --keep-collections to keep the collection with its documents, and revert the rest"
-	if p.lastChangeOf(document) == nil { // a module or the plain API has written it
-		p.addProblem("%s needs %s: %s", document, collection, hint)
-		return
-	}
-	p.addProblem("%s needs %s, %s", document, collection, p.describeLastChange(document, "revert that first, or "+hint))
+	return nil
 }
 
 // firstRemainingDocument returns a document of a collection that is not among those to be deleted.

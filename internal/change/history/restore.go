@@ -26,8 +26,6 @@ func joinFirstNames(names []string) string {
 
 // RestoreOptions say how a backup is restored.
 type RestoreOptions struct {
-	// KeepInstances keeps the current lists of instances.
-	KeepInstances bool
 	// Credentials is [Restore] if the backup may bring back what was revoked.
 	Credentials Credentials
 	// Revocations finds the revocations of the store.
@@ -43,11 +41,12 @@ type RestorePlan struct {
 	//   - bring back a key, token or secret that has been deleted, replaced or restricted since
 	//   - delete everything, because the backup is empty
 	//   - lose the usage counts, because the backup has none
-	//   - change the lists of instances of services
 	Warnings lint.Findings
 
 	revocations *revocation.Restore
 	sealer      *keyring.BackupSealer
+
+	instanceRemovals []state.Op
 }
 
 // PlanRestore reads a backup, and compares it with the store.
@@ -56,7 +55,7 @@ func PlanRestore(backup io.Reader, options RestoreOptions) (*RestorePlan, error)
 		return nil, err
 	}
 
-	summary := &backupSummary{instanceLists: map[resource.Key][]byte{}}
+	summary := new(backupSummary)
 	header, err := state.ScanBackup(backup, summary.visitKind, summary.visitRecord)
 	if err != nil {
 		return nil, &resource.Error{Code: resource.ValidationFailed, Message: err.Error(), Err: err}
@@ -72,27 +71,27 @@ func PlanRestore(backup io.Reader, options RestoreOptions) (*RestorePlan, error)
 	// one was restored or recovered from.
 	db := options.Revocations.DB
 	isOwnBackup := header.SealID == db.SealID()
-	instances, err := instanceWarnings(db, summary.instanceLists, options.KeepInstances)
+	plan.instanceRemovals = instanceRemovals(summary.instanceLists, isOwnBackup)
 	plan.Warnings = slices.Concat(
 		summary.warnings(header),
 		keptWarnings(plan.revocations.Kept),
 		revivalWarnings(plan.revocations.Revived, isOwnBackup),
-		instances,
 	)
-	return plan, err
+	return plan, nil
 }
 
-// Patch returns the operations with which the backup undoes no revocation; see [state.PatchBackup].
+// Patch returns the operations with which the backup undoes no revocation, and brings back no removed instance; see
+// [state.PatchBackup].
 func (p *RestorePlan) Patch(ctx context.Context) ([]state.Op, error) {
 	ops, err := p.revocations.Patch(ctx)
-	return append(ops, p.sealer.AddedKeys()...), err
+	return slices.Concat(ops, p.sealer.AddedKeys(), p.instanceRemovals), err
 }
 
 // backupSummary collects what [PlanRestore] needs from a scan of a backup.
 type backupSummary struct {
 	forRevocations []state.Record
 	dataKeys       []state.Record
-	instanceLists  map[resource.Key][]byte
+	instanceLists  []resource.Key
 	hasResources   bool // other than namespaces, with one of which every cluster starts
 	countsUsage    bool // whether a step can add to the usage report
 }
@@ -114,7 +113,7 @@ func (s *backupSummary) visitRecord(rec state.Record) error {
 	case rec.Key.Kind == state.DataKey:
 		s.dataKeys = append(s.dataKeys, rec)
 	case rec.Key.Kind == state.Instances:
-		s.instanceLists[rec.Key] = rec.Data
+		s.instanceLists = append(s.instanceLists, rec.Key)
 	}
 	s.countsUsage = s.countsUsage || slices.ContainsFunc(gjson.GetBytes(rec.Data, "use").Array(), addsUsage)
 	return nil

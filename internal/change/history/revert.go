@@ -1,7 +1,6 @@
 package history
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
@@ -48,19 +47,14 @@ func (c Credentials) Check() error {
 }
 
 // Revert plans the undoing of a whole transaction. It fails if one of the resources has changed since, if a later
-// resource needs one that the revert would delete, or if a restored resource needs one that is gone.
+// resource needs one that the revert would delete, or if a restored resource needs one that is gone. But a collection
+// that the transaction created stays if it has gained documents. So do those documents, and its namespace.
 func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) {
-	return revert(db, index, &planner{credentials: credentials})
-}
-
-// revert plans a revert with p, which has only the caller's choices so far.
-func revert(db *state.DB, index uint64, p *planner) (*Undo, error) {
-	if err := p.credentials.Check(); err != nil {
+	if err := credentials.Check(); err != nil {
 		return nil, err
 	}
 
-	p.undo = &Undo{Reverts: index}
-	p.afterIndex = index
+	p := &planner{credentials: credentials, undo: &Undo{Reverts: index}, afterIndex: index}
 	err := db.View(func(r *state.Reader) error {
 		p.r = r
 		return p.planRevert(index)
@@ -85,8 +79,7 @@ func (p *planner) planRevert(index uint64) error {
 		return errUndecided(index, p.undecidedCredentials)
 	}
 
-	mustKeepCollections, err := p.spareUsedCollections()
-	if err != nil {
+	if err := p.spareUsedCollections(); err != nil {
 		return err
 	}
 	if err := p.addDanglingReferenceProblems(); err != nil {
@@ -100,14 +93,7 @@ func (p *planner) planRevert(index uint64) error {
 		)
 	}
 
-	err = p.combinedError(fmt.Sprintf("transaction %d cannot be reverted", index))
-	if refusal, ok := errors.AsType[*resource.Error](err); ok && mustKeepCollections {
-		// The field error lets the console offer the choice.
-		refusal.Fields = []*resource.FieldError{
-			resource.Invalid("keepCollections", "", "must be true, because a collection has gained documents"),
-		}
-	}
-	return err
+	return p.combinedError(fmt.Sprintf("transaction %d cannot be reverted", index))
 }
 
 // revertibleTransaction reads a transaction from the history. It fails unless the transaction has changed resources,
@@ -199,7 +185,6 @@ type planner struct {
 	credentials          Credentials
 	undecidedCredentials []string // the credentials for which a choice is missing
 
-	keepsCollections   bool
 	createdCollections []resource.Key // by the reverted transaction
 }
 

@@ -209,22 +209,11 @@ func (c *Client) fetchReport(ctx context.Context, call Call) (*candidate.Report,
 	return r, json.Unmarshal(data, r)
 }
 
-// RevertChoices say what a revert does where the server would otherwise refuse it.
-type RevertChoices struct {
-	// Credentials is "restore", "keep" or "".
-	Credentials string
-	// KeepCollections keeps the collections that have gained documents.
-	KeepCollections bool
-}
-
-// Revert undoes a transaction, or with dryRun only plans that.
-func (c *Client) Revert(ctx context.Context, index uint64, choices RevertChoices, dryRun bool) (*Effects, error) {
+// Revert undoes a transaction, or with dryRun only plans that. credentials is "restore", "keep" or "".
+func (c *Client) Revert(ctx context.Context, index uint64, credentials string, dryRun bool) (*Effects, error) {
 	query := url.Values{}
-	if choices.Credentials != "" {
-		query.Set("credentials", choices.Credentials)
-	}
-	if choices.KeepCollections {
-		query.Set("keepCollections", "true")
+	if credentials != "" {
+		query.Set("credentials", credentials)
 	}
 	return c.postUndo(ctx, []string{"history", strconv.FormatUint(index, 10), "revert"}, query, nil, dryRun)
 }

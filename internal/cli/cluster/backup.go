@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -200,13 +199,13 @@ func (s *commands) restoreCommand() *cobra.Command {
 		Short:   "Restore the store from a backup",
 		GroupID: session.GroupNode,
 		Long: `Replace all stored data with a backup, on all nodes. Cluster membership does not
-change. A corrupt or incomplete backup changes nothing.
+change, nor do the lists of instances. A backup that is corrupt or incomplete, or
+whose secrets the node cannot decrypt, changes nothing.
 
 What you have revoked since the backup stays revoked, unless you pass
---credentials restore. The command names that, the keys, tokens and secrets that
-it brings back, and the secrets that the node cannot decrypt.
-Without --yes, it does so first, and then asks for confirmation in a terminal, or
-fails without restoring anything.
+--credentials restore. The command names that, and the keys, tokens and secrets
+that it brings back. Without --yes, it does so first, and then asks for
+confirmation in a terminal, or fails without restoring anything.
 
 To decrypt the restored secrets, a node needs the keys that were in use when the
 backup was made: list the old encryption_key after the new one, or put the old
@@ -215,7 +214,7 @@ cluster secret in secret_previous.
 If those keys are lost, --drop-unreadable leaves out the secrets, certificates and
 CAs that the node cannot decrypt, and lists them. To repair a store that already
 has such values, back it up, and restore that backup with this flag.`,
-		Example: "  " + s.ProgramName + " restore dgate.backup --keep-instances --yes\n  " + s.ProgramName +
+		Example: "  " + s.ProgramName + " restore dgate.backup --yes\n  " + s.ProgramName +
 			" restore dgate.backup.age --identity key.txt --yes",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: fileCompletion,
@@ -235,7 +234,8 @@ has such values, back it up, and restore that backup with this flag.`,
 	}
 
 	cmd.Flags().StringVar(&identityFile, "identity", "", "age identity `file` to decrypt the backup with")
-	cmd.Flags().Bool("keep-instances", false, "keep the lists of instances that have addresses now")
+	cmd.Flags().Bool("keep-instances", false, "has no effect")
+	_ = cmd.Flags().MarkHidden("keep-instances") // the flag exists
 	cmd.Flags().Bool("drop-unreadable", false, "leave out the secrets and certificates whose encryption key is lost")
 	cmd.Flags().String("credentials", "", "`restore|keep` what was revoked since the backup (default keep)")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all stored data is replaced")
@@ -297,8 +297,7 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, p
 	defer progress.Clear()
 
 	options := restoreOptions{preview: preview}
-	options.keepInstances, _ = cmd.Flags().GetBool("keep-instances") // restoreCommand defines these
-	options.dropUnreadable, _ = cmd.Flags().GetBool("drop-unreadable")
+	options.dropUnreadable, _ = cmd.Flags().GetBool("drop-unreadable") // restoreCommand defines these
 	options.credentials, _ = cmd.Flags().GetString("credentials")
 
 	response, err := client.Upload(cmd.Context(), options.call(), io.TeeReader(plain, progress))
@@ -319,16 +318,11 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, p
 	return nil
 }
 
-// printRestoreWarnings prints the warnings of a restore, and the way out if they are about a missing key.
+// printRestoreWarnings prints the warnings of a restore.
 func (s *commands) printRestoreWarnings(warnings lint.Findings) {
 	for _, f := range warnings {
 		f.Message = display.SafeLine(f.Message)
 		s.Warn(f)
-	}
-
-	isAboutKey := func(f lint.Finding) bool { return f.Rule == lint.UnreadableBackup }
-	if slices.ContainsFunc(s.Flags.WarningOptions.WithoutAccepted(warnings), isAboutKey) {
-		fmt.Fprintln(s.Stderr, "note: if that key is lost, restore with --drop-unreadable")
 	}
 }
 
@@ -358,7 +352,6 @@ func (s *commands) printDropped(response *adminclient.Response, preview bool) er
 // restoreOptions select the variant of a restore.
 type restoreOptions struct {
 	preview        bool
-	keepInstances  bool
 	dropUnreadable bool
 	credentials    string
 }
@@ -371,17 +364,16 @@ func (o restoreOptions) call() adminclient.Call {
 		call.Query.Set("credentials", o.credentials)
 	}
 
+	// A server of 0.11.0 keeps the lists of instances only on request.
 	switch {
 	case o.dropUnreadable:
 		call.Path = append(call.Path, "drop-unreadable")
 		call.Query.Set("dryRun", strconv.FormatBool(o.preview))
-		call.Query.Set("keepInstances", strconv.FormatBool(o.keepInstances))
+		call.Query.Set("keepInstances", "true")
 	case o.preview:
 		call.Path = append(call.Path, "preview")
-		if o.keepInstances {
-			call.Query.Set("keepInstances", "true")
-		}
-	case o.keepInstances:
+		call.Query.Set("keepInstances", "true")
+	default:
 		call.Path = append(call.Path, "keep-instances")
 	}
 	return call

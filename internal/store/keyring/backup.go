@@ -2,35 +2,44 @@ package keyring
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// maxNamed is how many resources a warning names.
+// maxNamed is how many resources an error names.
 const maxNamed = 100
 
-// CheckSecrets returns a warning for each data key of a backup that this node cannot decrypt, with the resources that
-// need it. Data keys encrypt the secret values, and are themselves encrypted with a key-encryption key (KEK).
-func (k *Keyring) CheckSecrets(backup io.Reader) (warnings lint.Findings, err error) {
+// CheckSecrets returns an error if this node cannot decrypt a data key of a backup. It names the resources that need
+// the key. Data keys encrypt the secret values, and are themselves encrypted with a key-encryption key (KEK).
+func (k *Keyring) CheckSecrets(backup io.Reader) error {
 	contents, err := scanDataKeys(backup)
 	if err != nil {
-		return nil, err
+		return err
 	}
 
-	keks, keysErr := k.source.listKEKs(existingKeysOnly)
+	keks, cause := k.source.listKEKs(existingKeysOnly)
+	var unreadable []string
 	for _, name := range slices.Sorted(maps.Keys(contents.recordsByDataKey)) {
 		if _, err := k.decryptBackupKey(contents.dataKeys[name], keks, contents.header.SealID, name); err != nil {
-			warnings = append(warnings, unreadableWarning(contents.recordsByDataKey[name], cmp.Or(keysErr, err)))
+			unreadable = append(unreadable, contents.recordsByDataKey[name]...)
+			cause = cmp.Or(cause, err)
 		}
 	}
-	return warnings, nil
+	if len(unreadable) == 0 {
+		return nil
+	}
+
+	slices.Reverse(unreadable) // secrets before the files of the certificate storage
+	return resource.Errorf(resource.Conflict,
+		"nothing was restored, because this node cannot decrypt %s in the backup: %v; "+
+			"configure the encryption key that the backup was made with, or if that is lost, use --drop-unreadable",
+		text.JoinFirst(unreadable, maxNamed), cause,
+	)
 }
 
 // decryptBackupKey decrypts a data key of a backup, whose seal ID is cluster.
@@ -69,19 +78,6 @@ func scanDataKeys(backup io.Reader) (backupKeys, error) {
 		return err
 	})
 	return backupKeys{header: header, dataKeys: dataKeys, recordsByDataKey: recordsByDataKey}, err
-}
-
-// unreadableWarning returns the warning that some records of a backup cannot be decrypted. It modifies records.
-func unreadableWarning(records []string, cause error) lint.Finding {
-	slices.Reverse(records) // secrets before the files of the certificate storage
-	if more := len(records) - maxNamed; more > 0 {
-		records = append(records[:maxNamed], fmt.Sprintf("and %d more", more))
-	}
-	return lint.UnreadableBackup.New(
-		"this node cannot decrypt %s in the backup: %v",
-		strings.Join(records, ", "),
-		cause,
-	)
 }
 
 // mayBeSealed reports whether the records of a kind can have encrypted values.

@@ -120,6 +120,7 @@ type Command struct {
 	// Restore, if set, replaces all user data with a backup. Ops must then be empty.
 	Restore *Restore
 	// KeepInstances makes Restore take only those lists of [Instances] from the backup that the store does not have.
+	// Only the logs of earlier releases have restores without it.
 	KeepInstances bool
 	// Anew makes resource versions jump ahead, past any version that this or another cluster has assigned. It is set
 	// when restoring a backup or recovering a cluster. Versions are derived from log indexes, which can repeat after

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 
@@ -27,17 +26,4 @@ func (r Record) Addresses() ([]string, error) {
 		return nil, fmt.Errorf("%s: %w", r.Key, err)
 	}
 	return addresses, nil
-}
-
-type keepInstancesKey struct{}
-
-// WithKeepInstances returns a context that sets [Command.KeepInstances] for a restore.
-func WithKeepInstances(ctx context.Context, keep bool) context.Context {
-	return context.WithValue(ctx, keepInstancesKey{}, keep)
-}
-
-// KeepsInstances returns the value of [WithKeepInstances], or false.
-func KeepsInstances(ctx context.Context) bool {
-	keep, _ := ctx.Value(keepInstancesKey{}).(bool)
-	return keep
 }

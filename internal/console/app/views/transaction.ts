@@ -171,13 +171,6 @@ async function previewRevert(
 
   const refused = (error: Error) => {
     const fields = error instanceof ApiError ? error.fields : [];
-    if (fields.some((field) => field.field === "keepCollections")) {
-      return show(
-        h("p", { role: "alert" }, "A collection that this change created has gained documents."),
-        choice("Keep collections …", { keepCollections: "true" }),
-      );
-    }
-
     const question = fields.find((field) => field.field === "credentials");
     if (!question) return failed(error);
 
