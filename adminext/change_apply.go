@@ -106,7 +106,6 @@ func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Appl
 		effect.Uncompared = planned.UncomparedFields
 		effect.Uncompiled = planned.Uncompiled
 		effect.Copied = planned.NeedsRecord
-		effect.Resets = planned.ResetsDocument
 		effect.Notes = planned.Notes
 		for _, key := range planned.DisplacedKeys {
 			effect.Displaces = append(effect.Displaces, key.Name)

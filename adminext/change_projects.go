@@ -97,7 +97,7 @@ func listUnlisted(c *call) (*reply, error) {
 	}
 
 	if listing.Project == "" {
-		return okReply(c.unlistedFromFiles(listed))
+		return c.unlistedFromFiles(listed)
 	}
 	project, err := resource.ProjectID(listing.Project, "")
 	if err != nil {
@@ -158,36 +158,57 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	return c.replyWithWarnings(http.StatusOK, body, warnings), nil
 }
 
-// unlistedFromFiles returns the resources that are not in listed and belong to no project, but that were stored from a
-// resource file according to the history. It adds entries to listed.
-func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied, error) {
-	body := adminapi.Applied{Index: c.db.VersionOfEntry(c.db.AppliedIndex()), Results: []adminapi.Effect{}}
-	settled := listed // the resources whose older transactions do not matter
+// unlistedFromFiles responds with the resources that are not in listed and belong to no project, but that were stored
+// from a resource file according to the history. One that must not be pruned gets a warning instead.
+func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (*reply, error) {
+	var deletions []change.Change
+	settled := maps.Clone(listed) // the resources whose older transactions do not matter
 	err := c.db.View(func(r *state.Reader) error {
 		for tx, err := range r.History(0) { // 0 starts at the newest transaction
 			if err != nil {
 				return err
 			}
 
-			effects, err := c.unlistedInTransaction(r, tx, settled)
-			body.Results = append(body.Results, effects...)
+			found, err := c.unlistedInTransaction(r, tx, settled)
 			if err != nil {
 				return err
 			}
+			deletions = append(deletions, found...)
 		}
 		return nil
 	})
-	return body, err
+	if err != nil {
+		return nil, err
+	}
+
+	deletions, warnings, err := change.SafeRemovals(c.db, deletions, listed, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	body := adminapi.Applied{Index: c.db.VersionOfEntry(c.db.AppliedIndex()), Results: []adminapi.Effect{}}
+	for _, ch := range deletions {
+		body.Results = append(body.Results, adminapi.Effect{
+			Kind:    ch.Key.Kind,
+			Key:     ch.Key.Fields(),
+			Action:  adminapi.Unchanged,
+			Version: ch.If.Version,
+		})
+	}
+	return c.replyWithWarnings(http.StatusOK, body, warnings.LimitPerRule()), nil
 }
 
-// unlistedInTransaction returns the resources that tx stored from a file, that still exist outside any project, and
-// that the caller may read. It skips the resources in settled, and adds those whose older transactions do not matter.
+// unlistedInTransaction returns the deletions of the resources that tx stored from a file, that still exist outside any
+// project, and that the caller may read. It skips the resources in settled, and adds those whose older transactions do
+// not matter.
 func (c *call) unlistedInTransaction(
 	r *state.Reader, tx *state.Transaction, settled map[resource.Key]bool,
-) ([]adminapi.Effect, error) {
-	fromFile := tx.Source == "file"
+) (deletions []change.Change, _ error) {
+	fromFile, err := r.IsDeployment(tx)
+	if err != nil {
+		return nil, err
+	}
 
-	var effects []adminapi.Effect
 	for _, revision := range tx.Changes {
 		key := revision.Key
 		if settled[key] {
@@ -196,22 +217,17 @@ func (c *call) unlistedInTransaction(
 		// Older transactions do not matter once the resource is known to come from a file. Nor do those before its
 		// creation, when the name belonged to another resource.
 		settled[key] = fromFile || !revision.Before.Exists()
-		if !fromFile || c.rights.checkRead(key) != nil {
+		if !fromFile || !revision.After.Exists() || c.rights.checkRead(key) != nil {
 			continue
 		}
 
 		rec, found, err := r.Get(key)
 		if err != nil {
-			return effects, err
+			return nil, err
 		}
 		if found && resource.ProjectOf(rec.Data) == "" {
-			effects = append(effects, adminapi.Effect{
-				Kind:    key.Kind,
-				Key:     key.Fields(),
-				Action:  adminapi.Unchanged,
-				Version: rec.Version,
-			})
+			deletions = append(deletions, change.Change{Key: key, If: state.IfVersion(rec.Version)})
 		}
 	}
-	return effects, nil
+	return deletions, nil
 }

@@ -68,6 +68,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 
 // provisionResources reads the resource files that this configuration applies.
 func (a *App) provisionResources() error {
+	a.logMisreadVariables(os.Args)
 	files, err := a.readResources(a.bundles)
 	a.fileResources = files.Resources
 	a.projectFiles = files.Projects
@@ -78,6 +79,9 @@ func (a *App) provisionResources() error {
 		Defects:               files.Defects,
 		RequiredNamespaces:    files.Resources.RequiredNamespaces(), // those that must have the safe defaults
 		NamespacesWithEdition: files.Resources.NamespacesWithEdition(),
+	}
+	if patterns, err := expandPlaceholders("resources", a.Resources); err == nil { // readResources reports the error
+		a.files.FindUnread = manifest.UnreadFileFinder(patterns)
 	}
 	a.logFileWarnings(slices.Concat(files.Warnings, files.Defects))
 	return err
@@ -302,8 +306,20 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) erro
 		a.logger.Info("resource files are stored now")
 	}
 
+	a.recordKeptData(loaded.Warnings)
 	a.logLoadWarnings(loaded.Warnings)
 	return nil
+}
+
+// recordKeptData records an event for each document or key that a load has kept, although its files have changed.
+func (a *App) recordKeptData(warnings lint.Findings) {
+	for _, f := range warnings {
+		isData := f.Resource.Kind == "document" || f.Resource.Kind == "key"
+		if f.Rule == lint.FileEditSkipped && isData {
+			subject := event.Subject{Namespace: f.Resource.Namespace, Task: filesTask}
+			a.node.Events().Add(time.Now(), event.Warning, subject, f.Message)
+		}
+	}
 }
 
 // logLoadWarnings logs the warnings of a load, and may overwrite that slice. A load checks only what has changed, but a

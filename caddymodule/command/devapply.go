@@ -108,6 +108,7 @@ func (d *dev) syncStore(
 
 	writer := app.(dgateapp.StoreHolder).Writer()
 	ctx = change.WithFileDefects(ctx, files.Defects)
+	ctx = change.WithConflictsSkipped(ctx)
 	results, err = writer.Apply(state.WithOrigin(ctx, state.Origin{Source: "file"}), changes...)
 	results.Warnings = append(results.Warnings, diffWarnings...)
 	return files, results, changes, files.Resources.AddPlacesTo(err)

@@ -35,8 +35,6 @@ type Effect struct {
 	// Copied is set in a dry run if applying the files records something even if they change nothing: that they agree
 	// with a manual change, or that they have a revoked value.
 	Copied bool `json:"copied,omitempty"`
-	// Resets is set in a dry run if files replace the data of a document that a module or the plain API has changed.
-	Resets bool `json:"resets,omitempty"`
 	// Notes are advice that stops no change, such as that a revoked key of the files stays revoked.
 	Notes []string `json:"notes,omitempty"`
 	// Displaces names the stored resources of the same kind and namespace that conflict with this one; in comparisons

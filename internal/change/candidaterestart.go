@@ -42,6 +42,9 @@ func (w *Writer) changesOfCandidate(stored *candidate.Record) ([]Change, error) 
 		rec := state.Record{Key: op.Key, Data: op.Data}
 		// The resource of a precondition is listed but unchanged, so its data is the stored one.
 		if op.OnlyPrecondition {
+			if op.Key.Kind == "document" {
+				continue // the candidate does not depend on it
+			}
 			var found bool
 			if rec, found, err = w.Store.DB().Get(op.Key); err != nil {
 				return nil, err

@@ -20,6 +20,8 @@
 //   - secrets: encrypting secrets, and keeping the stored value for a redacted one
 //   - secretuse: refusing to delete a secret that is in use, and warning about missing or unusable ones
 //   - owner: refusing to change another project's resource without --adopt
+//   - protected: keeping files from overwriting what programs have written, and the keys of customers
+//   - written: finding such documents and keys; baseline: the digests that a document is stored with for that
 //   - plan: dry runs
 //   - preview: dry runs for a token that may only read, which reveal nothing about secrets
 //   - compare: which changes would have an effect, without checking references or conflicts

@@ -122,6 +122,8 @@ type loader struct {
 
 	// applyWarnings are about withheld resources.
 	applyWarnings lint.Findings
+	// keptWarnings are about documents that a module or the plain API has written.
+	keptWarnings lint.Findings
 
 	// withheldRemovals are the unlisted members whose deletion is part of a canary that was not promoted.
 	withheldRemovals map[resource.Key]bool
@@ -528,14 +530,38 @@ func (l *loader) applyMissingReferences() {
 	}
 }
 
+// findConflicts returns the listed resources that would overwrite protected data.
+func (l *loader) findConflicts() (map[resource.Key]conflict, error) {
+	var differing []Change
+	for _, item := range l.decisions {
+		if !item.matchesStored {
+			differing = append(differing, Change{Object: item.Object})
+		}
+	}
+	return findConflicts(l.db, differing)
+}
+
 // changesToApply turns the plan into the changes to store, and the resources that differ from the store but are
 // skipped. It first adds the missing resources that applied ones refer to.
 func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error) {
 	l.applyMissingReferences()
+	conflicts, err := l.findConflicts()
+	if err != nil {
+		return nil, nil, err
+	}
+
 	for _, item := range l.decisions {
+		key := item.Object.Key()
+		if key.Kind == "document" && conflicts[key] != noConflict {
+			if conflicts[key] == editedEntry || (conflicts[key] == unknownEntry && item.apply) {
+				l.keptWarnings = append(l.keptWarnings, skippedEntryWarning(key))
+			}
+			continue
+		}
+
 		// To adopt a stored resource is to move it into the project that lists it.
 		mayAdopt := item.filesAge != outdatedFiles && !item.withheld && l.mayAdoptFrom(item.owner)
-		adopts := mayAdopt && item.version != 0 && item.owner != item.project()
+		adopts := mayAdopt && item.version != 0 && item.owner != item.project() && conflicts[key] == noConflict
 		if !item.matchesStored && !item.apply && !item.withheld {
 			skipped = append(skipped, item.Listed)
 		}
@@ -546,7 +572,7 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 			changes = append(changes, Change{Object: item.Object, Adopt: adopts})
 		case adopts:
 			// Only the project changes, and the stored content stays.
-			c, err := l.adoptionChange(item.Object.Key(), item.project())
+			c, err := l.adoptionChange(key, item.project())
 			if err != nil {
 				return nil, nil, err
 			}

@@ -142,7 +142,7 @@ func (l *loader) adoptionChange(key resource.Key, project string) (Change, error
 	}
 
 	obj = resource.InProject(withSecretsRedacted(obj), project)
-	return Change{Object: obj, If: state.IfVersion(rec.Version), Adopt: true}, nil
+	return Change{Object: obj, If: state.IfVersion(rec.Version), Adopt: true, isRestored: true}, nil
 }
 
 // planPruning sets l.removals to the deletions of this load: the stored resources that belong to a declared project,
@@ -193,6 +193,12 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 		return "", err
 	}
 
+	if l.files.FindUnread != nil && !l.conflictsWithEdits[key] {
+		if file := l.files.FindUnread(key); file != "" {
+			return file + " lists it, and is not read", nil
+		}
+	}
+
 	status := l.statusOf(owner)
 	latestRevision := list.latest()
 	// A revision without a digest records that the resource was removed from the files. If the latest revision has
@@ -232,6 +238,19 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 	obj, rec, err := state.Load[resource.Object](l.db, key)
 	if obj == nil || err != nil {
 		return err
+	}
+
+	written, err := findWrittenDocuments(l.db, []resource.Key{key})
+	if err != nil {
+		return err
+	}
+	if written[key] {
+		if justRemoved {
+			l.keptWarnings = append(l.keptWarnings, lint.FileEditSkipped.At(
+				key, "", "%s is no longer listed, but stays because %s", key, protectionReason(key),
+			))
+		}
+		return nil
 	}
 
 	owner := obj.Metadata().Project

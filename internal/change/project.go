@@ -14,7 +14,8 @@ import (
 // files contain now. Together with the listed resources, these changes make the store match the files.
 //
 // A member stays if the function spare, which may be nil, reports true for it. It also stays if a resource that the
-// files do not control depends on it. kept has a warning for each member that stays for that reason.
+// files do not control depends on it. kept has a warning for each member that stays for that reason. A document that a
+// module or the plain API has written always stays.
 func UnlistedRemovals(
 	db *state.DB, projects []string, listed map[resource.Key]bool, spare func(resource.Key) bool,
 ) (changes []Change, kept lint.Findings, err error) {
@@ -27,6 +28,23 @@ func UnlistedRemovals(
 	if err != nil {
 		return nil, nil, err
 	}
+	return SafeRemovals(db, deletions, listed, spare)
+}
+
+// SafeRemovals is [UnlistedRemovals] for the given deletions of unlisted resources. It modifies that slice.
+func SafeRemovals(
+	db *state.DB, deletions []Change, listed map[resource.Key]bool, spare func(resource.Key) bool,
+) (changes []Change, kept lint.Findings, err error) {
+	keys := make([]resource.Key, len(deletions))
+	for i, c := range deletions {
+		keys[i] = c.Key
+	}
+	written, err := findWrittenDocuments(db, keys)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	deletions = slices.DeleteFunc(deletions, func(c Change) bool { return written[c.Key] })
 	if spare != nil {
 		deletions = slices.DeleteFunc(deletions, func(c Change) bool { return spare(c.Key) })
 	}

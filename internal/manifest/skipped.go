@@ -1,17 +1,20 @@
 package manifest
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"sync"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// These limit the search of [UnreadFileWarnings], which only produces warnings.
+// These limit the search of [UnreadFileWarnings].
 const (
 	maxVisited    = 10_000
 	maxUnreadSize = 1 << 20
@@ -20,6 +23,23 @@ const (
 // UnreadFileWarnings warns about the resource files that a directory, or a pattern such as dir/*.yaml, seems to include
 // but does not: those in subdirectories, and those with another extension.
 func UnreadFileWarnings(patterns []string) lint.Findings {
+	return searchUnread(patterns).warnings.LimitPerRule()
+}
+
+// UnreadFileFinder returns a function that names a file of [UnreadFileWarnings] in which a resource is listed, or
+// returns "". It compares only kinds and names, because the rest may depend on variables. Its first call searches.
+func UnreadFileFinder(patterns []string) func(resource.Key) string {
+	search := sync.OnceValue(func() *unreadSearch { return searchUnread(patterns) })
+	return func(key resource.Key) string {
+		name := key.Name
+		if key.Kind == "document" {
+			name = key.Fields()["id"]
+		}
+		return search().fileByEntry[entryName{list: resource.MustKind(key.Kind).Plural, name: name}]
+	}
+}
+
+func searchUnread(patterns []string) *unreadSearch {
 	seen := realPaths{}
 	for _, pattern := range patterns {
 		files, _ := matchPattern(pattern) // Read reports the error
@@ -28,7 +48,7 @@ func UnreadFileWarnings(patterns []string) lint.Findings {
 		}
 	}
 
-	search := unreadSearch{seen: seen, maxSeen: len(seen) + maxVisited}
+	search := &unreadSearch{seen: seen, maxSeen: len(seen) + maxVisited, fileByEntry: map[entryName]string{}}
 	dirs := slices.DeleteFunc(directoriesOf(patterns), func(dir string) bool { return !seen.addIfNew(dir) })
 
 	// The search is breadth-first, so that a large tree of sources does not hide its siblings.
@@ -36,7 +56,7 @@ func UnreadFileWarnings(patterns []string) lint.Findings {
 	for len(dirs) > 0 {
 		dirs = search.scanLevel(dirs, "subdirectories are not read")
 	}
-	return search.warnings.LimitPerRule()
+	return search
 }
 
 // unreadSearch is the state of [UnreadFileWarnings].
@@ -44,6 +64,24 @@ type unreadSearch struct {
 	seen     realPaths // what is read anyway, or has been visited
 	maxSeen  int       // the size of seen beyond which the search ends
 	warnings lint.Findings
+
+	fileByEntry map[entryName]string
+}
+
+// entryName identifies an entry of a resource file by the key of its list, and its name or ID.
+type entryName struct{ list, name string }
+
+// addEntries notes the entries of an unread file, whose YAML documents are trees.
+func (s *unreadSearch) addEntries(file string, trees []*yaml.Node) {
+	for _, tree := range trees {
+		for pair := range slices.Chunk(tree.Content, 2) {
+			for _, node := range resolveAlias(pair[1]).Content {
+				var entry struct{ Name, ID string }
+				_ = node.Decode(&entry) // an invalid entry has no name
+				s.fileByEntry[entryName{list: pair[0].Value, name: cmp.Or(entry.Name, entry.ID)}] = file
+			}
+		}
+	}
 }
 
 // scanLevel warns, with reason, about the resource files in dirs that it has not seen. It returns the subdirectories
@@ -64,8 +102,15 @@ func (s *unreadSearch) scanLevel(dirs []string, reason string) (subdirs []string
 
 			if info.IsDir() {
 				subdirs = append(subdirs, name)
-			} else if info.Mode().IsRegular() && IsResourceFileName(e.Name()) && listsResources(name) {
+				continue
+			}
+			if !info.Mode().IsRegular() || !IsResourceFileName(e.Name()) {
+				continue
+			}
+
+			if trees := parseIfResources(name); trees != nil {
 				s.warnings.Add(lint.SkippedFile, "", "%s lists resources, but %s", name, reason)
+				s.addEntries(name, trees)
 			}
 		}
 	}
@@ -109,14 +154,18 @@ func (s realPaths) addIfNew(path string) bool {
 	return true
 }
 
-// listsResources reports whether a file is a resource file. It is false for one that is too large or cannot be parsed.
-func listsResources(name string) bool {
+// parseIfResources returns the YAML documents of a resource file. It returns nil for any other file, and for one that
+// is too large or cannot be parsed.
+func parseIfResources(name string) []*yaml.Node {
 	data, err := readText(name, maxUnreadSize)
 	if err != nil || !kindKeyPattern.Match(data) {
-		return false
+		return nil
 	}
 	trees, err := parse(data)
-	return err == nil && hasOnlyLists(trees)
+	if err != nil || !hasOnlyLists(trees) {
+		return nil
+	}
+	return trees
 }
 
 // foreignFileName matches the names of other programs' files that have the key services or routes.

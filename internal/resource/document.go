@@ -36,6 +36,7 @@ type Document struct {
 	Namespace  string          `json:"namespace" dgate:"default=default" help:"Namespace of the collection."`
 	Data       json.RawMessage `json:"data" dgate:"required,quiet" help:"Any JSON that matches the schema of the collection."`
 	ExpiresAt  Time            `json:"expiresAt,omitzero" help:"Expiry time, at which the document is removed. Without it, the document is kept until deleted."`
+	Baseline   Baseline        `json:"-"`
 	Meta       `json:"-"`
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
@@ -47,4 +48,26 @@ routes:
 			t.Errorf("reload with %q for %q: %v; want an error with %q", tt.edited, tt.old, err, want)
 		}
 	}
+}
+
+// A node starts with files that would reset a counter, and records an event.
+func TestStartKeepsWrittenDocument(t *testing.T) {
+	mark.Racing(t)
+	t.Parallel()
+	const files = "project: shop\ncollections: [{name: c}]\ndocuments: [{collection: c, id: n, data: 100}]"
+	c := harness.New(t, probedCaddyfile("", "resources resources.yaml"))
+	g := &fixture.Gateway{Caddy: c, T: t}
+	write := func(text string) {
+		mustSucceed(t, os.WriteFile(filepath.Join(c.Dir, "resources.yaml"), []byte(text), 0o600))
+	}
+	write(files)
+	mustSucceed(t, c.Start())
+	url := c.Admin + "/dgate/api/v1/document/default/c/n"
+	g.Do(harness.Request{Method: "PUT", URL: url, Body: strings.NewReader("107")})
+
+	write(harness.Replace(files, "100", "500"))
+	mustSucceed(t, c.Restart())
+	mustSucceed(t, c.Reload())
+	g.WantText("the document", g.CLI("document", "get", "n", "collection=c"), `"data": 107`)
+	g.WantText("the events", g.CLI("stats", "events"), "document default/c/n is kept")
 }

@@ -207,7 +207,8 @@ func exportAndReapply(t *testing.T, all []*crossing) (changed, deleted map[*cros
 	}
 
 	apply := func() map[*crossing]any {
-		all[0].run(t, "apply", "-f", file, "--yes")
+		// The plain API has written the document.
+		all[0].run(t, "apply", "-f", file, "--yes", "--ignore", "overwritten-edit:document/shop/base/x")
 		is := map[*crossing]any{}
 		for _, c := range all {
 			is[c] = c.readStored(t)

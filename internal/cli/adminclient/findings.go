@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -21,12 +22,19 @@ func (c *Client) WithStrictness(warningOptions lint.Options) *Client {
 // change with warnings. A dry run does not get them, so that it still returns its plan and warnings.
 func (c *Client) withStrictParams(query url.Values) url.Values {
 	options := c.options.WarningOptions
-	if !options.Strict || query.Has("dryRun") {
-		return query // the command filters out ignored warnings itself
+	params := url.Values{}
+	if options.Strict && !query.Has("dryRun") {
+		// With the value true, a server of 0.11.0 would reject only some warnings.
+		params = url.Values{"strict": {"all"}, "ignore": options.Ignore}
+	} else {
+		// The command filters out ignored warnings itself. But this one also permits files to overwrite data.
+		for _, entry := range options.Ignore {
+			if rule, _, _ := strings.Cut(entry, ":"); lint.Rule(rule) == lint.OverwrittenEdit {
+				params.Add("ignore", entry)
+			}
+		}
 	}
 
-	// With the value true, a server of 0.11.0 would reject only some warnings.
-	params := url.Values{"strict": {"all"}, "ignore": options.Ignore}
 	maps.Copy(params, query)
 	return params
 }

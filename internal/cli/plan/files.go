@@ -27,6 +27,10 @@ type Input struct {
 	Prune       bool
 	Adopt       bool
 
+	// StopsAtWarnings says that the command stops by itself if it would delete resources despite unread files.
+	StopsAtWarnings bool
+	findUnread      func(resource.Key) string // see [manifest.UnreadFileFinder]; nil if no files were read
+
 	// AlsoDelete are resources outside the files' project that the plan deletes too.
 	AlsoDelete []resource.Key
 
@@ -138,9 +142,7 @@ func (in *Input) load(s *session.Session, cmd *cobra.Command, args []string) (ma
 
 // loadVariables reads the file of -e, and then those of --envfile.
 func (in *Input) loadVariables(s *session.Session, cmd *cobra.Command) error {
-	warnings, err := in.environment.Load(s.Getenv)
-	s.Warn(warnings...)
-	if err != nil {
+	if err := in.environment.Load(s.Getenv); err != nil {
 		return err
 	}
 	return s.LoadEnv(cmd, in.envfiles)
@@ -159,6 +161,7 @@ func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []strin
 	}
 	reader := manifest.Reader{
 		LookupEnv:            getenv,
+		EnvFaults:            s.EnvFaults,
 		UnrestrictedEnvNames: in.env,
 		Namespace:            s.Flags.Namespace,
 		Stdin:                s.Stdin,
@@ -175,6 +178,7 @@ func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []strin
 
 	// Warn about files that a directory or pattern seems to include, but does not.
 	s.Warn(manifest.UnreadFileWarnings(names)...)
+	in.findUnread = manifest.UnreadFileFinder(names)
 	if err != nil {
 		return files, in.withEnvFileHint(err)
 	}
@@ -225,6 +229,9 @@ func (in *Input) Plan(
 	}
 	removals, err := planRemovals(ctx, s, client, files, requiredNamespaces, in.Prune)
 	if err != nil {
+		return nil, err
+	}
+	if err := in.checkNoneMoved(s, removals); err != nil {
 		return nil, err
 	}
 	for _, key := range in.AlsoDelete {

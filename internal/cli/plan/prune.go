@@ -50,7 +50,7 @@ func planRemovals(
 		ops, warnings, err = pruneProject(ctx, client, files.Project, listed, inScope, prune)
 	} else if prune {
 		inScope.add(selectedNamespace, "") // the namespace of -n is pruned even if nothing is listed in it
-		ops, warnings, err = pruneWithoutProject(ctx, client, files.ListedKinds, listed, inScope)
+		ops, warnings, err = pruneWithoutProject(ctx, s, client, files, listed, inScope)
 	}
 	status.Clear()
 	s.Warn(warnings...)
@@ -69,6 +69,30 @@ func checkPrunable(files manifest.Files, inScope scopes, selectedNamespace strin
 	}
 	if files.Project != "" && files.MayBeIncomplete {
 		return errors.New("--prune: one of the directories has no resource files, so nothing was changed")
+	}
+	return nil
+}
+
+// checkNoneMoved returns an error if removals delete a resource that an unread file lists, as after a move into a
+// subdirectory.
+func (in *Input) checkNoneMoved(s *session.Session, removals []adminclient.Operation) error {
+	isAccepted := s.Flags.WarningOptions.Accepts(lint.Finding{Rule: lint.SkippedFile})
+	if in.findUnread == nil || in.StopsAtWarnings || isAccepted {
+		return nil
+	}
+
+	for _, op := range removals {
+		key := op.Delete
+		if op.Put != nil { // the reset of the namespace default
+			key = op.Put.Key()
+		}
+		if file := in.findUnread(key); file != "" {
+			return fmt.Errorf(
+				"--prune would delete %s, which the unread file %s lists, so nothing was changed; "+
+					"pass that file or its directory with -f, or delete the resource with --ignore %s",
+				key, file, lint.SkippedFile,
+			)
+		}
 	}
 	return nil
 }
@@ -159,80 +183,4 @@ func pruneProject(
 		}
 	}
 	return ops, slices.Concat(members.Warnings, warnings.Unique().LimitPerRule()), nil
-}
-
-// pruneWithoutProject returns the deletions of --prune for files that declare no project, in reverse dependency order:
-// the unlisted resources without a project, of the kinds that the files list, in the namespaces of inScope.
-func pruneWithoutProject(
-	ctx context.Context, client *adminclient.Client, kinds map[string]bool,
-	listed map[resource.Key]bool, inScope scopes,
-) (ops []adminclient.Operation, warnings lint.Findings, err error) {
-	if len(inScope) == 0 {
-		return nil, lint.Findings{lint.NothingPruned.New(
-			"--prune deletes nothing: the files list no namespaced resource; select a namespace with -n",
-		)}, nil
-	}
-
-	for _, kind := range slices.Backward(resource.AllKinds) {
-		if !kinds[kind.Name] {
-			continue
-		}
-		keys, err := inScope.listUnowned(ctx, client, kind)
-		if err != nil {
-			return nil, nil, err
-		}
-		for _, key := range keys {
-			if !listed[key] {
-				ops = append(ops, adminclient.Operation{Delete: key})
-			}
-		}
-	}
-
-	warnings, err = originWarnings(ctx, client, ops, kinds, listed, inScope)
-	if err != nil {
-		return nil, nil, err
-	}
-	return ops, warnings, nil
-}
-
-// originWarnings warns about unlisted resources that came from a file but are not pruned, and about the deletions in
-// ops whose resources came from no file. It relies on the server's history, and returns no warnings if the server
-// cannot provide the list. The other arguments are those of pruneWithoutProject.
-func originWarnings(
-	ctx context.Context, client *adminclient.Client, ops []adminclient.Operation, kinds map[string]bool,
-	listed map[resource.Key]bool, inScope scopes,
-) (warnings lint.Findings, _ error) {
-	// The empty project selects the resources that came from files without a project.
-	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed))
-	if resource.CodeOf(err) == resource.TooLarge {
-		return nil, nil // only the advice is missing
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	fromFile := map[resource.Key]bool{}
-	for _, effect := range stored.PerOperation {
-		key, _ := effect.ResourceKey()
-		fromFile[key] = true
-		// Files often leave documents out on purpose, as export does.
-		if inScope[key.Namespace] != nil && !kinds[key.Kind] && key.Kind != "document" {
-			warnings = append(warnings, lint.StillInEffect.At(
-				key, "", "%s came from a file, and stays because these files have no list of its kind", key,
-			))
-		} else if key.Kind == "token" && kinds[key.Kind] {
-			warnings = append(warnings, lint.StillInEffect.At(
-				key, "", "%s came from a file, and stays because only a project prunes tokens", key,
-			))
-		}
-	}
-
-	for _, op := range ops {
-		if !fromFile[op.Delete] {
-			warnings = append(warnings, lint.PrunesUnfiled.At(
-				op.Delete, "", "--prune deletes %s, although the history does not show that a file made it", op.Delete,
-			))
-		}
-	}
-	return warnings.LimitPerRule(), nil
 }

@@ -26,7 +26,7 @@ func (sc scopes) add(namespace, collection string) {
 }
 
 // listUnowned lists the resources of a kind in these scopes that belong to no project. It returns none for a global
-// kind. A namespace or collection that does not exist is no error: the files may be about to create it.
+// kind. It is not for documents. A namespace that does not exist is no error: the files may be about to create it.
 func (sc scopes) listUnowned(
 	ctx context.Context, client *adminclient.Client, kind *resource.Kind,
 ) ([]resource.Key, error) {
@@ -45,31 +45,10 @@ func (sc scopes) listUnowned(
 	}
 
 	for _, namespace := range slices.Sorted(maps.Keys(sc)) {
-		err := sc.eachInNamespace(ctx, client, kind, namespace, collect)
+		err := EachResource(ctx, client, kind, namespace, collect)
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return nil, err
 		}
 	}
 	return keys, nil
-}
-
-// eachInNamespace calls visit for each resource of a kind in a namespace, until the first error. For documents, it
-// covers only the collections in sc that exist.
-func (sc scopes) eachInNamespace(
-	ctx context.Context,
-	client *adminclient.Client,
-	kind *resource.Kind,
-	namespace string,
-	visit func(json.RawMessage) error,
-) error {
-	if kind.Scope != resource.InCollection {
-		return EachResource(ctx, client, kind, namespace, visit)
-	}
-	for _, collection := range slices.Sorted(maps.Keys(sc[namespace])) {
-		err := EachDocument(ctx, client, namespace, collection, visit)
-		if err != nil && resource.CodeOf(err) != resource.NotFound {
-			return err
-		}
-	}
-	return nil
 }

@@ -83,7 +83,6 @@ func withResults(data json.RawMessage, effects []adminapi.Effect) (json.RawMessa
 // Show prints a plan as a list of changes with a summary, or as data if -o selects a format for programs.
 func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 	defer printReadTokenLimits(s, cmd, p)
-	defer printResetDocuments(s, p)
 	defer printNotes(s, p)
 	effects, data, err := p.maskVariables(s.Flags.ShowVariables)
 	if err != nil {
@@ -124,27 +123,6 @@ func printNotes(s *session.Session, p *Plan) {
 			isPrinted[note] = true
 		}
 	}
-}
-
-// printResetDocuments names the documents whose data the plan resets. This is a note and not a warning, because files
-// may be meant to do that, and a warning would stop their deployment.
-func printResetDocuments(s *session.Session, p *Plan) {
-	var documents []string
-	for _, e := range p.Effects.PerOperation {
-		if e.Resets {
-			documents = append(documents, FormatName(e.Kind, e.Key))
-		}
-	}
-	if len(documents) == 0 {
-		return
-	}
-
-	fmt.Fprintf(
-		s.Stderr,
-		"note: the files reset what a module or the API has written to %s; "+
-			"a counter's start value belongs in the module, as data beside increment\n",
-		display.JoinFirstFew(documents),
-	)
 }
 
 // ErrReadOnly stops an apply even if its plan shows no difference, since secret values were not compared.

@@ -25,10 +25,9 @@ namespaces that the file uses are created or given the safe defaults.
 If a file declares a project, as in "project: shop", --prune deletes the members
 of that project that the files no longer list, and nothing else.
 
-Without a project, --prune deletes all unlisted resources that belong to none. It
-is limited to kinds that have a list in the files, even an empty one (routes: []),
-to namespaces named by the files or by -n, and, for documents, to the collections
-of listed documents. Namespaces and tokens are then never deleted.`
+Without a project, --prune deletes the unlisted resources that belong to none, and
+that came from any file according to the history. It is limited to the namespaces
+that the files or -n name. Namespaces and tokens are then never deleted.`
 
 // applyCommand returns the command that shows the plan for resource files and applies it, or starts a rehearsal or
 // canary of it instead.

@@ -78,7 +78,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		maxLatency:        200 * time.Millisecond,
 		verifyTimeout:     10 * time.Minute,
 	}
-	input := plan.Input{Prune: true, CheckFiles: d.checkFiles}
+	input := plan.Input{Prune: true, StopsAtWarnings: true, CheckFiles: d.checkFiles}
 
 	d.cmd = &cobra.Command{
 		Use:     "deploy -f <file>…",

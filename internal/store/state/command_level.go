@@ -22,6 +22,10 @@ const (
 
 	// RevocationLevel is the feature level that [Revocation] records need.
 	RevocationLevel = 22
+
+	// BaselineLevel is the feature level from which documents get a [resource.Baseline]. The previous release reads
+	// such a document correctly, but would drop the baseline when it writes one.
+	BaselineLevel = 22
 )
 
 // ClusterLevelKey returns the key of the record with the feature level that all members support.

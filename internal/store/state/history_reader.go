@@ -137,16 +137,3 @@ func (r *Reader) LastTransaction() uint64 {
 	}
 	return 0
 }
-
-// BypassedHistory reports whether the write that produced a version was not recorded, as when a module writes a
-// document. It returns false for a version from before the oldest transaction, whose record may have been trimmed.
-func (r *Reader) BypassedHistory(version uint64) bool {
-	bucket := r.tx.Bucket(bucketHistory)
-	if bucket == nil {
-		return false
-	}
-
-	oldest, _ := bucket.Cursor().First()
-	key := indexKey(version)
-	return oldest != nil && bytes.Compare(oldest, key) < 0 && bucket.Get(key) == nil
-}
