@@ -6,7 +6,8 @@ var (
 		"A command changes a resource that Caddy loads from a resource file, so a reload can undo the change.",
 		"Make the change in the file.")
 	FileEditSkipped = define("file-edit-skipped",
-		"Caddy does not apply an entry of its resource files, because a canary or a later command has priority.",
+		"Caddy does not apply an entry of its resource files, because a canary, a later command or a module's "+
+			"write has priority.",
 		"Undo the edit in the file, or apply the file with `dgate-cli apply`.")
 	FileNotChecked = define("file-not-checked",
 		"`caddy validate` cannot check a resource, because it refers to one that is not in the files.",
@@ -39,8 +40,4 @@ var (
 	EmptyBackup = define("empty-backup",
 		"The backup has only namespaces, so restoring it deletes all other data.",
 		"Check that it is the right file.")
-	UnreadableBackup = define("unreadable-backup",
-		"The node cannot decrypt secrets in the backup, so whatever needs them fails after the restore.",
-		"Configure the encryption key that the backup was made with. If it is lost, restore with "+
-			"[`--drop-unreadable`](../cluster.md#if-the-encryption-key-is-lost).")
 )

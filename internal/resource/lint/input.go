@@ -21,9 +21,6 @@ var (
 	NoFileMatches = define("no-file-matches",
 		"A pattern matches no file, so the resources that it was meant for are missing.",
 		"Correct the pattern.")
-	EnvFileSyntax = define("env-file-syntax",
-		"A line of an environment file does not mean what it seems to, so a variable has the wrong value.",
-		"Change the line as the message says.")
 	ExportTooLarge = define("export-too-large",
 		"The export is larger than `apply` can read from one file.",
 		"Export one namespace at a time.")

@@ -23,16 +23,13 @@ var (
 		"Caddy deleted a resource that its files used to list, because it conflicts with one that they list now.",
 		"If you renamed the resource, there is nothing to do. To rename without this warning, declare a "+
 			"[project](../resource-files.md#projects).")
-	PrunesUnfiled = define("prunes-unfiled",
-		"Without a project, `--prune` also deletes what commands have created, such as the keys of customers.",
-		"Declare a [project](../resource-files.md#projects), which deletes only its own resources.")
 	NamespaceVacated = define("namespace-vacated",
 		"`--prune` deletes all of a project's resources in a namespace. The files may be those of another "+
 			"environment.",
 		"Give each environment its own `-n` or project name. Ignore this warning if the project is moving.")
 	SkippedFile = define("skipped-file",
 		"A resource file is not read, because it is in a subdirectory or a pattern misses its extension. "+
-			"Pruning deletes the resources that were moved there.",
+			"`apply --prune` refuses to delete the resources that were moved there.",
 		"Move or rename the file, or pass it with `-f`. In a Caddyfile, list it in `resources`. If it is not meant to "+
 			"be applied, ignore this warning, or begin the name of its directory with a dot.")
 	LeftInProject = define(

@@ -37,10 +37,6 @@ var (
 	NoInstances = define("no-instances",
 		"A service had addresses, but after this change its list of instances is empty, so its requests get 503.",
 		"Fill the list with `dgate-cli instance add` first, or correct its name.")
-	RestoredInstances = define("restored-instances",
-		"A restore resets a list of instances to the addresses in the backup. Those may now belong to another "+
-			"application.",
-		"Pass `--keep-instances`, or update the list right after the restore.")
 	SplitAffinity = define("split-affinity",
 		"A `split` chooses a service anew for each request, so a service's cookie does not keep a client on one "+
 			"instance.",
