@@ -1,6 +1,6 @@
 // Package envfile reads the files of --envfile. A variable gets the value that Caddy gives it, so that one file can
 // serve caddy run and dgate-cli. That rules out dotenv libraries, which expand variables and escapes. Where Caddy's
-// value is not the one that the author meant, the variable gets none; see [Fault]. Errors never contain a value.
+// value is not the one that the author meant, the variable gets none; see [LineError]. Errors never contain a value.
 package envfile
 
 import (
@@ -29,20 +29,20 @@ func Setenv(name, value string) error {
 	return os.Setenv(name, value)
 }
 
-// Fault is the error for using a variable whose line Caddy misreads. Other programs may read the same line correctly,
+// LineError is the fault of a variable whose line Caddy misreads. Other programs may read the same line correctly,
 // so a variable that is not used stops nothing.
-type Fault struct {
+type LineError struct {
 	message string
 	misread string // the value that Caddy reads
 }
 
-func (f *Fault) Error() string { return f.message }
+func (f *LineError) Error() string { return f.message }
 
 // IsMisreadAs reports whether value is what Caddy makes of the line.
-func (f *Fault) IsMisreadAs(value string) bool { return value == f.misread }
+func (f *LineError) IsMisreadAs(value string) bool { return value == f.misread }
 
 // Faults are the faults of some files, by variable.
-type Faults map[string]*Fault
+type Faults map[string]*LineError
 
 // Check returns the faults of the named variables as one error, or nil.
 func (f Faults) Check(names ...string) error {
@@ -169,7 +169,8 @@ func (p *parser) parseAssignment() error {
 	p.values[name] = value
 	delete(p.faults, name) // the last line wins
 	if problem != "" {
-		p.faults[name] = &Fault{message: fmt.Sprintf("%s: the value of %s %s", place, name, problem), misread: value}
+		message := fmt.Sprintf("%s: the value of %s %s", place, name, problem)
+		p.faults[name] = &LineError{message: message, misread: value}
 	}
 	return nil
 }
