@@ -30,6 +30,9 @@ type crowdMember struct {
 func (w *Writer) Admit(onRoute int64) error {
 	share, isAdmitted := memory.Process.Admit(uploadSize(w.Request), onRoute)
 	if isAdmitted {
+		if share != (memory.Share{}) && w.Request.Header["Upgrade"] != nil {
+			memory.Process.NoteTunnel()
+		}
 		w.member.share = share
 		return nil
 	}

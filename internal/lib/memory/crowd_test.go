@@ -184,6 +184,21 @@ func TestBurstOfConnectionsAfterCalmDoesNotWait(t *testing.T) {
 	})
 }
 
+func TestTunnelsSlowThePace(t *testing.T) {
+	withProcess(t, func(t *testing.T, p *fakeProcess) {
+		p.fill(84)
+		pass(10 * calmInterval)
+
+		const checks = 10
+		for range (savedChecks + checks) * minConnections {
+			p.NoteTunnel()
+		}
+		if got := p.timeToAccept(minConnections); got < checks*busyInterval {
+			t.Errorf("after the tunnels, connections waited for %v, want %d checks", got, checks)
+		}
+	})
+}
+
 func TestFloodOfStreamsSlowsThePaceWhileItLasts(t *testing.T) {
 	withProcess(t, func(t *testing.T, p *fakeProcess) {
 		for range 2 * CrowdSize {

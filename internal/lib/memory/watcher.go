@@ -25,7 +25,7 @@ type watcher struct {
 	wake    chan struct{}                 // capacity 1; asks for a check
 	checked atomic.Pointer[chan struct{}] // closed after the next check; nil while the signal is off
 
-	connections atomic.Int64 // how many more may be accepted before the next check
+	connections atomic.Int64 // how many more may be accepted before the next check; if negative, a debt
 	isRefusing  atomic.Bool  // whether the last check has found requests refused or ended
 
 	refusedStreams atomic.Int64 // since the last check
@@ -58,12 +58,18 @@ func (s *Signal) NoteClosedConnection() {
 	}
 }
 
+// NoteTunnel is called for each request of a crowd that asks for a tunnel, such as a WebSocket. Its connection then
+// counts twice, because both of its sockets can fill without any further request that could be refused.
+func (s *Signal) NoteTunnel() { s.watcher.connections.Add(-1) }
+
 // NoteRefusedStream is called for each request of HTTP/2 that is not admitted.
 func (s *Signal) NoteRefusedStream() { s.watcher.refusedStreams.Add(1) }
 
 // refillConnections sets how many connections may be accepted before the next check.
 func (w *watcher) refillConnections(r Reading) {
-	if w.refusedStreams.Swap(0) > CrowdSize {
+	// At the critical level, connections are closed at their first refusal, so their other streams are not counted.
+	refused := w.refusedStreams.Swap(0)
+	if refused > CrowdSize || (refused > 0 && r.Occupied > r.percent(criticalPercent)) {
 		w.lastFlood = time.Now()
 	}
 	if time.Since(w.lastFlood) < fillTime {
@@ -72,8 +78,7 @@ func (w *watcher) refillConnections(r Reading) {
 	}
 
 	refill := int64(max(r.below(shortPercent, r.Occupied)/roomPerConnection, minConnections))
-	unused := max(w.connections.Load(), 0)
-	w.connections.Store(min(unused+refill, savedChecks*refill))
+	w.connections.Store(min(w.connections.Load()+refill, savedChecks*refill))
 }
 
 // watch checks the clients until stop is closed.
