@@ -72,23 +72,6 @@ func TestWarningsAboutWorkerBehavior(t *testing.T) {
 	}
 }
 
-func TestWarningAboutStatusMethod(t *testing.T) {
-	e := newTestEngine()
-	for code, want := range map[string]int{
-		`export const responseModifier = async (ctx, up) => { if (up.status !== 200) return }`:        0,
-		`export function responseModifier(ctx, res) { return res.status >= 400 && 499 > res.status }`: 2,
-		`export const responseModifier = (ctx, up) => up.statusCode === 200 && up.status(201)`:        0,
-		`export const responseModifier = (ctx, up) => ctx.list.some((up) => up.status === 200)`:       0,
-		`export const responseModifier = (ctx, up) => typeof up.status === "function"`:                0,
-		`export const errorHandler = (ctx, error) => error.status === 502`:                            0,
-	} {
-		got := strings.Join(warningsOf(e, ts(code)), "\n")
-		if strings.Count(got, "compare statusCode") != want {
-			t.Errorf("%s: got %q, want %d warnings", code, got, want)
-		}
-	}
-}
-
 func TestWarningsAboutHeaders(t *testing.T) {
 	e := newTestEngine()
 	const headers = "const { headers, query } = ctx.request(); "

@@ -234,7 +234,7 @@ func TestTokenTailsOnlyItsNamespace(t *testing.T) {
 	g := fixture.Start(t, fixture.GuardedSite)
 	for _, namespace := range []string{"mine", "other"} {
 		g.Apply(fmt.Sprintf(
-			tenantOf, namespace, "text",
+			tenantOf, namespace, "text-of-"+namespace,
 			base64.StdEncoding.EncodeToString(
 				[]byte("export const requestHandler = () => new Response(); export const scheduled = () => {}"),
 			),

@@ -67,7 +67,8 @@ func TestTailOfRouteShowsModuleLogs(t *testing.T) {
 	g.Module("later", `export const requestHandler = (ctx) => {
 		const pause = () => new Promise((resolve) => setTimeout(resolve, 1));
 		ctx.waitUntil(pause().then(() => console.log("waitUntil")));
-		return Response.json(new Map());
+		ctx.request().path = "/already%20encoded";
+		return new Response();
 	};`)
 	g.Module("messages", `
 		export const clientMessage = () => console.log("clientMessage");

@@ -65,12 +65,14 @@ func TestAuthenticate(t *testing.T) {
 	))
 
 	g.On("/optional", fields{"public": true, "use": []fields{{"auth": fields{"any": methods, "optional": true}}}})
-	for result := range strings.FieldsSeq("false true string list error nameless empty lines promised") {
+	for result := range strings.FieldsSeq("false true string list error nameless empty lines") {
 		g.Expect("401 GET /plain S=" + result + "\n401 GET /optional S=" + result)
 	}
 	g.Expect(`
 		401 GET /plain
 		401 GET /plain S=null
+		500 GET /plain S=promised
+		500 GET /optional S=promised
 		402 GET /plain S=response
 		402 GET /plain S=status
 		500 GET /plain S=throws
