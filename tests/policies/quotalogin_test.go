@@ -3,6 +3,7 @@ package policies
 import (
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -131,6 +132,13 @@ func TestQuotaLimitsFailedLogins(t *testing.T) {
 		429 GET /r ` + badKey + `
 		429 GET /r key`)
 	wantBilled(g, "q", "ada=1 gil=13")
+
+	// The customers who share the address are not locked out for the rest of the month.
+	header := g.Send("GET /r key").Header
+	g.WantText("the policy", header.Get("RateLimit-Policy"), `"2/600s";q=2;w=600`)
+	if wait, err := strconv.Atoi(header.Get("Retry-After")); err != nil || wait > 11*60 {
+		t.Errorf("got Retry-After: %s, want at most about 10 minutes", header.Get("Retry-After"))
+	}
 }
 
 // A limit that does not depend on the user stays before the login.

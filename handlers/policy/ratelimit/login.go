@@ -1,7 +1,9 @@
 package ratelimit
 
 import (
+	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -39,6 +41,29 @@ func knowsUser(r *http.Request, by string) bool {
 	return by == "" || expandBy(repl, by) != ""
 }
 
+// maxLockout bounds the window in which failed logins count. Customers may share an address, and one client with a
+// revoked key must not lock the others out for the rest of a month.
+const maxLockout = 10 * time.Minute
+
+// failedLoginWindow returns the sliding window in which failed logins count.
+func (l *RateLimit) failedLoginWindow() time.Duration {
+	if l.calendar != nil {
+		return maxLockout
+	}
+	return min(time.Duration(l.Window), maxLockout)
+}
+
+// newFailedLoginRule returns the rule for the failed logins of an address. The options must be valid.
+func (l *RateLimit) newFailedLoginRule() limitRule {
+	window := l.failedLoginWindow()
+	name := fmt.Sprintf(`"%d/%ss"`, l.Limit, formatSeconds(window))
+	return limitRule{
+		Rule:         ratelimit.NewRule(l.Limit, l.Burst, window),
+		name:         name,
+		policyHeader: fmt.Sprintf("%s;q=%d;w=%s", name, l.Limit, formatSeconds(window)),
+	}
+}
+
 // LimitFailedLogins runs in place of ServeHTTP while the limit waits for a login. It applies the default limit to the
 // requests of an address that do not get past that login.
 func (l *RateLimit) LimitFailedLogins(
@@ -52,20 +77,19 @@ func (l *RateLimit) LimitFailedLogins(
 	state := request.StateOf(r)
 	claim := ratelimit.Claim{
 		Key:  l.keyOf(currentPlace(state), failedLogins, addressClient(r).id),
-		Rule: l.defaultRule.Rule,
+		Rule: l.failedLoginRule.Rule,
 		Cost: 1,
-		Pool: ratelimit.AddressPool,
 		// Counting in advance would reject a user who sends more requests at once than the default limit.
 		Mode: ratelimit.ModePeek,
 	}
 
 	// Valid credentials are rejected too, or the response would still tell a right guess from a wrong one.
 	if decision := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim); !decision.Pass {
-		l.addHeaders(w.Header(), l.defaultRule, decision)
+		l.addHeaders(w.Header(), l.failedLoginRule, decision)
 		state.WasRateLimited = true
 		return policy.Reject(
 			http.StatusTooManyRequests, "this address has reached the limit of %d requests without a login in %s",
-			l.defaultRule.Limit(), l.describeWindow(),
+			l.Limit, l.failedLoginWindow(),
 		)
 	}
 

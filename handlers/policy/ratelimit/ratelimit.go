@@ -93,8 +93,9 @@ type RateLimit struct {
 	isBilled   bool           // whether it is a calendar quota of each user, which has totals
 	pool       ratelimit.Pool // the part of the limiter's memory that holds the counters for values of By
 
-	defaultRule limitRule
-	planRules   map[string]limitRule
+	defaultRule     limitRule
+	planRules       map[string]limitRule
+	failedLoginRule limitRule // zero for a budget
 
 	eventReporter *request.Reporter // nil unless the limit is a shared budget
 }
@@ -102,7 +103,8 @@ type RateLimit struct {
 // limitRule is a limit with its header values.
 type limitRule struct {
 	ratelimit.Rule
-	name, policyHeader string // for the headers; policyHeader lacks the length of a calendar period
+	name, policyHeader string // for the headers
+	isCalendar         bool   // whether policyHeader lacks the window, because the length of a period varies
 	budgetText         string // describes a budget in messages
 	plan               string // "" for the default rule
 }
@@ -172,6 +174,10 @@ func (l *RateLimit) validateAndDerive() (err error) {
 	if l.defaultRule, err = l.newRule("limit", l.Limit); err != nil {
 		return err
 	}
+	if !l.isBudget() {
+		l.failedLoginRule = l.newFailedLoginRule()
+	}
+
 	l.planRules = make(map[string]limitRule, len(l.Plans))
 	for plan, limit := range l.Plans {
 		rule, err := l.newRule("plans."+plan, limit)
@@ -297,7 +303,7 @@ func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error)
 	if l.calendar != nil {
 		rule.Rule = l.calendar.Rule(limit * scale)
 		rule.name = fmt.Sprintf(`"%d/%s"`, limit, l.Period)
-		// Each response adds the period's length.
+		rule.isCalendar = true
 		rule.policyHeader = fmt.Sprintf("%s;q=%d%s;w=", rule.name, rule.Limit(), unitParam)
 		return rule, nil
 	}

@@ -100,7 +100,7 @@ func (l *RateLimit) decide(
 func (l *RateLimit) addHeaders(header http.Header, rule limitRule, d ratelimit.Decision) string {
 	policyItem := rule.policyHeader
 	remaining := rule.remainingItem(d)
-	if l.calendar != nil {
+	if rule.isCalendar {
 		policyItem += formatSeconds(l.calendar.Length())
 	}
 	header["Ratelimit-Policy"] = append(header["Ratelimit-Policy"], policyItem)
