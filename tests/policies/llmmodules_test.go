@@ -116,6 +116,35 @@ func TestCallsOfWorkersAreCharged(t *testing.T) {
 	awaitProvidersBill(g)
 }
 
+// Gemini's own API has the model in the path.
+func TestGeminiCallsOfWorkersAreCharged(t *testing.T) {
+	t.Parallel()
+	g, setWorker := startLLMWithWorker(t)
+	gemini := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"usageMetadata":{"promptTokenCount":30,"candidatesTokenCount":4,"totalTokenCount":34}}`)
+	}))
+	t.Cleanup(gemini.Close)
+	g.Service("main", nil, gemini.URL)
+
+	for _, tt := range []struct {
+		worker string
+		status int
+	}{
+		{`return call("main", {}, "/v1beta/models/large:generateContent");`, http.StatusOK},
+		{`return call("main", {}, "/v1beta/models/huge:generateContent");`, http.StatusForbidden},
+		{
+			`return fetch("` + gemini.URL + `/v1/models/large:generateContent", { method: "POST", body: "{}" });`,
+			http.StatusOK,
+		},
+	} {
+		setWorker(tt.worker)
+		wantCallStatus(g, g.Call(fixture.ChatPath, "small", false, ""), tt.status)
+	}
+
+	awaitUsage(g.Gateway, "ada", map[string]llmtest.Tokens{"large": {Input: 60, Output: 8}})
+	awaitBill(g.Gateway, ",cost,50.000000,0.000680,")
+}
+
 // A call that begins after the client's request has ended is charged to the same consumer.
 func TestBackgroundCallsAreCharged(t *testing.T) {
 	t.Parallel()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"sync"
@@ -64,8 +65,11 @@ func (m *moduleCalls) watch(r *http.Request) *http.Request {
 func (f *moduleFetch) roundTrip(r *http.Request, service string, send sendFunc) (*http.Response, error) {
 	toProvider := f.isProvider(service)
 	kind := llmapi.KindOf(r.Method, r.URL.Path)
-	if toProvider && r.URL.Path == f.clientPath {
+	switch {
+	case toProvider && r.URL.Path == f.clientPath:
 		kind = f.clientKind
+	case modelInPath(r) != "":
+		kind = llmapi.Generates
 	}
 
 	mayUseTokens := kind != llmapi.AccessesStored && (toProvider || kind != llmapi.Other)
@@ -92,6 +96,17 @@ func (f *moduleFetch) roundTrip(r *http.Request, service string, send sendFunc) 
 		return send(out)
 	}
 	return f.sendCall(c, out, send)
+}
+
+// geminiCall matches the path of a call to Gemini's own API, at Google or Vertex AI.
+var geminiCall = regexp.MustCompile(`/models/([\w.@-]{1,200}):(?:generate|streamGenerate)Content$`)
+
+// modelInPath returns the model that the path of a call names, or "".
+func modelInPath(r *http.Request) string {
+	if match := geminiCall.FindStringSubmatch(r.URL.Path); match != nil {
+		return match[1]
+	}
+	return ""
 }
 
 // isProvider reports whether a service is the route's, or that of an entry. service may be "".
@@ -135,6 +150,9 @@ func (f *moduleFetch) newCall(r *http.Request, body []byte, service string, kind
 
 	// Without its context, the request does not lead to the state of the client's.
 	parsed, err := parseCall(r.WithContext(context.Background()), kind, body)
+	if err == nil {
+		parsed.model = cmp.Or(modelInPath(r), parsed.model)
+	}
 	switch {
 	case err != nil && toProvider && kind != llmapi.UsuallyFree:
 		return nil, err
@@ -149,7 +167,7 @@ func (f *moduleFetch) newCall(r *http.Request, body []byte, service string, kind
 		toProvider: toProvider || cmp.Or(f.entry.Service, f.routeService) == "",
 	}
 	if !isFree {
-		c.model = cmp.Or(c.model, f.entry.Model) // as for Gemini, which has it in the path
+		c.model = cmp.Or(c.model, f.entry.Model) // as for a deployment of Azure, which has one model
 	}
 
 	c.service = cmp.Or(f.routeService, service)
