@@ -76,6 +76,7 @@ type identityUse struct {
 	identityHeaders   []string
 	credentialHeaders []string
 	logins            []policyinfo.Login
+	identifiesClients bool // set only for a service
 }
 
 // identityUseOf returns what steps do with the identity of clients, or nil if they do nothing.
@@ -103,6 +104,9 @@ func identityUseOfService(service *resource.Service) *identityUse {
 		use = new(identityUse)
 	}
 	use.identityHeaders = slices.AppendSeq(use.identityHeaders, maps.Keys(resource.IdentityHeadersOf(service)))
+	use.identifiesClients = slices.ContainsFunc(service.Steps(), func(step resource.Step) bool {
+		return step.Traits().IdentifiesClients
+	})
 	return use
 }
 
@@ -110,6 +114,7 @@ func identityUseOfService(service *resource.Service) *identityUse {
 type namespaceIdentity struct {
 	reservedHeaders map[string]bool // by the result of hyphenated
 	logins          loginsByHost
+	hasServiceLogin bool                               // whether a step of any service identifies clients
 	ofServices      map[*resource.Service]*identityUse // saves the next version of the namespace from decoding them
 }
 
@@ -155,6 +160,7 @@ func (n *Namespace) collectIdentity(prev *Namespace) {
 		}
 		all.ofServices[res] = use
 		all.reserve(use.identityHeaders)
+		all.hasServiceLogin = all.hasServiceLogin || use.identifiesClients
 		if use.logins != nil {
 			unroutedLogins[name] = use.logins
 		}

@@ -159,3 +159,19 @@ func (rt *Route) ChoosesUpstream(ctx context.Context) bool {
 	chooses := func(s *script.Step) bool { return s != nil && s.Bundle.HasHook(ctx, hook.FetchUpstream) }
 	return chooses(rt.FinalModule) || (rt.Chain != nil && slices.ContainsFunc(rt.Chain.Scripts, chooses))
 }
+
+// MayChooseLogin reports whether a step of the namespace or the route, from an index on, may choose a service that
+// identifies clients. It may compile the modules.
+func (m *Match) MayChooseLogin(ctx context.Context, from int) bool {
+	if m.namespace == nil || !m.namespace.identity.hasServiceLogin {
+		return false
+	}
+
+	chain := m.Route.Chain
+	for i := from; i < len(chain.Scripts); i++ {
+		if s := chain.Scripts[i]; s != nil && chain.IsCommon(i) && s.Bundle.HasHook(ctx, hook.FetchUpstream) {
+			return true
+		}
+	}
+	return false
+}

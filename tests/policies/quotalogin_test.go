@@ -66,6 +66,7 @@ func TestQuotaCountsUserWhereverListed(t *testing.T) {
 	t.Parallel()
 	g, apply := startWithPlans(t)
 	g.Module("chooser", `import { service } from "dgate"; export const fetchUpstream = () => service("up")`)
+	g.Module("to-locked", `import { service } from "dgate"; export const fetchUpstream = () => service("locked")`)
 	g.Module("page", `export const requestHandler = () => new Response("page")`)
 
 	const (
@@ -83,6 +84,8 @@ func TestQuotaCountsUserWhereverListed(t *testing.T) {
 		"other-login":    quotaFile(`{key-auth: {}, when: "path('/v1')"}, `+planQuota, login),
 		"module-serves":  quotaFile(planQuota, "service: up, use: [key-auth: {}, "+page+", "+adminLogin+"]"),
 		"other-service":  quotaFile(planQuota, "service: locked, use: [{module: chooser, public: true}, key-auth: {}]"),
+		"chosen-login":   quotaFile(planQuota, "service: up, use: [module: to-locked]"),
+		"no-service":     quotaFile("", "use: ["+planQuota+", module: to-locked]"),
 		"before-rewrite": quotaFile("{"+planQuota+`, when: "path('/r')"}, caddy: rewrite * /new`, login),
 	} {
 		apply(name, file)
@@ -104,6 +107,30 @@ func TestQuotaCountsUserWhereverListed(t *testing.T) {
 	apply("bypass", quotaFile("", "service: up, use: ["+planQuota+", key-auth: {}]"))
 	g.On("/open/*", fields{"stripPath": true})
 	g.Expect("200 GET /open/r key\n200 GET /open/r key\n429 GET /r key")
+}
+
+// A quota that has waited for a module's choice still counts addresses if no login follows.
+func TestQuotaCountsAddressesWithoutChosenLogin(t *testing.T) {
+	t.Parallel()
+	g, apply := startWithPlans(t)
+	g.Service("open", nil, harness.NewUpstream(t, "open", harness.HTTP).URL)
+	g.Module("page", `export const requestHandler = () => new Response("page")`)
+	g.Module("undecided", `export const fetchUpstream = () => {}`)
+	g.Module("to-open", `import { service } from "dgate"; export const fetchUpstream = () => service("open")`)
+
+	for name, route := range map[string]string{
+		"chosen":    "service: up, use: [module: to-open]",
+		"undecided": "service: up, use: [module: undecided]",
+		"page":      "use: [module: undecided, module: page]",
+	} {
+		apply(name, quotaFile(planQuota, route))
+		g.Expect("200 GET /r\n200 GET /r")
+		got := g.Send("GET /r")
+		if policy := got.Header.Get("RateLimit-Policy"); got.Status != http.StatusTooManyRequests ||
+			!strings.HasPrefix(policy, `"2/month"`) {
+			t.Errorf("%s: got %d with the policy %s, want 429 with 2/month", name, got.Status, policy)
+		}
+	}
 }
 
 func TestQuotaLimitsFailedLogins(t *testing.T) {

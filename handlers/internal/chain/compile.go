@@ -35,8 +35,6 @@ type compiled struct {
 	// These are the positions after the last steps that need the cookie of a login, and a Basic login; 0 without any.
 	cookiesNeededUntil, passwordsNeededUntil int
 
-	loginsEnd int // the position after the last step that may identify the user, or 0
-
 	params        router.ParamReader
 	readsCaptures bool // whether a step has a placeholder such as {re.1}
 
@@ -60,8 +58,9 @@ type step struct {
 	isRecheck bool // it is the copy of such a step; see recheck.go
 	recheckAt int  // the position of that copy, or 0
 
-	isLogin          bool              // it may identify the user
-	limitBeforeLogin request.UserLimit // the handler, if it may have to wait for a login; see waiting.go
+	isLogin       bool              // it may identify the user
+	precedesLogin bool              // it or a later step may do that
+	userLimit     request.UserLimit // the handler, if it is a limit that waits for a login; see waiting.go
 
 	examinesClient bool // it may examine the client, and a cache follows
 	splitsCache    bool // it edits only some requests, and a cache follows

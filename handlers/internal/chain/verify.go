@@ -139,7 +139,7 @@ func (c *compiled) wrapInMissingSteps(
 
 	// A limit that waits for the login runs after all steps.
 	limitFollows := slices.ContainsFunc(c.steps, func(st step) bool {
-		return st.limitBeforeLogin != nil && isMissing(&st)
+		return st.userLimit != nil && st.precedesLogin && isMissing(&st)
 	})
 	for _, step := range slices.Backward(c.steps) {
 		if !step.traits.CanRunOnCopy || step.isRecheck {

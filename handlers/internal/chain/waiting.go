@@ -23,8 +23,9 @@ type loginLimiter interface {
 	) error
 }
 
-// findWaitingLimits sets c.loginsEnd, and marks the logins and the limits that may wait for them.
+// findWaitingLimits marks the logins, and the limits that may wait for them.
 func (c *compiled) findWaitingLimits(chain *gateway.Chain) {
+	loginsEnd := 0 // the position after the last step that may identify the user
 	for i := range c.steps {
 		st := &c.steps[i]
 		// A caddy step or a plugin that is declared as a guard may name the user. A module cannot.
@@ -34,20 +35,28 @@ func (c *compiled) findWaitingLimits(chain *gateway.Chain) {
 
 		// A recheck follows the route's modules, which may serve requests that the limit would then never count.
 		if st.isLogin && !st.isRecheck {
-			c.loginsEnd = st.nextPosition
+			loginsEnd = st.nextPosition
 		}
 	}
 
-	for i, st := range c.steps[:c.loginsEnd] {
+	for i := range c.steps {
+		st := &c.steps[i]
+		st.precedesLogin = i < loginsEnd
 		if st.traits.WaitsForLogin {
-			c.steps[i].limitBeforeLogin, _ = st.handler.(request.UserLimit) // a rehearsal may have replaced it
+			st.userLimit, _ = st.handler.(request.UserLimit) // a rehearsal may have replaced it
 		}
 	}
 }
 
 // mustWait reports whether the step is a limit that has to wait for the login of a request.
 func (st *step) mustWait(r *http.Request) bool {
-	return st.limitBeforeLogin != nil && !st.limitBeforeLogin.KnowsUser(r)
+	return st.userLimit != nil && st.loginMayFollow(r) && !st.userLimit.KnowsUser(r)
+}
+
+// loginMayFollow reports whether a login is still to come when a request gets to the step, or may be, because a module
+// chooses the service.
+func (st *step) loginMayFollow(r *http.Request) bool {
+	return st.precedesLogin || request.StateOf(r).Chain.Match.MayChooseLogin(r.Context(), st.index)
 }
 
 // serveOrWait runs the handler of the current step, unless that is a limit which must wait.
@@ -57,7 +66,7 @@ func (st *step) serveOrWait(w http.ResponseWriter, r *http.Request, next caddyht
 	}
 
 	state := request.StateOf(r)
-	waiting := &request.WaitingLimit{Chain: state.Chain, Index: st.index, Limit: st.limitBeforeLogin}
+	waiting := &request.WaitingLimit{Chain: state.Chain, Index: st.index, Limit: st.userLimit}
 	earlier := state.WaitingLimits()
 	state.SetWaitingLimits(append(slices.Clip(earlier), waiting))
 	defer state.SetWaitingLimits(earlier)
@@ -75,7 +84,7 @@ func (c *compiled) isWaitOver(position int, r *http.Request, state *request.Stat
 	switch {
 	case len(waiting) == 0:
 		return false
-	case position >= c.loginsEnd:
+	case position == len(c.steps) || !c.steps[position].loginMayFollow(r):
 		return true
 	}
 
