@@ -51,7 +51,7 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 }
 
 // readPart returns the next part of a form with its content, or [io.EOF] after the last one.
-func readPart(parts form.Reader) (*form.Part, []byte, error) {
+func readPart(parts *form.Reader) (*form.Part, []byte, error) {
 	part, err := parts.Next()
 	if err != nil {
 		return nil, nil, err

@@ -2,6 +2,8 @@ package form_test
 
 import (
 	"cmp"
+	"errors"
+	"io"
 	"net/http"
 	"testing"
 
@@ -76,6 +78,34 @@ func TestPartHeaders(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%q: got %s, want %s", header, got, want)
+		}
+	}
+}
+
+func TestHiddenParts(t *testing.T) {
+	const (
+		part = "--B\r\nContent-Disposition: form-data; name=a\r\n\r\n1"
+		end  = "\r\n--B--\r\n"
+	)
+	for body, isValid := range map[string]bool{
+		part + "\r\n" + part + end:          true,
+		"--B--\r\n":                         true,
+		"a preamble\r\n" + part + end + "x": true,
+		part + " has --B in a line" + end:   true,
+
+		"x" + part + "\r\n" + part + end: false,
+		part + "\n" + part + end:         false,
+		part + "\r" + part + end:         false,
+		part + "\r\n--Bx" + end:          false,
+		part + end + part + end:          false,
+	} {
+		reader := form.NewReader([]byte(body), "B")
+		var err error
+		for err == nil {
+			_, err = reader.Next()
+		}
+		if errors.Is(err, io.EOF) != isValid {
+			t.Errorf("%q: got %v, want valid: %t", body, err, isValid)
 		}
 	}
 }

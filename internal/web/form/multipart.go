@@ -10,11 +10,16 @@ import (
 )
 
 // Reader reads the parts of a multipart form.
-type Reader struct{ parts *multipart.Reader }
+type Reader struct {
+	parts     *multipart.Reader
+	partsRead int
+	body      []byte
+	delimiter string
+}
 
 // NewReader returns a reader for a body with the boundary of its [ContentType].
-func NewReader(body []byte, boundary string) Reader {
-	return Reader{multipart.NewReader(bytes.NewReader(body), boundary)}
+func NewReader(body []byte, boundary string) *Reader {
+	return &Reader{parts: multipart.NewReader(bytes.NewReader(body), boundary), body: body, delimiter: "--" + boundary}
 }
 
 // Part is a field of a multipart form. Reading it gives the content as it was sent.
@@ -30,11 +35,15 @@ type Part struct {
 }
 
 // Next returns the next part, or [io.EOF] itself after the last one. The error for a truncated body may wrap it.
-func (r Reader) Next() (*Part, error) {
+func (r *Reader) Next() (*Part, error) {
 	raw, err := r.parts.NextRawPart()
+	if errors.Is(err, io.EOF) && r.mayHideParts() {
+		return nil, errors.New("the body has its boundary in a place where no part begins")
+	}
 	if err != nil {
 		return nil, err
 	}
+	r.partsRead++
 
 	header := http.Header(raw.Header)
 	disposition, params, _, err := parseHeader(header.Get("Content-Disposition"), isPlainFileName)
@@ -46,6 +55,21 @@ func (r Reader) Next() (*Part, error) {
 	part := &Part{Reader: raw, Header: header, Name: name, disposition: disposition}
 	part.FileName, part.HasFileName = params["filename"]
 	return part, nil
+}
+
+// mayHideParts reports whether an upstream may find more parts than r has read. Servers differ in what they take for a
+// delimiter: one in the middle of the first line, after a bare line feed, or after the end of the form.
+func (r *Reader) mayHideParts() bool {
+	preamble, rest, found := bytes.Cut(r.body, []byte(r.delimiter))
+	if !found {
+		return false
+	}
+	if len(preamble) > 0 && !bytes.HasSuffix(preamble, []byte("\n")) {
+		return true
+	}
+
+	// Each part ends with one delimiter.
+	return bytes.Count(rest, []byte("\n"+r.delimiter))+bytes.Count(rest, []byte("\r"+r.delimiter)) > r.partsRead
 }
 
 // CheckUnambiguous returns an error if an upstream may skip the part, or read another name or content. The error's text
