@@ -39,6 +39,9 @@ func TestScheduledUnfinished(t *testing.T) {
 			`setTimeout(() => { throw new Error("lost") }); await dgate.asyncSleep(0.001)`, js.Throw,
 		},
 		"a race with a timer": {`await Promise.race([fetch(url), dgate.asyncSleep(300)])`, 0},
+		"an idle queue with a heartbeat": {
+			`setInterval(() => {}, 3e5); new Promise(() => {}).then(() => {}); await fetch(url)`, 0,
+		},
 		"a time limit": {
 			`const c = new AbortController(); setTimeout(() => c.abort(), 3e5);
 			await (await fetch(url, { signal: c.signal })).text()`, 0,
