@@ -64,7 +64,10 @@ func (up *upstreamResponse) checkReturnedContent(f *frame, v goja.Value) error {
 	// As in upstream.status = 200, if that was the status already.
 	isCurrentStatus := v.SameAs(f.cache.rt.ToValue(up.resp.StatusCode))
 
-	if changed || isCurrentStatus || f.scope.headerWritten {
+	// As in (ctx) => addDocument(entry), for an audit log.
+	isReceipt := js.IsReceipt(f.vm, v)
+
+	if changed || isCurrentStatus || isReceipt || f.scope.headerWritten {
 		return nil
 	}
 	return &js.TypeError{Message: "responseModifier returned " + native.TypeName(v) +
@@ -75,7 +78,7 @@ func (up *upstreamResponse) checkReturnedContent(f *frame, v goja.Value) error {
 func (f *frame) looksLikeContent(v goja.Value) bool {
 	if obj, ok := v.(*goja.Object); ok {
 		_, isHeaders := native.GoData[*headers.View](obj)
-		return obj != f.upstreamObj && !isHeaders // their methods can be chained
+		return obj != f.ctxObj && obj != f.upstreamObj && !isHeaders // returning these passes them on, as in a chain
 	}
 	return (goja.IsString(v) || goja.IsNumber(v)) && v.ToBoolean()
 }

@@ -310,6 +310,7 @@ func (vm *VM) clearCallState() {
 	vm.ctx = nil
 	vm.watchdogSlot.ctx = nil
 	vm.bodies = nil
+	vm.receipt = nil
 	vm.cpuResetPending = false
 	vm.forgetWaits()
 	vm.loop.reset()

@@ -29,6 +29,7 @@ func TestFetchHabitsInResponseModifier(t *testing.T) {
 	t.Cleanup(up.Close)
 	g := fixture.Start(t, harness.DefaultCaddyfile)
 	g.Service("up", nil, up.URL)
+	g.Put("collection", "log", fields{"type": "document"})
 
 	const (
 		read   = `const user = await up.json(); delete user.ssn; `
@@ -40,6 +41,10 @@ func TestFetchHabitsInResponseModifier(t *testing.T) {
 		{read + `up.writeJson(user); return user`, redacted, ""},
 		{`return new Response((await up.text()).slice(9, 12))`, "ada", ""},
 		{`return up.status(201)`, whole, ""},
+		{`return ctx`, whole, ""},
+		{read + `return addDocument({ collection: "log", id: "a", data: user })`, whole, ""},
+		{`return deleteDocument({ collection: "log", id: "a" })`, whole, ""},
+		{read + `await addDocument({ collection: "log", id: "a", data: user }); return user`, failed, ""},
 		{`return up.statusCode = 201`, whole, ""},
 		{`return up.status = 200`, whole, ""},
 		{`return !up.ok && up.writeBody("")`, whole, ""},
@@ -54,7 +59,8 @@ func TestFetchHabitsInResponseModifier(t *testing.T) {
 		{`ctx.request().url = "/other"`, failed, ""},
 		{`if (up.redirected) up.writeBody("")`, whole, "upstream has no url or redirected"},
 	} {
-		code := "export const responseModifier = async (ctx, up) => {\n" + tt.code + "}"
+		code := `import { addDocument, deleteDocument } from "dgate/state";` +
+			"export const responseModifier = async (ctx, up) => {\n" + tt.code + "}"
 		for form, list := range []func(name string) fields{
 			func(name string) fields { return fields{"modules": []string{name}} },
 			func(name string) fields { return fixture.Use(fields{"module": name}) },

@@ -27,7 +27,7 @@ func (m module) addDocument(a *arguments) goja.Value {
 	c := fields.parseWrite()
 	c.If = fields.writeCondition()
 
-	return startAsync(a, func(ctx context.Context) (*resource.Document, error) {
+	return startWrite(a, func(ctx context.Context) (*resource.Document, error) {
 		docs, err := m.store.ChangeDocuments(ctx, []Change{c})
 		if err != nil {
 			return nil, err
@@ -59,7 +59,7 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 	}
 
 	write := func(ctx context.Context) ([]*resource.Document, error) { return m.store.ChangeDocuments(ctx, changes) }
-	return startAsync(a, write, func(vm *js.VM, docs []*resource.Document) goja.Value {
+	return startWrite(a, write, func(vm *js.VM, docs []*resource.Document) goja.Value {
 		return changedDocumentsArray(vm, changes, docs)
 	})
 }

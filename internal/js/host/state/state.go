@@ -138,7 +138,7 @@ func (m module) deleteDocument(a *arguments) goja.Value {
 	o := a.object(0, "{ id, collection }").refuseMisspellings()
 	key := o.key(a.namespace)
 	cond := o.writeCondition()
-	return startAsync(a, func(ctx context.Context) (struct{}, error) {
+	return startWrite(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteDocument(ctx, key, cond)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
 }
@@ -217,4 +217,13 @@ func startAsync[T any](
 		}
 		return v, err
 	}, convert)
+}
+
+// startWrite is [startAsync] for a write of documents.
+func startWrite[T any](
+	a *arguments,
+	work func(context.Context) (T, error),
+	convert func(*js.VM, T) goja.Value,
+) goja.Value {
+	return startAsync(a, work, func(vm *js.VM, result T) goja.Value { return js.MarkReceipt(vm, convert(vm, result)) })
 }
