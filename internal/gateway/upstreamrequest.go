@@ -51,7 +51,8 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 	decisions := d.trace.Script.Decisions()
 	req := m.UpstreamRequest()
 	req.PreferredAddresses = decisions.PreferredAddresses
-	req.AppendOnce = decisions.URLMayRepeatRequest
+	req.AppendPathOnce = decisions.URLCopiesPath
+	req.AppendQueryOnce = decisions.URLCopiesQuery
 	req.ClientHost = r.Host
 	if decisions.HostSetByHook {
 		req.HostOverride = r.Host
@@ -59,8 +60,10 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 	}
 
 	// With forwardPrefix, the proxy adds the stripped prefix to redirects, except to those that lead to other routes.
-	// With ownRedirects, the route declares that there are no such redirects.
-	if req.ForwardPrefix && !m.Route.Resource.OwnRedirects {
+	// With ownRedirects, the route declares that there are no such redirects. The proxy also looks for a route if a
+	// redirect leaves the path of the upstream's URL.
+	mayHaveBasePath := decisions.URL != nil || (req.Service != nil && req.Service.HasBasePath())
+	if (req.ForwardPrefix || mayHaveBasePath) && !m.Route.Resource.OwnRedirects {
 		routes := m.namespace.Router
 		currentRoute := m.Route.Route
 		req.LeadsToOtherRoute = func(host, path string) bool { return routes.LeadsElsewhere(currentRoute, host, path) }

@@ -176,7 +176,6 @@ func (f *frame) ctxObject() *goja.Object {
 }
 
 func (f *frame) pathParams() goja.Value {
-	f.noteURLRead()
 	obj := f.cache.rt.NewObject()
 	for _, p := range f.scope.info.Params {
 		_ = obj.Set(p.Name, f.cache.stringValue(p.Value)) // cannot fail on a new plain object
@@ -185,7 +184,9 @@ func (f *frame) pathParams() goja.Value {
 }
 
 func (f *frame) pathParam(name string) string {
-	f.noteURLRead()
+	if name == "*" {
+		f.noteURLRead(urlWildcard)
+	}
 	for _, p := range f.scope.info.Params {
 		if p.Name == name {
 			return p.Value
@@ -254,7 +255,7 @@ var ctxMethods = map[string]method{
 	},
 	"queryParam": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		f.noteURLRead()
+		f.noteURLRead(urlQuery)
 		v, ok := f.scope.queryParams().get(call.Argument(0).String())
 		if !ok {
 			return goja.Null()

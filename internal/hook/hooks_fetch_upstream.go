@@ -51,11 +51,31 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 	return target, nil
 }
 
-// noteURLRead records that a script has read the request's path or query, and so may copy them to a [Target.URL].
-func (f *frame) noteURLRead() { f.scope.info.State.urlWasRead = true }
+// urlParts is a set of parts of the request's URL.
+type urlParts uint8
 
-// URLWasRead reports whether a script has read the request's path or query.
-func (s *State) URLWasRead() bool { return s.urlWasRead }
+const (
+	urlPath     urlParts = 1 << iota
+	urlWildcard          // the end of the path, which the route's * has matched
+	urlQuery
+)
+
+// noteURLRead records that a script has read parts of the request's URL, and so may copy them to a [Target.URL].
+func (f *frame) noteURLRead(parts urlParts) { f.scope.info.State.urlRead |= parts }
+
+// CopiedTo reports whether scripts have copied the request's path to a URL, and whether they may have copied its query.
+//
+// That the URL ends with what stripPath leaves is not enough. For the route /{bucket}/*, a hook may return
+// /buckets/logs, and the request /logs/logs must then reach the object, not the bucket.
+func (s *Scope) CopiedTo(target *url.URL) (path, query bool) {
+	if target == nil {
+		return false, false
+	}
+
+	read := s.info.State.urlRead
+	hasPath := read&urlPath != 0 && strings.HasSuffix(target.Path, s.r.URL.Path)
+	return hasPath || read&urlWildcard != 0, read&urlQuery != 0
+}
 
 // parseTarget converts the value that fetchUpstream has returned: a list of addresses, a service or a URL.
 func (f *frame) parseTarget(result goja.Value) (Target, error) {

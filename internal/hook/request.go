@@ -54,12 +54,12 @@ func (v *requestView) Get(key string) goja.Value {
 
 	switch key {
 	case "url":
-		f.noteURLRead()
+		f.noteURLRead(urlPath | urlQuery)
 		return f.url()
 	case "method":
 		return f.cache.stringValue(httpmsg.Method(r))
 	case "path":
-		f.noteURLRead()
+		f.noteURLRead(urlPath)
 		return f.cache.stringValue(r.URL.Path)
 	case "query":
 		return f.query()

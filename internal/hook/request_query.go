@@ -31,7 +31,7 @@ func (s *Scope) setQuery(list []queryParam) { *s.queryParams() = queryParams{lis
 
 // query returns the JavaScript object for request.query, creating it on first use.
 func (f *frame) query() *goja.Object {
-	f.noteURLRead()
+	f.noteURLRead(urlQuery)
 	if f.queryObj == nil {
 		f.queryObj = f.newQueryObject(f.scope.queryParams())
 	}

@@ -8,8 +8,8 @@ type Decisions struct {
 	// Service replaces the route's service, and URL replaces the addresses of the service. fetchUpstream chooses them.
 	Service string
 	URL     *url.URL
-	// URLMayRepeatRequest is true if URL may have been made from the path or query of the request.
-	URLMayRepeatRequest bool
+	// URLCopiesPath and URLCopiesQuery are the results of [Scope.CopiedTo] for URL.
+	URLCopiesPath, URLCopiesQuery bool
 	// PreferredAddresses is as in [Target]. It is never modified.
 	PreferredAddresses []string
 

@@ -32,7 +32,7 @@ type State struct {
 	// Admission tracks whether the guards have accepted the request, so that it may be served.
 	Admission admission.State
 
-	urlWasRead    bool         // see URLWasRead
+	urlRead       urlParts     // what its scripts have read of its URL
 	hostWasRead   bool         // a script of the request may have read its host
 	forwardedRead forwardedSet // the X-Forwarded-* headers that its scripts have read
 	bodyVersion   uint16       // changes whenever a script replaces its body

@@ -129,6 +129,27 @@ func TestForwardPrefix(t *testing.T) {
 	}
 }
 
+// As a path, an upstream's redirect to HTTPS would bring the client back to the same redirect.
+func TestPrivateRedirectToHTTPS(t *testing.T) {
+	t.Parallel()
+	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, "https://"+r.Host+r.RequestURI, http.StatusSeeOther)
+	}))
+	t.Cleanup(up.Close)
+	g := fixture.Start(t, fixture.Caddyfile)
+	g.Service("up", nil, up.URL)
+	g.Route("app", "up", "", fields{"preserveHost": false})
+
+	for method, want := range map[string]string{
+		http.MethodGet:  "https://" + up.Listener.Addr().String() + "/a",
+		http.MethodPost: "/app/a", // a form that leads back to its page
+	} {
+		if got := g.Do(harness.Request{Method: method, URL: "/app/a"}).Header.Get("Location"); got != want {
+			t.Errorf("%s: got %s, want %s", method, got, want)
+		}
+	}
+}
+
 // Without forwardPrefix, only a Location with the upstream's own private address changes.
 func TestPrivateRedirect(t *testing.T) {
 	t.Parallel()
@@ -145,6 +166,8 @@ func TestPrivateRedirect(t *testing.T) {
 	g.Route("based", "based", "", nil)
 	g.Route("pair", "pair", "", nil)
 	g.Route("worker", "up", `export default { fetch: (r) => fetch(r, { redirect: "manual" }) }`, nil)
+	copyPath := `export const fetchUpstream = (ctx) => "` + up.URL + `" + ctx.request().path`
+	g.Route("copy", "up", copyPath, fields{"stripPath": false})
 
 	for _, tt := range []struct{ path, sent, want string }{
 		{"/whole/a", up.URL + "/in%2Fx?a=%20#b", "/in%2Fx?a=%20#b"},
@@ -153,6 +176,9 @@ func TestPrivateRedirect(t *testing.T) {
 		{"/kept/a", strings.Replace(up.URL, "127.0.0.1", "shop.test", 1) + "/in", "/in"},
 		{"/app/a", up.URL + "/in", "/app/in"},
 		{"/based/a", up.URL + "/v1/in", "/based/in"},
+		{"/based/a", up.URL + "/whole/in", "/whole/in"},
+		{"/based/a", up.URL + "/sso/in", up.URL + "/sso/in"},
+		{"/copy/a", up.URL + "/copy/a/", "/copy/a/"},
 		{"/worker/a", up.URL + "/in", "/worker/in"},
 		{"/app/a", "/in", "/in"},
 		{"/app/a", "https://shop.test/in", "https://shop.test/in"},

@@ -102,7 +102,7 @@ func (rn *Runner) recordTarget(target hook.Target) {
 		decisions := rn.state.EditDecisions()
 		decisions.Service = cmp.Or(target.Service, decisions.Service)
 		decisions.URL = target.URL
-		decisions.URLMayRepeatRequest = target.URL != nil && rn.state.URLWasRead()
+		decisions.URLCopiesPath, decisions.URLCopiesQuery = rn.scope.CopiedTo(target.URL)
 		decisions.PreferredAddresses = target.Preferred
 	}
 

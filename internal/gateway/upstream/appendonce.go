@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// This file implements [Request.AppendOnce]. It only ever drops parts of the client's URL, so a client cannot remove
-// anything from the URL that a script has chosen. Both are compared in decoded form, because a URL object changes
-// escapes.
+// This file implements [Request.AppendPathOnce] and [Request.AppendQueryOnce]. It only ever drops parts of the client's
+// URL, so a client cannot remove anything from the URL that a script has chosen. Both are compared in decoded form,
+// because a URL object changes escapes.
 
 // endsWithPath reports whether the escaped path chosen ends with the segments of the escaped path request.
 func endsWithPath(chosen, request string) bool {

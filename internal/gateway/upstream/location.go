@@ -34,7 +34,7 @@ func (x *Exchange) rewriteLocation(h http.Header) {
 	if err != nil || (to.Scheme != "" && to.Host == "") { // malformed, or opaque like mailto:
 		return
 	}
-	if !x.ForwardPrefix && !x.namesPrivateOrigin(to) {
+	if !x.ForwardPrefix && (!x.namesPrivateOrigin(to) || x.leavesGateway(to)) {
 		return
 	}
 	if x.makePublic(to) {
@@ -42,11 +42,41 @@ func (x *Exchange) rewriteLocation(h http.Header) {
 	}
 }
 
+// leavesGateway reports whether a URL with the upstream's address cannot be reached through the gateway. A client in
+// the same network can still follow it, so it must stay.
+func (x *Exchange) leavesGateway(to *url.URL) bool {
+	// If the upstream only asks for HTTPS, the path would lead to the same redirect forever.
+	isUpgrade := to.Scheme == "https" && x.sentURL.Scheme == "http"
+	if isUpgrade && x.sentGet && to.RequestURI() == x.sentURL.RequestURI() {
+		return true
+	}
+
+	// Outside the service's URL is another application on the same server, which may have a route of its own.
+	path := cmp.Or(to.EscapedPath(), "/")
+	isOwn := isBelow(path, x.basePath()) || (x.forwardedPrefix() != "" && isBelow(path, x.forwardedPrefix()))
+	return !isOwn && (x.LeadsToOtherRoute == nil || !x.LeadsToOtherRoute(x.ClientHost, path))
+}
+
+// HasBasePath reports whether one of the service's URLs has a path.
+func (s *Service) HasBasePath() bool {
+	return slices.ContainsFunc(s.targets, func(t *Target) bool { return len(t.path) > len("/") })
+}
+
+// basePath returns the path of the upstream's URL, without a final slash, and without the request's path if a script
+// has copied that to it.
+func (x *Exchange) basePath() string {
+	path := x.target.path
+	if x.AppendPathOnce {
+		path = strings.TrimSuffix(path, x.Path)
+	}
+	return strings.TrimSuffix(path, "/")
+}
+
 // makePublic rewrites to, the URL that the upstream redirects to, in place, into the URL under which the client reaches
 // that location. It returns false if the original Location should stay.
 func (x *Exchange) makePublic(to *url.URL) bool {
-	basePath := strings.TrimSuffix(x.target.path, "/") // the path of the service's URL
-	prefix := x.forwardedPrefix()                      // what the route has stripped from the client's path
+	basePath := x.basePath()
+	prefix := x.forwardedPrefix() // what the route has stripped from the client's path
 
 	switch {
 	case to.Host == "" && !strings.HasPrefix(to.Path, "/"):

@@ -21,6 +21,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 	out := req.WithContext(ctx)
 	out.URL = x.urlAt(target, req.URL)
 	x.sentURL = out.URL
+	x.sentGet = out.Method == http.MethodGet || out.Method == http.MethodHead
 
 	switch {
 	case keepHost: // out.Host stays as in req
@@ -105,7 +106,7 @@ func (r *Request) urlAt(t *Target, in *url.URL) *url.URL {
 		out.RawQuery = ""
 		out.ForceQuery = false
 	}
-	if r.AppendOnce {
+	if r.AppendQueryOnce {
 		out.RawQuery = withoutParamsOf(t.query, out.RawQuery)
 	}
 	out.RawQuery = joinQuery(t.query, out.RawQuery)
@@ -121,7 +122,7 @@ func (r *Request) urlAt(t *Target, in *url.URL) *url.URL {
 		servicePath = strings.TrimSuffix(servicePath, "/") + "/"
 	}
 
-	if r.AppendOnce && endsWithPath(servicePath, path) {
+	if r.AppendPathOnce && endsWithPath(servicePath, path) {
 		path = ""
 	}
 	urlpath.SetEscaped(out, joinPath(servicePath, path))
