@@ -14,6 +14,6 @@ routes:
     service: orders
     use:
       - cache: {}
-      - rate-limit: {limit: 5, window: month}
+      - rate-limit: {limit: 5, window: month, by: "{client_ip}"}
       - key-auth: {}
       - cors: {origins: ["https://shop.test"]}
