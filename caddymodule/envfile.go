@@ -5,22 +5,36 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
 )
 
-// logMisreadVariables logs an error for each variable to which Caddy has given a wrong value from a file of --envfile.
-// args is Caddy's command line. Refusing the value would keep a node from starting that has always run with it.
-func (a *App) logMisreadVariables(args []string) {
+// misreadVariables returns the variables to which Caddy has given a wrong value from a file of --envfile. Caddy reads
+// those files only when it starts, so a later correction of them must not count.
+var misreadVariables = sync.OnceValue(func() envfile.Faults { //nolint:gochecknoglobals // it outlives configurations
+	return findMisreadVariables(os.Args)
+})
+
+// findMisreadVariables does the work of [misreadVariables]. args is Caddy's command line.
+func findMisreadVariables(args []string) envfile.Faults {
 	ignoreValue := func(_, _ string) error { return nil }
 	faults, _ := envfile.Load(envFilesIn(args), ignoreValue) // Caddy has accepted the files
-	for _, name := range slices.Sorted(maps.Keys(faults)) {
+	maps.DeleteFunc(faults, func(name string, fault *envfile.LineError) bool {
 		value, isSet := os.LookupEnv(name) //nolint:forbidigo // a value from the shell takes precedence over the file
-		if isSet && faults[name].IsMisreadAs(value) {
-			a.logger.Error("an environment variable has a wrong value", zap.Error(faults[name]))
-		}
+		return !isSet || !fault.IsMisreadAs(value)
+	})
+	return faults
+}
+
+// logMisreadVariables logs an error for each of [misreadVariables], because the Caddyfile and modules may use them.
+// Refusing them would keep a node from starting that has always run with them.
+func (a *App) logMisreadVariables() {
+	faults := misreadVariables()
+	for _, name := range slices.Sorted(maps.Keys(faults)) {
+		a.logger.Error("an environment variable has a wrong value", zap.Error(faults[name]))
 	}
 }
 

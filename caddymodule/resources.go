@@ -37,6 +37,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 		MaxSize:              manifest.MaxExportSize,
 		Bundles:              bundles,
 		UnrestrictedEnvNames: a.Env,
+		EnvFaults:            misreadVariables(),
 		AllowSeveralProjects: true,
 		NameResources:        true,
 		RestoreDroppedMarks:  true,
@@ -68,7 +69,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 
 // provisionResources reads the resource files that this configuration applies.
 func (a *App) provisionResources() error {
-	a.logMisreadVariables(os.Args)
+	a.logMisreadVariables()
 	files, err := a.readResources(a.bundles)
 	a.fileResources = files.Resources
 	a.projectFiles = files.Projects

@@ -34,6 +34,7 @@ type loader struct {
 
 	// These describe the resource that is being read.
 	unexpanded  lint.Findings       // warnings about variables that stay as text
+	misread     lint.Findings       // defects about variables of [Reader.EnvFaults]
 	templates   []resource.Template // its fields before their variables were expanded
 	fromEdition []string            // the names of the fields that the edition has supplied
 
@@ -263,6 +264,7 @@ func (l *loader) loadResource(kind *resource.Kind, item *yaml.Node) {
 	}
 
 	l.unexpanded = nil
+	l.misread = nil
 	l.templates = nil
 	if fields, ok = l.expandPlaceholders(kind, node, fields); !ok {
 		return
@@ -285,6 +287,7 @@ func (l *loader) loadResource(kind *resource.Kind, item *yaml.Node) {
 		return
 	}
 	l.addResource(obj, node.Line, payload, undecoded)
+	l.defects = append(l.defects, l.misread.AttributedTo(obj.Key())...)
 	l.findDroppedMarks(obj.Key(), node)
 	l.findJoinedDirectives(obj.Key(), node)
 }

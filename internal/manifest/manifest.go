@@ -32,7 +32,8 @@ type Reader struct {
 	// LookupEnv looks up the variables in {env.NAME}. One that is not set is an error. Without LookupEnv, placeholders
 	// stay as they are, and resources are not validated.
 	LookupEnv func(name string) (value string, ok bool)
-	// EnvFaults explain why variables of environment files are not set. Using one is always an error.
+	// EnvFaults are the variables whose lines in environment files Caddy misreads. Using one is an error if it is not
+	// set, and a defect if it has the misread value.
 	EnvFaults envfile.Faults
 	// UnrestrictedEnvNames are the variables that any field may use. Others are allowed only in secrets, keys and
 	// certificates.

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // expandPlaceholders replaces the placeholders in a resource's fields: {env.NAME} with the value of a variable, and
@@ -240,6 +241,9 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 	}
 	if value == "" {
 		return "", &VariableError{Name: name, Err: errEmpty}
+	}
+	if fault := l.reader.EnvFaults[name]; fault != nil && fault.IsMisreadAs(value) {
+		l.misread.Add(lint.Defect, f.Name, "%s would be wrong: %v; then restart Caddy", f.Name, fault)
 	}
 	return value, nil
 }
