@@ -159,11 +159,16 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 }
 
 // unlistedFromFiles responds with the resources that are not in listed and belong to no project, but that were stored
-// from a resource file according to the history. One that must not be pruned gets a warning instead.
+// from a resource file. One that must not be pruned gets a warning instead.
 func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (*reply, error) {
+	body := adminapi.Applied{Index: c.db.VersionOfEntry(c.db.AppliedIndex()), Results: []adminapi.Effect{}}
 	var deletions []change.Change
 	settled := maps.Clone(listed) // the resources whose older transactions do not matter
-	err := c.db.View(func(r *state.Reader) error {
+	err := c.db.View(func(r *state.Reader) (err error) {
+		if deletions, err = c.unlistedWithBaseline(r, settled); err != nil {
+			return err
+		}
+
 		for tx, err := range r.History(0) { // 0 starts at the newest transaction
 			if err != nil {
 				return err
@@ -174,6 +179,7 @@ func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (*reply, error) {
 				return err
 			}
 			deletions = append(deletions, found...)
+			body.HistoryStart = tx.Time
 		}
 		return nil
 	})
@@ -186,7 +192,6 @@ func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (*reply, error) {
 		return nil, err
 	}
 
-	body := adminapi.Applied{Index: c.db.VersionOfEntry(c.db.AppliedIndex()), Results: []adminapi.Effect{}}
 	for _, ch := range deletions {
 		body.Results = append(body.Results, adminapi.Effect{
 			Kind:    ch.Key.Kind,
@@ -196,6 +201,24 @@ func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (*reply, error) {
 		})
 	}
 	return c.replyWithWarnings(http.StatusOK, body, warnings.LimitPerRule()), nil
+}
+
+// unlistedWithBaseline is like [call.unlistedInTransaction] for the documents that have a [resource.Baseline]. That
+// shows that they came from files, even when the history no longer does.
+func (c *call) unlistedWithBaseline(
+	r *state.Reader, settled map[resource.Key]bool,
+) (deletions []change.Change, _ error) {
+	for rec, err := range r.Filter("document", "", resource.MayHaveBaseline) {
+		if err != nil {
+			return nil, err
+		}
+		isFromUnownedFile := resource.BaselineOf(rec.Data).Entry != "" && resource.ProjectOf(rec.Data) == ""
+		if isFromUnownedFile && !settled[rec.Key] && c.rights.checkRead(rec.Key) == nil {
+			settled[rec.Key] = true
+			deletions = append(deletions, change.Change{Key: rec.Key, If: state.IfVersion(rec.Version)})
+		}
+	}
+	return deletions, nil
 }
 
 // unlistedInTransaction returns the deletions of the resources that tx stored from a file, that still exist outside any

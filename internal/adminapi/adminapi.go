@@ -73,6 +73,8 @@ type Applied struct {
 	Drops []string `json:"drops,omitempty"`
 	// ReadOnly is set if the caller could not apply the plan.
 	ReadOnly bool `json:"readOnly,omitempty"`
+	// HistoryStart is the time of the oldest transaction, if Results are the unlisted resources without a project.
+	HistoryStart time.Time `json:"historyStart,omitzero"`
 }
 
 // Member is a node of the cluster.

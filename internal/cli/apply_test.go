@@ -53,6 +53,12 @@ func editedGatewayFile(pairs ...string) string {
 	return strings.NewReplacer(pairs...).Replace(gatewayFile)
 }
 
+// stillInEffectWarning is the warning about a resource that --prune leaves.
+func stillInEffectWarning(name string) string {
+	return "warning: " + name +
+		" came from a file, and stays because these files have no list of its kind [still-in-effect]\n"
+}
+
 func gatewayFiles() map[string]string {
 	return map[string]string{
 		"a.yaml": gatewayFile,
@@ -113,19 +119,17 @@ func TestApply(t *testing.T) {
 			line:   "apply --prune FILES/no.yaml",
 			want: result{
 				0,
-				"- route prod/hi\n- module prod/hi\n- service prod/users\n" +
-					"0 to create, 0 to change, 3 to delete; 1 resource is as listed\napplied, at index N\n",
-				"",
+				"- route prod/hi\n- service prod/users\n" +
+					"0 to create, 0 to change, 2 to delete; 1 resource is as listed\napplied, at index N\n",
+				stillInEffectWarning("module prod/hi"),
 			},
 		},
-		"kinds without a list": {
+		"only what is listed": {
 			before: apply,
 			line:   "diff --prune FILES/plain.yaml",
 			want: result{
-				2,
-				"+ service default/s\n- secret default/key\n- document default/c/d/1 x\n- collection default/c\n" +
-					"1 to create, 0 to change, 3 to delete; 0 resources are as listed\n",
-				"",
+				2, "+ service default/s\n1 to create, 0 to change, 0 to delete; 0 resources are as listed\n",
+				stillInEffectWarning("secret default/key") + stillInEffectWarning("collection default/c"),
 			},
 		},
 		"documents": {
@@ -133,9 +137,9 @@ func TestApply(t *testing.T) {
 			line:   "diff --prune -f FILES/docs.yaml",
 			want: result{
 				2,
-				"+ document default/c/other\n- secret default/key\n- document default/c/d/1 x\n" +
-					"1 to create, 0 to change, 2 to delete; 0 resources are as listed\n",
-				"",
+				"+ document default/c/other\n- document default/c/d/1 x\n" +
+					"1 to create, 0 to change, 1 to delete; 0 resources are as listed\n",
+				stillInEffectWarning("secret default/key") + stillInEffectWarning("collection default/c"),
 			},
 		},
 		"documents after those of a new collection": {
@@ -146,9 +150,8 @@ func TestApply(t *testing.T) {
 			want: result{
 				2,
 				"+ collection default/b\n+ document default/b/new\n+ document default/c/other\n" +
-					"- secret default/key\n- document default/c/d/1 x\n" +
-					"3 to create, 0 to change, 2 to delete; 1 resource is as listed\n",
-				"",
+					"- document default/c/d/1 x\n3 to create, 0 to change, 1 to delete; 1 resource is as listed\n",
+				stillInEffectWarning("secret default/key"),
 			},
 		},
 		"a namespace by its flag": {
@@ -156,10 +159,8 @@ func TestApply(t *testing.T) {
 			line:   "diff --prune -f - -n default",
 			stdin:  "secrets: []",
 			want: result{
-				2,
-				"- secret default/key\n- document default/c/d/1 x\n- collection default/c\n" +
-					"0 to create, 0 to change, 3 to delete; 0 resources are as listed\n",
-				"",
+				2, "- secret default/key\n0 to create, 0 to change, 1 to delete; 0 resources are as listed\n",
+				stillInEffectWarning("collection default/c"),
 			},
 		},
 		"nothing in a file": {

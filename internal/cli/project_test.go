@@ -161,6 +161,6 @@ func TestPruneWithoutProject(t *testing.T) {
 	sh.applyText(t, "consumers: [{name: ada}, {name: bob}]\ncollections: [{name: c}]", "", 0)
 	sh.mustRun(t, "consumer create customer", "namespace create prod", "consumer create ada -n prod")
 	sh.applyText(t, sh.run(t, "export -n default").Stdout, "--prune -n prod", 1, "list nothing in prod")
-	sh.applyText(t, "consumers: [{name: ada}]", "--prune --strict", 0,
-		"- collection default/c", "- consumer default/bob", "2 to delete")
+	sh.applyText(t, "consumers: [{name: ada}]", "--prune --strict", 1, "collection default/c came from a file")
+	sh.applyText(t, "consumers: [{name: ada}]", "--prune", 0, "- consumer default/bob", "1 to delete")
 }

@@ -1,9 +1,14 @@
 package cli_test
 
 import (
+	"fmt"
 	"os"
 	"testing"
 	"testing/fstest"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 const partnerKey = `
@@ -19,20 +24,66 @@ func TestPruneWithoutProjectDeletesOnlyWhatCameFromFiles(t *testing.T) {
 		"nothing to change", "not pruned", "consumer default/trial is no longer listed, but keeps its access")
 
 	// The last key leaves the files together with its list.
-	sh.applyText(t, "consumers: [{name: partner}]", "--prune", 0, "- key default/partner", "1 to delete")
+	sh.applyText(t, "consumers: [{name: partner}]", "--prune", 1, "key default/partner", "add keys: []")
+	sh.applyText(t, "consumers: [{name: partner}]\nkeys: []", "--prune", 0, "- key default/partner", "1 to delete")
 	sh.mustRun(t, "key get ada", "key get trial")
 }
 
-func TestPruneKeepsWhatOtherFilesProvide(t *testing.T) {
+func TestPruneWithOneFileForEachKind(t *testing.T) {
+	files := []string{
+		`services: [{name: app, urls: ["http://app.test"]}]`,
+		"routes: [{name: app, paths: [/], service: app}]",
+		"domains: [{name: shop, patterns: [shop.test], tls: off}]",
+		"consumers: [{name: partner}]",
+		partnerKey,
+	}
 	sh := newShell(t, nil)
-	sh.applyText(t, `
-secrets: [{name: users, data: "ada:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=", literal: true}]
-services: [{name: app, urls: ["http://app.test"], use: [{basic-auth: {secret: users}}]}]`, "", 0)
+	for _, file := range files {
+		sh.applyText(t, file, "--prune", 0, "1 to create, 0 to change, 0 to delete")
+	}
+	for _, file := range files {
+		sh.applyText(t, file, "--prune --ignore still-in-effect", 0, "nothing to change")
+	}
+}
 
-	sh.applyText(t, "routes: [{name: app, paths: [/], service: app}]", "--prune", 0, "0 to delete")
+func TestPruneDeletesCollectionWithItsDocuments(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.applyText(t, "collections: [{name: c}]\ndocuments: [{collection: c, id: a, data: 1}]", "", 0)
+	sh.applyText(t, "routes: []", "--prune -n default", 0, "nothing to change")
+	sh.applyText(t, "collections: []", "--prune -n default", 0, "- document default/c/a", "2 to delete")
+}
 
-	const module = `modules: [{name: m, payload: "ZXhwb3J0IGZ1bmN0aW9uIHJlcXVlc3RNb2RpZmllcigpe30="}]`
-	sh.applyText(t, module, "--prune", 0, "2 to delete", "a module may read it")
+// forgetHistory lets the history expire.
+func (sh *shell) forgetHistory(t *testing.T) {
+	t.Helper()
+	sh.store.(*changetest.Store).PassTime(100 * 24 * time.Hour)
+	sh.mustRun(t, "namespace create later")
+}
+
+func TestPruneFailsForWhatIsOlderThanHistory(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.applyText(t, "consumers: [{name: partner}]"+partnerKey, "", 0)
+	sh.forgetHistory(t)
+	sh.mustRun(t, "key create recent consumer=partner")
+	sh.applyText(t, "consumers: [{name: partner}]"+partnerKey, "--prune", 0, "nothing to change")
+
+	const files = "consumers: [{name: partner}]\nkeys: []"
+	sh.applyText(t, files, "--prune", 1, "has stored key default/partner;", "--ignore still-in-effect")
+	sh.applyText(t, files, "--prune --ignore still-in-effect:key/default/partner", 0, "nothing to change")
+
+	sh.mustRun(t, "key delete partner")
+	sh.applyText(t, files, "--prune", 0, "nothing to change")
+}
+
+func TestPruneDeletesDocumentThatIsOlderThanHistory(t *testing.T) {
+	sh := newShell(t, nil)
+	level := state.Op{Key: state.ClusterLevelKey(), Data: fmt.Append(nil, state.BaselineLevel)}
+	sh.store.(*changetest.Store).Apply(state.Command{Ops: []state.Op{level}})
+
+	const files = "collections: [{name: admins}]\ndocuments:\n- {collection: admins, id: ada, data: true}\n"
+	sh.applyText(t, files+"- {collection: admins, id: bob, data: true}", "", 0)
+	sh.forgetHistory(t)
+	sh.applyText(t, files, "--prune", 0, "- document default/admins/bob", "1 to delete")
 }
 
 func TestPruneRefusesMovedResources(t *testing.T) {

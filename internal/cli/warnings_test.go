@@ -63,8 +63,9 @@ func TestWarningsAcrossParts(t *testing.T) {
 	app := combinationApp{admintest.New(t)}
 	srv := httptest.NewServer(adminext.New(func() (adminext.App, error) { return app, nil }, app.Logger()))
 	defer srv.Close()
-	sh := &shell{url: srv.URL, dir: t.TempDir(), stdin: file.String()}
-	sh.mustRun(t, "route create guarded paths=/a methods=GET")
+	sh := &shell{url: srv.URL, dir: t.TempDir()}
+	sh.applyText(t, "routes: [{name: guarded, paths: [/a], methods: [GET]}]", "", 0)
+	sh.stdin = file.String()
 	if got := sh.run(t, "apply -f - --prune --strict"); got.Code != 1 ||
 		!strings.Contains(got.Stderr, "warning: opened") {
 		t.Errorf("exit code %d: %s", got.Code, got.Stderr)

@@ -19,9 +19,14 @@ type Baseline struct {
 	Content string `json:"content"`
 }
 
+// MayHaveBaseline returns false for most stored documents that have no baseline. It is much faster than parsing.
+func MayHaveBaseline(stored []byte) bool {
+	return bytes.Contains(stored, []byte(`"baseline":{"entry":`))
+}
+
 // BaselineOf returns the baseline in the stored JSON of a document, or the zero value.
 func BaselineOf(stored []byte) Baseline {
-	if !bytes.Contains(stored, []byte(`"baseline":{"entry":`)) { // much faster than parsing
+	if !MayHaveBaseline(stored) {
 		return Baseline{}
 	}
 	baseline := gjson.GetBytes(stored, "baseline")

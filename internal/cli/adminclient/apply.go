@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -70,6 +71,8 @@ type Effects struct {
 	StorageDrops []string
 	// TokenIsReadOnly is set for a plan that the token is not allowed to apply.
 	TokenIsReadOnly bool
+	// HistoryStart is [adminapi.Applied.HistoryStart].
+	HistoryStart time.Time
 }
 
 // Apply performs the operations atomically.
@@ -145,6 +148,7 @@ func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Respon
 		Warnings:        body.Warnings,
 		TokenIsReadOnly: data.ReadOnly,
 		StorageDrops:    data.Drops,
+		HistoryStart:    data.HistoryStart,
 	}, response, nil
 }
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
@@ -16,9 +16,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
+// Without a project, only the history shows that a resource came from a file, and it does not show from which. A team
+// may apply one file for each kind, so --prune leaves the kinds alone that the files have no list of.
+
 // pruneWithoutProject returns the deletions of --prune for files that declare no project, in reverse dependency order:
-// the unlisted resources in the namespaces of inScope that have no project, and came from files according to the
-// server's history. It adds to listed.
+// the unlisted resources that came from files, of the kinds that the files list, in the namespaces of inScope. It fails
+// if it cannot tell whether a key or an old resource was removed from the files.
 func pruneWithoutProject(
 	ctx context.Context, s *session.Session, client *adminclient.Client, files manifest.Files,
 	listed map[resource.Key]bool, inScope scopes,
@@ -28,17 +31,15 @@ func pruneWithoutProject(
 			"--prune deletes nothing: the files list no namespaced resource; select a namespace with -n",
 		)}, nil
 	}
-	if err := addDependencies(ctx, client, files, listed); err != nil {
-		return nil, nil, err
-	}
 
 	// The empty project selects the resources that came from files without a project.
 	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed))
 	if err != nil {
 		return nil, nil, err
 	}
-	isOutOfScope := func(f lint.Finding) bool { return inScope[f.Resource.Namespace] == nil }
-	warnings = slices.DeleteFunc(stored.Warnings, isOutOfScope)
+	warnings = slices.DeleteFunc(stored.Warnings, func(f lint.Finding) bool {
+		return inScope[f.Resource.Namespace] == nil || !files.ListedKinds[f.Resource.Kind]
+	})
 
 	versions := map[resource.Key]uint64{}
 	for _, effect := range stored.PerOperation {
@@ -47,65 +48,51 @@ func pruneWithoutProject(
 		}
 	}
 
-	// No reference shows which secrets a module reads, and they are often kept in a file of their own.
-	mayReadSecrets := files.ListedKinds["module"] && !files.ListedKinds["secret"]
+	var doubtfulKeys []resource.Key
 	for _, key := range slices.SortedFunc(maps.Keys(versions), dependentsFirst) {
+		deletion := adminclient.Operation{Delete: key, Version: new(versions[key])}
 		switch {
 		case key.Kind == "token" && files.ListedKinds[key.Kind]:
 			warnings = append(warnings, lint.StillInEffect.At(
 				key, "", "%s came from a file, and stays because only a project prunes tokens", key,
 			))
-		case key.Kind == "secret" && inScope[key.Namespace] != nil && mayReadSecrets:
+		case inScope[key.Namespace] == nil:
+			// It is in another namespace.
+		case key.Kind == "document":
+			// Files often leave all documents out on purpose, as export does.
+			collection := resource.Key{Kind: "collection", Namespace: key.Namespace, Name: key.Fields()["collection"]}
+			_, isUnlisted := versions[collection]
+			if inScope[key.Namespace][collection.Name] || (isUnlisted && files.ListedKinds["collection"]) {
+				ops = append(ops, deletion)
+			}
+		case files.ListedKinds[key.Kind]:
+			ops = append(ops, deletion)
+		case key.Kind == "key":
+			doubtfulKeys = append(doubtfulKeys, key)
+		default:
 			warnings = append(warnings, lint.StillInEffect.At(
-				key, "", "%s came from a file, and stays because a module may read it; secrets: [] prunes it", key,
+				key, "", "%s came from a file, and stays because these files have no list of its kind", key,
 			))
-		case isPruned(key, inScope, versions):
-			ops = append(ops, adminclient.Operation{Delete: key, Version: new(versions[key])})
 		}
 	}
+	if names := namesNotAccepted(s, doubtfulKeys); names != "" {
+		return nil, nil, fmt.Errorf(
+			"--prune changed nothing, because these files have no list of keys, and a file has stored %s; "+
+				"to revoke that, add keys: [] to them; if another file lists it, pass --ignore %s",
+			names, lint.StillInEffect,
+		)
+	}
 
-	isExplained := func(key resource.Key) bool {
+	others, err := inScope.listUnowned(ctx, client, files.ListedKinds)
+	if err != nil {
+		return nil, nil, err
+	}
+	maps.DeleteFunc(others, func(key resource.Key, _ time.Time) bool {
 		_, isFromFile := versions[key]
 		isAbout := func(f lint.Finding) bool { return resource.Key(f.Resource) == key }
 		return listed[key] || isFromFile || slices.ContainsFunc(warnings, isAbout)
-	}
-	return ops, warnings.LimitPerRule(), noteUnpruned(ctx, s, client, files, inScope, isExplained)
-}
-
-// addDependencies adds to listed what the files use, if they have no list of its kind. Other files provide that.
-func addDependencies(
-	ctx context.Context, client *adminclient.Client, files manifest.Files, listed map[resource.Key]bool,
-) error {
-	var needed []resource.Key
-	for _, r := range files.Resources {
-		needed = append(needed, divide.NeededKeys(r.Object)...)
-	}
-
-	// needed grows during the loop, because the steps of a service use modules and secrets.
-	for i := 0; i < len(needed); i++ {
-		key := needed[i]
-		if listed[key] || files.ListedKinds[key.Kind] {
-			continue
-		}
-		listed[key] = true
-		if key.Kind != "service" {
-			continue
-		}
-
-		data, err := client.Get(ctx, key)
-		if resource.CodeOf(err) == resource.NotFound {
-			continue // the plan reports that
-		}
-		if err != nil {
-			return err
-		}
-		service, err := resource.DecodeStored(resource.MustKind(key.Kind), data)
-		if err != nil {
-			return err
-		}
-		needed = append(needed, divide.NeededKeys(service)...)
-	}
-	return nil
+	})
+	return ops, warnings.LimitPerRule(), reportUnpruned(s, others, stored.HistoryStart)
 }
 
 func dependentsFirst(a, b resource.Key) int {
@@ -117,45 +104,40 @@ func dependentsFirst(a, b resource.Key) int {
 	)
 }
 
-// isPruned reports whether --prune covers key, which is one of the unlisted resources that came from files.
-func isPruned(key resource.Key, inScope scopes, unlisted map[resource.Key]uint64) bool {
-	collections := inScope[key.Namespace]
-	if collections == nil || key.Kind != "document" {
-		return collections != nil
+// reportUnpruned names the unlisted resources that no file has stored according to the history, given their creation
+// times. It fails for those that are older than the history, because they may have been removed from the files.
+func reportUnpruned(s *session.Session, createdAt map[resource.Key]time.Time, historyStart time.Time) error {
+	var old, recent []resource.Key
+	for _, key := range slices.SortedFunc(maps.Keys(createdAt), dependentsFirst) {
+		if historyStart.IsZero() || createdAt[key].Before(historyStart) {
+			old = append(old, key)
+		} else {
+			recent = append(recent, key)
+		}
 	}
 
-	// Files often leave all documents out on purpose, as export does.
-	name := key.Fields()["collection"]
-	_, losesCollection := unlisted[resource.Key{Kind: "collection", Namespace: key.Namespace, Name: name}]
-	return collections[name] || losesCollection
+	if names := namesNotAccepted(s, old); names != "" {
+		return fmt.Errorf(
+			"--prune changed nothing, because the history is too short to show whether a file has stored %s; "+
+				"delete that with a command, or keep it with --ignore %s; files with a project need neither",
+			names, lint.StillInEffect,
+		)
+	}
+	if names := namesNotAccepted(s, recent); names != "" {
+		s.StatusLine().Clear()
+		fmt.Fprintln(s.Stderr, "note: not pruned, because no file has stored it:", names)
+	}
+	return nil
 }
 
-// noteUnpruned names the unlisted resources of the listed kinds that stay without a warning. Some may come from files
-// that were applied before the history begins.
-func noteUnpruned(
-	ctx context.Context, s *session.Session, client *adminclient.Client, files manifest.Files, inScope scopes,
-	isExplained func(resource.Key) bool,
-) error {
+// namesNotAccepted names the first few of keys that the user has not allowed to stay in effect. It returns "" if there
+// are none.
+func namesNotAccepted(s *session.Session, keys []resource.Key) string {
 	var names []string
-	for _, kind := range resource.AllKinds {
-		if !files.ListedKinds[kind.Name] || kind.Scope == resource.InCollection {
-			continue
-		}
-		keys, err := inScope.listUnowned(ctx, client, kind)
-		if err != nil {
-			return err
-		}
-		for _, key := range slices.DeleteFunc(keys, isExplained) {
+	for _, key := range keys {
+		if !s.Flags.WarningOptions.Accepts(lint.StillInEffect.At(key, "", "%s stays", key)) {
 			names = append(names, display.SafeLine(key.String()))
 		}
 	}
-
-	if len(names) > 0 {
-		s.StatusLine().Clear()
-		fmt.Fprintln(
-			s.Stderr, "note: not pruned, because the history does not show that they came from files:",
-			display.JoinFirstFew(names),
-		)
-	}
-	return nil
+	return display.JoinFirstFew(names)
 }

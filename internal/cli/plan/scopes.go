@@ -3,8 +3,9 @@ package plan
 import (
 	"context"
 	"encoding/json"
-	"maps"
-	"slices"
+	"time"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -25,30 +26,32 @@ func (sc scopes) add(namespace, collection string) {
 	}
 }
 
-// listUnowned lists the resources of a kind in these scopes that belong to no project. It returns none for a global
-// kind. It is not for documents. A namespace that does not exist is no error: the files may be about to create it.
+// listUnowned returns the creation times of the resources in these scopes that belong to no project, and are of the
+// given kinds. It leaves out documents and global kinds. A namespace that does not exist is no error: the files may be
+// about to create it.
 func (sc scopes) listUnowned(
-	ctx context.Context, client *adminclient.Client, kind *resource.Kind,
-) ([]resource.Key, error) {
-	if kind.Scope == resource.Global {
-		return nil, nil
-	}
-
-	var keys []resource.Key
-	collect := func(object json.RawMessage) error {
-		if ProjectOf(object) != "" {
-			return nil
+	ctx context.Context, client *adminclient.Client, kinds map[string]bool,
+) (map[resource.Key]time.Time, error) {
+	createdAt := map[resource.Key]time.Time{}
+	for _, kind := range resource.AllKinds {
+		if !kinds[kind.Name] || kind.Scope == resource.Global || kind.Scope == resource.InCollection {
+			continue
 		}
-		key, err := KeyOf(kind, object)
-		keys = append(keys, key)
-		return err
-	}
 
-	for _, namespace := range slices.Sorted(maps.Keys(sc)) {
-		err := EachResource(ctx, client, kind, namespace, collect)
-		if err != nil && resource.CodeOf(err) != resource.NotFound {
-			return nil, err
+		collect := func(object json.RawMessage) error {
+			if ProjectOf(object) != "" {
+				return nil
+			}
+			key, err := KeyOf(kind, object)
+			createdAt[key] = gjson.GetBytes(object, "createdAt").Time()
+			return err
+		}
+		for namespace := range sc {
+			err := EachResource(ctx, client, kind, namespace, collect)
+			if err != nil && resource.CodeOf(err) != resource.NotFound {
+				return nil, err
+			}
 		}
 	}
-	return keys, nil
+	return createdAt, nil
 }

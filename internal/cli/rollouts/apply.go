@@ -25,9 +25,9 @@ namespaces that the file uses are created or given the safe defaults.
 If a file declares a project, as in "project: shop", --prune deletes the members
 of that project that the files no longer list, and nothing else.
 
-Without a project, --prune deletes the unlisted resources that belong to none, and
-that came from any file according to the history. It is limited to the namespaces
-that the files or -n name. Namespaces and tokens are then never deleted.`
+Without a project, --prune deletes the unlisted resources that came from any file.
+It is limited to the kinds that have a list in the files, even an empty one, and to
+the namespaces that the files or -n name. Namespaces and tokens are never deleted.`
 
 // applyCommand returns the command that shows the plan for resource files and applies it, or starts a rehearsal or
 // canary of it instead.
