@@ -47,8 +47,10 @@ func testFetchUpstreamAppendsOnce(t *testing.T) {
 		{"added", `(url.searchParams.set("k", "1"), url)`, "/added?q=a%20b&x", false, "/added?q=a+b&x=&k=1"},
 		{"stripped", `url`, "/stripped/7", true, "/stripped/7"},
 		{"wildcard", `url.origin + "/" + ctx.pathParam("*")`, "/wildcard/7", true, "/7"},
-		{"bucket", `url.origin + "/buckets/" + url.pathname.split("/")[1]`, "/bucket/bucket", true,
-			"/buckets/bucket/bucket"},
+		{
+			"bucket", `url.origin + "/buckets/" + url.pathname.split("/")[1]`, "/bucket/bucket", true,
+			"/buckets/bucket/bucket",
+		},
 		{"origin", `url.origin`, "/origin/7?full=1", false, "/origin/7?full=1"},
 		{"base", `url.origin + "/v2?key=1"`, "/base/7?key=2&key=1", false, "/v2/base/7?key=1&key=2"},
 		{"restored", `url.origin + "/restored"`, "/restored", true, "/restored"},

@@ -8,8 +8,7 @@ import (
 )
 
 // BackupWasRestored reports whether a backup has been restored since the stored state was last read. A restore brings
-// back old routes and the addresses of pods that are gone, so the repair cannot wait for the next audit. The method is
-// cheap enough to call before every sync.
+// back old routes, so the repair cannot wait for the next audit. The method is cheap enough to call before every sync.
 func (s *Syncer) BackupWasRestored(ctx context.Context) bool {
 	if s.readIndex == "" {
 		return false // the next sync reads the stored state anyway
