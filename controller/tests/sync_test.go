@@ -207,6 +207,7 @@ func TestRestoreIsNoticedAndRepaired(t *testing.T) {
 
 	f.admin("POST", "cluster/restore", backup)
 	f.want("/b", "new pod") // the added route is gone, but the list of pods stays
+
 	for i := range 30 { // later transactions must not hide it
 		f.admin("PUT", fmt.Sprint("api/v1/namespace/other", i), "{}")
 	}
