@@ -152,10 +152,10 @@ func (b *billing) loggedUsage() (all map[string]bill, requests int) {
 }
 
 // reportedUsage sums up a node's reports of both periods, in case a month ends during the test.
-func (n *node) reportedUsage() (map[string]bill, error) {
+func (n *node) reportedUsage(mayLackNode bool) (map[string]bill, error) {
 	all := map[string]bill{}
 	for _, period := range []string{"previous", "current"} {
-		a, err := n.askOK(http.MethodGet, "/api/v1/usage?period="+period, "")
+		a, err := n.askOK(http.MethodGet, fmt.Sprintf("/api/v1/usage?period=%s&partial=%t", period, mayLackNode), "")
 		if err != nil {
 			return nil, err
 		}
@@ -199,7 +199,7 @@ func (b *billing) check(after string) {
 			if n.Program != "" {
 				return nil
 			}
-			got, err := n.reportedUsage()
+			got, err := n.reportedUsage(len(b.running()) < len(b.nodes))
 			if diff := cmp.Diff(want, got); err == nil && diff != "" {
 				return fmt.Errorf("after %s, the report of %s (-logged +reported):\n%s", after, n.name, diff)
 			}
