@@ -284,9 +284,9 @@ func TestPortalOutlastsHungServers(t *testing.T) {
 	p.logIn("ada")
 	key := p.createKey("Production")
 
-	// A request that the API does not answer ends, and uses no quota.
+	// A request to which the API does not respond ends. It uses quota, because the API may have done the work.
 	want(t, p.fetch("/v1/weather?delay=1h", fmt.Sprintf(`{headers: {"X-API-Key": %q}}`, key)), "504 ")
-	want(t, p.fetch("/account", "{}"), `"used":0`)
+	want(t, p.fetch("/account", "{}"), `"used":1`)
 
 	// The page's own calls have a time limit, which here has expired at once.
 	p.run(`AbortSignal.timeout = () => AbortSignal.abort(); document.querySelector("#retry").click(); ""`)
