@@ -52,6 +52,26 @@ func withShortPool(t *testing.T, test func(*testing.T, *Pool, *smallNode)) {
 	})
 }
 
+func TestCallWaitsForALaggingCollector(t *testing.T) {
+	withShortPool(t, func(t *testing.T, pool *Pool, node *smallNode) {
+		borrow := func() {
+			vm, err := pool.Get(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			pool.Put(vm)
+		}
+		borrow() // creating a VM may cause a collection too
+
+		node.garbageMiB.Store(15)
+		pool.engine.watchdog.isCollectorBehind.Store(true)
+		borrow()
+		if garbage := node.garbageMiB.Load(); garbage != 0 {
+			t.Errorf("the call began with %d MiB of garbage above the limit, want a collection first", garbage)
+		}
+	})
+}
+
 func TestPoolStopsGrowingDuringAShortage(t *testing.T) {
 	withShortPool(t, func(t *testing.T, pool *Pool, node *smallNode) {
 		vms := borrowAll(t, pool, "busy")

@@ -131,7 +131,7 @@ func (r Reading) Level() Level {
 		return Exhausted
 	case r.Used > r.percent(criticalPercent):
 		return Critical
-	case r.IsShort() && r.exceedsSoftLimit():
+	case r.IsShort() && r.IsCollectorBehind():
 		return Overrun
 	case r.IsShort():
 		return Short
@@ -166,7 +166,8 @@ func (r Reading) CurrentAllowance() uint64 {
 // by itself.
 func (r Reading) hasMuchGarbage() bool { return r.WithGarbage > r.Used+r.Allowance() }
 
-func (r Reading) exceedsSoftLimit() bool { return r.Occupied > r.softLimit() }
+// IsCollectorBehind reports whether the heap grows faster than collections end.
+func (r Reading) IsCollectorBehind() bool { return r.Occupied > r.softLimit() }
 
 func (r Reading) softLimit() uint64 { return max(r.Limit, r.SoftLimit) }
 

@@ -108,7 +108,7 @@ func (s *Signal) ReadBefore(size uint64) Reading {
 // Throttle waits for a collection if the collector has fallen behind. It is for work that leaves much garbage quickly.
 // Go's own limit does not slow that enough, because what is allocated during a collection survives it.
 func (s *Signal) Throttle() {
-	if s.read().exceedsSoftLimit() {
+	if s.read().IsCollectorBehind() {
 		s.Collect()
 	}
 }
