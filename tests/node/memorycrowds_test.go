@@ -76,6 +76,9 @@ func crowdLoads() []memoryLoad {
 			name: "slow clients of an HTTP2 upstream", clients: 800, onlyMiB: 512,
 			request: repeating(bulkRequest{path: "/load/file", stalls: true}),
 			setUp:   withUpstream(startHTTP2Upstream, serveEndlessly),
+
+			// So many fit only once they have been measured. Until then, the last of them may have to retry.
+			failures: []int{http.StatusServiceUnavailable}, served: 800,
 		},
 		{
 			name: "uploads to a slow HTTP2 upstream", clients: 300, onlyMiB: 512,

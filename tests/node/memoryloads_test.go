@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -195,7 +196,7 @@ func (l memoryLoad) run(g *fixture.Gateway) {
 	// The probes connect before the load, or they could wait behind all of its connections in the listener's backlog.
 	client := newSlowableClient(t)
 	plainProbe, smallProbe := newProbe(g, "/plain/text/10"), newProbe(g, "/small/text/10")
-	ctx, cancel := context.WithTimeout(t.Context(), loadTime)
+	ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(l.duration, loadTime))
 	defer cancel()
 
 	var clients sync.WaitGroup
@@ -231,6 +232,9 @@ func (l memoryLoad) run(g *fixture.Gateway) {
 	unexpected := load.except(append(l.failures, http.StatusOK)...)
 	if len(unexpected) > 0 || len(load.byStatus) == 0 {
 		t.Errorf("the load got %v, want only 200 and %v", load.byStatus, l.failures)
+	}
+	if load.byStatus[http.StatusOK] < l.served {
+		t.Errorf("the load got %v, want 200 at least %d times", load.byStatus, l.served)
 	}
 	if len(plain.except(http.StatusOK)) > 0 || plain.byStatus[http.StatusOK] == 0 {
 		t.Errorf("the plain route got %v, want only 200", plain.byStatus)

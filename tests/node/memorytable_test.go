@@ -18,11 +18,13 @@ type memoryLoad struct {
 	clients int
 	request func(n int) bulkRequest // n differs for each request
 
+	duration        time.Duration // if it is not loadTime
 	pause           time.Duration // between two requests of a client
 	streams         int           // how many clients share a connection of HTTP/2; 0 for HTTP/1.1
 	hasSmallBuffers bool          // see newCrowdClient
 
 	failures []int  // the statuses that are acceptable beside 200
+	served   int    // how many requests must get 200, at least
 	logs     string // what the log must have, if anything
 	onlyMiB  int    // the one size of node to try, if not both
 }
@@ -97,6 +99,7 @@ func memoryLoads() []memoryLoad {
 		{
 			name: "hanging upstream", setUp: withZod(1), clients: 1000, request: getting("/load0/hang"),
 			failures: refused, logs: "module default/load0 (",
+			duration: 25 * time.Second, // a request may wait 10 s for its turn to create a VM, and 10 s for memory
 		},
 		{
 			name: "slow clients", setUp: withModule(editResponse), clients: 200, failures: refused,
