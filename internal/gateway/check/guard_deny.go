@@ -82,7 +82,7 @@ func (c traitCache) surveyGuards(route *router.Route, program programOf) guardSu
 	for i, step := range route.Steps {
 		g := asRouterGuard(step)
 		traits := c.traitsOf(g).WithDeclaredGuard(step.Guard)
-		if traits.AdmitsAsGuard && router.CoversAllRequests(route.Steps, i) {
+		if traits.AdmitsAsGuard && (router.CoversAllRequests(route.Steps, i) || exemptsOnlyOthers(step.When, route)) {
 			found.guardsAllRequests = true
 			break
 		}
@@ -103,6 +103,34 @@ func (c traitCache) surveyGuards(route *router.Route, program programOf) guardSu
 		}
 	}
 	return found
+}
+
+// exemptsOnlyOthers reports whether a condition holds for all requests of a route, because it exempts only paths that
+// the route does not have. A namespace's guard with !path('/health') is an example.
+func exemptsOnlyOthers(condition string, route *router.Route) bool {
+	exemption := when.ExemptionOf(condition)
+	if !exemption.IsComplete {
+		return false
+	}
+
+	for _, glob := range exemption.Globs {
+		for _, pattern := range route.Resource.Paths {
+			exempted, own := fixedStartOf(glob), fixedStartOf(pattern)
+			if strings.HasPrefix(exempted, own) || strings.HasPrefix(own, exempted) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// fixedStartOf returns a path pattern up to its first wildcard or parameter. It is in lower case, because Caddy's path
+// matcher ignores case.
+func fixedStartOf(pattern string) string {
+	if i := strings.IndexAny(pattern, "*{"); i >= 0 {
+		pattern = pattern[:i]
+	}
+	return strings.ToLower(pattern)
 }
 
 // earlyResponderDenial returns the denial for a step that can serve requests itself, and that no guard precedes.

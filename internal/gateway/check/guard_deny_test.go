@@ -65,6 +65,13 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 			a + when,
 			"route a: denyByDefault of namespace default responds to some of its requests with 403, because each of its guards has a condition",
 		},
+		"exempts other paths": {deny, a + `{"login":{},"when":"!path('/catalog/*','/health')"}`, ""},
+		"exempts its own path": {
+			deny, `route a GET /a/* >s {"login":{},"when":"!path('/health','/A/open')"}`, "to some of its requests",
+		},
+		"exempts a method too": {
+			deny, a + `{"login":{},"when":"!(path('/health')||method('GET'))"}`, "to some of its requests",
+		},
 		"becomes conditional": {deny + a + "login", a + when, "to some of its requests"},
 		"opaque step first":   {deny, a + "opaque login", "error: opaque can serve requests before a guard"},
 		"copy before the guard": {

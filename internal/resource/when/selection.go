@@ -44,6 +44,9 @@ func SelectionOf(source string) Selection {
 	return selection
 }
 
+// ExemptionOf returns the paths for which a condition does not hold, as /health for !path('/health').
+func ExemptionOf(source string) Selection { return SelectionOf("!(" + source + "\n)") } // it may end in a comment
+
 // selectionOf returns the paths for which an expression has the value want.
 func selectionOf(e ast.Expr, want bool) Selection {
 	call := e.AsCall()
