@@ -12,14 +12,8 @@ import (
 
 var awaitedURLSyntax = regexp.MustCompile(`^(service/.+):(\d{1,4})$`)
 
-// parseAttemptParams parses awaitUrl into a record that has its awaited changes already. It only validates byAttempts,
-// which the CLI of 0.11.0 sends, because attempts always decide.
-func parseAttemptParams(query url.Values, record *candidate.Record) error {
-	if text := query.Get("byAttempts"); query.Has("byAttempts") {
-		if _, err := strconv.ParseBool(text); err != nil {
-			return resource.Errorf(resource.BadRequest, "byAttempts must be true or false, not %q", text)
-		}
-	}
+// parseAwaitedURLs parses awaitUrl into a record that has its awaited changes already.
+func parseAwaitedURLs(query url.Values, record *candidate.Record) error {
 	if !query.Has("awaitUrl") {
 		return nil
 	}

@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	maxDuration      = 24 * time.Hour // longest allowed rehearsal or canary step
-	maxShares        = 100
-	defaultMaxErrors = 0.01
+	maxDuration = 24 * time.Hour // longest allowed rehearsal or canary step
+	maxShares   = 100
 )
 
 // dependentParams lists the query parameters that have no effect without another one.
@@ -26,9 +25,7 @@ var dependentParams = [...]struct{ name, requires string }{
 	{"max4xx", "canary"},
 	{"expect", "canary"},
 	{"minRequests", "step"},
-	{"conclusive", "step"},
 	{"await", "step"},
-	{"byAttempts", "rules"},
 	{"maxUndecided", "rehearse"},
 	{"canaryBy", "canary"},
 	{"maxLatency", "canary"},
@@ -68,14 +65,7 @@ func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-
-	if text := query.Get("rules"); query.Has("rules") {
-		if text != strconv.Itoa(candidate.Rules2) {
-			return nil, resource.Errorf(resource.BadRequest, "rules must be %d, not %q", candidate.Rules2, text)
-		}
-		record.Rules = candidate.Rules2
-	}
-	return record, parseAttemptParams(query, record)
+	return record, parseAwaitedURLs(query, record)
 }
 
 func parseRehearsalQuery(query url.Values) (*candidate.Record, error) {
@@ -98,8 +88,9 @@ func ignoredParameterWarnings(query url.Values) (warnings lint.Findings) {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch name {
 		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
-			"ignore", "canaryBy", "maxLatency", "acceptUntested", "conclusive", "expect", "rules", "await",
-			"byAttempts", "awaitUrl", "tokenHash", "hold", "consistency", "index", "dryRun":
+			"ignore", "canaryBy", "maxLatency", "acceptUntested", "expect", "await", "awaitUrl", "tokenHash", "hold",
+			"consistency", "index", "dryRun":
+		case "conclusive", "rules", "byAttempts": // with these, clients of 0.11.0 ask for what is now the default
 		case "maxErrors":
 			if query.Get("canary") == "" {
 				warnings.Add(lint.UnknownParameter, "", "maxErrors has no effect without canary")
@@ -119,11 +110,17 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		return nil, err
 	}
 	record := &candidate.Record{
-		Mode:             candidate.Canary,
-		Share:            shares[0],
-		By:               query.Get("canaryBy"),
-		MaxErrors:        defaultMaxErrors,
-		DefaultMaxErrors: query.Get("maxErrors") == "", // records that the request set no limit of its own
+		Mode:       candidate.Canary,
+		Share:      shares[0],
+		By:         query.Get("canaryBy"),
+		MaxErrors:  candidate.DefaultMaxErrors,
+		Max4xx:     new(candidate.DefaultMax4xx),
+		MaxLatency: candidate.DefaultMaxLatency,
+		Omitted: candidate.OmittedLimits{
+			MaxErrors:  query.Get("maxErrors") == "",
+			Max4xx:     !query.Has("max4xx"),
+			MaxLatency: !query.Has("maxLatency"),
+		},
 	}
 
 	if err := parseCanaryLimits(query, record); err != nil {
@@ -152,7 +149,7 @@ func parseCanaryLimits(query url.Values, record *candidate.Record) error {
 	if err := parsePercentageParam(query, "maxErrors", &record.MaxErrors); err != nil {
 		return err
 	}
-	if query.Has("max4xx") { // reject an empty value, so that an unset CI variable cannot disable the check
+	if query.Has("max4xx") { // reject an empty value, which may come from an unset CI variable
 		text := query.Get("max4xx")
 		limit, err := parsePercentage(text)
 		if err != nil {
@@ -199,13 +196,6 @@ func parseCanarySchedule(query url.Values, shares []float64, record *candidate.R
 	record.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.EnoughRequests}
 	record.Awaited = query["await"] // changes that the canary must have tried on an upstream before it is promoted
 
-	// A conclusive canary does not promote itself while a rate is above its limit or cannot be assessed.
-	if query.Has("conclusive") {
-		text := query.Get("conclusive")
-		if record.Conclusive, err = strconv.ParseBool(text); err != nil {
-			return resource.Errorf(resource.BadRequest, "conclusive must be true or false, not %q", text)
-		}
-	}
 	if text := query.Get("minRequests"); text != "" {
 		if record.Schedule.MinRequests, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return resource.Errorf(resource.BadRequest, "minRequests must be a number such as 20, not %q", text)

@@ -69,8 +69,8 @@ func (d schemaDescriber) batchSchema() object {
 // nodeOperations describes the endpoints that are not specific to a resource kind. The map is keyed by method and path.
 // A "candidate" is a change under test in a rehearsal (a replay of live requests) or a canary.
 func (d schemaDescriber) nodeOperations() map[string]operation {
-	const canaryParams = "canary canaryBy step minRequests maxErrors max4xx maxLatency conclusive expect await rules " +
-		"byAttempts awaitUrl tokenHash hold strict ignore"
+	const canaryParams = "canary canaryBy step minRequests maxErrors max4xx maxLatency expect await " +
+		"awaitUrl tokenHash hold strict ignore"
 	const periodParams = "namespace since until "
 
 	batchBody := requiredBody(d.Define("Batch", d.batchSchema))

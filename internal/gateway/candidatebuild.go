@@ -86,7 +86,7 @@ func reuseOrNewCandidate(known []*storedCandidate, record *candidate.Record) (*s
 
 	cand, err := newStoredCandidate(record)
 	for _, earlier := range known {
-		if record.UsesDeployRules() && earlier.record.IsRehearsalOf(record) {
+		if earlier.record.IsRehearsalOf(record) {
 			cand.tally.InheritBaseline(earlier.tally)
 		}
 	}

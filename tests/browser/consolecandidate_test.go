@@ -63,6 +63,7 @@ func consoleRollout(t *testing.T, c *harness.Caddy, p page) {
 	send(t, c, 1, "/rolled", "", http.StatusOK)
 
 	p.press("button", "Start canary")
+	p.await(`((e) => e?.max4xx.value === "5" && e.maxLatency.value === "200ms")(document.querySelector("dialog form"))`)
 	startCanary("100, 50", "1h")
 	p.see("dialog [role=alert]", "ascending order")
 	startCanary("100", "1h")

@@ -51,7 +51,7 @@ func TestCanaryIsJudgedByRouteAndBaseline(t *testing.T) {
 		"max4xx must be a percentage",
 	)
 
-	for _, tt := range [][2]string{{"--max-4xx=5%", candidate.Aborted}, {"--max-errors=1%", candidate.Promoted}} {
+	for _, tt := range [][2]string{{"--max-errors=1%", candidate.Aborted}, {"--max-4xx=100%", candidate.Promoted}} {
 		g.CLI("apply", "-f", "guard.yaml", "--canary", "100%", "--step", "1s", tt[0])
 		id = g.AwaitReport("", func(r *candidate.Report) bool { return !hasEnded(r) }).ID
 		send(20, "/busy")
@@ -193,16 +193,16 @@ func TestCanaryParameters(t *testing.T) {
 	const awaiting = "PUT /candidate?canary=5&step=1h&rules=2&await=service/default/s"
 
 	for _, tt := range [][2]string{
-		{awaiting + "&byAttempts=maybe", "byAttempts must be true or false"},
 		{awaiting + "&byAttempts=true&awaitUrl=service/default/other:0", "awaitUrl must be a service of await"},
 		{awaiting + "&awaitUrl=service/default/s:1", "has no urls[1]"},
 		{"PUT /candidate?canary=5&dryRun=true", "does not support dryRun"},
 		{"PUT /candidate?rehearse=1h&maxErrors=5&strict=true", "strict mode rejects"},
 		{"PUT /candidate?rehearse=1h&maxErrors=5", "maxErrors has no effect without canary"},
 		{"POST /candidate/canary?canary=5&max4XX=5", "unknown query parameter"},
-		{"PUT /candidate?canary=10&maxErrors=20&max4xx=5", `"maxErrors":0.2,"max4xx":0.05`},
-		{"PUT /candidate?canary=25", `"share":0.25,"maxErrors":0.2,"max4xx":0.05`},
-		{"POST /candidate/canary?canary=50&maxErrors=1", `"maxErrors":0.01,"max4xx":0.05`},
+		{"PUT /candidate?canary=5", `"maxErrors":0.01,"max4xx":0.05,"maxLatency":200000000`},
+		{"PUT /candidate?canary=10&maxErrors=20&max4xx=7&maxLatency=1s", `"maxErrors":0.2,"max4xx":0.07`},
+		{"PUT /candidate?canary=25", `"share":0.25,"maxErrors":0.2,"max4xx":0.07,"maxLatency":1000000000`},
+		{"POST /candidate/canary?canary=50&maxErrors=1", `"maxErrors":0.01,"max4xx":0.07`},
 		{"POST /candidate/promote?dryRun=true", "does not support dryRun"},
 		{"POST /candidate/promote", `"created"`},
 		{"DELETE /api/v1/service/default/s?dryRun=true", "does not support dryRun"},

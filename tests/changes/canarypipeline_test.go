@@ -59,23 +59,20 @@ func awaitRunningCandidate(g *fixture.Gateway) {
 	g.AwaitReport("", func(r *candidate.Report) bool { return r.State == candidate.Running && len(r.Nodes) > 0 })
 }
 
+// Chance explains one failure. The flag --conclusive is still accepted, and makes no difference.
 func TestCanaryInDoubt(t *testing.T) {
 	mark.Racing(t)
 	t.Parallel()
-	for flag, want := range map[string][]string{
-		"--conclusive": {"old", "canary aborted: inconclusive: 1 of 20 requests have failed", "exit 4"},
-		"":             {"new", "promoted although 1 of 20 requests have failed", "exit 0"},
-	} {
-		g := startPriceProject(t)
-		_, wait := deployJob(g, "--canary 100% --canary-by request --step 1s --wait --strict "+flag)
-		awaitRunningCandidate(g)
-		g.AsClient(0, "/r/bad")
-		for range 19 {
-			g.AsClient(0, "/r")
-		}
-		g.WantText(flag, wait(), want[1], want[2], "20 requests  1 failed", "without them")
-		wantBody(g, flag, "/r", want[0])
+	g := startPriceProject(t)
+	_, wait := deployJob(g, "--canary 100% --canary-by request --step 1s --max-latency 1h --wait --strict --conclusive")
+	awaitRunningCandidate(g)
+
+	g.AsClient(0, "/r/bad")
+	for range 19 {
+		g.AsClient(0, "/r")
 	}
+	g.WantText("the output", wait(), "canary promoted", "exit 0", " 1 failed", "without them")
+	wantBody(g, "after the promotion", "/r", "new")
 }
 
 // A retried job stores the same canary again, which changes nothing.

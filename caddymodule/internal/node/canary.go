@@ -12,7 +12,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
@@ -53,20 +52,14 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 		const outdated = true
 		c.abort(ctx, rec, cand.TableError.Error(), outdated)
 	case n.Store.Leads() && report.State == candidate.Running && decision.Advance:
-		c.advance(ctx, rec, report)
+		c.advance(ctx, rec)
 	}
 }
 
 // advance moves the canary to its next stage, or promotes it after the last one, and logs the warnings.
-func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, report *candidate.Report) {
+func (c *canaryController) advance(ctx context.Context, rec *candidate.Record) {
 	n := c.node
 	warnings, err := n.Writer().Advance(ctx, rec)
-	// After the last stage, also warn about the error or latency limits for which there is too little evidence.
-	if _, hasNextStage := rec.Schedule.ShareAfter(rec.Share); err == nil && !hasNextStage {
-		inconclusive := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
-		warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.WithoutAccepted(inconclusive)...)
-	}
-
 	for _, f := range warnings {
 		n.logger().Warn(
 			"the canary was promoted with a warning",
@@ -150,7 +143,7 @@ func (c *canaryController) abort(ctx context.Context, rec *candidate.Record, rea
 	}
 
 	n.logger().Warn(
-		abortMessage(rec, reason, outdated),
+		abortMessage(reason, outdated),
 		zap.String("reason", reason),
 		zap.String("author", rec.Author),
 		zap.String("namespace", rec.Namespace),
@@ -163,16 +156,14 @@ func (c *canaryController) abort(ctx context.Context, rec *candidate.Record, rea
 }
 
 // abortMessage returns the log message for an aborted canary.
-func abortMessage(rec *candidate.Record, reason string, outdated bool) string {
+func abortMessage(reason string, outdated bool) string {
 	switch {
 	case outdated:
 		return "the canary was aborted: it is out of date"
 	case candidate.IsInconclusive(reason):
 		return "the canary was aborted: it is inconclusive"
-	case rec.MaxLatency > 0:
-		return "the canary was aborted: its error rate or latency is too high"
 	default:
-		return "the canary was aborted: its error rate is too high"
+		return "the canary was aborted: its error rate or latency is too high"
 	}
 }
 

@@ -85,8 +85,6 @@ type responseRecorder struct {
 	hash        hash.Hash   // of the body
 	body        []byte      // the beginning of the body
 	bodyStarted atomic.Bool // set at the first byte of the body
-
-	compareDecoded bool // the body is compared without its content coding
 }
 
 func newResponseRecorder(header http.Header) *responseRecorder {
@@ -104,12 +102,12 @@ func (w *responseRecorder) Write(p []byte) (int, error) {
 // maxDecodedBody bounds the work for a small body that expands to a huge one.
 const maxDecodedBody = 64 << 20
 
-// bodyDigest returns the digest of the decoded body if that is wanted and possible, and else of the body as it is.
+// bodyDigest returns the digest of the decoded body if that is possible, and else of the body as it is.
 func (w *responseRecorder) bodyDigest() string {
 	asSent := string(w.hash.Sum(nil))
 	codings, err := fetch.ParseContentCodings(w.SentHeader["Content-Encoding"])
 	isWhole := len(w.body) == w.Size
-	if !w.compareDecoded || err != nil || len(codings) != 1 || !isWhole {
+	if err != nil || len(codings) != 1 || !isWhole {
 		return asSent
 	}
 

@@ -98,8 +98,6 @@ type replayer struct {
 func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
 	result := new(outcome)
 	recorder := newResponseRecorder(http.Header{})
-	// By the rules of deploy, bodies are compared after decompression.
-	recorder.compareDecoded = rp.candidate.Record.UsesDeployRules()
 
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()

@@ -60,7 +60,7 @@ type Request struct {
 	tallyEntry candidate.OpenRequest // the request's entry in the tally
 	upgrade    bool                  // it is an upgrade or a CONNECT, which cannot be replayed
 	recording  *recording            // nil outside a rehearsal, and if the queue was full
-	attempts   *attemptLog           // nil unless the candidate is judged by attempts
+	attempts   *attemptLog           // nil for a request with the token
 
 	hasToken     bool        // it has asked for the canary
 	tokenCounted atomic.Bool // see countTokenIfAffected
@@ -339,7 +339,7 @@ func (req *Request) endInCanary(status int, state *request.State) {
 	req.tallyEntry.HasCache = cacheResult != ""
 	req.tallyEntry.CacheHit = cacheResult == "hit" || cacheResult == "stale"
 	req.tallyEntry.TimeSavedByCache = state.TimeSaved()
-	req.tallyEntry.Redirected = req.wasRedirected(status, state)
+	req.tallyEntry.Redirected = wasRedirected(status, state)
 	req.tallyEntry.HasExpectedResponse = req.isExpected(status, state)
 	if req.tallyEntry.InCanary && req.tallyEntry.HasExpectedResponse && status >= http.StatusBadRequest {
 		req.candidate.Tally.CountAcceptedRejection(&req.tallyEntry)
@@ -364,7 +364,7 @@ func (req *Request) endInRehearsal(sentStatus int, state *request.State) {
 	tally := req.candidate.Tally
 
 	// Coverage says which routes and changes the requests have reached.
-	if req.candidate.Record.UsesDeployRules() && req.affected() {
+	if req.candidate.Record.Unattended && req.affected() {
 		// The live route comes first, because reports name that route.
 		tally.CountCoverage(countedRoute(req.live, req.candidateMatch), req.reachableChanges())
 	}

@@ -21,12 +21,8 @@ type attemptLog struct {
 	counted    map[string]bool // the changes for which attempts have been counted
 }
 
-// watchAttempts returns a context whose attempts are counted, if the candidate is judged by them.
+// watchAttempts returns a context whose attempts are counted.
 func (req *Request) watchAttempts(ctx context.Context) context.Context {
-	if !req.candidate.Record.UsesDeployRules() {
-		return ctx
-	}
-
 	req.attempts = &attemptLog{lastStatus: map[string]int{}, counted: map[string]bool{}}
 	return upstream.WithWitness(ctx, req.countAttempt)
 }
@@ -88,7 +84,7 @@ func (req *Request) evidenceOf(status int) candidate.Evidence {
 
 // countTrials counts a request that has ended, for its routes and for the changes that it has used.
 func (req *Request) countTrials(status int, state *request.State) {
-	if req.attempts == nil || !req.affected() {
+	if !req.affected() {
 		return
 	}
 
@@ -139,11 +135,10 @@ func (req *Request) countTrials(status int, state *request.State) {
 	}
 }
 
-// wasRedirected reports whether an upstream has redirected the request, and the canary treats redirects like
-// rejections.
-func (req *Request) wasRedirected(status int, state *request.State) bool {
+// wasRedirected reports whether an upstream has redirected the request.
+func wasRedirected(status int, state *request.State) bool {
 	isRedirect := status/100 == 3 && status != http.StatusNotModified
-	return isRedirect && req.candidate.Record.UsesDeployRules() && state.CalledService() != ""
+	return isRedirect && state.CalledService() != ""
 }
 
 // judgedStatus returns a status of the class as which a canary judges the client's response.
@@ -153,7 +148,7 @@ func (req *Request) judgedStatus(status int, state *request.State) int {
 		return http.StatusOK
 	case isFailure(state.FinalOutcome, status):
 		return http.StatusInternalServerError
-	case status < http.StatusBadRequest && !req.wasRedirected(status, state):
+	case status < http.StatusBadRequest && !wasRedirected(status, state):
 		return http.StatusOK
 	}
 	return status

@@ -50,7 +50,7 @@ Exits with 0 if everything was applied or there was nothing to do, and 1 on
 failure. A rehearsal exits with 0 for the verdict unchanged, 2 for changed, and 4
 for inconclusive. With --accept upstream, differences that are only in upstream
 requests or settings do not count. --wait exits with 0 if the canary is promoted,
-2 if it is aborted, and 4 if --conclusive or --deadline ends it as inconclusive.` + filesHelp,
+2 if it is aborted, and 4 if it ends as inconclusive, as at the --deadline.` + filesHelp,
 		Example: "  " + s.ProgramName + " apply -f gateway.yaml\n  " + s.ProgramName +
 			" apply -f ./dgate --prune --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {

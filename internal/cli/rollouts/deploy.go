@@ -75,7 +75,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		rehearsalDuration: 5 * time.Minute,
 		stageDuration:     5 * time.Minute,
 		deadline:          2 * time.Hour,
-		maxLatency:        200 * time.Millisecond,
+		maxLatency:        candidate.DefaultMaxLatency,
 		verifyTimeout:     10 * time.Minute,
 	}
 	input := plan.Input{Prune: true, StopsAtWarnings: true, CheckFiles: d.checkFiles}

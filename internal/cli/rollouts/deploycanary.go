@@ -14,13 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-const (
-	// deployShares are the canary's stages: the shares of the traffic that it serves in turn, in percent. They end at
-	// 90, so that a baseline remains to compare with.
-	deployShares = "5,25,90"
-	// deployMax4xx is by how much the share of 4xx responses may rise, and also that of redirects.
-	deployMax4xx = 0.05
-)
+// deployShares are the canary's stages: the shares of the traffic that it serves in turn, in percent. They end at 90,
+// so that a baseline remains to compare with.
+const deployShares = "5,25,90"
 
 // runCanary follows the rehearsal with a canary, and waits for its end.
 func (d *deployment) runCanary(ctx context.Context) error {
@@ -96,7 +92,7 @@ func (d *deployment) canaryQuery() url.Values {
 		"canaryBy":   {d.canaryBy},
 		"step":       {d.stageDuration.String()},
 		"expect":     d.expectedResponses(),
-		"max4xx":     {candidate.Percent(deployMax4xx)},
+		"max4xx":     {candidate.Percent(candidate.DefaultMax4xx)},
 		"maxLatency": {d.maxLatency.String()},
 	}
 	if len(d.changesNeedingRequests()) == 0 {
@@ -254,7 +250,7 @@ func (d *deployment) addReasonsForAbortingStatuses(r *candidate.Report) {
 	rate := func(g candidate.Group) float64 { return float64(count(g)) / float64(max(g.Requests, 1)) }
 	for _, route := range r.Routes {
 		key := routeKey(route.Namespace, route.Name)
-		if rate(route.Canary) > rate(route.Live)+deployMax4xx {
+		if rate(route.Canary) > rate(route.Live)+candidate.DefaultMax4xx {
 			d.addStopReason("response:"+d.nameForAccept(key)+":"+status, key.String()+effect)
 		}
 	}

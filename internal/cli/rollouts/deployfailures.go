@@ -94,9 +94,9 @@ func (o observation) explainsAbort(canary *candidate.Report) bool {
 
 	switch {
 	case canary.HasCause(candidate.CauseRejections):
-		return rise(o.Canary.Rejected, o.Live.Rejected) > deployMax4xx
+		return rise(o.Canary.Rejected, o.Live.Rejected) > candidate.DefaultMax4xx
 	case canary.HasCause(candidate.CauseRedirects):
-		return rise(o.Canary.Redirected, o.Live.Redirected) > deployMax4xx
+		return rise(o.Canary.Redirected, o.Live.Redirected) > candidate.DefaultMax4xx
 	}
 	return rise(o.Canary.Failed, o.Live.Failed) > canary.MaxErrors
 }

@@ -29,7 +29,7 @@ import (
 type trial struct {
 	rehearsalDuration, stageDuration, deadline         time.Duration
 	canaryShares, maxErrors, maxUndecided, minRequests string
-	wait, conclusive                                   bool
+	wait                                               bool
 
 	acceptedImpact, canaryBy string
 	acceptedUntested         []string
@@ -71,13 +71,12 @@ func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 		"percentage `points` by which the canary's error rate may exceed the baseline (default 1%)",
 	)
 	flags.String(
-		"max-4xx",
-		"",
-		"percentage `points` by which the canary's rate of 4xx responses may exceed the baseline (default: not judged)",
+		"max-4xx", "",
+		"percentage `points` by which the canary's rates of 4xx and redirects may exceed the baseline (default 5%)",
 	)
 	flags.String(
 		"max-latency", "",
-		"`duration` by which the canary's median and p95 latency may exceed the baseline (default: not judged)",
+		"`duration` by which the canary's median and p95 latency may exceed the baseline (default 200ms)",
 	)
 	flags.StringVar(
 		&t.canaryBy, "canary-by", "",
@@ -100,10 +99,8 @@ func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 		(*duration.Flag)(&t.deadline), "deadline",
 		"with --wait, abort the canary after this `duration`, or on SIGINT or SIGTERM",
 	)
-	flags.BoolVar(
-		&t.conclusive, "conclusive", false,
-		"with --step, abort a canary that ends above a limit, or with one that cannot be judged",
-	)
+	flags.Bool("conclusive", false, "") // only a server of 0.11.0 needs it to abort a canary in doubt
+	_ = flags.MarkHidden("conclusive")
 
 	cmd.PreRunE = func(*cobra.Command, []string) error { return t.checkFlags(s, cmd) }
 }
@@ -113,7 +110,6 @@ var dependentFlags = [...]struct{ flag, needs string }{
 	{"step", "canary"},
 	{"wait", "canary"},
 	{"deadline", "wait"},
-	{"conclusive", "step"},
 	{"max-4xx", "canary"},
 	{"max-latency", "canary"},
 	{"canary-by", "canary"},
@@ -230,10 +226,15 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 		fmt.Fprintf(notes, "to get the canary, send the cookie %s=%s\n", candidate.TokenCookie, t.token)
 	}
 
-	if t.wait {
-		return w.awaitCanary(ctx, t.deadline)
+	if !t.wait {
+		return nil
 	}
-	return nil
+
+	err = w.awaitCanary(ctx, t.deadline)
+	if w.report.HasCause(candidate.CauseRejections) || w.report.HasCause(candidate.CauseRedirects) {
+		fmt.Fprintln(notes, "if these responses are intended, pass --max-4xx 100%")
+	}
+	return err
 }
 
 // startCandidate starts a rehearsal or a canary of the plan.

@@ -14,7 +14,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
@@ -304,7 +303,6 @@ func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	if r.Began.IsZero() {
 		if len(r.Nodes) > 0 { // the server still has the nodes' final counts, which are more recent
 			lastRunning.Counts = r.Counts
-			lastRunning.Doubts = r.Doubts
 		}
 		fmt.Fprint(w.Stderr, comparisonLines(lastRunning))
 	}
@@ -317,9 +315,6 @@ func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 			rejectedLine(lastRunning.Rejected, lastRunning.Max4xx),
 			latencyLine(lastRunning),
 		)
-		for _, doubt := range lastRunning.Doubts {
-			w.Warn(lint.CanaryInconclusive.New("promoted although %s; see --conclusive", display.SafeLine(doubt)))
-		}
 	}
 
 	if err := w.printReport(w.cmd, r); err != nil || r.State == candidate.Promoted {

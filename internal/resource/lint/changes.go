@@ -23,9 +23,6 @@ var (
 	CanaryNewCollection = define("canary-new-collection",
 		"A collection that a canary creates does not exist until the promotion, so writes to it fail.",
 		"Apply the collection first.")
-	CanaryInconclusive = define("canary-inconclusive",
-		"A canary was promoted although a rate was above its limit, or a limit could not be judged.",
-		"Pass `--conclusive`, which aborts such a canary.")
 	CanaryStillRunning = define("canary-still-running",
 		"A change was removed from the files, but a running canary still serves it and may promote it.",
 		"Run `dgate-cli candidate abort`.")

@@ -5,6 +5,7 @@ package lint
 var retiredRules = []Rule{
 	"adopted-consumer",
 	"any-audience",
+	"canary-inconclusive",
 	"changed-behavior",
 	"constant-limit-key",
 	"constant-test",

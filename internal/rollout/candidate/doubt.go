@@ -1,106 +1,103 @@
 package candidate
 
-import (
-	"fmt"
-	"slices"
+import "math"
+
+const (
+	// alphaNoise is the probability that noise on some route aborts a canary. It is divided among the routes.
+	alphaNoise = 0.02
+	// surplusRequests is how many bad requests the canary must have beyond those that the baseline's rate predicts,
+	// after rounding, before an excess counts as beyond chance.
+	surplusRequests = 3
 )
 
-// describeDoubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a
-// canary, it takes the rates as they are, without leaving out the worst clients or bursts of failures. hasEvidence is
-// used only for an unattended canary (one of the command deploy), for which a limit counts as kept unless there is
-// evidence against that.
-//
-// A signal is a rate that is compared: of failures, 4xx statuses, redirects or slow responses. Canary is the traffic
-// with the changes, and Live the baseline without them.
-func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
-	if j.doubtNeedsEvidence {
-		return j.describeUnexplained(hasEvidence)
-	}
+// evidenceTest reports whether a rate above its limit matters. p has the samples of the baseline (the requests that are
+// served without the changes) and of the canary, for one route or, if isTotal is set, for all routes together.
+type evidenceTest func(p samplePair, isTotal bool, l limits) bool
 
-	for route, signal := range j.comparisons {
-		if reason := route.describeExcess(signal, j.limits[signal]); reason != "" {
-			return reason
-		}
+// isSuspicious is the evidenceTest for extending the last step. Waiting is cheap, and more requests separate noise from
+// harm.
+func isSuspicious(p samplePair, _ bool, _ limits) bool { return p.excessZScore(0) > 1 }
+
+// isBeyondChance is the evidenceTest for aborting a canary. For all routes together, an excess of two standard
+// deviations is enough, because that is not one comparison among many.
+func isBeyondChance(p samplePair, isTotal bool, l limits) bool {
+	surplus := math.Round(p[canary].failed - p[canary].requests*p[baseline].rate())
+	if surplus < surplusRequests {
+		return false
 	}
-	if len(j.routes) == 0 {
-		return ""
-	}
-	total := j.routes[0].Canary // the first entry is the total of all routes
-	noneSucceeded := total.Requests > 0 && total.Requests == total.Failures+total.Rejected
-	if noneSucceeded && j.needsSuccess {
-		return "the latency could not be judged, because no request has succeeded with the changes"
-	}
-	return ""
+	return (isTotal && p.excessZScore(0) > 2) || p.showsCanaryWorseOnce(alphaNoise/l.numTests)
 }
 
-// describeExcess describes how the canary's rate of a signal on a route exceeds its limit, or returns "".
-func (r *judgedRoute) describeExcess(signal int, l limits) string {
-	if isLatency(signal) {
-		// A request that may be too slow counts as a failure here.
-		if r.Canary.Slow[signal].FailureRate() > l.harmlessRate+l.margin {
-			return r.describeSlow(signal)
+// describeDoubt describes the first route and signal (such as failures or latency) for which the canary exceeds its
+// limit, or returns "". On a quiet route, a single failure is above any limit, so the excess also needs some evidence.
+func (j *Judge) describeDoubt(isEvidence evidenceTest) string {
+	for r, signal := range j.comparisons {
+		limit := j.limits[signal]
+		samples := j.finalSamples(r, signal)
+		if samples[canary].rate() <= max(samples[baseline].rate(), limit.harmlessRate)+limit.margin {
+			continue
 		}
-		return ""
-	}
 
-	baseline := r.Live.sample(signal)
-	if baseline.requests < EnoughRequests { // too small a baseline: add the requests from before the canary
-		baseline = baseline.plus(r.bySignal[signal].beforeCanary)
-	}
-	if r.Canary.sample(signal).rate() > baseline.rate()+l.margin {
+		isTotal := r == j.routes[0] // the first entry stands for all routes together
+		hasEvidence := isEvidence(samples, isTotal, limit) && !j.isExpectedAmongManyRoutes(r, signal)
+		isBroken := neverSucceeds(samples, signal) && !j.isExpectedAmongQuietRoutes(r, signal)
+		if !hasEvidence && !isBroken {
+			continue
+		}
+
+		if isLatency(signal) {
+			return r.describeLatency(signal, r.Canary.Slow[signal])
+		}
 		return r.describe(signal)
 	}
 	return ""
 }
 
-// describeSlow describes why the latency of a route is not known to be within its limit.
-func (r *judgedRoute) describeSlow(signal int) string {
-	slow := r.Canary.Slow[signal]
-	name := percentiles[signal].name
-	if r.Canary.Judged[signal].Requests > 0 {
-		return r.describeLatency(signal, slow)
+// finalSamples returns the samples of the baseline and the canary for a route and a signal. The baseline
+// hardly grows in the last stage, so it is padded to EnoughRequests with what else is known.
+func (j *Judge) finalSamples(r *judgedRoute, signal int) samplePair {
+	if isLatency(signal) {
+		baselineSample := sampleOf(r.Live.Slow[signal])
+		// Only the total is padded, because a single route without a baseline may always have been slow.
+		if isTotal := r == j.routes[0]; isTotal {
+			baselineSample = baselineSample.paddedToEnough(baselineSample.rate())
+		}
+		return samplePair{baselineSample, sampleOf(r.Canary.Slow[signal])}
 	}
-	return fmt.Sprintf(
-		"the baseline has too few requests to judge the %s latency, and %d of %d with the changes may be too slow%s",
-		name, slow.Failures, slow.Requests, r.routeSuffix(),
-	)
+
+	// By address, a broken client is in only one group, so these leave out the worst clients. At a share of 100%, an
+	// outage hits only the canary, so they leave out bursts too.
+	measured := samplePair{sampleOf(r.Live.Judged[signal]), sampleOf(r.Canary.Judged[signal])}
+	if j.share == 1 && !j.limits[signal].hasLittleHistory {
+		measured[canary] = r.bySignal[signal].filter.likeliest.outsideBursts[canary]
+	}
+
+	// The requests from before the canary count as baseline, unless their rate is clearly different.
+	baselineSample := measured[baseline]
+	earlier := r.bySignal[signal].beforeCanary
+	isClearlyDifferent := max(excessZScore(baselineSample, earlier, 0), excessZScore(earlier, baselineSample, 0)) > 2
+	if !isClearlyDifferent {
+		baselineSample = baselineSample.plus(earlier)
+	}
+
+	rate := baselineSample.rate()
+	if signal != sigRedirects { // the redirects of one route say nothing about another
+		rate = max(rate, j.limits[signal].usualRate)
+	}
+	return samplePair{baselineSample.paddedToEnough(rate), measured[canary]}
 }
 
-// comparisons yields the routes and signals that are judged. The routes come before the total, because a reason that
-// names a route is more useful.
-func (j *Judge) comparisons(yield func(*judgedRoute, int) bool) {
-	for signal, l := range j.limits {
-		if l.margin >= 1 { // the signal is not limited
-			continue
-		}
-
-		isDown := func(r *judgedRoute) bool { return j.isBaselineDown(r, signal) }
-		for i, r := range slices.Backward(j.judgedRoutes()) {
-			// The total, at index 0, cannot be compared if any route cannot.
-			incomparable := isDown(r) || (i == 0 && slices.ContainsFunc(j.routes, isDown))
-			if !incomparable && !yield(r, signal) {
-				return
-			}
-		}
-	}
+// paddedToEnough returns s with imaginary requests that fail at rate, so that it has at least EnoughRequests.
+func (s sample) paddedToEnough(rate float64) sample {
+	missing := max(0, EnoughRequests-s.requests)
+	return s.plus(sample{requests: 1, failed: rate}.scaledBy(missing))
 }
 
-// isBaselineDown reports whether an outage leaves the baseline of a route too few responses for a signal. The canary is
-// then judged only by its failures, since neither a 404 nor a slow response is worse than none.
-func (j *Judge) isBaselineDown(r *judgedRoute, signal int) bool {
-	if signal == sigFailures {
+// neverSucceeds reports whether all requests of the canary have gone wrong, where most usually succeed. One failure is
+// enough, but not one 4xx response or redirect, which any client can cause.
+func neverSucceeds(p samplePair, signal int) bool {
+	if p[canary].rate() < 1 || p[baseline].rate() >= 0.5 {
 		return false
 	}
-	if signal == sigRedirects {
-		// Many routes exist to redirect, so the rate of the others cannot stand in for a missing baseline.
-		return r.Canary.Redirected > 0 && r.Live.sample(signal).requests+r.bySignal[signal].beforeCanary.requests == 0
-	}
-
-	baseline := r.Live.Served
-	// j.earlier has the traffic from before the canary.
-	if signal == sigRejections || baseline.Requests == 0 {
-		baseline.add(j.earlier[r.withoutIndirect()].Served)
-	}
-	responses := baseline.Requests - baseline.Failures
-	return responses < EnoughRequests && baseline.Failures >= max(enoughFailures, responses)
+	return signal == sigFailures || (!isLatency(signal) && p[canary].requests > 1)
 }

@@ -2,19 +2,20 @@ package candidate
 
 import "encoding/json"
 
+// Rules2 is the value of rules with which 0.11.0 judges a candidate as this release judges all.
+const Rules2 = 2
+
 // Encode returns the JSON with which a candidate is stored.
 func (r *Record) Encode() ([]byte, error) {
-	// A node of 0.11.0 applies the rules of deploy only if rules and byAttempts are both set, and fails on all
-	// warnings only with strictAll.
+	// A node of 0.11.0 judges a candidate alike only with rules and byAttempts, and a canary only if it is unattended
+	// too. It fails on all warnings only with strictAll.
 	stored := struct {
 		Record
-		ByAttempts bool `json:"byAttempts,omitempty"`
+		Rules      int  `json:"rules"`
+		ByAttempts bool `json:"byAttempts"`
 		StrictAll  bool `json:"strictAll,omitempty"`
-	}{Record: *r, StrictAll: r.Strict}
+	}{Record: *r, Rules: Rules2, ByAttempts: true, StrictAll: r.Strict}
 
-	if r.UsesDeployRules() {
-		stored.Rules = Rules2
-		stored.ByAttempts = true
-	}
+	stored.Unattended = r.Unattended || r.Mode == Canary
 	return json.Marshal(stored)
 }

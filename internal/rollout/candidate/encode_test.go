@@ -6,39 +6,44 @@ import (
 	"time"
 )
 
-// Nodes and the CLI of 0.11.0 read rules and byAttempts, whichever fields a canary was first stored with.
-func TestDeployRulesAreStoredAndReported(t *testing.T) {
+// Nodes and the CLI of 0.11.0 judge a canary alike, whichever fields it was first stored with.
+func TestRulesAreStoredAndReported(t *testing.T) {
 	type rules struct {
-		Rules      int
-		ByAttempts bool
+		Rules                  int
+		ByAttempts, Unattended bool
 	}
-	ofDeploy := rules{Rules: 2, ByAttempts: true}
+	want := rules{Rules: 2, ByAttempts: true, Unattended: true}
 
-	for name, tt := range map[string]struct {
-		stored string
-		want   rules
-	}{
-		"of apply":        {`{}`, rules{}},
-		"format 7":        {`{"unattended":true}`, ofDeploy},
-		"format 8":        {`{"unattended":true,"rules":2}`, ofDeploy},
-		"only rules":      {`{"rules":2}`, ofDeploy},
-		"awaits a change": {`{"awaited":["service/shop/pay"]}`, ofDeploy},
+	for _, stored := range []string{
+		`{"mode":"canary"}`,
+		`{"mode":"canary","conclusive":true}`,
+		`{"mode":"canary","unattended":true,"rules":2}`,
 	} {
-		t.Run(name, func(t *testing.T) {
-			var record Record
-			if err := json.Unmarshal([]byte(tt.stored), &record); err != nil {
-				t.Fatal(err)
-			}
+		var record Record
+		if err := json.Unmarshal([]byte(stored), &record); err != nil {
+			t.Fatal(err)
+		}
 
-			if got := decodeEncoded[rules](t, &record); got != tt.want {
-				t.Errorf("the stored canary has %+v, want %+v", got, tt.want)
-			}
+		if got := decodeEncoded[rules](t, &record); got != want {
+			t.Errorf("%s is stored with %+v, want %+v", stored, got, want)
+		}
+		if r := NewReport(&record, time.Now()); r.Rules != 2 || !r.ByAttempts || !r.Conclusive {
+			t.Errorf("%s has the report %+v, want the rules 2, by attempts and conclusive", stored, r)
+		}
+	}
+}
 
-			report := NewReport(&record, time.Now())
-			if got := (rules{report.Rules, report.ByAttempts}); got != tt.want {
-				t.Errorf("the report has %+v, want %+v", got, tt.want)
-			}
-		})
+// A canary of 0.11.0 without these limits may be meant to reject requests. A wider share does not change that.
+func TestAdjustedCanaryGetsNoNewLimits(t *testing.T) {
+	adjusted := Record{
+		Max4xx:     new(DefaultMax4xx),
+		MaxLatency: DefaultMaxLatency,
+		Omitted:    OmittedLimits{Max4xx: true, MaxLatency: true},
+	}
+	adjusted.InheritUnsetLimits(&Record{Mode: Canary})
+
+	if adjusted.Max4xx != nil || adjusted.MaxLatency != 0 {
+		t.Errorf("got the limits %v and %v, want none", adjusted.Max4xx, adjusted.MaxLatency)
 	}
 }
 

@@ -34,8 +34,7 @@ type Decision struct {
 // Comparing two error rates once a second would abort most harmless changes sooner or later: by chance, for one broken
 // client, or for an outage that the change has not caused. So the judge asks for statistical evidence that the canary's
 // rate exceeds that of the baseline, the affected requests that are served without the change, by more than a margin.
-// It does so for each route and for their total, and for each signal: failures, and also 4xx statuses, redirects and
-// latency if the [Record] limits them.
+// It does so for each route and for their total, and for each signal: failures, 4xx statuses, redirects and latency.
 //
 // Each node counts its own requests in a [Tally]. In a canary by address, that leaves out up to two clients with the
 // most recent failures, if the others send enough to judge by. Each node also has its own Judge, in memory, and gives
@@ -51,11 +50,11 @@ type Decision struct {
 //     elevated for up to 4 more step durations, and a burst in progress for the sum of both. The last step also waits,
 //     without a time limit, for [Schedule.MinRequests], for [Record.Awaited], and for [EnoughRequests] requests if its
 //     rate is elevated. Earlier steps advance even without any request, because a small share may have no clients.
-//     By the rules of deploy, the last step is aborted instead if a change only fails; see [Evidence.ShowsFailure].
+//     The last step is aborted instead if a change only fails; see [Evidence.ShowsFailure].
 //  4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
 //     also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
-//     it needs less evidence, and 3 failures can be enough. With [Record.Conclusive], doubt is enough, once it has
-//     held the last step for 4 more step durations. With [Record.Unattended], that doubt must be more than noise.
+//     it needs less evidence, and 3 failures can be enough. So is doubt that chance does not explain, once it has
+//     held the last step for 4 more step durations; see [Judge.describeDoubt].
 //  5. Advance. After the last step, that promotes the change.
 //
 // For example, a route has 100 requests a second, and a canary takes 10% of them, by request, with a margin of 1%. Each
@@ -73,9 +72,6 @@ type Judge struct {
 	judgedRequests uint64         // requests of the canary that recordRoute has not skipped
 	limits         [numSignals]limits
 	timeline       Timeline
-
-	doubtNeedsEvidence bool // whether doubt counts only with statistical evidence against the canary
-	needsSuccess       bool // whether latency is limited, and the canary is not meant to reject every request
 
 	share           float64   // the share of the traffic in the current step
 	earlierRequests uint64    // the canary's requests in earlier steps
@@ -145,21 +141,15 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 	return Decision{AbortReason: reason, Advance: reason == ""}
 }
 
-// applyRecord copies the limits of a canary, and its options about doubt, from its record. The margin of a signal is
-// how far the canary's rate may exceed the baseline's, so a margin of 1 turns the signal off.
+// applyRecord copies the limits of a canary from its record. The margin of a signal is how far the canary's rate may
+// exceed the baseline's, so a margin of 1 turns the signal off.
 func (j *Judge) applyRecord(rec *Record) {
 	j.limits[sigFailures].margin = rec.MaxErrors
 	j.limits[sigRejections].margin = 1
 	if rec.Max4xx != nil {
 		j.limits[sigRejections].margin = *rec.Max4xx
 	}
-	j.limits[sigRedirects].margin = 1
-	if rec.UsesDeployRules() {
-		j.limits[sigRedirects].margin = j.limits[sigRejections].margin
-	}
-
-	j.doubtNeedsEvidence = rec.Unattended && !rec.Conclusive
-	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
+	j.limits[sigRedirects].margin = j.limits[sigRejections].margin
 
 	// Latency is judged by the fraction of requests that are slower than the baseline's median and 95th percentile.
 	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
@@ -411,7 +401,7 @@ func (j *Judge) holdForEvidence(rec *Record, canaryTotal Group, held time.Durati
 	}
 
 	// A canary that would be aborted for an inconclusive result first gets more time.
-	if rec.abortsInDoubt() && isLastStep && held < maxExtension {
+	if isLastStep && held < maxExtension {
 		if suspicion := j.describeDoubt(isSuspicious); suspicion != "" {
 			return "waiting for more requests, because " + suspicion
 		}
@@ -449,7 +439,7 @@ func (j *Judge) finalReason(rec *Record) string {
 	}
 
 	reason := j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool { return c.showsCanaryWorseAtEnd(l) })
-	if doubt := j.describeDoubt(isBeyondChance); reason == "" && doubt != "" && rec.abortsInDoubt() {
+	if doubt := j.describeDoubt(isBeyondChance); reason == "" && doubt != "" {
 		return inconclusivePrefix + doubt
 	}
 	return reason

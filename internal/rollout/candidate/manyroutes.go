@@ -35,7 +35,7 @@ func (j *Judge) isExpectedAmongQuietRoutes(r *judgedRoute, signal int) bool {
 // mayBeChance reports whether the number of routes may explain a result. That is never so for the total or for latency.
 func (j *Judge) mayBeChance(r *judgedRoute, signal int) bool {
 	isTotal := r == j.routes[0]
-	return j.doubtNeedsEvidence && !isTotal && !isLatency(signal)
+	return !isTotal && !isLatency(signal)
 }
 
 func (j *Judge) countRoutes(wanted func(*judgedRoute) bool) (n float64) {
@@ -49,7 +49,7 @@ func (j *Judge) countRoutes(wanted func(*judgedRoute) bool) (n float64) {
 
 // chanceOf returns the probability that a harmless change gives a route at least as many bad requests as it has.
 func (j *Judge) chanceOf(r *judgedRoute, signal int) float64 {
-	samples := j.unfilteredSamples(r, signal)
+	samples := j.finalSamples(r, signal)
 
 	// The redirects of one route say nothing about those of another.
 	rate := samples[baseline].rate()

@@ -28,7 +28,7 @@ type noisyRollout struct {
 
 func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason string, seconds int) {
 	r := newRun(1, 5*time.Minute, 0.05, 0.25, 0.9)
-	r.rec.By, r.rec.Max4xx, r.rec.MaxLatency, r.rec.Unattended = ByRequest, new(0.05), 200*time.Millisecond, true
+	r.rec.By, r.rec.Max4xx, r.rec.MaxLatency = ByRequest, new(DefaultMax4xx), DefaultMaxLatency
 	if n.route == nil {
 		n.route = func(random *rand.Rand) int { return min(4, int(random.ExpFloat64()/math.Log(3))) }
 	}
@@ -61,8 +61,8 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 	return state, r.rec.Aborted, seconds
 }
 
-// TestUnattendedRollouts produces the figures in SIMULATIONS.md.
-func TestUnattendedRollouts(t *testing.T) {
+// TestNoisyRollouts produces the figures in SIMULATIONS.md.
+func TestNoisyRollouts(t *testing.T) {
 	mark.Thorough(t)
 	mark.Bulky(t)
 	rates := mark.Sample(t, []int{1}, []int{1, 10, 100})

@@ -2,8 +2,8 @@
 // count and find, and the report that sums that up.
 //
 // record.go has the stored candidate, the steps of a canary, and which clients it serves. encode.go writes it.
-// deployrules.go says which candidates are judged by the rules of the command deploy. expected.go has the errors that a
-// change is meant to cause. token.go has the token with which a request asks for a canary.
+// expected.go has the errors that a change is meant to cause. token.go has the token with which a request asks for a
+// canary.
 //
 // What each node counts:
 //   - tally.go: the totals, and their sum over nodes. timeline.go: a canary's requests over time
@@ -16,8 +16,8 @@
 //   - judge.go: whether it is aborted, held, widened or promoted
 //   - comparison.go: whether one rate is worse than the baseline's. errorrate.go: the statistical tests for that
 //   - bursts.go: telling bursts of errors from the usual rate
-//   - doubt.go: the limits that a canary is not yet known to keep
-//   - noise.go: whether chance explains the failures of an unattended canary. manyroutes.go: the same among many routes
+//   - signals.go: which routes and signals are compared
+//   - doubt.go: whether chance explains a rate above its limit. manyroutes.go: the same among many routes
 //   - reason.go: what the reason of an abort says about its cause
 //
 // Results:
@@ -53,6 +53,16 @@ const (
 	ByRequest = "request"
 )
 
+// The limits of a canary whose request sets none; see [Record].
+const (
+	DefaultMaxErrors  = 0.01
+	DefaultMax4xx     = 0.05
+	DefaultMaxLatency = 200 * time.Millisecond
+)
+
+// OmittedLimits says which limits of a [Record] the request has left at their defaults.
+type OmittedLimits struct{ MaxErrors, Max4xx, MaxLatency bool }
+
 // Record is a candidate as it is stored. A namespace has one at a time.
 type Record struct {
 	// ID distinguishes it from earlier and later candidates.
@@ -82,20 +92,17 @@ type Record struct {
 
 	// MaxErrors is by how much a canary's error rate may exceed the baseline's, from 0 to 1.
 	MaxErrors float64 `json:"maxErrors,omitempty"`
-	// DefaultMaxErrors is set if the request omitted MaxErrors. It is not stored.
-	DefaultMaxErrors bool `json:"-"`
-	// Max4xx is like MaxErrors for responses with 4xx. Without it, they are not judged.
+	// Max4xx is like MaxErrors for responses with 4xx, and for the redirects of upstreams. A canary of 0.11.0 may have
+	// none, and then does not judge them.
 	Max4xx *float64 `json:"max4xx,omitempty"`
-	// MaxLatency is by how much its median and 95th percentile may exceed the baseline's. If 0, they are not judged.
+	// MaxLatency is by how much its median and 95th percentile may exceed the baseline's. A canary of 0.11.0 may have
+	// 0, and then does not judge them.
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
+	// Omitted are the limits that an adjusted canary keeps. It is not stored.
+	Omitted OmittedLimits `json:"-"`
 
-	// Conclusive keeps a canary from promoting itself while a rate is above its limit, or cannot be judged.
-	Conclusive bool `json:"conclusive,omitempty"`
-	// Unattended is set by the command deploy. A rehearsal then reports its [Coverage]. A canary is not promoted above
-	// a limit, as with Conclusive, unless chance explains the excess.
+	// Unattended is set by the command deploy. A rehearsal then reports its [Coverage]. It has no effect on a canary.
 	Unattended bool `json:"unattended,omitempty"`
-	// Rules is [Rules2] if the request has asked for the rules of deploy, or else 0; see [Record.UsesDeployRules].
-	Rules int `json:"rules,omitempty"`
 	// Awaited names changes, as [Change.Name] does, that a canary must have tried on an upstream before its promotion.
 	Awaited []string `json:"awaited,omitempty"`
 	// AwaitedURLs has, for services in Awaited, the positions of the URLs that each need an attempt of their own.
@@ -157,17 +164,19 @@ func (s *Schedule) ShareAfter(share float64) (float64, bool) {
 
 // InheritUnsetLimits copies the limits that r does not set from the running canary that it adjusts.
 func (r *Record) InheritUnsetLimits(running *Record) {
-	if r.DefaultMaxErrors {
+	if r.Omitted.MaxErrors {
 		r.MaxErrors = running.MaxErrors
+	}
+	if r.Omitted.Max4xx {
+		r.Max4xx = running.Max4xx
+	}
+	if r.Omitted.MaxLatency {
+		r.MaxLatency = running.MaxLatency
 	}
 
 	if !r.ClearsToken {
 		r.TokenHash = cmp.Or(r.TokenHash, running.TokenHash)
 	}
-
-	r.Conclusive = r.Conclusive || running.Conclusive
-	r.Unattended = r.Unattended || running.Unattended
-	r.Rules = max(r.Rules, running.Rules)
 
 	if r.Awaited == nil {
 		r.Awaited = running.Awaited
@@ -177,15 +186,10 @@ func (r *Record) InheritUnsetLimits(running *Record) {
 		r.Expected = running.Expected
 	}
 
-	r.Max4xx = cmp.Or(r.Max4xx, running.Max4xx)
 	r.By = cmp.Or(r.By, running.By)
-	r.MaxLatency = cmp.Or(r.MaxLatency, running.MaxLatency)
 	r.Strict = r.Strict || running.Strict
 	r.Ignore = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Ignore, running.Ignore))))
 }
-
-// abortsInDoubt reports whether the canary is aborted at its end unless it is known to keep its limits.
-func (r *Record) abortsInDoubt() bool { return r.Conclusive || r.Unattended }
 
 // hasWiderShare reports whether a wider share is scheduled.
 func (r *Record) hasWiderShare() (more bool) {

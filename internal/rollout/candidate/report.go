@@ -58,19 +58,19 @@ type Report struct {
 	MaxErrors float64    `json:"maxErrors,omitempty"`
 	Max4xx    *float64   `json:"max4xx,omitempty"`
 
-	// By, MaxLatency, Conclusive, Unattended, Project and TokenHash are those of the [Record].
+	// By, MaxLatency, Unattended, Project and TokenHash are those of the [Record].
 	By         string        `json:"by,omitempty"`
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
-	Conclusive bool          `json:"conclusive,omitempty"`
 	Unattended bool          `json:"unattended,omitempty"`
 	Project    string        `json:"project,omitempty"`
 	TokenHash  string        `json:"tokenHash,omitempty"`
 
-	// Rules is [Rules2], and ByAttempts is true, if [Record.UsesDeployRules]. The CLI of 0.11.0 needs both.
+	// Rules is [Rules2], ByAttempts is true, and so is Conclusive for a canary. The CLI of 0.11.0 needs them.
 	Rules      int  `json:"rules,omitempty"`
 	ByAttempts bool `json:"byAttempts,omitempty"`
+	Conclusive bool `json:"conclusive,omitempty"`
 
-	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a canary is not known to keep.
+	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a running canary exceeds.
 	Doubts []string `json:"doubts,omitzero"`
 	// EmptySteps are the shares of the finished steps in which the canary served no affected request.
 	EmptySteps []float64 `json:"emptySteps,omitempty"`
@@ -118,7 +118,6 @@ func NewReport(rec *Record, now time.Time) *Report {
 		Began:      rec.Began,
 		By:         rec.By,
 		MaxLatency: rec.MaxLatency,
-		Conclusive: rec.Conclusive,
 		Project:    rec.Project,
 		Share:      rec.Share,
 		MaxErrors:  rec.MaxErrors,
@@ -130,12 +129,11 @@ func NewReport(rec *Record, now time.Time) *Report {
 		Counts:     Sum(), // the sum of no counts has empty lists and maps
 		Unattended: rec.Unattended,
 		TokenHash:  rec.TokenHash,
+		Rules:      Rules2,
+		ByAttempts: true,
+		Conclusive: rec.Mode == Canary,
 	}
 
-	if rec.UsesDeployRules() {
-		r.Rules = Rules2
-		r.ByAttempts = true
-	}
 	if !rec.Ends.IsZero() {
 		r.Ends = &rec.Ends
 	}

@@ -45,7 +45,7 @@ type Group struct {
 	Served
 	// Rejected are the responses with 4xx.
 	Rejected uint64 `json:"rejected,omitempty"`
-	// Redirected are the redirects of upstreams. They are counted only by the rules of deploy.
+	// Redirected are the redirects of upstreams.
 	Redirected uint64 `json:"redirected,omitempty"`
 	// Unanswered counts the requests that are waiting for their response, and Overdue those that have waited for
 	// [maxWait].

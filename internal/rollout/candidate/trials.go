@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Trial says how the requests have fared that use one resource. It is counted only by the rules of deploy.
+// Trial says how the requests have fared that use one resource.
 type Trial struct {
 	// Responses are what clients have got.
 	Responses Evidence `json:"responses,omitzero"`
@@ -140,7 +140,7 @@ func (r *Record) describeFailedAttempts(all trials) string {
 
 // describeFailedTrial returns why the last step is aborted instead of waiting for more requests, or "".
 func (j *Judge) describeFailedTrial(rec *Record, all trials) string {
-	if !rec.UsesDeployRules() || rec.hasWiderShare() {
+	if rec.hasWiderShare() {
 		return ""
 	}
 

@@ -72,6 +72,8 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
   const assignBy = h("select", { name: "canaryBy" }, h("option", {}, "request"), h("option", {}, "address"));
   if (running) assignBy.value = running.by ?? "address";
   const stageDuration = running && !isHeld ? running.schedule && duration(running.schedule.step) : "5m";
+  // A canary of 0.11.0 may have no limit on latency.
+  const maxLatency = running ? (running.maxLatency ? duration(running.maxLatency) : "") : "200ms";
 
   const fields = h(
     "div",
@@ -93,15 +95,15 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
     ),
     field(
       "max4xx",
-      "Allowed rise of 4xx",
-      running?.max4xx === undefined ? "" : toPercent(running.max4xx),
-      "Empty: no limit, as for a new guard.",
+      "Allowed rise of 4xx and redirects",
+      running ? toPercent(running.max4xx ?? 1) : 5,
+      "In percentage points. 100 allows any, as for a new guard.",
     ),
     field(
       "maxLatency",
       "Allowed rise of latency",
-      running?.maxLatency ? duration(running.maxLatency) : "",
-      "Such as 100ms. Empty: no limit.",
+      maxLatency,
+      "Of the median and the 95th percentile.",
     ),
   );
 
@@ -109,10 +111,6 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
     const entries = inputs.map((input) => [input.name, input.value.trim().replace(/\s+%/g, "%")]);
     const parameters = new URLSearchParams(entries.filter(([, value]) => value));
     if (!parameters.has("step")) parameters.delete("minRequests");
-
-    // The server keeps a limit that is omitted, so one that was cleared is set very high instead.
-    if (running?.max4xx !== undefined && !parameters.has("max4xx")) parameters.set("max4xx", "100");
-    if (running?.maxLatency && !parameters.has("maxLatency")) parameters.set("maxLatency", "24h");
     return parameters.toString();
   };
 
