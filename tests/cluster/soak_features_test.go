@@ -154,7 +154,7 @@ func (f *features) runCanary(i int) {
 	ended := f.retry("start canary "+text, func(n *node) error {
 		return read(n.askOK(
 			http.MethodPut,
-			"/candidate?canary=50,100&step=1s&minRequests=5&consistency=strong",
+			"/candidate?canary=50,100&step=1s&minRequests=5&maxLatency=1h&consistency=strong",
 			respondingRoutes(1, status, text),
 		))
 	}) && f.retry("end of canary "+text, func(n *node) error {

@@ -154,7 +154,8 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 	if m.inCanary {
 		s = g.extend(s, 2)
 		next, share := s.resources(fmt.Sprint("canary", number)), roll(g.dice, "50", "100")
-		_, report := m.candidate(m.t, http.MethodPut, "?maxErrors=100&canary="+share, operations(resources, next))
+		const noLimits = "?maxErrors=100&max4xx=100&maxLatency=1h"
+		_, report := m.candidate(m.t, http.MethodPut, noLimits+"&canary="+share, operations(resources, next))
 		defer m.candidate(m.t, http.MethodDelete, "?id="+report.ID, "")
 		m.sites = map[string][]site{"50": {m.sites[0], s}, "100": {s}}[share]
 		m.description += fmt.Sprintf("\nwith a canary for %s%%:\n%s", share, describe(next))

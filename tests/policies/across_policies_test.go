@@ -401,7 +401,7 @@ func TestAcrossPolicies(t *testing.T) {
 	}
 
 	a.abortCandidate()
-	a.startCandidate("canary=100")
+	a.startCandidate("canary=100&max4xx=100&maxLatency=1h")
 	for _, name := range names {
 		g.try(t, name, "canary", "", func(t *testing.T) { a.checkCanary(t, name) })
 	}

@@ -39,6 +39,7 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 		env: env, candidate: &gateway.Candidate{Record: &candidate.Record{ID: "a"}, Tally: candidate.NewTally()},
 	}
 	late.rerouted, late.recording = true, new(recording)
+	late.watchAttempts(t.Context())
 	late.view = late.candidate.Overlay.View(overlay.Baseline)
 	late.candidate.Tally.RegisterRequest(&late.tallyEntry)
 	late.End(http.StatusOK, http.StatusOK, new(request.State))

@@ -67,7 +67,7 @@ func (j *Judge) finalSamples(r *judgedRoute, signal int) samplePair {
 
 	// By address, a broken client is in only one group, so these leave out the worst clients. At a share of 100%, an
 	// outage hits only the canary, so they leave out bursts too.
-	measured := samplePair{sampleOf(r.Live.Judged[signal]), sampleOf(r.Canary.Judged[signal])}
+	measured := r.bySignal[signal].all
 	if j.share == 1 && !j.limits[signal].hasLittleHistory {
 		measured[canary] = r.bySignal[signal].filter.likeliest.outsideBursts[canary]
 	}
