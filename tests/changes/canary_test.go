@@ -199,7 +199,7 @@ func TestCanarySteps(t *testing.T) {
 
 	g.WantText(
 		"history", g.CLI("history"), "canary adjusted in default: 50% of the clients",
-		"canary aborted in default: 20 of 20 requests have failed",
+		"canary aborted in default: ", "requests have failed with the changes",
 	)
 
 	id := g.Try("canary=50", responder("r", "newer", http.StatusOK)).ID

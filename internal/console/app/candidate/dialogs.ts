@@ -21,7 +21,12 @@ function openDialog(heading: string, action: string, tone: string, run: () => Pr
       });
   };
 
-  const actions = h("div", { class: "actions" }, button("Cancel", () => dialog.close()), confirmButton);
+  const actions = h(
+    "div",
+    { class: "actions" },
+    button("Cancel", () => dialog.close()),
+    confirmButton,
+  );
   const dialog: HTMLDialogElement = h(
     "dialog",
     { class: "ask", "aria-label": heading, on: { close: () => dialog.remove() } },
@@ -55,8 +60,7 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
   const running = from?.mode === "canary" ? from : undefined;
   const share = running?.share ?? 0;
   const isHeld = running !== undefined && servesOnlyToken(running);
-  const shares =
-    running && !isHeld ? (running.schedule?.shares.filter((s) => s >= share) ?? [share]) : [0.05, 0.25, 1];
+  const shares = running && !isHeld ? (running.schedule?.shares.filter((s) => s >= share) ?? [share]) : [0.05, 0.25, 1];
 
   const inputs: (HTMLInputElement | HTMLSelectElement)[] = [];
   const labeled = (input: HTMLInputElement | HTMLSelectElement, label: string, help: string) => {
@@ -99,12 +103,7 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
       running ? toPercent(running.max4xx ?? 1) : 5,
       "In percentage points. 100 allows any, as for a new guard.",
     ),
-    field(
-      "maxLatency",
-      "Allowed rise of latency",
-      maxLatency,
-      "Of the median and the 95th percentile.",
-    ),
+    field("maxLatency", "Allowed rise of latency", maxLatency, "Of the median and the 95th percentile."),
   );
 
   const query = () => {
