@@ -21,7 +21,12 @@ function openDialog(heading: string, action: string, tone: string, run: () => Pr
       });
   };
 
-  const actions = h("div", { class: "actions" }, button("Cancel", () => dialog.close()), confirmButton);
+  const actions = h(
+    "div",
+    { class: "actions" },
+    button("Cancel", () => dialog.close()),
+    confirmButton,
+  );
   const dialog: HTMLDialogElement = h(
     "dialog",
     { class: "ask", "aria-label": heading, on: { close: () => dialog.remove() } },
@@ -55,8 +60,7 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
   const running = from?.mode === "canary" ? from : undefined;
   const share = running?.share ?? 0;
   const isHeld = running !== undefined && servesOnlyToken(running);
-  const shares =
-    running && !isHeld ? (running.schedule?.shares.filter((s) => s >= share) ?? [share]) : [0.05, 0.25, 1];
+  const shares = running && !isHeld ? (running.schedule?.shares.filter((s) => s >= share) ?? [share]) : [0.05, 0.25, 1];
 
   const inputs: (HTMLInputElement | HTMLSelectElement)[] = [];
   const labeled = (input: HTMLInputElement | HTMLSelectElement, label: string, help: string) => {
@@ -72,6 +76,8 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
   const assignBy = h("select", { name: "canaryBy" }, h("option", {}, "request"), h("option", {}, "address"));
   if (running) assignBy.value = running.by ?? "address";
   const stageDuration = running && !isHeld ? running.schedule && duration(running.schedule.step) : "5m";
+  // A canary of 0.11.0 may have no limit on latency.
+  const maxLatency = running ? (running.maxLatency ? duration(running.maxLatency) : "") : "200ms";
 
   const fields = h(
     "div",
@@ -93,26 +99,17 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
     ),
     field(
       "max4xx",
-      "Allowed rise of 4xx",
-      running?.max4xx === undefined ? "" : toPercent(running.max4xx),
-      "Empty: no limit, as for a new guard.",
+      "Allowed rise of 4xx and redirects",
+      running ? toPercent(running.max4xx ?? 1) : 5,
+      "In percentage points. 100 allows any, as for a new guard.",
     ),
-    field(
-      "maxLatency",
-      "Allowed rise of latency",
-      running?.maxLatency ? duration(running.maxLatency) : "",
-      "Such as 100ms. Empty: no limit.",
-    ),
+    field("maxLatency", "Allowed rise of latency", maxLatency, "Of the median and the 95th percentile."),
   );
 
   const query = () => {
     const entries = inputs.map((input) => [input.name, input.value.trim().replace(/\s+%/g, "%")]);
     const parameters = new URLSearchParams(entries.filter(([, value]) => value));
     if (!parameters.has("step")) parameters.delete("minRequests");
-
-    // The server keeps a limit that is omitted, so one that was cleared is set very high instead.
-    if (running?.max4xx !== undefined && !parameters.has("max4xx")) parameters.set("max4xx", "100");
-    if (running?.maxLatency && !parameters.has("maxLatency")) parameters.set("maxLatency", "24h");
     return parameters.toString();
   };
 
