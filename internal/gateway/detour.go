@@ -23,6 +23,14 @@ func (m Match) RetryOn() []int {
 	return m.Route.Service.Resource.RetryOn
 }
 
+// ServiceNamed returns a service of the request's namespace, or nil.
+func (m Match) ServiceNamed(name string) *upstream.Service {
+	if m.namespace == nil {
+		return nil
+	}
+	return m.namespace.Services[name]
+}
+
 // Service returns a transport for the requests of scripts to a service, with its load balancing, retries, health
 // checks, timeouts and TLS, but without its policies. The URLs of those requests begin with base. A request that a
 // canary serves gets the canary's version of the service.

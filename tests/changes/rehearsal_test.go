@@ -230,8 +230,8 @@ func testRehearsalOfScripts(t *testing.T) {
 
 	asks := fmt.Sprintf(`export const requestModifier = async () => { await fetch(%q); }`, other.URL)
 	r = g.Rehearsed(fixture.Operation{Kind: "module", Put: fields{"name": "price", "payload": []byte(asks)}}, "price")
-	if why := "a module sends a request to " + strings.TrimPrefix(other.URL, "http://"); len(r.Findings) != 0 ||
-		r.Undecided[why] != 50 {
+	why := "a module sends a request to " + strings.TrimPrefix(other.URL, "http://") + " that was not recorded"
+	if len(r.Findings) != 0 || r.Undecided[why] != 50 {
 		t.Errorf("rehearsal of a fetch = %+v, want no findings, and 50 requests undecided because %s", r, why)
 	}
 

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 
@@ -16,8 +15,7 @@ import (
 )
 
 // replayDeps returns the host dependencies for scripts that run in a rehearsal, which replays live requests against a
-// proposed change. Such scripts can read the node's data, but their writes are not stored and their outgoing requests
-// fail.
+// proposed change. Such scripts can read the node's data, but their writes are not stored and they send nothing.
 func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	data := moduledata.New(func(context.Context) (*change.Writer, error) {
 		return &change.Writer{Store: dryStore{n.Store}, Sealer: n.Keys, Trusted: true}, nil
@@ -40,8 +38,8 @@ func (s dryStore) Propose(_ context.Context, ops ...state.Op) (state.Outcome, er
 	return s.DB().Simulate(ops), nil
 }
 
-// noRequests is the HTTP transport for scripts in a rehearsal. It fails every outgoing request, and marks the
-// outcome of the replayed request as undecided.
+// noRequests is the HTTP transport for scripts in a rehearsal. It gets what a [fetch.Player] does not, such as the
+// handshake of a WebSocket. It fails every request, and marks the outcome of the replayed request as undecided.
 type noRequests struct{}
 
 // RoundTrip implements [http.RoundTripper].
@@ -49,5 +47,5 @@ func (noRequests) RoundTrip(r *http.Request) (*http.Response, error) {
 	if run := rehearsal.RunOf(r.Context()); run != nil {
 		run.MarkUndecided("a module sends a request to " + r.URL.Host)
 	}
-	return nil, errors.New("a rehearsal sends no requests")
+	return nil, fetch.ErrNotRecorded
 }

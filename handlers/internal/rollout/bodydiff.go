@@ -5,9 +5,9 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"io"
+	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"unicode/utf8"
 
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
@@ -21,8 +21,7 @@ const (
 
 // diffBodies returns excerpts from where the bodies of the live version and the candidate (the change under test) begin
 // to differ, with the secrets redacted. The result is empty if the excerpts are equal or are not text.
-func diffBodies(live, cand []byte, secrets *sync.Map) candidate.BodyDiff {
-	redactor := newSecretRedactor(secrets)
+func diffBodies(live, cand []byte, redactor *strings.Replacer) candidate.BodyDiff {
 	before := redactor.Replace(decompressed(live))
 	after := redactor.Replace(decompressed(cand))
 
@@ -38,13 +37,13 @@ func diffBodies(live, cand []byte, secrets *sync.Map) candidate.BodyDiff {
 	return diff
 }
 
-// newSecretRedactor returns a replacer that hides the secrets, which are the keys of the map, also where they are
-// escaped as in a JSON string.
-func newSecretRedactor(secrets *sync.Map) *strings.Replacer {
+// newSecretRedactor returns a replacer that hides the secrets, also where they are escaped as in a JSON string or a
+// query.
+func newSecretRedactor(secrets []string) *strings.Replacer {
 	var values []string
-	for secret := range secrets.Range {
-		if value := strings.TrimSpace(secret.(string)); value != "" {
-			values = append(values, value, jsonEscaped(value))
+	for _, secret := range secrets {
+		if value := strings.TrimSpace(secret); value != "" {
+			values = append(values, value, jsonEscaped(value), url.QueryEscape(value))
 		}
 	}
 

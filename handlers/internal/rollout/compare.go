@@ -105,12 +105,15 @@ func (c *comparison) compareWithoutStorage(first pairResult) (worst pairResult, 
 
 // countDifference adds a conclusive difference to the candidate's tally, with the request as an example.
 func (c *comparison) countDifference(result pairResult) {
-	example := c.recording.exampleWithDetail(result.cand.reason)
+	detail := result.cand.reason
 	if result.cand.hookErr != nil {
-		example.Detail = result.cand.hookErr.Error()
+		detail = result.cand.hookErr.Error()
 	}
+
+	redactor := newSecretRedactor(c.secrets())
+	example := c.recording.exampleWithDetail(redactor.Replace(detail))
 	if result.AltersBody() {
-		example.Body = diffBodies(result.live.body, result.cand.body, &c.state.secrets)
+		example.Body = diffBodies(result.live.body, result.cand.body, redactor)
 	}
 	// Only an unattended rehearsal, which the command deploy starts, needs to know which of the differing parts are
 	// visible to clients.
@@ -118,6 +121,15 @@ func (c *comparison) countDifference(result pairResult) {
 		result.ClientParts = ""
 	}
 	c.candidate.Tally.CountDifference(result.Difference, example)
+}
+
+// secrets returns the values that a report about the request must hide.
+func (c *comparison) secrets() []string {
+	values := c.recording.calls.credentials(c.live.Match)
+	for secret := range c.state.secrets.Range {
+		values = append(values, secret.(string))
+	}
+	return values
 }
 
 func (c *comparison) replayBoth() (result pairResult) {
@@ -322,6 +334,7 @@ func upstreamParts(live, cand *outcome) (names []string) {
 	return slices.Concat(
 		names,
 		live.sendingParts.differingNames(cand.sendingParts),
+		live.calls.differingNames(cand.calls),
 		live.settings.differingNames(cand.settings),
 	)
 }

@@ -47,11 +47,11 @@ func bodyDigest(r *http.Request) string {
 		return ""
 	}
 
-	digest := sha256.New()
-	if _, err := io.Copy(digest, r.Body); err != nil {
+	digest, err := digestOf(r.Body)
+	if err != nil {
 		return ""
 	}
-	return string(digest.Sum(nil))
+	return digest
 }
 
 // effectParts groups the side effects of a replay by kind, and returns one part for each kind, as JSON. settings has

@@ -27,14 +27,15 @@ import (
 // maxRecordedBody is the size of the largest body that a rehearsal records.
 const maxRecordedBody = 256 << 10
 
-// recording holds a request as it arrived, and the upstream's response. A rehearsal replays both against a change,
-// without affecting clients.
+// recording holds a request as it arrived, the upstream's response, and the calls of its modules. A rehearsal replays
+// them against a change, without affecting clients.
 type recording struct {
 	start       *rehearsal.Start
 	request     *http.Request
 	vars        map[string]any
 	requestBody *request.BodyRecorder
-	claim       *memory.Claim // of both bodies
+	calls       *callRecord
+	claim       *memory.Claim // of all bodies
 	failedOver  bool          // whether a policy has sent the request to several services
 	ended       time.Time
 
@@ -62,12 +63,31 @@ func newRecording(r *http.Request, state *request.State, index uint64) *recordin
 
 	rec.claim = state.NewClaim(r.Context(), "rehearsal")
 	rec.requestBody.Claim = rec.claim
+	rec.calls = newCallRecord(rec.claim)
 
 	if vars, ok := r.Context().Value(caddyhttp.VarsCtxKey).(map[string]any); ok {
 		rec.vars = maps.Clone(vars)
 	}
 	state.OnResult = rec.recordResponse
 	return rec
+}
+
+// awaitTasks waits until the live request's tasks of ctx.waitUntil have ended, so that their calls are recorded.
+// waitForTasks is nil if it has none.
+func awaitTasks(waitForTasks func() (failed bool)) {
+	if waitForTasks == nil {
+		return
+	}
+
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		waitForTasks() // the hook's timeout ends the wait
+	}()
+	select {
+	case <-ended:
+	case <-time.After(maxSettle):
+	}
 }
 
 // recordResponse records the result of an attempt. The last attempt wins.

@@ -21,6 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
@@ -50,6 +51,10 @@ type outcome struct {
 	body                  []byte      // the beginning of the response body
 	storageHits           []any       // the cache keys that had a value
 	moduleWrites          parts       // what modules have written
+
+	match          gateway.Match // of the request in the replayed table
+	calls          playedCalls   // those of its modules
+	changedService string        // a called service whose settings the candidate may alter, or ""
 
 	hooksRun []tail.Step   // the hooks that have run
 	view     *overlay.View // nil for the live table
@@ -96,7 +101,7 @@ type replayer struct {
 // candidate gets the recorded response even if its upstream request differs, which shows what the gateway itself
 // changes.
 func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
-	result := new(outcome)
+	result := &outcome{match: matched.Match}
 	recorder := newResponseRecorder(http.Header{})
 	// By the rules of deploy, bodies are compared after decompression.
 	recorder.compareDecoded = rp.candidate.Record.UsesDeployRules()
@@ -108,6 +113,12 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		result.view = rp.candidate.Overlay.View(overlay.InReplay)
 	}
 	ctx = clientcert.NewContext(ctx, matched.Match.Client)
+
+	calls := &callPlayer{record: rec.calls, run: run, baseline: baseline, played: playedCalls{}}
+	calls.serviceChange = func(call fetch.Call) serviceChange {
+		return rp.serviceChangeOf(call, baseline.match, result.match, result.view)
+	}
+	ctx = fetch.WithPlayer(ctx, calls)
 	r := rec.replayRequest(result.view.AttachTo(ctx), run, recorder)
 
 	if matched.Err != nil {
@@ -145,6 +156,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	}
 
 	result.moduleWrites, result.settings = rp.awaitEffects(ctx, run)
+	calls.addTo(result)
 	result.addObservations(state, run, recorder)
 	if result.lacksRecordedResponse { // there is no response to compare
 		return result

@@ -6,7 +6,8 @@
 // serves the requests that ask for the canary.
 //
 // For a rehearsal, recording.go records the request, queue.go schedules its replays, and replay.go and replayproxy.go
-// run them. compare.go compares their parts (parts.go), with these special cases:
+// run them. callrecord.go records the calls of modules, and callplayer.go responds to them in replays. compare.go
+// compares the parts of replays (parts.go), with these special cases:
 //   - expiredstorage.go: replays as if dgate/storage had expired
 //   - undecided.go: why equal replays may prove nothing
 //   - responseform.go: requests for ranges or other encodings
@@ -26,6 +27,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
@@ -158,6 +160,7 @@ func (req *Request) beginInRehearsal(r *http.Request, state *request.State) cont
 	if !req.upgrade && !req.env.Queue.isFull() {
 		req.recording = newRecording(r, state, req.candidate.StoreIndex())
 		ctx = req.recording.start.With(ctx)
+		ctx = fetch.WithRecorder(ctx, req.recording.calls)
 	}
 
 	req.view = req.candidate.Overlay.View(overlay.Baseline)
@@ -437,8 +440,10 @@ func (req *Request) queueReplay(sentStatus int, liveState *request.State) bool {
 		affected:         req.affected(),
 		reachableChanges: req.tallyEntry.ReachableChanges,
 	}
+	waitForTasks := liveState.Script.BackgroundWaiter()
 	return req.env.Queue.add(func() {
 		defer tally.DoneCounting()
+		awaitTasks(waitForTasks)
 		c.compare()
 	})
 }

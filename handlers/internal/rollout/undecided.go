@@ -28,6 +28,8 @@ func (c *comparison) whyUndecided(live, cand *outcome) string {
 		return "the upstream request asks for another encoding, range or condition than the live response has"
 	case live.lacksRecordedResponse != cand.lacksRecordedResponse:
 		return "the upstream's response is not known"
+	case cand.changedService != "":
+		return "the change may alter how a module's calls reach the service " + cand.changedService
 
 	// A replay that pretends that stored values have expired need not reproduce the live status.
 	case c.isStorageKeyExpired == nil && !c.replayReproducesStatus(live.status, liveHasCache):

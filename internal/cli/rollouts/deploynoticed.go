@@ -108,10 +108,10 @@ func (d *deployment) mayAlterRequests(key resource.Key) bool {
 		return key.Kind != "namespace" || d.rehearsal.Trials["namespace/"+key.Name].Attempts.Live.Total() > 0
 	}
 
-	// A replay ends where a module calls a service, so only the requests without such a call may have been compared.
+	// A call that the change alters leaves its request undecided, while other requests may have been compared.
 	trial := d.rehearsal.Trials[lint.Resource(key).String()]
-	sometimesCallsService := trial.Local.Live.Total() > 0 && trial.Attempts.Live.Total() > 0
-	if sometimesCallsService && len(d.rehearsal.Undecided) > 0 {
+	hasModule := key.Kind == "module" || trial.Local.Live.Total() > 0
+	if hasModule && trial.Attempts.Live.Total() > 0 && len(d.rehearsal.Undecided) > 0 {
 		return true
 	}
 

@@ -46,6 +46,18 @@ func (s *Service) ForReplay() *Service {
 	return &clone
 }
 
+// SentCredential returns the header value with which the service has last sent its credential, or "". A rehearsal hides
+// it in reports, because a response may repeat it.
+func (s *Service) SentCredential() string {
+	if s == nil || s.auth == nil {
+		return ""
+	}
+	if last := s.auth.lastRead.Load(); last != nil {
+		return strings.Join(last.value, "")
+	}
+	return ""
+}
+
 // Replay is [Exchange.RoundTrip] for a rehearsal. It gives respond the request for the first upstream, and makes no
 // other attempt.
 func (x *Exchange) Replay(
