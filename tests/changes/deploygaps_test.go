@@ -22,7 +22,7 @@ func TestDeploySaysWhatWasNotTested(t *testing.T) {
 	t.Run("undecided responses and accepted rejections", func(t *testing.T) {
 		s, _ := start(t, addQuote)
 		s.busy = []string{"/quote"}
-		s.edit(`fetch("/") → fetch("/v2")
+		s.edit(`("app").fetch("/") → ("app").fetch("/v2")
 			"900" → "no", {status: 403}`)
 
 		out, _ := s.deploy("--accept response:route/quote:403")

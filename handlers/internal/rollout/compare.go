@@ -241,7 +241,14 @@ func (c *comparison) exercisedChanges(live, cand *outcome) []int {
 	view := cmp.Or(cand.view, c.candidate.Overlay.View(overlay.Baseline))
 	view.RecordUse(c.candidate.MatchingDomains(c.table, c.live.Match, c.recording.request.Host)...)
 	view.RecordUse(c.cand.Match.UsedResources(cand.ranHookOf, cand.upstream != "")...)
-	for _, key := range c.live.Match.UsedResources(live.ranHookOf, live.upstream != "") {
+
+	usedByLive := c.live.Match.UsedResources(live.ranHookOf, live.upstream != "")
+	for call := range live.calls {
+		if service := c.live.Match.ServiceNamed(call.service); service != nil {
+			usedByLive = append(usedByLive, service.ResourceKeys()...)
+		}
+	}
+	for _, key := range usedByLive {
 		if key.Kind == "route" || c.candidate.Overlay.Deletes(key) {
 			view.RecordUse(key)
 		}
