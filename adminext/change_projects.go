@@ -40,10 +40,7 @@ func listProjects(c *call) (*reply, error) {
 func (c *call) summarizeProjects(onlyNamespace string) ([]projectSummary, error) {
 	byName := map[string]*projectSummary{}
 	err := change.EachProjectMember(c.db, func(project string, rec state.Record) {
-		namespace := rec.Key.Namespace
-		if rec.Key.Kind == "namespace" {
-			namespace = rec.Key.Name
-		}
+		namespace := rec.Key.HomeNamespace()
 		if (onlyNamespace != "" && namespace != onlyNamespace) || c.rights.checkRead(rec.Key) != nil {
 			return
 		}

@@ -103,3 +103,22 @@ transaction 3, TIME (command)
 		}
 	}
 }
+
+// The manual takes the index for revert from the first row of the environment's history.
+func TestHistoryOfEnvironmentUndoesChangeOfItsNamespace(t *testing.T) {
+	sh := newProject(t, nil)
+	sh.mustRun(t,
+		"apply -e production", "apply -e staging",
+		"namespace set production tags=bad", "namespace set staging tags=later",
+	)
+
+	for _, line := range []string{"history -e production", "history -n production", "history namespace -e production"} {
+		sh.expectOutput(t, line+" --limit 1", 0, "~ namespace production", "!staging")
+	}
+
+	_, firstRow, _ := strings.Cut(sh.run(t, "history -e production").Stdout, "\n")
+	sh.mustRun(t, "revert "+strings.Fields(firstRow)[0])
+	sh.expectOutput(t, "namespace get production", 0, "!bad")
+	sh.expectOutput(t, "service get a -e production", 0, "red.test")
+	sh.expectOutput(t, "namespace get staging", 0, "later")
+}

@@ -40,6 +40,14 @@ func (k *Kind) KeyValues(key Key) []string {
 	}
 }
 
+// HomeNamespace returns the namespace that a resource belongs to. A namespace belongs to itself, and a token to none.
+func (k Key) HomeNamespace() string {
+	if k.Kind == "namespace" {
+		return k.Name
+	}
+	return k.Namespace
+}
+
 // Fields returns the key as the admin API shows it: its values by key field.
 func (k Key) Fields() map[string]string {
 	kind := MustKind(k.Kind)
