@@ -2,6 +2,7 @@ package adminext
 
 import (
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -25,8 +26,13 @@ type Schedule struct {
 	Failed bool `json:"failed,omitempty"`
 }
 
-// listSchedules lists the scheduled modules in the namespaces that the caller may access.
+// listSchedules lists the scheduled modules in the namespace of the query, or in all that the caller may access.
 func listSchedules(c *call) (*reply, error) {
+	namespaces, err := c.visibleNamespaces(c.r.URL.Query().Get("namespace"))
+	if err != nil {
+		return nil, err
+	}
+
 	list, err := c.app.Schedules()
 	if err != nil {
 		return nil, err
@@ -34,7 +40,7 @@ func listSchedules(c *call) (*reply, error) {
 
 	visible := []Schedule{}
 	for _, s := range list {
-		if c.rights.coversNamespace(s.Namespace) {
+		if namespaces == nil || slices.Contains(namespaces, s.Namespace) {
 			visible = append(visible, s)
 		}
 	}

@@ -195,7 +195,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			nil,
 			responses{200: d.listContent(d.OutputSchemaOf(policyinfo.Policy{}))},
 		},
-		"GET /api/v1/schedule": {"listSchedules", "List scheduled jobs", "", nil, d.okResponses([]Schedule{})},
+		"GET /api/v1/schedule": {"listSchedules", "List scheduled jobs", "namespace", nil, d.okResponses([]Schedule{})},
 		"POST /api/v1/schedule/run": {
 			"runSchedule",
 			"Run a scheduled job now",

@@ -64,6 +64,7 @@ only warnings. -o json lists all with their names and locations.`,
 		&flags.variables.allowed, "env", nil,
 		"environment `variable` that {env.…} may expand in any value, and that modules can read; may be repeated",
 	)
+	session.Confined(cmd)
 	flags.variables.addFlags(cmd, session.EnvironmentForFiles)
 	cmd.Flags().String(
 		settingsFlag, "",
@@ -82,9 +83,6 @@ func (f *checkFlags) run(cmd *cobra.Command, args []string) error {
 		paths = []string{"."}
 	}
 
-	if err := f.variables.environment.SelectNamespace(); err != nil {
-		return err
-	}
 	namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
 
 	if err := f.variables.load(cmd, paths[0]); err != nil {

@@ -157,6 +157,7 @@ func (v *variables) newReader() manifest.Reader {
 		LookupEnv:            os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
 		EnvFaults:            v.faults,
 		UnrestrictedEnvNames: v.allowed,
+		AdviceForUnset:       v.environment.AdviceFor,
 	}
 	return reader.WithPublicValues(v.environment.File, v.environment.Values)
 }

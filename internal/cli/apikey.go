@@ -42,7 +42,7 @@ func (s *commands) checkTokenScope(in *input) error {
 	if in.stringValue("role") == resource.RoleAdmin { // an admin token cannot be limited to namespaces
 		fix = "role=write " + fix
 	}
-	return fmt.Errorf("input error: -n does not limit a token: write %s, or namespaces='*' for all", fix)
+	return fmt.Errorf("input error: -n or -e does not limit a token: write %s, or namespaces='*' for all", fix)
 }
 
 // runCreateKey creates a key or a token and prints it. The server gets only a hash, so that only the user ever sees the

@@ -114,7 +114,7 @@ func (s *commands) fetchStoredNames(
 		given[p.key] = p.value
 	}
 
-	namespace := cmp.Or(given["namespace"], s.Flags.Namespace, resource.DefaultNamespace)
+	namespace := cmp.Or(given["namespace"], s.NamespaceToComplete(cmd), resource.DefaultNamespace)
 	call := adminclient.Get(nil, "api", "v1", kind)
 	switch resource.MustKind(kind).Scope {
 	case resource.InNamespace:
@@ -212,7 +212,8 @@ func (s *commands) completeIndexes(
 	cmd *cobra.Command, args []string, _ string,
 ) (indexes []cobra.Completion, _ cobra.ShellCompDirective) {
 	// For all namespaces, the parameter namespace is empty.
-	query := url.Values{"limit": {"20"}, "namespace": {strings.TrimPrefix(s.Flags.Namespace, session.AllNamespaces)}}
+	namespace := strings.TrimPrefix(s.NamespaceToComplete(cmd), session.AllNamespaces)
+	query := url.Values{"limit": {"20"}, "namespace": {namespace}}
 	var transactions []resource.Transaction
 	if addHistoryFilter(query, args) == nil {
 		s.fetchQuietly(cmd, adminclient.Get(query, "history"), &transactions)

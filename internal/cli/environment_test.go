@@ -40,9 +40,14 @@ func TestEnvironmentSelectsNamespaceAndValues(t *testing.T) {
 	)
 
 	for line, want := range map[string]string{
-		"service get a -n staging":    "http://blue.test",
-		"service get a -n production": "http://red.test",
-		"__complete diff -e s":        "production\nstaging\n:",
+		"service get a -n staging":            "http://blue.test",
+		"service get a -n production":         "http://red.test",
+		"service list -e staging":             "http://blue.test",
+		"-e production export":                "http://red.test",
+		"namespace list -n *":                 "staging",
+		"__complete route list -e s":          "production\nstaging\n:",
+		"__complete service get -e staging a": "a\n:",
+		"__complete diff -e s":                "production\nstaging\n:",
 	} {
 		if got := sh.run(t, line); !strings.Contains(got.Stdout, want) {
 			t.Errorf("%s: got %+v, want %q", line, got, want)
@@ -70,8 +75,14 @@ func TestEnvironmentErrors(t *testing.T) {
 		"path":           {line: "tail -e ./staging", want: "no ./staging.env"},
 		"empty name":     {line: "apply --environment=", want: "-e needs a name"},
 		"two namespaces": {line: "deploy -e staging -n production", want: "-e selects the namespace; omit -n"},
-		"not global":     {line: "restore -e staging", want: "unknown shorthand flag"},
-		"meant -e":       {line: "deploy --env staging", want: "--environment staging, which makes all values"},
+		"not confined":   {line: "restore b.json -e staging", want: "-e does not limit dgate-cli restore to a"},
+		"global kind":    {line: "rollback namespace a -e staging", want: "-e does not limit the rollback of a"},
+		"token":          {line: "token create a role=read -e staging", want: "write namespaces=staging"},
+		"forgot -e": {
+			line: "apply -f .", want: "{env.TEAM} has no value; select an environment with -e production or -e staging",
+		},
+		"forgot --env": {line: "apply -f . --envfile staging.env", want: "--env TEAM"},
+		"meant -e":     {line: "deploy --env staging", want: "--environment staging, which makes all values"},
 		"shell differs": {
 			line: "apply -e staging", shell: values{"TEAM": jobSecret},
 			want: "TEAM has another value in your shell than in staging.env",

@@ -22,7 +22,6 @@ import (
 func (s *commands) historyCommand() *cobra.Command {
 	var author string
 	var before uint64
-	var environment session.Environment
 	limit := 20
 
 	cmd := &cobra.Command{
@@ -37,7 +36,6 @@ Each line is a transaction; pass its index to revert to undo it.`,
 			0, 2, "input error: history takes a kind and a name, as in history route users",
 		),
 		ValidArgsFunction: s.completeKindAndName,
-		PreRunE:           func(*cobra.Command, []string) error { return environment.SelectNamespace() },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{
 				"limit":  {strconv.Itoa(limit)},
@@ -63,13 +61,12 @@ Each line is a transaction; pass its index to revert to undo it.`,
 		},
 	}
 
-	environment.AddFlag(cmd, session.EnvironmentForNamespace)
 	cmd.Flags().StringVar(&author, "author", "", "only changes made by this `name`")
 	cmd.Flags().IntVar(&limit, "limit", limit, "the `number` of transactions to show, up to 1000")
 	cmd.Flags().Uint64Var(&before, "before", 0, "only transactions before this `index`")
 	_ = cmd.RegisterFlagCompletionFunc("before", s.completeIndexes)
 	cmd.AddCommand(s.showHistoryCommand(), session.HelpCommand(cmd))
-	return cmd
+	return session.Confined(cmd)
 }
 
 // parseKind returns the kind that a command-line argument names.

@@ -43,7 +43,7 @@ func (s *commands) instanceNamespace() string {
 }
 
 func (s *commands) listInstancesCommand() *cobra.Command {
-	return &cobra.Command{
+	return session.Confined(&cobra.Command{
 		Use:               "list [<list>]",
 		Aliases:           []string{"ls"},
 		Short:             "Show one list of instances, or all",
@@ -57,13 +57,13 @@ func (s *commands) listInstancesCommand() *cobra.Command {
 			}
 			return s.CallAndShow(cmd, call, s.PrintData)
 		},
-	}
+	})
 }
 
 // editInstancesCommand returns the command for a verb, add or remove. The verb is also the field of the request body.
 func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 	example := "instance " + verb + " orders 10.0.0.7:8080"
-	return &cobra.Command{
+	return session.Confined(&cobra.Command{
 		Use:               verb + " <list> <host:port>...",
 		Short:             short,
 		Example:           "  " + s.ProgramName + " " + example,
@@ -74,7 +74,7 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 				return s.editInstances(cmd.Context(), client, verb, args[0], args[1:])
 			})
 		},
-	}
+	})
 }
 
 // editInstances adds addresses to a list or removes them, as verb says, and prints the server's response.

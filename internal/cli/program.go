@@ -166,17 +166,21 @@ func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Com
 	// Registering fails only for a flag that does not exist, or already has a completion.
 	_ = root.RegisterFlagCompletionFunc("output", outputFormats)
 	_ = root.RegisterFlagCompletionFunc("namespace", s.completeNames("namespace"))
+	session.CompleteEnvironments(root)
 	s.registerFlagCompletions(root)
+	session.HideRefusedFlags(root)
 	return root
 }
 
-// applyGlobalFlags runs before each command. It sets the default output format, and lets --version replace the command.
+// applyGlobalFlags runs before each command. It sets the default output format and the namespace, and lets --version
+// replace the command.
 func (s *commands) applyGlobalFlags(cmd *cobra.Command, _ []string) error {
 	s.SetDefaultOutput(cmd)
 	if s.Flags.Version {
 		cmd.RunE = func(*cobra.Command, []string) error { return s.printVersion() }
+		return nil
 	}
-	return nil
+	return s.SelectNamespace(cmd)
 }
 
 const rootHelp = `Manage the resources of a DGate gateway.

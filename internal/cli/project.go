@@ -39,6 +39,6 @@ func (s *commands) projectCommand() *cobra.Command {
 		},
 	}
 
-	projects.AddCommand(list, session.HelpCommand(projects))
+	projects.AddCommand(session.Confined(list), session.HelpCommand(projects))
 	return projects
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"net/http"
+	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -28,13 +29,17 @@ func (s *commands) scheduleCommand() *cobra.Command {
 	)
 	list.Aliases = []string{"ls"}
 	list.Example = "  " + s.ProgramName + " schedule list"
+	list.RunE = func(cmd *cobra.Command, _ []string) error {
+		call := adminclient.Get(url.Values{"namespace": {s.Flags.Namespace}}, "api", "v1", "schedule")
+		return s.CallAndShow(cmd, call, s.ThenEndOutput(s.PrintData))
+	}
 
-	schedules.AddCommand(list, s.runScheduleCommand(), session.HelpCommand(schedules))
+	schedules.AddCommand(session.Confined(list), s.runScheduleCommand(), session.HelpCommand(schedules))
 	return schedules
 }
 
 func (s *commands) runScheduleCommand() *cobra.Command {
-	return &cobra.Command{
+	return session.Confined(&cobra.Command{
 		Use:               "run <module>",
 		Short:             "Run a module's scheduled hook now",
 		Long:              "Run a module's scheduled hook now, on the node at --admin. If the job is running\non any node, waits for that run first. Fails if the new run fails.",
@@ -51,5 +56,5 @@ func (s *commands) runScheduleCommand() *cobra.Command {
 			call := adminclient.Post(request, "api", "v1", "schedule", "run")
 			return s.CallAndShow(cmd, call, func(json.RawMessage) error { return s.PrintClosingBlankLine() })
 		},
-	}
+	})
 }

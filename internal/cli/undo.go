@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // undoFlags are the flags of revert and rollback.
@@ -140,6 +141,12 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 			if err != nil {
 				return err
 			}
+			if in.kind.Scope == resource.Global {
+				if err := s.RefuseNamespace(cmd, "the rollback of a "+in.kind.Name); err != nil {
+					return err
+				}
+			}
+
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				return flags.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					return client.Rollback(cmd.Context(), in.key(), version, dryRun)
@@ -151,7 +158,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 	cmd.Flags().Uint64Var(&version, "to", 0, "`version` to restore: an index shown by history")
 	_ = cmd.RegisterFlagCompletionFunc("to", s.completeIndexes) // the flag exists
 	flags.addTo(s, cmd)
-	return cmd
+	return session.Confined(cmd)
 }
 
 // readKindAndKey parses arguments that name one resource: its kind, followed by its key fields.

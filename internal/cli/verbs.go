@@ -212,6 +212,10 @@ func (s *commands) runVerb(cmd *cobra.Command, v verb, in *input, dryRun bool) e
 
 // addVerbFlags adds to the command of a verb the flags that the verb has for this kind. --dry-run sets dryRun.
 func (s *commands) addVerbFlags(cmd *cobra.Command, kind *resource.Kind, v verb, dryRun *bool) {
+	createsToken := kind.Name == "token" && v.name == "create" // checkTokenScope judges its -n and -e
+	if kind.Scope != resource.Global || createsToken {
+		session.Confined(cmd)
+	}
 	if kind.Scope == resource.InCollection {
 		s.addDocumentFlags(cmd, v)
 	}

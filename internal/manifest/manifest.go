@@ -38,6 +38,9 @@ type Reader struct {
 	// UnrestrictedEnvNames are the variables that any field may use. Others are allowed only in secrets, keys and
 	// certificates.
 	UnrestrictedEnvNames []string
+	// AdviceForUnset, if set, says how to supply a variable that is neither set nor allowed. If it returns "", the
+	// error says how to allow the variable.
+	AdviceForUnset func(name string) string
 	// AllowMissingSecrets accepts variables and files that are missing or empty in secrets, keys, tokens and
 	// certificates. The resources are then good for validation only: see [Files.UnresolvedPlaceholders].
 	AllowMissingSecrets bool

@@ -123,14 +123,22 @@ func (l *loader) listVariableItems(f *resource.Field, name string, typed bool) (
 // refuseVariable returns the error for a variable that a readable field may not use.
 func (l *loader) refuseVariable(name string) error {
 	if l.reader.publicFile == "" {
-		return errNotAllowed(name)
+		return l.errNotAllowed(name)
 	}
 	return fmt.Errorf(
 		"%s is not in %s; add it there, or allow a value from elsewhere with --env %[1]s", name, l.reader.publicFile,
 	)
 }
 
-func errNotAllowed(name string) error {
+// errNotAllowed says why a variable is not expanded, and what would expand it.
+func (l *loader) errNotAllowed(name string) error {
+	// To allow a variable does not help if it has no value.
+	if _, isSet := l.reader.LookupEnv(name); !isSet && l.reader.AdviceForUnset != nil {
+		if advice := l.reader.AdviceForUnset(name); advice != "" {
+			return fmt.Errorf("{env.%s} has no value; %s", name, advice)
+		}
+	}
+
 	return fmt.Errorf(
 		"{env.%s} is not expanded in non-secret fields unless %[1]s is allowed: "+
 			"with the env option in the Caddyfile, or with dgate-cli --env %[1]s", name,
@@ -143,7 +151,7 @@ func (l *loader) warnOfUnexpandedVariable(f *resource.Field, name string) {
 	if f.Name == useField {
 		return
 	}
-	reason := errNotAllowed(name)
+	reason := l.errNotAllowed(name)
 	if l.reader.isUpload {
 		reason = fmt.Errorf("{env.%s} is not expanded: %w", name, errUploaded)
 	}

@@ -37,7 +37,9 @@ type file struct {
 	log       *zap.Logger
 	pool      *js.Pool
 	vm        *js.VM
-	gateways  []*gateway
+
+	adviceForUnset func(name string) string // see [Runner.AdviceForUnset]
+	gateways       []*gateway
 
 	mu                  sync.Mutex
 	missingPlaceholders []string // the placeholders of secrets and keys that had no value

@@ -137,6 +137,7 @@ func (r resourceArgs) read(reader manifest.Reader, patterns ...string) (manifest
 		return value, ok
 	}
 	reader.UnrestrictedEnvNames = slices.Collect(maps.Keys(r.env))
+	reader.AdviceForUnset = r.testFile.adviceForUnset
 	reader.AllowMissingSecrets = true
 	reader.Bundles = &r.testFile.bundles
 

@@ -40,6 +40,8 @@ type Runner struct {
 	Timeout time.Duration
 	// Env holds the environment variables of every gateway. A gateway's env option takes precedence.
 	Env map[string]string
+	// AdviceForUnset says how to supply a variable that resources use and Env lacks. It may be nil.
+	AdviceForUnset func(name string) string
 }
 
 // Result is the result of one test.
@@ -64,7 +66,7 @@ type File struct {
 func (r Runner) Run(ctx context.Context, path string) (result File) {
 	began := time.Now()
 	core, logs := observer.New(zap.DebugLevel)
-	f := &file{path: path, dir: filepath.Dir(path), log: zap.New(core), env: r.Env}
+	f := &file{path: path, dir: filepath.Dir(path), log: zap.New(core), env: r.Env, adviceForUnset: r.AdviceForUnset}
 	result.Path = path
 	defer func() {
 		if err := f.close(); result.Err == nil {

@@ -88,7 +88,7 @@ func UnexpandedEnvHint(text string) string {
 		return ""
 	}
 	return fmt.Sprintf(
-		"{env.%s} is expanded only in resource files, with dgate-cli --env %[1]s or the Caddyfile's env option",
+		"{env.%s} is expanded only in resource files, with dgate-cli -e or --env %[1]s, or the Caddyfile's env option",
 		cmp.Or(found[1:]...), // one group for each of the three forms
 	)
 }

@@ -53,7 +53,7 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 	cmd.Flags().BoolVar(&e.portable, "portable", false, "name no namespace, so that the files can be applied to any")
 	cmd.Flags().BoolVar(&e.documents, "documents", false, "export documents too")
 	cmd.Flags().BoolVar(&e.secrets, "secrets", true, "export secrets, without their values")
-	return cmd
+	return session.Confined(cmd)
 }
 
 // run checks the flags, completes the options in e, and exports the resources.

@@ -94,7 +94,7 @@ func (s *commands) importCommand() *cobra.Command {
 	s.AddStrictFlags(cmd)
 	s.AddShowValuesFlag(cmd)
 	im.addFlags(cmd)
-	return cmd
+	return session.Confined(cmd)
 }
 
 // addFlags defines the flags that only the import command has, and binds them to im.

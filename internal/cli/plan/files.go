@@ -60,6 +60,7 @@ func (in *Input) AddSourceFlags(s *session.Session, cmd *cobra.Command) {
 		"environment `variable` that {env.…} may expand in any value, such as urls; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(&in.envfiles, "envfile", nil, envfile.Usage)
+	session.Confined(cmd)
 	in.environment.AddFlag(cmd, session.EnvironmentForFiles)
 	cmd.Flags().BoolVar(&in.Adopt, "adopt", false, "take over listed resources that belong to another project")
 	s.AddShowValuesFlag(cmd)
@@ -109,10 +110,6 @@ func (in *Input) RunWithPlan(
 
 // load reads the variables and the resource files that the flags and args name.
 func (in *Input) load(s *session.Session, cmd *cobra.Command, args []string) (manifest.Files, error) {
-	if err := in.environment.SelectNamespace(); err != nil {
-		return manifest.Files{}, err
-	}
-
 	names := slices.Concat(in.fileNames, args)
 	usesWorkingDirectory := len(names) == 0 && in.environment.IsSelected()
 	switch {
@@ -163,6 +160,7 @@ func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []strin
 		LookupEnv:            getenv,
 		EnvFaults:            s.EnvFaults,
 		UnrestrictedEnvNames: in.env,
+		AdviceForUnset:       in.environment.AdviceFor,
 		Namespace:            s.Flags.Namespace,
 		Stdin:                s.Stdin,
 		MaxSize:              manifest.MaxExportSize,

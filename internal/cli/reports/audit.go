@@ -18,7 +18,7 @@ import (
 
 // auditCommand returns the command that lists all routes with their guards.
 func (s *commands) auditCommand() *cobra.Command {
-	return &cobra.Command{
+	return session.Confined(&cobra.Command{
 		Use:     "audit",
 		Short:   "List all routes with their guards, public ones first",
 		GroupID: session.GroupNode,
@@ -43,7 +43,7 @@ It covers all namespaces that you may read, or the one given with -n.`,
 			query := url.Values{"namespace": {cmp.Or(s.Flags.Namespace, session.AllNamespaces)}}
 			return s.CallAndShow(cmd, adminclient.Get(query, "api", "v1", "audit"), show)
 		},
-	}
+	})
 }
 
 // printAudit prints a table with a line for each endpoint, which is a path of a route with its methods, and then notes

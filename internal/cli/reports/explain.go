@@ -53,7 +53,7 @@ original request, without changes made by earlier steps.`,
 		&request.Headers, "header", "H", nil, "request `header`, such as 'Accept: text/html'; may be repeated",
 	)
 	cmd.Flags().StringVar(&request.Body, "body", "", "request `body`, for conditions that read it")
-	return cmd
+	return session.Confined(cmd)
 }
 
 // formatExplanation formats the server's explanation for people.

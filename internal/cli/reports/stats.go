@@ -124,7 +124,7 @@ func (s *commands) statsSubcommand(
 	for _, param := range params {
 		cmd.Flags().String(param, "", statsFlags[param])
 	}
-	return cmd
+	return session.Confined(cmd)
 }
 
 // statsQuery returns the query for the namespace and for the flags of stats that the user has set.

@@ -24,7 +24,6 @@ import (
 func (s *commands) tailCommand() *cobra.Command {
 	var filter tail.Filter
 	var since string
-	var environment session.Environment
 	cmd := &cobra.Command{
 		Use:     "tail",
 		Short:   "Stream requests and module logs from all nodes",
@@ -35,7 +34,6 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 		Example:           "  " + s.ProgramName + " tail --route shop --errors\n  " + s.ProgramName + " tail --since 1h",
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		PreRunE:           func(*cobra.Command, []string) error { return environment.SelectNamespace() },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				return s.runTail(cmd, client, filter, since)
@@ -43,13 +41,12 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 		},
 	}
 
-	environment.AddFlag(cmd, session.EnvironmentForNamespace)
 	cmd.Flags().StringVar(&filter.Route, "route", "", "only requests and module logs of the route with this `name`")
 	cmd.Flags().BoolVar(&filter.Errors, "errors", false, "only 5xx responses and module errors")
 	cmd.Flags().StringVar(
 		&since, "since", "", "first show the failed requests since this time: a `duration` such as 1h, or RFC 3339",
 	)
-	return cmd
+	return session.Confined(cmd)
 }
 
 // runTail prints the events that match filter until the stream ends or the user interrupts it. Unless since is empty,

@@ -63,7 +63,7 @@ The output formats are table, json and csv.`,
 	cmd.Flags().BoolVar(&shared, "shared", false, "list the budgets that all clients share (by: all) instead")
 	cmd.Flags().BoolVar(&partial, "partial", false, "print the report even if it lacks counts, as when a node is down")
 	cmd.Flags().BoolVar(&strict, "strict", false, "fail on any warning, such as that the month has not ended")
-	return cmd
+	return session.Confined(cmd)
 }
 
 // showUsageReport downloads the usage report that query selects, and prints it in the format of --output. With strict,

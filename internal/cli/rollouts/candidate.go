@@ -45,7 +45,7 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 	s.addShowBodiesFlag(status)
 	status.RunE = s.runCandidateStatus
 
-	list := s.NewRequestCommand("list", "List the candidates of all namespaces", http.MethodGet, "candidates")
+	list := s.NewRequestCommand("list", "List the candidates", http.MethodGet, "candidates")
 	list.Example = "  " + s.ProgramName + " candidate list"
 	list.RunE = s.runCandidateList
 
@@ -59,7 +59,10 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 	abort.Example = "  " + s.ProgramName + " candidate abort"
 	abort.RunE = s.runCandidateAbort
 
-	candidates.AddCommand(status, list, promote, abort, session.HelpCommand(candidates))
+	for _, cmd := range []*cobra.Command{status, list, promote, abort} {
+		candidates.AddCommand(session.Confined(cmd))
+	}
+	candidates.AddCommand(session.HelpCommand(candidates))
 	return candidates
 }
 
@@ -69,8 +72,16 @@ func (s *commands) runCandidateStatus(cmd *cobra.Command, _ []string) error {
 }
 
 func (s *commands) runCandidateList(cmd *cobra.Command, _ []string) error {
-	show := session.DecodeJSONThen(func(reports []*candidate.Report) error { return s.printCandidates(cmd, reports) })
+	show := session.DecodeJSONThen(func(reports []*candidate.Report) error {
+		return s.printCandidates(cmd, slices.DeleteFunc(reports, s.isInOtherNamespace))
+	})
 	return s.CallAndShow(cmd, adminclient.Get(nil, "candidates"), show)
+}
+
+// isInOtherNamespace reports whether a candidate is limited to another namespace than the one that -n selects.
+func (s *commands) isInOtherNamespace(r *candidate.Report) bool {
+	isOne := func(namespace string) bool { return namespace != "" && namespace != session.AllNamespaces }
+	return isOne(s.Flags.Namespace) && isOne(r.Namespace) && r.Namespace != s.Flags.Namespace
 }
 
 func (s *commands) runCandidatePromote(cmd *cobra.Command, _ []string) error {

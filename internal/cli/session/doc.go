@@ -5,5 +5,6 @@
 // the credentials from flags, the environment or a password prompt. output.go prints responses in the format of -o,
 // warnings.go prints warnings and implements --strict and --ignore, and progress.go draws the status line. command.go
 // has the common parts of commands, such as help, and exit.go gives an error an exit code.
-// variables.go reads the files of --envfile, and environment.go that of -e.
+// variables.go reads the files of --envfile, and environment.go that of -e. namespace.go decides which
+// commands take -n and -e.
 package session

@@ -23,11 +23,11 @@ const (
 	EnvironmentForFiles = "`name` of the namespace, and of the file NAME.env with its public values; " +
 		"-f defaults to this directory"
 	EnvironmentForValues    = "`name` of an environment, whose file NAME.env has public values"
-	EnvironmentForNamespace = "`name` of an environment, and so of the namespace; NAME.env must exist"
+	environmentForNamespace = "`name` of an environment, and so of the namespace; NAME.env must exist"
 )
 
-// Environment is the flag -e NAME. It selects the namespace NAME and the public values in ./NAME.env. The flag is not
-// global, because a command such as restore would then seem to be limited to one environment.
+// Environment has the public values in ./NAME.env, for a command that reads them with -e NAME. For the namespace that
+// the flag selects, see [Session.SelectNamespace].
 //
 // Anyone who can open a pull request can edit the file. So its values never enter the environment of the process,
 // where they could select the admin address or a proxy.
@@ -36,15 +36,19 @@ type Environment struct {
 	File   string
 	Values map[string]string
 
-	name string
-	cmd  *cobra.Command
+	cmd *cobra.Command
 }
 
-// AddFlag adds -e to a command.
+// AddFlag gives a command that reads the values its own -e, with another help text than the global flag.
 func (e *Environment) AddFlag(cmd *cobra.Command, usage string) {
 	e.cmd = cmd
-	cmd.Flags().StringVarP(&e.name, environmentFlag, "e", "", usage)
+	annotate(cmd, valuesAnnotation)
+	cmd.Flags().StringP(environmentFlag, "e", "", usage)
+	CompleteEnvironments(cmd)
+}
 
+// CompleteEnvironments registers the shell completion for the flag -e of cmd.
+func CompleteEnvironments(cmd *cobra.Command) {
 	complete := func(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		files, _ := environmentFiles() // an unreadable directory offers nothing
 		return slices.Sorted(maps.Keys(files)), cobra.ShellCompDirectiveNoFileComp
@@ -52,24 +56,15 @@ func (e *Environment) AddFlag(cmd *cobra.Command, usage string) {
 	_ = cmd.RegisterFlagCompletionFunc(environmentFlag, complete) // fails only for a missing flag
 }
 
+// environmentName returns the value of -e.
+func environmentName(cmd *cobra.Command) string {
+	name, _ := cmd.Flags().GetString(environmentFlag) // a global flag, so this cannot fail
+	return name
+}
+
 // IsSelected reports whether the flag was given. An empty name counts, so that an unset variable in a script cannot
 // select the default namespace.
 func (e *Environment) IsSelected() bool { return e.cmd.Flags().Changed(environmentFlag) }
-
-// SelectNamespace sets -n to the name of the environment, if one is selected.
-func (e *Environment) SelectNamespace() error {
-	if !e.IsSelected() {
-		return nil
-	}
-	if e.cmd.Flags().Changed("namespace") {
-		return errors.New("-e selects the namespace; omit -n")
-	}
-
-	if _, err := e.findFile(); err != nil {
-		return err
-	}
-	return e.cmd.Flags().Set("namespace", e.name)
-}
 
 // Load reads the file of the environment, if one is selected. getenv reads the variables of the shell, so call Load
 // before other files are added to those.
@@ -77,7 +72,7 @@ func (e *Environment) Load(getenv func(string) string) error {
 	if !e.IsSelected() {
 		return nil
 	}
-	file, err := e.findFile()
+	file, err := findEnvironmentFile(environmentName(e.cmd))
 	if err != nil {
 		return err
 	}
@@ -110,8 +105,8 @@ func (e *Environment) checkValues(getenv func(string) string) error {
 	return errors.Join(errs...)
 }
 
-// findFile returns the name of the environment's file.
-func (e *Environment) findFile() (string, error) {
+// findEnvironmentFile returns the name of an environment's file.
+func findEnvironmentFile(name string) (string, error) {
 	files, err := environmentFiles()
 	if err != nil {
 		return "", fmt.Errorf("-e: %w", err)
@@ -122,12 +117,12 @@ func (e *Environment) findFile() (string, error) {
 		choices = "the environments are " + strings.Join(slices.Sorted(maps.Keys(files)), ", ")
 	}
 
-	file, found := files[e.name]
+	file, found := files[name]
 	switch {
-	case e.name == "":
+	case name == "":
 		return "", fmt.Errorf("-e needs a name; %s", choices)
 	case !found:
-		return "", fmt.Errorf("no %s in this directory; %s", e.name+environmentSuffix, choices)
+		return "", fmt.Errorf("no %s in this directory; %s", name+environmentSuffix, choices)
 	case !file.Type().IsRegular(): // a link could make a file of secrets public
 		return "", fmt.Errorf("%s must be a regular file", file.Name())
 	}
@@ -162,4 +157,34 @@ func (e *Environment) Hint(envNames []string) string {
 		}
 	}
 	return ""
+}
+
+// AdviceFor returns how to give a value to a variable that has none, if an environment has it and none is selected.
+// Otherwise it returns "".
+func (e *Environment) AdviceFor(variable string) string {
+	if e.IsSelected() {
+		return ""
+	}
+
+	var choices []string
+	files, _ := environmentFiles() // an unreadable directory gives no advice
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if files[name].Type().IsRegular() && definesVariable(files[name].Name(), variable) {
+			choices = append(choices, "-e "+name)
+		}
+	}
+	if choices == nil {
+		return ""
+	}
+	return "select an environment with " + strings.Join(choices, " or ")
+}
+
+// definesVariable reports whether an env file can be read, and has a variable.
+func definesVariable(file, variable string) bool {
+	found := false
+	_, err := envfile.Load([]string{file}, func(name, _ string) error {
+		found = found || name == variable
+		return nil
+	})
+	return found && err == nil
 }

@@ -54,7 +54,8 @@ func (f *Flags) Register(flags *pflag.FlagSet, getenv func(string) string) {
 		"`user:password` for the admin API; prompts if the password is omitted (env DGATE_ADMIN_AUTH)",
 	)
 	flags.StringVar(&f.token, "token", "", "bearer `token` for the admin API (env DGATE_ADMIN_TOKEN)")
-	flags.StringVarP(&f.Namespace, "namespace", "n", "", "`namespace` of the resource; * lists all")
+	flags.StringVarP(&f.Namespace, namespaceFlag, "n", "", "`namespace` of the resource; * lists all")
+	flags.StringP(environmentFlag, "e", "", environmentForNamespace)
 	flags.StringVarP(
 		&f.Output,
 		"output",

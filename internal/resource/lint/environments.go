@@ -12,5 +12,5 @@ var (
 	VariableAsText = define("variable-as-text",
 		"A field such as `data` or `tags` refers to an environment variable that the file may not read, so the "+
 			"placeholder is stored as text.",
-		"Pass `--env NAME`, or list it in the Caddyfile's `env`. To keep the text, add `literal: true`.")
+		"Pass `-e` or `--env NAME`, or list it in the Caddyfile's `env`. To keep the text, add `literal: true`.")
 )

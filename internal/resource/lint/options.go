@@ -15,8 +15,8 @@ var (
 		"Remove one.")
 	UnexpandedVariable = define("unexpanded-variable",
 		"An option has a variable or placeholder that nothing replaces, so its name is used as the value.",
-		"In a resource file, write `{env.NAME}` and pass `--env NAME`. In a Caddyfile, write `{$NAME}`. Otherwise, "+
-			"write a fixed value.")
+		"In a resource file, write `{env.NAME}` and pass `-e` or `--env NAME`. In a Caddyfile, write `{$NAME}`. "+
+			"Otherwise, write a fixed value.")
 )
 
 var (
