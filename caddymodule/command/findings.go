@@ -68,7 +68,7 @@ func errorFindings(err error, places manifest.Places) []finding {
 	return findings
 }
 
-// asWarning returns the parts of a finding that --strict and --ignore look at.
+// asWarning returns the parts of a finding that --strict and --accept look at.
 func (f finding) asWarning() lint.Finding { return lint.Finding{Rule: f.Rule, Resource: f.Resource} }
 
 func sortByPosition(all []finding) {

@@ -178,7 +178,7 @@ func skippedEntryWarning(key resource.Key) lint.Finding {
 func overwriteError(names []string) error {
 	return resource.Errorf(resource.Conflict,
 		"the files would overwrite what a module or the API has written, or a key that was issued to a customer: %s; "+
-			"restore or remove the entry, or overwrite the data with --ignore %s:%s",
+			"restore or remove the entry, or overwrite the data with --accept %s:%s",
 		joinFirstNames(names), lint.OverwrittenEdit, strings.Replace(names[0], " ", "/", 1),
 	)
 }

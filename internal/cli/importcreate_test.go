@@ -164,7 +164,7 @@ func TestImportSuggestsSafeCommand(t *testing.T) {
 	)
 
 	const command = "import FILES/api.yml -n eu --ignore import-leftover --strict" // a retired warning
-	const want = "import FILES/api.yml --ignore=import-leftover --namespace=eu --strict --service Shop --project shop-2"
+	const want = "import FILES/api.yml --accept=import-leftover --namespace=eu --strict --service Shop --project shop-2"
 	if got := sh.expectRefusedImport(t, command, "replace route eu/get-a"); got != want {
 		t.Fatalf("the suggested command is %q, want %q", got, want)
 	}

@@ -140,6 +140,7 @@ func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Com
 		PersistentPreRunE: s.applyGlobalFlags,
 	}
 
+	root.SetGlobalNormalizationFunc(session.NormalizeFlag)
 	s.Flags.Register(root.PersistentFlags(), s.Getenv)
 	root.AddGroup(
 		&cobra.Group{ID: session.GroupResources, Title: "Resources:"},
@@ -172,15 +173,20 @@ func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Com
 	return root
 }
 
-// applyGlobalFlags runs before each command. It sets the default output format and the namespace, and lets --version
-// replace the command.
+// applyGlobalFlags runs before each command. It sets the default output format, the namespace and the accepted
+// warnings, and lets --version replace the command.
 func (s *commands) applyGlobalFlags(cmd *cobra.Command, _ []string) error {
 	s.SetDefaultOutput(cmd)
 	if s.Flags.Version {
 		cmd.RunE = func(*cobra.Command, []string) error { return s.printVersion() }
 		return nil
 	}
-	return s.SelectNamespace(cmd)
+
+	if err := s.SelectNamespace(cmd); err != nil {
+		return err
+	}
+	s.ResolveAccepted(cmd)
+	return nil
 }
 
 const rootHelp = `Manage the resources of a DGate gateway.

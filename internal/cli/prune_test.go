@@ -68,7 +68,7 @@ func TestPruneFailsForWhatIsOlderThanHistory(t *testing.T) {
 	sh.applyText(t, "consumers: [{name: partner}]"+partnerKey, "--prune", 0, "nothing to change")
 
 	const files = "consumers: [{name: partner}]\nkeys: []"
-	sh.applyText(t, files, "--prune", 1, "has stored key default/partner;", "--ignore still-in-effect")
+	sh.applyText(t, files, "--prune", 1, "has stored key default/partner;", "--accept still-in-effect")
 	sh.applyText(t, files, "--prune --ignore still-in-effect:key/default/partner", 0, "nothing to change")
 
 	sh.mustRun(t, "key delete partner")
@@ -110,6 +110,6 @@ func TestFilesReplaceNoIssuedKey(t *testing.T) {
 	sh.mustRun(t, "consumer create partner", "key create partner consumer=partner")
 
 	const files = "project: shop" + partnerKey
-	sh.applyText(t, files, "", 1, "key default/partner", "--ignore overwritten-edit:key/default/partner")
+	sh.applyText(t, files, "", 1, "key default/partner", "--accept overwritten-edit:key/default/partner")
 	sh.applyText(t, files, "--ignore overwritten-edit:key/default/partner", 0, "~ key default/partner")
 }

@@ -150,7 +150,7 @@ func flagWords(flag *pflag.Flag) (words []string) {
 
 	name := "--" + flag.Name
 	value := flag.Value.String()
-	if flag.Name == "ignore" { // its value is a list
+	if flag.Name == "accept" { // its value is a list
 		for item := range strings.FieldsSeq(value) {
 			words = append(words, name+"="+quoteForShell(item))
 		}

@@ -89,7 +89,7 @@ func (in *Input) checkNoneMoved(s *session.Session, removals []adminclient.Opera
 		if file := in.findUnread(key); file != "" {
 			return fmt.Errorf(
 				"--prune would delete %s, which the unread file %s lists, so nothing was changed; "+
-					"pass that file or its directory with -f, or delete the resource with --ignore %s",
+					"pass that file or its directory with -f, or delete the resource with --accept %s",
 				key, file, lint.SkippedFile,
 			)
 		}

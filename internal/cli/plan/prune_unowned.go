@@ -78,7 +78,7 @@ func pruneWithoutProject(
 	if names := namesNotAccepted(s, doubtfulKeys); names != "" {
 		return nil, nil, fmt.Errorf(
 			"--prune changed nothing, because these files have no list of keys, and a file has stored %s; "+
-				"to revoke that, add keys: [] to them; if another file lists it, pass --ignore %s",
+				"to revoke that, add keys: [] to them; if another file lists it, pass --accept %s",
 			names, lint.StillInEffect,
 		)
 	}
@@ -119,7 +119,7 @@ func reportUnpruned(s *session.Session, createdAt map[resource.Key]time.Time, hi
 	if names := namesNotAccepted(s, old); names != "" {
 		return fmt.Errorf(
 			"--prune changed nothing, because the history is too short to show whether a file has stored %s; "+
-				"delete that with a command, or keep it with --ignore %s; files with a project need neither",
+				"delete that with a command, or keep it with --accept %s; files with a project need neither",
 			names, lint.StillInEffect,
 		)
 	}

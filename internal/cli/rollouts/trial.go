@@ -18,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -50,9 +51,9 @@ func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 		&t.maxUndecided, "max-undecided", "",
 		"`percentage` of the affected requests that a conclusive rehearsal may leave undecided (default 0%)",
 	)
-	flags.StringVar(
-		&t.acceptedImpact, "accept", "",
-		"ignore differences up to this `impact` in a rehearsal's exit code: upstream or response",
+	session.AcceptWords(
+		cmd, &t.acceptedImpact, "with --rehearse, upstream or response accepts differences up to that impact",
+		candidate.ImpactUpstream, candidate.ImpactResponse,
 	)
 	flags.StringVar(
 		&t.canaryShares, "canary", "",
@@ -133,9 +134,8 @@ func (t *trial) checkFlags(s *commands, cmd *cobra.Command) error {
 		return fmt.Errorf("--%s: choose one of them", strings.Join(modes, " and --"))
 	}
 
-	isImpact := t.acceptedImpact == candidate.ImpactUpstream || t.acceptedImpact == candidate.ImpactResponse
-	if flags.Changed("accept") && (!isImpact || !flags.Changed("rehearse")) {
-		return errors.New("--accept takes upstream or response, and needs --rehearse; nothing was applied")
+	if t.acceptedImpact != "" && !flags.Changed("rehearse") {
+		return fmt.Errorf("--accept %s needs --rehearse; nothing was applied", t.acceptedImpact)
 	}
 	stages := 1 + strings.Count(t.canaryShares, ",")
 	if flags.Changed("deadline") && t.deadline <= t.stageDuration*time.Duration(stages) {

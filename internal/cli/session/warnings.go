@@ -11,11 +11,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// AddWarningFlags adds --strict and --ignore to a command. strictUsage is the help text of --strict.
+// AddWarningFlags adds --strict and --accept to a command. strictUsage is the help text of --strict.
 func AddWarningFlags(cmd *cobra.Command, options *lint.Options, strictUsage string) {
 	cmd.Flags().VarPF((*strictValue)(&options.Strict), "strict", "", strictUsage).NoOptDefVal = "true"
 	cmd.Flags().Var(
-		(*ignoreValue)(&options.Ignore), "ignore",
+		&acceptValue{options: options}, acceptFlag,
 		"accept the warnings with this `name`, or with name:route/orders those about one resource; may be repeated",
 	)
 }
@@ -36,19 +36,7 @@ func (v *strictValue) Set(text string) error {
 	return err
 }
 
-// ignoreValue collects the values of --ignore.
-type ignoreValue []string
-
-func (v *ignoreValue) Type() string { return "string" }
-
-func (v *ignoreValue) String() string { return strings.Join(*v, " ") }
-
-func (v *ignoreValue) Set(entry string) error {
-	*v = append(*v, entry)
-	return lint.CheckIgnore(entry)
-}
-
-// AddStrictFlags adds --strict and --ignore to a command that changes resources or plans a change.
+// AddStrictFlags adds --strict and --accept to a command that changes resources or plans a change.
 func (s *Session) AddStrictFlags(cmd *cobra.Command) {
 	AddWarningFlags(cmd, &s.Flags.WarningOptions, "fail on any warning before anything is stored")
 }
@@ -81,14 +69,14 @@ func (s *Session) FailIfStrictWarnings() error {
 	}
 
 	first := failing[0]
-	ignoreArg := string(first.Rule)
+	value := string(first.Rule)
 	if first.Resource.Kind != "" {
-		ignoreArg += ":" + first.Resource.String()
+		value += ":" + first.Resource.String()
 	}
 	return fmt.Errorf(
 		"--strict: there are warnings; nothing was stored\n"+
-			"fix them, or accept each that is intended, as with --ignore %s",
-		display.SafeLine(ignoreArg),
+			"fix them, or accept each that is intended, as with --accept %s",
+		display.SafeLine(value),
 	)
 }
 

@@ -5,7 +5,7 @@
 // link this package. Analyses that need the routing table, the store, the compiler or a foreign file are in those
 // packages, and report with the rules that are defined here.
 //
-// strict.go has --strict and --ignore, retired.go the names of deleted rules, and defects.go the findings that refuse a
+// strict.go has --strict and --accept, retired.go the names of deleted rules, and defects.go the findings that refuse a
 // change. To find a rule, search for its name, such as "guard-bypass". The families whose file names do not say it all:
 //
 //   - audience.go: the applications whose tokens a jwt step accepts
@@ -90,7 +90,7 @@ type Resource struct {
 	Name      string `json:"name"`
 }
 
-// String returns the resource as --ignore takes it, such as route/default/orders.
+// String returns the resource as --accept takes it, such as route/default/orders.
 func (r Resource) String() string {
 	if r.Namespace == "" {
 		return r.Kind + "/" + r.Name

@@ -1,6 +1,6 @@
 package lint
 
-// retiredRules are the names of warnings that no longer exist. Pipelines may still pass them to --ignore, which rejects
+// retiredRules are the names of warnings that no longer exist. Pipelines may still pass them to --accept, which rejects
 // an unknown name. When you delete a rule, add its name here.
 var retiredRules = []Rule{
 	"adopted-consumer",

@@ -115,7 +115,7 @@ type Record struct {
 	Deployment bool `json:"deployment,omitempty"`
 	// Strict is set if a warning prevents its automatic promotion.
 	Strict bool `json:"strict,omitempty"`
-	// Ignore lists the warnings that Strict accepts, as the flag --ignore does.
+	// Ignore lists the warnings that Strict accepts, as the flag --accept does.
 	Ignore []string `json:"ignore,omitempty"`
 
 	// Began is when it was started.
