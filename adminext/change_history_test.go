@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/adminext/admintest"
 )
 
 // past is a transaction as the API shows it.
@@ -190,5 +193,32 @@ func TestLargeTransaction(t *testing.T) {
 			"the transaction by itself shows %d changes and omits %d, want 130 and 0",
 			len(whole.Changes), whole.More,
 		)
+	}
+}
+
+func TestHistoryOfNamespaceShowsOnlyWhatTheTokenMayRead(t *testing.T) {
+	s := serveSite(t, admintest.New(t), &adminext.Site{RequireToken: true})
+	local := s.serveLocally(t)
+	local.setUp(t,
+		"POST "+applyPath+" "+applyBody(`{"kind":"namespace","put":{"name":"a"}},{"kind":"namespace","put":{"name":"b"}}`),
+		`PUT /dgate/api/v1/namespace/b {"tags":["x"]}`,
+	)
+	local.putTokens(t, "a: read a", "root: admin") // the token a is no resource of the namespace a
+
+	const both = " created namespace a created namespace b"
+	for _, tt := range []struct {
+		token, query string
+		want         []string
+	}{
+		{"root", "namespace=a", []string{both}},
+		{"root", "namespace=b", []string{" changed namespace b", both}},
+		{"root", "namespace=b&kind=route", nil},
+		{"a", "namespace=a", []string{" created namespace a"}},
+		{"a", "namespace=b", nil},
+	} {
+		got := s.send(t, "GET", "/dgate/history?"+tt.query, "", "Authorization", "Bearer "+tokenValue(tt.token))
+		if diff := cmp.Diff(tt.want, describeTransactions(readTransactions(t, got))); diff != "" {
+			t.Errorf("history?%s with the token %s (-want +got):\n%s", tt.query, tt.token, diff)
+		}
 	}
 }

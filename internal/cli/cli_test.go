@@ -165,7 +165,12 @@ func TestCommands(t *testing.T) {
 		"namespace twice": {
 			line: "svc ls -n a namespace=b", want: result{1, "", "input error: namespace is given twice\n"},
 		},
-		"namespaces have no namespace": {line: "ns mk -n b a", want: result{0, created("a"), ""}},
+		"namespaces have no namespace": {
+			line: "ns mk -n b a",
+			want: result{
+				1, "", "input error: -n does not limit dgate-cli namespace create to a namespace; omit the flag\n",
+			},
+		},
 		"a word behind the name": {
 			line: "svc mk name=s urls=http://a stray",
 			want: result{1, "", "input error: unexpected argument \"stray\"; values are given as key=value\n"},

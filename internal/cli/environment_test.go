@@ -224,3 +224,16 @@ func TestEnvFileCannotRedirectCredentials(t *testing.T) {
 		})
 	}
 }
+
+func TestEnvironmentLimitsLists(t *testing.T) {
+	sh := newProject(t, map[string]string{"default.env": ""})
+	sh.expectOutput(t, "schedule list -e default", 0, "clean")
+	sh.expectOutput(t, "schedule list -e staging", 0, "!clean")
+
+	sh.mustRun(t, "apply -e staging")
+	sh.writeFile(t, "staging.env", "TEAM=green\n")
+	sh.mustRun(t, "apply -e staging --canary 5%")
+	sh.expectOutput(t, "candidate list", 0, "staging")
+	sh.expectOutput(t, "candidate list -e staging", 0, "staging")
+	sh.expectOutput(t, "candidate list -e production", 0, "no candidates")
+}
