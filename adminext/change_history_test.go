@@ -199,8 +199,9 @@ func TestLargeTransaction(t *testing.T) {
 func TestHistoryOfNamespaceShowsOnlyWhatTheTokenMayRead(t *testing.T) {
 	s := serveSite(t, admintest.New(t), &adminext.Site{RequireToken: true})
 	local := s.serveLocally(t)
+	const createBoth = `{"kind":"namespace","put":{"name":"a"}},{"kind":"namespace","put":{"name":"b"}}`
 	local.setUp(t,
-		"POST "+applyPath+" "+applyBody(`{"kind":"namespace","put":{"name":"a"}},{"kind":"namespace","put":{"name":"b"}}`),
+		"POST "+applyPath+" "+applyBody(createBoth),
 		`PUT /dgate/api/v1/namespace/b {"tags":["x"]}`,
 	)
 	local.putTokens(t, "a: read a", "root: admin") // the token a is no resource of the namespace a
