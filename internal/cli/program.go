@@ -140,6 +140,7 @@ func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Com
 		PersistentPreRunE: s.applyGlobalFlags,
 	}
 
+	root.SetGlobalNormalizationFunc(session.NormalizeFlag)
 	s.Flags.Register(root.PersistentFlags(), s.Getenv)
 	root.AddGroup(
 		&cobra.Group{ID: session.GroupResources, Title: "Resources:"},
@@ -166,16 +167,25 @@ func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Com
 	// Registering fails only for a flag that does not exist, or already has a completion.
 	_ = root.RegisterFlagCompletionFunc("output", outputFormats)
 	_ = root.RegisterFlagCompletionFunc("namespace", s.completeNames("namespace"))
+	session.CompleteEnvironments(root)
 	s.registerFlagCompletions(root)
+	session.HideRefusedFlags(root)
 	return root
 }
 
-// applyGlobalFlags runs before each command. It sets the default output format, and lets --version replace the command.
+// applyGlobalFlags runs before each command. It sets the default output format, the namespace and the accepted
+// warnings, and lets --version replace the command.
 func (s *commands) applyGlobalFlags(cmd *cobra.Command, _ []string) error {
 	s.SetDefaultOutput(cmd)
 	if s.Flags.Version {
 		cmd.RunE = func(*cobra.Command, []string) error { return s.printVersion() }
+		return nil
 	}
+
+	if err := s.SelectNamespace(cmd); err != nil {
+		return err
+	}
+	s.ResolveAccepted(cmd)
 	return nil
 }
 
