@@ -8,9 +8,8 @@ import (
 )
 
 // ResourcesInUse returns the set of resources that are in use: those involved in the routes and services for which this
-// node's statistics have requests, and the scheduled modules with their imports. Domains have no statistics, so a
-// domain is in use if its namespace is.
-func (g *Gateway) ResourcesInUse(ctx context.Context) map[resource.Key]bool {
+// node's statistics have requests. Domains have no statistics, so a domain is in use if its namespace is.
+func (g *Gateway) ResourcesInUse() map[resource.Key]bool {
 	table := g.Table()
 	used := map[resource.Key]bool{}
 	for _, series := range g.Traffic.SeriesKeys() {
@@ -19,9 +18,6 @@ func (g *Gateway) ResourcesInUse(ctx context.Context) map[resource.Key]bool {
 		} else if n := table.Namespaces[series.Namespace]; n != nil {
 			markRouteUsed(used, n.Routes[series.Name])
 		}
-	}
-	for _, n := range table.Namespaces {
-		n.markScheduledUsed(ctx, used)
 	}
 
 	for d := range table.Domains.All() {
@@ -41,13 +37,17 @@ func markRouteUsed(used map[resource.Key]bool, route *Route) {
 	}
 }
 
-// markScheduledUsed adds the namespace's scheduled modules, and those that they import, to used.
-func (n *Namespace) markScheduledUsed(ctx context.Context, used map[resource.Key]bool) {
-	for _, job := range n.scheduled {
-		for i, m := range job.modules {
-			if i == 0 || job.code.Imports(ctx, m.Name) { // the first is the scheduled module itself
-				used[m.Key()] = true
+// ModulesOfSchedules returns the set of the modules that have a schedule, and of those that they import.
+func (g *Gateway) ModulesOfSchedules(ctx context.Context) map[resource.Key]bool {
+	scheduled := map[resource.Key]bool{}
+	for _, n := range g.Table().Namespaces {
+		for _, job := range n.scheduled {
+			for i, m := range job.modules {
+				if i == 0 || job.code.Imports(ctx, m.Name) { // the first is the scheduled module itself
+					scheduled[m.Key()] = true
+				}
 			}
 		}
 	}
+	return scheduled
 }

@@ -234,11 +234,14 @@ func (n *Node) prepareRehearsalReport(ctx context.Context, cand *gateway.Candida
 // changesInUse returns the positions, in the list of cand's changes, of those whose resources this node has used. If
 // that cannot be determined, it returns all positions.
 func (n *Node) changesInUse(ctx context.Context, cand *gateway.Candidate) []int {
-	usedByRouting := n.Gateway.ResourcesInUse(ctx)
+	usedByRouting := n.Gateway.ResourcesInUse()
+	scheduled := n.Gateway.ModulesOfSchedules(ctx)
 	isUsedData, err := n.Data.InUse(ctx, cand.Record.Namespace)
-	return cand.Overlay.PositionsOfChanges(
-		func(key resource.Key) bool { return err != nil || usedByRouting[key] || isUsedData(key) },
-	)
+	return cand.Overlay.PositionsOfChanges(func(key resource.Key) bool {
+		// No request can test the edit of a job, so only its deletion counts.
+		deletesJob := scheduled[key] && cand.Overlay.Deletes(key)
+		return err != nil || usedByRouting[key] || deletesJob || isUsedData(key)
+	})
 }
 
 // inFlightGrace is how long a rehearsal that has ended still waits for in-flight requests before its counts become

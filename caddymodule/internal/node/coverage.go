@@ -19,6 +19,11 @@ func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, i
 	diversions, foundAll := check.Changes{Gateway: n.Gateway}.Diversions(changes)
 	coverage := candidate.Coverage{InUse: inUse, Diverts: err != nil || !foundAll}
 
+	scheduled := n.Gateway.ModulesOfSchedules(ctx)
+	coverage.Scheduled = cand.Overlay.PositionsOfChanges(func(key resource.Key) bool {
+		return scheduled[key] && !cand.Overlay.Deletes(key)
+	})
+
 	// List unused routes too, because the next rehearsal may see their first request.
 	coverage.Routes = map[string]uint64{}
 	addRoute := func(key resource.Key) {
@@ -31,7 +36,7 @@ func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, i
 		return coverage
 	}
 
-	resourcesInUse := n.Gateway.ResourcesInUse(ctx)
+	resourcesInUse := n.Gateway.ResourcesInUse()
 	earlierTraffic := n.trafficBeforeCandidate(ctx, cand.Record)
 	shadowing := map[resource.Key]bool{}
 	for _, d := range diversions {

@@ -12,6 +12,8 @@ type Coverage struct {
 	Reached []int `json:"reached,omitempty"`
 	// InUse are the changes whose resources were in use before the rehearsal.
 	InUse []int `json:"inUse,omitempty"`
+	// Scheduled are the edits of modules that a schedule runs, which no rehearsal or canary does.
+	Scheduled []int `json:"scheduled,omitempty"`
 	// Diverts is set if a route or a domain can take requests from one that is in use.
 	Diverts bool `json:"diverts,omitempty"`
 	// Shadowing are the routes that can take requests from one that is used too rarely for a rehearsal to show it.
@@ -41,6 +43,7 @@ func (c *Coverage) union(other *Coverage) *Coverage {
 	return &Coverage{
 		Reached:   union(c.Reached, other.Reached),
 		InUse:     union(c.InUse, other.InUse),
+		Scheduled: union(c.Scheduled, other.Scheduled),
 		Diverts:   c.Diverts || other.Diverts,
 		Shadowing: union(c.Shadowing, other.Shadowing),
 		Requests:  sumByKey(c.Requests, other.Requests),
