@@ -3,6 +3,7 @@ package rollouts
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -127,12 +128,35 @@ func (d *deployment) nameForAccept(key resource.Key) string {
 // These must not abort the canary, which serves the change to a share of the requests. They come from the values and
 // not from the rehearsal, which may have seen no such request this time.
 func (d *deployment) expectedResponses() (expected []string) {
-	for _, value := range d.acceptedValues {
+	for _, value := range slices.Concat(d.acceptedValues, d.valuesImpliedByNamespace()) {
 		if text, ok := d.expectationOf(value); ok {
 			expected = append(expected, text)
 		}
 	}
 	return append(expected, d.expectedFromDeletions()...)
+}
+
+// valuesImpliedByNamespace returns the values for single routes that an accepted one such as response:namespace:503
+// stands for. It does so only if the namespace is all that changes.
+func (d *deployment) valuesImpliedByNamespace() (values []string) {
+	for _, name := range slices.Sorted(maps.Keys(d.rehearsal.Coverage.Routes)) {
+		namespaceName, routeName, _ := strings.Cut(name, "/")
+		namespace := resource.Key{Kind: "namespace", Name: namespaceName}
+		if !d.changesOnly(namespace) {
+			continue
+		}
+
+		for _, value := range d.acceptedValues {
+			if effect, ok := strings.CutPrefix(value, d.responseAcceptValue(namespace, "")); ok {
+				values = append(values, d.responseAcceptValue(routeKey(namespaceName, routeName), effect))
+			}
+		}
+	}
+	return values
+}
+
+func (d *deployment) responseAcceptValue(key resource.Key, effect string) string {
+	return "response:" + d.nameForAccept(key) + ":" + effect
 }
 
 // expectationOf converts a value such as response:route/users:401 to the expectation route/<namespace>/users:401. It

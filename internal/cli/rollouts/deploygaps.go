@@ -17,6 +17,10 @@ func (d *deployment) noteGaps() {
 	}
 	coverage := d.rehearsal.Coverage
 
+	for _, i := range coverage.Scheduled {
+		d.notef("scheduled runs are untested: %s", keyOfChange(d.rehearsal.Changes[i]))
+	}
+
 	uncompared := map[string]string{}
 	for route, requests := range coverage.Uncompared {
 		uncompared[route] = fmt.Sprint(requests)

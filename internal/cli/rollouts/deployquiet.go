@@ -17,8 +17,8 @@ import (
 // fewRequests is how many requests a rehearsal must have seen for the next one to see any, with a chance of over 99%.
 const fewRequests = 6
 
-const quietRouteExplanation = "each route with a value quiet:route/… has too few requests for a reliable test; " +
-	"that value accepts it untested, and with any new headers and bodies, but with no new status"
+const quietRouteExplanation = "a value quiet:… is for routes with too few requests for a reliable test; " +
+	"it accepts them untested, and with any new headers and bodies, but with no new status"
 
 func (d *deployment) quietAcceptValue(route resource.Key) string {
 	return "quiet:" + d.nameForAccept(route)
@@ -59,9 +59,49 @@ func (d *deployment) addPrecautionaryReasons() {
 		// those are listed under the deleted route's name.
 		getsNoMoreRequests := effectOn(d.plan, route).Action == adminapi.Deleted && !coverage.Diverts
 		if d.isQuietRoute(route) && !getsNoMoreRequests {
-			d.addPrecaution(d.quietAcceptValue(route), quietRouteExplanation)
+			d.stopReasons = append(d.stopReasons, d.precautionFor(route))
 		}
 	}
+}
+
+// precautionFor returns the precaution for a quiet route. If the route stays as it is, the value names the change that
+// affects it, so that one edit needs one value.
+func (d *deployment) precautionFor(route resource.Key) stopReason {
+	for i, c := range d.rehearsal.Changes {
+		key := keyOfChange(c)
+		if c.Action == adminapi.Changed && d.hasFewRequests(i) && d.isAffectedThrough(route, key) {
+			value := d.untestedReason(key, c.Action).acceptValue
+			return stopReason{text: describeQuietChange(key), acceptValue: value, isPrecaution: true}
+		}
+	}
+
+	blamed := route
+	if namespace := (resource.Key{Kind: "namespace", Name: route.Namespace}); d.changesOnly(namespace) {
+		blamed = namespace
+	}
+	return stopReason{text: quietRouteExplanation, acceptValue: d.quietAcceptValue(blamed), isPrecaution: true}
+}
+
+// isAffectedThrough reports whether a route stays as it is, and is known to depend on a changed resource.
+func (d *deployment) isAffectedThrough(route, changed resource.Key) bool {
+	if changed.Kind == "route" {
+		return false
+	}
+	if d.changesOnly(changed) {
+		return true
+	}
+
+	for i, op := range d.plan.Ops {
+		if op.Put != nil && op.Put.Key() == route && d.plan.Effects.PerOperation[i].Action == adminapi.Unchanged {
+			isChanged := func(r resource.Reference) bool { return r.Target == changed }
+			return slices.ContainsFunc(op.Put.References(), isChanged)
+		}
+	}
+	return false
+}
+
+func describeQuietChange(key resource.Key) string {
+	return key.String() + " has so few requests that the next attempt may not test it"
 }
 
 // addPrecautionsForChange adds the precautions for the change at a position of the rehearsal's report, which has had
@@ -70,7 +110,7 @@ func (d *deployment) addPrecautionsForChange(position int) {
 	coverage := d.rehearsal.Coverage // its lists Shadowing, InUse and Reached hold positions
 	change := d.rehearsal.Changes[position]
 	key := keyOfChange(change)
-	text := key.String() + " has so few requests that the next attempt may not test it"
+	text := describeQuietChange(key)
 
 	// A shadowing route can take requests from another route that is rarely used.
 	if slices.Contains(coverage.Shadowing, position) {

@@ -94,9 +94,10 @@ func (d *deployment) addReasonsForEffects(route resource.Key, effects []string, 
 
 	for _, effect := range effects {
 		blamed := route
-		// A header that the namespace adds appears on whichever routes happen to get requests. If the reason named the
+		// What a step of the namespace does appears on whichever routes happen to get requests. If the reason named the
 		// route, accepting it would not help, because the next rehearsal would stop for other routes.
-		if route.Name == "" || (onlyNamespaceChanged && strings.HasPrefix(effect, headerEffectPrefix)) {
+		isHeaderOfNamespace := onlyNamespaceChanged && strings.HasPrefix(effect, headerEffectPrefix)
+		if route.Name == "" || isHeaderOfNamespace || d.changesOnly(namespace) {
 			blamed = namespace
 		}
 		d.addResponseReason(route, blamed, effect, text)
@@ -106,21 +107,31 @@ func (d *deployment) addReasonsForEffects(route resource.Key, effects []string, 
 // addResponseReason adds a reason to stop the deployment for one effect on a route. blamed is that route, or its
 // namespace. Each reason has a value for --accept that is printed, and may have alternatives that also accept it.
 func (d *deployment) addResponseReason(route, blamed resource.Key, effect, text string) {
-	exactAcceptValue := "response:" + d.nameForAccept(blamed) + ":" + effect
+	exactValue := d.responseAcceptValue(blamed, effect)
+	routeValue := d.responseAcceptValue(route, effect)
+	quietValue := d.quietAcceptValue(route)
 
-	// The value "quiet:<route>", meant for a route with very few requests, accepts new headers and bodies, but no new
-	// status or error. Where it applies, it is the printed value if the route is quiet now, and otherwise an
-	// alternative.
+	// The values for a quiet route, one with very few requests, accept new headers and bodies, but no new status or
+	// error.
 	_, err := strconv.Atoi(effect)
 	isStatusOrError := err == nil || effect == "error"
+	precaution := d.precautionFor(route).acceptValue
 	switch {
 	case isStatusOrError || route.Name == "":
-		d.addStopReason(exactAcceptValue, text)
-	case blamed == route && d.isQuietRoute(route):
-		d.addStopReason(d.quietAcceptValue(route), text, exactAcceptValue)
+		d.addStopReason(exactValue, text, routeValue)
+	case !d.isQuietRoute(route):
+		d.addStopReason(exactValue, text, routeValue, quietValue)
+	case blamed == route && precaution == quietValue:
+		d.addStopReason(quietValue, text, exactValue)
 	default:
-		d.addStopReason(exactAcceptValue, text, d.quietAcceptValue(route))
+		d.addStopReason(exactValue, text, routeValue, quietValue, precaution)
 	}
+}
+
+// changesOnly reports whether a resource is the only one that the deployment changes.
+func (d *deployment) changesOnly(key resource.Key) bool {
+	changes := d.rehearsal.Changes
+	return len(changes) == 1 && keyOfChange(changes[0]) == key
 }
 
 func keyOfChange(c candidate.Change) resource.Key {
