@@ -100,14 +100,13 @@ func asAdmin(ctx context.Context) context.Context {
 	return change.WithAuthorizer(ctx, func(*change.Change) error { return nil })
 }
 
-// An administrator's document stays in its project, with a warning. What a module writes leaves the project in silence.
+// An administrator's document stays in its project. What a module writes leaves the project. Neither gets a warning.
 func TestCallersOfProjectDocument(t *testing.T) {
 	for name, tt := range map[string]struct {
 		ctx         context.Context
 		wantProject string
-		wantWarning bool
 	}{
-		"administrator":   {ctx: asAdmin(t.Context()), wantProject: "shop", wantWarning: true},
+		"administrator":   {ctx: asAdmin(t.Context()), wantProject: "shop"},
 		"module":          {ctx: t.Context()},
 		"temporary store": {ctx: change.ForTemporaryStore(asAdmin(t.Context()))},
 	} {
@@ -128,8 +127,8 @@ func TestCallersOfProjectDocument(t *testing.T) {
 			if got := resource.ProjectOf(stored.Data); got != tt.wantProject {
 				t.Errorf("the project is %q, want %q", got, tt.wantProject)
 			}
-			if got := len(results.Warnings) > 0; got != tt.wantWarning {
-				t.Errorf("the warnings are %v", results.Warnings)
+			if len(results.Warnings) > 0 {
+				t.Errorf("the warnings are %v, want none", results.Warnings)
 			}
 		})
 	}
