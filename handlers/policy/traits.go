@@ -53,6 +53,17 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 		removed = remover.RemovedHeaders()
 	}
 
+	var rewritten []string
+	rewritesOnlyHeaders := false
+	if rewriter, ok := handler.(policyinfo.HeaderRewriter); ok {
+		rewritten, rewritesOnlyHeaders = rewriter.RewrittenHeaders()
+	}
+
+	var fixedStatuses []int
+	if fixed, ok := handler.(policyinfo.FixedResponder); ok {
+		fixedStatuses = fixed.FixedStatuses()
+	}
+
 	var login policyinfo.Login
 	if withLogin, ok := handler.(policyinfo.LoginHandler); ok {
 		login = withLogin.Login()
@@ -73,6 +84,9 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 		MayRefuse:            declaresRefusals && refuser.MayRefuse(),
 		Level:                t.Level,
 		RemovedHeaders:       removed,
+		RewritesOnlyHeaders:  rewritesOnlyHeaders,
+		RewrittenHeaders:     rewritten,
+		FixedStatuses:        fixedStatuses,
 		RewritesPath:         t.RewritesPath,
 		ReportsUsage:         t.ReportsUsage,
 		NeedsUsage:           t.NeedsUsage,

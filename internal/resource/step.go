@@ -35,7 +35,7 @@ type Step struct {
 
 	// Guard declares that a module, a caddy step or a plugin admits only the clients that may use the route.
 	Guard bool
-	// NeverGuards declares, with guard: never, that a module has no part in who may use the route.
+	// NeverGuards declares, with guard: never, that a module or a caddy step has no part in who may use the route.
 	NeverGuards bool
 	// Public declares that the step may serve clients whom the later guards have not accepted.
 	Public bool
@@ -326,8 +326,8 @@ func (step *Step) takeCommonMembers(at string, members map[string]json.RawMessag
 
 	// If guard or public is the only member left, it is instead the name of a plugin's policy.
 	if guard, ok := members["guard"]; ok && len(members) > 1 {
-		isModule := members["module"] != nil
-		if errs := step.readGuard(at+".guard", guard, isModule); errs != nil {
+		allowsNever := members["module"] != nil || members["caddy"] != nil
+		if errs := step.readGuard(at+".guard", guard, allowsNever); errs != nil {
 			return errs
 		}
 		delete(members, "guard")
@@ -373,13 +373,13 @@ func (step *Step) readPolicy(at string, members map[string]json.RawMessage) (err
 }
 
 // readGuard reads the value of guard. false is the default, and so declares nothing.
-func (step *Step) readGuard(at string, value json.RawMessage, isModule bool) []error {
+func (step *Step) readGuard(at string, value json.RawMessage, allowsNever bool) []error {
 	step.NeverGuards = string(value) == `"never"`
 	switch {
-	case step.NeverGuards && !isModule:
-		return errorListAt(at, "can be never only for a module")
+	case step.NeverGuards && !allowsNever:
+		return errorListAt(at, "can be never only for a module or a caddy step")
 	case !step.NeverGuards && json.Unmarshal(value, &step.Guard) != nil:
-		return errorListAt(at, "must be true or false, or never for a module")
+		return errorListAt(at, "must be true or false, or never for a module or a caddy step")
 	}
 	return nil
 }

@@ -42,6 +42,7 @@ var leveledFeatures = []feature{
 		`{"use": [{"auth": {"any": [{"key-auth": {}}, {"jwt": {"jwks": "https://id.test", "audience": ["any"]}}]}}]}`,
 		`"audience":["any"]`,
 	},
+	{22, "/api/v1/namespace/gone", `{"use": [{"caddy": "respond 410", "guard": "never"}]}`, `"guard":"never"`},
 }
 
 // previousRelease returns the Caddy that DGATE_OLD_CADDY names.

@@ -90,6 +90,11 @@ func (h *Headers) RemovedHeaders() []string {
 	return append(slices.Sorted(maps.Keys(h.RequestSet)), h.RequestRemove...)
 }
 
+// RewrittenHeaders returns the request headers that the step changes. It changes nothing else of a request.
+func (h *Headers) RewrittenHeaders() (names []string, only bool) {
+	return slices.AppendSeq(h.RemovedHeaders(), maps.Keys(h.RequestAdd)), true
+}
+
 // SetHeaders returns the canonical names of the request headers that the step replaces.
 func (h *Headers) SetHeaders() []string {
 	var names []string

@@ -102,6 +102,9 @@ func (*Redirect) HasLiteralOptions() {}
 // MayServe reports that the policy never responds with content, which later guards would have to protect.
 func (*Redirect) MayServe() bool { return false }
 
+// FixedStatuses returns the status of the redirect.
+func (p *Redirect) FixedStatuses() []int { return []int{p.Status} }
+
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (p *Redirect) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.Handler) error {
 	w.Header().Set("Location", request.Location(p.targetOrigin(r), p.targetPath(r), r.URL.RawQuery))

@@ -2,7 +2,8 @@
 //
 // directives.go converts and runs them, and allowlist.go decides which directives a resource may use. identity.go finds
 // the request headers that they set or remove, varies.go whether their responses may be cached, and constant.go
-// whether anyone may get them. findings.go warns about arguments that cannot work.
+// whether anyone may get them. effects.go finds their statuses, and what they change for a later guard. findings.go
+// warns about arguments that cannot work.
 //
 // This package is not a public API: only DGate itself should import it, and any release may change it.
 package directives

@@ -169,7 +169,6 @@ func denialNotes(report audit.Report) (notes []string) {
 		denied := deniedRoutes(endpoints)
 		switch {
 		case n.DenyByDefault:
-			notes = append(notes, "namespace "+n.Name+" has denyByDefault")
 			for _, e := range denied {
 				notes = append(notes, fmt.Sprintf(
 					"route %s/%s gets 403, because %s", n.Name, deniedRouteName(e), e.Denial.Reason,

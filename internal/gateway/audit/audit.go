@@ -60,7 +60,8 @@ type Endpoint struct {
 	Caveat string `json:"caveat,omitempty"`
 	// Denial is set if denyByDefault rejects requests whatever their credentials, or would if the namespace had it.
 	Denial *Denial `json:"denial,omitempty"`
-	// SharesServiceWith names a guarded route with the same service, if this route has no known guard.
+	// SharesServiceWith names a guarded route with the same service, if this one has no known guard and is not
+	// declared public.
 	SharesServiceWith string `json:"sharesServiceWith,omitempty"`
 	// SharedService is that service, if a step such as mirror names it.
 	SharedService string `json:"sharedService,omitempty"`

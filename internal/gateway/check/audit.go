@@ -108,7 +108,8 @@ func (c traitCache) auditNamespace(
 	for _, route := range routes {
 		endpoint := c.auditRoute(n, route, program)
 		endpoint.Caveat = joinCaveats(endpoint.Caveat, defects.caveatOf(route.Steps))
-		if endpoint.Access == audit.Public || endpoint.Access == audit.Unknown {
+		isUnguarded := endpoint.Access == audit.Public || endpoint.Access == audit.Unknown
+		if isUnguarded && !endpoint.Public {
 			noteSharedService(&endpoint, route.Resource, guardedByService)
 		}
 
@@ -195,7 +196,11 @@ func (c traitCache) accessWithFindings(
 ) (access, caveat string) {
 	access, caveat = c.accessInOrder(route, program)
 
-	findings := c.lateGuardFindings(route, n, program)
+	var findings lint.Findings
+	for _, f := range c.lateGuardFindings(route, n, program) {
+		findings = append(findings, f.Finding)
+	}
+
 	for _, f := range findings.Unique() {
 		if caveat != "" {
 			caveat += "; "

@@ -36,7 +36,8 @@
 //
 // Requests that lose a guard through a change:
 //   - exposure.go: the search and its warnings, also for loosened settings such as denyByDefault and literalPaths
-//   - exposure_guards.go: whether a guard is removed or weakened
+//   - exposure_guards.go: whether a guard is removed or weakened. exposure_inputs.go: by the steps before it
+//   - exposure_namespace.go: what a namespace's steps cause on many routes, and is reported once
 //   - exposure_routes.go: requests that another route takes over. exposure_head.go: the same for HEAD
 //   - exposure_imposed.go: those of them on which the router still imposes their guards
 //   - exposure_hosts.go: hosts that move to another namespace

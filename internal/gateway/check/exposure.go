@@ -48,6 +48,7 @@ const (
 //     [opening] only if there is a request that the old router sends to "from" and the new one to "to". Requests that
 //     are left without any route are not reported, nor are those on which the router still imposes the guards.
 //  5. Describe. Each opening becomes a warning about "from". Those beyond maxListedWarnings are only counted.
+//     Those that a change of the namespace causes share one warning about the namespace.
 //
 // The field public acknowledges that guards are absent, but never that they are weaker. It counts if this change sets
 // it on the route, or if a public route is added or extended to take requests from a route that stays. It does not
@@ -89,6 +90,7 @@ type opening struct {
 	from, to      *router.Route
 	methods       []string
 	describePaths func() string // called only for the openings that are listed
+	byNamespace   bool          // the change of the namespace causes it, whatever happens to the route
 }
 
 func newExposure(before *gateway.Table, programs programs) *exposure {
@@ -240,8 +242,9 @@ func (e *exposure) findOpeningsIn(d *namespaceDraft) {
 		if from != nil && to != nil && router.SameRequests(from.Resource, to.Resource) {
 			// Making the route public acknowledges that it loses its guards.
 			how := handover{acknowledged: d.makesPublic(to) && !e.unattended}
-			if lost := e.compareGuards(from, to, how); lost.reasons != nil {
-				e.recordRouteOpening(lost, to)
+			lost := e.compareGuards(from, to, how)
+			if own := e.blameNamespace(d, from, lost); own.reasons != nil {
+				e.recordRouteOpening(own, to)
 			}
 			continue
 		}
@@ -352,15 +355,19 @@ func guardsDependOnPath(n *gateway.Namespace) bool {
 // those that lose only a possible one, such as a module. Warnings beyond maxListedWarnings are counted by their rule,
 // so that ignoring one rule does not hide another.
 func (e *exposure) openingWarnings() (found lint.Findings) {
-	var certain, possible []opening
+	var byNamespace, certain, possible []opening
 	for _, o := range e.openings {
-		if o.hasCertainGuard {
+		switch {
+		case o.byNamespace:
+			byNamespace = append(byNamespace, o)
+		case o.hasCertainGuard:
 			certain = append(certain, o)
-		} else {
+		default:
 			possible = append(possible, o)
 		}
 	}
 
+	found = namespaceWarnings(byNamespace)
 	omitted := map[lint.Rule]int{}
 	for _, o := range slices.Concat(certain, possible) {
 		for _, r := range o.reasons {

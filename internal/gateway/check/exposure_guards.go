@@ -1,8 +1,7 @@
 package check
 
 import (
-	"encoding/json"
-	"regexp"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -98,6 +97,11 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 // addLossOfGuard adds to l how the guard from.Guards[i] is removed or weakened in to, if that exposes anything.
 func (e *exposure) addLossOfGuard(l *loss, from *router.Route, i int, to *router.Route, how handover) {
 	g := from.Guards[i]
+	certainGuard := e.isCertainGuard(from, g)
+	if !certainGuard && e.isOutageOrMove(g) {
+		return
+	}
+
 	rule := lint.GuardWeakened
 	// The first comparison uses what conditions certainly read. If that finds nothing, and the condition is opaque
 	// (it reads something that is not recognized), the second assumes that it reads everything.
@@ -107,11 +111,10 @@ func (e *exposure) addLossOfGuard(l *loss, from *router.Route, i int, to *router
 		phrase, _ = e.findWeakening(from, i, to, policyinfo.Reads.MayRead)
 	}
 
-	certainGuard := e.isCertainGuard(from, g)
 	switch {
 	case stillPresent && phrase == "": // the guard is as strong as before
 	case !stillPresent && how.acknowledged: // the route is declared public
-	case !certainGuard && isDeclaredNoGuard(to, g.Module): // the module is declared not to be a guard
+	case !certainGuard && !e.traitsOf(g).ChecksClients() && isDeclaredNoGuard(to, g): // it gains guard: never
 	case g.Module != "" && !e.moduleMayHaveGuarded(from, to, g, stillPresent, how): // it has held nothing back
 	case i == len(from.Guards)-1 && e.editsFixedResponse(from, to): // there is nothing behind it to protect
 	case stillPresent:
@@ -135,11 +138,34 @@ func isOpaque(condition string) bool {
 	})
 }
 
-// isDeclaredNoGuard reports whether a route has steps for a module, and all of them say guard: never.
-func isDeclaredNoGuard(route *router.Route, module string) bool {
+// isOutageOrMove reports whether a step only says that the service is unavailable, as a maintenance page does, or sends
+// all clients of some URLs elsewhere. Neither decides who may use a route.
+func (c traitCache) isOutageOrMove(g router.Guard) bool {
+	// The query is not among them, because it can hold a credential.
+	const sameForAllClients = policyinfo.Method | policyinfo.Host | policyinfo.Path | policyinfo.Route |
+		policyinfo.Connection
+
+	mayRefuseClient := func(status int) bool {
+		switch status / 100 {
+		case 3:
+			return !when.Reads(g.When).ReadsOnly(sameForAllClients) // as a redirect to a login does
+		case 5:
+			return status == http.StatusNotImplemented // an import puts it in place of a guard that it cannot convert
+		}
+		return true
+	}
+	statuses := c.traitsOf(g).FixedStatuses
+	return statuses != nil && !slices.ContainsFunc(statuses, mayRefuseClient)
+}
+
+// isDeclaredNoGuard reports whether a route has steps with the module or the directives of g, and all of them say
+// guard: never.
+func isDeclaredNoGuard(route *router.Route, g router.Guard) bool {
 	declared := false
 	for _, step := range append(slices.Clip(route.Steps), route.Resource.FinalModuleStep()) {
-		if module == "" || step.Module != module {
+		sameModule := g.Module != "" && step.Module == g.Module
+		sameDirectives := g.Module == "" && step.Policy == g.Policy && step.OptionsText() == g.Options
+		if !sameModule && !sameDirectives {
 			continue
 		}
 		if !step.NeverGuards {
@@ -335,8 +361,8 @@ func (e *exposure) guardDifference(
 
 	// Modules and directives can respond before a guard runs, so it matters if one has moved in front of this guard.
 	for _, early := range to.Guards[:newIndex] {
-		if !early.IsDefinite && !slices.Contains(from.Guards[:oldIndex], early) &&
-			slices.Contains(from.Guards[oldIndex:], early) {
+		hasMoved := !slices.Contains(from.Guards[:oldIndex], early) && slices.Contains(from.Guards[oldIndex:], early)
+		if hasMoved && !early.IsDefinite && !e.isOutageOrMove(early) {
 			return early.String() + " now runs before " + oldGuard.String()
 		}
 	}
@@ -367,105 +393,6 @@ func conditionDifference(
 		return "the condition of " + oldGuard.String() + " depends on the route"
 	}
 	return ""
-}
-
-// inputDifference says why earlier steps may hand to.Guards[newIndex] another request or identity than
-// from.Guards[oldIndex] gets, or returns "". That matters for a guard with a condition, and for a step that only may be
-// a guard.
-func (e *exposure) inputDifference(
-	from *router.Route, oldIndex int, to *router.Route, newIndex int, readsPart readsParts,
-) string {
-	oldGuard := from.Guards[oldIndex]
-	newGuard := to.Guards[newIndex]
-
-	before := e.stepsBefore(from, oldIndex)
-	after := e.stepsBefore(to, newIndex)
-	before = slices.DeleteFunc(slices.Clone(before), func(step resource.Step) bool {
-		return !step.Guard && isDeclaredNoGuard(to, step.Module) // this change may have added the declaration
-	})
-	if !slices.Equal(e.rewritingSteps(from, before, e.programs.before), e.rewritingSteps(to, after, e.programs.after)) {
-		return "the request may be rewritten differently before " + oldGuard.String()
-	}
-
-	reads := when.Reads(newGuard.When)
-	mayDependOnIdentity := !newGuard.IsDefinite || !reads.ReadsOnly(apartFromIdentity)
-	if mayDependOnIdentity && !e.sameIdentity(before, after, to, readsPart(reads, policyinfo.User)) {
-		return "authentication differs before " + oldGuard.String() + ", which may depend on it"
-	}
-	return ""
-}
-
-// apartFromIdentity has the parts of a request that authentication leaves alone. It sets and removes headers, and
-// removes a key from the query.
-const apartFromIdentity = policyinfo.Method | policyinfo.Host | policyinfo.Path | policyinfo.Route |
-	policyinfo.Client | policyinfo.Connection
-
-// sameIdentity reports whether a guard of to sees the same identity as before the change. before and after are the
-// steps that precede it in the old and the new route, and readsUser says whether its condition reads the user. A
-// removed guard is ignored, because it gets its own warning.
-func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route, readsUser bool) bool {
-	remaining := e.authenticatingSteps(to.Steps)
-	old := slices.DeleteFunc(e.authenticatingSteps(before), func(g router.Guard) bool {
-		return e.traitsOf(g).AdmitsAsGuard &&
-			!slices.ContainsFunc(remaining, func(other router.Guard) bool { return other.Policy == g.Policy })
-	})
-
-	next := e.authenticatingSteps(after)
-	if !readsUser { // further authentication only rejects more, so compare only the last steps
-		next = next[max(0, len(next)-len(old)):]
-	}
-
-	return slices.EqualFunc(old, next, func(a, b router.Guard) bool {
-		// The step may lose its condition, but not gain or change one.
-		return a.Policy == b.Policy && (b.When == "" || b.When == a.When)
-	})
-}
-
-// stepsBefore returns the steps that precede route.Guards[guardIndex].
-func (e *exposure) stepsBefore(route *router.Route, guardIndex int) []resource.Step {
-	guardsSeen := 0
-	for n, step := range route.Steps {
-		if e.traitsOf(asRouterGuard(step)).Guard != policyinfo.NoGuard && !step.NeverGuards {
-			guardsSeen++
-			if guardsSeen > guardIndex {
-				return route.Steps[:n]
-			}
-		}
-	}
-	return route.Steps
-}
-
-// rewritingSteps returns those of a route's steps that can alter what a later condition or module sees.
-func (e *exposure) rewritingSteps(
-	route *router.Route,
-	steps []resource.Step,
-	program programOf,
-) (found []router.Guard) {
-	for _, step := range steps {
-		if step.NeverGuards || onlyLimitsBody(step) {
-			continue
-		}
-		g := asRouterGuard(step)
-		if !e.traitsOf(g).NeverRewritesRequest && (g.Module == "" || canIntercept(program(route, g.Module), g)) {
-			found = append(found, g)
-		}
-	}
-	return found
-}
-
-// bodyLimit matches the directive request_body with at most a comment, or a block with max_size.
-var bodyLimit = regexp.MustCompile(`^\s*request_body( +#.*| +\{\s+max_size +\w+\s+\})?\s*$`)
-
-// onlyLimitsBody reports whether a step is request_body without the option set. Its traits say that it may rewrite
-// requests, because they do not depend on the options of a directive.
-func onlyLimitsBody(step resource.Step) bool {
-	if step.Policy != "caddy" {
-		return false
-	}
-
-	var text string
-	err := json.Unmarshal(step.Options, &text)
-	return err == nil && bodyLimit.MatchString(text)
 }
 
 // canInterceptOn is like canIntercept, but also counts a Worker (a module with export default { fetch }) that runs in

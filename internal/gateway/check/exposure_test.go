@@ -11,7 +11,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
@@ -29,22 +28,6 @@ func plannedExposure(t *testing.T, w *change.Writer, changes string) []string {
 		t.Fatal(err)
 	}
 	return exposureOnly(plan.Warnings.Messages())
-}
-
-func TestBodyLimitIsNoRewrite(t *testing.T) {
-	for text, want := range map[string]bool{
-		"request_body # a comment":                  true,
-		"request_body {\nmax_size 8MiB\n}":          true,
-		"request_body {\nset x\n}":                  false,
-		"request_body {\nmax_size 1\nset x\n}":      false,
-		"request_body # a comment\nrewrite * /":     false,
-		"method GET\nrequest_body {\nmax_size 1\n}": false,
-	} {
-		step := resource.Step{Policy: "caddy", Options: fmt.Appendf(nil, "%q", text)}
-		if got := onlyLimitsBody(step); got != want {
-			t.Errorf("onlyLimitsBody(%q) = %t, want %t", text, got, want)
-		}
-	}
 }
 
 func TestExposure(t *testing.T) {
@@ -132,10 +115,12 @@ func TestExposure(t *testing.T) {
 			"module m responseModifier",
 			"GET /a is no longer checked by module m, which may be a guard (route a)",
 		},
-		"a module moves up":          {checker + a + `{"module":"m"}`, `namespace default {"module":"m"};` + a, ""},
-		"removed from the route":     {a + "login", a, lost},
-		"removed from the service":   {"service s login;" + a + ">s", "service s", lost},
-		"removed from the namespace": {"namespace default login;" + a, "namespace default", lost},
+		"a module moves up":        {checker + a + `{"module":"m"}`, `namespace default {"module":"m"};` + a, ""},
+		"removed from the route":   {a + "login", a, lost},
+		"removed from the service": {"service s login;" + a + ">s", "service s", lost},
+		"removed from the namespace": {
+			"namespace default login;" + a, "namespace default", "namespace default no longer requires login (route a)",
+		},
 		"another service":            {"service t login;" + a + ">t", a + ">s", lost},
 		"made optional":              {a + "login", a + `{"login":{"optional":true}}`, lost},
 		"one of two removed":         {a + "address login", a + "address", lost},

@@ -131,8 +131,8 @@ func (c traitCache) addressExemption(route *router.Route) *policyinfo.AddressTes
 	return nil
 }
 
-// skippedStep names the first step that denyByDefault skips because no guard precedes it, or returns "".
-func (c traitCache) skippedStep(route *router.Route) string {
+// skippedStep returns the first step that denyByDefault skips because no guard precedes it, or the zero value.
+func (c traitCache) skippedStep(route *router.Route) router.Guard {
 	for _, step := range route.Steps {
 		g := asRouterGuard(step)
 		traits := c.traitsOf(g).WithDeclaredGuard(step.Guard)
@@ -140,10 +140,10 @@ func (c traitCache) skippedStep(route *router.Route) string {
 			break
 		}
 		if traits.NeedsAdmission && route.NeedsGuard() {
-			return g.String()
+			return g
 		}
 	}
-	return ""
+	return router.Guard{}
 }
 
 // shareNote returns the text that follows the name of a route in a message about one share of its split, or "".
@@ -161,10 +161,11 @@ func hasHook(prog *js.Program, index int) bool { return prog != nil && prog.HasH
 // would get 403 for some requests or have a step skipped, and about unchanged routes that denyByDefault begins to
 // affect.
 func (c *checker) checkDenials() {
-	warnings := 0
+	distinct := map[lint.Finding]bool{}
 	warnUpToLimit := func(finding lint.Finding) {
-		warnings++
-		if warnings <= maxListedWarnings {
+		isNew := !distinct[finding]
+		distinct[finding] = true
+		if isNew && len(distinct) <= maxListedWarnings {
 			c.warn(finding)
 		}
 	}
@@ -178,9 +179,9 @@ func (c *checker) checkDenials() {
 		}
 	}
 
-	if warnings > maxListedWarnings {
+	if more := len(distinct) - maxListedWarnings; more > 0 {
 		c.warn(lint.DeniedByDefault.New(
-			"and %d more routes that denyByDefault affects; audit lists those that get 403", warnings-maxListedWarnings,
+			"and %d more routes that denyByDefault affects; audit lists those that get 403", more,
 		))
 	}
 }
@@ -202,16 +203,18 @@ func (c *checker) checkRouteDenial(draft *namespaceDraft, after *router.Route, w
 	edited := c.changed[key] || before == nil
 	switch {
 	case denied.reason == "": // no request is denied, but a step may be skipped
-		if skipped := e.skippedStep(after); skipped != "" && (edited || e.skippedStep(before) != skipped) {
-			warn(lint.DeniedByDefault.At(
-				key,
-				"use",
-				"route %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: move it after a guard",
-				name,
-				key.Namespace,
-				skipped,
-			))
+		skipped := e.skippedStep(after)
+		if skipped.Policy == "" || (!edited && e.skippedStep(before).Policy == skipped.Policy) {
+			return
 		}
+
+		const format = "%s %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: " +
+			"move it after a guard"
+		subject := draft.subjectOf(after, skipped)
+		if subject != key {
+			name = subject.Name
+		}
+		warn(lint.DeniedByDefault.At(subject, "use", format, subject.Kind, name, key.Namespace, skipped))
 	case c.changed[key] && denied.rejectsAll:
 		c.rejectSteps(key, fmt.Sprintf(
 			"denyByDefault of namespace %s would reject every request to this route%s, because %s",

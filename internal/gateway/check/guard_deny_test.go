@@ -109,7 +109,8 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 		"turned off": {
 			closed,
 			"namespace default",
-			"namespace default: denyByDefault is turned off\nGET /a no longer gets 403 from denyByDefault (route a)",
+			"namespace default: denyByDefault is turned off\n" +
+				"namespace default no longer gets 403 from denyByDefault (route a)",
 		},
 		"turned off without effect": {deny + a + "login", "namespace default", "denyByDefault is turned off"},
 

@@ -53,11 +53,13 @@ func (c *checker) warnOfSkippedServiceSteps(holder resource.Key, steps []resourc
 	}
 
 	for _, step := range service.Steps() {
-		traits := c.exposure.traitsOf(asRouterGuard(step))
-		mayGuard := traits.Guard != policyinfo.NoGuard && !step.NeverGuards
+		g := asRouterGuard(step)
+		traits := c.exposure.traitsOf(g)
+		isNoGuard := step.NeverGuards || (!step.Guard && c.exposure.isOutageOrMove(g))
+		mayGuard := traits.Guard != policyinfo.NoGuard && !isNoGuard
 		limitsTokens := traits.NeedsUsage
 		protects := mayGuard || (limitsTokens && !ref.IsLLMModelEntry())
-		sameStep := func(own resource.Step) bool { return asRouterGuard(own) == asRouterGuard(step) }
+		sameStep := func(own resource.Step) bool { return asRouterGuard(own) == g }
 		if protects && !slices.ContainsFunc(steps, sameStep) {
 			c.warn(lint.GuardDetour.At(
 				holder,

@@ -12,10 +12,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
-// lateGuardFindings returns what goes wrong because a guard of a route runs after another step. A guard is a step that
-// admits only some clients. Both the warnings about a change and the audit report these findings, so the messages do
-// not name the route.
-func (c traitCache) lateGuardFindings(route *router.Route, n *resource.Namespace, program programOf) lint.Findings {
+// lateGuardFinding is what goes wrong because a guard of a route runs after another step. A guard is a step that admits
+// only some clients. Both the warnings about a change and the audit report it, so the message does not name the route.
+type lateGuardFinding struct {
+	lint.Finding
+	early router.Guard // the other step
+}
+
+func (c traitCache) lateGuardFindings(
+	route *router.Route, n *resource.Namespace, program programOf,
+) []lateGuardFinding {
 	return append(c.avoidedServiceGuards(route, n, program), c.withheldResponses(route, program)...)
 }
 
@@ -28,24 +34,24 @@ func (c *checker) lateGuardWarnings() {
 	var found lint.Findings
 	for _, draft := range c.exposure.changedDrafts() {
 		for _, route := range draft.expandSplits(draft.affectedRouteNames()) {
-			key := route.Resource.Key()
 			findings := c.exposure.lateGuardFindings(route, draft.namespaceAfter, c.exposure.programs.after)
 			for _, f := range findings {
 				// A public route needs no guard, so it does not matter that one can be avoided.
 				if f.Rule != lint.AvoidableGuard || !route.Resource.Public {
-					found = append(found, f.Rule.At(key, "use", "route %s: %s", key.Name, f.Message))
+					key := draft.subjectOf(route, f.early)
+					found = append(found, f.Rule.At(key, "use", "%s %s: %s", key.Kind, key.Name, f.Message))
 				}
 			}
 		}
 	}
-	c.warn(found.LimitPerRule()...)
+	c.warn(found.Unique().LimitPerRule()...)
 }
 
 // avoidedServiceGuards reports the modules that get around a guard of the route's service, or of a share of its split,
 // by choosing another service before that guard has run.
 func (c traitCache) avoidedServiceGuards(
 	route *router.Route, n *resource.Namespace, program programOf,
-) (found lint.Findings) {
+) (found []lateGuardFinding) {
 	common := slices.Concat(n.Steps(), route.Resource.Steps())
 	isCommon := func(step resource.Step) bool {
 		guard := asRouterGuard(step)
@@ -62,9 +68,10 @@ func (c traitCache) avoidedServiceGuards(
 
 		for _, step := range route.Steps[:i] {
 			if step.Module != "" && isCommon(step) && hasHook(program(route, step.Module), hook.FetchUpstream) {
-				found.Add(lint.AvoidableGuard, "",
+				finding := lint.AvoidableGuard.New(
 					"%s of service %s does not run if fetchUpstream of module %s chooses another service: "+
 						"move the guard to the route or the namespace", guard, route.Resource.Service, step.Module)
+				found = append(found, lateGuardFinding{Finding: finding, early: asRouterGuard(step)})
 			}
 		}
 	}
@@ -73,14 +80,15 @@ func (c traitCache) avoidedServiceGuards(
 
 // withheldResponses reports the steps that serve content before the last guard that every request must pass. Such
 // responses get 403.
-func (c traitCache) withheldResponses(route *router.Route, program programOf) (found lint.Findings) {
+func (c traitCache) withheldResponses(route *router.Route, program programOf) (found []lateGuardFinding) {
 	guardIndex := c.stepOrderOf(route, program).lastRequiredGuard
 	for _, step := range route.Steps[:max(guardIndex, 0)] {
 		if !c.isPublic(step) && c.servesContent(route, step, program) {
-			found.Add(lint.WithheldResponse, "",
+			finding := lint.WithheldResponse.New(
 				"%s responds before a later %s, so clients get 403: "+
 					"set public: true on the step if anyone may get its response, or move it after the guard",
 				asRouterGuard(step), asRouterGuard(route.Steps[guardIndex]))
+			found = append(found, lateGuardFinding{Finding: finding, early: asRouterGuard(step)})
 		}
 	}
 	return found

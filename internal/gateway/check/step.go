@@ -183,7 +183,8 @@ func (c *checker) warnAboutSteps() {
 	// Few policies ask for the changed routes, so compute them lazily. Compute them only once, because a policy of a
 	// namespace asks for each of its routes.
 	changedByNamespace := sync.OnceValue(c.changedRoutes)
-	for _, list := range c.stepLists {
+	findingsByList := make([]lint.Findings, len(c.stepLists))
+	for n, list := range c.stepLists {
 		hasRoute := c.hasRouteFunc(list.holder, changedByNamespace)
 		steps := make([]*lint.Step, len(list.steps))
 		for i, step := range list.steps {
@@ -198,9 +199,9 @@ func (c *checker) warnAboutSteps() {
 		isInheritedDefect := func(f lint.Finding) bool {
 			return f.IsDefect() && resource.Key(f.Resource) != list.holder.Key()
 		}
-		findings := slices.DeleteFunc(lint.StepFindings(steps, onRoute), isInheritedDefect)
-		c.warn(findings.AttributedTo(list.holder.Key())...)
+		findingsByList[n] = slices.DeleteFunc(lint.StepFindings(steps, onRoute), isInheritedDefect)
 	}
+	c.warn(attributeStepFindings(c.stepLists, findingsByList)...)
 }
 
 // describeStep returns a description of a step, which the caller may modify. Many routes can inherit one step, so the

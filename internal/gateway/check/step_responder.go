@@ -103,7 +103,7 @@ func (c traitCache) mayServeContent(route *router.Route, step resource.Step, pro
 func (c *checker) checkResponders() { c.warnOfAffectedRoutes(c.examineResponders) }
 
 // examineResponders is checkResponders for one route. It returns the warning, if there is one.
-func (c *checker) examineResponders(_ *namespaceDraft, route *router.Route) (_ lint.Finding, found bool) {
+func (c *checker) examineResponders(draft *namespaceDraft, route *router.Route) (_ lint.Finding, found bool) {
 	exposure := c.exposure
 	order := exposure.stepOrderOf(route, exposure.programs.after)
 	if order.unconditionalResponder < 0 {
@@ -123,7 +123,9 @@ func (c *checker) examineResponders(_ *namespaceDraft, route *router.Route) (_ l
 		problem += "; until then, its responses become 403"
 		c.warn(lint.Defect.At(key, "use", "route %s: %s", key.Name, problem))
 	}
-	return lint.UnreachableGuard.At(key, "use", "route %s: %s", key.Name, problem), true
+
+	subject := draft.subjectOf(route, asRouterGuard(route.Steps[order.unconditionalResponder]))
+	return lint.UnreachableGuard.At(subject, "use", "%s %s: %s", subject.Kind, subject.Name, problem), true
 }
 
 // rejectSteps records an error in the "use" list of a resource.
@@ -142,9 +144,11 @@ func (c *checker) warnOfAffectedRoutes(examine func(*namespaceDraft, *router.Rou
 	}
 
 	counts := map[lint.Rule]int{}
+	seen := map[lint.Finding]bool{}
 	for _, draft := range c.exposure.changedDrafts() {
 		for _, route := range draft.expandSplits(draft.affectedRouteNames()) {
-			if f, found := examine(draft, route); found {
+			if f, found := examine(draft, route); found && !seen[f] {
+				seen[f] = true
 				counts[f.Rule]++
 				if counts[f.Rule] <= maxListedWarnings {
 					c.warn(f)

@@ -1,7 +1,6 @@
 package lint
 
-const guardNeverAdvice = "If the warning names a module that rejects no request, such as one for request IDs, " +
-	"give its step `guard: never`."
+const guardNeverAdvice = "If it names a module or `caddy` step that is no guard, give that step `guard: never`."
 
 // These rules are about requests that pass with fewer guards, or that denyByDefault rejects. Finding them needs the
 // routing table before and after a change: see internal/gateway/check.
@@ -14,7 +13,7 @@ var (
 	GuardWeakened = define("guard-weakened",
 		"A guard stays, but may admit more clients, because its options, its condition or the steps before it have "+
 			"changed. A change to a route's `when` that restricts clients gets this warning too.",
-		"Review the change. If it is intended, ignore this warning for that route, in this one deployment. "+
+		"Review the change. If it is intended, ignore this warning for that resource, in this one deployment. "+
 			guardNeverAdvice)
 	OpaqueCondition = define("opaque-condition",
 		"A condition reads a placeholder such as `{vars.x}`, whose value DGate cannot predict. The change affects a "+

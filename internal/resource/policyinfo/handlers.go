@@ -43,6 +43,19 @@ type HeaderSetter interface {
 	SetHeaders() []string
 }
 
+// HeaderRewriter is a handler that may change nothing of a request but some headers, as those of caddy and headers do.
+// See [Traits.RewritesOnlyHeaders].
+type HeaderRewriter interface {
+	// RewrittenHeaders returns the names of those headers. only is false if the step may change more than them.
+	RewrittenHeaders() (names []string, only bool)
+}
+
+// FixedResponder is a handler that may know the statuses of its responses, as those of caddy and redirect do. See
+// [Traits.FixedStatuses].
+type FixedResponder interface {
+	FixedStatuses() []int
+}
+
 // LiteralHandler is a handler that expands no placeholders in its options: that of headers or redirect. The options of
 // other handlers are searched for placeholders. See [Traits.PlaceholderReads].
 type LiteralHandler interface {

@@ -51,6 +51,8 @@ type Traits struct {
 	// ServesOnlyConstantText is true if those responses have nothing that a guard protects, as for a health check.
 	// Before a guard, such a step counts as public.
 	ServesOnlyConstantText bool
+	// FixedStatuses are the statuses with which the step can end a request, or nil if they are not all known.
+	FixedStatuses []int
 
 	// MayRefuse is true if the step may respond with 401 or 403, or abort the request, although it is not known to be a
 	// guard. It sends the request nowhere, so it can be tried on a copy.
@@ -75,6 +77,9 @@ type Traits struct {
 	// NeverRewritesRequest is true if the step does not rewrite requests, so that it cannot steer one past a later
 	// guard.
 	NeverRewritesRequest bool
+	// RewritesOnlyHeaders is true if all that the step changes for a later guard are the RewrittenHeaders.
+	RewritesOnlyHeaders bool
+	RewrittenHeaders    []string
 	// RewritesPath is true if the step is known to change the path.
 	RewritesPath bool
 	// AnswersPreflights is true if the step responds to CORS preflight requests.

@@ -241,7 +241,7 @@ func (s *Set) stepProperties() Schema {
 		"guard": withDescription(
 			AnyOf(s.optionSchema("bool"), Schema{"const": "never"}),
 			"Declares that this module, caddy step or plugin admits only the clients that may use the route. "+
-				"never declares that a module is no guard.",
+				"never declares that a module or caddy step is no guard.",
 			"",
 		),
 		"public": withDescription(

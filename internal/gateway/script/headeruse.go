@@ -1,0 +1,27 @@
+package script
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+var (
+	// namedHeaderUse matches a call that changes a header, or reads one whose name is a literal.
+	namedHeaderUse = regexp.MustCompile(`\bheaders\s*\.((get|has)\(\s*("[^"]*"|'[^']*')\s*\)|set|append|delete)`)
+	// anyHeaderUse matches any use of the headers of a message.
+	anyHeaderUse = regexp.MustCompile(`\.headers\b|\bheaders(\.\w|\[)`)
+)
+
+// MayReadHeader reports whether the sources of the step name a header, compute the name of one, or pass all of them on.
+func (s *Step) MayReadHeader(name string) bool {
+	lowerName := bytes.ToLower([]byte(name))
+	return slices.ContainsFunc(s.Bundle.Modules, func(m *resource.Module) bool {
+		if bytes.Contains(bytes.ToLower(m.Payload), lowerName) {
+			return true
+		}
+		return anyHeaderUse.Match(namedHeaderUse.ReplaceAll(m.Payload, nil))
+	})
+}
