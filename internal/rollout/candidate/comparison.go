@@ -107,6 +107,9 @@ func (c *comparison) substituteBaseline(measured sample, usualRate float64) samp
 	if c.all[baseline].requests >= EnoughRequests {
 		return c.all[baseline] // the baseline was failing throughout, as when the change is a repair
 	}
+	if c.mostlyFailsInBaseline() {
+		return c.all[baseline]
+	}
 	if c.beforeCanary.requests >= EnoughRequests {
 		return measured.plus(c.beforeCanary)
 	}
@@ -118,6 +121,12 @@ func (c *comparison) substituteBaseline(measured sample, usualRate float64) samp
 	// certainSize is so large a sample size that an assumed rate has almost no sampling error.
 	const certainSize = 1e6
 	return sample{requests: 1, failed: assumedRate}.scaledBy(certainSize)
+}
+
+// mostlyFailsInBaseline reports whether the route is broken without the changes too, as under maintenance. Its rate
+// from before the canary cannot show that, because it is capped.
+func (c *comparison) mostlyFailsInBaseline() bool {
+	return c.all[baseline].failed >= minFinalTestFailures && c.all[baseline].rate() > 0.5
 }
 
 // burst returns the canary's part of the burst in progress, paired with the usual baseline. If the baseline shares the
