@@ -2,6 +2,7 @@ package blob
 
 import (
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -39,6 +40,8 @@ func EncodeForm(vm *js.VM, v goja.Value) (data []byte, contentType string, ok bo
 func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType string) {
 	var buf bytes.Buffer
 	w := multipart.NewWriter(&buf)
+	vm.Must(w.SetBoundary(newBoundary(vm)))
+
 	vm.Runtime().ForOf(blobScript.Call(vm, "parts", form), func(item goja.Value) bool {
 		// An entry is an array with these indexes. Only files have the last two.
 		const nameIndex, bytesIndex, fileNameIndex, mediaTypeIndex = "0", "1", "2", "3"
@@ -62,6 +65,14 @@ func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType strin
 
 	vm.Must(w.Close())
 	return buf.Bytes(), w.FormDataContentType()
+}
+
+// newBoundary returns a random multipart boundary. It is the same in all replays of a request, so that a rehearsal can
+// compare the bodies.
+func newBoundary(vm *js.VM) string {
+	var random [30]byte
+	_, _ = vm.RandomReader("boundary").Read(random[:]) // the random source never fails
+	return hex.EncodeToString(random[:])
 }
 
 // Form parses a body into a FormData, according to its Content-Type: URL-encoded or multipart. It throws a TypeError
