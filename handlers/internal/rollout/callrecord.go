@@ -66,7 +66,16 @@ func newCallRequest(call fetch.Call) callRequest {
 	if r.Host != r.URL.Host {
 		header["Host"] = r.Host
 	}
-	return callRequest{target: target, query: r.URL.RawQuery, header: header}
+	return callRequest{target: target, query: normalQuery(r.URL.RawQuery), header: header}
+}
+
+// normalQuery returns one spelling for all queries that differ only in their escaping, or in the order of their names.
+func normalQuery(raw string) string {
+	query, err := url.ParseQuery(raw)
+	if err != nil {
+		return raw
+	}
+	return query.Encode()
 }
 
 // asksForSame reports whether two requests are equal, apart from their headers.
@@ -170,15 +179,30 @@ func (cr *callRecord) all() []*recordedCall {
 // are no stored secrets, such as an access token from an earlier call.
 func (cr *callRecord) credentials(m gateway.Match) (values []string) {
 	for _, call := range cr.all() {
-		header := call.request.header
-		values = append(values,
-			withoutScheme(m.ServiceNamed(call.service).SentCredential()),
-			withoutScheme(header["Authorization"]),
-			header["X-Api-Key"],
-			header["Cookie"],
-		)
+		values = append(values, withoutScheme(m.ServiceNamed(call.service).SentCredential()))
+		values = append(values, call.request.credentials()...)
 	}
 	return values
+}
+
+// credentials returns the values of the headers and query parameters that are named like a credential.
+func (c callRequest) credentials() (values []string) {
+	for name, value := range c.header {
+		if request.MayCarryCredential(name) {
+			values = append(values, withoutScheme(value))
+		}
+	}
+
+	query, _ := url.ParseQuery(c.query) // the result has the parameters that are well-formed
+	for name, parameters := range query {
+		if request.MayCarryCredential(name) {
+			values = append(values, parameters...)
+		}
+	}
+
+	// Hiding a value such as that of sort_key=id would garble a report.
+	const shortestCredential = 6
+	return slices.DeleteFunc(values, func(value string) bool { return len(value) < shortestCredential })
 }
 
 // withoutScheme returns a credential without a leading word such as Bearer.
