@@ -31,6 +31,8 @@ type comparison struct {
 	affected         bool           // false if only a cached value may have kept the request from using a change
 
 	isStorageKeyExpired func(key any) bool // set by replayWithExpiredStorage
+
+	skippedByLive, skippedByCand rehearsal.RandomCounts // set by realignRandom
 }
 
 // rehearsalState is shared by the requests of one rehearsal.
@@ -132,16 +134,20 @@ func (c *comparison) secrets() []string {
 	return values
 }
 
-func (c *comparison) replayBoth() (result pairResult) {
+// replayBoth replays the request against both tables, and compares the outcomes.
+func (c *comparison) replayBoth() pairResult { return c.realignRandom(c.replayPair()) }
+
+func (c *comparison) replayPair() (result pairResult) {
 	result.live = c.replayLive()
 	result.cand = c.replayCandidate(result.live)
 	result.Difference, result.undecided = c.compareOutcomes(result.live, result.cand)
 	return result
 }
 
-func (c *comparison) newRun() *rehearsal.Run {
+func (c *comparison) newRun(skipped rehearsal.RandomCounts) *rehearsal.Run {
 	run := rehearsal.NewRun(c.state.limiter, c.recording.start)
 	run.Expired = c.isStorageKeyExpired
+	run.SkippedRandom = skipped
 	return run
 }
 
@@ -221,13 +227,13 @@ func (c *comparison) varyingParts(live, cand *outcome) (toClient, toUpstream []s
 }
 
 func (c *comparison) replayCandidate(live *outcome) *outcome {
-	return c.replay(c.recording, c.cand, c.newRun(), live)
+	return c.replay(c.recording, c.cand, c.newRun(c.skippedByCand), live)
 }
 
 // replayLive replays the request against the live table. If no upstream response was recorded, as after a cache hit,
 // it uses the status that the client got.
 func (c *comparison) replayLive() *outcome {
-	result := c.replay(c.recording, c.live, c.newRun(), nil)
+	result := c.replay(c.recording, c.live, c.newRun(c.skippedByLive), nil)
 	if result.lacksRecordedResponse {
 		result.status = c.clientStatus
 	}

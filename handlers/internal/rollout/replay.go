@@ -56,6 +56,8 @@ type outcome struct {
 	calls          playedCalls   // those of its modules
 	changedService string        // a called service whose settings the candidate may alter, or ""
 
+	drawnRandom rehearsal.RandomCounts
+
 	hooksRun []tail.Step   // the hooks that have run
 	view     *overlay.View // nil for the live table
 }
@@ -218,6 +220,7 @@ func (o *outcome) addObservations(state *request.State, run *rehearsal.Run, reco
 	o.hookErr = state.Script.FirstHookError
 	o.body = recorder.body
 	o.storageHits = run.CacheHits()
+	o.drawnRandom = run.DrawnRandom()
 }
 
 // addResponse adds to result the response that the client would get for r. err is the error from serving r, or nil.

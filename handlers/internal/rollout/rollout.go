@@ -9,6 +9,7 @@
 // run them. callrecord.go records the calls of modules, and callplayer.go responds to them in replays. compare.go
 // compares the parts of replays (parts.go), with these special cases:
 //   - expiredstorage.go: replays as if dgate/storage had expired
+//   - shiftedrandom.go: replays that draw different amounts of random numbers
 //   - undecided.go: why equal replays may prove nothing
 //   - responseform.go: requests for ranges or other encodings
 //   - bodydiff.go: the excerpts of bodies that differ

@@ -1,17 +1,14 @@
 // Package rehearsal marks the context of requests that are replayed without any effect: no other server is called, and
 // nothing is stored or counted for other requests. Code that cannot work without an effect calls [Run.MarkUndecided].
 //
-// run.go has the replay and its random numbers, effects.go the writes that it would have made, cache.go the values of
-// dgate/storage that it reads, and limits.go the decisions of rate limits. The findings are counted in package
-// candidate.
+// run.go has the replay, random.go its random numbers, effects.go the writes that it would have made, cache.go the
+// values of dgate/storage that it reads, and limits.go the decisions of rate limits. The findings are counted in
+// package candidate.
 package rehearsal
 
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"io"
-	"math/rand/v2"
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
@@ -23,6 +20,8 @@ type Run struct {
 	StartState *Start
 	// Expired reports whether the run must miss a key in dgate/storage. It may be nil.
 	Expired func(key any) bool
+	// SkippedRandom has the bytes that the run leaves out at the start of each random sequence. It may be nil.
+	SkippedRandom RandomCounts
 
 	replayLimiter *ratelimit.Limiter
 	locals        sync.Map
@@ -31,7 +30,8 @@ type Run struct {
 	mu              sync.Mutex
 	effects         []Effect
 	hits            []any
-	undecidedReason string // why the request cannot be decided, or ""
+	randomStreams   map[string]*stream // by purpose
+	undecidedReason string             // why the request cannot be decided, or ""
 }
 
 // NewRun returns a run. It uses limiter for the rate limits for which the live request has recorded no decision.
@@ -66,31 +66,4 @@ func (r *Run) UndecidedReason() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.undecidedReason
-}
-
-// stream is a sequence of random bytes that several goroutines may read.
-type stream struct {
-	mu     sync.Mutex
-	source *rand.ChaCha8
-}
-
-// Read implements [io.Reader].
-func (s *stream) Read(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.source.Read(p)
-}
-
-type streamKey string
-
-// Random returns the same bytes in each run of a request, so that random ids do not hide differences. Each purpose has
-// its own sequence: a new call for one does not shift the others.
-func (r *Run) Random(purpose string) io.Reader {
-	s, ok := r.locals.Load(streamKey(purpose))
-	if !ok {
-		s, _ = r.locals.LoadOrStore(streamKey(purpose), &stream{
-			source: rand.NewChaCha8(sha256.Sum256([]byte(r.StartState.Seed + purpose))),
-		})
-	}
-	return s.(*stream)
 }
