@@ -2,6 +2,7 @@ package candidate
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -85,6 +86,41 @@ func TestDoubtAbortsCanary(t *testing.T) {
 		}
 		if tt.doubt == "" && said != "" {
 			t.Errorf("%s: the report says %q, want no reason or doubt", name, said)
+		}
+	}
+}
+
+// By address, a client with slow uploads is in only one group, and says nothing about the change.
+func TestSlowClientIsNoDoubt(t *testing.T) {
+	t.Parallel()
+	const clients, seconds = 12, 30
+	for name, tt := range map[string]struct {
+		isSlow func(client, second int) bool // in the canary
+		want   string
+	}{
+		"one slow client": {func(client, _ int) bool { return client == 1 }, Promoted},
+		"a tail for all":  {func(client, second int) bool { return (client/2+second)%6 == 0 }, Aborted},
+	} {
+		r, route := newRun(1, seconds*time.Second, 0.5), Route{Namespace: "n", Name: "r"}
+		r.rec.MaxLatency = DefaultMaxLatency
+
+		state, _ := r.play(5000, func(second int) {
+			for client := range clients {
+				request := OpenRequest{
+					Route:      route,
+					Client:     "10.0.0." + strconv.Itoa(client),
+					InCanary:   client%2 == 1,
+					maxLatency: r.rec.MaxLatency,
+				}
+				request.latency.Store(int64(5 * time.Millisecond))
+				if request.InCanary && tt.isSlow(client, second) {
+					request.latency.Store(int64(time.Second))
+				}
+				r.nodes[0].CountResponse(&request, 200, false)
+			}
+		})
+		if state != tt.want {
+			t.Errorf("%s: the canary is %s, want %s", name, state, tt.want)
 		}
 	}
 }

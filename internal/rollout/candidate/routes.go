@@ -165,6 +165,8 @@ type routeTally struct {
 	// recentFailures counts the failures of each client, by group and signal. All are halved when one reaches
 	// maxRecent.
 	recentFailures [2][numSignals][clientBuckets]uint8
+	// recentSlow is the same for the requests that count as failures in [Group.Slow].
+	recentSlow [2][numSignals][clientBuckets]uint8
 }
 
 // maxRecent is the number of one client's failures at which all recent failures are halved.
@@ -199,7 +201,7 @@ func (t *Tally) CountResponse(request *OpenRequest, status int, failed bool) {
 		baselineLatency := &cmp.Or(route, &tallies.total).baselineLatency
 		outcomes[sigAboveMedian] = tallies.latencySample(request, baselineLatency, sigAboveMedian)
 		outcomes[sigAboveP95] = tallies.latencySample(request, baselineLatency, sigAboveP95)
-		tallies.countSlow(request, took, route)
+		tallies.countSlow(request, group, took, route)
 		if group == baseline {
 			baselineLatency.observe(took)
 		}
@@ -208,7 +210,7 @@ func (t *Tally) CountResponse(request *OpenRequest, status int, failed bool) {
 	// For a cache hit of the baseline, use the latency that it would have had as a miss.
 	if succeeded && group == baseline && request.TimeSavedByCache > 0 {
 		cmp.Or(route, &tallies.total).latencyAsMisses.observe(took + request.TimeSavedByCache)
-		tallies.countSlow(request, took+request.TimeSavedByCache, route)
+		tallies.countSlow(request, group, took+request.TimeSavedByCache, route)
 	}
 
 	tallies.total.count(group, clientBucket, outcomes, &tallies.total)
@@ -271,12 +273,14 @@ func (rt *routeTallies) latencySample(request *OpenRequest, baselineLatency *his
 	return oneRequest(time.Duration(request.latency.Load()) > limit)
 }
 
-// countSlow adds a request to [Group.Slow], with the same threshold for both groups. route may be nil.
-func (rt *routeTallies) countSlow(request *OpenRequest, took time.Duration, route *routeTally) {
+// countSlow adds a request to [Group.Slow], with the same threshold for both groups. It leaves out the slowest clients,
+// because latency includes the time of an upload. route may be nil.
+func (rt *routeTallies) countSlow(request *OpenRequest, group int, took time.Duration, route *routeTally) {
 	if request.maxLatency == 0 {
 		return
 	}
 
+	clientBucket := bucketOfClient(request.Client)
 	tally := cmp.Or(route, &rt.total)
 	baselineLatency := &tally.baselineLatency
 	uncached := &tally.latencyAsMisses
@@ -287,9 +291,10 @@ func (rt *routeTallies) countSlow(request *OpenRequest, took time.Duration, rout
 			limit = max(limit, uncached.nthFastest(uncached.n*(1-p.fractionAbove)))
 		}
 		outcome := oneRequest(took > limit+request.maxLatency)
-		rt.total.groupFor(request.InCanary).Slow[signal].add(outcome)
-		if route != nil {
-			route.groupFor(request.InCanary).Slow[signal].add(outcome)
+		for _, r := range [...]*routeTally{&rt.total, route} {
+			if r != nil && r.judgesOutcome(&r.recentSlow[group][signal], clientBucket, outcome, &rt.total) {
+				r.groupFor(request.InCanary).Slow[signal].add(outcome)
+			}
 		}
 	}
 }
@@ -317,15 +322,21 @@ func (r *routeTally) count(group, clientBucket int, outcomes [numSignals]Served,
 	g.Redirected += outcomes[sigRedirects].Failures
 	r.requests[clientBucket]++
 	for signal, outcome := range outcomes {
-		failuresByClient := &r.recentFailures[group][signal]
-		ignored := r.ignoresClient(failuresByClient, clientBucket, total)
-		if outcome.Failures > 0 {
-			addRecentFailure(failuresByClient, clientBucket)
-		}
-		if !ignored {
+		if r.judgesOutcome(&r.recentFailures[group][signal], clientBucket, outcome, total) {
 			g.Judged[signal].add(outcome)
 		}
 	}
+}
+
+// judgesOutcome reports whether the outcome of a client's request counts, and adds it to failuresByClient.
+func (r *routeTally) judgesOutcome(
+	failuresByClient *[clientBuckets]uint8, clientBucket int, outcome Served, total *routeTally,
+) bool {
+	ignored := r.ignoresClient(failuresByClient, clientBucket, total)
+	if outcome.Failures > 0 {
+		addRecentFailure(failuresByClient, clientBucket)
+	}
+	return !ignored
 }
 
 // addRecentFailure counts a failure of a client. At maxRecent, it halves all counts, so that old failures fade.
