@@ -115,8 +115,7 @@ func exemptsOnlyOthers(condition string, route *router.Route) bool {
 
 	for _, glob := range exemption.Globs {
 		for _, pattern := range route.Resource.Paths {
-			exempted, own := fixedStartOf(glob), fixedStartOf(pattern)
-			if strings.HasPrefix(exempted, own) || strings.HasPrefix(own, exempted) {
+			if mayIncludePathOf(glob, pattern) || mayIncludePathOf(pattern, glob) {
 				return false
 			}
 		}
@@ -124,13 +123,24 @@ func exemptsOnlyOthers(condition string, route *router.Route) bool {
 	return true
 }
 
-// fixedStartOf returns a path pattern up to its first wildcard or parameter. It is in lower case, because Caddy's path
-// matcher ignores case.
-func fixedStartOf(pattern string) string {
-	if i := strings.IndexAny(pattern, "*{"); i >= 0 {
-		pattern = pattern[:i]
+// mayIncludePathOf reports whether a path pattern may match a path of another one that has at least as long a fixed
+// start. It disregards a trailing slash.
+func mayIncludePathOf(pattern, other string) bool {
+	start, isWhole := fixedStartOf(pattern)
+	otherStart, _ := fixedStartOf(other)
+	if isWhole {
+		return start == otherStart || start == otherStart+"/"
 	}
-	return strings.ToLower(pattern)
+	return strings.HasPrefix(otherStart+"/", start)
+}
+
+// fixedStartOf returns a path pattern up to its first wildcard or parameter, and whether it has none. The result is in
+// lower case, because Caddy's path matcher ignores case.
+func fixedStartOf(pattern string) (start string, isWhole bool) {
+	if i := strings.IndexAny(pattern, "*{?["); i >= 0 {
+		return strings.ToLower(pattern[:i]), false
+	}
+	return strings.ToLower(pattern), true
 }
 
 // earlyResponderDenial returns the denial for a step that can serve requests itself, and that no guard precedes.

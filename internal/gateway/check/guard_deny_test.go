@@ -66,6 +66,16 @@ func TestPlanReportsGuardFindings(t *testing.T) {
 			"route a: denyByDefault of namespace default responds to some of its requests with 403, because each of its guards has a condition",
 		},
 		"exempts other paths": {deny, a + `{"login":{},"when":"!path('/catalog/*','/health')"}`, ""},
+		"exempts paths below its own": {
+			deny, `route a GET / >s {"login":{},"when":"!path('/catalog/*','/health')"}`, "",
+		},
+		"exempts the start of its path": {
+			deny, `route a GET /health-plans/* >s {"login":{},"when":"!path('/health')"}`, "",
+		},
+		"exempts its only path": {deny, a + `{"login":{},"when":"!path('/a')"}`, "to some of its requests"},
+		"exempts a tree with its path": {
+			deny, `route a GET /docs/a >s {"login":{},"when":"!path('/docs/*')"}`, "to some of its requests",
+		},
 		"exempts its own path": {
 			deny, `route a GET /a/* >s {"login":{},"when":"!path('/health','/A/open')"}`, "to some of its requests",
 		},
