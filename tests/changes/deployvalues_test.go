@@ -49,6 +49,18 @@ func TestOneEditNeedsOneValue(t *testing.T) {
 		s.wantValues("response:namespace:503", "quiet:namespace")
 	})
 
+	t.Run("a guard locks out another route at the next attempt", func(t *testing.T) {
+		s := start(t, "guard", "")
+		s.busy = []string{"/items"}
+		s.edit("use: [] → use: [key-auth: {plans: [partner]}]")
+		out, _ := s.deploy("")
+		flags := strings.Join(printedAcceptance.FindAllString(out, -1), " ")
+
+		s.busy = []string{"/items", "/hooks/pay"}
+		out, _ = s.deploy(flags)
+		s.WantText("the second attempt", out, "--accept response:route/webhook:403")
+	})
+
 	t.Run("maintenance ends", func(t *testing.T) {
 		s := start(t, "ends", maintenance)
 		s.edit("use: [caddy: error 503] → use: []")

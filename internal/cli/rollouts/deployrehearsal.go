@@ -59,7 +59,7 @@ func (d *deployment) addReasonsForChangedResponses(report *candidate.Report) {
 		case d.isDeletedWithoutRenaming(route, f.NewRoute):
 			d.addUntested(route, adminapi.Deleted)
 		case f.Impact == candidate.ImpactResponse:
-			d.addReasonsForEffects(route, clientEffectsOf(f.Difference), "responses change: "+f.Text)
+			d.addReasonsForEffects(route, f.Difference, "responses change: "+f.Text)
 		}
 	}
 
@@ -87,17 +87,22 @@ func (d *deployment) isDeletedWithoutRenaming(route resource.Key, successor stri
 
 // addReasonsForEffects adds a reason to stop, with the given text, for each effect on the clients of a route. The
 // route's name is empty for requests that match no route.
-func (d *deployment) addReasonsForEffects(route resource.Key, effects []string, text string) {
+func (d *deployment) addReasonsForEffects(route resource.Key, diff candidate.Difference, text string) {
 	namespace := resource.Key{Kind: "namespace", Name: cmp.Or(route.Namespace, d.namespace())}
 	routeChanged := effectOn(d.plan, route).Action == adminapi.Changed
 	onlyNamespaceChanged := !routeChanged && effectOn(d.plan, namespace).Action == adminapi.Changed
 
-	for _, effect := range effects {
+	// A new guard or limit is rarely meant for all routes. Accepting it for one must not lock out the clients of
+	// another, such as a webhook, that only a later attempt sees.
+	locksOut := diff.Status < http.StatusBadRequest && diff.NewStatus/100 == 4
+	isEffectOfNamespace := d.changesOnly(namespace) && !locksOut
+
+	for _, effect := range clientEffectsOf(diff) {
 		blamed := route
 		// What a step of the namespace does appears on whichever routes happen to get requests. If the reason named the
 		// route, accepting it would not help, because the next rehearsal would stop for other routes.
 		isHeaderOfNamespace := onlyNamespaceChanged && strings.HasPrefix(effect, headerEffectPrefix)
-		if route.Name == "" || isHeaderOfNamespace || d.changesOnly(namespace) {
+		if route.Name == "" || isHeaderOfNamespace || isEffectOfNamespace {
 			blamed = namespace
 		}
 		d.addResponseReason(route, blamed, effect, text)
