@@ -68,7 +68,7 @@ func (o *outage) hang(f fault) {
 
 	hangs := func() bool { return o.relay.hangingCalls() > 0 }
 	o.await(beforeHookTimeout, func() bool { return hangs() || o.clients.isDone() })
-	o.await(briefly, hangs) // a call in the background can follow the responses
+	o.await(briefly+o.stage.jobDelay, hangs) // a call in the background can follow the responses
 }
 
 // end checks an outage whose dependency works again.

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
@@ -41,6 +42,7 @@ type stage struct {
 	curlHome  string            // has the configuration that leads curl to the taps
 	bystander string            // the address of a site that the example does not know
 	request   *recordedRequest  // what the trials replay
+	jobDelay  time.Duration     // how long a job may need to act on a request; 0 without a frequent job
 
 	mu   sync.Mutex
 	next position                                         // of the next request of curl
@@ -228,6 +230,7 @@ func prepareStage(t *testing.T, dir, limits string, target target) *stage {
 	}
 
 	s.addBystander()
+	s.jobDelay = 2 * s.frequentJobInterval()
 	checkedPaths := s.checkedPaths()
 	for _, r := range s.relays {
 		r.ignoreChecksOf(checkedPaths)
@@ -277,6 +280,21 @@ func (s *stage) checkedPaths() (paths []string) {
 		paths = append(paths, service.Proxy.HealthChecks.Active.URI)
 	}
 	return paths
+}
+
+// frequentJobInterval returns the longest interval among the jobs that run more often than once a minute, or 0.
+// Such a job does what requests have left for it, so the test counts its calls as theirs.
+func (s *stage) frequentJobInterval() (longest time.Duration) {
+	var modules []struct{ Schedule string }
+	s.readAPI("module?namespace=*", &modules)
+
+	for _, module := range modules {
+		interval, err := time.ParseDuration(strings.TrimPrefix(module.Schedule, "@every "))
+		if err == nil && interval < time.Minute {
+			longest = max(longest, interval)
+		}
+	}
+	return longest
 }
 
 // metricValues holds the gateway's metrics, by the name and labels of each series.

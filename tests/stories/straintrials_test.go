@@ -118,10 +118,10 @@ type tally struct {
 	calls   map[string][]relayedCall // by relay
 }
 
-// tallyOf waits for the calls that follow their responses, as those of a mirror do.
+// tallyOf waits for the calls that follow their responses, as those of a mirror or a job do.
 func tallyOf(s *stage, replies []reply) tally {
 	t := tally{replies: replies, calls: map[string][]relayedCall{}}
-	within(afterHookTimeout, briefly/4, func() (isSettled bool) {
+	within(afterHookTimeout, briefly/4+s.jobDelay, func() (isSettled bool) {
 		isSettled = len(t.calls) == len(s.relays)
 		for name, r := range s.relays {
 			calls := r.allCalls()
