@@ -72,6 +72,7 @@ func TestAnyAudience(t *testing.T) {
 		`"audience": "any"`: {200, 22},
 		`"audience": ["any"], "resource": "https://wiki.test"`: {200, 22},
 		`"audience": ["any", "wiki"]`:                          {401, 0},
+		`"audience": "shop", "key_query": "token"`:             {200, 22},
 		`"audience": "shop"`:                                   {200, 0},
 	} {
 		t.Run(options, func(t *testing.T) {

@@ -263,6 +263,7 @@ func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		admit, err := m.verify(w, r, next)
 		if err == nil {
 			a.dropIdentityHeaders(r)
+			a.removeQueryTokens(r)
 			return admit(w, r)
 		}
 		failures = append(failures, err)
@@ -282,6 +283,16 @@ func (a *Auth) dropIdentityHeaders(r *http.Request) {
 	if a.env == nil || a.env.Site {
 		for _, name := range a.traits.IdentityHeaders {
 			r.Header.Del(name)
+		}
+	}
+}
+
+// removeQueryTokens removes the query parameters of all jwt methods, so that the upstream does not get a token when
+// another method admits the request.
+func (a *Auth) removeQueryTokens(r *http.Request) {
+	for _, m := range a.methods {
+		if j, ok := m.method.(*JWT); ok {
+			j.removeQueryToken(r)
 		}
 	}
 }
@@ -335,9 +346,10 @@ func addChallenges(header http.Header, challenges []string) {
 // hasCredentials implements [method].
 func (j *JWT) hasCredentials(r *http.Request, _ error) bool {
 	token, hasSeveralTokens := j.token(r)
-	// The cookie counts even if the token is read from the header, because an anonymous request would forward it.
+	// The cookie and the query count even if the token is read from the header, because an anonymous request would
+	// forward them.
 	hasCookie := j.Cookie != "" && strings.Join(request.CookieValues(r, j.Cookie), "") != ""
-	return token != "" || hasSeveralTokens || hasCookie
+	return token != "" || hasSeveralTokens || hasCookie || j.tokensInQuery(r).last != ""
 }
 
 // verify implements [method].

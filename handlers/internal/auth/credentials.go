@@ -12,7 +12,7 @@
 //   - userlists.go: looking up a name, to keep its password from the upstreams of other routes
 //
 // Tokens:
-//   - jwt.go: the options of jwt, where it finds the token, and its rejections
+//   - jwt.go: the options of jwt, and its rejections. jwtlocation.go: where it finds the token
 //   - jwtkeys.go: choosing its source of keys. oauthresource.go: its metadata for OAuth discovery
 //
 // Logins:
@@ -31,7 +31,7 @@
 //   - authenticate.go: authentication by a module's hook
 //   - expiry.go: ending streams after their token has expired. passwordwatch.go: when their password is revoked
 //   - claimrules.go: required claims and scopes. claims.go: headers from claims, and ignoring an unverified email
-//   - credentials.go: reading bearer tokens
+//   - credentials.go: reading bearer tokens, and keeping credentials out of queries and logs
 //   - issuers.go: sharing an issuer's cached state, private CAs, and placeholders in the options of a site
 //   - encoding.go: the JSON form of the options claims and leeway. lint.go: warnings about options
 //
@@ -39,7 +39,17 @@
 // htpasswd files parsed, in internal/auth/password.
 package auth
 
-import "strings"
+import (
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+)
 
 // bearerToken returns the token of an Authorization value, or "" for another scheme.
 func bearerToken(value string) string {
@@ -47,4 +57,32 @@ func bearerToken(value string) string {
 		return strings.TrimSpace(token)
 	}
 	return ""
+}
+
+// removeParam removes a parameter from the query of a request, and leaves every other byte as it is. It does nothing if
+// param is empty.
+func removeParam(r *http.Request, param string) {
+	if param == "" || r.URL.RawQuery == "" {
+		return
+	}
+
+	r.URL.RawQuery = request.RemoveElements(r.URL.RawQuery, "&", func(part string) bool {
+		name, _, _ := strings.Cut(part, "=")
+		name, err := url.QueryUnescape(name)
+		return err == nil && name == param
+	})
+	r.RequestURI = r.URL.RequestURI() // later handlers log it
+}
+
+// redactSiteLogs keeps the credentials that a directive reads out of the logs of its site, as the gateway does for a
+// route's step.
+func redactSiteLogs(ctx caddy.Context, env *policy.Env, handler policy.TraitsAdjuster) error {
+	if !env.Site || ctx.Context == nil {
+		return nil
+	}
+
+	var traits policy.Traits
+	handler.AdjustTraits(&traits)
+	redact.AddCredentialNames(traits.CredentialHeaders, traits.CredentialParams)
+	return redact.WrapServerLoggers(ctx)
 }

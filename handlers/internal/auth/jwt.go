@@ -88,8 +88,12 @@ type JWT struct {
 	// On routes, prefer `identityHeaders` of the service, which covers all its routes.
 	Headers map[string]string `json:"headers,omitempty"`
 
-	// Cookie that holds the token if there is no Authorization header. Unverified cookies of this name are not
-	// forwarded.
+	// Query parameter that holds the token if there is no Authorization header, for EventSource and WebSocket. The
+	// upstream and the logs do not get it, but a URL can end up in the logs of other servers. Default: none.
+	KeyQuery string `json:"key_query,omitempty"`
+
+	// Cookie that holds the token if there is no Authorization header or `key_query` parameter. Unverified cookies of
+	// this name are not forwarded.
 	Cookie string `json:"cookie,omitempty"`
 
 	// Allowed clock skew. Default: 1m.
@@ -116,7 +120,7 @@ type JWT struct {
 func JWTSpec() policy.Spec {
 	access := policy.Access{
 		Allow:   []string{"audience", "claims", "tenants"},
-		Neutral: []string{"headers", "cookie", "scopes", "close_on_expiry"},
+		Neutral: []string{"headers", "key_query", "cookie", "scopes", "close_on_expiry"},
 	}
 
 	return policy.Spec{
@@ -170,6 +174,12 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 	j.audiences = j.acceptedAudiences()
+
+	if j.KeyQuery != "" { // Caddy redacts the other locations itself
+		if err := redactSiteLogs(ctx, j.env, j); err != nil {
+			return err
+		}
+	}
 
 	j.cache = jwt.NewCache()
 	j.identityMethod.Signer = j.signer()
@@ -233,6 +243,7 @@ func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 
 // admit sets the identity of a request whose token was verified, and passes it on.
 func (j *JWT) admit(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, claims map[string]any) error {
+	j.removeQueryToken(r)
 	j.setIdentity(r, claims)
 	return serveUntilExpClaim(w, r, next, claims, time.Duration(j.Leeway), j.CloseOnExpiry)
 }
@@ -352,29 +363,15 @@ func (j *JWT) reportStaleKeys(r *http.Request, rejected *bearerError, refreshErr
 	return fmt.Errorf("%w, which are stale: %s", rejected, traffic.Redact(refreshErr.Error(), noQuery, nil))
 }
 
-// token returns the token of a request or "", and reports whether the request has more than one.
-func (j *JWT) token(r *http.Request) (text string, several bool) {
-	if !j.readsCookie(r) {
-		lines := r.Header[authorization]
-		return bearerToken(strings.Join(lines, "")), len(lines) > 1
-	}
-
-	if values := request.CookieValues(r, j.Cookie); len(values) > 0 {
-		text = values[0]
-	}
-	return text, false
-}
-
-// readsCookie reports whether the token is read from the cookie.
-func (j *JWT) readsCookie(r *http.Request) bool {
-	return j.Cookie != "" && strings.Join(r.Header[authorization], "") == ""
-}
-
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (j *JWT) AdjustTraits(t *policy.Traits) {
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(j.Headers))
 	t.CredentialHeaders = append(t.CredentialHeaders, authorization)
 
+	if j.KeyQuery != "" {
+		t.CredentialParams = append(t.CredentialParams, j.KeyQuery)
+		t.Level = max(t.Level, keyQueryLevel)
+	}
 	if j.hasAnyAudience() {
 		t.Level = max(t.Level, anyAudienceLevel)
 	}
@@ -402,6 +399,7 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 //	    shared_secret <secret>
 //	    claim         <name> <values...>
 //	    header        <name> <claim>
+//	    key_query     <name>
 //	    cookie        <name>
 //	    leeway        <duration>
 //	    trust_unverified_email
@@ -422,6 +420,7 @@ func (j *JWT) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"shared_secret": options.String(d, &j.SharedSecret),
 		"claim":         func() error { return parseClaim(d, &j.Claims) },
 		"header":        options.Pair(d, &j.Headers),
+		"key_query":     options.String(d, &j.KeyQuery),
 		"cookie":        options.String(d, &j.Cookie),
 		"leeway": func() error {
 			err := options.Duration(d, &j.Leeway)()

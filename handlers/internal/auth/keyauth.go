@@ -17,7 +17,6 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
@@ -181,10 +180,7 @@ func (k *KeyAuth) provisionForSite(ctx caddy.Context) error {
 	store := app.(dgateapp.ConsumerHolder[policy.Consumers])
 	k.env.Consumers = store.Consumers()
 
-	var traits policy.Traits
-	k.AdjustTraits(&traits)
-	redact.AddCredentialNames(traits.CredentialHeaders, traits.CredentialParams)
-	return errors.Join(redact.WrapServerLoggers(ctx), store.RequireStore())
+	return errors.Join(redactSiteLogs(ctx, k.env, k), store.RequireStore())
 }
 
 const authorization = "Authorization"

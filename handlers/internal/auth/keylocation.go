@@ -2,9 +2,7 @@ package auth
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 )
@@ -29,9 +27,7 @@ func (k *KeyAuth) findKey(r *http.Request) (key, otherToken string, conflicting 
 		found.add(request.CookieValues(r, k.KeyCookie)...)
 	}
 	// An earlier step that looks in the same locations may have removed the key from the request.
-	if removed := request.StateOf(r).RemovedCredential(); removed != nil && removed.Locations == k.keyLocations {
-		found.add(removed.Value)
-	}
+	found.add(request.StateOf(r).RemovedCredential(k.keyLocations))
 
 	if found.last != "" && found.last != bearer {
 		return found.last, bearer, found.conflicting
@@ -65,7 +61,7 @@ func (k *KeyAuth) keysInHeaders(header http.Header) (found foundKeys, bearer str
 	return found, bearer
 }
 
-// foundKeys summarizes the API keys in a request.
+// foundKeys summarizes the API keys or tokens in a request.
 type foundKeys struct {
 	last        string // "" if there is none
 	conflicting bool   // whether they are not all equal
@@ -87,7 +83,7 @@ func (f *foundKeys) add(values ...string) {
 // removeKey removes a key from a request, and leaves every other byte as it is. It saves the key in the request's
 // state, where later key-auth steps find it.
 func (k *KeyAuth) removeKey(r *http.Request, key string) {
-	request.StateOf(r).SetRemovedCredential(&request.RemovedCredential{Locations: k.keyLocations, Value: key})
+	request.StateOf(r).AddRemovedCredential(k.keyLocations, key)
 
 	for _, name := range k.KeyHeader {
 		// Authorization stays if it has the application's own credentials.
@@ -97,14 +93,7 @@ func (k *KeyAuth) removeKey(r *http.Request, key string) {
 		}
 	}
 
-	if k.KeyQuery != "" && r.URL.RawQuery != "" {
-		r.URL.RawQuery = request.RemoveElements(r.URL.RawQuery, "&", func(part string) bool {
-			name, _, _ := strings.Cut(part, "=")
-			name, err := url.QueryUnescape(name)
-			return err == nil && name == k.KeyQuery
-		})
-		r.RequestURI = r.URL.RequestURI() // later handlers log it
-	}
+	removeParam(r, k.KeyQuery)
 
 	if k.KeyCookie != "" {
 		const numToKeep = 0

@@ -22,7 +22,7 @@ func (j *JWT) Findings(where policy.LintContext) lint.Findings {
 			Claims: stringClaims(j.Claims), ClaimValues: decodeClaims(j.Claims), Place: placeOf(j.env, where),
 		}),
 		Audience: j.Audience, Resource: j.Resource, JWKS: j.JWKS, Key: j.Key, Cookie: j.Cookie,
-		FetchesKeys: j.fetchesKeys(),
+		KeyQuery: j.KeyQuery, FetchesKeys: j.fetchesKeys(),
 	}
 	if p, _ := newProtectedResource(j); p != nil { // Provision reports the error
 		step.MetadataPath = p.path

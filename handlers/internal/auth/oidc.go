@@ -16,7 +16,6 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/sitedefect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
@@ -251,19 +250,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	// The lookups wait for their first use, because a later handler may be what loads the app.
 	o.leases = sync.OnceValue(func() lease.Client { return findLeases(ctx, o.env) })
 	o.gatewayKey = sync.OnceValue(func() cookiekey.Source { return findGatewayKey(ctx, o.env) })
-	return o.redactSiteLogs(ctx)
-}
-
-// redactSiteLogs keeps tokens out of the logs of a site, as the gateway does for a route's step.
-func (o *OIDC) redactSiteLogs(ctx caddy.Context) error {
-	if !o.env.Site || ctx.Context == nil {
-		return nil
-	}
-
-	var traits policy.Traits
-	o.AdjustTraits(&traits)
-	redact.AddCredentialNames(traits.CredentialHeaders, traits.CredentialParams)
-	return redact.WrapServerLoggers(ctx)
+	return redactSiteLogs(ctx, o.env, o)
 }
 
 // checkParams validates Params and Hints.

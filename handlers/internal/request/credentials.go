@@ -113,11 +113,11 @@ func (e *Extra) withholdParams(rawQuery string, filter credentialFilter) string 
 	return strings.Join(pairs, "&")
 }
 
-// gatewayCredentials returns the secrets with which the client has authenticated to the gateway: an API key that a step
-// has removed, and the JWT or the encoded password in the Authorization header.
+// gatewayCredentials returns the secrets with which the client has authenticated to the gateway: the keys and tokens that
+// steps have removed, and the JWT or the encoded password in the Authorization header.
 func (e *Extra) gatewayCredentials(s *State, user string) (all []string) {
-	if removed := s.RemovedCredential(); removed != nil {
-		all = append(all, removed.Value)
+	for _, removed := range s.removedCredentials() {
+		all = append(all, removed.value)
 	}
 
 	_, token, _ := strings.Cut(e.ClientHeader.Get("Authorization"), " ")
@@ -157,16 +157,29 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	}
 }
 
-// SetRemovedCredential records a credential that a step has taken out of the request, for later steps that look in the
-// same places.
-func (s *State) SetRemovedCredential(c *RemovedCredential) { s.ensureOptional().removedCredential = c }
+// AddRemovedCredential records a credential that a step has taken out of the request, for later steps that look in the
+// same locations.
+func (s *State) AddRemovedCredential(locations, value string) {
+	optional := s.ensureOptional()
+	earlier := slices.Clip(optional.removedCredentials) // a copy of the state may share the array
+	optional.removedCredentials = append(earlier, removedCredential{locations: locations, value: value})
+}
 
-// RemovedCredential returns the credential of [State.SetRemovedCredential], or nil.
-func (s *State) RemovedCredential() *RemovedCredential {
+// RemovedCredential returns the last credential that a step has taken out of some locations, or "".
+func (s *State) RemovedCredential(locations string) string {
+	for _, removed := range slices.Backward(s.removedCredentials()) {
+		if removed.locations == locations {
+			return removed.value
+		}
+	}
+	return ""
+}
+
+func (s *State) removedCredentials() []removedCredential {
 	if s.optional == nil {
 		return nil
 	}
-	return s.optional.removedCredential
+	return s.optional.removedCredentials
 }
 
 // SetRemovedLogin records the credentials that a basic-auth step has taken out of the request, for later such steps.

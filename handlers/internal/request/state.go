@@ -80,8 +80,8 @@ type State struct {
 	optional     *optionalState
 }
 
-// RemovedCredential is the value of a credential, and the places where a step looked for it.
-type RemovedCredential struct{ Locations, Value string }
+// removedCredential is the value of a credential, and the places where a step looked for it.
+type removedCredential struct{ locations, value string }
 
 // PasswordLogin is the credentials of basic authentication.
 type PasswordLogin struct{ User, Password string }
@@ -101,19 +101,19 @@ type optionalState struct {
 	inlineFields [2]field // backs logFields while it is short
 	extra        *Extra   // not cloned: it belongs to the client's request
 
-	removedCredential *RemovedCredential
-	removedLogin      *PasswordLogin
-	withheld          *withheldLogins // never modified, so that copies of the request can share it
-	verifiedHeaders   []string        // see NoteVerifiedHeader
-	liveConsumer      *LiveConsumer
-	waitingLimits     []*WaitingLimit
-	hasHookDeadline   *atomic.Bool // see HookDeadlineFlag
-	sessionTokens     []string
-	canariesOfTokens  []string // IDs; see TakeCanaryToken
-	timeSaved         time.Duration
-	isRefresh         bool
-	wasBodyRefused    bool // whether ReadBody has found no memory
-	wasNotAdmitted    bool
+	removedCredentials []removedCredential
+	removedLogin       *PasswordLogin
+	withheld           *withheldLogins // never modified, so that copies of the request can share it
+	verifiedHeaders    []string        // see NoteVerifiedHeader
+	liveConsumer       *LiveConsumer
+	waitingLimits      []*WaitingLimit
+	hasHookDeadline    *atomic.Bool // see HookDeadlineFlag
+	sessionTokens      []string
+	canariesOfTokens   []string // IDs; see TakeCanaryToken
+	timeSaved          time.Duration
+	isRefresh          bool
+	wasBodyRefused     bool // whether ReadBody has found no memory
+	wasNotAdmitted     bool
 }
 
 // MarkAsRefresh notes that the request is a cache's background refresh, for which no client waits.
@@ -138,13 +138,13 @@ func (f *optionalState) clone() *optionalState {
 		return nil
 	}
 	out := &optionalState{
-		removedCredential: f.removedCredential,
-		withheld:          f.withheld,
-		verifiedHeaders:   slices.Clip(f.verifiedHeaders),
-		sessionTokens:     f.sessionTokens,
-		canariesOfTokens:  slices.Clip(f.canariesOfTokens),
-		isRefresh:         f.isRefresh,
-		wasBodyRefused:    f.wasBodyRefused,
+		removedCredentials: f.removedCredentials,
+		withheld:           f.withheld,
+		verifiedHeaders:    slices.Clip(f.verifiedHeaders),
+		sessionTokens:      f.sessionTokens,
+		canariesOfTokens:   slices.Clip(f.canariesOfTokens),
+		isRefresh:          f.isRefresh,
+		wasBodyRefused:     f.wasBodyRefused,
 	}
 	out.logFields = append(out.inlineFields[:0], f.logFields...)
 	return out

@@ -60,9 +60,14 @@ type KeyAuth struct {
 func (k KeyAuth) Findings() (f Findings) {
 	f.checkConsumerFilter("plans", k.Plans)
 	f.checkConsumerFilter("tags", k.Tags)
-	f.addIf(strings.ContainsAny(k.KeyQuery, "?=&, ") || k.KeyQuery == "true", literalValue, "key_query",
-		"looks for a query parameter named %q: key_query takes one name, such as apikey", k.KeyQuery)
+	f.checkKeyQuery(k.KeyQuery)
 	return append(f, droppedHeaderFindings(DroppedHeaderOption, "key_header", k.KeyHeader...)...)
+}
+
+// checkKeyQuery checks the option key_query, which names a query parameter.
+func (fs *Findings) checkKeyQuery(name string) {
+	fs.addIf(strings.ContainsAny(name, "?=&, ") || name == "true", literalValue, "key_query",
+		"looks for a query parameter named %q: key_query takes one name, such as apikey", name)
 }
 
 // checkConsumerFilter checks an option that admits only the consumers with certain plans or tags.
@@ -110,6 +115,7 @@ type JWT struct {
 	Tokens
 	Audience                    []string
 	Resource, JWKS, Key, Cookie string
+	KeyQuery                    string
 	// FetchesKeys is true if the keys come from a provider, which may sign tokens for other applications too.
 	FetchesKeys bool
 	// MetadataPath is where the policy serves the metadata of Resource, or "".
@@ -151,6 +157,7 @@ func (j JWT) Findings() Findings {
 		"uses only the first public key in key: for several keys, use jwks or the policy auth")
 	f.addIf(j.Cookie == "true" || strings.ContainsAny(j.Cookie, "=;, {"), literalValue, "cookie",
 		"looks for a cookie named %q: cookie takes one name, such as session", j.Cookie)
+	f.checkKeyQuery(j.KeyQuery)
 	return f
 }
 
