@@ -70,6 +70,11 @@ func TestRateLimitClients(t *testing.T) {
 			{user: "bob", plan: "silver", status: 200},
 			{user: "bob", plan: "silver", status: 429},
 		}},
+		"unlimited plan": {"plan gold unlimited\nburst 1", []attempt{
+			{user: "ada", plan: "gold", status: 200},
+			{user: "ada", plan: "gold", status: 200},
+			{user: "ada", plan: "silver", status: 429},
+		}},
 		"header": {"by {http.request.header.X-Tenant}", []attempt{
 			{ip: "192.0.2.1", tenant: "a", status: 200},
 			{ip: "192.0.2.2", tenant: "a", status: 429},

@@ -176,10 +176,10 @@ func (a *App) DomainStatus(_ context.Context, domain resource.Key) (adminext.Dom
 
 // Usage implements [adminext.App]: every consumer has one quota.
 func (a *App) Usage(_ *resource.Consumer, reset bool) ([]adminext.Quota, error) {
-	quota := adminext.Quota{Of: []string{"route orders"}, Window: "month", Limit: 10, Used: 3, Remaining: 7}
+	quota := adminext.Quota{Of: []string{"route orders"}, Window: "month", Limit: 10, Used: 3, Remaining: new(int64(7))}
 	if reset {
 		quota.Used = 0
-		quota.Remaining = 10
+		quota.Remaining = new(int64(10))
 	}
 	return []adminext.Quota{quota}, nil
 }

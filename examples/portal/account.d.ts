@@ -23,7 +23,8 @@ export interface Quota {
   window: string;
   /** What is counted, if not requests. */
   count?: string;
-  limit: number;
+  /** An unlimited plan has none. */
+  limit?: number;
   used: number;
   reset?: string;
 }

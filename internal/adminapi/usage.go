@@ -44,6 +44,9 @@ func UsageCells(u *ratelimit.PeriodUsage) []string {
 	if u.ModelUsage == nil {
 		quota = u.Quota
 		limit = formatAmount(int64(u.Limit))
+		if u.Unlimited {
+			limit = "unlimited"
+		}
 	} else {
 		model = u.Model
 		input = formatAmount(u.Input)

@@ -73,12 +73,16 @@ func (s *commands) printUsage(data json.RawMessage) error {
 func formatAmounts(row []byte) []byte {
 	var q ratelimit.Quota
 	_ = json.Unmarshal(row, &q) // any other row stays as it is
-	amounts := map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used, `"remaining":`: q.Remaining}
+	amounts := map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used}
+	if q.Remaining != nil {
+		amounts[`"remaining":`] = *q.Remaining
+	}
+
 	for memberPrefix, amount := range amounts {
 		raw := fmt.Append(nil, memberPrefix, amount)
 		// Count is the unit, such as requests or cost.
 		formatted := memberPrefix + ratelimit.FormatAmount(q.Count, amount)
 		row = bytes.Replace(row, raw, []byte(formatted), 1)
 	}
-	return row
+	return bytes.Replace(row, []byte(`"unlimited":true`), []byte(`"limit":"unlimited"`), 1)
 }

@@ -219,17 +219,18 @@ func declarePolicy(b *bytes.Buffer, p policyinfo.Policy) error {
 
 // optionTypes are the types of options in TypeScript.
 var optionTypes = map[string]string{
-	"string":                    "string",
-	"bool":                      "boolean",
-	"integer":                   "number",
-	"duration":                  "string | number",
-	"size":                      "string | number",
-	"JSON":                      "unknown",
-	"object of JSON":            "Record<string, unknown>",
-	"object of list of object":  "{ [name: string]: Record<string, any>[] }",
-	"object of integer":         "Record<string, number>",
-	"object of string":          "Record<string, string>",
-	"string, or list of string": "string | string[]",
+	"string":                         "string",
+	"bool":                           "boolean",
+	"integer":                        "number",
+	"duration":                       "string | number",
+	"size":                           "string | number",
+	"JSON":                           "unknown",
+	"object of JSON":                 "Record<string, unknown>",
+	"object of list of object":       "{ [name: string]: Record<string, any>[] }",
+	"object of integer":              "Record<string, number>",
+	"object of integer or unlimited": `Record<string, number | "unlimited">`,
+	"object of string":               "Record<string, string>",
+	"string, or list of string":      "string | string[]",
 }
 
 // blockYAML rewrites a one-line example in the style of the manual.

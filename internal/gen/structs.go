@@ -198,6 +198,8 @@ func jsonType(expr ast.Expr) string {
 			return e.Name
 		case "int", "int64", "uint64", "uint", "uint16", "uint32":
 			return "integer"
+		case "PlanLimit":
+			return "integer or unlimited"
 		}
 	}
 	return "object"

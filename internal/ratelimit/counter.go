@@ -159,6 +159,9 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	if claim.Mode == ModeCharge {
 		return c.charge(c.deductRoundingExcess(cost, claim.Excess), rule.refillInterval)
 	}
+	if rule.isUnlimited {
+		return c.admitUnlimited(claim, also, periodLeft)
+	}
 
 	switch {
 	case claim.Mode == ModePeekCounted:
@@ -204,6 +207,18 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	default:
 		decision.More = c.timeUntilRoomFor(cost, claim, also, periodLeft, now)
 	}
+	return decision
+}
+
+// admitUnlimited is [counter.decide] for an unlimited rule. It takes nothing from the token bucket.
+//
+//nolint:gosec // amounts are at most MaxLimit, and sums far below 1<<63
+func (c *counter) admitUnlimited(claim *Claim, also *tally, periodLeft time.Duration) Decision {
+	decision := Decision{Pass: true, Left: math.MaxInt, More: periodLeft}
+	if claim.Mode == ModeCount {
+		decision.Receipt = c.charge(uint64(claim.Cost), claim.Rule.refillInterval).Receipt
+	}
+	decision.Used = int64(c.used() + also.sum)
 	return decision
 }
 

@@ -67,8 +67,10 @@ type PeriodUsage struct {
 	Count string `json:"count"`
 	// Limit is that of the consumer's current plan. In any other period, or without the consumer or the limit, it
 	// is the last that applied.
-	Limit int   `json:"limit,omitempty"`
-	Used  int64 `json:"used"`
+	Limit int `json:"limit,omitempty"`
+	// Unlimited replaces Limit if the plan has no limit.
+	Unlimited bool  `json:"unlimited,omitempty"`
+	Used      int64 `json:"used"`
 	// ModelUsage is nil for a quota.
 	*ModelUsage
 	// CacheWrite is the part of a model's input that the provider has written to its prompt cache.
@@ -84,6 +86,7 @@ type PlanUsage struct {
 	Plan string `json:"plan"`
 	// Limit is that of the last request under the plan.
 	Limit      int   `json:"limit,omitempty"`
+	Unlimited  bool  `json:"unlimited,omitempty"`
 	Used       int64 `json:"used"`
 	Input      int64 `json:"input,omitempty"`
 	Cached     int64 `json:"cached,omitempty"`
@@ -102,6 +105,7 @@ func (u PeriodUsage) ByPlan() (rows []PeriodUsage) {
 		row := u
 		row.Plan = p.Plan
 		row.Limit = p.Limit
+		row.Unlimited = p.Unlimited
 		row.Used = p.Used
 		row.Plans = nil
 		if u.ModelUsage != nil {

@@ -10,6 +10,7 @@ type Rule struct {
 	limit, burst               uint64 // the burst is at most the limit
 	partLength, refillInterval int64  // the length of a part of the window, and the time to refill one token
 	calendar                   *Calendar
+	isUnlimited                bool // if so, limit and burst are 0
 }
 
 // Bounds of rules.
@@ -36,7 +37,16 @@ func NewRule(limit, burst int, window time.Duration) Rule {
 	}
 }
 
-// Limit is how many requests may pass in a window.
+// WithoutLimit returns a rule that counts in the same window as r, but lets everything pass.
+func (r Rule) WithoutLimit() Rule {
+	// Counters divide by the refill interval, so it must not be 0.
+	return Rule{partLength: r.partLength, refillInterval: 1, calendar: r.calendar, isUnlimited: true}
+}
+
+// IsUnlimited reports whether the rule lets everything pass.
+func (r Rule) IsUnlimited() bool { return r.isUnlimited }
+
+// Limit is how many requests may pass in a window. It is 0 for an unlimited rule.
 func (r Rule) Limit() int { return int(r.limit) } //nolint:gosec // at most MaxBudget
 
 // Claim asks for an amount of a limit.
@@ -76,7 +86,7 @@ type Decision struct {
 	Pass bool
 	// Used is the count in the window. It can exceed the limit.
 	Used int64
-	// Left is how much more may pass now.
+	// Left is how much more may pass now. It is [math.MaxInt] for an unlimited rule.
 	Left int
 	// More is how long it takes until more than Left may pass, or until a rejected cost may.
 	More time.Duration

@@ -42,7 +42,7 @@ type Entry struct {
 	Account
 	Item
 	Plan     string
-	Limit    int
+	Limit    int // 0 for a model, and for an unlimited plan
 	Calendar *Calendar
 }
 

@@ -120,8 +120,15 @@ func (t *total) report(key *totalKey, newest *totalPart, p Period) Total {
 		Calendar:  newest.calendar,
 	}
 	sum, plans := t.sum()
+	for i := range plans {
+		plans[i].Unlimited = key.Quota != "" && plans[i].Limit == 0 // a model has no limit either
+	}
 	return Total{Entry: entry, Period: p, Amounts: sum, Plans: plans}
 }
+
+// IsUnlimited reports whether the entry is for a quota in which its plan has no limit. An entry without a calendar is
+// one whose plan and limit are unknown.
+func (e *Entry) IsUnlimited() bool { return e.Quota != "" && e.Calendar != nil && e.Limit == 0 }
 
 func byTime(a, b totalPart) int { return cmp.Compare(a.setAt, b.setAt) }
 

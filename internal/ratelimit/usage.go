@@ -207,11 +207,13 @@ type Quota struct {
 	// Count is "tokens", "cost", or empty for requests. The amounts of a cost are in millionths.
 	Count string `json:"count,omitempty"`
 	// Limit is that of the consumer's plan.
-	Limit int `json:"limit"`
+	Limit int `json:"limit,omitempty"`
+	// Unlimited replaces Limit and Remaining if the plan has no limit.
+	Unlimited bool `json:"unlimited,omitempty"`
 	// Used is the count in the window. It can exceed the limit.
 	Used int64 `json:"used"`
 	// Remaining is what is left of the limit.
-	Remaining int64 `json:"remaining"`
+	Remaining *int64 `json:"remaining,omitempty"`
 	// Reset is when Remaining next increases. It is zero for an unused sliding window.
 	Reset time.Time `json:"reset,omitzero"`
 }

@@ -30,6 +30,8 @@ func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 	p.replace("rate-limit.plans.gold", "many")
 	p.errorAt("rate-limit.plans.gold", "gold must be an integer")
 	p.replace("rate-limit.plans.gold", "50")
+	p.replace("rate-limit.plans[1]", "partner")
+	p.replace("rate-limit.plans.partner", "unlimited")
 
 	p.press("summary", "key-auth")
 	p.replace("key-auth.headers.", "email")
@@ -49,7 +51,8 @@ func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 	want(
 		t,
 		get(t, c, "route/default/options"),
-		`"use":[{"key-auth":{"headers":{"X-Plan":"plan"}}},{"rate-limit":{"limit":5,"window":"1m","plans":{"gold":50}}}]`,
+		`"use":[{"key-auth":{"headers":{"X-Plan":"plan"}}},`+
+			`{"rate-limit":{"limit":5,"window":"1m","plans":{"gold":50,"partner":"unlimited"}}}]`,
 	)
 
 	p.choose("select.add", "auth")

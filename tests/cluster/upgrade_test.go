@@ -42,6 +42,18 @@ var leveledFeatures = []feature{
 		`{"use": [{"auth": {"any": [{"key-auth": {}}, {"jwt": {"jwks": "https://id.test", "audience": ["any"]}}]}}]}`,
 		`"audience":["any"]`,
 	},
+	{
+		22,
+		"/api/v1/namespace/streams",
+		`{"use": [{"jwt": {"issuer": "https://id.test", "audience": "shop", "key_query": "token"}}]}`,
+		`"key_query":"token"`,
+	},
+	{
+		22,
+		"/api/v1/namespace/enterprise",
+		`{"use": [{"rate-limit": {"limit": 1, "window": "1m", "plans": {"gold": "unlimited"}}}]}`,
+		`"gold":"unlimited"`,
+	},
 	{22, "/api/v1/namespace/gone", `{"use": [{"caddy": "respond 410", "guard": "never"}]}`, `"guard":"never"`},
 }
 

@@ -70,13 +70,16 @@ async function refresh() {
 /** @param {Quota} quota */
 function quotaBar({ used, limit, count = "requests", window, reset }) {
   const [scale, unit] = count === "cost" ? [1e6, "spent"] : [1, count]; // costs are in millionths
-  const total = ` of ${(limit / scale).toLocaleString("en")} ${unit} per ${window}`;
+  const isLimited = limit !== undefined;
+  const total = isLimited
+    ? ` of ${(limit / scale).toLocaleString("en")} ${unit} per ${window}`
+    : ` ${unit}, unlimited per ${window}`;
   return element(
     "label",
-    { className: used >= limit ? "quota spent" : "quota" },
+    { className: isLimited && used >= limit ? "quota spent" : "quota" },
     element("span", {}, element("b", {}, (used / scale).toLocaleString("en")), total),
     element("span", {}, reset ? `Resets on ${date(reset)}` : ""),
-    element("progress", { max: limit, value: used }),
+    isLimited ? element("progress", { max: limit, value: used }) : "",
   );
 }
 

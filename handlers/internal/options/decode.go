@@ -253,6 +253,8 @@ func describeType(t reflect.Type) string {
 		return "a size such as 64MiB"
 	case "integer":
 		return "an integer"
+	case "integer or unlimited":
+		return "an integer or unlimited"
 	case "list of string":
 		return "a list of strings"
 	}

@@ -45,6 +45,8 @@ func typeName(t reflect.Type) string {
 		return "duration"
 	case sizeTypeName:
 		return "size"
+	case planLimitTypeName:
+		return "integer or unlimited"
 	case stringListTypeName:
 		return "string, or list of string"
 	case "[]string":

@@ -14,10 +14,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Package policy imports this package, so its types can only be identified by name here.
+// The policies import this package, so their types can only be identified by name here.
 const (
 	stringListTypeName = "policy.StringList"
 	sizeTypeName       = "policy.Size"
+	planLimitTypeName  = "ratelimit.PlanLimit"
 )
 
 var durationType = reflect.TypeFor[caddy.Duration]()

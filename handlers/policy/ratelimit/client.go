@@ -35,7 +35,7 @@ const userIDPlaceholder = "{http.auth.user.id}"
 var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.host"}
 
 // readsUser reports whether the options by and plans of a limit read the user.
-func readsUser(by string, plans map[string]int) bool {
+func readsUser[Limit any](by string, plans map[string]Limit) bool {
 	return len(plans) > 0 || strings.Contains(by, "{http.auth.user.")
 }
 

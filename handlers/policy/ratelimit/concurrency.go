@@ -72,7 +72,7 @@ func (c *Concurrency) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
 		"limit": options.Int(d, &c.Limit),
 		"by":    options.String(d, &c.By),
-		"plan":  planOption(d, &c.Plans),
+		"plan":  planOption(d, &c.Plans, options.Int),
 	}, "plan")
 }
 

@@ -80,7 +80,7 @@ func (l *RateLimit) decodeWindow(window json.RawMessage) {
 //	    name     <name>
 //	    by       <text>
 //	    burst    <number>
-//	    plan     <name> <limit>
+//	    plan     <name> <limit>|unlimited
 //	    skip_gateway_errors [true|false]
 //	}
 func (l *RateLimit) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
@@ -100,31 +100,7 @@ func (l *RateLimit) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			}
 			return options.Duration(d, &l.Window)()
 		},
-		"plan":                planOption(d, &l.Plans),
+		"plan":                planOption(d, &l.Plans, planLimitOption),
 		"skip_gateway_errors": options.OptionalBool(d, &l.SkipGatewayErrors),
 	}, "plan") // only plan may be repeated
-}
-
-// planOption returns the parser of the subdirective plan, which adds to plans.
-func planOption(d *caddyfile.Dispenser, plans *map[string]int) func() error {
-	return func() error {
-		var plan string
-		if !d.Args(&plan) {
-			return d.ArgErr()
-		}
-		if _, ok := (*plans)[plan]; ok {
-			return d.Errf("duplicate limit for plan %s", plan)
-		}
-
-		var limit int
-		if err := options.Int(d, &limit)(); err != nil {
-			return err
-		}
-
-		if *plans == nil {
-			*plans = map[string]int{}
-		}
-		(*plans)[plan] = limit
-		return nil
-	}
 }

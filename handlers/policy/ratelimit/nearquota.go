@@ -71,6 +71,10 @@ func (qs Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
 	for _, limit := range qs {
 		consumerClient, _ := limit.clientOfConsumer(consumer)
 		rule := limit.ruleOf(consumer.Plan)
+		if rule.IsUnlimited() {
+			continue
+		}
+
 		// A claim is a request to the limiter. This one only reads the count.
 		claim := limit.newClaim(limit.place, consumerClient, rule)
 		claim.Mode = limit.decideOnlyMode()

@@ -3,6 +3,7 @@
 // Both identify clients as in client.go. The rest of concurrency is in concurrency.go. The files of rate-limit are:
 //
 //   - ratelimit.go: the options and their validation. encoding.go: their JSON and Caddyfile forms. lint.go: warnings
+//   - plans.go: the limit of a plan, which may be unlimited
 //   - key.go: which requests share a counter, also during an upgrade
 //   - serve.go: limits on requests, the 429 response and the RateLimit headers
 //   - login.go: which limits wait for a login, and how they limit failed ones meanwhile
@@ -66,8 +67,9 @@ type RateLimit struct {
 	// the limit.
 	Burst int `json:"burst,omitempty"`
 
-	// A different limit for each named plan. The client's plan is read from `{http.auth.user.plan}`.
-	Plans map[string]int `json:"plans,omitempty"`
+	// A different limit for each named plan. A plan that is `unlimited` is counted and billed, but never rejected. The
+	// client's plan is read from `{http.auth.user.plan}`.
+	Plans map[string]PlanLimit `json:"plans,omitempty"`
 
 	// Name of the counters. Within a namespace, limits with the same name and window share them. Without a name,
 	// renaming the resource or changing `window`, `by` or `when` starts new counters.
@@ -180,7 +182,7 @@ func (l *RateLimit) validateAndDerive() (err error) {
 
 	l.planRules = make(map[string]limitRule, len(l.Plans))
 	for plan, limit := range l.Plans {
-		rule, err := l.newRule("plans."+plan, limit)
+		rule, err := l.newPlanRule(plan, limit)
 		if err != nil {
 			return err
 		}
@@ -275,6 +277,14 @@ func (l *RateLimit) choosePool() {
 	}
 }
 
+// newPlanRule validates the limit of a plan, and returns its rule.
+func (l *RateLimit) newPlanRule(plan string, limit PlanLimit) (limitRule, error) {
+	if limit == Unlimited {
+		return limitRule{Rule: l.defaultRule.WithoutLimit()}, nil
+	}
+	return l.newRule("plans."+plan, int(limit))
+}
+
 // newRule validates a limit, and returns its rule with the values for the RateLimit headers. field is the option's name
 // in messages.
 func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error) {
@@ -319,6 +329,12 @@ func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error)
 func (l *RateLimit) AdjustTraits(t *policy.Traits) {
 	t.NeedsIdentity = readsUser(l.By, l.Plans)
 	t.NeedsUsage = l.isBudget()
+
+	for _, limit := range l.Plans {
+		if limit == Unlimited {
+			t.Level = max(t.Level, unlimitedLevel)
+		}
+	}
 }
 
 var (

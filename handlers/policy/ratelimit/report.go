@@ -22,10 +22,15 @@ type billedQuota struct {
 	limits []*RateLimit // the limits that share the counter
 }
 
-// highestLimit returns the highest limit that a plan has among the limits that share the counter.
+// highestLimit returns the highest limit that a plan has among the limits that share the counter. It is 0 if the
+// plan is unlimited in one of them.
 func (q *billedQuota) highestLimit(plan string) (highest int) {
 	for _, l := range q.limits {
-		highest = max(highest, l.ruleOf(plan).Limit())
+		rule := l.ruleOf(plan)
+		if rule.IsUnlimited() {
+			return 0
+		}
+		highest = max(highest, rule.Limit())
 	}
 	return highest
 }
@@ -156,6 +161,7 @@ func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
 			Used:    t.Used,
 			Plans:   t.Plans,
 		}
+		row.Unlimited = t.IsUnlimited()
 		if t.Quota == "" { // the total of a model's tokens
 			row.ModelUsage = &ratelimit.ModelUsage{Model: t.Model, Input: t.Input, Cached: t.Cached, Output: t.Output}
 			row.Used = t.Input + t.Output

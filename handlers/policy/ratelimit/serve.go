@@ -96,8 +96,12 @@ func (l *RateLimit) decide(
 }
 
 // addHeaders adds the headers RateLimit-Policy, RateLimit and Retry-After for a decision. It returns the item that it
-// has added to RateLimit.
+// has added to RateLimit. An unlimited plan gets none, because the headers have only finite quotas.
 func (l *RateLimit) addHeaders(header http.Header, rule limitRule, d ratelimit.Decision) string {
+	if rule.IsUnlimited() {
+		return ""
+	}
+
 	policyItem := rule.policyHeader
 	remaining := rule.remainingItem(d)
 	if rule.isCalendar {

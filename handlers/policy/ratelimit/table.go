@@ -162,7 +162,7 @@ func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 // currentQuota describes the limit and the current state of the claim's counter. The claim's mode must not count.
 func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 	limit := claim.Rule.Limit()
-	if u.Period == "" {
+	if u.Period == "" && !claim.Rule.IsUnlimited() {
 		// Leave out the burst, because it does not change what remains.
 		const noBurst = 0
 		claim.Rule = ratelimit.NewRule(limit, noBurst, time.Duration(u.Window))
@@ -174,10 +174,13 @@ func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 		Window:    u.shortWindowText(),
 		Timezone:  u.Timezone,
 		Limit:     limit,
+		Unlimited: claim.Rule.IsUnlimited(),
 		Used:      decision.Used,
-		Remaining: max(int64(limit)-decision.Used, 0),
 	}
 
+	if !quota.Unlimited {
+		quota.Remaining = new(max(int64(limit)-decision.Used, 0))
+	}
 	if u.isBudget() {
 		quota.Count = u.Count // "tokens" or "cost"
 	}

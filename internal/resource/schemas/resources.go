@@ -390,6 +390,8 @@ func (s *Set) valueSchema(typ string) Schema {
 		return nullable(Array(s.valueSchema(strings.TrimSuffix(typ, "s"))))
 	case "int", "integer":
 		return Schema{"type": "integer"}
+	case "integer or unlimited":
+		return AnyOf(s.valueSchema("integer"), Schema{"enum": []string{"unlimited"}})
 	case "bool":
 		return Schema{"type": "boolean"}
 	case "object":

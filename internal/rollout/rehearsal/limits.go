@@ -84,7 +84,7 @@ func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
 	// If the live request was rejected, and its count exhausts the claim's limit too, that rejection stands. Otherwise
 	// the replay's own limiter decides.
 	d, wasRejected := shared.rejected[claim.Key]
-	if !wasRejected || d.Used < int64(claim.Rule.Limit()) {
+	if !wasRejected || claim.Rule.IsUnlimited() || d.Used < int64(claim.Rule.Limit()) {
 		d = r.replayLimiter.Decide(claim)
 	}
 	shared.add(id, d)

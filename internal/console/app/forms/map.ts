@@ -24,6 +24,11 @@ function isJSON(text: string): boolean {
 const codecs: Record<string, Codec> = {
   string: { hint: "Value", write: scalar, read: (text) => text },
   integer: { hint: "Number", write: scalar, read: readInt },
+  "integer or unlimited": {
+    hint: "Number",
+    write: scalar,
+    read: (text, input) => (text === "unlimited" ? text : readInt(text, input)),
+  },
   JSON: {
     hint: "Text or JSON",
     write(value) {

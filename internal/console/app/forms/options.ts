@@ -14,7 +14,7 @@ const hints: Record<string, [string, string]> = {
   "llm.models": ["Model", '[{"model": "name"}]'],
   "oidc.claims": ["Claim", "Text or JSON"],
   "oidc.headers": ["Header", "Claim"],
-  "rate-limit.plans": ["Plan", "Limit"],
+  "rate-limit.plans": ["Plan", "Limit, or unlimited"],
   "concurrency.plans": ["Plan", "Limit"],
   "validate.content": ["Media type", "Schema, body or true"],
   "validate.styles": ["Field", '{"explode": false}'],

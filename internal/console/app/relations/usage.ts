@@ -11,9 +11,10 @@ interface Quota {
   window: string;
   timezone?: string;
   count?: "tokens" | "cost";
-  limit: number;
+  /** An unlimited plan has neither `limit` nor `remaining`. */
+  limit?: number;
   used: number;
-  remaining: number;
+  remaining?: number;
   reset?: string;
 }
 
@@ -91,17 +92,25 @@ function modelRow(usage: ModelUsage): HTMLElement {
 }
 
 function usedShare(quota: Quota): number {
-  return quota.limit ? Math.min(1, quota.used / quota.limit) : 1;
+  return quota.limit ? Math.min(1, quota.used / quota.limit) : 0;
 }
 
 function formatUsage(quota: Quota): string {
+  const unit = quota.count ? "token" : "request";
+  if (quota.limit === undefined) {
+    const used = quota.count === "cost" ? spent(quota) : count(quota.used, unit);
+    return `${used}, unlimited per ${quota.window}`;
+  }
+
   if (quota.count === "cost") return `${spent(quota)} per ${quota.window}`;
-  return `${amount(quota.used)} of ${count(quota.limit, quota.count ? "token" : "request")} per ${quota.window}`;
+  return `${amount(quota.used)} of ${count(quota.limit, unit)} per ${quota.window}`;
 }
 
-function bar(quota: Quota): HTMLElement {
+function bar(quota: Quota): HTMLElement | false {
+  if (quota.limit === undefined) return false;
+
   let tone = "";
-  if (quota.remaining <= 0) tone = "bad";
+  if (quota.remaining === 0) tone = "bad";
   else if (usedShare(quota) >= nearlyUsed) tone = "warn";
 
   const filled = h("i");
@@ -120,7 +129,7 @@ function quotaRow(quota: Quota): HTMLElement {
   return h(
     "li",
     {},
-    h("span", {}, h("b", {}, quota.name ?? holders), " ", quota.remaining <= 0 && badge("Exhausted", "bad")),
+    h("span", {}, h("b", {}, quota.name ?? holders), " ", quota.remaining === 0 && badge("Exhausted", "bad")),
     h("span", {}, formatUsage(quota), quota.timezone && ` (${quota.timezone})`),
     bar(quota),
     details.length > 0 && note(details.join(" · ")),

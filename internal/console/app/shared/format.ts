@@ -99,8 +99,8 @@ export function tokens({ input, cached, output }: { input: number; cached: numbe
 }
 
 /** The use of a cost budget. The API has millionths of a currency that it does not know. */
-export function spent({ used, limit }: { used: number; limit: number }): string {
+export function spent({ used, limit }: { used: number; limit?: number }): string {
   const money = (n: number) =>
     (n / 1e6).toLocaleString("en", { minimumFractionDigits: 2, maximumFractionDigits: n < 1e4 ? 6 : 2 });
-  return `${money(used)} spent of ${money(limit)}`;
+  return limit === undefined ? `${money(used)} spent` : `${money(used)} spent of ${money(limit)}`;
 }
