@@ -403,7 +403,9 @@ declare namespace DGate {
 			trust_unverified_email?: boolean;
 			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. On routes, prefer `identityHeaders` of the service, which covers all its routes. */
 			headers?: Record<string, string>;
-			/** Cookie that holds the token if there is no Authorization header. Unverified cookies of this name are not forwarded. */
+			/** Query parameter that holds the token if there is no Authorization header, for EventSource and WebSocket. The upstream and the logs do not get it, but a URL can end up in the logs of other servers. Default: none. */
+			key_query?: string;
+			/** Cookie that holds the token if there is no Authorization header or `key_query` parameter. Unverified cookies of this name are not forwarded. */
 			cookie?: string;
 			/** Allowed clock skew. Default: 1m. */
 			leeway?: string | number;
@@ -516,8 +518,8 @@ declare namespace DGate {
 			by?: string;
 			/** Number of requests allowed at once in a sliding window; further ones are allowed at the average rate. Default: the limit. */
 			burst?: number;
-			/** A different limit for each named plan. The client's plan is read from `{http.auth.user.plan}`. */
-			plans?: Record<string, number>;
+			/** A different limit for each named plan. A plan that is `unlimited` is counted and billed, but never rejected. The client's plan is read from `{http.auth.user.plan}`. */
+			plans?: Record<string, number | "unlimited">;
 			/** Name of the counters. Within a namespace, limits with the same name and window share them. Without a name, renaming the resource or changing `window`, `by` or `when` starts new counters. */
 			name?: string;
 			/** What to count: `requests`, the `tokens` that the policy llm reports, or their `cost` at the prices in its `models`. Default: requests. */

@@ -60,7 +60,8 @@ func TestUnlimitedPlan(t *testing.T) {
 		if limit == "infinite" {
 			want = "plans.gold must be an integer or unlimited"
 		}
-		g.WantText("the error", fmt.Sprint(g.TryPut("namespace", "default", fixture.Use(step))), want)
+		err := g.TryPut("route", "bad", fields{"paths": []string{"/bad"}, "service": "up", "use": []fields{step}})
+		g.WantText("the error", fmt.Sprint(err), want)
 	}
 }
 
@@ -86,8 +87,9 @@ func TestUnlimitedBudget(t *testing.T) {
 	used := reported.Input + reported.Output
 	g.Eventually(func() error {
 		got := g.CLI("usage", "-o", "csv")
-		for _, want := range []string{",tokens,unlimited,%d,", ",cost,unlimited,%d.000000,"} {
-			if want = fmt.Sprintf(want, used); !strings.Contains(got, want) {
+		for _, format := range []string{",tokens,unlimited,%d,", ",cost,unlimited,%d.000000,"} {
+			want := fmt.Sprintf(format, used)
+			if !strings.Contains(got, want) {
 				return fmt.Errorf("the report is %s, want %s", got, want)
 			}
 		}
