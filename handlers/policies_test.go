@@ -126,7 +126,7 @@ func TestPolicyOptions(t *testing.T) {
 		"limit, no text": {
 			"rate-limit",
 			`{"limit": 1, "window": "1m", "plans": {"free": 1, "gold": "many"}}`,
-			"use[0].rate-limit.plans.gold must be an integer, not string",
+			"use[0].rate-limit.plans.gold must be an integer or unlimited, not string",
 		},
 		"claim, object": {
 			"jwt", `{"claims": {"a": "b", "realm": {"roles": 1}}}`, "claims.realm must not be an object",

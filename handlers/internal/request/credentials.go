@@ -113,8 +113,8 @@ func (e *Extra) withholdParams(rawQuery string, filter credentialFilter) string 
 	return strings.Join(pairs, "&")
 }
 
-// gatewayCredentials returns the secrets with which the client has authenticated to the gateway: the keys and tokens that
-// steps have removed, and the JWT or the encoded password in the Authorization header.
+// gatewayCredentials returns the secrets with which the client has authenticated to the gateway: the keys and tokens
+// that steps have removed, and the JWT or the encoded password in the Authorization header.
 func (e *Extra) gatewayCredentials(s *State, user string) (all []string) {
 	for _, removed := range s.removedCredentials() {
 		all = append(all, removed.value)
