@@ -46,7 +46,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"expiresAt":      {"string", "Expiry of the document: a date, or an RFC 3339 time."},
 	"force":          {"boolean", "Remove the member even if that leaves no quorum."},
 	"format":         {"string", "json (default) or csv."},
-	"id":             {"string", "ID of the candidate."},
+	"id":             {"string", "ID of the candidate, or of the failed request."},
 	"hold":           {"string", "Abort a canary with a token after this duration, unless it has been adjusted."},
 	"testFailed":     {"boolean", "Record in the history that the canary has failed a test."},
 	"tokenHash":      {"string", "SHA-256, in hex, of a token with which requests get the canary. Empty removes it."},

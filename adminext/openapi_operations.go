@@ -328,7 +328,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"GET /stats/failures": {
 			"listFailures",
 			"List failed requests",
-			periodParams + "route service status consumer limit",
+			periodParams + "route service status consumer id limit",
 			nil,
 			d.okResponses(traffic.Failures{}),
 		},

@@ -91,8 +91,13 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 	q.Consumer = values.Get("consumer")
 	q.APIKey = values.Get("key")
 	q.Module = values.Get("module")
+	q.RequestID = values.Get("id")
 
-	if q.From, err = parseTimeOrAge("since", cmp.Or(values.Get("since"), "1h"), now); err != nil {
+	defaultSince := "1h"
+	if q.RequestID != "" { // a client may report it much later
+		defaultSince = "24h"
+	}
+	if q.From, err = parseTimeOrAge("since", cmp.Or(values.Get("since"), defaultSince), now); err != nil {
 		return q, err
 	}
 	if text := values.Get("until"); text != "" {
@@ -100,7 +105,7 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 			return q, err
 		}
 		if !q.From.Before(q.To) {
-			return q, badParam("since must be before until; its default is 1h")
+			return q, badParam("since must be before until; its default is %s", defaultSince)
 		}
 	}
 

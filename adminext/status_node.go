@@ -113,7 +113,7 @@ var fixedPathEndpoints = []struct {
 	{[]string{"stats", "keys"}, statsEndpoint(statsKeys, "consumer", "key").admittingKeysRole()},
 	{
 		[]string{"stats", "failures"},
-		statsEndpoint(statsFailures, "since", "until", "route", "service", "status", "consumer", "limit"),
+		statsEndpoint(statsFailures, "since", "until", "route", "service", "status", "consumer", "id", "limit"),
 	},
 	{[]string{"stats", "events"}, statsEndpoint(statsEvents, "since", "until", "limit")},
 	{[]string{"stats", "runs"}, statsEndpoint(statsRuns, "module", "limit")},

@@ -213,10 +213,14 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		return request.AsStatusError(next.ServeHTTP(w, r))
 	}
 	err := h.site.Serve(w, r, request.ClientIP(r), &state.Record, serveNext)
-	if err != nil {
-		return request.ToCaddyError(w, upload.ReplaceIfBodyTimeout(err), h.debug)
+	if err == nil {
+		return nil
 	}
-	return nil
+
+	if !request.IsFromNextHandler(err) {
+		state.SetIDHeader(w.Header())
+	}
+	return request.ToCaddyError(w, upload.ReplaceIfBodyTimeout(err), h.debug)
 }
 
 var (

@@ -125,6 +125,7 @@ func serveWithoutRoutes(
 	}
 
 	setVerdict(r, refused)
+	request.StateOf(r).SetIDHeader(w.Header())
 	const debug = false
 	return request.ToCaddyError(w, notReady(cause), debug)
 }

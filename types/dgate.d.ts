@@ -657,7 +657,7 @@ declare namespace DGate {
 		 * other members of ctx are no longer available by then.
 		 */
 		waitUntil(promise: any): void;
-		/** The request ID; the only property that JSON.stringify includes. */
+		/** The request ID, which logs have as `uuid`. It is the only property that JSON.stringify includes. */
 		readonly id: string;
 		/** Returns the request. Its fields can also be read and set directly, as in ctx.request.method. */
 		readonly request: (() => IncomingRequest) & RequestFields & FetchRequest;

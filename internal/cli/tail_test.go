@@ -19,6 +19,7 @@ func TestTail(t *testing.T) {
 		{Time: at, Node: "n1", Module: "hi", Level: "info", Message: "{\n\ta: 1\x1b\n}\n"},
 		{
 			Time:   at,
+			ID:     "7",
 			Node:   "n1",
 			Method: "GET",
 			Host:   "a.test",
@@ -41,7 +42,7 @@ func TestTail(t *testing.T) {
 	want := result{0, `12:00:00.000 n1 info hi: {
       a: 1�
   }
-12:00:00.000 n1 200 1.5ms GET a.test/a�b → hi
+12:00:00.000 n1 200 1.5ms GET a.test/a�b → hi · id 7
 … 2 more
 `, "waiting for requests; press Ctrl+C to stop\n"}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -30,7 +30,7 @@ func (v *ctxView) Get(key string) goja.Value {
 	case "request":
 		return f.cache.requestFunction()
 	case "id":
-		return f.cache.stringValue(f.scope.ID())
+		return f.cache.stringValue(f.scope.info.State.ID())
 	case "params":
 		return f.pathParams()
 	case "consumer":

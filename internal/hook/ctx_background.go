@@ -173,7 +173,10 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 
 	switch js.KindOf(err) {
 	case 0, js.Throw, js.Reject: // 0: no error, or none of a script
-		bg.f.Peer() // records who sent the request, while that is still accessible
+		// These record who sent the request, and its ID for the log, while the request is still accessible.
+		bg.f.Peer()
+		bg.f.scope.info.State.ID()
+
 		bg.run = r
 		bg.f.scope.background = bg
 		if len(bg.promises) > 0 {

@@ -2,7 +2,6 @@ package hook
 
 import (
 	"cmp"
-	"crypto/rand"
 	"net/http"
 	"sync/atomic"
 
@@ -74,14 +73,6 @@ func (s *Scope) markTruncatedIfOpen(err error) {
 	if unfinished && s.r.Method != http.MethodHead && bodyAllowed(cmp.Or(s.status, http.StatusOK)) {
 		s.truncatedBy = err
 	}
-}
-
-// ID identifies the request.
-func (s *Scope) ID() string {
-	if s.info.State.id == "" {
-		s.info.State.id = rand.Text()
-	}
-	return s.info.State.id
 }
 
 // writeHeader sends the response header, unless it has been sent already. It uses the status that the script set, or

@@ -43,13 +43,10 @@ type State struct {
 
 	writtenHeaders *nameList // see WroteHeader
 
-	id     string // the request ID; generated on first use unless set by SetID
+	id     IDSource // see ID; nil without a request
 	values map[string]storedValue
 	extras *stateExtras
 }
-
-// SetID sets the request ID that scripts see, in place of a random one.
-func (s *State) SetID(id string) { s.id = id }
 
 // stepList has the steps of a request, the latest first. It is never modified, so copies of a request can share it.
 type stepList struct {

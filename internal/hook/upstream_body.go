@@ -153,26 +153,27 @@ func (up *upstreamResponse) read(f *frame, convert func([]byte) (goja.Value, err
 	up.beforeRead(f)
 	promise, resolve, reject := f.vm.NewPromise()
 
-	complete := func() {
+	complete := func(site js.CallSite) {
 		data, err := up.content(f)
 		if err != nil {
-			reject(f.vm.Error(err))
+			reject(f.vm.ErrorAt(site, err))
 			return
 		}
 		v, err := convert(data)
 		if err != nil {
-			reject(f.vm.Error(err))
+			reject(f.vm.ErrorAt(site, err))
 			return
 		}
 		resolve(v)
 	}
 
 	if up.loadIfArrived() {
-		complete()
+		complete(nil) // the script is still running, so an error gets its stack
 		return promise
 	}
 
-	up.bodyWaiters = append(up.bodyWaiters, complete)
+	site := f.vm.CallSite()
+	up.bodyWaiters = append(up.bodyWaiters, func() { complete(site) })
 	if up.load == nil || len(up.bodyWaiters) == 1 { // otherwise an earlier call has already arranged it
 		up.wakeWaitersWhenLoaded(f)
 	}

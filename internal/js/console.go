@@ -1,6 +1,7 @@
 package js
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -131,22 +132,32 @@ func (c *console) write(level zapcore.Level, line func() string) {
 	entry.Write(c.vm.consoleFields()...)
 }
 
-// consoleFields returns the log fields that identify the running hook and its route.
+// consoleFields returns the log fields that identify the running hook, its route and its request.
 func (vm *VM) consoleFields() []zap.Field {
-	fields := vm.routeFields()
+	fields := vm.logFields(vm.Scope())
 	if vm.run.hook != "" {
 		fields = append(fields, zap.String("hook", vm.run.hook))
 	}
 	return fields
 }
 
-// routeFields returns the log field that names the route which has borrowed the VM. "dgate-cli tail --route" selects
-// entries by it. Top-level code, scheduled runs and the scripts of sites have no route.
-func (vm *VM) routeFields() []zap.Field {
-	if vm.borrowerLoans == nil || vm.borrowerLoans.route == "" {
-		return nil
+// LoggedScope is a scope that identifies itself in the log entries of its call.
+type LoggedScope interface {
+	// LogFields returns the fields for an entry. ctx is the context of the call.
+	LogFields(ctx context.Context) []zap.Field
+}
+
+// logFields returns the fields of a scope, which may be nil, and the field that names the route which has borrowed the
+// VM. "dgate-cli tail --route" selects entries by it. Top-level code, scheduled runs and the scripts of sites have no
+// route.
+func (vm *VM) logFields(scope any) (fields []zap.Field) {
+	if logged, ok := scope.(LoggedScope); ok {
+		fields = logged.LogFields(vm.ctx)
 	}
-	return []zap.Field{zap.String("route", vm.borrowerLoans.route)}
+	if vm.borrowerLoans != nil && vm.borrowerLoans.route != "" {
+		fields = append(fields, zap.String("route", vm.borrowerLoans.route))
+	}
+	return fields
 }
 
 // trace logs its arguments and a stack trace.

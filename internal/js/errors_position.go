@@ -199,13 +199,33 @@ func (vm *VM) goCauseOf(v goja.Value) *goCause {
 	return nil
 }
 
-// captureCaller returns the top two stack frames: a native function and its caller.
-func (vm *VM) captureCaller() []goja.StackFrame {
+// CallSite is the top two stack frames: a native function and its caller.
+type CallSite []goja.StackFrame
+
+// CallSite returns where the script has called the running native function.
+func (vm *VM) CallSite() CallSite {
 	return vm.rt.CaptureCallStack(2, make([]goja.StackFrame, 0, 2))
 }
 
-// recordCallSite records where the script called the asynchronous function that produced the error object obj.
-func (vm *VM) recordCallSite(obj *goja.Object, caller []goja.StackFrame) {
+// ErrorAt is [VM.Error] for an asynchronous function, which fails when the script is no longer on the stack. An
+// uncaught error is reported at site, which may be nil.
+func (vm *VM) ErrorAt(site CallSite, err error) *goja.Object {
+	obj := vm.Error(err)
+	vm.attachCallSite(obj, site)
+	return obj
+}
+
+// attachCallSite records where the script called the asynchronous function that has thrown a value, if that is an
+// object.
+func (vm *VM) attachCallSite(thrown goja.Value, caller CallSite) {
+	obj, ok := thrown.(*goja.Object)
+	if !ok {
+		return
+	}
+
+	if vm.goCauseOf(obj) == nil {
+		vm.rememberCause(obj, nil) // no Go error, but a record to hold the call site
+	}
 	if c := vm.goCauseOf(obj); c != nil && c.caller == nil {
 		c.caller = caller
 	}
@@ -215,7 +235,7 @@ func (vm *VM) recordCallSite(obj *goja.Object, caller []goja.StackFrame) {
 type goCause struct {
 	obj    *goja.Object
 	err    error
-	caller []goja.StackFrame // call site of an asynchronous failure; may be nil
+	caller CallSite // of an asynchronous failure; may be nil
 }
 
 // maxCauses is the maximum length of VM.goCauses. Further error objects in the same call lose the link to their Go

@@ -144,6 +144,17 @@ func consoleLive(t *testing.T, c *harness.Caddy, p page) {
 	// Words match anywhere, so "404" alone would select both requests on a port such as 40445.
 	p.do(chromedp.SendKeys(".filter", "404 nothing"))
 	p.await(`document.querySelectorAll(".live .row").length === 1`)
+
+	// The ID in an error response selects its request.
+	refused, err := harness.Get(c.Site + "/nothing/else")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.see(".row", "/nothing/else")
+	p.do(chromedp.SendKeys(".filter", " "+refused.Header.Get("X-Request-Id")))
+	p.await(`document.querySelectorAll(".live .row").length === 1`)
+	p.see(".row", "/nothing/else")
+
 	p.press(".choice label", "Routes")
 	p.see(".traffic th", "shop")
 	if got := p.run(`String(document.querySelectorAll("body img, body style").length)`); got != "0" {

@@ -130,7 +130,7 @@ func TestComparisonFindsChanges(t *testing.T) {
 }
 
 // unstable matches what varies between two runs of one build. The group is the part that stays.
-var unstable = regexp.MustCompile(`(127\.0\.0\.1:|;t=|ttl=|Age: |Retry-After: )-?\d+|( Date: ).*`)
+var unstable = regexp.MustCompile(`(127\.0\.0\.1:|;t=|ttl=|Age: |Retry-After: )-?\d+|( Date: | X-Request-Id: ).*`)
 
 func maskUnstable(text string) string { return unstable.ReplaceAllString(text, "$1$2…") }
 

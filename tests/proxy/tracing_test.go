@@ -107,6 +107,10 @@ func testTracing(t *testing.T) {
 			ctx.waitUntil(new Promise((resolve) => setTimeout(resolve, 20)).then(() => service("up").fetch("/")));
 			return new Response("");
 		}`, nil)
+	g.Route("fetches", "", `export const requestHandler = async () => {
+		console.log("fetching");
+		return await fetch("`+up.URL+`");
+	}`, nil)
 
 	const (
 		route     = "handler > dgate.route namespace=default route="
@@ -151,6 +155,11 @@ func testTracing(t *testing.T) {
 			call + upWith + "200",
 			attempt + upWith + "200",
 		},
+		"/fetches": {
+			route + "fetches" + module("fetches"),
+			hook + "requestHandler module=fetches",
+			"dgate.hook > dgate.fetch http.response.status_code=200",
+		},
 		"/later": {route + "later" + module("later"), hook + "requestHandler module=later", call + upWith + "200"},
 	}
 
@@ -179,6 +188,10 @@ func testTracing(t *testing.T) {
 		},
 	)
 	if err := g.AwaitLog(`a hook failed.*"traceID":"` + failedTrace + `".*planted`); err != nil {
+		t.Error(err)
+	}
+
+	if err := g.AwaitLog(`"msg":"fetching".*"traceID":"0{30}[0-9a-f]{2}"`); err != nil {
 		t.Error(err)
 	}
 

@@ -22,6 +22,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host"
@@ -155,6 +156,7 @@ func (n *Node) initDataAccess() {
 	n.Fetch.IsDeclaredHost = n.declaresHost
 	n.Fetch.ListensOnPort = ownsPort
 	n.Fetch.TrustsProxy = trustsProxy
+	n.Fetch.Trace = telemetry.TraceFetch
 
 	n.Data = moduledata.New(n.openedAndCaughtUp, n.Keys)
 }

@@ -29,6 +29,8 @@ func PrepareWithReplacer(
 // Detach returns a copy of a request, with its user, variables and placeholders, that can outlive the original. The
 // copy has the context ctx.
 func Detach(ctx context.Context, r *http.Request, w http.ResponseWriter) *http.Request {
+	StateOf(r).Script.ID() // generated now, so that the copy has the same one
+
 	server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	vars, _ := ctx.Value(caddyhttp.VarsCtxKey).(map[string]any)
 	out := Prepare(r.Clone(ctx), w, server, vars)

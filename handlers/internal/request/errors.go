@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
@@ -76,6 +77,7 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 		entry.Write(
 			zap.Int("status", status),
 			zap.String("error", PlainMessage(cause)),
+			zap.String(hook.IDField, state.Script.ID()),
 			zap.Object("dgate", state),
 			redact.RequestField(r),
 		)
@@ -125,7 +127,7 @@ func LogIfHiddenByErrorRoutes(log *zap.Logger, r *http.Request, state *State, er
 
 	log.Error(
 		"a request failed", zap.Int("status", statusErr.Status), zap.Error(statusErr.Err), zap.Object("dgate", state),
-		redact.RequestField(r),
+		zap.String(hook.IDField, state.Script.ID()), redact.RequestField(r),
 	)
 }
 
@@ -148,6 +150,12 @@ func AsStatusError(err error) error {
 
 // nextError wraps the error of the next handler, to give scripts a plain message. Caddy unwraps the original.
 type nextError struct{ error }
+
+// IsFromNextHandler reports whether [AsStatusError] has made err from the error of another handler.
+func IsFromNextHandler(err error) bool {
+	_, ok := errors.AsType[nextError](err)
+	return ok
+}
 
 // Error omits the ID and trace that Caddy adds for its log.
 func (e nextError) Error() string {

@@ -29,6 +29,7 @@ func (s *State) CompleteEvent(e *tail.Event, r *http.Request, err error) (query 
 		query = original.URL.RawQuery
 	}
 
+	e.ID = s.Script.ID()
 	e.Route = s.Route
 	e.Module = s.Module
 	e.Service = s.CalledService()

@@ -62,6 +62,11 @@ func (w *Writer) WriteHeader(status int) {
 		}
 
 		w.Headers.addMissing(w.Header(), w.Request)
+		if status >= http.StatusBadRequest && w.Request != nil {
+			if state := StateOf(w.Request); state.isWritingOwnError() {
+				state.SetIDHeader(w.Header())
+			}
+		}
 		if w.edit != nil {
 			w.edit(w.Header())
 		}

@@ -121,9 +121,7 @@ func (rec *recording) replayRequest(ctx context.Context, run *rehearsal.Run, w h
 	}
 
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	out = request.PrepareWithReplacer(replayReplacer(rec.start), out, w, server, rec.vars)
-	request.StateOf(out).Script.SetID(rec.start.Seed)
-	return out
+	return request.PrepareWithReplacer(replayReplacer(rec.start), out, w, server, rec.vars)
 }
 
 // replayResponse returns a copy of the upstream's response, or its error. Both are nil if no upstream was called.

@@ -51,7 +51,10 @@ func joinConnection(ctx context.Context, s *session) (*connection, context.Conte
 
 // open is called once, after the handshake.
 func (c *connection) open(state *request.State) {
-	c.hookState = state.Script.Clone() // hooks run on the relay's goroutines
+	// Hooks run on the relay's goroutines, where they cannot ask the request for its ID.
+	state.Script.ID()
+	c.hookState = state.Script.Clone()
+
 	c.consumer = state.LiveConsumer()
 	if c.canary != nil {
 		c.canary.SocketOpened(state)

@@ -25,6 +25,7 @@ var statsFlags = map[string]string{
 	"service":  "only the service with this `name`",
 	"consumer": "only the consumer or user with this `name`",
 	"key":      "only the key with this `name`",
+	"id":       "only the request with this `ID`; --since then defaults to 24h",
 	"module":   "only the scheduled module with this `name`",
 	"status":   "only this `status`, such as 429 or 5xx",
 	"sort":     "`order`: failures (default) or requests",
@@ -75,7 +76,7 @@ func (s *commands) statsListCommands() []*cobra.Command {
 		),
 		s.statsSubcommand(
 			"failures", "List failed requests", session.DecodeJSONThen(s.printFailures),
-			"since", "until", "route", "service", "consumer", "status", "limit",
+			"since", "until", "route", "service", "consumer", "status", "id", "limit",
 		),
 		s.statsSubcommand(
 			"events", "List reloads, and background tasks that failed or recovered",

@@ -82,7 +82,7 @@ func (s *commands) printRanking(firstColumns string, ranking traffic.Ranking) er
 func (s *commands) printFailures(failures traffic.Failures) error {
 	header := strings.Fields("TIME STATUS TOOK REQUEST NAMESPACE ROUTE CONSUMER CLIENT REASON")
 	// The column NODE is shown only in table format, and only if the server names its nodes. It is the second column on
-	// a terminal. In a pipe it comes last, because scripts select columns by position.
+	// a terminal. In a pipe it follows REASON, because scripts select columns by position.
 	withNode := s.Flags.Output == session.FormatTable && len(failures.Events) > 0 &&
 		failures.Events[0].NodeName != ""
 	nodeColumn := 1
@@ -92,6 +92,7 @@ func (s *commands) printFailures(failures traffic.Failures) error {
 	if withNode {
 		header = slices.Insert(header, nodeColumn, "NODE")
 	}
+	header = append(header, "ID")
 
 	var rows [][]any
 	for _, e := range slices.Backward(failures.Events) {
@@ -109,7 +110,7 @@ func (s *commands) printFailures(failures traffic.Failures) error {
 		if withNode {
 			row = slices.Insert(row, nodeColumn, any(e.NodeName))
 		}
-		rows = append(rows, row)
+		rows = append(rows, append(row, e.ID))
 	}
 	return s.printRows(strings.Join(header, "\t"), "no failed requests", rows, failures.More, failures.Missing)
 }

@@ -43,8 +43,8 @@ func TestFailuresNameTheNode(t *testing.T) {
 		}
 
 		header, row, _ := strings.Cut(out.String(), "\n")
-		if strings.Join(strings.Fields(header), " ") != tt.header {
-			t.Errorf("%s: the table's header is %q, want the columns %q", name, header, tt.header)
+		if strings.Join(strings.Fields(header), " ") != tt.header+" ID" {
+			t.Errorf("%s: the table's header is %q, want the columns %q and ID", name, header, tt.header)
 		}
 		if strings.Index(row, "gw2") != strings.Index(header, "NODE") {
 			t.Errorf("%s: the table is\n%s\nwant gw2 under NODE, or neither", name, &out)

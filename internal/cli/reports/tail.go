@@ -211,6 +211,9 @@ func (p *tailPrinter) writeTextEvents(out *bytes.Buffer, batch tail.Batch) {
 		if p.detailed {
 			fmt.Fprint(out, display.SafeLine(eventDetails(e)))
 		}
+		if e.ID != "" {
+			fmt.Fprint(out, " · id ", display.SafeLine(e.ID))
+		}
 		fmt.Fprintln(out)
 	}
 

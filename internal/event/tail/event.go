@@ -12,6 +12,8 @@ import (
 // Event is a request that has been served, or a line of a module's console.
 type Event struct {
 	Time time.Time `json:"time"`
+	// ID is that of the request, also for a line that one of its hooks has logged.
+	ID string `json:"id,omitempty"`
 	// Node is the id of the node it was on. NodeName is its name, which only clusters of several nodes report.
 	Node      string `json:"node,omitempty"`
 	NodeName  string `json:"nodeName,omitempty"`

@@ -209,7 +209,7 @@ func (b *Bundle) Precompile(ctx context.Context) {
 
 	tried, _ := b.LoadStatus()
 	if _, err := b.ensureCompiled(ctx); err != nil && !tried {
-		_ = b.runtime.reportLoadFailure(ctx, b.name(), err) // there is no request to fail
+		_ = b.runtime.reportLoadFailure(ctx, nil, b.name(), err) // there is no request to fail
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 )
 
 // logger returns the logger of a module's console.
@@ -72,6 +73,8 @@ func (l tailCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 			e.Message += ": " + cause.Error()
 		case f.Key == "route":
 			e.Route = f.String
+		case f.Key == hook.IDField:
+			e.ID = f.String
 		}
 	}
 	l.tail.Add(e)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
@@ -32,9 +31,16 @@ const (
 	msgResponseAborted     = "response aborted; the client received only part of it"
 )
 
-// reportLoadFailure logs that a module failed to load, and returns the error of its request.
-func (rt *Runtime) reportLoadFailure(ctx context.Context, names telemetry.Names, err error) *httpmsg.StatusError {
-	rt.logFailure(zapcore.ErrorLevel, "a module failed to load", names, "", err)
+// reportLoadFailure logs that a module failed to load, and returns the error of its request. state may be nil.
+func (rt *Runtime) reportLoadFailure(
+	ctx context.Context, state *hook.State, names telemetry.Names, err error,
+) *httpmsg.StatusError {
+	var fields []zap.Field
+	if state != nil {
+		fields = state.LogFields(ctx)
+	}
+	rt.logFailure(zapcore.ErrorLevel, "a module failed to load", names, "", err, fields...)
+
 	statusErr := statusErrorOf(ctx, err)
 	statusErr.AlreadyLogged = true
 	return statusErr
@@ -124,15 +130,9 @@ func (rn *Runner) logAbortedResponse(err error) {
 	rn.logFailure(level, msgResponseAborted, hook.Hooks[rn.currentHook].Name, err)
 }
 
-// logFailure is [Runtime.logFailure] for a request. It names the request's trace as Caddy's access log does, because
-// spans have no messages.
+// logFailure is [Runtime.logFailure] for a request.
 func (rn *Runner) logFailure(level zapcore.Level, message, hookName string, err error) {
-	var fields []zap.Field
-	if rn.traced {
-		traceID := trace.SpanContextFromContext(rn.req.Context()).TraceID()
-		fields = append(fields, zap.Stringer("traceID", traceID))
-	}
-	rn.runtime.logFailure(level, message, rn.names, hookName, err, fields...)
+	rn.runtime.logFailure(level, message, rn.names, hookName, err, rn.state.LogFields(rn.req.Context())...)
 }
 
 // logFailure writes to the logger of a module's console. hookName is "" if no hook has failed.

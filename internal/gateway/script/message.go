@@ -30,7 +30,7 @@ func HasMessageHook(prog *js.Program) bool {
 func (s *Step) MessageRules(ctx context.Context, sender wsfilter.Sender) (wsfilter.Rules, error) {
 	compiled, err := s.Bundle.ensureCompiled(ctx)
 	if err != nil {
-		return wsfilter.Rules{}, s.Bundle.runtime.reportLoadFailure(ctx, s.Names, err)
+		return wsfilter.Rules{}, s.Bundle.runtime.reportLoadFailure(ctx, nil, s.Names, err)
 	}
 	if !compiled.prog.HasHook(hook.MessageHookOf(sender)) {
 		return wsfilter.Rules{}, nil
@@ -63,7 +63,7 @@ func (s *Step) Message(r *http.Request, info hook.Info, sender wsfilter.Sender, 
 	// A request gives up sooner, but a broadcast reaches all connections at once, and should disconnect none.
 	if err := runner.borrowVMWithin(runner.timeout()); err != nil {
 		if js.KindOf(err) != js.Busy {
-			s.Bundle.runtime.logFailure(zapcore.WarnLevel, msgHookFailed, s.Names, hook.Hooks[hookIndex].Name, err)
+			runner.logFailure(zapcore.WarnLevel, msgHookFailed, hook.Hooks[hookIndex].Name, err)
 		}
 		return err
 	}

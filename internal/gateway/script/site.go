@@ -148,7 +148,7 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 	record.Names = bundle.name()
 	compiled, err := bundle.ensureCompiled(r.Context())
 	if err != nil {
-		return bundle.runtime.reportLoadFailure(r.Context(), record.Names, err)
+		return bundle.runtime.reportLoadFailure(r.Context(), &record.Script, record.Names, err)
 	}
 
 	info := hook.Info{RemoteAddr: client, State: &record.Script, Namespace: s.namespaceResource}

@@ -70,7 +70,7 @@ func (s *Step) newRunner(w http.ResponseWriter, r *http.Request, info hook.Info)
 		info.Options, err = s.optionsFor(compiled)
 	}
 	if err != nil {
-		return nil, s.Bundle.runtime.reportLoadFailure(r.Context(), s.Names, err)
+		return nil, s.Bundle.runtime.reportLoadFailure(r.Context(), info.State, s.Names, err)
 	}
 
 	upstream.RemoveRoutingHeaders(r.Header) // a hook could mistake the client's for the gateway's

@@ -50,6 +50,30 @@ func EndSpanWithStatus(span trace.Span, status int) {
 	span.End()
 }
 
+// EndSpanWithResponse ends a span, which may be nil, with the response or the error of an outgoing request.
+func EndSpanWithResponse(span trace.Span, res *http.Response, err error) {
+	if span == nil || err != nil {
+		EndSpan(span, err)
+		return
+	}
+
+	span.SetAttributes(attribute.Int("http.response.status_code", res.StatusCode))
+	EndSpanWithStatus(span, res.StatusCode)
+}
+
+// TraceFetch sends a script's request with transport, in a span if its hook is traced. The span does not name the host,
+// which the script may have taken from the client. The host is not told of the trace, because it may be a stranger.
+func TraceFetch(transport http.RoundTripper, r *http.Request) (*http.Response, error) {
+	if !TracedInBackground(r.Context()) { // ctx.waitUntil outlives the span of its hook
+		return transport.RoundTrip(r)
+	}
+
+	_, span := StartSpan(r.Context(), "dgate.fetch", trace.SpanKindClient)
+	res, err := transport.RoundTrip(r)
+	EndSpanWithResponse(span, res, err)
+	return res, err
+}
+
 // Attributes returns the names that are not empty.
 func (n Names) Attributes() []attribute.KeyValue {
 	var out []attribute.KeyValue

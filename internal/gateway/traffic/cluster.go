@@ -388,6 +388,11 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 	var events []tail.Event
 	var omitted int
 	for _, n := range cq.askNodes(ctx, topicFailures, q) {
+		// A node of 0.11.0 ignores the ID, and responds with other requests.
+		if len(n.Failures) > 0 && !matchesFilter(q.RequestID, n.Failures[0].ID) {
+			continue
+		}
+
 		for _, e := range n.Failures {
 			// An event that already has a node name was handed over by a node that has left the cluster, and keeps its
 			// node.

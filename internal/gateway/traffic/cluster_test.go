@@ -50,6 +50,8 @@ func (m *member) Ask(ctx context.Context, id string, request []byte) ([]byte, er
 	case "hung":
 		<-ctx.Done()
 		return nil, ctx.Err()
+	case "0.11.0": // it ignores the field that it does not know
+		request = []byte(strings.Replace(string(request), `"RequestID"`, `"Unknown"`, 1))
 	}
 	return m.all[id].Respond(request)
 }
@@ -133,6 +135,19 @@ func TestFailuresOfNodes(t *testing.T) {
 	}
 	if got.More != 2 {
 		t.Errorf("Failures reports %d more beyond the limit, want 2", got.More)
+	}
+}
+
+func TestFailureByRequestID(t *testing.T) {
+	nodes := newCluster("a", "b", "0.11.0")
+	for _, id := range []string{"wanted", "other"} {
+		nodes["b"].Recorder.RecordFailure(&tail.Event{ID: id, Status: 500})
+		nodes["0.11.0"].Recorder.RecordFailure(&tail.Event{Status: 500})
+	}
+
+	got := nodes["a"].Failures(t.Context(), Query{RequestID: "wanted", Limit: 1})
+	if len(got.Events) != 1 || got.Events[0].ID != "wanted" || got.More != 0 {
+		t.Errorf("Failures by ID = %+v, want only the wanted request", got)
 	}
 }
 

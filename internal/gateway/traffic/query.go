@@ -46,6 +46,8 @@ type Query struct {
 	// MinStatus and MaxStatus are an inclusive range for failed requests, and Consumer is a consumer or a user.
 	MinStatus, MaxStatus int
 	Consumer             string
+	// RequestID selects one failed request.
+	RequestID string
 
 	// APIKey is the name of an API key, and KeyIDs are the keys whose last use a node is asked for.
 	APIKey string
@@ -282,7 +284,7 @@ func (q *Query) selectsFailure(e *tail.Event) bool {
 		matchesFilter(q.Service, e.Service)
 	byClient := matchesFilter(q.Consumer, e.Consumer) || matchesFilter(q.Consumer, e.User)
 	inStatusRange := e.Status >= q.MinStatus && (q.MaxStatus == 0 || e.Status <= q.MaxStatus)
-	return inPeriod && inScope && byClient && inStatusRange
+	return inPeriod && inScope && byClient && inStatusRange && matchesFilter(q.RequestID, e.ID)
 }
 
 // matchesFilter reports whether a name passes a filter of a query. An empty filter selects all names.

@@ -3,7 +3,6 @@ package upstream
 import (
 	"context"
 	"net"
-	"net/http"
 	"strconv"
 	"strings"
 
@@ -34,15 +33,4 @@ func serverAttributes(dial string) []attribute.KeyValue {
 	host, portText, _ := net.SplitHostPort(dial) // every other target has a host and a port
 	port, _ := strconv.Atoi(portText)
 	return []attribute.KeyValue{attribute.String("server.address", host), attribute.Int("server.port", port)}
-}
-
-// endAttemptSpan ends a span, which may be nil, with the response or the error of its attempt.
-func endAttemptSpan(span trace.Span, res *http.Response, err error) {
-	if span == nil || err != nil {
-		telemetry.EndSpan(span, err)
-		return
-	}
-
-	span.SetAttributes(attribute.Int("http.response.status_code", res.StatusCode))
-	telemetry.EndSpanWithStatus(span, res.StatusCode)
 }

@@ -13,7 +13,7 @@ type Start struct {
 	Index uint64
 	// Time is when the request began.
 	Time time.Time
-	// Seed determines the random numbers of the replays, and is their request id.
+	// Seed determines the random numbers and the request ID of the replays.
 	Seed string
 	// SecretsRead collects, as its keys, the secret values that replays read, so that reports can hide them. It may be
 	// nil.

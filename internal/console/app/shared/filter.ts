@@ -40,6 +40,11 @@ export function term(kind: string, namespace: string, name: string): string {
   return `${kind}:${namespace && namespace + "/"}${name}`;
 }
 
+/** Whether a text has the form of a request ID, which is a UUID. */
+export function isRequestId(text: string): boolean {
+  return /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(text);
+}
+
 /**
  * Filter selects requests by terms such as `route:shop/cart`, which match exactly, and by words, which match anywhere.
  */
@@ -56,6 +61,11 @@ export class Filter {
     }
   }
 
+  /** The word that may be the ID of a request. It may also be part of a path. */
+  get requestId(): string | undefined {
+    return this.words.find(isRequestId);
+  }
+
   matches(seen: Seen): boolean {
     const { namespace, route, service, consumer } = this.query;
     const inNamespace = namespace ? seen.namespace === namespace : inScope(seen.namespace);
@@ -68,6 +78,7 @@ export class Filter {
 
     const text = [
       `${seen.method} ${seen.host}${seen.path} ${seen.namespace}/${seen.route ?? ""} ${seen.status}`,
+      seen.id,
       ...[seen.service, seen.upstream, seen.failedUpstream, caller(seen), seen.client, seen.reason, seen.nodeName],
     ]
       .join(" ")

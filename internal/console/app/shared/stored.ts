@@ -14,6 +14,7 @@ export class StoredFailures {
   note = "";
   private events = new Map<string, Seen>();
   private query: Query = {};
+  private requestId: string | undefined;
   private loading = new AbortController();
   private readonly loaded: () => void;
 
@@ -21,10 +22,11 @@ export class StoredFailures {
     this.loaded = loaded;
   }
 
-  /** Loads the failures of a query, unless it is the current one. */
-  select(query: Query) {
-    if (JSON.stringify(query) === JSON.stringify(this.query)) return;
+  /** Loads the failures of a query, unless it is the current one. They include the request with the ID, if any. */
+  select(query: Query, requestId?: string) {
+    if (JSON.stringify(query) === JSON.stringify(this.query) && requestId === this.requestId) return;
     this.query = query;
+    this.requestId = requestId;
     void this.reload();
   }
 
@@ -35,6 +37,11 @@ export class StoredFailures {
 
     try {
       const { events, more, missing } = await stats<Failures>("failures", { ...this.query, limit: "1000" }, signal);
+      // The list is cut off, but the server can still find a request by its ID.
+      if (more > 0 && this.requestId) {
+        const byId = await stats<Failures>("failures", { ...this.query, id: this.requestId }, signal);
+        events.push(...byId.events);
+      }
       this.events = new Map(events.map((seen) => [keyOf(seen), seen]));
 
       this.note = [

@@ -5,6 +5,8 @@ import { Series, SeriesMap } from "./stats.ts";
 /** An event of the tail stream: a completed request, or a line that a module logged. */
 export interface Seen {
   time: string;
+  /** The ID of the request, also for a line that one of its hooks logged. */
+  id?: string;
   node?: string;
   /** Only a cluster of several nodes reports it. */
   nodeName?: string;

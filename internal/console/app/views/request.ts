@@ -53,6 +53,7 @@ export function requestPanel(seen: Seen, close: () => void): HTMLElement {
       ["Consumer", seen.consumer && link(["consumer", namespace, seen.consumer], seen.consumer)],
       ["User", seen.user],
       ["Client", seen.client],
+      ["ID", seen.id],
       ["Host", seen.host],
       ["Time", `${timeText(seen.time)}, ${took(seen.took ?? 0)}`],
       ["Route", seen.route && link(["route", namespace, seen.route], qualified(namespace, seen.route))],
@@ -84,26 +85,15 @@ function stepsSection(seen: Seen): HTMLElement | undefined {
   return h("section", {}, h("h3", {}, "Steps"), stepList(seen.steps, seen.took));
 }
 
-/** What modules logged during the request. Lines do not identify their request, so they are matched by time. */
+/** What the hooks of the request logged. */
 function logsSection(seen: Seen): HTMLElement | undefined {
-  const began = Date.parse(seen.time);
-  const ended = began + (seen.took ?? 0) / 1e6 + 1;
-
-  const logged = lines.filter(
-    (line) =>
-      line.node === seen.node &&
-      line.namespace === seen.namespace &&
-      (!line.route || line.route === seen.route) &&
-      Date.parse(line.time) >= began &&
-      Date.parse(line.time) <= ended,
-  );
-
-  if (!logged.length || !seen.route) return undefined;
+  const logged = lines.filter((line) => line.id === seen.id);
+  if (!seen.id || !logged.length) return undefined;
 
   return h(
     "section",
     {},
-    h("h3", {}, "Route logs during this request"),
+    h("h3", {}, "Logs of this request"),
     h(
       "ul",
       { class: "console" },

@@ -58,7 +58,7 @@ export class RequestList {
       on: { input: () => this.refilter() },
     });
 
-    this.search.placeholder = "Path, route, consumer, reason …";
+    this.search.placeholder = "Path, route, consumer, reason, ID …";
     this.filters = h(
       "div",
       { class: "filters" },
@@ -105,11 +105,12 @@ export class RequestList {
     this.status = status;
     this.filter = new Filter(this.search.value);
 
-    this.stored.select({
+    const query = {
       ...this.filter.query,
       ...(this.period ? periodQuery(this.period) : { since: "24h" }),
       status: status >= "4" ? `${status}xx` : undefined,
-    });
+    };
+    this.stored.select(query, this.filter.requestId);
 
     this.shown = this.stored.merge(requests.filter(() => true)).filter((seen) => this.matches(seen));
     this.draw();

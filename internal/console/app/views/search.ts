@@ -1,5 +1,6 @@
 import { listed } from "../shared/access.ts";
 import { h, href } from "../shared/dom.ts";
+import { isRequestId } from "../shared/filter.ts";
 import { fail } from "../shared/notice.ts";
 import { type Field, type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
 import { Rows } from "../shared/rows.ts";
@@ -12,7 +13,7 @@ interface SearchEntry {
   text: string;
 }
 
-/** Opens the dialog that finds pages and resources by name and text fields, except secret or large ones. */
+/** Opens the dialog that finds pages, requests by ID, and resources by text fields that are not secret or large. */
 export function search() {
   if (document.querySelector("dialog[open]")) return;
 
@@ -79,6 +80,10 @@ export function search() {
     const isPrefixMatch = (entry: SearchEntry) => entry.name.toLowerCase().startsWith(words[0]!);
     found = all.filter((entry) => words.every((word) => contains(entry, word)));
     found.sort((a, b) => Number(isPrefixMatch(b)) - Number(isPrefixMatch(a)));
+
+    const id = input.value.trim();
+    if (isRequestId(id)) found.push({ path: ["live", id], name: id, what: "request", text: "" });
+
     rows.setList(found);
     rows.select(found[0]);
   };

@@ -1,0 +1,33 @@
+package request
+
+import (
+	"net/http"
+
+	"github.com/caddyserver/caddy/v2"
+)
+
+// idHeader has the request's ID in the gateway's own error responses.
+const idHeader = "X-Request-Id"
+
+// caddyUUID supplies the ID of a request. Caddy generates it on first use, and then adds it to the access log.
+type caddyUUID struct{ replacer *caddy.Replacer }
+
+// RequestID implements [hook.IDSource].
+func (c caddyUUID) RequestID() string {
+	id, _ := c.replacer.GetString("http.request.uuid")
+	return id
+}
+
+// SetIDHeader adds the request's ID to the header of an error response, unless the user has configured another value.
+func (s *State) SetIDHeader(h http.Header) {
+	if h[idHeader] == nil {
+		h[idHeader] = []string{s.Script.ID()}
+	}
+}
+
+// isWritingOwnError reports whether an error response that is being written is the gateway's own: a policy is
+// responding, or errorHandler in place of a hook or an upstream that has failed.
+func (s *State) isWritingOwnError() bool {
+	upstreamFailed := s.LastFault != nil && s.LastFault.Err != nil
+	return s.CurrentPolicy != "" || s.Script.FirstHookError != nil || upstreamFailed
+}
