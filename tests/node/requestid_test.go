@@ -164,13 +164,21 @@ func (g idGateway) isInMessageHooks(t *testing.T) {
 }
 
 func (g idGateway) isNotCached(t *testing.T) {
-	g.Route("cached", "up", "", fixture.Use(fixture.With("cache", fixture.Fields{}), idStep()))
-	request := harness.Request{URL: "/cached?status=404&header=Cache-Control:max-age=3600"}
+	cache := fixture.With("cache", fixture.Fields{})
+	g.Route("cached", "up", "", fixture.Use(idStep(), cache))
+	g.Route("stored", "up", "", fixture.Use(cache))
+	const query = "?status=404&header=Cache-Control:max-age=3600"
 
-	first := g.idOf(t, request, http.StatusNotFound)
-	hit := g.Do(request)
+	first := g.idOf(t, harness.Request{URL: "/cached" + query}, http.StatusNotFound)
+	hit := g.Do(harness.Request{URL: "/cached" + query})
 	if hit.Header["Age"] == nil || hit.Header.Get("X-Request-Id") == first {
 		t.Errorf("got %s\nwant a stored response without the first ID, %s", hit, first)
+	}
+
+	g.ExpectStatus("/stored"+query, http.StatusNotFound)
+	hit = g.Do(harness.Request{URL: "/stored" + query})
+	if hit.Header["Age"] == nil || hit.Header["X-Request-Id"] != nil {
+		t.Errorf("got %s\nwant the upstream's stored error, without an ID", hit)
 	}
 }
 

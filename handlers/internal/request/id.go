@@ -28,6 +28,7 @@ func (s *State) SetIDHeader(h http.Header) {
 // isWritingOwnError reports whether an error response that is being written is the gateway's own: a policy is
 // responding, or errorHandler in place of a hook or an upstream that has failed.
 func (s *State) isWritingOwnError() bool {
+	policyResponds := s.CurrentPolicy != "" && s.CurrentPolicy != "cache" // a stored response is the upstream's
 	upstreamFailed := s.LastFault != nil && s.LastFault.Err != nil
-	return s.CurrentPolicy != "" || s.Script.FirstHookError != nil || upstreamFailed
+	return policyResponds || s.Script.FirstHookError != nil || upstreamFailed
 }
