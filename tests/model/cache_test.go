@@ -261,7 +261,7 @@ var quotaParameters = regexp.MustCompile(`;[rt]=\d+`)
 func comparableHeader(h http.Header) http.Header {
 	h = h.Clone()
 	maps.DeleteFunc(h, func(name string, _ []string) bool {
-		return slices.Contains([]string{"Age", "Date", "Cache-Status", "X-Page"}, name)
+		return slices.Contains([]string{"Age", "Date", "Cache-Status", "X-Page", "X-Request-Id"}, name)
 	})
 	for i, value := range h["Ratelimit"] {
 		h["Ratelimit"][i] = quotaParameters.ReplaceAllString(value, "")

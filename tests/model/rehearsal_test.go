@@ -179,7 +179,7 @@ func (c *testCase) replay(t *rapid.T, round string, traffic []request) (all []ob
 		}
 
 		for _, name := range []string{
-			"Date", "Age", "Cache-Status", "Ratelimit", "X-Page", "X-Request", "X-Forwarded-Host",
+			"Date", "Age", "Cache-Status", "Ratelimit", "X-Page", "X-Request", "X-Request-Id", "X-Forwarded-Host",
 		} {
 			one.Header.Del(name)
 			one.Upstream.Del(name)

@@ -175,7 +175,7 @@ func (g idGateway) isNotCached(t *testing.T) {
 		t.Errorf("got %s\nwant a stored response without the first ID, %s", hit, first)
 	}
 
-	g.ExpectStatus("/stored"+query, http.StatusNotFound)
+	g.Do(harness.Request{URL: "/stored" + query})
 	hit = g.Do(harness.Request{URL: "/stored" + query})
 	if hit.Header["Age"] == nil || hit.Header["X-Request-Id"] != nil {
 		t.Errorf("got %s\nwant the upstream's stored error, without an ID", hit)

@@ -4,6 +4,8 @@ import (
 	"net/http"
 
 	"github.com/caddyserver/caddy/v2"
+
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
 // idHeader has the request's ID in the gateway's own error responses.
@@ -29,6 +31,6 @@ func (s *State) SetIDHeader(h http.Header) {
 // responding, or errorHandler in place of a hook or an upstream that has failed.
 func (s *State) isWritingOwnError() bool {
 	policyResponds := s.CurrentPolicy != "" && s.CurrentPolicy != "cache" // a stored response is the upstream's
-	upstreamFailed := s.LastFault != nil && s.LastFault.Err != nil
+	upstreamFailed := s.Attempts.Outcome == tail.Upstream && s.LastFault != nil && s.LastFault.Err != nil
 	return policyResponds || s.Script.FirstHookError != nil || upstreamFailed
 }
