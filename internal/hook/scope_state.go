@@ -86,6 +86,7 @@ type stateExtras struct {
 	hookSpan   trace.Span                // see Scope.SetNextHookSpan
 	message    *MessageCall              // set while a message hook runs
 
+	ranErrorHandler  bool // see State.NoteErrorHandler
 	tracksSetHeaders bool
 	setHeaders       []headerField // see State.NoteSetHeader
 	readHeaders      *nameList     // the headers that its scripts have read
@@ -101,6 +102,12 @@ func (s *State) RunFinalCheck(r *http.Request) error {
 	}
 	return s.extras.finalCheck(r)
 }
+
+// NoteErrorHandler records that an errorHandler is about to run.
+func (s *State) NoteErrorHandler() { s.ensureExtras().ranErrorHandler = true }
+
+// RanErrorHandler reports whether [State.NoteErrorHandler] has been called.
+func (s *State) RanErrorHandler() bool { return s.extras != nil && s.extras.ranErrorHandler }
 
 func (s *State) hostSet() bool { return s.extras != nil && s.extras.hostSet }
 

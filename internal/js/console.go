@@ -151,11 +151,11 @@ type LoggedScope interface {
 // VM. "dgate-cli tail --route" selects entries by it. Top-level code, scheduled runs and the scripts of sites have no
 // route.
 func (vm *VM) logFields(scope any) (fields []zap.Field) {
-	if logged, ok := scope.(LoggedScope); ok {
-		fields = logged.LogFields(vm.ctx)
-	}
 	if vm.borrowerLoans != nil && vm.borrowerLoans.route != "" {
 		fields = append(fields, zap.String("route", vm.borrowerLoans.route))
+	}
+	if logged, ok := scope.(LoggedScope); ok {
+		fields = append(fields, logged.LogFields(vm.ctx)...)
 	}
 	return fields
 }

@@ -321,7 +321,7 @@ func awaitAccessEntries(g *fixture.Gateway, want int) map[string]map[string]any 
 			request, _ := entry["request"].(map[string]any)
 			entries[fmt.Sprint(request["uri"])] = entry
 
-			fixture.DeleteFields(entry, "ts", "duration", "remote_port", "Date")
+			fixture.DeleteFields(entry, "ts", "duration", "remote_port", "Date", "uuid")
 			for field := range proxyTimes {
 				entry[field] = fmt.Sprintf("%T", entry[field])
 			}

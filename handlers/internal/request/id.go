@@ -4,8 +4,6 @@ import (
 	"net/http"
 
 	"github.com/caddyserver/caddy/v2"
-
-	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
 // idHeader has the request's ID in the gateway's own error responses.
@@ -28,9 +26,8 @@ func (s *State) SetIDHeader(h http.Header) {
 }
 
 // isWritingOwnError reports whether an error response that is being written is the gateway's own: a policy is
-// responding, or errorHandler in place of a hook or an upstream that has failed.
+// responding, or errorHandler in place of the gateway.
 func (s *State) isWritingOwnError() bool {
 	policyResponds := s.CurrentPolicy != "" && s.CurrentPolicy != "cache" // a stored response is the upstream's
-	upstreamFailed := s.Attempts.Outcome == tail.Upstream && s.LastFault != nil && s.LastFault.Err != nil
-	return policyResponds || s.Script.FirstHookError != nil || upstreamFailed
+	return policyResponds || s.Script.RanErrorHandler()
 }

@@ -222,6 +222,7 @@ func (rn *Runner) handleError(cause error) error {
 
 // runErrorHandler runs errorHandler for a failure, and reports whether the hook has responded.
 func (rn *Runner) runErrorHandler(failure *httpmsg.StatusError) (responded bool, err error) {
+	rn.state.NoteErrorHandler()
 	err = rn.runHook(hook.ErrorHandler, func(vm *js.VM) (err error) {
 		// The error may be a guard's refusal, which the hook may reword, but not replace with content.
 		const isError = true // as opposed to a response
