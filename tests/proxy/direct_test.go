@@ -223,8 +223,8 @@ func testFastPathIsLikeReverseProxy(t *testing.T) {
 	}
 }
 
-// debugField is one that answers have only where Caddy is being debugged.
-var debugField = regexp.MustCompile(`X-Dgate-(Error|Module): [^\r]*\r\n`)
+// varyingField is one that responses have only where Caddy is being debugged, or the ID in an error.
+var varyingField = regexp.MustCompile(`X-(Dgate-Error|Dgate-Module|Request-Id): [^\r]*\r\n`)
 
 // rawRoundTrip sends a request as it is and returns the answer.
 func rawRoundTrip(t *testing.T, g *fixture.Gateway, request string) string {
@@ -242,7 +242,7 @@ func rawRoundTrip(t *testing.T, g *fixture.Gateway, request string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return debugField.ReplaceAllString(http1test.WithoutVariableHeaders(string(answer)), "")
+	return varyingField.ReplaceAllString(http1test.WithoutVariableHeaders(string(answer)), "")
 }
 
 // accessLog is what the access log has of each request, when it has all.
