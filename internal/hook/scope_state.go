@@ -43,13 +43,10 @@ type State struct {
 
 	writtenHeaders *nameList // see WroteHeader
 
-	id     string // the request ID; generated on first use unless set by SetID
+	id     IDSource // see ID; nil without a request
 	values map[string]storedValue
 	extras *stateExtras
 }
-
-// SetID sets the request ID that scripts see, in place of a random one.
-func (s *State) SetID(id string) { s.id = id }
 
 // stepList has the steps of a request, the latest first. It is never modified, so copies of a request can share it.
 type stepList struct {
@@ -89,6 +86,7 @@ type stateExtras struct {
 	hookSpan   trace.Span                // see Scope.SetNextHookSpan
 	message    *MessageCall              // set while a message hook runs
 
+	ranErrorHandler  bool // see State.NoteErrorHandler
 	tracksSetHeaders bool
 	setHeaders       []headerField // see State.NoteSetHeader
 	readHeaders      *nameList     // the headers that its scripts have read
@@ -104,6 +102,12 @@ func (s *State) RunFinalCheck(r *http.Request) error {
 	}
 	return s.extras.finalCheck(r)
 }
+
+// NoteErrorHandler records that an errorHandler is about to run.
+func (s *State) NoteErrorHandler() { s.ensureExtras().ranErrorHandler = true }
+
+// RanErrorHandler reports whether [State.NoteErrorHandler] has been called.
+func (s *State) RanErrorHandler() bool { return s.extras != nil && s.extras.ranErrorHandler }
 
 func (s *State) hostSet() bool { return s.extras != nil && s.extras.hostSet }
 
